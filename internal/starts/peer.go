@@ -41,6 +41,8 @@ func (p *peer) judge(c *wire.Claim, registered ident.Start) error {
 		return errors.New("it does not say which start of its node it is")
 	case known == 0:
 		return nil // nothing is known of the node
+	case c.Start.Number < known && c.Recalled.Number <= c.Start.Number:
+		return errAgain // the claim may be older than the newer start, and its process may have ended before that start
 	case c.Start.Number < known:
 		return conflict("it is start %d of its node, and start %d was seen: a newer process took its place, or its data folder was set back", c.Start.Number, known)
 	case c.Start == p.start: // perhaps since Recall: nodes that restart dial each other at the same time

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 	"github.com/raftfleet/raftfleet/internal/wire"
 )
 
@@ -318,4 +319,24 @@ func TestAThousandRestartsWhileOthersAreAway(t *testing.T) {
 		f.start(2, nil)
 	}
 	taken(t, observer.meets(f.start(2, nil)))
+}
+
+// A process ends during a handshake, and its claim is judged after the next process of its node was accepted. That is no copy, and
+// nothing is reported. A process that still answers then is refused.
+func TestALateHandshakeOfAnEndedProcessIsNoCopy(t *testing.T) {
+	observer := newFolder(t).start(1, nil)
+	f := newFolder(t)
+	taken(t, observer.meets(f.start(2, nil)))
+	ended := f.start(2, nil)
+	late := ended.claim(observer.Recall(2))
+	next := f.start(2, nil)
+	taken(t, observer.meets(next))
+	register(t, next)
+	if err := observer.Judge(t.Context(), late); err == nil || len(observer.Refusals()) != 0 {
+		t.Fatalf("the late claim gave %v and the refusals %v, want an error and no refusal", err, observer.Refusals())
+	}
+	refused(t, observer.meets(ended))
+	if len(observer.Refusals()) != 1 {
+		t.Fatal("a process that runs beside a newer one is not reported")
+	}
 }
