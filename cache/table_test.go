@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 	"pgregory.net/rapid"
 )
 

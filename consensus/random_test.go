@@ -4,6 +4,8 @@ import (
 	"flag"
 	"fmt"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 var (
@@ -16,10 +18,11 @@ var (
 // writes that are not synced, and there are pauses, broken links, membership changes, transfers, snapshots and sleep.
 // All invariants are checked after each step. At the end all faults are healed, and the group must make progress.
 func TestRandomSchedules(t *testing.T) {
-	first, last := int64(1), int64(*randomSeeds)
+	first, count := int64(seed.Of(t)), int64(*randomSeeds)
 	if testing.Short() {
-		last = min(last, 30)
+		count = min(count, 30)
 	}
+	last := first + count - 1
 	if *randomSeed != 0 {
 		first, last = *randomSeed, *randomSeed
 	}

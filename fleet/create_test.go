@@ -3,7 +3,6 @@ package fleet_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/ports"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 func freeAddrs(t *testing.T, count int) []string {
@@ -44,9 +44,10 @@ func foundTogether(t *testing.T, count, size int) []*fleet.Node {
 		wg    sync.WaitGroup
 	)
 	addrs := freeAddrs(t, count)
-	for _, i := range rand.Perm(count) {
+	random := seed.Rand(t)
+	for _, i := range random.Perm(count) {
 		list := slices.Clone(addrs[:size])
-		rand.Shuffle(size, func(i, j int) { list[i], list[j] = list[j], list[i] })
+		random.Shuffle(size, func(i, j int) { list[i], list[j] = list[j], list[i] })
 		cfg := listed(t, fmt.Sprintf("n%d", i+1), addrs[i], list)
 		cfg.InMemory, cfg.DataDir = true, ""
 		n, err := fleet.Open(ctx, cfg)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 func sampleMeta() Meta {

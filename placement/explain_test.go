@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 func verdicts(x Explanation) map[ident.NodeID]Verdict {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 // Committed returns the highest value that a majority has reached: a majority has it, and no majority has more.

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 func TestProbeSendsOneMessageAtATime(t *testing.T) {

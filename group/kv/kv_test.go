@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/grouptest"
 	"github.com/raftfleet/raftfleet/group/kv"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 func TestBadArgumentsAreRefused(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/grouptest"
 	"github.com/raftfleet/raftfleet/group/lock"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 func TestBadArgumentsAreRefused(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 // The nodes of one list never choose two creators: not if messages are lost, late or repeated, if several nodes propose

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 	"github.com/raftfleet/raftfleet/placement"
 )
 

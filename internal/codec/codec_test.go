@@ -19,6 +19,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 func codecOf[T any](t rapid.TB, state bool) *Codec {

@@ -2,12 +2,12 @@ package engine
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 func TestTraffic(t *testing.T) {
@@ -34,10 +34,11 @@ func TestTraffic(t *testing.T) {
 }
 
 func TestBusiestAreTheFirstByWeight(t *testing.T) {
+	random := seed.Rand(t)
 	for _, order := range []LoadOrder{ByLoad, BySize, ByTimers} {
 		var all []GroupLoad
 		for i := range 200 {
-			all = append(all, GroupLoad{ident.GroupID(i + 1), Load{Commands: float64(rand.IntN(30)), Queries: float64(rand.IntN(3)), Bytes: rand.Int64N(20), Timers: rand.Int64N(2)}})
+			all = append(all, GroupLoad{ident.GroupID(i + 1), Load{Commands: float64(random.IntN(30)), Queries: float64(random.IntN(3)), Bytes: random.Int64N(20), Timers: random.Int64N(2)}})
 		}
 		var b Busiest
 		for _, g := range all {

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 // hostedModel is a host that only remembers its members.

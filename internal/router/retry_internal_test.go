@@ -3,7 +3,6 @@ package router
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/peers"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 // Retry pauses after an attempt that fails at once. Without the pause, the simulator saw a node ask another one
@@ -23,7 +23,7 @@ import (
 func TestActsOfTheLifeCyclePauseBetweenTries(t *testing.T) {
 	for _, err := range []error{rpc.ErrNobodyToAsk, context.DeadlineExceeded} {
 		synctest.Test(t, func(t *testing.T) {
-			n := &Router{Exec: exec.NewScope(exec.System), Rand: rand.IntN}
+			n := &Router{Exec: exec.NewScope(exec.System), Rand: seed.Rand(t).IntN}
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
 			tries := 0
@@ -65,7 +65,7 @@ func TestCallsPauseBetweenLookups(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			others, x := &nobody{}, exec.NewScope(exec.System)
 			c := new(catalog.Local)
-			r := &Router{Exec: x, Rand: rand.IntN, Host: host, Catalog: c, Peers: peers.New(1, c, x), Table: cache.New()}
+			r := &Router{Exec: x, Rand: seed.Rand(t).IntN, Host: host, Catalog: c, Peers: peers.New(1, c, x), Table: cache.New()}
 			r.Peers.Start(others)
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 func FuzzDecodeHeader(f *testing.F) {

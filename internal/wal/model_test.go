@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 // naive is the reference model: the expected log of each member.

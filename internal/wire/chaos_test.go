@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 // frailConn breaks after a number of bytes, possibly in the middle of a write.
@@ -36,6 +37,7 @@ func (c *frailConn) Write(p []byte) (int, error) {
 // Connections break all the time. Every call ends exactly once. A call that ends with ErrNotSent is
 // never executed, a call with an answer was executed, and no call is executed twice.
 func TestOutcomesAreTrueOverFrailConnections(t *testing.T) {
+	random := seed.Rand(t)
 	var b book
 	var mu sync.Mutex
 	executed := map[string]int{}
@@ -49,14 +51,14 @@ func TestOutcomesAreTrueOverFrailConnections(t *testing.T) {
 	one := open(t, &b, 1, newRecorder(), func(c *Config) {
 		c.maxQueuedBytes, c.keepAlive = 16<<10, 30*time.Millisecond
 		c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			if rand.N(4) == 0 {
+			if random.IntN(4) == 0 {
 				return nil, errors.New("no route, says the test")
 			}
 			conn, err := dialTCP(ctx, addr)
 			if err != nil {
 				return nil, err
 			}
-			return &frailConn{Conn: conn, left: rand.N(100_000)}, nil
+			return &frailConn{Conn: conn, left: random.IntN(100_000)}, nil
 		}
 	})
 	two := open(t, &b, 2, r, nil)
@@ -138,6 +140,7 @@ func TestOutcomesAreTrueOverFrailConnections(t *testing.T) {
 // Connections break all the time. Each message arrives at most once, and the messages of one
 // connection arrive in order.
 func TestMessagesOverFrailConnections(t *testing.T) {
+	random := seed.Rand(t)
 	var b book
 	r := newRecorder()
 	seen := map[string]bool{}
@@ -166,7 +169,7 @@ func TestMessagesOverFrailConnections(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
-			return &frailConn{Conn: conn, left: 200 + rand.N(50_000)}, nil
+			return &frailConn{Conn: conn, left: 200 + random.IntN(50_000)}, nil
 		}
 	})
 	open(t, &b, 2, r, nil)

@@ -12,6 +12,7 @@ import (
 var (
 	seeds   = flag.Int64("seeds", 300, "number of schedules of each kind")
 	oneSeed = flag.Int64("seed", 0, "play this schedule only")
+	first   = flag.Int64("first", 1, "the seed of the first schedule")
 	during  = flag.Duration("for", 0, "play schedules for so long, whatever their number")
 )
 
@@ -44,10 +45,11 @@ func run(t *testing.T, play func(seed int64) error) {
 	for range runtime.GOMAXPROCS(0) {
 		group.Go(func() {
 			for !failed.Load() && (deadline.IsZero() || time.Now().Before(deadline)) {
-				seed := next.Add(1)
-				if seed > limit {
+				n := next.Add(1)
+				if n > limit {
 					return
 				}
+				seed := *first + n - 1
 				if err := play(seed); err != nil {
 					failed.Store(true)
 					t.Errorf("seed %d: %v\nto see it again: go test -run '^%s$' -seed %d", seed, err, t.Name(), seed)

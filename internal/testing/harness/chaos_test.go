@@ -2,23 +2,22 @@ package harness
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 // TestHazard47_RandomFaultsWhileMembersMove kills, freezes, stops, wipes and drains nodes in random order, while
-// members move and clients write. RAFTFLEET_SEED repeats an order, and RAFTFLEET_STEPS sets the number of steps.
+// members move and clients write. RAFTFLEET_SEED chooses the order, and RAFTFLEET_STEPS sets the number of steps.
 func TestHazard47_RandomFaultsWhileMembersMove(t *testing.T) {
 	ctx := within(t, 9*time.Minute)
-	seed := number(t, "RAFTFLEET_SEED", time.Now().UnixNano())
 	steps := number(t, "RAFTFLEET_STEPS", 25)
-	t.Logf("RAFTFLEET_SEED=%d RAFTFLEET_STEPS=%d", seed, steps)
-	random := rand.New(rand.NewPCG(uint64(seed), 0))
+	t.Logf("RAFTFLEET_STEPS=%d", steps)
+	random := seed.Rand(t)
 	f, l := loaded(t, Config{Nodes: 5, Zones: 3, PurgeAfter: 3 * time.Second, Flags: []string{"--log-level", "debug"}}, 20)
 	client := func() *Node { nodes := f.Running(); return nodes[random.IntN(len(nodes))] }
 

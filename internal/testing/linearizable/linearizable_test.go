@@ -16,14 +16,14 @@ import (
 	"github.com/raftfleet/raftfleet/group/kv"
 	"github.com/raftfleet/raftfleet/group/lock"
 	"github.com/raftfleet/raftfleet/group/queue"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 // Clients call groups while leaders change and nodes stop. All answers must be those of one copy of the state, which gets the
 // calls one after another.
 func TestTypesAreLinearizable(t *testing.T) {
 	f := fleettest.Start(t, 3, kv.Type, lock.Type, queue.Type)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := seed.Of(t)
 	ctx, fail := context.WithCancelCause(t.Context())
 	defer fail(nil)
 	models := Models()

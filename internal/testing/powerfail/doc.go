@@ -3,7 +3,7 @@
 //
 //	RAFTFLEET_POWERFAIL=1 go test -count=1 -v ./internal/testing/powerfail
 //
-// This takes 90 seconds. RAFTFLEET_POWERFAIL=10m runs it for ten minutes. RAFTFLEET_SEED repeats
+// This takes 90 seconds. RAFTFLEET_POWERFAIL=10m runs it for ten minutes. RAFTFLEET_SEED chooses
 // the order of the writes, but not the times of the failures.
 //
 // The data folder is on an ext4 image on a loop device. A child process writes to log,

@@ -10,12 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 	"github.com/raftfleet/raftfleet/internal/vfs"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -42,16 +42,7 @@ func duration(t *testing.T) time.Duration {
 	return 90 * time.Second
 }
 
-func firstSeed(t *testing.T) int64 {
-	seed := time.Now().UnixNano()
-	if text := os.Getenv("RAFTFLEET_SEED"); text != "" {
-		var err error
-		seed, err = strconv.ParseInt(text, 10, 64)
-		must(t, err)
-	}
-	t.Logf("RAFTFLEET_SEED=%d", seed)
-	return seed
-}
+func firstSeed(t *testing.T) int64 { return int64(seed.Of(t)) }
 
 // bbolt, the log and the snapshots together: see hazard 48 in TESTING.md.
 func TestHazard48_PowerFailure(t *testing.T) {
