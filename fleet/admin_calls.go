@@ -14,7 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/engine"
-	"github.com/raftfleet/raftfleet/internal/inspect"
+	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 )
@@ -153,7 +153,7 @@ func neverCreate(o calloption.Options) calloption.Options { o.OnDemand = nil; re
 func callError(err error, name string) error {
 	err = apiError(err)
 	if e, ok := err.(*admin.Error); ok && e.Kind == admin.KindUnavailable && (errors.Is(err, rpc.ErrNoLeader) || errors.Is(err, engine.ErrNotLeader) || errors.Is(err, rpc.ErrNoAnswer)) {
-		e.Remedy = "see which of its members are missing: fleetctl group show " + inspect.Quoted(name)
+		e.Remedy = "see which of its members are missing: fleetctl group show " + quote.Operand(name)
 	}
 	return err
 }
@@ -172,7 +172,7 @@ func checkOperation(t group.Type, name, op string, query bool) error {
 		case o.Name == op && o.Query == query:
 			return nil
 		case o.Name == op:
-			return admin.NewError(admin.KindNotFound, fmt.Sprintf("fleetctl %s %s %s", verb[o.Query], inspect.Quoted(name), op), fmt.Errorf("%q of group %q, type %s, is a %s and not a %s", op, name, t.TypeName(), is[o.Query], is[query]))
+			return admin.NewError(admin.KindNotFound, fmt.Sprintf("fleetctl %s %s %s", verb[o.Query], quote.Operand(name), quote.Shell(op)), fmt.Errorf("%q of group %q, type %s, is a %s and not a %s", op, name, t.TypeName(), is[o.Query], is[query]))
 		}
 		takes := o.Name
 		if o.Argument != "none" {

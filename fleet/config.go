@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/logtext"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
@@ -203,7 +204,7 @@ func (c Config) withDefaults() Config {
 			level = zerolog.ErrorLevel // tests stop nodes on purpose, and the others warn of it
 		}
 		out := zerolog.New(os.Stderr).Level(level).With().Timestamp().Logger()
-		c.Logger = slog.New(zerolog.NewSlogHandler(out))
+		c.Logger = slog.New(logtext.Handler(zerolog.NewSlogHandler(out)))
 	}
 	return c
 }

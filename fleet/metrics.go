@@ -1,7 +1,9 @@
 package fleet
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -38,7 +40,7 @@ func newMetrics(n *Node) *metrics {
 		}, []string{"call"}),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "raftfleet_call_failures_total",
-			Help: "Those of the calls that got no answer. An error that the group's own code returned is an answer.",
+			Help: "Those of the calls that got no answer. An error that the group's own code returned is an answer, and so is a mistake of the caller, such as the name of no group.",
 		}, []string{"call"}),
 		version: prometheus.NewDesc("raftfleet_build_info", "1, with the version of raftfleet that the node runs.", []string{"version"}, nil),
 		syncs:   prometheus.NewDesc("raftfleet_log_sync_duration_seconds", "How long the node's log took to write and sync, for all groups together.", nil, nil),
@@ -58,13 +60,22 @@ func newMetrics(n *Node) *metrics {
 // observe counts a call that took so long.
 func (c *callMetrics) observe(took time.Duration, err error) {
 	c.duration.Observe(took.Seconds())
-	if err == nil {
-		return
-	}
-	var answered *group.MachineError
-	if !errors.As(err, &answered) {
+	if err != nil && !isAnswer(err) {
 		c.failed.Inc()
 	}
+}
+
+// mistakes are the errors with which a healthy fleet answers a wrong call.
+var mistakes = []error{
+	group.ErrNoGroup, group.ErrNoMember, group.ErrWrongType, group.ErrUnknownOperation, group.ErrInvalidArgument, group.ErrCommandTooLarge,
+}
+
+// isAnswer reports whether an error comes from the group's own code or from a mistake of the caller. A call that ran out of time has no answer,
+// whatever its last attempt was told.
+func isAnswer(err error) bool {
+	var own *group.MachineError
+	return errors.As(err, &own) ||
+		!errors.Is(err, context.DeadlineExceeded) && slices.ContainsFunc(mistakes, func(mistake error) bool { return errors.Is(err, mistake) })
 }
 
 func (m *metrics) collectors() []prometheus.Collector {

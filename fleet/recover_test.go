@@ -327,7 +327,7 @@ func TestAnArchiveIsRestoredFromOneMember(t *testing.T) {
 	eventually(t, "the status says what to do", func() bool {
 		s, err := left.Status(t.Context())
 		return err == nil && slices.ContainsFunc(s.Problems, func(p view.Problem) bool {
-			return p.Kind == "archive_at_risk" && p.Command == "fleetctl group add g --restore" && strings.HasPrefix(p.Reason, "2 of the 3 nodes")
+			return p.Kind == "archive_at_risk" && p.Command == "fleetctl group add --restore g" && strings.HasPrefix(p.Reason, "2 of the 3 nodes")
 		})
 	})
 	if err := left.AddConsensusGroup(t.Context(), "g", 1, heapType, fleet.Restore()); err != nil {

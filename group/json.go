@@ -12,7 +12,9 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/codec"
+	"github.com/raftfleet/raftfleet/internal/jsoninput"
 	"github.com/raftfleet/raftfleet/internal/jsonschema"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // OperationInfo describes an operation.
@@ -67,7 +69,8 @@ func Operations(t Type) []OperationInfo {
 }
 
 // CallJSON calls the operation named op with an argument in JSON, and returns the result in JSON. The rules are those of
-// encoding/json; integers are exact to 64 bits. An empty body is the zero argument. Unknown fields are refused.
+// encoding/json; integers are exact to 64 bits, and may be written as 60000.0 or 6e4. An empty body is the zero argument. The body is
+// UTF-8 or UTF-16, with or without a byte order mark. Other encodings, halves of surrogate pairs and unknown fields are refused.
 //
 // The error is [ErrNoJSON] for a type without operations, [ErrUnknownOperation] if it has no such command, or query, and
 // [ErrInvalidArgument] if the body does not fit. Nothing is sent then. Other errors are those of [Operation.Call].
@@ -129,6 +132,11 @@ func choice(all []OperationInfo) string {
 }
 
 func (o *Operation[S, A, R]) argumentFromJSON(body []byte) ([]byte, error) {
+	body, err := jsoninput.Clean(body)
+	if err != nil {
+		return nil, fmt.Errorf("%w: JSON: %w", ErrInvalidArgument, err)
+	}
+	defer jsoninput.Admit(body)()
 	var arg A
 	if err := decodeJSON(body, &arg); err != nil {
 		return nil, err
@@ -157,6 +165,9 @@ func toJSON[T any](c *codec.Codec, encoded []byte) ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
+// maxQuoted is how many bytes of a value an error repeats.
+const maxQuoted = 100
+
 // decodeJSON reads exactly one value into v.
 func decodeJSON[A any](body []byte, v *A) error {
 	if len(bytes.TrimSpace(body)) == 0 {
@@ -166,6 +177,10 @@ func decodeJSON[A any](body []byte, v *A) error {
 	dec.DisallowUnknownFields()
 	dec.UseNumber()
 	err := dec.Decode(v)
+	if again, ok := jsoninput.WithIntegers(body, reflect.TypeFor[A](), err); ok {
+		*v = *new(A)
+		return decodeJSON(again, v)
+	}
 	offset, problem := dec.InputOffset(), ""
 	var syntax *json.SyntaxError
 	var mismatch *json.UnmarshalTypeError
@@ -178,14 +193,14 @@ func decodeJSON[A any](body []byte, v *A) error {
 	case errors.As(err, &syntax):
 		offset, problem = syntax.Offset, err.Error()
 	case errors.As(err, &mismatch):
-		offset, problem = mismatch.Offset, fmt.Sprintf("found %s, which is not %s", mismatch.Value, describeJSON(mismatch.Type))
+		offset, problem = mismatch.Offset, fmt.Sprintf("found %s, which is not %s", quote.Short(mismatch.Value, maxQuoted), describeJSON(mismatch.Type))
 		if mismatch.Field != "" {
 			problem = fmt.Sprintf("field %q: %s", mismatch.Field, problem)
 		}
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		offset, problem = int64(len(body)), "it ends too early"
 	default:
-		problem = strings.TrimPrefix(err.Error(), "json: ")
+		problem = quote.Short(strings.TrimPrefix(err.Error(), "json: "), 2*maxQuoted)
 	}
 	before := body[:max(0, min(offset, int64(len(body))))]
 	line := 1 + bytes.Count(before, []byte("\n"))

@@ -1,17 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
 const (
@@ -62,7 +64,8 @@ func (a *app) client() (*admin.Client, error) {
 	if addr == "" {
 		addr = admin.DefaultAddr
 	}
-	o := admin.ClientOptions{Token: a.env("FLEET_TOKEN")}
+	var err error
+	o := admin.ClientOptions{Token: strings.TrimSpace(a.env("FLEET_TOKEN"))}
 	if a.tokenFile == "" && o.Token == "" {
 		a.tokenFile = a.env("FLEET_TOKEN_FILE")
 	}
@@ -70,21 +73,46 @@ func (a *app) client() (*admin.Client, error) {
 		a.ca = a.env("FLEET_CA")
 	}
 	if a.tokenFile != "" {
-		b, err := os.ReadFile(a.tokenFile)
-		if err != nil {
-			return nil, usagef("give a file that can be read", "--token-file: %v", err)
-		}
-		first, _, _ := strings.Cut(strings.TrimSpace(string(b)), "\n") // the file of a node may have more
-		if o.Token = strings.TrimSpace(first); strings.ContainsAny(o.Token, " \t") {
-			return nil, usagef("write your own token into its first line, without name and role", "--token-file: %s begins with more than one word", a.tokenFile)
+		if o.Token, err = readToken(a.tokenFile); err != nil {
+			return nil, err
 		}
 	}
-	var err error
 	if o.TLS, err = a.tls(strings.HasPrefix(addr, "https://")); err != nil {
 		return nil, err
 	}
 	a.connected, err = admin.NewClient(addr, o)
 	return a.connected, err
+}
+
+// readToken returns the first line of a file that is no comment. The file of a node may have more.
+func readToken(file string) (string, error) {
+	text, err := textfile.Read(file)
+	if err != nil {
+		return "", usagef("give a file that can be read", "--token-file: %v", err)
+	}
+	for line := range strings.Lines(string(text)) {
+		if textfile.Skips(line) {
+			continue
+		}
+		if words := strings.Fields(line); len(words) == 1 {
+			return words[0], nil
+		}
+		return "", usagef("write your own token into its first line, without name and role", "--token-file: %s begins with more than one word", file)
+	}
+	if words := strings.Fields(string(text)); len(words) == 1 {
+		return words[0], nil // a token with a name and a role may begin with #
+	}
+	return "", nil
+}
+
+// readKeyPair reads a certificate and its key.
+func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	certificate, certErr := textfile.Read(certFile)
+	key, keyErr := textfile.Read(keyFile)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(certificate, key)
 }
 
 func (a *app) tls(wanted bool) (*tls.Config, error) {
@@ -93,7 +121,7 @@ func (a *app) tls(wanted bool) (*tls.Config, error) {
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if a.ca != "" {
-		b, err := os.ReadFile(a.ca)
+		b, err := textfile.Read(a.ca)
 		if err != nil {
 			return nil, usagef("give a file that can be read", "--ca: %v", err)
 		}
@@ -103,7 +131,7 @@ func (a *app) tls(wanted bool) (*tls.Config, error) {
 		}
 	}
 	if a.cert != "" {
-		pair, err := tls.LoadX509KeyPair(a.cert, a.key)
+		pair, err := readKeyPair(a.cert, a.key)
 		if err != nil {
 			return nil, usagef("give PEM files that belong together", "--cert, --key: %v", err)
 		}
@@ -152,6 +180,6 @@ func (a *app) say(done map[string]any, format string, args ...any) error {
 	if a.json() {
 		return a.printJSON(done)
 	}
-	_, err := fmt.Fprintln(a.out, oneLine(fmt.Sprintf(format, args...)))
+	_, err := fmt.Fprintln(a.out, quote.Line(fmt.Sprintf(format, args...)))
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/backup"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // selectionFlags adds the flags that select groups.
@@ -164,7 +165,7 @@ func (a *app) reportBackup(to io.Writer, file string, made *view.Backup) error {
 	} else {
 		text := fmt.Sprintf("backup %s has %s with %s", made.ID, plural(made.Groups, "group"), byteSize(made.Bytes))
 		if file != "-" {
-			text += ": " + file
+			text += ": " + quote.Line(file)
 		}
 		if made.Base != "" {
 			text += fmt.Sprintf("\n%s did not change since backup %s: keep it too", plural(made.Unchanged, "group"), made.Base)

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newBackupInspect(a *app) *cobra.Command {
@@ -45,9 +46,9 @@ func newBackupInspect(a *app) *cobra.Command {
 			if a.json() {
 				return a.printJSON(map[string]any{"backup": backup.Describe(head, entries), "groups": shown})
 			}
-			fmt.Fprintf(a.errs, "backup %s of %s, written by node %s of fleet %s\n", head.ID, moment(head.Created), head.Node, head.Fleet)
+			fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("backup %s of %s, written by node %s of fleet %s", head.ID, moment(head.Created), head.Node, head.Fleet)))
 			if head.Base != nil {
-				fmt.Fprintf(a.errs, "based on backup %s of %s\n", head.Base.ID, moment(head.Base.Created))
+				fmt.Fprintf(a.errs, "based on backup %s of %s\n", quote.Line(head.Base.ID), moment(head.Base.Created))
 			}
 			g := &grid{header: []string{"NAME", "TYPE", "GROUP ID", "INDEX", "BYTES", "PLACE", "KEPT", "ERROR"}, spare: true}
 			for _, e := range shown {
@@ -81,7 +82,7 @@ func newBackupVerify(a *app) *cobra.Command {
 					return err
 				}
 			} else {
-				fmt.Fprintf(a.out, "%s can be restored from %s\n", plural(found.Groups, "group"), strings.Join(files, " and "))
+				fmt.Fprintf(a.out, "%s can be restored from %s\n", plural(found.Groups, "group"), quote.Line(strings.Join(files, " and ")))
 			}
 			return flaws(&found, "use another backup for them, or restore the others with --partial")
 		},
@@ -151,7 +152,7 @@ func newBackupRestore(a *app) *cobra.Command {
 				return err
 			}
 			if found.Groups == 0 && !o.All() {
-				return failure("the backup has no such group", "see fleetctl backup inspect "+files[0], admin.KindNotFound)
+				return failure("the backup has no such group", "see fleetctl backup inspect "+quote.Operand(files[0]), admin.KindNotFound)
 			}
 			all, err := backup.Open(files)
 			if err != nil {

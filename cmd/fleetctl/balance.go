@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newBalance(a *app) *cobra.Command {
@@ -27,7 +28,7 @@ func (a *app) headline(state, sentence string) error {
 			state = a.paint(state)
 		}
 	}
-	_, err := fmt.Fprintf(a.out, "%s%s%s\n", state, between, oneLine(sentence))
+	_, err := fmt.Fprintf(a.out, "%s%s%s\n", state, between, quote.Line(sentence))
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // byFlag adds the flag that names the operator.
@@ -30,7 +31,7 @@ func (a *app) operator() string {
 		}
 	}
 	host, _ := os.Hostname() // without one, the name alone
-	return strings.Trim(oneLine(name+"@"+host), "@ ")
+	return strings.Trim(quote.Line(name+"@"+host), "@ ")
 }
 
 func newBalancePause(a *app) *cobra.Command {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newBalanceWhatIf(a *app) *cobra.Command {
@@ -249,7 +250,7 @@ func (a *app) printNames(header string, names []string, maxLines, total int) err
 	g := &grid{header: []string{header}}
 	line := ""
 	for i, name := range names {
-		if name = oneLine(name); i+1 < len(names) {
+		if name = quote.Line(name); i+1 < len(names) {
 			name += ","
 		}
 		if line != "" && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(name) > namesWidth {

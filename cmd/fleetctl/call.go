@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/jsoninput"
+	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
 func newCall(a *app) *cobra.Command {
@@ -43,26 +46,26 @@ const quoteJSON = `quote it for the shell, as in '{"key":"a"}' or '"text"'`
 
 // argument returns the third argument. If it is "-", it is read from stdin.
 func (a *app) argument(args []string) ([]byte, error) {
-	switch {
-	case len(args) < 3:
+	if len(args) < 3 {
 		return nil, nil
-	case args[2] != "-":
-		if err := json.Unmarshal([]byte(args[2]), new(json.RawMessage)); err != nil {
-			return nil, usagef(quoteJSON, "the argument is not JSON: %v", err)
+	}
+	b, what, remedy := []byte(args[2]), "the argument", quoteJSON
+	var err error
+	if args[2] == "-" {
+		what, remedy = "what stdin says", "send one JSON value"
+		if b, err = textfile.ReadAll(a.in, "stdin", admin.MaxBodyBytes); err != nil {
+			return nil, usagef(remedy, "%v", err)
 		}
-		return []byte(args[2]), nil
-	}
-	b, err := io.ReadAll(io.LimitReader(a.in, admin.MaxBodyBytes+1))
-	if err != nil {
-		return nil, fmt.Errorf("read the argument from stdin: %w", err)
-	}
-	if len(bytes.TrimSpace(b)) == 0 {
-		return nil, usagef("send JSON, or leave out the - for an operation without an argument", "stdin is empty")
-	}
-	if len(b) <= admin.MaxBodyBytes { // the client refuses a longer one
-		if err := json.Unmarshal(b, new(json.RawMessage)); err != nil {
-			return nil, usagef("send one JSON value", "what stdin says is not JSON: %v", err)
+		if len(bytes.TrimSpace(b)) == 0 {
+			return nil, usagef("send JSON, or leave out the - for an operation without an argument", "stdin is empty")
 		}
+	}
+	if b, err = jsoninput.Clean(b); err != nil {
+		return nil, usagef("use UTF-8", "%s is not JSON: %v", what, err)
+	}
+	var syntax *json.SyntaxError
+	if err := json.Unmarshal(b, new(json.RawMessage)); errors.As(err, &syntax) {
+		return nil, usagef(remedy, "%s is not JSON: %v (%s)", what, err, textfile.Place(b, max(0, int(syntax.Offset)-1)))
 	}
 	return b, nil
 }
@@ -76,7 +79,7 @@ func (a *app) operate(ctx context.Context, args []string, do func(ctx context.Co
 	return a.request(ctx, func(ctx context.Context, c *admin.Client) error {
 		b, err := do(ctx, c, argument)
 		if err == nil {
-			_, err = fmt.Fprintf(a.out, "%s\n", bytes.TrimSpace(b))
+			_, err = fmt.Fprintf(a.out, "%s\n", quote.JSON(bytes.TrimSpace(b)))
 		}
 		return err
 	})

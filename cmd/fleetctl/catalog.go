@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // catalogName confirms a recovery of the catalog.
@@ -105,6 +106,9 @@ func (a *app) printRecovery(p *view.CatalogRecovery) error {
 			names += fmt.Sprintf(" and %d more", n-10)
 		}
 		lines = append(lines, fmt.Sprintf("%d groups have lost their majority too: %s. Recover them afterwards: fleetctl group recover --all", n, names))
+	}
+	for i := range lines {
+		lines[i] = quote.Line(lines[i])
 	}
 	_, err := fmt.Fprintln(a.out, strings.Join(lines, "\n"))
 	return err

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/internal/credentials"
+	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
 const (
@@ -99,7 +100,7 @@ func certifiedNode(dir, arg string) (issued, error) {
 	}
 	if has {
 		n.Hosts = strings.Split(hosts, ",")
-	} else if old, err := tls.LoadX509KeyPair(filepath.Join(n.Dir, "node.pem"), filepath.Join(n.Dir, "node.key")); err == nil {
+	} else if old, err := readKeyPair(filepath.Join(n.Dir, "node.pem"), filepath.Join(n.Dir, "node.key")); err == nil {
 		n.Hosts = slices.DeleteFunc(slices.Clone(old.Leaf.DNSNames), func(host string) bool { return host == name })
 		for _, ip := range old.Leaf.IPAddresses {
 			n.Hosts = append(n.Hosts, ip.String())
@@ -156,7 +157,7 @@ func makeSecrets(dir string, nodes []issued, until time.Time) error {
 // openAuthority returns the authority in a folder, and the text of ca.pem. It makes the authority if there is none.
 func openAuthority(dir string) (*credentials.Authority, []byte, error) {
 	certFile, keyFile := filepath.Join(dir, "ca.pem"), filepath.Join(dir, "ca.key")
-	key, err := os.ReadFile(keyFile)
+	key, err := textfile.Read(keyFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(certFile); err == nil {
 			return nil, nil, failure(fmt.Sprintf("%s exists, and its key %s does not", certFile, keyFile), "bring the key back, or use a new folder", "")
@@ -170,7 +171,7 @@ func openAuthority(dir string) (*credentials.Authority, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	certificate, err := os.ReadFile(certFile)
+	certificate, err := textfile.Read(certFile)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -183,7 +184,7 @@ func openAuthority(dir string) (*credentials.Authority, []byte, error) {
 
 // openSecret returns the contents of a file. If there is none, it writes 32 random bytes in base64.
 func openSecret(path string) ([]byte, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return text, err
 	}

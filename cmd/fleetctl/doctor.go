@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // check is the result of one check.
@@ -188,7 +189,7 @@ func (d *diagnosis) examineFleet(s *view.Status) []view.Problem {
 			c.Detail += ", and gossip does not hear it"
 		}
 		if !c.OK && c.Remedy == "" {
-			c.Remedy = "start it again, or say that it will not return: fleetctl node forget " + n.Name
+			c.Remedy = "start it again, or say that it will not return: fleetctl node forget " + quote.Operand(n.Name)
 		}
 		d.Checks = append(d.Checks, c)
 	}
@@ -221,7 +222,7 @@ func summary(s *view.Status) string {
 // printDiagnosis prints one line if nothing is wrong. Otherwise it prints the checks, on a terminal only those that failed.
 func (a *app) printDiagnosis(d *diagnosis) error {
 	if d.Healthy {
-		_, err := fmt.Fprintln(a.out, oneLine(d.Summary))
+		_, err := fmt.Fprintln(a.out, quote.Line(d.Summary))
 		return err
 	}
 	g := &grid{header: []string{"CHECK", "RESULT", "DETAIL", "REMEDY"}}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newNodeDrain(a *app) *cobra.Command {
@@ -69,7 +70,7 @@ func newNodeDrain(a *app) *cobra.Command {
 // notePause warns if moves are paused, since then no member leaves.
 func (a *app) notePause(ctx context.Context) {
 	if b, err := a.balance(ctx); err == nil && b.Pause != nil {
-		fmt.Fprintln(a.errs, oneLine("note: moves are "+pausedBy(b.Pause)+"; its members stay until fleetctl balance resume"))
+		fmt.Fprintln(a.errs, quote.Line("note: moves are "+pausedBy(b.Pause)+"; its members stay until fleetctl balance resume"))
 	}
 }
 
@@ -109,7 +110,7 @@ func (a *app) awaitDrain(ctx context.Context, node string, limit time.Duration) 
 		if blocked = counted(blocked, allBlocked(&now)); blocked > blockedChecks {
 			return false, failure(
 				fmt.Sprintf("the drain of node %s cannot end: %s still on it; blocked: %s", node, areStill(p.Members), strings.Join(p.Blocked, "; ")),
-				"end what blocks them: resume moves, bring nodes back or start another one; or take the drain back with fleetctl node undrain "+node, admin.KindUnhealthy)
+				"end what blocks them: resume moves, bring nodes back or start another one; or take the drain back with fleetctl node undrain "+quote.Operand(node), admin.KindUnhealthy)
 		}
 		return false, nil
 	}, func() error {
@@ -121,7 +122,7 @@ func (a *app) awaitDrain(ctx context.Context, node string, limit time.Duration) 
 		if why := slices.Concat(p.Blocked, p.Later); len(why) > 0 {
 			text += "; blocked: " + strings.Join(why, "; ")
 		}
-		return failure(text, "see what is blocked, or take it back with fleetctl node undrain "+node, admin.KindUnhealthy)
+		return failure(text, "see what is blocked, or take it back with fleetctl node undrain "+quote.Operand(node), admin.KindUnhealthy)
 	})
 	return p, err
 }

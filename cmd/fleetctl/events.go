@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newEvents(a *app) *cobra.Command {
@@ -72,7 +73,7 @@ func (a *app) printEvent(e *view.Event) error {
 	if a.json() {
 		b, err := json.Marshal(e)
 		if err == nil {
-			_, err = fmt.Fprintf(a.out, "%s\n", b)
+			_, err = fmt.Fprintf(a.out, "%s\n", quote.JSON(b))
 		}
 		return err
 	}
@@ -80,6 +81,6 @@ func (a *app) printEvent(e *view.Event) error {
 	if a.outTerminal {
 		format = "%6d  %s  %-16s %-12s %-16s %s\n"
 	}
-	_, err := fmt.Fprintf(a.out, format, e.Seq, moment(e.Time), oneLine(e.Kind), oneLine(e.Node), oneLine(e.Group), oneLine(e.Detail))
+	_, err := fmt.Fprintf(a.out, format, e.Seq, moment(e.Time), quote.Line(e.Kind), quote.Line(e.Node), quote.Line(e.Group), quote.Line(e.Detail))
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/cli"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // The exit codes.
@@ -67,14 +68,14 @@ func (a *app) report(ctx context.Context, err error) int {
 		fmt.Fprintln(a.errs, "fleetctl: interrupted")
 		return exitInterrupted
 	}
-	fmt.Fprintf(a.errs, "fleetctl: %s\n", inWords(oneLine(err.Error())))
+	fmt.Fprintf(a.errs, "fleetctl: %s\n", inWords(quote.Line(err.Error())))
 	remedy := admin.RemedyOf(err)
 	var e *admin.Error
 	if errors.As(err, &e) && e.CommandID != "" {
 		remedy = "repeat it with --command-id " + e.CommandID + ": it is applied once"
 	}
 	if remedy != "" {
-		fmt.Fprintf(a.errs, "  try: %s\n", inWords(oneLine(remedy)))
+		fmt.Fprintf(a.errs, "  try: %s\n", inWords(quote.Line(remedy)))
 	}
 	switch code, known := exits[admin.KindOf(err)]; {
 	case interrupted:

@@ -52,7 +52,7 @@ func FuzzCommandLine(f *testing.F) {
 		a := &app{in: strings.NewReader(""), out: &out, errs: &errs, env: func(string) string { return "" }}
 		root := newRoot(a)
 		disarm(root)
-		root.SetArgs(negativeLast(args))
+		root.SetArgs(negativeLast(root, args))
 		root.SetOut(&out)
 		root.SetErr(&errs)
 		code := a.report(context.Background(), root.ExecuteContext(context.Background()))

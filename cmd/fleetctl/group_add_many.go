@@ -1,14 +1,10 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"os"
 	"slices"
-	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
@@ -51,35 +47,4 @@ func (a *app) addGroups(ctx context.Context, from, typeName string, replicas int
 		existed = fmt.Sprintf("; %d existed", len(names)-added)
 	}
 	return a.say(map[string]any{"done": "add", "groups": added}, "%s added%s", plural(added, "group"), existed)
-}
-
-// readNames reads a name from each line of a file, or of stdin for "-".
-func (a *app) readNames(from string) ([]string, error) {
-	in := a.in
-	if from != "-" {
-		f, err := os.Open(from)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		in = f
-	}
-	var names []string
-	r := bufio.NewReader(in)
-	for {
-		line, err := r.ReadString('\n')
-		if name := strings.TrimRight(line, "\r\n"); name != "" {
-			names = append(names, name)
-		}
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read the names of groups: %w", err)
-		}
-	}
-	if len(names) == 0 {
-		return nil, usagef("write one name a line", "%s has no names", from)
-	}
-	return names, nil
 }

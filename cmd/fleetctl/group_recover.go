@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newGroupRecover(a *app) *cobra.Command {
@@ -58,9 +59,9 @@ func (a *app) confirmRecovery(ctx context.Context, confirm, word, what string) e
 	case word:
 		return nil
 	case "":
-		return a.proceedByName(ctx, "--confirm "+word, what, word)
+		return a.proceedByName(ctx, "--confirm "+quote.Shell(word), what, word)
 	}
-	return usagef("use --confirm "+word, "--confirm is %q instead of %q", confirm, word)
+	return usagef("use --confirm "+quote.Shell(word), "--confirm is %q instead of %q", confirm, word)
 }
 
 // recoverGroups recovers all groups that have no leader. One that is refused does not keep the others from it.

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newGroupScale(a *app) *cobra.Command {
@@ -179,7 +180,7 @@ func (a *app) changeSelected(cmd *cobra.Command, args []string, s *selection, ve
 		return err
 	}
 	if x, err := ask(ctx, a, question.Explain, question.About{Group: groups[0]}); err == nil && x.Unmet != "" {
-		fmt.Fprintln(a.errs, oneLine("note: "+x.Unmet+"; members stay where they are until there are nodes for them"))
+		fmt.Fprintln(a.errs, quote.Line("note: "+x.Unmet+"; members stay where they are until there are nodes for them"))
 	}
 	return a.say(done, "%s will have %s; to wait for that: fleetctl balance status --wait", what, change)
 }

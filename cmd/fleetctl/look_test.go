@@ -84,7 +84,7 @@ func TestTextOfTheFleetDoesNotCommandTheTerminal(t *testing.T) {
 	s := newStand(t)
 	s.node.Do(func(n *admintest.Node) { n.EventLog[0].Detail = "a\tb\n\x1b[2Jc\u202e" })
 	for _, args := range [][]string{{"events"}, {"events", "--after", "0"}} {
-		if out := s.ok(args...); !strings.Contains(out, "a b  [2Jc \n") {
+		if out := s.ok(args...); !strings.Contains(out, "a b \\x1b[2Jc\\u202e\n") {
 			t.Errorf("%q", out)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newNodeCheck(a *app) *cobra.Command {
@@ -30,7 +31,7 @@ func newNodeCheck(a *app) *cobra.Command {
 			err = a.printCheck(&c)
 			if c.Critical {
 				err = failure(fmt.Sprintf("%s would lose their quorum without node %s", plural(c.AtRisk, "group"), c.Node),
-					"bring back what is gone, or move them away: fleetctl node drain "+c.Node, admin.KindUnhealthy)
+					"bring back what is gone, or move them away: fleetctl node drain "+quote.Operand(c.Node), admin.KindUnhealthy)
 			}
 			return err
 		},

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newNodeWait(a *app) *cobra.Command {
@@ -62,7 +63,7 @@ func (a *app) awaitNode(ctx context.Context, node string, limit time.Duration) (
 		a.progress(fmt.Sprintf("waiting for node %s: %s", node, waits))
 		return waits == "", nil
 	}, func() error {
-		return failure(fmt.Sprintf("node %s does not serve after %s: %s", node, limit, waits), "see fleetctl node show "+node+" and fleetctl doctor", admin.KindUnhealthy)
+		return failure(fmt.Sprintf("node %s does not serve after %s: %s", node, limit, waits), "see fleetctl node show "+quote.Operand(node)+" and fleetctl doctor", admin.KindUnhealthy)
 	})
 	return d, err
 }

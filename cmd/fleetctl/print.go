@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -10,12 +11,14 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
+
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // progress shows a line that the next call replaces. An empty line removes it.
 func (a *app) progress(line string) {
 	if a.errTerminal {
-		fmt.Fprint(a.errs, "\r\x1b[2K"+oneLine(line))
+		fmt.Fprint(a.errs, "\r\x1b[2K"+quote.Line(line))
 	}
 }
 
@@ -62,7 +65,7 @@ func (g *grid) withoutEmptyColumns() *grid {
 func (g *grid) add(cells ...any) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
-		row[i] = oneLine(fmt.Sprint(c))
+		row[i] = quote.Line(fmt.Sprint(c))
 	}
 	g.rows = append(g.rows, row)
 }
@@ -195,10 +198,15 @@ func (a *app) paint(s string) string {
 }
 
 func (a *app) printJSON(v any) error {
-	e := json.NewEncoder(a.out)
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
-	return e.Encode(v)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+	_, err := a.out.Write(quote.JSON(b.Bytes()))
+	return err
 }
 
 // printJSONPages prints a list like printJSON, but each page when it arrives. After an error the array has no end, so that no program takes it

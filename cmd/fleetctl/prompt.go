@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // On a terminal, a change asks for confirmation. Elsewhere, a change that can lose data needs a flag.
@@ -54,7 +56,7 @@ func (a *app) proceedByName(ctx context.Context, flag, sentence, name string) er
 
 // prompt reads one line, or ends with the context.
 func (a *app) prompt(ctx context.Context, text string) (string, error) {
-	fmt.Fprint(a.errs, oneLine(text))
+	fmt.Fprint(a.errs, quote.Line(text))
 	type line struct {
 		text string
 		err  error

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
 )
@@ -16,25 +17,48 @@ func execute(ctx context.Context, a *app, args []string) int {
 	defer a.close()
 	a.out = &output{Writer: a.out}
 	root := newRoot(a)
-	root.SetArgs(negativeLast(args))
+	root.SetArgs(negativeLast(root, args))
 	root.SetIn(a.in)
 	root.SetOut(a.out)
 	root.SetErr(a.errs)
 	return a.report(ctx, root.ExecuteContext(ctx))
 }
 
-// negativeLast makes `call orders add -1` work. It moves the negative number to the end, after --, so that it is not
-// taken for a flag.
-func negativeLast(args []string) []string {
-	for i, arg := range args {
-		if arg == "--" {
-			break
-		}
-		if len(arg) > 1 && arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9' {
-			return slices.Concat(args[:i], args[i+1:], []string{"--", arg})
+// negativeLast makes `call orders add -1` work. It moves a negative number and the arguments after it behind --, in their order, so that the
+// number is not taken for a flag. The value of a flag stays where it is.
+func negativeLast(root *cobra.Command, args []string) []string {
+	cmd, _, err := root.Find(args)
+	if err != nil {
+		return args
+	}
+	valued := make(map[string]bool) // the flags that take the next argument
+	for _, flags := range []*pflag.FlagSet{cmd.Flags(), root.PersistentFlags()} {
+		flags.VisitAll(func(f *pflag.Flag) {
+			valued["--"+f.Name], valued["-"+f.Shorthand] = f.NoOptDefVal == "", f.NoOptDefVal == ""
+		})
+	}
+	var front, last []string
+	for i := 0; i < len(args); i++ {
+		arg := args[i]
+		dashed := len(arg) > 1 && arg[0] == '-'
+		switch {
+		case arg == "--":
+			last, i = append(last, args[i+1:]...), len(args)
+		case dashed && arg[1] >= '0' && arg[1] <= '9', !dashed && last != nil:
+			last = append(last, arg)
+		case dashed && valued[arg]:
+			if i++; i == len(args) {
+				return append(front, arg) // it is an error, and must not take -- for its value
+			}
+			front = append(front, arg, args[i])
+		default:
+			front = append(front, arg)
 		}
 	}
-	return args
+	if last == nil {
+		return args
+	}
+	return slices.Concat(front, []string{"--"}, last)
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -53,7 +77,11 @@ func newRoot(a *app) *cobra.Command {
 		PersistentPreRunE: func(*cobra.Command, []string) error { return a.checkFlags() },
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return usagef("see "+cmd.CommandPath()+" --help", "%v", err)
+		remedy := "see " + cmd.CommandPath() + " --help"
+		if strings.HasPrefix(err.Error(), "unknown shorthand flag") && cmd.Use != cmd.Name() { // it takes arguments
+			remedy += "; for a name that begins with -, write the flags first, then -- and the name"
+		}
+		return usagef(remedy, "%v", err)
 	})
 	f := root.PersistentFlags()
 	f.StringVar(&a.addr, "addr", "", "admin address of a node (default $FLEET_ADDR or "+admin.DefaultAddr+")")

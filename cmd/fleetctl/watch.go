@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newWatch(a *app) *cobra.Command {
@@ -61,7 +62,7 @@ func (w *watch) follow(ctx context.Context, o admin.Operation) error {
 			return err
 		case string(result) != w.printed:
 			w.printed = string(result)
-			if _, err := fmt.Fprintln(w.out, w.printed); err != nil {
+			if _, err := fmt.Fprintf(w.out, "%s\n", quote.JSON(result)); err != nil {
 				return err
 			}
 		}
@@ -91,5 +92,5 @@ func (w *watch) retry(ctx context.Context, err error) bool {
 }
 
 func (w *watch) warn(err error) {
-	fmt.Fprintf(w.errs, "fleetctl: %s\n", inWords(oneLine(err.Error())))
+	fmt.Fprintf(w.errs, "fleetctl: %s\n", inWords(quote.Line(err.Error())))
 }

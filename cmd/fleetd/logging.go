@@ -10,6 +10,9 @@ import (
 
 	"github.com/rs/zerolog"
 	"golang.org/x/term"
+
+	"github.com/raftfleet/raftfleet/internal/logtext"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // newLogger logs to w, in color if w is a terminal and NO_COLOR is not set.
@@ -20,7 +23,7 @@ func newLogger(w io.Writer, level logLevel, format logFormat) *slog.Logger {
 		w = zerolog.ConsoleWriter{Out: w, NoColor: !color, TimeFormat: "15:04:05.000"}
 	}
 	zerolog.TimeFieldFormat = time.RFC3339Nano
-	h := leveled{zerolog.NewSlogHandler(zerolog.New(w).With().Timestamp().Logger()), new(slog.LevelVar)}
+	h := leveled{logtext.Handler(zerolog.NewSlogHandler(zerolog.New(w).With().Timestamp().Logger())), new(slog.LevelVar)}
 	h.level.Set(slog.Level(level))
 	return slog.New(h)
 }
@@ -49,7 +52,7 @@ func setLevel(log *slog.Logger, level logLevel) {
 // oneLine returns the text of an error on one line, with flags in place of configuration fields.
 func oneLine(err error) string {
 	text := strings.ReplaceAll(strings.TrimSpace(err.Error()), "\n", "; ")
-	return inFlags.Replace(strings.TrimPrefix(text, "fleet: "))
+	return quote.Line(inFlags.Replace(strings.TrimPrefix(text, "fleet: ")))
 }
 
 // inFlags replaces fields of fleet.Config by the flags that set them.

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/pflag"
@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/builtin"
 	"github.com/raftfleet/raftfleet/internal/credentials"
+	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
 // settings configure a node. Each is a flag, an environment variable and a key of the configuration file. A flag overrides
@@ -159,9 +160,12 @@ func replace(f *pflag.Flag, value string) error {
 
 // readFile reads the configuration file. An unknown key is an error, since it may be misspelled.
 func (s *settings) readFile(name string) error {
-	b, err := os.ReadFile(name)
+	b, err := textfile.Read(name)
 	if err != nil {
 		return fmt.Errorf("configuration file: %w: check --config", err)
+	}
+	if err := textfile.Check(b); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	err = toml.NewDecoder(strings.NewReader(string(b))).DisallowUnknownFields().Decode(s)
 	var unknown *toml.StrictMissingError
@@ -226,7 +230,7 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		if err != nil {
 			return c, usageError{fmt.Errorf("admin token: %w: check --admin-token-file", err)}
 		}
-		c.AdminToken = strings.TrimSpace(string(token))
+		c.AdminToken = strings.TrimRightFunc(string(token), unicode.IsSpace) // errors count the empty lines at the start
 		if c.AdminToken == "" {
 			return c, usageError{fmt.Errorf("the admin token in %s is empty: write one line into it", s.AdminTokenFile)}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/credentials"
+	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
 // gossipKeys reads keys in base64, one on each line. The first one encrypts.
@@ -19,11 +20,10 @@ func gossipKeys(file string) ([][]byte, error) {
 	}
 	var keys [][]byte
 	for i, line := range strings.Split(string(text), "\n") {
-		line = strings.TrimSpace(line)
-		if line == "" || strings.HasPrefix(line, "#") {
+		if textfile.Skips(line) {
 			continue
 		}
-		key, err := base64.StdEncoding.DecodeString(line)
+		key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(line))
 		if err != nil || len(key) != 16 && len(key) != 24 && len(key) != 32 {
 			return nil, fmt.Errorf("line %d of %s is not a key: want 16, 24 or 32 bytes in base64; make one with `head -c 32 /dev/urandom | base64`", i+1, file)
 		}

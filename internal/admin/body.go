@@ -40,16 +40,16 @@ func (a *arriving) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// read reads a body of at most MaxBodyBytes. The caller calls release when the request is done. If it refuses a body, it reads and drops a
+// read reads a body of at most limit bytes. The caller calls release when the request is done. If it refuses a body, it reads and drops a
 // part of the rest, since closing the connection while the caller still sends would reset it, and the caller would not get the error.
-func (b *bodies) read(r *http.Request) (body []byte, release func(), err error) {
-	if r.ContentLength > MaxBodyBytes {
+func (b *bodies) read(r *http.Request, limit int) (body []byte, release func(), err error) {
+	if r.ContentLength > int64(limit) {
 		io.CopyN(io.Discard, r.Body, 2*MaxBodyBytes)
-		return nil, func() {}, tooLarge()
+		return nil, func() {}, tooLarge(limit)
 	}
 	a := &arriving{Reader: r.Body, all: b}
 	release = func() { b.bytes.Add(-a.bytes) }
-	body, err = io.ReadAll(io.LimitReader(a, MaxBodyBytes+1))
+	body, err = io.ReadAll(io.LimitReader(a, int64(limit)+1))
 	switch {
 	case errors.Is(err, errNoRoom):
 		release()
@@ -57,9 +57,9 @@ func (b *bodies) read(r *http.Request) (body []byte, release func(), err error) 
 		return nil, func() {}, newError(KindOverloaded, "", "the node holds too many large requests already")
 	case err != nil:
 		err = newError(KindInvalid, "send the whole body, without long pauses", fmt.Sprintf("the body could not be read: %v", err))
-	case len(body) > MaxBodyBytes:
+	case len(body) > limit:
 		io.CopyN(io.Discard, r.Body, MaxBodyBytes)
-		err = tooLarge()
+		err = tooLarge(limit)
 	}
 	return body, release, err
 }

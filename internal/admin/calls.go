@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net/http"
@@ -34,9 +33,9 @@ func operationOf(r *http.Request, q *query) (o Operation, err error) {
 }
 
 // withBody adds the argument, which is the body of the request.
-func (o Operation) withBody(r *http.Request) (Operation, error) {
-	o.Argument = bytes.TrimSpace(bodyOf(r)) // white space alone is no argument
-	return o, checkJSON(o.Argument)
+func (o Operation) withBody(r *http.Request) (_ Operation, err error) {
+	o.Argument, err = argumentOf(bodyOf(r))
+	return o, err
 }
 
 func (s *Server) call(w http.ResponseWriter, r *http.Request) error {

@@ -154,8 +154,8 @@ func (c *Client) do(ctx context.Context, o request) ([]byte, error) {
 		target.WriteByte('?')
 		target.WriteString(o.query.Encode())
 	}
-	if len(o.body) > MaxBodyBytes {
-		return nil, tooLarge()
+	if limit := bodyLimit(o.route); len(o.body) > limit {
+		return nil, tooLarge(limit)
 	}
 	var sent atomic.Bool // the node may have received the request
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(true) }})

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"net/url"
 	"strconv"
 	"time"
@@ -13,9 +12,9 @@ import (
 
 // change requests a change of a node, a group or the fleet.
 func (c *Client) change(ctx context.Context, route, thing string, query url.Values, body any) error {
-	b, err := json.Marshal(body)
+	b, err := encode(body)
 	if err != nil {
-		return newError(KindInvalid, "", err.Error())
+		return err
 	}
 	_, err = c.do(ctx, request{route: route, thing: thing, query: query, body: b, changes: true})
 	return err
@@ -50,9 +49,9 @@ func (c *Client) AddGroupOn(ctx context.Context, name, typeName string, replicas
 // AddGroups adds groups that begin when they are first used, at most MaxGroupsChanged at a time. It returns how many are new. It is
 // safe to repeat. If some names belong to groups of other types, it adds the others and returns an error of KindExists.
 func (c *Client) AddGroups(ctx context.Context, names []string, typeName string, replicas int, p group.Placement) (added int, err error) {
-	body, err := json.Marshal(addGroupsBody{names, typeName, replicas, p})
+	body, err := encode(addGroupsBody{names, typeName, replicas, p})
 	if err != nil {
-		return 0, newError(KindInvalid, "", err.Error())
+		return 0, err
 	}
 	b, err := c.do(ctx, request{route: routeAddGroups, body: body, changes: true})
 	if err != nil {

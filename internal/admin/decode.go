@@ -8,28 +8,75 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
+
+	"github.com/raftfleet/raftfleet/internal/jsoninput"
+	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
-// MaxBodyBytes is the maximum size of the body of a request.
-const MaxBodyBytes = 8 << 20
+// The maximum sizes of bodies. Those for lists and settings have room for the most that their routes accept, with every character escaped.
+const (
+	// MaxBodyBytes is for the argument of a command or query.
+	MaxBodyBytes = 8 << 20
+	// maxListBytes is for routes that take a list of groups or nodes.
+	maxListBytes = 2 << 20
+	// maxSettingsBytes is for all other routes.
+	maxSettingsBytes = 256 << 10
+)
 
-func tooLarge() error {
-	return newError(KindInvalid, "send less at a time", fmt.Sprintf("the body is larger than %d bytes", MaxBodyBytes)).withStatus(http.StatusRequestEntityTooLarge)
+// maxQuoted is how many bytes of a caller's value an error repeats.
+const maxQuoted = 100
+
+// bodyLimit returns the maximum size of the body for a route.
+func bodyLimit(route string) int {
+	switch route {
+	case routeCall, routeQuery:
+		return MaxBodyBytes
+	case routeAddGroups, routeChangeGroups, string(question.WhatIf):
+		return maxListBytes
+	}
+	return maxSettingsBytes
+}
+
+func tooLarge(limit int) error {
+	return newError(KindInvalid, "send less at a time", fmt.Sprintf("the body is larger than %d bytes", limit)).withStatus(http.StatusRequestEntityTooLarge)
+}
+
+// cleanBody returns a body as UTF-8. It is empty if the body has only white space.
+func cleanBody(b []byte) ([]byte, error) {
+	b, err := jsoninput.Clean(b)
+	if err != nil {
+		return nil, newError(KindInvalid, "send JSON in UTF-8", "the body is not JSON: "+err.Error())
+	}
+	if len(bytes.TrimSpace(b)) == 0 {
+		return nil, nil
+	}
+	return b, nil
 }
 
 // decodeBody reads one JSON object into the struct that to points at. An empty
 // body is an empty object.
 func decodeBody(b []byte, to any) error {
-	if len(bytes.TrimSpace(b)) == 0 {
-		return nil
+	b, err := cleanBody(b)
+	if len(b) == 0 {
+		return err
+	}
+	if jsoninput.Values(b) > jsoninput.ManyValues {
+		return newError(KindInvalid, "send less at a time", fmt.Sprintf("the body has more than %d JSON values", jsoninput.ManyValues)).withStatus(http.StatusRequestEntityTooLarge)
 	}
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(to); err != nil {
+		if again, ok := jsoninput.WithIntegers(b, reflect.TypeOf(to), err); ok {
+			reflect.ValueOf(to).Elem().SetZero()
+			return decodeBody(again, to)
+		}
 		return malformed(b, err)
 	}
 	if _, err := d.Token(); err != io.EOF {
@@ -41,16 +88,13 @@ func decodeBody(b []byte, to any) error {
 // readJSON reads the body of a request into the struct that to points at.
 func readJSON(r *http.Request, to any) error { return decodeBody(bodyOf(r), to) }
 
-// checkJSON returns an error if a body is neither JSON nor empty.
-func checkJSON(b []byte) error {
-	if len(bytes.TrimSpace(b)) == 0 {
-		return nil
+// argumentOf returns the argument of an operation as JSON in UTF-8. White space alone is no argument.
+func argumentOf(b []byte) ([]byte, error) {
+	b, err := cleanBody(b)
+	if b = bytes.TrimSpace(b); len(b) == 0 || json.Valid(b) {
+		return b, err
 	}
-	var raw json.RawMessage
-	if err := json.Unmarshal(b, &raw); err != nil {
-		return malformed(b, err)
-	}
-	return nil
+	return nil, malformed(b, json.Unmarshal(b, new(json.RawMessage)))
 }
 
 // malformed converts an error of encoding/json to one that says where the body is wrong, and what is expected.
@@ -68,9 +112,9 @@ func malformed(b []byte, err error) error {
 		if field == "" {
 			field = "the body"
 		}
-		return newError(KindInvalid, remedy, fmt.Sprintf("%s, at byte %d, is a JSON %s where a %s is expected", field, wrong.Offset, wrong.Value, jsonName(wrong.Type.Kind().String())))
+		return newError(KindInvalid, remedy, fmt.Sprintf("%s, at byte %d, is a JSON %s where a %s is expected", quote.Short(field, maxQuoted), wrong.Offset, quote.Short(wrong.Value, maxQuoted), jsonName(wrong.Type.Kind().String())))
 	}
-	return newError(KindInvalid, remedy, "the body cannot be read: "+strings.TrimPrefix(err.Error(), "json: "))
+	return newError(KindInvalid, remedy, "the body cannot be read: "+quote.Short(strings.TrimPrefix(err.Error(), "json: "), maxQuoted))
 }
 
 func jsonName(kind string) string {
@@ -108,6 +152,11 @@ func readQuery(r *http.Request, names ...string) *query {
 		} else if len(v) > 1 && name != "group" {
 			q.fail("give it once", "the parameter %s is given %d times", name, len(v))
 		}
+		for _, text := range v {
+			if q.err == nil && name != "after" && name != "arg" && !utf8.ValidString(text) { // a position may be any bytes; argumentOf gives the place
+				q.err = notUTF8("the parameter "+name, text)
+			}
+		}
 	}
 	return q
 }
@@ -137,7 +186,8 @@ func (q *query) number(name string) uint64 {
 	if s == "" {
 		return 0
 	}
-	v, err := strconv.ParseUint(s, 10, 64)
+	digits, _ := jsoninput.Integer(s)
+	v, err := strconv.ParseUint(digits, 10, 64)
 	if err != nil {
 		q.fail("use a whole number, 0 or more", "%s is %q, which is not a whole number", name, s)
 	}

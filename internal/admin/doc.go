@@ -6,7 +6,7 @@
 // The questions, which change nothing, are listed in package question.
 //
 // The body of a call or a query is the argument of the operation as JSON. The answer is its result as JSON. Unknown fields and
-// parameters are errors. A body has at most MaxBodyBytes.
+// parameters are errors. A body has at most MaxBodyBytes, and less on routes that run no operation: see bodyLimit.
 //
 // The answer to a request that fails is {"error", "kind", "remedy", "outcome", "command_id"}; see Error.
 //

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // The kinds of errors. They are part of the API. The exit code of fleetctl follows from the kind.
@@ -116,6 +118,9 @@ func (e *Error) withStatus(status int) *Error {
 	return e
 }
 
+// maxMessage is the maximum length of the text of an error, which may repeat what the caller sent.
+const maxMessage = 2000
+
 // asError returns the *Error in err. Other errors become KindInternal. If the time limit is over, they become
 // KindUnknownOutcome for a change, because it may have been made, and KindUnavailable otherwise.
 func asError(err error, changes bool) *Error {
@@ -131,6 +136,9 @@ func asError(err error, changes bool) *Error {
 		e = NewError(KindUnknownOutcome, "", err)
 	default:
 		e = NewError(KindUnavailable, "", err)
+	}
+	if e.Kind != KindRejected { // a group's own error is its result
+		e.Message = quote.Short(e.Message, maxMessage)
 	}
 	if !changes && e.Outcome == OutcomeUnknown {
 		e.Outcome = OutcomeNotDone // the request cannot have changed anything

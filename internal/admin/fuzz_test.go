@@ -30,7 +30,8 @@ func FuzzDecodeBody(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var v addBody
 		err := decodeBody(b, &v)
-		for _, e := range []error{err, checkJSON(b)} {
+		_, asArgument := argumentOf(b)
+		for _, e := range []error{err, asArgument} {
 			if e != nil && (KindOf(e) != KindInvalid || RemedyOf(e) == "" || e.Error() == "") {
 				t.Fatalf("%q: %v is not a reason", b, e)
 			}

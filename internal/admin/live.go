@@ -34,8 +34,8 @@ const (
 // does not grow with their number.
 type live struct {
 	ctx  context.Context
-	mux  *http.ServeMux // of the questions
-	most int            // questions at a time
+	mux  *mux // of the questions
+	most int  // questions at a time
 
 	mu        sync.Mutex
 	questions map[string]*liveQuestion // by path and parameters
@@ -50,7 +50,7 @@ type liveQuestion struct {
 }
 
 func newLive(ctx context.Context, answers question.Answers, most int, log *slog.Logger) *live {
-	l := &live{ctx: ctx, mux: http.NewServeMux(), most: most, questions: make(map[string]*liveQuestion)}
+	l := &live{ctx: ctx, mux: new(mux), most: most, questions: make(map[string]*liveQuestion)}
 	for q, ask := range answers {
 		route, names := parametersOf(q)
 		if pattern, ok := strings.CutPrefix(route, "GET "); ok {
@@ -105,10 +105,8 @@ func (l *live) ask(ctx context.Context, question string) []byte {
 func (l *live) follow(questions []string) (leave func(), err error) {
 	for _, q := range questions {
 		u, err := url.Parse(q)
-		if err == nil && u.Host == "" {
-			if _, pattern := l.mux.Handler(&http.Request{Method: http.MethodGet, URL: u}); pattern != "" {
-				continue
-			}
+		if err == nil && u.Host == "" && l.mux.matches(&http.Request{Method: http.MethodGet, URL: u}) {
+			continue
 		}
 		return nil, newError(KindNotFound, "use the path of a question, such as /v1/status", fmt.Sprintf("%q cannot be followed", q))
 	}

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -44,8 +43,8 @@ func Ask[T any](ctx context.Context, c *Client, q question.Of[T], about question
 	var v T
 	if strings.HasPrefix(route, http.MethodPost) {
 		var err error
-		if r.body, err = json.Marshal(about.WhatIf); err != nil {
-			return v, newError(KindInvalid, "", err.Error())
+		if r.body, err = encode(about.WhatIf); err != nil {
+			return v, err
 		}
 	}
 	b, err := c.do(ctx, r)

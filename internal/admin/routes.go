@@ -38,7 +38,7 @@ const TimeoutHeader = "Raftfleet-Timeout"
 
 // routes returns the handler of all paths.
 func (s *Server) routes() http.Handler {
-	mux := http.NewServeMux()
+	mux := new(mux)
 	for pattern, p := range s.paths() {
 		mux.Handle(pattern, s.serve(p))
 	}
@@ -167,7 +167,7 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 	if !p.open {
 		// Read the body first: a caller that does not send it must not take a slot.
 		if r.Body != nil && r.Body != http.NoBody && !p.streams {
-			b, release, err := s.bodies.read(r)
+			b, release, err := s.bodies.read(r, bodyLimit(method+" "+p.pattern))
 			defer release()
 			if err != nil {
 				return err

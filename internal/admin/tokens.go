@@ -8,6 +8,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
 // The roles of a token. Each may do what the ones before it may.
@@ -29,12 +32,21 @@ type caller struct {
 // parseTokens reads the tokens of Options.Token. A word alone is a token that allows everything. Errors quote no word, since each may be
 // a token in the wrong place.
 func parseTokens(text string) (all []caller, err error) {
+	b, err := textfile.Decode([]byte(text)) // a program may have read the file itself
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if cause := textfile.Check(b); err != nil && cause != nil {
+			err = fmt.Errorf("%w; %w", err, cause)
+		}
+	}()
 	number := 0
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(string(b)) {
 		number++
 		fields := strings.Fields(line)
 		switch {
-		case len(fields) == 0 || strings.HasPrefix(fields[0], "#"):
+		case textfile.Skips(line):
 			continue
 		case len(fields) == 1:
 			fields = []string{"admin", roleAll, fields[0]}
@@ -42,7 +54,7 @@ func parseTokens(text string) (all []caller, err error) {
 			return nil, fmt.Errorf("line %d of the tokens has %d words: write NAME ROLE TOKEN, or a token alone", number, len(fields))
 		}
 		name, role, token := fields[0], fields[1], fields[2]
-		c := caller{name: name, sum: sha256.Sum256([]byte(token)), token: true, all: role == roleAll}
+		c := caller{name: quote.Line(name), sum: sha256.Sum256([]byte(token)), token: true, all: role == roleAll}
 		if types, ok := strings.CutPrefix(role, roleCall); ok && types != "" {
 			c.types = strings.Split(types, ",")
 		} else if role != roleAll && role != roleRead {
@@ -51,7 +63,7 @@ func parseTokens(text string) (all []caller, err error) {
 		if len(token) < minToken {
 			return nil, fmt.Errorf("the token on line %d has %d bytes and can be guessed: use %d or more, as `head -c 32 /dev/urandom | base64` makes them", number, len(token), minToken)
 		}
-		if slices.ContainsFunc(all, func(other caller) bool { return other.name == name || other.sum == c.sum }) {
+		if slices.ContainsFunc(all, func(other caller) bool { return other.name == c.name || other.sum == c.sum }) {
 			return nil, fmt.Errorf("the token or the name on line %d is there twice: give each caller one of their own", number)
 		}
 		all = append(all, c)
@@ -62,7 +74,7 @@ func parseTokens(text string) (all []caller, err error) {
 // holder returns who has the token of a request, or nil.
 func holder(tokens []caller, r *http.Request) (found *caller) {
 	scheme, token, ok := strings.Cut(r.Header.Get("Authorization"), " ")
-	sum := sha256.Sum256([]byte(strings.TrimSpace(token)))
+	sum := sha256.Sum256([]byte(strings.TrimPrefix(strings.TrimSpace(token), textfile.BOM))) // as $(cat FILE) sends it
 	for i := range tokens {
 		if subtle.ConstantTimeCompare(sum[:], tokens[i].sum[:]) == 1 && ok && strings.EqualFold(scheme, "Bearer") {
 			found = &tokens[i]

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // maxName is the maximum length of the names of nodes, groups, types and operations, in bytes.
@@ -22,7 +23,7 @@ func checkName(what, s string) error {
 	case len(s) > maxName:
 		return newError(KindInvalid, fmt.Sprintf("use at most %d bytes", maxName), fmt.Sprintf("%s is %d bytes long", what, len(s)))
 	case !utf8.ValidString(s):
-		return newError(KindInvalid, "use UTF-8", fmt.Sprintf("%s %q is not UTF-8", what, s))
+		return notUTF8(what, s)
 	}
 	for _, c := range s {
 		if !unicode.IsPrint(c) {
@@ -30,6 +31,10 @@ func checkName(what, s string) error {
 		}
 	}
 	return nil
+}
+
+func notUTF8(what, s string) error {
+	return newError(KindInvalid, "use UTF-8", fmt.Sprintf("%s %q is not UTF-8, but perhaps Windows-1252", what, quote.Short(s, maxQuoted)))
 }
 
 // thingOf returns the node or the group that the path names, if it names one.
@@ -58,7 +63,7 @@ func checkNote(what, s string) error {
 	case len(s) > maxNote:
 		return newError(KindInvalid, fmt.Sprintf("use at most %d bytes", maxNote), fmt.Sprintf("%s is %d bytes long", what, len(s)))
 	case !utf8.ValidString(s):
-		return newError(KindInvalid, "use UTF-8", fmt.Sprintf("%s %q is not UTF-8", what, s))
+		return notUTF8(what, s)
 	}
 	for _, c := range s {
 		if !unicode.IsPrint(c) {

@@ -7,7 +7,6 @@ import (
 	"hash/fnv"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 )
 
@@ -39,8 +38,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	o.Argument = []byte(strings.TrimSpace(q.text("arg")))
-	if err := checkJSON(o.Argument); err != nil {
+	if o.Argument, err = argumentOf([]byte(q.text("arg"))); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(r.Context())

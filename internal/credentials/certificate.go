@@ -7,10 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
 // Files names PEM files: a certificate with its intermediates, its key, and the authorities that sign the certificates of
@@ -148,14 +149,14 @@ func (c *Certificate) refresh(must bool) {
 }
 
 func (f Files) read() (c contents, err error) {
-	if c.cert, err = os.ReadFile(f.Cert); err != nil {
+	if c.cert, err = textfile.Read(f.Cert); err != nil {
 		return c, err
 	}
-	if c.key, err = os.ReadFile(f.Key); err != nil {
+	if c.key, err = textfile.Read(f.Key); err != nil {
 		return c, err
 	}
 	if f.CA != "" {
-		c.ca, err = os.ReadFile(f.CA)
+		c.ca, err = textfile.Read(f.CA)
 	}
 	return c, err
 }

@@ -3,6 +3,9 @@ package credentials
 import (
 	"fmt"
 	"os"
+
+	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
 // ReadSecret reads a file with a key or a token. It refuses a file that every user of the machine can read.
@@ -17,7 +20,7 @@ func ReadSecret(name string) ([]byte, error) {
 		return nil, err
 	}
 	if mode := info.Mode().Perm(); mode&0o004 != 0 {
-		return nil, fmt.Errorf("every user of this machine can read the secret in %s (mode %04o): chmod 640 %s, or mount it with that mode", name, mode, name)
+		return nil, fmt.Errorf("every user of this machine can read the secret in %s (mode %04o): chmod 640 %s, or mount it with that mode", name, mode, quote.Operand(name))
 	}
-	return os.ReadFile(name)
+	return textfile.ReadAll(file, name, textfile.MaxBytes)
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
@@ -14,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
+	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -184,10 +184,10 @@ func failure(err error) string {
 
 // dividedProblem describes a group whose members have different states, so that nobody can say which one is right.
 func dividedProblem(name, where string) view.Problem {
-	keep := "fleetctl group rm --keep " + Quoted(name)
+	keep := "fleetctl group rm --keep " + quote.Operand(name)
 	return view.Problem{
 		Kind: "members_differ", Thing: name, Reason: "its members have different states, and no majority has the same one: " + where,
-		Remedy: fmt.Sprintf("fix the type: a test with package grouptest finds the fault. Restart the nodes with the new program. Then let all members begin with the state of the leader: %s, fleetctl group add --restore %s", keep, Quoted(name)), Command: keep,
+		Remedy: fmt.Sprintf("fix the type: a test with package grouptest finds the fault. Restart the nodes with the new program. Then let all members begin with the state of the leader: %s, fleetctl group add --restore %s", keep, quote.Operand(name)), Command: keep,
 	}
 }
 
@@ -224,15 +224,4 @@ func count(n int, what string) string {
 		return "1 " + what
 	}
 	return fmt.Sprintf("%d %ss", n, what)
-}
-
-// Quoted quotes a name for the shell, for commands in remedies.
-func Quoted(name string) string {
-	plain := func(r rune) bool {
-		return unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-_.:/@+,=", r)
-	}
-	if name != "" && !strings.ContainsFunc(name, func(r rune) bool { return !plain(r) }) {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 }

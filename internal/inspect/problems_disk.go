@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // diskProblems describes a full disk, a slow disk, and files that were removed while the node uses them.
@@ -30,7 +31,7 @@ func (in *Inspector) diskProblems() []view.Problem {
 	}
 	// The files are open, so the node still has its data and can move its members to other nodes.
 	if file := in.Wal.Removed(); file != "" {
-		drain := "fleetctl node drain " + Quoted(in.name())
+		drain := "fleetctl node drain " + quote.Operand(in.name())
 		out = append(out, view.Problem{
 			Kind: "data_removed", Thing: in.name(), Reason: file + " was removed while the node uses it: the node loses its data when it stops",
 			Remedy: fmt.Sprintf("keep cleaners away from %s; then %s, stop it, remove the folder, and start it again", in.Folder, drain), Command: drain,

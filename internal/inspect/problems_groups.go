@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -27,7 +28,7 @@ func (in *Inspector) removalProblem(g *catalog.Group) (view.Problem, bool) {
 	}
 	if g.Phase == catalog.Archiving {
 		p.Reason += "; it needs a leader, since its state should be kept"
-		p.Command = "fleetctl group rm " + Quoted(g.Name)
+		p.Command = "fleetctl group rm " + quote.Operand(g.Name)
 		p.Remedy = "bring its nodes back, or remove it without its state: " + p.Command
 	}
 	return p, true
@@ -47,11 +48,11 @@ func archiveProblems(archives []*catalog.Group, lives func(name string) bool, ns
 			continue
 		}
 		p := view.Problem{
-			Kind: "archive_at_risk", Thing: g.Name, Command: "fleetctl group add " + Quoted(g.Name) + " --restore",
+			Kind: "archive_at_risk", Thing: g.Name, Command: "fleetctl group add --restore " + quote.Operand(g.Name),
 			Reason: fmt.Sprintf("%d of the %s with its kept state are gone: %s", len(missing), count(len(g.Configured()), "node"), strings.Join(missing, ", ")),
 		}
 		p.Remedy = fmt.Sprintf("bring %s back, or restore the group now: %s", missing[0], p.Command)
-		drop := "fleetctl archive rm " + Quoted(g.Name)
+		drop := "fleetctl archive rm " + quote.Operand(g.Name)
 		if lives(g.Name) {
 			p.Command = drop
 			p.Remedy = fmt.Sprintf("there is a group of this name again: if it has what you need, drop the kept state: %s", drop)
@@ -124,7 +125,7 @@ func withoutLeader(group string, members int, missing, noAnswer []string) view.P
 	unreached := append(noAnswer, missing...)
 	switch {
 	case len(missing)*2 >= members && len(missing) > 0:
-		recover := "fleetctl group recover " + Quoted(group)
+		recover := "fleetctl group recover " + quote.Operand(group)
 		return view.Problem{
 			Kind: "no_quorum", Thing: group, Reason: fmt.Sprintf("%d of %d members are on nodes that are gone: %s", len(missing), members, strings.Join(missing, ", ")),
 			Remedy: fmt.Sprintf("bring %s back; if it never returns: %s", missing[0], recover), Command: recover,
@@ -135,7 +136,7 @@ func withoutLeader(group string, members int, missing, noAnswer []string) view.P
 			Remedy: "check these nodes: the group needs a majority of its members",
 		}
 	}
-	show := "fleetctl group show " + Quoted(group)
+	show := "fleetctl group show " + quote.Operand(group)
 	return view.Problem{Kind: "no_leader", Thing: group, Reason: "no node says that it leads it", Remedy: "an election should end this within seconds; if not, see " + show, Command: show}
 }
 

@@ -76,10 +76,9 @@ func TestAWrongClockIsAProblemOfItsNode(t *testing.T) {
 }
 
 func TestNamesInCommandsAreQuotedForTheShell(t *testing.T) {
-	for name, want := range map[string]string{"orders-1": "orders-1", "a b": "'a b'", "it's": `'it'\''s'`, "$x": "'$x'", "": "''", "größe": "größe"} {
-		if got := Quoted(name); got != want {
-			t.Errorf("%q became %s, want %s", name, got, want)
-		}
+	p := dividedProblem("-x $y", "a, b")
+	if p.Command != "fleetctl group rm --keep -- '-x $y'" || !strings.HasSuffix(p.Remedy, "fleetctl group add --restore -- '-x $y'") {
+		t.Errorf("%+v", p)
 	}
 }
 
@@ -157,7 +156,7 @@ func TestRemedyForTooFewMembers(t *testing.T) {
 // A backup that is restored under the name of an archive leaves the archive, which nobody may need.
 func TestRemedyForAnArchiveThatLosesItsNodes(t *testing.T) {
 	archives := []*catalog.Group{{Name: "g", Membership: &catalog.Membership{Target: []catalog.Member{{Node: 1}, {Node: 2}}}}}
-	for lives, want := range map[bool]string{true: "fleetctl archive rm g", false: "fleetctl group add g --restore"} {
+	for lives, want := range map[bool]string{true: "fleetctl archive rm g", false: "fleetctl group add --restore g"} {
 		got := archiveProblems(archives, func(string) bool { return lives }, nil, func(n ident.NodeID) bool { return n == 1 })
 		if len(got) != 1 || got[0].Command != want || !strings.HasSuffix(got[0].Remedy, want) {
 			t.Errorf("there is a group of the same name: %v; %+v, want %s", lives, got, want)

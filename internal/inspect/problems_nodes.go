@@ -8,13 +8,14 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/wire"
 )
 
 // unreachableProblem describes a node that gossip does not hear. If another node runs at its address, it has most likely lost
 // its data and will not return.
 func (in *Inspector) unreachableProblem(node catalog.Node, ns catalog.Names, purgeAfter time.Duration) view.Problem {
-	forget := "fleetctl node forget " + Quoted(ns.Of(node.ID))
+	forget := "fleetctl node forget " + quote.Operand(ns.Of(node.ID))
 	p := view.Problem{
 		Kind: "node_unreachable", Thing: ns.Of(node.ID), Reason: "gossip does not hear it", Since: in.unreachableSince(node),
 		Remedy: fmt.Sprintf("start it again; after %s its members are replaced if there are enough nodes; if it never returns: %s", span(purgeAfter), forget), Command: forget,
@@ -35,7 +36,7 @@ func (in *Inspector) unreachableProblem(node catalog.Node, ns catalog.Names, pur
 
 // awaitedProblem describes a recovered catalog that does not know yet which groups some nodes host.
 func awaitedProblem(nodes []string) view.Problem {
-	forget := "fleetctl node forget --force " + Quoted(nodes[0])
+	forget := "fleetctl node forget --force " + quote.Operand(nodes[0])
 	return view.Problem{
 		Kind: "groups_unknown", Thing: "catalog",
 		Reason: "it was recovered, and does not know yet which groups are on " + first(nodes, maxProblems) + ". Until then, no new group can begin, since one of its name may be there",
@@ -90,7 +91,7 @@ func deadProblem(node catalog.Node, name string, alive bool, left view.DrainProg
 		p.Remedy = "wait until they are; if it returns after all, start it: it comes back"
 	default:
 		p.Reason += "; it has no members any more"
-		p.Command = "fleetctl node forget " + Quoted(name)
+		p.Command = "fleetctl node forget " + quote.Operand(name)
 		p.Remedy = "take it off the list: " + p.Command + "; or start it: it comes back. It leaves the list by itself after forget_after, see fleetctl balance limits"
 	}
 	return p

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -66,7 +67,7 @@ func placementProblem(p *placement.Problem, c *catalog.Machine, ns catalog.Names
 		}
 		v.Thing = g.Name
 		v.Reason = "most voters of the group are on nodes that are gone: it is left as it is until they return or it is recovered by hand"
-		v.Command = "fleetctl group recover " + Quoted(g.Name)
+		v.Command = "fleetctl group recover " + quote.Operand(g.Name)
 		v.Remedy = "bring the missing nodes back; if they never return: " + v.Command
 	case placement.TooFewNodes:
 		members := fmt.Sprintf("%s should have %s", count(p.Groups, "group"), count(int(p.Quota), "member"))
@@ -91,7 +92,7 @@ func placementProblem(p *placement.Problem, c *catalog.Machine, ns catalog.Names
 	case placement.Stranded:
 		v.Thing = node
 		v.Reason = fmt.Sprintf("node %s is being drained, but no active node can take its members of %s", node, count(p.Groups, "group"))
-		v.Command = "fleetctl node undrain " + Quoted(node)
+		v.Command = "fleetctl node undrain " + quote.Operand(node)
 		v.Remedy = "start another node; or take the drain back: " + v.Command
 	case placement.ZoneLimit:
 		v.Reason = fmt.Sprintf("%s have more than %.0f members in a zone: too few zones have an active node", count(p.Groups, "group"), p.Quota)

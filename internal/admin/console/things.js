@@ -4,7 +4,7 @@ import { h } from './dom.js';
 import { nodeState } from './fleet.js';
 import { groupTable } from './lists.js';
 import { command, dot, events, facts, leader, nodeLink, panel, problems, quiet, segment, table, tag } from './parts.js';
-import { bytes, clock, count, number, rate, since } from './words.js';
+import { bytes, clock, count, number, operand, rate, since } from './words.js';
 
 const time = (at) => h('time', { datetime: at, title: at }, clock(at));
 
@@ -32,7 +32,7 @@ export const group = {
       g.problems.length > 0 && problems(g.problems),
       panel('Members', status, () => members(g)),
       h('div', { class: 'columns' },
-        h('div', {}, pending(g.pending), panel('Why here', explanation, why, command(`fleetctl balance explain ${quoted(g.name)}`))),
+        h('div', {}, pending(g.pending), panel('Why here', explanation, why, command(`fleetctl balance explain ${operand(g.name)}`))),
         panel('History', history, (list) => events(list, g.name))),
     ];
   },
@@ -63,11 +63,9 @@ const why = (e) => [
   e.next && h('p', {}, `Next: ${e.next}.`, e.held && ` It waits: ${e.held}.`),
 ];
 
-// quoted quotes a name for the shell.
-const quoted = (name) => (/^[\p{L}\p{N}\-_.:/@+,=]+$/u.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`);
-
-const undrain = (n) => command(`fleetctl node undrain ${quoted(n.name)}`, {
-  text: 'Use again', path: `nodes/${segment(n.name)}/undrain`, question: `Let node ${n.name} have members again?`,
+// Buttons name a node by its id: a browser removes the names . and .. from a path.
+const undrain = (n) => command(`fleetctl node undrain ${operand(n.name)}`, {
+  text: 'Use again', path: `nodes/${n.id}/undrain`, question: `Let node ${n.name} have members again?`,
 });
 
 export const node = {
@@ -96,8 +94,8 @@ export const node = {
       n.alive && panel('If it stopped now', check, (c) => [
         h('p', { class: 'why' }, c.critical ? h('strong', { class: 'bad' }, `${count(c.at_risk, 'group')} would lose the quorum.`) : 'Every group would keep its quorum.', c.leaders > 0 && ` ${count(c.leaders, 'group')} would elect another leader.`),
         c.groups.length > 0 && table(['Group', 'Why'], c.groups.slice(0, 10).map((g) => ({ key: g.group, cells: [g.group, g.reason] }))),
-      ], n.state === 'active' ? command(`fleetctl node drain ${quoted(n.name)}`, {
-        text: 'Drain', path: `nodes/${segment(n.name)}/drain`, question: `Move all members away from node ${n.name}, so that it can be stopped?`,
+      ], n.state === 'active' ? command(`fleetctl node drain ${operand(n.name)}`, {
+        text: 'Drain', path: `nodes/${n.id}/drain`, question: `Move all members away from node ${n.name}, so that it can be stopped?`,
       }) : n.state === 'inactive' && undrain(n)),
       panel('Its groups', groups, (list) => (list.length === 0 ? quiet('It has no members.') : groupTable(list)), h('a', { href: `#/groups?node=${encodeURIComponent(n.name)}` }, 'all')),
     ];

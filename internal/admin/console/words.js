@@ -8,6 +8,12 @@ export function setClock(date) {
 
 export const now = () => Date.now() + clockAhead;
 
+// operand quotes a name for the shell, as the last argument of a command. It follows quote.Operand in Go; names have no control characters.
+export function operand(name) {
+  const word = /^(?!=)[\p{L}\p{Nd}\-_.:/@+,=]+$/u.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
+  return name.startsWith('-') ? `-- ${word}` : word;
+}
+
 const plain = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 
 export const number = (n) => plain.format(n ?? 0).replaceAll(',', '\u202f');
