@@ -56,6 +56,7 @@ type meter struct {
 	measuring atomic.Bool
 	errors    atomic.Int64
 	first     atomic.Pointer[error]
+	_         [0]atomic.Int64 // aligns the histograms for atomic operations on 32-bit machines
 	shards    [shards]histogram
 }
 

@@ -99,7 +99,7 @@ func TestTimersFireInOrder(t *testing.T) {
 func TestTimersWithoutEnd(t *testing.T) {
 	r := new(recorder)
 	g := grouptest.New(r, towers)
-	must[group.None](t)(set.Call(t.Context(), g, "g", bell{Key: "k", Again: 1 << 40}))
+	must[group.None](t)(set.Call(t.Context(), g, "g", bell{Key: "k", Again: 1 << 30}))
 	g.Advance(time.Second)
 	if !r.failed {
 		t.Error("the test passes")

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/google/btree"
@@ -56,7 +57,7 @@ func (o *origin) fields(c *coder) {
 }
 
 // maxCatalogBytes is more than the state of a catalog can have.
-const maxCatalogBytes = 1 << 40
+const maxCatalogBytes = min(1<<40, math.MaxInt)
 
 // NewRecovered returns the state with which a recovered catalog begins. It refuses every command except LoadPart and
 // RecoverCatalog, which give it its content.

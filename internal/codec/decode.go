@@ -119,7 +119,7 @@ func (d *decoder) length(c byte, l lengths, minBytes int) (n int) {
 	default:
 		d.unexpected(c)
 	}
-	if n > d.unclaimed/minBytes {
+	if n < 0 || n > d.unclaimed/minBytes { // negative where an int has 32 bits
 		d.fail("a length of %d is not possible here", n)
 		return 0
 	}
@@ -348,7 +348,7 @@ func (d *decoder) skip() {
 	case c == codeFloat64:
 		bytes = 8
 	case c >= codeExt && c < codeFloat32:
-		bytes = 1 + int(d.uint(1<<(c-codeExt)))
+		bytes = 1 + int(min(d.uint(1<<(c-codeExt)), math.MaxInt-1))
 	case c >= codeFixExt && c < textLength.code:
 		bytes = 1 + 1<<(c-codeFixExt)
 	case textLength.has(c):

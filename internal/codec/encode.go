@@ -67,7 +67,7 @@ func (e *encoder) length(l lengths, n int) {
 	switch {
 	case n < l.small:
 		e.b = append(e.b, l.fix|byte(n))
-	case n > math.MaxUint32:
+	case uint64(n) > math.MaxUint32:
 		e.fail(fmt.Errorf("%d elements or bytes in one value: at most 4294967295 can be encoded", n))
 	default:
 		e.sized(l.code, uint64(n), max(bits.Len(uint(n)), 1+8*int(l.least)))

@@ -12,7 +12,7 @@ import (
 func TestNoConfigurationStopsAGroup(t *testing.T) {
 	for _, c := range []group.Config{
 		{ElectionTimeout: time.Hour}, {HeartbeatInterval: 1 << 62}, {HeartbeatInterval: 1 << 62, ElectionTimeout: 1<<63 - 1},
-		{HeartbeatInterval: time.Second, ElectionTimeout: 2 * time.Second}, {SnapshotFactor: 1 << 62}, {SnapshotMost: 1 << 62},
+		{HeartbeatInterval: time.Second, ElectionTimeout: 2 * time.Second}, {SnapshotFactor: 1 << 30}, {SnapshotMost: 1 << 62},
 	} {
 		if c.Validate() == nil {
 			t.Errorf("%+v is valid", c)
