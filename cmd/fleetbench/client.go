@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +22,7 @@ func (c *child) Drive(o DriveArgs, r *Report) error {
 	if err != nil {
 		return err
 	}
-	d := drive{call: c.node.Command, groups: names, inTurn: o.Load.Target == "any", body: make([]byte, o.Load.Payload)}
+	d := drive{call: c.node.Command, groups: names, inTurn: o.Load.Target == "any", random: o.Load.Target == "random", body: make([]byte, o.Load.Payload)}
 	if o.Load.Kind == "read" {
 		d.call = c.node.Query
 	}
@@ -46,7 +47,7 @@ func (c *child) targets(l load) ([]string, error) {
 	}
 	var names []string
 	for _, g := range groups {
-		if l.Target == "any" || g.Leader == c.node.Name() {
+		if l.Target != "local" || g.Leader == c.node.Name() {
 			names = append(names, g.Name)
 		}
 	}
@@ -59,6 +60,7 @@ type drive struct {
 	call   callFunc
 	groups []string
 	inTurn bool
+	random bool
 	body   []byte
 	stop   atomic.Bool
 }
@@ -70,6 +72,9 @@ func (d *drive) client(i int) {
 	at := i % len(d.groups)
 	began := time.Now()
 	for !d.stop.Load() {
+		if d.random {
+			at = rand.IntN(len(d.groups))
+		}
 		_, err := d.call(ctx, d.groups[at], d.body)
 		now := time.Now()
 		if err != nil {

@@ -62,7 +62,7 @@ func positive(t *testing.T, r map[string]any, names ...string) {
 
 func TestLoad(t *testing.T) {
 	for _, args := range [][]string{
-		{"write", "--target", "local"}, {"write", "--target", "any"}, {"read", "--target", "any"}, {"write", "--processes", "1"},
+		{"write", "--target", "local"}, {"write", "--target", "any"}, {"read", "--target", "random"}, {"write", "--processes", "1"},
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			r := bench(t, append(args, "--groups", "6", "--clients", "4", "--warmup", "100ms", "--duration", "300ms")...)

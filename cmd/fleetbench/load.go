@@ -14,7 +14,7 @@ type load struct {
 	Kind    string `json:"kind"` // write or read
 	Clients int    `json:"clients_per_process"`
 	Payload int    `json:"payload"`
-	Target  string `json:"target"` // local or any
+	Target  string `json:"target"` // local, any or random
 }
 
 // loadResult is what write and read print.
@@ -51,7 +51,7 @@ func newLoadCommand(kind, short string) *cobra.Command {
 	f := c.Flags()
 	f.IntVar(&l.Clients, "clients", 256, "closed-loop clients in each process")
 	f.IntVar(&l.Payload, "payload", 16, "bytes of a command or query")
-	f.StringVar(&l.Target, "target", "local", "local: a client calls a group that its own process leads; any: groups in turn, routed")
+	f.StringVar(&l.Target, "target", "local", "local: a client calls a group that its own process leads; any: groups in turn, routed; random: each call goes to a random group")
 	m.flags(f)
 	return c
 }
@@ -62,8 +62,8 @@ func (l load) validate() error {
 		return fmt.Errorf("--clients %d: give 1 to 100000", l.Clients)
 	case l.Payload < 0 || l.Payload > 1<<20:
 		return fmt.Errorf("--payload %d: give 0 to 1048576", l.Payload)
-	case l.Target != "local" && l.Target != "any":
-		return fmt.Errorf("--target %q: give local or any", l.Target)
+	case l.Target != "local" && l.Target != "any" && l.Target != "random":
+		return fmt.Errorf("--target %q: give local, any or random", l.Target)
 	}
 	return nil
 }
