@@ -91,7 +91,7 @@ func (n *Node) addMany(ctx context.Context, names iter.Seq[string], replicas int
 // worksWhileLeading reports whether the groups of a type do something without being called.
 func (n *Node) worksWhileLeading(typeName string) bool {
 	hooked, ok := n.types[typeName].(interface{ GroupHooks() *group.Hooks })
-	return ok && hooked.GroupHooks().WhileLeading != nil
+	return ok && hooked.GroupHooks() != nil && hooked.GroupHooks().WhileLeading != nil
 }
 
 // newGroup checks what groups have in common that are about to be added.

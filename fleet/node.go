@@ -126,6 +126,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		types:     make(map[string]group.Type), ready: make(chan struct{}), closing: exec.NewLock(), closed: make(chan struct{}),
 	}
 	n.questions, n.metrics = n.inspector.Questions(), newMetrics(n)
+	n.fillDeprecated()
 	n.setStage("reads its data")
 	if own := machineParts(cfg, n.readingLog(ctx)); parts == nil {
 		parts = own
@@ -162,7 +163,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.peers = peers.New(n.id, n.catalog, n.exec)
 
 	n.bootstrap = &bootstrap.Bootstrap{
-		ID: n.id, Boot: n.boot, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
+		ID: n.id, Boot: n.boot, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, Founders: cfg.Founders, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
 		Rand: n.rand, NewID: parts.ID, Log: n.log, Exec: n.exec, Store: n.store, Wal: n.wal, Peers: n.peers, Catalog: n.catalog, Events: n.events,
 		Advertise: func() error { return errors.Join(n.advertiseListen(), n.advertiseAdmin()) }, ExplainUnreached: n.inspector.ExplainUnreached,
 		Voter: bootstrap.Voter{Store: n.store}, Entering: exec.NewLock(), Fleet: identity.Fleet,
@@ -256,14 +257,14 @@ func (n *Node) elected(i engine.Info) {
 }
 
 func (n *Node) openGossip(open func(gossip.Config) (deps.Gossip, error)) (err error) {
-	g, err := open(gossip.Config{
+	g, err := open(n.cfg.withDeprecated(gossip.Config{
 		Meta: gossip.Meta{
 			Fleet: n.bootstrap.Fleet, Node: n.id, Boot: n.boot, Name: n.cfg.Name, State: gossip.StateInactive,
 			ProtocolMin: wire.ProtocolMin, ProtocolMax: wire.ProtocolMax, List: bootstrap.ListID(n.cfg.Join),
 		},
 		Bind: n.cfg.Gossip, Advertise: n.cfg.AdvertiseGossip, Join: n.cfg.Join, Keys: n.cfg.Keys,
 		Local: n.cfg.Local, Logger: n.log, OnChange: n.peers.Changes.Raise,
-	})
+	}))
 	if err != nil {
 		return err
 	}

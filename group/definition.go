@@ -29,6 +29,9 @@ type Definition[S any] struct {
 	migrations map[int]func(r io.Reader, format byte) (*S, error) // by the version that they read
 	sentinels  []error
 	closed     atomic.Bool // a machine reads the fields above
+
+	hooks     *Hooks      // see the method Hooks
+	hooksRead atomic.Bool // by a node
 }
 
 // A Snapshotter is a *S that writes its own snapshots, by the rules of [Machine]. Restore is called on a new state.

@@ -52,6 +52,8 @@ type settings struct {
 	DrainTimeout        duration  `toml:"drain-timeout"`
 	LogLevel            logLevel  `toml:"log-level"`
 	LogFormat           logFormat `toml:"log-format"`
+	Founders            int       `toml:"founders"` // deprecated
+	Settle              duration  `toml:"settle"`   // deprecated
 }
 
 func defaultSettings() settings {
@@ -98,6 +100,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.Var(&s.DrainTimeout, "drain-timeout", "how long a node that stops may wait until its members have moved; 0s: they stay")
 	f.Var(&s.LogLevel, "log-level", "debug, info, warn or error")
 	f.Var(&s.LogFormat, "log-format", "console or json")
+	s.bindDeprecated(f)
 }
 
 // environmentName returns the environment variable for a flag.
@@ -221,6 +224,9 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		return c, usageError{fmt.Errorf("--stabilization-window is %s: give 0s for the default, or more", s.StabilizationWindow)}
 	case s.DrainTimeout < 0:
 		return c, usageError{fmt.Errorf("--drain-timeout is %s: give 0s or more", s.DrainTimeout)}
+	}
+	if err := s.applyDeprecated(&c, log); err != nil {
+		return c, err
 	}
 	if err := fleet.CheckZone(s.Zone); err != nil {
 		return c, usageError{errors.New("--" + strings.TrimPrefix(err.Error(), "fleet: "))}

@@ -134,6 +134,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.BoolVar(&s.mutants, "mutants", false, "plant bugs and report which are found")
 	f.StringVar(&s.only, "only", "", "with --mutants: only bugs whose name contains this")
 	f.DurationVar(&s.timeout, "timeout", 5*time.Minute, "with --mutants: how long to search for each bug")
+	f.DurationVar(&s.timeout, "patience", 5*time.Minute, "deprecated: the former name of --timeout")
 	f.StringVar(&s.plant, "plant", "", "build the program with this bug, and run it with the other flags")
 	f.StringVar(&scopes, "scope", "", "search every schedule of a small group within these scopes, separated by commas; small means all small ones")
 	f.StringVar(&s.broken, "broken", "", "break an assumption, so that the run must fail: nosync (disks do not sync) or wildclocks (clocks drift more than leases allow)")

@@ -42,6 +42,13 @@ type Balance struct {
 	PerMinute     float64        `json:"per_minute"`            // the same as a rate
 	ETA           float64        `json:"eta_seconds,omitempty"` // until Left is 0 at this rate; 0 if that is unknown
 	Problems      []Problem      `json:"problems"`              // what no move can help
+
+	// Deprecated: use SafetyHold.
+	Held string `json:"held,omitempty" msgpack:"-"`
+	// Deprecated: use StableFrom.
+	QuietFrom time.Time `json:"quiet_from,omitzero" msgpack:"-"`
+	// Deprecated: use CooldownUntil.
+	Rests time.Time `json:"rests_until,omitzero" msgpack:"-"`
 }
 
 // BalancePause says who paused all moves, and why.

@@ -11,6 +11,15 @@ type Skew struct {
 	LeaderMax float64 `json:"leader_max_ratio"`
 	FewGroups int     `json:"groups_with_too_few_members"`
 	FewZones  int     `json:"groups_in_too_few_zones"`
+
+	// Deprecated: use MemberMax.
+	MemberMaxOverShare float64 `json:"member_max_over_share" msgpack:"-"`
+	// Deprecated: use LeaderMax.
+	LeaderMaxOverShare float64 `json:"leader_max_over_share" msgpack:"-"`
+	// Problems is empty if the node that plans does not answer within a second.
+	//
+	// Deprecated: use Balance.Problems, or Outcome.Problems.
+	Problems []Problem `json:"problems" msgpack:"-"`
 }
 
 // SkewNode is how one node is loaded.
@@ -25,6 +34,11 @@ type SkewNode struct {
 	Leaders     int     `json:"leaders"`      // that the present targets make it
 	LeaderQuota float64 `json:"leader_quota"` // how many it should have
 	LeaderRatio float64 `json:"leader_ratio"`
+
+	// Deprecated: use Quota.
+	Share float64 `json:"share" msgpack:"-"`
+	// Deprecated: use LeaderQuota.
+	LeaderShare float64 `json:"leader_share" msgpack:"-"`
 }
 
 // SkewZone is the same for a zone.
@@ -36,6 +50,9 @@ type SkewZone struct {
 	Quota   float64 `json:"quota"`
 	Ratio   float64 `json:"ratio"`
 	Leaders int     `json:"leaders"`
+
+	// Deprecated: use Quota.
+	Share float64 `json:"share" msgpack:"-"`
 }
 
 // Explanation is why a group is where it is.
@@ -71,6 +88,9 @@ type Candidate struct {
 	Members int     `json:"members"` // that it has of all groups
 	Quota   float64 `json:"quota"`   // how many it should have
 	Why     string  `json:"why"`     // it should have a member or not
+
+	// Deprecated: use Quota.
+	Share float64 `json:"share" msgpack:"-"`
 }
 
 // WhatIf asks what the fleet would look like after a change.

@@ -25,6 +25,9 @@ type Status struct {
 	Problems            []Problem     `json:"problems"`
 	// Joining is set if the node has not joined a fleet yet. All other fields except Node, FleetID and Problems are empty then.
 	Joining *Joining `json:"joining,omitempty"`
+
+	// Deprecated: use Catalog.
+	Catalogue Catalog `json:"catalogue,omitzero" msgpack:"-"`
 }
 
 // The values of Joining.State.
@@ -42,6 +45,11 @@ type Joining struct {
 	ListedSeen   int         `json:"listed_seen"`   // listed nodes that are alive and new, with itself
 	ListedWanted int         `json:"listed_wanted"` // how many are needed to create a fleet; 0 if it is not listed
 	Errors       []JoinError `json:"errors"`        // addresses that could not be joined
+
+	// Deprecated: use ListedSeen.
+	FoundersSeen int `json:"founders_seen" msgpack:"-"`
+	// Deprecated: use ListedWanted.
+	FoundersWanted int `json:"founders_wanted" msgpack:"-"`
 }
 
 // JoinError is the last error of a join address.
@@ -96,6 +104,11 @@ type NodeDetail struct {
 	// NotReady has the first hundred of these groups, by name.
 	NotReady []NotReady `json:"not_ready"`
 	Problems []Problem  `json:"problems"`
+
+	// Groups has the first 1000 members of the node, by name. Members says how many there are.
+	//
+	// Deprecated: use fleet.Node.Groups with GroupFilter.Node, which returns all.
+	Groups []HostedMember `json:"groups" msgpack:"-"`
 }
 
 // NotReady is a group whose member on a node is not ready.
@@ -286,4 +299,9 @@ type DrainProgress struct {
 	// Canceled: the node is not draining. Somebody made it active again, or it was started again. A node that has just
 	// been asked to drain may also report this for a moment.
 	Canceled bool `json:"canceled,omitempty"`
+
+	// Moved counts the members that have left since the answering node was first asked about this drain.
+	//
+	// Deprecated: compare Members with its first value.
+	Moved int `json:"moved" msgpack:"-"`
 }

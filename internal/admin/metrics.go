@@ -23,13 +23,15 @@ type metrics struct {
 	registered []prometheus.Collector
 	requests   *prometheus.CounterVec
 	seconds    *prometheus.HistogramVec
+	former     *prometheus.HistogramVec // the same as seconds
 	show       http.Handler
 	status     *statusSource
 }
 
 func newMetrics(node Node, o Options) (*metrics, error) {
+	buckets := []float64{.001, .005, .025, .1, .5, 2, 10, 60}
 	m := &metrics{
-		registerer: o.Registerer, status: newStatusSource(node),
+		registerer: o.Registerer, status: newStatusSource(node), former: newFormerSeconds(buckets),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "raftfleet_admin_requests_total",
 			Help: "Requests to the admin API by path pattern, method and status.",
@@ -37,7 +39,7 @@ func newMetrics(node Node, o Options) (*metrics, error) {
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "raftfleet_admin_request_duration_seconds",
 			Help:    "How long requests to the admin API took, by path pattern.",
-			Buckets: []float64{.001, .005, .025, .1, .5, 2, 10, 60},
+			Buckets: buckets,
 		}, []string{"path"}),
 	}
 	gatherer := o.Gatherer
@@ -52,7 +54,7 @@ func newMetrics(node Node, o Options) (*metrics, error) {
 			gatherer = prometheus.DefaultGatherer
 		}
 	}
-	all := []prometheus.Collector{m.requests, m.seconds, newFleetCollector(node, m.status, o.GroupMetrics)}
+	all := []prometheus.Collector{m.requests, m.seconds, m.former, newFleetCollector(node, m.status, o.GroupMetrics)}
 	for _, c := range append(all, o.Collectors...) {
 		if err := m.registerer.Register(c); err != nil {
 			m.unregister()
@@ -80,6 +82,7 @@ func (m *metrics) observe(pattern, method string, status int, took time.Duration
 	}
 	m.requests.WithLabelValues(pattern, method, strconv.Itoa(status)).Inc()
 	m.seconds.WithLabelValues(pattern).Observe(took.Seconds())
+	m.former.WithLabelValues(pattern).Observe(took.Seconds())
 }
 
 func (s *Server) showMetrics(w http.ResponseWriter, r *http.Request) error {
@@ -111,7 +114,7 @@ type fleetCollector struct {
 }
 
 func newFleetCollector(node Node, status *statusSource, byGroup bool) *fleetCollector {
-	c := &fleetCollector{node: node, status: status, byGroup: byGroup}
+	c := &fleetCollector{node: node, status: status, byGroup: byGroup, all: []*prometheus.Desc{catalogueHasLeader}}
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		d := prometheus.NewDesc("raftfleet_"+name, help, labels, nil)
 		c.all = append(c.all, d)
@@ -185,6 +188,7 @@ func (c *fleetCollector) Collect(to chan<- prometheus.Metric) {
 	gauge(c.noLeader, float64(status.GroupsWithoutLeader))
 	gauge(c.moves, float64(status.MovesInFlight))
 	gauge(c.lead, truth(status.Catalog.Leader != ""))
+	gauge(catalogueHasLeader, truth(status.Catalog.Leader != ""))
 	if c.byGroup {
 		ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 		defer cancel()

@@ -46,6 +46,7 @@ type Bootstrap struct {
 	InMemory   bool
 	Labels     map[string]string
 	Join       []string
+	Founders   int    // see deprecated.go
 	GossipAddr string // where gossip was told to listen
 	Local      bool
 	Folder     string // for messages

@@ -153,7 +153,7 @@ func selfCodingOf(t reflect.Type) selfCoding {
 		return asTime
 	case p.Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) && p.Implements(reflect.TypeFor[encoding.BinaryUnmarshaler]()):
 		return asBinary
-	case p.Implements(reflect.TypeFor[encoding.TextMarshaler]()) && p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()):
+	case p.Implements(reflect.TypeFor[encoding.TextMarshaler]()) && p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) && !textIsOfCommandID(t):
 		return asText
 	}
 	return 0

@@ -50,6 +50,9 @@ func (b builder) of(t reflect.Type) *Schema {
 		return leaf("RFC 3339 time", map[string]any{"type": "string", "format": "date-time"})
 	}
 	for _, pointer := range []reflect.Type{t, reflect.PointerTo(t)} {
+		if isCommandID(t) {
+			break
+		}
 		if pointer.Implements(reflect.TypeFor[json.Marshaler]()) {
 			return leaf(t.String(), map[string]any{})
 		}
