@@ -56,8 +56,8 @@ func TestPaths(t *testing.T) {
 	for document, text := range Read(t, root) {
 		for _, m := range path.FindAllStringSubmatch(text, -1) {
 			folder, _, _ := strings.Cut(m[1], "/")
-			if _, err := os.Stat(filepath.Join(root, folder)); err != nil {
-				continue // another module, or a path in a data folder
+			if _, err := os.Stat(filepath.Join(root, folder)); err != nil || m[1] == "testdata/fuzz" {
+				continue // another module, a path in a data folder, or the one in each package
 			}
 			if found, err := filepath.Glob(filepath.Join(root, m[1])); err != nil || found == nil {
 				t.Errorf("%s names %s, which does not exist", document, m[1])

@@ -1,0 +1,57 @@
+package harness
+
+import (
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/releases"
+)
+
+// A fleet under load is upgraded node by node from the real program of each release to today's. Before the last node is upgraded,
+// one goes back. Every acknowledged command is applied once.
+func TestUpgradeFromEachRelease(t *testing.T) {
+	today := Binary(t)
+	for _, r := range releases.All(t) {
+		t.Run(r.Name, func(t *testing.T) {
+			old := r.Build(t, "./cmd/fleetd")
+			ctx := within(t, 5*time.Minute)
+			f, l := loaded(t, Config{Binary: old, Nodes: 4}, 6)
+			nodes, loads := f.Nodes(), []*Load{l}
+			settle := func() {
+				t.Helper()
+				await(t, ctx, f, "all members to be there", Quiet, Members(3*len(f.Groups())))
+				for _, l := range loads {
+					progress(t, ctx, l)
+				}
+			}
+			run := func(n *Node, binary string) {
+				t.Helper()
+				must(t, n.Stop(ctx))
+				n.Binary = binary
+				must(t, n.Restart(ctx))
+				settle()
+			}
+			run(nodes[0], today)
+			run(nodes[1], today)
+
+			// Both programs add groups, and host those that the other one has added.
+			must(t, f.AddGroups(ctx, "mixed", len(nodes), 3))
+			mixed := f.StartLoad(LoadConfig{Groups: f.Groups()[6:], Interval: 5 * time.Millisecond})
+			t.Cleanup(mixed.Halt)
+			loads = append(loads, mixed)
+
+			run(nodes[2], today)
+			run(nodes[1], old) // on a folder that today's program has written
+			run(nodes[1], today)
+			run(nodes[3], today)
+
+			// Each folder now has what both programs wrote.
+			f.killAll()
+			must(t, f.startAll(ctx))
+			settle()
+			for _, l := range loads {
+				finish(t, ctx, l)
+			}
+		})
+	}
+}

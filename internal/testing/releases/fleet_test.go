@@ -1,0 +1,196 @@
+package releases
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/deps"
+	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/wal"
+	"github.com/raftfleet/raftfleet/internal/wire"
+)
+
+var nodeNames = []string{"n1", "n2", "n3"}
+
+// config returns the configuration of a node, for the release and for today's code. Its zone has its name.
+func config(dir, name string, join ...string) fleet.Config {
+	return fleet.Config{
+		DataDir: filepath.Join(dir, name), Name: name, Types: types(), Join: join, Labels: map[string]string{"host": name},
+		CallTimeout: patience, StabilizationWindow: 500 * time.Millisecond,
+	}
+}
+
+// testFleet is three nodes in this process. Two things differ from a user's nodes: the test sets the time of their groups, so that the
+// date does not matter, and they dial only each other. The addresses in a release's folders may be anybody's by now.
+type testFleet struct {
+	t        *testing.T
+	dir      string
+	restored bool // from a backup
+	nodes    []*fleet.Node
+	own      sync.Map // the addresses at which the nodes listen
+}
+
+// start opens the nodes at a time, and waits until they are active.
+func (f *testFleet) start(now time.Time) {
+	t, clock := f.t, shifted{exec.System, time.Until(now)}
+	t.Cleanup(f.stop)
+	var join []string
+	for _, name := range nodeNames {
+		c := config(f.dir, name, join...)
+		c.Local, c.Logger = true, slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
+		node, err := fleet.OpenWith(t.Context(), c, f.parts(c, clock))
+		must(t, err)
+		f.nodes, join = append(f.nodes, node), append(join, node.GossipAddr())
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	errs := make([]error, len(f.nodes))
+	var wait sync.WaitGroup
+	for i, node := range f.nodes {
+		wait.Go(func() { errs[i] = node.Activate(ctx, node.Name()) })
+	}
+	wait.Wait()
+	must(t, errors.Join(errs...))
+}
+
+func (f *testFleet) stop() {
+	for _, node := range f.nodes {
+		f.own.Delete(node.ListenAddr())
+		f.own.Delete(node.GossipAddr())
+		if err := node.Close(); err != nil {
+			f.t.Error(err)
+		}
+	}
+	f.nodes = nil
+}
+
+func (f *testFleet) isForeign(addr string) bool {
+	_, own := f.own.Load(addr)
+	return !own
+}
+
+func (f *testFleet) parts(c fleet.Config, clock exec.Exec) deps.Node {
+	return deps.Node{
+		Exec: exec.System, Rand: rand.IntN, ID: func() uint64 { return uint64(ident.NewFleetID()) },
+		Storage: func() (store.Store, *wal.Log, error) {
+			s, err := store.Open(c.DataDir, store.Options{Name: c.Name, Logger: c.Logger})
+			if err != nil {
+				return nil, nil, err
+			}
+			log, err := wal.Open(filepath.Join(c.DataDir, "wal"), wal.Options{Checkpoints: s, Logger: c.Logger})
+			return s, log, err
+		},
+		Host: func(h engine.HostConfig) (*engine.Host, error) {
+			h.Exec = clock
+			return engine.NewHost(h)
+		},
+		Wire: func(w wire.Config) (_ deps.Wire, err error) {
+			if w.Listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+				return nil, err
+			}
+			f.own.Store(w.Listener.Addr().String(), true)
+			resolve := w.Resolve
+			w.Resolve = func(node ident.NodeID) (string, bool) {
+				addr, ok := resolve(node)
+				return addr, ok && !f.isForeign(addr)
+			}
+			transport, err := wire.New(w)
+			if err != nil {
+				return nil, errors.Join(err, w.Listener.Close())
+			}
+			return fencedWire{transport, f}, nil
+		},
+		Gossip: func(g gossip.Config) (deps.Gossip, error) {
+			started, err := gossip.Start(g)
+			if err != nil {
+				return nil, err
+			}
+			f.own.Store(started.Addr(), true)
+			return fencedGossip{started, f}, nil
+		},
+	}
+}
+
+type fencedWire struct {
+	deps.Wire
+	fleet *testFleet
+}
+
+func (w fencedWire) CallAddr(ctx context.Context, addr string, body []byte) ([]byte, ident.NodeID, error) {
+	if w.fleet.isForeign(addr) {
+		return nil, 0, fmt.Errorf("%s is not an address of this test", addr)
+	}
+	return w.Wire.CallAddr(ctx, addr, body)
+}
+
+type fencedGossip struct {
+	deps.Gossip
+	fleet *testFleet
+}
+
+func (g fencedGossip) Seek(addrs []string) {
+	g.Gossip.Seek(slices.DeleteFunc(slices.Clone(addrs), g.fleet.isForeign))
+}
+
+// shifted is a clock that is ahead, or behind.
+type shifted struct {
+	exec.Exec
+	by time.Duration
+}
+
+func (s shifted) Now() time.Time { return s.Exec.Now().Add(s.by) }
+
+// pack writes the content of dir to a compressed archive.
+func pack(t *testing.T, dir, file string) {
+	out, err := os.Create(file)
+	must(t, err)
+	compressed, err := gzip.NewWriterLevel(out, gzip.BestCompression)
+	must(t, err)
+	archive := tar.NewWriter(compressed)
+	must(t, errors.Join(archive.AddFS(os.DirFS(dir)), archive.Close(), compressed.Close(), out.Close()))
+}
+
+// unpack returns a temporary folder with the content of an archive.
+func unpack(t *testing.T, file string) string {
+	in, err := os.Open(file)
+	must(t, err)
+	defer in.Close()
+	plain, err := gzip.NewReader(in)
+	must(t, err)
+	root, err := os.OpenRoot(t.TempDir())
+	must(t, err)
+	defer root.Close()
+	for archive := tar.NewReader(plain); ; {
+		h, err := archive.Next()
+		if err == io.EOF {
+			return root.Name()
+		}
+		must(t, err)
+		if h.Typeflag == tar.TypeDir {
+			must(t, root.MkdirAll(filepath.Clean(h.Name), 0o700))
+			continue
+		}
+		out, err := root.OpenFile(h.Name, os.O_CREATE|os.O_WRONLY, 0o600)
+		must(t, err)
+		_, err = io.Copy(out, archive)
+		must(t, errors.Join(err, out.Close()))
+	}
+}
