@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -110,9 +112,12 @@ func (h *Host) openSnapshot(k store.Key) (StateInfo, io.ReadCloser, error) {
 }
 
 // NewState returns the stream for a group that begins with a state of its machine, as the machine restores it.
-func NewState(machine io.Reader) io.Reader {
+func NewState(machine io.Reader) io.Reader { return NewStateAt(machine, 0) }
+
+// NewStateAt is NewState for a group whose time continues from now, in ns since 1970.
+func NewStateAt(machine io.Reader, now int64) io.Reader {
 	var a applyState
-	a.init(group.Config{}, (&Spec{}).initialMeta(), 0)
+	a.init(group.Config{}, (&Spec{}).initialMeta(), now)
 	return io.MultiReader(bytes.NewReader(a.snapshotHead()), machine)
 }
 
@@ -182,6 +187,9 @@ func (h *Host) LoadState(ctx context.Context, g ident.GroupID, number uint64, st
 				return
 			}
 			m.campaigns = true
+			if config.ElectionTimeout > campaignRetry {
+				m.repeatCampaign()
+			}
 			m.core.Output(&m.loop.out)
 			m.install(body, m.loop.out.Write)
 			m.loop.dispatch(m)
@@ -192,4 +200,24 @@ func (h *Host) LoadState(ctx context.Context, g ident.GroupID, number uint64, st
 		return err
 	}
 	return m.awaitApplied(ctx, 1)
+}
+
+// campaignRetry is how long the member with a group's first state waits for votes at most.
+const campaignRetry = 2 * time.Second
+
+// repeatCampaign asks for votes again until the group has its first leader. Members that have not started yet miss a request, and
+// the caller of LoadState does not wait as long as the longest election timeout.
+func (m *member) repeatCampaign() {
+	m.host.exec.AfterFunc(campaignRetry, func() {
+		m.loop.call(func() {
+			if m.unloaded.Load() || !m.running || m.core.Leader() != 0 {
+				return
+			}
+			if m.fenced == 0 && m.core.Role() == consensus.PreCandidate {
+				m.core.Campaign()
+				m.loop.touch(m)
+			}
+			m.repeatCampaign()
+		})
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
@@ -145,3 +146,24 @@ func TestAStateThatBreaksOffIsNotLoaded(t *testing.T) {
 type failingReader struct{ err error }
 
 func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
+
+// The others miss the first request for votes if they start later.
+func TestALoadedGroupDoesNotWaitForALongElectionTimeout(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, sumType)
+	spec := Spec{Group: g1, Member: 1, Name: "loaded", Type: "sum", Config: EncodeConfig(group.Config{ElectionTimeout: time.Minute}), Loaded: true,
+		InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}}}
+	c.cutOff(1, true)
+	if err := errors.Join(c.host(1).Start(spec), c.host(1).LoadState(t.Context(), g1, 1, NewState(bytes.NewReader(number(42))))); err != nil {
+		t.Fatal(err)
+	}
+	c.eventually("it asks for votes", func() bool { info, _ := c.host(1).Info(g1); return info.Role == consensus.PreCandidate })
+	spec.Member = 2
+	if err := c.host(2).Start(spec); err != nil {
+		t.Fatal(err)
+	}
+	c.cutOff(1, false)
+	if leader := c.leader(g1); leader != 1 {
+		t.Errorf("node %d leads", leader)
+	}
+}
