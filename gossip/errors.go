@@ -23,6 +23,8 @@ var (
 	// an empty data folder.
 	ErrForeignFleet = errors.New("gossip: node of another fleet")
 
+	// ErrVersion is the Err of a Seed when the node at the address runs a release that cannot be in a fleet with this one.
+	ErrVersion = errors.New("gossip: node of another version")
 	// ErrKey is returned for a key of the wrong length, and if a required key is missing.
 	ErrKey = errors.New("gossip: invalid key")
 

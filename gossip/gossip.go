@@ -135,8 +135,12 @@ func Start(config Config) (*Gossip, error) {
 
 // refuseStream logs a stream that cannot be from a node, at a limited rate.
 func (g *Gossip) refuseStream(host string, why error) {
+	advice := "check the keys and who it is"
+	if errors.Is(why, ErrVersion) {
+		advice = otherVersion
+	}
 	g.limited.Log(slog.LevelWarn, "stream "+host+loglimit.Kind(why.Error()),
-		"refused a gossip connection: check the keys and who it is", "from", host, "reason", why.Error())
+		"refused a gossip connection: "+advice, "from", host, "reason", why.Error())
 }
 
 // changed discards the cached list of members and schedules OnChange. It never blocks. g.mu

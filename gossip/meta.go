@@ -138,7 +138,7 @@ func decodeMeta(b []byte) (Meta, error) {
 		return m, fmt.Errorf("%w: empty: the other side is no node of a fleet", ErrMeta)
 	}
 	if b[0] != metaVersion {
-		return m, fmt.Errorf("%w: version %d, this release reads version %d: run releases that overlap", ErrMeta, b[0], metaVersion)
+		return m, fmt.Errorf("%w: %w: its metadata has version %d, this release reads version %d", ErrMeta, ErrVersion, b[0], metaVersion)
 	}
 	if len(b) < metaFixed {
 		return m, fmt.Errorf("%w: %d bytes, want at least %d", ErrMeta, len(b), metaFixed)

@@ -95,11 +95,16 @@ func rejoinPause(living, absent int, local bool) time.Duration {
 	return min(pause, max(time.Second, time.Duration(living*min(rejoinAtOnce, absent))*time.Second/time.Duration(absent)))
 }
 
+// otherVersion is the advice for ErrVersion.
+const otherVersion = "the node there runs another version: a fleet of release 1 must be stopped and converted with fleetd migrate"
+
 // sayUnreached says that a node was not reached, as long as this node is alone. It warns only if a wrong address or key may be the reason:
 // while a fleet starts, some nodes are there before others.
 func (g *Gossip) sayUnreached(addr string, alone bool, since time.Duration, err error) {
 	why := whyNot(addr, err)
 	switch {
+	case errors.Is(err, ErrVersion):
+		g.limited.Log(slog.LevelWarn, "version "+addr, "could not join: "+otherVersion, "addr", addr, "reason", why)
 	case !alone:
 		g.limited.Log(slog.LevelDebug, "join "+addr+loglimit.Kind(why), "could not join: trying again", "addr", addr, "reason", why)
 	case since < startsWithin && strings.Contains(err.Error(), "dial tcp"):
@@ -199,6 +204,9 @@ func (g *Gossip) exchange(addr string) error {
 			err = plain(err)
 			if _, why, foreign := strings.Cut(err.Error(), ErrForeignFleet.Error()+": "); foreign {
 				return fmt.Errorf("%w: %s", ErrForeignFleet, why)
+			}
+			if _, why, other := strings.Cut(err.Error(), ErrVersion.Error()+": "); other {
+				return fmt.Errorf("%w: %s", ErrVersion, why)
 			}
 			return err
 		}

@@ -164,6 +164,8 @@ func (s *stream) judge() (size int, err error) {
 		size = min(nodes, maxState) * maxListed
 	case kind[0] == kindPing, s.host == "" && (kind[0] == kindAck || kind[0] == kindError):
 		return smallState, nil
+	case kind[0] == kindCompressed:
+		return 0, fmt.Errorf("%w: %w: it compresses its messages, as release 1 does", errStream, ErrVersion)
 	default:
 		return 0, fmt.Errorf("%w: it begins with a message of kind %d", errStream, kind[0])
 	}

@@ -40,7 +40,7 @@ func TestWhatAStrangerAnnouncesTakesNoMemory(t *testing.T) {
 		"user state":                 {nil, announces(1, 20<<20), "head"},
 		"a negative number of nodes": {nil, announces(1<<31, 0)[:9], ""}, // incomplete: the node waits for the rest
 		"a user message":             {nil, []byte{8, 0x81}, "kind 8"},
-		"a compressed message":       {nil, []byte{kindCompressed, 0x82}, "kind 9"},
+		"a compressed message":       {nil, []byte{kindCompressed, 0x82}, "another version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

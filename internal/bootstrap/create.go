@@ -111,6 +111,7 @@ type ListedNodes struct {
 	Size   int           // of the list
 	Fresh  []gossip.Meta // in no fleet and given the same list, in its order; this node may be one
 	unlike []string      // names of nodes that were given another list
+	other  []string      // addresses of nodes that run another version
 	addr   string        // where this node gossips
 }
 
@@ -125,6 +126,8 @@ func (l *ListedNodes) Has(id ident.NodeID) bool {
 // Missing returns the reason why a fresh node cannot create a fleet with them.
 func (l *ListedNodes) Missing(own ident.NodeID) error {
 	switch {
+	case len(l.other) > 0 && len(l.Fresh) < l.Majority():
+		return fmt.Errorf("another version runs at %s", strings.Join(l.other, ", "))
 	case len(l.unlike) > 0:
 		return fmt.Errorf("another list of join addresses was given to %s", strings.Join(l.unlike, ", "))
 	case !l.Has(own):
@@ -138,6 +141,8 @@ func (l *ListedNodes) Missing(own ident.NodeID) error {
 // Remedy says what to do about that reason.
 func (l *ListedNodes) Remedy(own ident.NodeID) string {
 	switch {
+	case len(l.other) > 0 && len(l.Fresh) < l.Majority():
+		return "run the same version on all nodes; stop a fleet of release 1 and convert it with fleetd migrate"
 	case len(l.unlike) > 0:
 		return "give all nodes the same --join"
 	case !l.Has(own):
@@ -161,6 +166,8 @@ func (b *Bootstrap) Listed() *ListedNodes {
 		switch {
 		case s.Node == b.ID:
 			l.Fresh = append(l.Fresh, own)
+		case errors.Is(s.Err, gossip.ErrVersion):
+			l.other = append(l.other, s.Addr)
 		case !m.Alive || m.Fleet != 0:
 		case m.List == own.List:
 			l.Fresh = append(l.Fresh, m.Meta)
