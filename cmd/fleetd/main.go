@@ -2,6 +2,7 @@
 //
 //	fleetd run --data DIR   runs a node until it gets a signal
 //	fleetd demo             runs a fleet on this machine for a while
+//	fleetd migrate          turns the data folders of release 1 into a backup
 //	fleetd version          prints the version
 //
 // The exit code is 0 after a signal, 1 after a failure, and 2 if the command line or a setting is wrong.
@@ -72,7 +73,7 @@ func newRoot() *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return usageError{fmt.Errorf("%s; see %s --help", cli.PlainFlagError(err.Error()), cmd.CommandPath())}
 	})
-	root.AddCommand(newRunCommand(), newDemoCommand(), newVersionCommand())
+	root.AddCommand(newRunCommand(), newDemoCommand(), newMigrateCommand(), newVersionCommand())
 	return root
 }
 

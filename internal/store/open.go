@@ -249,34 +249,46 @@ func createDatabase(dir string, id Identity) error {
 // examine checks node.db without writing to it. It returns the node's identity and
 // whether there is a checkpoint of a log.
 func examine(path string) (id Identity, checkpoint bool, err error) {
+	db, err := openChecked(path, func(tx *bbolt.Tx) (err error) {
+		id, checkpoint, err = examineBuckets(tx, formatVersion)
+		return err
+	})
+	if err == nil {
+		db.Close()
+	}
+	return id, checkpoint, err
+}
+
+// openChecked opens node.db for reading, if its pages are sound and check accepts it.
+func openChecked(path string, check func(*bbolt.Tx) error) (db *bbolt.DB, err error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return id, false, folderError(path, err)
+		return nil, folderError(path, err)
 	}
 	defer file.Close()
 	info, err := file.Stat()
 	if err != nil {
-		return id, false, err
+		return nil, err
 	}
 	if info.Size() == 0 {
-		return id, false, damaged("it is empty")
+		return nil, damaged("it is empty")
 	}
-	err = guard(func() error {
-		db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: databaseWait})
-		if err != nil {
+	err = guard(func() (err error) {
+		if db, err = bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: databaseWait}); err != nil {
 			return databaseError(filepath.Dir(path), err)
 		}
-		defer db.Close()
 		return db.View(func(tx *bbolt.Tx) error {
 			checkPages(file, info.Size(), db.Info().PageSize, tx.ID())
-			id, checkpoint, err = examineBuckets(tx)
-			return err
+			return check(tx)
 		})
 	})
-	return id, checkpoint, err
+	if err != nil && db != nil {
+		db.Close()
+	}
+	return db, err
 }
 
-func examineBuckets(tx *bbolt.Tx) (id Identity, checkpoint bool, err error) {
+func examineBuckets(tx *bbolt.Tx, want uint32) (id Identity, checkpoint bool, err error) {
 	node := tx.Bucket(bucketNode)
 	if node == nil {
 		return id, false, fmt.Errorf("node.db is a bbolt file of another program: choose an empty folder or a new one: %w", ErrForeign)
@@ -285,7 +297,14 @@ func examineBuckets(tx *bbolt.Tx) (id Identity, checkpoint bool, err error) {
 	if err != nil || len(format) != 4 {
 		return id, false, damaged("its format version cannot be read")
 	}
-	if v := binary.LittleEndian.Uint32(format); v != formatVersion {
+	switch v := binary.LittleEndian.Uint32(format); v {
+	case want:
+	case release1Format:
+		return id, false, fmt.Errorf("node.db has format %d of release 1, this program reads %d: stop all nodes, turn their folders into a backup with "+
+			"`fleetd migrate --to FILE DIR...` (own types: package fleet/migrate), and restore it into a new fleet: %w", v, formatVersion, ErrFormat)
+	case formatVersion:
+		return id, false, fmt.Errorf("node.db has format %d, so it is newer than release 1 and needs no migration: run a node on it: %w", v, ErrFormat)
+	default:
 		return id, false, fmt.Errorf("node.db has format %d, this program reads %d: run the version that wrote it: %w", v, formatVersion, ErrFormat)
 	}
 	for _, name := range buckets {
