@@ -20,7 +20,7 @@ import (
 // A member whose program does not know the group's rules, as after a downgrade, stops.
 const (
 	firstRules = 1
-	// newestRules is the newest version that this program knows. Version 1 is that of the first release. Version 2 knows the
+	// newestRules is the newest version that this program knows. Version 1 is where a group starts. Version 2 knows the
 	// entries that ask for a checksum.
 	newestRules = checksumRules
 )

@@ -138,7 +138,6 @@ var notRun = map[string][]string{
 	},
 	"needs a running systemd": {"systemctl reload fleetd"},
 	"needs Kubernetes":        {`files="ca.pem=secrets/ca.pem gossip.keys=secrets/gossip.keys admin.token=secrets/admin.token"`},
-	"publishes a release":     {"git tag -s v0.1.0 && git push origin v0.1.0", "go install github.com/raftfleet/raftfleet/cmd/...@v0.1.0"},
 	"tests or measures for minutes": {
 		"go test ./...", "RAFTFLEET_INTEGRATION=1 go test -timeout 30m ./...", ".ci/run", "go run ./cmd/fleetsim --for 10m",
 		"go run ./cmd/fleetsim --mutants", "fleetsim --mutants", "go test ./internal/testing/mutants -mutants . -timeout 60m",
@@ -147,17 +146,13 @@ var notRun = map[string][]string{
 		"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/documents",
 		"go run ./cmd/fleetchaos --for 30m", "RAFTFLEET_POWERFAIL=1 go test ./internal/testing/powerfail",
 		"cd internal/testing/browser && RAFTFLEET_INTEGRATION=1 go test .", "go run ./cmd/fleetbench churn",
-		"go test -bench LargeState ./group", "go run ./cmd/fleetbench create", "go run ./cmd/fleetbench timers --every 1s",
-		"go run ./cmd/fleetbench watch", "go run ./cmd/fleetbench wake --groups 100000",
-		"go run ./cmd/fleetbench start --groups 1000000 --used 0",
-		"go run ./cmd/fleetbench create --added --clients 85 --groups 10000",
-		"go run ./cmd/fleetbench failover --groups 1000000 --used 1000",
-		"go run ./cmd/fleetbench failover --processes 4 --groups 100000 --used 30000 --active 500 --repair 10m",
+		"go test -bench LargeState ./group",
 	},
 }
 
 // elsewhere are documents with commands that are not on a machine.
 var elsewhere = []string{
+	"docs/performance.md",             // measures for an hour; cmd/fleetbench checks the flags
 	"docs/rehearsal.md",               // see TestRehearsal
 	"ARCHITECTURE.md", "CHANGELOG.md", // they name commands, and tell nobody to run them
 }

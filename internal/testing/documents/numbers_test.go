@@ -47,6 +47,12 @@ var numbers = []struct{ document, source string }{
 	{"for `visibility_ms` (30 s)", "DefaultVisibility = 30 * time.Second"},
 	{"After `max_tries` tries (5)", "DefaultTries = 5"},
 	{"A queue holds 100 000 messages with 64 MiB, each of at most 256 KiB", "MaxMessages = 100_000 // with dead letters MaxBytes = 64 << 20 // of all bodies and IDs MaxBodyBytes = 256 << 10"},
+	{"| timers of a group | 100 000,", "maxTimers = 100_000"},
+	{"at most 10 000 pending effects", "maxEffects = 10_000"},
+	{"at most 256 effects of a type", "parallelEffects = 256"},
+	{"grows from 100 ms to about a minute", "firstEffectRetry, lastEffectRetry = 100 * time.Millisecond, time.Minute"},
+	{"After ten failures", "reportedTries = 10"},
+	{"| only the first 1000 |", "maxHostedMembers = 1000"},
 	{"finishes the removal after 10 s", "removalGrace = 10 * time.Second"},
 }
 
