@@ -169,7 +169,7 @@ func (s *stream) judge() (size int, err error) {
 	default:
 		return 0, fmt.Errorf("%w: it begins with a message of kind %d", errStream, kind[0])
 	}
-	if size > maxState {
+	if size < 0 || size > maxState { // negative where an int has 32 bits
 		return 0, fmt.Errorf("%w: it announces %d bytes, at most %d are taken", errStream, size, maxState)
 	}
 	return size, nil
