@@ -7,10 +7,12 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -37,6 +39,36 @@ func answered[T any](v T, err error) T {
 		panic(err)
 	}
 	return v
+}
+
+// Without Founders, a would create a fleet alone, and c would never create one.
+func TestFoundersCreateOneFleetWithoutAJoinList(t *testing.T) {
+	t.Parallel()
+	a := openAsInRelease1(t, fleet.Config{Name: "a", Founders: 2})
+	if j := answered(a.Status(t.Context())).Joining; j == nil || j.FoundersSeen != 1 || j.FoundersWanted != 2 {
+		t.Fatalf("alone it is at %+v", j)
+	}
+	b := openAsInRelease1(t, fleet.Config{Name: "b", Founders: 2, Join: []string{a.GossipAddr()}, RejoinInterval: 100 * time.Millisecond})
+	silent := answered(net.ListenPacket("udp", "127.0.0.1:0"))
+	defer silent.Close()
+	alone := openAsInRelease1(t, fleet.Config{Name: "c", Founders: 1, Join: []string{silent.LocalAddr().String()}})
+	var activated sync.WaitGroup
+	for _, n := range []*fleet.Node{a, b, alone} {
+		activated.Go(func() {
+			if err := n.Activate(t.Context(), "z"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	activated.Wait()
+	joins := openAsInRelease1(t, fleet.Config{Name: "d", Founders: 1, Join: []string{a.GossipAddr()}})
+	if err := joins.Activate(t.Context(), "z"); err != nil {
+		t.Fatal(err)
+	}
+	of := func(n *fleet.Node) fleet.FleetID { return answered(n.Status(t.Context())).FleetID }
+	if of(a) != of(b) || of(a) != of(joins) || of(a) == of(alone) {
+		t.Errorf("the fleets of a, b, c and d are %s, %s, %s and %s", of(a), of(b), of(alone), of(joins))
+	}
 }
 
 func TestAProgramOfRelease1(t *testing.T) {

@@ -38,7 +38,7 @@ func (g *Gossip) rejoin() {
 		case <-g.sought:
 		case <-timer.C:
 		}
-		timer.Reset(jitter(g.rejoinRound()))
+		timer.Reset(jitter(g.config.withRejoinInterval(g.rejoinRound())))
 	}
 }
 

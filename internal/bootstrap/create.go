@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -59,7 +60,7 @@ func (b *Bootstrap) findFleet(ctx context.Context) error {
 		}
 		wait, why := b.listensFor(), ErrListening
 		if wait <= 0 {
-			if len(b.Join) == 0 {
+			if len(b.Join) == 0 && b.Founders <= 1 {
 				return b.create(ident.FleetID(b.NewID()))
 			}
 			if wait, why = b.createTogether(ctx); why == nil {
@@ -82,7 +83,7 @@ var ErrListening = errors.New("it listens for a few seconds whether a fleet miss
 // listensFor returns how much longer this fresh node listens; it is negative afterwards. If the system chose the port,
 // no fleet can miss a node at this address, and the node does not listen.
 func (b *Bootstrap) listensFor() time.Duration {
-	if _, port, err := net.SplitHostPort(b.GossipAddr); err == nil && port == "0" {
+	if _, port, err := net.SplitHostPort(b.GossipAddr); err == nil && port == "0" && !b.looksAround() {
 		return 0
 	}
 	listen := listenFirst
@@ -113,10 +114,12 @@ type ListedNodes struct {
 	unlike []string      // names of nodes that were given another list
 	other  []string      // addresses of nodes that run another version
 	addr   string        // where this node gossips
+
+	founders int // see deprecated.go
 }
 
 // Majority is how many of them it takes to create a fleet.
-func (l *ListedNodes) Majority() int { return l.Size/2 + 1 }
+func (l *ListedNodes) Majority() int { return cmp.Or(l.founders, l.Size/2+1) }
 
 // Has reports whether a node is one of the fresh nodes.
 func (l *ListedNodes) Has(id ident.NodeID) bool {
@@ -126,6 +129,8 @@ func (l *ListedNodes) Has(id ident.NodeID) bool {
 // Missing returns the reason why a fresh node cannot create a fleet with them.
 func (l *ListedNodes) Missing(own ident.NodeID) error {
 	switch {
+	case len(l.Fresh) < l.founders && len(l.other) == 0:
+		return l.missingFounders()
 	case len(l.other) > 0 && len(l.Fresh) < l.Majority():
 		return fmt.Errorf("another version runs at %s", strings.Join(l.other, ", "))
 	case len(l.unlike) > 0:
@@ -141,6 +146,8 @@ func (l *ListedNodes) Missing(own ident.NodeID) error {
 // Remedy says what to do about that reason.
 func (l *ListedNodes) Remedy(own ident.NodeID) string {
 	switch {
+	case len(l.Fresh) < l.founders && len(l.other) == 0:
+		return foundersRemedy
 	case len(l.other) > 0 && len(l.Fresh) < l.Majority():
 		return "run the same version on all nodes; stop a fleet of release 1 and convert it with fleetd migrate"
 	case len(l.unlike) > 0:
@@ -155,6 +162,9 @@ func (l *ListedNodes) Remedy(own ident.NodeID) string {
 
 // Listed returns the nodes that gossip found at the join addresses.
 func (b *Bootstrap) Listed() *ListedNodes {
+	if b.Founders > 0 {
+		return b.founders()
+	}
 	seeds := b.Peers.Gossip.Seeds()
 	l := &ListedNodes{Size: len(seeds), addr: b.Peers.Gossip.Addr()}
 	own := b.Peers.Gossip.Self()
