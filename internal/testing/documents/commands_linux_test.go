@@ -125,6 +125,7 @@ var notRun = map[string][]string{
 		"fleetctl backup create FILE", "fleetd run --backup-dir DIR", "fleetctl catalog recover", "fleetctl log inspect DIR",
 		"go test ./PACKAGE", "go test -run '^$' -fuzz '^NAME$' -fuzztime 1000000x ./PACKAGE", "go run ./cmd/fleetsim --seed N …",
 		"go mod edit -replace github.com/raftfleet/raftfleet=PATH/TO/CLONE", "go mod tidy", "go test -v",
+		"fleetd migrate --to FILE DIR...",
 	},
 	"is a step of .ci/run": {"go run ./cmd/fleetd demo", "go run ./cmd/fleetd demo --for 10m"},
 	"calls a type that the reader has written": {
@@ -153,6 +154,7 @@ var notRun = map[string][]string{
 // elsewhere are documents with commands that are not on a machine.
 var elsewhere = []string{
 	"docs/performance.md",             // measures for an hour; cmd/fleetbench checks the flags
+	"docs/migrate.md",                 // needs folders of release 1; the tests of cmd/fleetd have them
 	"docs/rehearsal.md",               // see TestRehearsal
 	"ARCHITECTURE.md", "CHANGELOG.md", // they name commands, and tell nobody to run them
 }
