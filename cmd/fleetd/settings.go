@@ -170,7 +170,7 @@ func (s *settings) readFile(name string) error {
 	if err := textfile.Check(b); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	err = toml.NewDecoder(strings.NewReader(string(b))).DisallowUnknownFields().Decode(s)
+	err = toml.NewDecoder(strings.NewReader(string(withIntegers(b)))).DisallowUnknownFields().Decode(s)
 	var unknown *toml.StrictMissingError
 	if errors.As(err, &unknown) {
 		var errs []error

@@ -10,7 +10,7 @@ import (
 
 const (
 	// maxBodies is how much memory the bodies of all requests together may use. Thousands of requests can be under way, and most of them
-	// are not counted as concurrent before their body has arrived.
+	// are not counted as concurrent before their body has arrived. Bodies that are no argument of an operation are refused beyond a quarter of it.
 	maxBodies = 256 << 20
 	// smallBody is how much of each body is read in any case, so that large ones do not keep small requests out.
 	smallBody = 16 << 10
@@ -27,6 +27,7 @@ type arriving struct {
 	io.Reader
 	all   *bodies
 	bytes int64
+	limit int64 // for all bodies together
 }
 
 var errNoRoom = errors.New("there is no room for the body")
@@ -34,7 +35,7 @@ var errNoRoom = errors.New("there is no room for the body")
 func (a *arriving) Read(p []byte) (int, error) {
 	n, err := a.Reader.Read(p)
 	a.bytes += int64(n)
-	if a.all.bytes.Add(int64(n)) > a.all.limit && a.bytes > smallBody {
+	if a.all.bytes.Add(int64(n)) > a.limit && a.bytes > smallBody {
 		return n, errNoRoom
 	}
 	return n, err
@@ -47,7 +48,10 @@ func (b *bodies) read(r *http.Request, limit int) (body []byte, release func(), 
 		io.CopyN(io.Discard, r.Body, 2*MaxBodyBytes)
 		return nil, func() {}, tooLarge(limit)
 	}
-	a := &arriving{Reader: r.Body, all: b}
+	a := &arriving{Reader: r.Body, all: b, limit: b.limit}
+	if limit < MaxBodyBytes { // even a token for reading can send these
+		a.limit /= 4
+	}
 	release = func() { b.bytes.Add(-a.bytes) }
 	body, err = io.ReadAll(io.LimitReader(a, int64(limit)+1))
 	switch {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -100,6 +101,10 @@ func TestAllBodiesTogetherAreLimited(t *testing.T) {
 	stuck.Close()
 	for s.bodies.bytes.Load() > 0 {
 		time.Sleep(time.Millisecond)
+	}
+	whatIf := httptest.NewRequest("POST", "/", strings.NewReader(text(50_000)))
+	if _, _, err := s.bodies.read(whatIf, maxListBytes); KindOf(err) != KindOverloaded {
+		t.Errorf("a question that needs half of the room: %v", err)
 	}
 	if err := call(50_000); err != nil {
 		t.Errorf("a large body when there is room: %v", err)

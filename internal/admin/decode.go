@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/jsoninput"
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
 // The maximum sizes of bodies. Those for lists and settings have room for the most that their routes accept, with every character escaped.
@@ -70,12 +71,17 @@ func decodeBody(b []byte, to any) error {
 	if jsoninput.Values(b) > jsoninput.ManyValues {
 		return newError(KindInvalid, "send less at a time", fmt.Sprintf("the body has more than %d JSON values", jsoninput.ManyValues)).withStatus(http.StatusRequestEntityTooLarge)
 	}
+	defer jsoninput.Admit(b)()
+	return decodeObject(b, to)
+}
+
+func decodeObject(b []byte, to any) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(to); err != nil {
 		if again, ok := jsoninput.WithIntegers(b, reflect.TypeOf(to), err); ok {
 			reflect.ValueOf(to).Elem().SetZero()
-			return decodeBody(again, to)
+			return decodeObject(again, to)
 		}
 		return malformed(b, err)
 	}
@@ -186,7 +192,7 @@ func (q *query) number(name string) uint64 {
 	if s == "" {
 		return 0
 	}
-	digits, _ := jsoninput.Integer(s)
+	digits, _ := textfile.Integer(s)
 	v, err := strconv.ParseUint(digits, 10, 64)
 	if err != nil {
 		q.fail("use a whole number, 0 or more", "%s is %q, which is not a whole number", name, s)

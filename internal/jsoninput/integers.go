@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
-	"regexp"
-	"strconv"
 	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
 // WithIntegers is for JSON that could not be decoded into a t. If err is about a number such as 60000.0 or 6e4 for an integer, it returns the JSON
@@ -46,7 +46,7 @@ func (w *rewriter) value(t reflect.Type) error {
 	token, err := w.tokens.Token()
 	switch token := token.(type) {
 	case json.Number:
-		if digits, whole := Integer(string(token)); whole && isInteger(t) && digits != string(token) {
+		if digits, whole := textfile.Integer(string(token)); whole && isInteger(t) && digits != string(token) {
 			end := int(w.tokens.InputOffset())
 			w.out = append(w.out, w.in[w.copied:end-len(token)]...)
 			w.out = append(w.out, strings.Repeat(" ", max(0, len(token)-len(digits)))+digits...) // later errors keep their columns
@@ -93,30 +93,4 @@ func inside(t reflect.Type, key string) reflect.Type {
 		return f.Type
 	}
 	return nil
-}
-
-var number = regexp.MustCompile(`^(-?)(\d+)(?:\.(\d+))?(?:[eE]([-+]?\d{1,3}))?$`)
-
-// Integer returns the digits of a whole number such as 60000.0 or 6e4. It never rounds. It returns false for anything else, and for more than
-// the 20 digits that 64 bits have.
-func Integer(text string) (string, bool) {
-	const maxText, maxDigits = 100, 20
-	if len(text) > maxText {
-		return "", false
-	}
-	m := number.FindStringSubmatch(text)
-	if m == nil {
-		return "", false
-	}
-	sign, all := m[1], strings.TrimLeft(m[2]+m[3], "0")
-	if all == "" {
-		return "0", true
-	}
-	exponent, _ := strconv.Atoi(m[4]) // 0 if there is none
-	digits := strings.TrimRight(all, "0")
-	zeros := exponent - len(m[3]) + len(all) - len(digits)
-	if zeros < 0 || len(digits)+zeros > maxDigits {
-		return "", false
-	}
-	return sign + digits + strings.Repeat("0", zeros), true
 }

@@ -5,6 +5,7 @@ package jsoninput
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -68,15 +69,22 @@ func Values(b []byte) int {
 // ManyValues is the number of values beyond which decoding needs megabytes of memory, however short the values are.
 const ManyValues = 25_000
 
-// large is held while a large text is decoded. There is one for the process, as there is one memory.
-var large = make(chan struct{}, 1)
+// Slots for decoding. They belong to the process, as its memory does.
+var (
+	medium = make(chan struct{}, runtime.GOMAXPROCS(0)) // more at a time would not be faster
+	large  = make(chan struct{}, 1)
+)
 
-// Admit lets only one caller at a time decode JSON of more than 2 MiB or ManyValues. Others do not wait. The caller calls done when it no
-// longer needs the decoded value.
+// Admit limits how many callers decode JSON at a time: one if it has more than 2 MiB or ManyValues, one for each CPU if it has more than 16 KiB.
+// Smaller JSON does not wait. The caller calls done when the decoded value is refused, encoded or known to be small.
 func Admit(b []byte) (done func()) {
-	if len(b) <= ManyValues || len(b) <= 2<<20 && Values(b) <= ManyValues {
+	slots := medium
+	switch {
+	case len(b) <= 16<<10:
 		return func() {}
+	case len(b) > 2<<20 || Values(b) > ManyValues:
+		slots = large
 	}
-	large <- struct{}{}
-	return func() { <-large }
+	slots <- struct{}{}
+	return func() { <-slots }
 }

@@ -63,9 +63,11 @@ const why = (e) => [
   e.next && h('p', {}, `Next: ${e.next}.`, e.held && ` It waits: ${e.held}.`),
 ];
 
-// Buttons name a node by its id: a browser removes the names . and .. from a path.
+// inPath names a node in the path of a request. A browser removes . and .. from a path, however they are escaped.
+const inPath = (n) => (n.name === '.' || n.name === '..' ? n.id : segment(n.name));
+
 const undrain = (n) => command(`fleetctl node undrain ${operand(n.name)}`, {
-  text: 'Use again', path: `nodes/${n.id}/undrain`, question: `Let node ${n.name} have members again?`,
+  text: 'Use again', path: `nodes/${inPath(n)}/undrain`, question: `Let node ${n.name} have members again?`,
 });
 
 export const node = {
@@ -95,7 +97,7 @@ export const node = {
         h('p', { class: 'why' }, c.critical ? h('strong', { class: 'bad' }, `${count(c.at_risk, 'group')} would lose the quorum.`) : 'Every group would keep its quorum.', c.leaders > 0 && ` ${count(c.leaders, 'group')} would elect another leader.`),
         c.groups.length > 0 && table(['Group', 'Why'], c.groups.slice(0, 10).map((g) => ({ key: g.group, cells: [g.group, g.reason] }))),
       ], n.state === 'active' ? command(`fleetctl node drain ${operand(n.name)}`, {
-        text: 'Drain', path: `nodes/${n.id}/drain`, question: `Move all members away from node ${n.name}, so that it can be stopped?`,
+        text: 'Drain', path: `nodes/${inPath(n)}/drain`, question: `Move all members away from node ${n.name}, so that it can be stopped?`,
       }) : n.state === 'inactive' && undrain(n)),
       panel('Its groups', groups, (list) => (list.length === 0 ? quiet('It has no members.') : groupTable(list)), h('a', { href: `#/groups?node=${encodeURIComponent(n.name)}` }, 'all')),
     ];

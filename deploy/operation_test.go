@@ -1,0 +1,63 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/group/kv"
+	"github.com/raftfleet/raftfleet/group/lock"
+	"github.com/raftfleet/raftfleet/internal/builtin"
+)
+
+func TestTheUnitLetsGossipListTheAddressesOfTheMachine(t *testing.T) {
+	if !regexp.MustCompile(`(?m)^RestrictAddressFamilies=.*\bAF_NETLINK\b`).MatchString(read(t, "systemd/fleetd.service")) {
+		t.Error("the unit does not allow AF_NETLINK")
+	}
+}
+
+// RaftfleetCallsFail is critical, so a caller must not be able to raise it by a mistake.
+func TestMistakesOfCallersAreNoFailedCalls(t *testing.T) {
+	n := fleettest.StartWith(t, fleet.Config{InMemory: true, Admin: "127.0.0.1:0", Types: builtin.Types()}).Node(0)
+	ctx := t.Context()
+	call := func(of group.Type, name, op, argument string) error {
+		_, err := group.CallJSON(ctx, n, of, name, op, []byte(argument), false)
+		return err
+	}
+	const put = `{"key":"a","value":"b"}`
+	if err := call(kv.Type, "k", "put", put); err != nil {
+		t.Fatal(err)
+	}
+	_, command := n.Command(ctx, "none", []byte("x"))
+	_, query := n.Query(ctx, "none", []byte("x"))
+	_, large := n.Command(ctx, "k", make([]byte, 2<<20))
+	for _, c := range [][2]error{
+		{command, group.ErrNoGroup}, {query, group.ErrNoGroup}, {large, group.ErrCommandTooLarge},
+		{call(lock.Type, "k", "acquire", `{"owner":"a","ttl_ms":1}`), group.ErrWrongType},
+		{call(kv.Type, "j\xfcrg", "put", put), group.ErrInvalidArgument},
+	} {
+		if !errors.Is(c[0], c[1]) {
+			t.Errorf("got %v, want %v", c[0], c[1])
+		}
+	}
+	failures := func(want string) {
+		t.Helper()
+		got := regexp.MustCompile(`(?m)^raftfleet_call_failures_total.*$`).FindAllString(get(t, n, "/metrics"), -1)
+		if text := strings.ReplaceAll(strings.Join(got, ", "), "raftfleet_call_failures_total", ""); text != want {
+			t.Errorf("failures: %s, want %s", text, want)
+		}
+	}
+	failures(`{call="command"} 0, {call="query"} 0`)
+
+	late, cancel := context.WithTimeout(ctx, 0)
+	defer cancel()
+	if _, err := n.Command(late, "none", []byte("x")); !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatal(err)
+	}
+	failures(`{call="command"} 1, {call="query"} 0`)
+}
