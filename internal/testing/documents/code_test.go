@@ -26,6 +26,8 @@ var leftOut = map[string]string{
 		var orders = group.Define("order", func() *Order { return nil })
 		var count = group.Query0(rooms, "count", func(*Room) (int, error) { return 0, nil })
 		var look = group.Query(rooms, "look", func(*Room, string) (int, error) { return 0, nil })`,
+	"docs/migrate.md": `
+		var orders, sessions group.Type`,
 	"docs/types.md": `
 		func writeReport(context.Context, lock.Token) error { return nil }`,
 }
@@ -34,8 +36,8 @@ var (
 	goCode   = regexp.MustCompile("(?s)```go\n(.*?)```")
 	declares = regexp.MustCompile(`(?m)^(//|type|var|func) `)
 	assigned = regexp.MustCompile(`(?m)^(\w+)(?:, (\w+))? :?= `)
-	packages = regexp.MustCompile(`\b(context|errors|maps|slices|testing|time|fleet|group|kv|lock|grouptest|fleettest)\.[A-Z]`)
-	module   = map[string]string{"fleet": "", "group": "", "kv": "group/", "lock": "group/", "grouptest": "group/", "fleettest": "fleet/"}
+	packages = regexp.MustCompile(`\b(context|errors|maps|slices|testing|time|fleet|group|kv|lock|grouptest|fleettest|migrate)\.[A-Z]`)
+	module   = map[string]string{"fleet": "", "group": "", "kv": "group/", "lock": "group/", "grouptest": "group/", "fleettest": "fleet/", "migrate": "fleet/"}
 )
 
 // The Go code of the documents compiles.
