@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/kv"
 	"github.com/raftfleet/raftfleet/internal/builtin"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newMigrateCommand() *cobra.Command {
@@ -34,7 +35,7 @@ func newMigrateCommand() *cobra.Command {
 			result, err := migrate.Release1(ctx, file, dirs, o)
 			if refused, ok := errors.AsType[*migrate.RefusedError](err); ok {
 				for _, r := range refused.Groups {
-					fmt.Fprintln(out, "refused", r)
+					fmt.Fprintln(out, "refused", quote.Line(r.String()))
 				}
 				return fmt.Errorf("migrate: no backup was written, because %d of the groups cannot be converted, such as %q: "+
 					"mend the causes, or leave groups out with --skip", len(refused.Groups), refused.Groups[0].Name)
@@ -43,7 +44,7 @@ func newMigrateCommand() *cobra.Command {
 				return err
 			}
 			for _, note := range result.Notes {
-				fmt.Fprintln(out, "note:", note)
+				fmt.Fprintln(out, "note:", quote.Line(note))
 			}
 			_, err = fmt.Fprintf(out, "wrote %s (groups: %d, archives: %d): restore it into a new fleet with fleetctl backup restore\n", file, result.Groups, result.Archives)
 			return err
