@@ -45,7 +45,9 @@ func (a *arriving) Read(p []byte) (int, error) {
 // part of the rest, since closing the connection while the caller still sends would reset it, and the caller would not get the error.
 func (b *bodies) read(r *http.Request, limit int) (body []byte, release func(), err error) {
 	if r.ContentLength > int64(limit) {
-		io.CopyN(io.Discard, r.Body, 2*MaxBodyBytes)
+		if r.Header.Get("Expect") == "" { // otherwise the caller waits, and reading would tell it to send
+			io.CopyN(io.Discard, r.Body, 2*MaxBodyBytes)
+		}
 		return nil, func() {}, tooLarge(limit)
 	}
 	a := &arriving{Reader: r.Body, all: b, limit: b.limit}
