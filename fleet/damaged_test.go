@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -25,9 +24,8 @@ var (
 	read     = group.Query0(pageType, "read", func(p *page) ([]byte, error) { return p.Data, nil })
 )
 
-// A member whose snapshot is damaged on disk is replaced by one on another node, while the group serves. If there is no
-// other node, the member stays.
-func TestADamagedMemberIsReplacedWhereThereIsAnotherNode(t *testing.T) {
+// A member whose snapshot is damaged on disk is replaced while the group serves: on another node, or on its own if there is no other.
+func TestADamagedMemberIsReplaced(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	for _, count := range []int{4, 3} {
@@ -93,25 +91,14 @@ func damageOneOf(t *testing.T, count int) {
 				voters++
 			}
 		}
-		if voters < 3 {
+		if voters < count-1 {
 			t.Fatalf("the group has %d voters: %+v", voters, s.Members)
 		}
 		m := memberAt(s, configs[at].Name)
-		if count == 3 {
-			return m != nil && m.Failed != "" && m.MemberID == old
-		}
 		return len(s.Members) == 3 && (m == nil || m.MemberID != old) && !slices.ContainsFunc(s.Members, func(m view.Member) bool { return m.Unresponsive })
 	})
 	if got, err := read.Call(ctx, nodes[at], "g"); err != nil || !slices.Equal(got, data) {
 		t.Errorf("%d bytes were read, %v", len(got), err)
-	}
-	if count == 3 { // every node's status names the problem of one of them
-		for _, n := range nodes {
-			s, err := n.Status(ctx)
-			if p, ok := problemOf(s, "member_failed"); err != nil || !ok || !strings.Contains(p.Remedy, "restart node "+configs[at].Name) {
-				t.Errorf("node %s: %+v, %v", n.Name(), s.Problems, err)
-			}
-		}
 	}
 }
 

@@ -10,10 +10,12 @@ import (
 	"path/filepath"
 
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/setback"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/vfs"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -58,7 +60,7 @@ func (c Config) openStorage(reading func(read, total int) error) (store.Store, *
 		}
 		dir = filepath.Join(c.DataDir, "wal")
 	}
-	options.Checkpoints = kept
+	options.Checkpoints, options.OnMismatch = kept, setback.Mismatch(kept, bootstrap.IsRestored(kept, c.Restored))
 	log, err := wal.Open(dir, options)
 	if err == nil && !c.InMemory {
 		c.tellSpace(log)

@@ -32,6 +32,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/reconcile"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/setback"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 	"github.com/raftfleet/raftfleet/internal/wire"
@@ -58,6 +59,7 @@ type Node struct {
 
 	store        store.Store
 	wal          *wal.Log
+	guard        *setback.Guard
 	wire         deps.Wire
 	client       *rpc.Client
 	host         *engine.Host
@@ -171,7 +173,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	if err := n.bootstrap.OpenCatalog(); err != nil {
 		return nil, err
 	}
-	if err := n.bootstrap.OpenStarts(); err != nil {
+	if err := n.openStarts(ctx); err != nil {
 		return nil, err
 	}
 	if err := n.openWire(parts.Wire); err != nil {
@@ -214,6 +216,7 @@ func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) erro
 	n.host, err = open(engine.HostConfig{
 		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: program(), MemberMemory: n.cfg.MemberMemory,
 		OnChange: func(i engine.Info) { n.reconciler.MemberChanged(i) }, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
+		BeforeSubmit: n.guard.Vouch,
 	})
 	if err != nil {
 		return err
@@ -232,7 +235,7 @@ func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) erro
 	n.bootstrap.Wire, n.bootstrap.Host, n.bootstrap.Client, n.bootstrap.Router = n.wire, n.host, n.client, n.router
 	n.reconciler = reconcile.New(reconcile.Config{
 		ID: n.id, Name: n.cfg.Name, Limits: n.cfg.limits(), Log: n.log, Exec: n.exec, Store: n.store, Host: n.host, Client: n.client,
-		Peers: n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Control: n.control, Events: n.events,
+		Peers: n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Control: n.control, Events: n.events, AllRecorded: n.allRecorded,
 	})
 	n.members.NextStep = n.reconciler.DescribeStep
 	*n.inspector = inspect.Inspector{
@@ -240,6 +243,9 @@ func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) erro
 		Store: n.store, Wal: n.wal, Wire: n.wire, Host: n.host, Client: n.client, Peers: n.peers, Catalog: n.catalog, Router: n.router,
 		Members: n.members, Reconciler: n.reconciler, Bootstrap: n.bootstrap, Events: n.events, Elections: n.elections,
 		NodeProblems: func() []view.Problem { return append(n.certificateProblems(), n.backupProblems()...) }, Planning: exec.NewLock(),
+	}
+	if err := n.markSetBack(); err != nil {
+		return err
 	}
 	// The wire starts only now, because its handler passes messages to the host.
 	if err := n.wire.Start(); err != nil {

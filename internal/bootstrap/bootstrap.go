@@ -74,6 +74,7 @@ type Bootstrap struct {
 	Entering exec.Lock // held to create, enter or leave a fleet; guards the fields below
 	Fleet    ident.FleetID
 	zone     string
+	renewed  time.Time // see renewPause
 
 	lastRestored string // the last Config.Restored of this folder
 
@@ -151,10 +152,13 @@ func (b *Bootstrap) isListed(zone string) bool {
 }
 
 // enter registers the node, gives it its copy of the catalog, and waits until
-// the catalog lists it as active. If the catalog is recovered meanwhile, it begins again with the new one.
+// the catalog lists it as active. If the catalog is recovered meanwhile, it begins again with the new one. It also does so if
+// its member turns out to be damaged, unless that is a new one already.
 func (b *Bootstrap) enter(ctx context.Context, zone string) error {
 	for {
-		if err := b.enterCatalog(ctx, b.Catalog.Group(), zone); !errors.Is(err, errReplaced) {
+		of, renewed := b.Catalog.Group(), b.renewed
+		err := b.enterCatalog(ctx, of, zone)
+		if foundLate := err != nil && ctx.Err() == nil && b.renewed.Equal(renewed) && b.isDamaged(of) && engine.IsDamage(err); !foundLate && !errors.Is(err, errReplaced) {
 			return err
 		}
 	}
@@ -171,7 +175,11 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 		// that has all entries. So the node asks to keep that member.
 		register.Has = info.Member
 	}
+	renew := b.needsNewMember(of)
 	me, err := b.register(ctx, of, register)
+	if err == nil && renew && (!hosted || info.Member == me.Member) {
+		me, err = b.renewMember(ctx, of, register)
+	}
 	if b.Catalog.Group() != of {
 		return errReplaced
 	}
@@ -210,7 +218,10 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 				}
 			}
 		}
-		if err := b.Exec.Await(ctx, 0, changed); err != nil {
+		if info, _ := b.Host.Info(of); engine.IsDamage(info.Failed) {
+			return info.Failed
+		}
+		if err := b.Exec.Await(ctx, damageCheck, changed); err != nil {
 			return fmt.Errorf("wait for a copy of the catalog: %w", err)
 		}
 	}

@@ -28,16 +28,19 @@ func (b *Bootstrap) ReturnWhenGivenUp(ctx context.Context) {
 		if err := b.dropReplaced(); err != nil {
 			b.Log.Warn("the copy of a former catalog could not be deleted; trying again", "error", err)
 		}
-		if hosted && (info.Leader != 0 || info.Failed != nil) || !b.Entering.TryLock() {
+		damaged := b.isDamaged(b.Catalog.Group())
+		if hosted && !damaged && (info.Leader != 0 || info.Failed != nil) || !b.Entering.TryLock() {
 			continue // the node hears the leader or its member has failed, or Activate is running
 		}
-		b.enterAgain(ctx, hosted)
+		if !damaged || b.renewed.IsZero() || b.Exec.Now().Sub(b.renewed) >= renewPause {
+			b.enterAgain(ctx, hosted && !damaged)
+		}
 		b.Entering.Unlock()
 	}
 }
 
 // enterAgain enters the fleet as Activate does, if the node was activated and then declared dead. A node that has no
-// member of the catalog was interrupted in an earlier attempt, so it does not ask first.
+// usable member of the catalog does not ask first: it is damaged, or an earlier attempt was interrupted.
 func (b *Bootstrap) enterAgain(ctx context.Context, hosted bool) {
 	if b.zone == "" {
 		b.forgetReplaced()

@@ -27,8 +27,14 @@ const (
 	restoredKey = "restored"
 )
 
-// OpenStarts records a new start of the node, and loads what is known about the starts of other nodes.
-func (b *Bootstrap) OpenStarts() error {
+// IsRestored reports whether a value of Config.Restored is new to the folder of a store.
+func IsRestored(s store.Store, restored string) bool {
+	applied, _ := s.Get(restoredKey) // OpenRestored reports an error
+	return restored != "" && restored != string(applied)
+}
+
+// OpenRestored clears Restored if it was applied to this folder before.
+func (b *Bootstrap) OpenRestored() error {
 	applied, err := b.Store.Get(restoredKey)
 	if err != nil && !errors.Is(err, store.ErrNotFound) {
 		return err
@@ -39,8 +45,13 @@ func (b *Bootstrap) OpenStarts() error {
 	} else if b.Restored != "" {
 		b.lastRestored = b.Restored
 	}
+	return nil
+}
+
+// OpenStarts records a new start of the node, and loads what is known about the starts of other nodes. See starts.Config for last.
+func (b *Bootstrap) OpenStarts(last ident.Start) (err error) {
 	b.Starts, err = starts.Open(starts.Config{
-		Store: b.Store, Synced: b.Wal.Synced, Value: b.NewID, Now: b.Exec.Now, Monotonic: b.Exec.Monotonic, Logger: b.Log,
+		Store: b.Store, Synced: b.Wal.Synced, Value: b.NewID, Now: b.Exec.Now, Monotonic: b.Exec.Monotonic, Logger: b.Log, Last: last,
 		Catalog: b.Catalog.Group, Follow: b.FollowCatalog, Registered: b.registeredStart, Elsewhere: b.elsewhere, Refused: b.refused,
 	}, b.Restored != "")
 	return err

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -373,17 +372,9 @@ func (m *member) stopDiffering(c checksum) {
 // stateDiffers stops this member for good, because its state differed from the common one at an index.
 func (m *member) stateDiffers(index uint64) {
 	m.explain(index, func(why string) {
-		if !m.running {
-			return
+		if m.running {
+			m.failForGood(why)
 		}
-		m.differs.Store(&why)
-		m.fail(fmt.Errorf("%w: %s", ErrDiffers, why))
-		m.host.snapshotWorkers.push(func() bool {
-			if err := m.saveRecord(); err != nil && !errors.Is(err, errDestroyed) {
-				m.host.log.Error("it was not saved that a member differs: it will start again with the node", "group", m.spec.Name, "error", err)
-			}
-			return false
-		})
 	})
 }
 

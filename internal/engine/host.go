@@ -49,6 +49,8 @@ type HostConfig struct {
 	OnDiskFailure func(error)
 	// OnSynced is called when another node reports how far its log is synced, see wal.Log.Synced. It must not block.
 	OnSynced func(node ident.NodeID, boot, synced uint64)
+	// BeforeSubmit is called before each batch goes to the log. Its error counts as one of wal.Log.Submit. It must not block.
+	BeforeSubmit func() error
 	// Tick is the resolution of the groups' timeouts. Default 50 ms.
 	Tick time.Duration
 	// Loops is the number of event loops. It and ApplyWorkers default to GOMAXPROCS.
@@ -96,6 +98,9 @@ type Host struct {
 	onElected     func(Info)
 	onDiskFailure func(error)
 	onSynced      func(ident.NodeID, uint64, uint64)
+	beforeSubmit  func() error
+	trust         atomic.Int32 // a Trust
+	orphans       []wal.Member // see DeleteOrphans
 
 	loops           []*eventLoop
 	applyWorkers    *workerPool
@@ -167,7 +172,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	h := &Host{
 		node: c.Node, wal: c.Log, store: c.Store, transport: c.Transport, log: c.Logger, limited: loglimit.New(c.Logger), caller: c.Caller, exec: c.Exec, rand: c.Rand,
 		manual: c.Manual, tune: c.Tune, rules: c.Rules, program: c.Program, tick: c.Tick, memberMemory: c.MemberMemory,
-		onChange: c.OnChange, onElected: c.OnElected, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced,
+		onChange: c.OnChange, onElected: c.OnElected, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
 		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), members: make(map[ident.GroupID]*member),
 		unloaded: make(map[ident.GroupID]*unloadedMember), loading: make(map[ident.GroupID][]loadWaiter), loadWorkers: newWorkerPool(),
 		applyWorkers: newWorkerPool(), snapshotWorkers: newWorkerPool(), sending: newSemaphore(2), receiving: newSemaphore(2), effects: make(map[string]*semaphore),

@@ -74,17 +74,31 @@ func (h *Host) Resume() error {
 			return err
 		}
 	}
-	b, n := h.wal.NewBatch(), 0
-	for _, k := range h.wal.Members() {
-		if !known[k] {
-			b.Delete(k)
-			n++
-		}
+	h.orphans = slices.DeleteFunc(h.wal.Members(), func(k wal.Member) bool { return known[k] || k.Group == 0 }) // group 0 is the node's own
+	if h.Trust() == TrustNone {
+		return nil // their records may be written again
 	}
-	if n == 0 {
+	return h.DeleteOrphans()
+}
+
+// DeleteOrphans deletes the logs for which Resume found no record, unless they have one now. Resume calls it, except with TrustNone.
+func (h *Host) DeleteOrphans() error {
+	if len(h.orphans) == 0 {
+		h.orphans = nil
 		return nil
 	}
-	return h.wal.Submit(b, false, func(error) {})
+	b := h.wal.NewBatch()
+	for _, k := range h.orphans {
+		if _, err := h.store.Member(store.Key{Group: ident.GroupID(k.Group), Member: ident.MemberID(k.ID)}); errors.Is(err, store.ErrNotFound) {
+			b.Delete(k)
+		}
+	}
+	if err := h.submit(b, false, func(error) {}); err != nil {
+		b.Discard()
+		return err
+	}
+	h.orphans = nil
+	return nil
 }
 
 // Start records a member durably and runs it. It does nothing if the member runs already, and returns ErrGroupExists if
@@ -100,12 +114,15 @@ func (h *Host) Start(spec Spec) error {
 	if h.types[spec.Type] == nil {
 		return fmt.Errorf("group %q: type %q: %w", spec.Name, spec.Type, group.ErrUnknownType)
 	}
-	r := record{Spec: spec}
+	r, trust := record{Spec: spec}, h.Trust()
+	if trust == TrustNone && !spec.Group.IsCatalog() {
+		r.Differs = &setBackMark
+	}
 	_, err := h.store.Member(store.Key{Group: r.Group, Member: r.Member})
 	if err := h.save(&r); err != nil {
 		return err
 	}
-	if !errors.Is(err, store.ErrNotFound) { // its record was damaged, and it may have led the first term already
+	if !errors.Is(err, store.ErrNotFound) || trust != TrustNew && r.firstLeader() == consensus.MemberID(r.Member) { // it may have led the first term already
 		return h.start(r, 0)
 	}
 	return h.start(r, r.firstLeader()) // it is durable now that the member exists, so another start is not the first one

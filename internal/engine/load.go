@@ -45,7 +45,7 @@ func (m *member) load(start consensus.Start, unlogged bool) (fresh bool, err err
 	}
 	m.hooks = h.hooks[spec.Type]
 	if why := m.differs.Load(); why != nil {
-		return false, fmt.Errorf("%w: %s", ErrDiffers, *why)
+		return false, markedError(*why)
 	}
 	if !spec.Loaded { // else it has nothing until it gets a snapshot
 		start.Snapshot, start.State, start.LastIndex = spec.initialMeta(), consensus.HardState{Term: 1, Commit: 1}, 1

@@ -488,6 +488,9 @@ func (l *eventLoop) step(in *inMessage) {
 		return
 	} else if err != nil {
 		l.host.log.Debug("a consensus message was refused", "group", m.spec.Name, "peer", in.from, "kind", msg.Kind, "error", err)
+	} else if m.lacksAcknowledged(&msg) {
+		m.failForGood(setBackMark)
+		return
 	}
 	l.touch(m)
 }

@@ -121,7 +121,7 @@ func (l *eventLoop) writeCommit(m *member) {
 func (l *eventLoop) submit() {
 	batch, writes := l.batch, l.writes
 	sync := len(writes.tickets) > 0
-	err := l.host.wal.Submit(batch, sync, writes.done)
+	err := l.host.submit(batch, sync, writes.done)
 	if errors.Is(err, wal.ErrOverloaded) || errors.Is(err, wal.ErrFull) {
 		if now := l.host.exec.Monotonic(); !l.blocked && now >= l.nextWarning {
 			l.nextWarning = now + int64(10*time.Second)
@@ -134,6 +134,16 @@ func (l *eventLoop) submit() {
 	if err != nil {
 		l.host.logFailed(writes, err)
 	}
+}
+
+// submit is the only way by which a host writes to the log.
+func (h *Host) submit(b *wal.Batch, sync bool, done func(error)) error {
+	if h.beforeSubmit != nil {
+		if err := h.beforeSubmit(); err != nil {
+			return err
+		}
+	}
+	return h.wal.Submit(b, sync, done)
 }
 
 func walState(s consensus.HardState) wal.State {

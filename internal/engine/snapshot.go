@@ -109,7 +109,7 @@ func (a *applyState) readStateHead(r io.Reader, own bool) error {
 }
 
 // restore loads the member's newest snapshot. Before the first one, the machine is new. It runs while machineMu is held.
-func (m *member) restore() error {
+func (m *member) restore() (err error) {
 	a := &m.applyState
 	s, body, err := m.host.store.OpenSnapshot(m.key())
 	if errors.Is(err, store.ErrNotFound) && m.spec.Loaded && a.index == 0 {
@@ -124,6 +124,15 @@ func (m *member) restore() error {
 		return fmt.Errorf("open the snapshot: %w", err)
 	}
 	defer body.Close()
+	defer func() {
+		if p := recover(); p != nil { // a machine may panic on bytes that it did not write
+			if err = explainByDamage(nil, body); err == nil {
+				panic(p)
+			}
+		} else if err != nil {
+			err = explainByDamage(err, body)
+		}
+	}()
 	membership, err := consensus.DecodeConfiguration(s.Config)
 	if err != nil {
 		return fmt.Errorf("snapshot at %d: %w", s.Index, err)

@@ -187,7 +187,7 @@ func (m *member) commitSnapshot(s writtenSnapshot, meta consensus.SnapshotMeta, 
 		s.writer.Abort()
 		return errDestroyed
 	}
-	if have, ok, err := m.host.store.SnapshotInfo(m.key()); err == nil && ok && have.Index >= meta.Index {
+	if have, ok, err := m.host.store.SnapshotInfo(m.key()); err == nil && ok && (have.Index > meta.Index || have.Index == meta.Index && !m.snapshotDamaged.Load()) {
 		s.writer.Abort()
 		return nil
 	}

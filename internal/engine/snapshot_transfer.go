@@ -51,7 +51,15 @@ func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {
 }
 
 func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg consensus.Message) (index uint64, err error) {
+	var read damageNoter
+	defer func() {
+		if read.damage.Load() {
+			m.replaceSnapshot()
+		}
+	}()
 	s, body, err := m.host.store.OpenSnapshot(m.key())
+	read.Reader = body
+	read.damage.Store(errors.Is(err, store.ErrCorrupt))
 	if err != nil {
 		return 0, err
 	}
@@ -62,7 +70,7 @@ func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg cons
 	}
 	msg.Snapshot = &consensus.SnapshotMeta{Index: s.Index, Term: s.Term, Config: config, ConfigIndex: s.ConfigIndex}
 	header := consensus.AppendMessage(appendUint64(nil, uint64(m.spec.Group)), &msg)
-	return s.Index, m.host.transport.SendSnapshot(ctx, node, header, body)
+	return s.Index, m.host.transport.SendSnapshot(ctx, node, header, &read)
 }
 
 // Snapshot receives a snapshot from another node's member. It returns when the body is in the store.

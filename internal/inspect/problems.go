@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
@@ -14,6 +15,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/wal"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -191,15 +194,21 @@ func dividedProblem(name, where string) view.Problem {
 	}
 }
 
-// failedRemedy does not say to delete data that the group needs: a panic repeats on every member.
+// failedRemedy never says to delete a data folder: other groups may need the members in it.
 func failedRemedy(node, reason string) string {
-	if strings.HasPrefix(reason, engine.ErrDiffers.Error()) {
-		return "fix the type: a test with package grouptest finds the fault. The member is replaced on another node; if there is none, delete the data folder of node " + node
-	}
-	if strings.Contains(reason, catalog.ErrVersion.Error()) {
+	names := func(err error) bool { return strings.Contains(reason, err.Error()) } // a reason from another node is only text
+	const rebuilt = "the member is rebuilt by itself while most members of its group are intact and moves are not paused"
+	switch {
+	case names(engine.ErrDiffers):
+		return "fix the type: a test with package grouptest finds the fault; " + rebuilt
+	case names(engine.ErrSetBack):
+		return "wait: " + rebuilt + "; if the group has no other members, restore it from a backup"
+	case names(store.ErrCorrupt), names(wal.ErrCorrupt), names(consensus.ErrInvalidStart):
+		return "check the disk of node " + node + "; " + rebuilt + "; if the group has no other members, restore it from a backup"
+	case names(catalog.ErrVersion):
 		return "start node " + node + " with the version of the program that wrote its data; keep its data folder"
 	}
-	return "fix the cause and restart node " + node + "; if its data is damaged and the group has a leader, you can delete its data folder instead"
+	return "fix the cause and restart node " + node + "; keep its data folder"
 }
 
 // span formats a duration without units that are zero: 10m, not 10m0s.

@@ -59,7 +59,8 @@ type Decision struct {
 // Planner has the state that the deciding node keeps between decisions. The zero value is ready
 // for use.
 type Planner struct {
-	tracker tracker
+	rebuilds map[ident.GroupID]rebuild
+	tracker  tracker
 
 	anchor, anchorLog time.Time // the last Now, and the log time then
 	began             time.Time // log time of the first decision
@@ -132,7 +133,7 @@ func (p *Planner) Decide(v View) Decision {
 	d.findEnded(p.began)
 	d.findGone()
 	p.takeBackStuck(&d)
-	d.replaceDamaged(&p.tracker)
+	p.replaceDamaged(&d)
 	p.startMoves(&d)
 	d.report.finish(&d, &p.done)
 	d.Decision.Report, p.last = d.report, d.report

@@ -214,3 +214,32 @@ func TestATransferThatWaitsIsNotTakenBack(t *testing.T) {
 		}
 	}
 }
+
+// Without a spare node, a damaged member leaves, and its node gets a new one. If that is damaged too, the pause doubles each time.
+func TestADamagedMemberIsRebuiltOnItsNodeWithBackoff(t *testing.T) {
+	f := newFleet(t, 3, 3, 1)
+	f.finish()
+	name := f.c.Groups("", 0)[0].Name
+	var last time.Time
+	for _, pause := range []time.Duration{0, firstRebuildPause, 2 * firstRebuildPause, 4 * firstRebuildPause} {
+		damaged := f.group(name).Target[0]
+		f.damaged = map[ident.GroupID][]catalog.Member{f.group(name).ID: {damaged}}
+		for f.do(); len(f.group(name).Target) == 3; f.do() {
+			if f.after(time.Second); !last.IsZero() && f.now.Sub(last) > time.Hour {
+				t.Fatal("the damaged member stays")
+			}
+		}
+		if waited := f.now.Sub(last); pause > 0 && waited != pause {
+			t.Errorf("it left %s after the one before, want %s", waited, pause)
+		}
+		last = f.now
+		for range 2 { // it leaves, and another one joins
+			f.after(time.Second)
+			f.do()
+			f.settle()
+		}
+		if now, _ := catalog.MemberOn(f.group(name).Target, damaged.Node); now.ID <= damaged.ID {
+			t.Fatalf("member %d was damaged, and its node has member %d", damaged.ID, now.ID)
+		}
+	}
+}

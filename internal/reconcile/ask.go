@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -13,8 +12,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/members"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/rpc"
-	"github.com/raftfleet/raftfleet/internal/store"
-	"github.com/raftfleet/raftfleet/internal/wal"
 )
 
 // Serve answers the requests of the node that plans.
@@ -66,24 +63,25 @@ func missedBy(nodes []ident.NodeID, heard [][]ident.NodeID, enough int) map[iden
 	return missed
 }
 
-// A member whose data is damaged, or whose state differs from that of the others, never serves again. The planner gives its
-// group a target with another node instead, and the group's leader goes there by the usual steps: the damaged member is removed
-// only after the new one has caught up. A member that failed for another reason, such as a machine that panics, stays: its replacement would fail as well.
-
-// damagedMember is a member whose data is damaged.
+// damagedMember is a member that never serves again, see engine.IsDamage. The planner replaces it.
 type damagedMember struct {
 	Group  ident.GroupID
 	Member ident.MemberID
 }
 
+// maxDamaged is how many damaged members a node names at a time.
+const maxDamaged = 4096
+
+// damagedHere returns the damaged members of this node. If there are too many, it returns another part each time: some cannot be replaced.
 func (r *Reconciler) damagedHere() (out []damagedMember) {
-	for _, info := range r.Host.ActiveIf(func(info *engine.Info) bool { return info.Failed != nil }) {
-		damaged := errors.Is(info.Failed, store.ErrCorrupt) || errors.Is(info.Failed, wal.ErrCorrupt) || errors.Is(info.Failed, engine.ErrDiffers)
-		if damaged && !info.Group.IsCatalog() {
-			out = append(out, damagedMember{info.Group, info.Member})
-		}
+	for _, info := range r.Host.ActiveIf(func(info *engine.Info) bool { return engine.IsDamage(info.Failed) && !info.Group.IsCatalog() }) {
+		out = append(out, damagedMember{info.Group, info.Member})
 	}
-	return out
+	if len(out) <= maxDamaged {
+		return out
+	}
+	first := int(r.damagedAsked.Add(1)%uint32((len(out)+maxDamaged-1)/maxDamaged)) * maxDamaged
+	return out[first:min(first+maxDamaged, len(out))]
 }
 
 // damagedMembers returns the damaged members of all nodes. A node that does not answer is asked again next time.

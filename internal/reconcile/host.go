@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -37,16 +38,23 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 	d := differences{node: r.ID, host: r.Host}
 	for {
 		wait := compareAllEvery
-		changed := r.Catalog.Changed()
+		changed, caughtUp := r.Catalog.Changed(), r.caughtUp.Load()
 		if c := r.Catalog.Current(); c != nil && c.Reaches(floor.last) {
 			d.lacks = floor.lackedBy(c)
+			confirms := caughtUp && r.Host.Trust() != engine.TrustNew
+			if confirms {
+				d.failed(r.Exec.Now()) // so that everything is compared
+			}
 			do := d.look(c, r.Exec.Now())
 			r.Router.ForgetSessions(do.gone)
 			if do.all {
 				r.Router.ForgetUnused(c)
 			}
 			told := r.tell(ctx, c, do) // first, because other nodes may wait for it
-			if floor, err = r.hostAsListed(ctx, c, do, floor); err != nil {
+			if floor, err = r.hostAsListed(ctx, c, do, floor); err == nil && confirms {
+				floor, err = r.confirmRecorded(c, floor)
+			}
+			if err != nil {
 				r.Log.Error("members could not be started or removed as the catalog says; trying again", "error", err)
 			}
 			if told != nil || err != nil {
@@ -60,6 +68,33 @@ func (r *Reconciler) hostMembers(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// catchUpOnce sets caughtUp. Until then, a member that the catalog lists for this node may have run here before, although it has no record.
+func (r *Reconciler) catchUpOnce(ctx context.Context) {
+	for r.Host.Trust() != engine.TrustNew {
+		changed := r.Catalog.Changed()
+		if r.Catalog.Current() != nil && r.Router.CatchUp(ctx) == nil {
+			r.caughtUp.Store(true)
+			r.Catalog.Changes.Raise()
+			return
+		}
+		if r.Exec.Await(ctx, hostRetry, changed) != nil {
+			return
+		}
+	}
+}
+
+// confirmRecorded calls AllRecorded, and returns the new floor. A store that was set back has forgotten the last removals.
+func (r *Reconciler) confirmRecorded(c *catalog.Machine, floor removals) (removals, error) {
+	if r.Host.Trust() == engine.TrustNone {
+		next := floor.at(c, c.Seen())
+		if err := r.saveReconciled(next); err != nil {
+			return floor, err
+		}
+		floor = next
+	}
+	return floor, r.AllRecorded()
 }
 
 // removals says when members were removed here.

@@ -18,7 +18,7 @@ import (
 const (
 	// planEvery is how often the planner runs if nothing changes.
 	planEvery = time.Second
-	// damagedEvery is how often the nodes are asked for damaged members.
+	// damagedEvery is how often the nodes are asked for damaged members. If there were some, it is planEvery.
 	damagedEvery = 10 * time.Second
 	// planDelay is how long changes are collected before the planner runs.
 	planDelay = 20 * time.Millisecond
@@ -66,7 +66,7 @@ type planning struct {
 func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 	v := planner.View{Catalog: c, Limits: p.Limits, Hearing: p.hearing(c), Took: p.took,
 		Missed: p.missed(ctx, c, p.confirm), Lag: p.lag(ctx, c, p.inspect)}
-	if now := p.Exec.Now(); now.Sub(p.damagedAt) >= damagedEvery {
+	if now := p.Exec.Now(); now.Sub(p.damagedAt) >= damagedEvery || len(p.damaged) > 0 && now.Sub(p.damagedAt) >= planEvery {
 		p.damaged, p.damagedAt = p.damagedMembers(ctx), now
 	}
 	v.Damaged = p.damaged

@@ -46,6 +46,9 @@ type Config struct {
 	Members *members.Members
 	Control *control.Control
 	Events  *events.Log
+	// AllRecorded is called when the host has every member that the catalog listed for it before the node started, unless the host
+	// has engine.TrustNew.
+	AllRecorded func() error
 }
 
 // Reconciler does the work of one node.
@@ -55,8 +58,10 @@ type Reconciler struct {
 	transfers      pendingTransfers
 	silent         silentVoters
 	plan           atomic.Pointer[planner.Report]
-	leadersChanged exec.Signal // a member here began or ceased to lead, or its group changed
-	unhosted       sync.Map    // GroupIDs whose type the program lacks, so that each is logged once
+	leadersChanged exec.Signal   // a member here began or ceased to lead, or its group changed
+	caughtUp       atomic.Bool   // the copy of the catalog is newer than the start of this node, see catchUpOnce
+	damagedAsked   atomic.Uint32 // see damagedHere
+	unhosted       sync.Map      // GroupIDs whose type the program lacks, so that each is logged once
 }
 
 // New returns a reconciler that does nothing yet.
@@ -65,6 +70,7 @@ func New(c Config) *Reconciler { return &Reconciler{Config: c, queue: newQueue()
 // Start begins all work. It ends with the scope Config.Exec.
 func (r *Reconciler) Start() {
 	r.Exec.Background(r.hostMembers)
+	r.Exec.Background(r.catchUpOnce)
 	r.Exec.Background(r.followCatalog)
 	r.Exec.Background(r.advanceGroups)
 	r.Exec.Background(r.runPlanner)

@@ -80,6 +80,12 @@ func loadPeers(s store.Store) (map[ident.NodeID]*peer, error) {
 	return peers, nil
 }
 
+// CountPeers returns how many other nodes of its fleet the node of a store has met.
+func CountPeers(s store.Store) (int, error) {
+	peers, err := loadPeers(s)
+	return len(peers), err
+}
+
 func appendPeer(dst []byte, id ident.NodeID, p *peer) []byte {
 	for _, v := range [...]uint64{uint64(id), p.start.Number, p.start.Value, p.synced} {
 		dst = binary.LittleEndian.AppendUint64(dst, v)

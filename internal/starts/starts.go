@@ -22,6 +22,8 @@ type Config struct {
 	Value  func() uint64 // draws a random value, never zero
 	Now    func() time.Time
 	Logger *slog.Logger
+	// Last is the last start of this node that its log knows, or zero. It counts if the store went back in time and lacks it.
+	Last ident.Start
 	// Monotonic returns the time in nanoseconds. It never goes back.
 	Monotonic func() int64
 
@@ -70,6 +72,15 @@ func Open(c Config, forget bool) (*Tracker, error) {
 	all, err := loadHistory(c.Store)
 	if err != nil {
 		return nil, err
+	}
+	for uint64(len(all)) < c.Last.Number {
+		missed := past{opened: c.Synced()} // only the last one has a known value
+		if uint64(len(all))+1 == c.Last.Number {
+			missed.value = c.Last.Value
+		}
+		if all, err = begin(c.Store, all, missed); err != nil {
+			return nil, err
+		}
 	}
 	if forget {
 		if err := c.Store.Put(peersKey, nil); err != nil {

@@ -30,7 +30,8 @@ const (
 //
 // The queue needs no bound: each caller waits for its change.
 type committer struct {
-	db *bbolt.DB
+	db     *bbolt.DB
+	stamps *stamps
 
 	mu       sync.Mutex
 	queue    []*change
@@ -61,8 +62,8 @@ func (r refused) Unwrap() error { return r.err }
 
 var errNothingToCommit = errors.New("nothing to commit")
 
-func newCommitter(db *bbolt.DB) *committer {
-	c := &committer{db: db, wake: make(chan struct{}, 1), done: make(chan struct{})}
+func newCommitter(db *bbolt.DB, s *stamps) *committer {
+	c := &committer{db: db, stamps: s, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	go c.run()
 	return c
 }
@@ -181,14 +182,22 @@ func (c *committer) commit(batch []*change) {
 	err := c.failed
 	c.mu.Unlock()
 	if err == nil {
-		returned := false
+		returned, stamp := false, c.stamps.next()
 		err = guard(func() error {
-			err := c.db.Update(func(tx *bbolt.Tx) error { return applyAll(tx, batch) })
+			err := c.db.Update(func(tx *bbolt.Tx) error {
+				if err := applyAll(tx, batch); err != nil {
+					return err
+				}
+				return putStamp(tx, stamp)
+			})
 			returned = true
 			return err
 		})
 		switch {
-		case err == nil || err == errNothingToCommit:
+		case err == nil:
+			c.stamps.committed(stamp)
+			return
+		case err == errNothingToCommit:
 			return
 		case isFullWrite(err):
 			err = fmt.Errorf("%w: free some space and try again: %w", ErrFull, err)

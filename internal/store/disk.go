@@ -39,6 +39,7 @@ type disk struct {
 	db   *bbolt.DB
 
 	commits *committer
+	stamps
 
 	identityMu sync.Mutex // one change of identity at a time
 	identity   atomic.Pointer[Identity]

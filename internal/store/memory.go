@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -21,6 +22,7 @@ type memory struct {
 	values     map[string][]byte
 	checkpoint []byte
 	closed     bool
+	stamps
 }
 
 type memorySnapshot struct {
@@ -49,7 +51,21 @@ func (m *memory) write(fn func() error) error {
 	if m.closed {
 		return ErrClosed
 	}
-	return fn()
+	err := fn()
+	if err == nil {
+		m.committed(m.next())
+	}
+	return err
+}
+
+// CopyMemory returns a copy of a store that OpenMemory made, as the next process would find it on a disk.
+func CopyMemory(s Store) Store {
+	m := s.(*memory)
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	c := &memory{identity: m.identity, members: maps.Clone(m.members), snapshots: maps.Clone(m.snapshots), values: maps.Clone(m.values), checkpoint: m.checkpoint}
+	c.committed(m.last.Load())
+	return c
 }
 
 func (m *memory) read(fn func() error) error {

@@ -122,7 +122,8 @@ func (d *disk) load(name string) error {
 		d.db.Close()
 		return err
 	}
-	d.commits = newCommitter(d.db)
+	d.loadStamp()
+	d.commits = newCommitter(d.db, &d.stamps)
 	if name != "" && name != id.Name {
 		renamed := id
 		renamed.Name = name

@@ -138,6 +138,12 @@ type Store interface {
 	// SaveCheckpoint stores the log's checkpoint.
 	SaveCheckpoint([]byte) error
 
+	// Stamp returns the stamp of the newest durable write, without reading the disk.
+	Stamp() Stamp
+
+	// StampWith makes all later writes leave a stamp. Their Count is greater than after, and synced returns their Synced.
+	StampWith(after uint64, synced func() uint64)
+
 	// Close waits for writes in progress and unlocks the folder. Open snapshots can
 	// still be read; unfinished writers fail. Closing again does nothing.
 	Close() error

@@ -30,6 +30,9 @@ type Options struct {
 	// Progress, if set, is called by Open before it reads each segment. Its error ends
 	// Open.
 	Progress func(read, total int) error
+	// OnMismatch, if set, lets Open go on if the segments form a log that does not begin where the checkpoint says. One of them went
+	// back in time, so any member may lack something. It is called before anything is changed, and its error ends Open.
+	OnMismatch func() error
 	// Manual, if set, replaces the goroutines by calls of Turn.
 	Manual *Manual
 
@@ -124,9 +127,10 @@ type Log struct {
 	writerDone chan struct{}
 	keeperDone chan struct{}
 
-	ioStart  atomic.Int64  // when the current write began; 0 if there is none
-	synced   atomic.Uint64 // the last synced round
-	counters counters
+	ioStart    atomic.Int64  // when the current write began; 0 if there is none
+	synced     atomic.Uint64 // the last synced round
+	leastRound atomic.Uint64 // see SkipTo
+	counters   counters
 }
 
 type counters struct {

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -42,9 +43,10 @@ func (l *Log) recover() error {
 	}
 	l.id = cp.id
 	first, _ := slices.BinarySearch(numbers, cp.first)
-	r := recovery{dir: l.dir, fs: l.fs, members: &l.members, progress: l.options.Progress}
-	err = r.run(cp, numbers[first:])
-	l.segments, l.spares = r.segments, r.spares
+	r, err := l.read(cp, numbers[first:])
+	if errors.Is(err, ErrCorrupt) {
+		r, first, err = l.salvage(cp, numbers, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -74,6 +76,14 @@ func (l *Log) recover() error {
 		ml.nextCuts, ml.nextMetas = ml.cuts, ml.metas
 	}
 	return l.adoptFree(numbers[:first])
+}
+
+// read fills the index from the segments that begin at the checkpoint.
+func (l *Log) read(cp checkpoint, numbers []uint64) (*recovery, error) {
+	r := &recovery{dir: l.dir, fs: l.fs, members: &l.members, progress: l.options.Progress}
+	err := r.run(cp, numbers)
+	l.segments, l.spares = r.segments, r.spares
+	return r, err
 }
 
 // begin creates the first segment of a new log.

@@ -160,6 +160,7 @@ func (l *Log) writeRound(work []*Batch) (n int, err error) {
 
 // layOut admits the batches of one round and assigns their places.
 func (l *Log) layOut(work []*Batch) layout {
+	l.round = max(l.round, l.leastRound.Load())
 	seg := l.active
 	lay := layout{start: seg.end, end: seg.end}
 	for _, b := range work {

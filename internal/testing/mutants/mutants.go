@@ -71,7 +71,7 @@ type Change struct{ Old, New string }
 
 // All returns every mutant, those of one package together.
 func All() []Mutant {
-	return slices.Concat(consensusMutants, groupMutants, pendingMutants, walMutants, fleetMutants, onDemandMutants, backupMutants, unloadMutants)
+	return slices.Concat(consensusMutants, groupMutants, pendingMutants, walMutants, fleetMutants, onDemandMutants, backupMutants, unloadMutants, damageMutants)
 }
 
 // Find returns the mutant of that name.

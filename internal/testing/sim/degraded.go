@@ -151,7 +151,7 @@ func (g *groupModel) mayCount() []*consensus.Configuration {
 func (w *world) majorityUp(half []consensus.Member, down []*node) bool {
 	up := 0
 	for i := range half {
-		if n := w.byID[ident.NodeID(half[i].Node)]; !n.gone && !n.disk.damaged && !slices.Contains(down, n) {
+		if n := w.byID[ident.NodeID(half[i].Node)]; !n.gone && !n.disk.unsound() && !slices.Contains(down, n) {
 			up++
 		}
 	}

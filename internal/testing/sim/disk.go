@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"syscall"
 
+	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 	"github.com/raftfleet/raftfleet/internal/vfs"
@@ -32,9 +33,13 @@ type disk struct {
 	damaged   bool // bits were flipped
 	refused   bool // and a start detected it
 	flipped   flippedBit
+	harm      harm
 	stallFor  int64
 	closing   bool // the process is shutting down
 }
+
+// unsound reports whether the members on the disk may be of no use.
+func (d *disk) unsound() bool { return d.damaged || d.harm.open }
 
 // flippedBit is the position of the last flipped bit.
 type flippedBit struct {
@@ -295,7 +300,9 @@ func (d *disk) count(err error) {
 }
 
 // excusesMember reports whether this disk may cause a member to fail with err.
-func (d *disk) excusesMember(err error) bool { return d.dying || d.excuses(err) }
+func (d *disk) excusesMember(err error) bool {
+	return d.dying || d.excuses(err) || d.harm.open && engine.IsDamage(err)
+}
 
 // forget marks everything on the disk as lost. Entries still count as replicated where the
 // leader has heard that the disk had them.

@@ -51,6 +51,8 @@ const (
 	Move      // a node starts again with other addresses
 	Hang      // hooks of programs continue after the leadership ended
 	Copy      // somebody starts a copy of a node's folder, fresh or old
+	SetBack   // the database or the log of a node is put back from an older copy
+	Rot       // a snapshot is damaged
 	endOfFaults
 )
 
@@ -58,7 +60,7 @@ var faultNames = [...]string{
 	"drop", "delay", "reorder", "duplicate", "partition", "oneway", "drift", "jump", "pause", "crash", "power",
 	"flip", "failing", "full", "stall", "wipe", "change", "transfer", "compact", "sleep", "recreate", "expire",
 	"lease", "burst", "huge", "lie", "stop", "leave", "drain", "forget", "archive", "configure", "look", "balance", "cut",
-	"move", "hang", "copy",
+	"move", "hang", "copy", "setback", "rot",
 }
 
 // AllFaults is every kind.

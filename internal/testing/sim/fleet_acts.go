@@ -10,7 +10,9 @@ import (
 
 // fleetActs has the faults that only fleets have, or that differ for fleets.
 var fleetActs = map[Faults]func(*world){
-	Flip: func(w *world) { w.fleet.flipBit() },
+	Flip:    func(w *world) { w.fleet.flipBit() },
+	SetBack: func(w *world) { w.fleet.setBack() },
+	Rot:     func(w *world) { w.fleet.rot() },
 	Stop: func(w *world) {
 		if m := w.fleet.anyServing(); m != nil {
 			m.close()
@@ -90,7 +92,7 @@ func (f *fleetRun) drain() {
 // two votes.
 func (f *fleetRun) forget() {
 	m, of := f.anyServing(), f.all[f.random.IntN(len(f.all))]
-	damaged := func(o *machine) bool { return o.node.disk.damaged && !o.node.gone }
+	damaged := func(o *machine) bool { return o.node.disk.unsound() && !o.node.gone }
 	if m == nil || m == of || !of.node.gone && (f.chance(70) || slices.ContainsFunc(f.all, damaged)) {
 		return
 	}

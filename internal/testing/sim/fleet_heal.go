@@ -25,6 +25,7 @@ func (f *fleetRun) heal() {
 			m.node.start()
 		}
 	}
+	f.endRot()
 	f.keepActive()
 	f.forgetLost()
 	f.removeHopeless()

@@ -18,8 +18,7 @@ const (
 
 // losable returns a node whose disk may be lost or damaged; nil if there is none.
 func (f *fleetRun) losable() *node {
-	// A group that is being added may have members that the run does not know yet.
-	if f.fleetID == 0 || f.lost != 0 && f.now-f.lost < int64(lossPause) || f.adding > 0 || f.now-f.added < int64(lossPause) {
+	if !f.mayLoseAny() {
 		return nil
 	}
 	for _, n := range f.someNodes(len(f.nodes)) {
@@ -29,6 +28,11 @@ func (f *fleetRun) losable() *node {
 		}
 	}
 	return nil
+}
+
+// mayLoseAny reports whether a disk may be lost now. A group that is being added may have members that the run does not know yet.
+func (f *fleetRun) mayLoseAny() bool {
+	return f.fleetID != 0 && (f.lost == 0 || f.now-f.lost >= int64(lossPause)) && f.adding == 0 && f.now-f.added >= int64(lossPause)
 }
 
 // freshFounders reports whether a node of the join list is in no fleet yet. If another one
@@ -46,7 +50,7 @@ func (f *fleetRun) freshFounders() bool {
 // canLose reports whether every group keeps its quorum, and everything that it has
 // acknowledged, without a node's disk.
 func (f *fleetRun) canLose(n *node) bool {
-	return !n.gone && !n.disk.damaged && f.canSpare(n)
+	return !n.gone && !n.disk.unsound() && f.canSpare(n)
 }
 
 // canSpare is canLose for a node whose disk may be damaged already.

@@ -53,6 +53,12 @@ func (s *fleetStorage) PutMember(k store.Key, record []byte) error {
 		s.m.f.violate(Starts, "node %d: the record of %v cannot be read: %v", s.m.node.id, k, err)
 		return nil
 	}
+	var marks struct {
+		Differs *string `msgpack:"differs"`
+	}
+	if msgpack.Unmarshal(record, &marks) == nil && marks.Differs != nil {
+		return nil // it never runs, so it may be one that was deleted before
+	}
 	s.m.f.hosted(s.m.node, &spec)
 	return nil
 }

@@ -71,6 +71,13 @@ func chainOf(before uint64, e *wal.Entry) uint64 {
 // wrote is called when a record has become durable.
 func (d *disk) wrote(r *wal.Record) {
 	w := d.n.w
+	if r.Member.Group == 0 {
+		return // the node's own
+	}
+	if d.harm.forgot[r.Member] && r.Kind != "delete" {
+		w.violate(Forward, "node %d: member %d of group %d has forgotten what was durable, and goes on", d.n.id, r.Member.ID, r.Member.Group)
+		return
+	}
 	g := w.groupOf(ident.GroupID(r.Member.Group))
 	if g == nil {
 		w.violate(Apart, "node %d logs for group %d, which never was", d.n.id, r.Member.Group)
@@ -258,8 +265,14 @@ func (d *disk) recovered(log *wal.Log) {
 	}
 	d.looking = true
 	defer func() { d.looking = false }()
+	if d.harm.unchecked {
+		d.countLosses(log)
+	}
 	found := make(map[wal.Member]bool)
 	for _, m := range log.Members() {
+		if m.Group == 0 || d.harm.open && d.durable[m] == nil && d.n.w.groupOf(ident.GroupID(m.Group)).lostLog(m.ID) {
+			continue
+		}
 		found[m] = true
 		r, _ := log.Load(m)
 		entries, err := log.Entries(m, r.Base+1, r.Last+1, 1<<40)

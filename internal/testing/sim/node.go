@@ -7,6 +7,8 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/setback"
+	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
 
@@ -126,8 +128,13 @@ func (n *node) open() error {
 }
 
 func (n *node) openLog(checkpoints wal.Checkpoints) (*wal.Log, error) {
+	var mismatch func() error
+	if n.w.fleet != nil {
+		mismatch = setback.Mismatch(n.disk.store, false)
+	}
 	log, err := wal.Open("wal", wal.Options{
-		FS: n.disk.files(), SegmentBytes: 64 << 10, Checkpoints: checkpoints, MaxQueuedBytes: n.w.plan.queued,
+		OnMismatch: mismatch,
+		FS:         n.disk.files(), SegmentBytes: 64 << 10, Checkpoints: checkpoints, MaxQueuedBytes: n.w.plan.queued,
 		Manual: &wal.Manual{Monotonic: n.process.Monotonic, Random: n.w.random.Uint64, Wake: n.diskWaits, Durable: n.disk.wrote},
 	})
 	if err == nil {
@@ -292,6 +299,7 @@ func (n *node) crash() {
 	w := n.w
 	n.up = false
 	n.process.end()
+	n.disk.store.Store = store.CopyMemory(n.disk.store.Store) // without what the process set up in it
 	n.disk.crash()
 	n.leave()
 	if n.host != nil {

@@ -459,7 +459,7 @@ func (g *groupModel) canSpare(half []consensus.Member, without *node) bool {
 		switch {
 		case n == without:
 			concerned = true
-		case !n.gone && !n.disk.damaged:
+		case !n.gone && !n.disk.unsound():
 			left++
 		}
 	}

@@ -92,8 +92,13 @@ func NewPlan(level Level, seed uint64, allowed Faults, broken Broken) Plan {
 			allowed &= Drop | Delay | Reorder | Duplicate | Crash | Transfer | Compact | Sleep | Stop
 		}
 	}
+	later := rand.New(rand.NewPCG(seed, 0x589965cc75374cc3)) // for the kinds after Copy, so that a new one changes nothing else
 	for i := range faultNames {
-		if r.IntN(of) < density {
+		from := r
+		if 1<<i > Copy {
+			from = later
+		}
+		if from.IntN(of) < density {
 			p.Faults |= 1 << i
 		}
 	}

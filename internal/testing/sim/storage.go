@@ -50,6 +50,7 @@ func (s *storage) DeleteMember(k store.Key) error {
 	if err := s.d.boundary(); err != nil {
 		return err
 	}
+	delete(s.d.harm.rotten, k)
 	return s.Store.DeleteMember(k)
 }
 
@@ -74,7 +75,11 @@ func (s *storage) OpenSnapshot(k store.Key) (store.Snapshot, io.ReadCloser, erro
 	if err := s.d.boundary(); err != nil {
 		return store.Snapshot{}, nil, err
 	}
-	return s.Store.OpenSnapshot(k)
+	info, body, err := s.Store.OpenSnapshot(k)
+	if err == nil && s.d.harm.rotten[k] == info.Index {
+		body = &rottenBody{body, info.Size}
+	}
+	return info, body, err
 }
 
 // CreateSnapshot implements store.Store.
@@ -116,6 +121,7 @@ func (w *snapshotWriter) Commit(meta store.Snapshot) error {
 	}
 	err := w.SnapshotWriter.Commit(meta)
 	if err == nil {
+		delete(w.s.d.harm.rotten, w.key)
 		n.w.snapshotSaved(n, w.key, meta, w.body)
 	}
 	return err

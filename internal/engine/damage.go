@@ -1,0 +1,147 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/wal"
+)
+
+// ErrSetBack is why a member was stopped that may have forgotten a vote or an entry.
+var ErrSetBack = errors.New("its data went back in time, so it may have forgotten what it acknowledged")
+
+// setBackMark is in record.Differs for such a member. Every release refuses to run a member that has that field.
+var setBackMark = "its data went back in time"
+
+// IsDamage reports whether the reason for which a member failed is its data. Such a member never serves again, and a new one can take its
+// place. After other failures, such as a machine that panics, the new member would fail too.
+func IsDamage(reason error) bool {
+	return errors.Is(reason, store.ErrCorrupt) || errors.Is(reason, wal.ErrCorrupt) || errors.Is(reason, ErrDiffers) || errors.Is(reason, ErrSetBack) ||
+		errors.Is(reason, consensus.ErrInvalidStart)
+}
+
+// markedError returns the failure that record.Differs stands for.
+func markedError(why string) error {
+	if why == setBackMark {
+		return ErrSetBack
+	}
+	return fmt.Errorf("%w: %s", ErrDiffers, why)
+}
+
+// failForGood stops a member, also for later starts of the node. It runs on the event loop.
+func (m *member) failForGood(why string) {
+	m.differs.Store(&why)
+	m.fail(markedError(why))
+	m.host.snapshotWorkers.push(func() bool {
+		if err := m.saveRecord(); err != nil && !errors.Is(err, errDestroyed) {
+			m.host.log.Error("it was not saved that a member is damaged: it will start again with the node", "group", m.spec.Name, "error", err)
+		}
+		return false
+	})
+}
+
+// lacksAcknowledged reports whether a message that the core has taken proves that this member lost entries. A heartbeat commits only what
+// its receiver has acknowledged, and committed entries are never removed from the end of a log.
+func (m *member) lacksAcknowledged(msg *consensus.Message) bool {
+	return msg.Kind == consensus.MsgHeartbeat && msg.Term == m.core.HardState().Term && msg.Commit > m.core.LastIndex()
+}
+
+// Trust says what a member that has no record here may have done before.
+type Trust int32
+
+const (
+	// TrustNew says that it never ran.
+	TrustNew Trust = iota
+	// TrustNoLead says that it promised nothing. But a first leader sends entries before its own log has them, so nothing on the disk
+	// may show that it led. Start does not let it lead the first term.
+	TrustNoLead
+	// TrustNone says that node.db may have lost its record. Start marks it as set back, unless it is a member of the catalog.
+	TrustNone
+)
+
+// Trust returns what SetTrust has set, at first TrustNew.
+func (h *Host) Trust() Trust { return Trust(h.trust.Load()) }
+
+// SetTrust tells Start how to treat members from now on.
+func (h *Host) SetTrust(t Trust) { h.trust.Store(int32(t)) }
+
+// MarkSetBack marks members as set back, durably, and returns how many. Unless all is true, it spares those that have a log. Call it
+// before Resume.
+func (h *Host) MarkSetBack(x *exec.Scope, all bool) (int, error) {
+	return h.rewriteRecords(x, func(r *record) bool {
+		if _, logged := h.wal.Load(wal.Member{Group: uint64(r.Group), ID: uint64(r.Member)}); r.Differs != nil || logged && !all {
+			return false
+		}
+		r.Differs = &setBackMark
+		return true
+	})
+}
+
+// AcceptSetBack removes those marks, and returns how many. The members go on with what they have. Call it before Resume.
+func (h *Host) AcceptSetBack(x *exec.Scope) (int, error) {
+	return h.rewriteRecords(x, func(r *record) bool {
+		marked := r.Differs != nil && *r.Differs == setBackMark
+		r.Differs = nil
+		return marked
+	})
+}
+
+// parallelRewrites is how many records share a transaction of the store.
+const parallelRewrites = 512
+
+// rewriteRecords saves the records for which change returns true. It skips damaged ones: Start writes those again.
+func (h *Host) rewriteRecords(x *exec.Scope, change func(*record) bool) (int, error) {
+	stored, err := h.store.Members()
+	if err != nil {
+		return 0, err
+	}
+	var changed []record
+	for i := range stored {
+		var r record
+		if stored[i].Err == nil && msgpack.Unmarshal(stored[i].Record, &r) == nil && change(&r) {
+			changed = append(changed, r)
+		}
+	}
+	return len(changed), x.Each(len(changed), parallelRewrites, func(i int) error { return h.save(&changed[i]) })
+}
+
+// explainByDamage replaces the error of a reader that did not understand a snapshot, if the rest of the body shows that it is damaged. Only
+// its last bytes fail the checksum.
+func explainByDamage(err error, body io.Reader) error {
+	if _, damage := io.Copy(io.Discard, body); errors.Is(damage, store.ErrCorrupt) {
+		return damage
+	}
+	return err
+}
+
+// damageNoter remembers whether a snapshot was found damaged while somebody else read it.
+type damageNoter struct {
+	io.Reader
+	damage atomic.Bool
+}
+
+func (r *damageNoter) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	if errors.Is(err, store.ErrCorrupt) {
+		r.damage.Store(true)
+	}
+	return n, err
+}
+
+// replaceSnapshot is called when the snapshot of a member in memory is damaged. Its state is intact, so it writes another one.
+func (m *member) replaceSnapshot() {
+	if m.snapshotDamaged.Swap(true) {
+		return
+	}
+	m.host.log.Error("a member's snapshot is damaged; it is written again from memory", "group", m.spec.Name)
+	m.enqueueTask(applyTask{do: func() {
+		m.applyState.wanted = append(m.applyState.wanted, func(error) { m.snapshotDamaged.Store(false) })
+	}})
+}

@@ -1,0 +1,46 @@
+package mutants
+
+// harmedFleets are seeds of fleets in which parts of disks are set back or damaged.
+const harmedFleets = "./internal/testing/sim -run ^TestHazard139_"
+
+// damageMutants are bugs of nodes whose data is damaged or went back in time.
+var damageMutants = []Mutant{
+	{
+		Name: "old-database-is-not-noticed", Hazard: 139, File: "internal/setback/setback.go", Level: ByFleets,
+		Old: "case vouched.State.Term > stamp.Count:", New: "case false:",
+		CaughtBy: harmedFleets,
+	},
+	{
+		Name: "old-log-is-not-noticed", Hazard: 139, File: "internal/setback/setback.go", Level: ByFleets,
+		Old: "case log.Synced() < stamp.Synced, ", New: "case ",
+		CaughtBy: harmedFleets,
+	},
+	{
+		Name: "member-without-a-record-begins-anew", Hazard: 139, File: "internal/engine/lifecycle.go", Level: ByFleets,
+		Old: "if trust == TrustNone && !spec.Group.IsCatalog() {", New: "if false {",
+		CaughtBy: harmedFleets,
+	},
+	{
+		Name: "members-go-on-with-an-old-log", Hazard: 139, File: "internal/engine/damage.go", Level: ByFleets,
+		Old: "logged && !all {", New: "logged {",
+		CaughtBy: harmedFleets,
+	},
+	{
+		Name: "follower-goes-on-without-what-it-acknowledged", Hazard: 139, File: "internal/engine/loop.go", Level: ByTest,
+		Old: "} else if m.lacksAcknowledged(&msg) {", New: "} else if false && m.lacksAcknowledged(&msg) {",
+		Why:      "the simulator sets back only what the node itself notices when it starts",
+		CaughtBy: "./internal/engine -run ^TestHazard139_",
+	},
+	{
+		Name: "snapshot-that-makes-no-sense-is-no-damage", Hazard: 140, File: "internal/engine/snapshot.go", Level: ByTest,
+		Old: "} else if err != nil {\n\t\t\terr = explainByDamage(err, body)", New: "} else if false {\n\t\t\terr = explainByDamage(err, body)",
+		Why:      "a damaged snapshot of the simulator has the right bytes, and only fails its checksum",
+		CaughtBy: "./internal/engine -run ^TestHazard140_",
+	},
+	{
+		Name: "leader-keeps-its-damaged-snapshot", Hazard: 140, File: "internal/engine/snapshot_transfer.go", Level: ByTest,
+		Old: "if read.damage.Load() {", New: "if false {",
+		Why:      "the simulator repairs damage that has stopped no member when its faults end",
+		CaughtBy: "./internal/engine -run ^TestHazard140_",
+	},
+}
