@@ -170,7 +170,11 @@ func (s *settings) readFile(name string) error {
 	if err := textfile.Check(b); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	err = toml.NewDecoder(strings.NewReader(string(withIntegers(b)))).DisallowUnknownFields().Decode(s)
+	if err := checkUnits(name, b); err != nil {
+		return err
+	}
+	b = withIntegers(b)
+	err = toml.NewDecoder(strings.NewReader(string(b))).DisallowUnknownFields().Decode(s)
 	var unknown *toml.StrictMissingError
 	if errors.As(err, &unknown) {
 		var errs []error
@@ -183,14 +187,7 @@ func (s *settings) readFile(name string) error {
 	var malformed *toml.DecodeError
 	if errors.As(err, &malformed) {
 		row, _ := malformed.Position()
-		what := strings.TrimPrefix(malformed.Error(), "toml: ")
-		if key := strings.Join(malformed.Key(), "."); key != "" {
-			if strings.Contains(what, "cannot decode") { // the rest names Go types
-				what = "the value has the wrong type: see fleetd run --help"
-			}
-			what = key + ": " + what
-		}
-		return fmt.Errorf("%s:%d: %s", name, row, what)
+		return fmt.Errorf("%s:%d: %s", name, row, explain(malformed, b))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %s", name, strings.TrimPrefix(err.Error(), "toml: "))

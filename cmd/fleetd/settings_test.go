@@ -115,6 +115,16 @@ func TestWhatIsWrongIsNamedWithItsPlace(t *testing.T) {
 		{"a bad duration", nil, "stabilization-window = 'soon'\n", []string{"fleetd.toml:1", "stabilization-window", "500ms"}},
 		{"a bad size", nil, "member-memory = '2GB'\n", []string{"fleetd.toml:1", "member-memory", "2GiB"}},
 		{"a value of the wrong kind", nil, "weight = 'heavy'\n", []string{"fleetd.toml:1", "weight", "wrong type"}},
+		{"a duration without a unit", nil, "purge-after = 600\n", []string{"fleetd.toml", "purge-after", `"600s"`}},
+		{"the same from a template", nil, "drain-timeout = 30.0\n", []string{"fleetd.toml", "drain-timeout", `"30s"`}},
+		{"a list as text", nil, "join = 'a:1,b:2'\n", []string{"fleetd.toml:1", "write a list"}},
+		{"labels as text", nil, "label = 'a=b'\n", []string{"fleetd.toml:1", "write a table"}},
+		{"typographic quotes", nil, "name = 'a'\r\nzone = “z1”\r\n", []string{"fleetd.toml:2", "“ is a typographic quote"}},
+		{"a no-break space", nil, "weight\u00a0= 2\n", []string{"fleetd.toml:1", "column 7", "U+00A0"}},
+		{"backslashes", nil, `data = "C:\Users"`, []string{"fleetd.toml:1", "single quotes"}},
+		{"upper case", nil, "local = TRUE\n", []string{"fleetd.toml:1", "true or false"}},
+		{"text without quotes", nil, "zone = z1\n", []string{"fleetd.toml:1", "text in quotes"}},
+		{"a decimal comma", nil, "weight = 1,5\n", []string{"fleetd.toml:1", "whole number"}},
 		{"bad syntax", nil, "name = 'a'\nzone\n", []string{"fleetd.toml:2"}},
 		{"a bad variable", map[string]string{"FLEET_WEIGHT": "heavy"}, "", []string{"FLEET_WEIGHT", `"heavy"`, "number"}},
 		{"a bad label", map[string]string{"FLEET_LABEL": "a=b,c"}, "", []string{"FLEET_LABEL", "want key=value"}},
@@ -132,6 +142,13 @@ func TestWhatIsWrongIsNamedWithItsPlace(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestZeroAndNanosecondsNeedNoUnit(t *testing.T) {
+	s, err := load(t, nil, nil, "drain-timeout = 0\npurge-after = 60_000_000_000\nweight = 5\n")
+	if err != nil || s.DrainTimeout != 0 || s.PurgeAfter.String() != "1m0s" {
+		t.Errorf("drain-timeout %s, purge-after %s: %v", s.DrainTimeout, s.PurgeAfter, err)
 	}
 }
 
