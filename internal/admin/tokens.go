@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -29,6 +30,9 @@ type caller struct {
 	types []string // of the groups that they may call, if not all
 }
 
+// columns matches NAME ROLE TOKEN as a spreadsheet saves it. As a token alone, that would allow everything, whatever the role.
+var columns = regexp.MustCompile(`^[^,;]+[,;]"?(read|all|call:.+)"?[,;].`)
+
 // parseTokens reads the tokens of Options.Token. A word alone is a token that allows everything. Errors quote no word, since each may be
 // a token in the wrong place.
 func parseTokens(text string) (all []caller, err error) {
@@ -48,6 +52,8 @@ func parseTokens(text string) (all []caller, err error) {
 		switch {
 		case textfile.Skips(line):
 			continue
+		case len(fields) == 1 && columns.MatchString(fields[0]):
+			return nil, fmt.Errorf("line %d of the tokens has commas or semicolons between its columns: write NAME ROLE TOKEN with spaces or tabs", number)
 		case len(fields) == 1:
 			fields = []string{"admin", roleAll, fields[0]}
 		case len(fields) != 3:
@@ -64,7 +70,7 @@ func parseTokens(text string) (all []caller, err error) {
 			return nil, fmt.Errorf("the token on line %d has %d bytes and can be guessed: use %d or more, as `head -c 32 /dev/urandom | base64` makes them", number, len(token), minToken)
 		}
 		if slices.ContainsFunc(all, func(other caller) bool { return other.name == c.name || other.sum == c.sum }) {
-			return nil, fmt.Errorf("the token or the name on line %d is there twice: give each caller one of their own", number)
+			return nil, fmt.Errorf("the token or the name on line %d is there twice: write NAME ROLE TOKEN, with a name and a token of their own for each caller; a token alone has the name admin", number)
 		}
 		all = append(all, c)
 	}

@@ -68,12 +68,15 @@ func TestTokensThatAreWrong(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"# eve\n\neve all":          "line 3 of the tokens has 2 words",
-		"eve write a-token-for-eve": "read, call:TYPE,TYPE or all",
-		"eve call: a-token-for-eve": "read, call:TYPE,TYPE or all",
-		"eve all short":             "can be guessed",
-		"# nobody":                  "only comments",
-		"a-token-alone-123\nshort":  "can be guessed",
+		"# eve\n\neve all":                                "line 3 of the tokens has 2 words",
+		"eve write a-token-for-eve":                       "read, call:TYPE,TYPE or all",
+		"eve call: a-token-for-eve":                       "read, call:TYPE,TYPE or all",
+		"eve all short":                                   "can be guessed",
+		"eve,read,a-token-for-eve":                        "with spaces or tabs",
+		`"eve";"call:kv,lock";"a-token-for-eve"`:          "with spaces or tabs",
+		"a-token-alone-123\na-token-alone-456":            "a token alone has the name admin",
+		"# nobody":                                        "only comments",
+		"a-token-alone-123\nshort":                        "can be guessed",
 		"a read 1234567890123456\nb all 1234567890123456": "there twice",
 		"a read 1234567890123456\na all 6543210987654321": "there twice",
 	} {
