@@ -83,7 +83,7 @@ func (n *Node) addMany(ctx context.Context, names iter.Seq[string], replicas int
 		n.events.Add(view.Event{Kind: "groups_added", Detail: fmt.Sprintf("%d groups of type %s, %d replicas each", added, typeName, replicas)})
 	}
 	if err == nil && len(others) > 0 {
-		err = fmt.Errorf("%d names belong to groups of other types, the first is %q; the others are added: %w", len(others), others[0], group.ErrWrongType)
+		err = fmt.Errorf("groups of other types have %d of the names, the first is %q; the others are added: %w", len(others), others[0], group.ErrWrongType)
 	}
 	return added, err
 }

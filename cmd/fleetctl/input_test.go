@@ -47,7 +47,7 @@ func TestAllNamesAreCheckedBeforeOneIsAdded(t *testing.T) {
 		fmt.Fprintf(&good, "g%d\n", i)
 	}
 	for last, want := range map[string]string{
-		"a\tb":                    `line 2001, "a\tb" (the name contains '\t'`,
+		"a\tb":                    `line 2001, "a\tb" ('\t' separates columns`,
 		"catalog":                 `line 2001, "catalog"`,
 		"j\xfcrg":                 "line 2001, column 2: byte 0xFC is not UTF-8",
 		strings.Repeat("n", 9999): "the name has 9999 bytes",

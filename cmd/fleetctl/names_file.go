@@ -31,7 +31,7 @@ func (a *app) readNames(from string) ([]string, error) {
 		return nil, usagef(remedy, "%v; nothing was added", err)
 	}
 	if err := textfile.Check(text); err != nil {
-		return nil, usagef(remedy, "%s, %v; nothing was added", source, err)
+		return nil, usagef(remedy+`; in a spreadsheet, save one column as "CSV UTF-8"`, "%s, %v; nothing was added", source, err)
 	}
 	names, wrong, odd := parseNames(string(text))
 	switch {
@@ -54,10 +54,12 @@ func parseNames(text string) (names []string, wrong, odd findings) {
 		if name == "" {
 			continue
 		}
-		if err := ident.CheckName(name, ident.MaxNameBytes); err != nil {
+		if strings.Contains(name, "\t") {
+			wrong.add(number, name, `'\t' separates columns: keep only the one with the names`)
+		} else if err := ident.CheckName(name, ident.MaxNameBytes); err != nil {
 			wrong.add(number, name, err.Error())
 		} else if name == catalogName {
-			wrong.add(number, name, "the name stands for the fleet's own state")
+			wrong.add(number, name, "the name stands for the fleet's own state: choose another")
 		} else if like := looksLike(name, len(names) == 0); like != "" {
 			odd.add(number, name, "it looks like "+like)
 		}
