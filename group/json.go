@@ -73,9 +73,10 @@ func Operations(t Type) []OperationInfo {
 // UTF-8 or UTF-16, with or without a byte order mark. Other encodings, halves of surrogate pairs and unknown fields are refused.
 //
 // The error is [ErrNoJSON] for a type without operations, [ErrUnknownOperation] if it has no such command, or query, and
-// [ErrInvalidArgument] if the body does not fit. Nothing is sent then. Other errors are those of [Operation.Call].
+// [ErrInvalidArgument] if the body does not fit. It is [ErrOverloaded] if ctx ends while a large body waits for others to be decoded.
+// Nothing is sent then. Other errors are those of [Operation.Call].
 func CallJSON(ctx context.Context, c Caller, t Type, group, op string, body []byte, query bool, opts ...CallOption) ([]byte, error) {
-	o, request, err := prepareJSON(t, group, op, body, query)
+	o, request, err := prepareJSON(ctx, t, group, op, body, query)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +96,7 @@ func CallJSON(ctx context.Context, c Caller, t Type, group, op string, body []by
 }
 
 // prepareJSON finds an operation by its name, and encodes a call of it.
-func prepareJSON(t Type, group, op string, body []byte, query bool) (o operation, request []byte, err error) {
+func prepareJSON(ctx context.Context, t Type, group, op string, body []byte, query bool) (o operation, request []byte, err error) {
 	typed, ok := t.(jsonType)
 	if !ok {
 		return nil, nil, fmt.Errorf("%s of group %q, type %q: %w", op, group, t.TypeName(), ErrNoJSON)
@@ -104,7 +105,7 @@ func prepareJSON(t Type, group, op string, body []byte, query bool) (o operation
 	if o == nil || o.describe().Query != query {
 		return nil, nil, fmt.Errorf("%w: type %q (group %q) has no %s %q; %s", ErrUnknownOperation, t.TypeName(), group, kindOf(query), op, choice(typed.describe()))
 	}
-	payload, err := o.argumentFromJSON(body)
+	payload, err := o.argumentFromJSON(ctx, body)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s of group %q: %w", op, group, err)
 	}
@@ -131,12 +132,16 @@ func choice(all []OperationInfo) string {
 	return fmt.Sprintf("commands: %s; queries: %s", strings.Join(names[false], ", "), strings.Join(names[true], ", "))
 }
 
-func (o *Operation[S, A, R]) argumentFromJSON(body []byte) ([]byte, error) {
+func (o *Operation[S, A, R]) argumentFromJSON(ctx context.Context, body []byte) ([]byte, error) {
 	body, err := jsoninput.Clean(body)
 	if err != nil {
 		return nil, fmt.Errorf("%w: JSON: %w", ErrInvalidArgument, err)
 	}
-	defer jsoninput.Admit(body)()
+	done, err := jsoninput.Admit(ctx, body)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrOverloaded, err)
+	}
+	defer done()
 	var arg A
 	if err := decodeJSON(body, &arg); err != nil {
 		return nil, err

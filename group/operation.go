@@ -137,7 +137,7 @@ func (o *Operation[S, A, R]) unreadable(group string, err error) error {
 // operation is an Operation of any type.
 type operation interface {
 	describe() OperationInfo
-	argumentFromJSON(body []byte) (payload []byte, err error)
+	argumentFromJSON(ctx context.Context, body []byte) (payload []byte, err error)
 	resultToJSON(payload []byte) ([]byte, error)
 	explain(error) error
 }

@@ -56,7 +56,7 @@ func (o *Operation[S, A, R]) Watch(ctx context.Context, c Caller, group string, 
 // cannot be called are those of [CallJSON].
 func WatchJSON(ctx context.Context, c Caller, t Type, group, op string, body []byte) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		o, query, err := prepareJSON(t, group, op, body, true)
+		o, query, err := prepareJSON(ctx, t, group, op, body, true)
 		if err != nil {
 			yield(nil, err)
 			return

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -63,7 +64,7 @@ func cleanBody(b []byte) ([]byte, error) {
 
 // decodeBody reads one JSON object into the struct that to points at. An empty
 // body is an empty object.
-func decodeBody(b []byte, to any) error {
+func decodeBody(ctx context.Context, b []byte, to any) error {
 	b, err := cleanBody(b)
 	if len(b) == 0 {
 		return err
@@ -71,7 +72,11 @@ func decodeBody(b []byte, to any) error {
 	if jsoninput.Values(b) > jsoninput.ManyValues {
 		return newError(KindInvalid, "send less at a time", fmt.Sprintf("the body has more than %d JSON values", jsoninput.ManyValues)).withStatus(http.StatusRequestEntityTooLarge)
 	}
-	defer jsoninput.Admit(b)()
+	done, err := jsoninput.Admit(ctx, b)
+	if err != nil {
+		return NewError(KindOverloaded, "", err)
+	}
+	defer done()
 	return decodeObject(b, to)
 }
 
@@ -92,7 +97,7 @@ func decodeObject(b []byte, to any) error {
 }
 
 // readJSON reads the body of a request into the struct that to points at.
-func readJSON(r *http.Request, to any) error { return decodeBody(bodyOf(r), to) }
+func readJSON(r *http.Request, to any) error { return decodeBody(r.Context(), bodyOf(r), to) }
 
 // argumentOf returns the argument of an operation as JSON in UTF-8. White space alone is no argument.
 func argumentOf(b []byte) ([]byte, error) {

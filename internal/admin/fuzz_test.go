@@ -29,7 +29,7 @@ func FuzzDecodeBody(f *testing.F) {
 	fuzzseeds.Keep(f, seeds)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var v addBody
-		err := decodeBody(b, &v)
+		err := decodeBody(t.Context(), b, &v)
 		_, asArgument := argumentOf(b)
 		for _, e := range []error{err, asArgument} {
 			if e != nil && (KindOf(e) != KindInvalid || RemedyOf(e) == "" || e.Error() == "") {
@@ -37,7 +37,7 @@ func FuzzDecodeBody(f *testing.F) {
 			}
 		}
 		for _, to := range []any{&forgetBody{}, &transferBody{}, &recoverBody{}, &pauseBody{}, &limitsBody{}, &view.WhatIf{}, &struct{}{}} {
-			decodeBody(b, to)
+			decodeBody(t.Context(), b, to)
 		}
 		if err != nil {
 			return
@@ -47,7 +47,7 @@ func FuzzDecodeBody(f *testing.F) {
 			t.Fatal(err)
 		}
 		var w addBody
-		err = decodeBody(again, &w)
+		err = decodeBody(t.Context(), again, &w)
 		if third, _ := json.Marshal(w); err != nil || !bytes.Equal(third, again) {
 			t.Fatalf("%q was read as %+v and again as %+v (%v)", b, v, w, err)
 		}

@@ -4,6 +4,7 @@ package jsoninput
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"runtime"
 	"strconv"
@@ -76,15 +77,20 @@ var (
 )
 
 // Admit limits how many callers decode JSON at a time: one if it has more than 2 MiB or ManyValues, one for each CPU if it has more than 16 KiB.
-// Smaller JSON does not wait. The caller calls done when the decoded value is refused, encoded or known to be small.
-func Admit(b []byte) (done func()) {
+// Smaller JSON does not wait. The caller calls done when the decoded value is refused, encoded or known to be small. If ctx ends
+// during the wait, Admit returns its error.
+func Admit(ctx context.Context, b []byte) (done func(), err error) {
 	slots := medium
 	switch {
 	case len(b) <= 16<<10:
-		return func() {}
+		return func() {}, nil
 	case len(b) > 2<<20 || Values(b) > ManyValues:
 		slots = large
 	}
-	slots <- struct{}{}
-	return func() { <-slots }
+	select {
+	case slots <- struct{}{}:
+		return func() { <-slots }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("wait for other large JSON to be decoded: %w", ctx.Err())
+	}
 }

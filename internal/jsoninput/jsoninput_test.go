@@ -2,7 +2,9 @@ package jsoninput
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
 	"reflect"
 	"strings"
 	"testing"
@@ -64,13 +66,23 @@ func TestValuesAreCountedOutsideOfStrings(t *testing.T) {
 }
 
 func TestOneLargeTextIsDecodedAtATime(t *testing.T) {
-	done := Admit([]byte("[" + strings.Repeat("0,", ManyValues) + "0]"))
-	Admit([]byte(`"` + strings.Repeat(",", 1<<20) + `"`))() // does not wait
-	if len(large) != 1 {
-		t.Error("another large text would not wait")
+	admit := func(text string) func() {
+		done, err := Admit(t.Context(), []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return done
+	}
+	done := admit("[" + strings.Repeat("0,", ManyValues) + "0]")
+	admit(`"` + strings.Repeat(",", 1<<20) + `"`)() // does not wait
+	long := strings.Repeat(" ", 3<<20)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := Admit(ended, []byte(long)); !errors.Is(err, context.Canceled) {
+		t.Errorf("another large text, whose caller has left: %v", err)
 	}
 	done()
-	Admit(make([]byte, 3<<20))()
+	admit(long)()
 }
 
 // FuzzJSON checks that accepted JSON is decoded without a replaced character, and that rewriting keeps it valid and comes to an end.
