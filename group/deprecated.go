@@ -83,10 +83,16 @@ type commandNumbers CommandID
 // all methods it is promoted, so give a CommandID a field name in structs that are written as JSON.
 func (id CommandID) MarshalJSON() ([]byte, error) { return json.Marshal(commandNumbers(id)) }
 
-// UnmarshalJSON reads what MarshalJSON wrote, or a string with the text of MarshalText, which release 1 wrote.
+// UnmarshalJSON reads what MarshalJSON wrote, or a string with the text of MarshalText, which release 1 wrote. It refuses
+// other fields: they belong to a struct that embeds a CommandID, and would stay zero.
 func (id *CommandID) UnmarshalJSON(b []byte) error {
 	if !bytes.HasPrefix(b, []byte(`"`)) {
-		return json.Unmarshal(b, (*commandNumbers)(id))
+		dec := json.NewDecoder(bytes.NewReader(b))
+		dec.DisallowUnknownFields()
+		if err := dec.Decode((*commandNumbers)(id)); err != nil {
+			return fmt.Errorf("%w in a group.CommandID: if a struct embeds it, give that field a name", err)
+		}
+		return nil
 	}
 	var text string
 	if err := json.Unmarshal(b, &text); err != nil {

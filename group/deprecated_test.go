@@ -81,6 +81,13 @@ func TestACommandIDIsReadInTheFormsOfBothReleases(t *testing.T) {
 	if err := json.Unmarshal([]byte(`"1-2"`), &id); err == nil {
 		t.Error("1-2 is an id")
 	}
+	var embeds struct {
+		CommandID
+		N int
+	}
+	if err := json.Unmarshal([]byte(`{"Session":1,"Sequence":2,"N":3}`), &embeds); err == nil && embeds.N != 3 {
+		t.Error("a struct that embeds an id lost its own field silently")
+	}
 }
 
 func TestNamesOfRelease1(t *testing.T) {
