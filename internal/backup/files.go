@@ -87,7 +87,30 @@ func find(id string, given []string) (path string, h Head, err error) {
 
 // WriteFile writes a file with a temporary path. When write has succeeded and all is durable, the file gets the path that write returns.
 // The temporary path must be free: others could read the backup through a file or a link that they left there.
-func WriteFile(temporary string, write func(io.Writer) (path string, err error)) (err error) {
+func WriteFile(temporary string, write func(io.Writer) (path string, err error)) error {
+	return writeFile(temporary, write, os.Rename)
+}
+
+// WriteNewFile is like WriteFile, but does not replace a file that has the path. The error is then fs.ErrExist.
+func WriteNewFile(temporary string, write func(io.Writer) (path string, err error)) error {
+	return writeFile(temporary, write, func(from, to string) error {
+		if os.Link(from, to) == nil {
+			return os.Remove(from)
+		}
+		// The path is taken, or the file system has no hard links.
+		reserved, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		reserved.Close()
+		if err = os.Rename(from, to); err != nil {
+			os.Remove(to)
+		}
+		return err
+	})
+}
+
+func writeFile(temporary string, write func(io.Writer) (path string, err error), rename func(from, to string) error) (err error) {
 	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -103,7 +126,7 @@ func WriteFile(temporary string, write func(io.Writer) (path string, err error))
 	if err != nil {
 		return err
 	}
-	for _, step := range []func() error{out.Flush, f.Sync, f.Close, func() error { return os.Rename(temporary, path) }} {
+	for _, step := range []func() error{out.Flush, f.Sync, f.Close, func() error { return rename(temporary, path) }} {
 		if err := step(); err != nil {
 			return err
 		}
