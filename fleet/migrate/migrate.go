@@ -45,7 +45,7 @@ type Result struct {
 
 // Release1 writes a backup with all groups and archives in the data folders of a release 1 fleet, and the limits of its balancing. Each
 // group has its replica count, its configuration and every acknowledged command, applied once. A command whose caller got no answer may
-// be included.
+// be included. The name "catalog" is now reserved: a group or an archive that has it gets another one, see Result.Notes.
 //
 // All nodes must have been stopped or killed. The folders are only read. They must have a majority of the members of the catalog and of each
 // group: give all that there are. Groups are converted one at a time, in memory.
@@ -85,14 +85,10 @@ func (m *migration) run(ctx context.Context, file string, dirs []string) (err er
 	}
 	defer m.old.Close() // nothing was written there
 	id := ident.NewFleetID().String()
-	return backup.WriteFile(file+"."+id+".partial", func(w io.Writer) (string, error) {
-		if err := m.write(ctx, w, id); err != nil {
-			return "", err
-		}
-		return file, checkFree(file) // again: this may have taken long
-	})
+	return backup.WriteNewFile(file+"."+id+".partial", func(w io.Writer) (string, error) { return file, m.write(ctx, w, id) })
 }
 
+// checkFree refuses a file that exists, before the work begins.
 func checkFree(file string) error {
 	_, err := os.Lstat(file)
 	if err == nil {
@@ -194,6 +190,20 @@ func (m *migration) selected() ([]*release1.Group, error) {
 	return groups, nil
 }
 
+// name returns the name of a group in the backup. Release 1 reserved "catalogue" for the fleet's own state, and allowed "catalog".
+func (m *migration) name(g *release1.Group) string {
+	if g.Name != "catalog" {
+		return g.Name
+	}
+	for i := 1; ; i++ {
+		name := fmt.Sprintf("%s-%d", g.Name, i)
+		if !slices.ContainsFunc(m.old.Groups, func(other *release1.Group) bool { return other.Name == name }) {
+			m.note("%s: it is named %q, because its name now stands for the fleet's own state", title(g.Name, g.Archive), name)
+			return name
+		}
+	}
+}
+
 // convert returns a group as the backup has it.
 func (m *migration) convert(ctx context.Context, g *release1.Group) (backup.Group, io.Reader, error) {
 	t := m.types[g.Type]
@@ -211,7 +221,7 @@ func (m *migration) convert(ctx context.Context, g *release1.Group) (backup.Grou
 	for _, note := range state.Notes {
 		m.note("%s: %s", title(g.Name, g.Archive), note)
 	}
-	described := backup.Group{Name: g.Name, Type: g.Type, ID: g.ID, Replicas: g.Replicas, Config: config, Index: state.Index, Kept: g.Archive}
+	described := backup.Group{Name: m.name(g), Type: g.Type, ID: g.ID, Replicas: g.Replicas, Config: config, Index: state.Index, Kept: g.Archive}
 	if g.Archive { // it was in the catalog, and now needs members of its own
 		described.Replicas = min(3, max(1, m.old.Nodes))
 		m.result.Archives++
