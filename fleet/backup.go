@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/control"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -14,7 +16,7 @@ import (
 // those that sleep stay asleep if possible. The backup has the groups that exist when it begins. If the state of a group cannot be read,
 // for example because it has no quorum, the group is listed in [view.Backup.Missing], and that is no error.
 //
-// The node must be active. There is no time limit but that of ctx.
+// The error is ErrRefused while the whole fleet is being restored. The node must be active. There is no time limit but that of ctx.
 func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (view.Backup, error) {
 	v, err := n.control.Backup(ctx, w, ident.FleetID(n.bootstrap.NewID()).String(), o)
 	if err != nil {
@@ -29,8 +31,12 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 // A whole backup can only be restored into a fleet without groups, and a single group only under a name that no group has. The error is
 // otherwise ErrRefused or ErrGroupExists. If Restore fails halfway, it can be repeated: it continues with the groups that are missing.
 //
-// The groups get new GroupIDs, higher than any that the former fleet has given. So no fencing token, command id or id of an effect
-// comes twice. Timers whose time is over fire at once, and pending effects run again under their ids.
+// Until a restore is complete, its groups take no calls and run no timers, effects or hooks, and no group is created that it may still
+// add. Such calls wait. That lasts after a failure too, until the restore is repeated or [Node.AcceptRestore] is called. Then timers whose
+// time is over fire at once, and pending effects run again under their ids.
+//
+// The groups get new GroupIDs, higher than any that the former fleet has given, or one that was restored earlier. So no fencing token,
+// command id or id of an effect comes twice. That relies on this node's clock being later than the end of those fleets.
 func (n *Node) Restore(ctx context.Context, r io.Reader, o view.RestoreOptions) (view.Restored, error) {
 	fail := func(err error) error { return fmt.Errorf("fleet: restore: %w", err) }
 	if o.As != "" {
@@ -46,4 +52,54 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o view.RestoreOptions) 
 		return done, fail(err)
 	}
 	return done, nil
+}
+
+// AcceptRestore ends all restores that are not complete. The groups that they have added begin to serve, and the other names are free.
+// Without such a restore it does nothing. The node must be active.
+func (n *Node) AcceptRestore(ctx context.Context) error {
+	ctx, cancel := n.router.WithTimeout(ctx)
+	defer cancel()
+	if err := n.control.AcceptRestore(ctx); err != nil {
+		return fmt.Errorf("fleet: accept the restore: %w", err)
+	}
+	return nil
+}
+
+// ResumeEffects lets all effects run that [view.RestoreOptions.PauseEffects] has paused. They begin within two seconds. The node must be
+// active.
+func (n *Node) ResumeEffects(ctx context.Context) error {
+	ctx, cancel := n.router.WithTimeout(ctx)
+	defer cancel()
+	if err := n.control.ResumeEffects(ctx); err != nil {
+		return fmt.Errorf("fleet: resume effects: %w", err)
+	}
+	return nil
+}
+
+// EffectsPaused is asked by the engine before it runs an effect.
+func (c hookCaller) EffectsPaused(g ident.GroupID, loaded bool) bool {
+	return control.EffectsPaused(c.node.catalog.Load(), g, loaded)
+}
+
+// restoreProblems names the restores that hold something back. Only the leader of the catalog does, so that each is named once.
+func (n *Node) restoreProblems() (problems []view.Problem) {
+	c := n.catalog.Load()
+	if c == nil || !n.reconciler.Leads(n.catalog.Group()) {
+		return nil
+	}
+	for _, r := range c.Restores() {
+		p := view.Problem{
+			Kind: "restore_incomplete", Thing: r.Backup, Reason: "the restore of backup " + r.Backup + " is not complete, so its groups do not serve",
+			Remedy: "wait for it, or repeat fleetctl backup restore if it was interrupted; fleetctl backup accept goes on without the missing groups",
+		}
+		if r.Complete {
+			p.Kind, p.Reason = "effects_paused", "the effects of the groups from backup "+r.Backup+" are paused"
+			p.Remedy = "unless this is a rehearsal: fleetctl backup resume-effects"
+		}
+		named := slices.ContainsFunc(problems, func(o view.Problem) bool { return o.Reason == p.Reason })
+		if !named && (!r.Complete || c.HasRestored(r)) {
+			problems = append(problems, p)
+		}
+	}
+	return problems
 }

@@ -49,8 +49,12 @@ func (n *Node) backupTurn() (number, of int) {
 	return max(number, 0), max(len(active), 1)
 }
 
-// backupProblems says if there is no recent backup, or if it lacks groups.
 func (n *Node) backupProblems() []view.Problem {
+	return append(n.scheduleProblems(), n.restoreProblems()...)
+}
+
+// scheduleProblems says if there is no recent backup, or if it lacks groups.
+func (n *Node) scheduleProblems() []view.Problem {
 	if n.backups == nil {
 		return nil
 	}

@@ -197,7 +197,7 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 	case rpc.OpEnter:
 		return encode(n.bootstrap.ServeEnter())
 	case rpc.OpLogEnds:
-		return encode(n.host.LogEnds(ctx))
+		return encode(n.control.LogEnds(ctx, n.boot))
 	case rpc.OpReport:
 		return encode(n.inspector.Report(), nil)
 	case rpc.OpLeaders:

@@ -37,7 +37,7 @@ func TestASlowReaderOfAStateDelaysNobody(t *testing.T) {
 	defer reads.Close()
 	begun, read, goOn := make(chan struct{}), make(chan error, 1), make(chan struct{})
 	go func() {
-		read <- reads.control.ReadState(t.Context(), groups[0], 0, func(_ control.StateHead, state io.Reader) error {
+		read <- reads.control.ReadState(t.Context(), groups[0], func(_ control.StateHead, state io.Reader) error {
 			close(begun)
 			<-goOn
 			_, err := io.Copy(io.Discard, state)
@@ -52,7 +52,7 @@ func TestASlowReaderOfAStateDelaysNobody(t *testing.T) {
 		t.Errorf("its removal: %v", err)
 	}
 	for _, g := range groups[1:] {
-		if err := reads.control.ReadState(t.Context(), g, 0, func(_ control.StateHead, state io.Reader) error {
+		if err := reads.control.ReadState(t.Context(), g, func(_ control.StateHead, state io.Reader) error {
 			_, err := io.Copy(io.Discard, state)
 			return err
 		}); err != nil {

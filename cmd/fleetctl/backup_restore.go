@@ -134,7 +134,8 @@ func newBackupRestore(a *app) *cobra.Command {
 		Use:   "restore FILE...",
 		Short: "Add the groups of a backup to a fleet without groups, or single groups to any fleet",
 		Long: "restore reads the whole backup first, and refuses one that is damaged or incomplete. It never replaces a\n" +
-			"group. If it fails halfway, repeat it: it continues with the groups that are missing.\n\n" +
+			"group. If it fails halfway, repeat it: it continues with the groups that are missing. Until it is complete,\n" +
+			"its groups take no calls and run no timers or effects, and their names are not given to new groups.\n\n" +
 			"A backup that was made with --since needs the one that it is based on. It is found in the same folder, or\n" +
 			"give both files in any order.",
 		Example: "  fleetctl backup restore monday.backup\n" +
@@ -188,6 +189,9 @@ func newBackupRestore(a *app) *cobra.Command {
 			if done.Already > 0 {
 				text += fmt.Sprintf(", and %d before", done.Already)
 			}
+			if o.PauseEffects {
+				text += "; their effects are paused until fleetctl backup resume-effects"
+			}
 			_, err = fmt.Fprintln(a.out, text)
 			return err
 		},
@@ -195,5 +199,42 @@ func newBackupRestore(a *app) *cobra.Command {
 	cmd.Flags().StringArrayVar(&o.Names, "group", nil, "only this group; repeat the flag for more")
 	cmd.Flags().StringVar(&o.As, "as", "", "new name of the group, with one --group")
 	cmd.Flags().BoolVar(&o.Partial, "partial", false, "restore what is intact, although groups are damaged or missing")
+	cmd.Flags().BoolVar(&o.PauseEffects, "pause-effects", false, "run no effects of the restored groups until backup resume-effects, for rehearsals")
+	return cmd
+}
+
+func newBackupAccept(a *app) *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "accept",
+		Short: "Go on with what an interrupted restore has added, without the missing groups",
+		Args:  arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.proceed(cmd.Context(), yes, true, "The restored groups will serve, and calls can create the missing ones empty."); err != nil {
+				return err
+			}
+			return a.change(cmd.Context(), func(ctx context.Context, c *admin.Client) error { return c.AcceptRestore(ctx) },
+				map[string]any{"done": "accept"}, "no group waits for a restore any more")
+		},
+	}
+	yesFlag(cmd, &yes)
+	return cmd
+}
+
+func newBackupResumeEffects(a *app) *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "resume-effects",
+		Short: "Let the effects run that restore --pause-effects has paused",
+		Args:  arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.proceed(cmd.Context(), yes, true, "All pending effects of the restored groups will run."); err != nil {
+				return err
+			}
+			return a.change(cmd.Context(), func(ctx context.Context, c *admin.Client) error { return c.ResumeEffects(ctx) },
+				map[string]any{"done": "resume-effects"}, "no effects are paused any more")
+		},
+	}
+	yesFlag(cmd, &yes)
 	return cmd
 }

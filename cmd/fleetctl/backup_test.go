@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/admintest"
 )
 
@@ -34,7 +35,17 @@ func TestBackupAndRestore(t *testing.T) {
 	if out := s.ok("backup", "restore", monday, tuesday, "--group", "orders", "--as", "old-orders"); out != "1 group restored\n" {
 		t.Error(out)
 	}
-	s.asked("Restore []  false", "Restore [orders] old-orders false")
+	s.asked("Restore []  false false", "Restore [orders] old-orders false false")
+	if out := s.ok("backup", "restore", monday, "--pause-effects"); !strings.Contains(out, "effects are paused") {
+		t.Error(out)
+	}
+	for _, verb := range []string{"accept", "resume-effects"} {
+		if code, _, errs := s.run("backup", verb); code != exitUsage || !strings.Contains(errs, "add -y") {
+			t.Errorf("%s: %d %s", verb, code, errs)
+		}
+		s.ok("backup", verb, "-y")
+	}
+	s.asked("Restore []  false true", "AcceptRestore", "ResumeEffects")
 
 	// The command says what is missing.
 	for _, c := range []struct {
@@ -106,6 +117,23 @@ func TestBackupThroughAPipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code, _, errs := s.run("backup", "verify", file); code != exitUnhealthy || !strings.Contains(errs, "the end of the backup is damaged or missing") {
+		t.Errorf("%d %s", code, errs)
+	}
+}
+
+func TestASecondKeepSaysWhatItReplaces(t *testing.T) {
+	s := newStand(t)
+	s.node.Do(func(n *admintest.Node) {
+		n.Kept = []view.Archive{{Name: "orders", GroupID: 5, Removed: admintest.Began}}
+	})
+	const warning = "replaces the state that was kept of group orders on 2026-01-02"
+	if code, _, errs := s.run("group", "rm", "orders", "--keep"); code != exitUsage || !strings.Contains(errs, warning) {
+		t.Errorf("%d %s", code, errs)
+	}
+	if code, _, errs := s.run("group", "rm", "orders", "--keep", "-y"); code != 0 || !strings.Contains(errs, warning) {
+		t.Errorf("%d %s", code, errs)
+	}
+	if code, _, errs := s.run("group", "rm", "stock", "--keep", "-y"); code != 0 || errs != "" {
 		t.Errorf("%d %s", code, errs)
 	}
 }

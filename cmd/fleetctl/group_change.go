@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // noteSpread warns on stderr if there are too few nodes or zones for the members of a new group.
@@ -112,10 +114,20 @@ func newGroupRemove(a *app) *cobra.Command {
 		ValidArgsFunction: a.completeGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, name := cmd.Context(), args[0]
+			var replaces string
+			if keep {
+				var err error
+				if replaces, err = a.archiveAtRisk(ctx, name); err != nil {
+					return err
+				}
+			}
+			if yes && replaces != "" {
+				fmt.Fprintln(a.errs, quote.Line(replaces))
+			}
 			if !yes {
 				what := fmt.Sprintf("Group %s will be removed with all its data.", name)
 				if keep {
-					what = fmt.Sprintf("Group %s will be removed; its last state is kept.", name)
+					what = strings.TrimSpace(fmt.Sprintf("Group %s will be removed; its last state is kept. %s", name, replaces))
 				}
 				if err := a.proceedByName(ctx, "-y", what, name); err != nil {
 					return err
@@ -134,6 +146,17 @@ func newGroupRemove(a *app) *cobra.Command {
 	yesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&keep, "keep", false, "keep the last state, for group add --restore")
 	return cmd
+}
+
+// archiveAtRisk returns a sentence about the archive that keeping a group would replace, or "" if there is none.
+func (a *app) archiveAtRisk(ctx context.Context, name string) (string, error) {
+	archives, err := ask(ctx, a, question.Archives, question.About{})
+	for _, v := range archives {
+		if v.Name == name {
+			return fmt.Sprintf("This replaces the state that was kept of group %s on %s (group id %s), which is then lost.", name, moment(v.Removed), v.GroupID), nil
+		}
+	}
+	return "", err
 }
 
 func newGroupTransfer(a *app) *cobra.Command {

@@ -39,6 +39,9 @@ type RestoreOptions struct {
 	As string
 	// Partial restores what is intact, if the backup is damaged or lacks groups.
 	Partial bool
+	// PauseEffects keeps the effects of the restored groups from running until they are resumed, for example to rehearse a restore. If all
+	// groups are selected, that includes groups that are added later. Calls, timers and hooks work as usual.
+	PauseEffects bool
 }
 
 // Backup describes a backup.

@@ -14,6 +14,9 @@ const (
 	routeBackup  = "POST /v1/backup"
 	routeRestore = "POST /v1/restore"
 
+	routeAcceptRestore = "POST /v1/restore/accept"
+	routeResumeEffects = "POST /v1/restore/resume-effects"
+
 	// maxBackups is how many backups and restores a node works on at a time.
 	maxBackups = 4
 	// drainTimeout is how long the rest of a body is read after an error. The caller gets the error only if it could send all.
@@ -42,8 +45,8 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) error {
-	q := readQuery(r, "group", "as", "partial")
-	o := view.RestoreOptions{Selection: view.Selection{Names: q.values["group"]}, As: q.text("as"), Partial: q.flag("partial")}
+	q := readQuery(r, "group", "as", "partial", "pause_effects")
+	o := view.RestoreOptions{Selection: view.Selection{Names: q.values["group"]}, As: q.text("as"), Partial: q.flag("partial"), PauseEffects: q.flag("pause_effects")}
 	if o.As != "" && len(o.Names) != 1 {
 		q.fail("give one group with it", "as is the new name of one group, and %d are given", len(o.Names))
 	}

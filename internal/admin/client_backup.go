@@ -31,10 +31,23 @@ func (c *Client) Restore(ctx context.Context, files io.Reader, o view.RestoreOpt
 	if o.Partial {
 		q["partial"] = []string{"true"}
 	}
+	if o.PauseEffects {
+		q["pause_effects"] = []string{"true"}
+	}
 	var done view.Restored
 	b, err := c.do(ctx, request{route: routeRestore, query: q, stream: files, changes: true})
 	if err != nil {
 		return done, err
 	}
 	return done, c.decode(b, &done)
+}
+
+// AcceptRestore ends all restores that are not complete.
+func (c *Client) AcceptRestore(ctx context.Context) error {
+	return c.change(ctx, routeAcceptRestore, "", nil, nothingBody{})
+}
+
+// ResumeEffects lets the effects run that a restore has paused.
+func (c *Client) ResumeEffects(ctx context.Context) error {
+	return c.change(ctx, routeResumeEffects, "", nil, nothingBody{})
 }

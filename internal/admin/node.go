@@ -67,6 +67,10 @@ type Node interface {
 	Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (view.Backup, error)
 	// Restore adds the groups of a backup, which is followed by those that it is based on.
 	Restore(ctx context.Context, r io.Reader, o view.RestoreOptions) (view.Restored, error)
+	// AcceptRestore ends all restores that are not complete.
+	AcceptRestore(ctx context.Context) error
+	// ResumeEffects lets the effects run that a restore has paused.
+	ResumeEffects(ctx context.Context) error
 
 	// Types returns the types that the node knows, sorted by name.
 	Types() []group.Type

@@ -224,3 +224,34 @@ func TestNoFileOfOthersIsWritten(t *testing.T) {
 		t.Errorf("%v; the file has %q", err, b)
 	}
 }
+
+// If the index proves nothing, a state is read, and left out only if it is equal.
+func TestHazard63_StatesAreComparedWithTheBase(t *testing.T) {
+	large := strings.Repeat("large", 1<<18)
+	first := states{"same": "1", "other": "1", "large and same": large + "1", "large and other": large + "1"}
+	full, base := create(t, head(1), first, nil, first.read)
+	second := states{"same": "1", "other": "2", "large and same": large + "1", "large and other": large + "2"}
+	groups, h := second.groups(), head(2)
+	for i := range groups {
+		groups[i].Index = 0
+	}
+	h.Base = &backup.Base{ID: head(1).ID}
+	var changed bytes.Buffer
+	w, err := backup.NewWriter(&changed, h)
+	if err == nil {
+		err = backup.Create(t.Context(), exec.NewScope(exec.System), w, groups, base, func(ctx context.Context, g *backup.Group, use func(io.Reader) error) error {
+			g.Index = uint64(len(second[g.Name])) + 1
+			return second.read(ctx, g, use)
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, err := w.Close()
+	if made := backup.Describe(h, entries); err != nil || made.Unchanged != 2 {
+		t.Errorf("%+v, %v", made, err)
+	}
+	if got, r, err := restore(t, false, changed.Bytes(), full); err != nil || !maps.Equal(got, second) {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

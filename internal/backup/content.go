@@ -31,6 +31,8 @@ type Head struct {
 	Groups map[string]int `json:"groups"`
 	// Limits are the limits of balancing that operators have changed.
 	Limits map[string]string `json:"limits,omitempty"`
+	// Processes identifies the processes of the nodes that said how far their logs go.
+	Processes map[ident.NodeID]uint64 `json:"processes,omitempty"`
 }
 
 // Base names the backup that another one is based on.
@@ -74,8 +76,10 @@ const (
 // Entry is a group in the list at the end of a backup, as it was then. Its configuration may be newer than that in the base.
 type Entry struct {
 	Group
-	Bytes int64  `json:"bytes"` // of its state
-	Place Place  `json:"place"`
+	Bytes int64 `json:"bytes"` // of its state
+	Place Place `json:"place"`
+	// Sum is the first half of the SHA-256 of the state, in hexadecimal. Release 2 wrote none.
+	Sum   string `json:"sum,omitempty"`
 	Error string `json:"error,omitempty"` // why the state is missing
 }
 
@@ -144,6 +148,9 @@ const (
 
 // ErrNotBackup is returned for a file that is not a backup, or has a newer format.
 var ErrNotBackup = errors.New("this is not a backup that this program can read")
+
+// ErrRestoring is returned instead of a backup of a fleet that has only a part of its groups back.
+var ErrRestoring = errors.New("the fleet is being restored")
 
 // ErrDamaged is the error of all damage, also if the end is missing.
 var ErrDamaged = errors.New("the backup is damaged")

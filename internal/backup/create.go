@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"slices"
@@ -23,12 +24,14 @@ const (
 // ErrGone is returned by a Source for a group that has ended or was removed since the backup began.
 var ErrGone = errors.New("the group has gone")
 
-// A Source reads the present state of a group. It sets g.Index and passes the state to use, at most once, and returns its error. If it does
-// not call use, the state counts as missing.
+// A Source reads the present state of a group. It sets g.Index, passes the state to use, and returns its error. After an error it
+// may call use again with another copy. If it does not call use, the state counts as missing. If another group has taken the place of g,
+// it changes g.
 type Source func(ctx context.Context, g *Group, use func(state io.Reader) error) error
 
-// Create writes the states of groups. Index may have the last index of a group's log, or 0. If the group was at the same index in
-// base, its state is not read, and the backup refers to the base. Kept states must be the first, and are always read.
+// Create writes the states of groups. Index is 0, or the last index of a log that has not gone back in time since base. If the group
+// was at the same index there, its state is not read, and the backup refers to the base. It does so too if the state is read and equal.
+// Kept states must be the first, and are always read.
 //
 // A group whose state cannot be read is listed as missing. The error is that of ctx or of the writer.
 func Create(ctx context.Context, x *exec.Scope, w *Writer, groups []Group, base []Entry, read Source) error {
@@ -38,15 +41,18 @@ func Create(ctx context.Context, x *exec.Scope, w *Writer, groups []Group, base 
 			known[e.ID] = e
 		}
 	}
+	c := &creation{exec: x, w: w, read: read, writing: exec.NewLock(), base: make(map[ident.GroupID]Entry)}
 	var changed []Group
 	for _, g := range groups {
 		e, had := known[g.ID]
 		delete(known, g.ID)
-		if had && !g.Kept && g.Index != 0 && g.Index <= e.Index {
-			g.Index = e.Index
-			w.List(Entry{Group: g, Bytes: e.Bytes, Place: InBase})
+		if had && !g.Kept && g.Index != 0 && g.Index == e.Index {
+			w.List(Entry{Group: g, Bytes: e.Bytes, Place: InBase, Sum: e.Sum})
 		} else {
 			changed = append(changed, g)
+			if had && !g.Kept {
+				c.base[g.ID] = e
+			}
 		}
 	}
 	for _, e := range base {
@@ -54,7 +60,6 @@ func Create(ctx context.Context, x *exec.Scope, w *Writer, groups []Group, base 
 			w.List(Entry{Group: e.Group, Place: Removed})
 		}
 	}
-	c := &creation{exec: x, w: w, read: read, writing: exec.NewLock()}
 	// Kept states come first. When they are restored, no group has their names yet.
 	first := slices.IndexFunc(changed, func(g Group) bool { return !g.Kept })
 	if first < 0 {
@@ -73,6 +78,7 @@ type creation struct {
 	w       *Writer
 	writing exec.Lock // for w
 	read    Source
+	base    map[ident.GroupID]Entry // of the groups that are read, and may be unchanged
 }
 
 // add writes a group, or lists it as missing.
@@ -100,9 +106,15 @@ func (c *creation) add(ctx context.Context, g Group) error {
 // copy writes a group with its state. A large one is read while it is written, and all others wait.
 func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 	var small []byte
+	var unchanged bool
 	if err := c.read(ctx, g, func(state io.Reader) (err error) {
 		*began = true
 		small, err = io.ReadAll(io.LimitReader(state, smallState))
+		if before := c.base[g.ID]; err == nil && before.Sum != "" && before.Index == g.Index {
+			sum := sha256.New()
+			_, err = io.Copy(sum, io.MultiReader(bytes.NewReader(small), state))
+			unchanged = err == nil && sumOf(sum) == before.Sum
+		}
 		return err
 	}); err != nil {
 		return err
@@ -111,6 +123,10 @@ func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 		return err
 	}
 	defer c.writing.Unlock()
+	if before := c.base[g.ID]; unchanged {
+		c.w.List(Entry{Group: *g, Bytes: before.Bytes, Place: InBase, Sum: before.Sum})
+		return nil
+	}
 	if len(small) < smallState {
 		return c.write(g, bytes.NewReader(small))
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
 // Schedule makes backups regularly, and keeps the newest ones in a folder.
@@ -176,8 +177,7 @@ func (s *Schedule) remove(names []string) error {
 
 var errEmpty = errors.New("there is nothing to back up")
 
-// make makes a backup, and removes the oldest ones. It keeps no backup of a fleet without groups: after a loss, such backups of the new
-// fleet would replace those that the groups must be restored from.
+// make makes a backup, and removes the oldest ones. It keeps no backup of a fleet without groups, or of one that is being restored.
 func (s *Schedule) make(ctx context.Context) error {
 	began := s.Exec.Now()
 	start, file := filepath.Join(s.Dir, began.UTC().Format(fileTime)), ""
@@ -191,7 +191,7 @@ func (s *Schedule) make(ctx context.Context) error {
 		}
 		return file, err
 	})
-	if s.empty = errors.Is(err, errEmpty); s.empty {
+	if s.empty = errors.Is(err, errEmpty) || errors.Is(err, ErrRestoring); s.empty {
 		s.update(func(now *Status) { now.Last, now.Missing = began, nil })
 		return nil
 	}
@@ -205,22 +205,40 @@ func (s *Schedule) make(ctx context.Context) error {
 	took := s.Exec.Now().Sub(began)
 	s.update(func(now *Status) { now.Last, now.Bytes, now.Took, now.Missing = began, info.Size(), took, made.Missing })
 	s.Log.Info("a backup was made", "file", file, "groups", made.Groups, "missing", len(made.Missing), "bytes", info.Size(), "took", took)
-	return s.removeOld()
+	return s.removeOld(filepath.Base(file))
+}
+
+// history identifies the fleet that a backup is of, until its data folders are restored. It is zero for a file that is not understood.
+type history struct {
+	fleet    ident.FleetID
+	restored string
+}
+
+func (s *Schedule) historyOf(name string) history {
+	h, _ := readHead(filepath.Join(s.Dir, name))
+	return history{h.Fleet, h.Restored}
 }
 
 // removeOld removes the backups that are too many. It keeps the newest complete one: a group that lost its quorum may be in no other.
-func (s *Schedule) removeOld() error {
+// Only backups with the history of the newest one count. The others may be all that is left of a fleet whose nodes have started again
+// with empty folders.
+func (s *Schedule) removeOld(newest string) error {
 	all, err := s.files(complete, incomplete)
-	if err != nil || len(all) <= s.Keep {
-		return err
-	}
-	whole, err := s.files(complete)
 	if err != nil {
 		return err
 	}
-	old := all[:len(all)-s.Keep]
-	if len(whole) > 0 {
-		old = slices.DeleteFunc(old, func(name string) bool { return name == whole[len(whole)-1] })
+	present, found := s.historyOf(newest), len(all)
+	all = slices.DeleteFunc(all, func(name string) bool { return s.historyOf(name) != present })
+	if others := found - len(all); others > 0 {
+		s.Log.Warn("backups of another fleet, or of a time before the data folders were restored, are never removed: remove them when they are not needed",
+			"dir", s.Dir, "files", others)
+	}
+	old := slices.Clone(all[:max(0, len(all)-s.Keep)])
+	for _, name := range slices.Backward(all) {
+		if len(name) == len(fileTime+s.ending(complete)) {
+			old = slices.DeleteFunc(old, func(other string) bool { return other == name })
+			break
+		}
 	}
 	return s.remove(old)
 }

@@ -135,3 +135,29 @@ func TestAScheduleGoesOnAfterTheClockWasAhead(t *testing.T) {
 		t.Errorf("%q, %v", names, err)
 	}
 }
+
+// All nodes have started again with empty folders, or with old ones. The backups from before stay, however many follow.
+func TestHazard63_AScheduleKeepsTheBackupsOfALostFleet(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		for _, h := range []backup.Head{{Fleet: 1}, {Fleet: 2}, {Fleet: 2, Restored: "monday"}} {
+			h.ID = head(1).ID
+			scope := exec.NewScope(exec.System)
+			s := &backup.Schedule{
+				Dir: dir, Every: time.Hour, Keep: 2, Node: "a", Exec: scope, Log: slog.New(slog.DiscardHandler),
+				Create: func(_ context.Context, w io.Writer) (view.Backup, error) {
+					return view.Backup{Groups: 1}, backup.WriteList(w, h, nil)
+				},
+				Turn: func() (int, int) { return 0, 1 },
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			scope.Background(func(context.Context) { s.Run(ctx) })
+			time.Sleep(5*time.Hour + time.Minute)
+			cancel()
+			scope.Wait()
+		}
+	})
+	if files, err := os.ReadDir(dir); err != nil || len(files) != 3*2 {
+		t.Errorf("%v, %v", files, err)
+	}
+}

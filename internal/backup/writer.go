@@ -34,6 +34,7 @@ type Writer struct {
 	group   *Group // that is open
 	size    int64
 	crc     uint32
+	state   hash.Hash
 	entries []Entry
 }
 
@@ -43,7 +44,7 @@ func NewWriter(to io.Writer, head Head) (*Writer, error) {
 		return nil, fmt.Errorf("backup: the id %q is not sixteen digits long", head.ID)
 	}
 	line := []byte(firstLine(head.ID))
-	w := &Writer{to: to, seed: crc32.Checksum(line, castagnoli), sum: sha256.New()}
+	w := &Writer{to: to, seed: crc32.Checksum(line, castagnoli), sum: sha256.New(), state: sha256.New()}
 	w.deflate, _ = flate.NewWriter(&w.packed, flate.BestSpeed) // the level is valid
 	w.send(line)
 	w.json(kindHead, head)
@@ -107,6 +108,7 @@ func (w *Writer) Begin(g Group) error {
 		return fmt.Errorf("backup: group %q has not ended", w.group.Name)
 	}
 	w.group, w.size, w.crc = &g, 0, 0
+	w.state.Reset()
 	w.json(kindGroup, g)
 	return w.err
 }
@@ -117,6 +119,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 		return 0, errors.New("backup: no group has begun")
 	}
 	w.size += int64(len(p))
+	w.state.Write(p)
 	w.crc = crc32.Update(w.crc, castagnoli, p)
 	for rest := p; len(rest) > 0 && w.err == nil; {
 		n := min(len(rest), maxState)
@@ -135,10 +138,13 @@ func (w *Writer) End() error {
 		return errors.New("backup: no group has begun")
 	}
 	w.record(kindDone, binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(nil, uint64(w.size)), w.crc))
-	w.entries = append(w.entries, Entry{Group: *w.group, Bytes: w.size, Place: Here})
+	w.entries = append(w.entries, Entry{Group: *w.group, Bytes: w.size, Place: Here, Sum: sumOf(w.state)})
 	w.group = nil
 	return w.err
 }
+
+// sumOf returns Entry.Sum.
+func sumOf(state hash.Hash) string { return hex.EncodeToString(state.Sum(nil)[:sha256.Size/2]) }
 
 // Void ends the group without its state, of which readers ignore what was written. The group may begin again.
 func (w *Writer) Void() error {

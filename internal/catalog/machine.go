@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"sync"
+	"sync/atomic"
 
 	"github.com/google/btree"
 
@@ -33,6 +34,7 @@ type tables struct {
 	ended      *btree.BTreeG[*Ended]      // by time
 	unused     *btree.BTreeG[unusedGroup] // by name
 	settings   map[string]string          // replaced, never changed
+	restores   atomic.Pointer[decodedRestores]
 	nextGroup  uint64
 	nextMember uint64 // of the catalog's own group
 	origin     origin // zero in the first catalog of the fleet

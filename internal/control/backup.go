@@ -4,14 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"sync/atomic"
-	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
-	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/rpc"
@@ -19,17 +16,20 @@ import (
 
 // Backup writes a backup with the given ID. After an error, the readers of w learn that it was not finished.
 func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.BackupOptions) (view.Backup, error) {
-	c, err := ctl.currentCatalog(ctx)
+	c, err := ctl.completeCatalog(ctx)
 	if err != nil {
+		return view.Backup{}, err
+	}
+	if err := refuseWhileRestored(c); err != nil {
 		return view.Backup{}, err
 	}
 	head := backup.Head{
 		ID: id, Created: ctl.Host.Now().UTC(), Fleet: ctl.Peers.Gossip.Self().Fleet, Node: ctl.Name, Partial: !o.All(), Restored: c.Restored(),
 		NextGroup: c.NextGroup(), Groups: make(map[string]int), Limits: planner.Changed(c.Settings()),
 	}
+	var on backup.Head
 	var base []backup.Entry
 	if o.Since != nil {
-		var on backup.Head
 		if on, base, err = backup.ReadList(o.Since); err != nil {
 			return view.Backup{}, fmt.Errorf("read the backup that this one is based on: %w", err)
 		}
@@ -42,17 +42,28 @@ func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.B
 	for _, e := range unused {
 		head.Groups[e.Type] += len(e.Unused)
 	}
-	var groups []backup.Group
-	for _, g := range append(c.Archives(), c.Groups("", 0)...) {
-		if kept := g.Phase == catalog.Archived; o.Has(g.Name, g.Type) && (!kept || o.All()) {
-			groups = append(groups, backup.Group{Name: g.Name, Type: g.Type, ID: g.ID, Replicas: g.Replicas, Config: []byte(g.Config), Kept: kept,
-				Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map()})
-			head.Groups[g.Type]++
+	var kept, living []backup.Group
+	for g := range c.EachGroup() { // of one moment, so that no group is missed while it becomes an archive
+		switch {
+		case g.Phase == catalog.Loading, !o.Has(g.Name, g.Type), g.Phase == catalog.Archived && !o.All():
+			continue
+		case g.Phase == catalog.Archived:
+			kept = append(kept, describe(g))
+		default:
+			living = append(living, describe(g))
 		}
+		head.Groups[g.Type]++
 	}
-	source := &states{Control: ctl, catalog: c, ends: ctl.logEnds(ctx)}
+	if err := refuseWhileRestored(c); err != nil { // one may have begun meanwhile
+		return view.Backup{}, err
+	}
+	groups, source := append(kept, living...), &states{Control: ctl, ends: ctl.logEnds(ctx)}
+	head.Processes = source.ends.processes()
+	// A folder can go back in time only between two processes, and then an index can stand for another state. So an index shows that a
+	// group is unchanged only if most of its members have run since the base. The states of the others are compared.
+	steady := source.ends.of(on.Processes)
 	for i := range groups {
-		if g, ok := c.GroupByID(groups[i].ID); ok {
+		if g, ok := c.GroupByID(groups[i].ID); ok && lastIndex(g, steady) != 0 {
 			groups[i].Index = lastIndex(g, source.ends)
 		}
 	}
@@ -69,6 +80,21 @@ func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.B
 	}
 	entries, err := out.Close()
 	return backup.Describe(head, entries), err
+}
+
+// refuseWhileRestored refuses a backup of a fleet that has only a part of its groups back.
+func refuseWhileRestored(c *catalog.Machine) error {
+	for _, r := range c.Restores().Incomplete() {
+		if r.Whole() {
+			return fmt.Errorf("%w from backup %s: complete that first: %w", backup.ErrRestoring, r.Backup, catalog.ErrRefused)
+		}
+	}
+	return nil
+}
+
+func describe(g *catalog.Group) backup.Group {
+	return backup.Group{Name: g.Name, Type: g.Type, ID: g.ID, Replicas: g.Replicas, Config: []byte(g.Config), Kept: g.Phase == catalog.Archived,
+		Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map()}
 }
 
 // unusedGroups returns the selected groups that nobody has used yet, many in one record.
@@ -107,87 +133,57 @@ func (ctl *Control) logEnds(ctx context.Context) logEnds {
 	return ends
 }
 
-// lastIndex returns the last index that any member of a group has. The group has acknowledged nothing after it, since that would be in
-// the logs of a majority. It returns 0 if a member does not say what it has, or if the group may have other members than the catalog
+// LogEnds answers OpLogEnds. boot identifies this node's process.
+func (ctl *Control) LogEnds(ctx context.Context, boot uint64) (map[ident.GroupID]engine.LogEnd, error) {
+	ends, err := ctl.Host.LogEnds(ctx)
+	if err == nil {
+		ends[noGroup] = engine.LogEnd{Boot: boot}
+	}
+	return ends, err
+}
+
+// noGroup is the key under which an answer has the process of its node. Release 2 sends none, and ignores it.
+const noGroup ident.GroupID = 0
+
+// processes returns the processes that have answered.
+func (ends logEnds) processes() map[ident.NodeID]uint64 {
+	all := make(map[ident.NodeID]uint64)
+	for node, has := range ends {
+		if boot := has[noGroup].Boot; boot != 0 {
+			all[node] = boot
+		}
+	}
+	return all
+}
+
+// of returns the answers of some processes.
+func (ends logEnds) of(processes map[ident.NodeID]uint64) logEnds {
+	some := make(logEnds)
+	for node, boot := range ends.processes() {
+		if processes[node] == boot {
+			some[node] = ends[node]
+		}
+	}
+	return some
+}
+
+// lastIndex returns the last index that the members of a group have. The group has acknowledged nothing after it, since that would be in
+// the logs of a majority. It returns 0 if no majority says what it has, or if the group may have other members than the catalog
 // knows: most of the former members have the configuration that replaced them.
 func lastIndex(g *catalog.Group, ends logEnds) (last uint64) {
+	answers := 0
 	for _, m := range g.Configured() {
 		end, has := ends[m.Node][g.ID]
-		if !has || end.Config > g.ConfiguredIndex {
+		if end.Config > g.ConfiguredIndex {
 			return 0
 		}
-		last = max(last, end.Last)
+		if has && (end.Member == 0 || end.Member == m.ID) { // else it replaces the member, and may have nothing yet
+			last = max(last, end.Last)
+			answers++
+		}
+	}
+	if 2*answers <= len(g.Configured()) {
+		return 0
 	}
 	return last
-}
-
-// states reads the states of groups for a backup.
-type states struct {
-	*Control
-	catalog *catalog.Machine
-	ends    logEnds
-	waited  atomic.Int64 // ns that were spent on groups without a leader
-}
-
-const (
-	// maxWaited is how long a backup waits for groups without a leader altogether. After that, each other one has hurriedTimeout.
-	maxWaited      = 2 * time.Minute
-	hurriedTimeout = time.Second
-)
-
-// read implements backup.Source. A member that has all entries of its group gives its state without waking the group. Otherwise the
-// leader is asked.
-func (s *states) read(ctx context.Context, g *backup.Group, use func(state io.Reader) error) error {
-	record, ok := s.catalog.GroupByID(g.ID)
-	if !ok {
-		return backup.ErrGone
-	}
-	if from := s.complete(record); from != 0 {
-		last, began := lastIndex(record, s.ends), false
-		if err := s.ReadState(ctx, record, from, func(h StateHead, state io.Reader) error {
-			if h.Index < last {
-				return nil // it has not applied them all
-			}
-			began, g.Index = true, h.Index
-			return use(state)
-		}); began {
-			return err
-		}
-	}
-	asking, cancel := exec.WithCancel(ctx, s.Exec)
-	defer cancel()
-	var began atomic.Bool
-	if s.waited.Load() > int64(maxWaited) {
-		defer s.Exec.AfterFunc(hurriedTimeout, func() {
-			if !began.Load() {
-				cancel()
-			}
-		})()
-	}
-	since := s.Exec.Now()
-	err := s.ReadState(asking, record, 0, func(h StateHead, state io.Reader) error {
-		began.Store(true)
-		g.Index = h.Index
-		return use(state)
-	})
-	if err == nil || began.Load() {
-		return err
-	}
-	s.waited.Add(int64(s.Exec.Now().Sub(since)))
-	s.Router.CatchUpBriefly(ctx)
-	if _, ok := s.catalog.GroupByID(g.ID); !ok {
-		return backup.ErrGone
-	}
-	return err
-}
-
-// complete returns a node whose member has the last entry of its group, this one if possible, and 0 if that is not known.
-func (s *states) complete(g *catalog.Group) (found ident.NodeID) {
-	last := lastIndex(g, s.ends)
-	for _, m := range g.Configured() {
-		if last > 0 && s.ends[m.Node][g.ID].Last == last && found != s.ID {
-			found = m.Node
-		}
-	}
-	return found
 }

@@ -2,6 +2,7 @@ package control
 
 import (
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
@@ -20,6 +21,8 @@ func TestHazard63_EachMemberSaysWhatItHas(t *testing.T) {
 	}
 	replaced := says(5, 5, 5)
 	replaced[2][7] = engine.LogEnd{Last: 5, Config: 5}
+	rebuilt := says(5, 1)
+	rebuilt[2][7] = engine.LogEnd{Last: 1, Config: 1, Member: 9}
 	for _, c := range []struct {
 		what string
 		says logEnds
@@ -27,12 +30,29 @@ func TestHazard63_EachMemberSaysWhatItHas(t *testing.T) {
 	}{
 		{"all have the same", says(5, 5, 5), 5},
 		{"one is behind", says(5, 6, 3), 6},
-		{"one does not answer", says(5, 5), 0},
+		{"one does not answer", says(5, 6), 6},
+		{"two do not answer", says(5), 0},
+		{"the second answer is that of a new member", rebuilt, 0},
 		{"nobody answers", nil, 0},
 		{"one knows of newer members", replaced, 0},
 	} {
 		if got := lastIndex(g, c.says); got != c.want {
 			t.Errorf("%s: the last index is %d, want %d", c.what, got, c.want)
 		}
+	}
+}
+
+func TestHazard63_ARestoredFleetContinuesAboveAllOthers(t *testing.T) {
+	now := time.Date(2026, 12, 25, 0, 0, 0, 0, time.UTC)
+	restored := firstRestored(7, now.Add(-time.Second))
+	recovered := ident.Catalog.NextCatalog(1<<64 - 1)
+	for _, next := range []ident.GroupID{7, recovered.FirstGroup(7), restored, recovered.FirstGroup(restored)} {
+		first, second := firstRestored(next, now), firstRestored(next, now.Add(time.Second))
+		if first < next+1_000_000 || second < first+1_000_000 || firstRestored(next, time.Time{}) < next+lostGroups {
+			t.Errorf("after %s come %s and %s, and %s without a clock", next, first, second, firstRestored(next, time.Time{}))
+		}
+	}
+	if lost := recovered.FirstGroup(7); firstRestored(7, now) <= lost+lostGroups {
+		t.Errorf("the catalog was recovered after the backup, and gave %s", lost)
 	}
 }

@@ -54,6 +54,9 @@ func (ctl *Control) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group
 	if other, exists := c.Group(r.Name); exists && other.ID != r.Replaces {
 		return nil, catalog.ErrGroupExists
 	}
+	if err := awaitRestore(c, r.Name, r.Type); err != nil && r.Recovered == "" {
+		return nil, err
+	}
 	ctl.awaitNodes(ctx, c, r.Replicas)
 	members, preferred, err := ctl.chooseMembers(c, r.Name, r.Replicas, r.Labels)
 	if err != nil && r.Recovered != "" && r.Labels.Require != "" {
@@ -108,7 +111,7 @@ func (ctl *Control) restoreGroup(ctx context.Context, r AddRequest) error {
 		r.Labels = archive.Labels
 	}
 	r.Restore, r.Replaces, r.ReplacesEpoch = false, archive.ID, archive.PhaseEpoch
-	return ctl.ReadState(ctx, archive, 0, func(_ StateHead, state io.Reader) error { return ctl.AddWithState(ctx, r, state) })
+	return ctl.ReadState(ctx, archive, func(_ StateHead, state io.Reader) error { return ctl.AddWithState(ctx, r, state) })
 }
 
 // currentCatalog returns this node's copy of the catalog with everything that was committed before the call.

@@ -252,13 +252,17 @@ func (ctl *Control) placeUnused(ctx context.Context, c *catalog.Machine, r *Begi
 	}
 	var p *placer
 	for _, name := range r.Names {
-		replicas, labels := begin.Replicas, begin.Labels
+		replicas, labels, typeName := begin.Replicas, begin.Labels, begin.Type
 		if g, ok := c.Find(name); ok {
-			replicas, labels = g.Replicas, g.Labels
+			replicas, labels, typeName = g.Replicas, g.Labels, g.Type
 			if !g.Unused() {
 				continue
 			}
 		} else if r.Create == nil {
+			continue
+		}
+		if err := awaitRestore(c, name, typeName); err != nil {
+			refused[name] = rpc.AnswerFor(err)
 			continue
 		}
 		if p == nil {

@@ -86,12 +86,18 @@ func (s Replicas) lackState(first []catalog.Member) bool {
 }
 
 // Reopen ends what a canceled removal or an unnecessary recovery left behind, in a group that this node leads. sealed is the
-// epoch of the removal that sealed the group. A group that has a leader needs no recovery.
+// epoch of the removal that sealed the group. A group that has a leader needs no recovery. Reopen also opens a group that has got its
+// first state.
 func (ctl *Control) Reopen(ctx context.Context, g *catalog.Group, sealed uint64) error {
 	switch {
 	case g.Phase == catalog.Recovering:
 		return ctl.cancel(ctx, g)
 	case g.Phase == catalog.Serving && !g.MayLackState && sealed != 0 && g.PhaseEpoch > sealed:
+		if c := ctl.Catalog.Load(); c == nil {
+			return rpc.ErrNobodyToAsk
+		} else if c.Restores().Close(g) {
+			return nil // until the other groups are back
+		}
 		return ctl.Exec.Outcome(ctx, func(done func(error)) { ctl.Host.Unseal(g.ID, g.PhaseEpoch, done) })
 	}
 	return nil

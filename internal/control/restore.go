@@ -8,19 +8,42 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
-// lostGroups is how many groups a fleet may have added between its last backup and its end. Their identifiers are never given
-// again by the fleet that is restored from the backup.
-const lostGroups = 1 << 26
+const (
+	// restoredGroups is added to the GroupIDs of restored fleets. A fleet that was never restored stays below it until the sixteenth
+	// recovery of its catalog.
+	restoredGroups = 16 * recoveryStep
+	// recoveryStep is how far a recovery of the catalog raises GroupIDs, see ident.GroupID.FirstGroup. The microseconds since 1970 are less
+	// until the year 2112.
+	recoveryStep ident.GroupID = 1 << 52
+	// lostGroups is how many groups a fleet may have added between its last backup and its end, if the clock is of no help.
+	lostGroups = 1 << 26
+)
+
+// firstRestored returns the GroupID from which a fleet continues that restores the backup of another one. next is the one that the other
+// would have given next. Fleets that were restored from the same backup know nothing of each other, so only the clock can order them:
+// each begins at the present microsecond, and no fleet adds a million groups a second.
+func firstRestored(next ident.GroupID, now time.Time) ident.GroupID {
+	micros := ident.GroupID(max(now.UnixMicro(), 0)) % recoveryStep
+	switch {
+	case next >= restoredGroups+recoveryStep:
+		return (next/recoveryStep+1)*recoveryStep + micros
+	case next >= restoredGroups+micros: // the clock is behind that of the other fleet
+		return next + lostGroups
+	}
+	return restoredGroups + micros
+}
 
 // Restore adds the groups of a backup, which is read from the newest of its files to the oldest. knows says whether the nodes can
 // host groups of a type.
@@ -36,16 +59,52 @@ func (ctl *Control) Restore(ctx context.Context, from io.Reader, o view.RestoreO
 		return none, err
 	}
 	if o.All() {
-		if err := ctl.prepareFleet(ctx, c, head, knows); err != nil {
+		if err := checkFleet(c, head, knows); err != nil {
 			return none, err
+		}
+	}
+	held, err := ctl.holdRestore(ctx, c, head.ID, o)
+	if err != nil {
+		return none, err
+	}
+	done, err := ctl.addAll(ctx, chain, o)
+	if err == nil {
+		err = ctl.changeRestores(ctx, held, complete)
+	}
+	switch {
+	case err == nil:
+		ctl.Events.Add(view.Event{Kind: "backup_restored", Detail: fmt.Sprintf("%d groups, from backup %s of %s", done.Groups, head.ID, head.Created.Format(backup.TimeFormat))})
+		return done, nil
+	case !o.All() && (len(o.Names) == 1 || !ctl.addedAny(held)): // no group waits for another one, and the fleet may be in use
+		ending, cancel := ctl.Exec.WithTimeout(context.WithoutCancel(ctx), rpc.AskTimeout)
+		defer cancel()
+		if ctl.changeRestores(ending, held, complete) == nil {
+			return done, err
+		}
+	}
+	return done, fmt.Errorf("%w; the groups wait until the restore is repeated, or accepted as it is", err)
+}
+
+// addedAny reports whether a restore has added a group, as far as this node knows.
+func (ctl *Control) addedAny(held []catalog.Restore) bool {
+	c := ctl.Catalog.Load()
+	return c == nil || slices.ContainsFunc(held, c.HasRestored)
+}
+
+// addAll adds the selected groups of a backup, and with all of them the limits of balancing.
+func (ctl *Control) addAll(ctx context.Context, chain *backup.Chain, o view.RestoreOptions) (view.Restored, error) {
+	head := &chain.Head
+	if o.All() {
+		if err := ctl.restoreLimits(ctx, head); err != nil {
+			return view.Restored{}, err
 		}
 	}
 	if head.Fleet != ctl.Peers.Gossip.Self().Fleet {
-		if _, err := ctl.Router.Propose(ctx, &catalog.SkipGroups{Next: head.NextGroup + lostGroups}); err != nil {
-			return none, err
+		if _, err := ctl.Router.Propose(ctx, &catalog.SkipGroups{Next: firstRestored(head.NextGroup, ctl.Host.Now())}); err != nil {
+			return view.Restored{}, err
 		}
 	}
-	done, err := backup.Restore(ctx, ctl.Exec, chain, o.Partial, o.Selection, func(ctx context.Context, g *backup.Group, state io.Reader) error {
+	return backup.Restore(ctx, ctl.Exec, chain, o.Partial, o.Selection, func(ctx context.Context, g *backup.Group, state io.Reader) error {
 		name := g.Name
 		if o.As != "" {
 			name = o.As
@@ -58,17 +117,13 @@ func (ctl *Control) Restore(ctx context.Context, from io.Reader, o view.RestoreO
 		}
 		return ctl.addFrom(ctx, head, g, name, state)
 	})
-	if err == nil {
-		ctl.Events.Add(view.Event{Kind: "backup_restored", Detail: fmt.Sprintf("%d groups, from backup %s of %s", done.Groups, head.ID, head.Created.Format(backup.TimeFormat))})
-	}
-	return done, err
 }
 
-// prepareFleet refuses to restore a whole backup into a fleet that is in use. It sets the limits of balancing.
-func (ctl *Control) prepareFleet(ctx context.Context, c *catalog.Machine, head *backup.Head, knows func(string) bool) error {
+// checkFleet refuses to restore a whole backup into a fleet that is in use.
+func checkFleet(c *catalog.Machine, head *backup.Head, knows func(string) bool) error {
 	for _, g := range append(c.Archives(), c.Groups("", 0)...) {
 		if !strings.HasPrefix(g.Recovered, restoredFrom(head)) {
-			return fmt.Errorf("the fleet is in use, and has group %q: restore the backup into an empty fleet, or single groups: %w", g.Name, catalog.ErrRefused)
+			return fmt.Errorf("the fleet is in use, and has group %q: remove its groups, or restore the backup into an empty fleet, or single groups: %w", g.Name, catalog.ErrRefused)
 		}
 	}
 	for _, t := range slices.Sorted(maps.Keys(head.Groups)) {
@@ -76,6 +131,10 @@ func (ctl *Control) prepareFleet(ctx context.Context, c *catalog.Machine, head *
 			return fmt.Errorf("the backup has %d groups of type %q: restore it on nodes whose program has this type: %w", head.Groups[t], t, group.ErrUnknownType)
 		}
 	}
+	return nil
+}
+
+func (ctl *Control) restoreLimits(ctx context.Context, head *backup.Head) error {
 	limits := make(map[string]string)
 	for name, value := range head.Limits {
 		if key, text, err := planner.Setting(name, value); err == nil { // a newer program may have had others
@@ -90,7 +149,7 @@ func (ctl *Control) prepareFleet(ctx context.Context, c *catalog.Machine, head *
 }
 
 // restoredFrom begins Recovered of the groups that were restored from a backup.
-func restoredFrom(head *backup.Head) string { return "restored from backup " + head.ID + " " }
+func restoredFrom(head *backup.Head) string { return catalog.RestoredFrom(head.ID) }
 
 // addUnused adds the groups of a backup that nobody had used. If an earlier attempt has added them, the error is backup.ErrAlready.
 func (ctl *Control) addUnused(ctx context.Context, head *backup.Head, g *backup.Group) error {

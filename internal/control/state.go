@@ -116,12 +116,11 @@ type readRequest struct {
 }
 
 // ReadState reads the whole state of a group, and passes it to use as a stream: at one index, with everything that was acknowledged
-// before the call. An archive needs no leader for that: one of its members is enough. If from is not 0, the state is that of the member
-// on this node, which may lack the newest commands.
+// before the call. An archive needs no leader for that: one of its members is enough.
 //
 // use is called at most once, and its error is returned. It may read slowly, but must read something within 30 s. Three streams go from one
 // node to another at a time, and others wait.
-func (ctl *Control) ReadState(ctx context.Context, g *catalog.Group, from ident.NodeID, use func(StateHead, io.Reader) error) error {
+func (ctl *Control) ReadState(ctx context.Context, g *catalog.Group, use func(StateHead, io.Reader) error) error {
 	var began bool
 	var used error
 	read := func(node ident.NodeID, r readRequest) error {
@@ -137,12 +136,9 @@ func (ctl *Control) ReadState(ctx context.Context, g *catalog.Group, from ident.
 		return err
 	}
 	var err error
-	switch {
-	case from != 0:
-		err = read(from, readRequest{Behind: true})
-	case g.Phase == catalog.Archived:
+	if g.Phase == catalog.Archived {
 		err = ctl.atAnyMember(ctx, g, func(node ident.NodeID) error { return read(node, readRequest{Behind: true, Closed: g.ClosedBy()}) })
-	default:
+	} else {
 		err = ctl.atLeader(ctx, g, func(node ident.NodeID) error { return read(node, readRequest{}) })
 	}
 	if began {

@@ -173,7 +173,7 @@ func (m *member) startEffect(e *pending.Effect) {
 func (m *member) runEffect(ctx context.Context, e *pending.Effect, run *effectRun) {
 	h, t, permits := m.host, &m.applyState.effects, m.host.effects[m.spec.Type]
 	for retry := firstEffectRetry; ; retry = min(2*retry, lastEffectRetry) {
-		if permits.acquire(ctx, h.exec) != nil {
+		if m.awaitUnpaused(ctx) != nil || permits.acquire(ctx, h.exec) != nil {
 			return
 		}
 		if ctx.Err() != nil {
@@ -206,6 +206,25 @@ func (m *member) runEffect(ctx context.Context, e *pending.Effect, run *effectRu
 			return
 		}
 	}
+}
+
+// A pausingCaller is a HostConfig.Caller that can keep the effects of groups from running. loaded is Spec.Loaded.
+type pausingCaller interface {
+	EffectsPaused(g ident.GroupID, loaded bool) bool
+}
+
+// longestPause is how often a paused effect looks whether it may run.
+const longestPause = 2 * time.Second
+
+// awaitUnpaused returns when the group's effects may run, or ctx ends.
+func (m *member) awaitUnpaused(ctx context.Context) error {
+	c, ok := m.host.caller.(pausingCaller)
+	for pause := firstEffectRetry; ok && c.EffectsPaused(m.spec.Group, m.spec.Loaded); pause = min(2*pause, longestPause) {
+		if err := exec.Sleep(ctx, m.host.exec, pause); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // FailingEffect is an effect that fails again and again.

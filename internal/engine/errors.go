@@ -12,8 +12,8 @@ var (
 	ErrNotLeader error = notProposed("this member does not lead the group: ask the leader")
 	// ErrTransferring is returned while the leadership is being transferred.
 	ErrTransferring error = notProposed("the group is changing its leader: try again")
-	// ErrRemoved is returned by a group that is being removed.
-	ErrRemoved error = notProposed("the group is being removed: check whether another group has its name")
+	// ErrRemoved is returned by a group that is being removed, or does not serve yet.
+	ErrRemoved error = notProposed("the group is being removed, or waits for the end of a restore: check whether another group has its name, and see fleetctl doctor")
 	// ErrEnded is returned by a group that has ended itself. The command was not applied in it, and never will be. It
 	// matches ErrRemoved.
 	ErrEnded error = endedError{}

@@ -220,6 +220,11 @@ func (m *member) stream() (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
+	return piped(a.snapshotHead(), write), nil
+}
+
+// piped returns a stream that has head, and then what write writes.
+func piped(head []byte, write func(io.Writer) error) io.ReadCloser {
 	out, in := io.Pipe()
 	go func() {
 		buffer := bufio.NewWriterSize(in, 64<<10)
@@ -229,7 +234,7 @@ func (m *member) stream() (io.ReadCloser, error) {
 					err = fmt.Errorf("the machine panicked while its state was written: %v", p)
 				}
 			}()
-			if _, err := buffer.Write(a.snapshotHead()); err != nil {
+			if _, err := buffer.Write(head); err != nil {
 				return err
 			}
 			return write(buffer)
@@ -239,5 +244,5 @@ func (m *member) stream() (io.ReadCloser, error) {
 		}
 		in.CloseWithError(err) // nil means io.EOF
 	}()
-	return out, nil
+	return out
 }

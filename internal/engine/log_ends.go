@@ -10,17 +10,22 @@ import (
 type LogEnd struct {
 	Last   uint64 `msgpack:"l"`
 	Config uint64 `msgpack:"c"`
+	// Member is 0 in the answers of release 2.
+	Member ident.MemberID `msgpack:"m,omitempty"`
+	// Boot is for the caller, which may add an entry that identifies the process.
+	Boot uint64 `msgpack:"b,omitempty"`
 }
 
-// LogEnds returns how far the log of each member of this node goes. It wakes no group. A member that is still being loaded is left out.
+// LogEnds returns how far the log of each member of this node goes. It wakes no group. A member that is still being loaded, or has
+// failed, is left out.
 func (h *Host) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, error) {
 	all := make(map[ident.GroupID]LogEnd)
 	for _, l := range h.loops {
 		_, err := await(ctx, h.exec, func(done func(struct{}, error)) {
 			if !l.call(func() {
 				for g, m := range l.members {
-					if m.core != nil {
-						all[g] = LogEnd{Last: m.core.LastIndex(), Config: m.core.ConfigIndex()}
+					if m.core != nil && m.running {
+						all[g] = LogEnd{Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Member: m.spec.Member}
 					}
 				}
 				done(struct{}{}, nil)
@@ -35,7 +40,7 @@ func (h *Host) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, error) {
 	h.mu.RLock() // after the event loops: a member that has left its loop meanwhile is here
 	defer h.mu.RUnlock()
 	for g, u := range h.unloaded {
-		all[g] = LogEnd{Last: u.index, Config: u.configIndex}
+		all[g] = LogEnd{Last: u.index, Config: u.configIndex, Member: u.member()}
 	}
 	return all, nil
 }

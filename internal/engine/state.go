@@ -46,6 +46,8 @@ func (s *StateInfo) describe(stream *bufio.Reader) error {
 // OpenState returns the state of this node's member with everything that the member had applied before the call, at one index. It
 // takes a snapshot, unless the newest one is as new. The caller reads the stream from there at its own pace: that uses no memory,
 // and keeps nothing else from going on. The caller closes the stream. If the group has ended itself, the error is ErrEnded.
+//
+// If the disk has no room for a snapshot, or takes none, the state comes from memory.
 func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.ReadCloser, error) {
 	m, u := h.find(g)
 	if u != nil {
@@ -65,6 +67,9 @@ func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.Re
 	if m == nil {
 		return StateInfo{}, nil, noMember(g)
 	}
+	if h.wal.Tight() || h.StoreFull() {
+		return h.openMemory(ctx, m)
+	}
 	a := &m.applyState
 	saved := make(chan error, 1)
 	_, err := betweenEntries(ctx, m, func() (none struct{}, err error) {
@@ -83,8 +88,8 @@ func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.Re
 	})
 	if err == nil {
 		var failed error
-		if failed, err = exec.Await(ctx, h.exec, saved); err == nil {
-			err = failed
+		if failed, err = exec.Await(ctx, h.exec, saved); err == nil && failed != nil {
+			return h.openMemory(ctx, m)
 		}
 	}
 	if errors.Is(err, errUnloaded) {
@@ -94,6 +99,55 @@ func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.Re
 		return StateInfo{}, nil, err
 	}
 	return h.openSnapshot(m.key())
+}
+
+// openMemory returns the state of a member without its disk. A machine that cannot copy its state cheaply encodes it first, and the
+// stream holds these bytes.
+func (h *Host) openMemory(ctx context.Context, m *member) (StateInfo, io.ReadCloser, error) {
+	type captured struct {
+		info  StateInfo
+		head  []byte
+		write func(io.Writer) error
+	}
+	a := &m.applyState
+	c, err := betweenEntries(ctx, m, func() (c captured, err error) {
+		if a.sealed.Load() == endedSeal {
+			return c, fmt.Errorf("group %q: %w", m.spec.Name, ErrEnded)
+		}
+		if a.machine == nil {
+			return c, m.endedError()
+		}
+		write, inPlace, err := m.capture()
+		if err == nil && inPlace {
+			write, err = m.encodeNow(write)
+		}
+		return captured{StateInfo{Index: a.index, Term: a.term, Time: a.time.Load(), Sealed: a.sealed.Load()}, a.snapshotHead(), write}, err
+	})
+	if errors.Is(err, errUnloaded) {
+		return h.OpenState(ctx, m.spec.Group)
+	}
+	if err != nil {
+		return StateInfo{}, nil, err
+	}
+	return c.info, piped(c.head, c.write), nil
+}
+
+// encodeNow calls write, and returns a function that writes the same bytes. It runs on the apply worker.
+func (m *member) encodeNow(write func(io.Writer) error) (again func(io.Writer) error, err error) {
+	var encoded bytes.Buffer
+	out := &snapshotWriter{w: &encoded, host: m.host, applying: true}
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the machine panicked while its state was written: %v", p)
+		}
+		if out.back != nil {
+			out.back()
+		}
+	}()
+	return func(w io.Writer) error {
+		_, err := encoded.WriteTo(w)
+		return err
+	}, write(out)
 }
 
 func (h *Host) openSnapshot(k store.Key) (StateInfo, io.ReadCloser, error) {

@@ -83,6 +83,7 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 	var seen uint64
 	var of *catalog.Machine
 	var leaderless elections
+	var restoring catalog.Restores
 	for {
 		changed, wait := r.Catalog.Changed(), time.Duration(0)
 		if c := r.Catalog.Load(); c != nil {
@@ -99,6 +100,13 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 				}
 			}
 			seen = index
+			before := restoring
+			restoring = c.Restores().Incomplete()
+			if len(before) > 0 && !slices.EqualFunc(before, restoring, catalog.Restore.Same) { // the groups of one can open now
+				for _, info := range r.Host.InfosIf(func(info *engine.Info) bool { return info.Sealed != 0 }) {
+					groups = append(groups, info.Group)
+				}
+			}
 			// A node that came back may be the preferred leader of groups that did not change. One that went may have led very many groups,
 			// and they wait for nothing.
 			back := slices.DeleteFunc(slices.Clone(nodes), func(id ident.NodeID) bool {

@@ -154,6 +154,14 @@ func (r *Router) groupNamed(ctx context.Context, name string) (*catalog.Group, e
 	if r.Catalog.Group() != of { // the nodes have told the former catalog
 		return nil, fmt.Errorf("group %q: the catalog was recovered meanwhile: %w", name, rpc.ErrNobodyToAsk)
 	}
+	if c := r.Catalog.Load(); c != nil && (errors.Is(err, group.ErrNoGroup) || err == nil && g.Unused()) {
+		if err := c.Restores().Await(name, ""); err != nil { // else a query would be answered from a new state
+			return nil, fmt.Errorf("%w: %w", err, rpc.ErrNobodyToAsk)
+		}
+		if restored, ok := c.Group(name); ok { // the restore may just have ended
+			return restored, nil
+		}
+	}
 	return g, err
 }
 

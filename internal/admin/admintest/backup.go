@@ -58,7 +58,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 
 // Restore implements admin.Node. It adds no groups, but reads them.
 func (n *Node) Restore(ctx context.Context, r io.Reader, o view.RestoreOptions) (v view.Restored, err error) {
-	if err := n.begin(ctx, "Restore", o.Names, o.As, o.Partial); err != nil {
+	if err := n.begin(ctx, "Restore", o.Names, o.As, o.Partial, o.PauseEffects); err != nil {
 		return v, err
 	}
 	chain, err := backup.NewChain(r)
@@ -72,3 +72,9 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o view.RestoreOptions) 
 		return nil
 	})
 }
+
+// AcceptRestore implements admin.Node.
+func (n *Node) AcceptRestore(ctx context.Context) error { return n.begin(ctx, "AcceptRestore") }
+
+// ResumeEffects implements admin.Node.
+func (n *Node) ResumeEffects(ctx context.Context) error { return n.begin(ctx, "ResumeEffects") }
