@@ -67,7 +67,7 @@ func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.Re
 	if m == nil {
 		return StateInfo{}, nil, noMember(g)
 	}
-	if h.wal.Tight() || h.StoreFull() {
+	if h.wal.Tight() || h.StoreFull() || m.snapshotDamaged.Load() {
 		return h.openMemory(ctx, m)
 	}
 	a := &m.applyState
@@ -151,10 +151,14 @@ func (m *member) encodeNow(write func(io.Writer) error) (again func(io.Writer) e
 }
 
 func (h *Host) openSnapshot(k store.Key) (StateInfo, io.ReadCloser, error) {
-	s, body, err := h.store.OpenSnapshot(k)
+	s, stored, err := h.store.OpenSnapshot(k)
+	if errors.Is(err, store.ErrCorrupt) {
+		h.mendSnapshot(k)
+	}
 	if err != nil {
 		return StateInfo{}, nil, err
 	}
+	body := &mendedOnClose{damageNoter: damageNoter{Reader: stored}, stored: stored, mend: func() { h.mendSnapshot(k) }}
 	info, stream := StateInfo{Index: s.Index, Term: s.Term, Size: s.Size}, bufio.NewReaderSize(body, 64<<10)
 	if err := info.describe(stream); err != nil {
 		return StateInfo{}, nil, errors.Join(err, body.Close())
@@ -163,6 +167,29 @@ func (h *Host) openSnapshot(k store.Key) (StateInfo, io.ReadCloser, error) {
 		io.Reader
 		io.Closer
 	}{stream, body}, nil
+}
+
+// mendedOnClose is a snapshot whose damage does not go unnoticed.
+type mendedOnClose struct {
+	damageNoter
+	stored io.Closer
+	mend   func()
+}
+
+func (s *mendedOnClose) Close() error {
+	if s.damage.Load() {
+		s.mend()
+	}
+	return s.stored.Close()
+}
+
+// mendSnapshot has a damaged snapshot written again from memory. An unloaded member is loaded instead: it fails, and is rebuilt.
+func (h *Host) mendSnapshot(k store.Key) {
+	if m, u := h.find(k.Group); m != nil && m.key() == k {
+		m.replaceSnapshot()
+	} else if u != nil {
+		h.load(k.Group, false, 0, func(error) {})
+	}
 }
 
 // NewState returns the stream for a group that begins with a state of its machine, as the machine restores it.
