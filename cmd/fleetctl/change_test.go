@@ -71,7 +71,7 @@ func TestChangesInAScript(t *testing.T) {
 		{"group rm new", 2, ""},
 		{"group rm new -y", 0, "RemoveGroup new false"},
 		{"group rm new --yes", 4, "RemoveGroup new false"},
-		{"group rm old --keep -y", 0, "RemoveGroup old true"},
+		{"group rm old --keep -y", 0, "Archives\nRemoveGroup old true"},
 		{"group recover stock", 2, ""},
 		{"group recover stock --confirm stoc", 2, ""},
 		{"group recover stock --confirm stock", 0, "Recover stock stock"},
@@ -87,7 +87,7 @@ func TestChangesInAScript(t *testing.T) {
 		if c.asked == "" {
 			s.asked()
 		} else {
-			s.asked(c.asked)
+			s.asked(strings.Split(c.asked, "\n")...)
 		}
 	}
 	if out := s.ok("group", "add", "more", "--type", "kv", "--replicas", "2", "-o", "json"); !json.Valid([]byte(out)) {

@@ -51,7 +51,7 @@ type Group struct {
 	Require      map[string]string `json:"require,omitempty"`
 	PreferLeader map[string]string `json:"prefer_leader,omitempty"`
 	Config       []byte            `json:"config,omitempty"` // as the catalog has it
-	// Index is that of the last entry of the group's log that the state contains.
+	// Index is that of the last entry of the group's log that the state contains. It is 0 if that entry may not be committed.
 	Index uint64 `json:"index"`
 	// Kept says that the group was removed, and its state was kept. Another group may have its name.
 	Kept bool `json:"kept,omitempty"`

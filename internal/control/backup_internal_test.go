@@ -1,6 +1,7 @@
 package control
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -54,5 +55,26 @@ func TestHazard63_ARestoredFleetContinuesAboveAllOthers(t *testing.T) {
 	}
 	if lost := recovered.FirstGroup(7); firstRestored(7, now) <= lost+lostGroups {
 		t.Errorf("the catalog was recovered after the backup, and gave %s", lost)
+	}
+}
+
+func TestHazard63_AGroupOnFullDisksIsReadFromItsNewestLog(t *testing.T) {
+	g := &catalog.Group{ID: 7, ConfiguredIndex: 1, Membership: &catalog.Membership{Target: []catalog.Member{{ID: 1, Node: 1}, {ID: 2, Node: 2}, {ID: 3, Node: 3}}}}
+	type end struct{ term, index uint64 }
+	for _, c := range []struct {
+		ends []end
+		want []ident.NodeID
+	}{
+		{[]end{{2, 9}, {3, 7}, {3, 6}}, []ident.NodeID{2}},
+		{[]end{{3, 7}, {3, 7}}, []ident.NodeID{1, 2}},
+		{[]end{{3, 7}, {0, 8}}, nil}, // the second does not say its term
+	} {
+		ends := make(logEnds)
+		for i, e := range c.ends {
+			ends[ident.NodeID(i+1)] = map[ident.GroupID]engine.LogEnd{7: {Last: e.index, Durable: e.index, DurableTerm: e.term, Member: ident.MemberID(i + 1)}}
+		}
+		if got, _ := newestLogs(g, ends); !slices.Equal(got, c.want) {
+			t.Errorf("%v: nodes %v, want %v", c.ends, got, c.want)
+		}
 	}
 }

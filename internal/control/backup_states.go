@@ -87,7 +87,9 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 				if h.Index < least {
 					return errBehind
 				}
-				g.Index = h.Index
+				if g.Index = h.Index; r.WholeLog {
+					g.Index = 0 // another entry may be committed there, so no later backup must rely on it
+				}
 				err := use(state)
 				if err != nil {
 					unreadable = fmt.Errorf("from node %s: %w", s.nodeNames().Of(node), err)
@@ -101,6 +103,11 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 	}
 	if record.Phase == catalog.Archived && fromMembers(record.ConfiguredNodes(), readRequest{Closed: record.ClosedBy()}, 0) {
 		return nil
+	}
+	if s.stopped(record) {
+		if nodes, last := newestLogs(record, s.ends); fromMembers(nodes, readRequest{WholeLog: true}, last) {
+			return nil
+		}
 	}
 	answered, err := s.fromLeader(ctx, record, g, use)
 	if err == nil || !answered || record.Phase == catalog.Archived {
@@ -117,6 +124,46 @@ func (s *states) readGroup(ctx context.Context, record *catalog.Group, g *backup
 		}
 	}
 	return cmp.Or(unreadable, err)
+}
+
+// stopped reports whether full disks keep a group from committing anything. A new leader then never learns what is committed.
+func (s *states) stopped(g *catalog.Group) bool {
+	able, full := 0, 0
+	for _, m := range g.Configured() {
+		if s.Host.DiskFull(m.Node) {
+			full++
+		} else if s.Peers.Hears(m.Node) {
+			able++
+		}
+	}
+	return full > 0 && 2*able <= len(g.Configured())
+}
+
+// newestLogs returns the nodes with the newest log among a majority, and its last index. Such a member could be elected, so it has
+// everything that the group has acknowledged. It may have more commands, whose callers got no answer.
+func newestLogs(g *catalog.Group, ends logEnds) (nodes []ident.NodeID, last uint64) {
+	if lastIndex(g, ends) == 0 {
+		return nil, 0
+	}
+	var term uint64
+	answers := 0
+	for _, m := range g.Configured() {
+		end := ends[m.Node][g.ID]
+		if end.DurableTerm == 0 || end.Member != m.ID {
+			continue
+		}
+		answers++
+		switch cmp.Or(cmp.Compare(end.DurableTerm, term), cmp.Compare(end.Durable, last)) {
+		case 1:
+			nodes, term, last = []ident.NodeID{m.Node}, end.DurableTerm, end.Durable
+		case 0:
+			nodes = append(nodes, m.Node)
+		}
+	}
+	if 2*answers <= len(g.Configured()) {
+		return nil, 0
+	}
+	return nodes, last
 }
 
 // Followers learn what is committed a moment after their leader.

@@ -110,6 +110,8 @@ type readRequest struct {
 	Recovery uint64
 	// Behind allows a member that does not lead, and may lack the newest commands.
 	Behind bool
+	// WholeLog asks for the state with all entries on disk, also those that are not committed. Release 2 ignores it.
+	WholeLog bool `msgpack:",omitempty"`
 	// Closed requires a state that the removal with this number has closed. So it has everything that the group has acknowledged. A
 	// member that is behind may know only an earlier removal, which was canceled. 0: the group may be open.
 	Closed uint64
@@ -173,6 +175,8 @@ func (ctl *Control) serveRead(ctx context.Context, to ident.NodeID, r readReques
 	var err error
 	if r.Recovery != 0 {
 		head, state, err = ctl.fence(ctx, r)
+	} else if r.WholeLog {
+		head.StateInfo, state, err = ctl.Host.OpenLog(ctx, r.Group)
 	} else {
 		if !r.Behind {
 			asking, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout)

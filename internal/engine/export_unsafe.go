@@ -49,6 +49,27 @@ func (h *Host) ExportUnsafe(ctx context.Context, g ident.GroupID, number uint64)
 	return s, state, nil
 }
 
+// OpenLog returns the state that this node's member reaches with its whole durable log, as ExportUnsafe does. But the member is not
+// fenced, and nothing is written. It fails if a leader replaces the end of the log meanwhile.
+func (h *Host) OpenLog(ctx context.Context, g ident.GroupID) (StateInfo, io.ReadCloser, error) {
+	var m *member
+	end, err := await(ctx, h.exec, func(done func(UnsafeExport, error)) {
+		h.onLoop(g, func(err error) { done(UnsafeExport{}, err) }, func(found *member) {
+			m = found
+			s := m.core.Status()
+			done(UnsafeExport{Index: s.Durable, Term: s.DurableTerm}, nil)
+		})
+	})
+	if err != nil {
+		return StateInfo{}, nil, err
+	}
+	s, state, err := m.replayLog(end)
+	if err == nil && s.Index == end.Index && s.Term != end.Term {
+		return StateInfo{}, nil, errors.Join(fmt.Errorf("group %q: %w", m.spec.Name, ErrLeadershipLost), state.Close())
+	}
+	return StateInfo{Index: s.Index, Term: s.Term}, state, err
+}
+
 // Fence fences this node's member like ExportUnsafe does, also if it leads: it is no longer part of the group until Unfence. If it is
 // fenced already, only the number may rise.
 func (h *Host) Fence(g ident.GroupID, number uint64) error {

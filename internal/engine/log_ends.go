@@ -10,6 +10,9 @@ import (
 type LogEnd struct {
 	Last   uint64 `msgpack:"l"`
 	Config uint64 `msgpack:"c"`
+	// Durable and DurableTerm describe the last entry on disk. They are 0 for an unloaded member, and in the answers of release 2.
+	Durable     uint64 `msgpack:"d,omitempty"`
+	DurableTerm uint64 `msgpack:"t,omitempty"`
 	// Member is 0 in the answers of release 2.
 	Member ident.MemberID `msgpack:"m,omitempty"`
 	// Boot is for the caller, which may add an entry that identifies the process.
@@ -25,7 +28,8 @@ func (h *Host) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, error) {
 			if !l.call(func() {
 				for g, m := range l.members {
 					if m.core != nil && m.running {
-						all[g] = LogEnd{Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Member: m.spec.Member}
+						s := m.core.Status()
+						all[g] = LogEnd{Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Durable: s.Durable, DurableTerm: s.DurableTerm, Member: m.spec.Member}
 					}
 				}
 				done(struct{}{}, nil)

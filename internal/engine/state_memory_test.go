@@ -55,3 +55,28 @@ func TestHazard63_AStateIsReadWithoutFreeSpace(t *testing.T) {
 		state.Close()
 	}
 }
+
+// A member that has started again without the others does not know what is committed. Its log has it all the same.
+func TestAStateIsReadFromTheLog(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, sumType)
+	c.add(g1, "sum", quick, 1, 2)
+	c.command(g1, Proposal{Body: number(42)})
+	c.stop(1)
+	c.stop(2)
+	c.start(1)
+	var state io.ReadCloser
+	c.eventually("the member runs", func() (ok bool) {
+		_, opened, err := c.host(1).OpenLog(t.Context(), g1)
+		state = opened
+		return err == nil
+	})
+	defer state.Close()
+	machine, err := MachineState(state)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(machine); err != nil || !bytes.Equal(got, number(42)) {
+		t.Errorf("the state is %x, %v", got, err)
+	}
+}

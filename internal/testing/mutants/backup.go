@@ -104,4 +104,10 @@ var backupMutants = []Mutant{
 		Why:      "a simulated fleet makes no backups",
 		CaughtBy: "./internal/engine -run ^TestHazard63_AStateIsReadWithoutFreeSpace$",
 	},
+	{
+		Name: "longest-log-counts-as-the-newest", Hazard: 63, File: "internal/control/backup_states.go", Level: ByTest,
+		Old: "cmp.Or(cmp.Compare(end.DurableTerm, term), cmp.Compare(end.Durable, last))", New: "cmp.Or(cmp.Compare(end.Durable, last), cmp.Compare(end.DurableTerm, term))",
+		Why:      "a simulated fleet makes no backups on full disks",
+		CaughtBy: "./internal/control -run ^TestHazard63_AGroupOnFullDisksIsReadFromItsNewestLog$",
+	},
 }
