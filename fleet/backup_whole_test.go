@@ -94,6 +94,10 @@ func TestHazard63_ABackupNeedsOneGoodCopyAndAMajority(t *testing.T) {
 	_, err := kv.Put.Call(ctx, f.Node(0), "g", kv.PutArgument{Key: "k", Value: value})
 	noErrors(t, err, f.Node(0).AddConsensusGroup(ctx, "quiet", 3, counterType))
 	leader := f.Leader("g")
+	eventually(t, "the group is unloaded", func() bool { // else the leader would have its state in memory
+		s, err := f.Node(leader).GroupStatus(ctx, "g")
+		return err == nil && s.Unloaded
+	})
 	snapshotOf := func(node int) (file string) {
 		eventually(t, "the member has a snapshot", func() bool {
 			files, _ := filepath.Glob(filepath.Join(configs[node].DataDir, "snapshots", "*.snap"))
