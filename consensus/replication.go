@@ -26,6 +26,20 @@ func (c *Core) Propose(data ...[]byte) (first, term uint64, err error) {
 	return first, c.state.Term, nil
 }
 
+// ProposeEmpty appends an entry without data and returns its index. A member whose Match reaches that index was alive and could store
+// entries after this call. The errors are ErrNotLeader and ErrTransferring.
+func (c *Core) ProposeEmpty() (index uint64, err error) {
+	if c.role != Leader {
+		return 0, ErrNotLeader
+	}
+	if c.transfer.target != 0 {
+		return 0, ErrTransferring
+	}
+	c.stayAwake()
+	c.appendOwn(EntryEmpty, nil)
+	return c.log.last, nil
+}
+
 // appendOwn appends an entry of the leader's own term.
 func (c *Core) appendOwn(kind EntryKind, data []byte) {
 	e := Entry{Index: c.log.last + 1, Term: c.state.Term, Kind: kind, Data: data}

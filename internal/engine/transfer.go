@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -19,6 +20,13 @@ func (h *Host) Change(g ident.GroupID, c consensus.Change, expect uint64, done f
 			err = m.notLeader()
 		}
 		done(err)
+	})
+}
+
+// ProposeEmpty appends an empty entry through this node's member, which must lead, and returns its index. It does not wait for the commit.
+func (h *Host) ProposeEmpty(ctx context.Context, g ident.GroupID) (uint64, error) {
+	return await(ctx, h.exec, func(done func(uint64, error)) {
+		h.onLoop(g, func(err error) { done(0, err) }, func(m *member) { done(m.core.ProposeEmpty()) })
 	})
 }
 

@@ -45,6 +45,9 @@ func (p *Planner) takeBackStuck(d *decision) {
 		if g.Cause.Kind == placement.Lead {
 			continue // it has its members, and waits for a transfer
 		}
+		if d.shrinkOtherwise(g) {
+			continue
+		}
 		began := time.Unix(0, g.Since)
 		if at := began.Add(stuckAfter / lateAfter); at.After(d.log) {
 			d.wakeAtLog(at)
@@ -81,6 +84,36 @@ func (p *Planner) takeBackStuck(d *decision) {
 		late[id] = l
 	}
 	p.progress = late
+}
+
+// shrinkOtherwise corrects the target of a group that shrinks, if it was chosen before gossip missed one of its nodes. The leader refuses
+// to go there if that would cost the quorum. So members that are heard stay instead. It reports whether it has set a target.
+func (d *decision) shrinkOtherwise(g *catalog.Group) bool {
+	if g.Cause.Kind != placement.Resize || g.Back || len(g.Target) >= len(g.Configured()) || d.pause != nil || d.lacksQuorum(g) {
+		return false
+	}
+	is := func(id ident.NodeID, state placement.State) bool {
+		node, known := d.node(id)
+		return known && node.State == state
+	}
+	t := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Members: g.TargetNodes(), Preferred: g.Preferred, Cause: g.Cause}
+	spare := slices.DeleteFunc(g.ConfiguredNodes(), func(id ident.NodeID) bool {
+		return slices.Contains(t.Members, id) || !d.hears(id) || !is(id, placement.Active)
+	})
+	changed := false
+	for i, id := range t.Members {
+		if len(spare) == 0 || d.hears(id) || !is(id, placement.Suspect) {
+			continue
+		}
+		if t.Preferred == id {
+			t.Preferred = spare[0]
+		}
+		t.Members[i], t.Cause.From, spare, changed = spare[0], id, spare[1:], true
+	}
+	if changed {
+		d.target(t)
+	}
+	return changed
 }
 
 // takeBack sets a group's target back to the members that it has. If one of their nodes was lost

@@ -243,6 +243,9 @@ func (r *Reconciler) advance(ctx context.Context, now look, toPreferred bool) {
 		r.transfers.add(id)
 		return
 	}
+	if next.voters != nil && !r.callRoll(ctx, l, next, now) {
+		return
+	}
 	if err := r.take(ctx, l, next); err != nil {
 		r.Log.Debug("a step failed", "group", l.name, "step", next.String(), "error", err)
 		if next.optional {

@@ -28,7 +28,7 @@ func catalogTarget(c *catalog.Machine, s *consensus.Status, hears func(ident.Nod
 	nodes := c.Nodes()
 	candidates := make([]placement.Node, 0, len(nodes))
 	memberOf := make(map[ident.NodeID]ident.MemberID, len(nodes))
-	var t target
+	t := target{sizedByNodes: true}
 	for _, node := range nodes {
 		if node.Member == 0 || node.State == placement.Dead {
 			continue

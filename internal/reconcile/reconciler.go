@@ -57,6 +57,7 @@ type Reconciler struct {
 	queue          *queue
 	transfers      pendingTransfers
 	silent         silentVoters
+	rollCalls      rollCalls
 	plan           atomic.Pointer[planner.Report]
 	leadersChanged exec.Signal   // a member here began or ceased to lead, or its group changed
 	caughtUp       atomic.Bool   // the copy of the catalog is newer than the start of this node, see catchUpOnce

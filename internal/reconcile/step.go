@@ -16,6 +16,7 @@ type target struct {
 	voters, learners []consensus.Member
 	preferred        ident.NodeID // should lead; 0 for any
 	provisional      bool         // a node is still catching up: the target may change when it has
+	sizedByNodes     bool         // it has as many voters as the nodes that answer allow, and not as an operator asked for
 }
 
 func targetOf(g *catalog.Group) target {
@@ -42,6 +43,9 @@ type step struct {
 	to       ident.NodeID
 	reason   string
 	optional bool // a transfer that only balances leaders: it waits for the planner
+
+	// If a change concerns voters, a majority of voters must answer first, and all of required. See rollCalls.
+	voters, required []consensus.MemberID
 }
 
 func (s step) String() string {
@@ -121,13 +125,20 @@ func nextStep(s *consensus.Status, t target, self ident.NodeID, mayLead, hears f
 		}
 	}
 	if len(promote)+len(remove)+len(demote) > 0 {
-		if !quorumLives(s, promote, append(slices.Clone(remove), demote...)) {
+		next := step{
+			kind: stepChange, change: consensus.Change{Promote: promote, Remove: remove, Demote: demote},
+			reason: describeChange(cfg, promote, remove, demote, name), voters: votersAfter(cfg, promote, slices.Concat(remove, demote)), required: promote,
+		}
+		if t.sizedByNodes && len(t.voters) > len(cfg.Voters) {
+			next.required = next.voters // a voter that has just died must not raise the quorum
+		}
+		if !next.answered(s, 0) {
 			return step{kind: stepWait, reason: "without the members that leave, there would be no live quorum"}
 		}
-		return step{
-			kind: stepChange, change: consensus.Change{Promote: promote, Remove: remove, Demote: demote},
-			reason: describeChange(cfg, promote, remove, demote, name),
+		if len(promote) == 0 && len(next.voters) == len(cfg.Voters) {
+			next.voters = nil // only learners leave
 		}
+		return next
 	}
 	// 3. Leadership.
 	if selfLeaves {
@@ -190,24 +201,28 @@ func nodesOf(ms []consensus.Member, name func(ident.NodeID) string) string {
 	return s
 }
 
-// quorumLives reports whether a majority of the voters after a change answers now.
-func quorumLives(s *consensus.Status, promote, leave []consensus.MemberID) bool {
-	voters, alive := 0, 0
-	count := func(id consensus.MemberID) {
-		voters++
-		if _, ok := members.Lag(s, id); ok {
-			alive++
-		}
-	}
-	for _, v := range s.Config.Voters {
+// votersAfter returns the voters after a change.
+func votersAfter(cfg *consensus.Configuration, promote, leave []consensus.MemberID) []consensus.MemberID {
+	voters := slices.Clone(promote)
+	for _, v := range cfg.Voters {
 		if !slices.Contains(leave, v.ID) {
-			count(v.ID)
+			voters = append(voters, v.ID)
 		}
 	}
-	for _, id := range promote {
-		count(id)
+	return voters
+}
+
+// answered reports whether the members that a change relies on were heard lately and have stored the log up to an index.
+func (s step) answered(status *consensus.Status, index uint64) bool {
+	stored := 0
+	for _, id := range s.voters {
+		if behind, ok := members.Lag(status, id); ok && status.Last >= index+behind {
+			stored++
+		} else if slices.Contains(s.required, id) {
+			return false
+		}
 	}
-	return alive > voters/2
+	return stored > len(s.voters)/2
 }
 
 // successor picks the next leader: the preferred one, or the one that is least behind.

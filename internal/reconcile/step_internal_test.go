@@ -2,9 +2,11 @@ package reconcile
 
 import (
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
 // A step names nodes and not members: operators never see member ids anywhere else.
@@ -23,6 +25,61 @@ func TestAChangeOfMembersNamesNodes(t *testing.T) {
 	} {
 		if got := describeChange(cfg, c.promote, c.remove, c.demote, ns.Of); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
+		}
+	}
+}
+
+// All members were heard lately, but only some have stored the entry of the roll call. Member 1 leads, 1 to 3 vote, 4 and 5 learn.
+func TestHazard150_AChangeOfVotersWaitsForTheNewMajority(t *testing.T) {
+	type list = []consensus.MemberID
+	for _, c := range []struct {
+		name           string
+		target, stored list
+		catalog, want  bool
+	}{
+		{"to two, of which one is dead", list{1, 2}, list{3, 4, 5}, false, false},
+		{"to two, without the dead one", list{1, 2}, list{2}, false, true},
+		{"to one, which is dead", list{2}, list{3}, false, false},
+		{"a dead voter is replaced", list{1, 2, 4}, list{2, 4}, false, true},
+		{"a dead learner would replace a voter", list{1, 2, 4}, list{2, 3}, false, false},
+		{"a group grows beside a dead voter", list{1, 2, 3, 4, 5}, list{2, 4, 5}, false, true},
+		{"the catalog grows beside a dead voter", list{1, 2, 3, 4, 5}, list{2, 4, 5}, true, false},
+		{"the catalog grows", list{1, 2, 3, 4, 5}, list{2, 3, 4, 5}, true, true},
+	} {
+		_, s, _ := catalogOn(t, 5, 3)
+		s.Last++
+		for _, id := range c.stored {
+			s.Members[id-1].Match = s.Last
+		}
+		to := target{sizedByNodes: c.catalog}
+		for _, id := range c.target {
+			to.voters = append(to.voters, consensus.Member{ID: id, Node: uint64(id)})
+		}
+		all := func(ident.NodeID) bool { return true }
+		next := nextStep(s, to, 1, all, all, ident.NodeID.String)
+		if next.kind != stepChange || next.voters == nil || next.answered(s, s.Last) != c.want {
+			t.Errorf("%s: %v needs answers from %v, and has them: %v", c.name, next, next.voters, !c.want)
+		}
+	}
+}
+
+func TestARollCallCountsForOneChangeAndNotForLong(t *testing.T) {
+	var calls rollCalls
+	made := rollCall{basis: rollCallBasis{2, 7, 3}, voters: []consensus.MemberID{1, 2}, index: 9, at: time.Unix(1, 0)}
+	calls.add(1, made)
+	if index, ok := calls.find(1, made); !ok || index != 9 {
+		t.Errorf("the same change finds index %d, %v", index, ok)
+	}
+	for name, change := range map[string]func(*rollCall){
+		"another term":   func(c *rollCall) { c.basis.term++ },
+		"another target": func(c *rollCall) { c.basis.epoch++ },
+		"other voters":   func(c *rollCall) { c.voters = []consensus.MemberID{1, 3} },
+		"a later time":   func(c *rollCall) { c.at = c.at.Add(rollCallLife) },
+	} {
+		wanted := made
+		change(&wanted)
+		if _, ok := calls.find(1, wanted); ok {
+			t.Errorf("it counts for %s", name)
 		}
 	}
 }

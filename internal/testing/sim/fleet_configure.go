@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
@@ -32,13 +34,68 @@ func (f *fleetRun) configure() {
 		c.MaxSessions = 100 + f.random.IntN(1000)
 		f.actAnywhere(func(ctx context.Context, api *fleet.Node) { _ = api.UpdateGroup(ctx, n.text, c) })
 	case 1, 2:
-		replicas := pick(f.random, 1, 2, 3, 3, 4, mostReplicas)
-		f.change(membersSetting(n.text, replicas), func(ctx context.Context, api *fleet.Node) error { return api.SetReplicas(ctx, n.text, replicas) })
+		if f.has(Leave) && f.chance(50) {
+			f.shrinkAfterDeath(n)
+			return
+		}
+		f.scale(n, pick(f.random, 1, 2, 3, 3, 4, mostReplicas))
 	default:
 		p := f.drawPlacement()
 		l := catalog.Labels{Require: placement.LabelsOf(p.Require), PreferLeader: placement.LabelsOf(p.PreferLeader)}
 		f.change(labelsSetting(n.text, l), func(ctx context.Context, api *fleet.Node) error { return api.SetPlacement(ctx, n.text, p) })
 	}
+}
+
+// shrinkAfterDeath takes down the node of a member, and asks for fewer members before anybody can miss it. Where Configure is hot, it
+// does so for all groups.
+func (f *fleetRun) shrinkAfterDeath(n *name) {
+	g, ok := f.catalog.machine.GroupByID(n.group)
+	replicas := 3
+	if ok && g.Settled == g.Epoch && len(g.Target) > 2 {
+		dead := f.byID[g.Target[f.random.IntN(len(g.Target))].Node]
+		if !dead.up || dead.away {
+			return
+		}
+		dead.away = true
+		dead.crash()
+		f.after(time.Duration(f.about(f.plan.purgeAfter)), func() { dead.away = false; dead.start() })
+		f.result.Counts["shrunk after a death"]++
+		f.watchQuorum(f.groupOf(g.ID), dead, dead.boot)
+		replicas = pick(f.random, 1, 2, 2)
+		for _, other := range f.names {
+			if o, ok := f.catalog.machine.GroupByID(other.group); f.plan.hot&Configure != 0 && ok && other != n && o.Settled == o.Epoch && len(o.Target) > 2 {
+				f.watchQuorum(f.groupOf(o.ID), dead, dead.boot)
+				f.scale(other, 2)
+			}
+		}
+	}
+	f.scale(n, replicas)
+}
+
+func (f *fleetRun) scale(n *name, replicas int) {
+	f.change(membersSetting(n.text, replicas), func(ctx context.Context, api *fleet.Node) error { return api.SetReplicas(ctx, n.text, replicas) })
+}
+
+// watchQuorum checks that a group which could do without a node does not come to need it while it is down.
+func (f *fleetRun) watchQuorum(g *groupModel, dead *node, boot uint64) {
+	needs := func(c *consensus.Configuration) bool {
+		return len(c.Voters) <= 2 && slices.ContainsFunc(c.Voters, func(m consensus.Member) bool { return ident.NodeID(m.Node) == dead.id })
+	}
+	if slices.ContainsFunc(g.mayCount(), needs) {
+		return // some disk still has an earlier configuration like that
+	}
+	var look func()
+	look = func() {
+		if dead.up || dead.boot != boot || g.removed {
+			return
+		}
+		f.result.Checked++
+		if slices.ContainsFunc(g.mayCount(), needs) {
+			f.violate(Heals, "group %d has changed its voters so that it needs node %d, which was down before: %s", g.id, dead.id, g.describe())
+		}
+		f.after(200*time.Millisecond, look)
+	}
+	look()
 }
 
 // drawPlacement returns where a group should be: sometimes where no node is.

@@ -1,0 +1,74 @@
+package reconcile
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/ident"
+)
+
+// A change of voters is in force as soon as the leader appends it, and only the new majority can commit it or take it back. So that
+// majority must be alive. What the leader has heard does not show that: a node may have died a moment ago, and a sleeping group hears
+// nothing. Heartbeats do not show it either, because a member answers them while its disk is full or hangs. So the leader first appends an
+// empty entry, and changes the voters when the new majority has stored it.
+
+// rollCallLife is how long the answers to a roll call count.
+const rollCallLife = 5 * time.Second
+
+// rollCall is an empty entry that was appended for one change.
+type rollCall struct {
+	basis  rollCallBasis
+	voters []consensus.MemberID // after the change
+	index  uint64
+	at     time.Time
+}
+
+// rollCallBasis is what a change was derived from.
+type rollCallBasis struct{ term, configIndex, epoch uint64 }
+
+// rollCalls has the last roll call of each group that is about to change its voters.
+type rollCalls struct {
+	mu   sync.Mutex
+	last map[ident.GroupID]rollCall
+}
+
+// find returns the index of a roll call that still counts, and is for the same change as wanted.
+func (c *rollCalls) find(g ident.GroupID, wanted rollCall) (uint64, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	last, ok := c.last[g]
+	return last.index, ok && last.basis == wanted.basis && slices.Equal(last.voters, wanted.voters) && wanted.at.Sub(last.at) < rollCallLife
+}
+
+func (c *rollCalls) add(g ident.GroupID, call rollCall) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.last == nil {
+		c.last = make(map[ident.GroupID]rollCall)
+	}
+	maps.DeleteFunc(c.last, func(_ ident.GroupID, old rollCall) bool { return call.at.Sub(old.at) >= rollCallLife })
+	c.last[g] = call
+}
+
+// callRoll reports whether a group may change its voters now. If not, it schedules the next look, and starts a roll call if none runs.
+func (r *Reconciler) callRoll(ctx context.Context, l *ledGroup, next step, now look) bool {
+	call := rollCall{basis: rollCallBasis{term: l.status.Term, configIndex: l.status.ConfigIndex}, voters: next.voters, at: r.Exec.Now()}
+	if l.record != nil {
+		call.basis.epoch = l.record.Epoch
+	}
+	var err error
+	if index, runs := r.rollCalls.find(l.id, call); runs {
+		if next.answered(l.status, index) {
+			return true
+		}
+	} else if call.index, err = r.Host.ProposeEmpty(ctx, l.id); err == nil {
+		r.rollCalls.add(l.id, call)
+		now.pause = 0 // the answers take milliseconds
+	}
+	r.queue.again(now, r.Exec.Now())
+	return false
+}
