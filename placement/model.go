@@ -177,6 +177,8 @@ func (m *model) addCurrent(g *group) {
 			g.add(n)
 		case n.State.keepsMembers():
 			unfit = append(unfit, n)
+		case n.State == Dead && n.Forgotten:
+			g.because(Repair)
 		case n.State == Dead:
 			g.dead = append(g.dead, n)
 		default:

@@ -51,6 +51,9 @@ type Node struct {
 	// They may fail again soon, so they keep their members and get no new ones, like suspect
 	// nodes.
 	Returned bool
+	// Forgotten says of a dead node that it will not return. Its members leave their groups even if
+	// no other node can take them.
+	Forgotten bool
 }
 
 func (n *Node) getsMembers() bool { return n.State == Active && !n.Returned }

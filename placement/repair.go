@@ -57,8 +57,8 @@ func (g *group) lack() Kind {
 
 // keepLeaving keeps old members of a group if no other node can take more. Members on draining
 // nodes stay, the leader first, because a drain must not make a group less safe. Members on dead
-// nodes stay as long as the living ones have a majority: their data may return, and removing them
-// would not make the group safer.
+// nodes stay as long as the living ones have a majority: their data may return. Those on forgotten
+// nodes have left already, see addCurrent.
 func (m *model) keepLeaving(g *group) {
 	slices.SortStableFunc(g.leaving, func(a, b *node) int { return compareBools(b == g.leader, a == g.leader) })
 	for len(g.leaving) > 0 && len(g.members) < g.Replicas {

@@ -22,7 +22,7 @@ func (m *model) urgencyOf(g *group, t *Target) urgency {
 	switch {
 	case alive == 1 && then > 1:
 		return losesState
-	case alive == 1 && t.Cause.Kind == Drain, then > alive && 2*(alive-1) <= total:
+	case alive == 1 && t.Cause.Kind == Drain, (then > alive || 2*(then-1) > len(t.Members)) && 2*(alive-1) <= total:
 		return stops
 	}
 	return others

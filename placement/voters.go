@@ -11,8 +11,9 @@ import (
 // four voters would survive no more failures than one or three. The voters are spread over the
 // zones, and change as little as possible.
 //
-// Active nodes can vote. Current voters that are suspect or joining continue to vote. Others stay
-// only if they are needed:
+// Active nodes can vote. Current voters that are suspect or joining continue to vote, but they never
+// raise the number of voters to five: that takes five active nodes. Other voters stay only if they
+// are needed:
 //
 //   - Draining voters stay if otherwise fewer than three nodes would vote, because the drain may be
 //     canceled or never end.
@@ -60,8 +61,15 @@ func CatalogVoters(nodes []Node, current []ident.NodeID) []ident.NodeID {
 	}
 	want := 1
 	switch {
-	case able >= 5:
+	case able >= 5 && len(current) >= 5:
 		want = 5
+	case active >= 5:
+		want = 5
+		for _, n := range slices.Clone(g.members) {
+			if n.State != Active {
+				g.remove(n)
+			}
+		}
 	case able+len(reserve) >= 3:
 		want = 3
 	case active == 0:

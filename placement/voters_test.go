@@ -35,6 +35,17 @@ func TestCatalogVotersStay(t *testing.T) {
 	}
 }
 
+// A node that loses its folder again and again leaves suspect nodes behind.
+func TestHazard151_NodesThatAreNotHeardAddNoVoters(t *testing.T) {
+	current := []ident.NodeID{1, 2, 3}
+	if got := CatalogVoters(setState(fleetOf(5), 1, Suspect), current); !slices.Equal(got, current) {
+		t.Errorf("four nodes are active and a voter is suspect: %v", got)
+	}
+	if got := CatalogVoters(setState(fleetOf(6), 1, Suspect), current); !slices.Equal(got, []ident.NodeID{2, 3, 4, 5, 6}) {
+		t.Errorf("five nodes are active and a voter is suspect: %v", got)
+	}
+}
+
 func TestCatalogVotersLastResort(t *testing.T) {
 	nodes := fleetOf(3)
 	current := []ident.NodeID{1, 2, 3}
@@ -133,7 +144,7 @@ func TestPropertyCatalogVoters(t *testing.T) {
 			return
 		}
 		want := []int{1, 1, 1, 3, 3, 5}[min(able, 5)]
-		if able < 3 && able+leaving >= 3 {
+		if able < 3 && able+leaving >= 3 || want == 5 && active < 5 && len(current) < 5 {
 			want = 3
 		}
 		if len(got) != want {

@@ -121,6 +121,7 @@ func nodesIn(nodes int) []catalog.Command {
 // A safety hold does not stop drains, so it is not named as the reason why a drain waits.
 func TestWhatIsSaidToHoldAGroupBackDoes(t *testing.T) {
 	commands := append(nodesIn(5), &catalog.AddGroup{Name: "g", Type: "t", Replicas: 3, Members: []ident.NodeID{1, 2, 3}, Preferred: 1})
+	commands = append(commands, &catalog.AddGroup{Name: "h", Type: "t", Replicas: 1, Members: []ident.NodeID{4}})
 	for id := range ident.NodeID(3) {
 		commands = append(commands, &catalog.SetNodeState{ID: id + 2, To: placement.Suspect})
 	}

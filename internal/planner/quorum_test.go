@@ -101,3 +101,59 @@ func TestGroupsThatLoseTheirQuorumOnTheMoveTakeNoPlace(t *testing.T) {
 		t.Errorf("with a quorum again %d groups move, %d have none", d.Report.Moving, d.Report.Held[HeldNoQuorum])
 	}
 }
+
+// A group was told to shrink before gossip missed a node that it keeps. It keeps another one instead.
+func TestHazard150_AGroupThatShrinksKeepsMembersThatAreHeard(t *testing.T) {
+	f := newFleet(t, 3, 3, 0)
+	f.apply(&catalog.AddGroup{Name: "g", Type: "t", Replicas: 2, Members: []ident.NodeID{1, 2, 3}, Preferred: 1})
+	f.settle()
+	f.after(time.Minute)
+	f.do()
+	kept := f.group("g").TargetNodes()
+	if len(kept) != 2 {
+		t.Fatalf("the target is %v", kept)
+	}
+	f.silence(kept[0])
+	f.do()
+	f.do()
+	if g := f.group("g"); len(g.Target) != 2 || slices.Contains(g.TargetNodes(), kept[0]) || !slices.Contains(g.TargetNodes(), g.Preferred) {
+		t.Errorf("node %d is not heard, and the target is %v with leader %d", kept[0], g.Target, g.Preferred)
+	}
+}
+
+// Nodes that are gone and have no members neither start the safety hold nor stay in the list for good.
+func TestHazard152_NodesWithoutMembersHoldNoRepair(t *testing.T) {
+	f := newFleet(t, 4, 3, 8)
+	f.finish()
+	f.join(5, "short-lived")
+	f.join(6, "short-lived")
+	f.missed = map[ident.NodeID]bool{4: true, 5: true, 6: true}
+	for _, id := range []ident.NodeID{4, 5, 6} {
+		f.silence(id)
+	}
+	f.finish()
+	if hold := f.decide().Report.SafetyHold; hold != "" || f.loads()[4] != 0 || f.state(5) != placement.Dead {
+		t.Errorf("node 4 has %d members, node 5 is %s, and the safety hold says %q", f.loads()[4], f.state(5), hold)
+	}
+}
+
+// The member of a forgotten node leaves although no node can take it, so it does not count for the quorum. The group grows when it can.
+func TestHazard153_TheMembersOfAForgottenNodeLeave(t *testing.T) {
+	for _, size := range []int{3, 4, 5} {
+		f := newFleet(t, size, 3, 0)
+		all := []ident.NodeID{1, 2, 3, 4, 5}[:size]
+		f.apply(&catalog.AddGroup{Name: "g", Type: "t", Replicas: size, Members: all, Preferred: 1})
+		f.settle()
+		f.silence(1)
+		f.apply(&catalog.ForgetNode{ID: 1})
+		f.finish()
+		if _, listed := f.c.Node(1); listed || !slices.Equal(f.group("g").ConfiguredNodes(), all[1:]) {
+			t.Errorf("one of %d nodes was forgotten: the members are %v, and it is listed: %v", size, f.group("g").Configured(), listed)
+		}
+		f.join(9, "z0")
+		f.finish()
+		if got := f.group("g").Configured(); len(got) != size {
+			t.Errorf("with %d nodes again the members are %v", size, got)
+		}
+	}
+}

@@ -11,7 +11,8 @@ import (
 // SafetyHold returns the reason for a safety hold: a whole zone is gone, or more than percent of the
 // nodes. So many nodes usually return, and could hardly be replaced. During the hold no node is
 // declared dead, and the planner starts no moves by itself. SafetyHold returns "" if there is no reason.
-// hears reports whether gossip hears a node.
+// hears reports whether gossip hears a node. A node that is gone and has no members does not count,
+// because nothing has to be replaced for it.
 //
 // An operator can end the hold by forgetting the nodes that are gone. The hold lasts until none of
 // them is undecided: forgetting one node says nothing about the others.
@@ -29,7 +30,7 @@ func SafetyHold(c *catalog.Machine, nodes []catalog.Node, percent int, hears fun
 		case placement.Draining:
 			gone = !hears(node.ID)
 		case placement.Joining: // counts only if it is gone and has members from an earlier time
-			if gone = !hears(node.ID); !gone || c.NumHosted(node.ID) == 0 {
+			if gone = !hears(node.ID); !gone {
 				continue
 			}
 		case placement.Dead:
@@ -37,6 +38,9 @@ func SafetyHold(c *catalog.Machine, nodes []catalog.Node, percent int, hears fun
 				continue
 			}
 		default:
+			continue
+		}
+		if gone && c.NumHosted(node.ID) == 0 {
 			continue
 		}
 		zone := zones[node.Zone]

@@ -157,7 +157,8 @@ func placementNodes(nodes []catalog.Node, now int64, trust time.Duration) []plac
 	out := make([]placement.Node, len(nodes))
 	for i := range nodes {
 		n := &nodes[i]
-		out[i] = placement.Node{ID: n.ID, Zone: n.Zone, Weight: n.Weight, State: n.State, Labels: n.Labels, Returned: trustedFrom(n, trust).After(time.Unix(0, now))}
+		out[i] = placement.Node{ID: n.ID, Zone: n.Zone, Weight: n.Weight, State: n.State, Labels: n.Labels, Forgotten: n.Forgotten,
+			Returned: trustedFrom(n, trust).After(time.Unix(0, now))}
 	}
 	return out
 }

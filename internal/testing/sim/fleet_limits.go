@@ -98,7 +98,8 @@ func (l *catalogModel) settingsDecided(log int64) {
 	if err != nil {
 		percent = 20
 	}
-	h.safety.mark(tooManyGone(nodes, percent), f.now, log)
+	counted := slices.DeleteFunc(slices.Clone(nodes), func(n catalog.Node) bool { return n.State == placement.Suspect && l.machine.NumHosted(n.ID) == 0 })
+	h.safety.mark(tooManyGone(counted, percent), f.now, log)
 	moves, _ := strconv.Atoi(settings[limitKey+"moves"])
 	if moves == 0 {
 		moves = min(64, max(4, len(nodes)/2))
