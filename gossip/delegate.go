@@ -180,6 +180,10 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	delete(g.claims, n.Name)
 	g.table.leave(n.Name, time.Now())
 	g.changed()
+	select {
+	case g.lost <- struct{}{}:
+	default:
+	}
 }
 
 // NotifyPingComplete is called when a process has answered a probe over UDP.

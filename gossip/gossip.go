@@ -33,6 +33,8 @@ type Gossip struct {
 	work   sync.WaitGroup
 	signal chan struct{} // capacity 1: OnChange must be called
 	sought chan struct{} // capacity 1: a round of rejoin must start now
+	lost   chan struct{} // capacity 1: a node has died or left, so the pause of rejoin may be too long
+	prober chan string   // capacity 1: the address of a node that looks for an earlier process here
 
 	aloneFrom time.Time // since when rejoin has found no other living node, or zero
 
@@ -101,6 +103,8 @@ func Start(config Config) (*Gossip, error) {
 		left:     make(chan struct{}),
 		signal:   make(chan struct{}, 1),
 		sought:   make(chan struct{}, 1),
+		lost:     make(chan struct{}, 1),
+		prober:   make(chan string, 1),
 		meta:     config.Meta,
 		encoded:  encoded,
 		bindIP:   ip,
@@ -115,7 +119,7 @@ func Start(config Config) (*Gossip, error) {
 	g.table = newTable("")
 	g.addr = config.Advertise
 	g.ctx, g.cancel = context.WithCancel(context.Background())
-	g.lines = &logWriter{to: logger, limited: g.limited,
+	g.lines = &logWriter{to: logger, limited: g.limited, mistaken: g.mistaken,
 		suspects: func(name string) { g.suspect(name, true) }, tcpOnly: func(name string) { g.answeredOverTCP(name, time.Now()) }}
 	if err := g.settle(); errors.Is(err, errDNS) {
 		logger.Warn("this node cannot be reached yet: it waits for DNS", "reason", err.Error())
@@ -123,8 +127,9 @@ func Start(config Config) (*Gossip, error) {
 		g.cancel()
 		return nil, err
 	}
-	g.work.Add(2)
+	g.work.Add(3)
 	go g.rejoin()
+	go g.joinProbers()
 	go g.tell()
 	if config.movable(ip) {
 		g.work.Add(1)

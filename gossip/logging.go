@@ -5,6 +5,7 @@ import (
 	"context"
 	"log"
 	"log/slog"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 
@@ -18,6 +19,7 @@ type logWriter struct {
 	limited  *loglimit.Log
 	suspects func(process string) // called when this node begins to suspect a process
 	tcpOnly  func(process string) // called when a process answers over TCP and not over UDP
+	mistaken func(addr string)    // called when the node at addr probes another process at this node's address
 	quiet    atomic.Bool          // set by Close, which causes errors that do not matter
 }
 
@@ -48,6 +50,9 @@ func (w *logWriter) Write(line []byte) (int, error) {
 	}
 	if name, ok := withoutUDP(text); ok {
 		w.tcpOnly(name)
+	}
+	if addr, ok := mistakenBy(text); ok && w.mistaken != nil {
+		w.mistaken(addr)
 	}
 	if w.quiet.Load() {
 		level = slog.LevelDebug
@@ -98,4 +103,16 @@ func suspected(text string) (process string, ok bool) {
 		return "", false
 	}
 	return strings.CutSuffix(rest, " has failed, no acks received")
+}
+
+// mistakenBy finds the sender of a UDP probe that was meant for another process. memberlist reports this only in its log.
+func mistakenBy(text string) (addr string, ok bool) {
+	const from = "' from="
+	at := strings.LastIndex(text, from)
+	if at < 0 || !strings.HasPrefix(text, "Got ping for unexpected node '") {
+		return "", false
+	}
+	addr = text[at+len(from):]
+	_, err := netip.ParseAddrPort(addr)
+	return addr, err == nil
 }

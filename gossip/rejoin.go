@@ -29,16 +29,56 @@ func (g *Gossip) rejoin() {
 	defer g.work.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var due time.Time
 	for {
 		select {
 		case <-g.ctx.Done():
 			return
 		case <-g.left:
 			return
+		case <-g.lost:
+			// All nodes hear this at the same time. Each chooses another moment within the pause that applies now.
+			addrs, living := g.absent()
+			if wait := rand.N(rejoinPause(living, len(addrs), g.config.Local)); wait < time.Until(due) {
+				due = time.Now().Add(wait)
+				timer.Reset(wait)
+			}
+			continue
 		case <-g.sought:
 		case <-timer.C:
 		}
-		timer.Reset(jitter(g.config.withRejoinInterval(g.rejoinRound())))
+		wait := jitter(g.config.withRejoinInterval(g.rejoinRound()))
+		due = time.Now().Add(wait)
+		timer.Reset(wait)
+	}
+}
+
+// mistaken is called when the node at addr probes another process at this node's address. It never blocks.
+func (g *Gossip) mistaken(addr string) {
+	select {
+	case g.prober <- addr:
+	default:
+	}
+}
+
+// joinProbers lets a node without a fleet join the nodes that probe an earlier process at its address. A node that lost its data and
+// restarts at once is not missed yet, so nobody looks for it. Without a join address it would create a second fleet.
+func (g *Gossip) joinProbers() {
+	defer g.work.Done()
+	for {
+		select {
+		case <-g.ctx.Done():
+			return
+		case <-g.left:
+			return
+		case addr := <-g.prober:
+			if g.Self().Fleet != 0 || !g.running() {
+				continue
+			}
+			if err := g.exchange(addr); err != nil {
+				g.limited.Log(slog.LevelDebug, "prober", "could not join a node that probes this address", "addr", addr, "reason", whyNot(addr, err))
+			}
+		}
 	}
 }
 
