@@ -88,6 +88,21 @@ func TestHazard111_AHungNodeKeepsGroupsFromBeginningOnlyIfItMayHaveThem(t *testi
 	if !begins(ctx, t, a, "second") {
 		t.Error("a group waits for a node that an operator gave up")
 	}
+
+	// The next recovered catalog waits for the node again, and does not list it.
+	for _, name := range []string{b.id.String(), b.cfg.Name} {
+		recoverOn(ctx, t, a)
+		awaitTold(a.id)
+		if err := a.control.AllTold(ctx); err == nil || !strings.Contains(err.Error(), b.id.String()) {
+			t.Errorf("the catalog may not know a group on node %s: %v", b.id, err)
+		}
+		if err := a.Forget(ctx, name, true); err != nil {
+			t.Fatalf("a node that the catalog waits for cannot be forgotten: %v", err)
+		}
+		if err := a.control.AllTold(ctx); err != nil {
+			t.Errorf("after the node was forgotten: %v", err)
+		}
+	}
 }
 
 // A node that cannot start one of its members still tells a recovered catalog which groups it hosts.

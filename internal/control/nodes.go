@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/placement"
@@ -50,6 +51,9 @@ type ForgetRequest struct {
 
 func (ctl *Control) forgetNode(ctx context.Context, c *catalog.Machine, r *ForgetRequest) error {
 	node, err := c.FindNode(r.Node)
+	if errors.Is(err, catalog.ErrNoNode) {
+		node, err = ctl.listAwaited(ctx, c, r, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -66,4 +70,26 @@ func (ctl *Control) forgetNode(ctx context.Context, c *catalog.Machine, r *Forge
 	}
 	ctl.Events.Add(e)
 	return nil
+}
+
+// listAwaited registers the node of a request if a recovered catalog waits for it and does not list it: it joined after the copy from which
+// the catalog was recovered, or was forgotten before. Only a listed node can be forgotten, and one that hangs does not register itself.
+// If there is no such node, listAwaited returns unknown.
+func (ctl *Control) listAwaited(ctx context.Context, c *catalog.Machine, r *ForgetRequest, unknown error) (catalog.Node, error) {
+	var found []catalog.RegisterNode
+	for _, id := range ctl.Awaited(c) {
+		if m, ok := ctl.Peers.Gossip.Member(id); ok && (r.Node == id.String() || r.Node == m.Name) {
+			found = append(found, catalog.RegisterNode{ID: id, Name: m.Name, Zone: m.Zone, Weight: 1})
+		}
+	}
+	switch {
+	case len(found) == 0:
+		return catalog.Node{}, unknown
+	case len(found) > 1:
+		return catalog.Node{}, fmt.Errorf("%d nodes are named %q: give an ID, such as %s: %w", len(found), r.Node, found[0].ID, group.ErrInvalidArgument)
+	case !r.Force:
+		return catalog.Node{}, fmt.Errorf("node %s is alive: %w", found[0].Name, rpc.ErrNodeInUse)
+	}
+	_, err := ctl.Router.ProposeTo(ctx, c.ID(), &found[0])
+	return catalog.Node{ID: found[0].ID, Name: found[0].Name}, err
 }
