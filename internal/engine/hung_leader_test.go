@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"errors"
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
 
@@ -69,4 +71,52 @@ func TestHazard137_AHungNodeLosesItsSleepingGroups(t *testing.T) {
 		_, err := c.try(hung%3+1, g1, Proposal{Body: number(1)})
 		return err == nil
 	})
+}
+
+// Hazard 155: a node whose disk hangs refuses the calls of its sleeping groups at once, so that the callers ask other members.
+func TestHazard155_AHungNodeRefusesCallsOfSleepingGroups(t *testing.T) {
+	t.Parallel()
+	loaded := drowsy()
+	loaded.UnloadAfter = -1
+	for name, config := range map[string]group.Config{"loaded": loaded, "unloaded": drowsy()} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const busy = g1 + 1
+			c := newCluster(t, 3, sumType)
+			c.add(g1, "sum", config, 1, 2, 3)
+			c.add(busy, "sum", quick, 1, 2, 3)
+			c.command(g1, Proposal{Body: number(5)})
+			hung := c.leader(g1)
+			h := c.host(hung)
+			sleeps := func() bool {
+				info, _ := h.Info(g1)
+				return info.Asleep && info.Unloaded == (name == "unloaded")
+			}
+			c.eventually("the group sleeps", sleeps)
+			open := make(chan struct{})
+			defer close(open)
+			c.nodes[hung].fs.SetFault(func(op crashfs.Op) error {
+				if op.Kind == "sync" {
+					<-open
+				}
+				return nil
+			})
+			c.eventually("the disk hangs", func() bool {
+				for id := range c.nodes {
+					c.host(id).Propose(busy, Proposal{Body: number(1)}, func([]byte, error) {})
+				}
+				return h.liveness.stalled.Load()
+			})
+			answer := make(chan error, 2)
+			slept := sleeps()
+			h.Propose(g1, Proposal{Body: number(1)}, func(_ []byte, err error) { answer <- err })
+			h.Grant(g1, func(_ ReadGrant, err error) { answer <- err })
+			if !slept {
+				t.Skip("a pause of the machine has woken the group")
+			}
+			if len(answer) < 2 || !errors.Is(<-answer, ErrNotLeader) || !errors.Is(<-answer, ErrNotLeader) {
+				t.Error("a command and a query are not both refused at once")
+			}
+		})
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -20,6 +21,8 @@ type liveness struct {
 	mu      sync.Mutex
 	peers   map[ident.NodeID]*peerState
 	checked int64 // monotonic time of the last look for silent nodes
+
+	stalled atomic.Bool // diskStalled at that time, so that calls need not read the clock
 }
 
 type peerState struct {
@@ -44,6 +47,16 @@ func (h *Host) diskStalled() bool { return h.wal.SyncAge() > diskStall }
 
 // mayBeHeard returns false if others must take this node for dead, so that its leaders are replaced.
 func (h *Host) mayBeHeard() bool { return !h.diskStalled() && !h.failed.Load() }
+
+// LeavesToOthers reports whether this node refuses the calls of a group because its disk hangs. That concerns sleeping members that lead or
+// know no leader. They could not answer, and the callers would wait for their timeout before they ask members that can elect another leader.
+func (h *Host) LeavesToOthers(g ident.GroupID) bool {
+	if !h.liveness.stalled.Load() || !h.diskStalled() {
+		return false
+	}
+	info, _ := h.Info(g)
+	return info.Asleep && !info.OnlyVoter && (info.Leader == 0 || info.Leader == h.node)
+}
 
 // countPeers updates how many members here have a peer on each node.
 func (h *Host) countPeers(now, before []ident.NodeID) {
@@ -185,6 +198,7 @@ func (h *Host) SendHeartbeats() {
 	wall := h.exec.Now().UnixNano()
 	h.clock.follow(now, wall, clocks, len(to))
 	slices.Sort(to)
+	l.stalled.Store(h.diskStalled())
 	if h.mayBeHeard() {
 		heartbeat := appendHeartbeat(nil, wall, h.wal.Full(), h.wal.Synced(), h.rules)
 		for _, n := range to {

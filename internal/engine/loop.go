@@ -157,10 +157,16 @@ func (l *eventLoop) callWait(f func()) bool {
 }
 
 func (l *eventLoop) propose(p proposal) error {
+	if l.host.LeavesToOthers(p.member.spec.Group) {
+		return &NotLeaderError{Group: p.member.spec.Name}
+	}
 	return l.post(len(p.item.body)+itemOverhead, func(in *inbox) { in.proposals = append(in.proposals, p) })
 }
 
 func (l *eventLoop) read(r readRequest) error {
+	if l.host.LeavesToOthers(r.member.spec.Group) {
+		return &NotLeaderError{Group: r.member.spec.Name}
+	}
 	return l.post(itemOverhead, func(in *inbox) { in.reads = append(in.reads, r) })
 }
 

@@ -14,7 +14,7 @@ func TestRefusedCallsDoNotFillTheLane(t *testing.T) {
 		waits  int64
 		want   error
 	}{{true, 0, ErrStopped}, {false, maxQueuedBytes, group.ErrOverloaded}} {
-		l := &eventLoop{wake: make(chan struct{}, 1), closed: c.closed}
+		l := &eventLoop{host: new(Host), wake: make(chan struct{}, 1), closed: c.closed}
 		l.queued.Store(c.waits)
 		m := &member{loop: l}
 		if err := l.propose(proposal{member: m, item: batchItem{body: make([]byte, 100)}}); !errors.Is(err, c.want) {

@@ -76,6 +76,10 @@ func (h *Host) afterLoad(g ident.GroupID, bytes int, err error, again func(), re
 		refuse(err)
 		return
 	}
+	if h.LeavesToOthers(g) {
+		refuse(&NotLeaderError{})
+		return
+	}
 	h.load(g, true, bytes, func(err error) {
 		if err != nil {
 			refuse(err)

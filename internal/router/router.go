@@ -148,7 +148,7 @@ func (r *Router) otherCatalog(name string, id ident.GroupID) bool {
 // choose returns the node to ask first, and whether it is known to lead.
 func (r *Router) choose(reply LocateReply, avoid *backoff) (route cache.Route, known bool) {
 	route = cache.Route{Group: reply.Group, Type: reply.Type, Leader: reply.Leader, Term: reply.Term}
-	if avoid.avoids(route) {
+	if avoid.avoids(route) || route.Leader == r.ID && r.Host.LeavesToOthers(route.Group) {
 		route.Leader, route.Term = 0, 0
 	}
 	known = route.Leader != 0 && route.Term != 0
