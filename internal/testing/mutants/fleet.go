@@ -91,6 +91,7 @@ var fleetMutants = []Mutant{
 	{
 		Name: "promoted-before-it-has-caught-up", Hazard: 7, File: "internal/reconcile/step.go", Level: ByFleets,
 		Old: "behind, ok := members.Lag(s, l.ID); !ok || behind > members.CaughtUpEntries {\n\t\t\t\treturn step{kind: stepWait", New: "behind, ok := members.Lag(s, l.ID); !ok && behind > members.CaughtUpEntries {\n\t\t\t\treturn step{kind: stepWait",
+		Also:     []Change{{"} else if slices.Contains(s.required, id) {", "} else if false {"}},
 		CaughtBy: fleetSeeds,
 	},
 	{
@@ -181,6 +182,59 @@ var fleetMutants = []Mutant{
 		Name: "safety-hold-holds-no-move", Hazard: 47, File: "internal/planner/moves.go", Level: ByFleets,
 		Old: "case d.safetyHold != \"\" && !requested(kind) && ", New: "case d.safetyHold == \"never\" && ",
 		CaughtBy: fleetSeeds,
+	},
+	{
+		Name: "catalog-grows-by-nodes-that-are-not-heard", Hazard: 151, File: "placement/voters.go", Level: ByTest,
+		Old: "case able >= 5 && len(current) >= 5:", New: "case able >= 5:",
+		Why:      "the simulator loses no disk that the catalog needs, however many voters it has",
+		CaughtBy: "./placement -run ^TestHazard151_",
+	},
+	{
+		Name: "nodes-without-members-hold-repair", Hazard: 152, File: "internal/planner/safety_hold.go", Level: ByTest,
+		Old: "if gone && c.NumHosted(node.ID) == 0 {", New: "if gone && node.State == placement.Joining && c.NumHosted(node.ID) == 0 {",
+		Why:      "the simulator's operator forgets all lost nodes, which ends the hold",
+		CaughtBy: "./internal/planner -run ^TestHazard152_",
+	},
+	{
+		Name: "forgotten-node-keeps-its-votes", Hazard: 153, File: "placement/model.go", Level: ByTest,
+		Old: "case n.State == Dead && n.Forgotten:", New: "case false:",
+		Why:      "the simulator replaces each lost node by a new one, which takes its members",
+		CaughtBy: "./internal/planner -run ^TestHazard153_",
+	},
+	{
+		Name: "wiped-seed-ignores-probes", Hazard: 154, File: "gossip/rejoin.go", Level: ByTest,
+		Old: "if g.Self().Fleet != 0 || !g.running() {", New: "if true {",
+		Why:      "the simulator has a gossip of its own",
+		CaughtBy: "./gossip -run ^TestHazard154_",
+	},
+	{
+		Name: "hung-node-takes-calls-of-sleeping-groups", Hazard: 155, File: "internal/engine/liveness.go", Level: ByTest,
+		Old: "return info.Asleep && !info.OnlyVoter", New: "return false && !info.OnlyVoter",
+		Why:      "the calls only take longer",
+		CaughtBy: "./internal/engine -run ^TestHazard155_",
+	},
+	{
+		Name: "unlisted-node-cannot-be-forgotten", Hazard: 111, File: "internal/control/nodes.go", Level: ByTest,
+		Old: "case len(found) == 0:", New: "case true:",
+		Why:      "no node of the simulator hangs for good",
+		CaughtBy: "./fleet -run ^TestHazard111_AHungNode",
+	},
+	{
+		Name: "voters-change-without-a-fresh-answer", Hazard: 150, File: "internal/reconcile/roll_call.go", Level: ByFleets,
+		Old: "\tvar err error\n", New: "\tif l.status != nil {\n\t\treturn true\n\t}\n\tvar err error\n",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard150_",
+	},
+	{
+		Name: "catalog-grows-beside-a-dead-voter", Hazard: 151, File: "internal/reconcile/step.go", Level: ByTest,
+		Old: "if t.sizedByNodes && len(t.voters) > len(cfg.Voters) {", New: "if false {",
+		Why:      "the catalog keeps its quorum until more voters die",
+		CaughtBy: "./internal/reconcile -run ^TestHazard150_",
+	},
+	{
+		Name: "shrinking-group-waits-for-a-dead-node", Hazard: 150, File: "internal/planner/stuck.go", Level: ByTest,
+		Old: "if d.shrinkOtherwise(g) {", New: "if false {",
+		Why:      "the group serves meanwhile, and shrinks when the node is back or replaced",
+		CaughtBy: "./internal/planner -run ^TestHazard150_",
 	},
 	{
 		Name: "shrinking-group-keeps-members-that-are-away", Hazard: 66, File: "placement/repair.go", Level: ByFleets,
@@ -335,7 +389,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "groups-without-a-spare-member-wait-for-drains", Hazard: 117, File: "placement/urgency.go", Level: ByTest,
-		Old: "then > alive && 2*(alive-1) <= total", New: "total < 0",
+		Old: "(then > alive || 2*(then-1) > len(t.Members)) && 2*(alive-1) <= total", New: "total < 0",
 		Why:      "it only changes the order in which groups move",
 		CaughtBy: "./placement -run ^TestHazard117_",
 	},
