@@ -57,7 +57,7 @@ func (a *Action[S, A]) Do(meta Meta, key string, arg A) error {
 	if err := checkPending(meta, a.typeName, key); err != nil {
 		return fmt.Errorf("effect %s: %w", a.name, err)
 	}
-	b, err := a.argument.Append(nil, &arg)
+	b, err := a.argument.Under(meta.Rules).Append(nil, &arg)
 	if err != nil {
 		return meta.cannotEncode(fmt.Errorf("effect %s: %w: %w", a.name, ErrInvalidArgument, err))
 	}

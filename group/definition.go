@@ -59,7 +59,9 @@ type Rebuilder interface {
 // pointers that form a cycle, or maps with floating-point numbers, pointers or times in their keys. Pointers to the same value
 // point to copies after a snapshot. The tag `msgpack:"-"` leaves a field out; see [Rebuilder]. A type with the methods of
 // [encoding.BinaryMarshaler] or [encoding.TextMarshaler], and those to decode, encodes itself; equal values must be equal
-// bytes. A [Snapshotter] is free of all these rules.
+// bytes. A struct that embeds such a type also keeps its other exported fields, if they follow these rules, but no others. Values may be
+// nested 500 deep, where each struct, pointer, slice and map counts: a linked list can have 249 elements. A state that is deeper cannot be saved,
+// and fleetctl doctor names it. A [Snapshotter] is free of all these rules.
 //
 // Arguments and results of operations follow the same rules, but may contain values of type any. These are decoded as bool,
 // int64, uint64 (above the range of int64), float64, string, []byte, [time.Time], []any or map[string]any. Times are decoded

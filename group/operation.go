@@ -155,7 +155,7 @@ func (o *Operation[S, A, R]) describe() OperationInfo { return o.info }
 
 func (o *Operation[S, A, R]) run(meta Meta, state *S, payload []byte) ([]byte, error) {
 	var arg A
-	if o.argument.Decode(payload, &arg) != nil {
+	if o.argument.Under(meta.Rules).Decode(payload, &arg) != nil {
 		// The reason is left out: its text may differ between releases, and all replicas must give the same answer.
 		return nil, fmt.Errorf("%w: operation %q: the bytes are not the encoding of %s", ErrInvalidArgument, o.info.Name, reflect.TypeFor[A]())
 	}
@@ -163,7 +163,7 @@ func (o *Operation[S, A, R]) run(meta Meta, state *S, payload []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	return o.result.Append(nil, &result)
+	return o.result.Under(meta.Rules).Append(nil, &result)
 }
 
 // explain adds to a machine's error the operation's name and the registered error that its text stands for.

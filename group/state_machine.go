@@ -26,10 +26,11 @@ type stateMachine[S any] struct {
 	definition *Definition[S]
 	state      *S
 	ran        uint64 // the bits of the commands that ran; with more than 64 operations, some share a bit
+	rules      int    // by which snapshots are written, see codec.Codec.Under
 }
 
 func (m *stateMachine[S]) Apply(meta Meta, command []byte) ([]byte, error) {
-	meta.Time = meta.Time.UTC()
+	meta.Time, m.rules = meta.Time.UTC(), meta.Rules
 	return m.run(meta, command, false)
 }
 
@@ -56,6 +57,9 @@ func (m *stateMachine[S]) EffectToJSON(action string, arg []byte) ([]byte, error
 	}
 	return a.argumentToJSON(arg)
 }
+
+// SnapshotUnder tells the machine which version of the rules all readers of its next snapshot know, for the engine.
+func (m *stateMachine[S]) SnapshotUnder(rules int) { m.rules = rules }
 
 // State returns the state itself, for package grouptest.
 func (m *stateMachine[S]) State() any { return m.state }
@@ -114,7 +118,7 @@ func (m *stateMachine[S]) Snapshot() (func(io.Writer) error, error) {
 // SnapshotInPlace is Snapshot for callers that can stop commands: if inPlace is set, the state must not change until write
 // has returned. This saves a copy of the state.
 func (m *stateMachine[S]) SnapshotInPlace() (write func(io.Writer) error, inPlace bool, err error) {
-	format, state := byte(formatFields), m.state
+	format, state, rules := byte(formatFields), m.state, m.rules
 	var own func(io.Writer) error
 	switch s := any(m.state).(type) {
 	case Snapshotter:
@@ -136,7 +140,7 @@ func (m *stateMachine[S]) SnapshotInPlace() (write func(io.Writer) error, inPlac
 		if err == nil && own != nil {
 			err = own(w)
 		} else if err == nil {
-			err = m.definition.codec.Write(w, state)
+			err = m.definition.codec.Under(rules).Write(w, state)
 		}
 		return m.failed("snapshot", err)
 	}, inPlace, nil

@@ -23,7 +23,7 @@ func (o *Operation[S, A, R]) Schedule(meta Meta, key string, at time.Time, arg A
 	if err := checkPending(meta, o.definition.name, key); err != nil {
 		return fmt.Errorf("schedule %s: %w", o.info.Name, err)
 	}
-	b, err := o.argument.Append(appendOperation(nil, o.info.Name), &arg)
+	b, err := o.argument.Under(meta.Rules).Append(appendOperation(nil, o.info.Name), &arg)
 	if err != nil {
 		return meta.cannotEncode(fmt.Errorf("schedule %s: %w: %w", o.info.Name, ErrInvalidArgument, err))
 	}

@@ -33,6 +33,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/pending"
 )
 
@@ -154,7 +155,7 @@ func (g *Group) apply(command []byte) ([]byte, error) {
 	if checks > 0 {
 		before = g.snapshot()
 	}
-	meta := group.Meta{Group: g.live.group, Index: g.index, Time: g.now, Rules: 1}
+	meta := group.Meta{Group: g.live.group, Index: g.index, Time: g.now, Rules: codec.WideRules}
 	g.entry, g.live.refused, g.taken = meta, nil, nil
 	result, err := g.live.apply(meta, command)
 	if g.live.refused != nil {

@@ -4,7 +4,7 @@
 // The format is a subset of msgpack. A struct is a map from the names of its fields; the entries of a map are in the
 // order of their encoded keys; an integer takes its shortest form; a time is a timestamp of 12 bytes, and is decoded as
 // UTC. A type with the methods of encoding.BinaryMarshaler or encoding.TextMarshaler, and those to decode, encodes
-// itself.
+// itself. If that would lose exported fields of a struct, it has the wide form, see embedded.go.
 //
 // The memory that decoding needs is in proportion to the size of the input, even if the input announces larger lengths.
 // Values that are nested deeper than 500 are refused.
@@ -28,6 +28,7 @@ const maxNesting = 500
 type Codec struct {
 	layout  *layout
 	foreign bool
+	narrow  bool // see Under
 }
 
 // Foreign reports whether a part of the type encodes itself in a way that this package cannot vouch for: equal values may
@@ -36,7 +37,7 @@ func (c *Codec) Foreign() bool { return c.foreign }
 
 // Append appends the encoding of the value that v points to.
 func (c *Codec) Append(dst []byte, v any) ([]byte, error) {
-	e := encoder{b: dst}
+	e := encoder{b: dst, narrow: c.narrow}
 	if err := e.encode(c.layout, reflect.ValueOf(v).Elem()); err != nil {
 		return dst, err
 	}
@@ -46,7 +47,7 @@ func (c *Codec) Append(dst []byte, v any) ([]byte, error) {
 // Write writes the encoding of the value that v points to, in pieces. Besides the value, it needs memory for the keys
 // and small elements of the maps that it is writing.
 func (c *Codec) Write(w io.Writer, v any) error {
-	e := encoder{b: make([]byte, 0, 512), w: w} // most states are small
+	e := encoder{b: make([]byte, 0, 512), w: w, narrow: c.narrow} // most states are small
 	if err := e.encode(c.layout, reflect.ValueOf(v).Elem()); err != nil {
 		return err
 	}
@@ -56,13 +57,13 @@ func (c *Codec) Write(w io.Writer, v any) error {
 
 // Decode decodes all of b into the zero value that v points to.
 func (c *Codec) Decode(b []byte, v any) error {
-	d := decoder{b: b, left: len(b), unclaimed: len(b)}
+	d := decoder{b: b, left: len(b), unclaimed: len(b), narrow: c.narrow}
 	return d.decode(c.layout, reflect.ValueOf(v).Elem())
 }
 
 // Read is Decode for the next size bytes of r. Errors of r are returned as they are.
 func (c *Codec) Read(r io.Reader, size int, v any) error {
-	d := decoder{r: r, left: size, unclaimed: size}
+	d := decoder{r: r, left: size, unclaimed: size, narrow: c.narrow}
 	return d.decode(c.layout, reflect.ValueOf(v).Elem())
 }
 

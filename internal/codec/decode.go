@@ -21,6 +21,7 @@ type decoder struct {
 	// smallest size, so all lengths together cannot exceed the input, even in nested lists.
 	unclaimed int
 	depth     int
+	narrow    bool
 	err       error
 	broken    error // the error of r, which is returned unchanged
 }
@@ -276,6 +277,14 @@ func (d *decoder) time(c byte) time.Time {
 }
 
 func (d *decoder) itself(c byte, l *layout, v reflect.Value) {
+	if c == codeWide && len(l.exported) > 0 {
+		d.wide(l, v)
+	} else {
+		d.byMethods(c, l, v)
+	}
+}
+
+func (d *decoder) byMethods(c byte, l *layout, v reflect.Value) {
 	var err error
 	switch p := v.Addr().Interface(); l.itself {
 	case asTime:

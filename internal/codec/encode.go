@@ -22,15 +22,25 @@ const pieceBytes = 32 << 10
 
 // encoder appends to b. If w is set, it writes b to w whenever b is large enough. It keeps the first error.
 type encoder struct {
-	b     []byte
-	w     io.Writer
-	depth int
-	err   error
+	b         []byte
+	w         io.Writer
+	depth     int
+	err       error
+	narrow    bool
+	comparing bool     // see exported
+	failedIn  []string // the names of the fields around the error, the innermost first
 }
 
 func (e *encoder) encode(l *layout, v reflect.Value) (err error) {
 	defer caught(&err, "encode", v.Type())
 	e.value(l, v)
+	if path := e.failedIn; len(path) > 0 {
+		slices.Reverse(path)
+		if len(path) > 8 {
+			path = append(path[:8], "…")
+		}
+		return fmt.Errorf("encode %s: %w, in the field %s", v.Type(), e.err, strings.Join(path, "."))
+	}
 	if e.err != nil {
 		return fmt.Errorf("encode %s: %w", v.Type(), e.err)
 	}
@@ -107,7 +117,7 @@ func (e *encoder) float(f float64) {
 }
 
 func (e *encoder) value(l *layout, v reflect.Value) {
-	if e.depth == maxNesting {
+	if e.depth >= maxNesting {
 		e.fail(errNesting)
 	}
 	if e.w != nil && len(e.b) >= pieceBytes {
@@ -196,7 +206,12 @@ func (e *encoder) fields(l *layout, v reflect.Value) {
 			continue
 		}
 		e.b = append(e.b, f.encoded...)
-		e.value(f.layout, field)
+		if e.value(f.layout, field); e.err != nil {
+			if e.err == errNesting {
+				e.failedIn = append(e.failedIn, f.name)
+			}
+			return
+		}
 	}
 }
 
@@ -219,7 +234,7 @@ func (e *encoder) entries(l *layout, m reflect.Value) {
 	} else if !isText {
 		keys = reflect.MakeSlice(reflect.SliceOf(t.Key()), n, n)
 	}
-	encoded, ends := encoder{depth: e.depth}, []int(nil)
+	encoded, ends := encoder{depth: e.depth, narrow: e.narrow, comparing: e.comparing}, []int(nil)
 	for i, at := m.MapRange(), 0; i.Next(); at++ {
 		key.SetIterKey(i)
 		entries[at].at = at
@@ -267,6 +282,14 @@ func (e *encoder) itself(l *layout, v reflect.Value) {
 		settable.Set(v)
 		v = settable
 	}
+	if len(l.exported) > 0 && !e.narrow {
+		e.wide(l, v)
+	} else {
+		e.byMethods(l, v)
+	}
+}
+
+func (e *encoder) byMethods(l *layout, v reflect.Value) {
 	switch p := v.Addr().Interface(); l.itself {
 	case asTime:
 		t := p.(*time.Time)

@@ -15,6 +15,7 @@ type layout struct {
 	key, elem *layout    // of a map; elem also of a slice, an array and a pointer
 	fields    []field    // of a struct
 	byName    map[string]int
+	exported  []exportedField // of a struct that may have inherited the methods by which it encodes itself
 }
 
 type field struct {
@@ -40,7 +41,7 @@ const (
 func New(t reflect.Type, state bool) (*Codec, error) {
 	b := builder{state: state, known: map[reflect.Type]*layout{}}
 	l, err := b.layout(t, t.String())
-	return &Codec{l, b.foreign}, err
+	return &Codec{layout: l, foreign: b.foreign}, err
 }
 
 type builder struct {
@@ -65,6 +66,10 @@ func (b *builder) layout(t reflect.Type, path string) (*layout, error) {
 	}
 	if l.itself != 0 {
 		b.foreign = b.foreign || l.itself != asTime && !plain(t)
+		if l.kind == reflect.Struct && l.itself != asTime && mayInherit(t) {
+			l.exported = b.exportedFields(t, "", nil)
+			b.foreign = b.foreign || len(l.exported) > 1 || t.NumField() > 1 // its form depends on whether the codec is narrow
+		}
 		return l, nil
 	}
 	var err error
@@ -143,6 +148,8 @@ func (b *builder) fields(l *layout, t reflect.Type, path string) error {
 	return nil
 }
 
+var binaryMarshaler, textMarshaler = reflect.TypeFor[encoding.BinaryMarshaler](), reflect.TypeFor[encoding.TextMarshaler]()
+
 func selfCodingOf(t reflect.Type) selfCoding {
 	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface {
 		return 0 // the type inside may encode itself
@@ -151,9 +158,9 @@ func selfCodingOf(t reflect.Type) selfCoding {
 	switch {
 	case t == reflect.TypeFor[time.Time]():
 		return asTime
-	case p.Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) && p.Implements(reflect.TypeFor[encoding.BinaryUnmarshaler]()):
+	case p.Implements(binaryMarshaler) && p.Implements(reflect.TypeFor[encoding.BinaryUnmarshaler]()):
 		return asBinary
-	case p.Implements(reflect.TypeFor[encoding.TextMarshaler]()) && p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) && !textIsOfCommandID(t):
+	case p.Implements(textMarshaler) && p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) && !textIsOfCommandID(t):
 		return asText
 	}
 	return 0

@@ -18,6 +18,7 @@ import (
 // member is this node's replica of one group. Unless a comment says otherwise, only its event loop uses a field.
 type member struct {
 	snapshotDamaged atomic.Bool // another one is wanted, see replaceSnapshot
+	unsaved         string      // see Info.Unsaved
 
 	host  *Host
 	loop  *eventLoop

@@ -207,11 +207,12 @@ func (m *member) proposeGathered() {
 		}
 		b, memory := m.host.newEntry(size)
 		b = appendBatchHeader(b, now)
+		first := 0                                 // the position of the first command
+		if version := m.nextRules(); version > 0 { // ahead of the commands, which may need the new rules
+			b, first = appendBatchItem(b, &batchItem{kind: itemRules, body: []byte{version}}), 1
+		}
 		for i := range rest[:n] {
 			b = appendBatchItem(b, &rest[i].item)
-		}
-		if version := m.nextRules(); version > 0 { // the last item, since it has no waiter
-			b = appendBatchItem(b, &batchItem{kind: itemRules, body: []byte{version}})
 		}
 		index, term, err := m.core.Propose(b)
 		if err != nil {
@@ -222,12 +223,13 @@ func (m *member) proposeGathered() {
 			}
 		} else {
 			m.borrow(index, memory)
-			p := proposed{index: index, term: term, waiters: make([]func([]byte, error), n)}
-			for i := range p.waiters {
-				p.waiters[i] = rest[i].done
+			p := proposed{index: index, term: term, waiters: make([]func([]byte, error), first+n)}
+			p.waiters[0] = func([]byte, error) {}
+			for i := range n {
+				p.waiters[first+i] = rest[i].done
 				if t := rest[i].item.timeline; t != nil {
 					t.Appended = m.host.exec.Now()
-					p.follow(i, t)
+					p.follow(first+i, t)
 				}
 			}
 			m.inflight.push(p)

@@ -275,7 +275,9 @@ func (m *member) answer(q []byte) ([]byte, error) {
 	a := &m.applyState
 	if machine, ok := a.machine.(metaMachine); ok {
 		// While a hook runs between two commands of an entry, the state contains a part of the entry after a.index.
-		return machine.QueryWith(m.meta(max(a.index, a.begun)), q)
+		meta := m.meta(max(a.index, a.begun))
+		meta.Rules = m.readableRules()
+		return machine.QueryWith(meta, q)
 	}
 	return a.machine.Query(q)
 }

@@ -37,7 +37,7 @@ func (r *roster) list(m *member, listed bool) {
 
 func (r *roster) update(m *member) {
 	info, g := m.info.Load(), m.spec.Group
-	if m.listed && (!info.Asleep || info.Failed != nil || info.Divided != "") {
+	if m.listed && (!info.Asleep || info.Failed != nil || info.Divided != "" || info.Unsaved != "") {
 		r.active[g] = m
 	} else if r.active[g] == m {
 		delete(r.active, g)

@@ -3,13 +3,14 @@ package engine
 import (
 	"fmt"
 
+	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
 // An entry of the log must do the same on all members, also while nodes are upgraded one after another. So each group has a
-// version of its rules, which is part of the replicated state. The leader raises it by an entry once the heartbeats of all
-// members' nodes have said that their programs know the newer rules, and the catalog follows them. All nodes of a fleet have a
-// member of the catalog. So until the last node is upgraded, every node can go back to the older program.
+// version of its rules, which is part of the replicated state. The leader raises it by an entry once the catalog follows the
+// newer rules. The catalog does so once the heartbeats of all nodes have said that their programs know them. So until the last node is
+// upgraded, every node can go back to the older program.
 //
 // To change what an entry does, here, in the session table or in a machine of this module:
 //
@@ -21,8 +22,8 @@ import (
 const (
 	firstRules = 1
 	// newestRules is the newest version that this program knows. Version 1 is where a group starts. Version 2 knows the
-	// entries that ask for a checksum.
-	newestRules = checksumRules
+	// entries that ask for a checksum. Version 3 knows the wide form of package codec.
+	newestRules = codec.WideRules
 )
 
 // nextRules returns the version to which the leader can raise the group's rules, 0 if there is none.
@@ -34,7 +35,11 @@ func (m *member) nextRules() uint8 {
 	known := m.host.rules
 	if !m.spec.Group.IsCatalog() {
 		if catalog := m.host.catalog(); catalog != nil {
-			known = min(known, uint8(catalog.applyState.rules.Load()))
+			// All nodes have said that they know its rules, also those that are not heard now.
+			if known = min(known, uint8(catalog.applyState.rules.Load())); known > now {
+				return known
+			}
+			return 0
 		}
 	}
 	l := &m.host.liveness
@@ -57,6 +62,18 @@ func (m *member) nextRules() uint8 {
 		return 0
 	}
 	return known
+}
+
+// readableRules returns the newest version of the rules that all nodes know. It may be ahead of the group's, and differ between members. So it
+// only chooses the form of what does not become part of the replicated state.
+func (m *member) readableRules() int {
+	rules := m.applyState.rules.Load()
+	if rules < uint32(m.host.rules) {
+		if catalog := m.host.catalog(); catalog != nil {
+			rules = max(rules, catalog.applyState.rules.Load())
+		}
+	}
+	return int(rules)
 }
 
 // catalog returns this node's member of the newest catalog, or nil.

@@ -73,6 +73,7 @@ func (m *member) takeSnapshot(done func(error)) bool {
 		a.snapshotting.Store(false)
 		a.logBytes.Store(0) // otherwise the next attempt would follow at the next entry
 		failed("a snapshot could not be captured", err)
+		m.noteUnsaved(err)
 		done(err)
 		return true
 	}
@@ -89,7 +90,12 @@ func (m *member) takeSnapshot(done func(error)) bool {
 			if _, err := w.Write(head); err != nil {
 				return err
 			}
-			return write(w)
+			out := &errorNoter{Writer: w}
+			err := write(out)
+			if out.err == nil { // else the disk is at fault, not the state
+				m.noteUnsaved(err)
+			}
+			return err
 		})
 	}
 	if inPlace { // now, before the next command changes the state
@@ -119,6 +125,35 @@ func (m *member) takeSnapshot(done func(error)) bool {
 	return true
 }
 
+// noteUnsaved publishes why the machine could not write its state, or that it could.
+func (m *member) noteUnsaved(err error) {
+	why := ""
+	if err != nil {
+		why = err.Error()
+	} else if m.info.Load().Unsaved == "" {
+		return
+	}
+	m.loop.call(func() {
+		if m.running && m.unsaved != why {
+			m.unsaved = why
+			m.publish()
+		}
+	})
+}
+
+// errorNoter remembers the last error of a writer.
+type errorNoter struct {
+	io.Writer
+	err error
+}
+
+func (w *errorNoter) Write(b []byte) (n int, err error) {
+	if n, err = w.Writer.Write(b); err != nil {
+		w.err = err
+	}
+	return n, err
+}
+
 // An inPlaceMachine can write its state without a copy, while no command changes it.
 type inPlaceMachine interface {
 	// SnapshotInPlace is like Machine.Snapshot. If inPlace is true, the state must not change until write has returned.
@@ -133,6 +168,9 @@ func (m *member) capture() (write func(io.Writer) error, inPlace bool, err error
 			err = fmt.Errorf("the machine panicked while its state was captured: %v", p)
 		}
 	}()
+	if machine, ok := m.applyState.machine.(interface{ SnapshotUnder(rules int) }); ok {
+		machine.SnapshotUnder(m.readableRules())
+	}
 	if machine, ok := m.applyState.machine.(inPlaceMachine); ok {
 		return machine.SnapshotInPlace()
 	}

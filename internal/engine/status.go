@@ -33,6 +33,8 @@ type Info struct {
 	// Divided is set on the leader if the states of the members differ and there is no majority with the same state. It says
 	// where, and which commands may be the cause.
 	Divided string
+	// Unsaved is why the machine could not write its state for the last snapshot.
+	Unsaved string
 
 	config *consensus.Configuration // nil while the member is on disk only, or being loaded
 }
@@ -112,6 +114,7 @@ func (m *member) publish() {
 	} else if id != 0 {
 		info.Leader = m.nodeOf(id)
 	}
+	info.Unsaved = m.unsaved
 	if m.audit != nil {
 		info.Divided = m.audit.divided
 	}

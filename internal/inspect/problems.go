@@ -146,6 +146,13 @@ func (in *Inspector) OwnProblems() []view.Problem {
 			out = append(out, dividedProblem(info.Name, info.Divided))
 		}
 	}
+	unsaved := in.Host.ActiveIf(func(info *engine.Info) bool { return info.Unsaved != "" && info.Role == consensus.Leader })
+	for _, info := range unsaved[:min(len(unsaved), maxProblems)] {
+		out = append(out, view.Problem{
+			Kind: "state_not_saved", Thing: info.Name, Reason: "it has no new snapshot, so its log grows and backups lack it: " + firstLine(info.Unsaved),
+			Remedy: "change the state with a command, or fix the type: a test with package grouptest finds the fault. Its log keeps all commands meanwhile",
+		})
+	}
 	for i, e := range in.Host.FailingEffects() {
 		if i == maxProblems {
 			break

@@ -32,6 +32,12 @@ var damageMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard139_",
 	},
 	{
+		Name: "embedded-methods-hide-fields", Hazard: 141, File: "internal/codec/encode.go", Level: ByTest,
+		Old: "if len(l.exported) > 0 && !e.narrow {", New: "if false {",
+		Why:      "the states of the simulator embed nothing",
+		CaughtBy: "./internal/codec -run ^TestHazard141_",
+	},
+	{
 		Name: "snapshot-that-makes-no-sense-is-no-damage", Hazard: 140, File: "internal/engine/snapshot.go", Level: ByTest,
 		Old: "} else if err != nil {\n\t\t\terr = explainByDamage(err, body)", New: "} else if false {\n\t\t\terr = explainByDamage(err, body)",
 		Why:      "a damaged snapshot of the simulator has the right bytes, and only fails its checksum",
