@@ -126,6 +126,10 @@ type Config struct {
 	// Defaults is the configuration of groups that are added through this node without one.
 	Defaults group.Config
 
+	// ScrubEvery is the time from the end of one scrub of the data folder to the next, see [Node.Scrub]. Restarts do not put it off.
+	// Default 24 hours; negative: never by itself.
+	ScrubEvery time.Duration
+
 	// Backups makes this node back up the whole fleet regularly.
 	Backups Backups
 

@@ -84,7 +84,7 @@ func (m *metrics) collectors() []prometheus.Collector {
 
 // Describe and Collect show what is read only when somebody asks.
 func (m *metrics) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.version, m.syncs, m.written, m.free, m.hosted, m.loads, m.memory, m.limit, m.backup.last, m.backup.duration, m.backup.size} {
+	for _, d := range []*prometheus.Desc{m.version, m.syncs, m.written, m.free, m.hosted, m.loads, m.memory, m.limit, m.backup.last, m.backup.duration, m.backup.size, scrubEnded, scrubDamaged} {
 		to <- d
 	}
 }
@@ -97,6 +97,7 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	m.backup.collect(m.node.backups, to)
+	collectScrub(m.node.scrubber, to)
 	s := m.node.wal.Stats()
 	to <- prometheus.MustNewConstSummary(m.syncs, s.Rounds, s.Busy.Seconds(), nil)
 	to <- prometheus.MustNewConstMetric(m.written, prometheus.CounterValue, float64(s.Bytes))

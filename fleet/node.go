@@ -32,6 +32,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/reconcile"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/scrub"
 	"github.com/raftfleet/raftfleet/internal/setback"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -68,6 +69,7 @@ type Node struct {
 	control      *control.Control
 	reconciler   *reconcile.Reconciler
 	backups      *backup.Schedule // nil if the node makes none
+	scrubber     *scrub.Scrubber
 	bootstrap    *bootstrap.Bootstrap
 	inspector    *inspect.Inspector
 	questions    question.Answers // the functions that answer each question
@@ -192,6 +194,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	}
 	n.queries.start(n)
 	n.openBackups()
+	n.openScrubber()
 	close(n.ready)
 	n.exec.Background(n.bootstrap.FollowGossip)
 	n.exec.Background(n.bootstrap.KeepAddresses)

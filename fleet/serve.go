@@ -198,6 +198,8 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 		return encode(n.bootstrap.ServeEnter())
 	case rpc.OpLogEnds:
 		return encode(n.control.LogEnds(ctx, n.boot))
+	case rpc.OpScrub:
+		return encode(n.serveScrub(body))
 	case rpc.OpReport:
 		return encode(n.inspector.Report(), nil)
 	case rpc.OpLeaders:

@@ -1,7 +1,7 @@
 // Command fleetctl inspects and changes a fleet. It uses the admin API of one node. It does not matter which one.
 //
 //	fleetctl status             the fleet, its nodes and its problems
-//	fleetctl node ls|show|drain|undrain|forget|check|wait
+//	fleetctl node ls|show|drain|undrain|forget|check|wait|scrub
 //	fleetctl group ls|show|members|add|scale|place|rm|transfer|recover
 //	fleetctl balance status|plan|moves|skew|explain|whatif|pause|resume|limits
 //	fleetctl catalog recover

@@ -95,7 +95,7 @@ func newRoot(a *app) *cobra.Command {
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{outputTable, outputJSON}, cobra.ShellCompDirectiveNoFileComp))
 	root.AddCommand(
 		newStatus(a), newTop(a), newEvents(a), newDoctor(a), newVersion(a), newCompletion(a), newCerts(a), newCall(a), newQuery(a), newWatch(a),
-		parent("node", "Inspect and change nodes", newNodeList(a), newNodeShow(a), newNodeDrain(a), newNodeUndrain(a), newNodeForget(a),
+		parent("node", "Inspect and change nodes", newNodeList(a), newNodeShow(a), newNodeDrain(a), newNodeUndrain(a), newNodeScrub(a), newNodeForget(a),
 			newNodeCheck(a), newNodeWait(a)),
 		parent("group", "Inspect and change groups", newGroupList(a), newGroupShow(a), newGroupMembers(a), newGroupAdd(a), newGroupScale(a), newGroupPlace(a), newGroupRemove(a), newGroupTransfer(a), newGroupRecover(a)),
 		newBalance(a),

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -48,6 +49,7 @@ type settings struct {
 	BackupDir           string    `toml:"backup-dir"`
 	BackupEvery         duration  `toml:"backup-every"`
 	BackupKeep          int       `toml:"backup-keep"`
+	ScrubEvery          duration  `toml:"scrub-every"`
 	Local               bool      `toml:"local"`
 	DrainTimeout        duration  `toml:"drain-timeout"`
 	LogLevel            logLevel  `toml:"log-level"`
@@ -59,7 +61,7 @@ type settings struct {
 func defaultSettings() settings {
 	return settings{
 		Zone: "default", Gossip: "127.0.0.1:7946", Listen: "127.0.0.1:7947", Admin: admin.DefaultAddr, Weight: 1,
-		BackupEvery: duration(time.Hour), BackupKeep: 24,
+		BackupEvery: duration(time.Hour), BackupKeep: 24, ScrubEvery: duration(24 * time.Hour),
 		PurgeAfter: duration(10 * time.Minute), DrainTimeout: duration(30 * time.Second),
 		LogLevel: logLevel(slog.LevelInfo), LogFormat: "console",
 	}
@@ -96,6 +98,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.StringVar(&s.BackupDir, "backup-dir", s.BackupDir, "back up the whole fleet regularly into this folder; two or three nodes should do so")
 	f.Var(&s.BackupEvery, "backup-every", "time between two backups")
 	f.IntVar(&s.BackupKeep, "backup-keep", s.BackupKeep, "how many backups of this node to keep")
+	f.Var(&s.ScrubEvery, "scrub-every", "time between two reads of all data of this node, to find damage; 0s: never")
 	f.BoolVar(&s.Local, "local", s.Local, "short timeouts, for nodes on one machine")
 	f.Var(&s.DrainTimeout, "drain-timeout", "how long a node that stops may wait until its members have moved; 0s: they stay")
 	f.Var(&s.LogLevel, "log-level", "debug, info, warn or error")
@@ -201,8 +204,9 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		DataDir: s.Data, InMemory: s.InMemory, Restored: s.Restored, Name: s.Name, Types: builtin.Types(), Join: s.Join,
 		Gossip: s.Gossip, Listen: s.Listen, AdvertiseGossip: s.AdvertiseGossip, AdvertiseListen: s.AdvertiseListen,
 		SharedCertificate: s.TLSShared, Insecure: s.Insecure, Admin: s.Admin, Weight: s.Weight, Labels: s.Label, MemberMemory: int64(s.MemberMemory), PurgeAfter: time.Duration(s.PurgeAfter), StabilizationWindow: time.Duration(s.StabilizationWindow),
-		Backups: fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep},
-		Local:   s.Local, Logger: log,
+		Backups:    fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep},
+		ScrubEvery: cmp.Or(time.Duration(s.ScrubEvery), -1),
+		Local:      s.Local, Logger: log,
 	}
 	switch {
 	case s.Data == "" && !s.InMemory:

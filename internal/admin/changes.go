@@ -64,6 +64,7 @@ type (
 const (
 	routeDrain          = "POST /v1/nodes/{node}/drain"
 	routeUndrain        = "POST /v1/nodes/{node}/undrain"
+	routeScrub          = "POST /v1/nodes/{node}/scrub"
 	routeForget         = "POST /v1/nodes/{node}/forget"
 	routeAddGroup       = "POST /v1/groups/{name}"
 	routeAddGroups      = "POST /v1/groups"
@@ -84,6 +85,7 @@ func (s *Server) changes() map[string]endpoint {
 	return map[string]endpoint{
 		routeDrain:   change(s, nil, func(ctx context.Context, node string, _ nothingBody) error { return n.Drain(ctx, node) }),
 		routeUndrain: change(s, nil, func(ctx context.Context, node string, _ nothingBody) error { return n.Undrain(ctx, node) }),
+		routeScrub:   change(s, nil, func(ctx context.Context, node string, _ nothingBody) error { return n.Scrub(ctx, node) }),
 		routeForget:  change(s, nil, func(ctx context.Context, node string, b forgetBody) error { return n.Forget(ctx, node, b.Force) }),
 		routeAddGroup: change(s, checkAdd, func(ctx context.Context, name string, b addBody) error {
 			return n.AddGroup(ctx, name, b.Type, b.Replicas, b.Restore, b.Placement)

@@ -30,6 +30,11 @@ func (c *Client) Undrain(ctx context.Context, node string) error {
 	return c.change(ctx, routeUndrain, node, nil, nothingBody{})
 }
 
+// Scrub starts a scrub. question.ScrubProgress returns its progress.
+func (c *Client) Scrub(ctx context.Context, node string) error {
+	return c.change(ctx, routeScrub, node, nil, nothingBody{})
+}
+
 // Forget declares that a node will not return.
 func (c *Client) Forget(ctx context.Context, node string, force bool) error {
 	return c.change(ctx, routeForget, node, nil, forgetBody{force})

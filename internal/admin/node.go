@@ -27,6 +27,8 @@ type Node interface {
 	Drain(ctx context.Context, node string) error
 	// Undrain makes a draining or drained node active again.
 	Undrain(ctx context.Context, node string) error
+	// Scrub starts a scrub of a node, and returns at once.
+	Scrub(ctx context.Context, node string) error
 	// Forget declares that a node will not return. Without force, it refuses
 	// this for a node that is alive or has members.
 	Forget(ctx context.Context, node string, force bool) error

@@ -51,8 +51,10 @@ var descriptions = []description{
 	asks(question.NodeDetail, "a node with its problems, and those of its members that are not ready"),
 	asks(question.Check, "which groups would lose their quorum without a node"),
 	asks(question.DrainProgress, "the progress of a drain"),
+	asks(question.ScrubProgress, "the progress of a scrub, or what the last one found"),
 	changes[nothingBody](routeDrain, "start to move everything away from a node"),
 	changes[nothingBody](routeUndrain, "use a drained node again"),
+	changes[nothingBody](routeScrub, "start to read all data of a node, to find damage"),
 	changes[forgetBody](routeForget, "remove a node that will not return"),
 	asks(question.GossipMembers, "the nodes that the gossip of this node knows"),
 

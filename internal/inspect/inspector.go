@@ -81,6 +81,7 @@ func (in *Inspector) Questions() question.Answers {
 	fromCatalog(in, a, question.NodeDetail, in.nodeDetail)
 	fromCatalog(in, a, question.Check, in.check)
 	fromCatalog(in, a, question.DrainProgress, in.drainProgress)
+	fromCatalog(in, a, question.ScrubProgress, in.scrubProgress)
 	fromCatalog(in, a, question.ListGroups, in.listGroups)
 	fromCatalog(in, a, question.GroupStatus, in.groupStatus)
 	fromCatalog(in, a, question.Explain, oneByOne(in, in.explain))

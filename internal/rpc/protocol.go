@@ -57,6 +57,7 @@ const (
 	OpBusiest                             // inspect.Busiest: the groups led there with the most load
 	OpHistory                             // inspect.History: what happened there
 	OpRecoverCatalog                      // control.CatalogRecoverRequest
+	OpScrub                               // whether to start a scrub: how far it is
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -206,6 +206,9 @@ func (n *Node) Undrain(ctx context.Context, node string) error {
 	return n.setState(ctx, "Undrain", node, "active")
 }
 
+// Scrub implements admin.Node.
+func (n *Node) Scrub(ctx context.Context, node string) error { return n.begin(ctx, "Scrub", node) }
+
 // Forget implements admin.Node.
 func (n *Node) Forget(ctx context.Context, node string, force bool) error {
 	if err := n.begin(ctx, "Forget", node, force); err != nil {

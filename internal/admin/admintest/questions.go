@@ -31,6 +31,14 @@ func (n *Node) Questions() question.Answers {
 		}
 		return view.NodeDetail{Node: n.Fleet.Nodes[i], Late: len(n.NotReady), NotReady: n.NotReady}, nil
 	})
+	answer(n, a, "ScrubProgress", question.ScrubProgress, func(about question.About) (view.Scrub, error) {
+		i, err := n.node(about.Node)
+		if err != nil {
+			return view.Scrub{}, err
+		}
+		members := n.Fleet.Nodes[i].Members + 1 // with that of the catalog
+		return view.Scrub{Members: members, Checked: members}, nil
+	})
 	answer(n, a, "Check", question.Check, func(about question.About) (view.NodeCheck, error) {
 		i, err := n.node(about.Node)
 		if err != nil {

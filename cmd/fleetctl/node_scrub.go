@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
+)
+
+func newNodeScrub(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "scrub NODE",
+		Short: "Read all data of a node to find damage; the exit code is 5 if there was any",
+		Long: "scrub makes a node read all that its members have on disk, as it does once a day. It wakes no intact group.\n" +
+			"Damaged members are repaired by themselves. If you interrupt the command, the scrub continues.",
+		Args:              arguments("NODE"),
+		ValidArgsFunction: a.completeNodes,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, node := cmd.Context(), args[0]
+			if err := a.request(ctx, func(ctx context.Context, c *admin.Client) error { return c.Scrub(ctx, node) }); err != nil {
+				return err
+			}
+			s, err := a.awaitScrub(ctx, node)
+			if err != nil {
+				return err
+			}
+			if a.json() {
+				err = a.printJSON(s)
+			} else {
+				err = a.say(nil, "node %s: read %s, %d damaged, %d unreadable", node, plural(s.Checked, "member"), s.Damaged, s.Unreadable)
+			}
+			if err == nil && s.Damaged+s.Unreadable > 0 {
+				err = failure(fmt.Sprintf("the data of %s on node %s is not intact", plural(s.Damaged+s.Unreadable, "member"), node),
+					"check the node's disk and log; fleetctl doctor names members that are not repaired yet", admin.KindUnhealthy)
+			}
+			return err
+		},
+	}
+}
+
+func (a *app) awaitScrub(ctx context.Context, node string) (s view.Scrub, err error) {
+	failed := 0
+	err = a.wait(ctx, 0, func() (bool, error) {
+		s, err = ask(ctx, a, question.ScrubProgress, question.About{Node: node})
+		if failed = counted(failed, err != nil); err != nil {
+			if isTemporary(err) && failed < failedChecks {
+				err = nil
+			}
+			return false, err
+		}
+		a.progress(fmt.Sprintf("scrubbing node %s: %d of %d members, %d damaged", node, s.Checked, s.Members, s.Damaged))
+		return !s.Running, nil
+	}, nil)
+	if err == nil && s.Members == 0 { // each node has a member of the catalog
+		err = failure(fmt.Sprintf("node %s has restarted during the scrub, or has no members", node), "run fleetctl node scrub "+quote.Operand(node)+" again", admin.KindUnavailable)
+	}
+	return s, err
+}
