@@ -43,10 +43,21 @@ func TestACommandThatReadsTheClockIsFound(t *testing.T) {
 	if err := f.Node(0).AddConsensusGroup(t.Context(), "g", 3, watches); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := wind.Call(t.Context(), f.Node(0), "g"); err != nil {
-		t.Fatal(err)
-	}
+	done, stopped := make(chan struct{}), make(chan struct{})
+	go func() { // checksums that are lost, as in an election, are only asked for again after another command
+		defer close(stopped)
+		for {
+			_, _ = wind.Call(t.Context(), f.Node(0), "g")
+			select {
+			case <-done:
+				return
+			case <-time.After(15 * time.Second):
+			}
+		}
+	}()
 	p := awaitProblem(t, f.Node(1), "members_differ")
+	close(done)
+	<-stopped
 	if p.Thing != "g" || !strings.Contains(p.Reason, `type "watch", index `) || !strings.Contains(p.Reason, "these commands ran: wind") || !strings.Contains(p.Remedy, "group add --restore g") {
 		t.Errorf("%+v", p)
 	}

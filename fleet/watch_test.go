@@ -165,8 +165,9 @@ func TestAWatchSurvivesARestartOfTheNodeThatServesIt(t *testing.T) {
 }
 
 // All watchers of a query share its answers. Package engine tests that it is computed once for each change.
+//
+// It runs alone: on a busy machine, its goroutines would keep the nodes of other tests from answering each other.
 func TestManyWatchersOfOneNode(t *testing.T) {
-	t.Parallel()
 	var queries atomic.Int64
 	type page struct{ Lines []string }
 	pages := group.Define("page", func() *page { return new(page) })
