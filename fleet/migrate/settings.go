@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -10,27 +9,25 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/migrate/internal/release1"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/planner"
+	"github.com/raftfleet/raftfleet/internal/question"
 )
-
-// renamedLimits has today's names of the limits of balancing that had others in release 1.
-var renamedLimits = map[string]string{
-	"settle": "stabilization_window", "settle_most": "stabilization_max", "brake_percent": "safety_hold_percent", "rest": "cooldown",
-	"epsilon_percent": "tolerance_percent", "most_per_zone": "max_per_zone",
-}
 
 // limits returns the limits that operators have set, and notes the settings that a backup cannot have.
 func (m *migration) limits() map[string]string {
 	limits := make(map[string]string)
-	for _, key := range slices.Sorted(maps.Keys(m.old.Settings)) {
-		name, value := strings.TrimPrefix(key, "limit."), m.old.Settings[key]
-		name = cmp.Or(renamedLimits[name], name)
-		if key == "pause" {
+	for key, value := range m.old.Settings {
+		limits[strings.TrimPrefix(key, "limit.")] = value
+	}
+	limits = question.RenameLimits(limits)
+	for _, name := range slices.Sorted(maps.Keys(limits)) {
+		if name == "pause" {
 			m.note("balancing was paused: it is not in the restored fleet")
-		} else if _, _, err := planner.Setting(name, value); err != nil {
-			m.note("the setting %q is left out: %v", key, err)
+		} else if _, _, err := planner.Setting(name, limits[name]); err != nil {
+			m.note("the setting %q is left out: %v", name, err)
 		} else {
-			limits[name] = value
+			continue
 		}
+		delete(limits, name)
 	}
 	return limits
 }
