@@ -1,6 +1,6 @@
 package mutants
 
-// backupMutants are bugs of backups and restores. The simulator makes none: what they read and add is tested there by itself.
+// backupMutants are bugs of backups and restores. The simulator makes backups and reads them, but restores no fleet.
 var backupMutants = []Mutant{
 	{
 		Name: "restored-fleet-gives-identifiers-again", Hazard: 63, File: "internal/catalog/command_skip.go", Level: ByTest,
@@ -11,17 +11,17 @@ var backupMutants = []Mutant{
 	{
 		Name: "member-that-is-behind-says-that-nothing-changed", Hazard: 63, File: "internal/control/backup.go", Level: ByTest,
 		Old: "last = max(last, end.Last)", New: "last = end.Last",
-		Why:      "a simulated fleet makes no backups",
+		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/control -run ^TestHazard63_EachMemberSaysWhatItHas$",
 	},
 	{
 		Name: "former-members-say-that-nothing-changed", Hazard: 63, File: "internal/control/backup.go", Level: ByTest,
 		Old: "if end.Config > g.ConfiguredIndex {", New: "if false {",
-		Why:      "a simulated fleet makes no backups",
+		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/control -run ^TestHazard63_EachMemberSaysWhatItHas$",
 	},
 	{
-		Name: "restored-group-opens-before-the-others", Hazard: 63, File: "internal/control/phase.go", Level: ByTest,
+		Name: "restored-group-opens-too-early", Hazard: 63, File: "internal/control/phase.go", Level: ByTest,
 		Old: "c.Restores().Close(g) {", New: "false && c.Restores().Close(g) {",
 		Why:      "a simulated fleet is never restored from a backup",
 		CaughtBy: "./fleet -run ^TestHazard63_NothingActsUntilARestoreIsComplete$",
@@ -59,49 +59,49 @@ var backupMutants = []Mutant{
 	{
 		Name: "rotation-removes-the-backups-of-a-lost-fleet", Hazard: 63, File: "internal/backup/schedule.go", Level: ByTest,
 		Old: "return s.historyOf(name) != present", New: "return false && s.historyOf(name) != present",
-		Why:      "a simulated fleet makes no backups",
+		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/backup -run ^TestHazard63_AScheduleKeepsTheBackupsOfALostFleet$",
 	},
 	{
 		Name: "index-is-trusted-after-a-restart", Hazard: 63, File: "internal/control/backup.go", Level: ByTest,
 		Old: "if processes[node] == boot {", New: "if boot != 0 {",
-		Why:      "a simulated fleet makes no backups",
+		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./fleet -run ^TestHazard63_ABackupSinceTheFolderWentBack$",
 	},
 	{
 		Name: "other-state-at-the-same-index-is-left-out", Hazard: 63, File: "internal/backup/create.go", Level: ByTest,
 		Old: "err == nil && sumOf(sum) == before.Sum", New: "err == nil",
-		Why:      "a simulated fleet makes no backups",
+		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/backup -run ^TestHazard63_StatesAreComparedWithTheBase$",
 	},
 	{
 		Name: "minority-says-that-nothing-changed", Hazard: 63, File: "internal/control/backup.go", Level: ByTest,
 		Old: "if 2*answers <= len(g.Configured()) {", New: "if answers == 0 {",
-		Why:      "a simulated fleet makes no backups",
+		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/control -run ^TestHazard63_EachMemberSaysWhatItHas$",
 	},
 	{
 		Name: "new-member-answers-for-the-one-that-it-replaces", Hazard: 63, File: "internal/control/backup.go", Level: ByTest,
 		Old: "has && (end.Member == 0 || end.Member == m.ID)", New: "has",
-		Why:      "a simulated fleet makes no backups",
+		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/control -run ^TestHazard63_EachMemberSaysWhatItHas$",
 	},
 	{
 		Name: "replaced-group-counts-as-gone", Hazard: 63, File: "internal/control/backup_states.go", Level: ByTest,
 		Old: "ok && next.Loaded &&", New: "ok && false &&",
-		Why:      "a simulated fleet makes no backups",
+		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./fleet -run ^TestHazard63_ABackupFollowsGroupsThatAreReplaced$",
 	},
 	{
 		Name: "backup-reads-only-the-copy-of-one-node", Hazard: 63, File: "internal/control/backup_states.go", Level: ByTest,
 		Old: "return s.Peers.Hears(node) &&", New: "return node == s.ID &&",
-		Why:      "a simulated fleet makes no backups",
+		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./fleet -run ^TestHazard63_ABackupNeedsOneGoodCopyAndAMajority$",
 	},
 	{
 		Name: "backup-needs-room-for-a-snapshot", Hazard: 63, File: "internal/engine/state.go", Level: ByTest,
 		Old: "failed != nil {\n\t\t\treturn h.openMemory(ctx, m)", New: "failed != nil {\n\t\t\terr = failed",
-		Why:      "a simulated fleet makes no backups",
+		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/engine -run ^TestHazard63_AStateIsReadWithoutFreeSpace$",
 	},
 	{
@@ -109,5 +109,10 @@ var backupMutants = []Mutant{
 		Old: "cmp.Or(cmp.Compare(end.DurableTerm, term), cmp.Compare(end.Durable, last))", New: "cmp.Or(cmp.Compare(end.Durable, last), cmp.Compare(end.DurableTerm, term))",
 		Why:      "a simulated fleet makes no backups on full disks",
 		CaughtBy: "./internal/control -run ^TestHazard63_AGroupOnFullDisksIsReadFromItsNewestLog$",
+	},
+	{
+		Name: "backup-leaves-out-a-changed-group", Hazard: 63, File: "internal/backup/create.go", Level: ByFleets,
+		Old: "g.Index != 0 && g.Index == e.Index {", New: "g.Index >= e.Index {\n\t\t\tg.Index = e.Index",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard63_BackupsDuringFaultsAreWhole$",
 	},
 }

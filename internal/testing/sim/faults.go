@@ -53,6 +53,7 @@ const (
 	Copy      // somebody starts a copy of a node's folder, fresh or old
 	SetBack   // the database or the log of a node is put back from an older copy
 	Rot       // a snapshot is damaged
+	Backup    // somebody makes a backup, mostly since the last one
 	endOfFaults
 )
 
@@ -60,7 +61,7 @@ var faultNames = [...]string{
 	"drop", "delay", "reorder", "duplicate", "partition", "oneway", "drift", "jump", "pause", "crash", "power",
 	"flip", "failing", "full", "stall", "wipe", "change", "transfer", "compact", "sleep", "recreate", "expire",
 	"lease", "burst", "huge", "lie", "stop", "leave", "drain", "forget", "archive", "configure", "look", "balance", "cut",
-	"move", "hang", "copy", "setback", "rot",
+	"move", "hang", "copy", "setback", "rot", "backup",
 }
 
 // AllFaults is every kind.

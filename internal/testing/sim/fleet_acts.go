@@ -30,6 +30,7 @@ var fleetActs = map[Faults]func(*world){
 		})
 	},
 	Configure: func(w *world) { w.fleet.configure() },
+	Backup:    func(w *world) { w.fleet.backUp() },
 	Look:      func(w *world) { w.fleet.look() },
 	Copy:      func(w *world) { w.fleet.copyFolder() },
 	Balance:   func(w *world) { w.fleet.balance() },

@@ -22,6 +22,7 @@ type fleetRun struct {
 	added   int64 // when that ended last
 	lost    int64 // when a disk was lost or damaged last
 
+	backups   []byte // the newest one, and those that it is based on
 	balancing balancing
 	watchers  []*watcher
 	rooms     *rooms // nil in most runs

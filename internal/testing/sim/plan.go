@@ -103,6 +103,10 @@ func NewPlan(level Level, seed uint64, allowed Faults, broken Broken) Plan {
 		}
 	}
 	p.Faults &= allowed & level.Faults()
+	// Backups must be asked for by name. On full disks they would apply entries that are not committed, and a history has no room for those.
+	if allowed == AllFaults || p.Faults&Full != 0 {
+		p.Faults &^= Backup
+	}
 	switch {
 	case broken == WildClocks:
 		p.Faults |= Lease | Drift

@@ -41,6 +41,7 @@ const (
 	OneFleet     Invariant = "there is one fleet"
 	Limited      Invariant = "moves keep to what operators asked for"
 	OneCatalog   Invariant = "there is one catalog"
+	Whole        Invariant = "a backup has what was acknowledged before it"
 	Replays      Invariant = "a plan gives one run"
 )
 

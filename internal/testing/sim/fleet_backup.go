@@ -1,0 +1,101 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	fleetview "github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/backup"
+	"github.com/raftfleet/raftfleet/internal/ident"
+)
+
+// owed is what a backup must have of a group: what clients knew when it began.
+type owed struct {
+	name    *name
+	group   ident.GroupID
+	history *history
+	floor   uint64
+}
+
+// backUp makes a backup, mostly one that is based on the last, and reads it as a restore does.
+func (f *fleetRun) backUp() {
+	m := f.anyServing()
+	if m == nil {
+		return
+	}
+	var o fleetview.BackupOptions
+	var bases []byte
+	if f.backups != nil && f.chance(75) {
+		bases = f.backups
+		o.Since = bytes.NewReader(bases)
+	}
+	var all []owed
+	for _, n := range f.names {
+		if n.group != 0 && n.history != nil {
+			all = append(all, owed{n, n.group, n.history, n.history.floor})
+		}
+	}
+	f.act(m, func(ctx context.Context, api *fleet.Node) {
+		var file bytes.Buffer
+		made, err := api.Backup(ctx, &file, o)
+		f.logf("backup through node %d: %d groups, %d unchanged, missing %v: %v", m.node.id, made.Groups, made.Unchanged, made.Missing, err)
+		if err != nil {
+			return
+		}
+		f.backups = append(file.Bytes(), bases...)
+		f.result.Counts["backups"]++
+		f.result.Counts["unchanged in backups"] += int64(made.Unchanged)
+		f.checkBackup(&made, all)
+	}, func() {})
+}
+
+// checkBackup checks that the newest backup has each group that outlasted it, unless it says that the group is missing.
+func (f *fleetRun) checkBackup(made *fleetview.Backup, all []owed) {
+	states, err := statesIn(f.backups)
+	if err != nil {
+		f.violate(Whole, "backup %s cannot be read: %v", made.ID, err)
+		return
+	}
+	for _, o := range all {
+		if o.name.group != o.group || slices.ContainsFunc(made.Missing, func(m fleetview.MissingGroup) bool { return m.Group == o.name.text }) {
+			continue
+		}
+		f.result.Checked++
+		state, has := states[o.group]
+		h, count, _, ok := f.decode(state[max(0, len(state)-stateBytes):])
+		switch {
+		case !has:
+			f.violate(Whole, "backup %s lacks group %s without a word", made.ID, o.name.text)
+		case !ok || h != o.history:
+			f.violate(Whole, "backup %s has a state that group %s never had", made.ID, o.name.text)
+		case count < o.floor:
+			f.violate(Whole, "backup %s has %d commands of group %s, and %d were known before it began", made.ID, count, o.name.text, o.floor)
+		}
+	}
+}
+
+// statesIn reads a backup, which is followed by those that it is based on.
+func statesIn(files []byte) (map[ident.GroupID][]byte, error) {
+	chain, err := backup.NewChain(bytes.NewReader(files))
+	states := make(map[ident.GroupID][]byte)
+	for err == nil {
+		var g *backup.Group
+		if g, err = chain.Next(); err != nil {
+			break
+		}
+		var state []byte
+		if state, err = io.ReadAll(chain); err == nil {
+			states[g.ID] = state
+		} else if errors.Is(err, backup.ErrVoid) {
+			err = nil
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return states, err
+}
