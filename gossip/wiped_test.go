@@ -10,7 +10,7 @@ import (
 )
 
 // The first node of a fleet has no join address. It loses its data and restarts before anybody misses it.
-func TestHazard39_AFreshNodeJoinsThoseThatProbeItsAddress(t *testing.T) {
+func TestHazard154_AFreshNodeJoinsThoseThatProbeItsAddress(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	c := w.config(1)

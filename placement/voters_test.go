@@ -36,7 +36,7 @@ func TestCatalogVotersStay(t *testing.T) {
 }
 
 // A node that loses its folder again and again leaves suspect nodes behind.
-func TestHazard66_NodesThatAreNotHeardAddNoVoters(t *testing.T) {
+func TestHazard151_NodesThatAreNotHeardAddNoVoters(t *testing.T) {
 	current := []ident.NodeID{1, 2, 3}
 	if got := CatalogVoters(setState(fleetOf(5), 1, Suspect), current); !slices.Equal(got, current) {
 		t.Errorf("four nodes are active and a voter is suspect: %v", got)

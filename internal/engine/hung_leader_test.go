@@ -73,8 +73,8 @@ func TestHazard137_AHungNodeLosesItsSleepingGroups(t *testing.T) {
 	})
 }
 
-// Hazard 137: a node whose disk hangs refuses the calls of its sleeping groups at once, so that the callers ask other members.
-func TestHazard137_AHungNodeRefusesCallsOfSleepingGroups(t *testing.T) {
+// Hazard 155: a node whose disk hangs refuses the calls of its sleeping groups at once, so that the callers ask other members.
+func TestHazard155_AHungNodeRefusesCallsOfSleepingGroups(t *testing.T) {
 	t.Parallel()
 	loaded := drowsy()
 	loaded.UnloadAfter = -1

@@ -103,7 +103,7 @@ func TestGroupsThatLoseTheirQuorumOnTheMoveTakeNoPlace(t *testing.T) {
 }
 
 // A group was told to shrink before gossip missed a node that it keeps. It keeps another one instead.
-func TestHazard66_AGroupThatShrinksKeepsMembersThatAreHeard(t *testing.T) {
+func TestHazard150_AGroupThatShrinksKeepsMembersThatAreHeard(t *testing.T) {
 	f := newFleet(t, 3, 3, 0)
 	f.apply(&catalog.AddGroup{Name: "g", Type: "t", Replicas: 2, Members: []ident.NodeID{1, 2, 3}, Preferred: 1})
 	f.settle()
@@ -122,7 +122,7 @@ func TestHazard66_AGroupThatShrinksKeepsMembersThatAreHeard(t *testing.T) {
 }
 
 // Nodes that are gone and have no members neither start the safety hold nor stay in the list for good.
-func TestHazard47_NodesWithoutMembersHoldNoRepair(t *testing.T) {
+func TestHazard152_NodesWithoutMembersHoldNoRepair(t *testing.T) {
 	f := newFleet(t, 4, 3, 8)
 	f.finish()
 	f.join(5, "short-lived")
@@ -138,7 +138,7 @@ func TestHazard47_NodesWithoutMembersHoldNoRepair(t *testing.T) {
 }
 
 // The member of a forgotten node leaves although no node can take it, so it does not count for the quorum. The group grows when it can.
-func TestHazard66_TheMembersOfAForgottenNodeLeave(t *testing.T) {
+func TestHazard153_TheMembersOfAForgottenNodeLeave(t *testing.T) {
 	for _, size := range []int{3, 4, 5} {
 		f := newFleet(t, size, 3, 0)
 		all := []ident.NodeID{1, 2, 3, 4, 5}[:size]

@@ -30,7 +30,7 @@ func TestAChangeOfMembersNamesNodes(t *testing.T) {
 }
 
 // All members were heard lately, but only some have stored the entry of the roll call. Member 1 leads, 1 to 3 vote, 4 and 5 learn.
-func TestHazard66_AChangeOfVotersWaitsForTheNewMajority(t *testing.T) {
+func TestHazard150_AChangeOfVotersWaitsForTheNewMajority(t *testing.T) {
 	type list = []consensus.MemberID
 	for _, c := range []struct {
 		name           string

@@ -8,7 +8,7 @@ import (
 )
 
 // Groups get fewer members right after one of their nodes died. None of them comes to need that node.
-func TestHazard66_GroupsShrinkAfterADeath(t *testing.T) {
+func TestHazard150_GroupsShrinkAfterADeath(t *testing.T) {
 	seeds := uint64(4)
 	if integration.Enabled() {
 		seeds = 8
