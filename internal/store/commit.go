@@ -33,6 +33,8 @@ type committer struct {
 	db     *bbolt.DB
 	stamps *stamps
 
+	writing sync.Mutex // held during a transaction, see alone
+
 	mu       sync.Mutex
 	queue    []*change
 	urgent   bool  // the queue has a change that cannot wait
@@ -90,6 +92,19 @@ func (c *committer) submit(bytes int, patient bool, apply func(*bbolt.Tx) error)
 	return ch.err
 }
 
+// alone runs f between two transactions, unless the committer has failed or is closed.
+func (c *committer) alone(f func() error) error {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	c.mu.Lock()
+	err := c.unusable()
+	c.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return f()
+}
+
 func (c *committer) unusable() error {
 	if c.closed {
 		return ErrClosed
@@ -121,6 +136,7 @@ func (c *committer) close() bool {
 	c.mu.Unlock()
 	c.signal()
 	<-c.done
+	_ = c.alone(nil) // waits for one that runs
 	return !c.panicked
 }
 
@@ -143,7 +159,9 @@ func (c *committer) run() {
 				}
 				break
 			}
+			c.writing.Lock()
 			c.commit(batch)
+			c.writing.Unlock()
 			last = time.Now()
 			for _, ch := range batch {
 				close(ch.ready)

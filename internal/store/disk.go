@@ -37,6 +37,9 @@ type disk struct {
 	log  *slog.Logger
 	lock *lockFile
 	db   *bbolt.DB
+	dbMu sync.RWMutex // held to read from db, and to replace it
+
+	shrinker shrinker
 
 	commits *committer
 	stamps
@@ -172,6 +175,7 @@ func (d *disk) DeleteMember(k Key) error {
 		return fmt.Errorf("store: delete %s: %w", k, err)
 	}
 	d.removeBody(&old)
+	d.shrinkLater()
 	return nil
 }
 
@@ -228,6 +232,7 @@ func (d *disk) SaveCheckpoint(b []byte) error {
 func (d *disk) Close() error {
 	d.closeOnce.Do(func() {
 		sound := d.commits.close()
+		d.shrinker.stop()
 		if sound {
 			d.closeErr = d.db.Close()
 		}
@@ -270,6 +275,8 @@ func (d *disk) get(bucket, key []byte) (value []byte, err error) {
 // view runs a read transaction. It must be short, because bbolt cannot reuse pages
 // meanwhile.
 func (d *disk) view(fn func(*bbolt.Tx) error) (err error) {
+	d.dbMu.RLock()
+	defer d.dbMu.RUnlock()
 	return guard(func() error { return translate(d.db.View(fn)) })
 }
 

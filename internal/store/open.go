@@ -21,7 +21,7 @@ import (
 const (
 	lockName      = "LOCK"
 	databaseName  = "node.db"
-	newDatabase   = "node.db.new" // node.db while it is created
+	newDatabase   = "node.db.new" // node.db while it is created or copied
 	walName       = "wal"
 	snapshotsName = "snapshots"
 )
@@ -109,7 +109,7 @@ func (d *disk) load(name string) error {
 	}
 	d.identity.Store(&id)
 	err = guard(func() (err error) {
-		d.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: databaseWait, FreelistType: bbolt.FreelistMapType, NoStatistics: true})
+		d.db, err = bbolt.Open(path, 0o600, databaseOptions())
 		return err
 	})
 	if err != nil {
@@ -134,6 +134,7 @@ func (d *disk) load(name string) error {
 		}
 		d.log.Info("the node was renamed", "node", id.Node, "was", id.Name, "name", name)
 	}
+	d.shrinkLater()
 	return nil
 }
 
