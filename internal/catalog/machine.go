@@ -14,6 +14,8 @@ import (
 // Machine is the catalog's state. Apply, AppliedUpTo and Restore must be called one at a time,
 // in the order of the log. The other methods may be called at any time.
 type Machine struct {
+	restores atomic.Pointer[decodedRestores] // a cache, see Restores
+
 	mu sync.RWMutex
 	tables
 	ring    ring
@@ -34,7 +36,6 @@ type tables struct {
 	ended      *btree.BTreeG[*Ended]      // by time
 	unused     *btree.BTreeG[unusedGroup] // by name
 	settings   map[string]string          // replaced, never changed
-	restores   atomic.Pointer[decodedRestores]
 	nextGroup  uint64
 	nextMember uint64 // of the catalog's own group
 	origin     origin // zero in the first catalog of the fleet
