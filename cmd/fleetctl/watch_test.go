@@ -54,7 +54,8 @@ func TestAWatchSurvivesARestartOfItsNode(t *testing.T) {
 	out.await(t, "7\n", 1)
 	stop()
 	shutdown(second)
-	if got := out.text.String(); got != "0\n7\n" || strings.Count(errs.text.String(), "lost") != 1 {
+	// It may connect again while the first server shuts down, and lose that connection too. Attempts that fail are not printed.
+	if got, said := out.text.String(), errs.text.String(); got != "0\n7\n" || strings.Count(said, "\n") != strings.Count(said, "lost")+1 {
 		t.Errorf("it prints %q, and %q", got, errs.text.String())
 	}
 

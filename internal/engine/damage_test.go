@@ -130,11 +130,9 @@ func TestHazard140_ALeaderWritesADamagedSnapshotAgain(t *testing.T) {
 			logged, _ := h.wal.Load(m.walKey())
 			return logged.Base >= applied
 		})
-		c.eventually("no snapshot is under way", func() bool {
-			idle := make(chan bool)
-			m.enqueueTask(applyTask{do: func() { idle <- len(m.applyState.wanted) == 0 && !m.applyState.snapshotting.Load() }})
-			return <-idle
-		})
+		c.stop(ident.NodeID(id)) // so that it has no entries in memory either
+		c.start(ident.NodeID(id))
+		c.eventually("the snapshot is restored", func() bool { return c.local(ident.NodeID(id), g1) == 7 })
 		stores[id].rotten.Store(true)
 	}
 	c.start(3)

@@ -207,8 +207,9 @@ func (m *member) proposeGathered() {
 		}
 		b, memory := m.host.newEntry(size)
 		b = appendBatchHeader(b, now)
-		first := 0                                 // the position of the first command
-		if version := m.nextRules(); version > 0 { // ahead of the commands, which may need the new rules
+		first := 0 // the position of the first command
+		// New rules come ahead of the commands, which may need them. But the end of an unused group counts only as the first item.
+		if version := m.nextRules(); version > 0 && rest[0].item.kind != itemEndUnused {
 			b, first = appendBatchItem(b, &batchItem{kind: itemRules, body: []byte{version}}), 1
 		}
 		for i := range rest[:n] {

@@ -22,11 +22,11 @@ var nextRelease = map[string][]string{
 		"return h, errors.Join(err, writeErr)\n	}\n	return h, conn",
 		"return h, errors.Join(err, writeErr)\n	}\n	if w.protocol == 3 {\n		if _, err := conn.Read(make([]byte, 1)); err != nil {\n			return h, err\n		}\n	}\n	return h, conn",
 	},
-	"internal/engine/rules.go": {"newestRules = checksumRules", "newestRules = checksumRules + 1"},
+	"internal/engine/rules.go": {"newestRules = codec.WideRules", "newestRules = codec.WideRules + 1"},
 	"internal/builtin/counter.go": {
 		"struct{ Value int64 }", "struct{ Value, Again int64 }",
 		`Add = group.Command(Counters, "add", func(c *Counter,`, `Add = group.CommandWithMeta(Counters, "add", func(m group.Meta, c *Counter,`,
-		"	c.Value += n\n", "	c.Value += n\n	if m.Rules == 3 {\n		c.Again = c.Value\n	}\n",
+		"	c.Value += n\n", "	c.Value += n\n	if m.Rules == 4 {\n		c.Again = c.Value\n	}\n",
 		"func(c *Counter) (int64, error) {\n	return c.Value, nil\n})",
 		`func(c *Counter) (int64, error) {
 	if c.Again != 0 && c.Again != c.Value {
@@ -103,7 +103,7 @@ func TestHazard67_AnUpgradeCanBeTakenBack(t *testing.T) {
 		run(n, release)
 	}
 	for _, g := range f.Groups() {
-		if now := rules(g); now != "2" {
+		if now := rules(g); now != "3" {
 			t.Errorf("group %s follows rules %s, which node %s does not know", g, now, nodes[3].Name)
 		}
 	}
@@ -111,7 +111,7 @@ func TestHazard67_AnUpgradeCanBeTakenBack(t *testing.T) {
 	run(nodes[1], release)
 	run(nodes[3], release)
 	for _, g := range f.Groups() {
-		for rules(g) != "3" { // they rise with the next commands
+		for rules(g) != "4" { // they rise with the next commands
 			progress(t, ctx, l)
 		}
 	}
