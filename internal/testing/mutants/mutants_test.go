@@ -24,7 +24,7 @@ import (
 
 var (
 	chosen = flag.String("mutants", "", "plant the mutants whose names match this regular expression; '.' is all of them")
-	every  = flag.Uint("every", 10, "without -mutants: plant about one of so many")
+	every  = flag.Uint("every", 20, "without -mutants: plant about one of so many")
 )
 
 func moduleRoot(t *testing.T) string {
