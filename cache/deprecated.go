@@ -22,12 +22,13 @@ func NewLimited(limit int) *Table { return newTable(limit) }
 func (t *Table) All() iter.Seq2[string, Route] {
 	return func(yield func(string, Route) bool) {
 		g, routes := t.generations.Load(), make(map[string]Route)
-		note := func(name, r any) bool {
-			routes[name.(string)] = *r.(*Route)
-			return true
+		for _, generation := range []*generation{g.older, g.recent} {
+			for e := range generation.all {
+				if e.has() {
+					routes[e.name] = e.route
+				}
+			}
 		}
-		g.older.Range(note)
-		g.recent.Range(note)
 		for name, r := range routes {
 			if !yield(name, r) {
 				return

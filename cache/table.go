@@ -8,7 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
-// maxNames is how many names a Table can have. They take about 250 bytes each.
+// maxNames is how many names a Table can have. They take about 100 bytes each.
 const maxNames = 200_000
 
 // Route names the leader of a group. Leader is 0 if it is not known, for example during an election in Term.
@@ -36,84 +36,98 @@ type Table struct {
 	// becomes the older one, and the routes that are only in the previous older one are forgotten.
 	generations atomic.Pointer[generations]
 
-	mu     sync.Mutex // held by writers
-	recent int        // names in the recent generation
-	limit  int        // names in one generation
+	mu    sync.Mutex // held by writers
+	limit int        // names in one generation
 }
 
-type generations struct{ recent, older *sync.Map } // string → *Route
+type generations struct{ recent, older *generation }
 
 // New returns an empty table.
 func New() *Table { return newTable(maxNames) }
 
 func newTable(limit int) *Table {
 	t := &Table{limit: max(limit/2, 1)}
-	t.generations.Store(&generations{new(sync.Map), new(sync.Map)})
+	t.generations.Store(&generations{newGeneration(0), newGeneration(0)})
 	return t
-}
-
-func find(routes *sync.Map, name string) *Route {
-	r, _ := routes.Load(name)
-	route, _ := r.(*Route)
-	return route
 }
 
 // Get returns the route of a name.
 func (t *Table) Get(name string) (Route, bool) {
-	g := t.generations.Load()
-	if r := find(g.recent, name); r != nil {
-		return *r, true
+	g, hash := t.generations.Load(), hashOf(name)
+	e := g.recent.find(name, hash)
+	if e == nil {
+		if e = g.older.find(name, hash); e.has() {
+			t.renew(e)
+		}
 	}
-	r := find(g.older, name)
-	if r == nil {
+	if !e.has() {
 		return Route{}, false
 	}
-	t.put(name, *r) // move it to the recent generation
-	return *r, true
+	return e.route, true
+}
+
+// renew adds an entry of the older generation to the recent one, unless it has changed meanwhile.
+func (t *Table) renew(e *entry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.find(e.name, e.hash) == e {
+		t.store(e)
+	}
 }
 
 // Put adds a route, unless the table has a newer one.
 func (t *Table) Put(name string, r Route) {
+	hash := hashOf(name)
 	// Most routes are known already, since every answer contains one.
-	if known := find(t.generations.Load().recent, name); known == nil || r.newer(*known) {
-		t.put(name, r)
+	if known := t.generations.Load().recent.find(name, hash); known.has() && !r.newer(known.route) {
+		return
 	}
-}
-
-func (t *Table) put(name string, r Route) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	g := t.generations.Load()
-	known := find(g.recent, name)
-	if known == nil {
-		name = strings.Clone(name) // it may be part of a large message
-		if t.recent++; t.recent > t.limit {
-			g = &generations{recent: new(sync.Map), older: g.recent}
-			t.generations.Store(g)
-			t.recent = 1
-		}
-		known = find(g.older, name)
+	switch known := t.find(name, hash); {
+	case known == nil:
+		t.store(&entry{name: strings.Clone(name), hash: hash, route: r}) // the name may be part of a large message
+	case known.dropped || r.newer(known.route):
+		t.store(&entry{name: known.name, hash: hash, route: r})
+	default:
+		t.store(known)
 	}
-	if known == nil || r.newer(*known) {
-		known = &r
-	}
-	g.recent.Store(name, known)
 }
 
 // Drop removes the route of a name if it is still r. Call it when r was wrong.
 func (t *Table) Drop(name string, r Route) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	g := t.generations.Load()
-	known := find(g.recent, name)
-	if known == nil {
-		known = find(g.older, name)
-	}
-	if known == nil || *known != r {
+	known := t.find(name, hashOf(name))
+	if !known.has() || known.route != r {
 		return
 	}
-	if _, recent := g.recent.LoadAndDelete(name); recent {
-		t.recent--
+	g, dropped := t.generations.Load(), &entry{name: known.name, hash: known.hash, dropped: true}
+	g.older.replace(dropped)
+	g.recent.replace(dropped)
+}
+
+// find returns the entry of a name that counts, or nil.
+func (t *Table) find(name string, hash uint32) *entry {
+	g := t.generations.Load()
+	if e := g.recent.find(name, hash); e != nil {
+		return e
 	}
-	g.older.Delete(name)
+	return g.older.find(name, hash)
+}
+
+// store puts an entry into the recent generation. The caller holds the lock.
+func (t *Table) store(e *entry) {
+	g := t.generations.Load()
+	switch {
+	case g.recent.replace(e):
+		return
+	case g.recent.count == t.limit:
+		g = &generations{recent: newGeneration(t.limit), older: g.recent}
+		t.generations.Store(g)
+	case g.recent.full():
+		g = &generations{recent: g.recent.grown(), older: g.older}
+		t.generations.Store(g)
+	}
+	g.recent.add(e)
 }

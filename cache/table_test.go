@@ -152,14 +152,9 @@ func TestLimitHolds(t *testing.T) {
 	}
 }
 
-func held(t *Table) (n int) {
+func held(t *Table) int {
 	g := t.generations.Load()
-	for _, routes := range []*sync.Map{g.recent, g.older} {
-		for range routes.Range {
-			n++
-		}
-	}
-	return n
+	return g.recent.count + g.older.count
 }
 
 func TestEvictionSparesWhatIsUsed(t *testing.T) {

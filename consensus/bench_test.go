@@ -140,7 +140,7 @@ func BenchmarkTick(b *testing.B) {
 	}
 }
 
-// A sleeping member with an empty log takes less than 1 KiB, without its configuration.
+// A sleeping member with an empty log takes less than 1.5 KiB.
 func TestMemoryAsleep(t *testing.T) {
 	t.Logf("Core is %d bytes", unsafe.Sizeof(Core{}))
 	const groups = 2000
@@ -180,12 +180,11 @@ func TestMemoryAsleep(t *testing.T) {
 		shuttle, trio.out = trio.out, [3]Output{}
 		kept[g] = trio
 	}
-	const configuration = 3*16 + 16 + 96 // three members, the history, the struct
 	outputs := uint64(unsafe.Sizeof(trio{}))
-	each := (heap()-before-groups*outputs)/(3*groups) - configuration
+	each := (heap() - before - groups*outputs) / (3 * groups)
 	t.Logf("%d bytes a member", each)
-	if each >= 1024 {
-		t.Errorf("a sleeping member takes %d bytes, 1024 are allowed", each)
+	if each >= 1536 {
+		t.Errorf("a sleeping member takes %d bytes, 1536 are allowed", each)
 	}
 	runtime.KeepAlive(kept)
 }

@@ -10,6 +10,7 @@ import (
 // they should behave the same.
 func (c *Core) Clone(storage Storage) *Core {
 	d := *c
+	d.inline = inline{}
 	d.log.storage = storage
 	d.log.terms = slices.Clone(c.log.terms)
 	d.log.memory.buffer = slices.Clone(c.log.memory.buffer)
@@ -21,7 +22,6 @@ func (c *Core) Clone(storage Storage) *Core {
 	for i := range d.peers {
 		d.peers[i].Inflights = c.peers[i].Inflights.Clone()
 	}
-	d.scratch = nil
 	d.reads = slices.Clone(c.reads)
 	d.readsReady = slices.Clone(c.readsReady)
 	d.behind = slices.Clone(c.behind)
@@ -157,5 +157,6 @@ func (f *fingerprint) leading(c *Core) {
 	f.numbers(uint64(c.lease.until), uint64(c.transfer.target), c.sleep.round)
 	f.counts(len(c.behind))
 	f.numbers(c.behind...)
-	f.flags(c.lease.over, c.sleep.trying)
+	f.flags(c.lease.over, c.sleep.trying, c.quietness.allowed, c.quietness.quiet, c.quietness.allowed && c.quietness.trusts)
+	f.counts(int(c.quietness.loud))
 }

@@ -72,7 +72,7 @@ func filledCore() *Core {
 }
 
 // notInFingerprint are fields that do not affect what a member does, or that follow from others in the fingerprint.
-var notInFingerprint = regexp.MustCompile(`^\.(cfg\..*|scratch|log\.memoryBytes|log\.memory\.(head|count|buffer.*)|stateTicket|peers\.(activeBefore|heardAt)|.*\.Entries\.Index|.*Inflights.*)$`)
+var notInFingerprint = regexp.MustCompile(`^\.(cfg\..*|inline\..*|log\.firstTerms.*|log\.memoryBytes|log\.memory\.(head|count|buffer.*|first.*)|stateTicket|peers\.(activeBefore|heardAt)|.*\.Entries\.Index|.*Inflights.*)$`)
 
 // TestFingerprintTellsEverything: a change of any field changes the fingerprint. The test finds fields that are added
 // later, too.
@@ -106,7 +106,7 @@ func TestFingerprintTellsEverything(t *testing.T) {
 }
 
 // sharedOnPurpose are values that never change after they were made.
-var sharedOnPurpose = regexp.MustCompile(`^\.(configs\.config|install|.*\.Data|.*message\.Entries|.*message\.Snapshot|outbox\.(Entries|Snapshot))$`)
+var sharedOnPurpose = regexp.MustCompile(`^\.(configs\.config|inline|install|.*\.Data|.*message\.Entries|.*message\.Snapshot|outbox\.(Entries|Snapshot))$`)
 
 // TestCloneSharesNothing: a clone shares no slice with the original, and no pointer to a value that can change.
 func TestCloneSharesNothing(t *testing.T) {

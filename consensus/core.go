@@ -1,6 +1,7 @@
 package consensus
 
-// Core is one member's part in the Raft protocol. Use it from one goroutine at a time. Its only effects are its Outputs.
+// Core is one member's part in the Raft protocol. Use it from one goroutine at a time. Its only effects are its Outputs. It must not be
+// copied, see Clone.
 type Core struct {
 	cfg Config
 	log raftLog
@@ -21,6 +22,7 @@ type Core struct {
 	asleep       bool
 	changed      bool
 	logDiscarded bool
+	quietness    quietness
 	now          int64 // monotonic nanoseconds at the last tick
 
 	electionElapsed, electionTimeout int
@@ -36,7 +38,6 @@ type Core struct {
 
 	configs []configAt // by index; the last is in force
 	peers   []peer     // leader or candidate: all members, including itself
-	scratch []uint64   // for quorums
 
 	// Leader: replication, reads, lease, transfer, sleep.
 	mayReplicate    bool // there may be something to send to a follower
@@ -61,6 +62,8 @@ type Core struct {
 	installing uint64        // the ticket of a Write with Install that is not durable yet
 
 	storageErr error
+
+	inline inline
 }
 
 type configAt struct {

@@ -38,6 +38,7 @@ func (c *Core) dropLeadership() {
 	c.lease = lease{}
 	c.transfer = transfer{}
 	c.sleep = sleepProgress{}
+	c.quietness = quietness{allowed: c.quietness.allowed}
 	c.uncommittedBytes = 0
 	c.heartbeatElapsed = 0
 }
@@ -45,7 +46,7 @@ func (c *Core) dropLeadership() {
 // Resign ends this member's leadership. The others elect a leader after their election timeout.
 func (c *Core) Resign() {
 	if c.role == Leader {
-		c.becomeFollower(c.state.Term, 0)
+		c.abdicate()
 	}
 }
 
@@ -182,6 +183,7 @@ func (c *Core) stepVote(m *Message) {
 		c.reply(Message{Kind: MsgVoteReply, To: m.From, Term: c.state.Term})
 		return
 	}
+	c.noteRival(m)
 	// A learner votes too: it may have been promoted without knowing it yet.
 	if c.state.Vote != 0 || c.leader != 0 || c.noVoteTicks > 0 && m.Context != voteForced || !c.upToDate(m.Index, m.LogTerm) {
 		c.reply(Message{Kind: MsgVoteReply, To: m.From, Term: c.state.Term, Reject: true})
@@ -190,6 +192,15 @@ func (c *Core) stepVote(m *Message) {
 	c.setState(c.state.Term, m.From)
 	c.resetElectionTimer()
 	c.reply(Message{Kind: MsgVoteReply, To: m.From, Term: c.state.Term})
+}
+
+// noteRival shortens the wait after a split vote. Of two candidates, the one that the other would vote for tries again soon, and with equal logs the one
+// with the lower id. When a node fails, the remaining two members of some groups always campaign at the same moment.
+func (c *Core) noteRival(m *Message) {
+	equal := m.Index == c.log.last && m.LogTerm == c.log.lastTerm()
+	if c.role == Candidate && (!c.upToDate(m.Index, m.LogTerm) || equal && c.cfg.ID < m.From) {
+		c.electionTimeout = min(c.electionTimeout, c.electionElapsed+1+c.cfg.HeartbeatTicks)
+	}
 }
 
 func (c *Core) stepVoteReply(m *Message) {

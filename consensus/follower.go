@@ -93,7 +93,9 @@ func (c *Core) stepHeartbeat(m *Message) {
 	if m.Commit > c.state.Commit && c.log.matches(m.Commit, m.LogTerm) {
 		c.commitTo(m.Commit)
 	}
-	c.reply(Message{Kind: MsgHeartbeatReply, To: m.From, Term: c.state.Term, Context: m.Context})
+	if m.Context != 0 || !c.quietness.allowed { // else it only tells of a commit
+		c.reply(Message{Kind: MsgHeartbeatReply, To: m.From, Term: c.state.Term, Context: m.Context})
+	}
 }
 
 // sendAck acknowledges the entries that are durable and equal to the leader's. One answer is enough for all messages

@@ -73,6 +73,9 @@ func TestHazard07_NoChangeGoesRoundTheQuorum(t *testing.T) {
 	if _, err := s.ProposeChange(Change{Remove: []MemberID{2, 3}}, s.ConfigIndex()); !errors.Is(err, ErrChangePending) {
 		t.Fatalf("a second change: %v", err)
 	}
+	if former := s.Status().FormerVoters; len(former) != 3 {
+		t.Errorf("a quorum still needs three voters, and the status shows %v", former)
+	}
 }
 
 // Hazard 9: until term and vote are durable, a member sends no vote and no request for votes, and does not count its

@@ -22,6 +22,7 @@ type raftLog struct {
 	snapIndex, snapTerm uint64 // the last entry in the newest snapshot
 	base, baseTerm      uint64 // the entry before the first available one
 	terms               []termRun
+	firstTerms          [1]termRun // where terms begins, see inline
 	last                uint64
 
 	memory      ring // the entries from memFirst to last
@@ -38,7 +39,7 @@ type termRun struct{ first, term uint64 }
 func (l *raftLog) reset(index, term uint64) {
 	l.snapIndex, l.snapTerm = index, term
 	l.base, l.baseTerm = index, term
-	l.terms = nil
+	l.terms = l.firstTerms[:0]
 	l.last = index
 	l.memory = ring{}
 	l.memFirst, l.memoryBytes = index+1, 0
@@ -54,6 +55,9 @@ func (l *raftLog) term(index uint64) (uint64, bool) {
 		return l.snapTerm, true
 	case index < l.base || index > l.last:
 		return 0, false
+	}
+	if newest := &l.terms[len(l.terms)-1]; index >= newest.first {
+		return newest.term, true
 	}
 	i := sort.Search(len(l.terms), func(i int) bool { return l.terms[i].first > index })
 	return l.terms[i-1].term, true
@@ -211,6 +215,6 @@ func (l *raftLog) rebase() {
 	}
 	l.terms = append(l.terms[:0], l.terms[drop:]...)
 	if len(l.terms) == 0 {
-		l.terms = nil
+		l.terms = l.firstTerms[:0]
 	}
 }

@@ -15,7 +15,7 @@ const (
 	// Index, before the new ones, does not match, and no entry after (HintIndex, HintTerm) can.
 	MsgAppendReply
 	// MsgHeartbeat shows that the leader is alive, and that the entry (Commit, LogTerm) is committed. Context is the
-	// number of the leader's round.
+	// number of the leader's round, or 0 if it needs no answer.
 	MsgHeartbeat
 	// MsgHeartbeatReply returns the Context of the heartbeat.
 	MsgHeartbeatReply

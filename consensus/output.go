@@ -84,15 +84,17 @@ func (c *Core) HasOutput() bool {
 // Output fills o with everything that must be done now.
 func (c *Core) Output(o *Output) {
 	o.reset()
+	o.Messages = append(o.Messages, c.outbox...)
+	clear(c.outbox)
+	outbox := c.outbox[:0]
+	c.outbox = o.Messages // so that the member needs no memory for what it sends now
 	c.startReads()
 	if c.mustSendCommits {
 		c.sendCommits()
 	}
 	c.sendAck()
 	c.write(&o.Write)
-	o.Messages = append(o.Messages, c.outbox...)
-	clear(c.outbox)
-	c.outbox = c.outbox[:0]
+	o.Messages, c.outbox = c.outbox, outbox
 	c.replicate(o)
 	c.apply(o)
 	o.Reads = append(o.Reads, c.readsReady...)
@@ -102,7 +104,7 @@ func (c *Core) Output(o *Output) {
 	o.Changed, c.changed = c.changed, false
 	o.StorageErr = c.storageErr
 	if c.asleep {
-		c.outbox = nil
+		c.outbox = c.inline.outbox[:0]
 	}
 }
 
@@ -113,7 +115,7 @@ func (c *Core) writeWaiting() bool {
 // commitWaiting reports whether a commit index alone should be written. No restart needs it, so it is written at most once a
 // tick.
 func (c *Core) commitWaiting() bool {
-	return c.installing == 0 && c.commitDirty && (c.commitDue || c.asleep)
+	return c.installing == 0 && c.commitDirty && (c.commitDue || c.asleep || c.quietness.quiet)
 }
 
 // write returns everything that was not handed out for writing yet. While a snapshot is installed there is no other write, so

@@ -48,7 +48,7 @@ func (c *Core) rebuildPeers() {
 	config := c.Configuration()
 	committed, _ := c.ConfigurationAt(c.state.Commit)
 	old := c.peers
-	size := len(config.Voters) + len(config.Outgoing) + len(config.Learners) + 1
+	size := len(config.Voters) + len(config.Outgoing) + len(config.Learners)
 	c.peers = make([]peer, 0, size)
 	add := func(id MemberID) {
 		if c.peerOf(id) != nil {
@@ -86,23 +86,24 @@ func (c *Core) quorumRound() uint64 { return c.quorumValue(c.roundSeen) }
 
 // quorumValue returns the highest value that a quorum has reached, in both halves of a joint configuration.
 func (c *Core) quorumValue(value func(*peer) uint64) uint64 {
-	c.scratch = c.scratch[:0]
+	var room [7]uint64
+	values := room[:0]
 	for i := range c.peers {
 		if p := &c.peers[i]; p.voter {
-			c.scratch = append(c.scratch, value(p))
+			values = append(values, value(p))
 		}
 	}
-	reached := quorum.Committed(c.scratch)
+	reached := quorum.Committed(values)
 	if !c.Configuration().Joint() {
 		return reached
 	}
-	c.scratch = c.scratch[:0]
+	values = values[:0]
 	for i := range c.peers {
 		if p := &c.peers[i]; p.outgoing {
-			c.scratch = append(c.scratch, value(p))
+			values = append(values, value(p))
 		}
 	}
-	return min(reached, quorum.Committed(c.scratch))
+	return min(reached, quorum.Committed(values))
 }
 
 // tally returns the result of a vote in which count says how each voter votes.
@@ -133,6 +134,9 @@ func (c *Core) roundSeen(p *peer) uint64 {
 
 // recent reports whether a follower was heard within the last election timeout. It is only for Status.
 func (c *Core) recent(p *peer) bool {
+	if c.quietness.quiet && c.gone(p) {
+		return false
+	}
 	return c.answers(p) || p.activeBefore && p.heardAt > c.electionElapsed
 }
 

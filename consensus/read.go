@@ -18,7 +18,7 @@ func (c *Core) Read(id uint64) error {
 	if len(c.reads) >= maxReads {
 		return ErrOverloaded
 	}
-	c.stayAwake()
+	c.stayAwakeForCall()
 	c.reads = append(c.reads, pendingRead{id: id})
 	return nil
 }

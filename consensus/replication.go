@@ -18,7 +18,7 @@ func (c *Core) Propose(data ...[]byte) (first, term uint64, err error) {
 	if c.uncommittedBytes > 0 && c.uncommittedBytes+size > c.cfg.MaxUncommittedBytes {
 		return 0, 0, ErrOverloaded
 	}
-	c.stayAwake()
+	c.stayAwakeForCall()
 	first = c.log.last + 1
 	for _, d := range data {
 		c.appendOwn(EntryCommand, d)
@@ -198,6 +198,9 @@ func (c *Core) sendCommits() {
 		p := &c.peers[i]
 		if p.id != c.cfg.ID && (min(p.Match, c.state.Commit) > p.commitSent || p.Match == 0 && !p.voter && !p.outgoing && !p.leaving) {
 			c.sendHeartbeat(p)
+			if c.quietness.allowed && p.Match == c.log.last {
+				c.outbox[len(c.outbox)-1].Context = 0
+			}
 		}
 	}
 }

@@ -53,8 +53,8 @@ func (r Rested) Ignores(member MemberID, m *Message) bool {
 		return false
 	}
 	switch m.Kind {
-	case MsgAppend, MsgHeartbeat:
-		return m.From == r.Leader && m.Context <= r.Round
+	case MsgAppend, MsgHeartbeat: // a follower that has fallen asleep alone gets new entries in the same round
+		return m.From == r.Leader && m.Context <= r.Round && m.Index+uint64(len(m.Entries)) <= r.Index
 	case MsgAppendReply, MsgHeartbeatReply, MsgSleepReply:
 		return !m.Reject || r.Leader != member
 	case MsgPreVoteReply, MsgVoteReply:

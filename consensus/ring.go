@@ -6,15 +6,18 @@ type ring struct {
 	buffer []Entry // its length is a power of two
 	head   int
 	count  int
+	first  [2]Entry // the first buffer, see inline
 }
 
 func (r *ring) at(i int) *Entry { return &r.buffer[(r.head+i)&(len(r.buffer)-1)] }
 
 func (r *ring) push(e Entry) {
-	if r.count == len(r.buffer) {
+	if r.buffer == nil {
+		r.buffer = r.first[:]
+	} else if r.count == len(r.buffer) {
 		buffer := make([]Entry, max(8, 2*len(r.buffer)))
 		r.copyTo(buffer, 0)
-		r.buffer, r.head = buffer, 0
+		r.buffer, r.head, r.first = buffer, 0, [2]Entry{}
 	}
 	r.count++
 	*r.at(r.count - 1) = e

@@ -112,9 +112,12 @@ func (c *Core) maybeSleep() {
 			return voteYes
 		}
 		return voteNo
-	}) != quorum.Won {
-		return
+	}) == quorum.Won {
+		c.leaderFallsAsleep()
 	}
+}
+
+func (c *Core) leaderFallsAsleep() {
 	for i := range c.peers {
 		if p := &c.peers[i]; p.Match != c.log.last {
 			c.behind = append(c.behind, c.nodeOf(p))
@@ -122,7 +125,7 @@ func (c *Core) maybeSleep() {
 	}
 	c.sleep = sleepProgress{}
 	c.lease.restart()
-	c.peers, c.scratch, c.reads, c.readsReady, c.needSnapshot = nil, nil, nil, nil, nil
+	c.peers, c.reads, c.readsReady, c.needSnapshot = nil, nil, nil, nil
 	c.fallAsleep()
 }
 
@@ -152,6 +155,10 @@ func (c *Core) stepSleep(m *Message) {
 		return
 	}
 	c.reply(Message{Kind: MsgSleepReply, To: m.From, Term: c.state.Term, Context: m.Context})
+	c.followerFallsAsleep()
+}
+
+func (c *Core) followerFallsAsleep() {
 	if c.cfg.Gone != nil {
 		for _, other := range c.Configuration().All() {
 			if other.ID != c.cfg.ID && c.cfg.Gone(other.Node) {
@@ -165,16 +172,22 @@ func (c *Core) stepSleep(m *Message) {
 // fallAsleep frees the memory that a sleeping member does not need.
 func (c *Core) fallAsleep() {
 	c.asleep, c.changed = true, true
+	c.quietness = quietness{allowed: c.quietness.allowed}
 	c.evict()
-	c.applying = nil
-	c.tickets.writes, c.held = nil, nil
+	c.shrink()
 }
 
 // wakeUp restores the state that a member had when it fell asleep.
 func (c *Core) wakeUp() {
-	if !c.asleep {
-		return
+	if c.asleep {
+		if c.wakeAlone(); c.role == Leader {
+			c.sendHeartbeats()
+		}
 	}
+}
+
+// wakeAlone is wakeUp without messages.
+func (c *Core) wakeAlone() {
 	behind := c.behind
 	c.asleep, c.changed, c.behind = false, true, nil
 	c.resetElectionTimer()
@@ -192,7 +205,6 @@ func (c *Core) wakeUp() {
 		p.BecomeReplicate()
 		p.commitSent = c.state.Commit
 	}
-	c.sendHeartbeats()
 }
 
 // Wake ends sleep, for example because the leader's node died. A leader sends heartbeats. A follower tells its leader, which
@@ -203,8 +215,9 @@ func (c *Core) Wake() {
 		c.stayAwake()
 		return
 	}
-	if c.asleep {
+	if c.asleep || c.quietness.quiet {
 		c.wakeUp()
+		c.quietness.trusts = false
 		if c.cfg.LeaseNanos == 0 {
 			answer := 1 + max(2*c.cfg.HeartbeatTicks, c.cfg.ElectionTicks/4)
 			c.electionElapsed = max(0, c.cfg.ElectionTicks-answer)

@@ -12,23 +12,32 @@ const (
 // New discards a log that ends before the snapshot or does not continue it: the process crashed between storing the snapshot and
 // resetting the log. See LogDiscarded.
 func New(cfg Config, storage Storage, start Start) (*Core, error) {
-	if err := cfg.Validate(); err != nil {
+	c := new(Core)
+	if err := c.Init(cfg, storage, start); err != nil {
 		return nil, err
+	}
+	return c, nil
+}
+
+// Init is New for a caller that has the memory of the member. c must be the zero Core, and cannot be used after an error.
+func (c *Core) Init(cfg Config, storage Storage, start Start) error {
+	if err := cfg.Validate(); err != nil {
+		return err
 	}
 	snap := start.Snapshot
 	if err := snap.Config.Validate(); err != nil {
-		return nil, fmt.Errorf("%w: snapshot %d: %w", ErrInvalidStart, snap.Index, err)
+		return fmt.Errorf("%w: snapshot %d: %w", ErrInvalidStart, snap.Index, err)
 	}
 	if snap.ConfigIndex > snap.Index {
-		return nil, fmt.Errorf("%w: snapshot %d with a configuration of index %d", ErrInvalidStart, snap.Index, snap.ConfigIndex)
+		return fmt.Errorf("%w: snapshot %d with a configuration of index %d", ErrInvalidStart, snap.Index, snap.ConfigIndex)
 	}
-	c := &Core{cfg: cfg.withDefaults(), state: start.State}
+	c.cfg, c.state = cfg.withDefaults(), start.State
+	c.shrink()
 	c.log.storage = storage
 	c.log.reset(snap.Index, snap.Term)
-	config := snap.Config.Clone()
-	c.configs = append(make([]configAt, 0, 1), configAt{snap.ConfigIndex, &config})
+	c.beginConfigs(snap.ConfigIndex, &snap.Config)
 	if err := c.scan(start); err != nil {
-		return nil, err
+		return err
 	}
 	c.log.memFirst = c.log.last + 1
 	c.log.unsaved, c.log.durable = c.log.last+1, c.log.last
@@ -40,10 +49,10 @@ func New(cfg Config, storage Storage, start Start) (*Core, error) {
 	}
 	c.applied = max(start.Applied, snap.Index)
 	if c.applied > c.log.last {
-		return nil, fmt.Errorf("%w: state applied up to %d, log ends at %d: the log has lost entries; replace the member", ErrInvalidStart, c.applied, c.log.last)
+		return fmt.Errorf("%w: state applied up to %d, log ends at %d: the log has lost entries; replace the member", ErrInvalidStart, c.applied, c.log.last)
 	}
 	if c.state.Commit > c.log.last {
-		return nil, fmt.Errorf("%w: commit index %d, log ends at %d: the log has lost entries; replace the member", ErrInvalidStart, c.state.Commit, c.log.last)
+		return fmt.Errorf("%w: commit index %d, log ends at %d: the log has lost entries; replace the member", ErrInvalidStart, c.state.Commit, c.log.last)
 	}
 	c.state.Commit = max(c.state.Commit, c.applied)
 	c.handed = c.applied
@@ -54,9 +63,9 @@ func New(cfg Config, storage Storage, start Start) (*Core, error) {
 	c.resetElectionTimer()
 	c.sleepOn(start.Rested)
 	if start.Leader != 0 {
-		return c, c.beginFirstTerm(start.Leader)
+		return c.beginFirstTerm(start.Leader)
 	}
-	return c, nil
+	return nil
 }
 
 // beginFirstTerm begins the term in which all members of a new group start. One of them leads it, and the others follow, without an

@@ -1,6 +1,10 @@
 package consensus
 
-import "github.com/raftfleet/raftfleet/consensus/tracker"
+import (
+	"slices"
+
+	"github.com/raftfleet/raftfleet/consensus/tracker"
+)
 
 // Status describes a member for operators and metrics.
 type Status struct {
@@ -16,6 +20,7 @@ type Status struct {
 	Config               Configuration
 	ConfigIndex          uint64
 	ChangePending        bool     // the configuration is joint or not committed
+	FormerVoters         []Member // while a change is pending: the voters before it, which a quorum may still need
 	TransferTarget       MemberID // 0: no transfer
 	Asleep               bool
 	Behind               []uint64 // nodes, see Core.Behind
@@ -49,6 +54,12 @@ func (c *Core) Status() Status {
 		UncommittedBytes: c.uncommittedBytes, LogBytes: c.log.memoryBytes, PendingReads: len(c.reads),
 	}
 	s.DurableTerm, _ = c.log.term(c.log.durable)
+	if s.ChangePending {
+		former, _ := c.ConfigurationAt(c.state.Commit)
+		if s.FormerVoters = slices.Clone(former.Voters); former.Joint() {
+			s.FormerVoters = slices.Clone(former.Outgoing)
+		}
+	}
 	if c.role == Leader {
 		for i := range c.peers {
 			p := &c.peers[i]

@@ -11,6 +11,7 @@ func (c *Core) Step(m Message) error {
 	if c.asleep && c.stepAsleep(&m) {
 		return nil
 	}
+	c.stepQuiet(&m)
 	if m.Term < c.state.Term {
 		c.stepOld(&m)
 		return nil
@@ -162,7 +163,7 @@ func (c *Core) stepFromLeader(m *Message) error {
 	}
 	if m.Kind != MsgTimeoutNow {
 		c.electionElapsed = 0
-		c.noVoteTicks = 0
+		c.noVoteTicks, c.quietness.trusts = 0, true
 	}
 	c.leaderRound = max(c.leaderRound, m.Context)
 	switch m.Kind {

@@ -38,7 +38,7 @@ func (c *Core) tickLeader() {
 		c.electionElapsed = 0
 		if !c.quorumActive() {
 			// The others may have elected another leader (thesis 6.2).
-			c.becomeFollower(c.state.Term, 0)
+			c.abdicate()
 			return
 		}
 	}
@@ -48,6 +48,7 @@ func (c *Core) tickLeader() {
 			c.endTransfer()
 		}
 	}
+	c.quietness.loud = max(1, c.quietness.loud) - 1
 	c.tickSleep()
 	if c.asleep {
 		return

@@ -45,7 +45,7 @@ func TestHazard63_ARestoredFleetGivesNothingTwice(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, _, err := old.router.Session(g.ID).Begin()
+	id, _, err := old.router.NewID(g.ID, true)
 	if err != nil {
 		t.Fatal(err)
 	}

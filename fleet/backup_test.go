@@ -109,7 +109,11 @@ func TestAFleetIsRestoredFromBackups(t *testing.T) {
 	if _, err := next.Restore(ctx, bytes.NewReader(full), view.RestoreOptions{Selection: view.Selection{Names: []string{"unused"}}}); !errors.Is(err, fleet.ErrGroupExists) {
 		t.Errorf("a group that nobody had used is restored, and now it is in use: %v", err)
 	}
-	one := view.RestoreOptions{Selection: view.Selection{Names: []string{"g1"}}, As: "g1 of yesterday"}
+	one := view.RestoreOptions{Selection: view.Selection{Names: []string{"g1"}}, As: "catalog"}
+	if _, err := next.Restore(ctx, bytes.NewReader(full), one); !errors.Is(err, group.ErrInvalidArgument) {
+		t.Errorf("a group is restored under the name of the catalog: %v", err)
+	}
+	one.As = "g1 of yesterday"
 	restored(t, next, one, full)
 	counts(t, next, map[string]int64{"g1": 16, "g1 of yesterday": 6})
 

@@ -12,7 +12,6 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/control"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -49,23 +48,6 @@ func TestAGroupThatCannotBeginKeepsNoOtherFromIt(t *testing.T) {
 	for name, unused := range map[string]bool{"a": true, "b": false, "c": true, "d": false} {
 		if g, err := n.router.GroupNow(ctx, name); err != nil || g.Unused() != unused {
 			t.Errorf("group %s: %+v, %v", name, g, err)
-		}
-	}
-
-	// The node whose call begins a group has a session with it at once. Groups that begin by another request have none here.
-	if _, err := n.AddConsensusGroups(ctx, slices.Values([]string{"e"}), 1, typ); err != nil {
-		t.Fatal(err)
-	}
-	for name, want := range map[string]bool{"b": false, "e": true} {
-		if err := n.control.Begin(ctx, name); err != nil {
-			t.Fatal(err)
-		}
-		g, err := n.router.GroupNow(ctx, name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if has := n.router.Session(g.ID).Session() == engine.FirstSession(g.ID); has != want {
-			t.Errorf("the node has the first session of group %s: %t", name, has)
 		}
 	}
 }

@@ -3,20 +3,28 @@ package fleet
 import (
 	"context"
 	"iter"
+	"slices"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 )
 
 // Command replicates a command in a group, and returns the answer of the group's machine. Any node can be called. The
 // command is tried again until ctx ends or, if ctx has no deadline, until Config.CallTimeout is over. All attempts have
 // the same command id, so the command is applied at most once. The error is a *group.MachineError if the machine
-// returned it, and otherwise a *group.CallError.
+// returned it, and otherwise a *group.CallError. While the fleet is overloaded, calls are refused at once: see
+// Config.OverloadDelay.
 func (n *Node) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) ([]byte, error) {
 	began := n.exec.Now()
+	if err := n.admit(began, "command", name, opts, &n.metrics.command); err != nil {
+		return nil, err
+	}
 	result, err := n.router.Command(ctx, began, name, command, opts...)
-	n.metrics.command.observe(n.exec.Now().Sub(began), err)
+	n.metrics.command.observe(n.leave(began, err), err)
 	return result, err
 }
 
@@ -25,8 +33,14 @@ func (n *Node) Command(ctx context.Context, name string, command []byte, opts ..
 // the same time, so give it at most some thousand. group.Operation.CallAll does that for you.
 func (n *Node) Commands(ctx context.Context, name string, commands [][]byte, opts ...group.CallOption) []group.Result[[]byte] {
 	began := n.exec.Now()
+	if len(commands) == 0 {
+		return []group.Result[[]byte]{}
+	}
+	if err := n.admit(began, "command", name, opts, &n.metrics.command); err != nil {
+		return slices.Repeat([]group.Result[[]byte]{{Err: err}}, len(commands))
+	}
 	results := n.router.Commands(ctx, began, name, commands, opts...)
-	took := n.exec.Now().Sub(began)
+	took := n.leave(began, results[0].Err)
 	for i := range results {
 		n.metrics.command.observe(took, results[i].Err)
 	}
@@ -38,9 +52,34 @@ func (n *Node) Commands(ctx context.Context, name string, commands [][]byte, opt
 // ends or, if ctx has no deadline, until Config.CallTimeout is over.
 func (n *Node) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
 	began := n.exec.Now()
+	if err := n.admit(began, "query", name, nil, &n.metrics.query); err != nil {
+		return nil, err
+	}
 	result, err := n.router.Query(ctx, began, name, query, opts...)
-	n.metrics.query.observe(n.exec.Now().Sub(began), err)
+	n.metrics.query.observe(n.leave(began, err), err)
 	return result, err
+}
+
+// admit refuses a call while the fleet is overloaded, see Config.OverloadDelay. If it returns nil, call leave when the call has ended.
+func (n *Node) admit(now time.Time, op, name string, opts []group.CallOption, m *callMetrics) error {
+	err := n.admission.Enter(now)
+	if err == nil {
+		return nil
+	}
+	m.duration.Observe(0)
+	m.failed.Inc()
+	refusal := &group.CallError{Op: op, Group: name, Outcome: group.NotProposed, Err: err}
+	if id := group.CommandID(calloption.Resolve(opts).CommandID); !id.IsZero() {
+		refusal.Outcome, refusal.CommandID = group.Unknown, id // an earlier call may have proposed it
+	}
+	return refusal
+}
+
+// leave returns how long a call took.
+func (n *Node) leave(began time.Time, err error) time.Duration {
+	took := exec.Since(n.exec, began)
+	n.admission.Leave(began, took, err == nil)
+	return took
 }
 
 // Watch yields the answer of a group's machine to a query, and each new answer after commands have changed it. Any node can be

@@ -47,7 +47,7 @@ func TestExpiredSessionIsReplaced(t *testing.T) {
 			t.Fatalf("add: %d, %v; want %d", got, err, want)
 		}
 		g, _ := n.catalog.Load().Group("g")
-		n.router.Session(g.ID).SetSession(1 << 40) // the group does not know it
+		n.router.Registered(g.ID).SetSession(1 << 40) // the group does not know it
 	}
 	// The id of an earlier attempt is never exchanged for another one.
 	_, err := tallyAdd.Call(t.Context(), n, "g", 1, group.WithCommandID(group.CommandID{Session: 1 << 40, Sequence: 1}))

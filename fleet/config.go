@@ -3,13 +3,13 @@ package fleet
 import (
 	"cmp"
 	"crypto/tls"
+	"flag"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"strconv"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -116,12 +116,15 @@ type Config struct {
 	Labels map[string]string
 	// Weight is this node's share of members relative to others. Default 1.
 	Weight int
-	// MemberMemory is how many bytes of memory the groups on this node may use before some of those that sleep leave the memory earlier
-	// than after [group.Config.UnloadAfter]: first those that would leave it next. Their next call takes a few milliseconds longer. Groups
-	// that are in use always stay, also beyond this limit, and so do those that UnloadAfter keeps in memory. For each group, the node counts
-	// 5 KiB, the last snapshot, and the log since then. Allow the process four times as much: decoded states, snapshots that are being
-	// written and Go's garbage collector need memory too. So the default is a quarter of what the process may use, by GOMEMLIMIT, the limit
-	// of its container and the memory of the machine.
+	// MemberMemory is how many bytes of memory the groups on this node may use before some leave the memory earlier than after
+	// [group.Config.UnloadAfter]: first those that sleep, then those that were not called for a moment. Their next call takes a few milliseconds
+	// longer. If that does not keep up, calls of groups on disk are refused with [group.ErrOverloaded]. Groups that UnloadAfter keeps in memory
+	// stay, also beyond this limit. For each group, the node counts 7 KiB, the decoded state, and the log since the last snapshot. For a state
+	// that writes its own snapshots, it counts twice their size. The catalog and groups on disk do not count.
+	// While the live heap is above two thirds of GOMEMLIMIT, groups get less.
+	//
+	// The default is a quarter of what the process may use, by GOMEMLIMIT, the limits of its cgroup and the memory of the machine. With the
+	// default, and if the program has set no GOMEMLIMIT, the node sets that to nine tenths of the limit of the cgroup.
 	MemberMemory int64
 	// Defaults is the configuration of groups that are added through this node without one.
 	Defaults group.Config
@@ -133,8 +136,16 @@ type Config struct {
 	// Backups makes this node back up the whole fleet regularly.
 	Backups Backups
 
+	// SnapshotOnClose is how long [Node.Close] may take snapshots of the state machines that have run commands since their last one, so that
+	// the next build does not run these commands again. What is not saved by then stays in the log. Default 5 s; negative: no snapshots.
+	SnapshotOnClose time.Duration
+
 	// CallTimeout ends calls whose context has no deadline. Default 10 s.
 	CallTimeout time.Duration
+	// OverloadDelay is about how long calls take while the fleet is overloaded. The node then keeps only as many calls under way as the fleet
+	// answers in that time, and at least 1024. It refuses others at once with [ErrOverloaded]. Default 250 ms; negative: it refuses none, and
+	// they wait until their deadlines.
+	OverloadDelay time.Duration
 	// PurgeAfter is how long a node must be gone before its members are replaced, and how long a move may make no
 	// progress before it is taken back. Default 10 min. This and StabilizationWindow apply as long as nobody changes
 	// the fleet's limits, see [Node.SetLimits].
@@ -204,7 +215,9 @@ func (c Config) withDefaults() Config {
 	str(&c.Name, "node")
 	str(&c.Gossip, "127.0.0.1:0")
 	str(&c.Listen, "127.0.0.1:0")
+	dur(&c.SnapshotOnClose, 5*time.Second)
 	dur(&c.CallTimeout, 10*time.Second)
+	dur(&c.OverloadDelay, 250*time.Millisecond)
 	dur(&c.PurgeAfter, 10*time.Minute)
 	dur(&c.Backups.Every, time.Hour)
 	c.Backups.Keep = cmp.Or(c.Backups.Keep, 24)
@@ -218,10 +231,11 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MemberMemory == 0 {
 		c.MemberMemory = defaultMemberMemory(os.DirFS("/"))
+		limitHeap(os.DirFS("/"))
 	}
 	if c.Logger == nil {
 		level := zerolog.WarnLevel
-		if testing.Testing() {
+		if flag.Lookup("test.v") != nil { // a test binary; testing.Testing would link that package into every program
 			level = zerolog.ErrorLevel // tests stop nodes on purpose, and the others warn of it
 		}
 		out := zerolog.New(os.Stderr).Level(level).With().Timestamp().Logger()

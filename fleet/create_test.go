@@ -12,8 +12,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/ports"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
-	"github.com/raftfleet/raftfleet/internal/testing/ports"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 

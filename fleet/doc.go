@@ -9,7 +9,7 @@
 //
 //	type Counter struct{ Value int64 }
 //
-//	var counters = group.Define("counter", func() *Counter { return new(Counter) })
+//	var counters = group.DefineObject("counter", func() *Counter { return new(Counter) })
 //
 //	var add = group.Command(counters, "add", func(c *Counter, n int64) (int64, error) {
 //		c.Value += n

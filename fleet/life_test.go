@@ -156,8 +156,11 @@ func TestRemovedNameIsAnotherGroup(t *testing.T) {
 	if err := nodes[1].RemoveConsensusGroup(t.Context(), "g"); err != nil {
 		t.Fatal(err)
 	}
-	_, err := add.Call(t.Context(), nodes[2], "g", 1)
-	if !errors.Is(err, fleet.ErrNoGroup) || fleet.OutcomeOf(err) != fleet.Final {
+	// The first command may reach the log of the closed group just before its members end. Then its outcome is unknown.
+	if _, err := add.Call(t.Context(), nodes[2], "g", 1); !errors.Is(err, fleet.ErrNoGroup) {
+		t.Fatalf("a command to a removed group: %v", err)
+	}
+	if _, err := add.Call(t.Context(), nodes[2], "g", 1); !errors.Is(err, fleet.ErrNoGroup) || fleet.OutcomeOf(err) != fleet.Final {
 		t.Fatalf("a command to a removed group: %v, outcome %s", err, fleet.OutcomeOf(err))
 	}
 	if err := nodes[2].AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {

@@ -60,7 +60,8 @@ func (c Config) openStorage(reading func(read, total int) error) (store.Store, *
 		}
 		dir = filepath.Join(c.DataDir, "wal")
 	}
-	options.Checkpoints, options.OnMismatch = kept, setback.Mismatch(kept, bootstrap.IsRestored(kept, c.Restored))
+	restored := bootstrap.IsRestored(kept, c.Restored)
+	options.Checkpoints, options.OnMismatch, options.OnDamage = kept, setback.Mismatch(kept, restored), setback.Damage(kept, restored)
 	log, err := wal.Open(dir, options)
 	if err == nil && !c.InMemory {
 		c.tellSpace(log)

@@ -3,6 +3,7 @@ package fleet
 import (
 	"io/fs"
 	"math"
+	"os"
 	"path"
 	"runtime/debug"
 	"strconv"
@@ -17,6 +18,14 @@ func defaultMemberMemory(root fs.FS) int64 {
 	return 1 << 30
 }
 
+// limitHeap tells the Go runtime the limit of the container, unless the program has set one. Otherwise the garbage collector lets the heap grow to twice
+// of what is in use, and the process is killed or throttled with half of its memory free.
+func limitHeap(root fs.FS) {
+	if limit := cgroupMemory(root); limit < math.MaxInt64 && debug.SetMemoryLimit(-1) == math.MaxInt64 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(limit / 10 * 9)
+	}
+}
+
 // cgroupMemory returns the lowest limit of the cgroups of this process, such as that of its container.
 func cgroupMemory(root fs.FS) int64 {
 	lowest := int64(math.MaxInt64)
@@ -26,19 +35,22 @@ func cgroupMemory(root fs.FS) int64 {
 		if len(fields) < 3 {
 			continue
 		}
-		top, file := "sys/fs/cgroup", "memory.max"
+		top, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"}
 		switch fields[1] {
 		case "":
 		case "memory": // version 1
-			top, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			top, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
 		default:
 			continue
 		}
 		// In a container the path may be that of the host. The folder at the top then has the limit.
 		for dir := path.Join("/", fields[2]); ; dir = path.Dir(dir) {
-			b, _ := fs.ReadFile(root, path.Join(top, dir, file))
-			if limit, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && limit > 0 { // else it is "max"
-				lowest = min(lowest, limit)
+			for _, file := range files {
+				b, _ := fs.ReadFile(root, path.Join(top, dir, file))
+				// Without a limit it is "max", or in version 1 almost the highest number.
+				if limit, err := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && limit > 0 && limit < 1<<62 {
+					lowest = min(lowest, limit)
+				}
 			}
 			if dir == "/" {
 				break

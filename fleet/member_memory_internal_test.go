@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"math"
 	"runtime/debug"
 	"testing"
 	"testing/fstest"
@@ -23,6 +24,9 @@ func TestTheDefaultOfMemberMemory(t *testing.T) {
 		"of a container": {files: map[string]string{
 			"proc/meminfo": machine, "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "1073741824\n",
 		}, want: 256 << 20},
+		"of a service that is throttled": {files: map[string]string{
+			"proc/meminfo": machine, "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "max\n", "sys/fs/cgroup/memory.high": "1073741824\n",
+		}, want: 256 << 20},
 		"of a container with cgroups 1": {files: map[string]string{
 			"proc/meminfo": machine, "proc/self/cgroup": "5:cpu,cpuacct:/docker/abc\n4:memory:/docker/abc\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "1073741824\n",
 		}, want: 256 << 20},
@@ -39,5 +43,17 @@ func TestTheDefaultOfMemberMemory(t *testing.T) {
 				t.Errorf("%d MiB, want %d", got>>20, c.want>>20)
 			}
 		})
+	}
+}
+
+func TestTheRuntimeLearnsTheLimitOfTheContainer(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
+	t.Setenv("GOMEMLIMIT", "")
+	limit := func(high string) int64 {
+		limitHeap(fstest.MapFS{"proc/self/cgroup": {Data: []byte("0::/\n")}, "sys/fs/cgroup/memory.high": {Data: []byte(high)}})
+		return debug.SetMemoryLimit(-1)
+	}
+	if none, first, again := limit("max"), limit("10000000000"), limit("20000000000"); none != math.MaxInt64 || first != 9e9 || again != first {
+		t.Errorf("%d without a limit, %d with one, and %d when the program has one already", none, first, again)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/reconcile"
 	"github.com/raftfleet/raftfleet/internal/version"
 )
 
@@ -16,8 +17,10 @@ import (
 type metrics struct {
 	node           *Node
 	command, query callMetrics
+	times          reconcile.CallTimes // of both; moves slow down when they grow
 	durations      *prometheus.HistogramVec
 	failures       *prometheus.CounterVec
+	elections      prometheus.Counter
 
 	version, syncs, written, free *prometheus.Desc
 	hosted, loads, memory, limit  *prometheus.Desc
@@ -28,6 +31,7 @@ type metrics struct {
 type callMetrics struct {
 	duration prometheus.Observer
 	failed   prometheus.Counter
+	times    *reconcile.CallTimes
 }
 
 func newMetrics(n *Node) *metrics {
@@ -42,25 +46,28 @@ func newMetrics(n *Node) *metrics {
 			Name: "raftfleet_call_failures_total",
 			Help: "Those of the calls that got no answer. An error that the group's own code returned is an answer, and so is a mistake of the caller, such as the name of no group.",
 		}, []string{"call"}),
-		version: prometheus.NewDesc("raftfleet_build_info", "1, with the version of raftfleet that the node runs.", []string{"version"}, nil),
-		syncs:   prometheus.NewDesc("raftfleet_log_sync_duration_seconds", "How long the node's log took to write and sync, for all groups together.", nil, nil),
-		written: prometheus.NewDesc("raftfleet_log_written_bytes_total", "Bytes written to the node's log.", nil, nil),
-		free:    prometheus.NewDesc("raftfleet_disk_free_bytes", "Free space on the volume of the data folder.", nil, nil),
-		hosted:  prometheus.NewDesc("raftfleet_hosted_members", "Members on this node: awake, asleep in memory, or unloaded, which means asleep on disk only.", []string{"state"}, nil),
-		loads:   prometheus.NewDesc("raftfleet_member_load_duration_seconds", "How long it took to load members that were unloaded.", nil, nil),
-		memory:  prometheus.NewDesc("raftfleet_member_memory_bytes", "About how much memory the members use that are not unloaded. Beyond the limit, those that sleep are unloaded early.", nil, nil),
-		limit:   prometheus.NewDesc("raftfleet_member_memory_limit_bytes", "The node's limit for raftfleet_member_memory_bytes.", nil, nil),
-		backup:  newBackupMetrics(),
+		elections: prometheus.NewCounter(prometheus.CounterOpts{Name: "raftfleet_elections_won_total", Help: "Elections that members on this node have won, also for a transfer of leadership."}),
+		version:   prometheus.NewDesc("raftfleet_build_info", "1, with the version of raftfleet that the node runs.", []string{"version"}, nil),
+		syncs:     prometheus.NewDesc("raftfleet_log_sync_duration_seconds", "How long the node's log took to write and sync, for all groups together.", nil, nil),
+		written:   prometheus.NewDesc("raftfleet_log_written_bytes_total", "Bytes written to the node's log.", nil, nil),
+		free:      prometheus.NewDesc("raftfleet_disk_free_bytes", "Free space on the volume of the data folder.", nil, nil),
+		hosted:    prometheus.NewDesc("raftfleet_hosted_members", "Members on this node: awake, asleep in memory, or unloaded, which means asleep on disk only.", []string{"state"}, nil),
+		loads:     prometheus.NewDesc("raftfleet_member_load_duration_seconds", "How long it took to load members that were unloaded.", nil, nil),
+		memory:    prometheus.NewDesc("raftfleet_member_memory_bytes", "About how much memory the members use that are not unloaded, without the catalog. Beyond the limit, those that sleep are unloaded early.", nil, nil),
+		limit:     prometheus.NewDesc("raftfleet_member_memory_limit_bytes", "The node's limit for raftfleet_member_memory_bytes.", nil, nil),
+		backup:    newBackupMetrics(),
 	}
-	m.command = callMetrics{m.durations.WithLabelValues("command"), m.failures.WithLabelValues("command")}
-	m.query = callMetrics{m.durations.WithLabelValues("query"), m.failures.WithLabelValues("query")}
+	m.command = callMetrics{m.durations.WithLabelValues("command"), m.failures.WithLabelValues("command"), &m.times}
+	m.query = callMetrics{m.durations.WithLabelValues("query"), m.failures.WithLabelValues("query"), &m.times}
 	return m
 }
 
 // observe counts a call that took so long.
 func (c *callMetrics) observe(took time.Duration, err error) {
 	c.duration.Observe(took.Seconds())
-	if err != nil && !isAnswer(err) {
+	if err == nil {
+		c.times.Observe(took)
+	} else if !isAnswer(err) {
 		c.failed.Inc()
 	}
 }
@@ -79,12 +86,13 @@ func isAnswer(err error) bool {
 }
 
 func (m *metrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.durations, m.failures, m}
+	return []prometheus.Collector{m.durations, m.failures, m.elections, m}
 }
 
 // Describe and Collect show what is read only when somebody asks.
 func (m *metrics) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.version, m.syncs, m.written, m.free, m.hosted, m.loads, m.memory, m.limit, m.backup.last, m.backup.duration, m.backup.size, scrubEnded, scrubDamaged} {
+	for _, d := range []*prometheus.Desc{m.version, m.syncs, m.written, m.free, m.hosted, m.loads, m.memory, m.limit, m.backup.last, m.backup.duration, m.backup.size, scrubEnded, scrubDamaged,
+		effectsPending, effectsRunning, effectsAge, effectFailures, timerFailures} {
 		to <- d
 	}
 }
@@ -97,6 +105,7 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	m.backup.collect(m.node.backups, to)
+	collectPending(m.node.host, to)
 	collectScrub(m.node.scrubber, to)
 	s := m.node.wal.Stats()
 	to <- prometheus.MustNewConstSummary(m.syncs, s.Rounds, s.Busy.Seconds(), nil)

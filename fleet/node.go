@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/control"
+	"github.com/raftfleet/raftfleet/internal/deaths"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/events"
@@ -61,6 +62,7 @@ type Node struct {
 	store        store.Store
 	wal          *wal.Log
 	guard        *setback.Guard
+	deaths       *deaths.Folder // nil without a data folder
 	wire         deps.Wire
 	client       *rpc.Client
 	host         *engine.Host
@@ -77,6 +79,7 @@ type Node struct {
 	queries      routedQueries
 	events       *events.Log
 	elections    *events.Log // won by this node
+	admission    router.Admission
 	types        map[string]group.Type
 	admin        *admin.Server
 	metrics      *metrics
@@ -123,7 +126,9 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg = cfg.withDefaults()
+	if cfg = cfg.withDefaults(); cfg.InMemory && parts == nil {
+		cfg.SnapshotOnClose = -1 // there is no next start
+	}
 	n := &Node{
 		cfg: cfg, catalog: new(catalog.Local), log: cfg.Logger.With("node", cfg.Name),
 		inspector: new(inspect.Inspector),
@@ -132,6 +137,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.questions, n.metrics = n.inspector.Questions(), newMetrics(n)
 	n.fillDeprecated()
 	n.setStage("reads its data")
+	hasFolder := parts == nil && !cfg.InMemory
 	if own := machineParts(cfg, n.readingLog(ctx)); parts == nil {
 		parts = own
 	} else if parts.Wire == nil {
@@ -151,6 +157,10 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	for _, t := range cfg.Types {
 		n.types[t.TypeName()] = t
 	}
+	own, err := buildOf(cfg.Types)
+	if err != nil {
+		return nil, err
+	}
 	n.exec.Background(n.logOpening)
 	if err := n.openCertificates(); err != nil {
 		return nil, err
@@ -161,13 +171,16 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	if n.store, n.wal, err = parts.Storage(); err != nil {
 		return nil, err
 	}
+	if hasFolder {
+		n.openDeaths()
+	}
 	identity := n.store.Identity()
 	n.id = identity.Node
 	n.boot = parts.ID()
 	n.peers = peers.New(n.id, n.catalog, n.exec)
 
 	n.bootstrap = &bootstrap.Bootstrap{
-		ID: n.id, Boot: n.boot, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, Founders: cfg.Founders, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
+		ID: n.id, Boot: n.boot, Build: own, Name: cfg.Name, Weight: cfg.Weight, InMemory: cfg.InMemory, Labels: maps.Clone(cfg.Labels), Join: cfg.Join, Founders: cfg.Founders, GossipAddr: cfg.Gossip, Local: cfg.Local, Folder: cfg.folder(), Restored: cfg.Restored,
 		Rand: n.rand, NewID: parts.ID, Log: n.log, Exec: n.exec, Store: n.store, Wal: n.wal, Peers: n.peers, Catalog: n.catalog, Events: n.events,
 		Advertise: func() error { return errors.Join(n.advertiseListen(), n.advertiseAdmin()) }, ExplainUnreached: n.inspector.ExplainUnreached,
 		Voter: bootstrap.Voter{Store: n.store}, Entering: exec.NewLock(), Fleet: identity.Fleet,
@@ -201,6 +214,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.exec.Background(n.bootstrap.ReturnWhenGivenUp)
 	n.reconciler.Start()
 	n.exec.Background(n.bootstrap.KeepStarts)
+	n.exec.Background(n.bootstrap.KeepBuild)
 	return n, ctx.Err()
 }
 
@@ -217,13 +231,15 @@ func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) erro
 	types := append(slices.Clone(n.cfg.Types), n.catalog, n.catalog.Recovered())
 	var err error
 	n.host, err = open(engine.HostConfig{
-		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: program(), MemberMemory: n.cfg.MemberMemory,
+		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
 		OnChange: func(i engine.Info) { n.reconciler.MemberChanged(i) }, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
-		BeforeSubmit: n.guard.Vouch,
+		Build: n.bootstrap.Build, Builds: n.catalog.Builds, SaveOnClose: n.cfg.SnapshotOnClose,
+		BeforeSubmit: n.guard.Vouch, Deaths: n.deaths,
 	})
 	if err != nil {
 		return err
 	}
+	n.admission.Delay = n.cfg.OverloadDelay
 	n.router = &router.Router{
 		ID: n.id, Name: n.cfg.Name, Tracer: n.cfg.Tracer, Exec: n.exec, Rand: n.rand, Log: n.log, Host: n.host, Wire: n.wire, Client: n.client, Peers: n.peers, Catalog: n.catalog,
 		Timeout: n.cfg.CallTimeout, Table: cache.New(),
@@ -238,7 +254,8 @@ func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) erro
 	n.bootstrap.Wire, n.bootstrap.Host, n.bootstrap.Client, n.bootstrap.Router = n.wire, n.host, n.client, n.router
 	n.reconciler = reconcile.New(reconcile.Config{
 		ID: n.id, Name: n.cfg.Name, Limits: n.cfg.limits(), Log: n.log, Exec: n.exec, Store: n.store, Host: n.host, Client: n.client,
-		Peers: n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Control: n.control, Events: n.events, AllRecorded: n.allRecorded,
+		Peers: n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Control: n.control, Events: n.events,
+		Calls: &n.metrics.times, AllRecorded: n.allRecorded,
 	})
 	n.members.NextStep = n.reconciler.DescribeStep
 	*n.inspector = inspect.Inspector{
@@ -262,6 +279,9 @@ func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) erro
 
 // elected notes that this node has become the leader of a group.
 func (n *Node) elected(i engine.Info) {
+	if i.Term > 1 { // the first term needs no election
+		n.metrics.elections.Inc()
+	}
 	n.elections.Add(view.Event{Kind: "leader_elected", Node: n.cfg.Name, Group: i.Name, Detail: fmt.Sprintf("in term %d", i.Term)})
 }
 
@@ -310,8 +330,12 @@ func (n *Node) Err() error { return n.exec.Err() }
 // API, and announces that the node leaves.
 const leaveTimeout = 2 * time.Second
 
-// Close stops the node. Everything that was acknowledged is on disk, and the members continue at the next Open. Close
-// may be called more than once. It waits some seconds for hooks of the program that still run. If they do not return,
+// commitTimeout is how long Close waits until followers hear that the entries which they store are committed.
+const commitTimeout = 500 * time.Millisecond
+
+// Close stops the node. Everything that was acknowledged is on disk, and the members continue at the next Open. It takes
+// snapshots of state machines, so that another build does not run their commands again, see Config.SnapshotOnClose. Close
+// may be called more than once. It waits some seconds for hooks, commands and queries that still run. If they do not return,
 // the error names them. That also happens if a WhileLeading hook calls Close.
 func (n *Node) Close() error {
 	if n.closing.TryLock() { // it is never unlocked, so this happens once
@@ -326,7 +350,12 @@ func (n *Node) close() error {
 	var errs []error
 	if n.host != nil {
 		n.giveUpLeaderships()
-		n.host.StopEffects()
+		n.host.Effects().Stop()
+		if n.cfg.SnapshotOnClose > 0 {
+			ctx, cancel := n.exec.WithTimeout(n.exec.Context(), commitTimeout)
+			n.host.ApplyStored(ctx)
+			cancel()
+		}
 	}
 	n.exec.End(rpc.ErrClosed)
 	if err := n.closeAdmin(); err != nil {
@@ -348,6 +377,7 @@ func (n *Node) close() error {
 	if n.bootstrap != nil && n.bootstrap.Starts != nil {
 		errs = append(errs, n.bootstrap.Starts.Save())
 	}
+	errs = append(errs, n.deaths.Close())
 	if n.wal != nil {
 		errs = append(errs, n.wal.Close())
 	}
@@ -379,8 +409,8 @@ func (n *Node) withHookTimeout(end func()) error {
 			continue
 		}
 		if hooks := n.host.RunningHooks(); len(hooks) > 0 {
-			err := fmt.Errorf("fleet: node %s was closed although these hooks have not returned: %s", n.cfg.Name, strings.Join(hooks, ", "))
-			n.log.Error("closed without waiting for hooks any longer", "hooks", hooks)
+			err := fmt.Errorf("fleet: node %s was closed although these calls of the program have not returned: %s", n.cfg.Name, strings.Join(hooks, ", "))
+			n.log.Error("closed without waiting any longer for calls of the program", "hooks", hooks)
 			return err
 		}
 	}

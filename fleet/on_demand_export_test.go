@@ -15,6 +15,6 @@ func (n *Node) NewCommandID(ctx context.Context, name string) (group.CommandID, 
 	if err != nil {
 		return group.CommandID{}, err
 	}
-	id, _, err := n.router.Session(route.Group).Begin()
+	id, _, err := n.router.NewID(route.Group, true)
 	return id, err
 }

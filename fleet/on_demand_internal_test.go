@@ -167,12 +167,11 @@ func TestACommandOfAnEndedGroupIsNotAppliedInTheNext(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	session := nodes[0].router.Session(old.Group)
-	applied, _, err := session.Begin()
+	applied, _, err := nodes[0].router.NewID(old.Group, true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	never, _, err := session.Begin()
+	never, _, err := nodes[0].router.NewID(old.Group, true)
 	if err != nil {
 		t.Fatal(err)
 	}

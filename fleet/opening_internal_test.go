@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/ports"
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/store"
-	"github.com/raftfleet/raftfleet/internal/testing/ports"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
 

@@ -174,6 +174,10 @@ func quorumLostAfter(t *testing.T, size int, before, last func(n *fleet.Node)) (
 		}
 		nodes, configs[name] = append(nodes, activate(t, "zone-0", cfg)), cfg
 	}
+	eventually(t, "all nodes vote in the catalog, so that it outlives any two", func() bool {
+		s, err := nodes[0].Status(t.Context())
+		return err == nil && len(s.Catalog.Voters) == len(nodes) && s.MovesInFlight == 0
+	})
 	if before != nil {
 		before(nodes[0])
 	}

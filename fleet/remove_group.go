@@ -23,6 +23,8 @@ func Keep() RemoveOption { return func(r *control.RemoveRequest) { r.Keep = true
 // anyway. Then its members may still acknowledge commands until they hear of the removal, and these commands are lost
 // too.
 //
+// If no group has the name, it cancels the pending effects of the groups that had it and have ended themselves.
+//
 // If a removal is refused, for example because a group that should be kept has ended itself, nothing changes. If ctx ends or the node
 // stops after the removal has begun, the fleet finishes it.
 func (n *Node) RemoveConsensusGroup(ctx context.Context, name string, opts ...RemoveOption) error {

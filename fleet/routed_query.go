@@ -30,21 +30,49 @@ const queriesWaiting = 4096
 func (q *routedQueries) start(n *Node) {
 	q.node, q.jobs = n, make(chan queryJob, queriesWaiting)
 	for range runtime.GOMAXPROCS(0) {
-		n.exec.Background(func(ctx context.Context) {
-			for {
-				j, err := exec.Await(ctx, n.exec, q.jobs)
-				switch {
-				case err != nil:
-					return
-				case ctx.Err() != nil:
-					// Await returns waiting queries first, even when ctx has ended. More may always arrive, so refuse
-					// them.
-					j.reply(rpc.AnswerFor(engine.ErrStopped))
-				default:
-					q.answer(j)
-				}
-			}
-		})
+		n.exec.Background(q.work)
+	}
+}
+
+// work answers queries. If one is slow, another worker takes its place for good.
+func (q *routedQueries) work(ctx context.Context) {
+	n := q.node
+	replaced := false // the host sets it only during a query
+	substitute := func() func() {
+		replaced = true
+		n.exec.Background(q.work)
+		n.exec.Background(q.help)
+		return nil
+	}
+	for !replaced {
+		j, err := exec.Await(ctx, n.exec, q.jobs)
+		switch {
+		case err != nil:
+			return
+		case ctx.Err() != nil:
+			// Await returns waiting queries first, even when ctx has ended. More may always arrive, so refuse
+			// them.
+			j.reply(rpc.AnswerFor(engine.ErrStopped))
+		default:
+			q.answer(j, substitute)
+		}
+	}
+}
+
+// help answers the queries that have waited behind a slow one. They may be slow too, so each that is starts two more helpers.
+func (q *routedQueries) help(ctx context.Context) {
+	substitute := func() func() {
+		q.node.exec.Background(q.help)
+		q.node.exec.Background(q.help)
+		return nil
+	}
+	for ctx.Err() == nil {
+		select {
+		case j := <-q.jobs:
+			q.answer(j, substitute)
+		default:
+			return
+		}
 	}
 }
 
@@ -67,9 +95,9 @@ func (q *routedQueries) ask(g ident.GroupID, query []byte, reply func([]byte)) {
 	})
 }
 
-func (q *routedQueries) answer(j queryJob) {
+func (q *routedQueries) answer(j queryJob, s engine.Substitute) {
 	n := q.node
-	body, err := engine.EncodeQueryResult(n.host.QueryLocal(context.Background(), j.group, j.query))
+	body, err := engine.EncodeQueryResult(n.host.QueryOnWorker(j.group, j.query, s))
 	if n.host.Expired(j.grant) {
 		// The lease expired while the answer was computed, so the leader has to ask a quorum after all.
 		n.serve(j.reply, rpc.ServeTimeout, func(ctx context.Context) ([]byte, error) { return n.queryHere(ctx, j.group, j.query) })

@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/members"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
 // handler receives what other nodes send. The host gets the messages of consensus; requests are served here.
@@ -98,7 +99,7 @@ func (h handler) Request(from ident.NodeID, b []byte, reply func([]byte)) {
 			reply(rpc.AnswerFor(err))
 			return
 		}
-		n.host.Watch(g, query, known, func(a engine.Answer, err error) {
+		n.host.Watch(g, query, known, func(a watch.Answer, err error) {
 			if err != nil {
 				reply(rpc.AnswerFor(err))
 				return
@@ -158,7 +159,7 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 		return msgpack.Marshal(v)
 	}
 	switch op {
-	case rpc.OpForward, rpc.OpForwardMove, rpc.OpTransfer, rpc.OpConfigure, rpc.OpSeal, rpc.OpReadState, rpc.OpRecoverCatalog:
+	case rpc.OpForward, rpc.OpForwardMove, rpc.OpTransfer, rpc.OpConfigure, rpc.OpSeal, rpc.OpReadState, rpc.OpRecoverCatalog, rpc.OpHalt, rpc.OpChangeEffects:
 		return n.control.Serve(ctx, from, b)
 	case rpc.OpStatus:
 		g, _, err := rpc.DecodeGroup(b)
@@ -171,7 +172,7 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 		if err != nil {
 			return nil, err
 		}
-		return encode(n.host.Pending(g, members.PendingShown))
+		return encode(n.host.LoadPending(ctx, g, members.PendingShown))
 	case rpc.OpLocate:
 		var r router.LocateRequest
 		if err := rpc.DecodeBody(body, &r); err != nil {
@@ -184,12 +185,12 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 		case len(r.Names) > 0:
 			return encode(n.router.LocateAll(r.Names))
 		case r.Session != 0:
-			return encode(n.router.LocateEnded(ctx, r.Name, r.Session))
+			return encode(n.router.LocateEnded(ctx, r.Name, group.CommandID{Session: r.Session, Sequence: r.Sequence}))
 		case r.Now:
 			return encode(n.router.LocateNow(ctx, r.Name))
 		}
 		return encode(n.router.LocateHere(ctx, r.Name))
-	case rpc.OpObserve, rpc.OpDamaged, rpc.OpTransferNext:
+	case rpc.OpObserve, rpc.OpDamaged, rpc.OpTransferNext, rpc.OpSizes, rpc.OpCalls:
 		return n.reconciler.Serve(ctx, b)
 	case rpc.OpGivenUp:
 		g, _, err := rpc.DecodeGroup(b) // the request has a node id in place of the group id
@@ -200,6 +201,12 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 		return encode(n.control.LogEnds(ctx, n.boot))
 	case rpc.OpScrub:
 		return encode(n.serveScrub(body))
+	case rpc.OpEffects:
+		var r inspect.Effects
+		if err := rpc.DecodeBody(body, &r); err != nil {
+			return nil, err
+		}
+		return encode(n.inspector.EffectsHere(r), nil)
 	case rpc.OpReport:
 		return encode(n.inspector.Report(), nil)
 	case rpc.OpLeaders:

@@ -18,7 +18,7 @@ func (n *Node) openStarts(ctx context.Context) (err error) {
 	if n.guard, err = setback.Open(ctx, n.exec, n.store, n.wal, n.bootstrap.Restored != ""); err != nil {
 		return fmt.Errorf("fleet: open %s: %w", n.cfg.folder(), err)
 	}
-	if err := n.bootstrap.OpenStarts(n.guard.LastStart()); err != nil {
+	if err := n.bootstrap.OpenStarts(n.guard.LastStarts()); err != nil {
 		return err
 	}
 	own, _ := n.bootstrap.Starts.Own()
@@ -32,6 +32,7 @@ func (n *Node) openStarts(ctx context.Context) (err error) {
 func (n *Node) markSetBack() error {
 	found := n.guard.Finding()
 	own, _ := n.bootstrap.Starts.Own()
+	n.host.SetWitness(n.guard)
 	switch {
 	case found != setback.None:
 		n.host.SetTrust(engine.TrustNone)

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/setback"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/wal"
 )
 
 // copyPart copies node.db or a folder of a data folder to another one, in the place of what is there.
@@ -34,8 +35,27 @@ func copyPart(t *testing.T, part, from, to string) {
 	}
 }
 
+// damageLog flips a bit wherever the log of a data folder has a text.
+func damageLog(t *testing.T, dir string, text []byte) {
+	t.Helper()
+	segments, _ := filepath.Glob(filepath.Join(dir, "wal", "*.wal"))
+	flipped, found := slices.Concat([]byte{text[0] ^ 1}, text[1:]), false
+	for _, name := range segments {
+		b, err := os.ReadFile(name)
+		if err == nil && bytes.Contains(b, text) {
+			found, err = true, os.WriteFile(name, bytes.ReplaceAll(b, text, flipped), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !found {
+		t.Fatalf("no %q in the log", text)
+	}
+}
+
 // One part of one of three folders is put back from a copy that is older than a restart, than half of the groups, and than the last
-// commands. The node starts and says so. Once its members are rebuilt, they have every command, and another node may stop.
+// commands, or its log is damaged. The node starts and says so. Once its members are rebuilt, they have every command, and another node may stop.
 func TestHazard139_APartOfAFolderIsSetBack(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
@@ -46,6 +66,7 @@ func TestHazard139_APartOfAFolderIsSetBack(t *testing.T) {
 		{"node.db", "node.db", 2},
 		{"node.db with a checkpoint of segments that are gone", "node.db", 150},
 		{"the log", "wal", 2},
+		{"a damaged log", "", 2},
 		{"the snapshots", "snapshots", 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -88,11 +109,17 @@ func TestHazard139_APartOfAFolderIsSetBack(t *testing.T) {
 			old := t.TempDir()
 			fill(names[:2], 0, 0)
 			f.Stop(1)
-			copyPart(t, c.part, configs[1].DataDir, old)
+			if c.part != "" {
+				copyPart(t, c.part, configs[1].DataDir, old)
+			}
 			f.Start(1)
 			fill(names, 1, c.writes)
 			f.Stop(1)
-			copyPart(t, c.part, old, configs[1].DataDir)
+			if c.part != "" {
+				copyPart(t, c.part, old, configs[1].DataDir)
+			} else {
+				damageLog(t, configs[1].DataDir, []byte("old 1 1"))
+			}
 			f.Start(1)
 
 			if said := len(eventsOf(t, f.Nodes()[1:2], "folder_set_back")) > 0; said != (c.part != "snapshots") {
@@ -132,7 +159,7 @@ func TestHazard139_APartOfAFolderIsSetBack(t *testing.T) {
 func TestHazard139_ANodeThatIsAloneRefusesAnOldDatabase(t *testing.T) {
 	t.Parallel()
 	cfg, old, right := testConfig(t, "n1"), t.TempDir(), t.TempDir()
-	cfg.Types = []group.Type{pageType}
+	cfg.Types, cfg.SnapshotOnClose = []group.Type{pageType}, -1 // the command stays in the log
 	run := func(do func(*fleet.Node) error) {
 		t.Helper()
 		n := activate(t, "z", cfg)
@@ -161,4 +188,31 @@ func TestHazard139_ANodeThatIsAloneRefusesAnOldDatabase(t *testing.T) {
 	cfg.Restored = "accepted"
 	run(hasAll) // the log has the command
 	run(hasAll)
+}
+
+// It does not give up a damaged log either, also not on an operator's word, and changes nothing.
+func TestANodeThatIsAloneKeepsADamagedLog(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t, "n1")
+	cfg.Types = []group.Type{pageType}
+	n := activate(t, "z", cfg)
+	err := n.AddConsensusGroup(t.Context(), "g", 1, pageType)
+	for _, text := range []string{"the first", "the second"} {
+		_, failed := write.Call(t.Context(), n, "g", []byte(text))
+		err = errors.Join(err, failed)
+	}
+	if err := errors.Join(err, n.Close()); err != nil {
+		t.Fatal(err)
+	}
+	damageLog(t, cfg.DataDir, []byte("the first"))
+	for _, cfg.Restored = range []string{"", "accepted"} {
+		if _, err := fleet.Open(t.Context(), cfg); !errors.Is(err, wal.ErrCorrupt) {
+			t.Fatalf("Restored %q: %v", cfg.Restored, err)
+		}
+	}
+	damageLog(t, cfg.DataDir, []byte("uhe first")) // back
+	cfg.Restored = ""
+	if got, err := read.Call(t.Context(), activate(t, "z", cfg), "g"); err != nil || string(got) != "the second" {
+		t.Errorf("%q, %v", got, err)
+	}
 }

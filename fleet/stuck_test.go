@@ -3,7 +3,6 @@ package fleet_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -12,42 +11,6 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
-
-// A node that lacks a group's type can never take its members. The moves to it are canceled, and do not delay other
-// moves forever.
-func TestMovesThatAreStuckAreGivenUp(t *testing.T) {
-	integration.Only(t)
-	t.Parallel()
-	config := func(name string, join ...string) fleet.Config {
-		c := testConfig(t, name, join...)
-		c.PurgeAfter = 2 * time.Second
-		return c
-	}
-	nodes := []*fleet.Node{activate(t, "z1", config("n1"))}
-	for i := range 2 {
-		nodes = append(nodes, activate(t, "z1", config(fmt.Sprintf("n%d", i+2), nodes[0].GossipAddr())))
-	}
-	for i := range 8 {
-		if err := nodes[0].AddConsensusGroup(t.Context(), fmt.Sprintf("g%d", i), 3, counterType); err != nil {
-			t.Fatal(err)
-		}
-	}
-	other := config("n4", nodes[0].GossipAddr())
-	other.Types = nil
-	activate(t, "z1", other)
-	moves := func() int {
-		s, err := nodes[0].Status(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		return s.MovesInFlight
-	}
-	eventually(t, "moves to the node begin", func() bool { return moves() > 0 })
-	eventually(t, "they are given up", func() bool { return moves() == 0 })
-	for i := range 8 {
-		mustAdd(t, nodes[1], fmt.Sprintf("g%d", i), 1, 1)
-	}
-}
 
 // slowMayEnd is locked by a test as long as the command slow should take.
 var slowMayEnd sync.Mutex

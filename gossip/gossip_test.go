@@ -134,7 +134,8 @@ func TestUpdatesAtTheSameTimeAllSpread(t *testing.T) {
 func TestHazard40_RestartAtAnotherAddressReplacesAtOnce(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	nodes := w.fleet(3, 1)
+	const fleet = 40 // of no other test: their nodes may meet these at a port that is used again, and would be counted
+	nodes := w.fleet(3, fleet)
 	old, rest := nodes[2], nodes[:2]
 	// Give the first process a much higher incarnation than a fresh process has.
 	for range 5 {
@@ -147,7 +148,7 @@ func TestHazard40_RestartAtAnotherAddressReplacesAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := w.config(old.Self().Node, rest[0])
-	c.Meta.Fleet = 1
+	c.Meta.Fleet = fleet
 	reborn := w.start(c)
 	w.await("replaced", func() bool { return allSee(append(rest, reborn), append(rest, reborn)...) })
 	// The previous process is declared dead meanwhile. This must not be visible.

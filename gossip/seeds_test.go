@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/testing/ports"
+	"github.com/raftfleet/raftfleet/internal/ports"
 )
 
 func TestSeedsTellWhoIsThereOrWhyNobodyIs(t *testing.T) {
@@ -15,6 +15,7 @@ func TestSeedsTellWhoIsThereOrWhyNobodyIs(t *testing.T) {
 	c := w.config(1)
 	c.Bind = ports.ForTest(t)
 	c.Join = []string{"127.0.0.1:1", "nowhere.invalid:7946", c.Bind}
+	c.Meta.Fleet = 41 // without a fleet it would join a node of another test that probes this port, and not be alone
 	c.Logger = log.logger()
 	alone := w.start(c)
 	var s []Seed

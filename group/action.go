@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/codec"
 )
@@ -12,10 +13,12 @@ import (
 // An Action is something that a group does outside of its state: it sends a mail, or calls another group. Commands of state S
 // start it with an argument of type A. It is safe for concurrent use.
 type Action[S, A any] struct {
-	typeName string
-	name     string
-	fn       func(context.Context, Caller, string, A) error
-	argument *codec.Codec
+	typeName   string
+	name       string
+	fn         func(context.Context, Caller, string, A) error
+	argument   *codec.Codec
+	timeout    time.Duration // of an attempt, 0 for none
+	mustBeOpen func()
 }
 
 // Effect adds an action to a type. Commands must not act on the world themselves, since every replica applies them; they call
@@ -26,11 +29,12 @@ type Action[S, A any] struct {
 // it on to whoever must not act twice. The context ends when the effect is canceled or the node stops leading; two nodes may
 // run the same effect for a short time. fn may call groups through the [Caller].
 //
-// A node runs at most 256 effects of a type at a time, and others wait. So fn should give up when nobody answers.
+// A node runs 256 effects of an action at a time, and groups take turns. Beyond these, each group can run 4, up to 1024 in all. Others wait,
+// so fn should give up when nobody answers: see [Action.Timeout].
 //
 // Call Effect in package variables. It panics like [Command].
 func Effect[S, A any](d *Definition[S], name string, fn func(ctx context.Context, c Caller, id string, arg A) error) *Action[S, A] {
-	a := &Action[S, A]{typeName: d.name, name: name, fn: fn}
+	a := &Action[S, A]{typeName: d.name, name: name, fn: fn, mustBeOpen: d.mustBeOpen}
 	err := checkDefinition(name, maxOperationName, fn == nil)
 	if err == nil {
 		if a.argument, err = codec.New(reflect.TypeFor[A](), false); err != nil {
@@ -45,6 +49,19 @@ func Effect[S, A any](d *Definition[S], name string, fn func(ctx context.Context
 	}
 	d.mustBeOpen()
 	d.actions[name] = a
+	return a
+}
+
+// Timeout limits each attempt: its context ends after d. If the function then returns an error, the effect is tried again as after any
+// other failure. A function that ignores its context is not stopped. By default there is no limit.
+//
+// Call it where the action is defined. It returns a, and panics if d is not positive or the type is in use.
+func (a *Action[S, A]) Timeout(d time.Duration) *Action[S, A] {
+	a.mustBeOpen()
+	if d <= 0 {
+		panic(fmt.Sprintf("group: effect %q of type %q: Timeout is %s: give a positive duration", a.name, a.typeName, d))
+	}
+	a.timeout = d
 	return a
 }
 
@@ -75,7 +92,16 @@ func (a *Action[S, A]) act(ctx context.Context, c Caller, id string, arg []byte)
 	if err := a.argument.Decode(arg, &v); err != nil {
 		return fmt.Errorf("effect %s: the argument cannot be read: %w", a.name, err)
 	}
-	return a.fn(ctx, c, id, v)
+	if a.timeout == 0 {
+		return a.fn(ctx, c, id, v)
+	}
+	attempt, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	err := a.fn(attempt, c, id, v)
+	if err != nil && attempt.Err() != nil && ctx.Err() == nil {
+		return fmt.Errorf("effect %s: its timeout of %s is over: %w", a.name, a.timeout, err)
+	}
+	return err
 }
 
 func (a *Action[S, A]) argumentToJSON(arg []byte) ([]byte, error) { return toJSON[A](a.argument, arg) }

@@ -9,18 +9,19 @@ import (
 // Config has the settings of one group. A field that is 0 means its default. All replicas change their settings at the same
 // position of the log.
 type Config struct {
-	// HeartbeatInterval is how often an idle leader contacts its followers. Default 200 ms, at least 50 ms.
+	// HeartbeatInterval is how often a leader contacts followers that need it. Default 200 ms, at least 50 ms. While the followers are up to
+	// date, the heartbeats between their nodes take its place, unless the group has a lease, never sleeps, or has an ElectionTimeout below 1 s.
 	HeartbeatInterval time.Duration `msgpack:"hb,omitempty"`
 	// ElectionTimeout is how long a follower waits for its leader before it starts an election. Each wait is random, up to
 	// twice as long. Default 1 s, at least three heartbeats, at most 1 min. With a short timeout a dead leader is replaced
 	// sooner, and a slow one is more often taken for dead.
 	ElectionTimeout time.Duration `msgpack:"el,omitempty"`
-	// SleepAfter is how long a group must be idle before it stops sending heartbeats. Default 5 s; negative means never. While
+	// SleepAfter is how long a group must be idle before it sleeps: it frees buffers, and sends no heartbeats in any case. Default 5 s; negative means never. While
 	// hundreds of groups of a node are awake, one that was just created or loaded sleeps after 250 ms.
 	SleepAfter time.Duration `msgpack:"sl,omitempty"`
 	// UnloadAfter is how long a group must sleep before its nodes keep it on their disks only. The next call then takes a few
-	// milliseconds longer. Default 1 min; negative means never. Groups with timers, effects, watchers or hooks stay in memory, and so do
-	// those that end when they are not used.
+	// milliseconds longer. Default 1 min; negative means never. Groups with effects, watchers or hooks stay in memory. Those with timers
+	// are loaded again shortly before the first one is due.
 	UnloadAfter time.Duration `msgpack:"un,omitempty"`
 	// LeaseDrift lets the leader answer queries without asking its followers. It is how far two clocks may drift apart
 	// during one election timeout; if they drift further, a query may return an old state. Default 0: the leader asks. Do not

@@ -23,10 +23,14 @@ type Definition[S any] struct {
 	typed       []CallOption  // of every call
 	removeAfter time.Duration // see OnDemand
 	maxGroups   int           // see OnDemand
+	object      bool          // see DefineObject
+	maxBytes    int           // see MaxStateBytes
+	behavior    int           // see Behavior
 
 	operations map[string]stateOperation[S]
 	actions    map[string]action
-	migrations map[int]func(r io.Reader, format byte) (*S, error) // by the version that they read
+	migrations map[int]func(r io.Reader, format byte, how *stateReading) (*S, error) // by the version that they read
+	former     map[int]*codec.Codec                                                  // of the states that they read
 	sentinels  []error
 	closed     atomic.Bool // a machine reads the fields above
 
@@ -52,7 +56,8 @@ type Rebuilder interface {
 	Rebuild() error
 }
 
-// Define makes a type that replicates an S. new returns the state of a new group, which must always be the same. Call it in
+// Define makes a type whose groups are state machines: every replica runs every command. [DefineObject] is safer when the program
+// changes; use Define for large states and the highest rates. new returns the state of a new group, which must always be the same. Call it in
 // package variables. It panics if name is not 1 to 200 bytes of printable text, or if S cannot be encoded.
 //
 // Snapshots hold all fields of S. So S must not contain interfaces, channels, functions, complex numbers, unexported fields,
@@ -62,6 +67,8 @@ type Rebuilder interface {
 // bytes. A struct that embeds such a type also keeps its other exported fields, if they follow these rules, but no others. Values may be
 // nested 500 deep, where each struct, pointer, slice and map counts: a linked list can have 249 elements. A state that is deeper cannot be saved,
 // and fleetctl doctor names it. A [Snapshotter] is free of all these rules.
+//
+// A [time.Time] comes back in UTC.
 //
 // Arguments and results of operations follow the same rules, but may contain values of type any. These are decoded as bool,
 // int64, uint64 (above the range of int64), float64, string, []byte, [time.Time], []any or map[string]any. Times are decoded
@@ -74,11 +81,13 @@ type Rebuilder interface {
 // not if *S is a [Snapshotter], or if S contains types that encode themselves, except for types without pointers, slices and maps,
 // and a few of the standard library, such as [time.Time] and [math/big.Int].
 //
-// A later release may add fields to S, which are zero after an older snapshot, and remove fields. [Migrate] allows other changes.
+// A later release may add fields to S. They are zero in the groups of older builds, whatever new gives them; see [Rebuilder]. It may remove
+// fields, which fleetctl doctor reports unless they are declared with [Definition.Dropped]. [Migrate] allows other changes of S, and
+// [Definition.Behavior] those of commands.
 func Define[S any](name string, new func() *S) *Definition[S] {
 	d := &Definition[S]{
 		name: name, newState: new, version: 1, typed: []CallOption{ofType(name)},
-		operations: map[string]stateOperation[S]{}, actions: map[string]action{}, migrations: map[int]func(io.Reader, byte) (*S, error){},
+		operations: map[string]stateOperation[S]{}, actions: map[string]action{}, migrations: map[int]func(io.Reader, byte, *stateReading) (*S, error){},
 	}
 	err := checkDefinition(name, ident.MaxNameBytes, new == nil)
 	if err == nil {

@@ -1,11 +1,11 @@
 // Package group defines what the groups of a fleet replicate, and calls them.
 //
-// A group replicates a state. [Define] names the type of the state, and [Command] and [Query] add operations; [Command0] and
+// A group replicates a state. [DefineObject] names the type of the state, and [Command] and [Query] add operations; [Command0] and
 // [Query0] add operations without an argument. They belong in package variables, the same on every node:
 //
 //	type Counter struct{ Value int64 }
 //
-//	var Counters = group.Define("counter", func() *Counter { return new(Counter) })
+//	var Counters = group.DefineObject("counter", func() *Counter { return new(Counter) })
 //
 //	var Add = group.Command(Counters, "add", func(c *Counter, n int64) (int64, error) {
 //		c.Value += n
@@ -21,12 +21,14 @@
 //	total, err := Add.Call(ctx, node, "orders", 1)
 //	total, err = Get.Call(ctx, node, "orders")
 //
-// A command must be deterministic: its effect and its result depend only on the state, its argument and its [Meta]. It must
-// not use the clock, random numbers or the iteration order of a map. A fleet now and then compares the replicas of a group, and
-// reports those that differ, see [Define].
+// # Objects and state machines
 //
-// Add a new operation in one release, and call it only in the next. A replica that does not know an operation skips it, while
-// others apply it.
+// Only the leader of an object runs a command, and the log holds what it did. So a command that fails leaves nothing behind, and no deploy
+// changes what was acknowledged. The price is that the state is encoded after each command.
+//
+// [Define] and [Machine] make state machines, for large states and the highest rates. Every replica runs each command, and runs it again after
+// a crash. So a command must be deterministic: its effect and its result depend only on the state, its argument and its [Meta]. It must not use
+// the clock, random numbers or the iteration order of a map.
 //
 // # Timers, effects and watchers
 //

@@ -13,7 +13,7 @@ var (
 	ErrNoGroup = errors.New("no such group: check its name, or add it first")
 	// ErrNoMember means that this node has no replica of the group, and the call asked for one with [Local].
 	ErrNoMember = errors.New("this node hosts no member of the group")
-	// ErrMemberFailed means that the replica stopped because its machine panicked or its data is damaged.
+	// ErrMemberFailed means that the replica stopped because its machine panicked or killed the process, or its data is damaged.
 	ErrMemberFailed = errors.New("the member has failed: see its reason in the status, fix the cause and restart its node")
 	// ErrOverloaded means that a queue is full.
 	ErrOverloaded = errors.New("too many calls are waiting: try again later, with fewer calls at once")
@@ -39,6 +39,21 @@ var (
 	ErrInvalidArgument = errors.New("invalid argument")
 	// ErrNoJSON means that [CallJSON] was used for a [RawType].
 	ErrNoJSON = errors.New("the type has no JSON form: send bytes instead, or build the type with Define")
+)
+
+// Errors of objects, see [DefineObject]. They come in a [MachineError]: the command has changed nothing, and the same call gets the same
+// answer again.
+var (
+	// ErrPanicked means that the command or query panicked. If it was the command of a state machine, the error is a [CallError] with the outcome
+	// Unknown instead: the command is in the log, and all calls of the group fail like this until a build can apply it or an operator skips it.
+	ErrPanicked = errors.New("the operation panicked: find its stack in the log of the node that ran it")
+	// ErrStateTooLarge means that the command would make the object larger than [Definition.MaxStateBytes] allows, or that its result, timers
+	// and effects have more than 7 MiB.
+	ErrStateTooLarge = errors.New("too large for an object: split it, raise MaxStateBytes, or use group.Define for large states")
+	// ErrCannotEncode means that the state after the command, or its result, breaks the rules of [Define].
+	ErrCannotEncode = errors.New("the command made a value that cannot be encoded: see group.Define")
+	// ErrStateMismatch means that the stored state does not fit the type in the build that was asked. The text names the fields.
+	ErrStateMismatch = errors.New("the stored object does not fit this build")
 )
 
 // Outcome says what happened to a command whose call returned an error.
@@ -153,5 +168,12 @@ func (e *MachineError) Error() string {
 	return e.Op + ": " + e.Text
 }
 
-// Unwrap returns the error that was registered with [Definition.Errors], or nil.
-func (e *MachineError) Unwrap() error { return e.sentinel }
+// Unwrap returns the error that was registered with [Definition.Errors], an error of objects such as [ErrPanicked], or nil.
+func (e *MachineError) Unwrap() error {
+	for _, own := range [...]error{ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch} {
+		if strings.HasSuffix(e.Text, own.Error()) {
+			return own
+		}
+	}
+	return e.sentinel
+}

@@ -14,7 +14,7 @@ import (
 type Lobby struct{ Users []string }
 
 var (
-	lobbies = group.Define("lobby", func() *Lobby { return new(Lobby) }).
+	lobbies = group.DefineObject("lobby", func() *Lobby { return new(Lobby) }).
 		OnDemand(group.OnDemand{Replicas: 3, RemoveAfter: 24 * time.Hour})
 
 	join = group.Command(lobbies, "join", func(l *Lobby, user string) (int, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/outbox"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // Meta describes the log entry that a command came with. It is the same on every replica, so a machine that needs the time
@@ -16,17 +17,29 @@ type Meta struct {
 	// Group is the group's id, a fleet.GroupID. A group that is added later has a higher id, also under the same name or with
 	// the state of a former group.
 	Group ident.GroupID
+	// Name is the group's name.
+	Name string
 	// Index is the entry's position in the group's log. It never decreases, has gaps, and is shared by the commands of one
 	// entry.
 	Index uint64
 	// Time is when the leader received the command, by the median clock of the nodes that it hears. It never decreases, and
 	// commands may share it.
 	Time time.Time
+	// Behavior is the version of the type's behavior that the group has switched to, see [Definition.Behavior]. It never decreases.
+	Behavior int
 	// Rules is a version for the machines that come with this module. Ignore it.
 	Rules int
 
 	outbox   outbox.Outbox // of the command that runs now
 	typeName string        // of that command
+	strict   bool          // see typed.Command
+}
+
+func init() {
+	typed.Attach = func(m Meta, c typed.Command) Meta {
+		m.outbox, m.strict = c.Outbox, c.Strict
+		return m
+	}
 }
 
 // A Machine is one replica's copy of a group's state. Most programs use [Define] instead.
@@ -36,6 +49,12 @@ type Meta struct {
 //
 // Apply and Restore are called one at a time, and never together with Query. Queries run concurrently with each other. A
 // panic stops this replica and marks it as failed; other replicas and groups continue.
+//
+// A machine may wrap the one of a [Definition], for example to time Apply. It must pass the Meta on unchanged, and either embed the Machine
+// or have a method Unwrap() Machine. Then timers, effects and objects work through it. An object stores only the inner state.
+//
+// A wrapper with Unwrap must pass commands on unchanged. One without it may translate them, or have its own. As a state machine it then gets
+// every command, like a raw machine: one that the Definition cannot read is neither refused by the leader, nor does it stop a replica.
 type Machine interface {
 	// Apply carries out one command. The caller gets the text of an error as a [MachineError]. Apply must not keep the
 	// command, and must not change the result later.

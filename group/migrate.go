@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/raftfleet/raftfleet/internal/codec"
 )
 
 // maxStateVersion is the highest version that [Migrate] takes. Snapshots have one byte for it.
@@ -44,9 +46,12 @@ func Migrate[S, Old any](d *Definition[S], version int, convert func(old *Old) (
 	if err != nil {
 		panic(fmt.Sprintf("group: type %q: migration from version %d: %v", d.name, version, err))
 	}
-	d.version = max(d.version, version+1)
-	d.migrations[version] = func(r io.Reader, format byte) (*S, error) {
-		old, err := readState(r, format, c, func() *Old { return new(Old) })
+	if d.version = max(d.version, version+1); d.former == nil {
+		d.former = make(map[int]*codec.Codec)
+	}
+	d.former[version] = c
+	d.migrations[version] = func(r io.Reader, format byte, how *stateReading) (*S, error) {
+		old, err := readState(r, format, c, func() *Old { return new(Old) }, how)
 		if err != nil {
 			return nil, fmt.Errorf("version %d: %w", version, err)
 		}

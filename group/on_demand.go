@@ -46,8 +46,9 @@ func (d *Definition[S]) OnDemand(o OnDemand) *Definition[S] {
 	d.removeAfter, d.maxGroups = o.RemoveAfter, o.MaxGroups
 	create := &calloption.OnDemand{
 		Replicas: o.Replicas, MaxGroups: o.MaxGroups, Require: o.Placement.Require, PreferLeader: o.Placement.PreferLeader,
-		Query: func(now time.Time, query []byte) ([]byte, error) {
-			return d.NewMachine().(*stateMachine[S]).QueryWith(Meta{Time: now}, query)
+		Object: d.object,
+		Query: func(name string, now time.Time, query []byte) ([]byte, error) {
+			return d.NewMachine().(*stateMachine[S]).QueryWith(Meta{Name: name, Time: now, Behavior: d.behavior}, query)
 		},
 	}
 	d.typed = []CallOption{func(c calloption.Options) calloption.Options {

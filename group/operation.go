@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/codec"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // maxOperationName is the maximum length of a name in bytes. In a command, the length takes one byte.
@@ -24,10 +26,12 @@ type Operation[S, A, R any] struct {
 	fn               func(Meta, *S, A) (R, error)
 	argument, result *codec.Codec
 	bit              uint64 // see stateMachine.ran
+	frees            bool   // see FreesSpace
 }
 
-// Command adds a command to a type. fn may change the state and must be deterministic. The caller gets its result, or its
-// error as a [MachineError]; an error does not undo changes. fn must not change the result later.
+// Command adds a command to a type. fn may change the state. The caller gets its result, or its error as a [MachineError]. In an
+// object, an error undoes all that fn did. In a state machine it undoes nothing, and fn must be deterministic. fn must not change the
+// result later.
 //
 // Call it in package variables. It panics if the name is invalid or taken, if A or R cannot be encoded (see [Define]), or if
 // a node already uses the type.
@@ -146,6 +150,7 @@ type operation interface {
 type stateOperation[S any] interface {
 	operation
 	run(meta Meta, state *S, payload []byte) ([]byte, error)
+	check(payload []byte, rules int, strict bool) error
 	mark() uint64
 }
 
@@ -153,17 +158,39 @@ func (o *Operation[S, A, R]) mark() uint64 { return o.bit }
 
 func (o *Operation[S, A, R]) describe() OperationInfo { return o.info }
 
+func (o *Operation[S, A, R]) check(payload []byte, rules int, strict bool) error {
+	return o.readArgument(payload, new(A), rules, strict)
+}
+
+func (o *Operation[S, A, R]) readArgument(payload []byte, arg *A, rules int, strict bool) (err error) {
+	if c := o.argument.Under(rules); !strict {
+		err = c.Decode(payload, arg)
+	} else if drift, failed := c.DecodeDrift(payload, arg, false); failed != nil {
+		err = failed
+	} else if len(drift.Unknown) > 0 {
+		return &typed.Unreadable{Err: fmt.Errorf("%w: operation %q: in the leader's build, %s has no field %s", ErrInvalidArgument, o.info.Name, reflect.TypeFor[A](), strings.Join(drift.Unknown, ", "))}
+	}
+	if err != nil {
+		// The reason is left out: its text may differ between releases, and all replicas must give the same answer.
+		return &typed.Unreadable{Err: fmt.Errorf("%w: operation %q: the bytes are not the encoding of %s", ErrInvalidArgument, o.info.Name, reflect.TypeFor[A]())}
+	}
+	return nil
+}
+
 func (o *Operation[S, A, R]) run(meta Meta, state *S, payload []byte) ([]byte, error) {
 	var arg A
-	if o.argument.Under(meta.Rules).Decode(payload, &arg) != nil {
-		// The reason is left out: its text may differ between releases, and all replicas must give the same answer.
-		return nil, fmt.Errorf("%w: operation %q: the bytes are not the encoding of %s", ErrInvalidArgument, o.info.Name, reflect.TypeFor[A]())
+	if err := o.readArgument(payload, &arg, meta.Rules, meta.strict); err != nil {
+		return nil, err
 	}
 	result, err := o.fn(meta, state, arg)
 	if err != nil {
 		return nil, err
 	}
-	return o.result.Under(meta.Rules).Append(nil, &result)
+	b, err := o.result.Under(meta.Rules).Append(nil, &result)
+	if err != nil && meta.strict {
+		err = fmt.Errorf("%v: %w", err, ErrCannotEncode)
+	}
+	return b, err
 }
 
 // explain adds to a machine's error the operation's name and the registered error that its text stands for.

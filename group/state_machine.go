@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/outbox"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // The first byte of a snapshot is its format.
@@ -25,19 +26,30 @@ var errFormat = errors.New("unknown format: run the release that wrote it")
 type stateMachine[S any] struct {
 	definition *Definition[S]
 	state      *S
-	ran        uint64 // the bits of the commands that ran; with more than 64 operations, some share a bit
-	rules      int    // by which snapshots are written, see codec.Codec.Under
+	ran        uint64       // the bits of the commands that ran; with more than 64 operations, some share a bit
+	rules      int          // by which snapshots are written, see codec.Codec.Under
+	at         *Meta        // see QueriesAt
+	drift      *codec.Drift // of an object
+	dropped    *codec.Drift // of the last snapshot of a state machine, if that had unknown fields
 }
 
 func (m *stateMachine[S]) Apply(meta Meta, command []byte) ([]byte, error) {
-	meta.Time, m.rules = meta.Time.UTC(), meta.Rules
+	meta.Time, meta.typeName, m.rules = meta.Time.UTC(), m.definition.name, meta.Rules
 	return m.run(meta, command, false)
 }
 
 // ApplyWith is Apply for the engine, whose commands can set timers, start effects and end their group.
 func (m *stateMachine[S]) ApplyWith(meta Meta, command []byte, o outbox.Outbox) ([]byte, error) {
-	meta.outbox, meta.typeName = o, m.definition.name
+	meta.outbox = o
 	return m.Apply(meta, command)
+}
+
+// Footprint implements typed.Machine.
+func (m *stateMachine[S]) Footprint(sample int) int64 {
+	if m.definition.codec == nil || m.state == nil {
+		return 0
+	}
+	return m.definition.codec.Footprint(m.state, sample)
 }
 
 // Act runs an effect for the engine.
@@ -81,7 +93,15 @@ func (m *stateMachine[S]) CommandsRun() []string {
 	return names
 }
 
-func (m *stateMachine[S]) Query(query []byte) ([]byte, error) { return m.run(Meta{}, query, true) }
+func (m *stateMachine[S]) Query(query []byte) ([]byte, error) {
+	if m.at != nil {
+		return m.run(*m.at, query, true)
+	}
+	return m.run(Meta{}, query, true)
+}
+
+// QueriesAt sets the Meta of Query, for a machine inside another.
+func (m *stateMachine[S]) QueriesAt(meta Meta) { m.at = &meta }
 
 // QueryWith is Query for the engine, which knows the last entry that the state contains.
 func (m *stateMachine[S]) QueryWith(meta Meta, query []byte) ([]byte, error) {
@@ -89,18 +109,27 @@ func (m *stateMachine[S]) QueryWith(meta Meta, query []byte) ([]byte, error) {
 }
 
 func (m *stateMachine[S]) run(meta Meta, b []byte, query bool) ([]byte, error) {
-	name, payload, err := splitOperation(b)
+	o, payload, err := m.definition.find(b, query)
 	if err != nil {
 		return nil, err
-	}
-	o := m.definition.operations[string(name)]
-	if o == nil || o.describe().Query != query {
-		return nil, fmt.Errorf("type %q has no %s %q: %w", m.definition.name, kindOf(query), name, ErrUnknownOperation)
 	}
 	if !query {
 		m.ran |= o.mark()
 	}
 	return o.run(meta, m.state, payload)
+}
+
+// find returns the operation of a command or query, and its encoded argument.
+func (d *Definition[S]) find(b []byte, query bool) (stateOperation[S], []byte, error) {
+	name, payload, err := splitOperation(b)
+	if err != nil {
+		return nil, nil, &typed.Unreadable{Err: err}
+	}
+	o := d.operations[string(name)]
+	if o == nil || o.describe().Query != query {
+		return nil, nil, &typed.Unreadable{Err: fmt.Errorf("type %q has no %s %q: %w", d.name, kindOf(query), name, ErrUnknownOperation)}
+	}
+	return o, payload, nil
 }
 
 func (m *stateMachine[S]) Snapshot() (func(io.Writer) error, error) {
@@ -132,11 +161,7 @@ func (m *stateMachine[S]) SnapshotInPlace() (write func(io.Writer) error, inPlac
 		inPlace = true
 	}
 	return func(w io.Writer) error {
-		head := []byte{format}
-		if v := m.definition.version; v > 1 {
-			head = []byte{formatVersion, byte(v), format}
-		}
-		_, err := w.Write(head)
+		_, err := w.Write(m.definition.appendStateHead(nil, format))
 		if err == nil && own != nil {
 			err = own(w)
 		} else if err == nil {
@@ -146,9 +171,23 @@ func (m *stateMachine[S]) SnapshotInPlace() (write func(io.Writer) error, inPlac
 	}, inPlace, nil
 }
 
-func (m *stateMachine[S]) Restore(r io.Reader) error { return m.failed("restore", m.restore(r)) }
+func (m *stateMachine[S]) Restore(r io.Reader) error {
+	var how stateReading
+	err := m.restore(r, &how)
+	if m.dropped = nil; how.drift != nil && len(how.drift.Unknown) > 0 {
+		m.dropped = how.drift
+	}
+	return m.failed("restore", err)
+}
 
-func (m *stateMachine[S]) restore(r io.Reader) error {
+// stateReading says how a state is read, and gets what was found.
+type stateReading struct {
+	object   bool
+	drift    *codec.Drift // nil for a Snapshotter
+	migrated bool
+}
+
+func (m *stateMachine[S]) restore(r io.Reader, how *stateReading) error {
 	d := m.definition
 	version, format, err := readStateHead(r)
 	if err != nil {
@@ -156,9 +195,10 @@ func (m *stateMachine[S]) restore(r io.Reader) error {
 	}
 	var state *S
 	if migrate := d.migrations[version]; migrate != nil {
-		state, err = migrate(r, format)
+		how.migrated = true
+		state, err = migrate(r, format, how)
 	} else if version == d.version {
-		state, err = readState(r, format, d.codec, d.newState)
+		state, err = readState(r, format, d.codec, d.newState, how)
 	} else {
 		err = fmt.Errorf("%w (the state has version %d, in this program it has %d)", errFormat, version, d.version)
 	}
@@ -180,6 +220,13 @@ func newStateCodec[S any]() (*codec.Codec, error) {
 	return c, nil
 }
 
+func (d *Definition[S]) appendStateHead(dst []byte, format byte) []byte {
+	if d.version > 1 {
+		dst = append(dst, formatVersion, byte(d.version))
+	}
+	return append(dst, format)
+}
+
 func readStateHead(r io.Reader) (version int, format byte, err error) {
 	var b [2]byte
 	if _, err := io.ReadFull(r, b[:1]); err != nil || b[0] != formatVersion {
@@ -190,13 +237,22 @@ func readStateHead(r io.Reader) (version int, format byte, err error) {
 }
 
 // readState reads the state of a snapshot after its head. c is that of newStateCodec.
-func readState[S any](r io.Reader, format byte, c *codec.Codec, newState func() *S) (*S, error) {
+func readState[S any](r io.Reader, format byte, c *codec.Codec, newState func() *S, how *stateReading) (*S, error) {
 	var state *S
+	var err error
 	switch {
 	case c == nil && format == formatSnapshotter:
 		state = newState()
 		if err := any(state).(Snapshotter).Restore(r); err != nil {
 			return nil, err
+		}
+	case c != nil && format == formatFields && how.object:
+		state = new(S)
+		if how.drift, err = c.DecodeDrift(r.(*bytes.Buffer).Bytes(), state, true); err != nil {
+			return nil, err
+		}
+		if len(how.drift.Missing) > 0 {
+			how.drift.FillMissing(state, newState())
 		}
 	case c != nil && format == formatFields:
 		sized, ok := r.(interface{ Len() int }) // the reader of a node has Len
@@ -209,7 +265,7 @@ func readState[S any](r io.Reader, format byte, c *codec.Codec, newState func() 
 			r, sized = whole, whole
 		}
 		state = new(S) // not newState(): its maps may have entries that are not in the snapshot
-		if err := c.Read(r, sized.Len(), state); err != nil {
+		if how.drift, err = c.ReadDrift(r, sized.Len(), state); err != nil {
 			return nil, err
 		}
 	default:

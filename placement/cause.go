@@ -25,7 +25,7 @@ const (
 	Damaged                 // the data of a member cannot be read, or its state differs from that of the others; plans never have this kind
 	Drain                   // a member is on a draining or inactive node
 	Resize                  // the wanted number of members changed
-	Relabel                 // a member was on a node without the labels that the group needs, or none where its leader should be
+	Relabel                 // a member was on a node without the labels or the type that the group needs, or none where its leader should be
 	Spread                  // the group was in fewer zones than possible
 	Balance                 // a node had too many members or too few
 	Lead                    // only the preferred leader changes
@@ -48,6 +48,7 @@ type Problem struct {
 	Group   ident.GroupID
 	Groups  int    // how many groups have this problem
 	Require Labels // that the groups need
+	Type    string // of the groups, if not all nodes know it
 	Load           // what there is, and what there should be
 }
 
@@ -57,7 +58,7 @@ type ProblemKind uint8
 // Kinds of problems.
 const (
 	NoQuorum          ProblemKind = iota + 1 // most voters of Group are gone: it is left as it is until an operator recovers it
-	TooFewNodes                              // Groups want more members (Quota) than there are active nodes with the labels that they require (Have)
+	TooFewNodes                              // Groups want more members (Quota) than there are active nodes with the labels and the type that they require (Have)
 	Stranded                                 // Node should lose its members, but no other node can take them
 	ZoneLimit                                // Groups have more members in a zone than Policy.MaxPerZone (Quota)
 	ZoneOverloaded                           // the spread of the groups gives Zone more members than its weight would

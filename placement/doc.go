@@ -6,6 +6,7 @@
 //
 //   - [Input.Plan] returns the targets that should change, each with its reason, and the
 //     problems that no change can solve.
+//   - [PlanPart] returns the most urgent part of that, in bounded memory.
 //   - [Input.Explain], [Input.Skew] and [Input.WhatIf] answer questions: why a group is
 //     where it is, how evenly the fleet is loaded, and what a change would bring.
 //   - [Place] gives a new group its first members without looking at the other groups.

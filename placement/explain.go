@@ -21,7 +21,7 @@ const (
 	Possible                        // it could have a member, but no node is so far from its quota that members move
 	InCooldown                      // it could have a member, but the group moved a short while ago
 	NoQuorumLeft                    // the group has no quorum, so none of its members moves
-	LacksLabels                     // it lacks labels that the group needs
+	LacksLabels                     // it lacks labels that the group needs, or its type
 	KeepsForNow                     // it lacks such labels, and keeps its member until a node that has them can take it
 )
 

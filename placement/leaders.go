@@ -11,12 +11,12 @@ func (m *model) assignLeaders() {
 	m.setLeaderQuotas(m.countLeaders())
 	var open []*group
 	for _, g := range m.groups {
-		present := g.leader
-		g.leader = nil
 		g.chooseLeaders()
+		present, stays := g.leader, g.keepsLeader()
+		g.leader = nil
 		switch {
 		case g.noQuorum:
-		case present != nil && g.has(present) && present.State.keepsMembers() && g.mayLead(present):
+		case stays:
 			g.lead(present)
 		default:
 			open = append(open, g)
@@ -27,24 +27,88 @@ func (m *model) assignLeaders() {
 			g.lead(n)
 		}
 	}
-	m.even((*node).leaderLoad, m.passLead)
+	m.even((*node).leaderLoad, func(n *node, over bool) bool { return n.passLeads(over) || m.passLead(n, over) })
 }
 
-// countLeaders counts the groups that can have a leader, and where it should be.
-func (m *model) countLeaders() (leaders int, preferred preferences) {
-	preferred = make(preferences)
-	for _, g := range m.groups {
-		if g.canLead() {
-			leaders++
-		}
-		preferred.add(m, g, 1)
+// keepsLeader reports whether the preferred leader can stay. chooseLeaders must have run.
+func (g *group) keepsLeader() bool {
+	return g.leader != nil && g.has(g.leader) && g.leader.State.keepsMembers() && g.mayLead(g.leader)
+}
+
+// leadership counts the groups that can have a leader, and where it should be.
+type leadership struct {
+	groups    int
+	preferred preferences
+	alone     map[*node]int // groups whose only member is on a node
+}
+
+// add counts a group, and number-1 others like it.
+func (l *leadership) add(m *model, g *group, number int) {
+	if l.preferred == nil {
+		l.preferred, l.alone = make(preferences), make(map[*node]int)
 	}
-	return leaders, preferred
+	l.preferred.add(m, g, number)
+	if !g.canLead() {
+		return
+	}
+	l.groups += number
+	if len(g.members) == 1 && (g.class.leads == nil || !g.class.leads[g.members[0].index]) { // otherwise it is among the preferred ones
+		l.alone[g.members[0]] += number
+	}
+}
+
+// countLeaders returns the leadership of all groups. Call it once.
+func (m *model) countLeaders() leadership {
+	all := m.leftOut
+	for _, g := range m.groups {
+		all.add(m, g, 1)
+	}
+	return all
 }
 
 // canLead reports whether a group can have a leader.
 func (g *group) canLead() bool {
 	return !g.noQuorum && slices.ContainsFunc(g.members, func(n *node) bool { return n.State.keepsMembers() })
+}
+
+// farOutside is how many leaders a node must be outside its bounds for passLeads.
+const farOutside = 32
+
+// passLeads is a shortcut for a node that is far above its bounds (over) or below: it reads the node's groups once, and passLead does so for
+// each leader. It only exchanges leaders with nodes on the other side of their quota, and reports whether it did.
+func (n *node) passLeads(over bool) (passed bool) {
+	far := func() bool {
+		return over && n.leaders.Have > n.leaders.max+farOutside || !over && n.leaders.Have < n.leaders.min-farOutside
+	}
+	if !far() {
+		return false
+	}
+	for _, g := range n.hosted {
+		if !far() {
+			break
+		}
+		var to *node
+		if over && g.leader == n {
+			for _, other := range g.members {
+				if other.getsMembers() && g.mayLead(other) && other.leaders.Ratio() < 1 && other.leaders.Have < other.leaders.max && (to == nil || other.leaders.Ratio() < to.leaders.Ratio()) {
+					to = other
+				}
+			}
+		} else if from := g.leader; !over && from != nil && from.getsMembers() && g.mayLead(n) && from.leaders.Ratio() > 1 {
+			to = n
+		}
+		if to != nil {
+			g.lead(to)
+			passed = true
+		}
+	}
+	return passed
+}
+
+// helps reports whether a node should give a leader to another, if one of them is outside its bounds. Either fewer leaders are outside the
+// bounds afterwards, or as many, and the total cost falls. So balancing ends.
+func helps(from, to *load) bool {
+	return gains(from, to) || from.above() && to.Have < to.max || to.below() && from.Have > from.min
 }
 
 // step is how passLead reached a node: the leader of group can move between this node and the node
@@ -116,9 +180,9 @@ func (m *model) passLead(start *node, over bool) bool {
 func farEnd(start *node, over bool, nodes []*node) *node {
 	gaining := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool {
 		if over {
-			return !gains(&start.leaders, &n.leaders)
+			return !helps(&start.leaders, &n.leaders)
 		}
-		return !gains(&n.leaders, &start.leaders)
+		return !helps(&n.leaders, &start.leaders)
 	})
 	if len(gaining) == 0 {
 		return nil

@@ -19,13 +19,19 @@ type model struct {
 	byID    map[ident.NodeID]*node
 	classes []*class                        // the first has the groups that need no labels
 	prefers func(g *group, a, b *node) bool // rendezvous hashing
+	lacked  map[string]bool                 // see restricting
 	short   map[Problem]int                 // number of groups for which nodes are missing, by problem
+
+	leftOut   leadership // of the groups that are not in groups, see PlanPart
+	lost      []Problem  // groups without a quorum, see noteProblems
+	overLimit int        // groups with too many members in a zone, likewise
 }
 
-// class is what groups have in common that need the same labels.
+// class is what groups have in common that need the same labels and type.
 type class struct {
 	require, preferLeader Labels
-	fits                  []bool      // whether a node has the required labels, by node.index; nil if none are required
+	typeName              string      // see model.restricting
+	fits                  []bool      // whether a node has the required labels and type, by node.index; nil if none are required
 	leads                 []bool      // whether the leader should be on a node, by node.index; nil if any will do
 	active                int         // active nodes that fit, also those that returned a short while ago
 	able                  int         // nodes that fit and get members
@@ -68,7 +74,7 @@ type group struct {
 }
 
 func newModel(in Input) *model {
-	m := &model{policy: in.Policy, byID: make(map[ident.NodeID]*node, len(in.Nodes)), short: make(map[Problem]int), prefers: scorePrefers}
+	m := &model{policy: in.Policy, byID: make(map[ident.NodeID]*node, len(in.Nodes)), short: make(map[Problem]int), lacked: make(map[string]bool), prefers: scorePrefers}
 	zones := make(map[string]*zone)
 	for _, n := range in.Nodes {
 		z := zones[n.Zone]
@@ -87,7 +93,7 @@ func newModel(in Input) *model {
 			n.zone.active = append(n.zone.active, n)
 		}
 	}
-	m.classOf("", "")
+	m.classOf("", "", "")
 	groups, replicas := make([]group, len(in.Groups)), 0
 	for i := range in.Groups {
 		replicas += max(in.Groups[i].Replicas, 1)
@@ -111,17 +117,17 @@ func newModel(in Input) *model {
 // newGroup returns a group whose members are stored in space, if there are not too many.
 func (m *model) newGroup(g Group, space []*node) group {
 	g.Replicas = max(g.Replicas, 1)
-	return group{Group: g, hash: xxhash.Sum64String(g.Name), members: space, class: m.classOf(g.Require, g.PreferLeader)}
+	return group{Group: g, hash: xxhash.Sum64String(g.Name), members: space, class: m.classOf(g.Require, g.PreferLeader, m.restricting(g.Type))}
 }
 
-// classOf returns the class of groups that need some labels.
-func (m *model) classOf(require, preferLeader Labels) *class {
+// classOf returns the class of groups that need some labels, and a type that not all nodes know.
+func (m *model) classOf(require, preferLeader Labels, typeName string) *class {
 	for _, c := range m.classes { // there are few
-		if c.require == require && c.preferLeader == preferLeader {
+		if c.require == require && c.preferLeader == preferLeader && c.typeName == typeName {
 			return c
 		}
 	}
-	c := &class{require: require, preferLeader: preferLeader, fits: m.having(require), leads: m.having(preferLeader), sizes: make(map[int]int)}
+	c := &class{require: require, preferLeader: preferLeader, typeName: typeName, fits: m.fitting(require, typeName), leads: m.having(preferLeader), sizes: make(map[int]int)}
 	for _, n := range m.nodes {
 		if n.State == Active && c.has(n) {
 			c.active++

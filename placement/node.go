@@ -47,6 +47,8 @@ type Node struct {
 	Weight int    // capacity relative to the others; less than 1 is taken as 1
 	State  State
 	Labels Labels // its own ones, without its zone
+	// Types are those that its program has. It gets no members of other types, as if it lacked a required label.
+	Types KnownTypes
 	// Returned nodes became active again a short while ago, or their process has restarted.
 	// They may fail again soon, so they keep their members and get no new ones, like suspect
 	// nodes.

@@ -24,7 +24,7 @@ func Place(nodes []Node, census Census, g Group, policy Policy) (Target, bool) {
 	m.prefers = libraryPrefers
 	total := 1
 	for shape, groups := range census.Groups {
-		m.classOf(shape.Require, "").sizes[shape.Replicas] += groups
+		m.classOf(shape.Require, "", "").sizes[shape.Replicas] += groups
 		total += groups
 	}
 	for _, n := range m.nodes {
@@ -34,8 +34,9 @@ func Place(nodes []Node, census Census, g Group, policy Policy) (Target, bool) {
 	added := m.groups[0]
 	m.repair(added)
 	m.attract(added)
-	_, preferred := m.countLeaders()
-	m.setLeaderQuotas(total, preferred)
+	leaders := m.countLeaders()
+	leaders.groups, leaders.alone = total, nil // the census does not know where the others are
+	m.setLeaderQuotas(leaders)
 	added.chooseLeaders()
 	if n := m.nextLeader(added); n != nil {
 		added.lead(n)

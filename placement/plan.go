@@ -25,6 +25,8 @@ type Group struct {
 	// Voters are the nodes of the members that vote now. They decide whether the group has
 	// a quorum. Empty means the same as Members.
 	Voters []ident.NodeID
+	// Type is the type that a node must know to get a member, see Node.Types. Empty means that any node will do.
+	Type string
 	// Require has the labels that a node needs to get a member. Members on other nodes stay until a node that has the labels can
 	// take them.
 	Require Labels
@@ -78,13 +80,17 @@ func (m *model) plan() {
 		m.repair(g)
 		m.attract(g)
 	}
+	m.spreadAndBalance()
+	m.assignLeaders()
+}
+
+func (m *model) spreadAndBalance() {
 	for range maxRounds {
 		spread := m.spread()
 		if !m.balance() && !spread {
 			break
 		}
 	}
-	m.assignLeaders()
 }
 
 // targets returns the groups that the plan changed, the most urgent first.

@@ -5,21 +5,25 @@ import (
 	"slices"
 )
 
-// problems returns the problems that the plan cannot solve.
-func (m *model) problems() []Problem {
-	found := []Problem{}
-	overLimit := 0
-	for _, g := range m.groups {
-		if g.noQuorum {
-			found = append(found, Problem{Kind: NoQuorum, Group: g.ID, Groups: 1})
-		}
-		limit := m.policy.MaxPerZone
-		if limit > 0 && slices.ContainsFunc(g.members, func(n *node) bool { return g.inZone(n.zone) > limit }) {
-			overLimit++
-		}
+// noteProblems notes the problems of one group.
+func (m *model) noteProblems(g *group) {
+	if g.noQuorum {
+		m.lost = append(m.lost, Problem{Kind: NoQuorum, Group: g.ID, Groups: 1})
 	}
-	if overLimit > 0 {
-		found = append(found, Problem{Kind: ZoneLimit, Groups: overLimit, Load: Load{Quota: float64(m.policy.MaxPerZone)}})
+	limit := m.policy.MaxPerZone
+	if limit > 0 && slices.ContainsFunc(g.members, func(n *node) bool { return g.inZone(n.zone) > limit }) {
+		m.overLimit++
+	}
+}
+
+// problems returns the problems that the plan cannot solve. Call it once.
+func (m *model) problems() []Problem {
+	for _, g := range m.groups {
+		m.noteProblems(g)
+	}
+	found := append([]Problem{}, m.lost...)
+	if m.overLimit > 0 {
+		found = append(found, Problem{Kind: ZoneLimit, Groups: m.overLimit, Load: Load{Quota: float64(m.policy.MaxPerZone)}})
 	}
 	for problem, groups := range m.short {
 		problem.Groups = groups
@@ -38,7 +42,7 @@ func (m *model) problems() []Problem {
 	}
 	found = append(found, m.overloadedZones()...)
 	slices.SortFunc(found, func(a, b Problem) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Quota, b.Quota), cmp.Compare(a.Require, b.Require))
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Quota, b.Quota), cmp.Compare(a.Require, b.Require), cmp.Compare(a.Type, b.Type))
 	})
 	return found
 }

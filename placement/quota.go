@@ -58,7 +58,7 @@ const (
 	// A node may always differ from its quota by the slack, but must have at least half of the
 	// quota. So small differences cause no moves, and a new node does not stay empty.
 	memberSlack = 2
-	leaderSlack = 5
+	leaderSlack = 1
 )
 
 // setQuota sets the quota, and the bounds within which nothing moves.
@@ -97,7 +97,7 @@ func (m *model) setQuotas() {
 		quotas[n.index] = float64(n.unfit)
 	}
 	slices.SortFunc(m.classes[1:], func(a, b *class) int {
-		return cmp.Or(cmp.Compare(a.require, b.require), cmp.Compare(a.preferLeader, b.preferLeader))
+		return cmp.Or(cmp.Compare(a.require, b.require), cmp.Compare(a.preferLeader, b.preferLeader), cmp.Compare(a.typeName, b.typeName))
 	})
 	for _, c := range m.classes[1:] {
 		zones := m.zonesOf(c)
@@ -187,17 +187,17 @@ func (m *model) zoneLimit(zones []*zone, replicas int) int {
 	}
 }
 
-// setLeaderQuotas divides the given number of leaders among the nodes: by weight, and at most one
-// for each member of a node. Nodes on which leaders should be get at least those.
-func (m *model) setLeaderQuotas(leaders int, p preferences) {
-	preferred := p.leaders(m)
+// setLeaderQuotas divides the leaders among the nodes: by weight, and at most one
+// for each member of a node. Nodes on which leaders should be, or must be, get at least those.
+func (m *model) setLeaderQuotas(l leadership) {
+	preferred := l.preferred.leaders(m)
 	parts := make([]part, len(m.nodes))
 	for i, n := range m.nodes {
 		if n.State.keepsMembers() {
-			parts[i] = part{weight: n.weight(), min: preferred[i], max: float64(n.members.Have)}
+			parts[i] = part{weight: n.weight(), min: min(preferred[i]+float64(l.alone[n]), float64(n.members.Have)), max: float64(n.members.Have)}
 		}
 	}
-	for i, quota := range divide(float64(leaders), parts) {
+	for i, quota := range divide(float64(l.groups), parts) {
 		m.nodes[i].leaders.setQuota(quota, m.policy.tolerance(), leaderSlack)
 	}
 }

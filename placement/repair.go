@@ -35,7 +35,7 @@ func (m *model) repair(g *group) {
 }
 
 func (m *model) tooFewNodes(g *group) {
-	m.short[Problem{Kind: TooFewNodes, Require: g.Require, Load: Load{g.class.active, float64(g.Replicas)}}]++
+	m.short[Problem{Kind: TooFewNodes, Require: g.Require, Type: g.class.typeName, Load: Load{g.class.active, float64(g.Replicas)}}]++
 }
 
 // lack returns why a group gets a new member.

@@ -46,7 +46,7 @@ func (in Input) Skew() Skew {
 func SkewOf(nodes []Node, groups iter.Seq2[Group, int], policy Policy) Skew {
 	m := newModel(Input{Nodes: nodes, Policy: policy})
 	s := Skew{Nodes: make([]NodeLoad, len(m.nodes))}
-	leaders, preferred := 0, make(preferences)
+	var leaders leadership
 	var g group
 	for current, number := range groups {
 		g = m.newGroup(current, g.members[:0])
@@ -56,10 +56,7 @@ func SkewOf(nodes []Node, groups iter.Seq2[Group, int], policy Policy) Skew {
 			n.hosted = n.hosted[:0] // only a plan needs it
 			n.members.Have += number - 1
 		}
-		if g.canLead() {
-			leaders += number
-		}
-		preferred.add(m, &g, number)
+		leaders.add(m, &g, number)
 		living := 0
 		for _, id := range g.Members {
 			if n := m.byID[id]; n != nil {
@@ -80,7 +77,7 @@ func SkewOf(nodes []Node, groups iter.Seq2[Group, int], policy Policy) Skew {
 		}
 	}
 	m.setQuotas()
-	m.setLeaderQuotas(leaders, preferred)
+	m.setLeaderQuotas(leaders)
 	for i, n := range m.nodes {
 		load := &s.Nodes[i]
 		load.Node, load.Members.Quota, load.Leaders.Quota = n.Node, n.members.Quota, n.leaders.Quota

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,6 +10,8 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -22,7 +25,7 @@ import (
 const childCommand = "child-of-fleetbench"
 
 // types are those of all measured groups.
-var types = []group.Type{tallyType, visitorsType, pageType, alarmsType, noticeType}
+var types = []group.Type{tallyType, visitorsType, pageType, alarmsType, noticeType, accountTypes["machine"].Type, accountTypes["object"].Type, accountTypes["timed"].Type}
 
 // child is one node and what it measures.
 type child struct {
@@ -31,6 +34,7 @@ type child struct {
 	dir   string
 	end   func() error // stops the profiles that Begin started
 	pacer pacer
+	peak  atomic.Int64 // see Usage.Peak
 }
 
 // stream connects parent and child. Its Close closes the direction that it writes to.
@@ -92,14 +96,37 @@ func (c *child) removeData() {
 type OpenArgs struct {
 	Name, Dir string
 	Join      []string
+	Memory    Memory
+}
+
+// Memory limits a process. 0 means the default.
+type Memory struct {
+	ProcessMB int64 `json:"memory_mb"`
+	MembersMB int64 `json:"member_memory_mb"`
+}
+
+// limitMemory sets the process up as a node does in a container, and watches its peak.
+func (c *child) limitMemory(m Memory) (members int64) {
+	if m.ProcessMB == 0 {
+		return m.MembersMB << 20
+	}
+	debug.SetMemoryLimit(m.ProcessMB << 20 / 10 * 9)
+	go func() {
+		for sleep(c.ctx, 50*time.Millisecond) == nil {
+			all, files := residentBytes()
+			c.peak.Store(max(c.peak.Load(), all-files))
+		}
+	}()
+	return cmp.Or(m.MembersMB<<20, m.ProcessMB<<20/4)
 }
 
 // Open makes the process an active node and returns its gossip address.
 func (c *child) Open(o OpenArgs, gossip *string) (err error) {
 	c.dir = o.Dir
 	c.node, err = fleet.Activate(c.ctx, "zone-"+o.Name, fleet.Config{
-		DataDir: o.Dir, Name: o.Name, Join: o.Join, Types: types,
-		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		DataDir: o.Dir, Name: o.Name, Join: o.Join, Types: types, MemberMemory: c.limitMemory(o.Memory),
+		Registerer: elections,
+		Logger:     slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if err == nil {
 		*gossip = c.node.GossipAddr()

@@ -30,6 +30,8 @@ type children struct {
 	all      []*process
 	dir      string
 	progress io.Writer
+	memory   Memory
+	used     int // groups
 }
 
 // startChildren starts the processes one after another, and returns when all are in the
@@ -39,7 +41,7 @@ func startChildren(ctx context.Context, o *options, progress io.Writer) (*childr
 	if err != nil {
 		return nil, fmt.Errorf("make a folder for the data: %w; see --dir", err)
 	}
-	c := &children{dir: dir, progress: progress}
+	c := &children{dir: dir, progress: progress, memory: o.memory}
 	began := time.Now()
 	for i := range o.Processes {
 		name := fmt.Sprintf("n%d", i+1)
@@ -89,7 +91,7 @@ func (c *children) launch(ctx context.Context, name, dir string, join []string) 
 	}
 	p.client = rpc.NewClient(stream{out, in})
 	c.all = append(c.all, p)
-	p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{Name: name, Dir: dir, Join: join})
+	p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{Name: name, Dir: dir, Join: join, Memory: c.memory})
 	return p, err
 }
 
@@ -125,7 +127,7 @@ func askAll[R any](ctx context.Context, c *children, method string, arg func(i i
 // addGroups adds groups of a type, and returns how many a second, and how many of the used ones a second had a leader.
 func (c *children) addGroups(ctx context.Context, o *options, typ group.Type) (added, used float64, err error) {
 	took, err := ask[Added](ctx, c.first(), "Add", AddArgs{Groups: o.Groups, Used: o.Used, Replicas: min(3, len(c.all)), Type: typ.TypeName()})
-	if err == nil {
+	if c.used = o.Used; err == nil {
 		c.say("%d groups, added in %s; %d of them, used in %s", o.Groups, took.Add.Round(time.Millisecond), o.Used, took.Use.Round(time.Millisecond))
 	}
 	return float64(o.Groups) / took.Add.Seconds(), float64(o.Used) / max(took.Use, time.Microsecond).Seconds(), err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/harness"
 )
 
@@ -156,20 +157,20 @@ func (r *churnResult) run(ctx context.Context, o *churnOptions, say func(string)
 	} else if found, err := os.ReadDir(dir); err == nil && len(found) > 0 || err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("--data %s: give an empty folder, or one that does not exist", dir)
 	}
-	c := harness.Config{Binary: binary, Dir: dir, Nodes: o.Nodes, Zones: o.Zones, PurgeAfter: o.PurgeAfter, Flags: []string{"--stabilization-window", o.Settle.String()}}
+	c := localfleet.Config{Binary: binary, Dir: dir, Nodes: o.Nodes, Zones: o.Zones, PurgeAfter: o.PurgeAfter, Flags: []string{"--stabilization-window", o.Settle.String()}}
 	if o.Verbose {
 		c.Flags = append(c.Flags, "--log-level", "debug")
 	}
 	began := time.Now()
 	starting, cancel := context.WithTimeout(ctx, o.Limit)
 	defer cancel()
-	f, err := harness.Start(starting, c)
+	f, err := localfleet.Start(starting, c)
 	if err != nil {
 		return err
 	}
 	r.StartS = time.Since(began).Seconds()
 	say(fmt.Sprintf("%d nodes in %d zones are active after %.1f s; data and logs are in %s", o.Nodes, o.Zones, r.StartS, dir))
-	r.ChurnResult, err = f.Churn(ctx, harness.ChurnConfig{
+	r.ChurnResult, err = harness.Churn(ctx, f, harness.ChurnConfig{
 		Groups: o.Groups, Replicas: o.Replicas, Join: o.Join, Drain: o.Drain, Every: time.Duration(float64(o.Groups) / o.Rate * float64(time.Second)),
 		Writers: o.Writers, Seed: o.Seed, Pause: o.Pause, Limit: o.Limit, Progress: say,
 	})

@@ -6,33 +6,43 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/raftfleet/raftfleet/group"
 )
 
 // DriveArgs are the arguments of Drive.
 type DriveArgs struct {
 	Load load
 	Measured
+	Groups int // if it is not 0, the clients call so many groups, and nobody lists them: that needs much memory
 }
 
-// Drive runs closed-loop clients while it measures.
+// mostNames is up to how many groups the clients keep all names.
+const mostNames = 200_000
+
+// Drive runs clients while it measures.
 func (c *child) Drive(o DriveArgs, r *Report) error {
-	names, err := c.targets(o.Load)
-	if err != nil {
-		return err
-	}
-	d := drive{call: c.node.Command, groups: names, inTurn: o.Load.Target == "any", random: o.Load.Target == "random", body: make([]byte, o.Load.Payload)}
-	if o.Load.Kind == "read" {
-		d.call = c.node.Query
-	}
-	clients := o.Load.Clients
-	if len(names) == 0 {
-		clients = 0 // this process leads no group, but its CPU time counts too
+	d := drive{call: o.Load.caller(c.node), groups: o.Groups, name: groupName, load: o.Load}
+	if o.Groups > 0 && o.Groups <= mostNames {
+		names := make([]string, o.Groups)
+		for i := range names {
+			names[i] = groupName(i)
+		}
+		d.name = func(i int) string { return names[i] }
+	} else if o.Groups == 0 {
+		names, err := c.targets(o.Load)
+		if err != nil {
+			return err
+		}
+		d.groups, d.name = len(names), func(i int) string { return names[i] }
 	}
 	var wg sync.WaitGroup
-	for i := range clients {
-		wg.Go(func() { d.client(i) })
+	switch {
+	case d.groups == 0: // this process leads no group, but its CPU time counts too
+	case o.Load.Rate > 0:
+		wg.Go(d.offer)
+	default:
+		for i := range o.Load.Clients {
+			wg.Go(func() { d.client(i) })
+		}
 	}
 	defer wg.Wait()
 	defer d.stop.Store(true)
@@ -57,41 +67,40 @@ func (c *child) targets(l load) ([]string, error) {
 // drive is shared by the clients of one process. Except for the meter's histograms it is hardly ever written.
 type drive struct {
 	meter
-	call   callFunc
-	groups []string
-	inTurn bool
-	random bool
-	body   []byte
+	call   func(context.Context, string) error
+	groups int
+	name   func(int) string
+	load   load
 	stop   atomic.Bool
 }
 
-// client runs one closed loop: it sends a call, waits for the answer, and sends the next call. The latency of a call is
-// measured from the previous answer, because the call is sent then.
+// client sends a call, waits for the answer, and sends the next call.
 func (d *drive) client(i int) {
 	ctx := context.Background() // without a deadline, so that CallTimeout applies
-	at := i % len(d.groups)
-	began := time.Now()
-	for !d.stop.Load() {
-		if d.random {
-			at = rand.IntN(len(d.groups))
-		}
-		_, err := d.call(ctx, d.groups[at], d.body)
-		now := time.Now()
+	next := d.chooser(i)
+	for began := time.Now(); !d.stop.Load(); {
+		err := d.call(ctx, d.name(next()))
 		if err != nil {
-			d.failed(err)
 			time.Sleep(time.Millisecond) // do not repeat a call that fails at once without a pause
-			now = time.Now()
-		} else {
-			d.observe(i, now.Sub(began))
 		}
+		now := time.Now()
+		d.ended(i, now.Sub(began), err)
 		began = now
-		if d.inTurn {
-			if at++; at == len(d.groups) {
-				at = 0
-			}
-		}
 	}
 }
 
-// callFunc is Node.Command or Node.Query.
-type callFunc = func(context.Context, string, []byte, ...group.CallOption) ([]byte, error)
+// chooser returns a function that chooses the group for each call of client i.
+func (d *drive) chooser(i int) func() int {
+	random := rand.New(rand.NewPCG(rand.Uint64(), 0))
+	switch {
+	case d.load.Target == "random":
+		return func() int { return random.IntN(d.groups) }
+	case d.load.Target == "zipf":
+		zipf := rand.NewZipf(random, 1.01, 1, uint64(d.groups-1))
+		return func() int { return int(zipf.Uint64()) }
+	case d.load.Target == "any" || d.load.Rate > 0:
+		return func() int { i++; return i % d.groups }
+	}
+	own := i % d.groups
+	return func() int { return own }
+}

@@ -62,7 +62,7 @@ func positive(t *testing.T, r map[string]any, names ...string) {
 
 func TestLoad(t *testing.T) {
 	for _, args := range [][]string{
-		{"write", "--target", "local"}, {"write", "--target", "any"}, {"read", "--target", "random"}, {"write", "--processes", "1"},
+		{"write", "--target", "local"}, {"write", "--target", "any"}, {"read", "--target", "random", "--rate", "3000"}, {"write", "--processes", "1"},
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			r := bench(t, append(args, "--groups", "6", "--clients", "4", "--warmup", "100ms", "--duration", "300ms")...)
@@ -110,6 +110,11 @@ func TestWatch(t *testing.T) {
 func TestFailover(t *testing.T) {
 	r := bench(t, "failover", "--groups", "6", "--for", "3s")
 	positive(t, r, "led", "gap_p50_s", "gap_max_s")
+}
+
+func TestCold(t *testing.T) {
+	r := bench(t, "cold", "--groups", "30", "--active", "6", "--clients", "2", "--baseline=false", "--warmup", "100ms", "--duration", "300ms")
+	positive(t, r, "begun_per_s", "ops_per_s", "restart_s", "gap_max_s", "recover_s")
 }
 
 func TestDeadlineEndsEverything(t *testing.T) {

@@ -3,18 +3,27 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
 
+// maxClients limits the clients of one process.
+const maxClients = 100_000
+
 // load is what the clients of one measurement do.
 type load struct {
-	Kind    string `json:"kind"` // write or read
-	Clients int    `json:"clients_per_process"`
-	Payload int    `json:"payload"`
-	Target  string `json:"target"` // local, any or random
+	Kind    string  `json:"kind"` // write or read
+	Clients int     `json:"clients_per_process"`
+	Payload int     `json:"payload"`
+	Target  string  `json:"target"`                    // local, any, random or zipf
+	Type    string  `json:"type"`                      // raw, machine or object
+	State   int     `json:"state"`                     // bytes
+	Rate    float64 `json:"offered_per_s_and_process"` // 0: closed loops
 }
 
 // loadResult is what write and read print.
@@ -23,67 +32,121 @@ type loadResult struct {
 	options
 	load
 	totals
+	OfFirst float64 `json:"of_first_type,omitempty"` // the rate, relative to that of the first type
 }
 
 func newLoadCommand(kind, short string) *cobra.Command {
 	var o options
 	l := load{Kind: kind}
 	var m Measured
+	var kinds []string
+	var rate float64
 	c := &cobra.Command{
 		Use: kind, Short: short, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.validate(1); err != nil {
 				return err
 			}
-			if err := cmp.Or(l.validate(), m.validate()); err != nil {
+			if l.Rate = rate / float64(o.Processes); rate > 0 && !cmd.Flags().Changed("clients") {
+				l.Clients = maxClients
+			}
+			if err := cmp.Or(l.validate(kinds), m.validate()); err != nil {
 				return err
 			}
-			ctx, cancel := o.bounded(cmd.Context(), m.Warmup+m.Duration)
-			defer cancel()
-			r, err := measureLoad(ctx, &o, l, m, cmd.ErrOrStderr())
-			if err != nil {
-				return err
+			first := 0.0
+			for _, l.Type = range kinds {
+				ctx, cancel := o.bounded(cmd.Context(), m.Warmup+m.Duration)
+				r, err := measureLoad(ctx, &o, l, m, cmd.ErrOrStderr())
+				if cancel(); first > 0 {
+					r.OfFirst = r.OpsPerS / first
+				}
+				if first = cmp.Or(first, r.OpsPerS); err == nil {
+					err = r.print(cmd.OutOrStdout())
+				}
+				if err != nil {
+					return err
+				}
 			}
-			return r.print(cmd.OutOrStdout())
+			return nil
 		},
 	}
 	o.flags(c, 48)
 	f := c.Flags()
-	f.IntVar(&l.Clients, "clients", 256, "closed-loop clients in each process")
+	f.IntVar(&l.Clients, "clients", 256, "closed-loop clients in each process; with --rate, the most calls under way there, by default 100000")
 	f.IntVar(&l.Payload, "payload", 16, "bytes of a command or query")
-	f.StringVar(&l.Target, "target", "local", "local: a client calls a group that its own process leads; any: groups in turn, routed; random: each call goes to a random group")
+	f.StringVar(&l.Target, "target", "local", "local: a client calls a group that its own process leads; any: groups in turn, routed; random: each call goes to a random group; zipf: likewise, and few groups get most calls")
+	f.StringSliceVar(&kinds, "type", []string{"raw"}, "raw: a minimal Machine; machine, object: an account by Define or DefineObject; timed: an object with a timer. Several are measured one after the other")
+	f.IntVar(&l.State, "state", 100, "about how many bytes the encoded state of an account has")
+	f.Float64Var(&rate, "rate", 0, "calls a second that all clients offer together. Latencies count from when a call was due (default: each client calls as fast as it can)")
 	m.flags(f)
 	return c
 }
 
-func (l load) validate() error {
+func (l load) validate(types []string) error {
 	switch {
-	case l.Clients < 1 || l.Clients > 100_000:
+	case len(types) == 0 || slices.ContainsFunc(types, func(t string) bool { return t != "raw" && accountTypes[t].Type == nil }):
+		return fmt.Errorf("--type %q: give raw, machine, object or timed", strings.Join(types, ","))
+	case l.State < 0 || l.State > 1_000_000:
+		return fmt.Errorf("--state %d: give 0 to 1000000", l.State)
+	case !(l.Rate >= 0 && l.Rate <= 1e7):
+		return errors.New("--rate: give 0 to 10000000 for each process")
+	case l.Clients < 1 || l.Clients > maxClients:
 		return fmt.Errorf("--clients %d: give 1 to 100000", l.Clients)
 	case l.Payload < 0 || l.Payload > 1<<20:
 		return fmt.Errorf("--payload %d: give 0 to 1048576", l.Payload)
-	case l.Target != "local" && l.Target != "any" && l.Target != "random":
-		return fmt.Errorf("--target %q: give local, any or random", l.Target)
+	case l.Target != "local" && l.Target != "any" && l.Target != "random" && l.Target != "zipf":
+		return fmt.Errorf("--target %q: give local, any, random or zipf", l.Target)
 	}
 	return nil
 }
 
 func measureLoad(ctx context.Context, o *options, l load, m Measured, progress io.Writer) (loadResult, error) {
 	r := loadResult{Name: "raftfleet", options: *o, load: l}
-	c, err := startChildren(ctx, o, progress)
+	c, err := startLoaded(ctx, o, l, progress)
 	if err != nil {
 		return r, err
 	}
 	defer c.stop()
-	if err := c.addSpread(ctx, o, tallyType); err != nil {
-		return r, err
-	}
-	c.say("%d clients in each process, for %s and then %s measured", l.Clients, m.Warmup, m.Duration)
-	r.totals, err = c.measure(ctx, "Drive", m.Duration, func(i int) any { return DriveArgs{Load: l, Measured: m.in(i)} })
+	r.totals, err = c.drive(ctx, l, m)
 	return r, err
+}
+
+// startLoaded starts a fleet with the groups for a load.
+func startLoaded(ctx context.Context, o *options, l load, progress io.Writer) (*children, error) {
+	c, err := startChildren(ctx, o, progress)
+	if err != nil {
+		return nil, err
+	}
+	if err = c.addSpread(ctx, o, cmp.Or(accountTypes[l.Type].Type, tallyType)); err == nil && l.Type != "raw" {
+		_, err = ask[bool](ctx, c.first(), "Fill", DriveArgs{Load: l})
+	}
+	if err != nil {
+		c.stop()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *children) drive(ctx context.Context, l load, m Measured) (totals, error) {
+	c.say("%d clients in each process, for %s and then %s measured", l.Clients, m.Warmup, m.Duration)
+	groups := c.used
+	if l.Target == "local" {
+		groups = 0
+	}
+	return c.measure(ctx, "Drive", m.Duration, func(i int) any { return DriveArgs{Load: l, Measured: m.in(i), Groups: groups} })
 }
 
 func (r loadResult) print(w io.Writer) error {
 	title := fmt.Sprintf("%s: %d groups, %d processes × %d clients, %d bytes, target %s, %.4gs", r.Kind, r.Groups, r.Processes, r.Clients, r.Payload, r.Target, r.DurationS)
-	return printResult(w, r.JSON, r, title, r.rows("operations", "latency"))
+	rows := r.rows("operations", "latency")
+	if r.Type != "raw" {
+		title += fmt.Sprintf(", %s of %d bytes", r.Type, r.State)
+	}
+	if r.Rate > 0 {
+		title += fmt.Sprintf(", %.0f offered a second", r.Rate*float64(r.Processes))
+	}
+	if r.OfFirst > 0 {
+		title, rows = "\n"+title, append(rows, row{"rate, of the first type's", fmt.Sprintf("%12.2f", r.OfFirst)})
+	}
+	return printResult(w, r.JSON, r, title, rows)
 }

@@ -3,8 +3,10 @@
 //
 //	fleetbench write      commands a second, latency, CPU and memory
 //	fleetbench read       the same of linearizable queries
+//	fleetbench scale      both against the number of groups, with a plot
 //	fleetbench idle       what groups cost that have nothing to do
 //	fleetbench wake       what groups cost that are on disk only, and how long a call of one takes
+//	fleetbench cold       more objects with timers than fit into memory: commands, peak memory, restarts and a kill
 //	fleetbench start      how fast groups are added, and how soon a restarted node serves
 //	fleetbench create     groups created a second by their first command, and how long that command takes
 //	fleetbench timers     timers that fire a second, and how late
@@ -55,7 +57,7 @@ func newRoot() *cobra.Command {
 	root.AddCommand(
 		newLoadCommand("write", "Measure commands"),
 		newLoadCommand("read", "Measure linearizable queries"),
-		newIdleCommand(), newWakeCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
+		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
 		newFailoverCommand(), newPlacementCommand(), newChurnCommand(),
 	)
 	return root

@@ -2,11 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/raftfleet/raftfleet/group"
 )
 
 // Measured says when a process measures, and what it profiles meanwhile.
@@ -16,9 +19,13 @@ type Measured struct {
 }
 
 func (m *Measured) flags(f *pflag.FlagSet) {
+	m.timeFlags(f)
+	m.Profiles.flags(f)
+}
+
+func (m *Measured) timeFlags(f *pflag.FlagSet) {
 	f.DurationVar(&m.Duration, "duration", 8*time.Second, "measured time")
 	f.DurationVar(&m.Warmup, "warmup", 2*time.Second, "time before it")
-	m.Profiles.flags(f)
 }
 
 func (m *Measured) validate() error {
@@ -45,6 +52,7 @@ type Report struct {
 	Usage               Usage
 	Latencies           []int64 // as histogram.sparse returns them
 	Errors              int64
+	Refused, Elections  int64
 	FirstError          string
 }
 
@@ -55,6 +63,7 @@ const shards = 8
 type meter struct {
 	measuring atomic.Bool
 	errors    atomic.Int64
+	refused   atomic.Int64 // in the measured time
 	first     atomic.Pointer[error]
 	_         [0]atomic.Int64 // aligns the histograms for atomic operations on 32-bit machines
 	shards    [shards]histogram
@@ -67,6 +76,18 @@ func (m *meter) observe(i int, latency time.Duration) {
 	}
 }
 
+// ended counts a call. One that a node has refused because of overload is no error.
+func (m *meter) ended(i int, latency time.Duration, err error) {
+	switch {
+	case err == nil:
+		m.observe(i, latency)
+	case !errors.Is(err, group.ErrOverloaded) || errors.Is(err, context.DeadlineExceeded):
+		m.failed(err)
+	case m.measuring.Load():
+		m.refused.Add(1)
+	}
+}
+
 func (m *meter) failed(err error) {
 	m.errors.Add(1)
 	m.first.CompareAndSwap(nil, &err)
@@ -75,6 +96,7 @@ func (m *meter) failed(err error) {
 // measure waits for the warmup, then for the measured time, and then a little longer, until the measured time of the other
 // processes is over too.
 func (m *meter) measure(ctx context.Context, o Measured, r *Report) error {
+	elected := elections.won()
 	if err := sleep(ctx, o.Warmup); err != nil {
 		return err
 	}
@@ -97,6 +119,7 @@ func (m *meter) measure(ctx context.Context, o Measured, r *Report) error {
 		return err
 	}
 	*r = Report{Seconds: after.At.Sub(before.At).Seconds(), CPUSeconds: (after.CPU - before.CPU).Seconds(), Usage: after, Errors: m.errors.Load()}
+	r.Refused, r.Elections = m.refused.Load(), elections.won()-elected
 	var all histogram
 	for i := range m.shards {
 		all.addSparse(m.shards[i].sparse())
@@ -110,16 +133,18 @@ func (m *meter) measure(ctx context.Context, o Measured, r *Report) error {
 
 // totals are the reports of all processes together.
 type totals struct {
-	DurationS  float64 `json:"duration_s"`
-	OpsPerS    float64 `json:"ops_per_s"`
-	P50        float64 `json:"p50_ms"`
-	P99        float64 `json:"p99_ms"`
-	P999       float64 `json:"p999_ms"`
-	CPUPerOp   float64 `json:"cpu_us_per_op"` // of all processes
-	RSS        int64   `json:"rss_mb"`        // of all processes
-	Disk       int64   `json:"disk_mb"`       // of all data folders
-	Errors     int64   `json:"errors"`
-	FirstError string  `json:"first_error,omitempty"`
+	DurationS   float64 `json:"duration_s"`
+	OpsPerS     float64 `json:"ops_per_s"`
+	P50         float64 `json:"p50_ms"`
+	P99         float64 `json:"p99_ms"`
+	P999        float64 `json:"p999_ms"`
+	CPUPerOp    float64 `json:"cpu_us_per_op"` // of all processes
+	RSS         int64   `json:"rss_mb"`        // of all processes
+	Disk        int64   `json:"disk_mb"`       // of all data folders
+	RefusedPerS float64 `json:"refused_per_s"`
+	Elections   int64   `json:"elections"` // also during the warmup
+	Errors      int64   `json:"errors"`
+	FirstError  string  `json:"first_error,omitempty"`
 }
 
 // measure calls a method of all children that measures, and adds up their reports.
@@ -139,6 +164,8 @@ func (c *children) measure(ctx context.Context, method string, duration time.Dur
 		t.OpsPerS += float64(own.total()) / p.Seconds
 		cpu += p.CPUSeconds
 		t.RSS += p.Usage.RSS >> 20
+		t.RefusedPerS += float64(p.Refused) / p.Seconds
+		t.Elections += p.Elections
 		t.Errors += p.Errors
 		if t.FirstError == "" {
 			t.FirstError = p.FirstError
@@ -160,6 +187,8 @@ func (t totals) rows(operations, latency string) []row {
 		{"CPU for each, all processes", fmt.Sprintf("%12.2f µs", t.CPUPerOp)},
 		{"memory, all processes", fmt.Sprintf("%12d MB", t.RSS)},
 		{"disk, all processes", fmt.Sprintf("%12d MB", t.Disk)},
+		{"refused a second", fmt.Sprintf("%12.0f", t.RefusedPerS)},
+		{"elections", fmt.Sprintf("%12d", t.Elections)},
 		{"errors", fmt.Sprintf("%12d %s", t.Errors, t.FirstError)},
 	}
 }

@@ -19,13 +19,18 @@ type options struct {
 	Deadline  time.Duration `json:"-"`
 	JSON      bool          `json:"-"`
 	Profiles  Profiles      `json:"-"`
+	memory    Memory
 }
 
 func (o *options) flags(c *cobra.Command, groups int) {
+	o.fleetFlags(c)
+	c.Flags().IntVar(&o.Groups, "groups", groups, "groups of three members, or of one a process where there are fewer")
+	o.Used = -1
+}
+
+func (o *options) fleetFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.IntVar(&o.Processes, "processes", 3, "processes, each in a zone of its own")
-	f.IntVar(&o.Groups, "groups", groups, "groups of three members, or of one a process where there are fewer")
-	o.Used = -1
 	f.StringVar(&o.Dir, "dir", "", "where the processes' data folders are made (default: the system's place for temporary files)")
 	f.DurationVar(&o.Deadline, "deadline", 0, "give up after this time (default: two minutes more than the work should take)")
 	f.BoolVar(&o.JSON, "json", false, "print one JSON object")

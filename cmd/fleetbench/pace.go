@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,7 @@ type paced struct {
 type PaceArgs struct {
 	First, Step, Groups int
 	Every               time.Duration
+	Load                load // what a call is; the zero value is an empty command
 }
 
 // Pace begins to call groups. That goes on until the process ends.
@@ -36,19 +38,19 @@ func (c *child) Pace(a PaceArgs, _ *bool) error {
 	for i := a.First; i < a.Groups; i += a.Step {
 		g := &paced{name: groupName(i)}
 		c.pacer.groups = append(c.pacer.groups, g)
-		go c.pace(g, now.Add(a.Every*time.Duration(i)/time.Duration(a.Groups)), a.Every)
+		go c.pace(g, a.Load.caller(c.node), now.Add(a.Every*time.Duration(i)/time.Duration(a.Groups)), a.Every)
 	}
 	return nil
 }
 
-func (c *child) pace(g *paced, due time.Time, every time.Duration) {
+func (c *child) pace(g *paced, call func(context.Context, string) error, due time.Time, every time.Duration) {
 	p := &c.pacer
 	for sleep(c.ctx, time.Until(due)) == nil {
 		g.mu.Lock()
 		g.due = due
 		g.mu.Unlock()
 		for {
-			_, err := c.node.Command(c.ctx, g.name, nil)
+			err := call(c.ctx, g.name)
 			if err == nil {
 				break
 			}

@@ -16,7 +16,7 @@ import (
 )
 
 // atOnce is how many groups are added, moved or asked at once.
-const atOnce = 64
+const atOnce = 256
 
 // forEach calls f for 0 to n-1, some at once, and returns the first error.
 func forEach(n int, f func(i int) error) error {

@@ -20,8 +20,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
-	"github.com/raftfleet/raftfleet/internal/testing/harness"
 	"github.com/raftfleet/raftfleet/internal/testing/linearizable"
 )
 
@@ -45,18 +45,23 @@ type chaos struct {
 	began    time.Time
 	over     context.Context // ends when clients should stop
 
-	fleet    *harness.Fleet
-	nodes    []*harness.Node
+	fleet    *localfleet.Fleet
+	nodes    []*localfleet.Node
 	network  *network
 	counters []*counter
-	watched  []*availability // the groups that are always there
+	crowd    []*counter
+	resting  []*resting
+	watched  []*availability // the groups that are always there and busy
 	types    map[string]string
 	clients  int
 
 	ended     chan *round
 	leftovers chan leftover
 
-	operations, unknown atomic.Int64
+	operations, unknown, loads atomic.Int64
+
+	backups               []byte // the newest one, and those that it is based on
+	copies, removedCopies int    // groups that were restored
 
 	mu     sync.Mutex
 	report report
@@ -78,15 +83,21 @@ func run(ctx context.Context, s *settings, errs io.Writer) (_ *report, err error
 		}
 	}
 	for i := range nodeCount {
-		if err := mountVolume(filepath.Join(dir, fmt.Sprint("n", i+1))); err != nil {
+		data := filepath.Join(dir, fmt.Sprint("n", i+1))
+		if err := mountVolume(data); err != nil {
 			return nil, err
+		}
+		if i%2 == 1 { // so that every fault can bring an object to another build
+			if err := os.WriteFile(newerFile(data), nil, 0o600); err != nil {
+				return nil, err
+			}
 		}
 	}
 	starting, cancel := context.WithTimeout(ctx, repairLimit)
 	defer cancel()
-	r.fleet, err = harness.Start(starting, harness.Config{
+	r.fleet, err = localfleet.Start(starting, localfleet.Config{
 		Binary: "/proc/self/exe", Dir: dir, Nodes: nodeCount, Zones: zoneCount, PurgeAfter: purgeAfter, DefaultTimeouts: true,
-		Host: func() (harness.Host, error) { return r.network.Add() },
+		Host: func() (localfleet.Host, error) { return r.network.Add() },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w; the logs of the nodes are in %s", err, dir)
@@ -115,22 +126,33 @@ func run(ctx context.Context, s *settings, errs io.Writer) (_ *report, err error
 // addGroups adds the groups that are always there.
 func (r *chaos) addGroups(ctx context.Context) error {
 	var wait sync.WaitGroup
-	errs := make([]error, 2*groupsOfType)
-	for i := range errs {
+	errs := make([]error, 2*groupsOfType+restingGroups)
+	add := func(i int, name, typ string) {
+		r.types[name] = typ
+		wait.Go(func() { errs[i] = r.nodes[i%len(r.nodes)].Client().AddGroup(ctx, name, typ, replicas, false) })
+	}
+	for i := range restingGroups {
+		g := &resting{group: fmt.Sprint("resting-", i+1), large: i%2 == 0}
+		r.resting = append(r.resting, g)
+		add(2*groupsOfType+i, g.group, "kv")
+	}
+	for i := range 2 * groupsOfType {
 		name, typ := fmt.Sprint("counter-", i/2+1), "counter"
 		if i%2 == 1 {
 			name, typ = fmt.Sprint("kv-", i/2+1), "kv"
 		}
 		a := &availability{group: name}
-		r.types[name] = typ
 		r.watched = append(r.watched, a)
 		if typ == "counter" {
-			r.counters = append(r.counters, &counter{target: target{group: name, watch: a}})
+			c := &counter{target: target{group: name, watch: a}, object: i%4 == 2, tallies: make(map[int64]tally)}
+			if r.counters = append(r.counters, c); c.object {
+				typ = tallyType
+			}
 		}
-		wait.Go(func() { errs[i] = r.nodes[i%len(r.nodes)].Client().AddGroup(ctx, name, typ, replicas, false) })
+		add(i, name, typ)
 	}
 	wait.Wait()
-	return errors.Join(errs...)
+	return errors.Join(errors.Join(errs...), r.addCrowd(ctx))
 }
 
 // test runs clients and faults.
@@ -139,6 +161,8 @@ func (r *chaos) test(ctx context.Context) {
 	over, stop := context.WithCancel(context.Background())
 	defer stop()
 	r.over = over
+	r.callCrowd(ctx, stop)
+	faultsBegan := time.Now()
 	var all []*series
 	for _, m := range linearizable.Models() {
 		for i := range groupsOfType {
@@ -153,7 +177,8 @@ func (r *chaos) test(ctx context.Context) {
 			}
 		}
 	}
-	r.clients = nodeCount * (len(all) + len(r.counters))
+	roaming := min(crowdClients, len(r.crowd))
+	r.clients = nodeCount * (len(all) + len(r.counters) + roaming)
 	var clients, checks sync.WaitGroup
 	number := uint64(0)
 	for k, n := range r.nodes {
@@ -167,6 +192,15 @@ func (r *chaos) test(ctx context.Context) {
 			clients.Go(func() { c.add(counter) })
 			number++
 		}
+		for range roaming {
+			clients.Go(r.newClient(n, number).roam)
+			number++
+		}
+	}
+	for i, g := range r.resting {
+		c := r.newClient(r.nodes[i%nodeCount], number)
+		clients.Go(func() { c.visit(g) })
+		number++
 	}
 	checks.Go(r.check)
 	for range cleaners {
@@ -176,15 +210,17 @@ func (r *chaos) test(ctx context.Context) {
 
 	limited, cancel := context.WithTimeout(ctx, r.settings.duration)
 	defer cancel()
+	defer context.AfterFunc(over, cancel)()
 	r.inject(limited)
 	stop()
 	clients.Wait()
-	r.report.Seconds = time.Since(r.began).Seconds()
+	r.report.Seconds = time.Since(faultsBegan).Seconds()
 	close(r.ended)
 	checks.Wait()
-	reading, cancel := context.WithTimeout(context.Background(), repairLimit)
+	reading, cancel := context.WithTimeout(context.Background(), r.limit())
 	defer cancel()
 	r.auditAll(reading)
+	r.report.Loads = r.loads.Load()
 }
 
 // inject causes faults until ctx ends.
@@ -202,7 +238,7 @@ func (r *chaos) inject(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		s := &step{run: r, random: random, faulty: make(map[*harness.Node]bool)}
+		s := &step{run: r, random: random, faulty: make(map[*localfleet.Node]bool)}
 		chosen := []fault{enabled[random.IntN(len(enabled))]}
 		if second := enabled[random.IntN(len(enabled))]; random.IntN(3) == 0 && !chosen[0].alone && !second.alone && second.name != chosen[0].name {
 			chosen = append(chosen, second)
@@ -213,7 +249,7 @@ func (r *chaos) inject(ctx context.Context) {
 
 // step causes faults, waits until all groups serve again, and records for how long they did not.
 func (r *chaos) step(s *step, chosen []fault, whole map[string][]string) {
-	ctx, cancel := context.WithTimeout(context.Background(), repairLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), r.limit())
 	defer cancel()
 	var whats, kinds []string
 	var acts []func(context.Context) error
@@ -304,7 +340,7 @@ func (r *chaos) awaitWhole(ctx context.Context) map[string][]string {
 
 // awaitSpare waits until every group keeps a majority without a node. Groups that were just created on first use may still lack the
 // member of the node that was wiped last, and would lose their state.
-func (r *chaos) awaitSpare(ctx context.Context, n *harness.Node) error {
+func (r *chaos) awaitSpare(ctx context.Context, n *localfleet.Node) error {
 	return insist(ctx, func() error {
 		id, err := r.idOf(ctx, n)
 		if err != nil {
@@ -319,13 +355,13 @@ func (r *chaos) awaitSpare(ctx context.Context, n *harness.Node) error {
 }
 
 // idOf returns the id of a node. Its name is not enough, since the fleet still lists the nodes with that name that were wiped.
-func (r *chaos) idOf(ctx context.Context, n *harness.Node) (string, error) {
+func (r *chaos) idOf(ctx context.Context, n *localfleet.Node) (string, error) {
 	s, err := r.fleet.Status(ctx)
 	if err != nil {
 		return "", err
 	}
 	for _, listed := range s.Nodes {
-		if harness.Named(listed, n.Name) && listed.State != "dead" && listed.State != "suspect" {
+		if localfleet.Named(listed, n.Name) && listed.State != "dead" && listed.State != "suspect" {
 			return listed.ID.String(), nil
 		}
 	}
@@ -352,20 +388,23 @@ func members(s view.GroupStatus) (nodes []string) {
 
 // readd removes a group with its state and adds it again.
 func (r *chaos) readd(ctx context.Context, group string, through *admin.Client) error {
-	err := insist(ctx, func() error {
-		err := through.RemoveGroup(ctx, group, true)
-		if admin.KindOf(err) == admin.KindNotFound {
-			return nil // an earlier attempt did it
-		}
-		return err
-	})
-	if err != nil {
+	if err := remove(ctx, group, true, through); err != nil {
 		return err
 	}
 	return insist(ctx, func() error {
 		err := through.AddGroup(ctx, group, r.types[group], replicas, true)
 		if admin.KindOf(err) == admin.KindExists {
 			return nil
+		}
+		return err
+	})
+}
+
+func remove(ctx context.Context, group string, keep bool, through *admin.Client) error {
+	return insist(ctx, func() error {
+		err := through.RemoveGroup(ctx, group, keep)
+		if admin.KindOf(err) == admin.KindNotFound {
+			return nil // an earlier attempt did it
 		}
 		return err
 	})

@@ -8,10 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
-	"github.com/raftfleet/raftfleet/internal/testing/harness"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/linearizable"
 )
 
@@ -19,14 +20,15 @@ import (
 // goroutine may use it.
 type client struct {
 	run    *chaos
-	home   *harness.Node
+	home   *localfleet.Node
 	random *rand.Rand
-	to     map[*harness.Node]*admin.Client // its own connections
-	next   time.Time                       // when the next call is due
+	to     map[*localfleet.Node]*admin.Client // its own connections
+	next   time.Time                          // when the next call is due
+	hasty  bool                               // it keeps no rate
 }
 
-func (r *chaos) newClient(home *harness.Node, stream uint64) *client {
-	return &client{run: r, home: home, random: rand.New(rand.NewPCG(r.settings.seed, stream)), to: make(map[*harness.Node]*admin.Client)}
+func (r *chaos) newClient(home *localfleet.Node, stream uint64) *client {
+	return &client{run: r, home: home, random: rand.New(rand.NewPCG(r.settings.seed, stream)), to: make(map[*localfleet.Node]*admin.Client)}
 }
 
 func (c *client) close() {
@@ -44,7 +46,9 @@ const (
 
 // call calls an operation until its outcome is known, or cannot be known any more.
 func (c *client) call(t target, operation string, query bool, argument, result any) linearizable.Outcome {
-	c.wait()
+	if !c.hasty {
+		c.wait()
+	}
 	body, err := json.Marshal(argument)
 	if err != nil {
 		c.run.violation(fmt.Sprintf("the argument of %s has no JSON: %v", operation, err), "")
@@ -69,7 +73,10 @@ func (c *client) call(t target, operation string, query bool, argument, result a
 			return linearizable.Outcome{Began: began, Known: true}
 		}
 		var e *admin.Error
-		if !errors.As(err, &e) || e.Kind == admin.KindInvalid || e.Kind == admin.KindRejected || e.Kind == admin.KindForbidden {
+		if errors.As(err, &e) && e.Kind == admin.KindRejected && strings.Contains(err.Error(), onPurpose) {
+			return linearizable.Outcome{Began: began, Known: true} // without a result
+		}
+		if e == nil || e.Kind == admin.KindInvalid || e.Kind == admin.KindRejected || e.Kind == admin.KindForbidden {
 			c.run.violation(fmt.Sprintf("%s of group %s: an error that no fault explains: %v", operation, t.group, err), "")
 			return linearizable.Outcome{Began: began}
 		}
@@ -98,7 +105,7 @@ func (c *client) lost(began time.Time) linearizable.Outcome {
 	return linearizable.Outcome{Began: began}
 }
 
-func (c *client) send(node *harness.Node, request admin.Operation, query bool, id string) ([]byte, error) {
+func (c *client) send(node *localfleet.Node, request admin.Operation, query bool, id string) ([]byte, error) {
 	to := c.to[node]
 	if to == nil {
 		var err error

@@ -13,14 +13,14 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/testing/harness"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/vnet"
 )
 
 // fault is a kind of fault.
 type fault struct {
 	name string
-	// alone is set if the fault concerns all nodes. It is not combined with others.
+	// alone is set if the fault concerns all nodes, or needs all others to be well. It is not combined with others.
 	alone bool
 	// plan chooses what fails. It returns a description, and a function that causes the fault, waits and repairs it.
 	plan func(*step) (what string, do func(context.Context) error)
@@ -30,11 +30,12 @@ type fault struct {
 type step struct {
 	run    *chaos
 	random *rand.Rand
-	faulty map[*harness.Node]bool // the nodes that are not expected to serve
+	faulty map[*localfleet.Node]bool // the nodes that are not expected to serve
+	wipes  bool                      // a node loses its data
 }
 
 // node chooses a node that no other fault of the step concerns.
-func (s *step) node() *harness.Node {
+func (s *step) node() *localfleet.Node {
 	for {
 		n := s.run.nodes[s.random.IntN(len(s.run.nodes))]
 		if !s.faulty[n] {
@@ -45,7 +46,7 @@ func (s *step) node() *harness.Node {
 }
 
 // zone chooses all nodes of a zone.
-func (s *step) zone() []*harness.Node {
+func (s *step) zone() []*localfleet.Node {
 	nodes := s.run.fleet.Zone(s.node().Zone)
 	for _, n := range nodes {
 		s.faulty[n] = true
@@ -54,7 +55,7 @@ func (s *step) zone() []*harness.Node {
 }
 
 // other returns a node that can be asked about the fleet.
-func (s *step) other() *harness.Node {
+func (s *step) other() *localfleet.Node {
 	for _, n := range s.run.nodes {
 		if !s.faulty[n] {
 			return n
@@ -85,7 +86,7 @@ func pause(ctx context.Context, d time.Duration) {
 }
 
 // number returns the place of a node in the ring, and in the rules of the network.
-func (s *step) number(n *harness.Node) int {
+func (s *step) number(n *localfleet.Node) int {
 	for i, other := range s.run.nodes {
 		if n == other {
 			return i
@@ -94,7 +95,7 @@ func (s *step) number(n *harness.Node) int {
 	return -1
 }
 
-func names(nodes []*harness.Node) (text string) {
+func names(nodes []*localfleet.Node) (text string) {
 	for _, n := range nodes {
 		text += " " + n.Name
 	}
@@ -102,7 +103,7 @@ func names(nodes []*harness.Node) (text string) {
 }
 
 // restart starts nodes that were stopped.
-func restart(ctx context.Context, nodes []*harness.Node) error {
+func restart(ctx context.Context, nodes []*localfleet.Node) error {
 	for _, n := range nodes {
 		if err := n.Start(); err != nil {
 			return err
@@ -116,7 +117,7 @@ func restart(ctx context.Context, nodes []*harness.Node) error {
 	return nil
 }
 
-func kill(nodes []*harness.Node, d time.Duration) func(context.Context) error {
+func kill(nodes []*localfleet.Node, d time.Duration) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for _, n := range nodes {
 			n.Kill()
@@ -127,7 +128,7 @@ func kill(nodes []*harness.Node, d time.Duration) func(context.Context) error {
 }
 
 // disturbFor disturbs the clock or disk of a node for some time.
-func disturbFor(n *harness.Node, how disturbance, d time.Duration) func(context.Context) error {
+func disturbFor(n *localfleet.Node, how disturbance, d time.Duration) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if err := disturb(n.Dir, how); err != nil {
 			return err
@@ -147,7 +148,7 @@ func faultNames() (names []string) {
 var faults = []fault{
 	{name: "kill", plan: func(s *step) (string, func(context.Context) error) {
 		n, d := s.node(), s.between(0, 4*time.Second)
-		return fmt.Sprintf("kill %s for %s", n.Name, d), kill([]*harness.Node{n}, d)
+		return fmt.Sprintf("kill %s for %s", n.Name, d), kill([]*localfleet.Node{n}, d)
 	}},
 	{name: "kill-zone", plan: func(s *step) (string, func(context.Context) error) {
 		nodes, d := s.zone(), s.between(0, 4*time.Second)
@@ -165,7 +166,7 @@ var faults = []fault{
 			if err := n.Stop(ctx); err != nil {
 				return err
 			}
-			return restart(ctx, []*harness.Node{n})
+			return restart(ctx, []*localfleet.Node{n})
 		}
 	}},
 	{name: "freeze", plan: func(s *step) (string, func(context.Context) error) {
@@ -262,6 +263,7 @@ var faults = []fault{
 	}},
 	{name: "wipe", plan: func(s *step) (string, func(context.Context) error) {
 		n := s.node()
+		s.wipes = true
 		return fmt.Sprintf("delete the data of %s", n.Name), func(ctx context.Context) error {
 			if err := s.run.awaitSpare(ctx, n); err != nil {
 				return err
@@ -270,7 +272,7 @@ var faults = []fault{
 			if err := n.Wipe(); err != nil {
 				return err
 			}
-			return restart(ctx, []*harness.Node{n})
+			return restart(ctx, []*localfleet.Node{n})
 		}
 	}},
 	{name: "drain", plan: func(s *step) (string, func(context.Context) error) {
@@ -291,7 +293,7 @@ var faults = []fault{
 				return nil
 			}
 			n.Kill() // it was drained and is inactive. A restart makes it active
-			return restart(ctx, []*harness.Node{n})
+			return restart(ctx, []*localfleet.Node{n})
 		}
 	}},
 	{name: "remove", plan: func(s *step) (string, func(context.Context) error) {
@@ -299,6 +301,33 @@ var faults = []fault{
 		return fmt.Sprintf("remove group %s, keep its state, and add it again", g.group), func(ctx context.Context) error {
 			g.excuse()
 			return s.run.readd(ctx, g.group, s.other().Client())
+		}
+	}},
+	{name: "setback", alone: true, plan: planSetBack},
+	{name: "flip", alone: true, plan: planFile("flip a bit in a file", flipBit)},
+	{name: "lose-file", alone: true, plan: planFile("delete a file", loseFile)},
+	{name: "backup", plan: planBackup},
+	{name: "deploy", plan: planDeploy},
+	{name: "scale", plan: func(s *step) (string, func(context.Context) error) {
+		busy, rests := s.run.watched[s.random.IntN(len(s.run.watched))], s.run.resting[s.random.IntN(len(s.run.resting))]
+		size, d := []int{1, 2, 4, 5}[s.random.IntN(4)], s.between(time.Second, 5*time.Second)
+		return fmt.Sprintf("give %s and %s %d members for %s", busy.group, rests.group, size, d), func(ctx context.Context) error {
+			if s.wipes {
+				size = max(size, replicas+1) // fewer would not survive it
+			}
+			if size < replicas && len(s.faulty) > 0 {
+				busy.excuse()
+			}
+			scale := func(size int) error {
+				return insist(ctx, func() error {
+					return s.other().Client().ChangeGroups(ctx, []string{busy.group, rests.group}, size, nil)
+				})
+			}
+			if err := scale(size); err != nil {
+				return err
+			}
+			pause(ctx, d)
+			return scale(replicas)
 		}
 	}},
 }

@@ -15,7 +15,7 @@ import (
 
 func TestMistakesNameTheFlag(t *testing.T) {
 	for args, want := range map[string]string{
-		"--for 0s": "--for", "--for soon": "--for", "--rate 0": "--rate", "--faults fire": "--faults", "fast": "fast",
+		"--for 0s": "--for", "--for soon": "--for", "--rate 0": "--rate", "--faults fire": "--faults", "fast": "fast", "--groups -1": "--groups",
 	} {
 		var out, errs bytes.Buffer
 		if status := execute(strings.Fields(args), &out, &errs); status != 2 || !strings.Contains(errs.String(), want) || out.Len() > 0 {
@@ -45,6 +45,15 @@ func TestAuditFindsLostAndRepeatedAdditions(t *testing.T) {
 		wrong, _ := (&counter{sums: c.sums, unknown: c.unknown}).audit(c.value)
 		if (wrong == "") != (c.want == "") || !strings.Contains(wrong, c.want) {
 			t.Errorf("%s: %q, want %q", c.name, wrong, c.want)
+		}
+	}
+}
+
+func TestAuditFindsAResultThatHasChanged(t *testing.T) {
+	for total, want := range map[uint32]bool{12: false, 13: true} {
+		c := &counter{sums: []addition{{1, 0, 1}, {2, 2, 1}}, tallies: map[int64]tally{1: {Sum: 1, Draw: 5, Total: 5}, 2: {Sum: 2, Draw: 7, Total: total}}}
+		if wrong, _ := c.audit(2); (wrong != "") != want {
+			t.Errorf("a total of %d: %q", total, wrong)
 		}
 	}
 }

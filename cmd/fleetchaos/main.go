@@ -7,6 +7,7 @@
 //	fleetchaos --for 30m          one run of 30 minutes
 //	fleetchaos --seed 42          the same faults in the same order. Their timing differs
 //	fleetchaos --faults kill,wipe only these kinds of faults
+//	fleetchaos --groups 10000     with so many more groups, which are called at random
 //
 // It needs root, or user namespaces, and /dev/net/tun. It changes nothing on the machine: its namespaces and volumes disappear with its
 // process, however that ends.
@@ -37,6 +38,7 @@ type settings struct {
 	duration time.Duration
 	seed     uint64
 	rate     int
+	groups   int
 	faults   []string
 	json     bool
 	dir      string
@@ -99,6 +101,7 @@ func parse(args []string, errs io.Writer) (*settings, error) {
 	f.Uint64Var(&s.seed, "seed", 0, "chooses the faults and their order (default: random)")
 	f.StringSliceVar(&s.faults, "faults", nil, "only these kinds, separated by commas: "+strings.Join(faultNames(), ", "))
 	f.IntVar(&s.rate, "rate", 3000, "most operations a second")
+	f.IntVar(&s.groups, "groups", 0, "how many more groups clients call at random")
 	f.BoolVar(&s.json, "json", false, "report as JSON")
 	f.StringVar(&s.dir, "dir", "", "folder for the logs of the nodes (default: a temporary one, which is removed if all checks pass)")
 	switch err := f.Parse(args); {
@@ -112,6 +115,8 @@ func parse(args []string, errs io.Writer) (*settings, error) {
 		return nil, fmt.Errorf("--for is %s: give more than 0s, such as 10m", s.duration)
 	case s.rate < 1:
 		return nil, fmt.Errorf("--rate is %d: give at least 1", s.rate)
+	case s.groups < 0 || s.groups > maxCrowd:
+		return nil, fmt.Errorf("--groups is %d: give 0 to %d", s.groups, maxCrowd)
 	}
 	for _, name := range s.faults {
 		if !slices.Contains(faultNames(), name) {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/testing/harness"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/vnet"
 )
 
@@ -17,7 +17,7 @@ type rule func(from, to int, p vnet.Packet) (lost bool, delay time.Duration)
 // network applies several rules to the packets between all nodes.
 type network struct {
 	vnet.Network
-	nodes []*harness.Node
+	nodes []*localfleet.Node
 
 	mu    sync.Mutex
 	rules []*rule

@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/builtin"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/setback"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/vfs"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -26,6 +27,7 @@ import (
 // runNode runs a node as "fleetd run" does, but with a clock and a disk that the test can disturb.
 func runNode(args []string) error {
 	c := fleet.Config{Types: builtin.Types(), Insecure: true, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+	c.Defaults.SleepAfter, c.Defaults.UnloadAfter = sleepAfter, unloadAfter
 	f := pflag.NewFlagSet("run", pflag.ContinueOnError)
 	zone := f.String("zone", "", "")
 	f.StringVar(&c.Name, "name", "", "")
@@ -41,6 +43,7 @@ func runNode(args []string) error {
 	if err := f.Parse(args); err != nil {
 		return err
 	}
+	c.Types = append(c.Types, installedBuild(c.DataDir))
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	d := new(disturbed)
@@ -50,7 +53,9 @@ func runNode(args []string) error {
 		if err != nil {
 			return nil, nil, err
 		}
-		log, err := wal.Open(filepath.Join(c.DataDir, "wal"), wal.Options{Logger: c.Logger, Checkpoints: kept, FS: disk{vfs.OS{}, d}})
+		log, err := wal.Open(filepath.Join(c.DataDir, "wal"), wal.Options{
+			Logger: c.Logger, Checkpoints: kept, OnMismatch: setback.Mismatch(kept, false), FS: disk{vfs.OS{}, d},
+		})
 		return kept, log, err
 	}})
 	if err != nil {

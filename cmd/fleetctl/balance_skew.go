@@ -23,7 +23,7 @@ const (
 	usualTolerance tolerance = 5
 	// The planner always allows these differences from the quota.
 	memberSlack = 2
-	leaderSlack = 5
+	leaderSlack = 1
 )
 
 // toleranceIn returns the tolerance from the limits.

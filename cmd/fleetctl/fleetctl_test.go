@@ -15,10 +15,13 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/admin/admintest"
-	"github.com/raftfleet/raftfleet/internal/testing/ports"
+	"github.com/raftfleet/raftfleet/internal/ports"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// msgpack keeps a goroutine for each type that it has decoded, here in the nodes of real fleets.
+	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/vmihailenco/msgpack/v5.cachedValue.func1"))
+}
 
 // stand has a fake fleet behind a real server, and runs command lines against it.
 type stand struct {

@@ -110,6 +110,7 @@ func newGroupRemove(a *app) *cobra.Command {
 		Use:               "rm NAME",
 		Aliases:           []string{"remove"},
 		Short:             "Remove a group and its data",
+		Long:              "rm removes a group and its data. If the group has ended itself and no other has its name, rm cancels its pending effects.",
 		Args:              arguments("NAME"),
 		ValidArgsFunction: a.completeGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -107,9 +107,14 @@ func newNodeList(a *app) *cobra.Command {
 	return show(a, &cobra.Command{Use: "ls", Aliases: []string{"list"}, Short: "List the nodes"}, question.Nodes, a.printNodes)
 }
 
-// printNodes prints the nodes. A terminal shows no IDs, since the names are unique, and no reasons of healthy nodes.
+// printNodes prints the nodes. A terminal shows no IDs, since the names are unique, and no reasons of healthy nodes. It shows the
+// builds while they differ.
 func (a *app) printNodes(nodes []view.Node) error {
 	g := &grid{header: []string{"NAME", "ID", "ZONE", "STATE", "ALIVE", "MEMBERS", "LEADERS", "ADDR", "REASON"}}
+	mixed := a.outTerminal && slices.ContainsFunc(nodes, func(n view.Node) bool { return n.Build != nodes[0].Build })
+	if mixed {
+		g.header = append(g.header, "BUILD")
+	}
 	for _, n := range nodes {
 		id, reason := n.ID.String(), n.Reason
 		if a.outTerminal {
@@ -117,7 +122,8 @@ func (a *app) printNodes(nodes []view.Node) error {
 				reason = ""
 			}
 		}
-		g.add(n.Name, id, n.Zone, n.State, yesNo(n.Alive), n.Members, n.Leaders, n.Addr, reason)
+		row := []any{n.Name, id, n.Zone, n.State, yesNo(n.Alive), n.Members, n.Leaders, n.Addr, reason, n.Build}
+		g.add(row[:len(g.header)]...)
 	}
 	return a.printGrid(g)
 }
@@ -150,6 +156,12 @@ func (a *app) printNode(d view.NodeDetail) error {
 	for _, key := range slices.Sorted(maps.Keys(d.Labels)) {
 		facts.add("label "+key, d.Labels[key])
 	}
+	if d.Build != "" {
+		facts.add("build", d.Build)
+	}
+	for _, t := range d.Types {
+		facts.add("type "+t.Name, describeType(t))
+	}
 	a.printGrid(facts)
 	if len(d.NotReady) > 0 {
 		fmt.Fprintln(a.out)
@@ -163,6 +175,24 @@ func (a *app) printNode(d view.NodeDetail) error {
 		}
 	}
 	return a.printProblems(d.Problems)
+}
+
+// describeType says what the build of a node knows of a type.
+func describeType(t view.NodeType) string {
+	var parts []string
+	if t.Behavior > 0 {
+		parts = append(parts, fmt.Sprintf("behavior %d", t.Behavior))
+	}
+	if len(t.Commands) > 0 {
+		parts = append(parts, "commands "+strings.Join(t.Commands, ", "))
+	}
+	if len(t.Queries) > 0 {
+		parts = append(parts, "queries "+strings.Join(t.Queries, ", "))
+	}
+	if len(parts) == 0 {
+		return "no operations are published"
+	}
+	return strings.Join(parts, "; ")
 }
 
 func newNodeUndrain(a *app) *cobra.Command {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/admin/admintest"
-	"github.com/raftfleet/raftfleet/internal/testing/ports"
+	"github.com/raftfleet/raftfleet/internal/ports"
 )
 
 func TestResultsAreWatched(t *testing.T) {

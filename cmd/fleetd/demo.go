@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/raftfleet/raftfleet/internal/testing/harness"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 )
 
 // demoOptions are the flags of the demo.
@@ -96,7 +96,7 @@ func demo(o demoOptions, out io.Writer) (err error) {
 	d.say("starting %s in %s, each in a process of its own", count(o.nodes, "node"), count(o.zones, "zone"))
 	start, cancel := context.WithTimeout(ctx, demoStart)
 	defer cancel()
-	d.fleet, err = harness.Start(start, harness.Config{
+	d.fleet, err = localfleet.Start(start, localfleet.Config{
 		Binary: binary, Dir: dir, Nodes: o.nodes, Zones: o.zones, Flags: []string{"--log-level", "info", "--log-format", "json"},
 	})
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/internal/testing/harness"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 )
 
 // demonstration is a running demo.
@@ -15,8 +15,8 @@ type demonstration struct {
 	screen
 	options demoOptions
 	atOnce  context.Context // ends with the second signal
-	fleet   *harness.Fleet
-	load    *harness.Load
+	fleet   *localfleet.Fleet
+	load    *localfleet.Load
 	began   time.Time
 	counted int64             // additions acknowledged before the last line
 	lined   time.Time         // time of the last line
@@ -33,7 +33,7 @@ const (
 func (d *demonstration) run(ctx context.Context) error {
 	d.say("%d clients add to the counters through all nodes for %s", demoClients, d.options.length)
 	d.say("")
-	d.load = d.fleet.StartLoad(harness.LoadConfig{Groups: d.fleet.Groups(), Clients: demoClients, Interval: demoInterval})
+	d.load = d.fleet.StartLoad(localfleet.LoadConfig{Groups: d.fleet.Groups(), Clients: demoClients, Interval: demoInterval})
 	d.began, d.lined, d.seen = time.Now(), time.Now(), make(map[string]uint64)
 	d.readEvents(ctx) // drops the events of the start
 	d.heading(d.fleet.Nodes())
@@ -133,7 +133,7 @@ func (d *demonstration) readEvents(ctx context.Context) []string {
 	return texts
 }
 
-func (d *demonstration) newEvents(ctx context.Context, n *harness.Node) ([]view.Event, error) {
+func (d *demonstration) newEvents(ctx context.Context, n *localfleet.Node) ([]view.Event, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	after := d.seen[n.Name]
@@ -165,7 +165,7 @@ func (d *demonstration) account() error {
 	d.say("  acknowledged additions   %12s", number(a.Acknowledged))
 	d.say("  with unknown outcome     %12s   (%s applied)", number(a.Unknown), number(a.Applied))
 	d.say("  sum of all counters      %12s", number(a.Counted))
-	var longest harness.GroupAccount
+	var longest localfleet.GroupAccount
 	for _, g := range a.Groups {
 		if g.LongestGap > longest.LongestGap {
 			longest = g

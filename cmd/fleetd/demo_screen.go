@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/internal/testing/harness"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 )
 
 // screen prints plain lines, which can also be read in a file.
@@ -54,7 +54,7 @@ func (d *demonstration) introduce() {
 }
 
 // heading begins the table.
-func (s *screen) heading(nodes []*harness.Node) {
+func (s *screen) heading(nodes []*localfleet.Node) {
 	s.width = 4
 	for _, n := range nodes {
 		s.names = append(s.names, n.Name)
@@ -69,7 +69,7 @@ func (s *screen) heading(nodes []*harness.Node) {
 }
 
 // state prints a line of the table.
-func (s *screen) state(began time.Time, v view.Status, rate float64, c harness.Counts) {
+func (s *screen) state(began time.Time, v view.Status, rate float64, c localfleet.Counts) {
 	up := 0
 	leaders := make(map[string]string)
 	for _, n := range v.Nodes {

@@ -132,7 +132,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.IntVar(&s.size.Clients, "clients", 0, "largest number of clients (0: depends on the seed)")
 	f.IntVar(&s.workers, "workers", runtime.GOMAXPROCS(0), "how many seeds run at the same time")
 	f.BoolVar(&s.mutants, "mutants", false, "plant bugs and report which are found")
-	f.StringVar(&s.only, "only", "", "with --mutants: only bugs whose name contains this")
+	f.StringVar(&s.only, "only", "", "with --mutants: only bugs whose name contains one of these texts, separated by commas")
 	f.DurationVar(&s.timeout, "timeout", 5*time.Minute, "with --mutants: how long to search for each bug")
 	f.DurationVar(&s.timeout, "patience", 5*time.Minute, "deprecated: the former name of --timeout")
 	f.StringVar(&s.plant, "plant", "", "build the program with this bug, and run it with the other flags")

@@ -45,6 +45,9 @@ func trials(only string) []*trial {
 		switch m.Level {
 		case mutants.ByFleets:
 			t.attempt = []attempt{{levelFleet, []string{"--level", "fleet"}}}
+			if strings.Contains(m.CaughtBy, "TestHazard") { // that test runs fleets with just the faults that the bug needs
+				t.attempt = []attempt{{level: levelTest}}
+			}
 		case mutants.ByCore:
 			t.attempt = []attempt{{level: levelCore}}
 		case mutants.BySearch:
@@ -68,7 +71,9 @@ func trials(only string) []*trial {
 			attempt: []attempt{{levelGroup, []string{"--level", "group", "--broken", world.broken, "--faults", world.faults}}},
 		})
 	}
-	all = slices.DeleteFunc(all, func(t *trial) bool { return !strings.Contains(t.row.Name, only) })
+	all = slices.DeleteFunc(all, func(t *trial) bool {
+		return !slices.ContainsFunc(strings.Split(only, ","), func(part string) bool { return strings.Contains(t.row.Name, part) })
+	})
 	for i, t := range all {
 		t.place = i
 	}

@@ -62,6 +62,7 @@ func runOne(s *settings, stdout, stderr io.Writer) (report, bool) {
 
 // runMany runs seeds until one fails, or until time or number are used up.
 func runMany(ctx context.Context, s *settings, stderr io.Writer) (report, bool) {
+	untilSignal := ctx
 	if s.duration > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, s.duration)
@@ -126,7 +127,7 @@ func runMany(ctx context.Context, s *settings, stderr io.Writer) (report, bool) 
 			break
 		}
 		fmt.Fprintf(stderr, "looking for a smaller plan than that of seed %d ...\n", p.Seed)
-		if small, result := sim.Shrink(p, shrinkTries); result.Violation != nil {
+		if small, result := sim.Shrink(untilSignal, p, shrinkTries); result.Violation != nil {
 			r.Shrunk = s.replay(small)
 			fmt.Fprintf(stderr, "smallest: %v\nreplay: %s\n", result.Violation, r.Shrunk)
 		}

@@ -7,10 +7,19 @@ import (
 
 // Inflights are the append messages that were sent to one follower and not acknowledged yet. The zero value is empty.
 type Inflights struct {
-	buffer []inflight // a ring buffer; its length is a power of two
+	oldest inflight   // often the only one, which then needs no allocation
+	buffer []inflight // a ring buffer of the others; its length is a power of two
 	head   int
-	count  int
+	count  int // with the oldest
 	bytes  uint64
+}
+
+// at returns a message, 0 for the oldest.
+func (w *Inflights) at(i int) *inflight {
+	if i == 0 {
+		return &w.oldest
+	}
+	return &w.buffer[(w.head+i-1)&(len(w.buffer)-1)]
 }
 
 type inflight struct {
@@ -28,7 +37,7 @@ func (w *Inflights) Newest() uint64 {
 	if w.count == 0 {
 		return 0
 	}
-	return w.buffer[(w.head+w.count-1)&(len(w.buffer)-1)].bytes
+	return w.at(w.count - 1).bytes
 }
 
 // Full reports whether no other message may be sent now.
@@ -38,20 +47,21 @@ func (w *Inflights) Full(maxMessages int, maxBytes uint64) bool {
 
 // Add adds a message whose last entry has the index last. Each call must have a higher index than the one before.
 func (w *Inflights) Add(last, bytes uint64) {
-	if w.count == len(w.buffer) {
+	if w.count == len(w.buffer)+1 {
 		w.grow()
 	}
-	w.buffer[(w.head+w.count)&(len(w.buffer)-1)] = inflight{last, bytes}
+	*w.at(w.count) = inflight{last, bytes}
 	w.count++
 	w.bytes += bytes
 }
 
 // Free removes the messages whose entries all have indexes up to index.
 func (w *Inflights) Free(index uint64) {
-	for w.count > 0 && w.buffer[w.head].last <= index {
-		w.bytes -= w.buffer[w.head].bytes
-		w.head = (w.head + 1) & (len(w.buffer) - 1)
-		w.count--
+	for w.count > 0 && w.oldest.last <= index {
+		w.bytes -= w.oldest.bytes
+		if w.count--; w.count > 0 {
+			w.oldest, w.head = w.buffer[w.head], (w.head+1)&(len(w.buffer)-1)
+		}
 	}
 }
 
@@ -59,7 +69,7 @@ func (w *Inflights) Free(index uint64) {
 func (w *Inflights) All() iter.Seq2[uint64, uint64] {
 	return func(yield func(last, bytes uint64) bool) {
 		for i := range w.count {
-			if f := w.buffer[(w.head+i)&(len(w.buffer)-1)]; !yield(f.last, f.bytes) {
+			if f := w.at(i); !yield(f.last, f.bytes) {
 				return
 			}
 		}
@@ -78,8 +88,8 @@ func (w *Inflights) Reset() { *w = Inflights{} }
 
 func (w *Inflights) grow() {
 	buffer := make([]inflight, max(8, 2*len(w.buffer)))
-	for i := range w.count {
-		buffer[i] = w.buffer[(w.head+i)&(len(w.buffer)-1)]
+	for i := range w.count - 1 {
+		buffer[i] = *w.at(i + 1)
 	}
 	w.buffer, w.head = buffer, 0
 }

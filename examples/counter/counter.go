@@ -10,7 +10,7 @@ import (
 
 type Counter struct{ Value int64 }
 
-var counters = group.Define("counter", func() *Counter { return &Counter{} })
+var counters = group.DefineObject("counter", func() *Counter { return &Counter{} })
 var add = group.Command(counters, "add", func(c *Counter, n int64) (int64, error) {
 	c.Value += n
 	return c.Value, nil

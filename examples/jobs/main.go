@@ -25,7 +25,7 @@ type Job struct {
 	Every time.Duration // 0: no longer
 }
 
-var schedules = group.Define("schedule", func() *Schedule { return &Schedule{Every: map[string]time.Duration{}} }).
+var schedules = group.DefineObject("schedule", func() *Schedule { return &Schedule{Every: map[string]time.Duration{}} }).
 	OnDemand(group.OnDemand{})
 
 var set = group.CommandWithMeta(schedules, "set", func(m group.Meta, s *Schedule, j Job) (group.None, error) {

@@ -23,7 +23,7 @@ type Jobs struct {
 
 var errOutdated = errors.New("a newer leader has begun")
 
-var jobs = group.Define("jobs", func() *Jobs { return &Jobs{} }).Errors(errOutdated)
+var jobs = group.DefineObject("jobs", func() *Jobs { return &Jobs{} }).Errors(errOutdated)
 
 // begin announces a new leader, and returns how many jobs are done.
 var begin = group.Command(jobs, "begin", func(j *Jobs, term uint64) (int, error) {

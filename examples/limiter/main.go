@@ -23,7 +23,7 @@ type Bucket struct {
 	Filled time.Time
 }
 
-var tenants = group.Define("tenant", func() *Bucket { return &Bucket{Tokens: burst} }).
+var tenants = group.DefineObject("tenant", func() *Bucket { return &Bucket{Tokens: burst} }).
 	OnDemand(group.OnDemand{RemoveAfter: time.Hour})
 
 // allow takes one token, if there is one.

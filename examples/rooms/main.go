@@ -32,7 +32,7 @@ import (
 // Room is the state of one room.
 type Room struct{ People map[string]bool }
 
-var rooms = group.Define("room", func() *Room { return &Room{People: map[string]bool{}} }).
+var rooms = group.DefineObject("room", func() *Room { return &Room{People: map[string]bool{}} }).
 	OnDemand(group.OnDemand{MaxGroups: 1_000_000}) // the default is 100 000
 
 // leave is called by the page, or by the timer that enter sets.

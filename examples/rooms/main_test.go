@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group/grouptest"
+	"github.com/raftfleet/raftfleet/internal/ports"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
-	"github.com/raftfleet/raftfleet/internal/testing/ports"
 )
 
 // TestMain is the program itself in the processes that the tests start.

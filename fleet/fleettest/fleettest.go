@@ -167,6 +167,17 @@ func (f *Fleet) Start(numbers ...int) {
 	}
 }
 
+// Deploy restarts a node with other types, as a new build of the program would. Define them under the same names, in a function that
+// takes the version.
+func (f *Fleet) Deploy(number int, types ...group.Type) {
+	f.t.Helper()
+	if f.nodes[number].runs {
+		f.Stop(number)
+	}
+	f.nodes[number].config.Types = types
+	f.Start(number)
+}
+
 // open starts a node, which looks for those that run.
 func (f *Fleet) open(n *node) (err error) {
 	c := n.config

@@ -63,7 +63,7 @@ type JoinError struct {
 type Catalog struct {
 	Leader string   `json:"leader"` // empty while there is none
 	Term   uint64   `json:"term"`
-	Voters []string `json:"voters"`
+	Voters []string `json:"voters"` // a change shows once it is complete
 }
 
 // The values of Node.State.
@@ -93,6 +93,17 @@ type Node struct {
 	Admin   string    `json:"admin,omitempty"`  // its admin API
 	// Labels are those of fleet.Config.Labels.
 	Labels map[string]string `json:"labels,omitempty"`
+	// Build identifies the program that the node has published last. It is empty until then, and while a node of the fleet runs release 2.
+	Build string `json:"build,omitempty"`
+}
+
+// NodeType is a type that the program of a node has.
+type NodeType struct {
+	Name     string `json:"name"`
+	Behavior int    `json:"behavior,omitempty"` // the newest version of its behavior, see group.Definition.Behavior
+	// Commands and Queries are sorted. A type with a group.Machine of its own has none.
+	Commands []string `json:"commands,omitempty"`
+	Queries  []string `json:"queries,omitempty"`
 }
 
 // NodeDetail is a node with its problems, and with those of its members that are not ready.
@@ -104,6 +115,8 @@ type NodeDetail struct {
 	// NotReady has the first hundred of these groups, by name.
 	NotReady []NotReady `json:"not_ready"`
 	Problems []Problem  `json:"problems"`
+	// Types are those of Build, by name.
+	Types []NodeType `json:"types,omitempty"`
 
 	// Groups has the first 1000 members of the node, by name. Members says how many there are.
 	//
@@ -256,13 +269,15 @@ const ProblemStarting = "starting"
 
 // Problem is something that an operator should know, with a remedy.
 type Problem struct {
-	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_joining, node_dead, repair_held, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_slow, members_unresponsive, members_late, members_differ, effect_failing, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, starting, certificate, address_unresolved, udp_blocked
+	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_joining, node_dead, repair_held, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_slow, members_unresponsive, members_late, members_differ, effect_failing, call_stuck, process_killed, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, starting, certificate, address_unresolved, udp_blocked
 	Thing  string `json:"thing"` // the group or node concerned
 	Reason string `json:"reason"`
 	Remedy string `json:"remedy,omitempty"`
 	// Command is the command in Remedy, if it has one. It can be copied into a shell.
 	Command string    `json:"command,omitempty"`
 	Since   time.Time `json:"since,omitzero"`
+	// Stack is the stack trace, up to 4 KiB, of the program's code that is stuck, has panicked or has killed the process.
+	Stack string `json:"stack,omitempty"`
 }
 
 // EventOperator is the beginning of the Kind of what somebody did through the admin API, as in operator_drain. Detail says who.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A call is checked by having other replicas apply it too. That takes as long as it takes to copy the state, so in long loops,
@@ -47,7 +48,7 @@ func (g *Group) checks(operation string) int {
 // snapshot returns an image of the group as it is, or nil if a snapshot fails.
 func (g *Group) snapshot() *image {
 	if g.taken == nil {
-		now, err := g.live.image()
+		now, err := imageOf(g.live)
 		if err != nil {
 			g.fail("%s: a snapshot fails: %v", g.last, err)
 			return nil
@@ -70,8 +71,8 @@ func (g *Group) checkFirst(first func() (group.Machine, error)) {
 			g.fail("%s is not always the same: %v", g.last, err)
 			return
 		}
-		r := &replica{machine: machine}
-		if again, err := r.image(); err == nil && !bytes.Equal(again.state, now.state) {
+		r := g.newReplica(1, machine)
+		if again, err := imageOf(r); err == nil && !bytes.Equal(again.state, now.state) {
 			place, inA, inB := stateDifference(outcome{replica: g.live, after: now}, outcome{replica: r, after: again})
 			g.fail("%s is not always the same: %s is %s and %s", g.last, place, inA, inB)
 		}
@@ -80,12 +81,12 @@ func (g *Group) checkFirst(first func() (group.Machine, error)) {
 
 // checkRestore checks that a snapshot of the group brings its state back.
 func (g *Group) checkRestore(now *image) {
-	r, err := now.restore(g.typ)
+	r, err := now.restore()
 	if err != nil {
 		g.fail("%s: a snapshot cannot be restored: %v", g.last, err)
 		return
 	}
-	again, err := r.image()
+	again, err := imageOf(r)
 	if err != nil {
 		g.fail("%s: a snapshot fails after a restore: %v", g.last, err)
 		return
@@ -96,16 +97,16 @@ func (g *Group) checkRestore(now *image) {
 	}
 }
 
-// checkCommand has other replicas apply a command that the group has applied to the state before.
-func (g *Group) checkCommand(n int, before *image, meta group.Meta, command []byte, result []byte, err error) {
+// checkEntry has other replicas apply an entry that the group has applied to the state before.
+func (g *Group) checkEntry(n int, before *image, entry []byte, mine outcome) {
 	after := g.snapshot()
 	if after == nil {
 		return
 	}
 	g.checkRestore(after)
-	mine := outcome{replica: g.live, result: result, err: err, after: after}
+	mine.after = after
 	var others []outcome
-	apply := func() { others = append(others, outcomeAfter(before, g.typ, meta, command)) }
+	apply := func() { others = append(others, outcomeAfter(before, entry)) }
 	atOtherTimes(n, apply)
 	first := slices.IndexFunc(others, func(o outcome) bool { return g.compare(mine, o) != "" })
 	if first < 0 {
@@ -130,7 +131,7 @@ func (g *Group) checkAnswer(before *image, query, result []byte, err error) {
 		return
 	}
 	if !bytes.Equal(before.state, after.state) {
-		r, err := before.restore(g.typ)
+		r, err := before.restore()
 		if err != nil {
 			return
 		}
@@ -138,11 +139,11 @@ func (g *Group) checkAnswer(before *image, query, result []byte, err error) {
 		g.fail("%s changes the state: %s was %s and is %s", g.last, place, was, is)
 		return
 	}
-	restored, err2 := before.restore(g.typ)
+	restored, err2 := before.restore()
 	if err2 != nil {
 		return
 	}
-	mine, other := outcome{result: result, err: err}, g.queryOutcome(restored, query)
+	mine, other := outcome{runs: []rsm.Run{{Result: result, Err: err}}}, g.queryOutcome(restored, query)
 	if g.compare(mine, other) == "" {
 		return
 	}
@@ -155,9 +156,23 @@ func (g *Group) checkAnswer(before *image, query, result []byte, err error) {
 	g.fail("%s answers differently after a restore from a snapshot, which lacks a part of the state: %s", g.last, g.compare(mine, other))
 }
 
-func (g *Group) queryOutcome(r *replica, query []byte) (o outcome) {
-	o.result, o.err = ask(r.machine, g.entry, query)
-	return o
+func (g *Group) queryOutcome(r *rsm.State, query []byte) outcome {
+	result, err := r.Query(query, rsm.NewestRules)
+	return outcome{runs: []rsm.Run{{Result: result, Err: err}}}
+}
+
+// checkView checks that a query has not changed the state of an object.
+func (g *Group) checkView(before *image) {
+	r, err := before.restore()
+	if err != nil || g.live.Blank() {
+		return
+	}
+	was, ok := stateOf(r.View())
+	if is, _ := stateOf(g.live.View()); ok && !reflect.DeepEqual(was.Interface(), is.Interface()) {
+		if place, inA, inB := difference(was, is); place != "" {
+			g.fail("%s changes the state: %s was %s and is %s", g.last, place, inA, inB)
+		}
+	}
 }
 
 // compare says what differs between two replicas, in words that follow "and". It returns "" if nothing does.
@@ -165,28 +180,37 @@ func (g *Group) compare(a, b outcome) string {
 	if text := [2]string{errorText(a.err), errorText(b.err)}; text[0] != text[1] {
 		return fmt.Sprintf("it returned %s and %s", text[0], text[1])
 	}
-	if !bytes.Equal(a.result, b.result) {
-		return fmt.Sprintf("it returned %s and %s", g.resultText(a.result), g.resultText(b.result))
+	for i := range min(len(a.runs), len(b.runs)) {
+		inA, inB := &a.runs[i], &b.runs[i]
+		if text := [2]string{errorText(inA.Err), errorText(inB.Err)}; text[0] != text[1] {
+			return fmt.Sprintf("it returned %s and %s", text[0], text[1])
+		}
+		if !bytes.Equal(inA.Result, inB.Result) {
+			return fmt.Sprintf("it returned %s and %s", g.resultText(inA.Result), g.resultText(inB.Result))
+		}
 	}
 	if a.after == nil || b.after == nil {
 		return ""
 	}
-	if a.after.ended != b.after.ended {
+	if a.replica.Sealed != b.replica.Sealed {
 		return "it ended the group on some of them only"
 	}
 	if !bytes.Equal(a.after.state, b.after.state) {
 		place, inA, inB := stateDifference(a, b)
 		return fmt.Sprintf("%s became %s and %s", place, inA, inB)
 	}
-	if !reflect.DeepEqual(a.after.timers, b.after.timers) {
-		inA, inB := firstUnequal(a.after.timers, b.after.timers, func(t *pending.Timer) string {
+	if bytes.Equal(a.after.head, b.after.head) {
+		return ""
+	}
+	if ofA, ofB := slices.Collect(a.replica.Timers.All()), slices.Collect(b.replica.Timers.All()); !reflect.DeepEqual(ofA, ofB) {
+		inA, inB := firstUnequal(ofA, ofB, func(t *pending.Timer) string {
 			return fmt.Sprintf("%s %q at %s, %x", t.Operation, t.Key, time.Unix(0, t.At).UTC().Format(time.RFC3339Nano), t.Command)
 		})
 		return fmt.Sprintf("they have the timers %s and %s", inA, inB)
 	}
-	if !reflect.DeepEqual(a.after.effects, b.after.effects) {
-		inA, inB := firstUnequal(a.after.effects, b.after.effects, func(e *pending.Effect) string {
-			return fmt.Sprintf("%d: %s %q, %s", e.Number, e.Action, e.Key, g.effectArgument(e))
+	if ofA, ofB := a.replica.Effects.Ordered(), b.replica.Effects.Ordered(); !reflect.DeepEqual(ofA, ofB) {
+		inA, inB := firstUnequal(ofA, ofB, func(e *pending.Effect) string {
+			return fmt.Sprintf("%d: %s %q, %s", e.Position(), e.Action, e.Key, g.effectArgument(e))
 		})
 		return fmt.Sprintf("they have the effects %s and %s", inA, inB)
 	}
@@ -212,9 +236,9 @@ func firstUnequal[E any](a, b []E, text func(E) string) (inA, inB string) {
 
 // stateDifference returns where the states of two replicas differ. Their snapshots do.
 func stateDifference(a, b outcome) (place, inA, inB string) {
-	stateA, ok := stateOf(a.replica.machine)
+	stateA, ok := stateOf(a.replica.Machine())
 	if ok {
-		stateB, _ := stateOf(b.replica.machine)
+		stateB, _ := stateOf(b.replica.Machine())
 		place, inA, inB = difference(stateA, stateB)
 	}
 	if place == "" {

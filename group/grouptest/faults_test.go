@@ -180,7 +180,7 @@ func TestSnapshotsThatAreWrong(t *testing.T) {
 	for n, want := range map[int]string{
 		2: "",
 		3: `does not bring the same state back: the snapshot from byte 1 on was "\x03" and is "\x02"`,
-		7: "a snapshot cannot be restored: restore of a state of type \"ledger\": seven",
+		7: "a snapshot cannot be restored: the machine cannot restore it: restore of a state of type \"ledger\": seven",
 	} {
 		r := new(recorder)
 		if _, err := set.Call(t.Context(), grouptest.New(r, d), "g", n); err != nil {

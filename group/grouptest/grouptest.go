@@ -7,15 +7,18 @@
 //		...
 //	}
 //
-// The group also looks for what would make the replicas of a fleet differ. The test fails, and says which operation is to blame
-// and what differs, if
+// The group runs the same code as a fleet's replicas. It also looks for what would make them differ. The test fails, and says which
+// operation is to blame and what differs, if
 //
-//   - a command is not deterministic: it depends on the clock, on random numbers or on the order of a map;
+//   - a command of a state machine is not deterministic: it depends on the clock, on random numbers or on the order of a map;
 //   - a query changes the state;
 //   - a snapshot does not bring the same state back;
 //   - the argument of a timer or effect cannot be encoded.
 //
-// For that, other replicas apply each command too, so the functions of the type run more often than they are called. In long
+// An object's commands get a state that was just decoded, as after a change of the leader. So a test sees it if they rely on time zones or
+// shared pointers. [Pin] finds changes of a type that would lose stored data.
+//
+// Other replicas of a state machine apply each command too, so the functions of the type run more often than they are called. In long
 // loops, and if the state is large, only some calls are checked. In a bubble of [testing/synctest], a command that reads the clock
 // is not found. Hooks are not called. If a command or query calls a group, the call returns an error: only effects can do that.
 package grouptest
@@ -33,8 +36,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
-	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A Group is a group of one type, for one test. It is a [group.Caller] that answers for every name. Its methods are safe for
@@ -47,13 +50,14 @@ type Group struct {
 	t   testing.TB
 	typ group.Type
 
-	mu      sync.Mutex
-	live    *replica
-	index   uint64
-	now     time.Time
-	entry   group.Meta    // of the last entry in the state
-	changed chan struct{} // closed by the next command
-	running map[uint64]context.CancelFunc
+	mu           sync.Mutex
+	live         *rsm.State
+	stateMachine bool // although its type is an object
+	older        int  // by how many versions its behavior is older than the newest
+	now          time.Time
+	changed      chan struct{}     // closed by the next entry
+	left         []*pending.Effect // of groups that have ended
+	running      map[*pending.Effect]context.CancelFunc
 
 	taken     *image // of live as it is, nil if there is none
 	operation string // that runs, or ran last
@@ -69,7 +73,7 @@ var _ group.Caller = (*Group)(nil)
 // New returns a new group. Its time begins at 2026-01-01 00:00 UTC.
 func New(t testing.TB, typ group.Type) *Group {
 	t.Helper()
-	return begin(t, typ, "the state of a new group", func() (group.Machine, error) { return typ.NewMachine(), nil })
+	return begin(t, typ, "the state of a new group", func() (group.Machine, error) { return nil, nil })
 }
 
 // NewWithState is [New] for a group that begins with an encoded state. To test [group.Migrate], encode one of an older version:
@@ -86,7 +90,7 @@ func NewWithState(t testing.TB, typ group.Type, state []byte) *Group {
 	})
 }
 
-// begin returns a group whose replicas begin with a machine that first returns. what names its state.
+// begin returns a group whose replicas begin with a machine that first returns, or a new one for nil. what names its state.
 func begin(t testing.TB, typ group.Type, what string, first func() (group.Machine, error)) *Group {
 	t.Helper()
 	machine, err := first()
@@ -94,13 +98,15 @@ func begin(t testing.TB, typ group.Type, what string, first func() (group.Machin
 		t.Fatalf("grouptest: %v", err)
 	}
 	g := &Group{
-		t: t, typ: typ, live: &replica{group: 1, machine: machine}, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
-		changed: make(chan struct{}), running: make(map[uint64]context.CancelFunc),
+		t: t, typ: typ, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
+		changed: make(chan struct{}), running: make(map[*pending.Effect]context.CancelFunc),
 		last:    fmt.Sprintf("%s of type %q", what, typ.TypeName()),
 		checked: make(map[string]bool), budget: copiedAtFirst, reported: make(map[string]bool),
 	}
-	g.Caller, g.entry = g, group.Meta{Group: g.live.group, Time: g.now}
-	g.checkFirst(first)
+	g.Caller = g
+	if g.start(1, machine); !g.isObject() {
+		g.checkFirst(first)
+	}
 	return g
 }
 
@@ -111,6 +117,24 @@ func (g *Group) Now() time.Time {
 	return g.now
 }
 
+// SetBehavior puts a version of the type's behavior in force, see [group.Definition.Behavior]. The group begins with the newest. Set an older
+// one first, and the newest later, to test the old code and the switch. The test fails if the type has no such version.
+func (g *Group) SetBehavior(version int) {
+	g.t.Helper()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	newest := g.live.KnownBehavior()
+	if version < 0 || version > newest {
+		g.fail("type %q has no behavior %d: give 0 to %d", g.typ.TypeName(), version, newest)
+		return
+	}
+	g.live.Behavior, g.older, g.taken = version, newest-version, nil
+	g.live.Forget()
+	g.live.Pass(g.live.Index) // so that a wrapped machine hears of it
+	close(g.changed)
+	g.changed = make(chan struct{})
+}
+
 // Advance moves the group's time. It fires the timers that become due, each at its time, also those that other timers set. In
 // a fleet they may fire a little later.
 func (g *Group) Advance(d time.Duration) {
@@ -118,8 +142,8 @@ func (g *Group) Advance(d time.Duration) {
 	defer g.mu.Unlock()
 	const most = 1000 // entries for timers at the same time
 	until := g.now.Add(max(d, 0))
-	for same := 0; !g.live.ended; same++ {
-		next := g.live.timers.Next()
+	for same := 0; !g.ended(); same++ {
+		next := g.live.Timers.Next()
 		if next == 0 || next > until.UnixNano() {
 			break
 		}
@@ -135,74 +159,65 @@ func (g *Group) Advance(d time.Duration) {
 	g.now = until
 }
 
-// fire applies the commands of the timers that are due, as an entry of the log does.
-func (g *Group) fire() {
-	g.index++
-	for timer := range g.live.timers.Fire(g.now.UnixNano()) {
-		g.taken = nil
-		_, _ = g.apply(timer.Command) // nobody gets the result
-		if g.live.ended {
-			return
-		}
-	}
-}
-
-// apply applies a command, and checks it.
-func (g *Group) apply(command []byte) ([]byte, error) {
-	g.name("command", command)
-	var before *image
-	checks := g.checks(g.last)
-	if checks > 0 {
-		before = g.snapshot()
-	}
-	meta := group.Meta{Group: g.live.group, Index: g.index, Time: g.now, Rules: codec.WideRules}
-	g.entry, g.live.refused, g.taken = meta, nil, nil
-	result, err := g.live.apply(meta, command)
-	if g.live.refused != nil {
-		g.fail("%s: %v", g.last, g.live.refused)
-	}
-	if before != nil {
-		g.checkCommand(checks, before, meta, command, result, err)
-	}
-	for number, cancel := range g.running {
-		if g.live.effects.Get(number) == nil {
-			cancel()
-		}
-	}
-	close(g.changed)
-	g.changed = make(chan struct{})
-	return result, err
-}
-
 // Command implements [group.Caller].
 func (g *Group) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) ([]byte, error) {
+	r := g.Commands(ctx, name, [][]byte{command}, opts...)[0]
+	return r.Value, r.Err
+}
+
+// Commands implements [group.Caller]. As in a fleet, the commands share entries of the log, and so their Meta.
+func (g *Group) Commands(ctx context.Context, name string, commands [][]byte, opts ...group.CallOption) []group.Result[[]byte] {
+	results := make([]group.Result[[]byte], len(commands))
 	if err := refuseNested("command", name); err != nil {
-		return nil, err
+		for i := range results {
+			results[i].Err = err
+		}
+		return results
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.live.ended {
-		g.fire()
+	g.live.Name = name
+	g.fire()
+	open := make([]int, len(commands))
+	for i := range open {
+		open[i] = i
 	}
-	if g.live.ended && onDemand(opts) && ctx.Err() == nil {
-		// The effects of the group that has ended still run.
-		g.live = &replica{group: g.live.group + 1, machine: g.typ.NewMachine(), effects: g.live.effects}
-		g.taken = nil
-	}
-	if err := g.refuse(ctx, "command", name, command, opts); err != nil {
-		return nil, err
-	}
-	result, err := g.apply(command)
-	return answer("command", name, result, err)
-}
-
-// Commands implements [group.Caller].
-func (g *Group) Commands(ctx context.Context, name string, commands [][]byte, opts ...group.CallOption) []group.Result[[]byte] {
-	results := make([]group.Result[[]byte], len(commands))
-	for i, command := range commands {
-		results[i].Value, results[i].Err = g.Command(ctx, name, command, opts...)
+	for len(open) > 0 {
+		open = g.send(ctx, name, commands, open, results, opts)
 	}
 	return results
+}
+
+// send proposes the commands at the given positions and sets their results. It returns the positions of those that met the end of the group.
+func (g *Group) send(ctx context.Context, name string, commands [][]byte, open []int, results []group.Result[[]byte], opts []group.CallOption) (again []int) {
+	o := calloption.Resolve(opts)
+	if g.ended() && o.OnDemand != nil && ctx.Err() == nil {
+		g.left = append(g.left, g.live.Effects.Ordered()...) // they still run
+		g.start(g.live.Group+1, nil)
+		g.live.Name = name
+	}
+	var items []rsm.Item
+	open = slices.DeleteFunc(open, func(i int) bool {
+		if results[i].Err = g.refuse(ctx, "command", name, commands[i], opts); results[i].Err == nil {
+			items = append(items, rsm.Item{Session: o.CommandID.Session, Sequence: o.CommandID.Sequence, Body: commands[i]})
+		}
+		return results[i].Err != nil
+	})
+	if len(items) == 0 {
+		return nil
+	}
+	g.name("command", items[0].Body)
+	for k, a := range g.propose(items...) {
+		switch r := &results[open[k]]; {
+		case a.Refusal == nil:
+			r.Value, r.Err = answer("command", name, a.Answer)
+		case errors.Is(a.Refusal, rsm.ErrEnded):
+			again = append(again, open[k])
+		default:
+			r.Err = &group.CallError{Op: "command", Group: name, Attempts: 1, Outcome: group.OutcomeOf(a.Refusal), Err: a.Refusal}
+		}
+	}
+	return again
 }
 
 // Query implements [group.Caller].
@@ -215,7 +230,7 @@ func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...gr
 	if err := g.refuse(ctx, "query", name, query, opts); err != nil {
 		return nil, err
 	}
-	if g.live.ended {
+	if g.ended() {
 		return g.askNew("query", name, query)
 	}
 	return g.ask("query", name, query)
@@ -223,22 +238,25 @@ func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...gr
 
 // askNew runs a query on the state of a new group.
 func (g *Group) askNew(op, name string, query []byte) ([]byte, error) {
-	result, err := ask(g.typ.NewMachine(), group.Meta{Time: g.now}, query)
-	return answer(op, name, result, err)
+	result, err := rsm.QueryNew(g.typ, name, g.now, query)
+	return answer(op, name, rsm.EncodeResult(nil, result, err))
 }
 
 // ask runs a query, and checks it. The caller holds the lock.
 func (g *Group) ask(op, name string, query []byte) ([]byte, error) {
 	g.name("query", query)
+	g.live.Name = name
 	var before *image
 	if g.checks(g.last) > 0 {
 		before = g.snapshot()
 	}
-	result, err := ask(g.live.machine, g.entry, query)
-	if before != nil {
+	result, err := g.live.Query(query, rsm.NewestRules)
+	if before != nil && g.live.IsObject() {
+		g.checkView(before)
+	} else if before != nil {
 		g.checkAnswer(before, query, result, err)
 	}
-	return answer(op, name, result, err)
+	return answer(op, name, rsm.EncodeResult(nil, result, err))
 }
 
 // Watch implements [group.Caller].
@@ -281,11 +299,11 @@ func (g *Group) look(ctx context.Context, name string, query []byte, opts []grou
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	end = g.refuse(ctx, "watch", name, query, opts)
-	if (end == nil || errors.Is(end, group.ErrNoGroup)) && !(first && g.live.ended) {
+	if (end == nil || errors.Is(end, group.ErrNoGroup)) && !(first && g.ended()) {
 		result, err := g.ask("watch", name, query)
 		answers = append(answers, watched{result, err})
 	}
-	if end == nil && g.live.ended {
+	if end == nil && g.ended() {
 		result, err := g.askNew("watch", name, query)
 		answers = append(answers, watched{result, err})
 	}
@@ -301,28 +319,31 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 	switch want := calloption.Resolve(opts).Type; {
 	case ctx.Err() != nil:
 		refused.Outcome, refused.Err = group.NotProposed, ctx.Err()
-	case g.live.ended && !onDemand(opts):
+	case g.ended() && !onDemand(opts):
 		refused.Err = group.ErrNoGroup
 	case want != "" && want != g.typ.TypeName():
 		refused.Err = fmt.Errorf("group %q is of type %q and not of type %q: %w", name, g.typ.TypeName(), want, group.ErrWrongType)
 	case op == "command" && len(body) > limit:
 		refused.Attempts = 1
 		refused.Err = fmt.Errorf("group %q: a command of %d bytes, the limit is %d: %w", name, len(body), limit, group.ErrCommandTooLarge)
+	case op == "command" && !g.isObject() && g.live.Definition() != nil && !g.live.MayTranslate():
+		if refused.Err = g.live.Definition().Check(body, rsm.NewestRules, false); refused.Err == nil {
+			return nil
+		}
+		refused.Attempts, refused.Outcome, refused.Err = 1, group.NotProposed, fmt.Errorf("group %q: %w", name, refused.Err)
 	default:
 		return nil
 	}
 	return &refused
 }
 
-// answer returns what a caller gets from a node. Of an error of the type, only the text is left.
-func answer(op, name string, result []byte, err error) ([]byte, error) {
-	if err == nil {
-		return result, nil
+// answer returns what a caller gets from a node for an encoded answer. Of an error of the type, only the text is left.
+func answer(op, name string, encoded []byte) ([]byte, error) {
+	result, err := rsm.DecodeResult(encoded)
+	if _, own := errors.AsType[*group.MachineError](err); err != nil && !own {
+		err = &group.CallError{Op: op, Group: name, Attempts: 1, Outcome: group.OutcomeOf(err), Err: err}
 	}
-	if errors.Is(err, group.ErrUnknownOperation) || errors.Is(err, group.ErrInvalidArgument) {
-		return nil, &group.CallError{Op: op, Group: name, Attempts: 1, Outcome: group.Final, Err: err}
-	}
-	return nil, &group.MachineError{Text: err.Error()}
+	return result, err
 }
 
 // name remembers what runs, for messages.
@@ -343,96 +364,5 @@ func (g *Group) name(kind string, b []byte) {
 func (g *Group) Ended() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.live.ended
-}
-
-// An Effect is what a command has started with [group.Action.Do].
-type Effect struct {
-	Name, Key string
-	Argument  string // in JSON
-}
-
-// Effects returns the pending effects, the oldest first.
-func (g *Group) Effects() []Effect {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	var all []Effect
-	for _, e := range g.live.effects.Ordered() {
-		all = append(all, Effect{e.Action, e.Key, g.effectArgument(e)})
-	}
-	return all
-}
-
-func (g *Group) effectArgument(e *pending.Effect) string {
-	m, ok := g.live.machine.(interface {
-		EffectToJSON(action string, arg []byte) ([]byte, error)
-	})
-	if !ok {
-		return fmt.Sprintf("%q", e.Arg)
-	}
-	text, err := m.EffectToJSON(e.Action, e.Arg)
-	if err != nil {
-		return err.Error()
-	}
-	return string(text)
-}
-
-// RunEffects runs each pending effect once, the oldest first. Those that succeed are no longer pending. It returns the errors of
-// the others. Effects that are started meanwhile wait for the next call.
-func (g *Group) RunEffects(ctx context.Context) error {
-	g.mu.Lock()
-	due := g.live.effects.Ordered()
-	g.mu.Unlock()
-	var errs []error
-	for _, e := range due {
-		if err := g.runEffect(ctx, e); err != nil {
-			errs = append(errs, fmt.Errorf("effect %s %q: %w", e.Action, e.Key, err))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-func (g *Group) runEffect(ctx context.Context, e *pending.Effect) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if !g.startEffect(e, cancel) {
-		return nil // an effect before it has canceled it
-	}
-	machine := g.typ.NewMachine().(interface {
-		Act(ctx context.Context, c group.Caller, action, id string, arg []byte) error
-	})
-	err := machine.Act(ctx, g.Caller, e.Action, e.ID(), e.Arg)
-	if errors.Is(err, group.ErrWrongType) && g.Caller == group.Caller(g) {
-		err = fmt.Errorf("%w (in this test, set Group.Caller to a group of the type that the effect calls)", err)
-	}
-	if !g.endEffect(e, err == nil) {
-		return nil // canceled meanwhile
-	}
-	return err
-}
-
-// startEffect reports whether an effect is still pending. If it is canceled from now on, that calls cancel.
-func (g *Group) startEffect(e *pending.Effect, cancel context.CancelFunc) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.live.effects.Get(e.Number) != e {
-		return false
-	}
-	g.running[e.Number] = cancel
-	return true
-}
-
-// endEffect reports whether an effect is still pending, and removes it if it has succeeded.
-func (g *Group) endEffect(e *pending.Effect, succeeded bool) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.running, e.Number)
-	if g.live.effects.Get(e.Number) != e {
-		return false
-	}
-	if succeeded {
-		g.live.effects.Remove(e)
-		g.taken = nil
-	}
-	return true
+	return g.ended()
 }

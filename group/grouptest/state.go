@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // stateOf returns the state of a machine, if its fields make up the snapshot.
 func stateOf(m group.Machine) (_ reflect.Value, ok bool) {
-	typed, ok := m.(interface{ State() any })
+	typed, ok := rsm.Find[interface{ State() any }](m)
 	if !ok {
 		return reflect.Value{}, false
 	}

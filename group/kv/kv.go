@@ -46,8 +46,8 @@ var (
 	Put = group.CommandWithMeta(Type, "put", put)
 	// Get returns the item of a key.
 	Get = group.Query(Type, "get", get)
-	// Delete removes a key.
-	Delete = group.CommandWithMeta(Type, "delete", deleteKey)
+	// Delete removes a key. It also works on full disks.
+	Delete = group.CommandWithMeta(Type, "delete", deleteKey).FreesSpace()
 	// CompareAndSet sets a key if it is as expected. It is the operation "cas".
 	CompareAndSet = group.CommandWithMeta(Type, "cas", compareAndSet)
 	// List returns the items whose keys have a prefix.

@@ -57,9 +57,9 @@ var (
 	// Push adds a message.
 	Push = group.CommandWithMeta(Type, "push", push)
 	// Receive returns the oldest visible messages, and hides them from others.
-	Receive = group.CommandWithMeta(Type, "receive", receive)
+	Receive = group.CommandWithMeta(Type, "receive", receive).FreesSpace()
 	// Ack removes a message that was handled.
-	Ack = group.CommandWithMeta(Type, "ack", ack)
+	Ack = group.CommandWithMeta(Type, "ack", ack).FreesSpace()
 	// Extend hides a message for longer, for work that takes its time.
 	Extend = group.CommandWithMeta(Type, "extend", extend)
 	// Release gives a message back that could not be handled. If that was its last try, it becomes a dead letter.
@@ -71,7 +71,7 @@ var (
 	// Resend makes dead letters visible again, with as many tries as a new message.
 	Resend = group.Command(Type, "resend", resend)
 	// Drop removes dead letters.
-	Drop = group.Command(Type, "drop", drop)
+	Drop = group.Command(Type, "drop", drop).FreesSpace()
 )
 
 // Message is a message of a queue.

@@ -44,6 +44,10 @@ type (
 	recoverBody struct {
 		Confirm string `json:"confirm"`
 	}
+	skipBody struct {
+		Confirm string   `json:"confirm"`
+		At      []string `json:"at"`
+	}
 	recoverCatalogBody struct {
 		Confirm      string `json:"confirm"`
 		IgnoreSilent bool   `json:"ignore_silent_nodes"`
@@ -72,6 +76,8 @@ const (
 	routeChangeGroups   = "PATCH /v1/groups"
 	routeTransfer       = "POST /v1/groups/{name}/transfer"
 	routeRecover        = "POST /v1/groups/{name}/recover"
+	routeSkip           = "POST /v1/groups/{name}/skip"
+	routeRelease        = "POST /v1/groups/{name}/release"
 	routeDropArchive    = "DELETE /v1/archives/{name}"
 	routeRecoverCatalog = "POST /v1/catalog/recover"
 	routePause          = "POST /v1/balance/pause"
@@ -98,6 +104,10 @@ func (s *Server) changes() map[string]endpoint {
 		routeTransfer: change(s, func(_ string, b transferBody) error { return checkName("to", b.To) },
 			func(ctx context.Context, name string, b transferBody) error { return n.TransferLeader(ctx, name, b.To) }),
 		routeRecover: change(s, checkRecover, func(ctx context.Context, name string, b recoverBody) error { return n.Recover(ctx, name, b.Confirm) }),
+		routeSkip: change(s, nil, func(ctx context.Context, name string, b skipBody) error {
+			return n.SkipCommands(ctx, name, b.Confirm, b.At...)
+		}),
+		routeRelease: change(s, nil, func(ctx context.Context, name string, _ nothingBody) error { return n.ReleaseGroup(ctx, name) }),
 		routeRecoverCatalog: change(s, checkRecoverCatalog, func(ctx context.Context, _ string, b recoverCatalogBody) error {
 			return n.RecoverCatalog(ctx, b.Confirm, b.IgnoreSilent)
 		}),
@@ -105,6 +115,8 @@ func (s *Server) changes() map[string]endpoint {
 		routePause:       change(s, checkPause, func(ctx context.Context, _ string, b pauseBody) error { return n.Pause(ctx, b.By, b.Reason) }),
 		routeResume: change(s, func(_ string, b resumeBody) error { return checkNote("by", b.By) },
 			func(ctx context.Context, _ string, b resumeBody) error { return n.Resume(ctx, b.By) }),
+		routeRetryEffects:  s.changeEffects(n.RetryEffects),
+		routeCancelEffects: s.changeEffects(n.CancelEffects),
 		routeAcceptRestore: change(s, nil, func(ctx context.Context, _ string, _ nothingBody) error { return n.AcceptRestore(ctx) }),
 		routeResumeEffects: change(s, nil, func(ctx context.Context, _ string, _ nothingBody) error { return n.ResumeEffects(ctx) }),
 		routeSetLimits:     change(s, checkLimits, func(ctx context.Context, _ string, b limitsBody) error { return n.SetLimits(ctx, b.Values) }),

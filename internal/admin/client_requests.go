@@ -83,6 +83,16 @@ func (c *Client) TransferLeader(ctx context.Context, group, to string) error {
 	return c.change(ctx, routeTransfer, group, nil, transferBody{to})
 }
 
+// SkipCommands lets a group go on without the commands at some positions of its log. confirm must be its name.
+func (c *Client) SkipCommands(ctx context.Context, name, confirm string, at []string) error {
+	return c.change(ctx, routeSkip, name, nil, skipBody{confirm, at})
+}
+
+// ReleaseGroup starts the members of a group that were set aside.
+func (c *Client) ReleaseGroup(ctx context.Context, name string) error {
+	return c.change(ctx, routeRelease, name, nil, nothingBody{})
+}
+
 // RecoverGroup makes a group without a quorum serve again from its remaining members. This
 // may lose acknowledged commands. confirm must be the name of the group.
 func (c *Client) RecoverGroup(ctx context.Context, name, confirm string) error {

@@ -15,8 +15,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/admin/admintest"
+	"github.com/raftfleet/raftfleet/internal/ports"
 	"github.com/raftfleet/raftfleet/internal/question"
-	"github.com/raftfleet/raftfleet/internal/testing/ports"
 )
 
 func TestEveryMethodReachesTheNode(t *testing.T) {

@@ -50,6 +50,14 @@ type Node interface {
 	// Recover makes a group that lost its quorum serve again from its remaining
 	// members, which may lose acknowledged commands. confirm must be its name.
 	Recover(ctx context.Context, name, confirm string) error
+	// SkipCommands lets a group go on without the commands at some positions of its log. confirm must be its name.
+	SkipCommands(ctx context.Context, name, confirm string, positions ...string) error
+	// ReleaseGroup starts the members of a group that were set aside.
+	ReleaseGroup(ctx context.Context, name string) error
+	// RetryEffects tries the effects at once that match and wait after a failure, and returns how many.
+	RetryEffects(ctx context.Context, f view.EffectFilter) (int, error)
+	// CancelEffects removes the pending effects that match, and returns how many.
+	CancelEffects(ctx context.Context, f view.EffectFilter) (int, error)
 	// RecoverCatalog replaces a catalog without a majority of its voters, which may
 	// lose the last changes of the fleet. confirm must be "catalog".
 	RecoverCatalog(ctx context.Context, confirm string, ignoreSilent bool) error

@@ -67,10 +67,16 @@ var descriptions = []description{
 	changes[nothingBody](routeRemoveGroup, "remove a group", "keep"),
 	changes[changeGroupsBody](routeChangeGroups, "change how many members groups should have, or on which nodes; those that exist are changed even if others do not"),
 	changes[transferBody](routeTransfer, "transfer the leadership of a group to a node"),
+	changes[skipBody](routeSkip, "let a group go on without a committed command at which its members have stopped"),
+	changes[nothingBody](routeRelease, "start the members of a group that were set aside because it killed their processes"),
 	changes[recoverBody](routeRecover, "recover a group that lost its quorum; acknowledged commands can be lost"),
 	{routeCall, []string{"type", "command_id"}, "run a command of a group", nil, nil},
 	{routeQuery, []string{"type", "local", "stale"}, "run a query of a group", nil, nil},
 	{routeWatch, []string{"type", "arg"}, "the result of a query, and each new one, as server-sent events", nil, nil},
+
+	asks(question.Effects, "the oldest pending effects, also of groups that have ended"),
+	{routeRetryEffects, nil, "try effects now that wait after a failure", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
+	{routeCancelEffects, nil, "give up pending effects; needs a group, an id, or a type and an action", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
 
 	asks(question.Balance, "the state of balancing"),
 	asks(question.Plan, "moves that have not started"),
@@ -107,6 +113,7 @@ var bytesType = reflect.TypeFor[[]byte]()
 var parameters = map[string]string{
 	"name": "of the group", "node": "name or id of the node", "op": "name of the command or query",
 	"ask":    "the path of a question with its parameters, such as /v1/status; repeat it to follow several",
+	"action": "of the effects", "id": "of an effect",
 	"by":     "load, size or timers",
 	"prefix": "of the names", "after": "the last one of the previous answer", "limit": "of the answer's length",
 	"used":  "true leaves out groups that nobody has used yet",

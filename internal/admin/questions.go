@@ -31,6 +31,10 @@ func Ask[T any](ctx context.Context, c *Client, q question.Of[T], about question
 			values.Set(name, about.Prefix)
 		case name == "type" && about.Type != "":
 			values.Set(name, about.Type)
+		case name == "action" && about.Action != "":
+			values.Set(name, about.Action)
+		case name == "id" && about.Effect != "":
+			values.Set(name, about.Effect)
 		case name == "used" && about.Used:
 			values.Set(name, "true")
 		case name == "after" && about.After != "":
@@ -82,7 +86,7 @@ func aboutOf(r *http.Request, names []string) (question.About, error) {
 	}
 	q := readQuery(r, names...)
 	about := question.About{
-		Node: r.PathValue("node") + q.text("node"), Group: r.PathValue("name") + q.text("group"), By: q.text("by"),
+		Node: r.PathValue("node") + q.text("node"), Group: r.PathValue("name") + q.text("group"), By: q.text("by"), Action: q.text("action"), Effect: q.text("id"),
 		Prefix: q.text("prefix"), Type: q.text("type"), Used: q.flag("used"), After: q.text("after"), Limit: int(min(q.number("limit"), 1<<30)),
 	}
 	if !slices.Contains([]string{"", "load", "size", "timers"}, about.By) {

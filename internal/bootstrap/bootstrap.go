@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
@@ -40,7 +41,8 @@ var ErrNoFleet = errors.New("no fleet was found: start more of the nodes that th
 // if the fleet declared the node dead.
 type Bootstrap struct {
 	ID         ident.NodeID
-	Boot       uint64 // a number drawn for this process
+	Boot       uint64       // a number drawn for this process
+	Build      *build.Build // of this process
 	Name       string
 	Weight     int
 	InMemory   bool
@@ -201,12 +203,13 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 	}
 	for {
 		changed := b.Catalog.Changed()
-		// Once this node's copy of the catalog has the registration, it is new enough.
+		// Once this node's copy of the catalog has the registration, it is new enough. The node gets members only when its build is
+		// known, see KeepBuild.
 		if b.Catalog.Group() != of {
 			return errReplaced
 		}
 		if c := b.Catalog.Current(); c != nil {
-			if node, ok := c.Node(b.ID); ok && node.Member == me.Member && node.Zone == zone {
+			if node, ok := c.Node(b.ID); ok && node.Member == me.Member && node.Zone == zone && !b.mustPublish(c) {
 				if me.State == placement.Active && node.State == placement.Active {
 					return errors.Join(b.Router.AwaitCopy(ctx), b.dropReplaced())
 				}
@@ -218,8 +221,8 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 				}
 			}
 		}
-		if info, _ := b.Host.Info(of); engine.IsDamage(info.Failed) {
-			return info.Failed
+		if info, _ := b.Host.Info(of); engine.IsDamage(info.Failed) || errors.Is(info.Failed, engine.ErrUnknownVersion) {
+			return info.Failed // the copy changes no more
 		}
 		if err := b.Exec.Await(ctx, damageCheck, changed); err != nil {
 			return fmt.Errorf("wait for a copy of the catalog: %w", err)

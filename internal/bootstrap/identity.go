@@ -49,7 +49,7 @@ func (b *Bootstrap) OpenRestored() error {
 }
 
 // OpenStarts records a new start of the node, and loads what is known about the starts of other nodes. See starts.Config for last.
-func (b *Bootstrap) OpenStarts(last ident.Start) (err error) {
+func (b *Bootstrap) OpenStarts(last []ident.Start) (err error) {
 	b.Starts, err = starts.Open(starts.Config{
 		Store: b.Store, Synced: b.Wal.Synced, Value: b.NewID, Now: b.Exec.Now, Monotonic: b.Exec.Monotonic, Logger: b.Log, Last: last,
 		Catalog: b.Catalog.Group, Follow: b.FollowCatalog, Registered: b.registeredStart, Elsewhere: b.elsewhere, Refused: b.refused,

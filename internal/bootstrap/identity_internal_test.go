@@ -28,7 +28,7 @@ func TestStartsFromBeforeADisasterDoNotCount(t *testing.T) {
 			ID: me, Restored: restored, Store: data, Wal: log, Log: slog.New(slog.DiscardHandler), Catalog: &catalog.Local{},
 			NewID: func() uint64 { values++; return values }, Exec: exec.NewScope(exec.System),
 		}
-		if err := errors.Join(b.OpenRestored(), b.OpenStarts(ident.Start{})); err != nil {
+		if err := errors.Join(b.OpenRestored(), b.OpenStarts(nil)); err != nil {
 			t.Fatal(err)
 		}
 		return b

@@ -43,7 +43,9 @@ type OnDemand struct {
 	// Require and PreferLeader are those of group.Placement.
 	Require, PreferLeader map[string]string
 	// Query answers a query from the state of a new group.
-	Query func(now time.Time, query []byte) ([]byte, error)
+	Query func(name string, now time.Time, query []byte) ([]byte, error)
+	// Object says that a group is not kept if the command that created it fails.
+	Object bool
 }
 
 // Option changes one call.

@@ -53,6 +53,7 @@ const (
 	kindAddGroups
 	kindBeginGroups
 	kindFinishAdoption
+	kindSetBuild
 )
 
 func newCommand(k kind) Command {
@@ -101,6 +102,8 @@ func newCommand(k kind) Command {
 		return new(BeginGroups)
 	case kindFinishAdoption:
 		return new(FinishAdoption)
+	case kindSetBuild:
+		return new(SetBuild)
 	}
 	return nil
 }

@@ -61,15 +61,24 @@ func (n *Node) fields(c *coder) {
 }
 
 func (g *Group) fields(c *coder) {
-	if c.dec != nil {
-		g.Spec, g.Membership, g.Rare = new(Spec), &Membership{Progress: new(Progress)}, new(Rare)
-	}
+	g.ownFields(c)
+	g.partFields(c)
+}
+
+func (g *Group) ownFields(c *coder) {
 	id(c, &g.ID)
 	c.string(&g.Name, MaxName)
 	c.int64(&g.Created)
 	c.int64(&g.Since)
 	c.int64(&g.CooldownUntil)
 	c.uint(&g.ConfiguredIndex)
+}
+
+// partFields visits what a group may share with others.
+func (g *Group) partFields(c *coder) {
+	if c.dec != nil {
+		g.Spec, g.Membership, g.Rare = new(Spec), &Membership{Progress: new(Progress)}, new(Rare)
+	}
 	g.Spec.fields(c)
 	g.Membership.fields(c)
 	g.Rare.fields(c)

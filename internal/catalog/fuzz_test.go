@@ -19,6 +19,7 @@ func FuzzApply(f *testing.F) {
 		"set-targets": &SetTargets{Targets: []Target{{Group: 2, IfEpoch: 1, Members: []ident.NodeID{1}}}},
 		"report":      &Report{Group: 2, Index: 2, Members: []Member{{1, 1}}}, "drop-archive": &DropArchive{Name: "a"},
 		"set-settings": &SetSettings{Settings: map[string]string{"a": "b"}},
+		"set-build":    &SetBuild{ID: 1, Boot: 2, Build: buildWith("add")},
 		"set-phase":    &SetPhase{Name: "b", IfID: 3, To: Archiving},
 		"end-group":    &EndGroup{Group: 3}, "drop-ended": &DropEnded{By: 9}, "change-groups": &ChangeGroups{Names: []string{"b", "c"}, Replicas: 5},
 		"add-groups":    &AddGroups{Names: []string{"x", "y"}, Type: "t", Replicas: 3, Config: []byte("c")},
@@ -64,7 +65,10 @@ func FuzzRestore(f *testing.F) {
 	seeds.Bytes("full", state)
 	seeds.Bytes("fresh", fresh)
 	seeds.Add("empty", []byte{})
-	seeds.Add("old-version", fuzzseeds.With(state, 0, snapshotVersion-1))
+	seeds.Add("old-version", fuzzseeds.With(state, 0, versionWithoutBuilds-1))
+	published := full(f)
+	published.must(&SetBuild{ID: 2, Boot: 3, Build: buildWith("add")})
+	seeds.Add("builds", snapshotOf(f, published.m))
 	seeds.Add("later-version", fuzzseeds.With(state, 0, snapshotVersion+1))
 	seeds.Add("huge-list", append(fresh[:4:4], 0xdd, 0xff, 0xff, 0xff, 0xff))
 	seeds.Add("long-list", append(fresh[:4:4], 0xdd, 0, 0, 0x03, 0xff))

@@ -8,6 +8,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -15,6 +16,7 @@ import (
 // in the order of the log. The other methods may be called at any time.
 type Machine struct {
 	restores atomic.Pointer[decodedRestores] // a cache, see Restores
+	builds   atomic.Pointer[build.Fleet]     // derived from nodes, see Builds
 
 	mu sync.RWMutex
 	tables
@@ -187,6 +189,38 @@ func (m *Machine) enterGroup(g *Group) {
 	if old != nil && old.Phase.named() != g.Phase.named() {
 		m.unlist(old)
 	}
+	if old != nil && !old.settled() {
+		m.unsettled.Delete(old)
+	}
+	m.list(g)
+	m.count(old, -1)
+	m.count(g, 1)
+	if old == nil {
+		add(m.ofType, g.Type, 1)
+	}
+}
+
+// enterGroups is enterGroup for new groups that share their parts already. It counts those together that are alike.
+func (m *Machine) enterGroups(groups []*Group) {
+	alike := make(map[parts]int)
+	count := func() {
+		for p, number := range alike {
+			m.count(&Group{Spec: p.Spec, Membership: p.Membership, Rare: p.Rare}, number)
+			add(m.ofType, p.Type, number)
+		}
+		clear(alike)
+	}
+	for _, g := range groups {
+		m.list(g)
+		if alike[parts{g.Spec, g.Membership, g.Rare}]++; len(alike) == maxSpecs {
+			count()
+		}
+	}
+	count()
+}
+
+// list adds a group to the tables that find it, or replaces its former record there.
+func (m *Machine) list(g *Group) {
 	if g.Phase.named() {
 		m.groups.ReplaceOrInsert(g)
 	} else {
@@ -195,17 +229,9 @@ func (m *Machine) enterGroup(g *Group) {
 	if g.Phase == Archived {
 		m.archives[g.Name] = g
 	}
-	m.count(old, -1)
-	m.count(g, 1)
 	m.byID.put(g)
-	if old != nil && !old.settled() {
-		m.unsettled.Delete(old)
-	}
 	if !g.settled() {
 		m.unsettled.ReplaceOrInsert(g)
-	}
-	if old == nil {
-		add(m.ofType, g.Type, 1)
 	}
 }
 

@@ -27,7 +27,9 @@ func drawCommand(t *rapid.T) Command {
 	number := func(most int) uint64 { return uint64(rapid.IntRange(1, most).Draw(t, "number")) }
 	some := func() []byte { return rapid.SampledFrom([][]byte{nil, {}, []byte("bytes")}).Draw(t, "bytes") }
 	state := func() placement.State { return placement.State(rapid.IntRange(0, 5).Draw(t, "state")) }
-	switch rapid.IntRange(0, 20).Draw(t, "command") {
+	switch rapid.IntRange(-1, 20).Draw(t, "command") {
+	case -1:
+		return &SetBuild{ID: node(), Boot: number(3), Build: buildWith(name())}
 	case 0, 1:
 		return &RegisterNode{ID: node(), Name: "n", Zone: "z", Weight: 1}
 	case 2:

@@ -105,12 +105,12 @@ func (m *Machine) AllGroupsIf(keep func(*Group) bool) (groups []*Group) {
 	return groups
 }
 
-// EachGroup yields what AllGroups returns. It reads copies of the trees, so nobody waits for it.
+// EachGroup yields what AllGroups returns. It reads copies of the trees, so nobody waits for it, and it yields the same each time.
 func (m *Machine) EachGroup() iter.Seq[*Group] {
+	m.mu.Lock() // cloning a tree marks both sides as shared, which is a write
+	named, apart := m.groups.Clone(), m.apart.Clone()
+	m.mu.Unlock()
 	return func(yield func(*Group) bool) {
-		m.mu.Lock() // cloning a tree marks both sides as shared, which is a write
-		named, apart := m.groups.Clone(), m.apart.Clone()
-		m.mu.Unlock()
 		more := true
 		each := func(g *Group) bool {
 			more = yield(g)

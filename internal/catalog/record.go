@@ -3,6 +3,7 @@ package catalog
 import (
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -32,6 +33,13 @@ type Node struct {
 	// Labels are what the node's program says about it. They are too large for gossip, and change only when the node
 	// registers. The zone is not among them.
 	Labels placement.Labels
+
+	// Build is what the node has published last, nil if it never has, and Boot the process that did so. Types is derived from Build. The
+	// results of commands lack these fields.
+	Build      *build.Build
+	BuildSince int64 // log time, in ns since 1970, since when some node has had this build
+	Boot       uint64
+	Types      placement.KnownTypes
 }
 
 // Has reports whether the node has all of the given labels.

@@ -15,12 +15,17 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
-const snapshotVersion = 13
+const (
+	snapshotVersion = 14
+	// versionWithoutBuilds is the format of release 2. It is written until a node has published its build, see SetBuild.
+	versionWithoutBuilds = 13
+)
 
 // image is a copy of the state at one index. The machine can change meanwhile.
 type image struct {
 	index, nextGroup, nextMember uint64
 	time                         int64
+	version                      uint64
 	origin                       origin
 	nodes                        []*Node               // by identifier
 	groups                       []*Group              // by name; only of an image that was read
@@ -46,6 +51,9 @@ func (m *Machine) image() *image {
 	img := &image{index: m.index, time: m.time, nextGroup: m.nextGroup, nextMember: m.nextMember, origin: m.origin, tree: m.groups.Clone(), apartTree: m.apart.Clone(),
 		endedTree: m.ended.Clone(), unused: m.unused.Clone(), settings: sortedSettings(m.settings)}
 	img.nodes = slices.SortedFunc(maps.Values(m.nodes), func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
+	if img.version = versionWithoutBuilds; img.hasBuilds() {
+		img.version = snapshotVersion
+	}
 	return img
 }
 
@@ -78,12 +86,13 @@ func writeTree[T fielder](c *coder, tree *btree.BTreeG[T]) {
 }
 
 func (img *image) read(r io.Reader) error {
-	in := bufio.NewReader(r) // the decoder reads from it without a buffer of its own
+	in := bufio.NewReaderSize(r, 4*maxPartBytes) // the decoder reads from it without a buffer of its own
+	groups := &groupReader{in: in, shared: &img.shared}
 	c := &coder{dec: msgpack.NewDecoder(in)}
 	img.head(c)
 	list(c, &img.nodes, MaxNodes, record[Node])
-	list(c, &img.groups, maxListed, img.group)
-	list(c, &img.apart, maxListed, img.group)
+	list(c, &img.groups, maxListed, groups.read)
+	list(c, &img.apart, maxListed, groups.read)
 	list(c, &img.ended, maxListed, record[Ended])
 	img.readUnused(c)
 	img.tail(c)
@@ -91,15 +100,10 @@ func (img *image) read(r io.Reader) error {
 	return c.err
 }
 
-// group reads a group.
-func (img *image) group(c *coder, g **Group) {
-	if record(c, g); c.err == nil {
-		img.shared.share(*g)
-	}
-}
-
 func (img *image) head(c *coder) {
-	c.version(snapshotVersion)
+	if c.uint(&img.version); c.err == nil && img.version != snapshotVersion && img.version != versionWithoutBuilds {
+		c.err = fmt.Errorf("%w: it has format %d, this program reads %d and %d: use the program version that wrote it", ErrVersion, img.version, versionWithoutBuilds, snapshotVersion)
+	}
 	c.uint(&img.index)
 	c.int64(&img.time)
 	c.uint(&img.nextGroup)
@@ -109,6 +113,9 @@ func (img *image) head(c *coder) {
 
 func (img *image) tail(c *coder) {
 	list(c, &img.settings, MaxSettings, func(c *coder, s *setting) { s.fields(c) })
+	if c.err == nil && img.version == snapshotVersion {
+		img.builds(c)
+	}
 }
 
 // record visits the record that *p points to. When reading, it first creates the record.
@@ -134,6 +141,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tables = next.tables
+	m.builds.Store(next.builds.Load())
 	m.ring.reset(m.index)
 	m.announce()
 	return nil
@@ -166,9 +174,8 @@ func (m *Machine) take(img *image) {
 	for _, n := range img.nodes {
 		m.nodes[n.ID] = n
 	}
-	for _, g := range slices.Concat(img.groups, img.apart) {
-		m.enterGroup(g)
-	}
+	m.buildsChanged()
+	m.enterGroups(slices.Concat(img.groups, img.apart))
 	for _, e := range img.ended {
 		m.enterEnded(e)
 	}
@@ -184,18 +191,18 @@ func (m *Machine) take(img *image) {
 
 // check verifies the invariants on which the machine relies.
 func (img *image) check() error {
-	seen := make(map[ident.GroupID]bool, len(img.groups))
+	ids := make([]ident.GroupID, 0, len(img.groups)+len(img.apart)+len(img.ended))
 	for _, g := range slices.Concat(img.groups, img.apart) {
-		if seen[g.ID] || uint64(g.ID) >= img.nextGroup || g.ID <= ident.Catalog {
-			return fmt.Errorf("group identifier %s repeats or was never given", g.ID)
-		}
-		seen[g.ID] = true
+		ids = append(ids, g.ID)
 	}
 	for _, e := range img.ended {
-		if seen[e.ID] || uint64(e.ID) >= img.nextGroup || e.ID <= ident.Catalog {
-			return fmt.Errorf("identifier %s of an ended group repeats or was never given", e.ID)
+		ids = append(ids, e.ID)
+	}
+	slices.Sort(ids)
+	for i, id := range ids {
+		if i > 0 && id == ids[i-1] || uint64(id) >= img.nextGroup || id <= ident.Catalog {
+			return fmt.Errorf("group identifier %s repeats or was never given", id)
 		}
-		seen[e.ID] = true
 	}
 	ascend := slices.IsSortedFunc(img.nodes, func(a, b *Node) int { return order(a.ID, b.ID) }) &&
 		slices.IsSortedFunc(img.groups, func(a, b *Group) int { return order(a.Name, b.Name) }) &&

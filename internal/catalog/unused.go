@@ -73,6 +73,14 @@ func (m *Machine) Find(name string) (*Group, bool) {
 	return nil, false
 }
 
+// IsUnused reports whether a name has a group that nobody has used yet.
+func (m *Machine) IsUnused(name string) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	_, unused := m.unusedNamed(name)
+	return unused
+}
+
 // NumUnused returns the number of groups that nobody has used yet.
 func (m *Machine) NumUnused() int {
 	m.mu.RLock()

@@ -24,6 +24,11 @@ type decoder struct {
 	narrow    bool
 	err       error
 	broken    error // the error of r, which is returned unchanged
+
+	drift   *Drift // nil if nobody asks
+	whole   bool   // see Codec.DecodeDrift
+	indexes []int  // of the fields around the value
+	lists   int    // how many lists, maps and structs in the wide form are around it
 }
 
 func (d *decoder) decode(l *layout, v reflect.Value) (err error) {
@@ -208,10 +213,18 @@ func (d *decoder) byKind(c byte, l *layout, v reflect.Value) {
 	case reflect.String:
 		v.SetString(string(d.next(d.length(c, textLength, 1))))
 	case reflect.Slice, reflect.Array:
+		d.lists++
 		d.elements(c, l, v)
+		d.lists--
 	case reflect.Map:
+		d.lists++
 		d.entries(c, l, v)
+		d.lists--
 	case reflect.Struct:
+		if d.drift != nil {
+			d.driftingFields(d.length(c, mapLength, 2), l, v)
+			return
+		}
 		for n := d.length(c, mapLength, 2); n > 0 && d.err == nil; n-- {
 			name := d.next(d.length(d.code(), textLength, 1))
 			if i, ok := l.byName[string(name)]; ok {
@@ -278,7 +291,9 @@ func (d *decoder) time(c byte) time.Time {
 
 func (d *decoder) itself(c byte, l *layout, v reflect.Value) {
 	if c == codeWide && len(l.exported) > 0 {
+		d.lists++
 		d.wide(l, v)
+		d.lists--
 	} else {
 		d.byMethods(c, l, v)
 	}

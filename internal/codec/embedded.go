@@ -127,7 +127,7 @@ func embedsPointer(t reflect.Type) bool {
 // exported returns the map of the wide form. If it is only for comparing, all structs inside are wide. To try each of them would double the
 // work with each level.
 func (e *encoder) exported(l *layout, v reflect.Value, comparing bool) []byte {
-	inner := encoder{depth: e.depth + 1, comparing: comparing}
+	inner := encoder{depth: e.depth + 1, comparing: comparing, whole: e.whole}
 	inner.length(mapLength, len(l.exported))
 	for _, f := range l.exported {
 		text(&inner, f.name)
@@ -157,6 +157,6 @@ next:
 				continue next
 			}
 		}
-		d.skip() // a field of another release
+		d.unknown(l, string(name))
 	}
 }

@@ -27,7 +27,9 @@ type encoder struct {
 	depth     int
 	err       error
 	narrow    bool
-	comparing bool     // see exported
+	comparing bool // see exported
+	whole     bool // see Codec.AppendWhole
+	carry     *Drift
 	failedIn  []string // the names of the fields around the error, the innermost first
 }
 
@@ -194,15 +196,20 @@ func (e *encoder) elements(l *layout, v reflect.Value) {
 func (e *encoder) fields(l *layout, v reflect.Value) {
 	n := len(l.fields)
 	for i := range l.fields {
-		if f := &l.fields[i]; f.omitZero && v.Field(f.index).IsZero() {
+		if f := &l.fields[i]; f.omitZero && !e.whole && v.Field(f.index).IsZero() {
 			n--
 		}
 	}
-	e.length(mapLength, n)
+	if e.carry != nil && e.depth == 1 {
+		e.length(mapLength, n+e.carry.count)
+		e.b = append(e.b, e.carry.carried...)
+	} else {
+		e.length(mapLength, n)
+	}
 	for i := range l.fields {
 		f := &l.fields[i]
 		field := v.Field(f.index)
-		if f.omitZero && field.IsZero() {
+		if f.omitZero && !e.whole && field.IsZero() {
 			continue
 		}
 		e.b = append(e.b, f.encoded...)
@@ -234,7 +241,7 @@ func (e *encoder) entries(l *layout, m reflect.Value) {
 	} else if !isText {
 		keys = reflect.MakeSlice(reflect.SliceOf(t.Key()), n, n)
 	}
-	encoded, ends := encoder{depth: e.depth, narrow: e.narrow, comparing: e.comparing}, []int(nil)
+	encoded, ends := encoder{depth: e.depth, narrow: e.narrow, comparing: e.comparing, whole: e.whole}, []int(nil)
 	for i, at := m.MapRange(), 0; i.Next(); at++ {
 		key.SetIterKey(i)
 		entries[at].at = at

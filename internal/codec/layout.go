@@ -13,9 +13,14 @@ type layout struct {
 	kind      reflect.Kind
 	itself    selfCoding // if it is set, kind is not used
 	key, elem *layout    // of a map; elem also of a slice, an array and a pointer
+	length    int        // of an array
 	fields    []field    // of a struct
 	byName    map[string]int
 	exported  []exportedField // of a struct that may have inherited the methods by which it encodes itself
+
+	path    string // of the fields of a struct, see Drift
+	named   bool
+	dropped []string // see Codec.Drop
 }
 
 type field struct {
@@ -41,6 +46,9 @@ const (
 func New(t reflect.Type, state bool) (*Codec, error) {
 	b := builder{state: state, known: map[reflect.Type]*layout{}}
 	l, err := b.layout(t, t.String())
+	if err == nil {
+		l.name("")
+	}
 	return &Codec{layout: l, foreign: b.foreign}, err
 }
 
@@ -98,6 +106,9 @@ func (b *builder) layout(t reflect.Type, path string) (*layout, error) {
 		}
 		l.elem, err = b.layout(t.Elem(), path)
 	case reflect.Slice, reflect.Array:
+		if l.kind == reflect.Array {
+			l.length = t.Len()
+		}
 		l.elem, err = b.layout(t.Elem(), path+"[]")
 	case reflect.Map:
 		b.inKey = true

@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/effects"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/events"
 	"github.com/raftfleet/raftfleet/internal/exec"
@@ -63,21 +64,26 @@ type Request struct {
 	Update   *UpdateRequest   `msgpack:"u,omitempty"`
 	Remove   *RemoveRequest   `msgpack:"r,omitempty"`
 	Recover  *RecoverRequest  `msgpack:"x,omitempty"`
+	Skip     *SkipRequest     `msgpack:"k,omitempty"`
+	Release  *ReleaseRequest  `msgpack:"e,omitempty"`
 	State    *StateRequest    `msgpack:"s,omitempty"`
 	Forget   *ForgetRequest   `msgpack:"f,omitempty"`
 	Settings *SettingsRequest `msgpack:"l,omitempty"`
+	Effects  *effects.Change  `msgpack:"t,omitempty"`
 
 	// Within is how long the caller waits if the state of a group moves, 0 if it does not say.
 	Within time.Duration `msgpack:"w,omitempty"`
 }
 
 // movesState reports whether the task takes as long as the state of a group moves.
-func (r *Request) movesState() bool { return r.Recover != nil || r.Add != nil && r.Add.Restore }
+func (r *Request) movesState() bool {
+	return r.Recover != nil || r.Skip != nil || r.Add != nil && r.Add.Restore
+}
 
 // Do carries out a task. It retries while no node with the catalog answers, unless the task may have been carried out
 // already and is not safe to repeat.
 func (ctl *Control) Do(ctx context.Context, r Request) error {
-	repeatable := r.Add == nil && r.Remove == nil && r.Recover == nil
+	repeatable := r.Add == nil && r.Remove == nil && r.Recover == nil && r.Skip == nil && r.Release == nil
 	op, timeout := rpc.OpForward, rpc.ServeTimeout
 	if r.movesState() {
 		op, timeout = rpc.OpForwardMove, rpc.MoveTimeout
@@ -109,6 +115,10 @@ func (ctl *Control) do(ctx context.Context, r Request) error {
 		return ctl.removeGroup(ctx, r.Remove)
 	case r.Recover != nil:
 		return ctl.recoverGroup(ctx, r.Recover)
+	case r.Skip != nil:
+		return ctl.skipCommands(ctx, r.Skip)
+	case r.Release != nil:
+		return ctl.releaseGroup(ctx, r.Release)
 	case r.State != nil:
 		return ctl.setNodeState(ctx, c, r.State)
 	case r.Forget != nil:
@@ -137,7 +147,12 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		if r.Begin != nil {
 			return encoded(ctl.beginGroups(ctx, r.Begin))
 		}
+		if r.Effects != nil {
+			return encoded(ctl.changeEffects(ctx, *r.Effects))
+		}
 		return nil, ctl.do(ctx, r)
+	case rpc.OpChangeEffects:
+		return encoded(ctl.serveEffects(ctx, request[1:]))
 	case rpc.OpRecoverCatalog:
 		var r CatalogRecoverRequest
 		if err := rpc.DecodeBody(request[1:], &r); err != nil {
@@ -150,6 +165,8 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 			return nil, err
 		}
 		return nil, ctl.serveRead(ctx, from, r)
+	case rpc.OpHalt:
+		return encoded(ctl.serveHalt(ctx, request[1:]))
 	case rpc.OpTransfer:
 		var r transferRequest
 		if err := rpc.DecodeBody(request[1:], &r); err != nil {

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/peers"
 	"github.com/raftfleet/raftfleet/internal/planner"
@@ -58,10 +60,10 @@ func (ctl *Control) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group
 		return nil, err
 	}
 	ctl.awaitNodes(ctx, c, r.Replicas)
-	members, preferred, err := ctl.chooseMembers(c, r.Name, r.Replicas, r.Labels)
+	members, preferred, err := ctl.chooseMembers(c, r.Name, r.Type, r.Replicas, r.Labels, r.Recovered != "")
 	if err != nil && r.Recovered != "" && r.Labels.Require != "" {
 		// A recovered group on other nodes is better than none. It moves when there are nodes with the labels.
-		members, preferred, err = ctl.chooseMembers(c, r.Name, r.Replicas, catalog.Labels{})
+		members, preferred, err = ctl.chooseMembers(c, r.Name, r.Type, r.Replicas, catalog.Labels{}, true)
 	}
 	if err != nil {
 		return nil, err
@@ -165,29 +167,39 @@ func (ctl *Control) awaitNodes(ctx context.Context, c *catalog.Machine, replicas
 }
 
 // chooseMembers places a new group on nodes that are alive. The planner balances it later if necessary.
-func (ctl *Control) chooseMembers(c *catalog.Machine, name string, replicas int, l catalog.Labels) ([]ident.NodeID, ident.NodeID, error) {
-	return ctl.newPlacer(c).place(name, replicas, l)
+func (ctl *Control) chooseMembers(c *catalog.Machine, name, typeName string, replicas int, l catalog.Labels, recovers bool) ([]ident.NodeID, ident.NodeID, error) {
+	p := ctl.newPlacer(c)
+	p.recovers = recovers
+	return p.place(name, typeName, replicas, l)
 }
 
 // placer places one new group after another.
 type placer struct {
-	nodes  []placement.Node // all that are registered
-	hears  func(ident.NodeID) bool
-	census placement.Census
-	policy placement.Policy
+	nodes    []placement.Node // all that are registered
+	hears    func(ident.NodeID) bool
+	census   placement.Census
+	policy   placement.Policy
+	names    catalog.Names
+	recovers bool // the group replaces one without a quorum, so any number of members is better than none
 }
 
 func (ctl *Control) newPlacer(c *catalog.Machine) *placer {
-	return &placer{planner.Nodes(c, ctl.Limits, ctl.Host.Now()), ctl.Peers.Hears, c.Census(), planner.Policy(c, ctl.Limits)}
+	return &placer{
+		nodes: planner.Nodes(c, ctl.Limits, ctl.Host.Now()), hears: ctl.Peers.Hears, census: c.Census(), policy: planner.Policy(c, ctl.Limits), names: catalog.NamesOf(c.Nodes()),
+	}
 }
 
-func (p *placer) place(name string, replicas int, l catalog.Labels) ([]ident.NodeID, ident.NodeID, error) {
+func (p *placer) place(name, typeName string, replicas int, l catalog.Labels) ([]ident.NodeID, ident.NodeID, error) {
 	if !slices.ContainsFunc(p.nodes, func(node placement.Node) bool { return node.Has(l.Require) }) && len(p.nodes) > 0 {
 		return nil, 0, fmt.Errorf("no node has %s, which the members of the group need: start nodes with these labels first: %w", l.Require, catalog.ErrRefused)
 	}
 	nodes := slices.DeleteFunc(slices.Clone(p.nodes), func(node placement.Node) bool {
 		return node.State != placement.Active || !p.hears(node.ID) || !node.Has(l.Require)
 	})
+	nodes, err := p.knowing(nodes, typeName, replicas)
+	if err != nil {
+		return nil, 0, err
+	}
 	nodes = preferTrusted(nodes, replicas)
 	g := placement.Group{Name: name, Replicas: replicas, Require: l.Require, PreferLeader: l.PreferLeader}
 	t, ok := placement.Place(nodes, p.census, g, p.policy)
@@ -206,6 +218,34 @@ func (p *placer) place(name string, replicas int, l catalog.Labels) ([]ident.Nod
 	}
 	return t.Members, t.Leader, nil
 }
+
+// knowing returns those of the nodes whose programs have a type. They must be a majority of the members that the group would get if all
+// had it. Otherwise a group would begin with a single copy, on a node that is about to be rolled back perhaps.
+func (p *placer) knowing(nodes []placement.Node, typeName string, replicas int) ([]placement.Node, error) {
+	var lacking []ident.NodeID
+	need := min(replicas, len(nodes))/2 + 1
+	if p.recovers {
+		need = 1
+	}
+	nodes = slices.DeleteFunc(nodes, func(node placement.Node) bool {
+		if !node.Types.Has(typeName) {
+			lacking = append(lacking, node.ID)
+		}
+		return !node.Types.Has(typeName)
+	})
+	if len(lacking) == 0 || len(nodes) >= need {
+		return nodes, nil
+	}
+	names := p.names.AllOf(lacking)
+	if slices.Sort(names); len(names) > maxNamed {
+		names = append(names[:maxNamed], "others")
+	}
+	return nil, fmt.Errorf("type %q is known to %d of the active nodes, and the group needs %d to begin; the builds of %s lack it: %w",
+		typeName, len(nodes), need, strings.Join(names, ", "), engine.ErrTypeNotDeployed)
+}
+
+// maxNamed is how many nodes an error names.
+const maxNamed = 5
 
 // preferTrusted leaves out nodes that came back only recently, if their zones have other nodes and enough nodes remain. After
 // a restart of the whole fleet it leaves out none.

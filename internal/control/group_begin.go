@@ -9,11 +9,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
@@ -30,17 +30,19 @@ type BeginRequest struct {
 type BeginReply struct {
 	// Refused has the answers of rpc.AnswerFor for groups that no node can host now, or that must not be created.
 	Refused map[string][]byte `msgpack:",omitempty"`
-	// Begun are the groups that began by this request. Their first sessions belong to the process that gets this reply.
+	// Begun are the groups that began by this request. A node of release 2 that gets this reply uses their first sessions.
 	Begun []ident.GroupID `msgpack:",omitempty"`
 }
 
 const (
 	// parallelBeginnings is how many batches of groups this node begins at the same time. Names that come meanwhile wait for the
 	// next batch, so the catalog gets few and large commands when it is busy.
-	parallelBeginnings = 4
-	maxBeginnings      = 256 // groups of one batch
-	maxWaitingBatches  = 64
+	parallelBeginnings = 2
+	maxBeginnings      = 512 // groups of one batch
+	maxWaitingBatches  = 32
 	parallelCreations  = 16 // when the catalog refuses a batch
+
+	startWait, startPoll = 50 * time.Millisecond, time.Millisecond // see awaitMembers
 )
 
 // beginnings are the groups that begin, or are created, because this node uses them. The zero value is ready for use.
@@ -80,7 +82,7 @@ func (ctl *Control) BeginAll(ctx context.Context, names []string) error {
 	for some := range slices.Chunk(names, maxBeginnings) {
 		limited, cancel := ctl.Router.WithTimeout(ctx)
 		_, err := ctl.Router.Retry(limited, func(ctx context.Context) ([]byte, error) {
-			refused, _, err := ctl.beginNow(ctx, BeginRequest{Names: some})
+			refused, err := ctl.beginNow(ctx, BeginRequest{Names: some})
 			for _, name := range some {
 				err = cmp.Or(err, refused[name])
 			}
@@ -126,10 +128,7 @@ func (r *AddRequest) alike(o *AddRequest) bool {
 
 func (ctl *Control) beginWaiting(ctx context.Context, b *beginning) {
 	names := slices.Sorted(maps.Keys(b.errs)) // sorted for the simulator
-	refused, begun, err := ctl.beginNow(ctx, BeginRequest{names, b.create})
-	for _, id := range begun {
-		ctl.Router.Session(id).StartWith(engine.FirstSession(id))
-	}
+	refused, err := ctl.beginNow(ctx, BeginRequest{names, b.create})
 	if err != nil && ctx.Err() != nil {
 		err = rpc.ErrClosed
 	}
@@ -139,15 +138,14 @@ func (ctl *Control) beginWaiting(ctx context.Context, b *beginning) {
 	close(b.done)
 }
 
-// beginNow begins groups. refused has the errors of those that cannot begin. They keep no others from it. begun are those that no other
-// request began.
-func (ctl *Control) beginNow(ctx context.Context, r BeginRequest) (refused map[string]error, begun []ident.GroupID, err error) {
+// beginNow begins groups. refused has the errors of those that cannot begin. They keep no others from it.
+func (ctl *Control) beginNow(ctx context.Context, r BeginRequest) (refused map[string]error, err error) {
 	limited, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout)
 	defer cancel()
 	b, err := ctl.Router.AtCatalog(limited, rpc.EncodeRequest(rpc.OpForward, Request{Begin: &r}), true, rpc.ServeTimeout)
 	// The callers may have more time. A timeout within the request can end a moment before that of limited.
 	if err != nil && ctx.Err() == nil && (limited.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
-		return nil, nil, fmt.Errorf("begin %d groups, such as %q: %w (%v)", len(r.Names), r.Names[0], rpc.ErrNoAnswer, err)
+		return nil, fmt.Errorf("begin %d groups, such as %q: %w (%v)", len(r.Names), r.Names[0], rpc.ErrNoAnswer, err)
 	}
 	var reply BeginReply
 	if err == nil {
@@ -157,7 +155,7 @@ func (ctl *Control) beginNow(ctx context.Context, r BeginRequest) (refused map[s
 	for name, answer := range reply.Refused {
 		_, refused[name] = rpc.ReadAnswer(0, name, answer)
 	}
-	return refused, reply.Begun, err
+	return refused, err
 }
 
 // beginGroups chooses the members of groups that nobody has used yet, from the nodes that are alive now. One command of the catalog
@@ -180,6 +178,7 @@ func (ctl *Control) beginGroups(ctx context.Context, r *BeginRequest) (reply Beg
 			if r.Create != nil {
 				ctl.tellCreated(c, reply.Begun)
 			}
+			ctl.awaitMembers(ctx, c, reply.Begun)
 		}
 		var no *catalog.Refusal
 		switch {
@@ -190,6 +189,22 @@ func (ctl *Control) beginGroups(ctx context.Context, r *BeginRequest) (reply Beg
 		default:
 			return reply, err
 		}
+	}
+}
+
+// awaitMembers waits briefly until this node has started its members of new groups. The other nodes take about as long, so most first
+// commands then find their leader at once. And the next batch grows while the nodes are busy with this one.
+func (ctl *Control) awaitMembers(ctx context.Context, c *catalog.Machine, begun []ident.GroupID) {
+	for _, id := range slices.Backward(begun) {
+		if g, ok := c.GroupByID(id); !ok || !slices.Contains(g.TargetNodes(), ctl.ID) {
+			continue
+		}
+		for waited := time.Duration(0); waited < startWait; waited += startPoll {
+			if _, started := ctl.Host.Info(id); started || !ctl.Exec.Sleep(ctx, startPoll) {
+				break
+			}
+		}
+		return // members start in the order of their groups
 	}
 }
 
@@ -269,7 +284,7 @@ func (ctl *Control) placeUnused(ctx context.Context, c *catalog.Machine, r *Begi
 			ctl.awaitNodes(ctx, c, replicas)
 			p = ctl.newPlacer(c)
 		}
-		members, preferred, err := p.place(name, replicas, labels)
+		members, preferred, err := p.place(name, typeName, replicas, labels)
 		if err != nil {
 			refused[name] = rpc.AnswerFor(fmt.Errorf("begin group %q: %w", name, err))
 			continue

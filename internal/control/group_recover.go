@@ -49,7 +49,7 @@ func (ctl *Control) recoverGroup(ctx context.Context, r *RecoverRequest) error {
 		return err
 	}
 	// See whether there are nodes for the new group before the survivor is fenced.
-	if _, _, err := ctl.chooseMembers(c, r.Name, g.Replicas, catalog.Labels{}); err != nil {
+	if _, _, err := ctl.chooseMembers(c, r.Name, g.Type, g.Replicas, catalog.Labels{}, true); err != nil {
 		return err
 	}
 	how := fmt.Sprintf("recovered by an operator through node %s, from the member on node %s; not reached: %s", r.Through, ns.Of(from.Node), found.missing(ns))
@@ -60,6 +60,18 @@ func (ctl *Control) recoverGroup(ctx context.Context, r *RecoverRequest) error {
 // Replace replaces a group by a new one with the state of the survivor. If that fails, the survivor continues as before, but
 // only after the recovery was canceled: a command that commits late is then refused.
 func (ctl *Control) Replace(ctx context.Context, g *catalog.Group, from Replica, how string) error {
+	return ctl.replace(ctx, g, how, func(recovering *catalog.Group, use stateUser) error {
+		return ctl.ReadUnsafe(ctx, recovering, from, use)
+	}, func(g *catalog.Group) error {
+		// A large state takes time to move. A majority that has returned meanwhile may have acknowledged commands.
+		return ctl.Replicas(ctx, g).stillLost(from, ctl.nodeNames())
+	})
+}
+
+type stateUser = func(StateHead, io.Reader) error
+
+// replace replaces a group by a new one with the state that read passes on, if the last check succeeds.
+func (ctl *Control) replace(ctx context.Context, g *catalog.Group, how string, read func(recovering *catalog.Group, use stateUser) error, check func(recovering *catalog.Group) error) error {
 	config := []byte(g.Config) // the answer of the catalog has none
 	g, err := ctl.SetPhase(ctx, g, catalog.Recovering)
 	if err != nil {
@@ -67,16 +79,13 @@ func (ctl *Control) Replace(ctx context.Context, g *catalog.Group, from Replica,
 	}
 	finished := ctl.sayWorking(g)
 	defer finished()
-	if err := ctl.ReadUnsafe(ctx, g, from, func(h StateHead, state io.Reader) error {
+	if err := read(g, func(h StateHead, state io.Reader) error {
 		how = fmt.Sprintf("%s; it was group %s at index %d of term %d", how, g.ID, h.Index, h.Term)
 		if len(how) > catalog.MaxReason {
 			how = strings.ToValidUTF8(how[:catalog.MaxReason], "")
 		}
 		return ctl.addWithState(ctx, AddRequest{Name: g.Name, Type: g.Type, Replicas: g.Replicas, Labels: g.Labels, Config: config,
-			Replaces: g.ID, ReplacesEpoch: g.PhaseEpoch, Recovered: how}, state, func() error {
-			// A large state takes time to move. A majority that has returned meanwhile may have acknowledged commands.
-			return ctl.Replicas(ctx, g).stillLost(from, ctl.nodeNames())
-		})
+			Replaces: g.ID, ReplacesEpoch: g.PhaseEpoch, Recovered: how}, state, func() error { return check(g) })
 	}); err != nil {
 		canceled := ctl.cancel(ctx, g)
 		switch {
@@ -115,11 +124,16 @@ func (ctl *Control) fence(ctx context.Context, r readRequest) (head StateHead, s
 	if r.Group.IsCatalog() {
 		return head, nil, fmt.Errorf("the catalog is recovered in another way: %w", catalog.ErrRefused)
 	}
-	s, state, err := ctl.Host.ExportUnsafe(ctx, r.Group, r.Recovery)
-	switch {
+	var s engine.UnsafeExport
+	if len(r.Skip) > 0 {
+		s, state, err = ctl.Host.ExportSkipping(ctx, r.Group, r.Recovery, r.Skip)
+	} else {
+		s, state, err = ctl.Host.ExportUnsafe(ctx, r.Group, r.Recovery)
+	}
+	switch _, halted := errors.AsType[*engine.HaltedError](err); {
 	case errors.Is(err, engine.ErrEnded):
 		return head, nil, fmt.Errorf("remove the group: %w", errHasEnded)
-	case errors.Is(err, engine.ErrExportRefused):
+	case errors.Is(err, engine.ErrExportRefused), halted && len(r.Skip) > 0:
 		return head, nil, fmt.Errorf("%w: %w", catalog.ErrRefused, err)
 	case err != nil:
 		return head, nil, err

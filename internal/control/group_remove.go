@@ -22,6 +22,9 @@ type RemoveRequest struct {
 
 func (ctl *Control) removeGroup(ctx context.Context, r *RemoveRequest) error {
 	g, err := ctl.Router.GroupNow(ctx, r.Name)
+	if errors.Is(err, group.ErrNoGroup) && !r.Keep {
+		return ctl.removeEnded(ctx, r.Name, err)
+	}
 	if err != nil {
 		return err
 	}

@@ -49,6 +49,9 @@ func firstRestored(next ident.GroupID, now time.Time) ident.GroupID {
 // host groups of a type.
 func (ctl *Control) Restore(ctx context.Context, from io.Reader, o view.RestoreOptions, knows func(typeName string) bool) (view.Restored, error) {
 	none := view.Restored{}
+	if o.As == catalog.GroupName {
+		return none, fmt.Errorf("the name %q stands for the fleet's own state: choose another: %w", o.As, group.ErrInvalidArgument)
+	}
 	chain, err := backup.NewChain(from)
 	if err != nil {
 		return none, fmt.Errorf("%w: %w", err, group.ErrInvalidArgument)

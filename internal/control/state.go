@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/running"
 )
 
 // The state of a group moves between nodes as a stream, see engine.Host.OpenState, in a snapshot connection. So it may have any size,
@@ -108,6 +109,8 @@ type readRequest struct {
 	Ticket uint64
 	// Recovery is the epoch of a recovery: the member is fenced for it, and its whole log counts. 0: only what is committed.
 	Recovery uint64
+	// Skip has the commands that the state of a recovery leaves out. The member was fenced by rpc.OpHalt, which release 2 does not know.
+	Skip []running.Position `msgpack:",omitempty"`
 	// Behind allows a member that does not lead, and may lack the newest commands.
 	Behind bool
 	// WholeLog asks for the state with all entries on disk, also those that are not committed. Release 2 ignores it.

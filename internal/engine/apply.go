@@ -3,14 +3,17 @@ package engine
 import (
 	"context"
 	"fmt"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/effects"
 	"github.com/raftfleet/raftfleet/internal/exec"
-	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
+	"github.com/raftfleet/raftfleet/internal/typed"
+	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
 // applyState is the half of a member that applies committed entries. The event loop fills the queue, and one apply
@@ -18,90 +21,108 @@ import (
 type applyState struct {
 	mu        sync.Mutex // guards the queue
 	queue     []applyTask
-	spare     []applyTask // the other half of the double buffer
+	spare     []applyTask  // the other half of the double buffer
+	inline    [2]applyTask // where both begin, see member.inline
 	scheduled bool
 	stopped   bool
 	run       func() (again bool) // the member's applySome, bound once
 
-	machineMu sync.RWMutex // held for writing while commands are applied, for reading by queries
-	readers   atomic.Int32 // goroutines that wait to read
-	machine   group.Machine
-	index     uint64 // of the last applied entry; guarded by machineMu
-	begun     uint64 // of the last entry whose commands the machine got; guarded by machineMu
-	term      uint64 // of the last applied entry
-	restored  uint64 // index of the snapshot that the machine was last restored from
-
-	// The replicated state beside the machine. The event loop reads what is atomic.
-	sessions    *sessionTable
-	timers      pending.Timers
-	nextTimer   atomic.Int64 // when the first of them is due, 0 if there is none
-	timerCount  atomic.Int64
-	effects     effectTable
-	removeAfter atomic.Int64 // see unused.go; it comes from the program and is not replicated
+	machineMu   sync.RWMutex // held for writing while commands are applied, for reading by queries
+	readers     atomic.Int32 // goroutines that wait to read
+	state       rsm.State    // changed while machineMu is held
+	term        uint64       // of the last applied entry
+	restored    uint64       // index of the snapshot that the machine was last restored from
 	membership  consensus.Configuration
-	memberIndex uint64                       // index of the entry with that membership
-	config      atomic.Pointer[group.Config] // with defaults
-	rules       atomic.Uint32                // see rules.go
-	time        atomic.Int64                 // of the last batch, never goes back
-	sealed      atomic.Uint64                // number of the removal that closed the group, endedSeal if it ended itself, 0 if it is open
+	memberIndex uint64     // index of the entry with that membership
+	task        *applyTask // whose entry is being applied
+	effects     effects.Table
+	guard       guard
 
+	// See stuck.go.
+	stuck, stuckSaving atomic.Pointer[running.Call] // on the apply worker, and on a snapshot worker
+	slowQueries        slowCount
+
+	// What the event loop and callers need to know of the state, see publish.
+	nextTimer       atomic.Int64 // when the first timer is due, 0 if there is none
+	timerCount      atomic.Int64
+	timerOperations atomic.Pointer[timerOperations]
+	removeAfter     atomic.Int64 // see unused.go
+	config          atomic.Pointer[group.Config]
+	rules           atomic.Uint32
+	time            atomic.Int64
+	sealed          atomic.Uint64
+	kind            atomic.Pointer[groupKind]   // nil until there is a state
+	drift           atomic.Pointer[typed.Drift] // as it was reported last
+
+	switching  atomic.Bool // the leader's rsm.ItemBuild is not applied or refused yet
 	comparable atomic.Bool // the machine can be compared with others, see checksum.go
 	commands   commandsRun
 
-	logBytes      atomic.Int64 // log applied since the last snapshot
-	snapshotAt    int64        // monotonic time at which the last snapshot began
-	snapshotSize  atomic.Int64 // of the last one
-	snapshotAgain atomic.Int64 // monotonic time before which no snapshot is taken, because the last one failed
-	snapshotting  atomic.Bool
-	wanted        []func(error) // callers of OpenState that wait for a snapshot
-	shrink        atomic.Bool   // take a snapshot soon, to shrink the log
-	awaited       []awaited
-	leading       bool // as the hooks were told
+	lastRun         uint64        // index of the last entry in which a command of a state machine ran
+	savedAt         atomic.Uint64 // index of the newest snapshot that this member has taken or restored
+	logBytes        atomic.Int64  // log applied since the last snapshot
+	snapshotAt      int64         // monotonic time at which the last snapshot began
+	snapshotSize    atomic.Int64  // of the last one
+	snapshotAgain   atomic.Int64  // monotonic time before which no snapshot is taken, because the last one failed
+	snapshotting    atomic.Bool
+	snapshotRefused atomic.Bool   // because of snapshotting
+	wanted          []func(error) // callers of OpenState that wait for a snapshot
+	shrink          atomic.Bool   // take a snapshot soon, to shrink the log
+	awaited         []awaited
+	leading         bool // as the hooks were told
 
-	watched atomic.Pointer[watchTable] // nil until a query is watched
+	watched atomic.Pointer[watch.Table] // nil until a query is watched
 }
 
 // init starts at a snapshot, or at the beginning of the group.
-func (a *applyState) init(c group.Config, at consensus.SnapshotMeta, now int64) {
-	c = c.WithDefaults()
-	a.config.Store(&c)
-	a.sessions = newSessionTable(c.SessionTTL, c.MaxSessions)
-	a.index, a.term, a.membership, a.memberIndex = at.Index, at.Term, at.Config.Clone(), at.ConfigIndex
-	a.rules.Store(firstRules)
-	a.time.Store(now)
+func (a *applyState) init(id rsm.Identity, c group.Config, at consensus.SnapshotMeta, now int64) {
+	a.state.Init(id, c, at.Index, now)
+	a.term, a.membership, a.memberIndex = at.Term, at.Config.Clone(), at.ConfigIndex
+	a.publishSettings()
+}
+
+// identity returns whose state the member has.
+func (m *member) identity() rsm.Identity {
+	return rsm.Identity{Group: m.spec.Group, Name: m.spec.Name, Type: m.typ, Guard: &m.applyState.guard, KnownRules: m.host.rules}
 }
 
 // applyTask is an entry to apply, or work that must happen between two entries.
 type applyTask struct {
 	entry   consensus.Entry
 	waiters []func([]byte, error)
-	timed   timelines // those of the commands whose callers want to know
-	restore bool      // load the newest snapshot, or a new machine
-	do      func()    // called by the apply worker
-	dropped func()    // called if the member ended before do, or just after it
+	timed   timelines       // those of the commands whose callers want to know
+	runs    map[int]rsm.Run // see rsm.Evaluation; only the leader that proposed the entry has them
+	restore bool            // load the newest snapshot, or a new machine
+	do      func()          // called by the apply worker
+	dropped func()          // called if the member ended before do, or just after it
 }
 
 // applyChunk is how many entries of one group are applied before other groups get their turn.
 const applyChunk = 256
 
-// enqueueCommitted gives entries to the apply workers, together with the calls that wait for them.
+// enqueueCommitted gives entries to the apply workers, together with the calls that wait for them. The workers hear of all members at once, see flush.
 func (m *member) enqueueCommitted(entries []consensus.Entry) {
 	if len(entries) == 0 {
 		return
 	}
+	m.handedOver = entries[len(entries)-1].Index
 	a := &m.applyState
 	a.mu.Lock()
 	for i := range entries {
 		t := applyTask{entry: entries[i]}
 		if m.inflight.len() > 0 {
-			t.waiters, t.timed = m.inflight.take(t.entry.Index, t.entry.Term, ErrLeadershipLost)
+			p := m.inflight.take(t.entry.Index, t.entry.Term, ErrLeadershipLost)
+			t.waiters, t.timed, t.runs = p.waiters, p.timelines, p.runs
 			for _, timeline := range t.timed {
 				timeline.Committed = m.host.exec.Now()
 			}
 		}
 		a.queue = append(a.queue, t)
 	}
-	m.scheduleLocked()
+	if !a.scheduled {
+		a.scheduled, m.loop.applies = true, append(m.loop.applies, a.run)
+	}
+	a.mu.Unlock()
 }
 
 // enqueueTask makes the apply worker run a task after all entries that were committed before.
@@ -165,7 +186,8 @@ func (m *member) drop(tasks []applyTask) {
 func (a *applyState) releaseBuffers() {
 	a.mu.Lock()
 	if !a.scheduled {
-		a.queue, a.spare = nil, nil
+		a.inline = [2]applyTask{}
+		a.queue, a.spare = a.inline[:0:1], a.inline[1:1]
 	}
 	a.mu.Unlock()
 }
@@ -187,19 +209,12 @@ func (m *member) applySome() (again bool) {
 
 	if stopped {
 		m.drop(tasks)
-	}
-	for from := 0; from < len(tasks) && !stopped; from += applyChunk {
-		chunk := tasks[from:min(from+applyChunk, len(tasks))]
-		if err := m.applyTasks(chunk); err != nil {
-			m.drop(tasks[from:]) // other members may apply them
-			m.stopApplying()
-			m.loop.call(func() { m.fail(err) })
-			break
-		}
-		m.watchedChanged()
-		m.loop.applied(m, a.index)
-		a.answerAwaited()
-		m.snapshotWhenDue()
+	} else {
+		m.host.calls.Run(m.spec.Group, m.spec.Name, (*applyOwner)(m), func(slot *running.Slot) {
+			a.guard.slot = slot
+			m.applyChunks(tasks)
+			a.guard.slot = nil
+		})
 	}
 	clear(tasks)
 	a.mu.Lock()
@@ -209,22 +224,48 @@ func (m *member) applySome() (again bool) {
 	return a.scheduled
 }
 
+func (m *member) applyChunks(tasks []applyTask) {
+	a := &m.applyState
+	for from := 0; from < len(tasks); from += applyChunk {
+		chunk := tasks[from:min(from+applyChunk, len(tasks))]
+		if err := m.applyTasks(chunk); err != nil {
+			m.drop(tasks[from:]) // other members may apply them
+			m.stopApplying()
+			m.loop.call(func() { m.fail(err) })
+			return
+		}
+		m.applyState.watched.Load().Applied()
+		m.loop.applied(m, a.state.Index)
+		a.answerAwaited()
+		m.snapshotWhenDue()
+	}
+}
+
 // applyTasks applies tasks while it holds the machine's lock. If it returns an error, the member has failed. A panic of
 // the machine becomes an error.
 func (m *member) applyTasks(tasks []applyTask) (err error) {
 	a := &m.applyState
 	defer func() {
 		if p := recover(); p != nil {
-			m.host.log.Error("a machine panicked", "group", m.spec.Name, "index", a.index+1, "panic", p, "stack", string(debug.Stack()))
-			err = fmt.Errorf("the machine panicked at entry %d: %v", a.index+1, p)
+			halted := a.guard.panicked(p)
+			m.host.log.Error("a machine panicked", "group", m.spec.Name, "index", a.state.Index+1, "panic", p, "stack", halted.Stack)
+			if err = halted; a.task != nil {
+				for i, done := range a.task.waiters {
+					if a.task.waiters[i] = nil; done != nil {
+						done(nil, fmt.Errorf("group %q: %w: %w", m.spec.Name, ErrEntryPanicked, err))
+					}
+				}
+			}
 		}
 	}()
+	a.guard.slot.Wait()
+	defer a.guard.slot.Wait()
 	a.machineMu.Lock()
 	defer a.machineMu.Unlock()
 	complete := false
 	defer func() {
 		if !complete {
-			a.machine = nil // no query may see a command that is half applied
+			a.state.Drop() // no query may see a command that is half applied
 		}
 	}()
 	for i := range tasks {
@@ -238,7 +279,7 @@ func (m *member) applyTasks(tasks []applyTask) (err error) {
 			}
 		default:
 			if err := m.applyEntry(t); err != nil {
-				return err
+				return a.guard.explain(err)
 			}
 		}
 	}
@@ -256,12 +297,15 @@ type awaited struct {
 const maxAwaited = 4096
 
 func (m *member) awaitApplied(ctx context.Context, index uint64) error {
+	if err := m.busy(); err != nil {
+		return err
+	}
 	_, err := await(ctx, m.host.exec, func(answer func(uint64, error)) {
 		done := func(err error) { answer(index, err) }
 		m.enqueueTask(applyTask{do: func() {
 			a := &m.applyState
 			switch failed := m.info.Load().Failed; {
-			case index <= a.index:
+			case index <= a.state.Index:
 				done(nil)
 			case failed != nil:
 				done(failed)
@@ -281,7 +325,7 @@ func (a *applyState) answerAwaited() {
 	}
 	kept := a.awaited[:0]
 	for _, w := range a.awaited {
-		if w.index <= a.index {
+		if w.index <= a.state.Index {
 			w.done(nil)
 		} else {
 			kept = append(kept, w)

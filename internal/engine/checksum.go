@@ -11,6 +11,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
 )
 
 // The states of a group's members differ if a command depends on a clock, on random numbers or on the order of a map, if a query
@@ -23,9 +25,6 @@ import (
 // A member must never be stopped although its state is right. So only machines are compared that write equal states as equal
 // bytes, and only members whose nodes run the same program: another one may have more fields in its state. Answers and messages
 // may be lost. Then nothing is found this time.
-
-// checksumRules is the first version of a group's rules that knows itemChecksum.
-const checksumRules = 2
 
 const (
 	// A busy group is checked after so many entries and so much time.
@@ -95,34 +94,47 @@ func (u *audit) pause(idle bool, unchecked uint64) (pause time.Duration, due boo
 	return idleChecksumPause, idle
 }
 
-// proposeChecksum proposes an entry that asks for checksums if it is time. It runs on the event loop at each tick.
-func (m *member) proposeChecksum() {
+// wantsChecksum reports whether it is time to compare the members. idle says that the group has been idle for idleBeforeChecksum.
+func (m *member) wantsChecksum(idle bool) bool {
 	u, a := m.audit, &m.applyState
-	if u == nil || m.appliedAt <= u.checked || len(m.peers) == 0 || m.host.program == 0 || !a.comparable.Load() || a.sealed.Load() != 0 {
+	if !a.comparable.Load() || u == nil || m.appliedAt <= u.checked || len(m.peers) == 0 || m.host.program == 0 || a.sealed.Load() != 0 {
+		return false
+	}
+	pause, due := u.pause(idle && !m.sleepsEarly(), m.appliedAt-u.checked)
+	return due && m.loop.now()-u.askedAt >= int64(pause)+a.snapshotSize.Load()*int64(checksumPerByte) && m.host.takesEntries(m.spec.Group)
+}
+
+func (m *member) idleBeforeChecksum() time.Duration {
+	if sleep := m.applyState.config.Load().SleepAfter; sleep > 0 {
+		return min(checksumIdle, sleep/2)
+	}
+	return checksumIdle
+}
+
+// proposeChecksum proposes an entry that asks for checksums if it is time. It runs on the event loop at each tick, and for quiet members when they are idle.
+func (m *member) proposeChecksum() {
+	u, a, now := m.audit, &m.applyState, m.loop.now()
+	if u == nil {
 		return
 	}
-	now := m.loop.now()
-	if u.applied != m.appliedAt {
+	if m.pace == quiet {
+		u.applied, u.since = m.appliedAt, m.usedAt
+	} else if u.applied != m.appliedAt {
 		u.applied, u.since = m.appliedAt, now
 	}
-	idle := checksumIdle
-	if sleep := a.config.Load().SleepAfter; sleep > 0 {
-		idle = min(idle, sleep/2)
-	}
-	pause, due := u.pause(now-u.since >= int64(idle) && !m.sleepsEarly(), m.appliedAt-u.checked)
-	if !due || now-u.askedAt < int64(pause)+a.snapshotSize.Load()*int64(checksumPerByte) || !m.host.takesEntries(m.spec.Group) {
+	if !m.wantsChecksum(now-u.since >= int64(m.idleBeforeChecksum())) {
 		return
 	}
-	ask := batchItem{kind: itemChecksum, body: appendUint64(nil, u.equal)}
+	ask := rsm.Item{Kind: rsm.ItemChecksum, Body: appendUint64(nil, u.equal)}
 	switch {
-	case a.rules.Load() >= checksumRules:
+	case a.rules.Load() >= rsm.ChecksumRules:
 		u.asked, u.askedAt, u.checked = true, now, m.appliedAt
-	case m.nextRules() >= checksumRules:
-		ask, u.since = batchItem{kind: itemTime}, now // any entry raises the rules. Ask later
+	case m.nextRules() >= rsm.ChecksumRules:
+		ask, u.since = rsm.Item{Kind: rsm.ItemTime}, now // any entry raises the rules. Ask later
 	default:
 		return
 	}
-	m.waiting = append(m.waiting, proposal{m, ask, func([]byte, error) {}})
+	m.waiting = append(m.waiting, proposal{member: m, item: ask, done: func([]byte, error) {}})
 	m.loop.touch(m)
 }
 
@@ -146,24 +158,27 @@ func (c *commandsRun) add(names []string, index, equal uint64) {
 
 // beginCommands is called when the machine is new.
 func (a *applyState) beginCommands() {
-	machine, ok := a.machine.(comparableMachine)
+	machine, ok := a.state.Machine().(comparableMachine)
 	a.comparable.Store(ok && machine.EqualBytes())
-	a.commands = commandsRun{after: a.index}
+	a.commands = commandsRun{after: a.state.Index}
 }
 
 // takeChecksum sends the leader the checksum of the state at an entry that asks for it. The entry says at which index all
 // voters had the same checksum last, 0 if unknown. It runs on the apply worker.
 func (m *member) takeChecksum(index, equal uint64) {
 	a := &m.applyState
+	if a.state.IsObject() {
+		return // since this very entry, if comparable is still set
+	}
 	if !a.comparable.Load() || index == a.commands.until {
 		return // the entry may ask twice, with commands in between: only the first time counts
 	}
-	a.commands.add(a.machine.(comparableMachine).CommandsRun(), index, equal)
+	a.commands.add(a.state.Machine().(comparableMachine).CommandsRun(), index, equal)
 	write, inPlace, err := m.capture()
 	if err != nil {
 		return // the next snapshot says why
 	}
-	head := a.checksumHead()
+	head := a.state.ChecksumHead()
 	send := func() bool {
 		if sum, err := m.checksumOf(inPlace, head, write); err == nil {
 			m.loop.call(func() { m.sendChecksum(checksum{consensus.MemberID(m.spec.Member), index, m.host.program, sum}) })
@@ -179,28 +194,17 @@ func (m *member) takeChecksum(index, equal uint64) {
 	}
 }
 
-// checksumHead returns what the members compare besides their machines. Arguments of timers and effects are left out: they may
-// have types that encode themselves.
-func (a *applyState) checksumHead() []byte {
-	b := appendUint64(nil, a.sealed.Load())
-	b = binary.AppendUvarint(b, uint64(a.timers.Len()))
-	for t := range a.timers.All() {
-		b = appendStrings(binary.AppendVarint(b, t.At), t.Operation, t.Key)
-	}
-	a.effects.mu.Lock()
-	defer a.effects.mu.Unlock()
-	for _, e := range a.effects.Ordered() {
-		b = appendStrings(binary.AppendUvarint(b, e.Number), e.Action, e.Key)
-	}
-	return b
-}
-
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksumOf returns the checksum and the length of an encoded state in one number. applying is true on an apply worker.
 func (m *member) checksumOf(applying bool, head []byte, write func(io.Writer) error) (sum uint64, err error) {
+	m.encoding(applying, func(slot *running.Slot) { sum, err = m.checksumIn(slot, applying, head, write) })
+	return sum, err
+}
+
+func (m *member) checksumIn(slot *running.Slot, applying bool, head []byte, write func(io.Writer) error) (sum uint64, err error) {
 	hash := crc32.New(castagnoli)
-	out := &snapshotWriter{w: hash, host: m.host, applying: applying}
+	out := &snapshotWriter{w: hash, host: m.host, slot: slot, applying: applying}
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the machine panicked while its state was written: %v", p)
@@ -262,7 +266,7 @@ func (m *member) hearChecksum(from ident.NodeID, b []byte) {
 
 // sendChecksum gives the leader the checksum of this member.
 func (m *member) sendChecksum(c checksum) {
-	if !m.running || c.program == 0 {
+	if !m.running() || c.program == 0 {
 		return
 	}
 	switch leader := m.core.Leader(); leader {
@@ -372,7 +376,7 @@ func (m *member) stopDiffering(c checksum) {
 // stateDiffers stops this member for good, because its state differed from the common one at an index.
 func (m *member) stateDiffers(index uint64) {
 	m.explain(index, func(why string) {
-		if m.running {
+		if m.running() {
 			m.failForGood(why)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A member is stopped only if the others are a majority that agrees.
@@ -95,7 +96,7 @@ func (c *cluster) addSlips(s slips) {
 	c.add(g1, "slip", config, 1, 2, 3)
 	c.eventually("the group follows the rules for checksums", func() bool {
 		must[group.None](c.t)(s.set.Call(c.t.Context(), caller{c}, "g7"))
-		return c.host(1).member(g1).applyState.rules.Load() >= checksumRules
+		return c.host(1).member(g1).applyState.rules.Load() >= rsm.ChecksumRules
 	})
 }
 
@@ -103,7 +104,7 @@ func (c *cluster) addSlips(s slips) {
 func (c *cluster) checkSoon() {
 	if m := c.host(c.leader(g1)).member(g1); m != nil {
 		m.loop.callWait(func() {
-			if m.running && m.audit != nil {
+			if m.running() && m.audit != nil {
 				m.audit.asked, m.audit.checked = false, 0
 				if m.core.Asleep() {
 					m.core.Wake()
@@ -204,7 +205,7 @@ func TestQueriesDoNotWaitForAChecksum(t *testing.T) {
 	c.add(g1, "slow", quick, 1)
 	c.leader(g1)
 	done := make(chan error, 1)
-	c.host(1).propose(g1, batchItem{kind: itemChecksum, body: number(0)}, func(_ []byte, err error) { done <- err })
+	c.host(1).propose(g1, rsm.Item{Kind: rsm.ItemChecksum, Body: number(0)}, func(_ []byte, err error) { done <- err })
 	<-writing
 	if mu := &c.host(1).member(g1).applyState.machineMu; !mu.TryRLock() {
 		t.Error("the state cannot be read")

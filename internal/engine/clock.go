@@ -10,9 +10,10 @@ import (
 // that it hears. So no single clock can change it, and it hardly changes when another node leads. Between heartbeats it
 // follows the monotonic clock.
 type fleetClock struct {
-	ahead atomic.Int64 // how far this time is ahead of the monotonic clock, 0 until it is known
-	alone atomic.Bool  // no other clock was heard since the start
-	wrong atomic.Int64 // by how much this node's own clock is ahead of the median, 0 if it is right
+	ahead  atomic.Int64 // how far this time is ahead of the monotonic clock, 0 until it is known
+	alone  atomic.Bool  // no other clock was heard since the start
+	wrong  atomic.Int64 // by how much this node's own clock is ahead of the median, 0 if it is right
+	atTick atomic.Int64 // the monotonic time of the last tick, 0 before the first
 
 	// Only SendHeartbeats uses these. They are monotonic times, or 0.
 	wrongSince int64 // since when this node's own clock is wrong
@@ -74,6 +75,14 @@ func (h *Host) Now() time.Time {
 		return time.Unix(0, h.exec.Monotonic()+ahead)
 	}
 	return h.exec.Now()
+}
+
+// RoughNow is Now at the last tick, in ns since 1970. It reads no clock.
+func (h *Host) RoughNow() int64 {
+	if at, ahead := h.clock.atTick.Load(), h.clock.ahead.Load(); at != 0 && ahead != 0 {
+		return at + ahead
+	}
+	return h.Now().UnixNano()
 }
 
 // ClockAhead returns by how much this node's clock is ahead of most others. It is negative if the clock is behind, and

@@ -29,15 +29,17 @@ type cluster struct {
 	t     *testing.T
 	types []group.Type
 	// maxQueued limits what waits for a log. 0 means the log's default.
-	maxQueued int64
-	memory    int64                   // HostConfig.MemberMemory
-	programs  map[ident.NodeID]uint64 // what runs on each node, 0 means 1
-	rules     map[ident.NodeID]uint8  // the newest rules that each node knows, 0 means all
-	mu        sync.Mutex
-	nodes     map[ident.NodeID]*testNode
-	cut       map[[2]ident.NodeID]bool
-	logged    syncBuffer // the log lines of all hosts
-	created   int64      // Spec.Created of new groups
+	maxQueued    int64
+	stuckAfter   time.Duration
+	memory       int64                   // HostConfig.MemberMemory
+	programs     map[ident.NodeID]uint64 // what runs on each node, 0 means 1
+	rules        map[ident.NodeID]uint8  // the newest rules that each node knows, 0 means all
+	mu           sync.Mutex
+	nodes        map[ident.NodeID]*testNode
+	cut          map[[2]ident.NodeID]bool
+	logged       syncBuffer // the log lines of all hosts
+	beforeResume func(*Host)
+	created      int64 // Spec.Created of new groups
 }
 
 type testNode struct {
@@ -86,7 +88,7 @@ func (c *cluster) start(id ident.NodeID) {
 	}
 	n.inbox, n.done = make(chan func(), 4096), make(chan struct{})
 	logger := slog.New(slog.NewTextHandler(io.MultiWriter(testWriter{c.t}, &c.logged), &slog.HandlerOptions{Level: slog.LevelWarn}))
-	host, err := NewHost(HostConfig{Node: id, Log: n.log, Store: n.store, Transport: n, Types: c.types, Logger: logger, Tick: 10 * time.Millisecond, Program: max(1, c.programs[id]), Rules: c.rules[id], MemberMemory: c.memory, Exec: setClock{exec.System, &n.wall}})
+	host, err := NewHost(HostConfig{Node: id, Log: n.log, Store: n.store, Transport: n, Types: c.types, Logger: logger, Tick: 10 * time.Millisecond, Program: max(1, c.programs[id]), Rules: c.rules[id], MemberMemory: c.memory, StuckAfter: c.stuckAfter, Exec: setClock{exec.System, &n.wall}})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -100,6 +102,9 @@ func (c *cluster) start(id ident.NodeID) {
 			f()
 		}
 	}()
+	if c.beforeResume != nil {
+		c.beforeResume(host)
+	}
 	if err := host.Resume(); err != nil {
 		c.t.Fatal(err)
 	}
@@ -222,7 +227,9 @@ func (c *cluster) host(id ident.NodeID) *Host {
 	return c.nodes[id].host
 }
 
-var quick = group.Config{HeartbeatInterval: 50 * time.Millisecond, ElectionTimeout: 200 * time.Millisecond, SleepAfter: -1}
+// quick never sleeps. Its timeout is longer than the pauses of a busy machine: after an election that no test wants, command may apply a
+// command twice.
+var quick = group.Config{HeartbeatInterval: 50 * time.Millisecond, ElectionTimeout: 700 * time.Millisecond, SleepAfter: -1}
 
 func (c *cluster) add(g ident.GroupID, typ string, config group.Config, on ...ident.NodeID) {
 	c.t.Helper()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -62,7 +63,7 @@ const (
 	// TrustNoLead says that it promised nothing. But a first leader sends entries before its own log has them, so nothing on the disk
 	// may show that it led. Start does not let it lead the first term.
 	TrustNoLead
-	// TrustNone says that node.db may have lost its record. Start marks it as set back, unless it is a member of the catalog.
+	// TrustNone says that node.db may have lost its record. Start marks it as set back, unless it is a member of the catalog. See also trustIn.
 	TrustNone
 )
 
@@ -71,6 +72,32 @@ func (h *Host) Trust() Trust { return Trust(h.trust.Load()) }
 
 // SetTrust tells Start how to treat members from now on.
 func (h *Host) SetTrust(t Trust) { h.trust.Store(int32(t)) }
+
+// A Witness remembers outside of the store which groups the node has had, see setback.Guard. It is not told of catalogs.
+type Witness interface {
+	Has(ident.GroupID)
+	NeverHad(ident.GroupID) bool
+}
+
+// SetWitness must be called before Resume.
+func (h *Host) SetWitness(w Witness) { h.witness = w }
+
+// tellWitness must precede the first record of a group.
+func (h *Host) tellWitness(g ident.GroupID) {
+	if h.witness != nil && !g.IsCatalog() {
+		h.witness.Has(g)
+	}
+}
+
+// trustIn returns what a member without a record may have done. A group that begins with fewer than three voters cannot rebuild one of them,
+// so it gets the word of the witness.
+func (h *Host) trustIn(spec *Spec) Trust {
+	trust := h.Trust()
+	if trust == TrustNone && len(spec.InitialVoters) < 3 && h.witness != nil && h.witness.NeverHad(spec.Group) {
+		return TrustNoLead
+	}
+	return trust
+}
 
 // MarkSetBack marks members as set back, durably, and returns how many. Unless all is true, it spares those that have a log. Call it
 // before Resume.
@@ -98,7 +125,7 @@ const parallelRewrites = 512
 
 // rewriteRecords saves the records for which change returns true. It skips damaged ones: Start writes those again.
 func (h *Host) rewriteRecords(x *exec.Scope, change func(*record) bool) (int, error) {
-	stored, err := h.store.Members()
+	stored, err := store.Members(h.store)
 	if err != nil {
 		return 0, err
 	}

@@ -62,6 +62,28 @@ func TestHazard139_AMemberWithoutARecordIsTrustedAsTold(t *testing.T) {
 	}
 }
 
+// newFrom is a Witness that has never had a group from this one on.
+type newFrom ident.GroupID
+
+func (newFrom) Has(ident.GroupID)               {}
+func (n newFrom) NeverHad(g ident.GroupID) bool { return g >= ident.GroupID(n) }
+
+// Nothing could rebuild the only member of a group that is placed while its node deals with an old node.db.
+func TestHazard139_TheOnlyMemberOfANewGroupStartsAfterASetBack(t *testing.T) {
+	for first, want := range map[ident.GroupID]error{g1: nil, g1 + 1: ErrSetBack} {
+		h, alone := newByHand(t), oneOfThree
+		alone.InitialVoters = alone.InitialVoters[:1]
+		h.SetWitness(newFrom(first))
+		h.SetTrust(TrustNone)
+		if err := h.Start(alone); err != nil {
+			t.Fatal(err)
+		}
+		if failed := h.failure(); !errors.Is(failed, want) {
+			t.Errorf("groups are new from %s: failure %v", first, failed)
+		}
+	}
+}
+
 // rottenStore damages the bodies of snapshots until one is written again.
 type rottenStore struct {
 	store.Store

@@ -45,7 +45,7 @@ func TestDestroyIsTriedAgain(t *testing.T) {
 	if c.host(1).StoreFull() {
 		t.Error("the disk still counts as full")
 	}
-	if left, err := s.Members(); err != nil || len(left) != 0 {
+	if left, err := store.Members(s); err != nil || len(left) != 0 {
 		t.Fatalf("after it was destroyed, the store knows %v (%v)", left, err)
 	}
 	if err := c.host(1).Destroy(g1); err != nil {
@@ -64,7 +64,7 @@ func TestMemberDestroyedWhileItLoadsNeverRuns(t *testing.T) {
 	}
 	m.loop.callWait(m.stop)
 	m.loop.callWait(func() { m.begin(fresh, nil) })
-	if m.running || len(m.loop.members) > 0 {
+	if m.running() || len(m.loop.members) > 0 {
 		t.Error("it runs")
 	}
 }

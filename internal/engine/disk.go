@@ -16,16 +16,18 @@ import (
 func (h *Host) relieveDisk() {
 	if h.wal.Tight() {
 		h.shrinkLog()
+	} else {
+		h.freeing.clear()
 	}
 	if h.wal.Full() {
 		h.leaveFullDisk()
 	}
 }
 
-// shrinkLog makes the members with the most log compact it, long before their next snapshot would be due. Those that were unloaded with a
-// part of their log are loaded for it, a few at a time.
+// shrinkLog makes the members with the most log, and those that freed space, compact it long before their next snapshot would be due. Those that
+// were unloaded with a part of their log are loaded for it, a few at a time.
 func (h *Host) shrinkLog() {
-	for _, k := range h.wal.Heaviest() {
+	for _, k := range append(h.wal.Heaviest(), h.freeing.unsaved(h.wal)...) {
 		g := ident.GroupID(k.Group)
 		m, u := h.find(g)
 		if m != nil && m.walKey() == k {
@@ -42,7 +44,7 @@ func (h *Host) shrinkLog() {
 
 func (m *member) shrinkLog() {
 	m.loop.call(func() {
-		if m.running && m.compactAt != nil && !m.core.Installing() {
+		if m.running() && m.compactAt != nil && !m.core.Installing() {
 			m.compact() // followers that lag get a snapshot
 			m.loop.touch(m)
 		}
@@ -63,7 +65,7 @@ func (m *member) worthShrinking() bool {
 		return false
 	}
 	s, found, err := m.host.store.SnapshotInfo(m.key())
-	return err == nil && (!found || s.Index < a.index)
+	return err == nil && (!found || s.Index < a.state.Index)
 }
 
 // maxTransfers is how many leaderships are transferred at a time. Each transfer costs an election.
@@ -117,15 +119,6 @@ func (m *member) transferAway(able map[ident.NodeID]bool) bool {
 	}
 	m.loop.touch(m)
 	return true
-}
-
-// catalogReserve is the part of a full disk's reserve that entries of the catalog may not use.
-const catalogReserve = 64 << 10
-
-// takesEntries reports whether the disk has room for entries of a group. A full disk keeps a reserve for votes and for what
-// shrinks the log. Removing a group shrinks it too, so the catalog, which decides that, may use a part of the reserve.
-func (h *Host) takesEntries(g ident.GroupID) bool {
-	return !h.wal.Full() || g.IsCatalog() && h.wal.Reserve() > catalogReserve
 }
 
 // DiskFull reports whether the disk of a node is full, as far as this node knows.

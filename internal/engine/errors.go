@@ -4,21 +4,26 @@ import (
 	"errors"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // Errors for the engine's callers inside this module. The errors that programs look for are in package group.
 var (
 	// ErrNotLeader is returned when the member that was asked does not lead its group.
-	ErrNotLeader error = notProposed("this member does not lead the group: ask the leader")
+	ErrNotLeader error = rsm.NotProposed("this member does not lead the group: ask the leader")
 	// ErrTransferring is returned while the leadership is being transferred.
-	ErrTransferring error = notProposed("the group is changing its leader: try again")
+	ErrTransferring error = rsm.NotProposed("the group is changing its leader: try again")
 	// ErrRemoved is returned by a group that is being removed, or does not serve yet.
-	ErrRemoved error = notProposed("the group is being removed, or waits for the end of a restore: check whether another group has its name, and see fleetctl doctor")
+	ErrRemoved = rsm.ErrRemoved
 	// ErrEnded is returned by a group that has ended itself. The command was not applied in it, and never will be. It
 	// matches ErrRemoved.
-	ErrEnded error = endedError{}
+	ErrEnded = rsm.ErrEnded
 	// ErrNoSession is returned by SessionClient.Begin before a session is registered.
-	ErrNoSession error = notProposed("no session is registered yet: call Establish first")
+	ErrNoSession error = rsm.NotProposed("no session is registered yet: call Establish first")
+	// ErrCommandNotDeployed and ErrTypeNotDeployed refuse what only some nodes know. They match group.ErrUnknownOperation and
+	// group.ErrUnknownType, but the same call can succeed after a deploy.
+	ErrCommandNotDeployed error = &notDeployedError{group.ErrUnknownOperation}
+	ErrTypeNotDeployed    error = &notDeployedError{group.ErrUnknownType}
 
 	// ErrLeadershipLost is returned for a command whose leader was deposed, or whose member stopped, before the command
 	// was committed. The next leader may still commit it.
@@ -30,23 +35,14 @@ var (
 	// ErrGroupExists is returned when the host already has a member of the group.
 	ErrGroupExists = errors.New("this node already hosts a member of the group")
 	// ErrMalformed is returned for bytes that do not follow their format.
-	ErrMalformed = errors.New("malformed data")
+	ErrMalformed = rsm.ErrMalformed
 	// ErrDiffers is why a member was stopped whose state is not the one that most members have at the same index.
-	ErrDiffers = errors.New("its state differs from that of the other members")
+	ErrDiffers = rsm.ErrDiffers
 	// ErrUnknownVersion is returned for data in a format that this program does not know.
-	ErrUnknownVersion = errors.New("unknown format version: use a newer program")
+	ErrUnknownVersion = rsm.ErrUnknownVersion
 )
 
-// notProposed is an error which guarantees that the command was not and will not be applied.
-type notProposed string
+type notDeployedError struct{ error }
 
-func (e notProposed) Error() string { return string(e) }
-
-type endedError struct{}
-
-func (endedError) Error() string          { return "the group has ended: call its name again" }
-func (endedError) Unwrap() error          { return ErrRemoved }
-func (endedError) Outcome() group.Outcome { return group.NotProposed }
-
-// Outcome is what group.OutcomeOf reports.
-func (notProposed) Outcome() group.Outcome { return group.NotProposed }
+func (e *notDeployedError) Unwrap() error        { return e.error }
+func (*notDeployedError) Outcome() group.Outcome { return group.NotProposed }

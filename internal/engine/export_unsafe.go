@@ -10,6 +10,8 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -41,7 +43,7 @@ func (h *Host) ExportUnsafe(ctx context.Context, g ident.GroupID, number uint64)
 	err = m.saveRecord()
 	var state io.ReadCloser
 	if err == nil {
-		s, state, err = m.replayLog(s)
+		s, state, err = m.replayLog(s, nil, nil)
 	}
 	if err != nil {
 		return UnsafeExport{}, nil, errors.Join(err, h.Unfence(g, number))
@@ -63,7 +65,7 @@ func (h *Host) OpenLog(ctx context.Context, g ident.GroupID) (StateInfo, io.Read
 	if err != nil {
 		return StateInfo{}, nil, err
 	}
-	s, state, err := m.replayLog(end)
+	s, state, err := m.replayLog(end, nil, nil)
 	if err == nil && s.Index == end.Index && s.Term != end.Term {
 		return StateInfo{}, nil, errors.Join(fmt.Errorf("group %q: %w", m.spec.Name, ErrLeadershipLost), state.Close())
 	}
@@ -74,12 +76,12 @@ func (h *Host) OpenLog(ctx context.Context, g ident.GroupID) (StateInfo, io.Read
 // fenced already, only the number may rise.
 func (h *Host) Fence(g ident.GroupID, number uint64) error {
 	m, err := h.onMember(g, func(m *member) {
-		if m.running && m.core.Role() == consensus.Leader {
+		if m.running() && m.core.Role() == consensus.Leader {
 			m.core.Resign()
 			m.changed()
 			m.failWaiting(m.notLeader())
 		}
-		if m.fenced = max(m.fenced, number); m.running {
+		if m.fenced = max(m.fenced, number); m.running() {
 			m.publish()
 			return
 		}
@@ -129,7 +131,12 @@ func (m *member) saveRecord() error {
 	if len(m.spec.InitialVoters) == 0 {
 		return fmt.Errorf("group %q: the member's record could not be read: %w", m.spec.Name, store.ErrCorrupt)
 	}
-	return m.host.save(&record{Spec: m.spec, Fenced: m.info.Load().Fenced, Differs: m.differs.Load(), Idle: m.idleAt.Load()})
+	mark := m.mark.Load()
+	r := record{Spec: m.spec, Fenced: m.info.Load().Fenced, Differs: m.differs.Load(), Idle: mark.index}
+	if mark.due.Time != 0 {
+		r.Due = &mark.due
+	}
+	return m.host.save(&r)
 }
 
 // Unfence ends the fence of a recovery with at most the given number.
@@ -144,9 +151,10 @@ func (h *Host) Unfence(g ident.GroupID, number uint64) error {
 			return
 		}
 		ended = true
+		m.applyState.guard.halting.Store(false)
 		unreported := m.unreported
 		m.fenced, m.unreported = 0, nil
-		if !m.running {
+		if !m.running() {
 			info := *m.info.Load()
 			info.Fenced = 0
 			m.setInfo(&info)
@@ -170,78 +178,89 @@ func (h *Host) Unfence(g ident.GroupID, number uint64) error {
 // A DetachableType has machines that show their state to others. Those of the detached type do not, but are the same otherwise.
 type DetachableType interface{ Detached() group.Type }
 
-// replayLog builds the state at s.Index from the member's disk, without changing the member.
-func (m *member) replayLog(s UnsafeExport) (UnsafeExport, io.ReadCloser, error) {
+// replayLog builds the state at s.Index from the member's disk, without changing the member. The commands at skip do not run.
+func (m *member) replayLog(s UnsafeExport, skip []running.Position, stuck onStuck) (UnsafeExport, io.ReadCloser, error) {
 	last := s.Index
 	var err error
 	for range 3 { // the log may be compacted while it is read, but a fenced member takes few snapshots
-		var r *member
-		if r, err = m.stateAt(last); err == nil {
-			s.Index, s.Term = r.applyState.index, r.applyState.term
-			state, err := r.stream()
-			return s, state, err
+		var state *rsm.State
+		g := &guard{skip: skip}
+		m.host.calls.Run(m.spec.Group, m.spec.Name, stuck, func(slot *running.Slot) {
+			g.slot = slot
+			state, s.Term, err = m.stateAt(last, g)
+		})
+		if _, halted := errors.AsType[*HaltedError](err); halted {
+			break
+		}
+		if err == nil && len(g.skip) > 0 {
+			return s, nil, &HaltedError{err: fmt.Errorf("the log has no command at %s", g.skip[0])}
+		}
+		if err == nil {
+			s.Index = state.Index
+			stream, err := m.stream(state)
+			return s, stream, err
 		}
 	}
 	return s, nil, err
 }
 
-// stateAt returns a copy of the member that has applied its log up to an index, and runs on no event loop.
-func (m *member) stateAt(last uint64) (r *member, err error) {
+// stateAt returns another copy of the member's state, which has its log up to an index, and the term of the last entry in it.
+func (m *member) stateAt(last uint64, g *guard) (state *rsm.State, term uint64, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("group %q: the machine panicked while its log was applied: %v", m.spec.Name, p)
+			err = fmt.Errorf("group %q: while its log was applied: %w", m.spec.Name, g.panicked(p))
 		}
 	}()
 	config, err := DecodeConfig(m.spec.Config)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	r = &member{host: m.host, loop: m.loop, spec: m.spec, typ: m.typ}
+	id, first := m.identity(), m.spec.initialMeta()
+	id.Guard = g
 	if t, ok := m.typ.(DetachableType); ok {
-		r.typ = t.Detached()
+		id.Type = t.Detached()
 	}
-	a := &r.applyState
-	first := m.spec.initialMeta()
 	if m.spec.Loaded {
 		first = consensus.SnapshotMeta{}
 	}
-	a.init(config, first, m.spec.Created)
-	a.machineMu.Lock() // like every apply worker
-	defer a.machineMu.Unlock()
-	if err := r.restore(); err != nil {
-		return nil, err
+	state = new(rsm.State)
+	state.Init(id, config, first.Index, m.spec.Created)
+	s, _, err := m.readSnapshot(state, g.slot, nil)
+	if err != nil {
+		return nil, 0, err
 	}
-	if a.machine == nil {
-		return nil, fmt.Errorf("group %q: the member never got the group's first state: %w", m.spec.Name, ErrExportRefused)
+	if !state.Ready() {
+		return nil, 0, fmt.Errorf("group %q: the member never got the group's first state: %w", m.spec.Name, ErrExportRefused)
 	}
-	for a.index < last {
-		entries, err := r.Entries(a.index+1, last+1, 1<<20)
+	for term = max(first.Term, s.Term); state.Index < last; {
+		entries, err := m.Entries(state.Index+1, last+1, 1<<20)
 		if err == nil && len(entries) == 0 {
-			err = fmt.Errorf("group %q: the log ends at %d, and had entries up to %d: %w", m.spec.Name, a.index, last, ErrMalformed)
+			err = fmt.Errorf("group %q: the log ends at %d, and had entries up to %d: %w", m.spec.Name, state.Index, last, ErrMalformed)
 		}
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
-		for i := range entries {
-			if err := r.applyEntry(&applyTask{entry: entries[i]}); err != nil {
-				return nil, err
+		for _, e := range entries {
+			if term = e.Term; e.Kind != consensus.EntryCommand {
+				state.Pass(e.Index)
+			} else if err := state.Apply(e.Index, e.Data, nil); err != nil {
+				return nil, 0, g.explain(fmt.Errorf("entry %d: %w", e.Index, err))
 			}
 		}
 	}
-	return r, nil
+	return state, term, nil
 }
 
-// stream encodes the state of a member that nobody else uses, as it is read.
-func (m *member) stream() (io.ReadCloser, error) {
-	a := &m.applyState
-	if a.sealed.Load() == endedSeal {
+// stream encodes a state that nobody else uses, as it is read.
+func (m *member) stream(state *rsm.State) (io.ReadCloser, error) {
+	if state.Sealed == rsm.EndedSeal {
 		return nil, fmt.Errorf("group %q: %w", m.spec.Name, ErrEnded)
 	}
-	write, _, err := m.capture()
+	write, _, err := capture(state, max(int(state.Rules), m.readableRules()))
 	if err != nil {
 		return nil, err
 	}
-	return piped(a.snapshotHead(), write), nil
+	return piped(state.Head(), write), nil
 }
 
 // piped returns a stream that has head, and then what write writes.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
 
@@ -29,7 +30,7 @@ func newFollower(t *testing.T) *follower {
 
 // send sends the member one entry, as from its leader. The entry is not committed.
 func (f *follower) send(index uint64) {
-	f.sendBody(index, appendBatchItem(appendBatchHeader(nil, 1), &batchItem{body: number(7)}))
+	f.sendBody(index, rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Body: number(7)}))
 }
 
 func (f *follower) sendBody(index uint64, body []byte) {
@@ -57,15 +58,12 @@ func (f *follower) export(number uint64) (UnsafeExport, uint64) {
 		f.t.Fatal(err)
 	}
 	defer state.Close()
-	var a applyState
-	if err := a.readSnapshotHead(state, s.Index); err != nil {
+	var read rsm.State
+	read.Init(rsm.Identity{Type: sumType, KnownRules: rsm.NewestRules}, quick, 0, 0)
+	if err := read.Restore(state, s.Index); err != nil {
 		f.t.Fatal(err)
 	}
-	var in sum
-	if err := in.Restore(state); err != nil {
-		f.t.Fatal(err)
-	}
-	return s, in.n
+	return s, read.Machine().(*sum).n
 }
 
 func (f *follower) unfence(number uint64) {
@@ -224,7 +222,7 @@ func TestExportUnsafeBeginsWithTheSnapshot(t *testing.T) {
 // The end of a group is the last thing in its log. The state before it must not become a group again.
 func TestExportUnsafeRefusesAGroupThatEnds(t *testing.T) {
 	f := newFollower(t)
-	f.sendBody(3, appendBatchItem(appendBatchHeader(nil, 1), &batchItem{kind: itemEndUnused, body: number(2)}))
+	f.sendBody(3, rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Kind: rsm.ItemEndUnused, Body: number(2)}))
 	f.eventually("the end is durable", func() bool { return f.status().Durable == 3 })
 	if _, _, err := f.h.ExportUnsafe(t.Context(), g1, 1); !errors.Is(err, ErrEnded) {
 		t.Errorf("the export: %v", err)
@@ -237,7 +235,7 @@ func TestExportUnsafeRefusesAGroupThatEnds(t *testing.T) {
 // Hazard 93: the commands of a group's first session are applied again when a recovery reads the log, also if there is no snapshot.
 func TestHazard93_ARecoveryKnowsTheFirstSession(t *testing.T) {
 	f := newFollower(t)
-	f.sendBody(3, appendBatchItem(appendBatchHeader(nil, 1), &batchItem{session: FirstSession(g1), sequence: 1 << slotBits, body: number(5)}))
+	f.sendBody(3, rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Session: FirstSession(g1), Sequence: 1 << rsm.SlotBits, Body: number(5)}))
 	f.eventually("the command is durable", func() bool { return f.status().Durable == 3 })
 	if s, n := f.export(1); s.Index != 3 || n != 7+5 {
 		t.Errorf("exported %d at %d, want 12 at 3", n, s.Index)

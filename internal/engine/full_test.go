@@ -204,8 +204,8 @@ func TestTimersLeaveAFullDiskAlone(t *testing.T) {
 		m := c.host(1).member(g)
 		m.loop.callWait(func() {
 			m.applyState.nextTimer.Store(1) // long ago
-			m.wakeAt = 0
-			m.loop.wakeForTimers()
+			m.loop.visitAt(m, 0)
+			m.loop.visitDue()
 			if !m.core.Asleep() {
 				m.proposeDue()
 				acts = g == 3 || m.firing.Load()

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
@@ -30,8 +31,8 @@ func TestHazard27_SnapshotForADestroyedMember(t *testing.T) {
 	header := binary.LittleEndian.AppendUint64(nil, uint64(g1))
 	header = consensus.AppendMessage(header, &consensus.Message{Kind: consensus.MsgSnapshot, From: 2, To: 1, Term: 5, Snapshot: &meta})
 	var a applyState
-	a.init(quick, consensus.SnapshotMeta{Index: 10}, 0)
-	body := append(a.snapshotHead(), number(100)...)
+	a.init(rsm.Identity{}, quick, consensus.SnapshotMeta{Index: 10}, 0)
+	body := append(a.state.Head(), number(100)...)
 
 	r, w := io.Pipe()
 	received := make(chan error, 1)
@@ -66,7 +67,7 @@ func TestHazard27_SnapshotForADestroyedMember(t *testing.T) {
 			t.Fatalf("member %d has a snapshot: %+v, %v", member, s, err)
 		}
 	}
-	if records, err := h.store.Members(); err != nil || len(records) != 1 || records[0].Key.Member != 4 {
+	if records, err := store.Members(h.store); err != nil || len(records) != 1 || records[0].Key.Member != 4 {
 		t.Fatalf("%+v, %v", records, err)
 	}
 }

@@ -2,43 +2,27 @@ package engine
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"runtime/debug"
-	"sync/atomic"
-	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
-	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
 )
 
-// Hooks are code of the program, and may never return. So no hook runs while the machine's lock is held. A slow hook is
-// logged, and its apply worker gets a substitute. RunningHooks returns the hooks for which Close waits.
-
-// hookCall is a hook that an apply worker runs.
-type hookCall struct {
-	name   string
-	checks int    // how often watchHooks has seen it
-	back   func() // ends the work of the substitute
-	// over is set when the hook has returned, and when it has a substitute. The second of these two events calls back.
-	over atomic.Bool
-}
+// Hooks are code of the program, and may never return, see stuck.go. No hook runs while the machine's lock is held.
 
 // callHook runs a hook on the apply worker, between two commands. Until the hook returns, queries are answered and
 // commands wait.
 func (m *member) callHook(name string, run func()) {
-	call := &hookCall{name: name}
-	m.hook.Store(call)
-	m.applyState.machineMu.Unlock()
+	a := &m.applyState
+	a.guard.slot.Set(running.Hook, []byte(name), 0)
+	a.machineMu.Unlock()
 	defer m.catchPanic(name)
 	defer func() {
-		m.applyState.machineMu.Lock()
-		m.hook.Store(nil)
-		if call.over.Swap(true) {
-			call.back()
-		}
+		a.guard.slot.Wait()
+		a.machineMu.Lock()
 	}()
 	run()
 }
@@ -47,29 +31,6 @@ func (m *member) callHook(name string, run func()) {
 func (m *member) catchPanic(hook string) {
 	if p := recover(); p != nil {
 		m.host.log.Error("a hook panicked", "hook", hook, "group", m.spec.Name, "panic", p, "stack", string(debug.Stack()))
-	}
-}
-
-// hookTimeout is how long a hook may take before it is logged: 5 s.
-func (h *Host) hookTimeout() time.Duration { return 100 * h.tick }
-
-// watchHooks logs each slow hook once and starts a substitute for its worker.
-func (h *Host) watchHooks(ctx context.Context) {
-	for exec.Sleep(ctx, h.exec, h.hookTimeout()) == nil {
-		for _, m := range h.membersWhere(func(m *member) bool { return m.hook.Load() != nil }) {
-			call := m.hook.Load()
-			if call == nil {
-				continue
-			}
-			if call.checks++; call.checks != 2 {
-				continue
-			}
-			h.log.Warn("a hook does not return; the group takes no commands until it does", "hook", call.name, "group", m.spec.Name)
-			call.back = h.applyWorkers.standIn()
-			if call.over.Swap(true) {
-				call.back() // the hook has just returned
-			}
-		}
 	}
 }
 
@@ -91,9 +52,16 @@ func (h *Host) membersWhere(wanted func(*member) bool) (out []*member) {
 	return out
 }
 
-// RunningHooks names the hooks and effects that run now. Close waits for them.
+// RunningHooks names the hooks and effects that run now, and other calls of the program that have run for long. Close waits for them.
 func (h *Host) RunningHooks() []string {
 	var out []string
+	for _, r := range h.calls.Running() {
+		if r.Kind == running.Hook {
+			out = append(out, fmt.Sprintf("%s of group %q", r.Operation, r.Name))
+		} else if r.For >= h.stuckAfter/2 {
+			out = append(out, fmt.Sprintf("%s of group %q", r.Call, r.Name))
+		}
+	}
 	for _, m := range h.membersWhere(func(m *member) bool { return len(m.runningHooks()) > 0 }) {
 		for _, hook := range m.runningHooks() {
 			out = append(out, fmt.Sprintf("%s of group %q", hook, m.spec.Name))
@@ -102,14 +70,9 @@ func (h *Host) RunningHooks() []string {
 	return out
 }
 
+// runningHooks names those that run on goroutines of their own.
 func (m *member) runningHooks() (names []string) {
-	if call := m.hook.Load(); call != nil {
-		names = append(names, call.name)
-	}
-	if m.answering.Load() != 0 {
-		names = append(names, "OnQuery")
-	}
-	if m.acting.Load() != 0 {
+	if m.applyState.effects.Acting() != 0 {
 		names = append(names, "an effect")
 	}
 	if m.whileLeading.Load().running() {
@@ -122,16 +85,17 @@ func (m *member) runningHooks() (names []string) {
 func (m *member) tellRestored() {
 	if h := m.hooks; h != nil && h.OnRestored != nil {
 		m.enqueueTask(applyTask{do: func() {
-			index := m.applyState.index
+			index := m.applyState.state.Index
 			m.callHook("OnRestored", func() { h.OnRestored(m.spec.Name, index) })
 		}})
 	}
 }
 
 // tellCommand calls OnCommand on the leader.
-func (m *member) tellCommand(meta group.Meta, command, result []byte, err error) {
+func (m *member) tellCommand(index uint64, run *rsm.Run) {
 	if h := m.hooks; h != nil && h.OnCommand != nil && m.applyState.leading {
-		m.callHook("OnCommand", func() { h.OnCommand(m.spec.Name, meta, bytes.Clone(command), bytes.Clone(result), err) })
+		meta, command, result, err := m.applyState.state.Meta(index), bytes.Clone(run.Command), bytes.Clone(run.Result), run.Err
+		m.callHook("OnCommand", func() { h.OnCommand(m.spec.Name, meta, command, result, err) })
 	}
 }
 

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -15,9 +16,14 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/build"
+	"github.com/raftfleet/raftfleet/internal/deaths"
+	"github.com/raftfleet/raftfleet/internal/effects"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/loglimit"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -40,7 +46,7 @@ type HostConfig struct {
 	Transport Transport
 	Types     []group.Type // each with a TypeName of its own
 	Logger    *slog.Logger // nil: nothing is logged
-	// OnChange is called when a member's Info has changed, also when it is unloaded. It runs on an event loop and must not block.
+	// OnChange is called when a member's Info has changed, also when it is unloaded; publish has the exceptions. It runs on an event loop and must not block.
 	OnChange func(Info)
 	// OnElected is called when a member has become the leader of its group, before OnChange and like it.
 	OnElected func(Info)
@@ -73,6 +79,16 @@ type HostConfig struct {
 	// Program identifies the program that runs. The states of members are compared only if their nodes run the same one. 0
 	// means unknown: they are not compared.
 	Program uint64
+	// Build is that of this node, and Builds returns what all nodes have published. It must not lock. Without both, no command is refused
+	// because of another node, and no group switches its behavior.
+	Build  *build.Build
+	Builds func() *build.Fleet
+	// SaveOnClose is how long Close may take snapshots, see save_applied.go. 0 or less: it takes none.
+	SaveOnClose time.Duration
+	// Deaths knows which groups have killed earlier processes, and learns what runs in this one. It may be nil.
+	Deaths *deaths.Folder
+	// StuckAfter is how long a call of the program runs until it counts as stuck, see stuck.go. Default 5 s.
+	StuckAfter time.Duration
 }
 
 // Host runs the members of one node. Its methods are safe for concurrent use.
@@ -92,7 +108,13 @@ type Host struct {
 	tune          func(*consensus.Config)
 	rules         uint8
 	program       uint64
+	build         *build.Build
+	builds        func() *build.Fleet
+	saveOnClose   time.Duration
+	closeSaves    atomic.Bool // Close is taking snapshots, or is about to
 	tick          time.Duration
+	startsAtOnce  int // see turnOf
+	startInterval time.Duration
 	memberMemory  int64
 	onChange      func(Info)
 	onElected     func(Info)
@@ -100,50 +122,61 @@ type Host struct {
 	onSynced      func(ident.NodeID, uint64, uint64)
 	beforeSubmit  func() error
 	trust         atomic.Int32 // a Trust
+	witness       Witness      // may be nil
 	orphans       []wal.Member // see DeleteOrphans
 
-	loops           []*eventLoop
-	applyWorkers    *workerPool
-	snapshotWorkers *workerPool           // save and install snapshots
-	loadWorkers     *workerPool           // load members that were unloaded
-	sending         *semaphore            // limits the snapshots that are sent at a time
-	receiving       *semaphore            // and received
-	effects         map[string]*semaphore // by type: limits the effects that run
-	receivers       sync.Map              // ident.NodeID to *semaphore: one snapshot at a time to each node
+	calls        *running.Table
+	stuckAfter   time.Duration
+	deaths       *deaths.Folder
+	stopWatching func()
 
-	ctx         context.Context
-	cancel      context.CancelFunc
-	effectsCtx  context.Context // ends with ctx or earlier
-	stopEffects context.CancelFunc
-	wg          sync.WaitGroup
+	loops                 []*eventLoop
+	applyWorkers          *workerPool
+	snapshotWorkers       *workerPool // save and install snapshots
+	loadWorkers           *workerPool // load members that were unloaded
+	sending               *semaphore  // limits the snapshots that are sent at a time
+	receiving             *semaphore  // and received
+	effects               *effects.Runner
+	receivers             sync.Map    // receiver to *semaphore: how many snapshots go to each node at a time
+	sendsAll, receivesAll atomic.Bool // see SnapshotLimit.All
+
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
 
 	mu            sync.RWMutex
-	members       map[ident.GroupID]*member         // those in memory
-	left          int                               // how many have left the map since it was allocated, see withoutSlack
-	unloaded      map[ident.GroupID]*unloadedMember // the others
-	resting       int                               // how many of the others lead, see unloadedMember.serves
-	loading       map[ident.GroupID][]loadWaiter    // who waits for one of the others
-	loadingBytes  int                               // of what they have
-	newestCatalog atomic.Uint64                     // the highest GroupID of a catalog that has a member here; guarded by mu for writing
-	removed       []*member                         // members that were destroyed while one of their hooks ran
+	members       map[ident.GroupID]*member      // those in memory
+	left          int                            // how many have left the map since it was allocated, see withoutSlack
+	unloaded      unloadedTable                  // the others
+	resting       int                            // how many of the others lead, see unloadedCommon.serves
+	loading       map[ident.GroupID][]loadWaiter // who waits for one of the others
+	stuckLoads    map[ident.GroupID]*loadRun     // those among them that do not go on
+	loadingBytes  int                            // of what they have
+	newestCatalog atomic.Uint64                  // the highest GroupID of a catalog that has a member here; guarded by mu for writing
+	removed       []*member                      // members that were destroyed while one of their hooks ran
 	closed        bool
 
 	lastConfig atomic.Pointer[decodedConfig] // see decodeConfig
 
-	liveness liveness
-	gone     func(node uint64) bool // isGone, bound once for all members
-	behind   behindGroups
-	roster   roster
-	failing  sync.Map // *member whose effects fail again and again, see FailingEffects
-	clock    fleetClock
-	failed   atomic.Bool // the disk failed
-	loads    atomic.Int64
-	saving   atomic.Int64 // members that wait for one before they are unloaded
-	loadTime atomic.Int64 // ns
+	liveness     liveness
+	gone         func(node uint64) bool // isGone, bound once for all members
+	behind       behindGroups
+	roster       roster
+	agenda       agenda
+	pressure     memoryPressure
+	committing   atomic.Int64 // see commitBeside
+	clock        fleetClock
+	failed       atomic.Bool // the disk failed
+	loads        atomic.Int64
+	troubles     troubles
+	failedTimers atomic.Int64
+	saving       atomic.Int64 // shares of the members that wait for a snapshot, see maxSaving
+	loadTime     atomic.Int64 // ns
 	// unloadedBytes is about how much memory the members needed that were unloaded since returnMemory has returned memory.
 	unloadedBytes atomic.Int64
 	// storeFull is when the last write to the store found a full disk (monotonic), 0 if it did not.
 	storeFull atomic.Int64
+	freeing   freeingMembers
 }
 
 // NewHost returns a host without members. Resume starts those in the store.
@@ -164,32 +197,34 @@ func NewHost(c HostConfig) (*Host, error) {
 		c.Exec = exec.System
 	}
 	if c.Rules == 0 {
-		c.Rules = newestRules
+		c.Rules = rsm.NewestRules
 	}
 	if c.Rand == nil {
 		c.Rand = rand.IntN
 	}
 	h := &Host{
 		node: c.Node, wal: c.Log, store: c.Store, transport: c.Transport, log: c.Logger, limited: loglimit.New(c.Logger), caller: c.Caller, exec: c.Exec, rand: c.Rand,
-		manual: c.Manual, tune: c.Tune, rules: c.Rules, program: c.Program, tick: c.Tick, memberMemory: c.MemberMemory,
+		manual: c.Manual, tune: c.Tune, rules: c.Rules, program: c.Program, build: c.Build, builds: c.Builds, saveOnClose: c.SaveOnClose, tick: c.Tick, memberMemory: c.MemberMemory,
 		onChange: c.OnChange, onElected: c.OnElected, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
 		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), members: make(map[ident.GroupID]*member),
-		unloaded: make(map[ident.GroupID]*unloadedMember), loading: make(map[ident.GroupID][]loadWaiter), loadWorkers: newWorkerPool(),
-		applyWorkers: newWorkerPool(), snapshotWorkers: newWorkerPool(), sending: newSemaphore(2), receiving: newSemaphore(2), effects: make(map[string]*semaphore),
+		loading: make(map[ident.GroupID][]loadWaiter), loadWorkers: newWorkerPool(),
+		applyWorkers: newWorkerPool(), snapshotWorkers: newWorkerPool(), sending: newSemaphore(2), receiving: newSemaphore(2),
 		liveness: liveness{peers: make(map[ident.NodeID]*peerState)}, roster: roster{active: make(map[ident.GroupID]*member)},
 	}
 	for _, t := range c.Types {
 		if h.types[t.TypeName()] != nil {
 			return nil, fmt.Errorf("group: two types are named %q: give each its own name", t.TypeName())
 		}
-		h.types[t.TypeName()], h.effects[t.TypeName()] = t, newSemaphore(parallelEffects)
+		h.types[t.TypeName()] = t
 		if with, ok := t.(interface{ GroupHooks() *group.Hooks }); ok {
 			h.hooks[t.TypeName()] = with.GroupHooks()
 		}
 	}
-	h.gone = h.isGone
+	h.gone, h.startsAtOnce, h.startInterval = h.isGone, startsAtOnce, startInterval
+	h.deaths, h.stuckAfter, h.stuckLoads = c.Deaths, cmp.Or(c.StuckAfter, defaultStuckAfter), make(map[ident.GroupID]*loadRun)
+	h.calls = running.New(running.Limits{Every: h.stuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
-	h.effectsCtx, h.stopEffects = context.WithCancel(h.ctx)
+	h.effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: h.spawn, Rand: h.rand, Log: h.limited})
 	for i := range c.Loops {
 		h.loops = append(h.loops, newLoop(h, i))
 	}
@@ -205,9 +240,10 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.every(h.tick, h.Tick)
 	h.every(heartbeatInterval, h.SendHeartbeats)
 	h.every(returnInterval, h.returnMemory)
-	if len(h.hooks) > 0 {
-		h.background(h.watchHooks)
-	}
+	closed := make(chan struct{})
+	var watching sync.WaitGroup
+	watching.Go(func() { h.watchCalls(closed) })
+	h.stopWatching = func() { close(closed); watching.Wait() }
 	return h, nil
 }
 
@@ -241,6 +277,9 @@ func (h *Host) background(f func(ctx context.Context)) {
 	})
 }
 
+// spawn is background for a function that has its own context.
+func (h *Host) spawn(f func()) { h.background(func(context.Context) { f() }) }
+
 // Close stops all members. Everything acknowledged is durable, and waiting calls get ErrStopped. Close waits for hooks that
 // run, see RunningHooks. The log, the store and the transport stay open.
 func (h *Host) Close() {
@@ -251,6 +290,7 @@ func (h *Host) Close() {
 	}
 	h.closed = true
 	h.mu.Unlock()
+	h.closeSaves.Store(h.saveOnClose > 0)
 	h.cancel()
 	for _, l := range h.loops {
 		l.close()
@@ -267,8 +307,11 @@ func (h *Host) Close() {
 		h.failLoad(g, ErrStopped)
 	}
 	for _, m := range members {
-		m.stopApplying()
 		m.stopLeading()
+	}
+	h.saveApplied(members)
+	for _, m := range members {
+		m.stopApplying()
 	}
 	if h.manual {
 		for h.StepApply() || h.StepSnapshots() {
@@ -279,6 +322,7 @@ func (h *Host) Close() {
 	h.snapshotWorkers.close()
 	h.loadWorkers.close()
 	h.wg.Wait()
+	h.stopWatching()
 }
 
 func (h *Host) loopOf(g ident.GroupID) *eventLoop {

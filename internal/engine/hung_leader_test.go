@@ -2,10 +2,12 @@ package engine
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
 
@@ -68,8 +70,11 @@ func TestHazard137_AHungNodeLosesItsSleepingGroups(t *testing.T) {
 	})
 	c.command(busy, Proposal{Body: number(1)})
 	c.eventually("a call is answered by another member", func() bool {
-		_, err := c.try(hung%3+1, g1, Proposal{Body: number(1)})
-		return err == nil
+		// Either of them may win the election.
+		return slices.ContainsFunc([]ident.NodeID{hung%3 + 1, (hung+1)%3 + 1}, func(id ident.NodeID) bool {
+			_, err := c.try(id, g1, Proposal{Body: number(1)})
+			return err == nil
+		})
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
 
@@ -17,12 +18,12 @@ import (
 func sendSum(t *testing.T, h *Host, spec Spec, index, n uint64) {
 	t.Helper()
 	var a applyState
-	a.init(quick, consensus.SnapshotMeta{Index: index}, 0)
+	a.init(rsm.Identity{}, quick, consensus.SnapshotMeta{Index: index}, 0)
 	meta := spec.initialMeta()
 	meta.Index, meta.Term = index, 5
 	header := binary.LittleEndian.AppendUint64(nil, uint64(spec.Group))
 	header = consensus.AppendMessage(header, &consensus.Message{Kind: consensus.MsgSnapshot, From: 2, To: 1, Term: 5, Snapshot: &meta})
-	if err := h.Snapshot(8, header, bytes.NewReader(append(a.snapshotHead(), number(n)...))); err != nil {
+	if err := h.Snapshot(8, header, bytes.NewReader(append(a.state.Head(), number(n)...))); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -76,7 +77,7 @@ func (f *frugal) Restore(r io.Reader) error {
 // There may be too little memory for a large state and its replacement together.
 func TestInstallLetsGoOfTheOldStateFirst(t *testing.T) {
 	var h *Host
-	old := func() group.Machine { return h.member(g1).applyState.machine } // asked by the member's own apply worker
+	old := func() group.Machine { return h.member(g1).applyState.state.Machine() } // asked by the member's own apply worker
 	c := newCluster(t, 1, group.RawType("sum", func() group.Machine { return &frugal{old: old} }))
 	h = c.host(1)
 	if err := h.Start(oneOfThree); err != nil {

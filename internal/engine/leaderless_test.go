@@ -209,7 +209,7 @@ func TestHazard89_GroupsThatNeedALeaderWakeAFewAtATime(t *testing.T) {
 	}
 	c.eventually("all members sleep", func() bool { return h.MemberCounts().Asleep == int(groups) })
 	woken := func(l *eventLoop) (n int) {
-		for _, m := range l.members {
+		for _, m := range l.inOrder() {
 			if !m.core.Asleep() {
 				n++
 			}
@@ -220,19 +220,25 @@ func TestHazard89_GroupsThatNeedALeaderWakeAFewAtATime(t *testing.T) {
 	l.callWait(func() {
 		for _, m := range l.inOrder() {
 			m.loseLeader()
-			l.updateAwake(m)
+			l.updatePace(m)
 		}
 		if n := woken(l); n > 0 {
 			t.Errorf("%d of %d groups wake at once", n, len(l.members))
 		}
-		l.wakeForTimers()
+		l.visitDue()
 		if n := woken(l); n != wakesPerTick {
 			t.Errorf("%d groups wake at a time, want %d", n, wakesPerTick)
 		}
 	})
 	c.eventually("all groups have woken and sleep again", func() bool {
 		waiting := 0
-		l.callWait(func() { waiting = len(l.timed) + woken(l) })
+		l.callWait(func() {
+			for _, m := range l.inOrder() {
+				if m.pace != asleep {
+					waiting++
+				}
+			}
+		})
 		return waiting == 0
 	})
 }

@@ -39,28 +39,34 @@ type Peer struct {
 // record is what the node's store has about a member.
 type record struct {
 	Spec
-	Fenced  uint64  `msgpack:"fenced,omitempty"`  // see Info.Fenced
-	Differs *string `msgpack:"differs,omitempty"` // see member.differs
-	Idle    uint64  `msgpack:"idle,omitempty"`    // see member.idleAt
+	Fenced  uint64     `msgpack:"fenced,omitempty"`  // see Info.Fenced
+	Differs *string    `msgpack:"differs,omitempty"` // see member.differs
+	Idle    uint64     `msgpack:"idle,omitempty"`    // see idleMark
+	Due     *store.Due `msgpack:"due,omitempty"`
 }
 
 // Resume starts every member that the store knows, and removes all others from the log. A member that cannot start is
 // shown as failed. Members that have nothing to do stay on disk until they are needed.
 func (h *Host) Resume() error {
-	records, err := h.store.Members()
+	var newest ident.GroupID
+	orphans := make(map[wal.Member]bool)
+	for _, k := range h.wal.Members() {
+		orphans[k] = k.Group != 0 // group 0 is the node's own
+	}
+	records, err := h.leaveOnDisk(func(k store.Key) {
+		if !k.Group.IsCatalog() {
+			newest = max(newest, k.Group)
+		}
+		delete(orphans, wal.Member{Group: uint64(k.Group), ID: uint64(k.Member)})
+	})
 	if err != nil {
 		return err
 	}
-	known := make(map[wal.Member]bool, len(records))
-	rests := h.leaveOnDisk(records)
+	h.tellWitness(newest)
 	for i := range records {
 		r := &records[i]
-		known[wal.Member{Group: uint64(r.Key.Group), ID: uint64(r.Key.Member)}] = true
 		if r.Err != nil {
 			h.log.Error("a member's record is damaged; the member is not started", "group_id", r.Key.Group, "member", r.Key.Member, "error", r.Err)
-			continue
-		}
-		if rests[i] {
 			continue
 		}
 		var member record
@@ -70,11 +76,14 @@ func (h *Host) Resume() error {
 		if member.Group != r.Key.Group || member.Member != r.Key.Member {
 			return fmt.Errorf("group: the record of member %s of group %s describes another member: the data folder is damaged", r.Key.Member, r.Key.Group)
 		}
-		if err := h.start(member, 0); err != nil {
+		if err := h.start(member, 0, h.turnOf(i)); err != nil {
 			return err
 		}
 	}
-	h.orphans = slices.DeleteFunc(h.wal.Members(), func(k wal.Member) bool { return known[k] || k.Group == 0 }) // group 0 is the node's own
+	for _, d := range h.Deaths() {
+		h.log.Error("a call of the program has killed an earlier process of this node", "group", d.Name, "call", d.Call.String(), "cause", d.Cause, "set_aside", d.Aside, "stack", d.Stack)
+	}
+	h.orphans = slices.DeleteFunc(h.wal.Members(), func(k wal.Member) bool { return !orphans[k] })
 	if h.Trust() == TrustNone {
 		return nil // their records may be written again
 	}
@@ -93,7 +102,12 @@ func (h *Host) DeleteOrphans() error {
 			b.Delete(k)
 		}
 	}
-	if err := h.submit(b, false, func(error) {}); err != nil {
+	written := func(err error) {
+		if errors.Is(err, wal.ErrFailed) { // no other write may follow that would notice it
+			h.diskFailed(err)
+		}
+	}
+	if err := h.submit(b, false, written); err != nil {
 		b.Discard()
 		return err
 	}
@@ -114,7 +128,8 @@ func (h *Host) Start(spec Spec) error {
 	if h.types[spec.Type] == nil {
 		return fmt.Errorf("group %q: type %q: %w", spec.Name, spec.Type, group.ErrUnknownType)
 	}
-	r, trust := record{Spec: spec}, h.Trust()
+	h.tellWitness(spec.Group)
+	r, trust := record{Spec: spec}, h.trustIn(&spec)
 	if trust == TrustNone && !spec.Group.IsCatalog() {
 		r.Differs = &setBackMark
 	}
@@ -123,9 +138,9 @@ func (h *Host) Start(spec Spec) error {
 		return err
 	}
 	if !errors.Is(err, store.ErrNotFound) || trust != TrustNew && r.firstLeader() == consensus.MemberID(r.Member) { // it may have led the first term already
-		return h.start(r, 0)
+		return h.start(r, 0, 0)
 	}
-	return h.start(r, r.firstLeader()) // it is durable now that the member exists, so another start is not the first one
+	return h.start(r, r.firstLeader(), 0) // it is durable now that the member exists, so another start is not the first one
 }
 
 func sameMember(spec *Spec, hosted ident.MemberID) error {
@@ -147,19 +162,27 @@ func (h *Host) save(r *record) error {
 }
 
 func (h *Host) newMember(r record) *member {
-	m := &member{host: h, loop: h.loopOf(r.Group), spec: r.Spec, fenced: r.Fenced, awakeAt: -1, wakeup: -1}
+	m := &member{host: h, loop: h.loopOf(r.Group), spec: r.Spec, fenced: r.Fenced}
 	m.applyState.run = m.applySome
+	m.releaseMemory()
 	m.differs.Store(r.Differs)
 	m.voted.Store(&noVote)
 	m.savedVote.Store(&noVote)
-	m.idleAt.Store(r.Idle)
+	mark := &idleMark{index: r.Idle}
+	if r.Due != nil {
+		mark.due = *r.Due
+	}
+	m.mark.Store(mark)
 	return m
 }
 
 // start runs a member that the store knows. If only this member has a problem, it is shown as failed, and start returns
-// nil. leader is for load.
-func (h *Host) start(r record, leader consensus.MemberID) error {
+// nil. leader is for load, and turnAt for awaitsTurn.
+func (h *Host) start(r record, leader consensus.MemberID, turnAt int64) error {
 	m := h.newMember(r)
+	if r.Fenced == 0 {
+		m.turnAt = turnAt
+	}
 	m.info.Store(&Info{Group: r.Group, Name: r.Name, Type: r.Type, Member: r.Member, Fenced: r.Fenced})
 	h.mu.Lock()
 	if h.closed {
@@ -170,7 +193,7 @@ func (h *Host) start(r record, leader consensus.MemberID) error {
 		h.mu.Unlock()
 		return sameMember(&r.Spec, old.spec.Member)
 	}
-	if u := h.unloaded[r.Group]; u != nil {
+	if u := h.unloaded.get(r.Group); u != nil {
 		h.mu.Unlock()
 		return sameMember(&r.Spec, u.member())
 	}
@@ -205,6 +228,7 @@ func (h *Host) Destroy(g ident.GroupID) error {
 	}
 	m.stopApplying()
 	m.stopLeading()
+	h.troubles.forget(g)
 	m.storeMu.Lock()
 	m.destroyed = true
 	m.storeMu.Unlock()
@@ -213,6 +237,7 @@ func (h *Host) Destroy(g ident.GroupID) error {
 	if err := h.noteStore(h.store.DeleteMember(m.key())); err != nil {
 		return fmt.Errorf("group %q: delete the member: %w", m.spec.Name, err)
 	}
+	h.deaths.Forget(g)
 	h.mu.Lock()
 	if h.members[g] == m {
 		delete(h.members, g)
@@ -239,15 +264,11 @@ func (h *Host) Destroy(g ident.GroupID) error {
 // stop removes the member from its event loop. It cannot start again. Its data stays.
 func (m *member) stop() {
 	m.failWaiting(m.endedError())
-	m.running, m.stopped = false, true
+	m.loop.setPace(m, destroyed)
 	m.leading.Store(0)
-	m.stopEffects()
+	m.applyState.effects.Stop()
 	m.countPeers()
 	m.host.behind.set(m.spec.Group, nil, nil)
-	m.loop.updateAwake(m)
-	if m.loop.members[m.spec.Group] == m {
-		delete(m.loop.members, m.spec.Group)
-	}
 	info := *m.info.Load()
 	info.Role, info.Leader, info.Asleep = consensus.Follower, 0, false
 	m.setInfo(&info)

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"container/heap"
 	"encoding/binary"
 	"slices"
 	"sync"
@@ -12,7 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
-// liveness knows which nodes are alive. Two nodes exchange one heartbeat, however many sleeping groups they share.
+// liveness knows which nodes are alive. Two nodes exchange one heartbeat, however many quiet and sleeping groups they share.
 //
 // When a node is silent or has restarted, the sleeping groups that it led have no leader. When a node is silent, neither has a sleeping group
 // that is led from here if it has no quorum without that node. There may be very many of them, so they sleep on until somebody calls them or
@@ -20,9 +19,11 @@ import (
 type liveness struct {
 	mu      sync.Mutex
 	peers   map[ident.NodeID]*peerState
-	checked int64 // monotonic time of the last look for silent nodes
+	checked int64          // monotonic time of the last look for silent nodes
+	down    []ident.NodeID // at that time
 
-	stalled atomic.Bool // diskStalled at that time, so that calls need not read the clock
+	stalled   atomic.Bool  // diskStalled at that time, so that calls need not read the clock
+	heardFull atomic.Int64 // monotonic time of the last heartbeat from a full disk, see anyDiskFull
 }
 
 type peerState struct {
@@ -131,7 +132,9 @@ func (h *Host) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 		}
 		if len(payload) >= heartbeatBytes {
 			p.clock = int64(binary.LittleEndian.Uint64(payload)) - p.last
-			p.full = payload[16] != 0
+			if p.full = payload[16] != 0; p.full {
+				l.heardFull.Store(p.last)
+			}
 			p.rules = payload[17]
 		}
 		restarted = p.boot != 0 && p.boot != boot
@@ -147,7 +150,7 @@ func (h *Host) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	}
 	if restarted {
 		// The leader's process is gone, although its node was hardly silent.
-		h.loseLeaders(func(m *member) bool { return m.info.Load().Leader == from })
+		h.suspect(0, func(m *member) bool { return m.info.Load().Leader == from })
 	}
 }
 
@@ -180,6 +183,7 @@ func (h *Host) SendHeartbeats() {
 	to := make([]ident.NodeID, 0, len(l.peers))
 	silent := make(map[ident.NodeID]bool)
 	var clocks []int64
+	var down []ident.NodeID
 	// While this process was paused, it heard nobody, and what the others have sent still waits to be read. So that time does not count.
 	paused := max(0, now-l.checked-2*int64(heartbeatInterval))
 	l.checked = now
@@ -190,9 +194,16 @@ func (h *Host) SendHeartbeats() {
 			p.down = true
 			silent[n] = true
 		}
-		if !p.down && p.clock != 0 {
+		if p.down {
+			down = append(down, n)
+		} else if p.clock != 0 {
 			clocks = append(clocks, p.clock)
 		}
+	}
+	slices.Sort(down)
+	if !slices.Equal(down, l.down) {
+		l.down = down
+		h.tellDown(down)
 	}
 	l.mu.Unlock()
 	wall := h.exec.Now().UnixNano()
@@ -210,8 +221,12 @@ func (h *Host) SendHeartbeats() {
 		h.behind.lookAgain()
 	}
 	h.wakeBehind()
+	h.keepAppointments()
+	if !h.manual {
+		h.watchHeap()
+	}
 	if len(silent) > 0 {
-		h.loseLeaders(func(m *member) bool {
+		h.suspect(nodeTimeout, func(m *member) bool {
 			leader := m.info.Load().Leader
 			return silent[leader] || leader == h.node && h.lacksQuorum(m.core.Configuration())
 		})
@@ -248,29 +263,15 @@ func (h *Host) isGone(node uint64) bool {
 	return p != nil && p.down
 }
 
-// loseLeaders tells the sleeping members for which lost returns true that their group has no leader. It calls lost on their event loops.
-func (h *Host) loseLeaders(lost func(*member) bool) {
-	h.eachMember(func(m *member) {
-		if m.core.Asleep() && lost(m) {
-			m.loseLeader()
-			m.loop.touch(m)
-		}
-	})
-}
-
 // loseLeader makes a sleeping member elect another leader, if the group has something to do now. Many groups may, so each of them waits for
-// its turn, see wakeForTimers. The others sleep on without a leader, and the next call elects it, see elects.
+// its turn, see visit. The others sleep on without a leader, and the next call elects it, see elects.
 func (m *member) loseLeader() {
 	switch {
 	case m.spec.Group.IsCatalog():
 		m.core.Wake()
-		return
 	case m.hooks != nil || m.applyState.sealed.Load() != 0 || !m.idleUntilDue():
-		m.leaderless = true
+		m.loop.setPace(m, leaderless)
 	default:
 		m.core.ForgetLeader()
-	}
-	if m.wakeup >= 0 && m.wakes() {
-		heap.Remove(m.wakeups, m.wakeup) // updateWakeup adds it to the timed ones
 	}
 }

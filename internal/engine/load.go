@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -61,11 +62,9 @@ func (m *member) load(start consensus.Start, unlogged bool) (fresh bool, err err
 		}
 		start.Snapshot = consensus.SnapshotMeta{Index: s.Index, Term: s.Term, Config: c, ConfigIndex: s.ConfigIndex}
 		start.State = consensus.HardState{Term: s.VoteTerm, Vote: consensus.MemberID(s.Vote), Commit: s.Index}
-		start.LastIndex = s.Index
+		start.LastIndex, m.storedUpTo = s.Index, s.Index
 		m.savedVote.Store(&vote{s.VoteTerm, consensus.MemberID(s.Vote)})
-		if s.Idle {
-			m.idleAt.Store(max(m.idleAt.Load(), s.Index))
-		}
+		m.mark.Store(new(newerMark(*m.mark.Load(), &s)))
 	}
 	logged, ok := h.wal.Load(m.walKey())
 	if ok = ok && !unlogged; ok {
@@ -76,14 +75,14 @@ func (m *member) load(start consensus.Start, unlogged bool) (fresh bool, err err
 		}
 	}
 	m.noteVote(start.State)
-	m.core, err = consensus.New(m.coreConfig(config), m, start)
-	if err != nil {
+	if err := m.inline.core.Init(m.coreConfig(config), m, start); err != nil {
 		return false, err
 	}
-	m.applyState.init(config, start.Snapshot, spec.Created)
+	m.core = &m.inline.core
+	m.applyState.init(m.identity(), config, start.Snapshot, spec.Created)
 	m.appliedAt = m.core.AppliedIndex()
 	m.unlogged = !ok
-	return !ok && !found, nil
+	return !ok && !found, m.checkAside()
 }
 
 func (m *member) coreConfig(c group.Config) consensus.Config {
@@ -114,11 +113,10 @@ func (m *member) coreConfig(c group.Config) consensus.Config {
 
 // begin puts a loaded member, or one that could not be loaded, on its event loop.
 func (m *member) begin(fresh bool, err error) {
-	if m.stopped {
-		return // it was destroyed meanwhile
+	if m.pace == destroyed {
+		return
 	}
 	l := m.loop
-	l.members[m.spec.Group] = m
 	if err != nil {
 		m.countPeers()
 		m.awaitSuccessor(firstWakePause)
@@ -128,11 +126,17 @@ func (m *member) begin(fresh bool, err error) {
 		m.setInfo(&info)
 		return
 	}
-	m.running = true
+	if m.core.Asleep() {
+		l.setPace(m, asleep)
+	} else {
+		l.setPace(m, ticking)
+	}
 	if m.core.LogDiscarded() { // after a crash between the installation of a snapshot and the reset of the log
 		l.beginLog(m)
+	} else {
+		m.compactToSnapshot()
 	}
-	if m.applyState.machine == nil { // else it is loaded again
+	if !m.applyState.state.Ready() { // else it is loaded again
 		m.enqueueTask(applyTask{restore: true})
 		if !fresh {
 			m.tellRestored()
@@ -150,7 +154,7 @@ func (m *member) begin(fresh bool, err error) {
 // adoptSettings lets the event loop follow settings that came through the log or a snapshot: the timing, and whether the
 // group is sealed.
 func (m *member) adoptSettings() {
-	if !m.running {
+	if !m.running() {
 		return
 	}
 	if err := m.core.SetTiming(m.coreConfig(*m.applyState.config.Load())); err != nil {
@@ -159,7 +163,7 @@ func (m *member) adoptSettings() {
 	if sealed := m.applyState.sealed.Load(); m.info.Load().Sealed != sealed {
 		m.publish()
 		m.leadingChanged()
-		if sealed == endedSeal {
+		if sealed == rsm.EndedSeal {
 			m.stopLeading() // the hook could call the name, which stands for another group now
 		}
 	}

@@ -26,10 +26,10 @@ func (h *Host) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, error) {
 	for _, l := range h.loops {
 		_, err := await(ctx, h.exec, func(done func(struct{}, error)) {
 			if !l.call(func() {
-				for g, m := range l.members {
-					if m.core != nil && m.running {
+				for _, m := range l.inOrder() {
+					if m.running() {
 						s := m.core.Status()
-						all[g] = LogEnd{Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Durable: s.Durable, DurableTerm: s.DurableTerm, Member: m.spec.Member}
+						all[m.spec.Group] = LogEnd{Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Durable: s.Durable, DurableTerm: s.DurableTerm, Member: m.spec.Member}
 					}
 				}
 				done(struct{}{}, nil)
@@ -43,8 +43,8 @@ func (h *Host) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, error) {
 	}
 	h.mu.RLock() // after the event loops: a member that has left its loop meanwhile is here
 	defer h.mu.RUnlock()
-	for g, u := range h.unloaded {
-		all[g] = LogEnd{Last: u.index, Config: u.configIndex, Member: u.member()}
+	for row := range h.unloaded.all() {
+		all[row.group] = LogEnd{Last: row.index, Config: row.configIndex, Member: h.unloaded.commonOf(row).member}
 	}
 	return all, nil
 }

@@ -2,12 +2,9 @@ package engine
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/buffer"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
 
@@ -32,17 +30,18 @@ type eventLoop struct {
 	mu     sync.Mutex
 	inbox  inbox
 	closed bool
-
-	queued atomic.Int64 // bytes of proposals, reads and messages in the inbox
+	queued int // bytes of proposals, reads and messages in the inbox
 
 	// The rest belongs to the loop's goroutine.
-	taken      inbox // the other half of the double buffer
-	members    map[ident.GroupID]*member
-	left       int       // how many were unloaded since the map was allocated, see withoutSlack
-	awake      []*member // members that need ticks
-	touched    []*member // members that may have output
-	gathering  []*member // members whose commands gather, see mustGather
-	hasty      bool      // other goroutines did not go first, see run
+	taken      inbox             // the other half of the double buffer
+	members    dueQueue[*member] // all, by when they must be visited
+	quiet      int               // how many are quiet
+	awake      []*member         // members that need ticks
+	touched    []*member         // members that may have output
+	gathering  []*member         // members whose commands gather, see mustGather
+	hasty      bool              // other goroutines did not go first, see run
+	applies    []func() bool     // for the apply workers, see enqueueCommitted
+	message    consensus.Message // that is being stepped
 	out        consensus.Output
 	batch      *wal.Batch
 	writes     *pendingWrites
@@ -53,12 +52,13 @@ type eventLoop struct {
 	stalled    bool  // the disk hangs; see keepsLeadership
 	// blocked is set while the log accepts no batch. The batch is kept and offered again in every iteration. Meanwhile
 	// entries of leaders and most proposals are refused, so that it stays small.
-	blocked     bool
-	held        int     // bytes of the proposals that wait for the log
-	nextWarning int64   // monotonic time before which no warning about a blocked log is repeated
-	timed       wakeups // sleeping members that have something due at some time
-	idle        wakeups // sleeping members that can be unloaded then
-	leaving     wakeups // those that are being unloaded, and wait for their snapshot
+	blocked        bool
+	held           int            // bytes of the proposals that wait for the log
+	drawn          int            // bytes of this iteration's commands, while the disk is full
+	nextWarning    int64          // monotonic time before which no warning about a blocked log is repeated
+	down           []ident.NodeID // the nodes that are silent
+	wakes, unloads turns          // see visit
+	hand           int            // position in members, see makeRoom
 
 	bytes atomic.Int64 // memory of the members, see weigh
 }
@@ -79,9 +79,11 @@ type inbox struct {
 }
 
 type proposal struct {
-	member *member
-	item   batchItem
-	done   func(result []byte, err error)
+	member   *member
+	item     rsm.Item
+	done     func(result []byte, err error)
+	timeline *Timeline
+	checked  bool // see member.check
 }
 
 type readRequest struct {
@@ -103,11 +105,10 @@ type appliedEvent struct {
 
 func newLoop(h *Host, index int) *eventLoop {
 	l := &eventLoop{
-		host:    h,
-		index:   index,
-		wake:    make(chan struct{}, 1),
-		done:    make(chan struct{}),
-		members: make(map[ident.GroupID]*member),
+		host:  h,
+		index: index,
+		wake:  make(chan struct{}, 1),
+		done:  make(chan struct{}),
 	}
 	l.sender.encode = l.sender.append
 	return l
@@ -115,16 +116,16 @@ func newLoop(h *Host, index int) *eventLoop {
 
 // post adds events of the given size to the inbox, unless it is full or the loop has ended.
 func (l *eventLoop) post(bytes int, add func(*inbox)) error {
-	if l.queued.Add(int64(bytes)) > maxQueuedBytes && bytes > 0 {
-		l.queued.Add(int64(-bytes))
+	l.mu.Lock()
+	if l.queued+bytes > maxQueuedBytes && bytes > 0 {
+		l.mu.Unlock()
 		return group.ErrOverloaded
 	}
-	l.mu.Lock()
 	if l.closed {
 		l.mu.Unlock()
-		l.queued.Add(int64(-bytes))
 		return ErrStopped
 	}
+	l.queued += bytes
 	add(&l.inbox)
 	l.mu.Unlock()
 	l.signal()
@@ -156,18 +157,18 @@ func (l *eventLoop) callWait(f func()) bool {
 	return true
 }
 
-func (l *eventLoop) propose(p proposal) error {
+func (l *eventLoop) propose(p *proposal) error {
 	if l.host.LeavesToOthers(p.member.spec.Group) {
 		return &NotLeaderError{Group: p.member.spec.Name}
 	}
-	return l.post(len(p.item.body)+itemOverhead, func(in *inbox) { in.proposals = append(in.proposals, p) })
+	return l.post(len(p.item.Body)+rsm.ItemOverhead, func(in *inbox) { in.proposals = append(in.proposals, *p) })
 }
 
 func (l *eventLoop) read(r readRequest) error {
 	if l.host.LeavesToOthers(r.member.spec.Group) {
 		return &NotLeaderError{Group: r.member.spec.Name}
 	}
-	return l.post(itemOverhead, func(in *inbox) { in.reads = append(in.reads, r) })
+	return l.post(rsm.ItemOverhead, func(in *inbox) { in.reads = append(in.reads, r) })
 }
 
 func (l *eventLoop) deliver(ms []inMessage) {
@@ -249,13 +250,17 @@ func (l *eventLoop) shutdown() {
 	for _, m := range l.inOrder() {
 		m.failWaiting(ErrStopped)
 		l.writeCommit(m)
-		m.running = false
+		l.setPace(m, halted)
 	}
 }
 
-// inOrder returns the loop's members by GroupID, so that a simulated run is always the same.
+// inOrder returns the loop's members in a list that stays as it is while they change. In a simulated run the order is always the same.
 func (l *eventLoop) inOrder() []*member {
-	return slices.SortedFunc(maps.Values(l.members), func(a, b *member) int { return cmp.Compare(a.spec.Group, b.spec.Group) })
+	all := make([]*member, len(l.members))
+	for i, e := range l.members {
+		all[i] = e.item
+	}
+	return all
 }
 
 // eachMember calls f for every running member, on the member's event loop.
@@ -263,7 +268,7 @@ func (h *Host) eachMember(f func(*member)) {
 	for _, l := range h.loops {
 		l.call(func() {
 			for _, m := range l.inOrder() {
-				if m.running {
+				if m.running() {
 					f(m)
 				}
 			}
@@ -301,7 +306,7 @@ func (l *eventLoop) now() int64 {
 
 // handle steps the members that have events, and then collects their output.
 func (l *eventLoop) handle(in *inbox) {
-	l.time = 0
+	l.time, l.drawn = 0, 0
 	if l.blocked {
 		l.submit()
 	}
@@ -317,7 +322,7 @@ func (l *eventLoop) handle(in *inbox) {
 	}
 	for _, w := range in.persisted {
 		for i, t := range w.tickets {
-			if m := w.members[i]; m.running {
+			if m := w.members[i]; m.running() {
 				m.persisted(t)
 			}
 		}
@@ -329,34 +334,34 @@ func (l *eventLoop) handle(in *inbox) {
 		l.step(&in.messages[i])
 	}
 	for _, a := range in.applied {
-		if a.member.running {
+		if a.member.running() {
 			a.member.appliedTo(a.index)
 			l.touch(a.member)
 		}
 	}
 	for i := range in.proposals {
 		p := &in.proposals[i]
-		size := len(p.item.body) + itemOverhead
+		size := len(p.item.Body) + rsm.ItemOverhead
 		queued += size
-		if !p.member.running {
+		if !p.member.running() {
 			if p.member.unloaded.Load() {
-				l.host.propose(p.member.spec.Group, p.item, p.done)
+				l.host.offer(p.member.spec.Group, p)
 			} else {
 				p.done(nil, p.member.endedError())
 			}
 			continue
 		}
-		if l.blocked && !l.hold(size) {
+		if l.blocked && !l.hold(size) || l.overdraws(p, size) {
 			p.done(nil, fmt.Errorf("group %q: the log of node %s is behind: %w", p.member.spec.Name, l.host.node, group.ErrOverloaded))
 			continue
 		}
-		p.member.waiting = append(p.member.waiting, *p)
+		p.member.wait(p, size)
 		l.touch(p.member)
 	}
 	for i := range in.reads {
 		r := &in.reads[i]
-		queued += itemOverhead
-		if !r.member.running {
+		queued += rsm.ItemOverhead
+		if !r.member.running() {
 			if r.member.unloaded.Load() {
 				l.host.Grant(r.member.spec.Group, r.done)
 			} else {
@@ -367,11 +372,12 @@ func (l *eventLoop) handle(in *inbox) {
 		r.member.newReads = append(r.member.newReads, r.done)
 		l.touch(r.member)
 	}
-	l.queued.Add(int64(-queued))
+	l.mu.Lock()
+	l.queued -= queued
+	l.mu.Unlock()
 	if in.tick {
 		l.tickAwake()
-		l.wakeForTimers()
-		l.unloadIdle()
+		l.visitDue()
 	}
 	l.flush()
 	if len(l.gathering) > 0 && !idle {
@@ -390,7 +396,7 @@ func (l *eventLoop) gather(m *member) {
 func (l *eventLoop) proposeGathered() {
 	for _, m := range l.gathering {
 		m.gathering = false
-		if len(m.waiting) > 0 && m.running && m.fenced == 0 && !l.blocked {
+		if len(m.waiting) > 0 && m.running() && m.fenced == 0 && !l.blocked {
 			m.proposeGathered()
 		}
 		l.touch(m)
@@ -418,7 +424,9 @@ const (
 	earlySleep = 250 * time.Millisecond
 )
 
-func (m *member) sleepsEarly() bool { return !m.slept && len(m.loop.awake) > manyAwake }
+func (m *member) sleepsEarly() bool {
+	return !m.slept && max(len(m.loop.awake), m.loop.quiet) > manyAwake
+}
 
 func (l *eventLoop) tickAwake() {
 	now := l.host.exec.Monotonic()
@@ -431,6 +439,7 @@ func (l *eventLoop) tickAwake() {
 		if m.sleepsEarly() {
 			m.core.SleepEarly(early)
 		}
+		m.allowQuiet()
 		m.core.Tick(now)
 		m.checkTransfer()
 		m.proposeDue()
@@ -455,7 +464,7 @@ func (l *eventLoop) step(in *inMessage) {
 		l.host.deliver(in.from, m.spec.Group, bytes.Clone(in.body))
 		return
 	}
-	if !m.running {
+	if !m.running() {
 		m.hearSuccessor(in.body)
 		return
 	}
@@ -466,7 +475,9 @@ func (l *eventLoop) step(in *inMessage) {
 		m.hearChecksum(in.from, in.body)
 		return
 	}
-	msg, err := consensus.DecodeMessage(in.body)
+	msg := &l.message
+	clear(msg.Entries)
+	err := msg.Decode(in.body)
 	if err != nil {
 		l.host.log.Warn("a consensus message cannot be read and was dropped", "group", m.spec.Name, "peer", in.from, "error", err)
 		return
@@ -478,23 +489,23 @@ func (l *eventLoop) step(in *inMessage) {
 		l.host.log.Debug("a message of a member came from another node and was dropped", "group", m.spec.Name, "peer", in.from, "member", msg.From)
 		return
 	}
-	if len(msg.Entries) > 0 && (l.blocked || !l.host.takesEntries(m.spec.Group)) {
-		// The rest of a full disk is for votes and for shrinking the log. Without its entries the message still serves as
-		// a heartbeat, and the leader sends them again.
-		msg.Entries = nil
+	m.takeTurn()
+	if len(msg.Entries) > 0 {
+		// Without its entries the message still serves as a heartbeat, and the leader sends them again.
+		msg.Entries = m.storable(msg.Entries)
 	}
 	memory = l.host.copySmall(msg.Entries, memory)
-	err = m.core.Step(msg)
+	err = m.core.Step(*msg)
 	if n := len(msg.Entries); n > 0 {
 		m.borrow(msg.Entries[n-1].Index, memory)
 		memory = nil
 	}
 	if errors.Is(err, consensus.ErrDiverged) {
-		m.fail(fmt.Errorf("%w; to go on without it, keep a copy of this node's data folder and start the node with an empty one", err))
+		m.fail(fmt.Errorf("%w; keep a copy of this node's data folder, which may have commands that the others lack; to go on without this member, drain the node", err))
 		return
 	} else if err != nil {
 		l.host.log.Debug("a consensus message was refused", "group", m.spec.Name, "peer", in.from, "kind", msg.Kind, "error", err)
-	} else if m.lacksAcknowledged(&msg) {
+	} else if m.lacksAcknowledged(msg) {
 		m.failForGood(setBackMark)
 		return
 	}
@@ -506,20 +517,31 @@ func (l *eventLoop) flush() {
 	for i := 0; i < len(l.touched); i++ {
 		m := l.touched[i]
 		m.touched = false
-		if !m.running || m.fenced != 0 {
+		if !m.running() || m.fenced != 0 {
 			continue
 		}
 		m.proposeWaiting()
 		m.startReads()
-		for m.running && m.core.HasOutput() {
+		if m.rarelyCalled {
+			m.core.TellCommit()
+		}
+		for m.running() && m.core.HasOutput() {
 			m.core.Output(&l.out)
 			l.dispatch(m)
 			m.proposeWaiting() // some wait for a commit
 		}
-		l.updateAwake(m)
+		if m.progress != nil {
+			m.checkProgress()
+		}
+		l.updatePace(m)
 		if l.batch != nil && !l.blocked && l.batch.Size() >= submitBytes {
 			l.submit() // the disk can begin
 		}
+	}
+	if len(l.applies) > 0 {
+		l.host.applyWorkers.push(l.applies...)
+		clear(l.applies)
+		l.applies = l.applies[:0]
 	}
 	waiting := 0 // members whose proposals wait for the log
 	if l.blocked || l.held > 0 {
@@ -562,25 +584,4 @@ func (l *eventLoop) dispatch(m *member) {
 		m.changed()
 	}
 	m.checkStorage(out.StorageErr)
-}
-
-// updateAwake adds the member to the list of awake members, or removes it.
-func (l *eventLoop) updateAwake(m *member) {
-	asleep := !m.running || m.core.Asleep()
-	switch {
-	case !asleep && m.awakeAt < 0:
-		m.awakeAt = len(l.awake)
-		l.awake = append(l.awake, m)
-	case asleep && m.awakeAt >= 0:
-		last := len(l.awake) - 1
-		l.awake[m.awakeAt] = l.awake[last]
-		l.awake[m.awakeAt].awakeAt = m.awakeAt
-		l.awake[last] = nil
-		l.awake = l.awake[:last]
-		m.awakeAt, m.slept = -1, true
-		l.writeCommit(m)
-		m.releaseMemory()
-	}
-	l.updateWakeup(m)
-	l.weigh(m)
 }

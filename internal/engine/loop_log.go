@@ -100,8 +100,9 @@ func voteOf(s consensus.HardState) vote { return vote{s.Term, s.Vote} }
 
 // noteVote keeps the vote that goes to the log, for the next snapshot.
 func (m *member) noteVote(s consensus.HardState) {
-	if v := voteOf(s); v != *m.voted.Load() {
-		m.voted.Store(&v)
+	if v := voteOf(s); v != m.lastVote {
+		m.lastVote = v
+		m.voted.Store(new(v))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A Manual host starts no goroutines. Its owner, a simulator in which everything follows from a seed, decides what runs when.
@@ -21,6 +22,7 @@ func (h *Host) Loops() int { return len(h.loops) }
 
 // Tick advances the groups' timeouts by HostConfig.Tick. An event loop that is late loses ticks.
 func (h *Host) Tick() {
+	h.clock.atTick.Store(h.exec.Monotonic())
 	for _, l := range h.loops {
 		l.tick()
 	}
@@ -46,7 +48,7 @@ func (h *Host) StepSnapshots() bool { return h.snapshotWorkers.step() }
 
 // Core returns the core of a group's running member for inspection, or nil.
 func (h *Host) Core(g ident.GroupID) *consensus.Core {
-	if m := h.member(g); m != nil && m.running {
+	if m := h.member(g); m != nil && m.running() {
 		return m.core
 	}
 	return nil
@@ -56,19 +58,22 @@ func (h *Host) Core(g ident.GroupID) *consensus.Core {
 // wrongly.
 func (h *Host) CheckQueues() error {
 	for _, l := range h.loops {
-		bytes := int64(len(l.inbox.reads) * itemOverhead)
+		bytes := int64(len(l.inbox.reads) * rsm.ItemOverhead)
 		for i := range l.inbox.proposals {
-			bytes += int64(len(l.inbox.proposals[i].item.body) + itemOverhead)
+			bytes += int64(len(l.inbox.proposals[i].item.Body) + rsm.ItemOverhead)
 		}
 		for i := range l.inbox.messages {
 			bytes += int64(len(l.inbox.messages[i].body))
 		}
-		if queued := l.queued.Load(); queued != bytes || bytes > maxQueuedBytes {
+		if queued := int64(l.queued); queued != bytes || bytes > maxQueuedBytes {
 			return fmt.Errorf("group: %d bytes wait for event loop %d, which counted %d; the bound is %d", bytes, l.index, queued, maxQueuedBytes)
 		}
 		var members int64
-		for _, m := range l.members {
-			members += m.bytes
+		for i, e := range l.members {
+			m := e.item
+			if members += m.bytes; int(m.queuedAt) != i || m.dueAt != e.at || e.at < l.members[(i-1)/4].at || !m.onLoop() {
+				return fmt.Errorf("group %q: its member is out of place in the queue of event loop %d", m.spec.Name, l.index)
+			}
 		}
 		if counted := l.bytes.Load(); counted != members {
 			return fmt.Errorf("group: the members of event loop %d need %d bytes of memory, and it counted %d", l.index, members, counted)

@@ -26,74 +26,96 @@ type member struct {
 	typ   group.Type
 	hooks *group.Hooks
 	core  *consensus.Core
+	// near has the first voters once more. With many groups, each pointer on the way to the configuration is a cache miss. It may be outdated, since
+	// a member never changes its node.
+	near [3]consensus.Member
 
-	running    bool     // it is on its event loop, and has neither failed nor stopped
-	stopped    bool     // it was destroyed
-	failed     error    // why it failed
-	awakeAt    int      // position in eventLoop.awake, -1 while asleep
-	slept      bool     // since it was loaded
-	wakeup     int      // position in wakeups, -1 if it is in none
-	wakeups    *wakeups // eventLoop.timed, idle or leaving
-	wakeAt     int64    // monotonic time at which a sleeping member looks at its timers, or is unloaded
-	leaderless bool     // it sleeps, and its group has something to do and no leader. So it must wake up
-	touched    bool     // it is in eventLoop.touched
-	gathering  bool     // it is in eventLoop.gathering
-	bytes      int64    // counted in eventLoop.bytes
+	pace      pace
+	slept     bool   // since it was loaded
+	touched   bool   // it is in eventLoop.touched
+	gathering bool   // it is in eventLoop.gathering
+	awakeAt   int32  // position in eventLoop.awake while it is ticking
+	queuedAt  int32  // position in eventLoop.members
+	dueAt     int64  // its time there: no later than due
+	usedAt    int64  // monotonic time at which it last became quiet after some work
+	work      uint64 // changes with each entry and read of a leader
+	bytes     int64  // counted in eventLoop.bytes
+	turnAt    int64  // monotonic time until which it is quiet after the start of its node, see awaitsTurn
+	unloadAt  int64  // monotonic time at which it is unloaded if it sleeps on
+	failed    error  // why it failed
 
 	// Calls that wait.
-	waiting  []proposal               // to be proposed in this iteration
-	newReads []func(ReadGrant, error) // to be asked in this iteration
-	inflight proposalQueue
-	reads    []readRound
-	lastRead uint64
-	transfer *transferWait
-	audit    *audit // of a leader
+	waiting      []proposal               // to be proposed in this iteration
+	newReads     []func(ReadGrant, error) // to be asked in this iteration
+	waitingBytes int                      // at least those of waiting
+	evaluation   *evaluation              // of the first ones in waiting, see evaluate.go
+	inflight     proposalQueue
+	reads        []readRound
+	lastRead     uint64
+	transfer     *transferWait
+	progress     *progressWait
+	audit        *audit // of a leader
 
 	// What the core said last.
-	role  consensus.Role
-	term  uint64
-	peers []ident.NodeID // the other nodes of the configuration, as Host.countPeers knows them
+	role    consensus.Role
+	term    uint64
+	peers   []ident.NodeID // the other nodes of the configuration, as Host.countPeers knows them
+	peersOf *consensus.Configuration
 
-	unlogged    bool                    // the snapshot has everything, and there is no log. The next write begins one
-	commitMoved bool                    // the newest commit index is not written yet
-	compactAt   *consensus.SnapshotMeta // a durable snapshot whose log is kept a while for slow followers
-	unreadable  int64                   // monotonic time since which the log cannot be read, 0 if it can
-	appliedAt   uint64                  // last index that the apply worker reported
-	borrowed    borrowed
-	stamper     stamper
-	firing      atomic.Bool        // an entry that moves the group's time is under way
-	leading     atomic.Uint64      // the term that it leads and has applied an entry of, or 0; hooks and effects follow it
-	outsiders   []consensus.Member // senders that are not in the configuration
-	campaigns   bool               // as soon as the group's first state is durable, see LoadState
-	electing    []func(error)      // calls that wait for the election which they caused
-	fenced      uint64             // see Info.Fenced
-	unreported  []uint64           // writes that became durable while the member was fenced
-	led         uint64             // the term that it may have led when it failed
-	successors  []consensus.Member // who is to elect another leader since then, see wakeOthers
+	unlogged     bool                    // the snapshot has everything, and there is no log. The next write begins one
+	commitMoved  bool                    // the newest commit index is not written yet
+	compactAt    *consensus.SnapshotMeta // a durable snapshot whose log is kept a while for slow followers
+	unreadable   int64                   // monotonic time since which the log cannot be read, 0 if it can
+	appliedAt    uint64                  // last index that the apply worker reported
+	handedOver   uint64                  // last index that the apply worker got
+	reportedHeld bool                    // see reportHeld
+	tooLarge     bool                    // to become an object
+	holding      atomic.Bool             // an entry that changes which timers wait is under way
+	borrowed     borrowed
+	stamper      stamper
+	firing       atomic.Bool        // an entry that moves the group's time is under way
+	leading      atomic.Uint64      // the term that it leads and has applied an entry of, or 0; hooks and effects follow it
+	outsiders    []consensus.Member // senders that are not in the configuration
+	campaigns    bool               // as soon as the group's first state is durable, see LoadState
+	electing     []func(error)      // calls that wait for the election which they caused
+	fenced       uint64             // see Info.Fenced
+	unreported   []uint64           // writes that became durable while the member was fenced
+	led          uint64             // the term that it may have led when it failed
+	successors   []consensus.Member // who is to elect another leader since then, see wakeOthers
+
+	lastVote     vote  // as in voted
+	proposedAt   int64 // monotonic time of the last entry with proposals
+	rarelyCalled bool  // the one before was at least a tick earlier, so the next one will hardly take the commit index along
+
+	// inline is where the core is, and where the slices of a group with one call at a time begin. Among many groups, each allocation of its own that
+	// a call reaches is a cache miss. A whole member fits into a page.
+	inline struct {
+		core     consensus.Core
+		waiting  [1]proposal
+		inflight [1]proposed
+	}
 
 	applyState applyState
+	measure    stateMeasure
+	patient    bool // the first of applyState.wanted is saveLast, which can wait. Only the apply worker uses it
 
 	// Any goroutine may use these.
 	info         atomic.Pointer[Info]
-	hook         atomic.Pointer[hookCall] // the hook that the apply worker runs
-	answering    atomic.Int32             // running calls of OnQuery
-	acting       atomic.Int32             // running calls of effects
 	whileLeading atomic.Pointer[leadingRun]
 	differs      atomic.Pointer[string] // why it was stopped for good: its state differs from that of the others
 	traffic      traffic
-	used         atomic.Bool // by local queries, which do not wake the group
-	unloaded     atomic.Bool // another member may be loaded in its place
-	// idleAt is the last index of the log when the member's record or a snapshot said that it has nothing to do, 0 if none did. If the log
-	// still ends there, nothing has changed since.
-	idleAt atomic.Uint64
+	used         atomic.Bool              // by local queries, which do not wake the group
+	unloaded     atomic.Bool              // another member may be loaded in its place
+	mark         atomic.Pointer[idleMark] // the newest one on disk
 
 	// voted is the newest vote that went to the log, and savedVote that of the newest snapshot. The log can be deleted while they are equal.
 	voted, savedVote atomic.Pointer[vote]
 
 	listed, counted bool // in Host.members; in roster.leaders. Guarded by roster.mu
 
-	storeMu   sync.Mutex // held while the store is written for this member
-	destroyed bool       // guarded by storeMu: nothing may be written any more
+	storeMu    sync.Mutex // held while the store is written for this member
+	destroyed  bool       // guarded by storeMu: nothing may be written any more
+	storedUpTo uint64     // guarded by storeMu once the member is loaded: the store has no newer snapshot
 }
 
 func (m *member) key() store.Key {
@@ -139,6 +161,11 @@ func (m *member) checkStorage(err error) {
 
 // nodeOf returns the node of a member, 0 if it is not known.
 func (m *member) nodeOf(id consensus.MemberID) ident.NodeID {
+	for _, p := range m.near {
+		if p.ID == id {
+			return ident.NodeID(p.Node)
+		}
+	}
 	if p, ok := m.core.Configuration().Member(id); ok {
 		return ident.NodeID(p.Node)
 	}
@@ -153,6 +180,9 @@ func (m *member) nodeOf(id consensus.MemberID) ident.NodeID {
 // speaksFor reports whether a node may send messages of a member. A member never changes its node. The node of a member that
 // is not in the configuration is remembered: this replica may not know yet that it was added.
 func (m *member) speaksFor(node ident.NodeID, id consensus.MemberID) bool {
+	if slices.Contains(m.near[:], consensus.Member{ID: id, Node: uint64(node)}) {
+		return true
+	}
 	if known, ok := m.core.Configuration().Member(id); ok {
 		return ident.NodeID(known.Node) == node
 	}
@@ -207,8 +237,12 @@ func (m *member) changed() {
 	role, term := m.core.Role(), m.core.Term()
 	lost := m.role == consensus.Leader && (role != consensus.Leader || term != m.term)
 	m.role, m.term = role, term
+	clear(m.near[copy(m.near[:], m.core.Configuration().Voters):])
+	m.allowQuiet()
 	m.beginAudit()
-	m.countPeers()
+	if m.peersOf != m.core.Configuration() {
+		m.countPeers()
+	}
 	m.host.behind.set(m.spec.Group, m.core.Behind(), m.host.gone)
 	m.publish() // before the callers get their errors and look for the new leader
 	if lost {
@@ -216,6 +250,11 @@ func (m *member) changed() {
 		m.inflight.failAll(fmt.Errorf("group %q: %w", m.spec.Name, ErrLeadershipLost))
 		m.failReads(m.notLeader())
 		m.failPolls(m.notLeader())
+		for _, kind := range [...]TroubleKind{TimersWait, StateMismatch, FieldsCarried, NotAnObject} { // the next leader reports them
+			m.host.troubles.set(m, kind, "")
+		}
+		m.applyState.drift.Store(nil)
+		m.tooLarge = false
 	}
 	m.checkTransfer()
 	m.leadingChanged()
@@ -237,8 +276,9 @@ func (h *Host) others(c *consensus.Configuration) (nodes []ident.NodeID) {
 // countPeers updates the host's list of nodes that get heartbeats.
 func (m *member) countPeers() {
 	var now []ident.NodeID
-	if m.running {
-		now = m.host.others(m.core.Configuration())
+	if m.peersOf = nil; m.running() {
+		m.peersOf = m.core.Configuration()
+		now = m.host.others(m.peersOf)
 	}
 	if !slices.Equal(now, m.peers) {
 		m.host.countPeers(now, m.peers)
@@ -251,7 +291,7 @@ func (m *member) failWaiting(err error) {
 	for i := range m.waiting {
 		m.waiting[i].done(nil, err)
 	}
-	m.waiting = nil
+	m.waiting, m.evaluation = nil, nil
 	m.inflight.failAll(fmt.Errorf("group %q: %w: %w", m.spec.Name, ErrLeadershipLost, err))
 	m.failReads(err)
 	m.failPolls(err)
@@ -264,18 +304,17 @@ func (m *member) failWaiting(err error) {
 
 // fail stops this member for good. Other members go on.
 func (m *member) fail(reason error) {
-	if !m.running {
+	if !m.running() {
 		return
 	}
+	m.setFailed(reason)
 	// If the disk of this node has failed, the others notice that the node is silent. Very many groups would elect at once if each were woken.
-	if m.running = false; m.role == consensus.Leader && !m.host.failed.Load() {
+	if m.role == consensus.Leader && !m.host.failed.Load() {
 		m.led, m.successors = m.term, m.core.Configuration().All()
 		m.awaitSuccessor(firstWakePause)
 	}
-	m.setFailed(reason)
 	m.failWaiting(m.failed)
 	m.countPeers()
-	m.loop.updateAwake(m)
 	m.publish()
 	m.leadingChanged()
 	m.enqueueTask(applyTask{do: func() { m.drop(nil) }})
@@ -283,6 +322,7 @@ func (m *member) fail(reason error) {
 
 func (m *member) setFailed(reason error) {
 	m.failed = fmt.Errorf("group %q: %w: %w", m.spec.Name, group.ErrMemberFailed, reason)
+	m.loop.setPace(m, halted)
 	m.host.log.Error("a member failed and was stopped", "group", m.spec.Name, "group_id", m.spec.Group, "member", m.spec.Member, "reason", reason)
 }
 
@@ -290,13 +330,15 @@ func (m *member) setFailed(reason error) {
 func (m *member) releaseMemory() {
 	m.newReads, m.outsiders, m.borrowed = nil, nil, borrowed{}
 	if len(m.waiting) == 0 {
-		m.waiting = nil
+		m.inline.waiting = [1]proposal{}
+		m.waiting = m.inline.waiting[:0]
 	}
 	if len(m.reads) == 0 {
 		m.reads = nil
 	}
 	if m.inflight.len() == 0 {
-		m.inflight = proposalQueue{}
+		m.inline.inflight = [1]proposed{}
+		m.inflight = proposalQueue{items: m.inline.inflight[:0]}
 	}
 	m.applyState.releaseBuffers()
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/effects"
 	"github.com/raftfleet/raftfleet/internal/ident"
-	"github.com/raftfleet/raftfleet/internal/pending"
 )
 
 // bell is a state with timers and effects.
@@ -211,9 +211,9 @@ func TestASleepingGroupWakesForItsTimer(t *testing.T) {
 		return err == nil && slices.Equal(b, []string{"wake"})
 	})
 	c.eventually("the group sleeps again", asleep)
-	l, n := c.host(c.leader(1)).member(1).loop, 0
-	if l.callWait(func() { n = len(l.timed) }); n != 1 {
-		t.Errorf("the group will be woken %d times for its last timer", n)
+	m, wakes := c.host(c.leader(1)).member(1), false
+	if m.loop.callWait(func() { wakes = m.wakes() && m.dueAt != never }); !wakes {
+		t.Error("the group will not be woken for its last timer")
 	}
 }
 
@@ -241,9 +241,7 @@ func TestAnEffectRunsUntilItSucceeds(t *testing.T) {
 		for id := range c.nodes {
 			m := c.host(id).member(1)
 			e := &m.applyState.effects
-			e.mu.Lock()
-			n += e.Len() + len(e.running)
-			e.mu.Unlock()
+			n += e.Len() + e.Runs()
 		}
 		return n
 	}
@@ -266,24 +264,6 @@ func TestEffectsThatFailForOneReasonAreLoggedOnce(t *testing.T) {
 	c.eventually("the letters are written", func() bool { return len(w.all()) == 3 })
 	if n := strings.Count(c.logged.String(), "an effect failed"); n != 1 {
 		t.Errorf("%d lines are logged for 5 failures", n)
-	}
-}
-
-// A member that takes over a snapshot goes on with the effects that it runs, unless they are no longer pending.
-func TestASnapshotKeepsEffectsThatRun(t *testing.T) {
-	var table effectTable
-	canceled := make(map[uint64]bool)
-	table.running = make(map[uint64]*effectRun)
-	for number := range uint64(2) {
-		table.running[number] = &effectRun{cancel: func() { canceled[number] = true }}
-	}
-	var snapshot pending.Effects
-	if _, err := snapshot.Add(&pending.Effect{Number: 1}); err != nil {
-		t.Fatal(err)
-	}
-	table.replace(snapshot)
-	if !canceled[0] || canceled[1] || len(table.running) != 2 {
-		t.Errorf("canceled are %v of %d", canceled, len(table.running))
 	}
 }
 
@@ -333,10 +313,7 @@ func TestHazard59_ANewLeaderRepeatsNoEffect(t *testing.T) {
 	})
 	running := make(chan int, 1)
 	m.enqueueTask(applyTask{do: func() {
-		e := &m.applyState.effects
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		running <- len(e.running)
+		running <- m.applyState.effects.Runs()
 	}})
 	close(w.block)
 	c.eventually("the letter is written", func() bool { return must[Pending](t)(c.host(from).Pending(1, 0)).Effects == 0 })
@@ -436,38 +413,8 @@ func TestPendingTimersAndEffectsGoWithTheState(t *testing.T) {
 		return slices.Equal(must[[]string](t)(typ.rung.Call(ctx, call, "g2")), []string{"bell"})
 	})
 	c.eventually("the letter is written once", func() bool { return len(w.all()) == 1 })
-	if got, want := w.all()[0], ident.GroupID(1).String()+"-1 dear cleo"; got != want {
-		t.Errorf("%q was written, want %q", got, want)
-	}
-}
-
-func TestPendingIsReadAsItWasWritten(t *testing.T) {
-	var a, b applyState
-	for i := range 100 {
-		if err := a.timers.Set(&pending.Timer{At: int64(1000 - i), Operation: "o", Key: fmt.Sprint(i), Command: []byte{byte(i)}}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	effects := &a.effects
-	for i := range 100 {
-		if _, err := effects.Add(&pending.Effect{Group: 7, Number: uint64(i + 1), Action: "a", Key: fmt.Sprint(i % 50), Arg: []byte{byte(i)}}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	written := a.appendPending(nil)
-	if err := b.readPending(written); err != nil {
-		t.Fatal(err)
-	}
-	if again := b.appendPending(nil); string(again) != string(written) {
-		t.Error("it is written differently the second time")
-	}
-	if b.nextTimer.Load() != 901 || b.effects.Len() != 50 {
-		t.Errorf("next timer at %d, %d effects", b.nextTimer.Load(), b.effects.Len())
-	}
-	for n := range written {
-		if err := new(applyState).readPending(written[:n]); err == nil {
-			t.Fatalf("%d of %d bytes are accepted", n, len(written))
-		}
+	if got, want := w.all()[0], ident.GroupID(1).String()+"-"; !strings.HasPrefix(got, want) || !strings.HasSuffix(got, " dear cleo") {
+		t.Errorf("%q was written, want an id that begins with %q", got, want)
 	}
 }
 
@@ -481,7 +428,7 @@ func TestEffectsThatHangHoldUpOnlyTheirType(t *testing.T) {
 		return ctx.Err()
 	})
 	start := group.Command0WithMeta(stuck, "start", func(m group.Meta, _ *bell) (group.None, error) {
-		for i := range parallelEffects {
+		for i := range 256 {
 			if err := hang.Do(m, fmt.Sprint(i), i); err != nil {
 				return group.None{}, err
 			}
@@ -492,7 +439,7 @@ func TestEffectsThatHangHoldUpOnlyTheirType(t *testing.T) {
 	c.add(1, "tower", quick, 1)
 	c.add(2, "stuck", quick, 1)
 	must[group.None](t)(start.Call(t.Context(), caller{c}, "g2"))
-	c.eventually("all of them hang", func() bool { return c.host(1).member(2).acting.Load() == parallelEffects })
+	c.eventually("all of them hang", func() bool { return c.host(1).member(2).applyState.effects.Acting() == 256 })
 	must[group.None](t)(typ.letter.Call(t.Context(), caller{c}, "g1", ring{Key: "ana"}))
 	c.eventually("the letter is written", func() bool { return len(w.all()) == 1 })
 }
@@ -504,23 +451,13 @@ func TestEffectsThatKeepFailingAreReported(t *testing.T) {
 	c.add(1, "tower", quick, 1)
 	must[group.None](t)(typ.letter.Call(t.Context(), caller{c}, "g1", ring{Key: "ana"}))
 	must[group.None](t)(typ.end.Call(t.Context(), caller{c}, "g1", "last"))
-	effects := &c.host(1).member(1).applyState.effects
-	c.eventually("the effect fails often", func() bool {
-		effects.mu.Lock()
-		defer effects.mu.Unlock()
-		run := effects.running[1]
-		if run == nil || run.tries == 0 {
-			return false
-		}
-		run.tries += reportedTries // it would take a minute
-		return true
-	})
-	var got []FailingEffect
-	c.eventually("it is reported after the next failure", func() bool {
-		got = c.host(1).FailingEffects()
+	var got effects.Causes
+	c.eventually("it is reported after many failures", func() bool {
+		_, _ = c.host(1).ChangeEffects(t.Context(), 1, effects.Change{}) // the backoffs would take a minute
+		got = c.host(1).Effects().Failing()
 		return len(got) > 0
 	})
-	if len(got) != 1 || got[0].Group != "g1" || got[0].Action != "mail" || got[0].Key != "ana" || got[0].Last == nil {
+	if e := got[0].Example; len(got) != 1 || e.Of.Group != "g1" || e.Action != "mail" || e.Key != "ana" || e.Error == "" {
 		t.Errorf("%+v", got)
 	}
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"iter"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -33,12 +34,12 @@ func TestHazard25_OlderSnapshotDoesNotReplaceANewerOne(t *testing.T) {
 // damagedRecords is a store that cannot read the records of its members.
 type damagedRecords struct{ store.Store }
 
-func (s damagedRecords) Members() ([]store.MemberRecord, error) {
-	all, err := s.Store.Members()
+func (s damagedRecords) MemberPages() iter.Seq2[[]store.MemberRecord, error] {
+	all, err := store.Members(s.Store)
 	for i := range all {
 		all[i].Record, all[i].Err = nil, store.ErrCorrupt
 	}
-	return all, err
+	return func(yield func([]store.MemberRecord, error) bool) { yield(all, err) }
 }
 
 // If a member's record is damaged, its log is kept: it may be all that is left of the group.
@@ -128,7 +129,7 @@ func TestHazard38_LateUnfenceUndoesNothing(t *testing.T) {
 	if err := m.saveRecord(); err == nil {
 		t.Error("a removed member was recorded again")
 	}
-	if all, err := h.kept.Members(); err != nil || len(all) > 0 {
+	if all, err := store.Members(h.kept); err != nil || len(all) > 0 {
 		t.Fatalf("the store has %v, %v", all, err)
 	}
 }

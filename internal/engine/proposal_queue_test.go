@@ -48,7 +48,7 @@ func TestCommittedEntriesFindTheirCallers(t *testing.T) {
 			if r.IntN(50) == 0 {
 				at.term++ // it was replaced by another leader's entry
 			}
-			found, _ := q.take(at.index, at.term, replaced)
+			found := q.take(at.index, at.term, replaced).waiters
 			if len(waiting) == 0 || waiting[0].index != at.index {
 				if found != nil {
 					t.Fatalf("%+v has a caller, and %v wait", at, waiting)
@@ -75,7 +75,7 @@ func TestCommittedEntriesFindTheirCallers(t *testing.T) {
 		} else { // what the next leader commits beyond replaces all
 			last += 1
 			committed = last
-			if found, _ := q.take(last, term+1, replaced); found != nil {
+			if found := q.take(last, term+1, replaced).waiters; found != nil {
 				t.Fatal("an entry of another term has callers")
 			}
 			for _, k := range waiting {

@@ -8,7 +8,10 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/buffer"
+	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // Proposal is a command for a group's log.
@@ -54,14 +57,12 @@ func (e *NotLeaderError) Unwrap() error { return ErrNotLeader }
 // goroutine, and must not block. It gets the answer in the form that DecodeResult reads, or the error that prevented one;
 // group.OutcomeOf tells what the error means for the command.
 func (h *Host) Propose(g ident.GroupID, c Proposal, done func(result []byte, err error)) {
-	h.propose(g, batchItem{
-		kind: itemCommand, session: c.ID.Session, sequence: c.ID.Sequence, slots: c.Slots, body: c.Body, timeline: c.Timeline,
-	}, done)
+	h.offer(g, &proposal{item: rsm.Item{Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, timeline: c.Timeline})
 }
 
 // Register opens a session in a group and passes its id to done.
 func (h *Host) Register(g ident.GroupID, done func(session uint64, err error)) {
-	h.propose(g, batchItem{kind: itemRegister}, func(result []byte, err error) {
+	h.propose(g, rsm.Item{Kind: rsm.ItemRegister}, func(result []byte, err error) {
 		if err == nil {
 			result, err = DecodeResult(result)
 		}
@@ -93,35 +94,48 @@ func (h *Host) Configure(g ident.GroupID, c group.Config, done func(error)) {
 		done(fmt.Errorf("group %q: LeaseDrift, and with it the timeouts, cannot be changed after the group was added: %w", m.spec.Name, group.ErrInvalidArgument))
 		return
 	}
-	h.propose(g, batchItem{kind: itemConfigure, body: EncodeConfig(c)}, func(_ []byte, err error) { done(err) })
+	h.propose(g, rsm.Item{Kind: rsm.ItemConfigure, Body: EncodeConfig(c)}, func(_ []byte, err error) { done(err) })
 }
 
 // Seal closes a group for a removal: from then on commands and queries are refused with ErrRemoved. done is called when
 // the seal is in force. The removals of a group are numbered from 1.
 func (h *Host) Seal(g ident.GroupID, number uint64, done func(error)) {
-	h.propose(g, batchItem{kind: itemSeal, body: appendUint64(nil, number)}, func(_ []byte, err error) { done(err) })
+	h.propose(g, rsm.Item{Kind: rsm.ItemSeal, Body: appendUint64(nil, number)}, func(_ []byte, err error) { done(err) })
 }
 
 // Unseal opens a group that was closed for a removal with at most the given number.
 func (h *Host) Unseal(g ident.GroupID, number uint64, done func(error)) {
-	h.propose(g, batchItem{kind: itemUnseal, body: appendUint64(nil, number)}, func(_ []byte, err error) { done(err) })
+	h.propose(g, rsm.Item{Kind: rsm.ItemUnseal, Body: appendUint64(nil, number)}, func(_ []byte, err error) { done(err) })
 }
 
-func (h *Host) propose(g ident.GroupID, item batchItem, done func([]byte, error)) {
+func (h *Host) propose(g ident.GroupID, item rsm.Item, done func([]byte, error)) {
+	h.offer(g, &proposal{item: item, done: done})
+}
+
+// offer passes a proposal to this node's member of a group.
+func (h *Host) offer(g ident.GroupID, p *proposal) {
+	item, done := &p.item, p.done
 	m, err := h.leading(g)
 	if err != nil {
-		h.afterLoad(g, len(item.body)+itemOverhead, err, func() { h.propose(g, item, done) }, func(err error) { done(nil, err) })
+		again := *p // so that only this copy is allocated
+		h.afterLoad(g, len(item.Body)+rsm.ItemOverhead, err, func() { h.offer(g, &again) }, func(err error) { done(nil, err) })
 		return
 	}
-	if item.kind == itemCommand {
-		if limit := m.applyState.config.Load().MaxCommandBytes; len(item.body) > limit {
-			err = fmt.Errorf("group %q: a command of %d bytes, the limit is %d: %w", m.spec.Name, len(item.body), limit, group.ErrCommandTooLarge)
-		} else if !h.takesEntries(g) {
-			err = fmt.Errorf("group %q: the disk of node %s is full; free some space: %w", m.spec.Name, h.node, group.ErrOverloaded)
+	if item.Kind == rsm.ItemCommand {
+		if limit := m.applyState.config.Load().MaxCommandBytes; len(item.Body) > limit {
+			err = fmt.Errorf("group %q: a command of %d bytes, the limit is %d: %w", m.spec.Name, len(item.Body), limit, group.ErrCommandTooLarge)
+		} else {
+			err = m.checkSpace(item.Body)
 		}
 	}
 	if err == nil {
-		err = m.loop.propose(proposal{m, item, done})
+		err = m.busy()
+	}
+	if k := m.applyState.kind.Load(); err == nil && k != nil && !k.evaluates() {
+		err, p.checked = m.check(k, item), true
+	}
+	if p.member = m; err == nil {
+		err = m.loop.propose(p)
 	}
 	if err != nil {
 		done(nil, err)
@@ -163,9 +177,6 @@ func (h *Host) refusalOf(g ident.GroupID) error {
 	return errUnloaded
 }
 
-// batchBytes is the maximum size of a batch. With larger ones, followers would acknowledge their first entries later.
-const batchBytes = 512 << 10
-
 // gatheredCommands is how many small commands gather while one entry of their group is not committed yet, see mustGather.
 const gatheredCommands = 16
 
@@ -180,13 +191,25 @@ func (m *member) mustGather() bool {
 		return false // they are refused
 	}
 	last := &m.waiting[len(m.waiting)-1].item
-	return m.loop.blocked || len(m.waiting) < gatheredCommands*m.inflight.len() && len(last.body) < 4<<10
+	return m.loop.blocked || len(m.waiting) < gatheredCommands*m.inflight.len() && len(last.Body) < 4<<10
+}
+
+// wait lets a proposal wait for the next entry. It refuses it if too many wait, as they may while a command of an object runs.
+func (m *member) wait(p *proposal, size int) {
+	if len(m.waiting) == 0 {
+		m.waitingBytes = 0
+	}
+	if m.waitingBytes > maxQueuedBytes {
+		p.done(nil, fmt.Errorf("group %q: it is busy with a command: %w", m.spec.Name, group.ErrOverloaded))
+		return
+	}
+	m.waiting, m.waitingBytes = append(m.waiting, *p), m.waitingBytes+size
 }
 
 // proposeWaiting proposes the commands that wait for this group, unless they must gather.
 func (m *member) proposeWaiting() {
 	switch {
-	case len(m.waiting) == 0:
+	case len(m.waiting) == 0 || m.awaitsState():
 	case m.mustGather():
 		m.loop.gather(m)
 	default:
@@ -196,49 +219,80 @@ func (m *member) proposeWaiting() {
 
 // proposeGathered packs the commands that wait for this group into entries.
 func (m *member) proposeGathered() {
+	if m.core.Role() == consensus.Leader {
+		m.proposeHold()
+		if m.awaitsState() {
+			return
+		}
+		if m.addBuildItem(); m.evaluate() {
+			return
+		}
+		m.checkWaiting()
+	}
 	rest := m.waiting
 	m.traffic.add(m.loop.now(), len(rest), 0)
-	now := m.stamp()
-	for len(rest) > 0 {
-		size, n := 16, 0
-		for n < len(rest) && (n == 0 || size+len(rest[n].item.body)+itemOverhead <= batchBytes) {
-			size += len(rest[n].item.body) + itemOverhead
-			n++
-		}
-		b, memory := m.host.newEntry(size)
-		b = appendBatchHeader(b, now)
-		first := 0 // the position of the first command
-		// New rules come ahead of the commands, which may need them. But the end of an unused group counts only as the first item.
-		if version := m.nextRules(); version > 0 && rest[0].item.kind != itemEndUnused {
-			b, first = appendBatchItem(b, &batchItem{kind: itemRules, body: []byte{version}}), 1
-		}
-		for i := range rest[:n] {
-			b = appendBatchItem(b, &rest[i].item)
-		}
-		index, term, err := m.core.Propose(b)
-		if err != nil {
-			memory.Release()
-			err = m.refusal(err)
-			for i := range rest[:n] {
-				rest[i].done(nil, err)
-			}
-		} else {
-			m.borrow(index, memory)
-			p := proposed{index: index, term: term, waiters: make([]func([]byte, error), first+n)}
-			p.waiters[0] = func([]byte, error) {}
-			for i := range n {
-				p.waiters[first+i] = rest[i].done
-				if t := rest[i].item.timeline; t != nil {
-					t.Appended = m.host.exec.Now()
-					p.follow(first+i, t)
-				}
-			}
-			m.inflight.push(p)
-		}
-		rest = rest[n:]
+	for now := m.stamp(); len(rest) > 0; {
+		rest = rest[m.proposeBatch(rest, now):]
 	}
 	clear(m.waiting)
-	m.waiting = m.waiting[:0]
+	m.waiting, m.evaluation = m.waiting[:0], nil
+}
+
+// fitting returns how many proposals, at least one, fit into a batch, and about how large it is.
+func fitting(proposals []proposal) (n, size int) {
+	for size = 16; n < len(proposals) && (n == 0 || size+len(proposals[n].item.Body)+rsm.ItemOverhead <= rsm.BatchBytes); n++ {
+		size += len(proposals[n].item.Body) + rsm.ItemOverhead
+	}
+	return n, size
+}
+
+// proposeBatch proposes an entry with the first proposals, and returns how many fit.
+func (m *member) proposeBatch(proposals []proposal, now int64) int {
+	n, size := fitting(proposals)
+	b, memory := m.host.newEntry(size)
+	b = rsm.AppendHeader(b, now)
+	first := 0 // the position of the first command
+	// New rules come ahead of the commands, which may need them. But some items count only as the first one.
+	version, kind := m.nextRules(), proposals[0].item.Kind
+	if version > 0 && kind != rsm.ItemEndUnused && kind != rsm.ItemHold {
+		b, first = rsm.AppendItem(b, &rsm.Item{Kind: rsm.ItemRules, Body: []byte{version}}), 1
+	}
+	for i := range proposals[:n] {
+		b = rsm.AppendItem(b, &proposals[i].item)
+	}
+	if version > 0 && kind == rsm.ItemHold {
+		b = rsm.AppendItem(b, &rsm.Item{Kind: rsm.ItemRules, Body: []byte{version}})
+	}
+	_ = m.proposeEntry(b, memory, first, proposals[:n], nil) // the callers have the error
+	return n
+}
+
+// proposeEntry appends an entry to the log, or else refuses its proposals. They are its items from the position first on.
+func (m *member) proposeEntry(entry []byte, memory *buffer.Buffer, first int, proposals []proposal, runs map[int]rsm.Run) error {
+	index, term, err := m.core.Propose(entry)
+	if err != nil {
+		memory.Release()
+		err = m.refusal(err)
+		for i := range proposals {
+			proposals[i].done(nil, err)
+		}
+		return err
+	}
+	m.borrow(index, memory)
+	m.rarelyCalled, m.proposedAt = m.loop.now()-m.proposedAt >= int64(m.host.tick), m.loop.now()
+	p := proposed{index: index, term: term, waiters: make([]func([]byte, error), first+len(proposals)), runs: runs}
+	for i := range first {
+		p.waiters[i] = func([]byte, error) {}
+	}
+	for i := range proposals {
+		p.waiters[first+i] = proposals[i].done
+		if t := proposals[i].timeline; t != nil {
+			t.Appended = m.host.exec.Now()
+			p.follow(first+i, t)
+		}
+	}
+	m.inflight.push(p)
+	return nil
 }
 
 // refusal translates an error of the core for the caller.
@@ -267,10 +321,18 @@ type proposed struct {
 	index, term uint64
 	waiters     []func([]byte, error)
 	timelines   timelines
+	runs        map[int]rsm.Run
 }
 
 // timelines are those of the commands of a batch, by their position. It is nil if there are none, as almost always.
 type timelines map[int]*Timeline
+
+// applying notes that the machine gets the command at a position now.
+func (t timelines) applying(i int, x exec.Exec) {
+	if t != nil && t[i] != nil {
+		t[i].Applying = x.Now()
+	}
+}
 
 func (p *proposed) follow(i int, t *Timeline) {
 	if p.timelines == nil {
@@ -294,15 +356,15 @@ func (q *proposalQueue) push(p proposed) {
 	q.items = append(q.items, p)
 }
 
-// take returns the waiters of the committed entry at (index, term). Batches before it, or at its index with another term,
+// take returns the batch of the committed entry at (index, term), if it has one. Batches before it, or at its index with another term,
 // were replaced in the log and will never be applied: their waiters get the error replaced.
-func (q *proposalQueue) take(index, term uint64, replaced error) ([]func([]byte, error), timelines) {
+func (q *proposalQueue) take(index, term uint64, replaced error) proposed {
 	for q.head < len(q.items) {
 		p := &q.items[q.head]
 		if p.index > index {
-			return nil, nil
+			return proposed{}
 		}
-		waiters, timelines, match := p.waiters, p.timelines, p.index == index && p.term == term
+		taken, match := *p, p.index == index && p.term == term
 		*p = proposed{}
 		q.head++
 		if match {
@@ -311,13 +373,13 @@ func (q *proposalQueue) take(index, term uint64, replaced error) ([]func([]byte,
 				clear(q.items[n:])
 				q.items, q.head = q.items[:n], 0
 			}
-			return waiters, timelines
+			return taken
 		}
-		for _, done := range waiters {
+		for _, done := range taken.waiters {
 			done(nil, replaced)
 		}
 	}
-	return nil, nil
+	return proposed{}
 }
 
 func (q *proposalQueue) failAll(err error) {

@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"runtime/debug"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
-	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // ReadGrant allows one linearizable query to be answered from the local state. Ask Host.Expired after the answer is
@@ -28,7 +32,7 @@ func (h *Host) Grant(g ident.GroupID, done func(ReadGrant, error)) {
 		err = m.loop.read(readRequest{m, done})
 	}
 	if err != nil {
-		h.afterLoad(g, itemOverhead, err, func() { h.Grant(g, done) }, func(err error) { done(ReadGrant{}, err) })
+		h.afterLoad(g, rsm.ItemOverhead, err, func() { h.Grant(g, done) }, func(err error) { done(ReadGrant{}, err) })
 	}
 }
 
@@ -50,7 +54,7 @@ func (h *Host) Query(ctx context.Context, g ident.GroupID, q []byte) ([]byte, er
 		if err != nil {
 			return nil, err
 		}
-		result, err := h.QueryLocal(context.Background(), g, q)
+		result, err := h.QueryLocal(ctx, g, q)
 		if !h.Expired(grant) {
 			return result, err
 		}
@@ -91,7 +95,7 @@ func (h *Host) QueryAt(ctx context.Context, g ident.GroupID, index uint64, q []b
 		m.used.Store(true)
 		var result []byte
 		if err = m.awaitApplied(ctx, index); err == nil {
-			result, err = m.query(context.Background(), q) // not QueryLocal: m may have been replaced by another member that is behind
+			result, err = m.query(ctx, q) // not QueryLocal: m may have been replaced by another member that is behind
 		}
 		if err == nil || !errors.Is(err, errUnloaded) {
 			return result, err
@@ -138,6 +142,12 @@ func (m *member) startReads() {
 		}
 	}
 	m.lastRead++
+	if err := m.busy(); err != nil && len(m.reads) > 0 { // they would wait without end, as those before them
+		for _, done := range waiters {
+			done(ReadGrant{}, err)
+		}
+		return
+	}
 	if err := m.core.Read(m.lastRead); err != nil {
 		err = m.refusal(err)
 		for _, done := range waiters {
@@ -190,59 +200,64 @@ func (m *member) query(ctx context.Context, q []byte) ([]byte, error) {
 	}
 	result, answered, err := m.queryMachine(ctx, q)
 	if h := m.hooks; answered && h != nil && h.OnQuery != nil {
-		func() { // if the hook panics, the answer still counts
-			m.answering.Add(1)
-			defer m.answering.Add(-1)
-			defer m.catchPanic("OnQuery")
+		m.host.calls.Run(m.spec.Group, m.spec.Name, &m.applyState.slowQueries, func(slot *running.Slot) {
+			slot.Set(running.Hook, []byte("OnQuery"), 0)
+			defer m.catchPanic("OnQuery") // the answer still counts
 			h.OnQuery(m.spec.Name, q, result, err)
-		}()
+		})
 	}
 	return result, err
 }
 
 func (m *member) queryMachine(ctx context.Context, q []byte) (result []byte, answered bool, err error) {
 	a := &m.applyState
-	if err := m.lockForReading(ctx); err != nil {
+	if err := a.slowQueries.admit(m.spec.Name); err != nil {
+		return nil, false, err
+	}
+	if err := m.lockForReading(ctx, m.host.stuckAfter); err != nil {
 		return nil, false, err
 	}
 	defer a.machineMu.RUnlock()
-	if a.machine != nil && a.sealed.Load() != 0 {
-		return nil, false, fmt.Errorf("group %q: %w", m.spec.Name, a.sealedError())
+	if a.state.Ready() && a.sealed.Load() != 0 {
+		return nil, false, fmt.Errorf("group %q: %w", m.spec.Name, a.state.SealedError())
 	}
 	return m.queryLocked(q)
 }
 
 // queryLocked returns what callers get from the machine for a query. The caller holds machineMu.
 func (m *member) queryLocked(q []byte) (result []byte, answered bool, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = queryPanicked(m.spec.Name, p)
-		}
-	}()
 	a := &m.applyState
-	if a.machine == nil {
+	if !a.state.Ready() {
 		return nil, false, m.endedError()
 	}
-	result, err = answerQuery(m.answer, q)
+	m.host.calls.Run(m.spec.Group, m.spec.Name, &a.slowQueries, func(slot *running.Slot) {
+		slot.Set(running.Query, a.state.Operation(q), 0)
+		result, err = m.host.answerQuery(m.spec.Name, m.answer, q)
+	})
 	return result, true, err
 }
 
-func answerQuery(query func([]byte) ([]byte, error), q []byte) ([]byte, error) {
-	result, err := query(q)
-	if err != nil { // callers get the same error as from a command, whose result went through the log
-		_, err = DecodeResult(encodeResult(nil, nil, err))
-	}
-	return result, err
+// answerQuery makes a panic the answer of the query: it would repeat on every member.
+func (h *Host) answerQuery(name string, query func([]byte) ([]byte, error), q []byte) (result []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = &rsm.Panic{Value: fmt.Sprint(p)}
+			h.limited.Log(slog.LevelError, "query panic "+name, "a query panicked; only its call fails", "group", name, "panic", p, "stack", string(debug.Stack()))
+		}
+		if err != nil { // callers get the same error as from a command, whose result went through the log
+			_, err = DecodeResult(rsm.EncodeResult(nil, nil, err))
+		}
+	}()
+	return query(q)
 }
 
 // QueryNew answers a query from the state of a new machine, for a group that does not exist.
-func (h *Host) QueryNew(name string, query func(now time.Time, q []byte) ([]byte, error), q []byte) (result []byte, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = queryPanicked(name, p)
-		}
-	}()
-	return answerQuery(func(q []byte) ([]byte, error) { return query(h.Now().UTC(), q) }, q)
+func (h *Host) QueryNew(name string, query func(name string, now time.Time, q []byte) ([]byte, error), q []byte) (result []byte, err error) {
+	h.calls.Run(0, name, onStuck(nil), func(slot *running.Slot) {
+		slot.Set(running.Query, []byte(typed.Operation(q)), 0)
+		result, err = h.answerQuery(name, func(q []byte) ([]byte, error) { return query(name, h.Now().UTC(), q) }, q)
+	})
+	return result, err
 }
 
 // QueryUnused answers a query from the state of a new machine of a type. known is false if this node does not have the type.
@@ -251,70 +266,18 @@ func (h *Host) QueryUnused(name, typeName string, q []byte) (result []byte, know
 	if !known {
 		return nil, false, nil
 	}
-	result, err = h.QueryNew(name, func(now time.Time, q []byte) ([]byte, error) {
-		machine := t.NewMachine()
-		if with, ok := machine.(metaMachine); ok {
-			return with.QueryWith(group.Meta{Time: now}, q)
-		}
-		return machine.Query(q)
+	result, err = h.QueryNew(name, func(name string, now time.Time, q []byte) ([]byte, error) {
+		return rsm.QueryNew(t, name, now, q)
 	}, q)
 	return result, true, err
 }
 
-func queryPanicked(name string, p any) error {
-	return fmt.Errorf("group %q: the machine panicked in a query: %v: %w", name, p, group.ErrMemberFailed)
-}
-
-// metaMachine is a machine whose queries get the Meta of the last entry in its state.
-type metaMachine interface {
-	QueryWith(meta group.Meta, query []byte) ([]byte, error)
-}
-
-// answer asks the machine. The caller holds machineMu.
+// answer asks the state. The caller holds machineMu.
 func (m *member) answer(q []byte) ([]byte, error) {
-	a := &m.applyState
-	if machine, ok := a.machine.(metaMachine); ok {
-		// While a hook runs between two commands of an entry, the state contains a part of the entry after a.index.
-		meta := m.meta(max(a.index, a.begun))
-		meta.Rules = m.readableRules()
-		return machine.QueryWith(meta, q)
+	result, err := m.applyState.state.Query(q, m.readableRules())
+	if m.applyState.state.IsObject() {
+		m.reportDrift()
+		m.logPanic(err)
 	}
-	return a.machine.Query(q)
-}
-
-// maxReaders limits the goroutines that wait for the lock of one machine. If a caller gives up, its goroutine stays
-// until the running command returns, which may never happen.
-const maxReaders = 1000
-
-// lockForReading takes the machine's lock for reading, unless ctx ends before the running command.
-func (m *member) lockForReading(ctx context.Context) error {
-	mu := &m.applyState.machineMu
-	if ctx.Done() == nil {
-		mu.RLock()
-		return nil
-	}
-	if mu.TryRLock() {
-		return nil
-	}
-	readers := &m.applyState.readers
-	if readers.Add(1) > maxReaders {
-		readers.Add(-1)
-		return fmt.Errorf("group %q: it is busy with a command: %w", m.spec.Name, group.ErrOverloaded)
-	}
-	locked := make(chan struct{})
-	go func() {
-		mu.RLock()
-		readers.Add(-1)
-		select {
-		case locked <- struct{}{}:
-		case <-ctx.Done():
-			mu.RUnlock()
-		}
-	}()
-	select {
-	case <-locked:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("group %q: it is busy with a command: %w", m.spec.Name, ctx.Err())
-	}
+	return result, err
 }

@@ -4,15 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
-	"unique"
 
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -33,7 +34,10 @@ type loadWaiter struct {
 func (h *Host) find(g ident.GroupID) (*member, *unloadedMember) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	return h.members[g], h.unloaded[g]
+	if m := h.members[g]; m != nil {
+		return m, nil
+	}
+	return nil, h.unloaded.get(g)
 }
 
 // load calls then when this node's member of a group is loaded. If serve is true, and the process of the group's leader is gone, the
@@ -41,7 +45,7 @@ func (h *Host) find(g ident.GroupID) (*member, *unloadedMember) {
 // more than maxQueuedBytes, it is refused, unless it has none. then is called from any goroutine, and must not block.
 func (h *Host) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
 	h.mu.Lock()
-	m, u, waiters, err := h.members[g], h.unloaded[g], h.loading[g], error(nil)
+	m, u, waiters, err := h.members[g], h.unloaded.get(g), h.loading[g], error(nil)
 	switch {
 	case h.closed:
 		err = ErrStopped
@@ -54,6 +58,10 @@ func (h *Host) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
 	case m != nil:
 	case u == nil:
 		err = noMember(g)
+	case h.stuckLoads[g] != nil:
+		err = busyWith(u.name, new(h.stuckLoads[g].call))
+	case bytes > 0 && waiters == nil && (serve && h.refusesLoads(1) || h.refusesLoads(3)): // calls are refused long before messages are lost
+		err = h.noMemoryFor(u)
 	case bytes > 0 && h.loadingBytes+bytes > maxQueuedBytes:
 		err = fmt.Errorf("group %q: it is being loaded: %w", u.name, group.ErrOverloaded)
 	default:
@@ -80,6 +88,10 @@ func (h *Host) afterLoad(g ident.GroupID, bytes int, err error, again func(), re
 		refuse(&NotLeaderError{})
 		return
 	}
+	if err := h.checkElection(g); err != nil {
+		refuse(err)
+		return
+	}
 	h.load(g, true, bytes, func(err error) {
 		if err != nil {
 			refuse(err)
@@ -104,7 +116,7 @@ func (h *Host) loaded(ctx context.Context, g ident.GroupID) (*member, error) {
 }
 
 // onMember runs f on the event loop of this node's member of a group, which it loads if necessary, and waits until f has returned. A
-// simulator may call it anywhere.
+// load that is stuck is abandoned. A simulator may call it anywhere.
 func (h *Host) onMember(g ident.GroupID, f func(*member)) (*member, error) {
 	for {
 		loaded := make(chan error, 1)
@@ -113,7 +125,10 @@ func (h *Host) onMember(g ident.GroupID, f func(*member)) (*member, error) {
 			h.loadWorkers.step()
 			h.loopOf(g).iterate()
 		}
-		if err := <-loaded; err != nil {
+		if err := <-loaded; errors.Is(err, ErrBusy) {
+			h.abandonLoad(g)
+			continue
+		} else if err != nil {
 			return nil, err
 		}
 		m, done := h.member(g), false
@@ -140,24 +155,23 @@ func (h *Host) reload(g ident.GroupID, u *unloadedMember) {
 		return
 	}
 	began := h.exec.Monotonic()
-	r, err := h.recordOf(g, u)
-	m := h.newMember(r)
-	info := h.infoOf(g, u)
-	info.Unloaded = false
-	m.info.Store(&info)
+	m, info, err := h.reopen(g, u)
 	if err == nil {
-		rested := u.rested()
-		rested.Behind = h.behind.of(g)
-		if info.Leader == 0 {
-			rested = consensus.Rested{} // its leader is gone. Go on as after a restart
+		if info.Role == consensus.Leader && u.size > longSnapshot && h.isCalled(g) {
+			m.loadOthers(u)
 		}
-		_, err = m.load(consensus.Start{Rested: rested, Applied: u.index}, u.common.Value().unlogged)
-	}
-	if err == nil {
-		err = m.applyTasks([]applyTask{{restore: true}})
-	}
-	if err == nil {
-		err = m.replay(u.index)
+		run := &loadRun{host: h, group: g, stays: u}
+		h.calls.Run(g, u.name, run, func(slot *running.Slot) {
+			m.applyState.guard.slot = slot
+			err = m.applyTasks([]applyTask{{restore: true}})
+			if err == nil {
+				err = m.replay(u.index)
+			}
+			m.applyState.guard.slot = nil
+		})
+		if run.settled.Swap(true) {
+			return // see abandonLoad
+		}
 	}
 	if err != nil && (info.Role == consensus.Leader || info.Leader == 0) {
 		config := m.savedConfig()
@@ -175,10 +189,54 @@ func (h *Host) reload(g ident.GroupID, u *unloadedMember) {
 	h.loadTime.Add(h.exec.Monotonic() - began)
 }
 
+// isCalled reports whether a call waits for a member that is being loaded.
+func (h *Host) isCalled(g ident.GroupID) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return slices.ContainsFunc(h.loading[g], func(w loadWaiter) bool { return w.serve })
+}
+
+// loadOthers makes the followers read their states while the leader reads its own. It asks them to sleep, which a member must be
+// loaded to answer. Any other message would wake them, and they might elect another leader meanwhile.
+func (m *member) loadOthers(u *unloadedMember) {
+	term, _ := m.core.TermOf(u.index)
+	m.tellAll(m.core.Configuration().All(), consensus.Message{Kind: consensus.MsgSleep, Term: m.core.Term(), Index: u.index, LogTerm: term, Commit: u.index, Context: u.round})
+}
+
+// tellAll sends a message to the other members of a list, from any goroutine.
+func (m *member) tellAll(members []consensus.Member, msg consensus.Message) {
+	for _, p := range members {
+		if node := ident.NodeID(p.Node); node != m.host.node {
+			msg.From, msg.To = consensus.MemberID(m.spec.Member), p.ID
+			_ = m.host.transport.Send(node, func(b []byte) []byte {
+				return consensus.AppendMessage(appendUint64(b, uint64(m.spec.Group)), &msg)
+			})
+		}
+	}
+}
+
+// reopen makes the member that was unloaded, without its state.
+func (h *Host) reopen(g ident.GroupID, u *unloadedMember) (*member, *Info, error) {
+	r, err := h.recordOf(g, u)
+	m := h.newMember(r)
+	info := h.infoOf(g, u)
+	info.Unloaded = false
+	m.info.Store(&info)
+	if err == nil {
+		rested := u.rested()
+		rested.Behind = h.behind.of(g)
+		if info.Leader == 0 {
+			rested = consensus.Rested{} // its leader is gone. Go on as after a restart
+		}
+		_, err = m.load(consensus.Start{Rested: rested, Applied: u.index}, u.common.unlogged)
+	}
+	return m, &info, err
+}
+
 // replay applies the log behind the snapshot again, up to an index that was applied before the member was unloaded.
 func (m *member) replay(last uint64) error {
-	for a := &m.applyState; a.index < last; {
-		entries, err := m.Entries(a.index+1, last+1, submitBytes)
+	for a := &m.applyState; a.state.Index < last; {
+		entries, err := m.Entries(a.state.Index+1, last+1, submitBytes)
 		if err != nil {
 			return err
 		}
@@ -213,19 +271,12 @@ const (
 // wakeOthers wakes the other members of a group that this one may have led when it failed, so that they elect another leader. If they sleep,
 // they do not notice the failure, since its node is alive.
 func (m *member) wakeOthers() {
-	for _, p := range m.successors {
-		if node := ident.NodeID(p.Node); node != m.host.node {
-			wake := consensus.Message{Kind: consensus.MsgWakeUp, From: consensus.MemberID(m.spec.Member), To: p.ID, Term: m.led}
-			_ = m.host.transport.Send(node, func(b []byte) []byte {
-				return consensus.AppendMessage(appendUint64(b, uint64(m.spec.Group)), &wake)
-			})
-		}
-	}
+	m.tellAll(m.successors, consensus.Message{Kind: consensus.MsgWakeUp, Term: m.led})
 }
 
 // awaitSuccessor wakes the others now and after each pause until hearSuccessor ends it: the messages can be lost. It runs on the event loop.
 func (m *member) awaitSuccessor(pause time.Duration) {
-	if len(m.successors) == 0 || m.stopped {
+	if len(m.successors) == 0 || m.pace == destroyed {
 		return
 	}
 	m.wakeOthers()
@@ -247,7 +298,7 @@ func (m *member) hearSuccessor(body []byte) {
 
 // recordOf reads the record of an unloaded member. If it is damaged, the member fails and keeps what is known of it.
 func (h *Host) recordOf(g ident.GroupID, u *unloadedMember) (r record, err error) {
-	c := u.common.Value()
+	c := u.common
 	b, err := h.store.Member(store.Key{Group: g, Member: c.member})
 	if err == nil {
 		err = msgpack.Unmarshal(b, &r)
@@ -262,11 +313,11 @@ func (h *Host) recordOf(g ident.GroupID, u *unloadedMember) (r record, err error
 func (m *member) reloaded(err error) {
 	h, g := m.host, m.spec.Group
 	h.mu.Lock()
-	waiters := h.loadEnded(g)
-	if err == nil && h.infoOf(g, h.unloaded[g]).Leader == 0 {
+	waiters, u := h.loadEnded(g), h.unloaded.get(g)
+	if err == nil && h.infoOf(g, u).Leader == 0 {
 		m.core.ForgetLeader() // its node was lost meanwhile, and this member was not told
 	}
-	for node := range h.unloaded[g].allNodes() { // they were counted all the time
+	for node := range u.allNodes() { // they were counted all the time
 		if node != h.node {
 			m.peers = append(m.peers, node)
 		}
@@ -291,7 +342,7 @@ func (m *member) serve(then func(error)) {
 	switch {
 	case m.elects():
 		m.electing = append(m.electing, then)
-	case m.running && m.core.Leader() == 0:
+	case m.running() && m.core.Leader() == 0:
 		then(m.notLeader())
 	default:
 		then(nil)
@@ -300,10 +351,11 @@ func (m *member) serve(then func(error)) {
 
 // elects makes a member campaign if its group has no leader that it knows, and returns true while that goes on.
 func (m *member) elects() bool {
-	if !m.running || m.fenced != 0 || m.core.Leader() != 0 {
+	if !m.running() || m.fenced != 0 || m.core.Leader() != 0 {
 		return false
 	}
 	if m.core.Role() == consensus.Follower {
+		m.takeTurn()
 		m.core.Wake() // if it may not campaign yet, it does so later
 		m.core.Campaign()
 		m.loop.touch(m)
@@ -341,13 +393,10 @@ func (h *Host) loadEnded(g ident.GroupID) []loadWaiter {
 func (h *Host) failLoad(g ident.GroupID, err error) {
 	h.mu.Lock()
 	waiters := h.loadEnded(g)
-	if u := h.unloaded[g]; u != nil {
-		if c := u.common.Value(); c.leads() {
-			follower := *u
-			c.leader, c.leaderNode = 0, 0
-			follower.common = unique.Make(c)
-			h.setUnloaded(g, &follower)
-		}
+	if u := h.unloaded.get(g); u != nil && u.common.leads() {
+		u.common = new(*u.common)
+		u.common.leader, u.common.leaderNode = 0, 0
+		h.setUnloaded(g, u)
 	}
 	h.mu.Unlock()
 	for _, w := range waiters {
@@ -382,6 +431,6 @@ func (h *Host) MemberCounts() MemberCounts {
 	defer h.mu.RUnlock()
 	c.Leaders, c.Awake = h.roster.count()
 	c.Leaders += h.resting
-	c.Asleep, c.Unloaded = len(h.members)-c.Awake, len(h.unloaded)
+	c.Asleep, c.Unloaded = len(h.members)-c.Awake, h.unloaded.len()
 	return c
 }

@@ -1,30 +1,12 @@
 package engine
 
 import (
-	"fmt"
-
-	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
-// An entry of the log must do the same on all members, also while nodes are upgraded one after another. So each group has a
-// version of its rules, which is part of the replicated state. The leader raises it by an entry once the catalog follows the
-// newer rules. The catalog does so once the heartbeats of all nodes have said that their programs know them. So until the last node is
-// upgraded, every node can go back to the older program.
-//
-// To change what an entry does, here, in the session table or in a machine of this module:
-//
-//  1. add one to newestRules, and a line to its comment;
-//  2. keep the old behavior where applyState.rules, or Meta.Rules in a machine, is lower;
-//  3. do not write entries that older programs cannot read while the version is lower.
-//
-// A member whose program does not know the group's rules, as after a downgrade, stops.
-const (
-	firstRules = 1
-	// newestRules is the newest version that this program knows. Version 1 is where a group starts. Version 2 knows the
-	// entries that ask for a checksum. Version 3 knows the wide form of package codec.
-	newestRules = codec.WideRules
-)
+// Each group has a version of its rules, see package rsm. The leader raises it once the catalog follows the newer rules. The catalog does so
+// once the heartbeats of all nodes have said that their programs know them. So until the last node is upgraded, every node can go back to the
+// older program.
 
 // nextRules returns the version to which the leader can raise the group's rules, 0 if there is none.
 func (m *member) nextRules() uint8 {
@@ -76,6 +58,14 @@ func (m *member) readableRules() int {
 	return int(rules)
 }
 
+// RulesOf returns the version of the rules that this node's member of a group follows, 0 if it is not in memory.
+func (h *Host) RulesOf(g ident.GroupID) int {
+	if m := h.member(g); m != nil {
+		return int(m.applyState.rules.Load())
+	}
+	return 0
+}
+
 // catalog returns this node's member of the newest catalog, or nil.
 func (h *Host) catalog() *member {
 	id := ident.GroupID(h.newestCatalog.Load())
@@ -85,11 +75,14 @@ func (h *Host) catalog() *member {
 	return h.member(id)
 }
 
-// followRules puts a version of the rules in force. All members do so at the same index.
-func (m *member) followRules(version uint8) error {
-	if version > m.host.rules {
-		return fmt.Errorf("the group follows rules of version %d and this program knows %d: upgrade this node: %w", version, m.host.rules, ErrUnknownVersion)
+// knowsOlderNode reports whether a node has said that its program does not know the given rules.
+func (h *Host) knowsOlderNode(rules uint8) bool {
+	h.liveness.mu.Lock()
+	defer h.liveness.mu.Unlock()
+	for _, p := range h.liveness.peers {
+		if p.rules != 0 && p.rules < rules {
+			return true
+		}
 	}
-	m.applyState.rules.Store(max(m.applyState.rules.Load(), uint32(version)))
-	return nil
+	return h.rules < rules
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 func (c *cluster) rulesOf(g ident.GroupID) uint8 {
@@ -16,7 +17,7 @@ func TestHazard67_GroupsWaitForTheLastNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4, sumType)
 	c.stop(4)
-	c.rules = map[ident.NodeID]uint8{4: firstRules}
+	c.rules = map[ident.NodeID]uint8{4: rsm.FirstRules}
 	c.start(4)
 	c.add(ident.Catalog, "sum", quick, 1, 2, 3, 4)
 	c.add(g1, "sum", quick, 1, 2, 3)
@@ -26,7 +27,7 @@ func TestHazard67_GroupsWaitForTheLastNode(t *testing.T) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for id := range c.nodes {
-			if id != leader && id != 4 && l.peers[id].rules != newestRules {
+			if id != leader && id != 4 && l.peers[id].rules != rsm.NewestRules {
 				return false
 			}
 		}
@@ -35,17 +36,17 @@ func TestHazard67_GroupsWaitForTheLastNode(t *testing.T) {
 	for range 3 {
 		c.command(g1, Proposal{Body: number(1)})
 	}
-	if now := c.rulesOf(g1); now != firstRules {
+	if now := c.rulesOf(g1); now != rsm.FirstRules {
 		t.Fatalf("the group follows rules %d, and node 4 does not know them", now)
 	}
 
 	c.stop(4)
 	delete(c.rules, 4)
 	c.start(4)
-	c.eventually("the catalog follows the newest rules by itself", func() bool { return c.rulesOf(ident.Catalog) == newestRules })
+	c.eventually("the catalog follows the newest rules by itself", func() bool { return c.rulesOf(ident.Catalog) == rsm.NewestRules })
 	c.eventually("the group does so with its next command", func() bool {
 		c.command(g1, Proposal{Body: number(1)})
-		return c.rulesOf(g1) == newestRules
+		return c.rulesOf(g1) == rsm.NewestRules
 	})
 }
 
@@ -56,7 +57,7 @@ func TestHazard67_ARecoveredCatalogWaitsForTheLastNode(t *testing.T) {
 	recovered := ident.Catalog.NextCatalog(0)
 	c := newCluster(t, 3, sumType)
 	c.stop(3)
-	c.rules = map[ident.NodeID]uint8{3: firstRules}
+	c.rules = map[ident.NodeID]uint8{3: rsm.FirstRules}
 	c.start(3)
 	c.add(ident.Catalog, "sum", quick, 1, 2, 3)
 	c.eventually("node 1 knows that node 3 runs an older program now", func() bool {
@@ -64,17 +65,17 @@ func TestHazard67_ARecoveredCatalogWaitsForTheLastNode(t *testing.T) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		p := l.peers[3]
-		return p != nil && p.rules == firstRules
+		return p != nil && p.rules == rsm.FirstRules
 	})
 	c.add(recovered, "sum", quick, 1)
 	for range 3 {
 		c.command(recovered, Proposal{Body: number(1)})
 	}
-	if now := c.rulesOf(recovered); now != firstRules {
+	if now := c.rulesOf(recovered); now != rsm.FirstRules {
 		t.Fatalf("the recovered catalog follows rules %d, and node 3 does not know them", now)
 	}
 	c.stop(3)
 	delete(c.rules, 3)
 	c.start(3)
-	c.eventually("the recovered catalog follows the newest rules", func() bool { return c.rulesOf(recovered) == newestRules })
+	c.eventually("the recovered catalog follows the newest rules", func() bool { return c.rulesOf(recovered) == rsm.NewestRules })
 }

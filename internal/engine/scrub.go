@@ -16,12 +16,12 @@ const scrubBytes = 256 << 10
 func (h *Host) Groups() []ident.GroupID {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	groups := make([]ident.GroupID, 0, len(h.members)+len(h.unloaded))
+	groups := make([]ident.GroupID, 0, len(h.members)+h.unloaded.len())
 	for g := range h.members {
 		groups = append(groups, g)
 	}
-	for g := range h.unloaded {
-		groups = append(groups, g)
+	for row := range h.unloaded.all() {
+		groups = append(groups, row.group)
 	}
 	return groups
 }
@@ -48,6 +48,9 @@ func (h *Host) Scrub(g ident.GroupID, read func(bytes int) error) error {
 	}
 	return err
 }
+
+// ScrubLog reads the whole log, also what no member needs any more, and has its damaged segments freed. read is as for Scrub.
+func (h *Host) ScrubLog(read func(bytes int) error) error { return h.wal.Verify(read) }
 
 func (h *Host) readAll(k store.Key, read func(bytes int) error) error {
 	record, err := h.store.Member(k)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+	"sync"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/buffer"
@@ -60,18 +61,21 @@ func fromLeader(b []byte) bool {
 	return len(b) > messageHeader && keepsLeadership(consensus.MessageKind(b[messageHeader]))
 }
 
+// sortedMessages has memory for received messages, by event loop.
+var sortedMessages = sync.Pool{New: func() any { return new([][]inMessage) }}
+
 // Messages receives consensus messages from another node. It does not block. The bodies are in memory, which may be reused as soon as
 // Messages and the users that it adds have released it.
 func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory *buffer.Buffer) {
 	if slices.ContainsFunc(bodies, fromLeader) {
 		h.heard(from, boot)
 	}
-	var stack [4][]inMessage
-	perLoop := stack[:0]
-	if len(h.loops) > len(stack) {
-		perLoop = make([][]inMessage, 0, len(h.loops))
+	sorted := sortedMessages.Get().(*[][]inMessage)
+	defer sortedMessages.Put(sorted)
+	if len(*sorted) < len(h.loops) {
+		*sorted = make([][]inMessage, len(h.loops))
 	}
-	perLoop = perLoop[:len(h.loops)]
+	perLoop := *sorted
 	var unloaded [][]byte // messages for members that are unloaded
 	h.mu.RLock()
 	for _, b := range bodies {
@@ -81,18 +85,21 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 		g := ident.GroupID(binary.LittleEndian.Uint64(b))
 		m := h.members[g]
 		if m == nil {
-			if u := h.unloaded[g]; u != nil && u.needs(b[messageHeader:]) {
+			if u := h.unloaded.get(g); u != nil && u.needs(b[messageHeader:]) {
 				unloaded = append(unloaded, b)
 			}
 			continue // the member was removed; the sender learns it from the catalog
 		}
-		perLoop[m.loop.index] = append(perLoop[m.loop.index], inMessage{m, from, b[messageHeader:], memory})
+		i := h.loopOf(g).index // without a look at the member, which is not in the cache
+		perLoop[i] = append(perLoop[i], inMessage{m, from, b[messageHeader:], memory})
 	}
 	h.mu.RUnlock()
 	for i, ms := range perLoop {
 		if len(ms) > 0 {
 			memory.Add(len(ms))
 			h.loops[i].deliver(ms)
+			clear(ms)
+			perLoop[i] = ms[:0]
 		}
 	}
 	for _, b := range unloaded {

@@ -8,16 +8,23 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // maxRetained is how many commands of a session can still be repeated after their callers gave up without knowing the
 // outcome.
 const maxRetained = 1024
 
+// KnowsImplicitSessions reports whether all nodes know implicit sessions, and whether Now is good enough to count their commands.
+func (h *Host) KnowsImplicitSessions() bool {
+	catalog := h.catalog()
+	return catalog != nil && catalog.applyState.rules.Load() >= rsm.DeployRules && (h.clock.certain() || catalog.info.Load().OnlyVoter)
+}
+
 // SessionClient is the client side of a session. It gives each command a slot, which no other command gets while this
-// one may still be repeated. A router has one SessionClient for each group that it calls, and many callers share it.
+// one may still be repeated. Many callers share a SessionClient.
 //
-// For a new command, call Begin. To repeat a command whose id the application gives, call Resume. Send the command with
+// For a new command, call Begin, or BeginImplicit. To repeat a command whose id the application gives, call Resume. Send the command with
 // its id and its number of slots, as often as necessary. Then call Done if its outcome is known, and Retain if it is
 // not.
 //
@@ -25,7 +32,7 @@ const maxRetained = 1024
 type SessionClient struct {
 	mu      sync.Mutex
 	session uint64 // 0 if none is registered
-	begun   uint64 // commands of the session so far
+	begun   uint64 // the count of the last command
 
 	// slots has the sequence of the command in each slot, 0 if the slot is free. The last slot is never free.
 	slots []uint64
@@ -83,15 +90,6 @@ func (c *SessionClient) register(ctx context.Context, ended chan struct{}, regis
 	return err
 }
 
-// StartWith makes the client use a session that needs no registration, see FirstSession, unless it has one already.
-func (c *SessionClient) StartWith(session uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.session == 0 {
-		c.set(session)
-	}
-}
-
 // SetSession replaces the session by one that the caller has registered.
 func (c *SessionClient) SetSession(session uint64) {
 	c.mu.Lock()
@@ -109,35 +107,6 @@ func (c *SessionClient) Session() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.session
-}
-
-// Begun returns how many commands the session has begun.
-func (c *SessionClient) Begun() uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.begun
-}
-
-// TakeOut takes the session out of a client that has nothing to do. Another one can go on with it, see GoOn. Meanwhile it needs little
-// memory. Late callers of this client register a new session. TakeOut returns false, and does nothing, if a command of the session is
-// under way or may still be repeated.
-func (c *SessionClient) TakeOut() (session, begun uint64, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.slots) > 0 || c.registering != nil {
-		return 0, 0, false
-	}
-	session, begun = c.session, c.begun
-	c.set(0)
-	return session, begun, true
-}
-
-// GoOn continues a session that was taken out of another client. Call it once for each TakeOut: two clients would use the same ids.
-func (c *SessionClient) GoOn(session, begun uint64) {
-	c.mu.Lock()
-	c.set(session)
-	c.begun = begun
-	c.mu.Unlock()
 }
 
 // Reset forgets a session that has expired. Many callers may learn that, but only the first one must reset. So Reset
@@ -158,6 +127,19 @@ func (c *SessionClient) Begin() (id group.CommandID, slots int, err error) {
 	if c.session == 0 {
 		return group.CommandID{}, 0, ErrNoSession
 	}
+	return c.begin()
+}
+
+// BeginImplicit is Begin for a command of an implicit session, see ImplicitSession. Its count must be higher than that of all earlier commands
+// of the session. The client needs to know nothing else about those: when it is idle, it can be dropped, or used for another session.
+func (c *SessionClient) BeginImplicit(session, count uint64) (id group.CommandID, slots int, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.session, c.begun = session, count-1
+	return c.begin()
+}
+
+func (c *SessionClient) begin() (id group.CommandID, slots int, err error) {
 	at := c.lowestFree()
 	for ; at == SessionSlots; at = c.lowestFree() {
 		if !c.forgetOldestRetained() {
@@ -165,7 +147,7 @@ func (c *SessionClient) Begin() (id group.CommandID, slots int, err error) {
 		}
 	}
 	c.begun++
-	id = group.CommandID{Session: c.session, Sequence: c.begun<<slotBits | uint64(at)}
+	id = group.CommandID{Session: c.session, Sequence: c.begun<<rsm.SlotBits | uint64(at)}
 	if at == len(c.slots) {
 		c.slots = append(c.slots, 0)
 		if at/64 == len(c.taken) {
@@ -202,12 +184,14 @@ func (c *SessionClient) Resume(id group.CommandID) bool {
 }
 
 // Done frees the slot of a command whose answer has arrived, or which was never proposed and never will be.
-func (c *SessionClient) Done(id group.CommandID) {
+// idle says that no other command is under way or may still be repeated.
+func (c *SessionClient) Done(id group.CommandID) (idle bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.holds(id) {
 		c.free(id.Sequence)
 	}
+	return len(c.slots) == 0
 }
 
 // Call Retain when nobody waits for a command any longer and its outcome is unknown. The command keeps its slot, and
@@ -227,12 +211,12 @@ func (c *SessionClient) Retain(id group.CommandID) {
 
 // holds reports whether the command still has its slot. A command of an earlier session has none.
 func (c *SessionClient) holds(id group.CommandID) bool {
-	at := slotOf(id.Sequence)
+	at := rsm.SlotOf(id.Sequence)
 	return id.Session == c.session && at < len(c.slots) && c.slots[at] == id.Sequence
 }
 
 func (c *SessionClient) free(sequence uint64) {
-	at := slotOf(sequence)
+	at := rsm.SlotOf(sequence)
 	c.slots[at] = 0
 	c.taken[at/64] &^= 1 << (at % 64)
 	for n := len(c.slots); n > 0 && c.slots[n-1] == 0; n = len(c.slots) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 func begin(t rapid.TB, c *SessionClient) (group.CommandID, int) {
@@ -55,42 +56,20 @@ func TestSessionClientGivesEachCommandASlot(t *testing.T) {
 	}
 }
 
-// Hazard 41: a session that another client continues gives no command id twice.
-func TestHazard41_ASessionContinuesInOneClient(t *testing.T) {
-	var late, next SessionClient
-	late.SetSession(9)
-	running, _ := begin(t, &late)
-	if _, _, ok := late.TakeOut(); ok {
-		t.Error("a session was taken out while one of its commands was under way")
-	}
-	late.Done(running)
-	session, begun, ok := late.TakeOut()
-	if !ok {
-		t.Fatal("a session without commands was not taken out")
-	}
-	next.GoOn(session, begun)
-	if id, _ := begin(t, &next); id.Session != 9 || id.Sequence <= running.Sequence {
-		t.Errorf("%v follows %v", id, running)
-	}
-	if id, _, err := late.Begin(); !errors.Is(err, ErrNoSession) {
-		t.Errorf("the session is used by two: %v, %v", id, err)
-	}
-}
-
 // TestAnAbandonedCallHoldsNothingBack: a command with an unknown outcome keeps its slot, and other commands are not
 // limited by it.
 func TestAnAbandonedCallHoldsNothingBack(t *testing.T) {
 	var c SessionClient
 	c.SetSession(1)
-	table := newSessionTable(time.Hour, 1)
-	table.register(1, 0)
+	table := rsm.NewSessions(time.Hour, 1)
+	table.Register(1, 0)
 	answer := make([]byte, 1<<20)
 	call := func(id group.CommandID, slots int) {
 		t.Helper()
-		if v, _ := table.lookup(id.Session, id.Sequence, slots); v != verdictFresh {
+		if v, _ := table.Lookup(id.Session, id.Sequence, slots); v != rsm.VerdictFresh {
 			t.Fatalf("%v: %v", id, v)
 		}
-		table.store(id.Session, id.Sequence, 0, answer)
+		table.Store(id.Session, id.Sequence, 0, answer)
 	}
 	abandoned, slots := begin(t, &c)
 	call(abandoned, slots)
@@ -101,13 +80,13 @@ func TestAnAbandonedCallHoldsNothingBack(t *testing.T) {
 		call(id, slots)
 		c.Done(id)
 	}
-	if table.bytes != 2*len(answer) {
-		t.Errorf("%d bytes are kept for three callers", table.bytes)
+	if kept := len(table.AppendTo(nil)); kept/len(answer) != 2 {
+		t.Errorf("%d bytes are kept for three callers", kept)
 	}
-	if v, _ := table.lookup(hangs.Session, hangs.Sequence, 0); v != verdictFresh {
+	if v, _ := table.Lookup(hangs.Session, hangs.Sequence, 0); v != rsm.VerdictFresh {
 		t.Errorf("the call that hung: %v", v)
 	}
-	if v, _ := table.lookup(abandoned.Session, abandoned.Sequence, 0); v != verdictDuplicate || !c.Resume(abandoned) {
+	if v, _ := table.Lookup(abandoned.Session, abandoned.Sequence, 0); v != rsm.VerdictDuplicate || !c.Resume(abandoned) {
 		t.Errorf("the abandoned call cannot be repeated: %v", v)
 	}
 }
@@ -120,7 +99,7 @@ func TestSessionClientHoldsUnknownOutcomesBack(t *testing.T) {
 	if c.Resume(group.CommandID{Session: 1, Sequence: command(7, 0)}) {
 		t.Fatal("resumed a command that never was")
 	}
-	if later, _ := begin(t, &c); slotOf(later.Sequence) == slotOf(unknown.Sequence) {
+	if later, _ := begin(t, &c); rsm.SlotOf(later.Sequence) == rsm.SlotOf(unknown.Sequence) {
 		t.Fatal("its slot is used again")
 	}
 	if !c.Resume(unknown) {
@@ -130,7 +109,7 @@ func TestSessionClientHoldsUnknownOutcomesBack(t *testing.T) {
 		t.Fatal("resumed twice at once")
 	}
 	c.Done(unknown)
-	if next, _ := begin(t, &c); slotOf(next.Sequence) != slotOf(unknown.Sequence) {
+	if next, _ := begin(t, &c); rsm.SlotOf(next.Sequence) != rsm.SlotOf(unknown.Sequence) {
 		t.Fatal("its slot is not free after its answer")
 	}
 	if c.Resume(unknown) {
@@ -258,7 +237,7 @@ func TestSessionClientIsSharedByManyCallers(t *testing.T) {
 		wg.Go(func() {
 			for i := range 500 {
 				id, slots, err := c.Begin()
-				if err != nil || slots <= slotOf(id.Sequence) || slots > 16 {
+				if err != nil || slots <= rsm.SlotOf(id.Sequence) || slots > 16 {
 					t.Error(id, slots, err)
 					return
 				}
@@ -293,9 +272,9 @@ func TestClientAndTableApplyOnce(t *testing.T) {
 		slots int
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		table := newSessionTable(time.Hour, 10)
+		table := rsm.NewSessions(time.Hour, 10)
 		var c SessionClient
-		session, err := table.register(1, 0)
+		session, err := table.Register(1, 0)
 		if err != nil {
 			t.Fatalf("%v", err)
 		}
@@ -360,16 +339,16 @@ func TestClientAndTableApplyOnce(t *testing.T) {
 					network = append(network[:i:i], network[i+1:]...)
 				}
 				index++
-				verdict, answer := table.lookup(m.id.Session, m.id.Sequence, m.slots)
+				verdict, answer := table.Lookup(m.id.Session, m.id.Sequence, m.slots)
 				switch verdict {
-				case verdictFresh:
+				case rsm.VerdictFresh:
 					if _, twice := applied[m.id]; twice {
 						t.Fatalf("%v is applied again", m.id)
 					}
 					answer = []byte(fmt.Sprint(index))
 					applied[m.id] = string(answer)
-					table.store(m.id.Session, m.id.Sequence, int64(index), answer)
-				case verdictDuplicate:
+					table.Store(m.id.Session, m.id.Sequence, int64(index), answer)
+				case rsm.VerdictDuplicate:
 					if applied[m.id] != string(answer) {
 						t.Fatalf("%v is answered %q, was %q", m.id, answer, applied[m.id])
 					}
@@ -387,7 +366,7 @@ func TestClientAndTableApplyOnce(t *testing.T) {
 			},
 			"snapshot": func(t *rapid.T) {
 				var err error
-				if table, err = decodeSessionTable(table.appendTo(nil), time.Hour, 10); err != nil {
+				if table, err = rsm.DecodeSessions(table.AppendTo(nil), time.Hour, 10); err != nil {
 					t.Fatalf("%v", err)
 				}
 			},
@@ -401,3 +380,26 @@ func TestClientAndTableApplyOnce(t *testing.T) {
 		})
 	})
 }
+
+func BenchmarkSessionClient(b *testing.B) {
+	for _, open := range []int{0, 100, SessionSlots - 1} {
+		b.Run(fmt.Sprint(open), func(b *testing.B) {
+			var c SessionClient
+			c.SetSession(1)
+			for range open {
+				c.Begin()
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				id, _, err := c.Begin()
+				if err != nil {
+					b.Fatal(err)
+				}
+				c.Done(id)
+			}
+		})
+	}
+}
+
+// command returns the sequence of the n-th command of a session, in a slot.
+func command(n, slot uint64) uint64 { return n<<rsm.SlotBits | slot }

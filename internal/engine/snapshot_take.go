@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -18,26 +20,32 @@ const (
 	snapshotHurry = 16
 	// snapshotRetry is the pause after a snapshot that failed, or before one that frees little.
 	snapshotRetry = 10 * time.Second
+	// longestCatalogLog is about as many bytes as a start replays in two seconds. The node serves nobody before that.
+	longestCatalogLog = 16 << 20
 )
 
 // snapshotWhenDue takes a snapshot if the log since the last one is long enough. It runs on the apply worker.
 func (m *member) snapshotWhenDue() {
 	a := &m.applyState
-	if a.machine == nil {
+	if !a.state.Ready() {
 		return
 	}
+	m.measureState()
 	if wanted := a.wanted; len(wanted) > 0 {
 		if m.takeSnapshot(func(err error) {
 			for _, done := range wanted {
 				done(err)
 			}
 		}) {
-			a.wanted = nil
+			a.wanted, m.patient = nil, false
 		}
 		return
 	}
 	c := a.config.Load()
 	limit := min(max(a.snapshotSize.Load()*int64(c.SnapshotFactor), c.SnapshotLeast), c.SnapshotMost)
+	if m.spec.Group.IsCatalog() {
+		limit = min(limit, longestCatalogLog)
+	}
 	shrink := a.shrink.Load() && a.shrink.Swap(false) && m.worthShrinking()
 	if a.logBytes.Load() < limit && !shrink {
 		return
@@ -57,11 +65,12 @@ func (m *member) snapshotWhenDue() {
 // nobody waits for the snapshot. It returns false, and does nothing, while another snapshot is written.
 func (m *member) takeSnapshot(done func(error)) bool {
 	a := &m.applyState
-	if a.snapshotting.Swap(true) {
+	if a.snapshotRefused.Store(true); a.snapshotting.Swap(true) {
 		return false
 	}
-	patient := done == nil
-	if patient {
+	a.snapshotRefused.Store(false)
+	patient := done == nil || m.patient && len(a.wanted) == 1
+	if done == nil {
 		done = func(error) {}
 	}
 	failed := func(what string, err error) {
@@ -77,14 +86,19 @@ func (m *member) takeSnapshot(done func(error)) bool {
 		done(err)
 		return true
 	}
-	head := a.snapshotHead()
-	meta := consensus.SnapshotMeta{Index: a.index, Term: a.term, Config: a.membership.Clone(), ConfigIndex: a.memberIndex}
-	asleep := m.info.Load().Asleep && !m.recallsBehind() // else the next start must look whether all members have everything
-	idle := asleep && m.unloadAfter() > 0 && a.sealed.Load() == 0 && a.removeAfter.Load() == 0 && a.timers.Len() == 0 && !m.hasEffects()
+	head := a.state.Head()
+	meta := consensus.SnapshotMeta{Index: a.state.Index, Term: a.term, Config: a.membership.Clone(), ConfigIndex: a.memberIndex}
+	info := m.info.Load()
+	asleep := info.Asleep && !info.awaitsTurn && !m.recallsBehind() // else the next start must look whether all members have everything
+	asleep = asleep && m.host.ctx.Err() == nil                      // a member that is in memory at Close is loaded by the next start, as without this snapshot
+	var mark idleMark
+	if asleep && m.unloadAfter() > 0 && !m.hasEffects() {
+		mark = m.markAt(meta.Index)
+	}
 	a.logBytes.Store(0)
 	save := func() writtenSnapshot {
 		return m.writeSnapshot(inPlace, func(w io.Writer) error {
-			if len(head) > maxSnapshotPart {
+			if len(head) > rsm.MaxHeadBytes {
 				return fmt.Errorf("%d bytes of sessions: nobody could read them again", len(head))
 			}
 			if _, err := w.Write(head); err != nil {
@@ -104,25 +118,55 @@ func (m *member) takeSnapshot(done func(error)) bool {
 	}
 	m.host.snapshotWorkers.push(func() bool {
 		s := save()
-		s.idle, s.patient = idle, patient
-		err := m.commitSnapshot(s, meta, *m.voted.Load())
-		if err != nil && s.err == nil {
-			s.writer.Abort()
-		}
-		a.snapshotting.Store(false)
-		m.enqueueTask(applyTask{do: func() {}}) // another one may be wanted
-		done(err)
-		switch {
-		case errors.Is(err, errDestroyed), errors.Is(err, ErrStopped):
-		case m.host.noteStore(err) != nil:
-			failed("a snapshot could not be saved; the log is kept", err)
-		default:
-			a.snapshotSize.Store(s.size)
-			m.loop.call(func() { m.snapshotSaved(meta) })
-		}
+		s.mark, s.patient = mark, patient
+		m.host.commitBeside(s.size, func() {
+			err := m.commitSnapshot(s, meta, *m.voted.Load())
+			if err != nil && s.err == nil {
+				s.writer.Abort()
+			}
+			if err == nil {
+				a.savedAt.Store(meta.Index)
+			}
+			m.endSnapshotting()
+			done(err)
+			switch {
+			case errors.Is(err, errDestroyed), errors.Is(err, ErrStopped):
+			case m.host.noteStore(err) != nil:
+				failed("a snapshot could not be saved; the log is kept", err)
+			default:
+				a.snapshotSize.Store(s.size)
+				m.loop.call(func() { m.snapshotSaved(meta) })
+			}
+		})
 		return false
 	})
 	return true
+}
+
+// endSnapshotting lets the apply worker take the snapshot that it has wanted meanwhile.
+func (m *member) endSnapshotting() {
+	a := &m.applyState
+	if a.snapshotting.Store(false); a.snapshotRefused.Load() {
+		m.enqueueTask(applyTask{do: func() {}})
+	}
+}
+
+// maxCommitting is how many bytes of small snapshots may wait for the store beside the snapshot workers. Each counts 2 KiB more.
+const maxCommitting = 8 << 20
+
+// commitBeside runs commit, which writes some bytes to the store, for a snapshot worker. If they are few, the worker goes on meanwhile, so that many
+// share a transaction.
+func (h *Host) commitBeside(bytes int64, commit func()) {
+	share := bytes + 2<<10
+	if bytes > longSnapshot || h.manual || h.committing.Load()+share > maxCommitting {
+		commit()
+		return
+	}
+	h.committing.Add(share)
+	h.snapshotWorkers.wg.Go(func() {
+		commit()
+		h.committing.Add(-share)
+	})
 }
 
 // noteUnsaved publishes why the machine could not write its state, or that it could.
@@ -134,7 +178,7 @@ func (m *member) noteUnsaved(err error) {
 		return
 	}
 	m.loop.call(func() {
-		if m.running && m.unsaved != why {
+		if m.running() && m.unsaved != why {
 			m.unsaved = why
 			m.publish()
 		}
@@ -154,28 +198,21 @@ func (w *errorNoter) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// An inPlaceMachine can write its state without a copy, while no command changes it.
-type inPlaceMachine interface {
-	// SnapshotInPlace is like Machine.Snapshot. If inPlace is true, the state must not change until write has returned.
-	SnapshotInPlace() (write func(io.Writer) error, inPlace bool, err error)
-}
-
 // capture asks the machine for its state. If inPlace is true, write must be called before the next command is applied.
 // A panic becomes an error, since the machine can still be used.
 func (m *member) capture() (write func(io.Writer) error, inPlace bool, err error) {
+	m.applyState.guard.slot.Set(running.Snapshot, nil, 0)
+	defer m.applyState.guard.slot.Wait()
+	return capture(&m.applyState.state, m.readableRules())
+}
+
+func capture(s *rsm.State, rules int) (write func(io.Writer) error, inPlace bool, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the machine panicked while its state was captured: %v", p)
 		}
 	}()
-	if machine, ok := m.applyState.machine.(interface{ SnapshotUnder(rules int) }); ok {
-		machine.SnapshotUnder(m.readableRules())
-	}
-	if machine, ok := m.applyState.machine.(inPlaceMachine); ok {
-		return machine.SnapshotInPlace()
-	}
-	write, err = m.applyState.machine.Snapshot()
-	return write, false, err
+	return s.Capture(rules)
 }
 
 var errDestroyed = errors.New("the member was removed meanwhile")
@@ -187,15 +224,32 @@ type writtenSnapshot struct {
 	size   int64
 	err    error
 
-	idle, patient bool // see store.Snapshot
+	mark    idleMark
+	patient bool // see store.Snapshot
 }
 
 // writeSnapshot writes the body of a snapshot to the store. applying is true on an apply worker.
 func (m *member) writeSnapshot(applying bool, body func(io.Writer) error) (s writtenSnapshot) {
+	m.encoding(applying, func(slot *running.Slot) { s = m.writeSnapshotIn(slot, applying, body) })
+	return s
+}
+
+// encoding calls f, which lets the machine write its state, with the slot of the apply worker or of a snapshot worker.
+func (m *member) encoding(applying bool, f func(*running.Slot)) {
+	if !applying {
+		m.host.calls.Run(m.spec.Group, m.spec.Name, (*savingOwner)(m), f)
+		return
+	}
+	slot := m.applyState.guard.slot
+	defer slot.Wait()
+	f(slot)
+}
+
+func (m *member) writeSnapshotIn(slot *running.Slot, applying bool, body func(io.Writer) error) (s writtenSnapshot) {
 	if s.writer, s.err = m.host.store.CreateSnapshot(m.key()); s.err != nil {
 		return s
 	}
-	out := &snapshotWriter{w: s.writer, host: m.host, applying: applying}
+	out := &snapshotWriter{w: s.writer, host: m.host, slot: slot, applying: applying}
 	defer func() {
 		if p := recover(); p != nil {
 			s.err = fmt.Errorf("the machine panicked while its state was written: %v", p)
@@ -216,27 +270,31 @@ func (m *member) commitSnapshot(s writtenSnapshot, meta consensus.SnapshotMeta, 
 	if s.err != nil {
 		return s.err
 	}
-	if s.size <= longSnapshot {
-		defer m.host.snapshotWorkers.standIn()() // so that small snapshots share a transaction of the store
-	}
 	m.storeMu.Lock()
 	defer m.storeMu.Unlock()
 	if m.destroyed {
 		s.writer.Abort()
 		return errDestroyed
 	}
-	if have, ok, err := m.host.store.SnapshotInfo(m.key()); err == nil && ok && (have.Index > meta.Index || have.Index == meta.Index && !m.snapshotDamaged.Load()) {
-		s.writer.Abort()
-		return nil
+	if meta.Index <= m.storedUpTo {
+		if have, ok, err := m.host.store.SnapshotInfo(m.key()); err == nil && ok && (have.Index > meta.Index || have.Index == meta.Index && !m.snapshotDamaged.Load()) {
+			s.writer.Abort()
+			return nil
+		}
+	}
+	m.storedUpTo = max(m.storedUpTo, meta.Index)
+	config := meta.Config.AppendBinary(nil)
+	if len(config) > store.MaxConfigBytes-store.DueBytes {
+		s.mark = idleMark{} // it goes into the record
 	}
 	err := s.writer.Commit(store.Snapshot{
-		Index: meta.Index, Term: meta.Term, Config: meta.Config.AppendBinary(nil), ConfigIndex: meta.ConfigIndex,
-		VoteTerm: voted.term, Vote: uint64(voted.member), Idle: s.idle, Size: s.size, Patient: s.patient,
+		Index: meta.Index, Term: meta.Term, Config: config, ConfigIndex: meta.ConfigIndex,
+		VoteTerm: voted.term, Vote: uint64(voted.member), Idle: s.mark.index != 0, Due: s.mark.due, Size: s.size, Patient: s.patient,
 	})
 	if err == nil {
 		m.savedVote.Store(&voted)
-		if s.idle {
-			m.idleAt.Store(meta.Index)
+		if s.mark.index != 0 {
+			m.mark.Store(new(s.mark))
 		}
 	}
 	return err
@@ -250,6 +308,7 @@ const longSnapshot = 64 << 10
 type snapshotWriter struct {
 	w        io.Writer
 	host     *Host
+	slot     *running.Slot // a machine that writes on is not stuck
 	applying bool
 	size     int64
 	yielded  int64  // the size when the processor was yielded last
@@ -257,10 +316,12 @@ type snapshotWriter struct {
 }
 
 func (s *snapshotWriter) Write(b []byte) (int, error) {
-	if s.host.ctx.Err() != nil {
+	if s.host.ctx.Err() != nil && !s.host.closeSaves.Load() {
 		return 0, ErrStopped
 	}
+	s.slot.Wait()
 	n, err := s.w.Write(b)
+	s.slot.Set(running.Snapshot, nil, 0)
 	s.size += int64(n)
 	if s.size-s.yielded >= longSnapshot {
 		s.yielded = s.size
@@ -274,14 +335,15 @@ func (s *snapshotWriter) Write(b []byte) (int, error) {
 
 // snapshotSaved compacts the log up to a durable snapshot. It runs on the event loop.
 func (m *member) snapshotSaved(meta consensus.SnapshotMeta) {
-	if !m.running {
+	if !m.running() {
 		return
 	}
 	if m.compactAt != nil {
 		m.compact() // slow followers had enough time: since then another snapshot was taken
 	}
-	m.compactAt = &meta
+	m.compactAt, m.tooLarge = &meta, false // it may have shrunk
 	m.compactWhenFollowed()
+	m.leaveSoon()
 	m.loop.touch(m)
 }
 

@@ -1,9 +1,6 @@
 package engine
 
 import (
-	"bytes"
-	"encoding/binary"
-	"errors"
 	"io"
 	"runtime"
 	"sync"
@@ -74,28 +71,5 @@ func TestLongSnapshotsHoldUpNoOtherGroup(t *testing.T) {
 	release()
 	if err := <-waits; err != nil {
 		t.Error(err)
-	}
-}
-
-// A state from a backup may come from anywhere. Its sessions are not used, so they must not use memory, whatever they are. Timers and effects
-// have a limit.
-func TestTheHeadOfAStateFromElsewhere(t *testing.T) {
-	var a applyState
-	a.init(group.Config{}, (&Spec{}).initialMeta(), 0)
-	numbers := append([]byte{snapshotVersion}, make([]byte, 4*8)...)
-	part := func(b []byte, size uint32, text string) []byte {
-		return append(binary.LittleEndian.AppendUint32(b, size), text...)
-	}
-	before := part(part(numbers, 3, "???"), 5, "?????")
-	if err := a.readStateHead(bytes.NewReader(append(before, part(nil, 0, "")...)), false); !errors.Is(err, ErrUnknownVersion) {
-		t.Errorf("without timers and effects: %v", err)
-	}
-	none := a.appendPending(nil)
-	rest := bytes.NewReader(append(part(before, uint32(len(none)), string(none)), "state"...))
-	if err := a.readStateHead(rest, false); err != nil || rest.Len() != len("state") {
-		t.Errorf("%v, %d bytes are left for the machine", err, rest.Len())
-	}
-	if err := a.readStateHead(bytes.NewReader(part(before, maxPendingPart+1, "")), false); !errors.Is(err, ErrMalformed) {
-		t.Errorf("with too many timers: %v", err)
 	}
 }

@@ -14,11 +14,44 @@ import (
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
-// LimitSnapshots changes how many snapshots this node sends at a time, and how many it receives. Both limits are 2 at
-// first, and at most 1000.
-func (h *Host) LimitSnapshots(out, in int) {
-	h.sending.set(out)
-	h.receiving.set(in)
+// SnapshotLimit is how many snapshots a node sends or receives at a time.
+type SnapshotLimit struct {
+	Count int  // 2 at first, and at most 1000
+	All   bool // also those of at most longSnapshot bytes count. Otherwise smallStreams of them may go from one node to another
+}
+
+// smallStreams is how many small snapshots go to one node at a time, beside a large one.
+const smallStreams = 6
+
+// LimitSnapshots changes how many snapshots this node sends at a time, and how many it receives.
+func (h *Host) LimitSnapshots(out, in SnapshotLimit) {
+	h.sending.set(out.Count)
+	h.sendsAll.Store(out.All)
+	h.receiving.set(in.Count)
+	h.receivesAll.Store(in.All)
+}
+
+// receiver is a node that gets small snapshots, or others.
+type receiver struct {
+	node  ident.NodeID
+	small bool
+}
+
+// permitsFor returns the semaphores that sending a snapshot needs. The limit of the receiver comes first. So a receiver that hangs takes only
+// one permit of the sender.
+func (h *Host) permitsFor(node ident.NodeID, size int64) []*semaphore {
+	to, streams := receiver{node, size <= longSnapshot && !h.sendsAll.Load()}, 1
+	if to.small {
+		streams = smallStreams
+	}
+	own, ok := h.receivers.Load(to)
+	if !ok {
+		own, _ = h.receivers.LoadOrStore(to, newSemaphore(streams))
+	}
+	if to.small {
+		return []*semaphore{own.(*semaphore)}
+	}
+	return []*semaphore{own.(*semaphore), h.sending}
 }
 
 // sendSnapshot sends the newest snapshot of a member to a follower that lags behind the log. It is called on the event loop
@@ -26,12 +59,7 @@ func (h *Host) LimitSnapshots(out, in int) {
 func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {
 	node, msg := m.nodeOf(to), m.core.SnapshotMessage(to)
 	h.background(func(ctx context.Context) {
-		// The limit of the receiver comes first. So a receiver that hangs takes only one permit of the sender.
-		receiver, ok := h.receivers.Load(node)
-		if !ok {
-			receiver, _ = h.receivers.LoadOrStore(node, newSemaphore(1))
-		}
-		for _, s := range []*semaphore{receiver.(*semaphore), h.sending} {
+		for _, s := range h.permitsFor(node, m.applyState.snapshotSize.Load()) {
 			if s.acquire(ctx, h.exec) != nil {
 				return
 			}
@@ -42,7 +70,7 @@ func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {
 			h.log.Debug("a snapshot did not arrive", "group", m.spec.Name, "peer", node, "error", err)
 		}
 		m.loop.call(func() {
-			if m.running {
+			if m.running() {
 				m.core.SnapshotSent(to, index, err == nil)
 				m.loop.touch(m)
 			}
@@ -86,15 +114,11 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 	if err != nil || consensus.MemberID(m.spec.Member) != msg.To {
 		return fmt.Errorf("snapshot for a member that is not here: %w", group.ErrNoMember)
 	}
-	if h.receiving.acquire(h.ctx, h.exec) != nil {
-		return ErrStopped
-	}
-	defer h.receiving.release()
 	w, err := h.store.CreateSnapshot(m.key())
 	if err != nil {
 		return err
 	}
-	size, err := io.Copy(w, body)
+	size, err := h.receive(w, body)
 	if err != nil {
 		w.Abort()
 		return fmt.Errorf("receive the snapshot: %w", err)
@@ -106,9 +130,24 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 	return nil
 }
 
+// receive copies the body of a snapshot. Unless all snapshots count, it takes a permit only when the body turns out to be large.
+func (h *Host) receive(w io.Writer, body io.Reader) (size int64, err error) {
+	if !h.receivesAll.Load() {
+		if size, err = io.CopyBuffer(w, io.LimitReader(body, longSnapshot+1), make([]byte, 1024)); err != nil || size <= longSnapshot {
+			return size, err
+		}
+	}
+	if h.receiving.acquire(h.ctx, h.exec) != nil {
+		return 0, ErrStopped
+	}
+	defer h.receiving.release()
+	rest, err := io.Copy(w, body)
+	return size + rest, err
+}
+
 // snapshotReceived installs a received snapshot if the core accepts it. It runs on the event loop.
 func (m *member) snapshotReceived(from ident.NodeID, msg consensus.Message, s writtenSnapshot) {
-	if !m.running || m.fenced != 0 || m.core.Installing() {
+	if !m.running() || m.fenced != 0 || m.core.Installing() {
 		s.writer.Abort() // the leader notices, and sends one again
 		return
 	}
@@ -139,19 +178,21 @@ const installRetry = time.Second
 // writes and no entries to apply.
 func (m *member) install(s writtenSnapshot, w consensus.Write) {
 	m.host.snapshotWorkers.push(func() bool {
-		err := m.commitSnapshot(s, *w.Install, voteOf(w.State))
-		if errors.Is(err, store.ErrFull) {
-			m.host.exec.AfterFunc(installRetry, func() { m.install(s, w) })
-			return false
-		}
-		m.loop.call(func() { m.installed(w, err) })
+		m.host.commitBeside(s.size, func() {
+			err := m.commitSnapshot(s, *w.Install, voteOf(w.State))
+			if errors.Is(err, store.ErrFull) {
+				m.host.exec.AfterFunc(installRetry, func() { m.install(s, w) })
+				return
+			}
+			m.loop.call(func() { m.installed(w, err) })
+		})
 		return false
 	})
 }
 
 // installed resets the log to begin after the snapshot, and restores the machine. It runs on the event loop.
 func (m *member) installed(w consensus.Write, err error) {
-	if !m.running {
+	if !m.running() {
 		return
 	}
 	if m.host.noteStore(err) != nil {

@@ -3,6 +3,7 @@ package engine
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -14,10 +15,11 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
-// The whole state of a group travels as a stream, which is the body of a snapshot, see snapshot.go: the machine's state, the
+// The whole state of a group travels as a stream, which is the body of a snapshot, see package rsm: the machine's state, the
 // pending timers and effects, the group's time, rules and configuration. OpenState reads it from a member. LoadState makes it the
 // first state of another group.
 //
@@ -51,8 +53,8 @@ func (s *StateInfo) describe(stream *bufio.Reader) error {
 func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.ReadCloser, error) {
 	m, u := h.find(g)
 	if u != nil {
-		c := u.common.Value()
-		if c.sealed == endedSeal {
+		c := u.common
+		if c.sealed == rsm.EndedSeal {
 			return StateInfo{}, nil, fmt.Errorf("group %q: %w", u.name, ErrEnded)
 		}
 		k := store.Key{Group: g, Member: c.member}
@@ -67,19 +69,33 @@ func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.Re
 	if m == nil {
 		return StateInfo{}, nil, noMember(g)
 	}
+	ctx, cancel := m.untilStuck(ctx)
+	defer cancel()
+	if ctx.Err() != nil {
+		return StateInfo{}, nil, context.Cause(ctx)
+	}
+	info, state, err := h.openLoaded(ctx, m)
+	if errors.Is(err, context.Canceled) {
+		err = cmp.Or(context.Cause(ctx), err)
+	}
+	return info, state, err
+}
+
+func (h *Host) openLoaded(ctx context.Context, m *member) (StateInfo, io.ReadCloser, error) {
+	g := m.spec.Group
 	if h.wal.Tight() || h.StoreFull() || m.snapshotDamaged.Load() {
 		return h.openMemory(ctx, m)
 	}
 	a := &m.applyState
 	saved := make(chan error, 1)
 	_, err := betweenEntries(ctx, m, func() (none struct{}, err error) {
-		if a.sealed.Load() == endedSeal {
+		if a.sealed.Load() == rsm.EndedSeal {
 			return none, fmt.Errorf("group %q: %w", m.spec.Name, ErrEnded)
 		}
-		if a.machine == nil {
+		if !a.state.Ready() {
 			return none, m.endedError()
 		}
-		if have, ok, err := h.store.SnapshotInfo(m.key()); err != nil || ok && have.Index == a.index {
+		if have, ok, err := h.store.SnapshotInfo(m.key()); err != nil || ok && have.Index == a.state.Index {
 			saved <- err
 		} else {
 			a.wanted = append(a.wanted, func(err error) { saved <- err })
@@ -111,17 +127,17 @@ func (h *Host) openMemory(ctx context.Context, m *member) (StateInfo, io.ReadClo
 	}
 	a := &m.applyState
 	c, err := betweenEntries(ctx, m, func() (c captured, err error) {
-		if a.sealed.Load() == endedSeal {
+		if a.sealed.Load() == rsm.EndedSeal {
 			return c, fmt.Errorf("group %q: %w", m.spec.Name, ErrEnded)
 		}
-		if a.machine == nil {
+		if !a.state.Ready() {
 			return c, m.endedError()
 		}
 		write, inPlace, err := m.capture()
 		if err == nil && inPlace {
 			write, err = m.encodeNow(write)
 		}
-		return captured{StateInfo{Index: a.index, Term: a.term, Time: a.time.Load(), Sealed: a.sealed.Load()}, a.snapshotHead(), write}, err
+		return captured{StateInfo{Index: a.state.Index, Term: a.term, Time: a.time.Load(), Sealed: a.sealed.Load()}, a.state.Head(), write}, err
 	})
 	if errors.Is(err, errUnloaded) {
 		return h.OpenState(ctx, m.spec.Group)
@@ -135,7 +151,7 @@ func (h *Host) openMemory(ctx context.Context, m *member) (StateInfo, io.ReadClo
 // encodeNow calls write, and returns a function that writes the same bytes. It runs on the apply worker.
 func (m *member) encodeNow(write func(io.Writer) error) (again func(io.Writer) error, err error) {
 	var encoded bytes.Buffer
-	out := &snapshotWriter{w: &encoded, host: m.host, applying: true}
+	out := &snapshotWriter{w: &encoded, host: m.host, slot: m.applyState.guard.slot, applying: true}
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the machine panicked while its state was written: %v", p)
@@ -197,17 +213,15 @@ func NewState(machine io.Reader) io.Reader { return NewStateAt(machine, 0) }
 
 // NewStateAt is NewState for a group whose time continues from now, in ns since 1970.
 func NewStateAt(machine io.Reader, now int64) io.Reader {
-	var a applyState
-	a.init(group.Config{}, (&Spec{}).initialMeta(), now)
-	return io.MultiReader(bytes.NewReader(a.snapshotHead()), machine)
+	var s rsm.State
+	s.Init(rsm.Identity{}, group.Config{}, 1, now)
+	return io.MultiReader(bytes.NewReader(s.Head()), machine)
 }
 
 // MachineState returns the state of the machine in a stream, as the machine restores it.
 func MachineState(state io.Reader) (io.Reader, error) {
-	var a applyState
-	a.init(group.Config{}, (&Spec{}).initialMeta(), 0)
 	in := bufio.NewReaderSize(state, 64<<10)
-	return in, a.readStateHead(in, false)
+	return in, rsm.SkipHead(in)
 }
 
 // ErrHasState is returned by LoadState if the member has a state already.
@@ -234,21 +248,15 @@ func (h *Host) LoadState(ctx context.Context, g ident.GroupID, number uint64, st
 	if err != nil {
 		return err
 	}
-	var a applyState
-	a.init(config, m.spec.initialMeta(), 0)
+	var first rsm.State
+	first.Init(m.identity(), config, m.spec.initialMeta().Index, m.spec.Created)
 	in := bufio.NewReaderSize(state, 64<<10)
-	if err := a.readStateHead(in, false); err != nil {
+	head, err := first.Transplant(in, number)
+	if err != nil {
 		return fmt.Errorf("group %q: read its first state: %w", m.spec.Name, err)
 	}
-	if rules := a.rules.Load(); rules > uint32(h.rules) {
-		return fmt.Errorf("group %q: its state follows rules of version %d and this program knows %d: upgrade this node: %w", m.spec.Name, rules, h.rules, ErrUnknownVersion)
-	}
-	rules, now := a.rules.Load(), max(a.time.Load(), m.spec.Created)
-	a.init(config, m.spec.initialMeta(), now)
-	a.rules.Store(rules)
-	a.sealed.Store(number)
 	body := m.writeSnapshot(false, func(w io.Writer) error {
-		if _, err := w.Write(a.snapshotHead()); err != nil {
+		if _, err := w.Write(head); err != nil {
 			return err
 		}
 		_, err := io.Copy(w, in)
@@ -291,7 +299,7 @@ const campaignRetry = 2 * time.Second
 func (m *member) repeatCampaign() {
 	m.host.exec.AfterFunc(campaignRetry, func() {
 		m.loop.call(func() {
-			if m.unloaded.Load() || !m.running || m.core.Leader() != 0 {
+			if m.unloaded.Load() || !m.running() || m.core.Leader() != 0 {
 				return
 			}
 			if m.fenced == 0 && m.core.Role() == consensus.PreCandidate {

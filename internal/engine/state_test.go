@@ -83,12 +83,12 @@ func TestAMemberThatHasNotStartedReadsNoState(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.addLoaded(g1, 1)
 	m := c.host(1).member(g1)
-	m.loop.callWait(func() { m.running = false })
+	m.loop.callWait(func() { m.loop.setPace(m, halted) })
 	state := NewState(bytes.NewReader(number(7)))
 	if err := c.host(1).LoadState(t.Context(), g1, 1, state); !errors.Is(err, group.ErrNoMember) {
 		t.Errorf("before the member has started: %v", err)
 	}
-	m.loop.callWait(func() { m.running = true })
+	m.loop.callWait(func() { m.loop.setPace(m, ticking) })
 	if err := c.host(1).LoadState(t.Context(), g1, 1, state); err != nil {
 		t.Error(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -36,11 +37,12 @@ type Info struct {
 	// Unsaved is why the machine could not write its state for the last snapshot.
 	Unsaved string
 
-	config *consensus.Configuration // nil while the member is on disk only, or being loaded
+	awaitsTurn bool                     // then it counts as Asleep, see member.turnAt
+	config     *consensus.Configuration // nil while the member is on disk only, or being loaded
 }
 
 // Ended reports whether the group has ended itself.
-func (i *Info) Ended() bool { return i.Sealed == endedSeal }
+func (i *Info) Ended() bool { return i.Sealed == rsm.EndedSeal }
 
 // Info returns what this node's member of a group last published. It waits for nothing.
 func (h *Host) Info(g ident.GroupID) (Info, bool) {
@@ -56,7 +58,7 @@ func (h *Host) Info(g ident.GroupID) (Info, bool) {
 
 // infoOf returns the Info of an unloaded member.
 func (h *Host) infoOf(g ident.GroupID, u *unloadedMember) Info {
-	c := u.common.Value()
+	c := u.common
 	info := Info{
 		Group: g, Name: u.name, Type: c.typ, Member: c.member, Term: c.term, ConfigIndex: u.configIndex,
 		Asleep: true, Unloaded: true, OnlyVoter: u.onlyVoter(), Sealed: c.sealed,
@@ -74,7 +76,7 @@ func (h *Host) infoOf(g ident.GroupID, u *unloadedMember) Info {
 // Infos lists all members of this node, by GroupID.
 func (h *Host) Infos() []Info { return h.InfosIf(func(*Info) bool { return true }) }
 
-// InfosIf lists the members of this node for which keep returns true, by GroupID. keep must not call the host. Use LoadedIf where it is
+// InfosIf lists the members of this node for which keep returns true, by GroupID. Use LoadedIf where it is
 // enough: there may be a million members.
 func (h *Host) InfosIf(keep func(*Info) bool) []Info { return h.infosIf(keep, true) }
 
@@ -82,31 +84,67 @@ func (h *Host) InfosIf(keep func(*Info) bool) []Info { return h.infosIf(keep, tr
 func (h *Host) LoadedIf(keep func(*Info) bool) []Info { return h.infosIf(keep, false) }
 
 func (h *Host) infosIf(keep func(*Info) bool, unloaded bool) (out []Info) {
-	h.mu.RLock()
-	for _, m := range h.members {
-		if info := m.info.Load(); keep(info) {
+	var rested Info
+	h.visit(unloaded, func(g ident.GroupID, m *member, u *unloadedMember) {
+		info := &rested
+		if m != nil {
+			info = m.info.Load()
+		} else {
+			rested = h.infoOf(g, u)
+		}
+		if keep(info) {
 			out = append(out, *info)
 		}
-	}
-	if unloaded {
-		var info Info
-		for g, u := range h.unloaded {
-			if info = h.infoOf(g, u); keep(&info) {
-				out = append(out, info)
-			}
-		}
-	}
-	h.mu.RUnlock()
-	slices.SortFunc(out, func(a, b Info) int { return cmp.Compare(a.Group, b.Group) })
+	})
 	return out
 }
 
-// publish stores the member's Info and reports the change.
+// visit calls f by GroupID for each member that is in memory now, and on request for those that are unloaded. A million of them take a second, so
+// it holds no lock while f runs. The unloadedMember is valid until f returns.
+func (h *Host) visit(unloaded bool, f func(ident.GroupID, *member, *unloadedMember)) {
+	type listed struct {
+		group ident.GroupID
+		row   *unloadedRow // that it had. Rows are mostly in this order, so that is much quicker than to look it up
+	}
+	h.mu.RLock()
+	all := make([]listed, 0, len(h.members))
+	for g := range h.members {
+		all = append(all, listed{group: g})
+	}
+	if unloaded {
+		all = slices.Grow(all, h.unloaded.len())
+		for row := range h.unloaded.all() {
+			all = append(all, listed{row.group, row})
+		}
+	}
+	h.mu.RUnlock()
+	slices.SortFunc(all, func(a, b listed) int { return cmp.Compare(a.group, b.group) })
+	var rested unloadedMember
+	for _, one := range all {
+		var m *member
+		h.mu.RLock()
+		row := one.row
+		if row == nil || row.group != one.group {
+			m, row = h.members[one.group], h.unloaded.row(one.group)
+		}
+		if row != nil {
+			rested = h.unloaded.member(row)
+		}
+		h.mu.RUnlock()
+		if m != nil {
+			f(one.group, m, nil)
+		} else if row != nil && unloaded {
+			f(one.group, nil, &rested)
+		}
+	}
+}
+
+// publish stores the member's Info and reports the change, unless a member with a leader only falls asleep, or a follower only wakes up or is loaded.
 func (m *member) publish() {
 	info := &Info{
 		Group: m.spec.Group, Name: m.spec.Name, Type: m.spec.Type, Member: m.spec.Member,
 		Role: m.core.Role(), Term: m.core.Term(), ConfigIndex: m.core.ConfigIndex(),
-		Asleep: m.core.Asleep(), OnlyVoter: len(m.core.Configuration().Voters) == 1, Sealed: m.applyState.sealed.Load(), Fenced: m.fenced, Failed: m.failed,
+		Asleep: m.core.Asleep() || m.turnAt != 0, awaitsTurn: m.turnAt != 0, OnlyVoter: len(m.core.Configuration().Voters) == 1, Sealed: m.applyState.sealed.Load(), Fenced: m.fenced, Failed: m.failed,
 		config: m.core.Configuration(),
 	}
 	if id := m.core.Leader(); id == m.core.ID() && id != 0 {
@@ -125,7 +163,11 @@ func (m *member) publish() {
 	if elected := info.Role == consensus.Leader && (before.Role != info.Role || before.Term != info.Term); elected && m.host.onElected != nil {
 		m.host.onElected(*info)
 	}
-	if m.host.onChange != nil {
+	was := *before
+	if was.Asleep = info.Asleep; was.config == nil { // it was just loaded
+		was.config = info.config
+	}
+	if dozes := was == *info && info.Leader != 0 && (info.Asleep && !before.Asleep || info.Role != consensus.Leader); m.host.onChange != nil && !dozes {
 		m.host.onChange(*info)
 	}
 }
@@ -166,7 +208,7 @@ func (h *Host) Status(ctx context.Context, g ident.GroupID) (Status, error) {
 				return
 			}
 			s := Status{Info: *m.info.Load(), SnapshotSize: m.applyState.snapshotSize.Load(), Load: m.measured(m.host.exec.Monotonic())}
-			if m.loop.members[g] == m && m.core != nil { // else it is still being loaded
+			if m.onLoop() && m.core != nil { // else it is still being loaded
 				s.Core = m.core.Status()
 			}
 			if c := m.applyState.config.Load(); c != nil {
@@ -194,8 +236,8 @@ func (h *Host) unloadedStatus(g ident.GroupID, u *unloadedMember) (Status, error
 	if err != nil {
 		return Status{}, err
 	}
-	var a applyState
-	if err := a.readStateHead(body, true); err != nil {
+	settings, err := rsm.ReadConfig(body)
+	if err != nil {
 		return Status{}, err
 	}
 	info, last, lastTerm := h.infoOf(g, u), u.index, s.Term
@@ -207,7 +249,7 @@ func (h *Host) unloadedStatus(g ident.GroupID, u *unloadedMember) (Status, error
 		lastTerm = entries[0].Term
 	}
 	return Status{
-		Info: info, Config: *a.config.Load(), SnapshotSize: s.Size, Load: Load{Bytes: s.Size},
+		Info: info, Config: settings, SnapshotSize: s.Size, Load: Load{Bytes: s.Size, Timers: int64(u.timers)},
 		Core: consensus.Status{
 			ID: consensus.MemberID(info.Member), Role: info.Role, Term: info.Term, Leader: u.rested().Leader, Commit: last, Applied: last, LastTerm: lastTerm,
 			First: s.Index + 1, Last: last, Durable: last, DurableTerm: lastTerm, Snapshot: s.Index, Config: config, ConfigIndex: u.configIndex, Asleep: true, Behind: h.behind.of(g),
@@ -238,9 +280,11 @@ func (h *Host) Applied(g ident.GroupID) (index uint64, time int64, err error) {
 		return 0, 0, noMember(g)
 	}
 	a := &m.applyState
-	a.machineMu.RLock()
+	if err := m.lockBriefly(); err != nil {
+		return 0, 0, err
+	}
 	defer a.machineMu.RUnlock()
-	return a.index, a.time.Load(), nil
+	return a.state.Index, a.time.Load(), nil
 }
 
 // Pending is what a group still has to do.
@@ -264,41 +308,48 @@ type PendingEffect struct {
 }
 
 // Pending returns how many timers and effects this node's member of a group has, and at most limit of each. If a command is
-// being applied, it waits for its end.
+// being applied, it waits a moment for its end, and then returns ErrBusy. Of an unloaded member it lists nothing, see LoadPending.
 func (h *Host) Pending(g ident.GroupID, limit int) (Pending, error) {
 	m, u := h.find(g)
 	switch {
 	case u != nil:
-		return Pending{}, nil
+		return Pending{Timers: int(u.timers)}, nil
 	case m == nil:
 		return Pending{}, noMember(g)
 	}
 	a := &m.applyState
-	a.machineMu.RLock()
+	if err := m.lockBriefly(); err != nil {
+		return Pending{}, err
+	}
 	defer a.machineMu.RUnlock()
 	if m.unloaded.Load() {
-		return Pending{}, nil
+		return Pending{Timers: int(a.timerCount.Load())}, nil
 	}
-	if a.machine == nil {
+	if !a.state.Ready() {
 		return Pending{}, m.endedError()
 	}
-	p := Pending{Timers: a.timers.Len()}
-	for t := range a.timers.All() {
+	p := Pending{Timers: a.state.Timers.Len()}
+	for t := range a.state.Timers.All() {
 		if len(p.FirstTimers) == limit {
 			break
 		}
 		p.FirstTimers = append(p.FirstTimers, PendingTimer{At: time.Unix(0, t.At).UTC(), Operation: t.Operation, Key: t.Key})
 	}
-	t := &a.effects
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p.Effects = t.Len()
-	for _, e := range t.Ordered()[:min(limit, t.Len())] {
-		one := PendingEffect{Action: e.Action, Key: e.Key, ID: e.ID()}
-		if run := t.running[e.Number]; run != nil && run.failure != nil {
-			one.Failures, one.Error = run.tries, run.failure.Error()
-		}
-		p.OldestEffects = append(p.OldestEffects, one)
+	p.Effects = a.effects.Len()
+	for _, e := range a.effects.Oldest((*actor)(m), limit) {
+		p.OldestEffects = append(p.OldestEffects, PendingEffect{e.Action, e.Key, e.ID, e.Failures, e.Error})
 	}
 	return p, nil
+}
+
+// LoadPending is Pending, after it has loaded a member that has timers.
+func (h *Host) LoadPending(ctx context.Context, g ident.GroupID, limit int) (Pending, error) {
+	if _, u := h.find(g); u != nil && u.timers > 0 {
+		m, err := h.loaded(ctx, g)
+		if err != nil {
+			return Pending{}, err
+		}
+		m.used.Store(true)
+	}
+	return h.Pending(g, limit)
 }

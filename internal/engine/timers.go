@@ -2,37 +2,74 @@ package engine
 
 import (
 	"cmp"
-	"container/heap"
+	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
-	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
-// fireTimers applies the commands of the timers that are due at an entry, before the commands of the entry. So it does not
-// matter which leader proposes the entry, or whether two do: all members fire the same timers at the same index.
-func (m *member) fireTimers(meta group.Meta) {
-	a := &m.applyState
-	if a.sealed.Load() != 0 {
+// timerOperations are the operations that have timers.
+type timerOperations struct {
+	all, unrunnable, held []string // see rsm.State.Unrunnable and rsm.HoldItem
+}
+
+// publishTimers is the part of publish for the timers.
+func (a *applyState) publishTimers() {
+	timers, was := &a.state.Timers, a.timerOperations.Load()
+	if timers.Len()+len(timers.Held()) == 0 && was == nil {
+		return // nothing to publish, as in most groups
+	}
+	switch now := (timerOperations{timers.Operations(), a.state.Unrunnable(), timers.Held()}); {
+	case len(now.all)+len(now.held) == 0:
+		a.timerOperations.Store(nil)
+	case was == nil || !slices.Equal(was.all, now.all) || !slices.Equal(was.unrunnable, now.unrunnable) || !slices.Equal(was.held, now.held):
+		a.timerOperations.Store(new(now))
+	}
+	a.nextTimer.Store(timers.Next())
+	a.timerCount.Store(int64(timers.Len()))
+}
+
+// timersWait reports whether some timers are held, or should be.
+func (a *applyState) timersWait() bool {
+	t := a.timerOperations.Load()
+	return t != nil && len(t.held)+len(t.unrunnable) > 0
+}
+
+// nextHold returns the operations whose timers must wait, because a build that would run them cannot. changed says that the group holds others now.
+func (m *member) nextHold() (operations []string, changed bool) {
+	t := m.applyState.timerOperations.Load()
+	if t == nil || m.role != consensus.Leader || m.applyState.sealed.Load() != 0 {
+		return nil, false
+	}
+	for _, operation := range t.all {
+		if slices.Contains(t.unrunnable, operation) || !m.allKnow(operation) {
+			operations = append(operations, operation)
+		}
+	}
+	return operations, !slices.Equal(operations, t.held) && m.reachesRules(rsm.DeployRules)
+}
+
+// proposeHold proposes an entry that changes which timers wait, if that is necessary. It comes before any entry that could fire them.
+func (m *member) proposeHold() {
+	operations, changed := m.nextHold()
+	if !changed || m.evaluation != nil || m.holding.Swap(true) {
 		return
 	}
-	for t := range a.timers.Fire(meta.Time.UnixNano()) {
-		result, err := m.applyCommand(meta, t.Command)
-		if err != nil {
-			m.host.log.Debug("the command of a timer returned an error", "group", m.spec.Name, "operation", t.Operation, "key", t.Key, "error", err)
-		}
-		m.tellCommand(meta, t.Command, result, err)
+	m.proposeBatch([]proposal{{member: m, item: rsm.HoldItem(operations), done: func([]byte, error) { m.holding.Store(false) }}}, m.stamp())
+}
+
+// timerFailed logs and counts a timer whose command has failed. Only the leader does.
+func (m *member) timerFailed(operation string, err error) {
+	if m.applyState.leading {
+		m.host.failedTimers.Add(1)
+		m.host.limited.Log(slog.LevelWarn, "timer "+m.spec.Type+" "+operation, "the command of a timer failed", "group", m.spec.Name, "operation", operation, "error", err)
 	}
 }
 
-// timersChanged publishes what others than the apply worker need to know about the timers.
-func (a *applyState) timersChanged() {
-	if a.timers.Len() == 0 && a.timerCount.Load() == 0 {
-		return // nothing to publish, as in most groups
-	}
-	a.nextTimer.Store(a.timers.Next())
-	a.timerCount.Store(int64(a.timers.Len()))
-}
+// FailedTimers returns how often the command of a timer has failed in groups that were led here.
+func (h *Host) FailedTimers() int64 { return h.failedTimers.Load() }
 
 // nextDue returns when the group's first timer fires or, if it has none, when it ends unused. It returns 0 for never.
 func (m *member) nextDue() int64 {
@@ -42,27 +79,29 @@ func (m *member) nextDue() int64 {
 	return cmp.Or(m.applyState.nextTimer.Load(), m.unusedAt())
 }
 
-// proposeDue proposes an entry if a timer of a group that is led here is due, if nobody uses the group, or if the catalog can follow
-// newer rules. It runs on the event loop.
+// proposeDue proposes an entry if a timer of a group that is led here is due, if nobody uses the group, or if it can follow
+// a newer behavior or, as the catalog, newer rules. It runs on the event loop.
 func (m *member) proposeDue() {
 	if m.role != consensus.Leader || m.firing.Load() {
 		return
 	}
+	_, holds := m.nextHold()
+	m.reportHeld()
 	switch next := m.nextDue(); {
-	case m.spec.Group.IsCatalog() && m.nextRules() > 0: // all other groups wait for it
-		m.proposeTime(batchItem{kind: itemTime})
+	case holds, m.nextBehavior() > 0 && !m.applyState.switching.Load(), m.spec.Group.IsCatalog() && m.nextRules() > 0: // all other groups wait for the catalog
+		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 	case next == 0 || m.stamp() < next:
 	case m.applyState.nextTimer.Load() != 0:
-		m.proposeTime(batchItem{kind: itemTime})
+		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 	default:
 		m.endUnused()
 	}
 }
 
 // proposeTime proposes an entry that moves the group's time, unless one is under way or the disk is full. Callers try again.
-func (m *member) proposeTime(item batchItem) {
+func (m *member) proposeTime(item rsm.Item) {
 	if m.host.takesEntries(m.spec.Group) && !m.firing.Swap(true) {
-		m.waiting = append(m.waiting, proposal{m, item, func([]byte, error) { m.firing.Store(false) }})
+		m.waiting = append(m.waiting, proposal{member: m, item: item, done: func([]byte, error) { m.firing.Store(false) }})
 		m.loop.touch(m)
 	}
 }
@@ -76,34 +115,14 @@ const (
 	longestNap = 10 * time.Second
 )
 
-// wakeups is a heap of sleeping members by member.wakeAt.
-type wakeups []*member
-
-func (w wakeups) Len() int           { return len(w) }
-func (w wakeups) Less(i, j int) bool { return w[i].wakeAt < w[j].wakeAt }
-func (w wakeups) Swap(i, j int) {
-	w[i], w[j] = w[j], w[i]
-	w[i].wakeup, w[j].wakeup = i, j
-}
-func (w *wakeups) Push(x any) {
-	m := x.(*member)
-	m.wakeup = len(*w)
-	*w = append(*w, m)
-}
-func (w *wakeups) Pop() any {
-	last := len(*w) - 1
-	m := (*w)[last]
-	(*w)[last] = nil
-	*w = (*w)[:last]
-	m.wakeup = -1
-	return m
-}
-
 // nap returns how long a member can sleep until something is due, 0 if that is now. It is by the group's time, which may be
 // ahead of this node's. Without a leader, the group needs some time to elect one.
 func (m *member) nap() int64 {
-	if m.leaderless {
+	if _, holds := m.nextHold(); m.pace == leaderless || holds {
 		return 0
+	}
+	if m.nextDue() == 0 { // only timers that wait. Builds may change, and another leader may know them
+		return int64(longestNap) * int64(min(1, m.core.Leader()))
 	}
 	left := m.nextDue() - m.stamp()
 	if m.core.Leader() == 0 {
@@ -112,48 +131,7 @@ func (m *member) nap() int64 {
 	return max(0, min(left, int64(longestNap)))
 }
 
-// wakes reports whether a sleeping member must wake up when something is due.
+// wakes reports whether a sleeping member must wake up when something is due. If another node leads its group, that node wakes it.
 func (m *member) wakes() bool {
-	return m.leaderless || (m.role == consensus.Leader || m.core.Leader() == 0) && m.nextDue() != 0
-}
-
-// updateWakeup adds a member that falls asleep to the loop's timed members if it must wake up for something, or else to the idle ones
-// if it can be unloaded. It removes one that does not sleep any more.
-func (l *eventLoop) updateWakeup(m *member) {
-	asleep := m.running && m.core.Asleep()
-	m.leaderless = m.leaderless && asleep
-	switch {
-	case !asleep && m.wakeup >= 0:
-		heap.Remove(m.wakeups, m.wakeup)
-	case !asleep || m.wakeup >= 0:
-	case m.wakes():
-		l.wakeLater(m, &l.timed, time.Duration(m.nap()))
-	case m.unloadAfter() > 0:
-		l.wakeLater(m, &l.idle, m.unloadAfter())
-	}
-}
-
-// wakeLater adds a sleeping member to one of the heaps, which must not have it yet.
-func (l *eventLoop) wakeLater(m *member, w *wakeups, in time.Duration) {
-	m.wakeAt, m.wakeups = l.now()+int64(in), w
-	heap.Push(w, m)
-	l.weigh(m)
-}
-
-// wakeForTimers wakes the sleeping groups that are led here, or by nobody, and have something due, or have lost their leader. If another
-// node leads a group, that node wakes it. While the disk is full, they sleep on: timers need entries of the log.
-func (l *eventLoop) wakeForTimers() {
-	for n := 0; n < wakesPerTick && len(l.timed) > 0 && l.timed[0].wakeAt <= l.now() && !l.host.wal.Full(); {
-		m := l.timed[0]
-		if nap := m.nap(); nap > 0 {
-			m.wakeAt = l.now() + nap
-			heap.Fix(&l.timed, 0)
-			continue
-		}
-		heap.Pop(&l.timed)
-		m.core.Wake()
-		m.proposeDue()
-		l.touch(m)
-		n++
-	}
+	return m.pace == leaderless || (m.role == consensus.Leader || m.core.Leader() == 0) && m.hasDue()
 }

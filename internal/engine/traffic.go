@@ -72,23 +72,18 @@ func (b *Busiest) Add(g GroupLoad, order LoadOrder, limit int) {
 func (h *Host) Busiest(order LoadOrder, limit int) Busiest {
 	var out Busiest
 	now := h.exec.Monotonic()
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for g, m := range h.members {
-		if info := m.info.Load(); g.IsCatalog() || info.Role != consensus.Leader || info.Ended() {
-			continue
+	h.visit(true, func(g ident.GroupID, m *member, u *unloadedMember) {
+		var l Load
+		if u != nil && u.common.serves() {
+			l = Load{Bytes: u.size, Timers: int64(u.timers)}
+		} else if m != nil && !g.IsCatalog() {
+			if info := m.info.Load(); info.Role == consensus.Leader && !info.Ended() {
+				l = m.measured(now)
+			}
 		}
-		l := m.measured(now)
 		out.Total.Add(l)
 		out.Add(GroupLoad{g, l}, order, limit)
-	}
-	for g, u := range h.unloaded {
-		if u.serves() {
-			l := Load{Bytes: u.size}
-			out.Total.Add(l)
-			out.Add(GroupLoad{g, l}, order, limit)
-		}
-	}
+	})
 	return out
 }
 

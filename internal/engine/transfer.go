@@ -15,7 +15,10 @@ import (
 // yet.
 func (h *Host) Change(g ident.GroupID, c consensus.Change, expect uint64, done func(error)) {
 	h.onLoop(g, done, func(m *member) {
-		_, err := m.core.ProposeChange(c, expect)
+		err := m.checkLearners(c.AddLearners)
+		if err == nil {
+			_, err = m.core.ProposeChange(c, expect)
+		}
 		if errors.Is(err, consensus.ErrNotLeader) {
 			err = m.notLeader()
 		}
@@ -83,10 +86,11 @@ func (h *Host) onLoop(g ident.GroupID, refuse func(error), f func(*member)) {
 			again()
 			return
 		}
-		if !m.running {
+		if !m.running() {
 			refuse(m.endedError())
 			return
 		}
+		m.takeTurn()
 		f(m)
 		m.loop.touch(m)
 	}) {

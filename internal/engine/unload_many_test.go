@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"container/heap"
 	"errors"
 	"fmt"
 	"io"
@@ -168,12 +167,11 @@ func TestManyMembersAreUnloadedTogether(t *testing.T) {
 	timed := h.member(2)
 	timed.loop.callWait(func() {
 		for _, m := range timed.loop.inOrder() {
-			m.wakeAt = 1
+			m.loop.visitAt(m, 1)
 		}
 		timed.applyState.nextTimer.Store(1)
-		timed.wakeAt = 2 // after all others
-		heap.Init(timed.wakeups)
-		timed.loop.wakeForTimers()
+		timed.loop.visitAt(timed, 2) // after all others
+		timed.loop.visitDue()
 		if timed.core.Asleep() {
 			t.Error("a timer waits until others are unloaded")
 		}

@@ -293,7 +293,7 @@ func TestHazard77_ShortMemoryUnloadsSleepingMembers(t *testing.T) {
 		c.command(g1+g, Proposal{Body: number(5)})
 	}
 	h := c.host(1)
-	c.eventually("the others need less memory", func() bool { return h.MemberCounts().Unloaded > 0 && !h.lacksMemory() })
+	c.eventually("the others need less memory", func() bool { return h.MemberCounts().Unloaded > 0 && h.excess() <= 0 })
 	if counts := h.MemberCounts(); counts.Awake+counts.Asleep <= enough-h.Loops() { // each event loop may unload one too many
 		t.Errorf("more were unloaded than necessary: %+v", counts)
 	}
@@ -305,7 +305,7 @@ func TestHazard77_ShortMemoryUnloadsSleepingMembers(t *testing.T) {
 			t.Errorf("group %d has %d", g, n)
 		}
 	}
-	c.eventually("the others need less memory again", func() bool { return !h.lacksMemory() })
+	c.eventually("the others need less memory again", func() bool { return h.excess() <= 0 })
 	for g := range ident.GroupID(all) {
 		if err := h.Destroy(g1 + g); err != nil {
 			t.Error(err)

@@ -1,9 +1,8 @@
 package engine
 
 import (
-	"time"
-
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // Groups of some types end when nobody has used them for a time, see group.OnDemand. The group's time tells when that was: it
@@ -11,27 +10,26 @@ import (
 // quarter of the time without use. It does so too while the group is watched. So all members know the last use well enough, also
 // after a restart, and a group lasts up to a quarter longer.
 
-// unusedMachine is a machine whose type says how long its groups last without being used, 0 for always.
-type unusedMachine interface{ RemoveAfter() time.Duration }
-
 // unusedAt returns when the group will have been unused for so long that it ends, 0 for never. Pending timers and effects
 // keep it. While the group is watched, it returns when the time must move.
 func (m *member) unusedAt() int64 {
 	a := &m.applyState
 	after := a.removeAfter.Load()
-	if after == 0 || a.nextTimer.Load() != 0 || m.hasEffects() {
+	if after == 0 || a.timerCount.Load() != 0 || m.hasEffects() {
 		return 0
 	}
 	if m.isWatched() {
 		return a.time.Load() + after/4
 	}
-	return a.time.Load() + after + after/4
+	return endsUnusedAt(a.time.Load(), after)
 }
+
+func endsUnusedAt(time, removeAfter int64) int64 { return time + removeAfter + removeAfter/4 }
 
 // noteUse makes all members know that the group is used. It runs on the event loop.
 func (m *member) noteUse() {
 	if m.useIsOld(m.stamp()) && m.role == consensus.Leader {
-		m.proposeTime(batchItem{kind: itemTime})
+		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 	}
 }
 
@@ -44,10 +42,10 @@ func (m *member) useIsOld(now int64) bool {
 // endUnused proposes the end of the group. It counts only if nothing was applied since the state from which this was decided.
 func (m *member) endUnused() {
 	if m.isWatched() || m.stamp() < m.unusedAt() { // the last watcher may just have left
-		m.proposeTime(batchItem{kind: itemTime})
+		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 		return
 	}
 	if last := m.core.LastIndex(); last == m.appliedAt {
-		m.proposeTime(batchItem{kind: itemEndUnused, body: appendUint64(nil, last)})
+		m.proposeTime(rsm.Item{Kind: rsm.ItemEndUnused, Body: appendUint64(nil, last)})
 	}
 }

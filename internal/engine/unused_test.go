@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 type note struct{ Text string }
@@ -100,7 +101,7 @@ func TestTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
 	}
 	end := func(since uint64) {
 		done := make(chan error, 1)
-		c.host(c.leader(1)).propose(1, batchItem{kind: itemEndUnused, body: appendUint64(nil, since)}, func(_ []byte, err error) { done <- err })
+		c.host(c.leader(1)).propose(1, rsm.Item{Kind: rsm.ItemEndUnused, Body: appendUint64(nil, since)}, func(_ []byte, err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
@@ -113,20 +114,6 @@ func TestTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
 	_, err := c.try(c.leader(1), 1, Proposal{Body: []byte("any")})
 	if !errors.Is(err, ErrEnded) || !errors.Is(err, ErrRemoved) || group.OutcomeOf(err) != group.NotProposed {
 		t.Errorf("after the end: %v", err)
-	}
-}
-
-func TestTheOwnerOfASession(t *testing.T) {
-	var groups []ident.GroupID
-	for g := range ident.GroupID(2000) {
-		groups = append(groups, 1000+g)
-	}
-	for _, g := range groups[:100] {
-		for _, session := range []uint64{FirstSession(g), sessionID(g, 5_000_000, 3)} {
-			if owner := SessionOwner(session, groups); owner != g {
-				t.Errorf("session %x of group %s: %s", session, g, owner)
-			}
-		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
 // queried is a sum that counts its queries.
@@ -28,14 +29,14 @@ func queriedType() (group.Type, *atomic.Int64) {
 }
 
 type polled struct {
-	Answer
+	watch.Answer
 	err error
 }
 
 // poll watches the query of a sum through its leader.
-func (c *cluster) poll(known Known) <-chan polled {
+func (c *cluster) poll(known watch.Known) <-chan polled {
 	ended := make(chan polled, 1)
-	c.host(c.leader(g1)).Watch(g1, nil, known, func(a Answer, err error) { ended <- polled{a, err} })
+	c.host(c.leader(g1)).Watch(g1, nil, known, func(a watch.Answer, err error) { ended <- polled{a, err} })
 	return ended
 }
 
@@ -51,7 +52,7 @@ func (p polled) value(t *testing.T) uint64 {
 	return binary.LittleEndian.Uint64(b)
 }
 
-func (p polled) known() Known { return Known{p.Index, SumOf(p.Body)} }
+func (p polled) known() watch.Known { return watch.Known{Index: p.Index, Sum: watch.SumOf(p.Body)} }
 
 // watchIsIdle reports whether the leader has taken all polls, and computes nothing.
 func (c *cluster) watchIsIdle(polls int) func() bool {
@@ -59,16 +60,8 @@ func (c *cluster) watchIsIdle(polls int) func() bool {
 		m := c.host(c.leader(g1)).member(g1)
 		m.loop.callWait(func() {})
 		t := m.applyState.watched.Load()
-		if t == nil {
-			return false
-		}
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		waiting := 0
-		for _, w := range t.all {
-			waiting += len(w.polls)
-		}
-		return waiting == polls && !t.running && !t.applied
+		waiting, computing := t.Waiting()
+		return t != nil && waiting == polls && !computing
 	}
 }
 
@@ -78,7 +71,7 @@ func TestAWatchedQueryIsComputedOnceForAllWatchers(t *testing.T) {
 	c := newCluster(t, 3, typ)
 	c.add(g1, "queried", quick, 1, 2, 3)
 	c.command(g1, Proposal{Body: number(1)})
-	first := <-c.poll(Known{})
+	first := <-c.poll(watch.Known{})
 	if got := first.value(t); got != 1 {
 		t.Fatalf("the first answer is %d", got)
 	}
@@ -98,7 +91,7 @@ func TestAWatchedQueryIsComputedOnceForAllWatchers(t *testing.T) {
 		t.Errorf("the query was computed %d times for one change", n)
 	}
 	// A command that does not change the answer ends no poll.
-	second := <-c.poll(Known{})
+	second := <-c.poll(watch.Known{})
 	same := c.poll(second.known())
 	c.command(g1, Proposal{Body: number(0)})
 	c.eventually("the query is computed", c.watchIsIdle(1))
@@ -120,7 +113,7 @@ func TestWatchersLetAGroupSleep(t *testing.T) {
 		return err == nil && m.info.Load().Role == consensus.Leader
 	})
 	c.command(g1, Proposal{Body: number(1)})
-	first := <-c.poll(Known{})
+	first := <-c.poll(watch.Known{})
 	changed := c.poll(first.known())
 	c.eventually("the poll waits", c.watchIsIdle(1))
 	c.eventually("the group sleeps", func() bool {
@@ -142,7 +135,7 @@ func TestHazard56_AWatcherGetsNoAnswerFromBeforeTheOneThatItHas(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	c.command(g1, Proposal{Body: number(1)})
-	first := <-c.poll(Known{})
+	first := <-c.poll(watch.Known{})
 	ahead := first.known()
 	ahead.Index++
 	ahead.Sum[0]++ // another answer
@@ -170,37 +163,14 @@ func TestHazard56_PollsEndWithTheLeadership(t *testing.T) {
 			c := newCluster(t, 3, sumType)
 			c.add(g1, "sum", quick, 1, 2, 3)
 			c.command(g1, Proposal{Body: number(1)})
-			poll := c.poll((<-c.poll(Known{})).known())
+			poll := c.poll((<-c.poll(watch.Known{})).known())
 			c.eventually("the poll waits", c.watchIsIdle(1))
 			began := time.Now()
 			end(c, c.host(c.leader(g1)))
-			if p := <-poll; p.err == nil || time.Since(began) >= WatchTime {
+			if p := <-poll; p.err == nil || time.Since(began) >= watch.PollTime {
 				t.Errorf("after %s: %+v", time.Since(began), p)
 			}
 		})
-	}
-}
-
-func TestAPollEndsWhenItsTimeIsOver(t *testing.T) {
-	c := newCluster(t, 1, sumType)
-	c.add(g1, "sum", quick, 1)
-	first := <-c.poll(Known{})
-	poll := c.poll(first.known())
-	c.eventually("the poll waits", c.watchIsIdle(1))
-	m := c.host(1).member(g1)
-	table := m.applyState.watched.Load()
-	table.mu.Lock()
-	table.all[0].polls[0].until = 1
-	table.mu.Unlock()
-	m.sweepPolls(table)
-	if p := <-poll; p.err != nil || p.Body != nil || p.Index != first.Index {
-		t.Errorf("it ends with %+v", p)
-	}
-	m.sweepPolls(table)
-	table.mu.Lock()
-	defer table.mu.Unlock()
-	if len(table.all) != 0 || table.byQuery != nil {
-		t.Errorf("%d queries are kept that nobody watches", len(table.all))
 	}
 }
 
@@ -211,12 +181,12 @@ func TestWatchersOfAGroupThatEndsItself(t *testing.T) {
 	c.add(1, "tower", quick, 1, 2, 3)
 	var query []byte
 	_, _ = typ.rung.Call(t.Context(), capturing{take: func(b []byte) { query = b }}, "g1")
-	poll := func(known Known) polled {
+	poll := func(known watch.Known) polled {
 		ended := make(chan polled, 1)
-		c.host(c.leader(1)).Watch(1, query, known, func(a Answer, err error) { ended <- polled{a, err} })
+		c.host(c.leader(1)).Watch(1, query, known, func(a watch.Answer, err error) { ended <- polled{a, err} })
 		return <-ended
 	}
-	first := poll(Known{})
+	first := poll(watch.Known{})
 	must[group.None](t)(typ.end.Call(t.Context(), caller{c}, "g1", "last"))
 	last := poll(first.known())
 	if last.err != nil || last.Index <= first.Index {
@@ -225,42 +195,7 @@ func TestWatchersOfAGroupThatEndsItself(t *testing.T) {
 	if again := poll(last.known()); !errors.Is(again.err, ErrRemoved) {
 		t.Errorf("whoever has the last answer gets %+v", again)
 	}
-	if late := poll(Known{}); !errors.Is(late.err, ErrRemoved) {
+	if late := poll(watch.Known{}); !errors.Is(late.err, ErrRemoved) {
 		t.Errorf("whoever comes later gets %+v", late)
-	}
-}
-
-// A client that watches many queries with large answers must not take the leader's memory.
-func TestWatchedAnswersAreLimited(t *testing.T) {
-	t.Parallel()
-	typ, _ := queriedType()
-	c := newCluster(t, 1, typ)
-	c.add(g1, "queried", quick, 1)
-	m := c.host(c.leader(g1)).member(g1)
-	c.eventually("the newest answer is counted", func() bool {
-		p := <-c.poll(Known{})
-		if p.err != nil {
-			return false
-		}
-		watched := m.applyState.watched.Load()
-		watched.mu.Lock()
-		defer watched.mu.Unlock()
-		if watched.bytes != len(p.Body) {
-			return false
-		}
-		watched.bytes += 2 * maxWatchedBytes
-		return true
-	})
-	watchAnother := func() error {
-		ended := make(chan error, 1)
-		m.host.Watch(g1, []byte("another"), Known{}, func(_ Answer, err error) { ended <- err })
-		return <-ended
-	}
-	if err := watchAnother(); !errors.Is(err, group.ErrOverloaded) {
-		t.Errorf("another query: %v", err)
-	}
-	m.loop.callWait(func() { m.failPolls(ErrStopped) })
-	if err := watchAnother(); err != nil {
-		t.Errorf("another query when nothing else is watched: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // leadingRun is one call of the hook WhileLeading.
@@ -30,7 +31,7 @@ func (r *leadingRun) running() bool {
 // entries of the log. In a closed group, nobody leads in this sense. It runs on the event loop.
 func (m *member) leadingChanged() {
 	term := uint64(0)
-	if m.running && m.core.Role() == consensus.Leader && !m.applyState.closed() {
+	if m.running() && m.core.Role() == consensus.Leader && !m.applyState.closed() {
 		// Once an entry of its term is applied, the state has everything that was committed before.
 		if applied, ok := m.core.TermOf(m.appliedAt); ok && applied == m.core.Term() {
 			term = applied
@@ -41,13 +42,13 @@ func (m *member) leadingChanged() {
 		return
 	}
 	if was != 0 {
-		m.stopEffects()
+		m.applyState.effects.Stop()
 		m.stopLeading()
 	}
 	name, h := m.spec.Name, m.hooks
 	m.enqueueTask(applyTask{do: func() {
 		m.applyState.leading = term != 0
-		m.startEffects(term)
+		m.applyState.effects.Lead((*actor)(m), term)
 		if h != nil && was != 0 && h.OnDeposed != nil {
 			m.callHook("OnDeposed", func() { h.OnDeposed(name, was) })
 		}
@@ -55,7 +56,7 @@ func (m *member) leadingChanged() {
 			m.callHook("OnElected", func() { h.OnElected(name, term) })
 		}
 	}})
-	if h != nil && term != 0 && h.WhileLeading != nil && m.applyState.sealed.Load() != endedSeal {
+	if h != nil && term != 0 && h.WhileLeading != nil && m.applyState.sealed.Load() != rsm.EndedSeal {
 		m.startLeading(term)
 	}
 }
@@ -67,7 +68,7 @@ func (m *member) startLeading(term uint64) {
 	run := &leadingRun{returned: make(chan struct{})}
 	run.stop = sync.OnceFunc(func() {
 		cancel()
-		h.exec.AfterFunc(h.hookTimeout(), func() {
+		h.exec.AfterFunc(100*h.tick, func() {
 			if run.running() {
 				h.log.Warn("a hook goes on although its context has ended; the next leadership here waits for it", "hook", "WhileLeading", "group", name)
 			}
@@ -92,4 +93,11 @@ func (m *member) stopLeading() {
 	if run := m.whileLeading.Load(); run != nil {
 		run.stop()
 	}
+}
+
+// closed reports whether the group is closed from outside: it is being removed, or does not serve yet. An ended group is not:
+// its effects go on.
+func (a *applyState) closed() bool {
+	sealed := a.sealed.Load()
+	return sealed != 0 && sealed != rsm.EndedSeal
 }

@@ -11,12 +11,13 @@ type workerPool struct {
 	ended bool
 	wg    sync.WaitGroup
 
-	workers int // 0 for a Manual host
-	absent  int // workers that are busy for long and have a substitute
-	surplus int // workers that end before their next task, because an absent one returned
+	workers int // how many should take tasks, 0 for a Manual host
+	active  int // how many do. Those beyond workers and extra end before their next task
+	extra   int // more that take tasks until the queue is empty
+	absent  int // workers for which standIn has started a substitute
 }
 
-// maxAbsent is how many workers may have a substitute. If more are busy for long, other tasks wait for them.
+// maxAbsent is how many workers may have a substitute by standIn.
 const maxAbsent = 16
 
 func newWorkerPool() *workerPool {
@@ -26,36 +27,41 @@ func newWorkerPool() *workerPool {
 }
 
 func (p *workerPool) start(workers int) {
-	p.workers = workers
+	p.workers, p.active = workers, workers
 	p.wg.Add(workers)
 	for range workers {
 		go p.work()
 	}
 }
 
-func (p *workerPool) push(task func() (again bool)) {
+func (p *workerPool) push(tasks ...func() (again bool)) {
 	p.mu.Lock()
-	if p.head > 0 && p.head == len(p.queue) {
-		p.queue, p.head = p.queue[:0], 0
+	if 2*p.head >= len(p.queue) {
+		left := copy(p.queue, p.queue[p.head:])
+		clear(p.queue[max(left, p.head):])
+		p.queue, p.head = p.queue[:left], 0
 	}
-	p.queue = append(p.queue, task)
+	p.queue = append(p.queue, tasks...)
 	p.mu.Unlock()
-	p.ready.Signal()
+	for range tasks {
+		p.ready.Signal()
+	}
 }
 
 func (p *workerPool) work() {
 	defer p.wg.Done()
 	for {
 		p.mu.Lock()
-		for p.head == len(p.queue) && p.surplus == 0 {
-			if p.ended {
+		for p.head == len(p.queue) {
+			if p.extra = 0; p.ended || p.active > p.workers {
+				p.active--
 				p.mu.Unlock()
 				return
 			}
 			p.ready.Wait()
 		}
-		if p.surplus > 0 {
-			p.surplus--
+		if p.active > p.workers+p.extra {
+			p.active--
 			p.mu.Unlock()
 			p.ready.Signal() // another worker takes the task that this one was woken for
 			return
@@ -101,7 +107,26 @@ func (p *workerPool) standIn() (back func()) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.absent--
-		p.surplus++
+		p.active++
+	}
+}
+
+// replace is like standIn for a worker that may never come back, so it has no limit. The tasks that wait may hang too. So it starts
+// a second worker for them, and a thousand such tasks take ten rounds.
+func (p *workerPool) replace() (back func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.wg.Add(1)
+	go p.work()
+	if p.head < len(p.queue) {
+		p.active, p.extra = p.active+1, p.extra+1
+		p.wg.Add(1)
+		go p.work()
+	}
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.active, p.extra = p.active+1, max(p.extra-1, 0)
 	}
 }
 

@@ -45,6 +45,14 @@ func (system) AfterFunc(d time.Duration, f func()) func() bool {
 	return time.AfterFunc(d, f).Stop
 }
 
+// Since returns how long ago x.Now returned a time. It reads one clock of the system instead of two.
+func Since(x Exec, t time.Time) time.Duration {
+	if OnSystem(x) {
+		return time.Since(t)
+	}
+	return x.Now().Sub(t)
+}
+
 // Await receives one value, or returns the error of ctx. A value that is ready is received even if ctx has ended.
 func Await[T any](ctx context.Context, x Exec, c <-chan T) (v T, err error) {
 	select {

@@ -30,26 +30,32 @@ func (in *Inspector) check(ctx context.Context, c *catalog.Machine, about questi
 	}
 	ns := catalog.NamesOf(c.Nodes())
 	table, late := in.leaders(ctx), in.lagging(ctx, found.ID)
-	q := quorumCheck{without: found.ID, answers: make(map[ident.NodeID]bool), table: table, names: ns}
+	q := quorumCheck{without: found.ID, answers: make(map[ident.NodeID]bool), names: ns}
 	q.result = view.NodeCheck{Node: ns.Of(found.ID), Leaders: table.each[found.ID], Groups: []view.GroupAtRisk{}}
 	q.answers[in.ID] = true
 	for _, m := range in.Peers.Gossip.Members() {
 		q.answers[m.Node] = m.Alive && !slices.Contains(table.unresponsive, m.Node)
 	}
 	if s, err := in.Host.Status(ctx, in.Catalog.Group()); err == nil {
-		q.add(catalog.GroupName, late[in.Catalog.Group()], members.NodesOf(s.Core.Config.Voters), members.NodesOf(s.Core.Config.Outgoing))
+		q.add(catalog.GroupName, table.failed(catalog.GroupName), late[in.Catalog.Group()], members.NodesOf(s.Core.Config.Voters), members.NodesOf(s.Core.Config.Outgoing))
 	}
 	var changing []*catalog.Group
-	for _, g := range inDoubt(c, found.ID, late, table.failures(), q.answers) {
+	failed := table.failures()
+	for id := range table.failedOn {
+		if g, ok := c.GroupByID(id); ok {
+			failed[g.Name] = true
+		}
+	}
+	for _, g := range inDoubt(c, found.ID, late, failed, q.answers) {
 		if g.Settled == g.Epoch {
-			q.add(g.Name, late[g.ID], g.ConfiguredNodes())
+			q.add(g.Name, table.failedIn(g.ID, g.Name), late[g.ID], g.ConfiguredNodes())
 		} else {
 			changing = append(changing, g)
 		}
 	}
 	if err := in.Exec.Each(len(changing), checkParallel, func(i int) error {
 		r, _ := in.Members.AskLeader(ctx, changing[i])
-		q.add(changing[i].Name, late[changing[i].ID], changingVoters(changing[i], r)...)
+		q.add(changing[i].Name, table.failedIn(changing[i].ID, changing[i].Name), late[changing[i].ID], changingVoters(changing[i], r)...)
 		return nil
 	}); err != nil {
 		return view.NodeCheck{}, err
@@ -92,7 +98,6 @@ func changingVoters(g *catalog.Group, r members.Report) [][]ident.NodeID {
 type quorumCheck struct {
 	without ident.NodeID
 	answers map[ident.NodeID]bool
-	table   leaderTable // says which members have failed
 	names   catalog.Names
 
 	mu     sync.Mutex
@@ -100,10 +105,10 @@ type quorumCheck struct {
 }
 
 // add checks a group that needs a majority of each set of voters. Empty sets do not count.
-func (q *quorumCheck) add(name string, late lagging, sets ...[]ident.NodeID) {
+func (q *quorumCheck) add(name string, failed []ident.NodeID, late lagging, sets ...[]ident.NodeID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	reason, failed := "", q.table.failed(name)
+	reason := ""
 	for _, voters := range sets {
 		if len(voters) == 0 {
 			continue

@@ -52,7 +52,7 @@ func TestCheckOfChangingVoters(t *testing.T) {
 		for _, n := range c.gone {
 			q.answers[n] = false
 		}
-		q.add("g", nil, changingVoters(g, c.report)...)
+		q.add("g", nil, nil, changingVoters(g, c.report)...)
 		if d := q.done(); d.Critical != c.critical || d.WithoutQuorum > 0 != c.withoutQuorum {
 			t.Errorf("%s: %+v", c.what, d)
 		}
@@ -61,7 +61,7 @@ func TestCheckOfChangingVoters(t *testing.T) {
 	r = members.Report{Members: []members.Member{{Node: 1, Role: "leader"}, {Node: 2, Role: "learner"}}}
 	g.Target = g.Target[:2]
 	q := quorumCheck{without: 2, answers: map[ident.NodeID]bool{1: true, 2: true}, names: catalog.Names{}}
-	if q.add("g", nil, changingVoters(g, r)...); q.done().Critical {
+	if q.add("g", nil, nil, changingVoters(g, r)...); q.done().Critical {
 		t.Errorf("a learner was counted: %+v", q.result)
 	}
 }
@@ -70,9 +70,9 @@ func TestCheckOfChangingVoters(t *testing.T) {
 func TestFailedMembersDoNotCount(t *testing.T) {
 	failure := []view.Problem{{Kind: "member_failed", Thing: "g"}}
 	table := leaderTable{problems: map[ident.NodeID][]view.Problem{1: failure, 2: failure}}
-	q := quorumCheck{without: 3, answers: map[ident.NodeID]bool{1: true, 2: true, 3: true}, table: table, names: catalog.Names{}}
-	q.add("g", nil, []ident.NodeID{1, 2, 3})
-	q.add("other", nil, []ident.NodeID{1, 2, 3})
+	q := quorumCheck{without: 3, answers: map[ident.NodeID]bool{1: true, 2: true, 3: true}, names: catalog.Names{}}
+	q.add("g", table.failed("g"), nil, []ident.NodeID{1, 2, 3})
+	q.add("other", table.failed("other"), nil, []ident.NodeID{1, 2, 3})
 	if d := q.done(); d.WithoutQuorum != 1 || d.Critical {
 		t.Errorf("%+v", d)
 	}
@@ -103,7 +103,7 @@ func TestCheckDoesNotCountOnALaggingVoter(t *testing.T) {
 	voters := []ident.NodeID{1, 2, 3}
 	for without, critical := range map[ident.NodeID]bool{1: false, 2: true, 3: true} {
 		q := quorumCheck{without: without, answers: map[ident.NodeID]bool{1: true, 2: true, 3: true}, names: catalog.Names{1: "a"}}
-		q.add("g", late, voters)
+		q.add("g", nil, late, voters)
 		if d := q.done(); d.Critical != critical || d.WithoutQuorum != 0 || critical && !strings.Contains(d.Groups[0].Reason, "a lacks 1400 entries") {
 			t.Errorf("without node %d: %+v", without, d)
 		}

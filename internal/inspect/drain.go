@@ -219,19 +219,19 @@ func doesWithout(voters []consensus.Member, active map[uint64]bool, id uint64) b
 }
 
 // activeBut returns the active nodes without one.
-func activeBut(c *catalog.Machine, leaving ident.NodeID) (active []ident.NodeID) {
+func activeBut(c *catalog.Machine, leaving ident.NodeID) (active []catalog.Node) {
 	for _, node := range c.Nodes() {
 		if node.ID != leaving && node.State == placement.Active {
-			active = append(active, node.ID)
+			active = append(active, node)
 		}
 	}
 	return active
 }
 
 // canReplace reports whether one of the other active nodes could hold a group's member.
-func canReplace(g *catalog.Group, others []ident.NodeID) bool {
-	return slices.ContainsFunc(others, func(id ident.NodeID) bool {
-		_, has := catalog.MemberOn(g.Target, id)
-		return !has
+func canReplace(g *catalog.Group, others []catalog.Node) bool {
+	return slices.ContainsFunc(others, func(node catalog.Node) bool {
+		_, has := catalog.MemberOn(g.Target, node.ID)
+		return !has && node.Types.Has(g.Type)
 	})
 }

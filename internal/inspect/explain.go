@@ -118,6 +118,10 @@ func verdictText(c *placement.Candidate, t *placement.Target, g *catalog.Group, 
 	if c.State == placement.Active && c.Returned {
 		state = "back for a short while only"
 	}
+	lacks := "it does not have " + g.Labels.Require.String()
+	if !c.Types.Has(g.Type) {
+		lacks = fmt.Sprintf("its build does not have type %q", g.Type)
+	}
 	switch c.Verdict {
 	case placement.Keeps:
 		if state != "active" {
@@ -139,9 +143,9 @@ func verdictText(c *placement.Candidate, t *placement.Target, g *catalog.Group, 
 	case placement.InCooldown:
 		return "it could hold a member, but the group moved a short while ago"
 	case placement.LacksLabels:
-		return "it does not have " + g.Labels.Require.String()
+		return lacks
 	case placement.KeepsForNow:
-		return "it does not have " + g.Labels.Require.String() + ", and keeps its member until a node that has it can take the member"
+		return lacks + ", and keeps its member until a node that has it can take the member"
 	case placement.NoQuorumLeft:
 		return "the group has no quorum: nothing of it moves"
 	}

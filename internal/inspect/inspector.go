@@ -86,6 +86,7 @@ func (in *Inspector) Questions() question.Answers {
 	fromCatalog(in, a, question.GroupStatus, in.groupStatus)
 	fromCatalog(in, a, question.Explain, oneByOne(in, in.explain))
 	fromCatalog(in, a, question.Top, in.top)
+	fromCatalog(in, a, question.Effects, in.effects)
 	fromCatalog(in, a, question.History, in.history)
 	fromCatalog(in, a, question.Archives, in.archives)
 	fromCatalog(in, a, question.Balance, in.balance)

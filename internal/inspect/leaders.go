@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/effects"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -20,17 +21,24 @@ import (
 type report struct {
 	Leaders    int             // without the catalog
 	Leaderless []ident.GroupID // groups whose member there is awake and knows no leader, or cannot be hosted there
+	Failed     []ident.GroupID // groups whose member there has failed. Problems names only some
 	Problems   []view.Problem
 	Placement  []view.Problem
+	Failing    effects.Causes `msgpack:",omitempty"` // why effects keep failing, so that one problem can stand for all nodes
 }
 
 // Report answers rpc.OpReport.
 func (in *Inspector) Report() any { return in.report() }
 
 func (in *Inspector) report() report {
-	r := report{Leaders: in.Host.MemberCounts().Leaders, Problems: in.OwnProblems(), Placement: in.unsolved(), Leaderless: in.Reconciler.Unhosted()}
-	for _, info := range in.Host.ActiveIf(func(info *engine.Info) bool { return info.Leader == 0 && !info.Asleep }) {
-		r.Leaderless = append(r.Leaderless, info.Group)
+	r := report{Leaders: in.Host.MemberCounts().Leaders, Problems: in.OwnProblems(), Placement: in.unsolved(), Leaderless: in.Reconciler.Unhosted(), Failing: in.Host.Effects().Failing()}
+	for _, info := range in.Host.ActiveIf(func(info *engine.Info) bool { return info.Leader == 0 && !info.Asleep || info.Failed != nil }) {
+		if !info.Asleep {
+			r.Leaderless = append(r.Leaderless, info.Group)
+		}
+		if info.Failed != nil {
+			r.Failed = append(r.Failed, info.Group)
+		}
 	}
 	slices.Sort(r.Leaderless)
 	return r
@@ -42,6 +50,8 @@ type leaderTable struct {
 	leaderless   []ident.GroupID      // see report
 	unresponsive []ident.NodeID       // gossip hears them, but they did not answer
 	problems     map[ident.NodeID][]view.Problem
+	failedOn     map[ident.GroupID][]ident.NodeID // see report.Failed
+	failing      map[ident.NodeID]effects.Causes
 	placement    []view.Problem // what no move can solve
 }
 
@@ -53,6 +63,18 @@ func (t *leaderTable) failed(group string) (out []ident.NodeID) {
 		}
 	}
 	return out
+}
+
+// failedIn is like failed for any number of groups. Nodes of release 2 report only problems.
+func (t *leaderTable) failedIn(id ident.GroupID, name string) []ident.NodeID {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.failedOn[id], t.failed(name)))))
+}
+
+// waitsForOthers reports whether a group can have no leader whatever a node does, because its members on other nodes have failed. The fix
+// reaches them only if the deploy goes on.
+func (t *leaderTable) waitsForOthers(g *catalog.Group, node ident.NodeID) bool {
+	failed := t.failedIn(g.ID, g.Name)
+	return !hasMajority(g, func(id ident.NodeID) bool { return id == node || !slices.Contains(failed, id) })
 }
 
 // failures has the names of the groups with a member that has failed.
@@ -70,13 +92,17 @@ func (t *leaderTable) failures() map[string]bool {
 
 // leaders asks all nodes at once for their reports.
 func (in *Inspector) leaders(ctx context.Context) leaderTable {
-	t := leaderTable{each: make(map[ident.NodeID]int), problems: make(map[ident.NodeID][]view.Problem)}
+	t := leaderTable{each: make(map[ident.NodeID]int), problems: make(map[ident.NodeID][]view.Problem), failedOn: make(map[ident.GroupID][]ident.NodeID)}
+	t.failing = make(map[ident.NodeID]effects.Causes)
 	askAll(ctx, in, []byte{byte(rpc.OpReport)}, in.report, func(node ident.NodeID, r report, err error) {
 		if err != nil {
 			t.unresponsive = append(t.unresponsive, node)
 			return
 		}
-		t.problems[node], t.each[node] = r.Problems, r.Leaders
+		for _, g := range r.Failed {
+			t.failedOn[g] = append(t.failedOn[g], node)
+		}
+		t.problems[node], t.each[node], t.failing[node] = r.Problems, r.Leaders, r.Failing
 		t.placement, t.leaderless = append(t.placement, r.Placement...), append(t.leaderless, r.Leaderless...)
 	})
 	return t

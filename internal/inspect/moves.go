@@ -80,7 +80,7 @@ func difference(from, to []ident.NodeID, ns catalog.Names) (leave, come []string
 func (in *Inspector) plan(_ context.Context, c *catalog.Machine, about question.About) ([]view.PlannedMove, error) {
 	ns, holder := catalog.NamesOf(c.Nodes()), planner.HolderOf(c, in.NodeLimits, in.Host.Now(), in.Peers.Hears)
 	out := []view.PlannedMove{}
-	for _, t := range planner.PlacementInput(c, in.NodeLimits, in.Host.Now()).Plan().Targets {
+	for _, t := range planner.NextMoves(c, in.NodeLimits, in.Host.Now()) {
 		g, ok := c.GroupByID(t.Group)
 		if !ok {
 			continue // removed meanwhile

@@ -18,6 +18,9 @@ func (in *Inspector) viewNode(node catalog.Node, ns catalog.Names, members int, 
 		Members: members, Leaders: table.each[node.ID], Weight: node.Weight, Since: time.Unix(0, node.Since).UTC(), Reason: node.Reason,
 		Addr: node.Wire, Admin: node.Admin, Labels: node.Labels.Map(),
 	}
+	if node.Build != nil {
+		v.Build = node.Build.ID()
+	}
 	if node.State == placement.Suspect && v.Alive {
 		v.Reason = "it is back, and gets new members after a while (trust_after)"
 	}
@@ -40,7 +43,14 @@ func (in *Inspector) nodeDetail(ctx context.Context, c *catalog.Machine, about q
 	}
 	table, late := in.leaders(ctx), in.lagging(ctx, found.ID)
 	d := view.NodeDetail{Node: in.viewNode(found, catalog.NamesOf(c.Nodes()), c.Members()[found.ID], table), NotReady: []view.NotReady{}, Problems: append([]view.Problem{}, table.problems[found.ID]...)}
-	here := slices.DeleteFunc(in.minorities.suspects(c, table, in.Peers.Hears), func(g *catalog.Group) bool { return !g.HostedBy(found.ID) })
+	if found.Build != nil {
+		for _, t := range found.Build.Types {
+			d.Types = append(d.Types, view.NodeType{Name: t.Name, Behavior: t.Behavior, Commands: slices.Clone(t.Commands), Queries: slices.Clone(t.Queries)})
+		}
+	}
+	here := slices.DeleteFunc(in.minorities.suspects(c, table, in.Peers.Hears), func(g *catalog.Group) bool {
+		return !g.HostedBy(found.ID) || table.waitsForOthers(g, found.ID)
+	})
 	for _, g := range in.leaderless(ctx, c, table, here) {
 		d.WithoutLeader++
 		d.NotReady = append(d.NotReady, view.NotReady{Group: g.Name, Reason: "it has no leader"})

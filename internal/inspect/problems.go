@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/effects"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
@@ -44,13 +45,21 @@ func (in *Inspector) problems(c *catalog.Machine, nodes []catalog.Node, ns catal
 		out = append(out, in.fleetProblems(c, nodes, ns, table, leaderless, voters)...)
 	}
 	silent := ns.AllOf(table.unresponsive)
+	var failing effects.Causes
 	for _, id := range slices.Sorted(maps.Keys(table.problems)) {
+		for _, cause := range table.failing[id] {
+			failing.Add(cause)
+		}
 		for _, p := range table.problems[id] {
+			if p.Kind == effectFailing && len(table.failing[id]) > 0 { // nodes of release 2 report only problems
+				continue
+			}
 			if p.Kind != "members_unresponsive" || !slices.Contains(silent, p.Thing) { // else node_unreachable says it, and why
 				out = append(out, p)
 			}
 		}
 	}
+	out = append(out, effectProblems(failing)...)
 	recoverTogether(out)
 	return out
 }
@@ -138,8 +147,7 @@ func (in *Inspector) OwnProblems() []view.Problem {
 	for _, info := range in.Host.ActiveIf(func(info *engine.Info) bool { return info.Failed != nil || info.Divided != "" }) {
 		if info.Failed != nil && failed < maxProblems {
 			failed++
-			reason := failure(info.Failed)
-			out = append(out, view.Problem{Kind: "member_failed", Thing: info.Name, Reason: reason, Remedy: failedRemedy(in.name(), reason)})
+			out = append(out, in.failedProblem(&info))
 		}
 		if info.Divided != "" && divided < maxProblems {
 			divided++
@@ -153,15 +161,9 @@ func (in *Inspector) OwnProblems() []view.Problem {
 			Remedy: "change the state with a command, or fix the type: a test with package grouptest finds the fault. Its log keeps all commands meanwhile",
 		})
 	}
-	for i, e := range in.Host.FailingEffects() {
-		if i == maxProblems {
-			break
-		}
-		out = append(out, view.Problem{
-			Kind: "effect_failing", Thing: e.Group, Reason: fmt.Sprintf("its effect %s with the key %q has failed %s: %s", e.Action, e.Key, count(e.Tries, "time"), firstLine(e.Last.Error())),
-			Remedy: "fix the cause: the effect is tried again every minute until it succeeds or a command cancels it",
-		})
-	}
+	out = append(out, effectProblems(in.Host.Effects().Failing())...)
+	out = append(out, in.troubleProblems()...)
+	out = append(out, in.bugProblems()...)
 	out = append(out, in.diskProblems()...)
 	if ahead := in.Host.ClockAhead(); ahead != 0 {
 		out = append(out, clockProblem(in.name(), ahead))
@@ -197,7 +199,7 @@ func dividedProblem(name, where string) view.Problem {
 	keep := "fleetctl group rm --keep " + quote.Operand(name)
 	return view.Problem{
 		Kind: "members_differ", Thing: name, Reason: "its members have different states, and no majority has the same one: " + where,
-		Remedy: fmt.Sprintf("fix the type: a test with package grouptest finds the fault. Restart the nodes with the new program. Then let all members begin with the state of the leader: %s, fleetctl group add --restore %s", keep, quote.Operand(name)), Command: keep,
+		Remedy: fmt.Sprintf("fix the type: a test with package grouptest finds the fault. Restart the nodes with the new program, one at a time. Then let all members begin with the state of the leader; the group serves no calls in between, and an earlier archive of it is replaced: %s, fleetctl group add --restore %s", keep, quote.Operand(name)), Command: keep,
 	}
 }
 

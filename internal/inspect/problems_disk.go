@@ -20,7 +20,8 @@ func (in *Inspector) diskProblems() []view.Problem {
 	}
 	if full != "" {
 		out = append(out, view.Problem{
-			Kind: "disk_full", Thing: in.name(), Reason: full, Remedy: "free space on the volume of " + in.Folder + ", or remove groups",
+			Kind: "disk_full", Thing: in.name(), Reason: full,
+			Remedy: "free space on the volume of " + in.Folder + " or enlarge it, and delete no file in that folder; groups still accept commands that delete data, and can be backed up and removed",
 		})
 	}
 	if age := in.Wal.SyncAge(); age > time.Second {
@@ -34,7 +35,7 @@ func (in *Inspector) diskProblems() []view.Problem {
 		drain := "fleetctl node drain " + quote.Operand(in.name())
 		out = append(out, view.Problem{
 			Kind: "data_removed", Thing: in.name(), Reason: file + " was removed while the node uses it: the node loses its data when it stops",
-			Remedy: fmt.Sprintf("keep cleaners away from %s; then %s, stop it, remove the folder, and start it again", in.Folder, drain), Command: drain,
+			Remedy: fmt.Sprintf("keep cleaners away from %s; keep the node running until this has ended, with another node if none can take its members: %s; then stop it, remove the folder, and start it again", in.Folder, drain), Command: drain,
 		})
 	}
 	return out

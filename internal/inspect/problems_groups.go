@@ -28,8 +28,8 @@ func (in *Inspector) removalProblem(g *catalog.Group) (view.Problem, bool) {
 	}
 	if g.Phase == catalog.Archiving {
 		p.Reason += "; it needs a leader, since its state should be kept"
-		p.Command = "fleetctl group rm " + quote.Operand(g.Name)
-		p.Remedy = "bring its nodes back, or remove it without its state: " + p.Command
+		p.Command = "fleetctl group recover " + quote.Operand(g.Name)
+		p.Remedy = "bring its nodes back; if they never return, this cancels the removal, which you can then repeat: " + p.Command
 	}
 	return p, true
 }
@@ -52,13 +52,12 @@ func archiveProblems(archives []*catalog.Group, lives func(name string) bool, ns
 			Reason: fmt.Sprintf("%d of the %s with its kept state are gone: %s", len(missing), count(len(g.Configured()), "node"), strings.Join(missing, ", ")),
 		}
 		p.Remedy = fmt.Sprintf("bring %s back, or restore the group now: %s", missing[0], p.Command)
-		drop := "fleetctl archive rm " + quote.Operand(g.Name)
-		if lives(g.Name) {
-			p.Command = drop
-			p.Remedy = fmt.Sprintf("there is a group of this name again: if it has what you need, drop the kept state: %s", drop)
-		} else if len(missing) == len(g.Configured()) {
-			p.Command = drop
-			p.Remedy = fmt.Sprintf("bring one of them back; if none ever returns, the state is lost: %s", p.Command)
+		if len(missing) == len(g.Configured()) {
+			p.Command = ""
+			p.Remedy = "bring one of them back; if none ever returns, the state is lost, and this drops its record: fleetctl archive rm " + quote.Operand(g.Name)
+		} else if lives(g.Name) {
+			p.Command = ""
+			p.Remedy = fmt.Sprintf("bring %s back; there is a group of this name again: only if that has all that you need, drop the kept state: fleetctl archive rm %s", missing[0], quote.Operand(g.Name))
 		}
 		out = append(out, p)
 	}
@@ -76,7 +75,7 @@ func (in *Inspector) catalogProblem(voters []ident.NodeID, ns catalog.Names, tab
 	if failed := table.failed(catalog.GroupName); 2*len(failed) >= len(voters) && len(failed) > 0 {
 		return view.Problem{
 			Kind: "catalog_no_leader", Thing: "catalog", Reason: fmt.Sprintf("%d of its %s have failed, on nodes %s", len(failed), count(len(voters), "member"), strings.Join(slices.Sorted(slices.Values(ns.AllOf(failed))), ", ")),
-			Remedy: "fix what the failed members name, and restart these nodes",
+			Remedy: fixFailed + "; if their data is damaged: fleetctl catalog recover --dry-run",
 		}
 	}
 	p := view.Problem{
@@ -101,13 +100,9 @@ func (in *Inspector) catalogProblem(voters []ident.NodeID, ns catalog.Names, tab
 // leaderlessProblem says why a group has no leader: which nodes are missing, which are unresponsive, and where its members have
 // failed.
 func (in *Inspector) leaderlessProblem(g *catalog.Group, ns catalog.Names, table leaderTable) view.Problem {
-	if failed := table.failed(g.Name); len(failed)*2 >= len(g.Configured()) && len(failed) > 0 {
-		names := ns.AllOf(failed)
-		slices.Sort(names)
-		return view.Problem{
-			Kind: "no_leader", Thing: g.Name, Reason: fmt.Sprintf("%d of %d members have failed, on nodes %s", len(failed), len(g.Configured()), strings.Join(names, ", ")),
-			Remedy: "fix what the failed members name, and restart these nodes",
-		}
+	failed, members := slices.Sorted(slices.Values(ns.AllOf(table.failed(g.Name)))), len(g.Configured())
+	if len(failed) > 0 && 2*len(failed) >= members {
+		return withFailedMembers(g.Name, members, failed, nil)
 	}
 	var missing, noAnswer []string
 	for _, m := range g.Configured() {
@@ -118,17 +113,47 @@ func (in *Inspector) leaderlessProblem(g *catalog.Group, ns catalog.Names, table
 			noAnswer = append(noAnswer, ns.Of(m.Node))
 		}
 	}
-	return withoutLeader(g.Name, len(g.Configured()), missing, noAnswer)
+	if 2*len(missing) < members && 2*(len(failed)+len(missing)) >= members {
+		return withFailedMembers(g.Name, members, failed, missing)
+	}
+	return withoutLeader(g.Name, members, missing, noAnswer)
 }
+
+// fixFailed does not restart nodes together: their other groups need a majority.
+const fixFailed = "fix what the failed members name, and restart these nodes one at a time; keep their data folders"
+
+// withFailedMembers describes a group that lacks a majority because of members that have failed. No restart mends damaged data.
+func withFailedMembers(group string, members int, failed, missing []string) view.Problem {
+	p := view.Problem{
+		Kind: "no_leader", Thing: group, Remedy: fixFailed,
+		Reason: fmt.Sprintf("%d of %d members have failed, on nodes %s", len(failed), members, strings.Join(failed, ", ")),
+	}
+	if len(missing) > 0 {
+		p.Reason += "; these nodes are gone: " + strings.Join(missing, ", ")
+		p.Remedy = "bring " + missing[0] + " back, or " + p.Remedy
+	}
+	if len(failed)+len(missing) < members {
+		p.Remedy += "; only if their data is damaged or lost for good, go on from the members that are left, " + mayLack + ": fleetctl group recover " + quote.Operand(group)
+	}
+	return p
+}
+
+// mayLack is the price of a recovery.
+const mayLack = "which may lack the last commands"
 
 func withoutLeader(group string, members int, missing, noAnswer []string) view.Problem {
 	unreached := append(noAnswer, missing...)
 	switch {
+	case len(missing) == members && members > 0:
+		return view.Problem{
+			Kind: "no_quorum", Thing: group, Reason: fmt.Sprintf("%d of %d members are on nodes that are gone: %s", members, members, strings.Join(missing, ", ")),
+			Remedy: "bring " + strings.Join(missing, ", ") + " back; if no node returns, only a backup has its state: remove the group, and restore it",
+		}
 	case len(missing)*2 >= members && len(missing) > 0:
 		recover := "fleetctl group recover " + quote.Operand(group)
 		return view.Problem{
 			Kind: "no_quorum", Thing: group, Reason: fmt.Sprintf("%d of %d members are on nodes that are gone: %s", len(missing), members, strings.Join(missing, ", ")),
-			Remedy: fmt.Sprintf("bring %s back; if it never returns: %s", missing[0], recover), Command: recover,
+			Remedy: fmt.Sprintf("bring %s back; if none of them ever returns, go on from the members that are left, %s: %s", strings.Join(missing, " or "), mayLack, recover), Command: recover,
 		}
 	case len(unreached)*2 >= members && len(unreached) > 0:
 		return view.Problem{

@@ -56,7 +56,7 @@ func (in *Inspector) foreignProblems() []view.Problem {
 		out = append(out, view.Problem{
 			Kind: "other_fleet", Thing: in.name(), Since: s.At.UTC(),
 			Reason: fmt.Sprintf("node %s at %s is of fleet %s and this node, %s, of fleet %s: they refuse each other", s.Name, s.Addr, s.Fleet, in.name(), own),
-			Remedy: "check the join addresses of both; a node can change its fleet only with an empty data folder",
+			Remedy: "check the join addresses of both; a node can change its fleet only with an empty data folder, so drain it first if its groups are needed",
 		})
 	}
 	return out

@@ -43,7 +43,8 @@ func TestRemedyForAGroupWithoutLeader(t *testing.T) {
 		{[]string{"a"}, nil, "no_leader", "no node", "election", "recover"},
 		{nil, []string{"a", "b"}, "no_leader", "2 of 3 members are on nodes that do not answer: a, b", "majority", "recover"},
 		{[]string{"a"}, []string{"b"}, "no_leader", "2 of 3 members", "majority", "recover"},
-		{[]string{"a", "b"}, nil, "no_quorum", "gone: a, b", "bring a back; if it never returns: fleetctl group recover g", "election"},
+		{[]string{"a", "b"}, nil, "no_quorum", "gone: a, b", "may lack the last commands: fleetctl group recover g", "election"},
+		{[]string{"a", "b", "c"}, nil, "no_quorum", "gone: a, b, c", "backup", "recover"},
 	} {
 		p := withoutLeader("g", 3, c.missing, c.noAnswer)
 		if p.Kind != c.kind || p.Thing != "g" || !strings.Contains(p.Reason, c.reason) || !strings.Contains(p.Remedy, c.says) || strings.Contains(p.Remedy, c.never) {
@@ -55,7 +56,7 @@ func TestRemedyForAGroupWithoutLeader(t *testing.T) {
 func TestManyGroupsAreRecoveredTogether(t *testing.T) {
 	var problems []view.Problem
 	for i, name := range []string{"a", "b", "c", "d"} {
-		problems = append(problems, withoutLeader(name, 1, []string{"n1"}, nil))
+		problems = append(problems, withoutLeader(name, 2, []string{"n1"}, nil))
 		recoverTogether(problems)
 		one, all := strings.Contains(problems[0].Remedy, "fleetctl group recover a"), strings.HasSuffix(problems[0].Remedy, "fleetctl group recover --all")
 		if want := i == 3; one == want || all != want || want != (problems[i].Command == "fleetctl group recover --all") {
@@ -158,7 +159,7 @@ func TestRemedyForAnArchiveThatLosesItsNodes(t *testing.T) {
 	archives := []*catalog.Group{{Name: "g", Membership: &catalog.Membership{Target: []catalog.Member{{Node: 1}, {Node: 2}}}}}
 	for lives, want := range map[bool]string{true: "fleetctl archive rm g", false: "fleetctl group add --restore g"} {
 		got := archiveProblems(archives, func(string) bool { return lives }, nil, func(n ident.NodeID) bool { return n == 1 })
-		if len(got) != 1 || got[0].Command != want || !strings.HasSuffix(got[0].Remedy, want) {
+		if len(got) != 1 || (got[0].Command == want) == lives || !strings.HasSuffix(got[0].Remedy, want) {
 			t.Errorf("there is a group of the same name: %v; %+v, want %s", lives, got, want)
 		}
 	}

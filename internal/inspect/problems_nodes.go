@@ -40,7 +40,7 @@ func awaitedProblem(nodes []string) view.Problem {
 	return view.Problem{
 		Kind: "groups_unknown", Thing: "catalog",
 		Reason: "it was recovered, and does not know yet which groups are on " + first(nodes, maxProblems) + ". Until then, no new group can begin, since one of its name may be there",
-		Remedy: "wait half a minute, then restart the named nodes. If that does not help, stop them. If you cannot stop one: " + forget + "; groups that only it has can then begin again without their state",
+		Remedy: "wait half a minute, then restart the named nodes, one at a time. If that does not help, stop those for which fleetctl node check finds no group at risk. If you cannot stop one: " + forget + "; groups that only it has can then begin again without their state",
 	}
 }
 

@@ -43,7 +43,7 @@ func placementProblems(problems []placement.Problem, c *catalog.Machine, ns cata
 			continue
 		}
 		if problems[i].Kind == placement.NoQuorum {
-			if lost++; lost > maxProblems {
+			if lost += max(1, problems[i].Groups); lost > maxProblems {
 				continue
 			}
 		}
@@ -68,7 +68,7 @@ func placementProblem(p *placement.Problem, c *catalog.Machine, ns catalog.Names
 		v.Thing = g.Name
 		v.Reason = "most voters of the group are on nodes that are gone: it is left as it is until they return or it is recovered by hand"
 		v.Command = "fleetctl group recover " + quote.Operand(g.Name)
-		v.Remedy = "bring the missing nodes back; if they never return: " + v.Command
+		v.Remedy = "bring the missing nodes back; if they never return, go on from the members that are left, " + mayLack + ": " + v.Command
 	case placement.TooFewNodes:
 		members := fmt.Sprintf("%s should have %s", count(p.Groups, "group"), count(int(p.Quota), "member"))
 		if p.Groups > 1 {
@@ -80,6 +80,14 @@ func placementProblem(p *placement.Problem, c *catalog.Machine, ns catalog.Names
 		if p.Have >= int(p.Quota) {
 			v.Reason = members + ", and nodes that came back a short while ago get none yet"
 			v.Remedy, v.Command = "wait: fleetctl balance status says how long", "fleetctl balance status"
+			break
+		}
+		if p.Type != "" {
+			if p.Require == "" {
+				members += " on nodes"
+			}
+			v.Reason = fmt.Sprintf("%s whose builds have type %q, and %s; members on other nodes stay there", members, p.Type, onlyActive(p.Have))
+			v.Remedy = "deploy a build with this type on more nodes; fleetctl node show lists the types of a node"
 			break
 		}
 		if p.Require != "" {

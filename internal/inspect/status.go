@@ -72,7 +72,9 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ quest
 		s.Catalog.Leader, s.Catalog.Term = ns.Of(info.Leader), info.Term
 		if st, err := in.Host.Status(ctx, in.Catalog.Group()); err == nil {
 			voters = members.NodesOf(st.Core.Config.Voters)
-			s.Catalog.Voters = ns.AllOf(voters)
+			if s.Catalog.Voters = ns.AllOf(voters); st.Core.ChangePending { // until then the fleet cannot do without the former ones
+				s.Catalog.Voters = ns.AllOf(members.NodesOf(st.Core.FormerVoters))
+			}
 		}
 	}
 	s.Problems = append(s.Problems, in.problems(c, nodes, ns, table, leaderless, voters)...)

@@ -77,7 +77,7 @@ func changeOf(c *catalog.Machine, q *view.WhatIf, ns catalog.Names) (placement.C
 		if s, ok := set[found.ID]; ok {
 			return s, nil
 		}
-		return placement.Node{ID: found.ID, Zone: found.Zone, Weight: found.Weight, State: found.State, Labels: found.Labels}, nil
+		return placement.Node{ID: found.ID, Zone: found.Zone, Weight: found.Weight, State: found.State, Labels: found.Labels, Types: found.Types}, nil
 	}
 	for _, name := range q.Remove {
 		node, err := find(name)

@@ -21,27 +21,43 @@ type Effect struct {
 	Number      uint64
 	Action, Key string
 	Arg         []byte
+
+	// If Index is 0, Number counts the group's effects. Otherwise Order does, Number is a hash, and Index is that of the command's entry.
+	Index, Order uint64
 }
 
 // ID returns what no other effect has.
-func (e *Effect) ID() string { return fmt.Sprintf("%s-%d", e.Group, e.Number) }
+func (e *Effect) ID() string {
+	if e.Index != 0 {
+		return fmt.Sprintf("%s-%d-%x", e.Group, e.Index, e.Number)
+	}
+	return fmt.Sprintf("%s-%d", e.Group, e.Number)
+}
+
+// Position is higher for newer effects of a group.
+func (e *Effect) Position() uint64 { return cmp.Or(e.Order, e.Number) }
 
 func (e *Effect) size() int { return len(e.Action) + len(e.Key) + len(e.Arg) }
 
 // Effects are the pending effects of a group. The zero value has none.
 type Effects struct {
-	Last     uint64 // number of the newest effect
+	Last     uint64 // position of the newest effect
 	bySlot   map[slot]*Effect
 	byNumber map[uint64]*Effect
 	bytes    int
 }
 
+// Clone returns a table with the same effects.
+func (t *Effects) Clone() Effects {
+	return Effects{t.Last, maps.Clone(t.bySlot), maps.Clone(t.byNumber), t.bytes}
+}
+
 // Len returns how many effects are pending.
 func (t *Effects) Len() int { return len(t.bySlot) }
 
-// Ordered returns the pending effects by number.
+// Ordered returns the pending effects, the oldest first.
 func (t *Effects) Ordered() []*Effect {
-	return slices.SortedFunc(maps.Values(t.bySlot), func(a, b *Effect) int { return cmp.Compare(a.Number, b.Number) })
+	return slices.SortedFunc(maps.Values(t.bySlot), func(a, b *Effect) int { return cmp.Compare(a.Position(), b.Position()) })
 }
 
 // Get returns the pending effect with a number, or nil.
@@ -64,7 +80,7 @@ func (t *Effects) Add(added *Effect) (replaced *Effect, err error) {
 	if t.bySlot == nil {
 		t.bySlot, t.byNumber = make(map[slot]*Effect), make(map[uint64]*Effect)
 	}
-	t.Last = max(t.Last, added.Number)
+	t.Last = max(t.Last, added.Position())
 	t.bySlot[slot{added.Action, added.Key}], t.byNumber[added.Number] = added, added
 	t.bytes += added.size()
 	return replaced, nil

@@ -1,5 +1,5 @@
 // Package pending holds what a group has still to do: its timers and effects. They are part of the replicated state, so all
-// replicas must treat them alike. The engine holds those of members here, and package grouptest those of tests.
+// replicas must treat them alike. Package rsm changes them.
 package pending
 
 import (
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/google/btree"
@@ -26,6 +27,7 @@ type Timer struct {
 	At             int64 // ns since 1970
 	Operation, Key string
 	Command        []byte
+	Failures       uint8 // of an object's timer, which runs again
 }
 
 // Time returns a time in ns since 1970, as Timer.At has it. What is too early or too late for that becomes the first or the last
@@ -47,9 +49,58 @@ type slot struct{ name, key string }
 
 // Timers are the timers of a group. The zero value has none.
 type Timers struct {
-	bySlot map[slot]*Timer
-	byTime *btree.BTreeG[*Timer]
-	bytes  int
+	bySlot  map[slot]*Timer
+	byTime  *btree.BTreeG[*Timer] // those that are not held
+	waiting *btree.BTreeG[*Timer] // the others; nil while nothing is held
+	bytes   int
+
+	held       []string
+	operations []string // in order. It is replaced, never changed
+	counts     []int    // of the timers of each
+}
+
+// Hold keeps the timers of the given operations from firing, and lets all others fire.
+func (t *Timers) Hold(operations []string) {
+	all := slices.Collect(t.All())
+	*t = Timers{held: operations}
+	for _, timer := range all {
+		_ = t.Set(timer) // it had room before
+	}
+}
+
+// Held returns what Hold got last.
+func (t *Timers) Held() []string { return t.held }
+
+// Operations returns the operations that have timers, in order. The caller may keep the list, and must not change it.
+func (t *Timers) Operations() []string { return t.operations }
+
+// Get returns the timer with an operation and key, or nil.
+func (t *Timers) Get(operation, key string) *Timer { return t.bySlot[slot{operation, key}] }
+
+func (t *Timers) treeOf(timer *Timer) *btree.BTreeG[*Timer] {
+	if !slices.Contains(t.held, timer.Operation) {
+		return t.byTime
+	}
+	if t.waiting == nil {
+		t.waiting = newTree()
+	}
+	return t.waiting
+}
+
+// noFreeNodes spares each tree a list of free nodes, which is larger than the one timer that most groups have.
+var noFreeNodes = btree.NewFreeListG[*Timer](0)
+
+func newTree() *btree.BTreeG[*Timer] { return btree.NewWithFreeListG(16, timerBefore, noFreeNodes) }
+
+// count adds to the number of an operation's timers.
+func (t *Timers) count(operation string, n int) {
+	i, found := slices.BinarySearch(t.operations, operation)
+	if !found {
+		t.operations, t.counts = slices.Insert(slices.Clone(t.operations), i, operation), slices.Insert(t.counts, i, 0)
+	}
+	if t.counts[i] += n; t.counts[i] == 0 {
+		t.operations, t.counts = slices.Delete(slices.Clone(t.operations), i, i+1), slices.Delete(t.counts, i, i+1)
+	}
 }
 
 func timerBefore(a, b *Timer) bool {
@@ -70,14 +121,15 @@ func (t *Timers) Set(added *Timer) error {
 	if count > maxTimers || size > maxTimerBytes {
 		return fmt.Errorf("%d timers of %d bytes: %w", t.Len(), t.bytes, group.ErrTooManyPending)
 	}
+	t.count(added.Operation, 1)
 	if old != nil {
 		t.remove(old)
 	}
 	if t.bySlot == nil {
-		t.bySlot, t.byTime = make(map[slot]*Timer), btree.NewG(16, timerBefore)
+		t.bySlot, t.byTime = make(map[slot]*Timer), newTree()
 	}
 	t.bySlot[at] = added
-	t.byTime.ReplaceOrInsert(added)
+	t.treeOf(added).ReplaceOrInsert(added)
 	t.bytes += added.size()
 	return nil
 }
@@ -92,35 +144,40 @@ func (t *Timers) Cancel(operation, key string) {
 
 func (t *Timers) remove(old *Timer) {
 	delete(t.bySlot, slot{old.Operation, old.Key})
-	t.byTime.Delete(old)
+	t.treeOf(old).Delete(old)
+	t.count(old.Operation, -1)
 	t.bytes -= old.size()
 }
 
 // release frees the memory if there are no timers, as in most groups most of the time.
 func (t *Timers) release() {
 	if len(t.bySlot) == 0 {
-		*t = Timers{}
+		*t = Timers{held: t.held}
 	}
 }
 
 // Len returns how many timers there are.
 func (t *Timers) Len() int { return len(t.bySlot) }
 
-// All returns the timers in the order in which they fire.
+// All returns the timers in the order in which they fire, and then those that are held.
 func (t *Timers) All() iter.Seq[*Timer] {
 	return func(yield func(*Timer) bool) {
-		if t.byTime != nil {
-			t.byTime.Ascend(yield)
+		more := true
+		for _, tree := range [...]*btree.BTreeG[*Timer]{t.byTime, t.waiting} {
+			if tree != nil && more {
+				tree.Ascend(func(timer *Timer) bool { more = yield(timer); return more })
+			}
 		}
 	}
 }
 
-// Next returns when the first timer fires, 0 if there is none.
+// Next returns when the first timer fires, 0 if none does.
 func (t *Timers) Next() int64 {
-	for first := range t.All() {
-		return first.At
+	if t.byTime == nil || t.byTime.Len() == 0 {
+		return 0
 	}
-	return 0
+	first, _ := t.byTime.Min()
+	return first.At
 }
 
 // Fire removes the timers that are due at an entry of the log, and returns them one after the other. The caller applies each
@@ -128,7 +185,7 @@ func (t *Timers) Next() int64 {
 // waits for the next entry. If many are due, some wait for the next entry too.
 func (t *Timers) Fire(now int64) iter.Seq[*Timer] {
 	return func(yield func(*Timer) bool) {
-		for _, next := range t.due(now) {
+		for _, next := range t.Due(now) {
 			if t.bySlot[slot{next.Operation, next.Key}] != next {
 				continue
 			}
@@ -141,13 +198,18 @@ func (t *Timers) Fire(now int64) iter.Seq[*Timer] {
 	}
 }
 
-func (t *Timers) due(now int64) []*Timer {
+// Due returns the timers that fire at an entry of the log, in order.
+func (t *Timers) Due(now int64) []*Timer {
+	if next := t.Next(); next == 0 || next > now {
+		return nil
+	}
 	var due []*Timer
-	for next := range t.All() {
+	t.byTime.Ascend(func(next *Timer) bool {
 		if next.At > now || len(due) == timersPerEntry {
-			break
+			return false
 		}
 		due = append(due, next)
-	}
+		return true
+	})
 	return due
 }

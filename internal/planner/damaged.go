@@ -36,15 +36,10 @@ func (p *Planner) replaceDamaged(d *decision) {
 	if d.pause != nil {
 		return
 	}
-	members, _ := d.onTheMove(&p.tracker)
-	room := d.limits.MovesFor(len(d.nodes)) - members - len(d.Targets)
 	for _, id := range slices.Sorted(maps.Keys(d.Damaged)) {
-		if room <= 0 {
-			return
-		}
 		g, ok := d.Catalog.GroupByID(id)
-		if !ok || d.taken[id] || g.Settled != g.Epoch && g.Cause.Kind != placement.Lead || d.inCooldown(g, placement.Repair) {
-			continue // removed, or already moving, or tried a short while ago
+		if !ok || d.taken[id] || d.inCooldown(g, placement.Repair) {
+			continue // removed, or tried a short while ago
 		}
 		damaged := d.Damaged[id]
 		at := slices.IndexFunc(damaged, func(m catalog.Member) bool { return slices.Contains(g.Target, m) })
@@ -52,18 +47,23 @@ func (p *Planner) replaceDamaged(d *decision) {
 			continue // the damaged members have left the group, or it cannot change its members
 		}
 		last := p.rebuilds[id]
-		if last.member != damaged[at].ID {
-			if due := last.at.Add(last.pause); last.member != 0 && due.After(d.Now) {
-				d.wakeAt(due)
-				continue
-			}
+		another := last.member != damaged[at].ID
+		if due := last.at.Add(last.pause); another && last.member != 0 && due.After(d.Now) {
+			d.wakeAt(due)
+			continue
+		}
+		// A move to a target with a damaged member may never end, so it is not waited for. It has its place among the moves.
+		moving := g.Settled != g.Epoch && g.Cause.Kind != placement.Lead
+		if !moving && !d.room.take(id) {
+			continue
+		}
+		if another {
 			if p.rebuilds == nil {
 				p.rebuilds = make(map[ident.GroupID]rebuild)
 			}
 			p.rebuilds[id] = rebuild{damaged[at].ID, d.Now, min(max(2*last.pause, firstRebuildPause), longestRebuildPause)}
 		}
 		d.target(d.without(g, damaged[at].Node))
-		room--
 	}
 }
 

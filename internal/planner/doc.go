@@ -8,7 +8,7 @@
 //   - for safety, while too much of the fleet is gone at once (safety_hold.go);
 //   - for balance only: until no node has come or gone for the stabilization window
 //     (stability.go), and while a group is in the cooldown after its last move;
-//   - while as many groups move as the limits allow (limits.go, moves.go).
+//   - while as many groups move as the limits allow (limits.go, moves.go). Small groups move in bulk while callers do not notice it (pace.go).
 //
 // It also takes back moves that make no progress (stuck.go), replaces members whose data is
 // damaged (damaged.go), and finishes or cancels removals and recoveries whose node has crashed

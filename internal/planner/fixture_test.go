@@ -22,6 +22,9 @@ type fleet struct {
 	missed  map[ident.NodeID]bool
 	damaged map[ident.GroupID][]catalog.Member
 	lag     map[ident.GroupID]uint64
+	size    func(ident.GroupID) int64 // nil: the nodes do not answer
+	calls   []Calls
+	measure []ident.GroupID
 	planner Planner
 	took    time.Duration // how long each decision takes
 
@@ -84,7 +87,15 @@ func (f *fleet) hears(id ident.NodeID) bool { return f.hearing[id].Alive }
 
 // decide returns the planner's decision without carrying it out.
 func (f *fleet) decide() Decision {
-	return f.planner.Decide(View{Now: f.now, Real: f.now, Catalog: f.c, Limits: f.limits, Hearing: f.hearing, Missed: f.missed, Damaged: f.damaged, Lag: f.lag, Took: f.took})
+	sizes := make(map[ident.GroupID]int64)
+	for _, g := range f.measure {
+		if f.size != nil {
+			sizes[g] = f.size(g)
+		}
+	}
+	d := f.planner.Decide(View{Sizes: sizes, Calls: f.calls, Now: f.now, Real: f.now, Catalog: f.c, Limits: f.limits, Hearing: f.hearing, Missed: f.missed, Damaged: f.damaged, Lag: f.lag, Took: f.took})
+	f.measure = d.Measure
+	return d
 }
 
 // do decides, and commits the decision.

@@ -32,6 +32,9 @@ type Limits struct {
 	SnapshotsOut        int
 	TolerancePercent    int
 	MaxPerZone          int // 0: see placement.Policy
+
+	// These say that an operator has set the limit of that name. Otherwise small groups may exceed it.
+	FixedTransfers, FixedSnapshotsIn, FixedSnapshotsOut bool
 }
 
 // Defaults returns the limits that apply if nobody sets any.
@@ -44,7 +47,7 @@ func Defaults() Limits {
 	}
 }
 
-// MovesFor returns how many groups may move at a time in a fleet of so many nodes.
+// MovesFor returns how many groups of any size may move at a time in a fleet of so many nodes. See pace.go for small ones.
 func (l *Limits) MovesFor(nodes int) int {
 	if l.Moves > 0 {
 		return l.Moves
@@ -67,6 +70,7 @@ type limit struct {
 	name, doc string
 	duration  func(*Limits) *time.Duration
 	number    func(*Limits) *int
+	fixed     func(*Limits) *bool // set together with the limit; may be nil
 	min       int64
 	max       int64  // in ns if it is a duration
 	zero      string // what the value 0 means
@@ -75,10 +79,10 @@ type limit struct {
 const day = int64(24 * time.Hour)
 
 var limits = []limit{
-	{name: "moves", doc: "groups that may move at a time", number: func(l *Limits) *int { return &l.Moves }, max: 10_000, zero: "half the nodes, 4 to 64"},
-	{name: "transfers", doc: "leadership transfers to preferred leaders at a time", number: func(l *Limits) *int { return &l.Transfers }, min: 1, max: 1000},
-	{name: "snapshots_in", doc: "snapshots that a node receives at a time", number: func(l *Limits) *int { return &l.SnapshotsIn }, min: 1, max: 1000},
-	{name: "snapshots_out", doc: "snapshots that a node sends at a time", number: func(l *Limits) *int { return &l.SnapshotsOut }, min: 1, max: 1000},
+	{name: "moves", doc: "groups that may move at a time", number: func(l *Limits) *int { return &l.Moves }, max: 10_000, zero: "by size and by latency"},
+	{name: "transfers", doc: "leadership transfers to preferred leaders at a time; unless set, more while calls stay fast", number: func(l *Limits) *int { return &l.Transfers }, fixed: func(l *Limits) *bool { return &l.FixedTransfers }, min: 1, max: 1000},
+	{name: "snapshots_in", doc: "snapshots that a node receives at a time; unless set, only large ones count", number: func(l *Limits) *int { return &l.SnapshotsIn }, fixed: func(l *Limits) *bool { return &l.FixedSnapshotsIn }, min: 1, max: 1000},
+	{name: "snapshots_out", doc: "snapshots that a node sends at a time; unless set, only large ones count", number: func(l *Limits) *int { return &l.SnapshotsOut }, fixed: func(l *Limits) *bool { return &l.FixedSnapshotsOut }, min: 1, max: 1000},
 	{name: "stabilization_window", doc: "how long no node must come or go before members are balanced", duration: func(l *Limits) *time.Duration { return &l.StabilizationWindow }, max: day},
 	{name: "stabilization_max", doc: "balance after this time even if nodes still come and go", duration: func(l *Limits) *time.Duration { return &l.StabilizationMax }, max: day},
 	{name: "purge_after", doc: "how long a node must be gone before its members are replaced", duration: func(l *Limits) *time.Duration { return &l.PurgeAfter }, min: int64(time.Second), max: 365 * day},
@@ -180,6 +184,9 @@ func (l *limit) set(to *Limits, text string) error {
 		return fmt.Errorf("%w: %s is %q: give a number from %d to %d", ErrInvalid, l.name, text, l.min, l.max)
 	}
 	*l.number(to) = int(n)
+	if l.fixed != nil {
+		*l.fixed(to) = true
+	}
 	return nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/placement"
 )
 
-// maxLeads is how many groups may wait for the transfer to a new preferred leader. Waiting costs a
+// maxLeads is how many groups may wait for the transfer to a new preferred leader, or as many as there are places. Waiting costs a
 // group nothing. Limits.Transfers bounds the transfers themselves.
 const maxLeads = 64
 
@@ -18,10 +18,8 @@ const maxLeads = 64
 // as many as may move at a time.
 func (p *Planner) startMoves(d *decision) {
 	r := d.report
-	members, leads := d.onTheMove(&p.tracker)
-	r.Moving, r.Leading, r.MoveLimit = members, leads, d.limits.MovesFor(len(d.nodes))
-	room, leadRoom := r.MoveLimit-members-len(d.Targets), maxLeads-leads
-	old := p.tracker.plan == nil || len(p.tracker.changed) > 0
+	leadRoom := max(maxLeads, int(p.pace.places)) - d.room.leads
+	old := p.tracker.plan == nil || p.tracker.stale
 	next := p.nextLook()
 	if old {
 		next = p.nextPlan()
@@ -29,7 +27,8 @@ func (p *Planner) startMoves(d *decision) {
 	if next.After(d.Now) && p.last != nil {
 		d.wakeAt(next)
 		r.continueFrom(p.last)
-		p.continuePlan(d, room, leadRoom)
+		r.Left = d.room.members + r.waiting
+		p.continuePlan(d, leadRoom)
 		return
 	}
 	if old {
@@ -38,11 +37,12 @@ func (p *Planner) startMoves(d *decision) {
 	} else {
 		p.looked, p.lookedAt = true, d.Now
 	}
-	plan := p.tracker.best(d.log)
+	plan := p.tracker.best(d)
 	r.Problems = plan.Problems
 	p.tracker.next = len(plan.Targets)
 	left, begun := 0, 0  // groups that should move members but do not move yet, and those of them that begin now
 	membersLeft := false // members move now or soon, so leaders wait
+	lastHold := make(map[placement.Kind]Hold)
 	for i, t := range plan.Targets {
 		g, ok := d.Catalog.GroupByID(t.Group)
 		if !ok || d.taken[t.Group] || len(t.Members) == 0 {
@@ -57,7 +57,7 @@ func (p *Planner) startMoves(d *decision) {
 		case hold != "":
 		case lead && membersLeft:
 			hold = HeldAfterMembers
-		case lead && leadRoom <= 0, begins && room <= 0:
+		case lead && leadRoom <= 0, begins && !d.room.take(t.Group):
 			hold = HeldMoveLimit
 		}
 		r.Queue[kind]++
@@ -71,28 +71,37 @@ func (p *Planner) startMoves(d *decision) {
 		if hold != "" {
 			p.tracker.next = min(p.tracker.next, i)
 			r.Held[hold]++
+			lastHold[kind] = hold
 			continue
 		}
 		switch {
 		case lead:
 			leadRoom--
 		case begins:
-			room--
 			begun++
 		}
 		d.target(d.newTarget(g, t))
+		r.begun[kind]++
 	}
+	for kind, groups := range plan.Omitted {
+		r.Queue[kind] += groups
+		r.Held[cmp.Or(lastHold[kind], HeldMoveLimit)] += groups
+		if kind != placement.Lead {
+			left += groups
+		}
+	}
+	p.tracker.urgent = p.tracker.urgent || len(plan.Omitted) > 0 && p.tracker.next == len(plan.Targets)
 	if stalled := len(d.stalled); stalled > 0 {
 		r.Held[HeldNoQuorum] += stalled
 		left += stalled
 	}
-	r.Left, r.waiting = r.Moving+left, left-begun
+	r.Left, r.waiting = d.room.members+left, left-begun
 	p.awaitCooldown(d, plan)
 }
 
 // continuePlan begins the next moves of a plan although some groups have changed since: a plan of very many groups takes long, and after
 // the loss of a node most of them move. Groups that have changed wait for the next plan.
-func (p *Planner) continuePlan(d *decision, room, leadRoom int) {
+func (p *Planner) continuePlan(d *decision, leadRoom int) {
 	t := &p.tracker
 	if t.plan == nil || d.pause != nil || d.safetyHold != "" {
 		return
@@ -100,27 +109,40 @@ func (p *Planner) continuePlan(d *decision, room, leadRoom int) {
 	for ; t.next < len(t.plan.Targets); t.next++ {
 		next := t.plan.Targets[t.next]
 		lead := next.Cause.Kind == placement.Lead
-		if lead && (leadRoom <= 0 || d.report.Left > 0) || !lead && room <= 0 {
+		if lead && (leadRoom <= 0 || d.report.Left > 0) {
 			return
 		}
 		g, ok := d.Catalog.GroupByID(next.Group)
 		if !ok || t.changed[g.ID] || d.taken[g.ID] || len(next.Members) == 0 || d.hold(g, next.Cause.Kind) != "" {
 			continue
 		}
+		if !lead && !d.room.take(g.ID) {
+			for _, later := range t.plan.Targets[t.next+1:] {
+				if later.Cause.Kind == placement.Lead || !d.room.await(later.Group) {
+					break
+				}
+			}
+			return
+		}
 		d.target(d.newTarget(g, next))
+		d.report.begun[next.Cause.Kind]++
+		if lead && d.report.Held[HeldAfterMembers] > 0 {
+			lower(d.report.Held, HeldAfterMembers, 1)
+		} else {
+			lower(d.report.Held, HeldMoveLimit, 1)
+		}
 		if lead {
 			leadRoom--
 			continue
 		}
-		room--
 		d.report.waiting = max(0, d.report.waiting-1)
 	}
-	t.urgent = t.urgent || d.report.waiting > 0 // those that had to wait
+	t.urgent = t.urgent || d.report.waiting > 0 || len(t.plan.Omitted) > 0 // those that had to wait
 }
 
 // awaitCooldown removes unbalanced nodes from the problems while a group is in cooldown, because a
 // move of that group may solve them. It asks for another decision when the first cooldown ends.
-func (p *Planner) awaitCooldown(d *decision, plan *placement.Result) {
+func (p *Planner) awaitCooldown(d *decision, plan *placement.Part) {
 	if p.tracker.cooldownUntil == 0 {
 		return
 	}
@@ -235,8 +257,8 @@ func (d *decision) lacksQuorum(g *catalog.Group) bool {
 
 // onTheMove counts the groups whose target is not reached: those that get other members, and those
 // that only get another preferred leader. It does not count groups without a quorum, because they
-// cannot move before their voters are back. Those with other members are added to d.stalled.
-func (d *decision) onTheMove(t *tracker) (members, leads int) {
+// cannot move before their voters are back. Those with other members are added to d.stalled. It calls each for those that count as members.
+func (d *decision) onTheMove(t *tracker, each func(ident.GroupID)) (members, leads int) {
 	for id, g := range t.moving {
 		switch lead := g.Cause.Kind == placement.Lead; {
 		case d.lacksQuorum(g):
@@ -247,6 +269,7 @@ func (d *decision) onTheMove(t *tracker) (members, leads int) {
 			leads++
 		default:
 			members++
+			each(id)
 		}
 	}
 	return members, leads

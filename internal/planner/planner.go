@@ -23,6 +23,12 @@ type View struct {
 	// Lag is how many entries the new members of a group still lack. It has the groups of the
 	// last Decision.Inspect whose leaders answered.
 	Lag map[ident.GroupID]uint64
+	// Sizes are the bytes of the groups of the last Decision.Measure, as far as their nodes answered.
+	Sizes map[ident.GroupID]int64
+	// Calls has what the nodes have counted while groups moved. It is empty if they were not asked since the last view.
+	Calls []Calls
+	// Transferred is how many times nodes have transferred leaderships to preferred leaders since the last view.
+	Transferred int
 	// Took is how long the last Decide took. The planner uses it to limit the time that it spends
 	// on plans.
 	Took time.Duration
@@ -42,6 +48,8 @@ type Decision struct {
 	// leaders of the groups in Inspect how many entries new members still lack.
 	Confirm []ident.NodeID
 	Inspect []ident.GroupID
+	// Measure are groups that wait for room. Ask for their sizes before the next view.
+	Measure []ident.GroupID
 	// Abandoned are groups whose removal should be finished, or whose recovery or loading should be
 	// canceled, because the node that began it did not finish it.
 	Abandoned []*catalog.Group
@@ -66,6 +74,7 @@ type Planner struct {
 	began             time.Time // log time of the first decision
 
 	stability stability
+	pace      pace
 	progress  map[ident.GroupID]progress // of moves that are late
 	done      doneLog
 
@@ -108,7 +117,7 @@ func (p *Planner) Decide(v View) Decision {
 	d := decision{View: v, limits: limits, nodes: nodes, pause: PauseIn(settings), taken: make(map[ident.GroupID]bool), stalled: make(map[ident.GroupID]bool)}
 	d.safetyHold = SafetyHold(v.Catalog, nodes, limits.SafetyHoldPercent, d.hears)
 	d.report = &Report{At: v.Now, Pause: d.pause, SafetyHold: d.safetyHold, Limits: limits, BrokenLimits: broken,
-		Queue: make(map[placement.Kind]int), Held: make(map[Hold]int)}
+		Queue: make(map[placement.Kind]int), Held: make(map[Hold]int), begun: make(map[placement.Kind]int)}
 	d.log = p.logTime(&d)
 	d.Time = d.log.UnixNano()
 	if p.began.IsZero() {
@@ -132,9 +141,12 @@ func (p *Planner) Decide(v View) Decision {
 	d.findAbandoned(&p.tracker)
 	d.findEnded(p.began)
 	d.findGone()
-	p.takeBackStuck(&d)
+	d.room = p.pace.follow(&d, &p.tracker)
 	p.replaceDamaged(&d)
+	p.takeBackStuck(&d)
 	p.startMoves(&d)
+	d.room.finish(&d)
+	p.tracker.begin(d.Targets)
 	d.report.finish(&d, &p.done)
 	d.Decision.Report, p.last = d.report, d.report
 	return d.Decision
@@ -151,6 +163,7 @@ type decision struct {
 	log        time.Time // log time: that of the records in the catalog
 	stableFrom time.Time // log time from which moves for balance are allowed
 	report     *Report
+	room       room
 	taken      map[ident.GroupID]bool // groups that already have a new target
 	stalled    map[ident.GroupID]bool // groups whose members are on the move, without a quorum
 }

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"maps"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
@@ -83,6 +84,7 @@ type Report struct {
 	BrokenLimits error // settings that this program cannot read
 
 	Moving, MoveLimit int // groups that move members now, without those that have no quorum; how many may
+	TransfersAtNode   int // transfers to preferred leaders that one node may do at a time. Limits.Transfers nodes may do so
 	Leading           int // groups that only change their leader
 	Left              int // groups that move members now or still have to
 	waiting           int // those of Left that do not move yet
@@ -92,6 +94,7 @@ type Report struct {
 	// begin now, and moving groups without a quorum, by what holds them.
 	Queue map[placement.Kind]int
 	Held  map[Hold]int
+	begun map[placement.Kind]int // those of Queue that begin with this decision
 	// CooldownUntil is the end of the first cooldown that delays a change; zero if there is none.
 	CooldownUntil time.Time
 
@@ -102,8 +105,17 @@ type Report struct {
 
 // continueFrom copies the results of the last plan from the last report, for a decision without a new plan.
 func (r *Report) continueFrom(last *Report) {
-	r.Problems, r.Queue, r.Held, r.CooldownUntil, r.waiting = last.Problems, last.Queue, last.Held, last.CooldownUntil, last.waiting
-	r.Left = r.Moving + r.waiting
+	r.Problems, r.Queue, r.Held, r.CooldownUntil, r.waiting = last.Problems, maps.Clone(last.Queue), maps.Clone(last.Held), last.CooldownUntil, last.waiting
+	for kind, groups := range last.begun {
+		lower(r.Queue, kind, groups)
+	}
+}
+
+// lower lowers a count, and deletes it at zero.
+func lower[K comparable](counts map[K]int, key K, by int) {
+	if counts[key] -= by; counts[key] <= 0 {
+		delete(counts, key)
+	}
 }
 
 func (r *Report) await(node ident.NodeID, trusted time.Time) {

@@ -45,6 +45,9 @@ func (p *Planner) takeBackStuck(d *decision) {
 		if g.Cause.Kind == placement.Lead {
 			continue // it has its members, and waits for a transfer
 		}
+		if d.taken[id] {
+			continue // a damaged member of its target is replaced
+		}
 		if d.shrinkOtherwise(g) {
 			continue
 		}

@@ -176,14 +176,14 @@ func TestDamagedMembersAreReplacedWithinTheLimitOfMoves(t *testing.T) {
 	}
 	g, _ := f.c.GroupByID(first[0].Group)
 	f.after(time.Second)
-	if again := f.do().Targets; len(again) != 0 {
-		t.Fatalf("%d more groups are to move while %d do", len(again), limit)
+	if f.do(); f.moving() != limit {
+		t.Fatalf("%d groups move, %d may", f.moving(), limit)
 	}
 	f.settle(g.Name)
 	delete(f.damaged, g.ID)
 	f.after(time.Second)
-	if again := f.do().Targets; len(again) != 1 {
-		t.Fatalf("%d more groups are to move while %d do, %d may", len(again), limit-1, limit)
+	if f.do(); f.moving() != limit {
+		t.Fatalf("%d groups move after one has ended, %d may", f.moving(), limit)
 	}
 }
 

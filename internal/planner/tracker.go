@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"time"
@@ -17,10 +18,12 @@ type tracker struct {
 	index      uint64
 	moving     map[ident.GroupID]*catalog.Group // groups whose target is not reached
 	unfinished map[ident.GroupID]*catalog.Group // groups that are being loaded, removed or recovered, or may lack their first state
+	begun      map[ident.GroupID]uint64         // the epochs of the moves that the last decision began. They may end before the next one
 	done       int                              // successful moves of members since the last decision
 
-	plan          *placement.Result      // nil if it must not be used any more
-	changed       map[ident.GroupID]bool // groups that have changed since the plan
+	plan          *placement.Part        // nil if it must not be used any more
+	changed       map[ident.GroupID]bool // groups that have changed since the plan, if it has targets
+	stale         bool                   // groups have changed since the plan, or a cooldown has ended
 	urgent        bool                   // some of them need other members
 	next          int                    // the first target of the plan that had to wait
 	input         placement.Input        // input of the plan, without the groups
@@ -40,7 +43,9 @@ func (t *tracker) follow(now time.Time, c *catalog.Machine, nodes []catalog.Node
 	} else {
 		for _, id := range changed {
 			g, ok := c.GroupByID(id)
-			t.changed[id] = true
+			if t.stale = true; t.plan != nil && !t.changesNothing() {
+				t.changed[id] = true
+			}
 			t.urgent = t.urgent || ok && (len(g.Target) != g.Replicas || g.Labels != catalog.Labels{})
 			if !ok {
 				delete(t.moving, id)
@@ -55,9 +60,10 @@ func (t *tracker) follow(now time.Time, c *catalog.Machine, nodes []catalog.Node
 	if in.Policy != t.input.Policy || !slices.Equal(in.Nodes, t.input.Nodes) && !(t.changesNothing() && onlySuspect(t.input.Nodes, in.Nodes)) {
 		t.plan, t.urgent = nil, true
 	}
-	if t.cooldownUntil != 0 && t.cooldownUntil <= now.UnixNano() {
-		t.plan = nil
+	if len(t.changed) > 4*planned {
+		t.plan, t.changed, t.urgent = nil, nil, true
 	}
+	t.stale = t.stale || t.cooldownUntil != 0 && t.cooldownUntil <= now.UnixNano()
 	t.input = in
 }
 
@@ -75,8 +81,16 @@ func onlySuspect(before, after []placement.Node) bool {
 	})
 }
 
+// begin notes the targets of a decision.
+func (t *tracker) begin(targets []catalog.Target) {
+	t.begun = make(map[ident.GroupID]uint64, len(targets))
+	for i := range targets {
+		t.begun[targets[i].Group] = targets[i].IfEpoch + 1
+	}
+}
+
 func (t *tracker) enter(g *catalog.Group) {
-	if was := t.moving[g.ID]; was != nil && was.Epoch == g.Epoch && g.Settled == g.Epoch && !g.Back && g.Cause.Kind != placement.Lead {
+	if was := t.moving[g.ID]; (was != nil && was.Epoch == g.Epoch || t.begun[g.ID] == g.Epoch) && g.Settled == g.Epoch && !g.Back && g.Cause.Kind != placement.Lead {
 		t.done++
 	}
 	delete(t.moving, g.ID)
@@ -91,18 +105,32 @@ func (t *tracker) enter(g *catalog.Group) {
 
 // discardPlan makes best return a new plan.
 func (t *tracker) discardPlan() {
-	t.plan, t.changed, t.urgent = nil, make(map[ident.GroupID]bool), false
+	t.plan, t.changed, t.stale, t.urgent = nil, make(map[ident.GroupID]bool), false, false
 }
 
+// planned is how many groups a plan changes at most, apart from as many for balance. It bounds the memory of a plan.
+const planned = 1 << 15
+
 // best returns the current plan, or a new one if there is none.
-func (t *tracker) best(now time.Time) *placement.Result {
+func (t *tracker) best(d *decision) *placement.Part {
 	if t.plan == nil {
-		t.input.Groups, t.cooldownUntil = placementGroups(t.catalog, now.UnixNano())
-		plan := t.input.Plan()
+		t.cooldownUntil = 0
+		plan := placement.PlanPart(t.input.Nodes, placementGroups(t.catalog, d.log.UnixNano(), &t.cooldownUntil), t.input.Policy, planned, d.waits)
 		t.plan = &plan
-		t.input.Groups = nil
 	}
 	return t.plan
+}
+
+// waits reports whether a change of a group cannot begin now, however few others move.
+func (d *decision) waits(id ident.GroupID, kind placement.Kind) bool {
+	g, ok := d.Catalog.GroupByID(id)
+	return !ok || d.hold(g, kind) != ""
+}
+
+// NextMoves returns the plan that a planner would make at the given time. With very many groups it has only the most urgent changes.
+func NextMoves(c *catalog.Machine, given Limits, now time.Time) []placement.Target {
+	never := func(ident.GroupID, placement.Kind) bool { return false }
+	return placement.PlanPart(Nodes(c, given, now), placementGroups(c, now.UnixNano(), new(int64)), Policy(c, given), planned, never).Targets
 }
 
 // PlacementInput returns the input of a plan that is made at the given time. With the zero time, no
@@ -112,7 +140,7 @@ func PlacementInput(c *catalog.Machine, given Limits, now time.Time) placement.I
 	if now.IsZero() {
 		at = math.MaxInt64
 	}
-	groups, _ := placementGroups(c, at)
+	groups := slices.Collect(placementGroups(c, at, new(int64)))
 	return placement.Input{Nodes: Nodes(c, given, now), Groups: groups, Policy: Policy(c, given)}
 }
 
@@ -157,7 +185,7 @@ func placementNodes(nodes []catalog.Node, now int64, trust time.Duration) []plac
 	out := make([]placement.Node, len(nodes))
 	for i := range nodes {
 		n := &nodes[i]
-		out[i] = placement.Node{ID: n.ID, Zone: n.Zone, Weight: n.Weight, State: n.State, Labels: n.Labels, Forgotten: n.Forgotten,
+		out[i] = placement.Node{ID: n.ID, Zone: n.Zone, Weight: n.Weight, State: n.State, Labels: n.Labels, Types: n.Types, Forgotten: n.Forgotten,
 			Returned: trustedFrom(n, trust).After(time.Unix(0, now))}
 	}
 	return out
@@ -173,25 +201,25 @@ func trustedFrom(n *catalog.Node, trust time.Duration) time.Time {
 	return time.Unix(0, n.Returned).Add(trust)
 }
 
-// placementGroups returns the groups for a plan at a log time, and the end of the first cooldown among
-// them, 0 if there is none.
-func placementGroups(c *catalog.Machine, now int64) (groups []placement.Group, cooldownUntil int64) {
-	records := c.AllGroups()
-	groups = make([]placement.Group, len(records))
-	for i, g := range records {
-		groups[i] = placementGroup(g)
-		if g.CooldownUntil > now {
-			groups[i].InCooldown = true
-			if cooldownUntil == 0 || g.CooldownUntil < cooldownUntil {
-				cooldownUntil = g.CooldownUntil
+// placementGroups yields the groups for a plan at a log time. It lowers cooldownUntil to the end of the first cooldown among them; 0 stands
+// for none.
+func placementGroups(c *catalog.Machine, now int64, cooldownUntil *int64) iter.Seq[placement.Group] {
+	records := c.EachGroup()
+	return func(yield func(placement.Group) bool) {
+		for g := range records {
+			one := placementGroup(g)
+			if one.InCooldown = g.CooldownUntil > now; one.InCooldown && (*cooldownUntil == 0 || g.CooldownUntil < *cooldownUntil) {
+				*cooldownUntil = g.CooldownUntil
+			}
+			if !yield(one) {
+				return
 			}
 		}
 	}
-	return groups, cooldownUntil
 }
 
 func placementGroup(g *catalog.Group) placement.Group {
-	one := placement.Group{ID: g.ID, Name: g.Name, Replicas: g.Replicas, Members: g.TargetNodes(), Leader: g.Preferred,
+	one := placement.Group{ID: g.ID, Name: g.Name, Type: g.Type, Replicas: g.Replicas, Members: g.TargetNodes(), Leader: g.Preferred,
 		Require: g.Labels.Require, PreferLeader: g.Labels.PreferLeader}
 	if !slices.Equal(g.Configured(), g.Target) { // otherwise they need no memory of their own
 		one.Voters = g.ConfiguredNodes()

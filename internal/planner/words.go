@@ -40,9 +40,9 @@ func CauseText(c placement.Cause, ns catalog.Names) string {
 		return "more members are wanted: " + to + " gets one"
 	case placement.Relabel:
 		if c.To == 0 {
-			return "the labels of " + from + " do not fit the group: it loses its member"
+			return "the labels or types of " + from + " do not fit the group: it loses its member"
 		}
-		return "the labels of " + to + " fit the group, and those of " + from + " do not"
+		return "the labels and types of " + to + " fit the group, and those of " + from + " do not"
 	case placement.Spread:
 		return "the group can be in more zones: from " + from + " to " + to
 	case placement.Balance:

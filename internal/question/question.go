@@ -37,6 +37,7 @@ const (
 	GroupStatus   Of[view.GroupStatus]    = "GET /v1/groups/{name}"
 	Explain       Of[view.Explanation]    = "GET /v1/groups/{name}/explain"
 	Top           Of[view.Top]            = "GET /v1/top?by&limit"
+	Effects       Of[view.Effects]        = "GET /v1/effects?group&type&action&id&limit"
 	History       Of[[]view.Event]        = "GET /v1/history?group&limit"
 	Archives      Of[[]view.Archive]      = "GET /v1/archives"
 	Balance       Of[view.Balance]        = "GET /v1/balance"
@@ -55,6 +56,8 @@ type About struct {
 	Group         string // {name}, or group
 	Prefix, After string
 	Type          string      // of groups
+	Action        string      `msgpack:",omitempty"` // of effects
+	Effect        string      `msgpack:",omitempty"` // id
 	Used          bool        // leave out groups that nobody has used yet
 	By            string      // what the busiest groups have most of: load (or empty), size, timers
 	Limit         int         // 0: no limit, or that of the question

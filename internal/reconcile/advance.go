@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// stepRetry is the pause before a group is checked again after a step that had to wait or failed. Between the steps of a move it
-	// begins with firstRetry, and doubles.
+	// stepRetry is the pause before a group is checked again after a step that had to wait or failed. After a step that failed it
+	// begins with firstRetry, and doubles. Usually the group's leader ends the pause, see lookWhen.
 	stepRetry  = 100 * time.Millisecond
 	firstRetry = 5 * time.Millisecond
 	// effectsRetry is the pause before the next check whether the effects of an ended group have succeeded.
@@ -29,39 +29,59 @@ const (
 	preferredRetry = time.Second
 	// stepTimeout bounds one step.
 	stepTimeout = 5 * time.Second
-	// parallelSteps is how many groups of this node take a step at the same time.
-	parallelSteps = 8
+	// parallelSteps is how many groups of this node take a step at the same time. They share requests to the catalog, and entries of its log.
+	parallelSteps = 256
 )
 
-// advanceGroups takes the groups in the queue one step closer to their targets.
+// advanceGroups takes the groups in the queue one step closer to their targets. It starts workers as it needs them, and ends those that are idle
+// when nothing is due.
 func (r *Reconciler) advanceGroups(ctx context.Context) {
-	free := make(chan struct{}, parallelSteps)
-	for range parallelSteps {
-		free <- struct{}{}
-	}
+	looks, idle, workers := make(chan look, parallelSteps), make(chan struct{}, parallelSteps), 0
 	for {
 		added := r.queue.added.Wait()
 		now := r.Exec.Now()
 		ready, next := r.queue.take(now)
 		for _, l := range ready {
 			if r.hasNoStep(l.group) {
+				r.queue.done(l.group)
 				continue
 			}
-			if _, err := exec.Await(ctx, r.Exec, free); err != nil {
+			if len(idle) == 0 && workers < parallelSteps {
+				workers++
+				r.Exec.Background(func(ctx context.Context) { r.takeSteps(ctx, looks, idle) })
+			} else if _, err := exec.Await(ctx, r.Exec, idle); err != nil {
 				return
 			}
-			r.Exec.Background(func(ctx context.Context) {
-				r.advance(ctx, l, false)
-				free <- struct{}{}
-			})
+			looks <- l
+		}
+		for ; len(ready) == 0 && next.IsZero() && len(idle) > 0; workers-- {
+			if _, err := exec.Await(ctx, r.Exec, idle); err != nil {
+				return
+			}
+			looks <- look{}
 		}
 		var wait time.Duration
 		if !next.IsZero() {
 			wait = max(next.Sub(now), time.Millisecond)
+		} else if workers > 0 {
+			wait = stepRetry
 		}
 		if r.Exec.Await(ctx, wait, added) != nil {
 			return
 		}
+	}
+}
+
+// takeSteps is a worker of advanceGroups. The zero look ends it.
+func (r *Reconciler) takeSteps(ctx context.Context, looks <-chan look, idle chan<- struct{}) {
+	for {
+		l, err := exec.Await(ctx, r.Exec, looks)
+		if err != nil || l.group == 0 {
+			return
+		}
+		r.advance(ctx, l, false)
+		r.queue.done(l.group)
+		idle <- struct{}{}
 	}
 }
 
@@ -91,7 +111,7 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 				of, seen = c, 0
 			}
 			limits, _ := planner.FromSettings(c.Settings(), r.Limits)
-			r.Host.LimitSnapshots(limits.SnapshotsOut, limits.SnapshotsIn)
+			r.Host.LimitSnapshots(engine.SnapshotLimit{Count: limits.SnapshotsOut, All: limits.FixedSnapshotsOut}, engine.SnapshotLimit{Count: limits.SnapshotsIn, All: limits.FixedSnapshotsIn})
 			groups, nodes, index, complete := c.Changes(seen)
 			if !complete {
 				groups = nil
@@ -207,6 +227,9 @@ func (r *Reconciler) advance(ctx context.Context, now look, toPreferred bool) {
 		}
 	}
 	next := r.nextStep(l.status, l.target)
+	if next.voters != nil && !r.callRoll(ctx, l, next, now) { // an empty entry does no harm, even if the target is old
+		return
+	}
 	if next.kind == stepChange || next.kind == stepTransfer && (toPreferred || !next.optional) {
 		// This node's copy of the catalog may be old, for instance after a restart. Then the step could remove members
 		// that were added since, or return the leadership to a node that an operator moved it from. So the copy must be
@@ -216,10 +239,12 @@ func (r *Reconciler) advance(ctx context.Context, now look, toPreferred bool) {
 			retry(stepRetry)
 			return
 		}
-		if l, ok = r.led(ctx, id); !ok {
-			return
+		if len(next.change.AddLearners) == 0 || !r.isCurrent(l) { // learners depend on nothing but the target and the configuration
+			if l, ok = r.led(ctx, id); !ok {
+				return
+			}
+			next = r.nextStep(l.status, l.target)
 		}
-		next = r.nextStep(l.status, l.target)
 	}
 	switch {
 	case next.kind == stepNone && l.record != nil && l.record.Unconfirmed:
@@ -246,14 +271,26 @@ func (r *Reconciler) advance(ctx context.Context, now look, toPreferred bool) {
 	if next.voters != nil && !r.callRoll(ctx, l, next, now) {
 		return
 	}
-	if err := r.take(ctx, l, next); err != nil {
+	err := r.take(ctx, l, next)
+	if err != nil {
 		r.Log.Debug("a step failed", "group", l.name, "step", next.String(), "error", err)
-		if next.optional {
-			retry(preferredRetry)
-			return
-		}
 	}
-	r.queue.again(now, r.Exec.Now()) // a failed step too: a new leader cannot change members before it has committed an entry
+	switch {
+	case err != nil && next.optional:
+		retry(preferredRetry)
+	case errors.Is(err, consensus.ErrNotReady): // a new leader cannot change members before it has committed an entry
+		r.lookWhen(id, func(s *consensus.Status) bool { return s.Commit > l.status.Commit })
+	case err == nil && (next.kind == stepChange || !l.target.replicated(l.status)):
+		r.lookWhen(id, l.target.replicated)
+	default:
+		r.queue.again(now, r.Exec.Now())
+	}
+}
+
+// lookWhen schedules the next look at a group for the moment when its leader sees something, and after stepRetry at the latest.
+func (r *Reconciler) lookWhen(id ident.GroupID, reached func(*consensus.Status) bool) {
+	r.queue.add(id, r.Exec.Now().Add(stepRetry))
+	r.Host.WhenLeaderSees(id, stepRetry, reached, func() { r.queue.add(id, r.Exec.Now()) })
 }
 
 // ledGroup is a group that this node leads.
@@ -276,6 +313,10 @@ func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool
 		return nil, false
 	}
 	status, err := r.Host.Status(ctx, id)
+	if errors.Is(err, context.DeadlineExceeded) { // the node is busy, and nothing else may cause another look
+		r.queue.add(id, r.Exec.Now().Add(stepRetry))
+		return nil, false
+	}
 	if err != nil {
 		r.Host.Campaign(id) // loads an unloaded leader: then it fails, and others lead, or MemberChanged has the group looked at again
 		return nil, false
@@ -298,6 +339,16 @@ func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool
 	}
 	e, ended := c.Ended(id)
 	return l, ended && e.Effects
+}
+
+// isCurrent reports whether this node's copy of the catalog still has the record of a group.
+func (r *Reconciler) isCurrent(l *ledGroup) bool {
+	c := r.Catalog.Current()
+	if c == nil || c.ID() != l.of {
+		return false
+	}
+	g, exists := c.GroupByID(l.id)
+	return exists && g == l.record
 }
 
 func (r *Reconciler) nextStep(s *consensus.Status, t target) step {

@@ -26,7 +26,32 @@ func (r *Reconciler) Serve(ctx context.Context, request []byte) ([]byte, error) 
 	case rpc.OpDamaged:
 		return msgpack.Marshal(r.damagedHere())
 	case rpc.OpTransferNext:
-		return msgpack.Marshal(r.transferNext(ctx))
+		count := 1 // a planner of release 2 gives none
+		if len(request) > 1 {
+			if err := rpc.DecodeBody(request[1:], &count); err != nil {
+				return nil, err
+			}
+		}
+		return msgpack.Marshal(r.transferNext(ctx, count))
+	case rpc.OpCalls:
+		var calm bool
+		if err := rpc.DecodeBody(request[1:], &calm); err != nil {
+			return nil, err
+		}
+		return msgpack.Marshal(r.Calls.take(calm))
+	case rpc.OpSizes:
+		var groups []ident.GroupID
+		if err := rpc.DecodeBody(request[1:], &groups); err != nil {
+			return nil, err
+		}
+		sizes := make([]int64, len(groups))
+		for i, g := range groups {
+			var known bool
+			if sizes[i], known = r.Host.Size(g); !known {
+				sizes[i] = -1
+			}
+		}
+		return msgpack.Marshal(sizes)
 	}
 	return nil, rpc.ErrMalformedRequest
 }
@@ -61,6 +86,39 @@ func missedBy(nodes []ident.NodeID, heard [][]ident.NodeID, enough int) map[iden
 		missed[node] = len(heard) >= enough && !slices.ContainsFunc(heard, func(hears []ident.NodeID) bool { return slices.Contains(hears, node) })
 	}
 	return missed
+}
+
+// sizes asks the nodes of groups how large these are. The largest answer counts, because a member may lag.
+func (r *Reconciler) sizes(ctx context.Context, c *catalog.Machine, groups []ident.GroupID) map[ident.GroupID]int64 {
+	if len(groups) == 0 {
+		return nil
+	}
+	on := make(map[ident.NodeID][]ident.GroupID)
+	for _, id := range groups {
+		if g, ok := c.GroupByID(id); ok {
+			for _, m := range g.Configured() {
+				on[m.Node] = append(on[m.Node], id)
+			}
+		}
+	}
+	nodes := slices.DeleteFunc(append(r.Peers.Active(), r.ID), func(node ident.NodeID) bool { return on[node] == nil })
+	answers := make([][]int64, len(nodes))
+	_ = r.Exec.Each(len(nodes), len(nodes), func(i int) error {
+		b, err := r.Client.AskFor(ctx, nodes[i], rpc.EncodeRequest(rpc.OpSizes, on[nodes[i]]), members.Timeout)
+		if err != nil || rpc.DecodeBody(b, &answers[i]) != nil || len(answers[i]) != len(on[nodes[i]]) {
+			answers[i] = nil
+		}
+		return nil
+	})
+	sizes := make(map[ident.GroupID]int64, len(groups))
+	for i, node := range nodes {
+		for at, size := range answers[i] {
+			if g := on[node][at]; size >= 0 {
+				sizes[g] = max(sizes[g], size)
+			}
+		}
+	}
+	return sizes
 }
 
 // damagedMember is a member that never serves again, see engine.IsDamage. The planner replaces it.

@@ -11,8 +11,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
-// compareAllEvery is how often everything is compared even if nothing has failed. This is only a safeguard.
-const compareAllEvery = time.Minute
+// compareAllEvery is how often everything is compared even if nothing has failed. This is only a safeguard, so it is less frequent if a node has
+// more than comparedAtOnce members.
+const (
+	compareAllEvery = time.Minute
+	comparedAtOnce  = 100_000
+)
 
 // hosted lists what this node hosts. An engine.Host implements it.
 type hosted interface {
@@ -68,19 +72,22 @@ func (d *differences) look(c *catalog.Machine, now time.Time) toDo {
 func (d *differences) compareAll(c *catalog.Machine, now time.Time) toDo {
 	do := toDo{all: true, lacks: d.lacks}
 	index, unknown := c.Index(), c.NextGroup() // read these first, so that the next look finds later changes
+	// Most members are as they should be. They are not copied, because there may be very many.
+	var members []ident.GroupID
+	others := d.host.InfosIf(func(info *engine.Info) bool {
+		members = append(members, info.Group)
+		return !d.asListed(c, info)
+	})
+	slices.Sort(members)
 	missing := c.AllGroupsIf(func(g *catalog.Group) bool {
-		if !g.HostedBy(d.node) {
-			return false
-		}
-		_, here := d.host.Info(g.ID)
-		return !here
+		_, here := slices.BinarySearch(members, g.ID)
+		return !here && g.HostedBy(d.node)
 	})
 	slices.SortFunc(missing, func(a, b *catalog.Group) int { return cmp.Compare(a.ID, b.ID) })
 	for _, g := range missing {
 		do.compare(d.node, g.ID, g, true, engine.Info{}, false)
 	}
-	// Most members are as they should be. They are not copied, because there may be very many.
-	for _, info := range d.host.InfosIf(func(info *engine.Info) bool { return !d.asListed(c, info) }) {
+	for _, info := range others {
 		// A copy that still replays the log does not know the newest groups. They were not removed.
 		if info.Group.IsCatalog() || info.Group >= unknown {
 			continue
@@ -95,7 +102,7 @@ func (d *differences) compareAll(c *catalog.Machine, now time.Time) toDo {
 		}
 		do.compare(d.node, info.Group, g, exists, info, true)
 	}
-	d.copy, d.index, d.allAt = c, index, now.Add(compareAllEvery)
+	d.copy, d.index, d.allAt = c, index, now.Add(compareAllEvery*time.Duration(1+len(members)/comparedAtOnce))
 	return do
 }
 

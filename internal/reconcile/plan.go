@@ -57,6 +57,8 @@ type planning struct {
 	damagedAt time.Time
 	inspect   []ident.GroupID // Inspect of the last decision; confirm is its Confirm
 	confirm   []ident.NodeID
+	measure   []ident.GroupID // and its Measure
+	calls     callWatch
 	failed    error       // why targets of the last decision could not be committed
 	held      string      // the reason for the safety hold in the last event; empty if it ended
 	finishing atomic.Bool // FinishAbandoned of an earlier decision still runs
@@ -65,7 +67,8 @@ type planning struct {
 // once gathers what the planner needs to know, and carries out its decision. It returns how long to wait.
 func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 	v := planner.View{Catalog: c, Limits: p.Limits, Hearing: p.hearing(c), Took: p.took,
-		Missed: p.missed(ctx, c, p.confirm), Lag: p.lag(ctx, c, p.inspect)}
+		Missed: p.missed(ctx, c, p.confirm), Lag: p.lag(ctx, c, p.inspect), Sizes: p.sizes(ctx, c, p.measure),
+		Calls: p.calls.take(), Transferred: int(p.transferred.Swap(0))}
 	if now := p.Exec.Now(); now.Sub(p.damagedAt) >= damagedEvery || len(p.damaged) > 0 && now.Sub(p.damagedAt) >= planEvery {
 		p.damaged, p.damagedAt = p.damagedMembers(ctx), now
 	}
@@ -77,7 +80,8 @@ func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 		d.Report.Uncommitted = p.failed
 	}
 	p.plan.Store(d.Report)
-	p.confirm, p.inspect = d.Confirm, d.Inspect
+	p.confirm, p.inspect, p.measure = d.Confirm, d.Inspect, d.Measure
+	longest := min(planEvery, p.watchCalls(d.Report, v.Transferred > 0))
 	p.queue.add(p.Catalog.Group(), p.Exec.Now()) // its voters depend on which nodes are heard
 	p.reportHold(d.Report.SafetyHold)
 	if len(d.Abandoned) > 0 && p.finishing.CompareAndSwap(false, true) {
@@ -96,9 +100,9 @@ func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 	case len(d.Confirm) > 0 && len(v.Missed) == 0:
 		return time.Millisecond // ask the other nodes, and decide again
 	case d.Next.IsZero():
-		return planEvery
+		return longest
 	}
-	return min(planEvery, max(d.Next.Sub(p.Exec.Now()), time.Millisecond))
+	return min(longest, max(d.Next.Sub(p.Exec.Now()), time.Millisecond))
 }
 
 // CarryOut commits a decision. It returns an error only if targets could not be committed. Whatever fails is not tried

@@ -2,7 +2,7 @@ package reconcile
 
 import (
 	"cmp"
-	"slices"
+	"container/heap"
 	"sync"
 	"time"
 
@@ -10,11 +10,13 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
-// queue holds the groups to look at.
+// queue holds the groups to look at. It hands out one look at a group at a time.
 type queue struct {
-	mu    sync.Mutex
-	due   map[ident.GroupID]look
-	added exec.Signal
+	mu      sync.Mutex
+	due     map[ident.GroupID]look
+	order   looks // those of due, and some that an earlier one has replaced
+	running map[ident.GroupID]bool
+	added   exec.Signal
 }
 
 // look is a look at a group that is due.
@@ -24,12 +26,29 @@ type look struct {
 	pause time.Duration // since the last look, if nothing but time has passed
 }
 
-func newQueue() *queue { return &queue{due: make(map[ident.GroupID]look)} }
+// looks is a heap, the earliest first.
+type looks []look
+
+func (l looks) Len() int      { return len(l) }
+func (l looks) Swap(i, j int) { l[i], l[j] = l[j], l[i] }
+func (l looks) Less(i, j int) bool {
+	return cmp.Or(l[i].at.Compare(l[j].at), cmp.Compare(l[i].group, l[j].group)) < 0
+}
+func (l *looks) Push(one any) { *l = append(*l, one.(look)) }
+func (l *looks) Pop() any {
+	last := (*l)[len(*l)-1]
+	*l = (*l)[:len(*l)-1]
+	return last
+}
+
+func newQueue() *queue {
+	return &queue{due: make(map[ident.GroupID]look), running: make(map[ident.GroupID]bool)}
+}
 
 // add schedules the next look at a group for the given time, unless it is due earlier.
 func (q *queue) add(g ident.GroupID, at time.Time) { q.schedule(look{group: g, at: at}) }
 
-// again schedules another look at a group that waits for something. Most steps take only milliseconds, so the first pauses are short.
+// again schedules another look at a group that waits for something of which its leader cannot tell. The first pauses are short.
 func (q *queue) again(last look, now time.Time) {
 	last.pause = min(stepRetry, max(firstRetry, 2*last.pause))
 	last.at = now.Add(last.pause)
@@ -38,25 +57,48 @@ func (q *queue) again(last look, now time.Time) {
 
 func (q *queue) schedule(next look) {
 	q.mu.Lock()
+	defer q.mu.Unlock()
 	if old, ok := q.due[next.group]; !ok || next.at.Before(old.at) {
 		q.due[next.group] = next
+		q.list(next)
 	}
-	q.mu.Unlock()
-	q.added.Raise()
 }
 
-// take removes and returns the groups that are due. next is when another group will be due; zero if none is left.
+// list adds a look to the order, unless another one at its group runs. The caller holds mu.
+func (q *queue) list(l look) {
+	if q.running[l.group] {
+		return
+	}
+	if heap.Push(&q.order, l); q.order[0] == l {
+		q.added.Raise()
+	}
+}
+
+// take removes and returns the looks that are due. The caller must call done for each. next is when another one may be due; zero if none is left.
 func (q *queue) take(now time.Time) (ready []look, next time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for g, l := range q.due {
-		if !l.at.After(now) {
+	for len(q.order) > 0 {
+		l := q.order[0]
+		valid := q.due[l.group] == l && !q.running[l.group]
+		if valid && l.at.After(now) {
+			return ready, l.at
+		}
+		if heap.Pop(&q.order); valid {
+			delete(q.due, l.group)
+			q.running[l.group] = true
 			ready = append(ready, l)
-			delete(q.due, g)
-		} else if next.IsZero() || l.at.Before(next) {
-			next = l.at
 		}
 	}
-	slices.SortFunc(ready, func(a, b look) int { return cmp.Compare(a.group, b.group) })
-	return ready, next
+	return ready, time.Time{}
+}
+
+// done ends a look that take has returned.
+func (q *queue) done(g ident.GroupID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	delete(q.running, g)
+	if l, ok := q.due[g]; ok {
+		q.list(l)
+	}
 }

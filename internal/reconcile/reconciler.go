@@ -46,6 +46,7 @@ type Config struct {
 	Members *members.Members
 	Control *control.Control
 	Events  *events.Log
+	Calls   *CallTimes
 	// AllRecorded is called when the host has every member that the catalog listed for it before the node started, unless the host
 	// has engine.TrustNew.
 	AllRecorded func() error
@@ -56,6 +57,7 @@ type Reconciler struct {
 	Config
 	queue          *queue
 	transfers      pendingTransfers
+	transferred    atomic.Int64 // see planner.View.Transferred
 	silent         silentVoters
 	rollCalls      rollCalls
 	plan           atomic.Pointer[planner.Report]

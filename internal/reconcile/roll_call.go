@@ -32,8 +32,9 @@ type rollCallBasis struct{ term, configIndex, epoch uint64 }
 
 // rollCalls has the last roll call of each group that is about to change its voters.
 type rollCalls struct {
-	mu   sync.Mutex
-	last map[ident.GroupID]rollCall
+	mu    sync.Mutex
+	last  map[ident.GroupID]rollCall
+	swept time.Time // when those that do not count any more were deleted
 }
 
 // find returns the index of a roll call that still counts, and is for the same change as wanted.
@@ -50,7 +51,10 @@ func (c *rollCalls) add(g ident.GroupID, call rollCall) {
 	if c.last == nil {
 		c.last = make(map[ident.GroupID]rollCall)
 	}
-	maps.DeleteFunc(c.last, func(_ ident.GroupID, old rollCall) bool { return call.at.Sub(old.at) >= rollCallLife })
+	if call.at.Sub(c.swept).Abs() >= rollCallLife {
+		maps.DeleteFunc(c.last, func(_ ident.GroupID, old rollCall) bool { return call.at.Sub(old.at) >= rollCallLife })
+		c.swept = call.at
+	}
 	c.last[g] = call
 }
 
@@ -61,14 +65,17 @@ func (r *Reconciler) callRoll(ctx context.Context, l *ledGroup, next step, now l
 		call.basis.epoch = l.record.Epoch
 	}
 	var err error
-	if index, runs := r.rollCalls.find(l.id, call); runs {
-		if next.answered(l.status, index) {
+	var runs bool
+	if call.index, runs = r.rollCalls.find(l.id, call); runs {
+		if next.answered(l.status, call.index) {
 			return true
 		}
 	} else if call.index, err = r.Host.ProposeEmpty(ctx, l.id); err == nil {
 		r.rollCalls.add(l.id, call)
-		now.pause = 0 // the answers take milliseconds
+	} else {
+		r.queue.again(now, r.Exec.Now())
+		return false
 	}
-	r.queue.again(now, r.Exec.Now())
+	r.lookWhen(l.id, func(s *consensus.Status) bool { return next.answered(s, call.index) })
 	return false
 }

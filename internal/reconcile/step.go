@@ -27,6 +27,14 @@ func targetOf(g *catalog.Group) target {
 	return t
 }
 
+// replicated reports whether the last change of members is finished, and the learners that become voters have caught up.
+func (t target) replicated(s *consensus.Status) bool {
+	return !s.ChangePending && !slices.ContainsFunc(s.Config.Learners, func(l consensus.Member) bool {
+		behind, ok := members.Lag(s, l.ID)
+		return (!ok || behind > members.CaughtUpEntries) && slices.Contains(t.voters, l)
+	})
+}
+
 type stepKind uint8
 
 const (

@@ -15,7 +15,8 @@ import (
 
 // Transfers to preferred leaders are never urgent, but callers notice each of them, and most groups of a fleet may need
 // one after a zone has come back. So the leaders of groups do not start them. They only list the groups, and the node
-// that leads the catalog makes the nodes transfer them, Limits.Transfers at a time in the whole fleet.
+// that leads the catalog makes the nodes transfer them, Limits.Transfers nodes at a time. Each transfers one group at a time, or as many as the planner
+// allows if no operator has set the limit.
 
 const (
 	// transfersEvery is how often the nodes are asked when there was nothing to transfer.
@@ -77,6 +78,7 @@ func (r *Reconciler) transferRound(nodes []ident.NodeID, transfer func(ident.Nod
 	_ = r.Exec.Each(len(nodes), report.Limits.Transfers, func(i int) error {
 		for end := r.Exec.Now().Add(transferTurn); r.Exec.Now().Before(end) && mayTransfer(r.Report()) && transfer(nodes[i]); {
 			pending.Store(true)
+			r.transferred.Add(1)
 		}
 		return nil
 	})
@@ -88,20 +90,32 @@ func mayTransfer(report *planner.Report) bool {
 	return report != nil && report.Pause == nil && report.SafetyHold == ""
 }
 
-// transferAt makes a node transfer one group. It returns false if none is pending there, or the node does not answer.
+// transferAt makes a node transfer some groups. It returns false if none is pending there, or the node does not answer.
 func (r *Reconciler) transferAt(ctx context.Context, node ident.NodeID) bool {
-	b, err := r.Client.AskFor(ctx, node, []byte{byte(rpc.OpTransferNext)}, stepTimeout)
+	count := 1
+	if report := r.Report(); report != nil {
+		count = report.TransfersAtNode
+	}
+	b, err := r.Client.AskFor(ctx, node, rpc.EncodeRequest(rpc.OpTransferNext, count), stepTimeout)
 	var pending bool
 	return err == nil && rpc.DecodeBody(b, &pending) == nil && pending
 }
 
-// transferNext transfers the next pending group to its preferred leader. It returns false if none is pending.
-func (r *Reconciler) transferNext(ctx context.Context) bool {
-	g, ok := r.transfers.take()
-	if ok {
-		r.advance(ctx, look{group: g}, true)
+// transferNext transfers the next count pending groups to their preferred leaders, side by side. It returns false if none is pending.
+func (r *Reconciler) transferNext(ctx context.Context, count int) bool {
+	var groups []ident.GroupID
+	for len(groups) < min(count, parallelSteps) {
+		g, ok := r.transfers.take()
+		if !ok {
+			break
+		}
+		groups = append(groups, g)
 	}
-	return ok
+	_ = r.Exec.Each(len(groups), len(groups), func(i int) error {
+		r.advance(ctx, look{group: groups[i]}, true)
+		return nil
+	})
+	return len(groups) > 0
 }
 
 // TransferAll transfers every leadership of this node to another member. Callers then wait for a transfer, and not for an

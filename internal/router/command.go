@@ -17,26 +17,32 @@ import (
 )
 
 func (r *Router) command(ctx context.Context, began time.Time, name string, body []byte, opts []group.CallOption, span tracing.Context) ([]byte, error) {
-	call := commandCall{router: r, name: name, span: span, deadline: r.deadlineFrom(ctx, began), backoff: backoff{exec: r.Exec}}
+	call := commandCall{router: r, name: name, span: span, deadline: r.deadlineFrom(ctx, began), backoff: backoff{exec: r.Exec, began: began}}
 	call.command.Body = body
-	return call.answer(call.run(ctx, calloption.Resolve(opts)))
+	o := calloption.Resolve(opts)
+	result, err := call.run(ctx, o)
+	call.discardEmpty(ctx, o, err)
+	return call.answer(result, err)
 }
 
 // commandCall is one call of Command, with all its attempts.
 type commandCall struct {
-	router   *Router
-	name     string
-	span     tracing.Context // of the call, zero if it is not traced
-	deadline time.Time
-	command  engine.Proposal
-	group    ident.GroupID // of the session in command.ID
-	session  *engine.SessionClient
-	tries    int
-	rounds   int // tries, and lookups that found nobody to ask
-	backoff  backoff
-	proposed bool // some attempt may have been proposed
-	repeated bool // the id was given by the application
-	borrowed bool // another caller repeats the command too, and frees its slot
+	router     *Router
+	name       string
+	span       tracing.Context // of the call, zero if it is not traced
+	deadline   time.Time
+	command    engine.Proposal
+	group      ident.GroupID // of the session in command.ID
+	prepared   bool          // command has its id, and group is set
+	registers  bool          // the group has refused the implicit session
+	tries      int
+	rounds     int // tries, and lookups that found nobody to ask
+	backoff    backoff
+	proposed   bool // some attempt may have been proposed
+	repeated   bool // the id was given by the application
+	borrowed   bool // another caller repeats the command too, and frees its slot
+	created    bool // there was no group, and this call had one created
+	unreadable bool // the leader has refused the last attempt, since its build cannot read it
 
 	// former is set while the command asks the group that gave it its id, which has ended. It is the error of the call if
 	// the fleet has forgotten that group.
@@ -62,8 +68,7 @@ func (c *commandCall) outcome(err error) group.Outcome {
 	if c.proposed {
 		return group.Unknown
 	}
-	switch group.OutcomeOf(err) {
-	case group.Final:
+	if !c.unreadable && group.OutcomeOf(err) == group.Final {
 		return group.Final
 	}
 	if errors.Is(err, group.ErrSessionExpired) && c.repeated {
@@ -99,7 +104,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 			err = c.router.checkType(ctx, c.name, route, o.Type)
 		}
 		if err == nil {
-			fresh := c.session == nil
+			fresh := !c.prepared
 			if err = c.prepare(ctx, route); err == nil {
 				err = ctx.Err() // propose nothing for a caller that has given up
 			}
@@ -114,12 +119,12 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 				}
 			}
 		}
-		if errors.Is(err, group.ErrNoGroup) {
+		if c.backoff.waits(); errors.Is(err, group.ErrNoGroup) {
 			if err = c.withoutGroup(ctx, o, err); err == nil {
 				continue
 			}
 		}
-		if !c.retriable(err) {
+		if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) {
 			if c.proposed && !errors.Is(err, group.ErrSessionExpired) {
 				c.retain()
 			} else {
@@ -147,6 +152,7 @@ func (c *commandCall) settle(route cache.Route, a *attempt) error {
 		return nil
 	}
 	c.backoff.note(route, a.err)
+	c.unreadable = errors.Is(a.err, group.ErrUnknownOperation) || errors.Is(a.err, group.ErrInvalidArgument)
 	// ErrSessionExpired means that this attempt applied nothing.
 	c.proposed = c.proposed || a.sent && !errors.Is(a.err, group.ErrSessionExpired)
 	c.learn(route, a.err)
@@ -156,34 +162,35 @@ func (c *commandCall) settle(route cache.Route, a *attempt) error {
 // prepare gives the command an id in the session with the group of the route. Later attempts keep the id. If the name
 // belongs to another group by now, the command gets a new id there, unless it may have been proposed already.
 func (c *commandCall) prepare(ctx context.Context, route cache.Route) error {
-	if c.session != nil {
+	if c.prepared {
 		if c.group != route.Group {
 			if c.proposed {
 				return fmt.Errorf("the group that got the command was removed, and another one is named %q: %w", c.name, group.ErrNoGroup)
 			}
 			c.finish()
-			c.session = nil
+			c.prepared, c.registers = false, false
 		} else {
 			return nil
 		}
 	}
-	s := c.router.Session(route.Group)
 	if c.repeated {
-		c.session, c.group = s, route.Group
-		c.borrowed = !s.Resume(c.command.ID)
+		c.prepared, c.group = true, route.Group
+		c.borrowed = !c.router.resume(c.group, c.command.ID)
 		return nil
 	}
-	id, slots, err := s.Begin()
+	id, slots, err := c.router.NewID(route.Group, !c.registers)
 	if errors.Is(err, engine.ErrNoSession) {
+		c.backoff.waits()
+		s := c.router.Registered(route.Group)
 		if err := c.establish(ctx, s, route.Group); err != nil {
 			return err
 		}
-		id, slots, err = s.Begin()
+		id, slots, err = c.router.NewID(route.Group, false)
 	}
 	if err != nil {
 		return err
 	}
-	c.session, c.group, c.command.ID, c.command.Slots = s, route.Group, id, slots
+	c.prepared, c.group, c.command.ID, c.command.Slots = true, route.Group, id, slots
 	return nil
 }
 
@@ -207,7 +214,7 @@ func (c *commandCall) establish(ctx context.Context, s *engine.SessionClient, g 
 			}
 			// If the answer to a registration is lost, the group may have a session that nobody uses. It expires, and
 			// has applied no command.
-			if !c.retriable(err) {
+			if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) {
 				return 0, err
 			}
 			if c.router.Exec.Now().After(c.deadline) {
@@ -227,20 +234,15 @@ func (c *commandCall) pause(ctx context.Context, err error) error {
 }
 
 func (c *commandCall) finish() {
-	if c.session != nil && !c.borrowed {
-		c.session.Done(c.command.ID)
+	if c.prepared && !c.borrowed {
+		c.router.release(c.group, c.command.ID, false)
 	}
 }
 
 // retain ends the call. The id stays repeatable if the command may have been proposed.
 func (c *commandCall) retain() {
-	if c.session == nil || c.borrowed {
-		return
-	}
-	if c.proposed {
-		c.session.Retain(c.command.ID)
-	} else {
-		c.session.Done(c.command.ID)
+	if c.prepared && !c.borrowed {
+		c.router.release(c.group, c.command.ID, c.proposed)
 	}
 }
 
@@ -255,14 +257,19 @@ func (c *commandCall) retriable(err error) bool {
 	}
 	if errors.Is(err, group.ErrSessionExpired) {
 		if c.repeated && c.former == nil {
-			c.former, c.session = err, nil // an earlier group of the name may have given the id
+			c.finish()
+			c.former, c.prepared = err, false // an earlier group of the name may have given the id
 			return true
 		}
 		if c.repeated || c.proposed {
 			return false // it may have been applied: under another id it could be applied again
 		}
-		c.session.Reset(c.command.ID.Session)
-		c.session = nil
+		if c.finish(); engine.IsImplicit(c.command.ID) {
+			c.registers = true
+		} else {
+			c.router.Registered(c.group).Reset(c.command.ID.Session)
+		}
+		c.prepared = false
 		return true
 	}
 	return Retriable(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // A name can stand for one group after another. A command that may have been proposed in one of them must never be applied in
@@ -22,8 +23,8 @@ func (c *commandCall) route(ctx context.Context) (cache.Route, error) {
 	if c.formerRoute.Leader != 0 && !c.backoff.avoids(c.formerRoute) {
 		return c.formerRoute, nil
 	}
-	reply, err := c.router.LocateEnded(ctx, c.name, c.command.ID.Session)
-	if errors.Is(err, group.ErrNoGroup) || err == nil && c.session != nil && reply.Group != c.group {
+	reply, err := c.router.LocateEnded(ctx, c.name, c.command.ID)
+	if errors.Is(err, group.ErrNoGroup) || err == nil && c.prepared && reply.Group != c.group {
 		return cache.Route{}, c.former
 	}
 	if err == nil {
@@ -60,6 +61,15 @@ func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, er
 	}
 	ctx, cancel := exec.WithDeadline(ctx, c.router.Exec, c.deadline)
 	defer cancel()
-	c.rounds = 0
+	c.rounds, c.created = 0, true
 	return c.router.Create(ctx, c.name, o.Type, o.OnDemand)
+}
+
+// discardEmpty ends the object that this call has created, if its command failed with err and no other one has succeeded there.
+func (c *commandCall) discardEmpty(ctx context.Context, o calloption.Options, err error) {
+	if c.created && o.OnDemand.Object && err != nil && c.outcome(err) == group.Final && c.group != 0 {
+		discard := commandCall{router: c.router, name: c.name, deadline: c.deadline, backoff: backoff{exec: c.router.Exec}}
+		discard.command.Body = []byte(typed.Discard)
+		_, _ = discard.run(ctx, calloption.Options{Group: c.group}) // at worst an empty group stays
+	}
 }

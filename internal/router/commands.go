@@ -33,7 +33,7 @@ func (r *Router) Commands(ctx context.Context, began time.Time, name string, bod
 	case len(calls) == 0:
 	case !group.CommandID(o.CommandID).IsZero():
 		endAll(calls, fmt.Errorf("%d commands with the same id: repeat each in a call of its own: %w", len(calls), group.ErrInvalidArgument))
-	case r.hasSession(name):
+	case r.isReady(name):
 		r.sendTogether(ctx, calls, o)
 	default:
 		calls[0].goOn(ctx, o) // finds the leader and opens a session, or creates the group
@@ -53,6 +53,7 @@ func (r *Router) Commands(ctx context.Context, began time.Time, name string, bod
 	results := make([]group.Result[[]byte], len(calls))
 	for i := range calls {
 		c := &calls[i]
+		c.discardEmpty(ctx, o, c.err)
 		results[i].Value, results[i].Err = c.answer(c.result, c.err)
 	}
 	return results
@@ -77,10 +78,13 @@ func endAll(calls []oneOfMany, err error) {
 	}
 }
 
-// hasSession reports whether this node knows the leader of a group, and has a session with the group.
-func (r *Router) hasSession(name string) bool {
+// isReady reports whether this node can send a command to a group at once: it knows whom to ask, and has a session or needs none.
+func (r *Router) isReady(name string) bool {
 	route, ok := r.Table.Get(name)
-	return ok && route.Leader != 0 && r.Session(route.Group).Session() != 0
+	if !ok {
+		route, ok = r.guess(name, new(backoff))
+	}
+	return ok && route.Leader != 0 && (r.countsImplicitly(route.Group) || r.Registered(route.Group).Session() != 0)
 }
 
 // sendTogether makes one attempt for each command. It ends those that the group answers.

@@ -35,10 +35,10 @@ func (r *Router) LocateNow(ctx context.Context, name string) (LocateReply, error
 	return r.LocateHere(ctx, name)
 }
 
-// LocateEnded finds the group that registered a session, if it had the given name and has ended itself.
-func (r *Router) LocateEnded(ctx context.Context, name string, session uint64) (LocateReply, error) {
+// LocateEnded finds the group that has the session of a command, if it had the given name and has ended itself.
+func (r *Router) LocateEnded(ctx context.Context, name string, id group.CommandID) (LocateReply, error) {
 	if r.Catalog.Load() == nil {
-		return r.locateAway(ctx, LocateRequest{Name: name, Session: session})
+		return r.locateAway(ctx, LocateRequest{Name: name, Session: id.Session, Sequence: id.Sequence})
 	}
 	if err := r.CatchUp(ctx); err != nil {
 		return LocateReply{}, fmt.Errorf("%w: %w", rpc.ErrNobodyToAsk, err)
@@ -51,10 +51,8 @@ func (r *Router) LocateEnded(ctx context.Context, name string, session uint64) (
 	for _, e := range c.EndedAs(name) {
 		ids = append(ids, e.ID)
 	}
-	if len(ids) > 0 {
-		if e, ok := c.Ended(engine.SessionOwner(session, ids)); ok {
-			return r.reply(name, e.ID, e.Type, e.Nodes)
-		}
+	if e, ok := c.Ended(engine.SessionOwner(id, ids)); ok {
+		return r.reply(name, e.ID, e.Type, e.Nodes)
 	}
 	return LocateReply{}, fmt.Errorf("no group %q has ended lately: %w", name, group.ErrNoGroup)
 }
@@ -184,8 +182,9 @@ func (r *Router) GroupNow(ctx context.Context, name string) (*catalog.Group, err
 type LocateRequest struct {
 	Name string
 	Now  bool // the node that answers first brings its copy of the catalog up to date
-	// Session, if not 0, asks for the group that registered this session and has ended, see LocateEnded.
-	Session uint64
+	// Session, if not 0, asks for the group that has this session and has ended, see LocateEnded. Sequence is that of one of its commands.
+	Session  uint64
+	Sequence uint64 `msgpack:",omitempty"`
 	// Names, if not empty, asks only which groups have these names, see LocateAll.
 	Names []string
 }

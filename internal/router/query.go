@@ -61,7 +61,10 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 			// The catalog's leader has confirmed it during this query, see groupNamed.
 			return r.Host.QueryNew(name, o.OnDemand.Query, query)
 		}
-		if !Retriable(err) || o.Read == calloption.Local && !errors.Is(err, engine.ErrEnded) {
+		if o.Read != calloption.Local {
+			err = r.unlessHalted(ctx, name, err)
+		}
+		if !Retriable(err) || o.Read == calloption.Local && !errors.Is(err, engine.ErrEnded) && !errors.Is(err, engine.ErrBusy) {
 			return nil, err
 		}
 		if r.Exec.Now().After(deadline) {
@@ -137,8 +140,8 @@ type freshness struct {
 // the leader first.
 func (r *Router) queryStale(ctx context.Context, route cache.Route, query []byte, maxStale time.Duration, deadline time.Time) ([]byte, error) {
 	g := route.Group
-	fresh := &r.callsOf(g).fresh
-	if f := fresh.Load(); f != nil {
+	if known, ok := r.fresh.Load(g); ok {
+		f := known.(freshness)
 		if applied, _, err := r.Host.Applied(g); err == nil && applied >= f.index && r.Exec.Now().Sub(f.asked) <= maxStale {
 			return r.Host.QueryAt(ctx, g, f.index, query)
 		}
@@ -150,7 +153,7 @@ func (r *Router) queryStale(ctx context.Context, route cache.Route, query []byte
 	}
 	answer, err := r.Host.QueryAt(ctx, g, index, query)
 	if err == nil {
-		fresh.Store(&freshness{index, asked})
+		r.fresh.Store(g, freshness{index, asked})
 	}
 	return answer, err
 }

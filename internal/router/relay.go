@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/watch"
 	"github.com/raftfleet/raftfleet/internal/wire"
 )
 
@@ -58,7 +59,7 @@ func (r *Router) Relay(b []byte, reply func([]byte)) {
 	switch rpc.Operation(inner[0]) {
 	case rpc.OpCommand, rpc.OpRegister, rpc.OpQuery, rpc.OpReadIndex:
 	case rpc.OpWatch:
-		deadline = deadline.Add(engine.WatchTime)
+		deadline = deadline.Add(watch.PollTime)
 	default: // such as OpRelay: a request could be relayed in a circle forever
 		reply(rpc.AnswerFor(rpc.ErrMalformedRequest))
 		return

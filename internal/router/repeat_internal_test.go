@@ -10,7 +10,7 @@ import (
 // taken from the command that uses it next.
 func TestOnlyOneRepetitionOwnsTheSlot(t *testing.T) {
 	r := &Router{}
-	s := r.Session(1)
+	s := r.Registered(1)
 	s.SetSession(7)
 	id, _, err := s.Begin()
 	if err != nil {

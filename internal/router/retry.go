@@ -132,6 +132,9 @@ func (r *Router) Backoff(ctx context.Context, tries int, err error) error {
 
 // Retriable reports whether another attempt can help.
 func Retriable(err error) bool {
+	if _, halted := errors.AsType[haltedError](err); halted {
+		return false
+	}
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, rpc.ErrClosed):
 		return false

@@ -29,8 +29,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/wire"
 )
 
-// Router sends commands and queries to the leaders of groups, and keeps one session for each group that this node
-// calls.
+// Router sends commands and queries to the leaders of groups, and gives the commands their ids.
 type Router struct {
 	ID      ident.NodeID
 	Name    string
@@ -52,10 +51,9 @@ type Router struct {
 	// AllTold returns an error until a recovered catalog knows the groups that the nodes host. Before that, a group that seems not to
 	// exist, or not to be used, may have acknowledged commands.
 	AllTold func(ctx context.Context) error
-	calls   sync.Map                       // ident.GroupID → *groupCalls
-	quiet   map[ident.GroupID]quietSession // instead of some calls
-	quietMu sync.Mutex                     // guards quiet, and additions to calls
 
+	sessions      sessions
+	fresh         sync.Map // ident.GroupID → freshness
 	subscriptions subscriptions
 	awaited       awaitedGroups
 	catchUps      catchUps
@@ -90,12 +88,25 @@ func (r *Router) Route(ctx context.Context, name string) (cache.Route, error) {
 // routeAvoiding is like Route for a call that remembers in avoid which node did not answer it. It looks for another
 // node to ask. avoid may be nil. If nobody has used the group yet, it begins now.
 func (r *Router) routeAvoiding(ctx context.Context, name string, avoid *backoff) (cache.Route, error) {
-	route, err := r.findRoute(ctx, name, avoid)
+	route, found, err := r.knownRoute(name, avoid)
+	if found && route.Group != 0 {
+		return route, nil
+	}
+	avoid.waits()
+	// To begin a group, nobody needs to confirm first that it is unused: the catalog skips it otherwise.
+	if c := r.Catalog.Load(); !found && err == nil && (c == nil || !c.IsUnused(name)) {
+		route, err = r.locateRoute(ctx, name, avoid)
+	}
 	if err != nil || route.Group != 0 {
 		return route, err
 	}
-	if err := r.Begin(ctx, name); err != nil {
+	limited, cancel := r.WithTimeout(ctx)
+	err = r.Begin(limited, name)
+	if cancel(); err != nil {
 		return cache.Route{}, err
+	}
+	if route, ok := r.guess(name, avoid); ok {
+		return route, nil
 	}
 	reply, err := r.Locate(ctx, name)
 	if err == nil && reply.Group == 0 {
@@ -114,14 +125,25 @@ func (r *Router) routeAvoiding(ctx context.Context, name string, avoid *backoff)
 // findRoute is like routeAvoiding, but begins no group. If nobody has used the group yet, the route has only its type. The
 // catalog's leader has then confirmed that during the call, see groupNamed.
 func (r *Router) findRoute(ctx context.Context, name string, avoid *backoff) (cache.Route, error) {
+	if route, found, err := r.knownRoute(name, avoid); found || err != nil {
+		return route, err
+	}
+	return r.locateRoute(ctx, name, avoid)
+}
+
+// knownRoute finds a route without asking another node.
+func (r *Router) knownRoute(name string, avoid *backoff) (route cache.Route, found bool, err error) {
 	if err := r.Exec.Err(); err != nil {
-		return cache.Route{}, err
+		return route, false, err
 	}
-	if route, ok := r.Table.Get(name); ok {
-		if route.Leader != 0 && !avoid.avoids(route) && !r.otherCatalog(name, route.Group) {
-			return route, nil
-		}
+	if route, ok := r.Table.Get(name); ok && route.Leader != 0 && !avoid.avoids(route) && !r.otherCatalog(name, route.Group) {
+		return route, true, nil
 	}
+	route, found = r.guess(name, avoid)
+	return route, found, nil
+}
+
+func (r *Router) locateRoute(ctx context.Context, name string, avoid *backoff) (cache.Route, error) {
 	reply, err := r.Locate(ctx, name)
 	if err != nil {
 		return cache.Route{}, err
@@ -133,10 +155,32 @@ func (r *Router) findRoute(ctx context.Context, name string, avoid *backoff) (ca
 		return cache.Route{Type: reply.Type}, nil
 	}
 	route, known := r.choose(reply, avoid)
-	if known {
+	if known || avoid.first() && len(reply.Members) > 0 && route.Leader == reply.Members[0] && name != catalog.GroupName {
 		r.Table.Put(name, route)
 	}
 	return route, nil
+}
+
+// guess finds the route for the first attempt of a call in what this node has in memory, and adds it to the table. Without a member here, it
+// leads to the preferred leader, and has no term. If that is wrong, the answer corrects the table.
+func (r *Router) guess(name string, avoid *backoff) (cache.Route, bool) {
+	c := r.Catalog.Load()
+	if c == nil || !avoid.first() || name == catalog.GroupName {
+		return cache.Route{}, false
+	}
+	g, ok := c.Group(name)
+	if !ok {
+		return cache.Route{}, false
+	}
+	route := cache.Route{Group: g.ID, Type: g.Type, Leader: g.Preferred}
+	if info, here := r.Host.Info(g.ID); here && info.Leader != 0 {
+		route.Leader, route.Term = info.Leader, info.Term
+	}
+	if route.Leader == 0 || !r.Peers.Hears(route.Leader) || route.Leader == r.ID && r.Host.LeavesToOthers(g.ID) {
+		return cache.Route{}, false
+	}
+	r.Table.Put(name, route)
+	return route, true
 }
 
 // otherCatalog reports whether a group is a catalog that this node does not follow: a former one, or one that it will follow soon. What
@@ -154,10 +198,10 @@ func (r *Router) choose(reply LocateReply, avoid *backoff) (route cache.Route, k
 	known = route.Leader != 0 && route.Term != 0
 	if route.Leader == 0 && len(reply.Members) > 0 {
 		members := avoid.others(reply.Members)
-		// No leader is known. Half of the time, ask the first member, which is the preferred leader if gossip hears it.
+		// No leader is known. At first, and then half of the time, ask the first member, which is the preferred leader if gossip hears it.
 		// Otherwise ask any member.
 		i := 0
-		if r.Rand(2) == 0 {
+		if !avoid.first() && r.Rand(2) == 0 {
 			i = r.Rand(len(members))
 		}
 		route.Leader = members[i]

@@ -1,57 +1,171 @@
 package router
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
-// groupCalls is what the router keeps for each group that this node calls.
+// A command normally belongs to this process's implicit session with its group. That needs no registration, and the router keeps nothing
+// for a group while none of its commands is under way or may be repeated. The router registers a session only
+//
+//   - with the catalog, and with all groups while some node does not know implicit sessions;
+//   - with a group that has refused the implicit session, because clocks have jumped;
+//   - if commands come faster than the clock counts.
+const (
+	sessionShards = 64
+	// maxLead is how far the count of commands may be ahead of the clock: about 4 s. With far more, the end of this process's session
+	// would keep others from opening theirs.
+	maxLead = 1 << 20
+	// maxSpare is how many groupCalls a shard keeps for reuse.
+	maxSpare = 32
+)
+
+// sessions is the client side of all sessions of a process. The zero value is ready for use.
+type sessions struct {
+	token  atomic.Uint64 // of the implicit sessions; 0 until they can be used
+	shards [sessionShards]sessionShard
+}
+
+type sessionShard struct {
+	mu     sync.Mutex
+	count  uint64 // of the last command of an implicit session. It never goes back, so no id is given twice
+	groups map[ident.GroupID]*groupCalls
+	spare  []*groupCalls
+	_      [16]byte // fills the cache line
+}
+
+// groupCalls is what the router keeps for a group.
 type groupCalls struct {
-	session engine.SessionClient
-	fresh   atomic.Pointer[freshness]
-
-	// For ForgetUnused only: how many commands had begun when it last saw a change, and when that was (monotonic).
-	begun uint64
-	since int64
+	implicit   engine.SessionClient
+	registered *engine.SessionClient // nil if none was needed
+	since      int64                 // when ForgetUnused first saw it after its last command (monotonic), or 0
 }
 
-// quietSession is what the router keeps for each group that it has not called for a while. There may be very many.
-type quietSession struct {
-	session, begun uint64
-	since          int64 // when it was last called (monotonic)
+// lock returns the shard of a group, locked.
+func (s *sessions) lock(g ident.GroupID) *sessionShard {
+	shard := &s.shards[g%sessionShards]
+	shard.mu.Lock()
+	return shard
 }
 
-func (r *Router) callsOf(g ident.GroupID) *groupCalls {
-	if c, ok := r.calls.Load(g); ok {
-		return c.(*groupCalls)
+func (s *sessionShard) callsOf(g ident.GroupID) *groupCalls {
+	c := s.groups[g]
+	if c != nil {
+		return c
 	}
-	r.quietMu.Lock()
-	defer r.quietMu.Unlock()
-	if c, ok := r.calls.Load(g); ok {
-		return c.(*groupCalls)
+	if n := len(s.spare); n > 0 {
+		c, s.spare = s.spare[n-1], s.spare[:n-1]
+	} else {
+		c = new(groupCalls)
 	}
-	c := new(groupCalls)
-	if q, ok := r.quiet[g]; ok {
-		c.session.GoOn(q.session, q.begun)
-		delete(r.quiet, g)
+	if s.groups == nil {
+		s.groups = make(map[ident.GroupID]*groupCalls)
 	}
-	r.calls.Store(g, c)
+	s.groups[g] = c
 	return c
 }
 
-// Session returns this node's session with a group.
-func (r *Router) Session(g ident.GroupID) *engine.SessionClient { return &r.callsOf(g).session }
+// clientOf returns the client that may have given a command its id, or nil. c may be nil.
+func (c *groupCalls) clientOf(id group.CommandID) *engine.SessionClient {
+	switch {
+	case c == nil:
+		return nil
+	case engine.IsImplicit(id):
+		return &c.implicit
+	}
+	return c.registered
+}
 
-// Sessions counts the groups with which this node has a session.
-func (r *Router) Sessions() int {
-	r.quietMu.Lock()
-	defer r.quietMu.Unlock()
-	count := len(r.quiet)
-	r.calls.Range(func(any, any) bool { count++; return true })
+// countsImplicitly reports whether commands for a group can use the implicit session.
+func (r *Router) countsImplicitly(g ident.GroupID) bool {
+	token := &r.sessions.token
+	if token.Load() == 0 && r.Host.KnowsImplicitSessions() {
+		const half = engine.TokenBits / 2 // an int may have 32 bits
+		token.CompareAndSwap(0, uint64(r.Rand(1<<half))<<half|uint64(r.Rand(1<<half)))
+	}
+	return token.Load() != 0 && !g.IsCatalog()
+}
+
+// NewID returns the id of a new command for a group, and the number of slots in use. It uses the registered session if there is one, and
+// else the implicit one, if that is allowed and possible. Otherwise the error is engine.ErrNoSession.
+func (r *Router) NewID(g ident.GroupID, implicit bool) (id group.CommandID, slots int, err error) {
+	var clock uint64
+	if implicit && r.countsImplicitly(g) {
+		clock = engine.CountAt(r.Host.RoughNow())
+	}
+	return r.sessions.begin(g, clock)
+}
+
+// begin is NewID. clock is 0 if the implicit session must not be used.
+func (s *sessions) begin(g ident.GroupID, clock uint64) (id group.CommandID, slots int, err error) {
+	shard := s.lock(g)
+	defer shard.mu.Unlock()
+	c := shard.callsOf(g)
+	c.since = 0
+	if c.registered != nil {
+		if id, slots, err = c.registered.Begin(); err != engine.ErrNoSession {
+			return id, slots, err
+		}
+	}
+	if clock == 0 || shard.count > clock+maxLead {
+		return id, 0, engine.ErrNoSession
+	}
+	shard.count = max(shard.count+1, clock)
+	return c.implicit.BeginImplicit(engine.ImplicitSession(s.token.Load(), g), shard.count)
+}
+
+// resume is engine.SessionClient.Resume.
+func (r *Router) resume(g ident.GroupID, id group.CommandID) bool {
+	shard := r.sessions.lock(g)
+	defer shard.mu.Unlock()
+	client := shard.groups[g].clientOf(id)
+	return client != nil && client.Resume(id)
+}
+
+// release ends a call. If the outcome is unknown, the command keeps its slot, so that it can be repeated.
+func (r *Router) release(g ident.GroupID, id group.CommandID, unknown bool) {
+	shard := r.sessions.lock(g)
+	defer shard.mu.Unlock()
+	c := shard.groups[g]
+	switch client := c.clientOf(id); {
+	case client == nil:
+	case unknown:
+		client.Retain(id)
+		c.since = 0
+	default:
+		if client.Done(id) && c.registered == nil {
+			delete(shard.groups, g)
+			if len(shard.spare) < maxSpare {
+				shard.spare = append(shard.spare, c)
+			}
+		}
+	}
+}
+
+// Registered returns the client of the session that this node has registered with a group, or will.
+func (r *Router) Registered(g ident.GroupID) *engine.SessionClient {
+	shard := r.sessions.lock(g)
+	defer shard.mu.Unlock()
+	c := shard.callsOf(g)
+	if c.registered == nil {
+		c.registered = new(engine.SessionClient)
+	}
+	return c.registered
+}
+
+// Sessions counts the groups for whose sessions this node keeps anything.
+func (r *Router) Sessions() (count int) {
+	for g := range ident.GroupID(sessionShards) {
+		shard := r.sessions.lock(g)
+		count += len(shard.groups)
+		shard.mu.Unlock()
+	}
 	return count
 }
 
@@ -70,77 +184,53 @@ func (r *Router) ForgetRoute(name string, g ident.GroupID) {
 
 // ForgetSessions drops the sessions with groups that were removed.
 func (r *Router) ForgetSessions(gone []ident.GroupID) {
-	r.quietMu.Lock()
-	defer r.quietMu.Unlock()
 	for _, g := range gone {
-		r.calls.Delete(g)
-		delete(r.quiet, g)
+		shard := r.sessions.lock(g)
+		delete(shard.groups, g)
+		shard.mu.Unlock()
+		r.fresh.Delete(g)
 	}
 }
 
 const (
-	// sessionQuiet is how long a node does not call a group until it keeps only a quietSession.
-	sessionQuiet = time.Minute
 	// sessionUnused is how long a node keeps its session with a group that it does not call. A group with the default
 	// SessionTTL keeps it equally long.
 	sessionUnused = time.Hour
+	// freshnessUnused is how long a node keeps a read index for stale queries.
+	freshnessUnused = time.Minute
 )
 
 // ForgetUnused drops the sessions with groups that were removed, and with groups that were not called for an hour: a
-// node without a copy of the catalog does not hear of removals. A call that is under way keeps its session.
+// node without a copy of the catalog does not hear of removals. A call that is under way keeps its id.
 func (r *Router) ForgetUnused(c *catalog.Machine) {
 	now := r.Exec.Monotonic()
-	forget := func(g ident.GroupID, since int64) bool {
-		gone := false
-		if c != nil && !g.IsCatalog() && g < c.NextGroup() {
-			_, exists := c.GroupByID(g)
-			_, ended := c.Ended(g)
-			gone = !exists && !ended
+	removed := func(g ident.GroupID) bool {
+		if c == nil || g.IsCatalog() || g >= c.NextGroup() {
+			return false
 		}
-		return gone || now-since > int64(sessionUnused)
+		_, exists := c.GroupByID(g)
+		_, ended := c.Ended(g)
+		return !exists && !ended
 	}
-	r.quietMu.Lock()
-	looked := 0
-	for g, q := range r.quiet {
-		if forget(g, q.since) {
-			delete(r.quiet, g)
+	for i := range ident.GroupID(sessionShards) {
+		shard := r.sessions.lock(i)
+		for g, calls := range shard.groups {
+			if calls.since == 0 {
+				calls.since = now
+			}
+			if now-calls.since > int64(sessionUnused) || removed(g) {
+				delete(shard.groups, g)
+			}
 		}
-		if looked++; looked%1000 == 0 { // let the first calls of other groups go on
-			r.quietMu.Unlock()
-			r.quietMu.Lock()
+		if len(shard.groups) == 0 {
+			shard.groups = nil // a map never shrinks
+		}
+		shard.mu.Unlock()
+	}
+	old := r.Exec.Now().Add(-freshnessUnused)
+	for g, f := range r.fresh.Range {
+		if f.(freshness).asked.Before(old) {
+			r.fresh.Delete(g)
 		}
 	}
-	r.quietMu.Unlock()
-	r.calls.Range(func(key, value any) bool {
-		g, called := key.(ident.GroupID), value.(*groupCalls)
-		if begun := called.session.Begun(); called.since == 0 || begun != called.begun {
-			called.begun, called.since = begun, now
-		}
-		if forget(g, called.since) {
-			r.calls.Delete(g)
-			return true
-		}
-		if now-called.since >= int64(sessionQuiet) {
-			r.quieten(g, called)
-		}
-		return true
-	})
-}
-
-// quieten keeps only the session with a group, unless a command of it is under way.
-func (r *Router) quieten(g ident.GroupID, called *groupCalls) {
-	r.quietMu.Lock()
-	defer r.quietMu.Unlock()
-	session, begun, ok := called.session.TakeOut()
-	if !ok {
-		return
-	}
-	r.calls.Delete(g)
-	if session == 0 {
-		return
-	}
-	if r.quiet == nil {
-		r.quiet = make(map[ident.GroupID]quietSession)
-	}
-	r.quiet[g] = quietSession{session, begun, called.since}
 }

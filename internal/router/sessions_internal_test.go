@@ -1,51 +1,69 @@
 package router
 
 import (
+	"errors"
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
-// A group that is not called for a while costs little memory, and its session goes on with the next call.
-func TestTheSessionOfAQuietGroupGoesOn(t *testing.T) {
-	r := &Router{Exec: exec.NewScope(exec.System)}
-	for g := range ident.GroupID(2) {
-		r.Session(g).SetSession(7)
-	}
-	s := r.Session(0)
-	first, _, err := s.Begin()
-	if err != nil {
-		t.Fatal(err)
-	}
-	running, _, err := r.Session(1).Begin()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Done(first)
-	r.ForgetUnused(nil)
-	if len(r.quiet) > 0 {
-		t.Error("a group was called just now")
-	}
-	for g := range ident.GroupID(2) {
-		r.callsOf(g).since -= int64(sessionQuiet)
-	}
-	r.ForgetUnused(nil)
-	if len(r.quiet) != 1 || r.Sessions() != 2 {
-		t.Errorf("%d of %d sessions rest", len(r.quiet), r.Sessions())
-	}
-	next, _, err := r.Session(0).Begin()
-	if err != nil || next.Session != 7 || next.Sequence <= first.Sequence {
-		t.Errorf("%v follows %v: %v", next, first, err)
-	}
-	if r.Session(1).Done(running); len(r.quiet) > 0 {
-		t.Error("a session that is used still rests")
-	}
+var someCount = engine.CountAt(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano())
 
-	r.callsOf(0).since -= int64(sessionUnused + time.Second)
-	r.callsOf(0).begun = r.Session(0).Begun()
-	if r.ForgetUnused(nil); r.Session(0).Session() != 0 {
-		t.Error("a session was kept for more than an hour")
+func mustBegin(t *testing.T, r *Router, g ident.GroupID, clock uint64) group.CommandID {
+	t.Helper()
+	id, _, err := r.sessions.begin(g, clock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return id
+}
+
+// Hazard 222: the router forgets a group between two calls, and still gives no id twice, whatever the clock does.
+func TestHazard222_IDsRiseWhileTheClockGoesBack(t *testing.T) {
+	r := new(Router)
+	var last group.CommandID
+	for _, clock := range []uint64{someCount, someCount, someCount - 1000, someCount + 1, someCount + 1000} {
+		id := mustBegin(t, r, 5, clock)
+		if r.release(5, id, false); id.Sequence <= last.Sequence || r.Sessions() > 0 {
+			t.Fatalf("%s follows %s, and %d groups are kept", id, last, r.Sessions())
+		}
+		last = id
+	}
+	if id, _, err := r.sessions.begin(5, someCount-maxLead); !errors.Is(err, engine.ErrNoSession) {
+		t.Errorf("far ahead of the clock: %s, %v", id, err)
+	}
+}
+
+func TestCallsOfManyGroupsAllocateNothing(t *testing.T) {
+	r, g := new(Router), ident.GroupID(0)
+	call := func() {
+		for range sessionShards {
+			g++
+			r.release(g, mustBegin(t, r, g, someCount), false)
+		}
+	}
+	if n := testing.AllocsPerRun(100, call); n > 0 || r.Sessions() > 0 {
+		t.Errorf("%v allocations, and %d groups are kept", n, r.Sessions())
+	}
+}
+
+func TestAnUnknownOutcomeKeepsItsSlotForAnHour(t *testing.T) {
+	r := &Router{Exec: exec.NewScope(exec.System)}
+	unknown := mustBegin(t, r, 5, someCount)
+	r.release(5, unknown, true)
+	r.ForgetUnused(nil)
+	next := mustBegin(t, r, 5, someCount)
+	if r.release(5, next, false); next.Sequence%engine.SessionSlots == unknown.Sequence%engine.SessionSlots || !r.resume(5, unknown) {
+		t.Fatalf("%s has lost its slot to %s", unknown, next)
+	}
+	r.release(5, unknown, true)
+	r.ForgetUnused(nil)
+	r.sessions.shards[5].groups[5].since -= int64(sessionUnused + time.Second)
+	if r.ForgetUnused(nil); r.Sessions() > 0 {
+		t.Error("a group was kept for more than an hour")
 	}
 }

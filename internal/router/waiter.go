@@ -1,8 +1,10 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/exec"
@@ -20,11 +22,13 @@ type waiter struct {
 
 	// Starting and stopping a timer for each command would take as long as sending it to the event loop. So the timer goes on
 	// when an answer has arrived. When it fires, expire looks whether there is another deadline by now.
-	mu       sync.Mutex
-	deadline time.Time // zero if there is none
+	deadline atomic.Int64 // since epoch, 0 if there is none
+	fires    atomic.Int64 // likewise, 0 if the timer is off
+	mu       sync.Mutex   // held to change fires and the timer
 	timer    *time.Timer
-	fires    time.Time // zero if the timer is off
 }
+
+var epoch = time.Now()
 
 var waiters = sync.Pool{New: func() any { return newWaiter() }}
 
@@ -75,39 +79,35 @@ func (w *waiter) wait(ctx context.Context, x exec.Exec, deadline time.Time) erro
 }
 
 func (w *waiter) setDeadline(t time.Time) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.deadline = t
-	if w.fires.IsZero() || t.Before(w.fires) {
-		w.fires = t
-		w.timer.Reset(time.Until(t))
+	at := cmp.Or(int64(t.Sub(epoch)), 1)
+	w.deadline.Store(at) // before it reads fires, and expire does the opposite
+	if fires := w.fires.Load(); fires == 0 || at < fires {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.fireAt(at)
 	}
 }
 
-// clearDeadline returns false if the deadline has passed.
-func (w *waiter) clearDeadline() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	passed := w.deadline.IsZero()
-	w.deadline = time.Time{}
-	return !passed
+func (w *waiter) fireAt(at int64) {
+	w.fires.Store(at)
+	w.timer.Reset(time.Duration(at) - time.Since(epoch))
 }
+
+// clearDeadline returns false if the deadline has passed.
+func (w *waiter) clearDeadline() bool { return w.deadline.Swap(0) != 0 }
 
 // expire is called when the timer fires.
 func (w *waiter) expire() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.fires = time.Time{}
-	if w.deadline.IsZero() {
-		return
+	w.fires.Store(0)
+	switch at := w.deadline.Load(); {
+	case at == 0:
+	case time.Since(epoch) < time.Duration(at):
+		w.fireAt(at)
+	case w.deadline.CompareAndSwap(at, 0):
+		w.ready <- false
 	}
-	if left := time.Until(w.deadline); left > 0 {
-		w.fires = w.deadline
-		w.timer.Reset(left)
-		return
-	}
-	w.deadline = time.Time{}
-	w.ready <- false
 }
 
 // put returns a waiter to the pool, after its answer was read.

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
 // Watch yields the answers to a query, see fleet.Node.Watch.
@@ -47,7 +48,7 @@ type watcher struct {
 	yield   func([]byte, error) bool
 
 	group ident.GroupID // that answered last. Earlier groups of the name are not asked any more
-	told  [16]byte      // engine.SumOf the last answer, zero if there was none
+	told  [16]byte      // watch.SumOf the last answer, zero if there was none
 }
 
 // run yields answers of one group of the name after another. If the type is created on demand and there is no group, it yields the
@@ -97,11 +98,11 @@ func (w *watcher) tellNew() error {
 	if err != nil {
 		return err
 	}
-	return w.tell(body, engine.SumOf(body))
+	return w.tell(body, watch.SumOf(body))
 }
 
 // watchGroup yields answers of the group that gave the first one, until it ends.
-func (w *watcher) watchGroup(ctx context.Context, first engine.Answer) error {
+func (w *watcher) watchGroup(ctx context.Context, first watch.Answer) error {
 	s := w.subscribe(w.name, subscriptionKey{w.group, string(w.query)}, first)
 	defer w.unsubscribe(s)
 	for seen := uint64(0); ; {
@@ -147,7 +148,7 @@ func (w *watcher) afterGroup(ctx context.Context, gone error) error {
 // firstAnswer returns a linearizable answer of the next group. Each watcher asks for itself at first: what others on this node
 // have may lack what this one knows to be there. The first answer of a watch fails as a query does. Later the watcher waits for as
 // long as it takes.
-func (w *watcher) firstAnswer(ctx context.Context) (first engine.Answer, err error) {
+func (w *watcher) firstAnswer(ctx context.Context) (first watch.Answer, err error) {
 	for {
 		first, err = w.askNext(ctx)
 		if w.told == [16]byte{} || !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
@@ -156,7 +157,7 @@ func (w *watcher) firstAnswer(ctx context.Context) (first engine.Answer, err err
 	}
 }
 
-func (w *watcher) askNext(ctx context.Context) (first engine.Answer, err error) {
+func (w *watcher) askNext(ctx context.Context) (first watch.Answer, err error) {
 	ctx, cancel := w.WithTimeout(ctx)
 	defer cancel()
 	last := w.group
@@ -178,7 +179,7 @@ func (w *watcher) askNext(ctx context.Context) (first engine.Answer, err error) 
 		if err = w.checkType(ctx, w.name, route, w.options.Type); err != nil {
 			return err
 		}
-		first, err = w.poll(ctx, route, w.query, engine.Known{}, w.deadline(ctx))
+		first, err = w.poll(ctx, route, w.query, watch.Known{}, w.deadline(ctx))
 		if err == nil && first.Body == nil {
 			err = fmt.Errorf("node %s: %w", route.Leader, rpc.ErrNoAnswer)
 		}
@@ -191,23 +192,23 @@ func (w *watcher) askNext(ctx context.Context) (first engine.Answer, err error) 
 }
 
 // poll asks the leader for an answer other than the known one, see engine.Host.Watch.
-func (r *Router) poll(ctx context.Context, route cache.Route, query []byte, known engine.Known, deadline time.Time) (engine.Answer, error) {
+func (r *Router) poll(ctx context.Context, route cache.Route, query []byte, known watch.Known, deadline time.Time) (watch.Answer, error) {
 	if route.Leader != r.ID {
 		a := r.ask(ctx, route, rpc.AppendWatch(nil, route.Group, known, query), deadline)
 		if a.err != nil {
-			return engine.Answer{}, a.err
+			return watch.Answer{}, a.err
 		}
 		return rpc.DecodeWatched(a.result)
 	}
 	type outcome struct {
-		answer engine.Answer
+		answer watch.Answer
 		err    error
 	}
 	ended := make(chan outcome, 1)
-	r.Host.Watch(route.Group, query, known, func(a engine.Answer, err error) { ended <- outcome{a, err} })
+	r.Host.Watch(route.Group, query, known, func(a watch.Answer, err error) { ended <- outcome{a, err} })
 	o, err := exec.Await(ctx, r.Exec, ended)
 	if err != nil {
-		return engine.Answer{}, err
+		return watch.Answer{}, err
 	}
 	return o.answer, o.err
 }
@@ -238,14 +239,14 @@ type subscription struct {
 
 // followed is the newest answer of a subscription.
 type followed struct {
-	known  engine.Known
+	known  watch.Known
 	body   []byte
 	number uint64 // of answers so far
 }
 
 // subscribe returns the subscription to a query, which has the given answer or a newer one. It starts it for the first
 // watcher.
-func (r *Router) subscribe(name string, key subscriptionKey, first engine.Answer) *subscription {
+func (r *Router) subscribe(name string, key subscriptionKey, first watch.Answer) *subscription {
 	all := &r.subscriptions
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -289,7 +290,7 @@ func (r *Router) dropSubscription(s *subscription) {
 
 // offer takes an answer, unless the subscription has one from a newer state. Answers overtake each other: a poll of a former
 // leader may end late, and watchers that come later ask for themselves.
-func (s *subscription) offer(a engine.Answer) {
+func (s *subscription) offer(a watch.Answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if a.Index < s.last.known.Index || a.Body == nil {
@@ -297,7 +298,7 @@ func (s *subscription) offer(a engine.Answer) {
 	}
 	s.last.known.Index = a.Index
 	if !bytes.Equal(a.Body, s.last.body) {
-		s.last.known.Sum, s.last.body = engine.SumOf(a.Body), a.Body
+		s.last.known.Sum, s.last.body = watch.SumOf(a.Body), a.Body
 		s.last.number++
 		s.changed.Raise()
 	}
@@ -376,7 +377,7 @@ func (r *Router) pollOnce(ctx context.Context, s *subscription, avoid *backoff) 
 	known := s.last.known
 	s.mu.Unlock()
 	// The connection to a node that stops or cannot be reached ends within seconds, and the poll with it.
-	a, err := r.poll(ctx, route, []byte(s.key.query), known, r.Exec.Now().Add(engine.WatchTime+rpc.ServeTimeout))
+	a, err := r.poll(ctx, route, []byte(s.key.query), known, r.Exec.Now().Add(watch.PollTime+rpc.ServeTimeout))
 	if err != nil {
 		avoid.note(route, err)
 		r.learn(s.name, route, err)

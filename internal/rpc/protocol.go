@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/tracing"
+	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
 // Operation is the first byte of a request.
@@ -42,7 +43,7 @@ const (
 	OpConfigure                           // group(8) encoded group.Config
 	OpCreateVote                          // bootstrap.VoteRequest: fresh nodes choose who creates the fleet
 	OpDamaged                             // no body: members here whose data is damaged
-	OpTransferNext                        // no body: transfer a group to its preferred leader, if one is pending
+	OpTransferNext                        // how many pending groups to transfer to their preferred leaders; no body: one
 	OpBalance                             // no body: the last decisions of the planner
 	OpStart                               // no body: which start of its node the process is
 	OpLagging                             // node(8): lagging voters of groups led there that have a voter on the node
@@ -58,6 +59,11 @@ const (
 	OpHistory                             // inspect.History: what happened there
 	OpRecoverCatalog                      // control.CatalogRecoverRequest
 	OpScrub                               // whether to start a scrub: how far it is
+	OpHalt                                // control.haltRequest: where the member there has stopped
+	OpEffects                             // inspect.Effects: the oldest effects of the groups led there
+	OpChangeEffects                       // control.effectsRequest: retry or cancel effects of the groups led there
+	OpSizes                               // groups: the bytes of their members there, -1 for none
+	OpCalls                               // whether nothing has moved since the last one: planner.Calls of the program there
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
@@ -132,14 +138,14 @@ func DecodeGroup(b []byte) (g ident.GroupID, body []byte, err error) {
 const watchHead = GroupHead + 8 + 16
 
 // AppendWatch appends an OpWatch request.
-func AppendWatch(dst []byte, g ident.GroupID, known engine.Known, query []byte) []byte {
+func AppendWatch(dst []byte, g ident.GroupID, known watch.Known, query []byte) []byte {
 	dst = AppendGroup(dst, OpWatch, g, nil)
 	dst = binary.LittleEndian.AppendUint64(dst, known.Index)
 	return append(append(dst, known.Sum[:]...), query...)
 }
 
 // DecodeWatch reads an OpWatch request. The query aliases b.
-func DecodeWatch(b []byte) (g ident.GroupID, known engine.Known, query []byte, err error) {
+func DecodeWatch(b []byte) (g ident.GroupID, known watch.Known, query []byte, err error) {
 	if len(b) < watchHead {
 		return 0, known, nil, ErrMalformedRequest
 	}
@@ -148,12 +154,12 @@ func DecodeWatch(b []byte) (g ident.GroupID, known engine.Known, query []byte, e
 }
 
 // EncodeWatched makes the answer to an OpWatch request: index(8) body.
-func EncodeWatched(a engine.Answer) []byte {
+func EncodeWatched(a watch.Answer) []byte {
 	return append(binary.LittleEndian.AppendUint64(make([]byte, 0, 8+len(a.Body)), a.Index), a.Body...)
 }
 
 // DecodeWatched reads what EncodeWatched wrote. The body aliases b.
-func DecodeWatched(b []byte) (a engine.Answer, err error) {
+func DecodeWatched(b []byte) (a watch.Answer, err error) {
 	if len(b) < 8 {
 		return a, ErrMalformedRequest
 	}
@@ -198,7 +204,7 @@ const (
 )
 
 // remoteErrors are the errors that errors.Is still recognizes after another node returned them. The index of an error
-// is its code between nodes, so only append. The first match counts.
+// is its code between nodes, so only append. The first match counts, unless a later one is a special case of it.
 var remoteErrors = [...]error{
 	nil,
 	group.ErrNoMember, group.ErrOverloaded, engine.ErrTransferring, engine.ErrLeadershipLost,
@@ -207,6 +213,7 @@ var remoteErrors = [...]error{
 	group.ErrUnknownOperation, group.ErrInvalidArgument, engine.ErrTransferAborted, catalog.ErrNoNode, ErrNotActive,
 	catalog.ErrRefused, catalog.ErrNoArchive, ErrNodeInUse, engine.ErrEnded, engine.ErrRemoved, ErrNobodyToAsk, ErrNoLeader,
 	group.ErrTooManyGroups,
+	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed,
 }
 
 // AnswerBody makes the answer of a request that succeeded.
@@ -227,9 +234,8 @@ func AnswerFor(err error) []byte {
 	}
 	code := 0
 	for i, e := range remoteErrors {
-		if e != nil && errors.Is(err, e) && (!called || call.Outcome != group.Unknown) {
+		if e != nil && errors.Is(err, e) && (!called || call.Outcome != group.Unknown) && (code == 0 || errors.Is(e, remoteErrors[code])) {
 			code = i
-			break
 		}
 	}
 	return append([]byte{byte(answerError), byte(code)}, err.Error()...)

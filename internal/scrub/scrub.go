@@ -133,6 +133,22 @@ func (s *Scrubber) scrub(ctx context.Context) error {
 			s.Log.Error("a scrub cannot read the data of a member", "group", info.Name, "error", err)
 		}
 	}
+	err := s.Host.ScrubLog(read)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err != nil {
+		s.Log.Error("a scrub cannot read the log", "error", err)
+		s.update(func() { // it counts as one member, unless it may have been counted with them
+			switch damage := engine.IsDamage(err); {
+			case damage && s.status.Damaged == 0:
+				s.status.Damaged++
+				s.found++
+			case !damage && s.status.Unreadable == 0:
+				s.status.Unreadable++
+			}
+		})
+	}
 	now := s.Exec.Now()
 	s.save(now.UnixNano())
 	s.update(func() { s.status.Running, s.status.Ended = s.wanted, now.UTC() })

@@ -37,12 +37,12 @@ const (
 	None       Finding = iota
 	Unrecorded         // the members with a record are marked. The catalog may list others here that ran before and have no record
 	Database           // node.db is older than the log
-	Log                // the log is older than node.db, or is not the one that node.db describes
+	Log                // the log is damaged, is older than node.db, or is not the one that node.db describes
 )
 
 func (f Finding) String() string {
 	if f == Log {
-		return "the log does not reach as far as node.db says, or begins elsewhere"
+		return "the log is damaged, does not reach as far as node.db says, or begins elsewhere"
 	}
 	return "node.db is older than the log"
 }
@@ -51,10 +51,14 @@ func (f Finding) String() string {
 const findingKey = "setback"
 
 // The log has these as members of group 0, which no group is. Release 2 deletes them when it starts.
-var (
-	stampMember = wal.Member{ID: 1} // Term is the Count of a store.Stamp
-	startMember = wal.Member{ID: 2} // Term and Vote are the number and the value of the node's last start
-)
+var stampMember = wal.Member{ID: 1} // Term is the Count of a store.Stamp, and Vote is Guard.firstNew
+
+// startMember is the member whose Term and Vote are the number and the value of a start of the node.
+func startMember(number uint64) wal.Member { return wal.Member{ID: 2 + number%KeptStarts} }
+
+// KeptStarts is how many of the node's last starts the log has. The last one is not enough: if it was short, other nodes ask for an
+// earlier one.
+const KeptStarts = 32
 
 // skippedRounds is more than a log has synced in its life.
 const skippedRounds = 1 << 40
@@ -74,6 +78,10 @@ type Guard struct {
 
 	finding Finding // at the start
 
+	// No member of a group with this GroupID or a higher one has written to the log. 0 says that this is not known.
+	firstNew   atomic.Uint64
+	wasNewFrom uint64 // firstNew at the start
+
 	mu      sync.Mutex    // held to write to the log
 	vouched atomic.Uint64 // the newest Count that was submitted to the log
 }
@@ -85,6 +93,21 @@ func Mismatch(s store.Store, accept bool) func() error {
 			return nil
 		}
 		return record(s, Log)
+	}
+}
+
+// Damage returns the function for wal.Options.OnDamage. A log that is lost is a log that went back to its beginning. The function refuses
+// if too few other nodes could rebuild the members, or if the folder counts as restored: its members would go on without their logs.
+func Damage(s store.Store, accept bool) func(error) error {
+	return func(cause error) error {
+		if accept {
+			return cause
+		}
+		err := record(s, Log)
+		if errors.Is(err, ErrAlone) {
+			return cause
+		}
+		return err
 	}
 }
 
@@ -117,17 +140,22 @@ func Open(ctx context.Context, x exec.Exec, s store.Store, log *wal.Log, accept 
 	if g.finding == Log {
 		// Other nodes refuse a node whose log is shorter than they remember. This one disowns all that it had, so it may go on.
 		log.SkipTo(max(stamp.Synced, log.Synced()) + skippedRounds)
+		vouched.State.Vote = 0
 		if err := g.write(ctx, stampMember, vouched.State); err != nil {
 			return nil, fmt.Errorf("write to a log that was set back: %w", err)
 		}
 	}
+	g.wasNewFrom = vouched.State.Vote
+	g.firstNew.Store(g.wasNewFrom)
 	s.StampWith(vouched.State.Term, log.Synced)
 	return g, nil
 }
 
 func hasMembers(s store.Store) bool {
-	members, err := s.Members()
-	return err != nil || len(members) > 0
+	for page, err := range s.MemberPages() {
+		return err != nil || len(page) > 0
+	}
+	return false
 }
 
 func recorded(s store.Store) (Finding, error) {
@@ -184,17 +212,36 @@ func (g *Guard) Vouch() error {
 	if count <= g.vouched.Load() {
 		return nil
 	}
-	err := g.submit(stampMember, wal.State{Term: count}, nil)
+	err := g.submit(stampMember, wal.State{Term: count, Vote: g.firstNew.Load()}, nil)
 	if err == nil {
 		g.vouched.Store(count)
 	}
 	return err
 }
 
-// LastStart returns the last start of the node that the log knows, or zero. An old node.db may lack it.
-func (g *Guard) LastStart() ident.Start {
-	last, _ := g.log.Load(startMember)
-	return ident.Start{Number: last.State.Term, Value: last.State.Vote}
+// Has notes that the node has, or is about to record, a member of a group. The first call must give the highest group that has a record.
+func (g *Guard) Has(group ident.GroupID) {
+	if g.finding != None && g.wasNewFrom == 0 {
+		return // records may be missing
+	}
+	for was := g.firstNew.Load(); was <= uint64(group) && !g.firstNew.CompareAndSwap(was, uint64(group)+1); {
+		was = g.firstNew.Load()
+	}
+}
+
+// NeverHad reports whether the log proves that no earlier process of the node has run a member of a group.
+func (g *Guard) NeverHad(group ident.GroupID) bool {
+	return g.wasNewFrom != 0 && uint64(group) >= g.wasNewFrom
+}
+
+// LastStarts returns the starts of the node that the log knows, in any order. An old node.db may lack them.
+func (g *Guard) LastStarts() (last []ident.Start) {
+	for i := range uint64(KeptStarts) {
+		if s, ok := g.log.Load(startMember(i)); ok {
+			last = append(last, ident.Start{Number: s.State.Term, Value: s.State.Vote})
+		}
+	}
+	return last
 }
 
 // Started writes a start of the node to the log. If that fails and node.db is set back later, other nodes refuse this one.
@@ -202,7 +249,7 @@ func (g *Guard) Started(ctx context.Context, s ident.Start) error {
 	if err := g.Vouch(); err != nil {
 		return err
 	}
-	return g.write(ctx, startMember, wal.State{Term: s.Number, Vote: s.Value})
+	return g.write(ctx, startMember(s.Number), wal.State{Term: s.Number, Vote: s.Value})
 }
 
 // write returns when a state is durable.

@@ -22,8 +22,8 @@ type Config struct {
 	Value  func() uint64 // draws a random value, never zero
 	Now    func() time.Time
 	Logger *slog.Logger
-	// Last is the last start of this node that its log knows, or zero. It counts if the store went back in time and lacks it.
-	Last ident.Start
+	// Last are the last starts of this node that its log knows. They count if the store went back in time and lacks them.
+	Last []ident.Start
 	// Monotonic returns the time in nanoseconds. It never goes back.
 	Monotonic func() int64
 
@@ -73,11 +73,12 @@ func Open(c Config, forget bool) (*Tracker, error) {
 	if err != nil {
 		return nil, err
 	}
-	for uint64(len(all)) < c.Last.Number {
-		missed := past{opened: c.Synced()} // only the last one has a known value
-		if uint64(len(all))+1 == c.Last.Number {
-			missed.value = c.Last.Value
-		}
+	values, newest := make(map[uint64]uint64), uint64(0)
+	for _, s := range c.Last {
+		values[s.Number], newest = s.Value, max(newest, s.Number)
+	}
+	for uint64(len(all)) < newest {
+		missed := past{value: values[uint64(len(all))+1], opened: c.Synced()} // earlier ones have no known value
 		if all, err = begin(c.Store, all, missed); err != nil {
 			return nil, err
 		}

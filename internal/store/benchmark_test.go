@@ -109,7 +109,7 @@ func BenchmarkOpen(b *testing.B) {
 	for b.Loop() {
 		s, err := open(d.dir, Options{})
 		must(b, err)
-		if members, err := s.Members(); err != nil || len(members) != 10_000 {
+		if members, err := Members(s); err != nil || len(members) != 10_000 {
 			b.Fatal(len(members), err)
 		}
 		must(b, s.Close())

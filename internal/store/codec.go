@@ -99,6 +99,7 @@ func decodeIdentity(b []byte) (Identity, error) {
 const (
 	headerMagic   = "rfsn"
 	headerVersion = 2
+	dueVersion    = 3    // of a header with a Due
 	headerFixed   = 88   // bytes before the configuration
 	headerArea    = 4096 // bytes before the body in a snapshot file
 )
@@ -112,6 +113,8 @@ const (
 //	6 idle u16, 0 or 1   24 index       56 nonce          88 config
 //	                     32 term        64 vote term      .. CRC-32C of all before
 //	                                    72 vote
+//
+// In version 3 a Due follows the configuration: time i64, timer i64, timers u32.
 type header struct {
 	Key
 	Snapshot
@@ -121,7 +124,11 @@ type header struct {
 func (h *header) append(dst []byte) []byte {
 	start := len(dst)
 	dst = append(dst, headerMagic...)
-	dst = binary.LittleEndian.AppendUint16(dst, headerVersion)
+	version := uint16(headerVersion)
+	if h.Due != (Due{}) {
+		version = dueVersion
+	}
+	dst = binary.LittleEndian.AppendUint16(dst, version)
 	idle := uint16(0)
 	if h.Idle {
 		idle = 1
@@ -135,6 +142,11 @@ func (h *header) append(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, h.CRC)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(h.Config)))
 	dst = append(dst, h.Config...)
+	if version == dueVersion {
+		dst = binary.LittleEndian.AppendUint64(dst, uint64(h.Due.Time))
+		dst = binary.LittleEndian.AppendUint64(dst, uint64(h.Due.Timer))
+		dst = binary.LittleEndian.AppendUint32(dst, h.Due.Timers)
+	}
 	return binary.LittleEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
@@ -144,14 +156,17 @@ func decodeHeader(b []byte) (h header, n int, err error) {
 	if len(b) < headerFixed+4 || string(b[:4]) != headerMagic {
 		return h, 0, fmt.Errorf("no snapshot header: %w", ErrCorrupt)
 	}
-	if v := binary.LittleEndian.Uint16(b[4:]); v != headerVersion {
-		return h, 0, fmt.Errorf("snapshot header of version %d, this program reads %d: use the program that wrote it: %w", v, headerVersion, ErrFormat)
+	due := 0
+	if v := binary.LittleEndian.Uint16(b[4:]); v == dueVersion {
+		due = DueBytes
+	} else if v != headerVersion {
+		return h, 0, fmt.Errorf("snapshot header of version %d, this program reads %d and %d: use the program that wrote it: %w", v, headerVersion, dueVersion, ErrFormat)
 	}
 	configLen := binary.LittleEndian.Uint32(b[84:])
-	if configLen > MaxConfigBytes || int(configLen) > len(b)-headerFixed-4 {
+	if configLen > uint32(MaxConfigBytes-due) || int(configLen)+due > len(b)-headerFixed-4 {
 		return h, 0, fmt.Errorf("snapshot header with a configuration of %d bytes: %w", configLen, ErrCorrupt)
 	}
-	end := headerFixed + int(configLen)
+	end := headerFixed + int(configLen) + due
 	if crc32.Checksum(b[:end], castagnoli) != binary.LittleEndian.Uint32(b[end:]) {
 		return h, 0, fmt.Errorf("snapshot header fails its checksum: %w", ErrCorrupt)
 	}
@@ -161,8 +176,11 @@ func decodeHeader(b []byte) (h header, n int, err error) {
 	h.Size, h.nonce = int64(word(48)), word(56)
 	h.VoteTerm, h.Vote = word(64), word(72)
 	h.CRC = binary.LittleEndian.Uint32(b[80:])
-	h.Config, h.Idle = bytes.Clone(b[headerFixed:end]), b[6] == 1
-	if b[6] > 1 || b[7] != 0 || h.Size < 0 || h.Index == 0 {
+	h.Config, h.Idle = bytes.Clone(b[headerFixed:end-due]), b[6] == 1
+	if due > 0 {
+		h.Due = Due{int64(word(end - 20)), int64(word(end - 12)), binary.LittleEndian.Uint32(b[end-4:])}
+	}
+	if due > 0 && h.Due == (Due{}) || b[6] > 1 || b[7] != 0 || h.Size < 0 || h.Index == 0 {
 		return header{}, 0, fmt.Errorf("snapshot header with impossible values: %w", ErrCorrupt)
 	}
 	return h, end + 4, nil
@@ -170,5 +188,5 @@ func decodeHeader(b []byte) (h header, n int, err error) {
 
 func (h *header) equal(o *header) bool {
 	return h.Key == o.Key && h.Index == o.Index && h.Term == o.Term && h.ConfigIndex == o.ConfigIndex &&
-		h.VoteTerm == o.VoteTerm && h.Vote == o.Vote && h.Idle == o.Idle && h.Size == o.Size && h.CRC == o.CRC && h.nonce == o.nonce && bytes.Equal(h.Config, o.Config)
+		h.VoteTerm == o.VoteTerm && h.Vote == o.Vote && h.Idle == o.Idle && h.Due == o.Due && h.Size == o.Size && h.CRC == o.CRC && h.nonce == o.nonce && bytes.Equal(h.Config, o.Config)
 }

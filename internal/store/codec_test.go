@@ -27,6 +27,8 @@ func FuzzDecodeHeader(f *testing.F) {
 	seeds.Add("later-version", fuzzseeds.With(sound, 4, headerVersion+1))
 	seeds.Add("huge-length", fuzzseeds.With(sound, 84, 0xff, 0xff, 0xff, 0xff))
 	seeds.Add("long-length", fuzzseeds.With(sound, 84, 0, 4, 0, 0))
+	h.Idle, h.Due = true, Due{Time: 5, Timer: 8, Timers: 2}
+	seeds.Add("with-a-due", h.append(nil))
 	fuzzseeds.Keep(f, seeds)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var h header
@@ -70,10 +72,28 @@ func TestHeaderRoundTrip(t *testing.T) {
 	})
 }
 
+// Only a header with a Due has the version that release 2 cannot read.
+func TestHeaderWithADue(t *testing.T) {
+	h := header{Key: key(2, 3), Snapshot: snapshotAt(7)}
+	if v := h.append(nil)[4]; v != headerVersion {
+		t.Errorf("version %d without a Due", v)
+	}
+	h.Idle, h.Due, h.Config = true, Due{Time: 5, Timer: 1 << 62, Timers: 3}, make([]byte, MaxConfigBytes-DueBytes)
+	b := h.append(nil)
+	if got, n, err := decodeHeader(b); err != nil || b[4] != dueVersion || n != len(b) || n > headerArea || !got.equal(&h) {
+		t.Errorf("%+v, %d of %d bytes, %v", got.Due, n, len(b), err)
+	}
+	for n := range b {
+		if _, _, err := decodeHeader(b[:n]); err == nil {
+			t.Fatalf("%d of %d bytes are accepted", n, len(b))
+		}
+	}
+}
+
 func TestUnknownHeaderVersion(t *testing.T) {
 	h := header{Key: key(2, 3), Snapshot: snapshotAt(7)}
 	b := h.append(nil)
-	b[4] = headerVersion + 1
+	b[4] = dueVersion + 1
 	_, _, err := decodeHeader(b)
 	wantError(t, err, ErrFormat)
 }

@@ -19,8 +19,9 @@ const (
 // Each transaction has two syncs, which delay those of the log. So changes that can wait do so until patience has passed
 // since the transaction before, or until enough of them wait, or until there is one that cannot.
 const (
-	patience = 100 * time.Millisecond
-	enough   = 16
+	patience    = 100 * time.Millisecond
+	enough      = 512 // changes
+	enoughBytes = 1 << 20
 )
 
 // committer puts concurrent changes into one transaction. It takes all changes that are
@@ -37,6 +38,7 @@ type committer struct {
 
 	mu       sync.Mutex
 	queue    []*change
+	queued   int   // bytes of the queue
 	urgent   bool  // the queue has a change that cannot wait
 	failed   error // set once, returned for every later change
 	closed   bool
@@ -84,7 +86,7 @@ func (c *committer) submit(bytes int, patient bool, apply func(*bbolt.Tx) error)
 		c.mu.Unlock()
 		return err
 	}
-	c.queue = append(c.queue, ch)
+	c.queue, c.queued = append(c.queue, ch), c.queued+bytes
 	c.urgent = c.urgent || !patient
 	c.mu.Unlock()
 	c.signal()
@@ -174,7 +176,7 @@ func (c *committer) run() {
 func (c *committer) canWait() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.queue) > 0 && len(c.queue) < enough && !c.urgent && !c.closed
+	return len(c.queue) > 0 && len(c.queue) < enough && c.queued < enoughBytes && !c.urgent && !c.closed
 }
 
 // take removes from the queue the changes for one transaction, at least one.
@@ -187,7 +189,7 @@ func (c *committer) take() (batch []*change, closed bool) {
 		n++
 	}
 	batch = c.queue[:n:n]
-	c.queue = c.queue[n:]
+	c.queue, c.queued = c.queue[n:], c.queued-bytes
 	if len(c.queue) == 0 {
 		c.queue, c.urgent = nil, false
 	}

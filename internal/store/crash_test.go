@@ -267,7 +267,7 @@ func TestCorruptRecordsConcernOnlyTheirMember(t *testing.T) {
 	rot(t, d, bucketSnapshots, appendKey(nil, key(4, 1)), 30) // the header
 	d = reopen(t, d)
 
-	members, err := d.Members()
+	members, err := Members(d)
 	must(t, err)
 	if len(members) != 3 || members[0].Err != nil || members[2].Err != nil || members[1].Record != nil {
 		t.Fatalf("%+v", members)
@@ -315,7 +315,7 @@ func TestDamagedKeyKeepsItsMember(t *testing.T) {
 	}
 	move(bucketMembers, key(3, 1), key(3, 9))
 	d = reopen(t, d)
-	got, err := d.Members()
+	got, err := Members(d)
 	must(t, err)
 	if len(got) != 2 || got[0].Err != nil || got[1].Key != key(3, 1) || !errors.Is(got[1].Err, ErrCorrupt) {
 		t.Fatalf("%+v", got)
@@ -341,7 +341,7 @@ func TestCorruptIdentityIsNotANewNode(t *testing.T) {
 func contents(d *disk) (string, error) {
 	var b strings.Builder
 	fmt.Fprintln(&b, d.Identity())
-	members, err := d.Members()
+	members, err := Members(d)
 	if err != nil {
 		return "", err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"os"
 	"runtime/debug"
@@ -80,13 +81,31 @@ func (d *disk) SetIdentity(id Identity) error {
 	return nil
 }
 
-func (d *disk) Members() ([]MemberRecord, error) {
-	var all []MemberRecord
-	err := d.view(func(tx *bbolt.Tx) error {
-		all = nil
-		snapshots := tx.Bucket(bucketSnapshots).Cursor() // in the same order
-		at, saved := snapshots.First()
-		return tx.Bucket(bucketMembers).ForEach(func(key, sealed []byte) error {
+func (d *disk) MemberPages() iter.Seq2[[]MemberRecord, error] {
+	return func(yield func([]MemberRecord, error) bool) {
+		for from := []byte{}; from != nil; {
+			page, next, err := d.memberPage(from)
+			if !yield(page, err) || err != nil {
+				return
+			}
+			from = next
+		}
+	}
+}
+
+// memberPage returns the records from a key on, and the key of the next page, nil if there is none.
+func (d *disk) memberPage(from []byte) (all []MemberRecord, next []byte, err error) {
+	if len(from) > 0 {
+		all = make([]MemberRecord, 0, pageRecords)
+	}
+	err = d.view(func(tx *bbolt.Tx) error {
+		members, snapshots := tx.Bucket(bucketMembers).Cursor(), tx.Bucket(bucketSnapshots).Cursor() // in the same order
+		at, saved := snapshots.Seek(from)
+		for key, sealed := members.Seek(from); key != nil; key, sealed = members.Next() {
+			if len(all) == pageRecords {
+				next = bytes.Clone(key)
+				break
+			}
 			k, err := decodeKey(key)
 			if err != nil {
 				return err
@@ -111,13 +130,13 @@ func (d *disk) Members() ([]MemberRecord, error) {
 				}
 			}
 			all = append(all, r)
-			return nil
-		})
+		}
+		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("store: list the members: %w", err)
+		return nil, nil, fmt.Errorf("store: list the members: %w", err)
 	}
-	return all, nil
+	return all, next, nil
 }
 
 func (d *disk) Member(k Key) (record []byte, err error) {

@@ -24,7 +24,7 @@
 //     node with the old name could vote twice.
 //  6. A failed sync is not retried. Every later write returns ErrFailed.
 //
-// Callers use it in this order: Open; Members, to start each of them; PutMember before
+// Callers use it in this order: Open; MemberPages, to start each of them; PutMember before
 // a new member's first snapshot; DeleteMember when it was removed; Close. Compact the
 // log only after the Commit of the snapshot that covers the entries.
 package store

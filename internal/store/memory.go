@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"iter"
 	"maps"
 	"os"
 	"slices"
@@ -97,7 +98,11 @@ func (m *memory) SetIdentity(id Identity) error {
 	return nil
 }
 
-func (m *memory) Members() ([]MemberRecord, error) {
+func (m *memory) MemberPages() iter.Seq2[[]MemberRecord, error] {
+	return func(yield func([]MemberRecord, error) bool) { yield(m.memberPage()) }
+}
+
+func (m *memory) memberPage() ([]MemberRecord, error) {
 	var all []MemberRecord
 	err := m.read(func() error {
 		for k, record := range m.members {

@@ -24,6 +24,8 @@ const (
 	newDatabase   = "node.db.new" // node.db while it is created or copied
 	walName       = "wal"
 	snapshotsName = "snapshots"
+	// CallsName is the folder of package deaths.
+	CallsName = "calls"
 )
 
 // databaseWait is how long Open waits for another program that reads node.db.
@@ -175,7 +177,7 @@ func look(dir string) (found map[string]bool, err error) {
 	for _, e := range entries {
 		found[e.Name()] = true
 		switch e.Name() {
-		case lockName, databaseName, newDatabase, walName, snapshotsName:
+		case lockName, databaseName, newDatabase, walName, snapshotsName, CallsName:
 		case "lost+found": // every fresh ext4 has one
 		default:
 			foreign = e.Name()
@@ -350,5 +352,5 @@ func databaseError(dir string, err error) error {
 
 // damaged describes damage that concerns the whole node.
 func damaged(format string, args ...any) error {
-	return fmt.Errorf("node.db: %w: wipe this node and let it join again, or restore its disk: %w", fmt.Errorf(format, args...), ErrCorrupt)
+	return fmt.Errorf("node.db: %w: move the data folder away and let the node join again as a new one, or restore its disk; keep the old folder until fleetctl doctor finds no problem: %w", fmt.Errorf(format, args...), ErrCorrupt)
 }

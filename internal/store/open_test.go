@@ -104,7 +104,7 @@ func TestHazard50_RenamedNodeStaysTheSame(t *testing.T) {
 		s, err := Open(dir, Options{Name: c.name})
 		must(t, err)
 		got := s.Identity()
-		members, _ := s.Members()
+		members, _ := Members(s)
 		must(t, s.Close())
 		if got.Node != id.Node || got.Name != c.want || len(members) != 1 {
 			t.Fatalf("opened as %q: %+v with %d members", c.name, got, len(members))

@@ -29,7 +29,11 @@ const (
 type pageChecker struct {
 	file     io.ReaderAt
 	pageSize uint64
-	seen     []bool // pages that are in use or free
+	seen     []bool   // pages that are in use or free
+	spare    [][]byte // memory for one page each
+
+	leafAt []uint32 // by page: one more than its position in leaves, 0 if it is none of them
+	leaves []keyRange
 }
 
 // checkPages checks the database as the last transaction left it.
@@ -42,6 +46,7 @@ func checkPages(file io.ReaderAt, fileSize int64, pageSize int, lastTransaction 
 	}
 	c.seen = make([]bool, end)
 	c.seen[0], c.seen[1] = true, true // the meta pages
+	c.findLeaves()
 	c.tree(root, nil, nil)
 	c.freelist(freelist)
 	for id, seen := range c.seen {
@@ -54,11 +59,65 @@ func checkPages(file io.ReaderAt, fileSize int64, pageSize int, lastTransaction 
 var native = binary.NativeEndian
 
 func (c *pageChecker) read(id, pages uint64) []byte {
-	b := make([]byte, pages*c.pageSize)
+	var b []byte
+	if last := len(c.spare) - 1; pages == 1 && last >= 0 {
+		b, c.spare = c.spare[last], c.spare[:last]
+	} else {
+		b = make([]byte, pages*c.pageSize)
+	}
 	if _, err := c.file.ReadAt(b, int64(id*c.pageSize)); err != nil {
 		panic(err)
 	}
 	return b
+}
+
+// keyRange has the first and the last key of a sound leaf of members or of their snapshots.
+type keyRange struct{ first, last [keyBytes]byte }
+
+// findLeaves reads the file from its beginning to its end, and notes the pages that look like such leaves. Nearly all are. In the order of the tree,
+// each would take a read of its own, and a disk that has just started would need minutes for those of a million members.
+func (c *pageChecker) findLeaves() {
+	const atOnce = 64
+	end := uint64(len(c.seen))
+	c.leafAt = make([]uint32, end)
+	b := make([]byte, min(atOnce, end)*c.pageSize)
+	for from := uint64(0); from < end; from += atOnce {
+		count := min(atOnce, end-from)
+		if _, err := c.file.ReadAt(b[:count*c.pageSize], int64(from*c.pageSize)); err != nil {
+			continue // it may concern a free page. tree reads the others
+		}
+		for i := range count {
+			if keys, ok := plainLeaf(from+i, b[i*c.pageSize:][:c.pageSize]); ok {
+				c.leaves = append(c.leaves, keys)
+				c.leafAt[from+i] = uint32(len(c.leaves))
+			}
+		}
+	}
+}
+
+// plainLeaf reports whether a page is a sound leaf without overflow and buckets, whose keys all have keyBytes.
+func plainLeaf(id uint64, b []byte) (keys keyRange, ok bool) {
+	count := int(native.Uint16(b[10:]))
+	next := pageHeader + count*pageElement
+	if native.Uint64(b) != id || native.Uint16(b[8:]) != leafPage || count == 0 || native.Uint32(b[12:]) != 0 || next > len(b) {
+		return keys, false
+	}
+	for i := range count {
+		at := pageHeader + i*pageElement
+		word := func(i int) int64 { return int64(native.Uint32(b[at+4*i:])) }
+		if word(0) != 0 || int64(at)+word(1) != int64(next) || word(2) != keyBytes || int64(next)+keyBytes+word(3) > int64(len(b)) {
+			return keys, false
+		}
+		key := b[next:][:keyBytes]
+		if i == 0 {
+			copy(keys.first[:], key)
+		} else if bytes.Compare(key, keys.last[:]) <= 0 {
+			return keys, false
+		}
+		copy(keys.last[:], key)
+		next += keyBytes + int(word(3))
+	}
+	return keys, true
 }
 
 func (c *pageChecker) mark(id uint64) {
@@ -87,7 +146,16 @@ func (c *pageChecker) page(id uint64) []byte {
 
 // tree checks the pages from id on. Their keys are at least low and below high.
 func (c *pageChecker) tree(id uint64, low, high []byte) {
-	c.elements(id, c.page(id), low, high)
+	if at := c.leafAt[id]; at > 0 {
+		if keys := &c.leaves[at-1]; bytes.Compare(keys.first[:], low) >= 0 && (high == nil || bytes.Compare(keys.last[:], high) < 0) {
+			c.mark(id)
+			return
+		}
+	}
+	b := c.page(id)
+	if c.elements(id, b, low, high); uint64(len(b)) == c.pageSize {
+		c.spare = append(c.spare, b)
+	}
 }
 
 // elements checks a branch or a leaf, which is page id or a part of it.
@@ -128,7 +196,9 @@ func (c *pageChecker) elements(id uint64, b []byte, low, high []byte) {
 			c.elements(id, value[bucketHeader:], nil, nil)
 		}
 	}
-	keys = append(keys, high)
+	if kind == branchPage {
+		keys = append(keys, high)
+	}
 	for i, child := range children {
 		c.tree(child, keys[i], keys[i+1])
 	}

@@ -39,7 +39,7 @@ func OpenRelease1(dir string) (r *Release1, err error) {
 }
 
 // Members is like Store.Members, without the snapshots.
-func (r *Release1) Members() ([]MemberRecord, error) { return r.disk.Members() }
+func (r *Release1) Members() ([]MemberRecord, error) { return Members(&r.disk) }
 
 // LoadCheckpoint is like Store.LoadCheckpoint.
 func (r *Release1) LoadCheckpoint() ([]byte, error) { return r.disk.LoadCheckpoint() }

@@ -59,7 +59,7 @@ func TestDatabaseShrinks(t *testing.T) {
 		t.Errorf("a write during the copy left %q, %v, and the stamp %v instead of %v", value, err, d.Stamp(), stamp)
 	}
 	for _, s := range []*disk{d, openTest(t, crashed)} {
-		if records, err := s.Members(); len(records) != 2 {
+		if records, err := Members(s); len(records) != 2 {
 			t.Fatalf("%d members, %v", len(records), err)
 		}
 		expectSnapshot(t, s, key(2, 1), snapshotAt(5), body)

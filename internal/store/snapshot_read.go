@@ -114,7 +114,8 @@ func (d *disk) snapshot(k Key, withBody bool) (h header, body []byte, err error)
 type bodyReader struct {
 	src    io.Reader
 	closer io.Closer
-	what   string
+	key    Key
+	index  uint64
 	left   int64
 	crc    uint32
 	want   uint32
@@ -124,10 +125,14 @@ type bodyReader struct {
 func newBodyReader(h *header, src io.Reader, closer io.Closer) *bodyReader {
 	r := &bodyReader{
 		src: src, closer: closer, left: h.Size, want: h.CRC,
-		what: fmt.Sprintf("store: the snapshot of %s at index %d", h.Key, h.Index),
+		key: h.Key, index: h.Index,
 	}
 	r.finish()
 	return r
+}
+
+func (r *bodyReader) what() string {
+	return fmt.Sprintf("store: the snapshot of %s at index %d", r.key, r.index)
 }
 
 // finish checks the sum once the whole body was read.
@@ -137,7 +142,7 @@ func (r *bodyReader) finish() {
 	}
 	r.err = io.EOF
 	if r.crc != r.want {
-		r.err = fmt.Errorf("%s has a wrong checksum: remove this member, and it is created again from the others: %w", r.what, ErrCorrupt)
+		r.err = fmt.Errorf("%s has a wrong checksum: remove this member, and it is created again from the others: %w", r.what(), ErrCorrupt)
 	}
 }
 
@@ -158,10 +163,10 @@ func (r *bodyReader) Read(p []byte) (int, error) {
 	case r.err != nil:
 		return 0, r.err
 	case err == io.EOF:
-		r.err = fmt.Errorf("%s ends %d bytes early: %w", r.what, r.left, ErrCorrupt)
+		r.err = fmt.Errorf("%s ends %d bytes early: %w", r.what(), r.left, ErrCorrupt)
 		return 0, r.err
 	case err != nil:
-		r.err = fmt.Errorf("%s: %w", r.what, err)
+		r.err = fmt.Errorf("%s: %w", r.what(), err)
 		return n, r.err
 	}
 	return n, nil

@@ -125,6 +125,9 @@ func (w *diskWriter) Write(p []byte) (int, error) {
 
 func (w *diskWriter) write(p []byte) {
 	if len(w.buf)+len(p) <= inlineLimit {
+		if w.buf == nil {
+			w.buf = make([]byte, 0, len(p)+256) // a small state follows the head
+		}
 		w.buf = append(w.buf, p...)
 		return
 	}
@@ -280,15 +283,16 @@ func (w *diskWriter) publish(h *header) error {
 // body, and removes the file of the previous snapshot.
 func (d *disk) record(h *header, body []byte) error {
 	key := appendKey(nil, h.Key)
-	value := append(h.append(make([]byte, 0, headerFixed+4+len(h.Config)+len(body))), body...)
+	value := append(h.append(make([]byte, 0, headerFixed+len(h.Config)+DueBytes+4+len(body))), body...)
 	var old header
 	err := d.commits.submit(len(value), h.Patient, func(tx *bbolt.Tx) error {
 		old = header{}
-		if err := hosted(tx, h.Key); err != nil {
-			return refused{err}
-		}
 		bucket := tx.Bucket(bucketSnapshots)
-		if b := bucket.Get(key); b != nil {
+		if b := bucket.Get(key); b == nil { // else the member has a record: both are deleted together
+			if err := hosted(tx, h.Key); err != nil {
+				return refused{err}
+			}
+		} else {
 			// A damaged record is replaced. The next Open removes its file.
 			have, _, err := decodeHeader(b)
 			if err == nil {

@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"io"
+	"iter"
 	"unicode/utf8"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -52,7 +53,7 @@ type MemberRecord struct {
 }
 
 // Snapshot describes a snapshot's body. Config is opaque. Idle says that the member has
-// nothing to do until somebody calls it. Size is the length of the body in bytes, CRC its
+// nothing to do until somebody calls it, or until Due. Size is the length of the body in bytes, CRC its
 // CRC-32C (Castagnoli).
 //
 // VoteTerm is the newest term in which the member was, and Vote the member for which it voted
@@ -67,10 +68,22 @@ type Snapshot struct {
 	VoteTerm    uint64
 	Vote        uint64
 	Idle        bool
+	Due         Due
 	Size        int64
 	CRC         uint32
 	Patient     bool
 }
+
+// Due is what a start must know of an idle member that has something to do later. A snapshot with any but the zero value cannot be read by
+// release 2, and has DueBytes less room for its configuration.
+type Due struct {
+	Time   int64  `msgpack:"a"`           // of the group, in ns since 1970
+	Timer  int64  `msgpack:"t,omitempty"` // when the first timer fires, 0 if there is none
+	Timers uint32 `msgpack:"n,omitempty"` // how many there are
+}
+
+// DueBytes is the size of a Due in a snapshot's header.
+const DueBytes = 20
 
 // SnapshotWriter receives the body of a snapshot. It is used by one goroutine at
 // a time, and ends with Commit or Abort. Abort after Commit does nothing. It keeps at
@@ -99,8 +112,8 @@ type Store interface {
 	// SetIdentity changes Name, and Fleet if it is zero. Any other change is ErrIdentity.
 	SetIdentity(Identity) error
 
-	// Members returns all records, ordered by group and member.
-	Members() ([]MemberRecord, error)
+	// MemberPages returns all records, ordered by group and member, a few thousand at a time. An error ends it.
+	MemberPages() iter.Seq2[[]MemberRecord, error]
 
 	// Member returns a member's record, or ErrNotFound.
 	Member(k Key) ([]byte, error)
@@ -149,6 +162,20 @@ type Store interface {
 	Close() error
 }
 
+// pageRecords is the length of a page of Store.MemberPages.
+const pageRecords = 4096
+
+// Members returns all records of a store at once. A million of them need about 400 MB.
+func Members(s Store) (all []MemberRecord, err error) {
+	for page, err := range s.MemberPages() {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page...)
+	}
+	return all, nil
+}
+
 func checkKey(k Key) error {
 	if k.Group == 0 || k.Member == 0 {
 		return fmt.Errorf("%s: neither may be zero: %w", k, ErrInvalid)
@@ -176,6 +203,9 @@ func checkValue(key string, value []byte) error {
 func checkSnapshot(s *Snapshot) error {
 	if s.Index == 0 {
 		return fmt.Errorf("a snapshot at index 0: %w", ErrInvalid)
+	}
+	if s.Due != (Due{}) {
+		return checkSize("configuration", len(s.Config), MaxConfigBytes-DueBytes)
 	}
 	return checkSize("configuration", len(s.Config), MaxConfigBytes)
 }

@@ -88,7 +88,7 @@ func expectSnapshot(t testing.TB, s Store, k Key, at Snapshot, body []byte) {
 	if !found || !reflect.DeepEqual(info, at) {
 		t.Fatalf("SnapshotInfo %+v, %v; want %+v", info, found, at)
 	}
-	members, err := s.Members()
+	members, err := Members(s)
 	must(t, err)
 	if !slices.ContainsFunc(members, func(m MemberRecord) bool { return m.Key == k && reflect.DeepEqual(m.Snapshot, at) }) {
 		t.Fatalf("Members %+v; want %s with %+v", members, k, at)
@@ -154,7 +154,7 @@ func TestMembers(t *testing.T) {
 			{Key: key(2, 9), Record: []byte("a")}, {Key: key(2, 10), Record: []byte("b")},
 			{Key: key(4, 4), Record: []byte{}}, {Key: key(300, 1), Record: []byte("c")},
 		}
-		got, err := s.Members()
+		got, err := Members(s)
 		must(t, err)
 		if !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v", got)
@@ -177,7 +177,7 @@ func TestDeleteMemberTakesItsSnapshotAndIsIdempotent(t *testing.T) {
 			for range 2 {
 				must(t, s.DeleteMember(k))
 			}
-			if members, err := s.Members(); err != nil || len(members) != 0 {
+			if members, err := Members(s); err != nil || len(members) != 0 {
 				t.Fatal(members, err)
 			}
 			if _, found, err := s.SnapshotInfo(k); err != nil || found {
@@ -364,7 +364,7 @@ func TestClosed(t *testing.T) {
 		wantError(t, s.Put("k", []byte("v")), ErrClosed)
 		wantError(t, s.SaveCheckpoint(nil), ErrClosed)
 		wantError(t, unfinished.Commit(snapshotAt(2)), ErrClosed)
-		_, err = s.Members()
+		_, err = Members(s)
 		wantError(t, err, ErrClosed)
 		_, err = s.Get("k")
 		wantError(t, err, ErrClosed)
@@ -406,7 +406,7 @@ func TestConcurrentWritersShareTransactions(t *testing.T) {
 		t.Errorf("%d transactions for %d writes", n, 2*members)
 	}
 	d = reopen(t, d)
-	got, err := d.Members()
+	got, err := Members(d)
 	must(t, err)
 	if len(got) != members {
 		t.Fatal(len(got))

@@ -43,7 +43,17 @@ type CorruptError struct {
 	Remedy  string
 }
 
-const remedyMember = "remove the whole data folder and let the node join again as a new one, or restore the folder from an intact copy of this disk; do not delete single segments"
+const remedyMember = "move the whole data folder away and let the node join again as a new one, or restore the folder from an intact copy of this disk; keep the old folder until fleetctl doctor finds no problem; do not delete single segments"
+
+// remedyScrub is for damage that is found while the log is open.
+const remedyScrub = "check the disk; do not restart the node until fleetctl node scrub, which repairs it, finds no damage"
+
+func withRemedy(err error, remedy string) error {
+	if damage, ok := errors.AsType[*CorruptError](err); ok {
+		damage.Remedy = remedy
+	}
+	return err
+}
 
 func (e *CorruptError) Error() string {
 	where := e.Dir

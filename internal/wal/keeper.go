@@ -271,7 +271,7 @@ func (l *Log) oldestDead() *segment {
 	return nil
 }
 
-// oldestHeavy returns the oldest segment if the log is too large for its live data. On
+// oldestHeavy returns the oldest segment if the log is too large for its live data, or damaged. On
 // average, less than half of a segment is then copied to free a whole one.
 func (l *Log) oldestHeavy() *segment {
 	members := int64(l.members.len())
@@ -296,7 +296,7 @@ func (l *Log) oldestHeavy() *segment {
 			return oldest
 		}
 	}
-	if total > 2*live+3*l.options.SegmentBytes {
+	if total > 2*live+3*l.options.SegmentBytes || oldest.number <= l.spoiled.Load() {
 		return oldest
 	}
 	return nil

@@ -33,6 +33,10 @@ type Options struct {
 	// OnMismatch, if set, lets Open go on if the segments form a log that does not begin where the checkpoint says. One of them went
 	// back in time, so any member may lack something. It is called before anything is changed, and its error ends Open.
 	OnMismatch func() error
+	// OnDamage, if set, lets Open begin an empty log if this one is damaged. The caller must treat every member as incomplete. The old
+	// segments stay in the folder, under names that end with ".damaged", unless the new log needs their space. OnDamage is called with the
+	// damage before anything is changed, and its error ends Open.
+	OnDamage func(cause error) error
 	// Manual, if set, replaces the goroutines by calls of Turn.
 	Manual *Manual
 
@@ -120,6 +124,8 @@ type Log struct {
 	retiring   *retirement   // the oldest segment while it is copied forward
 	retryAt    time.Duration // when to look for space again, 0 never
 	keeperDue  time.Duration // when to run again without being woken, 0 never
+
+	spoiled atomic.Uint64 // the newest segment in which Verify has found damage; it is freed with all older ones
 
 	lazyTimer  *time.Timer
 	keeperWake chan struct{}

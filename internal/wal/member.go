@@ -171,29 +171,36 @@ func (ml *memberLog) compact(base, baseTerm uint64) {
 	ml.cuts++
 }
 
-// replace changes the place of the entries [first, first+count).
+// replace changes the place of the entries [first, first+count). A long log is moved extent by extent, so that must not copy the others.
 func (ml *memberLog) replace(first uint64, count uint32, at place) {
 	end := first + uint64(count)
-	var before, after []extent
-	for _, e := range ml.extents {
+	moved := extent{first: first, segment: at.segment, off: at.off, size: at.size, count: count, own: at.size}
+	var room [3]extent
+	parts := append(room[:0], moved)
+	from := ml.find(first)
+	to := from
+	for ; to < len(ml.extents) && ml.extents[to].first < end; to++ {
+		e := ml.extents[to]
 		left, right := e, e
 		if e.first < first {
-			left.count = uint32(min(e.end(), first) - e.first)
-			before = append(before, left)
+			left.count = uint32(first - e.first)
+			parts = append(room[:0], left, moved)
 			right.own = 0 // counted with the left part
 		}
 		if e.end() > end {
-			right.first = max(e.first, end)
-			right.count = uint32(e.end() - right.first)
-			after = append(after, right)
+			right.first, right.count = end, uint32(e.end()-end)
+			parts = append(parts, right)
 		}
 		if e.first >= first && e.end() <= end {
 			ml.forget(&e)
 		}
 	}
 	at.segment.live.Add(int64(at.size))
-	moved := extent{first: first, segment: at.segment, off: at.off, size: at.size, count: count, own: at.size}
-	ml.extents = slices.Concat(before, []extent{moved}, after)
+	if len(parts) == to-from {
+		copy(ml.extents[from:], parts)
+	} else {
+		ml.extents = slices.Replace(ml.extents, from, to, parts...)
+	}
 	ml.last = max(ml.last, end-1)
 	ml.open = false
 }

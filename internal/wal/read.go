@@ -114,7 +114,8 @@ func (l *Log) readExtent(entries []Entry, m Member, e *extent, lo, hi uint64, le
 		buf = make([]byte, e.size)
 	}
 	fail := func(at int, reason string) error {
-		return corrupt(l.dir, e.segment.number, int64(e.off)+int64(at), "group %016x member %d: %s", m.Group, m.ID, reason)
+		err := corrupt(l.dir, e.segment.number, int64(e.off)+int64(at), "group %016x member %d: %s", m.Group, m.ID, reason)
+		return withRemedy(err, remedyScrub)
 	}
 	if _, err := e.segment.file.ReadAt(buf, int64(e.off)); err != nil {
 		if errors.Is(err, io.EOF) {

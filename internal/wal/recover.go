@@ -47,6 +47,9 @@ func (l *Log) recover() error {
 	if errors.Is(err, ErrCorrupt) {
 		r, first, err = l.salvage(cp, numbers, err)
 	}
+	if errors.Is(err, ErrCorrupt) {
+		r, numbers, err = l.setAside(cp, numbers, err)
+	}
 	if err != nil {
 		return err
 	}

@@ -105,9 +105,7 @@ func TestHazard31_WhatOpenShowsIsDurableAlsoAfterAFailedSync(t *testing.T) {
 		l := open(t, "wal", Options{FS: fs})
 		m := Member{2, 1}
 		rounds(t, l, m, 1, 3)
-		if fill {
-			eventually(t, "a spare", func() bool { return l.Stats().Spares == 1 })
-		}
+		eventually(t, "a spare", func() bool { return l.Stats().Spares == 1 }) // else the sync of the spare may fail the log before the write
 		fs.SetFault(func(op crashfs.Op) error {
 			if op.Kind == "sync" {
 				return syscall.EIO

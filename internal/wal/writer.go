@@ -182,6 +182,9 @@ func (l *Log) layOut(work []*Batch) layout {
 		b.at = lay.end
 		lay.end += size
 	}
+	if seg.number <= l.spoiled.Load() {
+		lay.roll = l.hasSpare()
+	}
 	return lay
 }
 

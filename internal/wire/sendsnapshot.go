@@ -179,13 +179,19 @@ func (s *stream) sendBody(header []byte, body io.Reader) (reusable bool, err err
 	var total uint64
 	for {
 		n, readErr := fillFrom(body, buf[frameHead:])
+		frames := buf[:0]
 		if n > 0 {
 			total += uint64(n)
-			frame := buf[:frameHead+n]
-			binary.LittleEndian.PutUint32(frame, uint32(n))
-			frame[8] = kindChunk
-			sealFrame(frame)
-			if err := s.write(frame); err != nil {
+			frames = buf[:frameHead+n]
+			binary.LittleEndian.PutUint32(frames, uint32(n))
+			frames[8] = kindChunk
+			sealFrame(frames)
+		}
+		if readErr == io.EOF { // the end shares a write with the last chunk
+			frames = appendFrame(frames, kindEnd, binary.LittleEndian.AppendUint64(nil, total))
+		}
+		if len(frames) > 0 {
+			if err := s.write(frames); err != nil {
 				return s.await(false)
 			}
 			s.stalled.Reset(s.t.cfg.stall)
@@ -193,8 +199,7 @@ func (s *stream) sendBody(header []byte, body io.Reader) (reusable bool, err err
 		switch {
 		case readErr == nil:
 		case readErr == io.EOF:
-			err := s.write(appendFrame(nil, kindEnd, binary.LittleEndian.AppendUint64(nil, total)))
-			return s.await(err == nil)
+			return s.await(true)
 		default:
 			text := readErr.Error()
 			s.write(appendFrame(nil, kindAbort, []byte(text[:min(len(text), maxRemoteText)])))
@@ -256,23 +261,26 @@ func (s *stream) keepAlive() (stop func()) {
 // keepAlive sends pings until stop is called, which waits for the last one. A ping is skipped
 // while something else is being written.
 func keepAlive(conn net.Conn, writing *sync.Mutex, every time.Duration) (stop func()) {
-	ping := appendFrame(nil, kindPing)
-	done, ended := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(ended)
-		ticker := time.NewTicker(every)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ticker.C:
-			case <-done:
-				return
-			}
-			if writing.TryLock() {
-				conn.Write(ping) // the stream's own reads and writes notice an error
-				writing.Unlock()
-			}
+	var mu sync.Mutex // held during a ping
+	var timer *time.Timer
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(every, func() { // most snapshots end before, and need no goroutine
+		mu.Lock()
+		defer mu.Unlock()
+		if timer == nil {
+			return
 		}
-	}()
-	return func() { close(done); <-ended }
+		if writing.TryLock() {
+			conn.Write(appendFrame(nil, kindPing)) // the stream's own reads and writes notice an error
+			writing.Unlock()
+		}
+		timer.Reset(every)
+	})
+	return func() {
+		mu.Lock()
+		defer mu.Unlock()
+		timer.Stop()
+		timer = nil
+	}
 }

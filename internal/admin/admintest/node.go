@@ -338,6 +338,16 @@ func (n *Node) Recover(ctx context.Context, name, confirm string) error {
 	return err
 }
 
+// SkipCommands implements admin.Node.
+func (n *Node) SkipCommands(ctx context.Context, name, confirm string, positions ...string) error {
+	return n.begin(ctx, "SkipCommands", name, confirm, positions)
+}
+
+// ReleaseGroup implements admin.Node.
+func (n *Node) ReleaseGroup(ctx context.Context, name string) error {
+	return n.begin(ctx, "ReleaseGroup", name)
+}
+
 // RecoverCatalog implements admin.Node.
 func (n *Node) RecoverCatalog(ctx context.Context, confirm string, ignoreSilent bool) error {
 	return n.begin(ctx, "RecoverCatalog", confirm, ignoreSilent)

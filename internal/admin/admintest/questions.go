@@ -60,6 +60,10 @@ func (n *Node) Questions() question.Answers {
 		return n.Groups[i], nil
 	})
 	answer(n, a, "Explain", question.Explain, n.explain)
+	answer(n, a, "Effects", question.Effects, func(question.About) (view.Effects, error) {
+		e := view.Effect{Action: "notify", Key: "ana", ID: "0000000000000002-1", Failures: 3, Error: "no route to host"}
+		return view.Effects{Total: 12, Oldest: []view.PendingEffect{{Group: "orders", Type: "kv", Node: "a", Effect: e, State: "backoff"}}}, nil
+	})
 	answer(n, a, "Top", question.Top, func(about question.About) (view.Top, error) {
 		v := view.Top{}
 		for _, g := range n.Groups {

@@ -11,6 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/harness"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
@@ -31,12 +32,12 @@ const hostile = `<img src=x onerror="document.title='owned'">`
 // The page shows live how the fleet loses a zone, and how it heals. It is never loaded again.
 func TestConsole(t *testing.T) {
 	integration.Only(t)
-	fleet := harness.New(t, harness.Config{Binary: fleetd(t), Nodes: 6, Zones: 3, Flags: []string{"--local"}})
+	fleet := harness.New(t, localfleet.Config{Binary: fleetd(t), Nodes: 6, Zones: 3, Flags: []string{"--local"}})
 	ctx := t.Context()
 	if err := fleet.AddGroups(ctx, "order/2026", 40, 3); err != nil {
 		t.Fatal(err)
 	}
-	load := fleet.StartLoad(harness.LoadConfig{Groups: fleet.Groups()[:12], Clients: 6, Interval: 20 * time.Millisecond})
+	load := fleet.StartLoad(localfleet.LoadConfig{Groups: fleet.Groups()[:12], Clients: 6, Interval: 20 * time.Millisecond})
 	t.Cleanup(load.Halt)
 	first := fleet.Nodes()[0]
 	for name, kind := range map[string]string{hostile: "kv", "stock/bolts": "kv", "jobs/mail": "queue", "leases": "lock"} {

@@ -26,6 +26,11 @@ var leftOut = map[string]string{
 		var orders = group.Define("order", func() *Order { return nil })
 		var count = group.Query0(rooms, "count", func(*Room) (int, error) { return 0, nil })
 		var look = group.Query(rooms, "look", func(*Room, string) (int, error) { return 0, nil })`,
+	"docs/change.md": `
+		type Account struct{ Balance int }
+		func newOrder() *struct{ Items []struct{ Cents int } } { return nil }
+		func newAccount() *Account { return nil }
+		var errRefused error`,
 	"docs/migrate.md": `
 		var orders, sessions group.Type`,
 	"docs/types.md": `

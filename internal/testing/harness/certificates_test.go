@@ -2,7 +2,12 @@ package harness
 
 import (
 	"context"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
 	"fmt"
+	"net"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -10,6 +15,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
+	"github.com/raftfleet/raftfleet/internal/testing/certificates"
 )
 
 // Certificates that are valid for only a few seconds are renewed in time, and the fleet continues without a restart.
@@ -17,11 +24,12 @@ import (
 func TestAFleetOutlivesItsCertificates(t *testing.T) {
 	const valid = 10 * time.Second
 	ctx := within(t, 3*time.Minute)
-	f, l := loaded(t, Config{Nodes: 3, CertificatesFor: time.Hour}, 6)
+	ca := authority{certificates.NewAuthority(time.Now().AddDate(1, 0, 0))}
+	f, l := loaded(t, localfleet.Config{Nodes: 3, NodeFlags: ca.flags}, 6)
 	victim := f.Nodes()[1]
 	ending := func() (ended time.Time) {
 		t.Helper()
-		must(t, f.Renew(valid))
+		must(t, ca.renew(f, valid))
 		ended = time.Now().Add(valid + time.Second)
 		for _, n := range f.Nodes() {
 			awaitNamed(t, ctx, n, len(f.Nodes()))
@@ -30,11 +38,11 @@ func TestAFleetOutlivesItsCertificates(t *testing.T) {
 	}
 
 	ended := ending()
-	must(t, f.Renew(time.Hour))
+	must(t, ca.renew(f, time.Hour))
 	time.Sleep(time.Until(ended))
 	victim.Kill() // so that it and the others need new connections
 	must(t, victim.Restart(ctx))
-	await(t, ctx, f, "all groups at rest, and trust", Quiet, trusted)
+	await(t, ctx, f, "all groups at rest, and trust", localfleet.Quiet, trusted)
 	progress(t, ctx, l)
 
 	ended = ending()
@@ -50,23 +58,23 @@ func TestAFleetOutlivesItsCertificates(t *testing.T) {
 		}
 		return nil
 	})
-	must(t, f.Renew(time.Hour))
+	must(t, ca.renew(f, time.Hour))
 	must(t, victim.AwaitActive(ctx))
-	await(t, ctx, f, "all groups at rest, and trust", Quiet, trusted, Members(18))
+	await(t, ctx, f, "all groups at rest, and trust", localfleet.Quiet, trusted, localfleet.Members(18))
 
 	// On SIGHUP, a node reads its settings again. It must not end.
-	must(t, victim.current().signal(syscall.SIGHUP))
+	must(t, victim.Signal(syscall.SIGHUP))
 	progress(t, ctx, l)
 	must(t, victim.Stop(ctx)) // fails if the signal has killed the process
 	finish(t, ctx, l)
 }
 
 // awaitNamed waits until the status of a node has certificate problems of at least count nodes.
-func awaitNamed(t *testing.T, ctx context.Context, n *Node, count int) {
+func awaitNamed(t *testing.T, ctx context.Context, n *localfleet.Node, count int) {
 	t.Helper()
-	for named := 0; named < count; sleep(ctx, poll) {
+	for named := 0; named < count; localfleet.Sleep(ctx, localfleet.Poll) {
 		must(t, ctx.Err())
-		s, err := statusOf(ctx, n)
+		s, err := localfleet.StatusOf(ctx, n)
 		if err != nil {
 			continue // the node is busy
 		}
@@ -87,4 +95,30 @@ func trusted(s view.Status) error {
 		}
 	}
 	return nil
+}
+
+// authority gives nodes their certificates.
+type authority struct{ *certificates.Authority }
+
+// flags gives a new node a certificate for an hour.
+func (a authority) flags(n *localfleet.Node) ([]string, error) {
+	flags := []string{"--tls-cert", n.Dir + ".pem", "--tls-key", n.Dir + ".key", "--tls-ca", n.Dir + ".ca"}
+	return flags, errors.Join(os.WriteFile(n.Dir+".ca", a.PEM(), 0o600), a.certify(n, time.Hour))
+}
+
+// certify writes a certificate and a key for the node that are valid for the given time. A running process uses them without a restart.
+func (a authority) certify(n *localfleet.Node, valid time.Duration) error {
+	certificate, key := certificates.PEM(a.Sign(x509.Certificate{
+		Subject: pkix.Name{CommonName: n.Name}, NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(valid),
+		DNSNames: []string{n.Name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+	}))
+	return errors.Join(os.WriteFile(n.Dir+".pem", certificate, 0o600), os.WriteFile(n.Dir+".key", key, 0o600))
+}
+
+// renew gives all nodes new certificates that are valid for that long.
+func (a authority) renew(f *localfleet.Fleet, valid time.Duration) (err error) {
+	for _, n := range f.Nodes() {
+		err = errors.Join(err, a.certify(n, valid))
+	}
+	return err
 }

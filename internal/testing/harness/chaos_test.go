@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
@@ -18,44 +19,44 @@ func TestHazard47_RandomFaultsWhileMembersMove(t *testing.T) {
 	steps := number(t, "RAFTFLEET_STEPS", 25)
 	t.Logf("RAFTFLEET_STEPS=%d", steps)
 	random := seed.Rand(t)
-	f, l := loaded(t, Config{Nodes: 5, Zones: 3, PurgeAfter: 3 * time.Second, Flags: []string{"--log-level", "debug"}}, 20)
-	client := func() *Node { nodes := f.Running(); return nodes[random.IntN(len(nodes))] }
+	f, l := loaded(t, localfleet.Config{Nodes: 5, Zones: 3, PurgeAfter: 3 * time.Second, Flags: []string{"--log-level", "debug"}}, 20)
+	client := func() *localfleet.Node { nodes := f.Running(); return nodes[random.IntN(len(nodes))] }
 
 	faults := []struct {
 		name string
-		do   func(n *Node)
+		do   func(n *localfleet.Node)
 	}{
-		{"kill and restart at once", func(n *Node) { must(t, n.Restart(ctx)) }},
-		{"kill for a moment", func(n *Node) {
+		{"kill and restart at once", func(n *localfleet.Node) { must(t, n.Restart(ctx)) }},
+		{"kill for a moment", func(n *localfleet.Node) {
 			n.Kill()
-			sleep(ctx, time.Duration(random.IntN(3000))*time.Millisecond)
+			localfleet.Sleep(ctx, time.Duration(random.IntN(3000))*time.Millisecond)
 			must(t, n.Restart(ctx))
 		}},
-		{"kill until its members are replaced", func(n *Node) {
+		{"kill until its members are replaced", func(n *localfleet.Node) {
 			n.Kill()
-			await(t, ctx, f, "the node to be given up", Led, NodeIs(n.Name, "dead and empty", func(v view.Node) bool { return v.State == "dead" && v.Members == 0 }))
+			await(t, ctx, f, "the node to be given up", localfleet.Led, localfleet.NodeIs(n.Name, "dead and empty", func(v view.Node) bool { return v.State == "dead" && v.Members == 0 }))
 			must(t, n.Restart(ctx))
 		}},
-		{"freeze for a moment", func(n *Node) {
+		{"freeze for a moment", func(n *localfleet.Node) {
 			must(t, n.Pause())
-			sleep(ctx, time.Duration(random.IntN(4000))*time.Millisecond)
+			localfleet.Sleep(ctx, time.Duration(random.IntN(4000))*time.Millisecond)
 			must(t, n.Continue())
 			must(t, n.AwaitActive(ctx))
 		}},
-		{"drain and undrain", func(n *Node) {
+		{"drain and undrain", func(n *localfleet.Node) {
 			must(t, client().Client().Drain(ctx, n.Name))
-			sleep(ctx, time.Duration(random.IntN(2000))*time.Millisecond)
+			localfleet.Sleep(ctx, time.Duration(random.IntN(2000))*time.Millisecond)
 			if err := n.Client().Undrain(ctx, n.Name); err != nil {
 				// The node was already drained and is inactive. A restart makes it active again.
 				must(t, n.Restart(ctx))
 			}
 		}},
-		{"drain and kill on the way", func(n *Node) {
+		{"drain and kill on the way", func(n *localfleet.Node) {
 			must(t, client().Client().Drain(ctx, n.Name))
-			sleep(ctx, time.Duration(random.IntN(500))*time.Millisecond)
+			localfleet.Sleep(ctx, time.Duration(random.IntN(500))*time.Millisecond)
 			must(t, n.Restart(ctx))
 		}},
-		{"kill another while one is drained", func(n *Node) {
+		{"kill another while one is drained", func(n *localfleet.Node) {
 			must(t, client().Client().Drain(ctx, n.Name))
 			other := client()
 			for other == n {
@@ -71,10 +72,10 @@ func TestHazard47_RandomFaultsWhileMembersMove(t *testing.T) {
 		what := fmt.Sprintf("step %d, %s: %s", i+1, n.Name, fault.name)
 		t.Log(time.Now().Format("15:04:05.000"), what)
 		fault.do(n)
-		await(t, ctx, f, "all groups to be led after "+what, Led)
+		await(t, ctx, f, "all groups to be led after "+what, localfleet.Led)
 		progress(t, ctx, l)
 	}
-	await(t, ctx, f, "all groups at rest at the end", Quiet, Members(60))
+	await(t, ctx, f, "all groups at rest at the end", localfleet.Quiet, localfleet.Members(60))
 	finish(t, ctx, l)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 )
 
 // ChurnConfig says what happens to a fleet.
@@ -63,7 +64,7 @@ var ErrChurn = errors.New("the fleet did not take it as it should")
 // If Churn fails, it also returns what it has measured: with ErrChurn if a phase did not
 // end correctly, with ErrAccount if the counters are wrong. The fleet must have no groups,
 // and at least two nodes in each of at least three zones.
-func (f *Fleet) Churn(ctx context.Context, c ChurnConfig) (ChurnResult, error) {
+func Churn(ctx context.Context, f *localfleet.Fleet, c ChurnConfig) (ChurnResult, error) {
 	nodes := f.Nodes()
 	zones := make(map[string]int)
 	for _, n := range nodes {
@@ -74,7 +75,7 @@ func (f *Fleet) Churn(ctx context.Context, c ChurnConfig) (ChurnResult, error) {
 			return ChurnResult{}, fmt.Errorf("harness: churn: zone %s has %d nodes and there are %d zones: give two nodes or more to each of three zones or more, so that one can be lost", zone, count, len(zones))
 		}
 	}
-	ch := &churn{Fleet: f, c: c.withDefaults(len(nodes)), random: rand.New(rand.NewPCG(c.Seed, 1)), expected: make(map[*Node]string)}
+	ch := &churn{Fleet: f, c: c.withDefaults(len(nodes)), random: rand.New(rand.NewPCG(c.Seed, 1)), expected: make(map[*localfleet.Node]string)}
 	for _, n := range nodes {
 		ch.expected[n] = view.StateActive
 	}
@@ -83,14 +84,14 @@ func (f *Fleet) Churn(ctx context.Context, c ChurnConfig) (ChurnResult, error) {
 
 // churn is one run of Churn.
 type churn struct {
-	*Fleet
+	*localfleet.Fleet
 	c        ChurnConfig
 	random   *rand.Rand
 	watch    *watch
-	pace     *Pace
-	expected map[*Node]string // the state in which each node should be
+	pace     *localfleet.Pace
+	expected map[*localfleet.Node]string // the state in which each node should be
 	result   ChurnResult
-	zone     []*Node // that was killed
+	zone     []*localfleet.Node // that was killed
 }
 
 // phase is one change of the fleet.
@@ -134,7 +135,7 @@ func (ch *churn) phase(ctx context.Context, p phase) error {
 	ch.result.Phases = append(ch.result.Phases, Phase{Name: p.name, movedBefore: ch.watch.moved()})
 	r := &ch.result.Phases[len(ch.result.Phases)-1]
 	ch.watch.begin(p.name)
-	began, before := time.Now(), Counts{}
+	began, before := time.Now(), localfleet.Counts{}
 	r.writing = began
 	if ch.pace != nil {
 		ch.pace.Lap()
@@ -154,7 +155,7 @@ func (ch *churn) phase(ctx context.Context, p phase) error {
 		err = ch.holdsStill(limited, r)
 	}
 	if err == nil {
-		sleep(ctx, ch.c.Pause)
+		localfleet.Sleep(ctx, ch.c.Pause)
 		err = ch.watch.counted(ctx)
 	}
 	r.measure(ch, before)
@@ -172,14 +173,14 @@ const steady = 1500 * time.Millisecond
 // handled returns the condition that the fleet has handled a change.
 func (ch *churn) handled(held bool) func(*observation) error {
 	return func(o *observation) error {
-		conditions := []func(view.Status) error{Quiet, Members(ch.c.Groups * ch.c.Replicas)}
+		conditions := []func(view.Status) error{localfleet.Quiet, localfleet.Members(ch.c.Groups * ch.c.Replicas)}
 		for _, n := range ch.Nodes() {
 			want := ch.expected[n]
-			conditions = append(conditions, NodeIs(n.Name, want+", or has members that it should not have", func(v view.Node) bool {
+			conditions = append(conditions, localfleet.NodeIs(n.Name, want+", or has members that it should not have", func(v view.Node) bool {
 				return v.State == want && (v.Members == 0 || want != view.StateDead && want != view.StateInactive)
 			}))
 		}
-		if err := All(conditions...)(o.status); err != nil {
+		if err := localfleet.All(conditions...)(o.status); err != nil {
 			return err
 		}
 		switch b := &o.balance; {
@@ -199,15 +200,15 @@ func (ch *churn) start(ctx context.Context, r *Phase) error {
 		return err
 	}
 	r.writing = time.Now()
-	ch.pace = ch.StartPace(PaceConfig{Groups: ch.Groups(), Every: ch.c.Every, Writers: ch.c.Writers, Seed: ch.c.Seed})
+	ch.pace = ch.StartPace(localfleet.PaceConfig{Groups: ch.Groups(), Every: ch.c.Every, Writers: ch.c.Writers, Seed: ch.c.Seed})
 	ch.watch.pace.Store(ch.pace)
 	return nil
 }
 
 func (ch *churn) join(ctx context.Context, r *Phase) error {
-	var joined []*Node
+	var joined []*localfleet.Node
 	for range ch.c.Join {
-		n, err := ch.place(fmt.Sprintf("%s%d", ch.config.Prefix, len(ch.Nodes())+1), ch.zones()[0])
+		n, err := ch.Place(fmt.Sprintf("%s%d", ch.Config().Prefix, len(ch.Nodes())+1), ch.zones()[0])
 		if err != nil {
 			return err
 		}
@@ -228,7 +229,7 @@ func (ch *churn) join(ctx context.Context, r *Phase) error {
 }
 
 func (ch *churn) drain(ctx context.Context, r *Phase) error {
-	var victims []*Node
+	var victims []*localfleet.Node
 	for range ch.c.Drain {
 		n, err := ch.victim()
 		if err != nil {
@@ -246,7 +247,7 @@ func (ch *churn) drain(ctx context.Context, r *Phase) error {
 	// They stop when they have no members left, not when everything is balanced.
 	if _, err := ch.watch.await(ctx, "the drained nodes to be empty", 0, func(o *observation) error {
 		for _, n := range victims {
-			if err := NodeIs(n.Name, "empty", func(v view.Node) bool { return v.State == view.StateInactive && v.Members == 0 })(o.status); err != nil {
+			if err := localfleet.NodeIs(n.Name, "empty", func(v view.Node) bool { return v.State == view.StateInactive && v.Members == 0 })(o.status); err != nil {
 				return err
 			}
 		}
@@ -292,9 +293,9 @@ func (ch *churn) zoneDown(_ context.Context, r *Phase) error {
 // holdsStill checks, for longer than PurgeAfter, that nothing moves, that the fleet says
 // why, and that every group makes progress.
 func (ch *churn) holdsStill(ctx context.Context, r *Phase) error {
-	acknowledged := ch.pace.acknowledgedEach()
+	acknowledged := ch.pace.AcknowledgedEach()
 	moved := ch.watch.moved()
-	end := time.Now().Add(ch.config.PurgeAfter + ch.config.PurgeAfter/4 + time.Second)
+	end := time.Now().Add(ch.Config().PurgeAfter + ch.Config().PurgeAfter/4 + time.Second)
 	check := ch.handled(true)
 	for {
 		o, err := ch.watch.next(ctx)
@@ -314,7 +315,7 @@ func (ch *churn) holdsStill(ctx context.Context, r *Phase) error {
 			break
 		}
 	}
-	for group, count := range ch.pace.acknowledgedEach() {
+	for group, count := range ch.pace.AcknowledgedEach() {
 		if count == acknowledged[group] {
 			return fmt.Errorf("group %s acknowledged nothing while all of a zone was gone", group)
 		}
@@ -339,8 +340,8 @@ func (ch *churn) zoneUp(ctx context.Context, r *Phase) error {
 }
 
 // usable returns the nodes that should be active, oldest first.
-func (ch *churn) usable() []*Node {
-	return slices.DeleteFunc(ch.Nodes(), func(n *Node) bool { return ch.expected[n] != view.StateActive })
+func (ch *churn) usable() []*localfleet.Node {
+	return slices.DeleteFunc(ch.Nodes(), func(n *localfleet.Node) bool { return ch.expected[n] != view.StateActive })
 }
 
 // zones returns the zones of the usable nodes, the one with the fewest nodes first.
@@ -357,9 +358,9 @@ func (ch *churn) zones() []string {
 }
 
 // victim returns a node of the largest zone.
-func (ch *churn) victim() (*Node, error) {
+func (ch *churn) victim() (*localfleet.Node, error) {
 	zones := ch.zones()
-	of := slices.DeleteFunc(ch.usable(), func(n *Node) bool { return n.Zone != zones[len(zones)-1] })
+	of := slices.DeleteFunc(ch.usable(), func(n *localfleet.Node) bool { return n.Zone != zones[len(zones)-1] })
 	if len(of) < 3 {
 		return nil, fmt.Errorf("zone %s has %d nodes left, and two must stay: start with more nodes, or let more join", zones[len(zones)-1], len(of))
 	}
@@ -368,7 +369,7 @@ func (ch *churn) victim() (*Node, error) {
 
 // share returns how many members nodes should have if each zone has the same number of each
 // group's members.
-func (ch *churn) share(of []*Node) (members int) {
+func (ch *churn) share(of []*localfleet.Node) (members int) {
 	inZone := make(map[string]int)
 	for _, n := range ch.usable() {
 		inZone[n.Zone]++

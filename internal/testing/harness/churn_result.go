@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
 )
 
@@ -70,7 +71,7 @@ type Phase struct {
 }
 
 // measure computes the results at the end of a phase.
-func (p *Phase) measure(ch *churn, before Counts) {
+func (p *Phase) measure(ch *churn, before localfleet.Counts) {
 	p.Length = time.Since(p.writing).Seconds()
 	p.Moved = ch.watch.moved() - p.movedBefore
 	p.MembersMax, p.LeadersMax = ch.watch.skew()
@@ -87,7 +88,7 @@ func (p *Phase) measure(ch *churn, before Counts) {
 	for i, g := range lap.Gaps {
 		gaps[i] = g.Time
 		if s := g.Time.Seconds(); s > p.Gap {
-			p.Gap, p.GapGroup, p.GapFrom = s, ch.pace.groups[i].group, g.From
+			p.Gap, p.GapGroup, p.GapFrom = s, ch.Groups()[i], g.From
 		}
 	}
 	p.P50, p.P99, p.GapP99 = quantile(lap.Times, 0.5), quantile(lap.Times, 0.99), quantile(gaps, 0.99)
@@ -141,7 +142,7 @@ func maxOverAverage(nodes []view.Node, of func(view.Node) int) float64 {
 	return float64(highest) * float64(count) / float64(sum)
 }
 
-func (r *ChurnResult) account(a Account, err error) {
+func (r *ChurnResult) account(a localfleet.Account, err error) {
 	r.Acknowledged, r.Unknown, r.Applied, r.Counted = a.Acknowledged, a.Unknown, a.Applied, a.Counted
 	r.Failed, r.Retried, r.Accounted = a.Failed, a.Refused, err == nil
 	if a.Refusal != nil {
@@ -168,7 +169,7 @@ func (ch *churn) line(phase string, o *observation) {
 	if p := ch.watch.pace.Load(); p != nil {
 		c := p.Counts()
 		fmt.Fprintf(&b, " | %d writes, %d retried, %d unknown, %d failed", c.Acknowledged, c.Refused, c.Unknown, c.Failed)
-		if group, since := p.waiting(); since > 500*time.Millisecond {
+		if group, since := p.Waiting(); since > 500*time.Millisecond {
 			fmt.Fprintf(&b, ", %s waits %.1fs", group, since.Seconds())
 		}
 	}
@@ -176,16 +177,4 @@ func (ch *churn) line(phase string, o *observation) {
 		fmt.Fprintf(&b, " | %v", o.err)
 	}
 	ch.c.Progress(b.String())
-}
-
-// waiting returns the group whose write has waited longest, and for how long.
-func (p *Pace) waiting() (group string, longest time.Duration) {
-	for _, g := range p.groups {
-		g.mu.Lock()
-		if !g.due.IsZero() && time.Since(g.due) > longest {
-			group, longest = g.group, time.Since(g.due)
-		}
-		g.mu.Unlock()
-	}
-	return group, longest
 }

@@ -10,8 +10,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/internal/admin"
-	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 )
 
 // observation is the state of a fleet at some time.
@@ -26,7 +25,7 @@ type observation struct {
 
 // watch observes a fleet: its nodes, its balance, and where members are.
 type watch struct {
-	fleet  *Fleet
+	fleet  *localfleet.Fleet
 	line   func(phase string, o *observation)
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -37,9 +36,9 @@ type watch struct {
 	fresh chan struct{}       // closed with the next observation
 	hosts map[string][]string // the nodes of each group's members, when last observed
 	moves int                 // members that have moved to a node
-	asked *Node               // the node that is asked, because the catalog of another one may be older
+	asked *localfleet.Node    // the node that is asked, because the catalog of another one may be older
 
-	pace atomic.Pointer[Pace] // set when the writes begin; for the line of progress
+	pace atomic.Pointer[localfleet.Pace] // set when the writes begin; for the line of progress
 }
 
 const (
@@ -49,13 +48,13 @@ const (
 	countEach = 4
 )
 
-func startWatch(f *Fleet, line func(string, *observation)) *watch {
+func startWatch(f *localfleet.Fleet, line func(string, *observation)) *watch {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &watch{fleet: f, line: line, cancel: cancel, fresh: make(chan struct{}), hosts: make(map[string][]string)}
 	w.wg.Go(func() {
 		for ctx.Err() == nil {
 			w.observe(ctx)
-			sleep(ctx, watchEvery)
+			localfleet.Sleep(ctx, watchEvery)
 		}
 	})
 	return w
@@ -78,7 +77,7 @@ func (w *watch) members(node string) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, n := range w.last.status.Nodes {
-		if Named(n, node) {
+		if localfleet.Named(n, node) {
 			return n.Members
 		}
 	}
@@ -203,19 +202,4 @@ func (w *watch) await(ctx context.Context, what string, steady time.Duration, co
 			return *o, nil
 		}
 	}
-}
-
-// Balance returns how balanced the fleet is, from the first running node that answers.
-func (f *Fleet) Balance(ctx context.Context) (view.Balance, error) {
-	last := errors.New("no node runs")
-	for _, n := range f.Running() {
-		ask, cancel := context.WithTimeout(ctx, askTimeout)
-		b, err := admin.Ask(ask, n.Client(), question.Balance, question.About{})
-		cancel()
-		if err == nil {
-			return b, nil
-		}
-		last = err
-	}
-	return view.Balance{}, fmt.Errorf("harness: balance: %w", last)
 }

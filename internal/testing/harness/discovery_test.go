@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
 )
 
@@ -30,18 +31,18 @@ func met(nodes int) func(view.Status) error {
 // address from the join list any more.
 func TestNodesWithNewAddressesAreFoundAgain(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f, l := loaded(t, Config{Nodes: 3}, 6)
+	f, l := loaded(t, localfleet.Config{Nodes: 3}, 6)
 	for _, n := range f.Nodes() {
 		n.Kill()
 		must(t, n.Move())
 		must(t, n.Restart(ctx))
-		await(t, ctx, f, "node "+n.Name+" at its new addresses", met(3), Led)
+		await(t, ctx, f, "node "+n.Name+" at its new addresses", met(3), localfleet.Led)
 	}
 	progress(t, ctx, l)
 	// No node has a join address any more, so the nodes must use the addresses that they have saved.
-	f.killAll()
+	f.KillAll()
 	startTogether(t, f.Nodes())
-	await(t, ctx, f, "all to meet again", met(3), Led)
+	await(t, ctx, f, "all to meet again", met(3), localfleet.Led)
 	progress(t, ctx, l)
 	finish(t, ctx, l)
 }
@@ -50,32 +51,32 @@ func TestNodesWithNewAddressesAreFoundAgain(t *testing.T) {
 // folder.
 func TestAFounderAtNewAddressesFindsItsFleet(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f := New(t, Config{Nodes: 3, OneSeed: true})
+	f := New(t, localfleet.Config{Nodes: 3, OneSeed: true})
 	await(t, ctx, f, "all", met(3))
 	first := f.Nodes()[0]
 	first.Kill()
 	must(t, first.Move())
 	must(t, first.Restart(ctx))
-	await(t, ctx, f, "all to meet again", met(3), Led)
+	await(t, ctx, f, "all to meet again", met(3), localfleet.Led)
 }
 
 // The only node in the join lists is lost. The two others must still find each other after a restart, and new groups
 // get members on both.
 func TestALostSeedKeepsNobodyApart(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f := New(t, Config{Nodes: 3, OneSeed: true})
+	f := New(t, localfleet.Config{Nodes: 3, OneSeed: true})
 	nodes := f.Nodes()
 	must(t, f.AddGroups(ctx, "g", 3, 3))
-	f.killAll()
+	f.KillAll()
 	startTogether(t, nodes[1:])
 	s := await(t, ctx, f, "the other two to meet", func(s view.Status) error {
 		for _, n := range nodes[1:] {
-			if err := NodeIs(n.Name, "heard and active", func(v view.Node) bool { return v.Alive && v.State == view.StateActive })(s); err != nil {
+			if err := localfleet.NodeIs(n.Name, "heard and active", func(v view.Node) bool { return v.Alive && v.State == view.StateActive })(s); err != nil {
 				return err
 			}
 		}
 		return nil
-	}, Led)
+	}, localfleet.Led)
 	for _, p := range s.Problems {
 		if strings.Contains(p.Remedy, "group recover") {
 			t.Errorf("a healthy group is to be recovered: %+v", p)
@@ -93,7 +94,7 @@ func TestALostSeedKeepsNobodyApart(t *testing.T) {
 // try to reach it, so it joins them and does not found a second fleet.
 func TestAWipedFounderFoundsNoSecondFleet(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f := New(t, Config{Nodes: 3, OneSeed: true})
+	f := New(t, localfleet.Config{Nodes: 3, OneSeed: true})
 	before := await(t, ctx, f, "all, and a catalog that can do without its founder", met(3), func(s view.Status) error {
 		if len(s.Catalog.Voters) < 3 {
 			return fmt.Errorf("the catalog has the voters %v", s.Catalog.Voters)
@@ -105,12 +106,12 @@ func TestAWipedFounderFoundsNoSecondFleet(t *testing.T) {
 		first.Kill()
 		if round > 0 {
 			await(t, ctx, f, "its end to be seen", func(s view.Status) error {
-				return NodeIs(before.Node, "not heard", func(n view.Node) bool { return !n.Alive })(s)
+				return localfleet.NodeIs(before.Node, "not heard", func(n view.Node) bool { return !n.Alive })(s)
 			})
 		}
 		must(t, first.Wipe())
 		must(t, first.Restart(ctx))
-		s, err := statusOf(ctx, first)
+		s, err := localfleet.StatusOf(ctx, first)
 		must(t, err)
 		if s.FleetID != before.FleetID {
 			t.Fatalf("round %d: the wiped node is in fleet %s, the others in %s", round, s.FleetID, before.FleetID)
@@ -122,11 +123,11 @@ func TestAWipedFounderFoundsNoSecondFleet(t *testing.T) {
 // While a fleet restarts, no node may recommend to forget nodes or to recover groups, because that would lose data.
 func TestARestartRaisesNoFalseAlarm(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f := New(t, Config{Nodes: 3})
+	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 6, 3))
-	await(t, ctx, f, "all at rest", Quiet)
-	f.killAll()
-	started := make(map[*Node]time.Time)
+	await(t, ctx, f, "all at rest", localfleet.Quiet)
+	f.KillAll()
+	started := make(map[*localfleet.Node]time.Time)
 	look := func() {
 		for _, n := range f.Running() {
 			s, err := admin.Ask(ctx, n.Client(), question.Status, question.About{})
@@ -148,7 +149,7 @@ func TestARestartRaisesNoFalseAlarm(t *testing.T) {
 		}
 		look()
 	}
-	await(t, ctx, f, "all to be well", func(view.Status) error { look(); return nil }, met(3), Led, func(s view.Status) error {
+	await(t, ctx, f, "all to be well", func(view.Status) error { look(); return nil }, met(3), localfleet.Led, func(s view.Status) error {
 		if len(s.Problems) > 0 {
 			return fmt.Errorf("%+v", s.Problems)
 		}

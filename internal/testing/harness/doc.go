@@ -1,23 +1,10 @@
-// Package harness runs fleets of real processes on one machine, for tests that kill, stop,
-// pause and wipe nodes, and for the demo of fleetd.
+// Package harness runs the fleets of package localfleet in tests that kill, stop, pause and wipe nodes. It builds fleetd, and keeps the logs
+// of a test that fails. Churn changes a fleet while clients write.
 //
-//   - A Fleet has a number of nodes. Each is a process of the fleetd binary with its own data
-//     folder and ports.
-//   - A Load adds to counters through random nodes. Its Account says whether every acknowledged
-//     addition was applied exactly once.
-//   - A Pace is a Load that writes to every group at a fixed rate, and measures for how long
-//     each group could not be written to.
-//   - Churn changes a fleet while a Pace runs.
-//
-// On Linux the processes end when their parent does, on other systems when the Fleet is
-// closed. An error of a wait says what was missing.
-//
-//	f := harness.New(t, harness.Config{Nodes: 3})
+//	f := harness.New(t, localfleet.Config{Nodes: 3})
 //	f.AddGroups(ctx, "counter", 10, 3)
-//	load := f.StartLoad(harness.LoadConfig{Groups: f.Groups()})
+//	load := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups()})
 //	f.Nodes()[0].Kill()
 //	…
 //	account, err := load.Finish(ctx)
-//
-// All types are safe for concurrent use.
 package harness

@@ -8,17 +8,18 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
 )
 
 // loaded starts a fleet with groups of three members, and a load on all groups.
-func loaded(t *testing.T, c Config, groups int) (*Fleet, *Load) {
+func loaded(t *testing.T, c localfleet.Config, groups int) (*localfleet.Fleet, *localfleet.Load) {
 	t.Helper()
 	ctx := within(t, time.Minute)
 	f := New(t, c)
 	must(t, f.AddGroups(ctx, "g", groups, min(3, max(c.Nodes, 1))))
-	await(t, ctx, f, "all groups to be led and at rest", Quiet)
-	l := f.StartLoad(LoadConfig{Groups: f.Groups(), Clients: min(groups, 16), Interval: 5 * time.Millisecond})
+	await(t, ctx, f, "all groups to be led and at rest", localfleet.Quiet)
+	l := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups(), Clients: min(groups, 16), Interval: 5 * time.Millisecond})
 	t.Cleanup(l.Halt)
 	progress(t, ctx, l)
 	return f, l
@@ -26,21 +27,21 @@ func loaded(t *testing.T, c Config, groups int) (*Fleet, *Load) {
 
 func TestThreeNodesInOneZoneServeAndRestart(t *testing.T) {
 	ctx := within(t, time.Minute)
-	f, l := loaded(t, Config{Nodes: 3}, 9)
+	f, l := loaded(t, localfleet.Config{Nodes: 3}, 9)
 	victim := leaderOf(t, ctx, f, f.Groups()[0])
 	victim.Kill()
 	progress(t, ctx, l)
 	must(t, victim.Restart(ctx))
-	await(t, ctx, f, "all groups to be led and at rest", Quiet, Members(27))
+	await(t, ctx, f, "all groups to be led and at rest", localfleet.Quiet, localfleet.Members(27))
 	progress(t, ctx, l)
 	finish(t, ctx, l)
 }
 
 func TestSixNodesInThreeZonesKeepMembersApart(t *testing.T) {
 	ctx := within(t, time.Minute)
-	f := New(t, Config{Nodes: 6, Zones: 3})
+	f := New(t, localfleet.Config{Nodes: 6, Zones: 3})
 	must(t, f.AddGroups(ctx, "g", 24, 3))
-	await(t, ctx, f, "all groups at rest, and 12 members on each node or nearly", Quiet, Members(72), func(s view.Status) error {
+	await(t, ctx, f, "all groups at rest, and 12 members on each node or nearly", localfleet.Quiet, localfleet.Members(72), func(s view.Status) error {
 		for _, n := range s.Nodes {
 			if n.Members < 9 || n.Members > 15 {
 				return fmt.Errorf("node %s has %d members of 72 on 6 nodes", n.Name, n.Members)
@@ -63,8 +64,8 @@ func TestSixNodesInThreeZonesKeepMembersApart(t *testing.T) {
 
 func TestTheCatalogsLeaderIsKilled(t *testing.T) {
 	ctx := within(t, time.Minute)
-	f, l := loaded(t, Config{Nodes: 3}, 6)
-	s := await(t, ctx, f, "a leader of the catalog", Led)
+	f, l := loaded(t, localfleet.Config{Nodes: 3}, 6)
+	s := await(t, ctx, f, "a leader of the catalog", localfleet.Led)
 	victim := f.Node(s.Catalog.Leader)
 	victim.Kill()
 	progress(t, ctx, l)
@@ -76,7 +77,7 @@ func TestTheCatalogsLeaderIsKilled(t *testing.T) {
 
 func TestAZoneIsKilled(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f, l := loaded(t, Config{Nodes: 6, Zones: 3}, 24)
+	f, l := loaded(t, localfleet.Config{Nodes: 6, Zones: 3}, 24)
 	for _, n := range f.Zone("z2") {
 		n.Kill()
 	}
@@ -84,27 +85,27 @@ func TestAZoneIsKilled(t *testing.T) {
 	for _, n := range f.Zone("z2") {
 		must(t, n.Restart(ctx))
 	}
-	await(t, ctx, f, "all groups at rest", Quiet, Members(72))
+	await(t, ctx, f, "all groups at rest", localfleet.Quiet, localfleet.Members(72))
 	progress(t, ctx, l)
 	finish(t, ctx, l)
 }
 
 func TestAllAreKilledAtOnceAndComeBack(t *testing.T) {
 	ctx := within(t, 90*time.Second)
-	f, l := loaded(t, Config{Nodes: 3}, 9)
+	f, l := loaded(t, localfleet.Config{Nodes: 3}, 9)
 	for range 2 {
-		f.killAll()
+		f.KillAll()
 		startTogether(t, f.Nodes())
 		for _, n := range f.Nodes() {
 			must(t, n.AwaitActive(ctx))
 		}
-		await(t, ctx, f, "all groups to be led", Led)
+		await(t, ctx, f, "all groups to be led", localfleet.Led)
 		progress(t, ctx, l)
 	}
 	finish(t, ctx, l)
 }
 
-func startTogether(t *testing.T, nodes []*Node) {
+func startTogether(t *testing.T, nodes []*localfleet.Node) {
 	t.Helper()
 	for _, n := range nodes {
 		must(t, n.Start())
@@ -113,16 +114,16 @@ func startTogether(t *testing.T, nodes []*Node) {
 
 func TestHazard24_ALeaderThatWasFrozenDoesNotLie(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f, l := loaded(t, Config{Nodes: 3}, 6)
+	f, l := loaded(t, localfleet.Config{Nodes: 3}, 6)
 	for range 3 {
 		victim := leaderOf(t, ctx, f, f.Groups()[0])
 		must(t, victim.Pause())
 		progress(t, ctx, l)
 		must(t, victim.Continue())
-		await(t, ctx, f, "all groups to be led", Led)
+		await(t, ctx, f, "all groups to be led", localfleet.Led)
 		// Queries through the node that was frozen must see the additions made in the meantime.
 		for _, group := range f.Groups() {
-			known := l.acknowledgedEach()[group]
+			known := l.AcknowledgedEach()[group]
 			b, err := victim.Client().Query(ctx, admin.Operation{Group: group, Name: "get"}, false, 0)
 			must(t, err)
 			if got := parse(t, b); got < int64(known) {
@@ -135,7 +136,7 @@ func TestHazard24_ALeaderThatWasFrozenDoesNotLie(t *testing.T) {
 
 func TestAWipedNodeComesBackAsAnother(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f, l := loaded(t, Config{Nodes: 4, PurgeAfter: 2 * time.Second}, 12)
+	f, l := loaded(t, localfleet.Config{Nodes: 4, PurgeAfter: 2 * time.Second}, 12)
 	victim := f.Nodes()[1]
 	before, err := admin.Ask(ctx, victim.Client(), question.Status, question.About{})
 	must(t, err)
@@ -143,8 +144,8 @@ func TestAWipedNodeComesBackAsAnother(t *testing.T) {
 	must(t, victim.Wipe())
 	must(t, victim.Start())
 	must(t, victim.AwaitActive(ctx))
-	after := await(t, ctx, f, "the old node to be given up and its members to be replaced", Quiet, Members(36), func(s view.Status) error {
-		return NodeIs(idOf(before, victim.Name), "dead", func(n view.Node) bool { return n.State == "dead" && n.Members == 0 })(byID(s))
+	after := await(t, ctx, f, "the old node to be given up and its members to be replaced", localfleet.Quiet, localfleet.Members(36), func(s view.Status) error {
+		return localfleet.NodeIs(idOf(before, victim.Name), "dead", func(n view.Node) bool { return n.State == "dead" && n.Members == 0 })(byID(s))
 	})
 	if len(after.Nodes) != 5 {
 		t.Fatalf("the fleet lists %d nodes, not the four and the one that is lost", len(after.Nodes))
@@ -175,13 +176,13 @@ func byID(s view.Status) view.Status {
 
 func TestEveryFaultInTurnAndEachAdditionOnce(t *testing.T) {
 	ctx := within(t, 5*time.Minute)
-	f, l := loaded(t, Config{Nodes: 5, Zones: 3}, 20)
+	f, l := loaded(t, localfleet.Config{Nodes: 5, Zones: 3}, 20)
 	nodes := f.Nodes()
 	step := func(what string, do func()) {
 		t.Helper()
 		t.Log(what)
 		do()
-		await(t, ctx, f, "all groups to be led after: "+what, Led)
+		await(t, ctx, f, "all groups to be led after: "+what, localfleet.Led)
 		progress(t, ctx, l)
 	}
 	for i, n := range nodes {
@@ -194,7 +195,7 @@ func TestEveryFaultInTurnAndEachAdditionOnce(t *testing.T) {
 	step("kill two and restart them", func() {
 		nodes[0].Kill()
 		nodes[3].Kill()
-		startTogether(t, []*Node{nodes[0], nodes[3]})
+		startTogether(t, []*localfleet.Node{nodes[0], nodes[3]})
 		must(t, nodes[0].AwaitActive(ctx))
 		must(t, nodes[3].AwaitActive(ctx))
 	})
@@ -203,7 +204,7 @@ func TestEveryFaultInTurnAndEachAdditionOnce(t *testing.T) {
 		must(t, nodes[2].Restart(ctx))
 	})
 	step("kill all and restart them", func() {
-		f.killAll()
+		f.KillAll()
 		startTogether(t, nodes)
 		for _, n := range nodes {
 			must(t, n.AwaitActive(ctx))
@@ -217,11 +218,11 @@ const longestOutage = 5 * time.Second
 
 func TestAnyNodeKilledAtAnyMomentIsMadeUpForSoon(t *testing.T) {
 	ctx := within(t, 4*time.Minute)
-	f := New(t, Config{Nodes: 5, Zones: 3})
+	f := New(t, localfleet.Config{Nodes: 5, Zones: 3})
 	must(t, f.AddGroups(ctx, "g", 50, 3))
-	await(t, ctx, f, "all groups at rest", Quiet, Members(150))
+	await(t, ctx, f, "all groups at rest", localfleet.Quiet, localfleet.Members(150))
 	// There is one client for each group, so that every group has calls all the time.
-	l := f.StartLoad(LoadConfig{Groups: f.Groups(), Interval: 20 * time.Millisecond})
+	l := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups(), Interval: 20 * time.Millisecond})
 	t.Cleanup(l.Halt)
 	progress(t, ctx, l)
 	for _, n := range f.Nodes() {
@@ -240,7 +241,7 @@ func TestAnyNodeKilledAtAnyMomentIsMadeUpForSoon(t *testing.T) {
 		}
 		t.Logf("after node %s was killed, the longest gap was %s", n.Name, worst.Round(time.Millisecond))
 		must(t, n.Restart(ctx))
-		await(t, ctx, f, "all groups at rest", Quiet)
+		await(t, ctx, f, "all groups at rest", localfleet.Quiet)
 		progress(t, ctx, l)
 	}
 	finish(t, ctx, l)
@@ -250,17 +251,17 @@ func TestAnyNodeKilledAtAnyMomentIsMadeUpForSoon(t *testing.T) {
 // become leaders.
 func TestAFrozenNodeIsMadeUpForSoon(t *testing.T) {
 	ctx := within(t, time.Minute)
-	f := New(t, Config{Nodes: 3})
+	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 12, 3))
-	await(t, ctx, f, "all groups at rest", Quiet)
+	await(t, ctx, f, "all groups at rest", localfleet.Quiet)
 	frozen := leaderOf(t, ctx, f, f.Groups()[0])
-	var others []*Node
+	var others []*localfleet.Node
 	for _, n := range f.Nodes() {
 		if n != frozen {
 			others = append(others, n)
 		}
 	}
-	l := f.StartLoad(LoadConfig{Groups: f.Groups(), Interval: 20 * time.Millisecond, Through: others})
+	l := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups(), Interval: 20 * time.Millisecond, Through: others})
 	t.Cleanup(l.Halt)
 	progress(t, ctx, l)
 	l.ResetGaps()
@@ -272,15 +273,15 @@ func TestAFrozenNodeIsMadeUpForSoon(t *testing.T) {
 		}
 	}
 	must(t, frozen.Continue())
-	await(t, ctx, f, "all groups to be led", Led)
+	await(t, ctx, f, "all groups to be led", localfleet.Led)
 	progress(t, ctx, l)
 	finish(t, ctx, l)
 }
 
 func TestANodeIsKilledWhileAllStart(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f, l := loaded(t, Config{Nodes: 3}, 9)
-	f.killAll()
+	f, l := loaded(t, localfleet.Config{Nodes: 3}, 9)
+	f.KillAll()
 	var wg sync.WaitGroup
 	for i, n := range f.Nodes() {
 		wg.Add(1)

@@ -8,7 +8,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func TestMain(m *testing.M) {
@@ -17,8 +19,11 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// within returns a context that limits how long a test can wait.
+// within returns a context that limits how long a test can wait. The build of fleetd does not count.
 func within(t *testing.T, d time.Duration) context.Context {
+	if integration.Enabled() {
+		Binary(t)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
 	return ctx
@@ -32,17 +37,17 @@ func must(t *testing.T, err error) {
 }
 
 // await waits for conditions and returns the status that satisfied them.
-func await(t *testing.T, ctx context.Context, f *Fleet, what string, conditions ...func(view.Status) error) view.Status {
+func await(t *testing.T, ctx context.Context, f *localfleet.Fleet, what string, conditions ...func(view.Status) error) view.Status {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, 40*time.Second)
 	defer cancel()
-	s, err := f.Await(ctx, what, All(conditions...))
+	s, err := f.Await(ctx, what, localfleet.All(conditions...))
 	must(t, err)
 	return s
 }
 
 // progress waits until every group has acknowledged another write.
-func progress(t *testing.T, ctx context.Context, l *Load) {
+func progress(t *testing.T, ctx context.Context, l *localfleet.Load) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, 40*time.Second)
 	defer cancel()
@@ -50,14 +55,14 @@ func progress(t *testing.T, ctx context.Context, l *Load) {
 }
 
 // finish ends a load and checks its account.
-func finish(t *testing.T, ctx context.Context, l *Load) Account {
+func finish(t *testing.T, ctx context.Context, l *localfleet.Load) localfleet.Account {
 	t.Helper()
 	a, err := l.Finish(ctx)
 	must(t, err)
 	if a.Acknowledged == 0 {
 		t.Fatal("nothing was acknowledged at all")
 	}
-	var longest GroupAccount
+	var longest localfleet.GroupAccount
 	for _, g := range a.Groups {
 		if g.LongestGap > longest.LongestGap {
 			longest = g
@@ -72,7 +77,7 @@ func finish(t *testing.T, ctx context.Context, l *Load) Account {
 }
 
 // leaderOf returns the node that leads a group. The group must have a known leader.
-func leaderOf(t *testing.T, ctx context.Context, f *Fleet, group string) *Node {
+func leaderOf(t *testing.T, ctx context.Context, f *localfleet.Fleet, group string) *localfleet.Node {
 	t.Helper()
 	s, err := admin.Ask(ctx, f.Running()[0].Client(), question.GroupStatus, question.About{Group: group})
 	must(t, err)

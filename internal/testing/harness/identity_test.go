@@ -11,19 +11,20 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 )
 
 // copyData replaces the data of a stopped node by a copy of a folder.
-func copyData(t *testing.T, to *Node, from string) {
+func copyData(t *testing.T, to *localfleet.Node, from string) {
 	t.Helper()
 	must(t, to.Wipe())
 	must(t, os.CopyFS(to.Dir, os.DirFS(from)))
 }
 
 // awaitRefused waits until one of the nodes has ended because the others refused its identity.
-func awaitRefused(t *testing.T, ctx context.Context, nodes ...*Node) *Node {
+func awaitRefused(t *testing.T, ctx context.Context, nodes ...*localfleet.Node) *localfleet.Node {
 	t.Helper()
-	var ended *Node
+	var ended *localfleet.Node
 	for ended == nil {
 		for _, n := range nodes {
 			if n.PID() == 0 {
@@ -33,9 +34,9 @@ func awaitRefused(t *testing.T, ctx context.Context, nodes ...*Node) *Node {
 		if ctx.Err() != nil {
 			t.Fatal("all of them run on")
 		}
-		time.Sleep(poll) // between two looks
+		time.Sleep(localfleet.Poll) // between two looks
 	}
-	if logged := lastLines(ended.Log, 2); !strings.Contains(logged, ended.Dir) || !strings.Contains(logged, "--restored") {
+	if logged := localfleet.LastLines(ended.Log, 2); !strings.Contains(logged, ended.Dir) || !strings.Contains(logged, "--restored") {
 		t.Errorf("node %s does not tell its folder and what to do: %s", ended.Name, logged)
 	}
 	return ended
@@ -51,14 +52,14 @@ func reportsCopy(s view.Status) error {
 	return errors.New("no problem of the kind identity")
 }
 
-func add(t *testing.T, ctx context.Context, through *Node, group string, n int) {
+func add(t *testing.T, ctx context.Context, through *localfleet.Node, group string, n int) {
 	t.Helper()
 	_, err := through.Client().Call(ctx, admin.Operation{Group: group, Name: "add", Argument: []byte(strconv.Itoa(n))}, "")
 	must(t, err)
 }
 
 // everywhere waits until each node's own copy of a group has a value.
-func everywhere(t *testing.T, ctx context.Context, nodes []*Node, group, want string) {
+func everywhere(t *testing.T, ctx context.Context, nodes []*localfleet.Node, group, want string) {
 	t.Helper()
 	for _, n := range nodes {
 		for {
@@ -69,7 +70,7 @@ func everywhere(t *testing.T, ctx context.Context, nodes []*Node, group, want st
 			if ctx.Err() != nil {
 				t.Fatalf("node %s has %q, not %s: %v", n.Name, got, want, err)
 			}
-			time.Sleep(poll) // between two looks
+			time.Sleep(localfleet.Poll) // between two looks
 		}
 	}
 }
@@ -78,32 +79,32 @@ func everywhere(t *testing.T, ctx context.Context, nodes []*Node, group, want st
 // lost, even when other nodes are killed afterwards.
 func TestTwoCopiesOfAFolderNeverTakePartTogether(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f := New(t, Config{Nodes: 3})
+	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 1, 3))
-	await(t, ctx, f, "the group at rest", Quiet, Members(3))
+	await(t, ctx, f, "the group at rest", localfleet.Quiet, localfleet.Members(3))
 	group := f.Groups()[0]
 	a, b, c := f.Nodes()[0], f.Nodes()[1], f.Nodes()[2]
 	add(t, ctx, a, group, 1)
 	c.Kill()
-	twin, err := f.place("twin", c.Zone)
+	twin, err := f.Place("twin", c.Zone)
 	must(t, err)
 	copyData(t, twin, c.Dir)
-	startTogether(t, []*Node{c, twin})
+	startTogether(t, []*localfleet.Node{c, twin})
 	stays := c
 	if awaitRefused(t, ctx, c, twin) == c {
 		stays = twin
 	}
 	must(t, stays.AwaitActive(ctx))
-	for _, n := range []*Node{a, b} {
+	for _, n := range []*localfleet.Node{a, b} {
 		for {
-			s, err := statusOf(ctx, n)
+			s, err := localfleet.StatusOf(ctx, n)
 			if err == nil && reportsCopy(s) == nil {
 				break
 			}
 			if ctx.Err() != nil {
 				t.Fatalf("node %s does not tell of the copy: %+v, %v", n.Name, s.Problems, err)
 			}
-			time.Sleep(poll) // between two looks
+			time.Sleep(localfleet.Poll) // between two looks
 		}
 	}
 	a.Kill()
@@ -120,9 +121,9 @@ func TestTwoCopiesOfAFolderNeverTakePartTogether(t *testing.T) {
 // A node with an old backup of its folder is refused at every start, until its folder is wiped.
 func TestAFolderThatIsSetBackIsRefused(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f := New(t, Config{Nodes: 3})
+	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 1, 3))
-	await(t, ctx, f, "the group at rest", Quiet, Members(3))
+	await(t, ctx, f, "the group at rest", localfleet.Quiet, localfleet.Members(3))
 	group := f.Groups()[0]
 	a, c := f.Nodes()[0], f.Nodes()[2]
 	backup := t.TempDir()
@@ -145,20 +146,20 @@ func TestAFolderThatIsSetBackIsRefused(t *testing.T) {
 // other, but they accept the backups with the flag --restored.
 func TestFoldersOfAllNodesAreSetBackTogether(t *testing.T) {
 	ctx := within(t, 3*time.Minute)
-	f := New(t, Config{Nodes: 3})
+	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 1, 3))
-	await(t, ctx, f, "the group at rest", Quiet, Members(3))
+	await(t, ctx, f, "the group at rest", localfleet.Quiet, localfleet.Members(3))
 	group, nodes := f.Groups()[0], f.Nodes()
-	backups := make(map[*Node]string)
+	backups := make(map[*localfleet.Node]string)
 	restartAll := func(before func()) {
-		f.killAll()
+		f.KillAll()
 		before()
 		startTogether(t, nodes)
 		for _, n := range nodes {
 			must(t, n.AwaitActive(ctx))
 		}
 	}
-	backUp := func(some ...*Node) func() {
+	backUp := func(some ...*localfleet.Node) func() {
 		return func() {
 			for _, n := range some {
 				backups[n] = t.TempDir()
@@ -176,7 +177,7 @@ func TestFoldersOfAllNodesAreSetBackTogether(t *testing.T) {
 		for _, n := range nodes {
 			copyData(t, n, backups[n])
 		}
-		f.config.Flags = append(f.config.Flags, "--restored", "the fire")
+		f.AddFlags("--restored", "the fire")
 	})
 	add(t, ctx, nodes[2], group, 1000)
 	got, err := nodes[1].Client().Query(ctx, admin.Operation{Group: group, Name: "get"}, false, 0)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
@@ -35,21 +36,21 @@ func TestLargeState(t *testing.T) {
 		must(t, err)
 		l.bytes = int64(megabytes) << 20
 	}
-	f := New(t, Config{Binary: buildWithTable(t)})
+	f := New(t, localfleet.Config{Binary: buildWithTable(t)})
 	l.Fleet = f
 	client := f.Node("n1").Client()
 	must(t, f.AddGroups(ctx, "small", 6, 3))
 	must(t, client.AddGroup(ctx, "large", "table", 3, false))
-	await(t, ctx, f, "all groups are led where they should be", Quiet)
+	await(t, ctx, f, "all groups are led where they should be", localfleet.Quiet)
 	must(t, client.Pause(ctx, "test", "leaders stay where they are"))
 	for i := range int(l.bytes >> 20) {
 		l.call("fill", fmt.Sprintf(`{"From":%d,"Count":%d,"Size":%d}`, i*rowsInMegabyte, rowsInMegabyte, 1<<20/rowsInMegabyte))
 	}
-	l.load = f.StartLoad(LoadConfig{Groups: f.Groups(), Interval: 5 * time.Millisecond})
+	l.load = f.StartLoad(localfleet.LoadConfig{Groups: f.Groups(), Interval: 5 * time.Millisecond})
 
 	terms := l.terms()
 	l.phase("taking", func() bool {
-		return !slices.ContainsFunc(f.Nodes(), func(n *Node) bool {
+		return !slices.ContainsFunc(f.Nodes(), func(n *localfleet.Node) bool {
 			files, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*.snap"))
 			must(t, err)
 			return len(files) == 0
@@ -75,11 +76,11 @@ func TestLargeState(t *testing.T) {
 
 // large is a fleet with a large group.
 type large struct {
-	*Fleet
+	*localfleet.Fleet
 	t     *testing.T
 	ctx   context.Context
 	bytes int64
-	load  *Load // on the small groups
+	load  *localfleet.Load // on the small groups
 }
 
 // phase calls the large group until something has happened, and checks the memory of all nodes.
@@ -152,13 +153,13 @@ func buildWithTable(t *testing.T) string {
 }
 
 // resetPeak resets the peak memory use of a node's process.
-func resetPeak(t *testing.T, n *Node) {
+func resetPeak(t *testing.T, n *localfleet.Node) {
 	t.Helper()
 	must(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", n.PID()), []byte("5"), 0))
 }
 
 // peakOf returns the peak memory use of a node's process since resetPeak, in bytes.
-func peakOf(t *testing.T, n *Node) int64 {
+func peakOf(t *testing.T, n *localfleet.Node) int64 {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
 	must(t, err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestLargeStateIsKeptRestoredAndRecovered(t *testing.T) {
 	ctx := within(t, 4*time.Minute)
 	const size = 50 << 20
-	f := New(t, Config{Binary: buildWithTable(t), Nodes: 5})
+	f := New(t, localfleet.Config{Binary: buildWithTable(t), Nodes: 5})
 	l := &large{Fleet: f, t: t, ctx: ctx, bytes: size}
 	client := f.Node("n1").Client()
 	must(t, client.AddGroup(ctx, "large", "table", 3, false))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
 )
 
@@ -23,10 +24,10 @@ func parse(t *testing.T, b []byte) int64 {
 
 func TestANodeThatJoinsGetsItsShare(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f, l := loaded(t, Config{Nodes: 3}, 16)
+	f, l := loaded(t, localfleet.Config{Nodes: 3}, 16)
 	_, err := f.Add(ctx, "n4", "z1")
 	must(t, err)
-	await(t, ctx, f, "the new node to have its share", Quiet, Members(48), NodeIs("n4", "one with members and leaders", func(n view.Node) bool {
+	await(t, ctx, f, "the new node to have its share", localfleet.Quiet, localfleet.Members(48), localfleet.NodeIs("n4", "one with members and leaders", func(n view.Node) bool {
 		return n.Members >= 8 && n.Leaders >= 1
 	}))
 	progress(t, ctx, l)
@@ -35,10 +36,10 @@ func TestANodeThatJoinsGetsItsShare(t *testing.T) {
 
 func TestADrainLeavesNothingBehind(t *testing.T) {
 	ctx := within(t, 90*time.Second)
-	f, l := loaded(t, Config{Nodes: 4}, 12)
+	f, l := loaded(t, localfleet.Config{Nodes: 4}, 12)
 	leaving := f.Nodes()[3]
 	must(t, f.Nodes()[0].Client().Drain(ctx, leaving.Name))
-	await(t, ctx, f, "the drain", Quiet, Members(36), NodeIs(leaving.Name, "drained", func(n view.Node) bool {
+	await(t, ctx, f, "the drain", localfleet.Quiet, localfleet.Members(36), localfleet.NodeIs(leaving.Name, "drained", func(n view.Node) bool {
 		return n.State == "inactive" && n.Members == 0 && n.Leaders == 0
 	}))
 	p, err := admin.Ask(ctx, f.Nodes()[0].Client(), question.DrainProgress, question.About{Node: leaving.Name})
@@ -51,7 +52,7 @@ func TestADrainLeavesNothingBehind(t *testing.T) {
 	progress(t, ctx, l)
 	// Started again it takes part again.
 	must(t, leaving.Restart(ctx))
-	await(t, ctx, f, "the node to take part again", NodeIs(leaving.Name, "active with members", func(n view.Node) bool {
+	await(t, ctx, f, "the node to take part again", localfleet.NodeIs(leaving.Name, "active with members", func(n view.Node) bool {
 		return n.State == "active" && n.Members > 0
 	}))
 	finish(t, ctx, l)
@@ -59,10 +60,10 @@ func TestADrainLeavesNothingBehind(t *testing.T) {
 
 func TestSigtermDrainsBeforeTheProcessEnds(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	f, l := loaded(t, Config{Nodes: 4, DrainTimeout: 30 * time.Second}, 12)
+	f, l := loaded(t, localfleet.Config{Nodes: 4, DrainTimeout: 30 * time.Second}, 12)
 	leaving := f.Nodes()[0]
 	must(t, leaving.Stop(ctx))
-	await(t, ctx, f, "nothing to be left on the node", Led, NodeIs(leaving.Name, "empty", func(n view.Node) bool { return n.Members == 0 }))
+	await(t, ctx, f, "nothing to be left on the node", localfleet.Led, localfleet.NodeIs(leaving.Name, "empty", func(n view.Node) bool { return n.Members == 0 }))
 	progress(t, ctx, l)
 	must(t, leaving.Restart(ctx))
 	progress(t, ctx, l)
@@ -71,7 +72,7 @@ func TestSigtermDrainsBeforeTheProcessEnds(t *testing.T) {
 
 func TestAWholeFleetIsStoppedTogetherAndStartsAgain(t *testing.T) {
 	ctx := within(t, 90*time.Second)
-	f := New(t, Config{Nodes: 3, DrainTimeout: 30 * time.Second})
+	f := New(t, localfleet.Config{Nodes: 3, DrainTimeout: 30 * time.Second})
 	must(t, f.AddGroups(ctx, "g", 6, 3))
 	for i, group := range f.Groups() {
 		_, err := f.Nodes()[i%3].Client().Call(ctx, admin.Operation{Group: group, Name: "add", Argument: []byte("7")}, "")
@@ -101,8 +102,8 @@ func TestAWholeFleetIsStoppedTogetherAndStartsAgain(t *testing.T) {
 
 func TestTwoFleetsThatMeetStayApart(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
-	one := New(t, Config{Nodes: 2})
-	two := New(t, Config{Nodes: 2})
+	one := New(t, localfleet.Config{Nodes: 2})
+	two := New(t, localfleet.Config{Nodes: 2})
 	must(t, one.AddGroups(ctx, "shared", 2, 2))
 	must(t, two.AddGroups(ctx, "shared", 2, 2))
 	for i, group := range one.Groups() {
@@ -113,10 +114,10 @@ func TestTwoFleetsThatMeetStayApart(t *testing.T) {
 	// fleet.
 	stray := two.Nodes()[1]
 	stray.Kill()
-	stray.alsoJoin(one.Nodes()[0].GossipAddr)
+	stray.AlsoJoin(one.Nodes()[0].GossipAddr)
 	must(t, stray.Restart(ctx))
-	for _, f := range []*Fleet{one, two} {
-		s := await(t, ctx, f, "both nodes", Led)
+	for _, f := range []*localfleet.Fleet{one, two} {
+		s := await(t, ctx, f, "both nodes", localfleet.Led)
 		if len(s.Nodes) != 2 {
 			t.Errorf("a fleet of two nodes lists %d", len(s.Nodes))
 		}
@@ -139,7 +140,7 @@ func TestTwoFleetsThatMeetStayApart(t *testing.T) {
 
 func TestHazard36_ANameIsRemovedAndAddedAgainWhileANodeIsAway(t *testing.T) {
 	ctx := within(t, 90*time.Second)
-	f := New(t, Config{Nodes: 3})
+	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 3, 3))
 	name := f.Groups()[0]
 	add := func(by string) int64 {
@@ -152,7 +153,7 @@ func TestHazard36_ANameIsRemovedAndAddedAgainWhileANodeIsAway(t *testing.T) {
 	away := f.Nodes()[2]
 	away.Kill()
 	client := f.Nodes()[0].Client()
-	await(t, ctx, f, "all groups to be led", Led)
+	await(t, ctx, f, "all groups to be led", localfleet.Led)
 	must(t, client.RemoveGroup(ctx, name, false))
 	var gone *admin.Error
 	if _, err := client.Query(ctx, admin.Operation{Group: name, Name: "get"}, false, 0); !errors.As(err, &gone) || gone.Kind != admin.KindNotFound {
@@ -165,7 +166,7 @@ func TestHazard36_ANameIsRemovedAndAddedAgainWhileANodeIsAway(t *testing.T) {
 	must(t, away.Restart(ctx))
 	// Wait until the node is a voter of the catalog and its member of the new group
 	// answers. Before that, the first node is still needed for both quorums.
-	await(t, ctx, f, "all groups at rest and the node that was away a part of them", Quiet, Members(9), func(s view.Status) error {
+	await(t, ctx, f, "all groups at rest and the node that was away a part of them", localfleet.Quiet, localfleet.Members(9), func(s view.Status) error {
 		if len(s.Catalog.Voters) != 3 {
 			return fmt.Errorf("the catalog has %d voters", len(s.Catalog.Voters))
 		}

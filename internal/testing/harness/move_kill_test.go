@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
 )
 
@@ -33,11 +34,11 @@ func TestKillOfTheCatalogsLeaderAtEachStepOfAMove(t *testing.T) {
 			t.Parallel()
 			ctx := within(t, 2*time.Minute)
 			const groups = 4
-			f, l := loaded(t, Config{Nodes: 5, Zones: 5}, groups)
-			s := await(t, ctx, f, "a fleet at rest", Quiet, Members(3*groups))
+			f, l := loaded(t, localfleet.Config{Nodes: 5, Zones: 5}, groups)
+			s := await(t, ctx, f, "a fleet at rest", localfleet.Quiet, localfleet.Members(3*groups))
 			group, leaving := groupLedBy(t, ctx, f, s.Catalog.Leader, step.own)
 			watch := watchGroup(t, ctx, f, group)
-			at := f.firstEvent(ctx, group, step.kind, step.text)
+			at := firstEvent(ctx, f, group, step.kind, step.text)
 			asked := f.Running()[0]
 			if asked == leaving {
 				asked = f.Running()[1]
@@ -50,7 +51,7 @@ func TestKillOfTheCatalogsLeaderAtEachStepOfAMove(t *testing.T) {
 			}
 			victim := f.Node(s.Catalog.Leader)
 			victim.Kill()
-			await(t, ctx, f, "another leader of the catalog", Led, func(s view.Status) error {
+			await(t, ctx, f, "another leader of the catalog", localfleet.Led, func(s view.Status) error {
 				if s.Catalog.Leader == victim.Name {
 					return fmt.Errorf("it is led by %s still", victim.Name)
 				}
@@ -58,9 +59,9 @@ func TestKillOfTheCatalogsLeaderAtEachStepOfAMove(t *testing.T) {
 			})
 			progress(t, ctx, l)
 			must(t, victim.Restart(ctx))
-			settled := []func(view.Status) error{Quiet, Members(3 * groups)}
+			settled := []func(view.Status) error{localfleet.Quiet, localfleet.Members(3 * groups)}
 			if !step.own { // a restart cancels the drain of a node
-				settled = append(settled, NodeIs(leaving.Name, "drained", func(n view.Node) bool { return n.State == view.StateInactive && n.Members == 0 }))
+				settled = append(settled, localfleet.NodeIs(leaving.Name, "drained", func(n view.Node) bool { return n.State == view.StateInactive && n.Members == 0 }))
 			}
 			await(t, ctx, f, "the moves to end", settled...)
 			watch.end(t)
@@ -76,7 +77,7 @@ func TestKillOfTheCatalogsLeaderAtEachStepOfAMove(t *testing.T) {
 }
 
 // groupLedBy returns a group and its leader. If own is set, that is the leader of the catalog, otherwise another node.
-func groupLedBy(t *testing.T, ctx context.Context, f *Fleet, catalog string, own bool) (string, *Node) {
+func groupLedBy(t *testing.T, ctx context.Context, f *localfleet.Fleet, catalog string, own bool) (string, *localfleet.Node) {
 	t.Helper()
 	for {
 		for _, group := range f.Groups() {
@@ -96,14 +97,14 @@ func groupLedBy(t *testing.T, ctx context.Context, f *Fleet, catalog string, own
 				}
 			}
 		}
-		if sleep(ctx, poll); ctx.Err() != nil {
+		if localfleet.Sleep(ctx, localfleet.Poll); ctx.Err() != nil {
 			t.Fatal("no group is led as wanted")
 		}
 	}
 }
 
 // firstEvent returns a channel that is closed when any node reports such an event of the group.
-func (f *Fleet) firstEvent(ctx context.Context, group, kind, text string) <-chan struct{} {
+func firstEvent(ctx context.Context, f *localfleet.Fleet, group, kind, text string) <-chan struct{} {
 	at := make(chan struct{})
 	var once sync.Once
 	for _, n := range f.Running() {
@@ -117,7 +118,7 @@ func (f *Fleet) firstEvent(ctx context.Context, group, kind, text string) <-chan
 			for ctx.Err() == nil {
 				events, err := client.Events(ctx, last, true)
 				if err != nil {
-					sleep(ctx, poll)
+					localfleet.Sleep(ctx, localfleet.Poll)
 					continue
 				}
 				for _, e := range events {
@@ -144,7 +145,7 @@ type watcher struct {
 	bad        []string
 }
 
-func watchGroup(t *testing.T, ctx context.Context, f *Fleet, group string) *watcher {
+func watchGroup(t *testing.T, ctx context.Context, f *localfleet.Fleet, group string) *watcher {
 	ctx, stop := context.WithCancel(ctx)
 	w := &watcher{stop: stop, done: make(chan struct{})}
 	t.Cleanup(stop)
@@ -159,7 +160,7 @@ func watchGroup(t *testing.T, ctx context.Context, f *Fleet, group string) *watc
 			if err == nil && v.Leader != "" {
 				w.look(&v)
 			}
-			sleep(ctx, poll/2)
+			localfleet.Sleep(ctx, localfleet.Poll/2)
 		}
 	}()
 	return w

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
 )
 
@@ -15,13 +16,13 @@ import (
 // says. Later one of the lost nodes returns with its data.
 func TestThreeOfFiveNodesAreLostForGood(t *testing.T) {
 	ctx := within(t, 3*time.Minute)
-	f := New(t, Config{Nodes: 5})
+	f := New(t, localfleet.Config{Nodes: 5})
 	must(t, f.AddGroups(ctx, "g", 12, 3))
 	for _, group := range f.Groups() {
 		_, err := f.Nodes()[0].Client().Call(ctx, admin.Operation{Group: group, Name: "add", Argument: []byte("7")}, "")
 		must(t, err)
 	}
-	await(t, ctx, f, "five voters", Quiet, func(s view.Status) error {
+	await(t, ctx, f, "five voters", localfleet.Quiet, func(s view.Status) error {
 		if len(s.Catalog.Voters) != 5 {
 			return errors.New("the catalog has fewer")
 		}
@@ -54,7 +55,7 @@ func TestThreeOfFiveNodesAreLostForGood(t *testing.T) {
 			for ; err != nil && !strings.Contains(err.Error(), "nothing to recover from"); err = c.RecoverGroup(ctx, name, name) {
 				must(t, ctx.Err())
 				t.Logf("group %s: %v", name, err)
-				sleep(ctx, poll)
+				localfleet.Sleep(ctx, localfleet.Poll)
 			}
 			if err != nil {
 				rest = append(rest, name)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/releases"
 )
 
@@ -15,16 +16,16 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 		t.Run(r.Name, func(t *testing.T) {
 			old := r.Build(t, "./cmd/fleetd")
 			ctx := within(t, 5*time.Minute)
-			f, l := loaded(t, Config{Binary: old, Nodes: 4}, 6)
-			nodes, loads := f.Nodes(), []*Load{l}
+			f, l := loaded(t, localfleet.Config{Binary: old, Nodes: 4}, 6)
+			nodes, loads := f.Nodes(), []*localfleet.Load{l}
 			settle := func() {
 				t.Helper()
-				await(t, ctx, f, "all members to be there", Quiet, Members(3*len(f.Groups())))
+				await(t, ctx, f, "all members to be there", localfleet.Quiet, localfleet.Members(3*len(f.Groups())))
 				for _, l := range loads {
 					progress(t, ctx, l)
 				}
 			}
-			run := func(n *Node, binary string) {
+			run := func(n *localfleet.Node, binary string) {
 				t.Helper()
 				must(t, n.Stop(ctx))
 				n.Binary = binary
@@ -36,7 +37,7 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 
 			// Both programs add groups, and host those that the other one has added.
 			must(t, f.AddGroups(ctx, "mixed", len(nodes), 3))
-			mixed := f.StartLoad(LoadConfig{Groups: f.Groups()[6:], Interval: 5 * time.Millisecond})
+			mixed := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups()[6:], Interval: 5 * time.Millisecond})
 			t.Cleanup(mixed.Halt)
 			loads = append(loads, mixed)
 
@@ -46,8 +47,8 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 			run(nodes[3], today)
 
 			// Each folder now has what both programs wrote.
-			f.killAll()
-			must(t, f.startAll(ctx))
+			f.KillAll()
+			must(t, f.StartAll(ctx))
 			settle()
 			for _, l := range loads {
 				finish(t, ctx, l)

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 )
 
 // The node that removes a group is killed during the removal, a little later each time. Either another node finishes
 // the removal, or the group continues. No group may remain that accepts no commands.
 func TestKillOfTheNodeThatRemovesAGroup(t *testing.T) {
 	ctx := within(t, 5*time.Minute)
-	f := New(t, Config{Nodes: 4, Zones: 4})
+	f := New(t, localfleet.Config{Nodes: 4, Zones: 4})
 	const groups = 12
 	must(t, f.AddGroups(ctx, "g", groups, 3))
 	names := f.Groups()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
@@ -32,7 +33,7 @@ func smallVolume(t *testing.T, dir string, bytes int) {
 
 // put writes values of 1 KiB to the given number of keys of a kv group, in turn, until the given number of bytes is
 // acknowledged. It returns an error if a write is refused.
-func put(ctx context.Context, n *Node, group string, keys, bytes int) error {
+func put(ctx context.Context, n *localfleet.Node, group string, keys, bytes int) error {
 	const clients, size = 16, 1 << 10
 	value := strings.Repeat("v", size)
 	errs := make(chan error, clients)
@@ -59,7 +60,7 @@ func TestSmallDiskIsEnoughForASmallState(t *testing.T) {
 	ctx := within(t, 4*time.Minute)
 	dir := t.TempDir()
 	smallVolume(t, dir, 64<<20)
-	f := New(t, Config{Nodes: 1, Dir: dir})
+	f := New(t, localfleet.Config{Nodes: 1, Dir: dir})
 	n := f.Nodes()[0]
 	must(t, n.Client().AddGroup(ctx, "store", "kv", 1, false))
 	must(t, put(ctx, n, "store", 2000, 150<<20))
@@ -77,10 +78,10 @@ func TestLeadershipLeavesAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	full := filepath.Join(dir, "n1")
 	smallVolume(t, full, 64<<20)
-	f := New(t, Config{Nodes: 3, Dir: dir})
+	f := New(t, localfleet.Config{Nodes: 3, Dir: dir})
 	must(t, f.AddGroups(ctx, "g", 6, 3))
-	await(t, ctx, f, "all groups to be led and at rest", Quiet)
-	l := f.StartLoad(LoadConfig{Groups: f.Groups(), Clients: 6, Interval: 5 * time.Millisecond})
+	await(t, ctx, f, "all groups to be led and at rest", localfleet.Quiet)
+	l := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups(), Clients: 6, Interval: 5 * time.Millisecond})
 	t.Cleanup(l.Halt)
 	progress(t, ctx, l)
 
@@ -97,19 +98,19 @@ func TestLeadershipLeavesAFullDisk(t *testing.T) {
 	must(t, put(ctx, f.Node("n2"), "store", 20000, 30<<20))
 	for _, n := range f.Nodes() {
 		for {
-			s, err := statusOf(ctx, n)
+			s, err := localfleet.StatusOf(ctx, n)
 			must(t, err)
 			led := slices.ContainsFunc(s.Nodes, func(n view.Node) bool { return n.Name == "n1" && n.Leaders > 0 })
 			told := slices.ContainsFunc(s.Problems, func(p view.Problem) bool { return p.Kind == "disk_full" && p.Thing == "n1" })
 			if told && !led {
 				break
 			}
-			time.Sleep(poll) // there is no event to wait for; ctx limits the time
+			time.Sleep(localfleet.Poll) // there is no event to wait for; ctx limits the time
 		}
 	}
 	progress(t, ctx, l)
 	must(t, os.Remove(ballast))
-	await(t, ctx, f, "all groups to be led and at rest", Quiet)
+	await(t, ctx, f, "all groups to be led and at rest", localfleet.Quiet)
 	finish(t, ctx, l)
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
@@ -83,7 +84,7 @@ func Binary(t TB) string {
 // New starts a fleet for a test and stops it when the test ends. The test is skipped
 // unless the slow tests were asked for. When it fails, New's cleanup prints the ends of
 // the nodes' logs, and keeps data and logs.
-func New(t TB, c Config) *Fleet {
+func New(t TB, c localfleet.Config) *localfleet.Fleet {
 	t.Helper()
 	integration.Only(t)
 	if runtime.GOOS == "windows" {
@@ -92,26 +93,26 @@ func New(t TB, c Config) *Fleet {
 	if c.Binary == "" {
 		c.Binary = Binary(t)
 	}
-	f, err := prepare(c)
+	f, err := localfleet.Prepare(c)
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
-	t.Cleanup(func() { f.finish(t) })
+	t.Cleanup(func() { endFleet(t, f) })
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	if err := f.startAll(ctx); err != nil {
+	if err := f.StartAll(ctx); err != nil {
 		t.Fatalf("%v", err)
 	}
 	return f
 }
 
-// finish ends the fleet of a test.
-func (f *Fleet) finish(t TB) {
+// endFleet ends the fleet of a test.
+func endFleet(t TB, f *localfleet.Fleet) {
 	t.Helper()
 	if t.Failed() {
-		f.temporary = false
+		f.Keep()
 		for _, n := range f.Nodes() {
-			t.Logf("the end of the log of node %s (%s):\n%s", n.Name, n.Log, lastLines(n.Log, 40))
+			t.Logf("the end of the log of node %s (%s):\n%s", n.Name, n.Log, localfleet.LastLines(n.Log, 40))
 		}
 		t.Logf("data and logs of the nodes are kept in %s", f.Dir())
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/localfleet"
 )
 
 // nextRelease turns the source into that of an imagined next release: pairs of old and new text by file. It speaks another version of the
@@ -22,7 +23,7 @@ var nextRelease = map[string][]string{
 		"return h, errors.Join(err, writeErr)\n	}\n	return h, conn",
 		"return h, errors.Join(err, writeErr)\n	}\n	if w.protocol == 3 {\n		if _, err := conn.Read(make([]byte, 1)); err != nil {\n			return h, err\n		}\n	}\n	return h, conn",
 	},
-	"internal/engine/rules.go": {"newestRules = codec.WideRules", "newestRules = codec.WideRules + 1"},
+	"internal/rsm/rules.go": {"NewestRules = DeployRules", "NewestRules = DeployRules + 1"},
 	"internal/builtin/counter.go": {
 		"struct{ Value int64 }", "struct{ Value, Again int64 }",
 		`Add = group.Command(Counters, "add", func(c *Counter,`, `Add = group.CommandWithMeta(Counters, "add", func(m group.Meta, c *Counter,`,
@@ -76,14 +77,14 @@ func TestHazard67_AnUpgradeCanBeTakenBack(t *testing.T) {
 	old := Binary(t)
 	release := buildNext(t)
 	ctx := within(t, 2*time.Minute)
-	f, l := loaded(t, Config{Nodes: 4}, 6)
+	f, l := loaded(t, localfleet.Config{Nodes: 4}, 6)
 	nodes := f.Nodes()
-	run := func(n *Node, binary string) {
+	run := func(n *localfleet.Node, binary string) {
 		t.Helper()
 		must(t, n.Stop(ctx))
 		n.Binary = binary
 		must(t, n.Restart(ctx))
-		await(t, ctx, f, "all members to be there", Quiet, Members(18))
+		await(t, ctx, f, "all members to be there", localfleet.Quiet, localfleet.Members(18))
 		progress(t, ctx, l)
 	}
 	rules := func(group string) string { // as an upgraded node with a member knows them
@@ -119,14 +120,18 @@ func TestHazard67_AnUpgradeCanBeTakenBack(t *testing.T) {
 	must(t, nodes[1].Stop(ctx))
 	nodes[1].Binary = old
 	must(t, nodes[1].Start())
-	<-nodes[1].Ended()
-	if log := lastLines(nodes[1].Log, 1); !strings.Contains(log, "this program is too old for its fleet") {
+	select {
+	case <-nodes[1].Ended():
+	case <-ctx.Done():
+		t.Fatalf("the old program still runs:\n%s", localfleet.LastLines(nodes[1].Log, 20))
+	}
+	if log := localfleet.LastLines(nodes[1].Log, 1); !strings.Contains(log, "this program is too old for its fleet") {
 		t.Errorf("the old program ended with %q", log)
 	}
 	progress(t, ctx, l)
 	nodes[1].Binary = release
 	must(t, nodes[1].Restart(ctx))
-	await(t, ctx, f, "all members to be there", Quiet, Members(18))
+	await(t, ctx, f, "all members to be there", localfleet.Quiet, localfleet.Members(18))
 	progress(t, ctx, l)
 	finish(t, ctx, l)
 }

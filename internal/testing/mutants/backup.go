@@ -1,11 +1,14 @@
 package mutants
 
-// backupMutants are bugs of backups and restores. The simulator makes backups and reads them, but restores no fleet.
+// restoredFleets are seeds of fleets that make backups and restore them.
+const restoredFleets = "./internal/testing/sim -run ^TestHazard63_ -fleetseeds=30"
+
+// backupMutants are bugs of backups and restores.
 var backupMutants = []Mutant{
 	{
 		Name: "restored-fleet-gives-identifiers-again", Hazard: 63, File: "internal/catalog/command_skip.go", Level: ByTest,
 		Old: "m.nextGroup = max(m.nextGroup, uint64(s.Next))", New: "_ = m",
-		Why:      "a simulated fleet is never restored from a backup",
+		Why:      "the simulator compares no identifiers of a restored fleet with those of the lost one",
 		CaughtBy: "./fleet -run ^TestHazard63_ARestoredFleetGivesNothingTwice$",
 	},
 	{
@@ -21,39 +24,35 @@ var backupMutants = []Mutant{
 		CaughtBy: "./internal/control -run ^TestHazard63_EachMemberSaysWhatItHas$",
 	},
 	{
-		Name: "restored-group-opens-too-early", Hazard: 63, File: "internal/control/phase.go", Level: ByTest,
+		Name: "restored-group-opens-too-early", Hazard: 63, File: "internal/control/phase.go", Level: ByFleets,
 		Old: "c.Restores().Close(g) {", New: "false && c.Restores().Close(g) {",
-		Why:      "a simulated fleet is never restored from a backup",
-		CaughtBy: "./fleet -run ^TestHazard63_NothingActsUntilARestoreIsComplete$",
+		CaughtBy: restoredFleets,
 	},
 	{
-		Name: "group-is-added-during-a-restore", Hazard: 63, File: "internal/control/group_add.go", Level: ByTest,
+		Name: "group-is-added-during-a-restore", Hazard: 63, File: "internal/control/group_add.go", Level: ByFleets,
 		Old: "err != nil && r.Recovered == \"\" {", New: "err != nil && false {",
-		Why:      "a simulated fleet is never restored from a backup",
-		CaughtBy: "./fleet -run ^TestHazard63_NothingActsUntilARestoreIsComplete$",
+		CaughtBy: restoredFleets,
 	},
 	{
-		Name: "query-finds-a-new-state-during-a-restore", Hazard: 63, File: "internal/router/locate.go", Level: ByTest,
+		Name: "query-finds-a-new-state-during-a-restore", Hazard: 63, File: "internal/router/locate.go", Level: ByFleets,
 		Old: "Await(name, \"\"); err != nil {", New: "Await(name, \"\"); err != nil && false {",
-		Why:      "a simulated fleet is never restored from a backup",
-		CaughtBy: "./fleet -run ^TestHazard63_NothingActsUntilARestoreIsComplete$",
+		CaughtBy: restoredFleets,
 	},
 	{
-		Name: "half-restored-fleet-is-backed-up", Hazard: 63, File: "internal/control/backup.go", Level: ByTest,
+		Name: "half-restored-fleet-is-backed-up", Hazard: 63, File: "internal/control/backup.go", Level: ByFleets,
 		Old: "if r.Whole() {", New: "if false {",
-		Why:      "a simulated fleet is never restored from a backup",
-		CaughtBy: "./fleet -run ^TestHazard63_NothingActsUntilARestoreIsComplete$",
+		CaughtBy: restoredFleets,
 	},
 	{
 		Name: "paused-effects-run", Hazard: 63, File: "internal/control/restore_hold.go", Level: ByTest,
 		Old: "return restores.Pause(g)", New: "return false && restores.Pause(g)",
-		Why:      "a simulated fleet is never restored from a backup",
+		Why:      "the simulator pauses no effects",
 		CaughtBy: "./fleet -run ^TestHazard63_PausedEffectsDoNotRun$",
 	},
 	{
 		Name: "second-restore-repeats-tokens", Hazard: 63, File: "internal/control/restore.go", Level: ByTest,
 		Old: "return restoredGroups + micros", New: "return restoredGroups",
-		Why:      "a simulated fleet is never restored from a backup",
+		Why:      "the simulator restores a backup only once",
 		CaughtBy: "./internal/control -run ^TestHazard63_ARestoredFleetContinuesAboveAllOthers$",
 	},
 	{
@@ -113,6 +112,6 @@ var backupMutants = []Mutant{
 	{
 		Name: "backup-leaves-out-a-changed-group", Hazard: 63, File: "internal/backup/create.go", Level: ByFleets,
 		Old: "g.Index != 0 && g.Index == e.Index {", New: "g.Index >= e.Index {\n\t\t\tg.Index = e.Index",
-		CaughtBy: "./internal/testing/sim -run ^TestHazard63_BackupsDuringFaultsAreWhole$",
+		CaughtBy: restoredFleets,
 	},
 }

@@ -24,7 +24,7 @@ var consensusMutants = []Mutant{
 	},
 	{
 		Name: "joint-commit-by-incoming-alone", Hazard: 3, File: "consensus/peers.go",
-		Old: "return min(reached, quorum.Committed(c.scratch))", New: "return reached",
+		Old: "return min(reached, quorum.Committed(values))", New: "return reached",
 		CaughtBy: "./consensus -run ^TestHazard03_",
 	},
 	{

@@ -1,7 +1,7 @@
 package mutants
 
 // harmedFleets are seeds of fleets in which parts of disks are set back or damaged.
-const harmedFleets = "./internal/testing/sim -run ^TestHazard139_"
+const harmedFleets = "./internal/testing/sim -run ^TestHazard139_ -fleetseeds=300"
 
 // damageMutants are bugs of nodes whose data is damaged or went back in time.
 var damageMutants = []Mutant{
@@ -26,8 +26,20 @@ var damageMutants = []Mutant{
 		CaughtBy: harmedFleets,
 	},
 	{
+		Name: "log-keeps-only-the-last-start", Hazard: 139, File: "internal/setback/setback.go", Level: ByTest,
+		Old: "ID: 2 + number%KeptStarts", New: "ID: 2",
+		Why:      "about one in forty simulated fleets with set-backs has a start that is short enough",
+		CaughtBy: "./internal/setback -run ^TestHazard139_",
+	},
+	{
+		Name: "move-waits-for-a-damaged-member", Hazard: 139, File: "internal/planner/damaged.go", Level: ByTest,
+		Old: "if !moving && !d.room.take(id) {", New: "if moving || !d.room.take(id) {",
+		Why:      "about one in forty simulated fleets with damage has it in the target of a move",
+		CaughtBy: "./internal/planner -run ^TestHazard139_",
+	},
+	{
 		Name: "follower-goes-on-without-what-it-acknowledged", Hazard: 139, File: "internal/engine/loop.go", Level: ByTest,
-		Old: "} else if m.lacksAcknowledged(&msg) {", New: "} else if false && m.lacksAcknowledged(&msg) {",
+		Old: "} else if m.lacksAcknowledged(msg) {", New: "} else if false && m.lacksAcknowledged(msg) {",
 		Why:      "the simulator sets back only what the node itself notices when it starts",
 		CaughtBy: "./internal/engine -run ^TestHazard139_",
 	},
@@ -46,7 +58,7 @@ var damageMutants = []Mutant{
 	{
 		Name: "leader-keeps-its-damaged-snapshot", Hazard: 140, File: "internal/engine/snapshot_transfer.go", Level: ByTest,
 		Old: "if read.damage.Load() {", New: "if false {",
-		Why:      "the simulator repairs damage that has stopped no member when its faults end",
+		Why:      "a scrub finds the damage when the simulator's faults end",
 		CaughtBy: "./internal/engine -run ^TestHazard140_",
 	},
 }

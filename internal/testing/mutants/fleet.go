@@ -170,8 +170,32 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "more-moves-than-the-limit", Hazard: 47, File: "internal/planner/moves.go", Level: ByFleets,
-		Old: "case begins:\n\t\t\troom--", New: "case false:\n\t\t\troom--",
+		Old: "begins && !d.room.take(t.Group):", New: "begins && false:",
 		CaughtBy: fleetSeeds,
+	},
+	{
+		Name: "small-groups-exceed-the-operators-limit", Hazard: 200, File: "internal/planner/pace.go", Level: ByTest,
+		Old: "if d.limits.Moves == 0 {\n\t\tr.places", New: "if true {\n\t\tr.places",
+		Why:      "the planner must know sizes from before the limit was set",
+		CaughtBy: "./internal/planner -run ^TestHazard200_",
+	},
+	{
+		Name: "large-groups-move-in-bulk", Hazard: 200, File: "internal/planner/pace.go", Level: ByTest,
+		Old: "1 + int(min(size/placeBytes, maxPlaces))", New: "1",
+		Why:      "the simulator's groups are small",
+		CaughtBy: "./internal/planner -run ^TestHazard200_",
+	},
+	{
+		Name: "moves-ignore-slow-calls", Hazard: 200, File: "internal/planner/pace.go", Level: ByTest,
+		Old: "1-slowPart(d.Calls)/slowShare", New: "1",
+		Why:      "the simulator's moves take no time from calls",
+		CaughtBy: "./internal/planner -run ^TestHazard200_",
+	},
+	{
+		Name: "changes-that-wait-fill-the-plan", Hazard: 201, File: "placement/bounded.go", Level: ByTest,
+		Old: "rank += ranksReady", New: "rank += 0",
+		Why:      "the simulator has too few groups",
+		CaughtBy: "./placement -run ^TestHazard201_",
 	},
 	{
 		Name: "wrong-limits-are-taken", Hazard: 47, File: "internal/planner/limits.go", Level: ByFleets,
@@ -222,7 +246,7 @@ var fleetMutants = []Mutant{
 	{
 		Name: "voters-change-without-a-fresh-answer", Hazard: 150, File: "internal/reconcile/roll_call.go", Level: ByFleets,
 		Old: "\tvar err error\n", New: "\tif l.status != nil {\n\t\treturn true\n\t}\n\tvar err error\n",
-		CaughtBy: "./internal/testing/sim -run ^TestHazard150_",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard150_ -fleetseeds=30",
 	},
 	{
 		Name: "catalog-grows-beside-a-dead-voter", Hazard: 151, File: "internal/reconcile/step.go", Level: ByTest,

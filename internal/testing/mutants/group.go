@@ -3,52 +3,52 @@ package mutants
 // groupMutants are bugs of running members: applying, sessions, snapshots, reads.
 var groupMutants = []Mutant{
 	{
-		Name: "duplicate-applied-again", Hazard: 41, File: "internal/engine/apply_entry.go",
-		Old: "case verdictDuplicate:\n\t\t\treturn answer, nil", New: "case verdictDuplicate:\n\t\t\t_ = answer",
+		Name: "duplicate-applied-again", Hazard: 41, File: "internal/rsm/apply.go",
+		Old: "v != VerdictFresh {", New: "v != VerdictFresh && v != VerdictDuplicate {",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "acknowledged-command-applied-again", Hazard: 41, File: "internal/engine/sessions.go",
+		Name: "acknowledged-command-applied-again", Hazard: 41, File: "internal/rsm/sessions.go",
 		Old: "case sequence > last.sequence:", New: "case sequence != last.sequence:",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "given-up-slot-forgets-its-command", Hazard: 41, File: "internal/engine/sessions.go",
+		Name: "given-up-slot-forgets-its-command", Hazard: 41, File: "internal/rsm/sessions.go",
 		Old: "s.floor = max(s.floor, s.slots[last].sequence)", New: "_ = s.floor",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "late-command-gives-up-slots-in-use", Hazard: 41, File: "internal/engine/sessions.go", Level: ByTest,
+		Name: "late-command-gives-up-slots-in-use", Hazard: 41, File: "internal/rsm/sessions.go", Level: ByTest,
 		Old: "last >= n && s.slots[last].sequence < sequence;", New: "last >= n;",
 		Why:      "clients in the simulator have few calls under way, and seldom is one overtaken by two others",
-		CaughtBy: "./internal/engine -run ^TestHazard41_GivenUpSlotsForgetNothing$",
+		CaughtBy: "./internal/rsm -run ^TestHazard41_GivenUpSlotsForgetNothing$",
 	},
 	{
-		Name: "overtaken-command-gives-slots-up", Hazard: 41, File: "internal/engine/sessions.go", Level: ByTest,
+		Name: "overtaken-command-gives-slots-up", Hazard: 41, File: "internal/rsm/sessions.go", Level: ByTest,
 		Old: "if sequence <= s.floor {", New: "if sequence == 0 {",
 		Why:      "clients in the simulator have few calls under way, and seldom is one overtaken by two others",
-		CaughtBy: "./internal/engine -run ^TestHazard41_OvertakenCommandsGiveNothingUp$",
+		CaughtBy: "./internal/rsm -run ^TestHazard41_OvertakenCommandsGiveNothingUp$",
 	},
 	{
-		Name: "command-in-the-last-slot-applied-again", Hazard: 41, File: "internal/engine/sessions.go", Level: ByTest,
+		Name: "command-in-the-last-slot-applied-again", Hazard: 41, File: "internal/rsm/sessions.go", Level: ByTest,
 		Old: "if at < len(s.slots) {", New: "if at < min(len(s.slots), SessionSlots-1) {",
 		Why:      "no client in the simulator has 16384 commands under way",
-		CaughtBy: "./internal/engine -run ^TestHazard41_RetryReturnsTheStoredAnswer$",
+		CaughtBy: "./internal/rsm -run ^TestHazard41_RetryReturnsTheStoredAnswer$",
 	},
 	{
-		Name: "command-of-expired-session-applied", Hazard: 42, File: "internal/engine/sessions.go",
-		Old: "if s == nil {\n\t\treturn verdictExpired, nil", New: "if s == nil {\n\t\treturn verdictFresh, nil",
+		Name: "command-of-expired-session-applied", Hazard: 42, File: "internal/rsm/sessions.go",
+		Old: "if s == nil {\n\t\treturn VerdictExpired, nil", New: "if s == nil {\n\t\treturn VerdictFresh, nil",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "first-session-opens-again", Hazard: 91, File: "internal/engine/sessions.go",
+		Name: "first-session-opens-again", Hazard: 91, File: "internal/rsm/sessions.go",
 		Old: "\t\tt.first = 0", New: "\t\t_ = t.first",
 		CaughtBy: simulated,
 	},
 	{
 		Name: "recovery-forgets-the-first-session", Hazard: 93, File: "internal/engine/snapshot.go", Level: ByTest,
-		Old:      "a.machine, a.sessions.first = m.newMachine(), FirstSession(m.spec.Group)",
-		New:      "if a.machine = m.newMachine(); m.core != nil {\n\t\t\ta.sessions.first = FirstSession(m.spec.Group)\n\t\t}",
+		Old:      "\t\tstate.Begin()\n",
+		New:      "\t\tif workers == nil {\n\t\t\tstate.Group++\n\t\t}\n\t\tstate.Begin()\n",
 		Why:      "a group must lose its quorum before its first snapshot, and be recovered",
 		CaughtBy: "./internal/engine -run ^TestHazard93_",
 	},
@@ -99,7 +99,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "sessions-expire-by-the-members-clock", Hazard: 42, File: "internal/engine/apply_entry.go",
-		Old: "a.sessions.expire(now)", New: "a.sessions.expire(m.host.exec.Now().UnixNano())",
+		Old: "\ta.task = t\n", New: "\ta.task, a.state.Time = t, max(a.state.Time, m.host.exec.Now().UnixNano())\n",
 		CaughtBy: simulated,
 	},
 	{
@@ -120,18 +120,18 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestLeadershipLeavesAFullDisk$",
 	},
 	{
-		Name: "snapshot-without-sessions", Hazard: 41, File: "internal/engine/snapshot.go",
-		Old: "a.sessions.appendTo(nil)", New: "newSessionTable(0, 0).appendTo(nil)",
+		Name: "snapshot-without-sessions", Hazard: 41, File: "internal/rsm/snapshot.go",
+		Old: "s.sessions.AppendTo)", New: "NewSessions(0, 0).AppendTo)",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "snapshot-without-time", Hazard: 15, File: "internal/engine/snapshot.go",
-		Old: "{a.index, uint64(a.time.Load()), a.sealed.Load(),", New: "{a.index, 0, a.sealed.Load(),",
-		CaughtBy: "./internal/engine -run ^FuzzSnapshotHead$",
+		Name: "snapshot-without-time", Hazard: 15, File: "internal/rsm/snapshot.go",
+		Old: "{s.Index, uint64(s.Time), s.Sealed,", New: "{s.Index, 0, s.Sealed,",
+		CaughtBy: "./internal/rsm -run ^FuzzSnapshotHead$",
 	},
 	{
 		Name: "snapshot-names-a-later-index", Hazard: 15, File: "internal/engine/snapshot_take.go",
-		Old: "meta := consensus.SnapshotMeta{Index: a.index, Term: a.term,", New: "a.index++\n\tmeta := consensus.SnapshotMeta{Index: a.index, Term: a.term,",
+		Old: "meta := consensus.SnapshotMeta{Index: a.state.Index, Term: a.term,", New: "a.state.Index++\n\tmeta := consensus.SnapshotMeta{Index: a.state.Index, Term: a.term,",
 		CaughtBy: simulated,
 	},
 	{
@@ -159,7 +159,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "snapshot-offered-to-a-member-that-could-not-start", Hazard: 49, File: "internal/engine/snapshot_transfer.go", Level: ByTest,
-		Old: "if !m.running || m.fenced != 0 || m.core.Installing()", New: "if m.fenced != 0 || m.core.Installing()",
+		Old: "if !m.running() || m.fenced != 0 || m.core.Installing()", New: "if m.fenced != 0 || m.core.Installing()",
 		Why:      "the simulator has no member that cannot start",
 		CaughtBy: "./internal/engine -run ^TestHazard49_MemberThatCouldNotStartHarmsNobody$",
 	},
@@ -197,8 +197,8 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "first-leader-leads-its-term-again", Hazard: 75, File: "internal/engine/load.go",
-		Old:      "\tm.core, err = consensus.New(",
-		New:      "\tif start.LastIndex == 1 && start.State.Term == 1 && start.Rested.Leader == 0 {\n\t\tstart.Leader = spec.firstLeader()\n\t}\n\tm.core, err = consensus.New(",
+		Old:      "\tif err := m.inline.core.Init(",
+		New:      "\tif start.LastIndex == 1 && start.State.Term == 1 && start.Rested.Leader == 0 {\n\t\tstart.Leader = spec.firstLeader()\n\t}\n\tif err := m.inline.core.Init(",
 		CaughtBy: "./internal/engine -run ^TestHazard75_",
 	},
 	{
@@ -273,8 +273,8 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard67_ARecoveredCatalogWaitsForTheLastNode$",
 	},
 	{
-		Name: "snapshot-without-rules", Hazard: 55, File: "internal/engine/snapshot.go", Level: ByTest,
-		Old: "a.sealed.Load(), uint64(a.rules.Load())}", New: "a.sealed.Load(), 1}",
+		Name: "snapshot-without-rules", Hazard: 55, File: "internal/rsm/snapshot.go", Level: ByTest,
+		Old: "s.Sealed, uint64(s.Rules)}", New: "s.Sealed, 1}",
 		Why:      "all nodes of other seeds run the same program",
 		CaughtBy: twoVersions,
 	},
@@ -290,7 +290,7 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard53_",
 	},
 	{
-		Name: "watcher-is-answered-from-before", Hazard: 56, File: "internal/engine/watch.go", Level: ByTest,
+		Name: "watcher-is-answered-from-before", Hazard: 56, File: "internal/watch/watch.go", Level: ByTest,
 		Old: "now.index == 0 || now.index < p.known.Index", New: "now.index == 0",
 		Why:      "the watcher's node drops such an answer, and asks again",
 		CaughtBy: "./internal/engine -run ^TestHazard56_",
@@ -303,7 +303,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "a-restored-state-is-called-different", Hazard: 57, File: "internal/engine/checksum.go",
-		Old: "b := appendUint64(nil, a.sealed.Load())", New: "b := appendUint64(nil, a.sealed.Load()^a.restored)",
+		Old: "head := a.state.ChecksumHead()", New: "head := appendUint64(a.state.ChecksumHead(), a.restored)",
 		CaughtBy: simulated,
 	},
 	{
@@ -318,4 +318,4 @@ var groupMutants = []Mutant{
 const twoVersions = "./internal/testing/sim -run ^TestHazard55_MembersOfTwoVersionsAgree$"
 
 // simulated are the seeds that every change must stand.
-const simulated = "./internal/testing/sim -run ^TestGroupsHold$"
+const simulated = "./internal/testing/sim -run ^TestGroupsHold$ -groupseeds=300"

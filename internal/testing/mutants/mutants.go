@@ -1,5 +1,5 @@
-// Package mutants has planted bugs, which test the tests. Each mutant changes one source file
-// so that it has a bug that real systems had, and names the test that must fail. If that test
+// Package mutants has planted bugs, which test the tests. Each mutant changes one or two source files
+// so that they have a bug that real systems had, and names the test that must fail. If that test
 // passes, the tests do not protect against the bug.
 //
 // The source tree never changes. Overlay writes the changed file to another folder, with a
@@ -32,6 +32,9 @@ var (
 	// ErrNotBuilt is returned when a mutated program does not compile, or its
 	// tests could not be run. It says nothing of the tests: correct the mutant.
 	ErrNotBuilt = errors.New("mutants: the mutated tests did not run")
+
+	// ErrTimedOut is returned when the tests did not end in time. On a slow machine, they do not without the bug either.
+	ErrTimedOut = errors.New("mutants: the tests timed out, and none had failed")
 )
 
 // Level is a way to find a bug.
@@ -55,6 +58,8 @@ type Mutant struct {
 	Old, New string
 	// Also are further changes of the same file, where one alone is harmless.
 	Also []Change
+	// With is a further change of another file.
+	With *Patch
 	// Level is what fleetsim finds the bug with: BySeeds unless said otherwise.
 	Level Level
 	// Scope is that of internal/testing/explore, for BySearch.
@@ -69,9 +74,23 @@ type Mutant struct {
 // Change replaces Old, which occurs exactly once in the file, by New.
 type Change struct{ Old, New string }
 
+// Patch is a change of a file.
+type Patch struct {
+	File string
+	Change
+}
+
+// parts returns a mutant for each file that m changes.
+func (m *Mutant) parts() []Mutant {
+	if m.With == nil {
+		return []Mutant{*m}
+	}
+	return []Mutant{*m, {Name: m.Name, File: m.With.File, Old: m.With.Old, New: m.With.New}}
+}
+
 // All returns every mutant, those of one package together.
 func All() []Mutant {
-	return slices.Concat(consensusMutants, groupMutants, pendingMutants, walMutants, fleetMutants, onDemandMutants, backupMutants, unloadMutants, damageMutants)
+	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, walMutants, fleetMutants, onDemandMutants, backupMutants, unloadMutants, damageMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants)
 }
 
 // Find returns the mutant of that name.
@@ -116,22 +135,28 @@ func (m *Mutant) Apply(source []byte) ([]byte, error) {
 // Overlay writes the mutated file and its description for the go command to
 // dir, and returns the description's path. The module at root is only read.
 func (m *Mutant) Overlay(root, dir string) (path string, err error) {
-	original := filepath.Join(root, filepath.FromSlash(m.File))
-	source, err := os.ReadFile(original)
-	if err != nil {
-		return "", fmt.Errorf("mutants: mutant %s: %w", m.Name, err)
+	replace := make(map[string]string)
+	for i, part := range m.parts() {
+		original := filepath.Join(root, filepath.FromSlash(part.File))
+		source, err := os.ReadFile(original)
+		if err != nil {
+			return "", fmt.Errorf("mutants: mutant %s: %w", m.Name, err)
+		}
+		mutated, err := part.Apply(source)
+		if err != nil {
+			return "", err
+		}
+		replace[original] = filepath.Join(dir, fmt.Sprintf("%s-%d.go", m.Name, i))
+		if err := os.WriteFile(replace[original], mutated, 0o600); err != nil {
+			return "", fmt.Errorf("mutants: mutant %s: %w", m.Name, err)
+		}
 	}
-	mutated, err := m.Apply(source)
-	if err != nil {
-		return "", err
-	}
-	replacement := filepath.Join(dir, m.Name+".go")
-	description, err := json.Marshal(map[string]map[string]string{"Replace": {original: replacement}})
+	description, err := json.Marshal(map[string]map[string]string{"Replace": replace})
 	if err != nil {
 		return "", fmt.Errorf("mutants: mutant %s: %w", m.Name, err)
 	}
 	path = filepath.Join(dir, m.Name+".json")
-	if err := errors.Join(os.WriteFile(replacement, mutated, 0o600), os.WriteFile(path, description, 0o600)); err != nil {
+	if err := os.WriteFile(path, description, 0o600); err != nil {
 		return "", fmt.Errorf("mutants: mutant %s: %w", m.Name, err)
 	}
 	return path, nil

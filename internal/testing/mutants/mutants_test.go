@@ -16,15 +16,17 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 var (
 	chosen = flag.String("mutants", "", "plant the mutants whose names match this regular expression; '.' is all of them")
-	every  = flag.Uint("every", 20, "without -mutants: plant about one of so many")
+	every  = flag.Uint("every", 0, "without -mutants: plant about one of so many; 0: a few that need little compiling")
 )
 
 func moduleRoot(t *testing.T) string {
@@ -52,6 +54,8 @@ func TestMutantsFitTheSource(t *testing.T) {
 		if (m.Level == BySearch) != (m.Scope != "") || (m.Level == ByTest) != (m.Why != "") {
 			t.Errorf("mutant %s: a search needs a scope, a test alone needs a reason, and nothing else does", m.Name)
 		}
+	}
+	for _, m := range allParts() {
 		source, err := os.ReadFile(filepath.Join(root, m.File))
 		if err != nil {
 			t.Errorf("mutant %s: %v", m.Name, err)
@@ -59,6 +63,25 @@ func TestMutantsFitTheSource(t *testing.T) {
 		}
 		if _, err := m.Apply(source); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func allParts() (parts []Mutant) {
+	for _, m := range All() {
+		parts = append(parts, m.parts()...)
+	}
+	return parts
+}
+
+func TestATimeoutCatchesNothing(t *testing.T) {
+	for output, want := range map[string]bool{
+		"panic: test timed out after 5m0s\n":                  true,
+		"--- FAIL: TestA\npanic: test timed out after 5m0s\n": false,
+		"panic: index out of range\n":                         false,
+	} {
+		if timedOut(output) != want {
+			t.Errorf("%q: want %v", output, want)
 		}
 	}
 }
@@ -74,7 +97,7 @@ func listed(t *testing.T, root string) (map[string]listedPackage, map[string]str
 	t.Helper()
 	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles"}
 	folders := map[string]bool{}
-	for _, m := range All() {
+	for _, m := range allParts() {
 		if folder := filepath.Dir(m.File); !folders[folder] {
 			folders[folder] = true
 			args = append(args, "./"+folder)
@@ -112,7 +135,7 @@ func TestMutantsCompile(t *testing.T) {
 		}
 		return os.Open(exports[path])
 	})
-	for _, m := range All() {
+	for _, m := range allParts() {
 		p := packages[filepath.Dir(m.File)]
 		var parsed []*ast.File
 		for _, name := range p.GoFiles {
@@ -146,20 +169,23 @@ func TestMutantsAreCaught(t *testing.T) {
 		integration.Only(t)
 	}
 	root, dir := moduleRoot(t), t.TempDir()
-	schemata, err := NewSchemata(root, dir, All(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
 	match, err := regexp.Compile(*chosen)
 	if err != nil {
 		t.Fatal(err)
 	}
-	planted := 0
-	for _, m := range All() {
-		if *chosen == "" && !sampled(m.Name) || !match.MatchString(m.Name) {
-			continue
-		}
-		planted++
+	from := uint64(1)
+	if *every != 0 {
+		from = seed.Of(t)
+	}
+	planted := slices.DeleteFunc(All(), func(m Mutant) bool { return *chosen == "" && !sampled(&m, from) || !match.MatchString(m.Name) })
+	if len(planted) == 0 {
+		t.Fatal("no mutant is selected")
+	}
+	schemata, err := NewSchemata(root, dir, planted, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range planted {
 		t.Run(m.Name, func(t *testing.T) {
 			caught, output, err := schemata.Test(t.Context(), root, dir, &m)
 			if err != nil {
@@ -170,11 +196,17 @@ func TestMutantsAreCaught(t *testing.T) {
 			}
 		})
 	}
-	t.Logf("planted %d of %d", planted, len(All()))
+	t.Logf("planted %d of %d", len(planted), len(All()))
 }
 
-// sampled chooses by the name, so that a new mutant does not change the rest of the sample.
-func sampled(name string) bool { return crc32.ChecksumIEEE([]byte(name))%uint32(*every) == 0 }
+// sampled chooses by the name, so that a new mutant does not change the rest of the sample. Each seed has another sample.
+func sampled(m *Mutant, seed uint64) bool {
+	sum := uint64(crc32.ChecksumIEEE([]byte(m.Name))) + seed - 1
+	if *every == 0 {
+		return sum%20 == 0 && strings.HasPrefix(m.CaughtBy, "./consensus ")
+	}
+	return sum%uint64(*every) == 0
+}
 
 // TestStaleMutant: text that is not there, or is there twice, is an error.
 func TestStaleMutant(t *testing.T) {

@@ -8,9 +8,10 @@ var onDemandMutants = []Mutant{
 		CaughtBy: fleetSeeds,
 	},
 	{
-		Name: "two-nodes-have-the-first-session", Hazard: 91, File: "internal/catalog/command_unused.go", Level: ByFleets,
+		Name: "two-nodes-have-the-first-session", Hazard: 91, File: "internal/catalog/command_unused.go", Level: ByTest,
 		Old: "\treturn begun.fields, nil", New: "\tbegun = nil\n\tfor _, one := range b.Groups {\n\t\tif g, ok := m.groupNamed(one.Name); ok {\n\t\t\tbegun = append(begun, g.ID)\n\t\t}\n\t}\n\treturn begun.fields, nil",
-		CaughtBy: fleetSeeds,
+		Why:      "only nodes of release 2 use the first session",
+		CaughtBy: "./internal/catalog -run ^TestHazard91_",
 	},
 	{
 		Name: "query-trusts-an-old-catalog", Hazard: 36, File: "internal/router/locate.go", Level: ByFleets,
@@ -89,13 +90,13 @@ var onDemandMutants = []Mutant{
 		CaughtBy: "./internal/catalog -run ^TestHazard69_",
 	},
 	{
-		Name: "ended-group-applies-commands", Hazard: 36, File: "internal/engine/apply_entry.go", Level: ByFleets,
-		Old: "if sealed != 0 {\n\t\treturn nil, a.sealedError() // after", New: "if sealed != 0 && sealed != endedSeal {\n\t\treturn nil, a.sealedError() // after",
+		Name: "ended-group-applies-commands", Hazard: 36, File: "internal/rsm/apply.go", Level: ByFleets,
+		Old: "if s.Sealed != 0 {\n\t\tout.Refusal", New: "if s.Sealed != 0 && s.Sealed != EndedSeal {\n\t\tout.Refusal",
 		CaughtBy: fleetSeeds,
 	},
 	{
-		Name: "unused-group-ends-after-a-command", Hazard: 36, File: "internal/engine/apply_entry.go", Level: ByTest,
-		Old: "meta.Index == binary.LittleEndian.Uint64(it.body)+1 &&", New: "meta.Index > binary.LittleEndian.Uint64(it.body) &&",
+		Name: "unused-group-ends-after-a-command", Hazard: 36, File: "internal/rsm/apply.go", Level: ByTest,
+		Old: "c.index == number+1", New: "c.index > number",
 		Why:      "a command must come at the moment when the group ends",
 		CaughtBy: "./internal/engine -run ^TestTheEndOfAnUnusedGroupComesTooLate$",
 	},

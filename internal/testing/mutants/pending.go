@@ -18,18 +18,18 @@ var pendingMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "timers-by-the-clock-of-each-member", Hazard: 58, File: "internal/engine/timers.go",
-		Old: "a.timers.Fire(meta.Time.UnixNano())", New: "a.timers.Fire(m.host.Now().UnixNano())",
+		Name: "timers-by-the-clock-of-each-member", Hazard: 58, File: "internal/engine/apply_entry.go",
+		Old: "\twasObject := a.state.IsObject()\n", New: "\tif a.state.Timers.Len() > 0 {\n\t\ta.state.Time = max(a.state.Time, m.host.Now().UnixNano())\n\t}\n\twasObject := a.state.IsObject()\n",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "snapshot-without-timers", Hazard: 58, File: "internal/engine/outbox.go",
-		Old: "\ta.timers = timers\n", New: "\ttimers = pending.Timers{}\n\ta.timers = timers\n",
+		Name: "snapshot-without-timers", Hazard: 58, File: "internal/rsm/pending_codec.go",
+		Old: "s.Timers, s.Effects = timers, effects", New: "s.Timers, s.Effects = pending.Timers{}, effects",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "sleeping-group-forgets-its-timers", Hazard: 58, File: "internal/engine/timers.go",
-		Old: "\t\tl.wakeLater(m, &l.timed, time.Duration(m.nap()))\n", New: "",
+		Name: "sleeping-group-forgets-its-timers", Hazard: 58, File: "internal/engine/pace.go",
+		Old: "\t\treturn min(m.unloadAt, m.loop.now()+m.nap())\n", New: "",
 		CaughtBy: simulated,
 	},
 	{
@@ -38,13 +38,13 @@ var pendingMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "effect-lost-with-its-leader", Hazard: 59, File: "internal/engine/effects.go",
-		Old: "\tfor _, e := range t.Ordered() {\n\t\tm.startEffect(e)\n\t}\n", New: "",
+		Name: "effect-lost-with-its-leader", Hazard: 59, File: "internal/effects/table.go",
+		Old: "\tfor _, e := range t.pending.Ordered() {\n\t\tt.start(g, e)\n\t}\n", New: "",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "effect-tried-once", Hazard: 59, File: "internal/engine/effects.go",
-		Old: "\t\tpermits.release()\n\t\tif err == nil {", New: "\t\tpermits.release()\n\t\tif true {",
+		Name: "effect-tried-once", Hazard: 59, File: "internal/effects/table.go",
+		Old: "\t\taction.release(names.ID)\n\t\tif err == nil {", New: "\t\taction.release(names.ID)\n\t\tif true {",
 		CaughtBy: simulated,
 	},
 	{
@@ -53,18 +53,18 @@ var pendingMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "effect-id-used-again", Hazard: 59, File: "internal/engine/effects.go",
-		Old: "Number: t.Last + 1", New: "Number: uint64(t.Len()) + 1",
+		Name: "effect-id-used-again", Hazard: 59, File: "internal/rsm/outbox.go",
+		Old: "= added.Number, c.index, c.effectNumber(action, key)", New: "= added.Number, 1, uint64(s.Effects.Len())+1",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "canceled-effect-goes-on", Hazard: 59, File: "internal/engine/effects.go",
-		Old: "\tt.Remove(e)\n\tt.cancel(e)\n", New: "\tt.Remove(e)\n",
+		Name: "canceled-effect-goes-on", Hazard: 59, File: "internal/effects/table.go",
+		Old: "r := t.runs[e.Number]; r != nil {", New: "r := t.runs[e.Number]; false {",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "ended-group-fires-timers", Hazard: 60, File: "internal/engine/outbox.go",
-		Old: "\to.applyState.timers = pending.Timers{} // they do not fire any more\n", New: "",
+		Name: "ended-group-fires-timers", Hazard: 60, File: "internal/rsm/outbox.go",
+		Old: "\tc.state.Timers = pending.Timers{} // they do not fire any more\n", New: "",
 		CaughtBy: simulated,
 	},
 }

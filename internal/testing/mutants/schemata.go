@@ -59,6 +59,11 @@ func NewSchemata(root, dir string, list []Mutant, further map[string]string) (*S
 			return nil, err
 		}
 		combined[m.File] = c
+		for _, part := range m.parts()[1:] {
+			if combined[part.File], err = part.combine(root, combined[part.File], len(on)+1); err != nil {
+				return nil, fmt.Errorf("mutants: the second file of %s: %w", m.Name, err)
+			}
+		}
 		on = append(on, m)
 	}
 	for file, c := range combined {

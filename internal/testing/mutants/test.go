@@ -49,8 +49,16 @@ func (m *Mutant) test(ctx context.Context, root, overlay string, environment, ar
 		return false, output, nil
 	case !errors.As(err, &exit):
 		return false, output, fmt.Errorf("mutants: mutant %s: %w", m.Name, err)
+	case timedOut(output):
+		return false, output, fmt.Errorf("%w: mutant %s: go test %s", ErrTimedOut, m.Name, strings.Join(args, " "))
 	case strings.Contains(output, "--- FAIL") || strings.Contains(output, "panic: "):
 		return true, output, nil
 	}
 	return false, output, fmt.Errorf("%w: mutant %s: %w\n%s", ErrNotBuilt, m.Name, err, output)
+}
+
+// timedOut reports whether the go command has ended the tests before any of them had failed.
+func timedOut(output string) bool {
+	before, _, found := strings.Cut(output, "panic: test timed out")
+	return found && !strings.Contains(before, "--- FAIL")
 }

@@ -10,13 +10,13 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "unloaded-log-is-forgotten", Hazard: 70, File: "internal/engine/reload.go",
-		Old: "err = m.replay(u.index)", New: "m.applyState.index = u.index",
+		Old: "err = m.replay(u.index)", New: "m.applyState.state.Index = u.index",
 		CaughtBy: "./internal/engine -run ^TestHazard70_",
 	},
 	{
 		Name: "unloaded-sessions-are-forgotten", Hazard: 70, File: "internal/engine/reload.go",
 		Old:      "err = m.applyTasks([]applyTask{{restore: true}})",
-		New:      "err = m.applyTasks([]applyTask{{restore: true}})\n\t\tm.applyState.sessions = newSessionTable(time.Hour, 10_000)",
+		New:      "err = m.applyTasks([]applyTask{{restore: true}})\n\t\tif s := &m.applyState.state; s.Machine() != nil {\n\t\t\tmachine := s.Machine()\n\t\t\ts.Init(s.Identity, *s.Config, s.Index, s.Time)\n\t\t\ts.BeginWith(machine)\n\t\t}",
 		CaughtBy: "./internal/engine -run ^TestHazard70_",
 	},
 	{
@@ -28,7 +28,7 @@ var unloadMutants = []Mutant{
 		// It looks before and after the load, each is enough.
 		Name: "loaded-follower-trusts-a-dead-leader", Hazard: 71, File: "internal/engine/reload.go",
 		Old: "if info.Leader == 0 {", New: "if false {",
-		Also:     []Change{{Old: "if err == nil && h.infoOf(g, h.unloaded[g]).Leader == 0 {", New: "if false {"}},
+		Also:     []Change{{Old: "if err == nil && h.infoOf(g, u).Leader == 0 {", New: "if false {"}},
 		CaughtBy: "./internal/engine -run ^TestHazard71_",
 	},
 	{
@@ -37,14 +37,8 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard71_",
 	},
 	{
-		Name: "resting-session-is-used-by-two", Hazard: 41, File: "internal/engine/session_client.go", Level: ByTest,
-		Old: "c.set(0)\n\treturn session, begun, true", New: "return session, begun, true",
-		Why:      "a call must find its session in the moment in which it rests, after a minute without calls",
-		CaughtBy: "./internal/engine -run ^TestHazard41_ASessionContinuesInOneClient$",
-	},
-	{
-		Name: "unloaded-members-use-memory-for-ever", Hazard: 77, File: "internal/engine/unload.go",
-		Old: "m.running && !leaving {", New: "!leaving {",
+		Name: "unloaded-members-use-memory-for-ever", Hazard: 77, File: "internal/engine/memory.go",
+		Old: "m.running() && m.pace != leaving ", New: "m.pace != leaving ",
 		CaughtBy: "./internal/engine -run ^TestHazard77_",
 	},
 	{
@@ -97,7 +91,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "groups-that-need-a-leader-wake-at-once", Hazard: 89, File: "internal/engine/liveness.go", Level: ByTest,
-		Old: "\t\tm.leaderless = true\n", New: "\t\tm.core.Wake()\n",
+		Old: "\t\tm.loop.setPace(m, leaderless)\n", New: "\t\tm.core.Wake()\n",
 		Why:      "it costs much time only if there are very many groups",
 		CaughtBy: "./internal/engine -run ^TestHazard89_GroupsThatNeed",
 	},
@@ -126,7 +120,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "timer-elects-no-leader-for-a-sleeping-group", Hazard: 58, File: "internal/engine/timers.go", Level: ByTest,
-		Old: "(m.role == consensus.Leader || m.core.Leader() == 0) && m.nextDue() != 0", New: "m.role == consensus.Leader && m.nextDue() != 0",
+		Old: "(m.role == consensus.Leader || m.core.Leader() == 0) && m.hasDue()", New: "m.role == consensus.Leader && m.hasDue()",
 		Why:      "the simulator calls all groups in the end, which elects their leaders",
 		CaughtBy: "./internal/engine -run ^TestHazard58_ATimerElects",
 	},
@@ -148,13 +142,13 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "restart-forgets-who-is-behind", Hazard: 119, File: "internal/engine/snapshot_take.go", Level: ByTest,
-		Old: "asleep := m.info.Load().Asleep &&", New: "asleep := true ||",
+		Old: "asleep := info.Asleep &&", New: "asleep := true ||",
 		Why:      "the simulator calls all groups without a leader in the end",
 		CaughtBy: "./internal/engine -run ^TestHazard119_ARestart",
 	},
 	{
 		Name: "restart-loads-what-has-nothing-to-do", Hazard: 131, File: "internal/engine/unload.go", Level: ByTest,
-		Old: "!startLoads && m.idleAt", New: "saved != m.core.LastIndex() && !startLoads && m.idleAt",
+		Old: "!startLoads && *m.mark", New: "saved != m.core.LastIndex() && !startLoads && *m.mark",
 		Why:      "it only costs time, and only if there are very many such groups",
 		CaughtBy: "./internal/engine -run ^TestHazard131_",
 	},
@@ -163,6 +157,13 @@ var unloadMutants = []Mutant{
 		Old: "return !gone(node) }) { // it is", New: "return !gone(node) }) || true { // it is",
 		Why:      "it only costs time, and only if there are very many such groups",
 		CaughtBy: "./internal/engine -run ^TestHazard133_",
+	},
+	{
+		Name: "deletions-use-up-the-reserve", Hazard: 135, File: "internal/engine/reserve.go", Level: ByTest,
+		Old: "h.wal.Reserve() > groupReserve", New: "h.wal.Reserve() > 0",
+		Also:     []Change{{"wal.Reserve() <= groupReserve", "wal.Reserve() <= 0"}, {"wal.Reserve() - groupReserve", "wal.Reserve()"}},
+		Why:      "the disk must be full for long, and thousands of commands must free nothing",
+		CaughtBy: "./internal/engine -run ^TestHazard135_",
 	},
 	{
 		Name: "each-load-begins-a-log", Hazard: 135, File: "internal/engine/load.go", Level: ByTest,

@@ -141,7 +141,7 @@ func (w *writer) run() error {
 // find takes up what the last process left.
 func (w *writer) find() error {
 	w.next = uint64(w.number) + writers
-	records, err := w.store.Members()
+	records, err := store.Members(w.store)
 	if err != nil {
 		return err
 	}

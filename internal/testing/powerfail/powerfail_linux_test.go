@@ -250,7 +250,7 @@ func (p *plant) read(s store.Store, l *wal.Log) (logs [writers]map[uint64]logSta
 		}
 		logs[m.Group%writers][m.Group] = state
 	}
-	records, err := s.Members()
+	records, err := store.Members(s)
 	if err != nil {
 		return logs, folders, err
 	}

@@ -239,7 +239,7 @@ func checkStorage(t *testing.T, work string) {
 		dir := filepath.Join(work, "folders", node)
 		s, err := store.Open(dir, store.Options{})
 		must(t, err)
-		members, err := s.Members()
+		members, err := store.Members(s)
 		must(t, errors.Join(err, s.Close()))
 		snapshots, catalog := map[fleet.GroupID]store.Snapshot{}, false
 		for _, m := range members {

@@ -20,6 +20,12 @@ type client struct {
 	session *engine.SessionClient
 	leader  ident.NodeID // that it knows of
 
+	// An implicit client registers a session only when the group has refused its implicit one.
+	implicit bool
+	refused  bool
+	token    uint64
+	count    uint64 // of the last command of its implicit session
+
 	registering bool
 	open        int         // calls in progress
 	held        []*proposal // of unknown outcome, to be retried later
@@ -36,7 +42,8 @@ type proposal struct {
 }
 
 func (w *world) newClient(name string, slots int) {
-	c := &client{w: w, name: name}
+	c := &client{w: w, name: name, token: uint64(1 + len(w.clients))}
+	c.implicit = (uint64(w.plan.Seed)+c.token)%2 == 0
 	c.turnTo(w.named(name))
 	w.clients = append(w.clients, c)
 	for range slots {
@@ -57,9 +64,9 @@ func (w *world) named(name string) *groupModel {
 // turnTo switches the client to another group.
 func (c *client) turnTo(g *groupModel) {
 	c.g, c.session, c.leader, c.held, c.registering = g, new(engine.SessionClient), 0, nil, false
-	if !g.begun { // like the node whose command begins a group
+	if c.refused = false; !g.begun && !c.implicit { // like a node of release 2 whose command begins a group
 		g.begun = true
-		c.session.StartWith(engine.FirstSession(g.id))
+		c.session.SetSession(engine.FirstSession(g.id))
 	}
 }
 
@@ -106,12 +113,7 @@ func (c *client) command() {
 			return
 		}
 	}
-	if c.session.Session() == 0 {
-		c.register()
-		w.after(20*time.Millisecond, c.next)
-		return
-	}
-	id, slots, err := c.session.Begin()
+	id, slots, err := c.newID()
 	if err != nil {
 		w.after(20*time.Millisecond, c.next)
 		return
@@ -119,6 +121,23 @@ func (c *client) command() {
 	m := &proposal{command: w.newCommand(c.name, c.g.history, c.ended), g: c.g, slots: slots}
 	m.id = id
 	c.begin(m)
+}
+
+// newID returns the id of a new command, or begins to register a session.
+func (c *client) newID() (group.CommandID, int, error) {
+	if c.implicit && !c.refused {
+		n := c.target() // its clock may be wrong
+		if !n.up {
+			return group.CommandID{}, 0, engine.ErrNoSession
+		}
+		c.count = max(c.count+1, engine.CountAt(n.host.Now().UnixNano()))
+		c.w.result.Counts["implicit"]++
+		return c.session.BeginImplicit(engine.ImplicitSession(c.token, c.g.id), c.count)
+	}
+	if c.session.Session() == 0 {
+		c.register()
+	}
+	return c.session.Begin()
 }
 
 func (c *client) begin(m *proposal) {
@@ -331,6 +350,9 @@ func (c *client) answered(m *proposal, attempt int, b []byte, err error) {
 		return
 	case errors.Is(err, group.ErrSessionExpired):
 		c.w.result.Counts["expired"]++
+		if m.id.Session == c.session.Session() {
+			c.refused = engine.IsImplicit(m.id)
+		}
 		c.session.Reset(m.id.Session)
 		outcome := refused
 		if m.unsure {
@@ -396,7 +418,7 @@ func (c *client) read(q *query) {
 			}
 			w.at(w.now+w.random.Int64N(int64(pause)), n, func() {
 				n.process.Go(func() {
-					b, err := n.host.QueryLocal(context.Background(), q.g.id, nil)
+					b, err := n.host.QueryLocal(context.Background(), q.g.id, w.lookQuery())
 					w.at(w.now+w.about(50*time.Microsecond), n, func() {
 						if err != nil || n.host.Expired(grant) {
 							answer(func() { again(time.Millisecond) })
@@ -445,7 +467,7 @@ func (c *client) followerRead(g *groupModel, floor uint64, began int64) {
 				c.leader = 0
 				c.call(g, c.target(), func(n *node, answer func(func())) {
 					n.process.Go(func() {
-						b, err := n.host.QueryAt(noContext, g.id, index, nil)
+						b, err := n.host.QueryAt(noContext, g.id, index, w.lookQuery())
 						if err != nil {
 							answer(end)
 							return

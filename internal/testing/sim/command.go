@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/binary"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -48,6 +49,7 @@ func (w *world) newCommand(name string, of *history, then func()) *command {
 	}
 	c.body = make([]byte, size)
 	binary.LittleEndian.PutUint64(c.body, w.drawRequest().of(c.op))
+	c.body = w.operation("do", c.body)
 	w.commands[c.op] = c
 	w.result.Commands++
 	return c
@@ -77,7 +79,7 @@ func (w *world) answerOf(c *command, b []byte, err error) ([]byte, error) {
 	if !errors.As(err, &machine) {
 		return b, err
 	}
-	if !refusedOp(c.op) {
+	if w.plan.objects() && !strings.Contains(machine.Text, failedRun) || !w.plan.objects() && !refusedOp(c.op) {
 		w.violate(Agreement, "command %d for %s is answered with the error %q", c.op, c.name, machine.Text)
 	}
 	return []byte(machine.Text), nil
@@ -86,6 +88,10 @@ func (w *world) answerOf(c *command, b []byte, err error) ([]byte, error) {
 // acknowledge checks the answer to a command, and ends the command.
 func (w *world) acknowledge(c *command, b []byte) {
 	w.result.Checked++
+	if w.plan.objects() && strings.Contains(string(b), failedRun) {
+		w.acknowledgeFailure(c, string(b))
+		return
+	}
 	h, count, _, ok := w.decode(b)
 	switch {
 	case !ok:
@@ -108,6 +114,7 @@ func (w *world) acknowledge(c *command, b []byte) {
 func (w *world) checkRead(b []byte, name string, began int64, of *history, floor uint64, linearizable bool) {
 	w.result.Checked++
 	w.result.Reads++
+	w.mayAct(name, "answers a query")
 	h, count, _, ok := w.decode(b)
 	switch {
 	case !ok:

@@ -28,7 +28,10 @@
 //   - what clients are told: acknowledged commands stay, refused ones are never applied, none
 //     is applied twice, and reads are linearizable (command.go);
 //   - groups that their first command creates and their last one ends: a name has one group at
-//     a time, and no command is applied in two of them (fleet_rooms.go).
+//     a time, and no command is applied in two of them (fleet_rooms.go);
+//   - objects, while builds are deployed and rolled back: only one run of a command counts, one that
+//     fails leaves nothing, and nobody sees what is not committed (objects.go).
 //
-// Then all faults end, and everything must recover (heal.go, fleet_heal.go).
+// Then all faults end, and everything must recover (heal.go, fleet_heal.go). If a fleet
+// has made a backup, new nodes then restore it, during faults again (fleet_restore.go).
 package sim

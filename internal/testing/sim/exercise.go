@@ -24,6 +24,18 @@ func (w *world) exercise() {
 			g.tryWake()
 		}
 	}
+	for i, c := range w.clients[:min(len(w.clients), 2)] {
+		if w.failure == nil {
+			c.tryTimer((int(w.plan.Seed%timerDisturbances) + i) % timerDisturbances)
+		}
+	}
+	for _, g := range w.groups {
+		for i := range quietDisturbances {
+			if !g.removed && w.failure == nil && w.plan.config.SleepAfter == longAwake && w.plan.memory == 0 {
+				g.tryQuiet(i)
+			}
+		}
+	}
 }
 
 // sleeps waits until all groups sleep.

@@ -53,7 +53,11 @@ const (
 	Copy      // somebody starts a copy of a node's folder, fresh or old
 	SetBack   // the database or the log of a node is put back from an older copy
 	Rot       // a snapshot is damaged
-	Backup    // somebody makes a backup, mostly since the last one
+	Backup    // somebody makes backups, mostly since the last one. In the end, another fleet restores the newest
+
+	// For both levels.
+
+	Deploy // groups are objects, and nodes change between two builds
 	endOfFaults
 )
 
@@ -61,7 +65,7 @@ var faultNames = [...]string{
 	"drop", "delay", "reorder", "duplicate", "partition", "oneway", "drift", "jump", "pause", "crash", "power",
 	"flip", "failing", "full", "stall", "wipe", "change", "transfer", "compact", "sleep", "recreate", "expire",
 	"lease", "burst", "huge", "lie", "stop", "leave", "drain", "forget", "archive", "configure", "look", "balance", "cut",
-	"move", "hang", "copy", "setback", "rot", "backup",
+	"move", "hang", "copy", "setback", "rot", "backup", "deploy",
 }
 
 // AllFaults is every kind.
@@ -81,7 +85,7 @@ func (l Level) Faults() Faults {
 	if l == Fleets {
 		return AllFaults &^ Change
 	}
-	return Lie - 1
+	return (Lie - 1) | Deploy
 }
 
 // String lists the names, separated by commas.

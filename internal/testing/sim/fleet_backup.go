@@ -24,7 +24,7 @@ type owed struct {
 // backUp makes a backup, mostly one that is based on the last, and reads it as a restore does.
 func (f *fleetRun) backUp() {
 	m := f.anyServing()
-	if m == nil {
+	if m == nil || f.restoring != nil && !f.restoring.begun { // before that, the fleet is rightly empty
 		return
 	}
 	var o fleetview.BackupOptions
@@ -46,6 +46,7 @@ func (f *fleetRun) backUp() {
 		if err != nil {
 			return
 		}
+		f.mayAct("of any name", "is backed up")
 		f.backups = append(file.Bytes(), bases...)
 		f.result.Counts["backups"]++
 		f.result.Counts["unchanged in backups"] += int64(made.Unchanged)
@@ -55,7 +56,7 @@ func (f *fleetRun) backUp() {
 
 // checkBackup checks that the newest backup has each group that outlasted it, unless it says that the group is missing.
 func (f *fleetRun) checkBackup(made *fleetview.Backup, all []owed) {
-	states, err := statesIn(f.backups)
+	groups, err := groupsIn(f.backups)
 	if err != nil {
 		f.violate(Whole, "backup %s cannot be read: %v", made.ID, err)
 		return
@@ -65,11 +66,12 @@ func (f *fleetRun) checkBackup(made *fleetview.Backup, all []owed) {
 			continue
 		}
 		f.result.Checked++
-		state, has := states[o.group]
-		h, count, _, ok := f.decode(state[max(0, len(state)-stateBytes):])
-		switch {
-		case !has:
+		i := slices.IndexFunc(groups, func(g backedUp) bool { return g.ID == o.group })
+		if i < 0 {
 			f.violate(Whole, "backup %s lacks group %s without a word", made.ID, o.name.text)
+			return
+		}
+		switch h, count, _, ok := f.decode(f.stateIn(groups[i].state)); {
 		case !ok || h != o.history:
 			f.violate(Whole, "backup %s has a state that group %s never had", made.ID, o.name.text)
 		case count < o.floor:
@@ -78,10 +80,15 @@ func (f *fleetRun) checkBackup(made *fleetview.Backup, all []owed) {
 	}
 }
 
-// statesIn reads a backup, which is followed by those that it is based on.
-func statesIn(files []byte) (map[ident.GroupID][]byte, error) {
+// backedUp is a group in a backup.
+type backedUp struct {
+	backup.Group
+	state []byte // nil if nobody had used it
+}
+
+// groupsIn reads a backup, which is followed by those that it is based on.
+func groupsIn(files []byte) (groups []backedUp, err error) {
 	chain, err := backup.NewChain(bytes.NewReader(files))
-	states := make(map[ident.GroupID][]byte)
 	for err == nil {
 		var g *backup.Group
 		if g, err = chain.Next(); err != nil {
@@ -89,13 +96,19 @@ func statesIn(files []byte) (map[ident.GroupID][]byte, error) {
 		}
 		var state []byte
 		if state, err = io.ReadAll(chain); err == nil {
-			states[g.ID] = state
+			groups = append(groups, backedUp{*g, state})
 		} else if errors.Is(err, backup.ErrVoid) {
 			err = nil
 		}
 	}
-	if errors.Is(err, io.EOF) {
-		err = nil
+	if !errors.Is(err, io.EOF) {
+		return nil, err
 	}
-	return states, err
+	entries, _ := chain.Entries()
+	for _, e := range entries {
+		for _, name := range e.Unused {
+			groups = append(groups, backedUp{Group: backup.Group{Name: name, Type: e.Type}})
+		}
+	}
+	return groups, nil
 }

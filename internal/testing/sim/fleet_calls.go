@@ -22,16 +22,39 @@ func (f *fleetRun) call() {
 		f.after(100*time.Millisecond, f.later)
 		return
 	}
-	n := f.names[f.random.IntN(len(f.names))]
-	if f.chance(35) {
-		f.read(m, n, f.later)
-		return
+	f.callOnce(m, pick(f.random, f.busyNames()...), f.later)
+}
+
+func (f *fleetRun) callOnce(m *machine, n *name, then func()) {
+	switch {
+	case f.chance(35):
+		f.read(m, n, then)
+	case f.chance(15):
+		f.commands(m, n, then)
+	default:
+		f.command(m, n, then)
 	}
-	if f.chance(15) {
-		f.commands(m, n, f.later)
-		return
+}
+
+// busyNames returns the groups that clients call and watch all the time. Where groups are unloaded, that is only half of them.
+func (f *fleetRun) busyNames() []*name {
+	if f.plan.Faults&Sleep == 0 || f.plan.config.UnloadAfter < 0 {
+		return f.names
 	}
-	f.command(m, n, f.later)
+	return f.names[:(len(f.names)+1)/2]
+}
+
+// callRarely calls a group about when it falls asleep or is unloaded, or a little later.
+func (f *fleetRun) callRarely(n *name) {
+	f.after(f.plan.config.SleepAfter+time.Duration(f.about(time.Second)), func() {
+		switch m := f.anyServing(); {
+		case f.healing:
+		case m == nil:
+			f.callRarely(n)
+		default:
+			f.callOnce(m, n, func() { f.callRarely(n) })
+		}
+	})
 }
 
 // callMeanwhile has more clients call a group while it is removed, and sometimes isolates
@@ -188,7 +211,7 @@ func (f *fleetRun) read(m *machine, n *name, then func()) {
 	m.run(func(p *process, api *fleet.Node) {
 		ctx, cancel := f.clientTime(p)
 		defer cancel()
-		if b, err := api.Query(ctx, n.text, nil, opts...); err == nil {
+		if b, err := api.Query(ctx, n.text, f.lookQuery(), opts...); err == nil {
 			f.checkRead(b, n.text, began, h, floor, linearizable)
 		}
 	}, func() {
@@ -209,6 +232,8 @@ func (f *fleetRun) tend(n *name) {
 			f.tend(n)
 		case n.group == 0 && !f.isUnused(n):
 			f.add(m, n)
+		case f.awaitsRestore():
+			f.tend(n)
 		case n.group == 0 && f.has(Recreate) && f.chance(30):
 			f.removeUnused(m, n)
 		case n.group != 0 && f.has(Recreate|Archive) && f.chance(10):
@@ -236,7 +261,7 @@ func (f *fleetRun) add(m *machine, n *name) {
 		opts = append(opts, fleet.WithPlacement(f.drawPlacement()))
 	}
 	t, replicas := f.types(m.node)[h.ordinal], pick(f.random, 1, 3, 3, 3, mostReplicas)
-	if !restores && !f.plan.recovers && f.chance(40) {
+	if !restores && !f.plan.recovers && !f.awaitsRestore() && f.chance(40) {
 		f.addUnused(m, n, replicas, t, opts)
 		return
 	}

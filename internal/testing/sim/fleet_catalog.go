@@ -159,6 +159,11 @@ func (m *watchedMachine) Restore(r io.Reader) error {
 
 // addedGroup records a group that the catalog has added.
 func (f *fleetRun) addedGroup(g *catalog.Group) {
+	if g.Recovered == "" {
+		f.mayAct(g.Name, "is created")
+	} else if f.awaitsRestore() {
+		f.cutRestore()
+	}
 	var first []engine.Peer
 	for _, m := range g.First() {
 		first = append(first, engine.Peer{Member: m.ID, Node: m.Node})
@@ -188,9 +193,11 @@ func (f *fleetRun) goneGroup(id ident.GroupID) {
 
 // unnamedGroup records that a group does not have its name any more.
 func (f *fleetRun) unnamedGroup(g *groupModel) {
-	if n := f.nameOf(g.name); n.group == g.id {
-		n.group = 0
+	n := f.nameOf(g.name)
+	if n.group != g.id {
+		return // it never served, or was an archive
 	}
+	n.group = 0
 	if f.rooms != nil {
 		f.rooms.gone(g.name)
 	}

@@ -56,7 +56,7 @@ func (f *fleetRun) callEverything() error {
 			b, err := api.Command(ctx, n.text, c.body)
 			f.answered(c, 0, b, err)
 			if c.state == acknowledged {
-				_, err = api.Query(ctx, n.text, nil)
+				_, err = api.Query(ctx, n.text, f.lookQuery())
 			}
 			return err
 		}); err != nil {
@@ -107,6 +107,7 @@ func (f *fleetRun) reportsNoProblem(ctx context.Context, _ *machine, api *fleet.
 		switch {
 		case p.Kind == "identity" && f.plan.Faults&Copy != 0: // somebody did start a copy
 		case p.Kind == "catalog_recovered_twice" && f.plan.recovers: // shown for an hour
+		case p.Kind == "fields_unknown" && f.plan.objects(): // a node was rolled back
 		case p.Kind == "infeasible", p.Kind == "too_few_members" && len(f.machines) < mostReplicas:
 		default:
 			return fmt.Errorf("it reports the problem %s %s: %s", p.Kind, p.Thing, p.Reason)

@@ -167,7 +167,7 @@ func (l *catalogModel) phaseDecided(was, g *catalog.Group) {
 		if 2*holding <= len(g.First()) {
 			f.violate(Durable, "group %d serves, and %d of its %d members have its first state: %s", g.ID, holding, len(g.First()), f.groupOf(g.ID).onDisks())
 		}
-		if h, began := f.historyOf(g.Type), f.groupOf(g.ID).began; began < h.floor {
+		if h, began := f.historyOf(g.Type), f.groupOf(g.ID).began; h != nil && began < h.floor {
 			f.violate(Kept, "group %d begins with %d commands of history %d, %d are known", g.ID, began, h.ordinal, h.floor)
 		}
 	case g.Phase == catalog.Archived:

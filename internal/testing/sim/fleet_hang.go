@@ -13,7 +13,7 @@ import (
 func (f *fleetRun) types(n *node) []group.Type {
 	types := n.types()
 	if f.plan.Faults&Hang != 0 {
-		for i := range types {
+		for i := 0; i < len(types); i += 2 { // not all, since a group with hooks is never unloaded
 			types[i] = group.WithHooks(types[i], group.Hooks{WhileLeading: f.whileLeading(n)})
 		}
 	}
@@ -29,6 +29,7 @@ func (f *fleetRun) whileLeading(n *node) func(ctx context.Context, c group.Calle
 	p, running := n.process, make(map[ident.GroupID]uint64)
 	return func(ctx context.Context, _ group.Caller, name string, term uint64) {
 		f.result.Checked++
+		f.mayAct(name, "runs a hook")
 		id := f.nameOf(name).group
 		if other := running[id]; id != 0 && other != 0 && other < term {
 			f.violate(Apart, "node %d: the hook of group %d (%s) in term %d runs beside that in term %d", n.id, id, name, term, other)

@@ -2,11 +2,13 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -25,7 +27,7 @@ func (f *fleetRun) heal() {
 			m.node.start()
 		}
 	}
-	f.endRot()
+	f.scrubRot()
 	f.keepActive()
 	f.forgetLost()
 	f.removeHopeless()
@@ -80,15 +82,23 @@ func (f *fleetRun) removeHopeless() {
 }
 
 // neverBegan reports whether the group has committed nothing, and half of its first members
-// are on lost disks.
+// are on lost disks, or on one whose set-back was not dealt with yet when they were placed.
 func (g *groupModel) neverBegan() bool {
 	lost := 0
 	for _, p := range g.first {
-		if g.w.byID[p.Node].gone {
+		if n := g.w.byID[p.Node]; n.gone || n.isSetBack(g.id) {
 			lost++
 		}
 	}
 	return g.committed == 1 && 2*lost >= len(g.first)
+}
+
+func (n *node) isSetBack(g ident.GroupID) bool {
+	if n.host == nil {
+		return false
+	}
+	info, _ := n.host.Info(g)
+	return errors.Is(info.Failed, engine.ErrSetBack)
 }
 
 // wasAlone reports whether the only voter of the group is on a lost disk. The group was
@@ -119,6 +129,8 @@ func (f *fleetRun) problemOf() string {
 			return fmt.Sprintf("node %d does not serve", m.node.id)
 		case m.node.inTurn:
 			return fmt.Sprintf("the disk of node %d hangs", m.node.id)
+		case len(m.node.disk.harm.rotten) > 0:
+			return fmt.Sprintf("node %d still has a damaged snapshot: %v", m.node.id, m.node.disk.harm.rotten)
 		case !known || state != placement.Active:
 			return fmt.Sprintf("node %d is %v, listed=%v", m.node.id, state, known)
 		}
@@ -130,6 +142,9 @@ func (f *fleetRun) problemOf() string {
 		if f.byID[n.ID] == nil || f.byID[n.ID].gone {
 			return fmt.Sprintf("node %d is listed as %v, it is gone", n.ID, n.State)
 		}
+	}
+	if f.awaitsRestore() {
+		return "the restore is not complete"
 	}
 	if held := f.holdOf(); held != "" {
 		return held

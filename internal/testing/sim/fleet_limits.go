@@ -18,8 +18,9 @@ import (
 
 // Keys of the catalog's settings.
 const (
-	pauseKey = "pause"
-	limitKey = "limit."
+	pauseKey   = "pause"
+	limitKey   = "limit."
+	restoreKey = "restore."
 )
 
 // held is what keeps moves from starting, according to the catalog.
@@ -102,7 +103,8 @@ func (l *catalogModel) settingsDecided(log int64) {
 	h.safety.mark(tooManyGone(counted, percent), f.now, log)
 	moves, _ := strconv.Atoi(settings[limitKey+"moves"])
 	if moves == 0 {
-		moves = min(64, max(4, len(nodes)/2))
+		anySize := min(64, max(4, len(nodes)/2))
+		moves = anySize + min(64*anySize, 1024) // small groups move beside them
 	}
 	if moves != h.moves {
 		h.before, h.moves, h.changed = max(h.moves, moves), moves, since{true, f.now, log}
@@ -112,6 +114,8 @@ func (l *catalogModel) settingsDecided(log int64) {
 func (l *catalogModel) settingDecided(key, value string) {
 	f, is := l.f, wish{key: key, value: value}
 	switch {
+	case strings.HasPrefix(key, restoreKey):
+		l.restoreDecided(value)
 	case key == pauseKey && value == "":
 	case key == pauseKey:
 		var told struct{ By string }

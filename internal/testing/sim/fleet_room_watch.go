@@ -64,6 +64,7 @@ func (r *rooms) watch() {
 func (r *rooms) checkWatched(w *roomWatcher, now roomPlace) {
 	f, newer := r.f, false
 	f.result.Checked++
+	f.mayAct(w.room, "answers a watcher")
 	switch {
 	case now.Group == 0:
 		newer = !w.alone && (w.last.Group == 0 || r.ended[w.last.Group])

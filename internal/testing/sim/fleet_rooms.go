@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
 // rooms are groups that their first command creates. Visitors enter a room, look who is
@@ -25,10 +26,11 @@ type rooms struct {
 	look        *group.Operation[roomState, group.None, []uint64]
 	place       *group.Operation0[roomState, roomPlace]
 
-	applied map[uint64]roomPlace // where each command was applied first
-	newest  map[string]roomPlace // the last command of each room
-	known   map[string]roomPlace // the last one that was acknowledged
-	numbers map[uint64]int       // of the groups, in their order
+	applied map[uint64]roomPlace            // where each command was applied first
+	newest  map[string]roomPlace            // the last command of each room
+	known   map[string]roomPlace            // the last one that was acknowledged
+	places  map[ident.GroupID][]loggedPlace // of all commands
+	numbers map[uint64]int                  // of the groups, in their order
 	ended   map[uint64]bool
 	refused map[uint64]bool // commands that are never applied
 
@@ -50,6 +52,12 @@ type roomState struct {
 // roomPlace is a position in the log of a room's group. It is zero before the first command.
 type roomPlace struct{ Group, Count uint64 }
 
+// loggedPlace is a place with the index of its entry.
+type loggedPlace struct {
+	roomPlace
+	index uint64
+}
+
 // visit is the argument of the commands.
 type visit struct {
 	Room            string
@@ -59,10 +67,10 @@ type visit struct {
 func (f *fleetRun) newRooms() *rooms {
 	r := &rooms{
 		f: f, applied: make(map[uint64]roomPlace), newest: make(map[string]roomPlace), known: make(map[string]roomPlace), numbers: make(map[uint64]int),
-		ended: make(map[uint64]bool), refused: make(map[uint64]bool),
+		ended: make(map[uint64]bool), refused: make(map[uint64]bool), places: make(map[ident.GroupID][]loggedPlace),
 	}
 	o := group.OnDemand{Replicas: 3, RemoveAfter: roomUnused}
-	if f.plan.Faults&Jump != 0 {
+	if f.plan.Faults&(Jump|Expire) != 0 {
 		o.RemoveAfter = 0 // if most clocks leap forward, groups end too early
 	}
 	r.kind = group.Define("room", func() *roomState { return new(roomState) }).OnDemand(o)
@@ -92,6 +100,7 @@ func (f *fleetRun) newRooms() *rooms {
 func (r *rooms) apply(m group.Meta, s *roomState, v visit) {
 	f := r.f
 	f.result.Checked++
+	f.mayAct(v.Room, "applies a command")
 	if s.Group == 0 {
 		s.Group = mix(mix(v.Command, m.Index), uint64(m.Time.UnixNano()))
 	}
@@ -103,7 +112,7 @@ func (r *rooms) apply(m group.Meta, s *roomState, v visit) {
 		}
 		return // by another member
 	}
-	r.applied[v.Command] = at
+	r.applied[v.Command], r.places[m.Group] = at, append(r.places[m.Group], loggedPlace{at, m.Index})
 	switch newest := r.newest[v.Room].Group; {
 	case r.refused[v.Command]:
 		f.violate(Refused, "command %d of room %s was refused, and is applied", v.Command, v.Room)

@@ -22,7 +22,8 @@ type fleetRun struct {
 	added   int64 // when that ended last
 	lost    int64 // when a disk was lost or damaged last
 
-	backups   []byte // the newest one, and those that it is based on
+	backups   []byte     // the newest one, and those that it is based on
+	restoring *restoring // nil unless the fleet begins with a restore
 	balancing balancing
 	watchers  []*watcher
 	rooms     *rooms // nil in most runs
@@ -52,8 +53,8 @@ func (f *fleetRun) allNames() []*name {
 	return slices.Concat(f.names, f.rooms.names)
 }
 
-// startFleet starts whole nodes, and clients and operators that call them.
-func (w *world) startFleet() {
+// newFleet makes the world one of whole nodes.
+func (w *world) newFleet() *fleetRun {
 	p := &w.plan
 	f := &fleetRun{world: w, machines: make([]*machine, p.Size.Nodes)}
 	w.fleet = f
@@ -65,6 +66,12 @@ func (w *world) startFleet() {
 	if p.rooms {
 		f.rooms = f.newRooms()
 	}
+	return f
+}
+
+// start starts the nodes, and clients and operators that call them.
+func (f *fleetRun) start() {
+	p := &f.plan
 	for i := range f.nodes {
 		f.newMachine(f.newNode(i))
 	}
@@ -75,11 +82,27 @@ func (w *world) startFleet() {
 		}
 		f.after(late, m.node.start)
 	}
+	if f.restoring != nil {
+		f.restore()
+	} else {
+		f.startClients()
+	}
+	f.disturbFounding()
+	if p.recovers {
+		f.after(time.Duration(5*time.Second)+time.Duration(f.about(5*time.Second)), f.loseCatalog)
+	}
+	f.watchPace(f.result.Steps)
+}
+
+func (f *fleetRun) startClients() {
 	for _, n := range f.names {
 		f.tend(n)
 	}
-	for range p.Size.Clients {
+	for range f.plan.Size.Clients {
 		f.later()
+	}
+	for _, n := range f.names[len(f.busyNames()):] {
+		f.callRarely(n)
 	}
 	for range watchers {
 		f.after(f.pause(), f.watch)
@@ -87,11 +110,6 @@ func (w *world) startFleet() {
 	if f.rooms != nil {
 		f.rooms.open()
 	}
-	f.disturbFounding()
-	if p.recovers {
-		f.after(time.Duration(5*time.Second)+time.Duration(f.about(5*time.Second)), f.loseCatalog)
-	}
-	f.watchPace(0)
 }
 
 // mostSteps is how many events a second may have. This is far above what a run needs: with

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -9,8 +10,10 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/setback"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -32,8 +35,11 @@ func (f *fleetRun) setBack() {
 	n, d := m.node, m.node.disk
 	var putBack func() bool
 	if f.chance(65) {
-		old := store.CopyMemory(d.store.Store)
+		old, boot := store.CopyMemory(d.store.Store), n.boot
 		putBack = func() bool {
+			if n.boot-boot > setback.KeptStarts {
+				return false // other nodes may refuse the node
+			}
 			d.store.Store = old
 			f.result.Counts["database set back"]++
 			return true
@@ -51,16 +57,23 @@ func (f *fleetRun) setBack() {
 	} else {
 		return
 	}
-	f.after(time.Duration(f.about(pick(f.random, 100*time.Millisecond, 2*time.Second, 10*time.Second))), func() {
-		if f.healing || d.full || !n.up || !f.mayHarm(n) {
-			return
+	var try func()
+	try = func() {
+		switch {
+		case f.healing || n.gone:
+		case d.full || !n.up || !f.mayHarm(n):
+			if f.chance(80) {
+				f.after(time.Second, try)
+			}
+		default:
+			n.crash()
+			if putBack() {
+				d.harm.unchecked = true
+				f.harmed(n)
+			}
 		}
-		n.crash()
-		if putBack() {
-			d.harm.unchecked = true
-			f.harmed(n)
-		}
-	})
+	}
+	f.after(time.Duration(f.about(pick(f.random, 100*time.Millisecond, 2*time.Second, 10*time.Second, 20*time.Second))), try)
 }
 
 // mayHarm reports whether the fleet can do without the disk of a node, and notes the loss if so.
@@ -75,7 +88,7 @@ func (f *fleetRun) mayHarm(n *node) bool {
 // rot damages the snapshot of a member. Nobody notices before it is read.
 func (f *fleetRun) rot() {
 	n := f.anyNode()
-	records, err := n.disk.store.Store.Members()
+	records, err := store.Members(n.disk.store.Store)
 	records = slices.DeleteFunc(records, func(r store.MemberRecord) bool { return r.Snapshot.Index == 0 })
 	if err != nil || len(records) == 0 || !f.mayHarm(n) {
 		return
@@ -134,7 +147,7 @@ func (d *disk) countLosses(log *wal.Log) {
 			r = wal.Recovered{State: wal.State{Term: s.VoteTerm, Vote: s.Vote}, Base: s.Index, Last: s.Index}
 		}
 		voted := r.State.Term > l.state.Term || r.State.Term == l.state.Term && (l.state.Vote == 0 || r.State.Vote == l.state.Vote)
-		if voted && r.Last >= l.last() && r.Base >= l.base && r.Base <= max(s.Index, 1) && logged != l.unlogged {
+		if voted && r.Last >= l.last() && r.Base >= l.base && r.Base <= max(s.Index, 1) && logged != l.unlogged && (logged || s.Index >= l.snapshot) {
 			l.snapshot = s.Index
 			continue
 		}
@@ -228,9 +241,13 @@ func (g *groupModel) lostLog(member uint64) bool {
 	return slices.ContainsFunc(g.logs, func(l *memberLog) bool { return l.lost && uint64(l.id) == member })
 }
 
-// endRot repairs the damaged snapshots that nobody has read: they would be found at any later time.
-func (f *fleetRun) endRot() {
-	for _, n := range f.nodes {
-		clear(n.disk.harm.rotten)
+// scrubRot has nodes with a damaged snapshot read all their data, as they do once a day.
+func (f *fleetRun) scrubRot() {
+	for _, m := range f.serving() {
+		if len(m.node.disk.harm.rotten) > 0 {
+			f.result.Counts["scrubs"]++
+			f.act(m, func(ctx context.Context, api *fleet.Node) { _ = api.Scrub(ctx, m.node.id.String()) }, func() {})
+		}
 	}
+	f.after(5*time.Second, f.scrubRot)
 }

@@ -33,7 +33,7 @@ func (f *fleetRun) watch() {
 		f.after(100*time.Millisecond, f.watch)
 		return
 	}
-	w := &watcher{name: f.names[f.random.IntN(len(f.names))], machine: m}
+	w := &watcher{name: pick(f.random, f.busyNames()...), machine: m}
 	if len(f.watchers) > 0 && f.chance(60) { // watch what another client watches there
 		if other := f.watchers[f.random.IntN(len(f.watchers))]; other.machine.serves() {
 			w.name, w.machine, m = other.name, other.machine, other.machine
@@ -48,7 +48,7 @@ func (f *fleetRun) watch() {
 		if known != nil {
 			floor = known.floor
 		}
-		for b, err := range api.Watch(ctx, w.name.text, nil) {
+		for b, err := range api.Watch(ctx, w.name.text, f.lookQuery()) {
 			if err != nil {
 				if w.seen != nil && ctx.Err() == nil && api.Err() == nil && !errors.Is(err, group.ErrNoGroup) {
 					f.violate(Watched, "a watch of %s through node %d ends: %v", w.name.text, m.node.id, err)
@@ -70,6 +70,7 @@ func (f *fleetRun) watch() {
 func (f *fleetRun) checkWatched(w *watcher, b []byte, known *history, floor uint64) {
 	f.result.Checked++
 	f.result.Counts["watched"]++
+	f.mayAct(w.name.text, "answers a watcher")
 	h, count, _, ok := f.decode(b)
 	switch {
 	case !ok || h.name != w.name.text:

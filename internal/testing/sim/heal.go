@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/store"
 )
 
 // heal ends all faults. Then every group must soon have a leader, all calls must be
@@ -252,7 +253,7 @@ func (g *groupModel) misplaced() string {
 // checkLeftovers checks disks and commands when everything is well.
 func (w *world) checkLeftovers() {
 	for _, n := range w.nodes {
-		records, err := n.disk.store.Store.Members()
+		records, err := store.Members(n.disk.store.Store)
 		if err != nil {
 			w.violate(Heals, "node %d: %v", n.id, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -28,6 +29,7 @@ type history struct {
 	floor   uint64      // the highest count that a client was told
 	removed int64       // when the removal of its group was acknowledged; 0: it was not
 	requested
+	timersAfter [][]pendingTimer // like applied; only in runs with backups
 }
 
 // applied is the place of a command in its history.
@@ -65,6 +67,9 @@ func (w *world) historyOf(typeName string) *history {
 
 // types returns the types that a node's program registers.
 func (n *node) types() []group.Type {
+	if n.w.plan.objects() {
+		return n.objectTypes()
+	}
 	types := make([]group.Type, len(n.w.histories))
 	for i, h := range n.w.histories {
 		types[i] = group.RawType(typeName(i), func() group.Machine { return &machineState{n: n, history: h} })
@@ -121,6 +126,10 @@ func (m *machineState) ApplyWith(meta group.Meta, b []byte, o outbox.Outbox) ([]
 	if w.failure == nil {
 		m.request(meta, command, o, first)
 	}
+	if first && w.plan.Faults&Backup != 0 {
+		w.mayAct(h.name, "applies a command or a timer")
+		h.timersAfter = append(h.timersAfter, slices.Clone(h.timers))
+	}
 	if answer := m.state(); refusedOp(op) {
 		return nil, errors.New(string(answer))
 	} else {
@@ -146,37 +155,49 @@ func (m *machineState) check(meta group.Meta, command uint64) (first bool) {
 	h.applied = append(h.applied, applied{m.index, op, m.hash})
 	w.trace.add(m.hash)
 	h.onTime(m, meta, command)
-	if command&byTimer != 0 {
-		return true
+	if command&byTimer == 0 {
+		h.place(m.n, op)
 	}
-	c := w.commands[op]
+	return true
+}
+
+// place checks the command of a client that has just become the last one of the history.
+func (h *history) place(n *node, op uint64) {
+	w, c, count := n.w, n.w.commands[op], uint64(len(h.applied))
 	switch {
 	case c == nil || c.name != h.name || h.group != nil && c.of != h:
-		w.violate(Apart, "history %d: node %d applies command %d, which was not for it", h.ordinal, id, op)
-		return true
+		w.violate(Apart, "history %d: node %d applies command %d, which was not for it", h.ordinal, n.id, op)
+		return
 	case c.position != 0:
-		w.violate(Once, "command %d (%v) is number %d of history %d, and is applied again as number %d of history %d", op, c.id, c.position, c.in.ordinal, m.count, h.ordinal)
+		w.violate(Once, "command %d (%v) is number %d of history %d, and is applied again as number %d of history %d", op, c.id, c.position, c.in.ordinal, count, h.ordinal)
 	case c.state == refused:
-		w.violate(Refused, "command %d (%v) was refused (%v) and is applied as number %d of history %d", op, c.id, c.err, m.count, h.ordinal)
+		w.violate(Refused, "command %d (%v) was refused (%v) and is applied as number %d of history %d", op, c.id, c.err, count, h.ordinal)
 	}
-	c.in, c.position = h, m.count
-	return true
+	c.in, c.position = h, count
 }
 
 // stateBytes is the size of an encoded state: the number of the history, count and hash.
 const stateBytes = 24
 
 func (m *machineState) state() []byte {
-	b := binary.LittleEndian.AppendUint64(make([]byte, 0, stateBytes), uint64(m.history.ordinal))
-	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, m.count), m.hash)
+	return appendState(make([]byte, 0, stateBytes), m.history, m.count, m.hash)
 }
 
-// decode reads an encoded state. It reports whether the history ever had it.
+func appendState(b []byte, h *history, count, hash uint64) []byte {
+	b = binary.LittleEndian.AppendUint64(b, uint64(h.ordinal))
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, count), hash)
+}
+
+// decode reads an encoded state. It reports whether the history ever had it. The state of an object counts from now on, see confirm.
 func (w *world) decode(b []byte) (h *history, count, hash uint64, ok bool) {
+	if w.plan.objects() && len(b) == 2+stateBytes {
+		b = b[2:] // a result, in MessagePack
+	}
 	if len(b) != stateBytes || binary.LittleEndian.Uint64(b) >= uint64(len(w.histories)) {
 		return nil, 0, 0, false
 	}
 	h, count, hash = w.histories[binary.LittleEndian.Uint64(b)], binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])
+	w.confirm(w.candidates[hash])
 	return h, count, hash, h.was(count, hash)
 }
 
@@ -229,7 +250,7 @@ func (w *world) snapshotSaved(n *node, key store.Key, meta store.Snapshot, body 
 		wrong("has the configuration %v of %d, but %v of %d was in force", c, meta.ConfigIndex, in.config, in.index)
 	}
 	sum := xxhash.Sum64(body)
-	if other, ok := g.snapshots[meta.Index]; ok && other != sum {
+	if other, ok := g.snapshots[meta.Index]; ok && other != sum && !w.dependsOnBuild(g, body) {
 		wrong("differs from those of others")
 	}
 	g.snapshots[meta.Index] = sum
@@ -239,7 +260,7 @@ func (w *world) snapshotSaved(n *node, key store.Key, meta store.Snapshot, body 
 	if g.id.IsCatalog() || g.kind == "room" {
 		return
 	}
-	h, count, _, ok := w.decode(body[max(0, len(body)-stateBytes):])
+	h, count, _, ok := w.decode(w.stateIn(body))
 	switch {
 	case !ok:
 		wrong("holds a state that never was")

@@ -15,13 +15,14 @@ import (
 
 // network decides which messages arrive, and when.
 type network struct {
-	cut   map[[2]ident.NodeID]int // how many faults cut each link
-	last  map[[2]ident.NodeID]int64
-	slow  map[[2]ident.NodeID]time.Duration // extra delay of each link
-	loss  int                               // percent
-	delay time.Duration
-	mute  [2]*node // heartbeats of the first do not reach the second
-	msg   consensus.Message
+	cut      map[[2]ident.NodeID]int // how many faults cut each link
+	last     map[[2]ident.NodeID]int64
+	slow     map[[2]ident.NodeID]time.Duration // extra delay of each link
+	loss     int                               // percent
+	delay    time.Duration
+	mute     [2]*node // heartbeats of the first do not reach the second
+	silenced *node    // only its heartbeats arrive
+	msg      consensus.Message
 }
 
 // transport is the engine.Transport of a node's process.
@@ -40,7 +41,7 @@ func (t *transport) Send(to ident.NodeID, encode func([]byte) []byte) error {
 	}
 	w.encoding = encode(w.encoding[:0])
 	w.checkMessage(t.n, w.encoding)
-	if peer := w.byID[to]; peer != nil {
+	if peer := w.byID[to]; peer != nil && w.net.silenced != t.n {
 		w.deliver(t.n, peer, eventMessage, w.copyOf(w.encoding))
 		if w.has(Huge) && w.chance(1) {
 			w.deliver(t.n, peer, eventMessage, w.forged(w.encoding))

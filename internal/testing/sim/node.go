@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/setback"
@@ -34,6 +35,9 @@ type node struct {
 	away        bool  // it must not start
 	rules       uint8 // the newest rules of groups that its program knows, if that matters
 
+	installed, running build                       // of the next process, and of this one
+	objects            [wideBuild + 1][]group.Type // by build
+
 	process           *process
 	log               *wal.Log
 	host              *engine.Host
@@ -50,7 +54,10 @@ type node struct {
 
 func (w *world) newNode(place int) *node {
 	n := &node{w: w, place: place, id: ident.NodeID(w.newID()), left: make(map[ident.GroupID]*consensus.Configuration)}
-	n.disk = newDisk(n)
+	n.disk, n.installed = newDisk(n), w.plan.firstBuild()
+	if n.installed == objectBuild { // so that each change of the leader may be one of the fields too
+		n.installed += build(place % 2)
+	}
 	// start starts a process of the node.
 	start := 1 + w.random.Int64N(int64(time.Hour))
 	n.clock = newClock(start, trueRate, epoch+w.set-start+w.random.Int64N(int64(time.Second)))
@@ -69,7 +76,7 @@ func (n *node) start() {
 	}
 	w := n.w
 	n.boot++
-	n.up, n.pausedUntil = true, 0
+	n.up, n.pausedUntil, n.running = true, 0, n.installed
 	n.workDue, n.jobsDue, n.applyDue, n.diskDue, n.inTurn = false, false, false, 0, false
 	n.process = &process{n: n}
 	n.hosted = make(map[ident.GroupID]ident.MemberID)
@@ -110,7 +117,7 @@ func (n *node) open() error {
 	host, err := engine.NewHost(engine.HostConfig{
 		Node: n.id, Log: log, Store: n.disk.store, Transport: &transport{n, n.boot}, Types: n.types(),
 		OnChange: n.changed, OnDiskFailure: n.broken, Tick: tick, Loops: w.plan.loops, ApplyWorkers: 1,
-		Exec: n.process, Rand: w.random.IntN, Manual: true, Tune: w.plan.tune, Rules: n.rules, Program: 1 + uint64(n.rules),
+		Exec: n.process, Rand: w.random.IntN, Manual: true, Tune: w.plan.tune, Rules: n.rules, Program: 1 + uint64(n.rules) + uint64(n.running)<<8,
 		MemberMemory: w.plan.memory,
 	})
 	if err != nil {

@@ -67,9 +67,10 @@ var acts = map[Faults]func(*world){
 		if w.now < w.idleUntil+int64(time.Second) {
 			return // the clients have hardly begun again
 		}
-		w.idleUntil = w.now + int64(3*w.plan.config.SleepAfter) + w.about(2*time.Second)
+		w.idleUntil = w.now + int64(min(3*w.plan.config.SleepAfter, 6*time.Second)) + w.about(2*time.Second)
 	},
-	Lease: (*world).attackLease,
+	Lease:  (*world).attackLease,
+	Deploy: (*world).deploy,
 	Expire: func(w *world) {
 		// Sessions expire by the log's time, which follows most wall clocks.
 		const by = int64(70 * time.Second)

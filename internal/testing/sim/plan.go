@@ -89,7 +89,7 @@ func NewPlan(level Level, seed uint64, allowed Faults, broken Broken) Plan {
 	if level == Fleets {
 		density, of = 1+r.IntN(6), 9
 		if p.recovers = seed%8 == 7 && broken == Sound; p.recovers {
-			allowed &= Drop | Delay | Reorder | Duplicate | Crash | Transfer | Compact | Sleep | Stop
+			allowed &= Drop | Delay | Reorder | Duplicate | Crash | Transfer | Compact | Sleep | Stop | Deploy
 		}
 	}
 	later := rand.New(rand.NewPCG(seed, 0x589965cc75374cc3)) // for the kinds after Copy, so that a new one changes nothing else
@@ -102,9 +102,18 @@ func NewPlan(level Level, seed uint64, allowed Faults, broken Broken) Plan {
 			p.Faults |= 1 << i
 		}
 	}
+	if level == Fleets && seed%4 != 3 {
+		p.Faults |= Sleep // so that most fleets unload groups
+	}
+	if level == Fleets && mostlyDamage(seed) {
+		p.Faults = p.Faults&^(Wipe|Flip|Full|Recreate|Archive|Drain|Forget|Balance) | SetBack | Rot | Compact | Backup
+	}
+	if p.Faults &^= Deploy; seed%5 == 1 { // no more, since it replaces the machines that many checks need
+		p.Faults |= Deploy
+	}
 	p.Faults &= allowed & level.Faults()
-	// Backups must be asked for by name. On full disks they would apply entries that are not committed, and a history has no room for those.
-	if allowed == AllFaults || p.Faults&Full != 0 {
+	// On full disks, backups would apply entries that are not committed, and a history has no room for those.
+	if p.Faults&Full != 0 {
 		p.Faults &^= Backup
 	}
 	switch {
@@ -133,8 +142,15 @@ func NewPlan(level Level, seed uint64, allowed Faults, broken Broken) Plan {
 	} else {
 		p.drawGroups(r, allowed)
 	}
+	if (seed%7 == 2 || seed%7 == 5) && allowed&Sleep != 0 && broken == Sound {
+		p.mostlyQuiet()
+	}
 	return p
 }
+
+// mostlyDamage reports whether the fleet of a seed is one whose files are often damaged or set back. While groups come, go and move, few
+// disks can be spared, so such a run has less of that.
+func mostlyDamage(seed uint64) bool { return seed%8 == 4 }
 
 func (p *Plan) drawFleet(r *rand.Rand) {
 	p.Size = Size{Nodes: 3 + r.IntN(5), Groups: pick(r, 2, 4, 8, 12), Clients: 2 + r.IntN(6)}
@@ -149,6 +165,9 @@ func (p *Plan) drawFleet(r *rand.Rand) {
 	p.callTimeout = pick(r, 3*time.Second, 10*time.Second)
 	p.lateJoiner = pick(r, 0, 0, 3*time.Second, 10*time.Second)
 	p.rooms = p.Seed%3 == 2
+	if mostlyDamage(p.Seed) {
+		p.pace, p.rooms = min(p.pace, 3*time.Second), false
+	}
 	if p.recovers {
 		p.Size.Nodes, p.zones, p.rooms, p.Duration = 4+int(p.Seed%3), 1, false, 90*time.Second
 		p.founders = min(p.founders, p.Size.Nodes)
@@ -204,7 +223,7 @@ func (p *Plan) drawGroups(r *rand.Rand, allowed Faults) {
 
 // mostlySleep makes a run whose groups sleep every few seconds and are unloaded at once. With many other faults they would hardly sleep.
 func (p *Plan) mostlySleep() {
-	p.Faults &= Sleep | Delay | Reorder | Duplicate | Partition | OneWay | Crash | Power | Transfer | Compact
+	p.Faults &= Sleep | Delay | Reorder | Duplicate | Partition | OneWay | Crash | Power | Transfer | Compact | Deploy
 	p.hot, p.pace = Sleep, 2*time.Second
 	p.config.SleepAfter, p.config.UnloadAfter = 300*time.Millisecond, time.Millisecond
 }

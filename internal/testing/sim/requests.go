@@ -32,6 +32,7 @@ const (
 	cancelEffect
 	endGroup
 	endGroupLater // by a timer
+	setLateTimer  // see tryTimer
 )
 
 // The first 8 bytes of a command: its request, whether a timer runs it, and its number.
@@ -45,6 +46,9 @@ func (r request) of(number uint64) uint64 { return uint64(r)<<requestShift | num
 
 // drawRequest draws what a client's command asks for.
 func (w *world) drawRequest() request {
+	if w.healing && w.lateTimer {
+		return setLateTimer
+	}
 	switch k := w.random.IntN(100); {
 	case k < 12:
 		return setTimer
@@ -63,7 +67,7 @@ func (w *world) drawRequest() request {
 
 // mayEnd reports whether a group may end itself: another one then gets its name.
 func (w *world) mayEnd() bool {
-	return w.fleet == nil && w.has(Recreate) && len(w.groups)+w.ending < len(w.histories)
+	return w.fleet == nil && !w.plan.objects() && w.has(Recreate) && len(w.groups)+w.ending < len(w.histories)
 }
 
 // What requests are about. There are few names and keys, so that they are often replaced and
@@ -176,6 +180,9 @@ func (m *machineState) request(meta group.Meta, command uint64, o outbox.Outbox,
 	switch r {
 	case setTimer:
 		err = schedule(name, key, timerRequests[x>>8%uint64(len(timerRequests))])
+	case setLateTimer:
+		at = meta.Time.Add(lateTimer)
+		err = schedule(name, key, nothing)
 	case endGroupLater: // the second timer is due then too, and must not fire
 		err = errors.Join(schedule("a", key, endGroup), schedule("b", key, nothing))
 	case cancelTimer:
@@ -227,6 +234,7 @@ func (w *world) succeed(g *groupModel) {
 func (m *machineState) Act(ctx context.Context, _ group.Caller, action, id string, arg []byte) error {
 	n, h, w := m.n, m.history, m.n.w
 	if w.fleet != nil {
+		w.mayAct(h.name, "runs an effect")
 		return nil // only simulated groups know who leads, and so who may run an effect
 	}
 	w.result.Checked++

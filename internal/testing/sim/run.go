@@ -30,7 +30,30 @@ func Run(p Plan) Result {
 	buffer.OverwriteReleased()
 	w := newWorld(p)
 	if p.Level == Fleets {
-		w.startFleet()
+		w.newFleet()
+	}
+	w.run()
+	if w.fleet != nil && w.failure == nil {
+		if next := w.fleet.successor(p); next != nil {
+			w = next
+			w.logf("the fleet is lost, and new nodes restore its backup")
+			w.run()
+		}
+	}
+	if w.failure != nil {
+		w.logf("%v", w.failure)
+	}
+	w.trace.add(w.random.Uint64()) // so that two runs that drew differently differ
+	w.result.Trace = uint64(w.trace)
+	w.result.Violation = w.failure
+	return w.result
+}
+
+// run starts the nodes, causes the faults, and checks that everything heals.
+func (w *world) run() {
+	p := &w.plan
+	if w.fleet != nil {
+		w.fleet.start()
 	} else {
 		w.startGroups()
 	}
@@ -44,24 +67,21 @@ func Run(p Plan) Result {
 		}
 	}
 	for _, n := range w.nodes {
+		if n.host != nil {
+			w.result.Counts["loads"] += n.host.MemberCounts().Loads
+		}
 		if n.process != nil {
 			n.process.end()
 		}
 	}
-	w.result.Simulated = time.Duration(w.now)
-	if w.failure != nil {
-		w.logf("%v", w.failure)
-	}
-	w.trace.add(w.random.Uint64()) // so that two runs that drew differently differ
-	w.result.Trace = uint64(w.trace)
-	w.result.Violation = w.failure
-	return w.result
+	w.result.Simulated += time.Duration(w.now)
 }
 
 func newWorld(p Plan) *world {
 	w := &world{
 		plan: p, random: rand.New(rand.NewPCG(p.Seed, 0xbf58476d1ce4e5b9)), nodes: make([]*node, p.Size.Nodes),
 		byID: make(map[ident.NodeID]*node), byGroup: make(map[ident.GroupID]*groupModel), commands: make(map[uint64]*command),
+		candidates: make(map[uint64]*candidate),
 	}
 	for i := range mostHistories[p.Level] {
 		w.histories = append(w.histories, &history{ordinal: i})

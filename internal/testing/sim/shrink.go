@@ -1,10 +1,12 @@
 package sim
 
+import "context"
+
 // Shrink makes a failing plan smaller for as long as it violates the same invariant: with
 // fewer nodes, groups and clients, without one kind of fault after another, and ending
-// earlier. It runs at most tries plans and returns the smallest that failed, with its
+// earlier. It runs at most tries plans, none after ctx has ended, and returns the smallest that failed, with its
 // result.
-func Shrink(p Plan, tries int) (Plan, Result) {
+func Shrink(ctx context.Context, p Plan, tries int) (Plan, Result) {
 	best := p
 	result := Run(p)
 	if result.Violation == nil {
@@ -12,6 +14,9 @@ func Shrink(p Plan, tries int) (Plan, Result) {
 	}
 	failed := result.Violation.Invariant
 	try := func(q Plan) bool {
+		if ctx.Err() != nil {
+			tries = 0
+		}
 		if tries == 0 {
 			return false
 		}

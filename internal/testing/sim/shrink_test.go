@@ -17,7 +17,7 @@ func TestShrink(t *testing.T) {
 		if r.Violation == nil || weight(p) < 25 {
 			continue
 		}
-		small, found := Shrink(p, 100)
+		small, found := Shrink(t.Context(), p, 100)
 		if found.Violation == nil || found.Violation.Invariant != r.Violation.Invariant {
 			t.Fatalf("seed %d fails with %v, shrunk with %v", seed, r.Violation, found.Violation)
 		}
@@ -46,7 +46,7 @@ func TestShrinkLeavesAPlanThatHolds(t *testing.T) {
 	p := NewPlan(Fleets, 1, AllFaults, Sound)
 	p.Limit(Size{Nodes: 3, Groups: 1, Clients: 1})
 	p.Steps = 1000
-	if q, r := Shrink(p, 10); r.Violation != nil || q.Faults != p.Faults || q.Size != p.Size {
+	if q, r := Shrink(t.Context(), p, 10); r.Violation != nil || q.Faults != p.Faults || q.Size != p.Size {
 		t.Errorf("%+v, %v", q, r.Violation)
 	}
 }

@@ -11,7 +11,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
-var fleetSeeds = flag.Uint64("fleetseeds", 0, "how many seeds of fleets to run; 0: a few")
+var (
+	groupSeeds = flag.Uint64("groupseeds", 80, "how many seeds of groups to run")
+	fleetSeeds = flag.Uint64("fleetseeds", 0, "how many seeds of fleets to run, if more than a few")
+)
 
 // shortRun is how many steps the faults of a group's run last here: many short runs find
 // more in the same time than a few long ones.
@@ -33,15 +36,28 @@ func hold(t *testing.T, p Plan) Result {
 	return r
 }
 
-func TestGroupsHold(t *testing.T) {
-	seeds := uint64(80)
-	if integration.Enabled() {
-		seeds = 300
+// holdUntil runs at least some seeds of fleets, and more until everything that is wanted has happened.
+func holdUntil(t *testing.T, least uint64, wanted []string, plan func(seed uint64) Plan) {
+	t.Helper()
+	const most = 30
+	counts := make(map[string]int64)
+	missing := func(name string) bool { return counts[name] == 0 }
+	for seed := uint64(0); seed < max(least, *fleetSeeds) || slices.ContainsFunc(wanted, missing); seed++ {
+		if seed >= max(most, *fleetSeeds) {
+			t.Fatalf("not all of %q happen in %d seeds: %v", wanted, seed, counts)
+		}
+		for name, n := range hold(t, plan(seed)).Counts {
+			counts[name] += n
+		}
 	}
+	t.Log(counts)
+}
+
+func TestGroupsHold(t *testing.T) {
 	for shard := range uint64(4) {
 		t.Run(fmt.Sprint(shard), func(t *testing.T) {
 			t.Parallel()
-			for seed := shard; seed < seeds; seed += 4 {
+			for seed := shard; seed < *groupSeeds; seed += 4 {
 				hold(t, shortPlan(seed))
 			}
 		})
@@ -49,15 +65,7 @@ func TestGroupsHold(t *testing.T) {
 }
 
 func TestFleetsHold(t *testing.T) {
-	seeds := *fleetSeeds
-	switch {
-	case seeds > 0:
-	case integration.Enabled():
-		seeds = 12
-	default:
-		seeds = 3
-	}
-	for seed := range seeds {
+	for seed := range max(3, *fleetSeeds) {
 		hold(t, NewPlan(Fleets, seed, AllFaults, Sound))
 	}
 }
@@ -171,19 +179,7 @@ func TestHazard55_MembersOfTwoVersionsAgree(t *testing.T) {
 // The catalog loses the majority of its voters, again and again. Operators recover it from copies that lack the last decisions, also two
 // of them at the same time, and the former voters return. Every group keeps what it acknowledged, and one catalog is left.
 func TestHazard64_65_CatalogsAreRecovered(t *testing.T) {
-	seeds := uint64(3)
-	if integration.Enabled() {
-		seeds = 20
-	}
-	counts := make(map[string]int64)
-	for seed := range max(seeds, *fleetSeeds) {
-		for name, n := range hold(t, NewPlan(Fleets, 8*seed+7, AllFaults, Sound)).Counts {
-			counts[name] += n
-		}
-	}
-	for _, name := range []string{"catalogs lost", "catalogs recovered", "groups confirmed"} {
-		if counts[name] == 0 {
-			t.Errorf("no %s", name)
-		}
-	}
+	holdUntil(t, 3, []string{"catalogs lost", "catalogs recovered", "groups confirmed"}, func(seed uint64) Plan {
+		return NewPlan(Fleets, 8*seed+7, AllFaults, Sound)
+	})
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"io"
+	"iter"
 
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -29,12 +30,12 @@ func (s *storage) Put(key string, value []byte) error {
 	return s.Store.Put(key, value)
 }
 
-// Members implements store.Store.
-func (s *storage) Members() ([]store.MemberRecord, error) {
+// MemberPages implements store.Store.
+func (s *storage) MemberPages() iter.Seq2[[]store.MemberRecord, error] {
 	if err := s.d.boundary(); err != nil {
-		return nil, err
+		return func(yield func([]store.MemberRecord, error) bool) { yield(nil, err) }
 	}
-	return s.Store.Members()
+	return s.Store.MemberPages()
 }
 
 // PutMember implements store.Store.

@@ -42,6 +42,9 @@ const (
 	Limited      Invariant = "moves keep to what operators asked for"
 	OneCatalog   Invariant = "there is one catalog"
 	Whole        Invariant = "a backup has what was acknowledged before it"
+	Restored     Invariant = "a restore brings back all groups, and none acts before"
+	Undone       Invariant = "a command that fails or is not committed leaves nothing"
+	Carried      Invariant = "a build keeps the fields that it does not know"
 	Replays      Invariant = "a plan gives one run"
 )
 

@@ -25,12 +25,14 @@ type world struct {
 	clients []*client
 	net     network
 
-	histories []*history
-	commands  map[uint64]*command
+	histories  []*history
+	commands   map[uint64]*command
+	candidates map[uint64]*candidate // by their hashes
 
 	healing   bool
 	degraded  bool  // some nodes are down, and members do not change
 	electing  bool  // all groups must soon have leaders, and none is added
+	lateTimer bool  // commands set one
 	ending    int   // groups that may end themselves, and need a successor
 	idleUntil int64 // clients wait until then
 	set       int64 // by how much all wall clocks were set forward

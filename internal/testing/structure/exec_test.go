@@ -15,7 +15,7 @@ import (
 // and ask of the clock goes through an exec.Exec, and chance is given to them.
 var onExec = []string{
 	"cache", "fleet", "internal/router", "internal/members", "internal/control", "internal/reconcile", "internal/bootstrap", "internal/inspect",
-	"internal/peers", "internal/events",
+	"internal/peers", "internal/events", "internal/watch",
 }
 
 // raw is what such a package must not use, and what to use instead.
@@ -39,12 +39,13 @@ var rawImports = []string{"math/rand", "math/rand/v2", "crypto/rand", "golang.or
 
 // rawAllowed are functions that may, and why.
 var rawAllowed = map[string]string{
-	"fleet/admin.go closeAdmin":             "the HTTP server is the machine's; a simulated node has none",
-	"fleet/machine.go machineParts":         "these are the machine's parts",
-	"internal/router/waiter.go wait":        "blocks only on exec.System, with a timer that is used again: there is one for each command",
-	"internal/router/waiter.go newWaiter":   "that timer",
-	"internal/router/waiter.go setDeadline": "that timer",
-	"internal/router/waiter.go expire":      "that timer",
+	"fleet/admin.go closeAdmin":           "the HTTP server is the machine's; a simulated node has none",
+	"fleet/machine.go machineParts":       "these are the machine's parts",
+	"internal/router/waiter.go wait":      "blocks only on exec.System, with a timer that is used again: there is one for each command",
+	"internal/router/waiter.go newWaiter": "that timer",
+	"internal/router/waiter.go init":      "that timer",
+	"internal/router/waiter.go fireAt":    "that timer",
+	"internal/router/waiter.go expire":    "that timer",
 }
 
 // TestCodeThatTheSimulatorRunsWaitsOnItsExec looks for goroutines, timers, clocks,

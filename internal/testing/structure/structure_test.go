@@ -121,6 +121,15 @@ func TestArrows(t *testing.T) {
 	}
 }
 
+// The replicated state gets times and contexts from its caller, and caches a decoded object for queries. It has no clock, disk or lock.
+func TestTheReplicatedStateIsPure(t *testing.T) {
+	for _, imp := range packages(t)["internal/rsm"] {
+		if slices.Contains(impure, imp) && !slices.Contains([]string{"time", "context", "sync/atomic"}, imp) {
+			t.Errorf("internal/rsm imports %s", imp)
+		}
+	}
+}
+
 func TestPurePackages(t *testing.T) {
 	for name, imports := range packages(t) {
 		if name != "consensus" && name != "placement" && !strings.HasPrefix(name, "consensus/") && !strings.HasPrefix(name, "placement/") {
@@ -130,6 +139,21 @@ func TestPurePackages(t *testing.T) {
 			if slices.Contains(impure, imp) {
 				t.Errorf("%s imports %s: it must stay a pure function of what it is given", name, imp)
 			}
+		}
+	}
+}
+
+// What users run and link has no test code in it.
+func TestProgramsLinkNoTestRigs(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", "-f", `{{range .Imports}}{{$.ImportPath}} {{.}}{{"\n"}}{{end}}`,
+		module+"cmd/fleetd", module+"cmd/fleetctl", module+"fleet", module+"fleet/fleetotel").Output()
+	if err != nil || len(out) == 0 {
+		t.Fatalf("go list: %v", err)
+	}
+	for line := range strings.Lines(string(out)) {
+		from, to, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if strings.HasPrefix(to+"/", "testing/") || strings.HasPrefix(to, module+"internal/testing/") || strings.HasPrefix(to, module) && strings.HasSuffix(to, "test") {
+			t.Errorf("%s imports %s, which is for tests", from, to)
 		}
 	}
 }

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// account is a state as programs have it: a few numbers and a list of small structs.
+type account struct {
+	Commands int64
+	Orders   []order
+}
+
+type order struct {
+	ID    int64
+	Item  string
+	Cents int64
+}
+
+// The encoded sizes of an account without orders, and of an order.
+const accountBytes, orderBytes = 24, 38
+
+// booking changes one order of an account, which it first fills to a size.
+type booking struct {
+	State   int
+	Payload []byte
+}
+
+// accountType is the same type as a state machine or as an object.
+type accountType struct {
+	group.Type
+	book  *group.Operation[account, booking, int64]
+	count *group.Operation[account, []byte, int64]
+}
+
+var accountTypes = map[string]accountType{
+	"machine": newAccountType(group.Define("account", func() *account { return new(account) }), false),
+	"object":  newAccountType(group.DefineObject("account-object", func() *account { return new(account) }), false),
+	"timed":   newAccountType(group.DefineObject("account-timed", func() *account { return new(account) }), true),
+}
+
+// newAccountType adds the operations. If timed is true, the first booking sets a timer for the next day.
+func newAccountType(d *group.Definition[account], timed bool) accountType {
+	var remind *group.Operation[account, group.None, group.None]
+	if timed {
+		remind = group.Command(d, "remind", func(*account, group.None) (group.None, error) { return group.None{}, nil })
+	}
+	return accountType{
+		Type: d,
+		book: group.CommandWithMeta(d, "book", func(meta group.Meta, a *account, b booking) (int64, error) {
+			if timed && a.Commands == 0 {
+				if err := remind.Schedule(meta, "", meta.Time.Add(24*time.Hour), group.None{}); err != nil {
+					return 0, err
+				}
+			}
+			for len(a.Orders) < max(1, (b.State-accountBytes+orderBytes/2)/orderBytes) {
+				a.Orders = append(a.Orders, order{ID: 1<<20 + int64(len(a.Orders)), Item: "article 1234567", Cents: 1000})
+			}
+			a.Commands++
+			a.Orders[a.Commands%int64(len(a.Orders))].Cents += int64(len(b.Payload))
+			return a.Commands, nil
+		}),
+		count: group.Query(d, "count", func(a *account, _ []byte) (int64, error) { return a.Commands, nil }),
+	}
+}
+
+// caller returns the call that the clients of a load repeat.
+func (l load) caller(c group.Caller) func(ctx context.Context, name string) error {
+	t, typed := accountTypes[l.Type]
+	body := make([]byte, l.Payload)
+	return func(ctx context.Context, name string) (err error) {
+		switch {
+		case typed && l.Kind == "read":
+			_, err = t.count.Call(ctx, c, name, body)
+		case typed:
+			_, err = t.book.Call(ctx, c, name, booking{l.State, body})
+		case l.Kind == "read":
+			_, err = c.Query(ctx, name, body)
+		default:
+			_, err = c.Command(ctx, name, body)
+		}
+		return err
+	}
+}
+
+// Fill gives the accounts their size.
+func (c *child) Fill(o DriveArgs, _ *bool) error {
+	l := o.Load
+	groups, err := c.groups()
+	if err != nil {
+		return err
+	}
+	l.Kind = "write"
+	call := l.caller(c.node)
+	return forEach(len(groups), func(i int) error { return call(c.ctx, groups[i].Name) })
+}

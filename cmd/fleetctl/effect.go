@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
+)
+
+// selectsEffects completes a command that works on the effects that its argument and flags select.
+func selectsEffects(a *app, cmd *cobra.Command, run func(context.Context, view.EffectFilter) error) *cobra.Command {
+	var f view.EffectFilter
+	cmd.Args, cmd.ValidArgsFunction = arguments("[GROUP]"), a.completeGroups
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		// An empty variable in a script must not select more.
+		for name, value := range map[string]string{"type": f.Type, "action": f.Action, "id": f.ID} {
+			if cmd.Flags().Changed(name) && value == "" {
+				return usagef("give it a value, or leave it out", "--%s is empty", name)
+			}
+		}
+		if len(args) > 0 {
+			if f.Group = args[0]; f.Group == "" {
+				return usagef("name a group, or leave it out", "GROUP is empty")
+			}
+		}
+		return run(cmd.Context(), f)
+	}
+	cmd.Flags().StringVar(&f.Type, "type", "", "only effects of groups of this type")
+	cmd.Flags().StringVar(&f.Action, "action", "", "only effects of this action")
+	cmd.Flags().StringVar(&f.ID, "id", "", "only the effect with this id")
+	return cmd
+}
+
+func newEffectList(a *app) *cobra.Command {
+	limit := 20
+	cmd := selectsEffects(a, &cobra.Command{
+		Use:     "ls [GROUP]",
+		Aliases: []string{"list"},
+		Short:   "List the oldest pending effects, also of groups that have ended",
+		Long: "ls lists effects as the leaders of their groups know them. AGE and FAILURES count since the node leads the group.\n" +
+			"STATE is waiting (for its turn), running, backoff (after a failure), paused or succeeded.",
+		Example: "  fleetctl effect ls\n  fleetctl effect ls --type order --action notify",
+	}, func(ctx context.Context, f view.EffectFilter) error {
+		if limit <= 0 || limit > 1000 {
+			return usagef("use 1 to 1000", "--limit is %d", limit)
+		}
+		v, err := ask(ctx, a, question.Effects, question.About{Group: f.Group, Type: f.Type, Action: f.Action, Effect: f.ID, Limit: limit})
+		if err != nil {
+			return err
+		}
+		if a.json() {
+			return a.printJSON(v)
+		}
+		g := &grid{header: []string{"GROUP", "ACTION", "KEY", "ID", "STATE", "AGE", "FAILURES", "LAST ERROR"}}
+		for _, e := range v.Oldest {
+			if e.Ended {
+				e.Group += " (ended)"
+			}
+			g.add(e.Group, e.Action, e.Key, e.ID, e.State, max(time.Since(e.Since), 0).Round(time.Second).String(), e.Failures, e.Error)
+		}
+		if v.Total > len(v.Oldest) {
+			fmt.Fprintf(a.errs, "these are the oldest %d of %d effects\n", len(v.Oldest), v.Total)
+		}
+		if len(v.Unanswered) > 0 {
+			fmt.Fprintln(a.errs, quote.Line("the effects on these nodes are missing, because they did not answer: "+strings.Join(v.Unanswered, ", ")))
+		}
+		return a.printGrid(g)
+	})
+	cmd.Flags().IntVar(&limit, "limit", limit, "maximum number of effects")
+	return cmd
+}
+
+func newEffectRetry(a *app) *cobra.Command {
+	return selectsEffects(a, &cobra.Command{
+		Use:     "retry [GROUP]",
+		Short:   "Try effects now that wait after a failure",
+		Example: "  fleetctl effect retry --type order --action notify",
+	}, func(ctx context.Context, f view.EffectFilter) error {
+		return a.changeEffects(ctx, "retry", "retried", f, (*admin.Client).RetryEffects)
+	})
+}
+
+func newEffectCancel(a *app) *cobra.Command {
+	var yes bool
+	cmd := selectsEffects(a, &cobra.Command{
+		Use:   "cancel [GROUP]",
+		Short: "Give up pending effects, also of groups that have ended",
+		Long: "cancel removes effects for good. They may have acted already, and their groups are not told.\n" +
+			"It needs a GROUP, an --id, or --type and --action. Without a GROUP it leaves out groups that have no leader now.",
+		Example: "  fleetctl effect cancel orders --action notify\n  fleetctl effect cancel --type order --action notify -y",
+	}, func(ctx context.Context, f view.EffectFilter) error {
+		if f.Group == "" && f.ID == "" && (f.Type == "" || f.Action == "") {
+			return usagef("add a GROUP, an --id, or --type and --action", "fleetctl effect cancel needs to know which effects")
+		}
+		if err := a.proceed(ctx, yes, true, "The effects that match will never run again."); err != nil {
+			return err
+		}
+		return a.changeEffects(ctx, "cancel", "canceled", f, (*admin.Client).CancelEffects)
+	})
+	yesFlag(cmd, &yes)
+	return cmd
+}
+
+func (a *app) changeEffects(ctx context.Context, verb, done string, f view.EffectFilter, do func(*admin.Client, context.Context, view.EffectFilter) (int, error)) error {
+	var n int
+	if err := a.request(ctx, func(ctx context.Context, c *admin.Client) (err error) {
+		n, err = do(c, ctx, f)
+		return err
+	}); err != nil {
+		return err
+	}
+	return a.say(map[string]any{"done": verb, "effects": n}, "%s %s", done, plural(n, "effect"))
+}

@@ -1,0 +1,41 @@
+package fleet
+
+import (
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/build"
+	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// buildOf describes this program for the other nodes.
+func buildOf(types []group.Type) (*build.Build, error) {
+	described := make([]build.Type, len(types))
+	for i, t := range types {
+		one, operations := &described[i], group.Operations(t)
+		one.Name, one.Opaque = t.TypeName(), operations == nil
+		if d := typed.Of(t); d != nil {
+			one.Behavior, one.Fields = d.Behavior(), d.Fields()
+		}
+		for _, o := range operations {
+			if o.Query {
+				one.Queries = append(one.Queries, o.Name)
+			} else {
+				one.Commands = append(one.Commands, o.Name)
+			}
+		}
+	}
+	b := build.New(program(), described)
+	if catalog.CheckBuild(b) == nil {
+		return b, nil
+	}
+	for i := range described { // too large: the node is treated as if it knew all operations of its types
+		described[i] = build.Type{Name: described[i].Name, Behavior: described[i].Behavior, Opaque: true}
+	}
+	b = build.New(program(), described)
+	if err := catalog.CheckBuild(b); err != nil {
+		return nil, fmt.Errorf("fleet: Config.Types: %w", err)
+	}
+	return b, nil
+}

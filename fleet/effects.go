@@ -1,0 +1,74 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/effects"
+	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/question"
+)
+
+// Effects lists the oldest pending effects that match, also those of groups that have ended. limit is at most 1000; 0 means 20. The leaders
+// of the groups answer, so a group without a leader is missing.
+func (n *Node) Effects(ctx context.Context, f view.EffectFilter, limit int) (view.Effects, error) {
+	return question.Ask(ctx, n.questions, question.Effects, question.About{Group: f.Group, Type: f.Type, Action: f.Action, Effect: f.ID, Limit: limit})
+}
+
+// RetryEffects tries the effects that match and wait after a failure at once, and returns how many. It does not wait for the attempts, and
+// interrupts none. An empty filter selects all effects. Errors are as for [Node.CancelEffects].
+func (n *Node) RetryEffects(ctx context.Context, f view.EffectFilter) (int, error) {
+	return n.changeEffects(ctx, "retry", effects.Change{Filter: effects.Filter(f)})
+}
+
+// CancelEffects removes the pending effects that match for good, and returns how many. It ends the contexts of those that run; they may have
+// acted already. Their groups are not told. The filter must have a Group, an ID, or a Type and an Action: otherwise the error is
+// [group.ErrInvalidArgument].
+//
+// With a Group it waits for that group's leader, and returns [group.ErrNoGroup] if there is no such group. Without one it leaves out groups
+// that have no leader now. After an error some effects may be canceled, and it can be called again. Leaders on nodes of release 2 cause an error.
+func (n *Node) CancelEffects(ctx context.Context, f view.EffectFilter) (int, error) {
+	if f.Group == "" && f.ID == "" && (f.Type == "" || f.Action == "") {
+		return 0, fmt.Errorf("fleet: cancel effects: name a group, an id, or a type and an action: %w", group.ErrInvalidArgument)
+	}
+	return n.changeEffects(ctx, "cancel", effects.Change{Filter: effects.Filter(f), Cancel: true})
+}
+
+func (n *Node) changeEffects(ctx context.Context, verb string, c effects.Change) (int, error) {
+	ctx, cancel := n.router.WithTimeout(ctx)
+	defer cancel()
+	changed, err := n.control.ChangeEffects(ctx, c)
+	if err != nil {
+		return 0, fmt.Errorf("fleet: %s effects: %w", verb, err)
+	}
+	return changed, nil
+}
+
+var (
+	actionLabels   = []string{"type", "action"}
+	effectsPending = prometheus.NewDesc("raftfleet_effects_pending", "Effects that have not succeeded yet, in the groups that this node leads.", actionLabels, nil)
+	effectsRunning = prometheus.NewDesc("raftfleet_effects_running", "Those of the pending effects whose function runs now.", actionLabels, nil)
+	effectsAge     = prometheus.NewDesc("raftfleet_effects_oldest_age_seconds", "How long the oldest pending effect has been pending while this node leads its group.", actionLabels, nil)
+	effectFailures = prometheus.NewDesc("raftfleet_effect_failures_total", "Attempts of effects that failed on this node.", actionLabels, nil)
+	timerFailures  = prometheus.NewDesc("raftfleet_timer_failures_total", "Commands of timers that failed in groups that this node led.", nil, nil)
+)
+
+// collectPending collects the metrics of effects and timers.
+func collectPending(h *engine.Host, to chan<- prometheus.Metric) {
+	to <- prometheus.MustNewConstMetric(timerFailures, prometheus.CounterValue, float64(h.FailedTimers()))
+	for _, b := range h.Effects().Backlogs() {
+		add := func(d *prometheus.Desc, kind prometheus.ValueType, v float64) {
+			if m, err := prometheus.NewConstMetric(d, kind, v, b.Action.Type, b.Action.Name); err == nil { // a name may not be UTF-8
+				to <- m
+			}
+		}
+		add(effectsPending, prometheus.GaugeValue, float64(b.Pending))
+		add(effectsRunning, prometheus.GaugeValue, float64(b.Running))
+		add(effectsAge, prometheus.GaugeValue, b.Oldest.Seconds())
+		add(effectFailures, prometheus.CounterValue, float64(b.Failures))
+	}
+}

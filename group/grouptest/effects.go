@@ -1,0 +1,109 @@
+package grouptest
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+// An Effect is what a command has started with [group.Action.Do].
+type Effect struct {
+	Name, Key string
+	Argument  string // in JSON
+}
+
+// Effects returns the pending effects, the oldest first.
+func (g *Group) Effects() []Effect {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var all []Effect
+	for _, e := range g.pending() {
+		all = append(all, Effect{e.Action, e.Key, g.effectArgument(e)})
+	}
+	return all
+}
+
+func (g *Group) effectArgument(e *pending.Effect) string {
+	m, ok := rsm.Find[interface {
+		EffectToJSON(action string, arg []byte) ([]byte, error)
+	}](g.typ.NewMachine())
+	if !ok {
+		return fmt.Sprintf("%q", e.Arg)
+	}
+	text, err := m.EffectToJSON(e.Action, e.Arg)
+	if err != nil {
+		return err.Error()
+	}
+	return string(text)
+}
+
+// RunEffects runs each pending effect once, the oldest first. Those that succeed are no longer pending. It returns the errors of
+// the others. Effects that are started meanwhile wait for the next call.
+func (g *Group) RunEffects(ctx context.Context) error {
+	g.mu.Lock()
+	due := g.pending()
+	g.mu.Unlock()
+	var errs []error
+	for _, e := range due {
+		if err := g.runEffect(ctx, e); err != nil {
+			errs = append(errs, fmt.Errorf("effect %s %q: %w", e.Action, e.Key, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (g *Group) runEffect(ctx context.Context, e *pending.Effect) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if !g.startEffect(e, cancel) {
+		return nil // an effect before it has canceled it
+	}
+	err := rsm.Act(ctx, g.typ, g.Caller, e)
+	if errors.Is(err, group.ErrWrongType) && g.Caller == group.Caller(g) {
+		err = fmt.Errorf("%w (in this test, set Group.Caller to a group of the type that the effect calls)", err)
+	}
+	if !g.endEffect(e, err == nil) {
+		return nil // canceled meanwhile
+	}
+	return err
+}
+
+// startEffect reports whether an effect is still pending. If it is canceled from now on, that calls cancel.
+func (g *Group) startEffect(e *pending.Effect, cancel context.CancelFunc) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.isPending(e) {
+		return false
+	}
+	g.running[e] = cancel
+	return true
+}
+
+// endEffect reports whether an effect is still pending, and removes it if it has succeeded.
+func (g *Group) endEffect(e *pending.Effect, succeeded bool) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.running, e)
+	if !g.isPending(e) {
+		return false
+	}
+	if i := slices.Index(g.left, e); succeeded && i >= 0 {
+		g.left = slices.Delete(g.left, i, i+1)
+	} else if succeeded {
+		g.propose(rsm.Item{Kind: rsm.ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, e.Number)})
+	}
+	return true
+}
+
+// pending returns the pending effects, the oldest first.
+func (g *Group) pending() []*pending.Effect { return slices.Concat(g.left, g.live.Effects.Ordered()) }
+
+func (g *Group) isPending(e *pending.Effect) bool {
+	return g.live.Effects.Get(e.Number) == e || slices.Contains(g.left, e)
+}

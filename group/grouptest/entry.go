@@ -1,0 +1,125 @@
+package grouptest
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+// start makes the group a new one. machine is nil unless it begins with a state.
+func (g *Group) start(id ident.GroupID, machine group.Machine) {
+	g.live, g.taken, g.stateMachine = g.newReplica(id, machine), nil, false
+}
+
+func (g *Group) newReplica(id ident.GroupID, machine group.Machine) *rsm.State {
+	r := new(rsm.State)
+	r.Init(rsm.Identity{Group: id, Type: g.typ, KnownRules: rsm.NewestRules}, group.Config{}, 0, g.now.UnixNano())
+	if machine == nil {
+		r.Begin()
+	} else {
+		r.BeginWith(machine)
+	}
+	r.Rules, r.Behavior = rsm.NewestRules, r.KnownBehavior()-g.older
+	return r
+}
+
+func (g *Group) ended() bool { return g.live.Sealed != 0 }
+
+// isObject reports whether the next entry is one of an object.
+func (g *Group) isObject() bool {
+	if d := g.live.Definition(); d != nil && !g.stateMachine {
+		wanted, _ := d.Object()
+		return wanted
+	}
+	return false
+}
+
+// propose does what a leader does with items, and returns their answers. Timers that are due fire first.
+func (g *Group) propose(items ...rsm.Item) (answers []rsm.Output) {
+	for len(answers) < len(items) {
+		if rest := items[len(answers):]; g.isObject() {
+			answers = append(answers, g.evaluate(rest)...)
+		} else {
+			answers = append(answers, g.replicate(rest)...)
+		}
+		if err := g.live.Unencoded(); err != nil {
+			g.fail("%s: %v", g.last, err)
+		}
+	}
+	for e, cancel := range g.running {
+		if !g.isPending(e) {
+			cancel()
+		}
+	}
+	close(g.changed)
+	g.changed = make(chan struct{})
+	return answers
+}
+
+// replicate has a state machine apply one entry with the first items, and checks it.
+func (g *Group) replicate(items []rsm.Item) []rsm.Output {
+	entry := rsm.AppendHeader(nil, g.now.UnixNano())
+	for i := 0; i < len(items) && i < mostItems && len(entry) < rsm.BatchBytes; i++ {
+		entry = rsm.AppendItem(entry, &items[i])
+	}
+	var before *image
+	checks := 0
+	if items[0].Kind != rsm.ItemEffectDone {
+		if checks = g.checks(g.last); checks > 0 {
+			before = g.snapshot()
+		}
+	}
+	mine := g.apply(entry)
+	if before != nil && mine.err == nil {
+		g.checkEntry(checks, before, entry, mine)
+	}
+	for mine.err != nil && len(mine.answers) < len(items) {
+		mine.answers = append(mine.answers, rsm.Output{Refusal: mine.err})
+	}
+	return mine.answers
+}
+
+// mostItems is about how many commands share an entry in a fleet.
+const mostItems = rsm.BatchBytes / rsm.ItemOverhead
+
+// evaluate has an object run the first items, and applies their results.
+func (g *Group) evaluate(items []rsm.Item) []rsm.Output {
+	g.live.Forget() // as after a change of the leader, so that the test sees what the encoding does not keep
+	e, err := g.live.Evaluate(g.now.UnixNano(), items[:min(len(items), mostItems)], false)
+	if err != nil {
+		g.stateMachine = true
+		g.fail("%s: the group cannot become an object: %v", g.last, err)
+		return nil
+	}
+	for _, i := range slices.Sorted(maps.Keys(e.Runs)) {
+		if p, ok := errors.AsType[*rsm.Panic](e.Runs[i].Err); ok {
+			fmt.Fprintf(g.t.Output(), "command %q panicked: %s\n%s", p.Operation, p.Value, p.Stack)
+		}
+	}
+	return g.apply(e.Entry).answers[e.Timers:]
+}
+
+func (g *Group) apply(entry []byte) outcome {
+	g.taken = nil
+	o := outcome{replica: g.live}
+	if o.err = g.live.Apply(g.live.Index+1, entry, &o); o.err != nil {
+		g.fail("%s: %v", g.last, o.err)
+	}
+	return o
+}
+
+// fire applies an entry without commands if timers are due. It returns false if none is.
+func (g *Group) fire() bool {
+	due := g.live.Timers.Due(g.now.UnixNano())
+	if len(due) == 0 || g.ended() {
+		return false
+	}
+	g.name("command", due[0].Command)
+	g.propose(rsm.Item{Kind: rsm.ItemTime})
+	return true
+}

@@ -1,0 +1,163 @@
+package grouptest
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/codec"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/textfile"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// Pin compares what a type stores with a file: the fields of its state, and its commands and effects with their arguments. The test fails on a
+// change that would lose data or stop groups, and says what to do:
+//
+//	func TestRoomsCanBeDeployed(t *testing.T) { grouptest.Pin(t, rooms, "testdata/room.pin") }
+//
+// Pin creates the file, and adds what is new. Commit it. To accept a change, for example of something that was never deployed, delete its lines.
+// Pin does not see inside a [group.Snapshotter] or a type that encodes itself, and it does not see what commands do.
+func Pin(t testing.TB, typ group.Type, file string) {
+	t.Helper()
+	machine, ok := rsm.Find[interface{ Schema() typed.Schema }](typ.NewMachine())
+	if !ok {
+		t.Fatalf("grouptest: type %q has raw machines, whose fields cannot be pinned", typ.TypeName())
+	}
+	schema := machine.Schema()
+	pins, err := readPins(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		t.Fatalf("grouptest: %v", err)
+	}
+	var broken []pin
+	for _, p := range pins {
+		if problem := p.check(schema); problem != "" && !slices.ContainsFunc(broken, p.isInside) {
+			broken = append(broken, p)
+			t.Errorf("%s:%d: type %q: %s", file, p.line, typ.TypeName(), problem)
+		}
+	}
+	all := make(map[string]bool) // old lines stay: groups that are seldom used keep what older builds stored
+	for _, p := range pins {
+		all[p.String()] = true
+	}
+	had := len(all)
+	for _, p := range pinsOf(schema) {
+		all[p.String()] = true
+	}
+	if len(broken) > 0 || len(all) == had && err == nil {
+		return
+	}
+	text := fmt.Sprintf("# What builds of type %q have stored. grouptest.Pin checks and extends this file.\n", typ.TypeName())
+	text += strings.Join(slices.Sorted(maps.Keys(all)), "\n") + "\n"
+	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o777), os.WriteFile(file, []byte(text), 0o666)); err != nil {
+		t.Fatalf("grouptest: type %q has new fields or operations, and they cannot be pinned: %v", typ.TypeName(), err)
+	}
+	t.Logf("%s has %d new lines: commit it", file, len(all)-had)
+}
+
+// A pin is one field that a build has stored.
+type pin struct {
+	owner, name string // "state" and its version, or "command" or "effect" and its name
+	path, shape string
+	line        int
+}
+
+func (p pin) String() string { return fmt.Sprintf("%s %q .%s = %s", p.owner, p.name, p.path, p.shape) }
+
+func (p pin) isInside(outer pin) bool {
+	return p.owner == outer.owner && p.name == outer.name && (outer.path == "" || strings.HasPrefix(p.path+".", outer.path+"."))
+}
+
+var pinLine = regexp.MustCompile(`^(state|command|effect)\s+("(?:[^"\\]|\\.)*")\s+\.(.*?)\s+=\s+(\S+)$`)
+
+func readPins(file string) ([]pin, error) {
+	text, err := textfile.Read(file)
+	if err != nil {
+		return nil, err
+	}
+	return parsePins(file, string(text))
+}
+
+func parsePins(file, text string) (pins []pin, err error) {
+	for i, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		parts, name := pinLine.FindStringSubmatch(line), ""
+		if parts != nil {
+			name, err = strconv.Unquote(parts[2])
+		}
+		if parts == nil || err != nil {
+			return nil, fmt.Errorf(`%s:%d: this line is not like 'state "1" .Total = int64': restore the file, or delete the line`, file, i+1)
+		}
+		pins = append(pins, pin{parts[1], name, parts[3], parts[4], i + 1})
+	}
+	return pins, nil
+}
+
+func pinsOf(s typed.Schema) (pins []pin) {
+	add := func(owner, name string, c *codec.Codec) {
+		if c == nil {
+			pins = append(pins, pin{owner: owner, name: name, shape: ownShape})
+			return
+		}
+		for path, shape := range c.Shapes() {
+			pins = append(pins, pin{owner: owner, name: name, path: path, shape: shape})
+		}
+	}
+	add("state", strconv.Itoa(s.Version), s.States[s.Version])
+	for name, c := range s.Commands {
+		add("command", name, c)
+	}
+	for name, c := range s.Effects {
+		add("effect", name, c)
+	}
+	return pins
+}
+
+const ownShape = "Snapshotter"
+
+// check returns why a type cannot read what the pin stands for, and what to do. It returns "" if it can.
+func (p pin) check(s typed.Schema) string {
+	what, c, known := fmt.Sprintf("the argument of %s %q", p.owner, p.name), s.Commands[p.name], false
+	switch p.owner {
+	case "state":
+		version, _ := strconv.Atoi(p.name)
+		if c, known = s.States[version]; !known {
+			return fmt.Sprintf("states of version %s cannot be read any more: keep their group.Migrate", p.name)
+		}
+		what = "the state"
+	case "effect":
+		c = s.Effects[p.name]
+	}
+	if c == nil && !known {
+		return fmt.Sprintf("%s %q is gone, and groups may still have it in timers, effects or their logs: keep it until none does, then delete its lines", p.owner, p.name)
+	}
+	shape, dropped := ownShape, false
+	if c != nil {
+		shape, dropped = c.ShapeAt(p.path)
+	}
+	if p.path != "" {
+		what = fmt.Sprintf("the field %s of %s", p.path, what)
+	}
+	switch {
+	case dropped || codec.Reads(shape, p.shape):
+		return ""
+	case shape == "" && p.owner == "state":
+		return fmt.Sprintf("%s is gone: declare it with Dropped(%q) or Renamed(%[2]q, …), or keep its stored name with the tag `msgpack:%q`", what, p.path, p.path[strings.LastIndex(p.path, ".")+1:])
+	case shape == "":
+		return fmt.Sprintf("%s is gone: keep it, if necessary by the tag `msgpack:%q`, or add another %s", what, p.path[strings.LastIndex(p.path, ".")+1:], p.owner)
+	case p.owner == "state":
+		return fmt.Sprintf("%s was %s and is %s: keep it and add another field, or convert it with group.Migrate", what, p.shape, shape)
+	}
+	return fmt.Sprintf("%s was %s and is %s: keep it, and add another %s", what, p.shape, shape, p.owner)
+}

@@ -1,0 +1,82 @@
+package grouptest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// complaints is a test that only notes its errors.
+type complaints struct {
+	testing.TB
+	all []string
+}
+
+func (c *complaints) Errorf(format string, args ...any) {
+	c.all = append(c.all, fmt.Sprintf(format, args...))
+}
+
+func pinned[S, A any](command string) *group.Definition[S] {
+	d := group.DefineObject("till", func() *S { return new(S) })
+	group.Command(d, command, func(*S, A) (group.None, error) { return group.None{}, nil })
+	return d
+}
+
+func TestPin(t *testing.T) {
+	type sale struct{ Price int32 }
+	type till struct{ Sales []sale }
+	type wider struct {
+		Sales []*struct{ Price int }
+		Note  string
+	}
+	type renamed struct{ Sales []struct{ Cents int32 } }
+	type text struct{ Sales string }
+	for name, c := range map[string]struct {
+		typ  group.Type
+		want string
+	}{
+		"the same":          {pinned[till, sale]("sell"), ""},
+		"wider and more":    {pinned[wider, sale]("sell"), ""},
+		"renamed":           {pinned[renamed, sale]("sell"), `the field Sales.Price of the state is gone: declare it with Dropped("Sales.Price")`},
+		"declared":          {pinned[renamed, sale]("sell").Renamed("Sales.Price", "Cents"), ""},
+		"dropped":           {pinned[struct{}, sale]("sell").Dropped("Sales"), ""},
+		"another type":      {pinned[text, sale]("sell"), "was []struct and is string"},
+		"migrated":          {group.Migrate(pinned[text, sale]("sell"), 1, func(*till) (*text, error) { return new(text), nil }), ""},
+		"another command":   {pinned[till, sale]("book"), `command "sell" is gone`},
+		"another argument":  {pinned[till, struct{ Cents int32 }]("sell"), `the field Price of the argument of command "sell" is gone`},
+		"a narrower number": {pinned[till, struct{ Price int8 }]("sell"), "was int32 and is int8"},
+	} {
+		file := filepath.Join(t.TempDir(), "testdata", "till.pin")
+		Pin(t, pinned[till, sale]("sell"), file)
+		b, _ := os.ReadFile(file) // as an editor on Windows saves it
+		if err := os.WriteFile(file, []byte("\ufeff"+strings.ReplaceAll(string(b), "\n", " \r\n")), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got := &complaints{TB: t}
+		Pin(got, c.typ, file)
+		if len(got.all) != min(1, len(c.want)) || !strings.Contains(strings.Join(got.all, ""), c.want) {
+			t.Errorf("%s: %q, want %q", name, got.all, c.want)
+		}
+		if name == "wider and more" {
+			if Pin(got, pinned[till, sale]("sell"), file); !strings.Contains(strings.Join(got.all, ""), "Note") {
+				t.Errorf("what was added is not pinned: %q", got.all)
+			}
+		}
+	}
+}
+
+func FuzzPins(f *testing.F) {
+	f.Add("# a comment\nstate \"1\" .Sales.Price = int32\ncommand \"a b\" . = struct\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		pins, _ := parsePins("f", text)
+		for _, p := range pins {
+			if again, err := parsePins("f", p.String()); err != nil || len(again) != 1 || again[0].String() != p.String() {
+				t.Fatalf("%q becomes %v, %v", p, again, err)
+			}
+		}
+	})
+}

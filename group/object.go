@@ -1,0 +1,165 @@
+package group
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+const (
+	defaultObjectBytes = 1 << 20
+	maxObjectBytes     = 8 << 20
+)
+
+// DefineObject makes a type whose groups are objects: only the leader runs a command, and the log holds what it did. new returns the state
+// of a new group. Call it in package variables. S follows the rules of [Define], and DefineObject panics like it.
+//
+// No replica, restart or later build runs a command again once it is committed. So what was acknowledged stays as it is through deploys and
+// rollbacks, and commands need not be deterministic. A command may run more than once if the leader or the members change, and only one run
+// counts. So act on the world in an [Effect].
+//
+// A command that returns an error or panics leaves nothing behind: no change, timer or effect. The caller gets a [MachineError], which may match
+// [ErrPanicked], [ErrStateTooLarge], [ErrCannotEncode] or [ErrStateMismatch]. A timer that fails runs again after 1 s, 2 s, 4 s and so on, up
+// to 10 times. An argument with a field that the leader's build lacks is refused with [ErrInvalidArgument].
+//
+// The state is encoded after each command, so it should be small, see [Definition.MaxStateBytes]. Only the change is replicated. Queries
+// read a decoded copy. A state with a Rebuild, Restore or unmarshal method of its own is also decoded after each command, to see that this works.
+//
+// Builds may differ in the fields of S:
+//
+//   - A field that the stored state lacks gets the value that new gives it. Inside a list or map it is zero.
+//   - A stored field that the build lacks is kept. If it is not a field of S itself, but lies deeper, commands are refused.
+//   - If there are fields of both kinds, as after a rename, commands and queries are refused.
+//
+// [Definition.Renamed] and [Definition.Dropped] end these refusals, and [Migrate] allows all other changes.
+//
+// A program may replace Define by DefineObject. Each group then becomes an object with its next command, once all nodes run a release that has
+// objects, unless its state is too large. It stays an object if the program goes back to Define.
+func DefineObject[S any](name string, new func() *S) *Definition[S] {
+	d := Define(name, new)
+	d.object = true
+	return d
+}
+
+// MaxStateBytes sets how large the encoded state of an object may be: 1 byte to 8 MiB, and 1 MiB by default. A command that makes it grow
+// beyond that fails with [ErrStateTooLarge]. Call it in package variables. It panics for another number. It returns d.
+func (d *Definition[S]) MaxStateBytes(n int) *Definition[S] {
+	d.mustBeOpen()
+	if n < 1 || n > maxObjectBytes {
+		panic(fmt.Sprintf("group: type %q: MaxStateBytes is %d: give 1 to %d, or use Define for a larger state", d.name, n, maxObjectBytes))
+	}
+	d.maxBytes = n
+	return d
+}
+
+// Renamed declares that the field of the state which older builds stored as from is now named to. from is a path, such as "Total" or
+// "Items.Price" for a field of the structs in the list or map Items; its other names are those of today. to is a field of the same struct.
+// Names are those of msgpack tags, if there are any. Keep the declaration: a group that is seldom used keeps its old state.
+//
+// A build without the new name refuses an object that has been written with it. To rename only in Go and keep rollbacks possible, give the
+// field the tag `msgpack:"OldName"` instead.
+//
+// Call it in package variables. It panics if from still exists, if to does not, or if *S is a [Snapshotter]. It returns d.
+func (d *Definition[S]) Renamed(from, to string) *Definition[S] {
+	return d.declare("Renamed", func() error { return d.codec.Rename(from, to) })
+}
+
+// Dropped declares that fields of the state, which older builds stored, are no longer needed. Their values are deleted with the next command
+// of an object, or the next snapshot of a state machine. It takes paths and panics like [Definition.Renamed]. It returns d.
+func (d *Definition[S]) Dropped(paths ...string) *Definition[S] {
+	for _, path := range paths {
+		d.declare("Dropped", func() error { return d.codec.Drop(path) })
+	}
+	return d
+}
+
+func (d *Definition[S]) declare(method string, do func() error) *Definition[S] {
+	d.mustBeOpen()
+	if d.codec == nil {
+		panic(fmt.Sprintf("group: type %q: %s: a Snapshotter reads its own fields", d.name, method))
+	}
+	if err := do(); err != nil {
+		panic(fmt.Sprintf("group: type %q: %s: %v", d.name, method, err))
+	}
+	return d
+}
+
+// typedDefinition is a Definition as a typed.Definition, whose methods programs do not need.
+type typedDefinition[S any] Definition[S]
+
+func (t *typedDefinition[S]) Check(command []byte, rules int, strict bool) error {
+	o, payload, err := (*Definition[S])(t).find(command, false)
+	if err != nil {
+		return err
+	}
+	return o.check(payload, rules, strict)
+}
+
+func (t *typedDefinition[S]) Object() (wanted bool, limit int) {
+	if !t.object { // after a rollback: the build that made the object may have allowed more
+		return false, cmp.Or(t.maxBytes, maxObjectBytes)
+	}
+	return true, cmp.Or(t.maxBytes, defaultObjectBytes)
+}
+
+// Definition implements typed.Machine.
+func (m *stateMachine[S]) Definition() typed.Definition { return (*typedDefinition[S])(m.definition) }
+
+// AppendObject implements typed.Machine.
+func (m *stateMachine[S]) AppendObject(dst []byte) ([]byte, error) {
+	b, err := m.appendObject(dst)
+	if _, rebuilds := any(m.state).(Rebuilder); err == nil && (rebuilds || m.definition.codec == nil || m.definition.codec.Foreign()) {
+		// Code of the program reads this state. If that fails, it must not be committed: no command could mend it.
+		again := stateMachine[S]{definition: m.definition}
+		err = again.restore(bytes.NewBuffer(bytes.Clone(b[len(dst):])), &stateReading{object: true})
+	}
+	return b, err
+}
+
+func (m *stateMachine[S]) appendObject(dst []byte) ([]byte, error) {
+	d := m.definition
+	if d.codec != nil {
+		return d.codec.AppendWhole(d.appendStateHead(dst, formatFields), m.state, m.drift)
+	}
+	write, _, err := m.SnapshotInPlace()
+	if err != nil {
+		return nil, err
+	}
+	b := bytes.NewBuffer(dst)
+	err = write(b)
+	return b.Bytes(), err
+}
+
+// LoadObject implements typed.Machine.
+func (m *stateMachine[S]) LoadObject(b []byte) *typed.Drift {
+	refusal := func(queries bool, format string, args ...any) *typed.Drift {
+		drift := &typed.Drift{Detail: fmt.Sprintf(format, args...)}
+		if drift.Commands = fmt.Errorf("%s: %w", drift.Detail, ErrStateMismatch); queries {
+			drift.Queries = drift.Commands
+		}
+		return drift
+	}
+	how := stateReading{object: true}
+	// b is the replicated state. An UnmarshalText or Restore of the program that keeps or changes its input must not reach it.
+	if err := m.restore(bytes.NewBuffer(bytes.Clone(b)), &how); err != nil {
+		return refusal(true, "the state cannot be read (%v): run the build that wrote it, or convert it with group.Migrate", err)
+	}
+	found := how.drift
+	if found == nil || len(found.Unknown) == 0 {
+		return nil
+	}
+	unknown := strings.Join(found.Unknown, ", ")
+	switch {
+	case len(found.Missing) > 0:
+		return refusal(true, "this build has %s, and the stored state has %s instead: run the build that wrote it, or declare the stored field with Renamed or Dropped", strings.Join(found.Missing, ", "), unknown)
+	case how.migrated:
+		return refusal(false, "the stored state has %s, which the type in group.Migrate lacks: add it there", unknown)
+	case len(found.Lost) > 0:
+		return refusal(false, "the stored state has %s, which a command of this build would lose: run the build that wrote it, or declare the field with Dropped", strings.Join(found.Lost, ", "))
+	}
+	m.drift = found
+	return &typed.Drift{Detail: unknown}
+}

@@ -1,0 +1,17 @@
+package admintest
+
+import (
+	"context"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+)
+
+// RetryEffects implements admin.Node.
+func (n *Node) RetryEffects(ctx context.Context, f view.EffectFilter) (int, error) {
+	return 1, n.begin(ctx, "RetryEffects", f)
+}
+
+// CancelEffects implements admin.Node.
+func (n *Node) CancelEffects(ctx context.Context, f view.EffectFilter) (int, error) {
+	return 1, n.begin(ctx, "CancelEffects", f)
+}

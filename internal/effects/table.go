@@ -1,0 +1,232 @@
+package effects
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/loglimit"
+	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+const (
+	firstBackoff, lastBackoff = 100 * time.Millisecond, time.Minute
+	// longestPause is how often a paused effect checks whether it may run.
+	longestPause = 2 * time.Second
+)
+
+// A Table has a copy of the pending effects of a group, and knows which of them run here. The zero value is an empty table. It is safe for
+// concurrent use, but Apply, Replace and Lead must be called in the order of the log.
+type Table struct {
+	mu      sync.Mutex
+	pending pending.Effects
+	term    uint64          // of the leadership for which effects were started
+	runs    map[uint64]*run // by number, also canceled ones that have not returned yet
+	acting  atomic.Int32    // calls of actions
+}
+
+// run is the work on one effect during one leadership. The table's lock guards what changes.
+type run struct {
+	effect *pending.Effect
+	ctx    context.Context
+	cancel context.CancelFunc
+	began  int64 // monotonic time
+
+	state    State
+	failures int
+	failure  error  // of the last attempt
+	wake     func() // ends the backoff, if the state is Backoff
+}
+
+// Apply follows the output of a command.
+func (t *Table) Apply(g Group, out *rsm.Output) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range out.Stopped {
+		t.pending.Remove(e)
+		if r := t.runs[e.Number]; r != nil {
+			r.cancel()
+		}
+	}
+	for _, e := range out.Started {
+		_, _ = t.pending.Add(e) // the state had room for it
+		t.start(g, e)
+	}
+}
+
+// Replace takes over the pending effects of a snapshot. Those that run here go on if they are still pending.
+func (t *Table) Replace(effects pending.Effects) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.pending = effects
+	for number, r := range t.runs {
+		if t.pending.Get(number) == nil {
+			r.cancel()
+		}
+	}
+}
+
+// Lead runs the pending effects when the member begins to lead a term; 0 means that it does not lead. Call it once everything is applied
+// that was committed in earlier terms: otherwise it would repeat effects that succeeded there.
+func (t *Table) Lead(g Group, term uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.term = term
+	for _, e := range t.pending.Ordered() {
+		t.start(g, e)
+	}
+}
+
+// Stop cancels the effects that run here. Group.Leading has changed already, so no other one starts.
+func (t *Table) Stop() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.runs {
+		r.cancel()
+	}
+}
+
+// Len returns how many effects are pending.
+func (t *Table) Len() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.pending.Len()
+}
+
+// Runs returns how many effects have a goroutine here.
+func (t *Table) Runs() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.runs)
+}
+
+// Acting returns how many calls of actions have not returned.
+func (t *Table) Acting() int { return int(t.acting.Load()) }
+
+// leads reports whether the table runs all pending effects. The caller holds t.mu.
+func (t *Table) leads(g Group) bool { return t.term != 0 && t.term == g.Leading() }
+
+// start runs an effect if the member leads and the effect does not run already. The caller holds t.mu.
+func (t *Table) start(g Group, e *pending.Effect) {
+	if !t.leads(g) || t.runs[e.Number] != nil {
+		return
+	}
+	runner := g.Runner()
+	r := &run{effect: e, began: runner.config.Exec.Monotonic(), state: Waiting}
+	r.ctx, r.cancel = context.WithCancel(runner.ctx)
+	if t.runs == nil {
+		t.runs = make(map[uint64]*run)
+		runner.setActive(t, g, true)
+	}
+	t.runs[e.Number] = r
+	runner.config.Go(func() {
+		defer r.cancel()
+		if t.succeed(g, r) {
+			t.remove(g, r)
+		}
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if delete(t.runs, e.Number); len(t.runs) == 0 {
+			t.runs = nil
+			runner.setActive(t, g, false)
+		}
+		if e := t.pending.Get(e.Number); e != nil && runner.ctx.Err() == nil {
+			t.start(g, e) // the member leads again
+		}
+	})
+}
+
+func (t *Table) setState(r *run, s State) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r.state = s
+}
+
+// succeed calls the action until it succeeds. It returns false if the run was canceled before.
+func (t *Table) succeed(g Group, r *run) bool {
+	c, names, e := &g.Runner().config, g.Names(), r.effect
+	action := g.Runner().action(Action{names.Type, e.Action})
+	for backoff := firstBackoff; ; backoff = min(2*backoff, lastBackoff) {
+		for pause := firstBackoff; g.Paused(); pause = min(2*pause, longestPause) {
+			if t.setState(r, Paused); exec.Sleep(r.ctx, c.Exec, pause) != nil {
+				return false
+			}
+		}
+		if t.setState(r, Waiting); action.acquire(r.ctx, c.Exec, names.ID) != nil {
+			return false
+		}
+		err := t.attempt(g, r)
+		action.release(names.ID)
+		if err == nil {
+			return true
+		}
+		if r.ctx.Err() != nil {
+			return false
+		}
+		action.failures.Add(1)
+		c.Log.Log(slog.LevelWarn, "effect "+names.Type+" "+e.Action+" "+loglimit.Kind(err.Error()), "an effect failed and is tried again",
+			"group", names.Group, "effect", e.Action, "key", e.Key, "error", err, "retry_in", backoff.String())
+		if t.backOff(c.Exec, r, err, backoff/2+time.Duration(c.Rand(int(backoff)))) != nil {
+			return false
+		}
+	}
+}
+
+func (t *Table) attempt(g Group, r *run) (err error) {
+	t.setState(r, Running)
+	t.acting.Add(1)
+	defer t.acting.Add(-1)
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("it panicked: %v", p)
+		}
+	}()
+	return g.Act(r.ctx, r.effect)
+}
+
+// backOff records a failure, and waits for d or for Retry.
+func (t *Table) backOff(x exec.Exec, r *run, failure error, d time.Duration) error {
+	over := make(chan struct{})
+	wake := sync.OnceFunc(func() { close(over) })
+	t.mu.Lock()
+	r.state, r.failures, r.failure, r.wake = Backoff, r.failures+1, failure, wake
+	t.mu.Unlock()
+	defer x.AfterFunc(d, wake)()
+	_, err := exec.Await(r.ctx, x, over)
+	return err
+}
+
+// remove has the group remove an effect that has succeeded.
+func (t *Table) remove(g Group, r *run) {
+	t.setState(r, Succeeded)
+	for r.ctx.Err() == nil {
+		_, err := removeAll(r.ctx, g, []uint64{r.effect.Number})
+		if err == nil || exec.Sleep(r.ctx, g.Runner().config.Exec, firstBackoff) != nil {
+			return
+		}
+	}
+}
+
+// removeAll proposes the removal of some effects at once, and returns how many of them are known to be removed.
+func removeAll(ctx context.Context, g Group, numbers []uint64) (removed int, err error) {
+	outcomes := make(chan error, len(numbers))
+	for _, number := range numbers {
+		g.Remove(number, func(err error) { outcomes <- err })
+	}
+	for range numbers {
+		switch outcome, ended := exec.Await(ctx, g.Runner().config.Exec, outcomes); {
+		case ended != nil:
+			return removed, ended
+		case outcome != nil:
+			err = outcome
+		default:
+			removed++
+		}
+	}
+	return removed, err
+}

@@ -1,0 +1,188 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/build"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// A state machine's command runs on all members, so all their builds must be able to run it. The leader refuses it otherwise: a member that
+// meets it in the log has to stop.
+
+// check returns why a command of a state machine must not be proposed.
+func (m *member) check(k *groupKind, it *rsm.Item) error {
+	if k.definition == nil || it.Kind != rsm.ItemCommand || m.applyState.sealed.Load() == rsm.EndedSeal { // that group runs nothing, and has a better reason
+		return nil
+	}
+	err := k.definition.Check(it.Body, m.readableRules(), false)
+	if builds := m.host.mixedBuilds(); builds != nil && (err == nil || errors.Is(err, group.ErrUnknownOperation)) {
+		operation := typed.Operation(it.Body)
+		if err == nil {
+			if node, found := m.lacking(builds, operation); found {
+				err = notDeployed(node.Name, node.Build, m.spec.Type, operation)
+			}
+		} else if here, listed := builds.Of(m.host.node); listed && builds.AnyHas(m.spec.Type, operation) {
+			err = notDeployed(here.Name, m.host.build, m.spec.Type, operation)
+		}
+	}
+	if _, unreadable := errors.AsType[*typed.Unreadable](err); err == nil || unreadable && k.translates {
+		return nil
+	}
+	return fmt.Errorf("group %q: %w", m.spec.Name, err)
+}
+
+func notDeployed(node string, b *build.Build, typeName, operation string) error {
+	return fmt.Errorf("node %s has a member, and in its build %s type %q has no command %q: %w", node, b.ID(), typeName, operation, ErrCommandNotDeployed)
+}
+
+// mixedBuilds returns the builds of the nodes, or nil if all have the types of this one. It takes no lock and allocates nothing.
+func (h *Host) mixedBuilds() *build.Fleet {
+	if h.build != nil {
+		if builds := h.builds(); !builds.AllLike(h.build) {
+			return builds
+		}
+	}
+	return nil
+}
+
+// lacking returns another node with a member whose build lacks a command. What a node has published last counts, also while it is down. A node
+// without the type does not count: it runs no member, and the others can do without it.
+func (m *member) lacking(builds *build.Fleet, operation string) (build.Published, bool) {
+	if config := m.info.Load().config; config != nil {
+		for _, node := range m.host.others(config) {
+			if p, ok := builds.Of(node); ok {
+				if t := p.Type(m.spec.Type); t != nil && !t.HasCommand(operation) {
+					return p, true
+				}
+			}
+		}
+	}
+	return build.Published{}, false
+}
+
+// checkWaiting refuses the waiting commands that fail the check, unless they have had it.
+func (m *member) checkWaiting() {
+	k := m.applyState.kind.Load()
+	m.waiting = slices.DeleteFunc(m.waiting, func(p proposal) bool {
+		if p.checked {
+			return false
+		}
+		err := m.check(k, &p.item)
+		if err != nil {
+			p.done(nil, err)
+		}
+		return err != nil
+	})
+}
+
+// allKnow reports whether the builds of the other members that would run an operation know it. It runs on the event loop.
+func (m *member) allKnow(operation string) bool {
+	builds := m.host.mixedBuilds()
+	if k := m.applyState.kind.Load(); builds == nil || k != nil && k.object {
+		return true
+	}
+	_, found := m.lacking(builds, operation)
+	return !found
+}
+
+// isNew reports whether the group has applied no entry with a batch yet, or only under older rules and without a command.
+func (m *member) isNew(k *groupKind) bool {
+	return k.pristine && m.applyState.rules.Load() < rsm.DeployRules
+}
+
+// nextBehavior returns the version of the type's behavior to which the leader can switch the group, 0 if there is none. It runs on the event loop.
+//
+// A node that is down, or has started again since it published its build, may have been rolled back. So the group waits for it. A new group does not:
+// its members were just chosen among the nodes that run.
+func (m *member) nextBehavior() int {
+	h, k := m.host, m.applyState.kind.Load()
+	if k == nil || k.definition == nil || k.definition.Behavior() <= k.behavior || h.build == nil || m.applyState.sealed.Load() != 0 {
+		return 0
+	}
+	common, builds := h.build.Behavior(m.spec.Type), h.builds()
+	for _, node := range m.peers {
+		p, ok := builds.Of(node)
+		if !ok {
+			return 0
+		}
+		common = min(common, p.Behavior(m.spec.Type))
+	}
+	if common <= k.behavior || !m.reachesRules(rsm.DeployRules) {
+		return 0
+	}
+	for _, node := range m.peers {
+		if p, _ := builds.Of(node); !m.isNew(k) && !h.runs(node, p.Boot) {
+			return 0
+		}
+	}
+	return common
+}
+
+// firstFields returns the fields with which a new state machine begins: those of the oldest build among its members. So the build that is being
+// deployed finds the group like all others that the former one has left.
+func (m *member) firstFields() []string {
+	h := m.host
+	builds, oldest := h.builds(), build.Published{Build: h.build, Since: math.MaxInt64}
+	for _, node := range append([]ident.NodeID{h.node}, m.peers...) {
+		if p, ok := builds.Of(node); ok && p.Since < oldest.Since && p.Type(m.spec.Type) != nil {
+			oldest = p
+		}
+	}
+	if t := oldest.Type(m.spec.Type); t != nil {
+		return t.Fields
+	}
+	return nil
+}
+
+// addBuildItem puts an rsm.ItemBuild ahead of the proposals that wait, if the group is new or can switch its behavior.
+func (m *member) addBuildItem() {
+	k := m.applyState.kind.Load()
+	if k.definition == nil || m.host.build == nil || m.applyState.switching.Load() {
+		return
+	}
+	var fields []string
+	if m.isNew(k) && !k.evaluates() && m.reachesRules(rsm.DeployRules) {
+		fields = m.firstFields()
+	}
+	behavior := m.nextBehavior()
+	if behavior == 0 && len(fields) == 0 || len(m.waiting) == 0 || m.waiting[0].item.Kind == rsm.ItemEndUnused { // that counts only as the first item
+		return
+	}
+	m.applyState.switching.Store(true)
+	m.waiting = slices.Insert(m.waiting, 0, proposal{member: m, item: rsm.BuildItem(behavior, fields), done: func([]byte, error) { m.applyState.switching.Store(false) }})
+}
+
+// checkLearners returns an error if a new member could not follow the group's behavior. It would stop, perhaps just after it got its vote.
+func (m *member) checkLearners(added []consensus.Member) error {
+	builds, k := m.host.mixedBuilds(), m.applyState.kind.Load()
+	for _, l := range added {
+		if p, ok := builds.Of(ident.NodeID(l.Node)); ok && k != nil && p.Behavior(m.spec.Type) < k.behavior {
+			return fmt.Errorf("group %q has switched to behavior %d, which the build %s of node %s lacks: it gets a member when it runs a newer one", m.spec.Name, k.behavior, p.ID(), p.Name)
+		}
+	}
+	return nil
+}
+
+// reportUnknownFields reports the fields that a state machine has lost with its restore. That stays reported when a later snapshot lacks them.
+func (m *member) reportUnknownFields() {
+	unknown, missing := m.applyState.state.UnknownFields()
+	if len(unknown) == 0 || m.applyState.state.Time == m.spec.Created && !m.spec.Loaded { // before its first batch, a group has only what the constructor gave it
+		return
+	}
+	detail := strings.Join(unknown, ", ")
+	if len(missing) > 0 {
+		detail += " (and not " + strings.Join(missing, ", ") + ")"
+	}
+	m.host.troubles.set(m, FieldsDropped, detail)
+	m.host.limited.Log(slog.LevelWarn, "fields "+m.spec.Type, "a snapshot has fields that this build lacks; the next snapshot drops them", "group", m.spec.Name, "type", m.spec.Type, "fields", detail)
+}

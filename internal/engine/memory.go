@@ -1,0 +1,179 @@
+package engine
+
+import (
+	"fmt"
+	"math"
+	"runtime/metrics"
+	"sync/atomic"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// If the members in memory need more than they may use, those that sleep are unloaded early, and then those that are quiet. If that does not keep up,
+// the node loads no more.
+
+// memoryPressure is what a node knows about its memory, beside what each event loop counts.
+type memoryPressure struct {
+	cut      atomic.Int64 // bytes of HostConfig.MemberMemory that members may not use, because the heap is near the limit of the process
+	critical atomic.Bool  // it is very near
+	lagged   atomic.Int64 // monotonic time until which unloading counts as too slow
+	cycle    uint64       // the last garbage collection that watchHeap has seen
+}
+
+const (
+	// memberOverhead is about how much memory a member needs beside its state and its timers.
+	memberOverhead = 7 << 10
+	timerOverhead  = 256
+	// leastExcess is the least memory beyond the bound at which a node refuses anything.
+	leastExcess = 8 << 20
+)
+
+// weigh counts the memory that a member needs. Members that are being unloaded do not count, otherwise more than necessary would follow them.
+// Neither does the catalog: that of a million groups would leave no room for any of them.
+func (l *eventLoop) weigh(m *member) {
+	bytes := int64(0)
+	if a := &m.applyState; m.running() && m.pace != leaving && !m.spec.Group.IsCatalog() {
+		state := m.measure.bytes.Load()
+		if state == 0 {
+			state = 2 * a.snapshotSize.Load()
+		}
+		bytes = memberOverhead + state + a.logBytes.Load() + timerOverhead*a.timerCount.Load()
+	}
+	if bytes != m.bytes {
+		l.bytes.Add(bytes - m.bytes)
+		m.bytes = bytes
+	}
+}
+
+// stateMeasure is what measureState has found.
+type stateMeasure struct {
+	bytes atomic.Int64 // 0 if only the program knows
+	log   int64        // applyState.logBytes at that time
+	calls uint32
+}
+
+// measureState finds out how much memory the state needs: often while the member is new, and then now and then. It runs on the apply worker.
+func (m *member) measureState() {
+	a := &m.applyState
+	log := a.logBytes.Load()
+	if m.measure.calls++; m.measure.calls > 4 && m.measure.calls%64 != 0 && log-m.measure.log <= max(m.measure.bytes.Load()/8, 16<<10) {
+		return
+	}
+	sample := 8
+	if m.host.manual {
+		sample = 1 << 20 // a sample of a map is random
+	}
+	m.measure.log = log
+	if bytes := a.state.Footprint(sample); bytes > 0 {
+		m.measure.bytes.Store(max(bytes, a.snapshotSize.Load())) // that has the sessions too
+	}
+}
+
+// memberBytes returns about how much memory all members but the catalog's need.
+func (h *Host) memberBytes() (bytes int64) {
+	for _, l := range h.loops {
+		bytes += l.bytes.Load()
+	}
+	return bytes
+}
+
+// excess returns how much more memory the members need than they may use. It is negative if there is room.
+func (h *Host) excess() int64 {
+	if h.memberMemory <= 0 {
+		return math.MinInt64
+	}
+	return h.memberBytes() - (h.memberMemory - h.pressure.cut.Load())
+}
+
+// exceeds reports whether the excess is more than some quarters of the bound.
+func (h *Host) exceeds(quarters int64) bool {
+	return h.excess() > quarters*max((h.memberMemory-h.pressure.cut.Load())/4, leastExcess)
+}
+
+// refusesLoads reports whether memory is too short for another member. Members that cannot be unloaded are no reason, unless the process is in danger:
+// they might keep the others on disk for good.
+func (h *Host) refusesLoads(quarters int64) bool {
+	p := &h.pressure
+	if p.critical.Load() && h.excess() > 0 {
+		return true
+	}
+	return h.exceeds(quarters) && h.exec.Monotonic() < p.lagged.Load()
+}
+
+func (h *Host) noMemoryFor(u *unloadedMember) error {
+	return fmt.Errorf("group %q: node %s has no memory to load it now: %w", u.name, h.node, group.ErrOverloaded)
+}
+
+// watchHeap lowers the bound for members while the live heap is more than two thirds of the memory limit of the Go runtime. Only the program knows
+// what some machines need, and it may need more itself.
+func (h *Host) watchHeap() {
+	s := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	if metrics.Read(s); s[0].Value.Uint64() != h.pressure.cycle {
+		h.pressure.cycle = s[0].Value.Uint64()
+		h.followHeap(int64(s[1].Value.Uint64()), int64(s[2].Value.Uint64()))
+	}
+}
+
+func (h *Host) followHeap(live, limit int64) {
+	allowed := min(h.memberMemory, h.memberBytes()+(limit/3*2-live))
+	h.pressure.cut.Store(h.memberMemory - max(allowed, h.memberMemory/16))
+	h.pressure.critical.Store(live > limit/8*7)
+}
+
+// makeRoom unloads members early while memory is short. Of a few at a time, it takes the one that is missed least. To keep all of them in that order
+// would cost each call something.
+func (l *eventLoop) makeRoom() {
+	const sample, stride = 8, 1_000_003 // a prime, so that the hand reaches all members
+	h, tired := l.host, int64(0)        // bytes of those that can be unloaded at the next tick
+	for looks := min(len(l.members), 2*unloadsPerTick); looks > 0 && h.excess() > tired*int64(len(h.loops)); looks-- {
+		var first *member
+		for range min(sample, len(l.members)) {
+			l.hand = (l.hand + stride) % len(l.members)
+			if m := l.members[l.hand].item; (first == nil || m.leavesBefore(first)) && m.mayLeaveEarly() {
+				first = m
+			}
+		}
+		switch {
+		case first == nil:
+		case first.pace != asleep:
+			if first.tire() {
+				tired += first.bytes
+				l.touch(first)
+			}
+		case !l.mayUnload():
+			h.pressure.lagged.Store(l.now() + 4*int64(h.tick))
+			return
+		default:
+			l.unload(first)
+		}
+	}
+}
+
+func (m *member) leavesBefore(other *member) bool {
+	switch {
+	case m.pace != other.pace:
+		return m.pace == asleep || m.pace == quiet && other.pace == ticking
+	case m.pace == asleep:
+		return m.unloadAt < other.unloadAt
+	}
+	return m.usedAt < other.usedAt
+}
+
+func (m *member) mayLeaveEarly() bool {
+	awake := m.pace == quiet || m.pace == ticking && m.role == consensus.Leader
+	return (m.pace == asleep || awake && !m.touched) && m.unloadAfter() > 0 && m.idle()
+}
+
+// tire puts a member to sleep that was not called for a moment, and reports whether it sleeps now.
+func (m *member) tire() bool {
+	l, pause := m.loop, earlySleep
+	if m.pace == ticking { // it must ask the others
+		m.core.SleepEarly(int(pause / l.host.tick))
+		return false
+	}
+	if l.host.exceeds(1) {
+		pause = l.host.tick
+	}
+	return l.now()-m.usedAt >= int64(pause) && m.core.SleepAlone()
+}

@@ -1,0 +1,274 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+// pace is the state of a member's life in memory. Only setPace changes it.
+//
+//	loading → ticking ⇄ quiet
+//	    ↘        ⇅     ↙
+//	           asleep → leaving → onDisk
+//	             ↓
+//	         leaderless → ticking
+//
+// Work wakes each of the sleeping ones. Any member can be halted or destroyed. One that is loaded again is a new member.
+type pace uint8
+
+const (
+	loading   pace = iota // it is not on its event loop yet
+	onDisk                // it was unloaded, see unload.go
+	destroyed             // see Host.Destroy
+
+	// From here on it is in eventLoop.members.
+	halted // it has failed, or the host is closed
+
+	// From here on it runs.
+	ticking // it is in eventLoop.awake
+	quiet   // it needs no ticks, see consensus.Core.Settle
+
+	// From here on its core sleeps.
+	asleep
+	leaderless // its group has something to do and no leader, so it waits for its turn to wake up
+	leaving    // it waits for the snapshot that it needs to be unloaded
+)
+
+func (m *member) onLoop() bool  { return m.pace >= halted }
+func (m *member) running() bool { return m.pace >= ticking }
+
+func (m *member) movedTo(position int) { m.queuedAt = int32(position) }
+
+// setPace is the only transition of a member's life.
+func (l *eventLoop) setPace(m *member, next pace) {
+	was := m.pace
+	if was == next {
+		return
+	}
+	m.pace = next
+	switch {
+	case was < halted && next >= halted:
+		m.dueAt = never
+		l.members.add(m, never)
+	case was >= halted && next < halted:
+		l.members.remove(int(m.queuedAt))
+	}
+	switch {
+	case next == ticking:
+		m.awakeAt, l.awake = int32(len(l.awake)), append(l.awake, m)
+	case was == ticking:
+		last := len(l.awake) - 1
+		l.awake[m.awakeAt] = l.awake[last]
+		l.awake[m.awakeAt].awakeAt = m.awakeAt
+		l.awake[last] = nil
+		l.awake = l.awake[:last]
+	}
+	if was == quiet {
+		l.quiet--
+	} else if next == quiet {
+		l.quiet++
+	}
+	if (was == ticking || was == quiet) && next != ticking && next != quiet {
+		m.slept = true
+		l.writeCommit(m)
+		m.releaseMemory()
+	}
+	if next == asleep {
+		m.unloadIn(m.unloadAfter())
+	}
+	if min(was, next) < ticking || max(was, next) > quiet {
+		l.weigh(m)
+	}
+}
+
+// updatePace lets the pace follow the core. It is called whenever a member may have changed, after its output is collected.
+func (l *eventLoop) updatePace(m *member) {
+	switch {
+	case !m.running():
+		return
+	case m.turnAt != 0 && m.awaitsTurn():
+		l.setPace(m, quiet)
+	case m.core.Asleep():
+		l.setPace(m, max(m.pace, asleep))
+	case m.core.Settle() && !m.needsTicks():
+		l.setPace(m, quiet)
+		if work := m.core.LastIndex() + m.lastRead; m.role != consensus.Leader || work != m.work || m.usedAt == 0 {
+			m.work, m.usedAt = work, l.now()
+		}
+	default:
+		l.setPace(m, ticking)
+	}
+	l.hasten(m)
+	l.weigh(m)
+}
+
+// due returns the monotonic time at which a member has something to do, apart from ticks.
+func (m *member) due() int64 {
+	switch {
+	case m.pace == quiet && m.fenced == 0:
+		return m.quietUntil()
+	case m.pace < asleep:
+		return never
+	case m.wakes():
+		return min(m.unloadAt, m.loop.now()+m.nap())
+	}
+	return m.unloadAt
+}
+
+// hasten makes sure that a member is visited no later than it is due. Most calls only put that time off. Then the member keeps its place in the queue,
+// and gets a later one at the visit.
+func (l *eventLoop) hasten(m *member) {
+	if at := m.due(); at < m.dueAt {
+		l.visitAt(m, at)
+	}
+}
+
+func (l *eventLoop) visitAt(m *member, at int64) {
+	m.dueAt = at
+	l.members.move(int(m.queuedAt), at)
+}
+
+// visitDue does for all members what is due. It runs at each tick.
+func (l *eventLoop) visitDue() {
+	l.wakes.left, l.unloads.left = wakesPerTick, unloadsPerTick
+	for {
+		m, due := l.members.first(l.now())
+		if !due {
+			break
+		}
+		if at := l.visit(m); m.onLoop() {
+			l.visitAt(m, max(at, l.now()+1))
+		}
+	}
+	l.makeRoom()
+}
+
+// visit does what is due for a member, and returns when to visit it again.
+func (l *eventLoop) visit(m *member) int64 {
+	now := l.now()
+	switch at := m.due(); {
+	case at > now:
+		return at
+	case m.pace == quiet && m.role == consensus.Leader:
+		m.proposeDue()
+		if m.proposeChecksum(); len(m.waiting) == 0 && now >= m.sleepAt() {
+			m.core.SleepAlone()
+		}
+	case m.pace == quiet:
+		m.core.SleepAlone() // or later, if it still applies
+	case !m.wakes() || m.nap() > 0:
+		if !l.mayUnload() {
+			return l.unloads.later(now, l.host.tick/unloadsPerTick)
+		}
+		l.unload(m)
+		return m.due()
+	case l.host.wal.Full(): // timers need entries of the log
+		return now + int64(time.Second)
+	case !l.wakes.take():
+		return l.wakes.later(now, l.host.tick/wakesPerTick)
+	default:
+		m.core.Wake()
+		m.proposeDue()
+	}
+	l.touch(m)
+	return never // updatePace follows
+}
+
+// allowQuiet tells the core whether heartbeats between nodes can take the place of the group's own.
+func (m *member) allowQuiet() {
+	c := m.applyState.config.Load()
+	m.core.AllowQuiet(m.applyState.rules.Load() >= rsm.DeployRules && c.SleepAfter > 0 && c.ElectionTimeout >= nodeTimeout && !m.spec.Group.IsCatalog())
+}
+
+// needsTicks reports whether a member needs ticks although its core does not.
+func (m *member) needsTicks() bool {
+	if m.role == consensus.Leader {
+		// Without a quorum it must tick until it steps down, or its followers would go on trusting it.
+		c := m.core.Configuration()
+		return m.transfer != nil || len(m.loop.down) > 0 && (m.loop.halfDown(c.Voters) || m.loop.halfDown(c.Outgoing))
+	}
+	// Its node is down already, so no later silence would be noticed.
+	return len(m.loop.down) > 0 && slices.Contains(m.loop.down, m.nodeOf(m.core.Leader()))
+}
+
+// halfDown reports whether so many voters are on nodes that are down that the others are no majority.
+func (l *eventLoop) halfDown(voters []consensus.Member) bool {
+	down := 0
+	for i := range voters {
+		if slices.Contains(l.down, ident.NodeID(voters[i].Node)) {
+			down++
+		}
+	}
+	return down > 0 && 2*down >= len(voters)
+}
+
+// quietUntil returns the monotonic time at which a quiet member has something to do.
+func (m *member) quietUntil() int64 {
+	if m.turnAt != 0 && m.hasDue() {
+		return min(m.turnAt, m.loop.now()+m.nap())
+	} else if m.turnAt != 0 {
+		return m.turnAt
+	}
+	until := m.sleepAt()
+	if m.role != consensus.Leader {
+		return until
+	}
+	if m.wantsChecksum(true) {
+		until = min(until, m.usedAt+int64(m.idleBeforeChecksum()))
+	}
+	if m.hasDue() {
+		until = min(until, m.loop.now()+m.nap())
+	}
+	return until
+}
+
+// sleepAt returns the monotonic time at which a quiet member falls asleep.
+func (m *member) sleepAt() int64 {
+	after := m.applyState.config.Load().SleepAfter
+	if m.sleepsEarly() {
+		after = min(after, earlySleep)
+	}
+	return m.usedAt + int64(after)
+}
+
+// suspect reacts to nodes that were silent for some time, or have restarted if that is 0. A few quiet members go on as if they had been ticking. If there
+// are many, those with nothing to do fall asleep, so that they do not all elect a leader at once.
+func (h *Host) suspect(silence time.Duration, concerned func(*member) bool) {
+	h.eachMember(func(m *member) {
+		l := m.loop
+		if m.core.Asleep() || !m.core.Quiet() && m.role == consensus.Leader {
+			if m.core.Asleep() && concerned(m) {
+				m.loseLeader()
+				l.touch(m)
+			}
+			return
+		}
+		switch few, lost := l.quiet <= manyAwake, concerned(m); {
+		case lost && !few && m.fenced == 0 && m.core.SleepAlone():
+			m.loseLeader()
+		case lost && silence == 0:
+			m.core.Wake()
+		case lost || few && m.role == consensus.Leader:
+			m.core.Suspect(int(silence / h.tick))
+		default:
+			return
+		}
+		l.touch(m)
+	})
+}
+
+// tellDown tells the event loops which nodes are down.
+func (h *Host) tellDown(down []ident.NodeID) {
+	for _, l := range h.loops {
+		l.call(func() { l.down = down })
+	}
+}
+
+// hasDue reports whether the group has something to do at a later time, or timers that wait.
+func (m *member) hasDue() bool {
+	return m.nextDue() != 0 || m.applyState.timerCount.Load() != 0 && m.applyState.sealed.Load() == 0
+}

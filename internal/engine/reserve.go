@@ -1,0 +1,169 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/wal"
+)
+
+// The log of a full disk goes on in a reserve of one or two segments, which is for what leads out of that state. The log keeps its last
+// part for votes and compaction. The part before it is for the catalog, which can remove groups. The rest is for groups that cannot commit
+// without it: their leaders then accept only commands that free space.
+const (
+	// catalogReserve is the part of the reserve that entries of the catalog may not use.
+	catalogReserve = 64 << 10
+	// groupReserve is the part that entries of other groups may not use.
+	groupReserve = 2 * catalogReserve
+	// maxFreeingBytes is the size of the largest command that may use the reserve.
+	maxFreeingBytes = 4 << 10
+	// maxDrawn is how much of the reserve the commands of one iteration of an event loop may use. All loops share it.
+	maxDrawn = 4 * maxFreeingBytes
+)
+
+// takesEntries reports whether the disk has room for any entries of a group.
+func (h *Host) takesEntries(g ident.GroupID) bool {
+	return !h.wal.Full() || g.IsCatalog() && h.wal.Reserve() > catalogReserve
+}
+
+// anyDiskFull reports whether the disk of this node or of a peer is full.
+func (h *Host) anyDiskFull() bool {
+	at := h.liveness.heardFull.Load()
+	if at != 0 && h.exec.Monotonic()-at > int64(nodeTimeout) && h.liveness.heardFull.CompareAndSwap(at, 0) {
+		at = 0
+	}
+	return at != 0 || h.wal.Full()
+}
+
+// needsReserve reports whether the group has no majority without voters whose disks are full.
+func (m *member) needsReserve() bool {
+	h, config := m.host, m.info.Load().config
+	if config == nil || !h.anyDiskFull() {
+		return false
+	}
+	ownFull := h.wal.Full()
+	h.liveness.mu.Lock()
+	defer h.liveness.mu.Unlock()
+	for _, voters := range [...][]consensus.Member{config.Voters, config.Outgoing} {
+		able, full := 0, 0
+		for _, v := range voters {
+			node := ident.NodeID(v.Node)
+			switch p := h.liveness.peers[node]; {
+			case !h.liveness.up(h.node, node):
+			case node == h.node && ownFull, p != nil && p.full:
+				full++
+			default:
+				able++
+			}
+		}
+		if full > 0 && 2*able <= len(voters) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkSpace returns an error if full disks keep a leader from accepting a command. Commands that no majority can store would only wait
+// in the log, ahead of those that free space.
+func (m *member) checkSpace(command []byte) error {
+	h, g := m.host, m.spec.Group
+	if h.takesEntries(g) && (g.IsCatalog() || !m.needsReserve()) {
+		return nil
+	}
+	if typ, ok := m.typ.(interface{ FreesSpace([]byte) bool }); ok && len(command) <= maxFreeingBytes && typ.FreesSpace(command) {
+		if !h.wal.Full() || h.wal.Reserve() > groupReserve {
+			h.freeing.add(m.walKey())
+			return nil
+		}
+	}
+	where := "the disks that it needs for a majority are"
+	if h.wal.Full() {
+		where = fmt.Sprintf("the disk of node %s is", h.node)
+	}
+	return fmt.Errorf("group %q: %s full; free some space: %w", m.spec.Name, where, group.ErrOverloaded)
+}
+
+// overdraws reports whether a command would take too much of the reserve. checkSpace cannot know how many others passed it at the same time.
+func (l *eventLoop) overdraws(p *proposal, size int) bool {
+	if !l.host.wal.Full() || p.item.Kind != rsm.ItemCommand || p.member.spec.Group.IsCatalog() {
+		return false
+	}
+	l.drawn += size
+	return l.drawn > maxDrawn || l.host.wal.Reserve() <= groupReserve
+}
+
+// storable returns the first entries of a leader's message for which the disk has room.
+func (m *member) storable(entries []consensus.Entry) []consensus.Entry {
+	h, l := m.host, m.loop
+	switch {
+	case l.blocked:
+		return nil
+	case h.takesEntries(m.spec.Group):
+		return entries
+	case !m.needsReserve():
+		return nil // the group goes on without this member
+	}
+	room := h.wal.Reserve() - groupReserve
+	if l.batch != nil {
+		room -= int64(l.batch.Size())
+	}
+	h.freeing.add(m.walKey())
+	for i := range entries {
+		if room -= int64(len(entries[i].Data) + rsm.ItemOverhead); room < 0 {
+			return entries[:i]
+		}
+	}
+	return entries
+}
+
+// freeingMembers are the members that have used the reserve since the disk became short of space. Their states may have become smaller,
+// so a snapshot can free much more than their logs.
+type freeingMembers struct {
+	mu  sync.Mutex
+	set map[wal.Member]struct{}
+}
+
+func (f *freeingMembers) add(k wal.Member) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.set == nil {
+		f.set = make(map[wal.Member]struct{})
+	}
+	f.set[k] = struct{}{}
+}
+
+func (f *freeingMembers) clear() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.set = nil
+}
+
+// unsaved returns those that have entries in the log, in a fixed order.
+func (f *freeingMembers) unsaved(log *wal.Log) []wal.Member {
+	f.mu.Lock()
+	all := slices.SortedFunc(maps.Keys(f.set), func(a, b wal.Member) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.ID, b.ID)) })
+	f.mu.Unlock()
+	return slices.DeleteFunc(all, func(k wal.Member) bool {
+		logged, _ := log.Load(k)
+		return logged.Last == logged.Base
+	})
+}
+
+// checkElection returns an error instead of loading a member that has to elect a leader, if a disk is full and memory is short. An
+// election needs an entry. Without room for it the group never sleeps, so its members could not be unloaded again.
+func (h *Host) checkElection(g ident.GroupID) error {
+	if !h.exceeds(1) || !h.anyDiskFull() {
+		return nil
+	}
+	if _, u := h.find(g); u != nil && h.infoOf(g, u).Leader == 0 {
+		return fmt.Errorf("group %q: a disk is full, and node %s has no memory for another election; free some space: %w", u.name, h.node, group.ErrOverloaded)
+	}
+	return nil
+}

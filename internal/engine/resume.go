@@ -1,0 +1,197 @@
+package engine
+
+import (
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/wal"
+)
+
+// An idleMark on disk says that a member had nothing to do when its log ended at an index, at least until something was due. If the log still ends
+// there, a start leaves the member on disk. The mark is part of a snapshot, or else of the member's record.
+type idleMark struct {
+	index uint64 // 0: there is none
+	due   store.Due
+}
+
+// markAt returns the mark for the state as it was published last. Release 2 would leave a member with timers on disk for good, so such a member gets
+// none while a node may go back to that release.
+func (m *member) markAt(index uint64) idleMark {
+	a := &m.applyState
+	switch timers := a.timerCount.Load(); {
+	case a.sealed.Load() != 0:
+	case timers == 0 && a.removeAfter.Load() == 0:
+		return idleMark{index: index}
+	case m.readableRules() >= rsm.DeployRules && !a.timersWait() && a.time.Load() != 0 && a.time.Load() <= m.host.Now().Add(clockTolerance).UnixNano():
+		return idleMark{index, store.Due{Time: a.time.Load(), Timer: a.nextTimer.Load(), Timers: uint32(timers)}}
+	}
+	return idleMark{}
+}
+
+// newerMark returns the mark of a member's snapshot if that is newer than the one in its record.
+func newerMark(recorded idleMark, s *store.Snapshot) idleMark {
+	if s.Idle && s.Index > recorded.index {
+		return idleMark{s.Index, s.Due}
+	}
+	return recorded
+}
+
+// leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others, and tells seen of all. There may be
+// a million of them, and the node answers nobody before that, so all CPUs share the work.
+func (h *Host) leaveOnDisk(seen func(store.Key)) (others []store.MemberRecord, err error) {
+	workers := make([]resumer, runtime.GOMAXPROCS(0))
+	for i := range workers {
+		workers[i] = resumer{host: h, types: make(map[string]restingType), configs: make(map[string]knownConfig)}
+	}
+	h.mu.Lock()
+	h.agenda.resuming = true
+	h.mu.Unlock()
+	for page, err := range h.store.MemberPages() {
+		if err != nil {
+			return nil, err
+		}
+		stays := make([]*unloadedMember, len(page))
+		var all sync.WaitGroup
+		for w := range workers {
+			all.Go(func() {
+				for i := w * len(page) / len(workers); i < (w+1)*len(page)/len(workers); i++ {
+					stays[i] = workers[w].unloaded(&page[i])
+				}
+			})
+		}
+		all.Wait()
+		h.mu.Lock()
+		for i, u := range stays {
+			if seen(page[i].Key); u == nil {
+				others = append(others, page[i])
+			} else {
+				h.setUnloaded(page[i].Key.Group, u)
+			}
+		}
+		h.mu.Unlock()
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i := range workers {
+		h.agenda.time.Store(max(h.agenda.time.Load(), workers[i].latest-int64(clockTolerance)))
+	}
+	h.agenda.resuming = false
+	return others, nil
+}
+
+// A start may load tens of thousands of members, which know no leader. If all of them asked for one at once, the fleet would serve nobody for a minute.
+// So beyond the first startsAtOnce, one begins to tick in each startInterval. A call, a message, an effect or a timer lets a member begin at once.
+const (
+	startsAtOnce  = 2048
+	startInterval = time.Millisecond
+)
+
+// turnOf returns the monotonic time at which the i-th member of a start begins to tick, 0 for now.
+func (h *Host) turnOf(i int) int64 {
+	if i < h.startsAtOnce {
+		return 0
+	}
+	return h.exec.Monotonic() + int64(i-h.startsAtOnce+1)*int64(h.startInterval)
+}
+
+// takeTurn lets a member begin now. The caller touches it.
+func (m *member) takeTurn() { m.turnAt = min(m.turnAt, 1) }
+
+// awaitsTurn reports whether a member that has a turn still waits for it.
+func (m *member) awaitsTurn() bool {
+	idle := m.unloadAfter() > 0 && !m.hasEffects() && (!m.hasDue() || m.nap() > 0)
+	if idle && m.loop.now() < m.turnAt && m.core.Role() == consensus.Follower && m.core.Leader() == 0 {
+		return true
+	}
+	m.turnAt = 0
+	m.publish()
+	return false
+}
+
+// A resumer keeps what most groups share with others.
+type resumer struct {
+	host    *Host
+	types   map[string]restingType
+	configs map[string]knownConfig
+	latest  int64 // time of any group: the clocks may have been set back
+}
+
+type restingType struct {
+	mayRest     bool
+	removeAfter time.Duration
+}
+
+type knownConfig struct {
+	nodes  string
+	others []ident.NodeID
+}
+
+// unloaded returns what stays in memory of a member that has nothing to do, or else nil. The member knows no leader, so the next call makes the
+// group elect one.
+func (w *resumer) unloaded(stored *store.MemberRecord) *unloadedMember {
+	h, s := w.host, &stored.Snapshot
+	if s.Index == 0 {
+		return nil
+	}
+	var r struct {
+		Group   ident.GroupID  `msgpack:"g"`
+		Member  ident.MemberID `msgpack:"m"`
+		Name    string         `msgpack:"n"`
+		Type    string         `msgpack:"t"`
+		Fenced  uint64         `msgpack:"fenced"`
+		Differs *string        `msgpack:"differs"`
+		Idle    uint64         `msgpack:"idle"`
+		Due     store.Due      `msgpack:"due"`
+	}
+	if err := msgpack.Unmarshal(stored.Record, &r); err != nil || r.Group != stored.Key.Group || r.Member != stored.Key.Member {
+		return nil // Resume says what is wrong
+	}
+	if _, aside := h.deaths.Aside(r.Group); aside || r.Fenced != 0 || r.Differs != nil || r.Group.IsCatalog() {
+		return nil
+	}
+	typ, known := w.types[r.Type]
+	if !known {
+		if t := h.types[r.Type]; t != nil && h.hooks[r.Type] == nil {
+			typ = restingType{true, rsm.RemoveAfter(t.NewMachine())}
+		}
+		w.types[r.Type] = typ
+	}
+	mark := newerMark(idleMark{r.Idle, r.Due}, s)
+	if !typ.mayRest || typ.removeAfter != 0 && mark.due.Time == 0 { // the build that wrote the mark had no RemoveAfter
+		return nil
+	}
+	logged, ok := h.wal.Load(wal.Member{Group: uint64(r.Group), ID: uint64(r.Member)})
+	if !ok {
+		logged.State.Term, logged.Last = s.VoteTerm, s.Index
+	}
+	if logged.Last != mark.index || mark.index < s.Index {
+		return nil
+	}
+	if logged.Last > s.Index && logged.State.Commit < logged.Last {
+		return nil // reload would apply them. Release 2 also recorded members as idle whose last entries were not committed
+	}
+	config, known := w.configs[string(s.Config)]
+	if !known {
+		decoded, err := consensus.DecodeConfiguration(s.Config)
+		if err != nil {
+			return nil
+		}
+		config = knownConfig{nodesOf(&decoded), h.others(&decoded)}
+		w.configs[string(s.Config)] = config
+	}
+	h.countPeers(config.others, nil)
+	w.latest = max(w.latest, mark.due.Time)
+	return &unloadedMember{
+		unloadedNumbers{
+			index: logged.Last, configIndex: s.ConfigIndex, size: s.Size, due: dueAfterStart(mark.due, typ.removeAfter), timers: countTimers(int64(mark.due.Timers)),
+		},
+		r.Name, config.nodes, &unloadedCommon{typ: r.Type, member: r.Member, term: logged.State.Term, unlogged: !ok},
+	}
+}

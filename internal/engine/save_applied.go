@@ -1,0 +1,214 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/running"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+// The next start of a node may run another build, and that would run the commands in the log again. So Close takes a snapshot of each state
+// machine that has run a command since its last one. It does so when the event loops have ended: no command is acknowledged after it.
+//
+// Nothing depends on these snapshots. If the time is over or the disk is full, the log still has all commands.
+
+// ApplyStored waits until the followers have applied the entries that they store now, or until ctx ends. They hear of a commit only with the
+// leader's next message, so leaders here send one. Call it before Close.
+func (h *Host) ApplyStored(ctx context.Context) {
+	type behind struct {
+		m    *member
+		last uint64
+	}
+	for _, l := range h.loops {
+		all, _ := await(ctx, h.exec, func(done func([]behind, error)) {
+			if !l.call(func() {
+				var all []behind
+				for _, m := range l.inOrder() {
+					k := m.applyState.kind.Load()
+					if !m.running() || m.core.Asleep() || m.spec.Group.IsCatalog() || k == nil || k.object {
+						continue
+					}
+					if leader := m.core.Leader(); m.role == consensus.Leader && len(m.peers) > 0 {
+						_ = l.read(readRequest{m, func(ReadGrant, error) {}})
+					} else if leader != 0 && m.core.Commit() < m.core.LastIndex() && !h.isGone(uint64(m.nodeOf(leader))) {
+						all = append(all, behind{m, m.core.LastIndex()})
+					}
+				}
+				done(all, nil)
+			}) {
+				done(nil, ErrStopped)
+			}
+		})
+		for _, b := range all {
+			_ = b.m.awaitApplied(ctx, b.last) // what it lacks is like an entry that comes while the node is down
+		}
+	}
+}
+
+// errNothingNew says that a member needs no snapshot.
+var errNothingNew = errors.New("no command has run since the last snapshot")
+
+// lastSnapshots counts the snapshots of a host that is being closed.
+type lastSnapshots struct {
+	host    *Host
+	over    <-chan time.Time
+	done    chan error
+	running int
+	ended   string // why no more are taken
+	unsaved int    // members that may have needed one
+}
+
+// saveApplied takes those snapshots, the smallest first.
+func (h *Host) saveApplied(members []*member) {
+	if !h.closeSaves.Load() {
+		return
+	}
+	defer h.closeSaves.Store(false)
+	limit := time.NewTimer(h.saveOnClose)
+	defer limit.Stop()
+	s := &lastSnapshots{host: h, over: limit.C, done: make(chan error, maxSaving)}
+	if h.failed.Load() || h.wal.Full() {
+		s.ended = "the disk is full or has failed"
+	}
+	slices.SortFunc(members, func(a, b *member) int {
+		return cmp.Or(cmp.Compare(a.applyState.snapshotSize.Load(), b.applyState.snapshotSize.Load()), cmp.Compare(a.spec.Group, b.spec.Group))
+	})
+	for _, m := range members {
+		switch a := &m.applyState; {
+		case m.spec.Group.IsCatalog() || m.failed != nil || !a.mayHaveRun():
+		case m.busy() != nil || a.stuckSaving.Load() != nil:
+			s.unsaved++
+		case s.begin(maxSaving):
+			m.saveApplied(func(err error) { s.done <- err })
+		}
+	}
+	for _, g := range h.unloadedWithLog() {
+		if s.begin(2) { // their states are large
+			h.loadWorkers.push(func() bool {
+				h.saveUnloaded(g, func(err error) { s.done <- err })
+				return false
+			})
+		}
+	}
+	s.wait(0)
+	if s.unsaved += s.running; s.unsaved > 0 {
+		h.log.Warn("members have stopped without a new snapshot; the next start runs their last commands again",
+			"members", s.unsaved, "reason", cmp.Or(s.ended, "a call of the program is stuck, or a snapshot has failed"))
+	}
+}
+
+// begin waits until fewer than most snapshots are under way, and counts another one. It returns false if no more are taken.
+func (s *lastSnapshots) begin(most int) bool {
+	if s.wait(most - 1); s.ended != "" {
+		s.unsaved++
+		return false
+	}
+	s.running++
+	return true
+}
+
+// wait returns when at most so many snapshots are under way, or no more are taken.
+func (s *lastSnapshots) wait(most int) {
+	for h := s.host; s.running > most && s.ended == ""; {
+		for h.manual && len(s.done) == 0 {
+			if !h.StepApply() && !h.StepSnapshots() {
+				s.ended = "they do not end"
+				return
+			}
+		}
+		over := s.over
+		if h.manual {
+			over = nil // a simulated run does not depend on the real clock
+		}
+		select {
+		case <-over:
+			s.ended = "the time is over, see Config.SnapshotOnClose"
+		case err := <-s.done:
+			if s.running--; err != nil && err != errNothingNew {
+				s.unsaved++
+			}
+			if errors.Is(err, store.ErrFull) || errors.Is(err, store.ErrFailed) {
+				s.ended = "the disk is full or has failed"
+			}
+		}
+	}
+}
+
+// mayHaveRun reports whether a command of a state machine has run since the last snapshot, or may still run.
+func (a *applyState) mayHaveRun() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.scheduled || a.lastRun > a.savedAt.Load() // without a worker, nobody changes lastRun
+}
+
+// saveApplied takes a snapshot after all committed entries, if a command has run since the last one. It calls done once.
+func (m *member) saveApplied(done func(error)) {
+	a, ran := &m.applyState, false
+	m.enqueueTask(applyTask{do: func() {
+		if ran = true; a.state.Ready() && a.lastRun > a.savedAt.Load() {
+			a.wanted = append(a.wanted, done)
+		} else {
+			done(errNothingNew)
+		}
+	}, dropped: func() {
+		if !ran {
+			done(m.endedError())
+		}
+	}})
+}
+
+// unloadedWithLog returns the groups whose members were unloaded with entries behind their snapshots.
+func (h *Host) unloadedWithLog() (groups []ident.GroupID) {
+	logged := make(map[store.Key]uint64)
+	h.mu.RLock()
+	for row := range h.unloaded.all() {
+		if c := h.unloaded.commonOf(row); !c.unlogged {
+			logged[store.Key{Group: row.group, Member: c.member}] = row.index
+		}
+	}
+	h.mu.RUnlock()
+	for key, last := range logged {
+		if s, found, err := h.store.SnapshotInfo(key); err == nil && found && s.Index < last {
+			groups = append(groups, key.Group)
+		}
+	}
+	slices.Sort(groups)
+	return groups
+}
+
+// saveUnloaded is saveApplied for such a member. It reads the state only for that.
+func (h *Host) saveUnloaded(g ident.GroupID, done func(error)) {
+	_, u := h.find(g)
+	m, _, err := h.reopen(g, u)
+	if err != nil {
+		done(err)
+		return
+	}
+	h.calls.Run(g, u.name, Substitute(h.loadWorkers.replace), func(slot *running.Slot) {
+		m.applyState.guard.slot = slot
+		if err = m.applyTasks([]applyTask{{restore: true}}); err == nil && !m.applyState.state.IsObject() {
+			err = m.replay(u.index)
+		}
+		m.applyState.guard.slot = nil
+	})
+	if err != nil {
+		done(err)
+		return
+	}
+	m.saveApplied(done)
+}
+
+// compactToSnapshot removes the log that the newest snapshot has made needless, as Close leaves it. It runs on the event loop.
+func (m *member) compactToSnapshot() {
+	index, term := m.core.SnapshotIndex()
+	if logged, ok := m.host.wal.Load(m.walKey()); ok && !m.unlogged && logged.Base < index && index <= logged.Last {
+		m.loop.openBatch()
+		m.loop.batch.Compact(m.walKey(), index, term)
+	}
+}

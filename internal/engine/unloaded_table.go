@@ -1,0 +1,178 @@
+package engine
+
+import (
+	"iter"
+
+	"github.com/raftfleet/raftfleet/internal/ident"
+)
+
+// unloadedTable has the unloaded members of a node. Its rows, names and index contain no pointers: to follow those of a million members would be much of
+// the work of the garbage collector. Memory of members that have left is used for others, and freed with the last one. The zero value is empty.
+type unloadedTable struct {
+	places  map[ident.GroupID]uint32 // of the rows
+	pages   []*[rowsInPage]unloadedRow
+	free    []uint32 // places
+	names   nameArena
+	commons interned[unloadedCommon]
+	nodes   interned[string]
+}
+
+const rowsInPage = 256
+
+// unloadedRow is an unloadedMember as the table keeps it.
+type unloadedRow struct {
+	unloadedNumbers
+	group         ident.GroupID
+	name          nameRef
+	common, nodes uint32
+	queuedAt      int32 // position in the agenda, if something is due
+	waited        bool  // for another member to campaign
+}
+
+func (r *unloadedRow) movedTo(position int) { r.queuedAt = int32(position) }
+
+func (t *unloadedTable) len() int { return len(t.places) }
+
+// row returns the row of a group, or nil. When it is removed, it gets another group or 0.
+func (t *unloadedTable) row(g ident.GroupID) *unloadedRow {
+	if place, ok := t.places[g]; ok {
+		return t.at(place)
+	}
+	return nil
+}
+
+func (t *unloadedTable) at(place uint32) *unloadedRow {
+	return &t.pages[place/rowsInPage][place%rowsInPage]
+}
+
+// all returns the rows in no order.
+func (t *unloadedTable) all() iter.Seq[*unloadedRow] {
+	return func(yield func(*unloadedRow) bool) {
+		for place := range uint32(t.len() + len(t.free)) {
+			if r := t.at(place); r.group != 0 && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// get returns a copy of the member of a group, or nil.
+func (t *unloadedTable) get(g ident.GroupID) *unloadedMember {
+	if r := t.row(g); r != nil {
+		return new(t.member(r))
+	}
+	return nil
+}
+
+func (t *unloadedTable) member(r *unloadedRow) unloadedMember {
+	return unloadedMember{r.unloadedNumbers, t.names.get(r.name), *t.nodes.get(r.nodes), t.commonOf(r)}
+}
+
+func (t *unloadedTable) commonOf(r *unloadedRow) *unloadedCommon { return t.commons.get(r.common) }
+
+// add adds the member of a group that has none.
+func (t *unloadedTable) add(g ident.GroupID, u *unloadedMember) *unloadedRow {
+	if t.places == nil {
+		t.places = make(map[ident.GroupID]uint32)
+	}
+	place, reused := pop(&t.free)
+	if !reused {
+		if place = uint32(t.len()); place%rowsInPage == 0 {
+			t.pages = append(t.pages, new([rowsInPage]unloadedRow))
+		}
+	}
+	t.places[g] = place
+	r := t.at(place)
+	*r = unloadedRow{unloadedNumbers: u.unloadedNumbers, group: g, name: t.names.add(u.name), common: t.commons.add(*u.common), nodes: t.nodes.add(u.nodes)}
+	return r
+}
+
+func (t *unloadedTable) remove(r *unloadedRow) {
+	t.free = append(t.free, t.places[r.group])
+	delete(t.places, r.group)
+	t.names.remove(r.name)
+	t.commons.remove(r.common)
+	t.nodes.remove(r.nodes)
+	if *r = (unloadedRow{}); t.len() == 0 && len(t.pages) > 1 {
+		*t = unloadedTable{}
+	}
+}
+
+func pop(places *[]uint32) (last uint32, ok bool) {
+	if n := len(*places) - 1; n >= 0 {
+		last, *places = (*places)[n], (*places)[:n]
+		return last, true
+	}
+	return 0, false
+}
+
+// nameArena keeps strings in one piece of memory, each in a whole number of cells.
+type nameArena struct {
+	bytes []byte
+	free  map[int][]uint32 // first cells, by the number of cells
+}
+
+const cellBytes = 8
+
+type nameRef struct{ cell, length uint32 }
+
+func (r nameRef) cells() int { return int(r.length+cellBytes-1) / cellBytes }
+
+func (a *nameArena) add(name string) nameRef {
+	r := nameRef{length: uint32(len(name))}
+	if free := a.free[r.cells()]; len(free) > 0 {
+		r.cell, _ = pop(&free)
+		a.free[r.cells()] = free
+	} else {
+		r.cell = uint32(len(a.bytes) / cellBytes)
+		a.bytes = append(a.bytes, make([]byte, r.cells()*cellBytes)...)
+	}
+	copy(a.bytes[int(r.cell)*cellBytes:], name)
+	return r
+}
+
+func (a *nameArena) get(r nameRef) string { return string(a.bytes[int(r.cell)*cellBytes:][:r.length]) }
+
+func (a *nameArena) remove(r nameRef) {
+	if a.free == nil {
+		a.free = make(map[int][]uint32)
+	}
+	a.free[r.cells()] = append(a.free[r.cells()], r.cell)
+}
+
+// interned keeps equal values once, under a number, for as long as somebody has that.
+type interned[T comparable] struct {
+	numbers map[T]uint32
+	values  []internedValue[T]
+	free    []uint32
+}
+
+type internedValue[T comparable] struct {
+	value *T // never changed
+	users int
+}
+
+func (in *interned[T]) add(value T) uint32 {
+	n, known := in.numbers[value]
+	if !known {
+		if in.numbers == nil {
+			in.numbers = make(map[T]uint32)
+		}
+		if n, known = pop(&in.free); !known {
+			n, in.values = uint32(len(in.values)), append(in.values, internedValue[T]{})
+		}
+		in.numbers[value], in.values[n].value = n, new(value)
+	}
+	in.values[n].users++
+	return n
+}
+
+func (in *interned[T]) get(n uint32) *T { return in.values[n].value }
+
+func (in *interned[T]) remove(n uint32) {
+	v := &in.values[n]
+	if v.users--; v.users == 0 {
+		delete(in.numbers, *v.value)
+		v.value, in.free = nil, append(in.free, n)
+	}
+}

@@ -1,0 +1,93 @@
+package inspect
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/running"
+)
+
+// shownFrames is how many frames of a stack a problem's reason has.
+const shownFrames = 4
+
+// bugProblems describes the calls of the program that do not return on this node, and those that have killed its process.
+func (in *Inspector) bugProblems() (out []view.Problem) {
+	stuck := slices.CompactFunc(in.Host.StuckCalls(), func(a, b running.Report) bool { return a.Call == b.Call })
+	for i, r := range stuck {
+		if i == maxProblems {
+			out = append(out, view.Problem{
+				Kind: "call_stuck", Thing: in.name(), Reason: fmt.Sprintf("%d more calls of the program do not return", len(stuck)-i),
+				Remedy: "see the log of node " + in.name() + " for their groups",
+			})
+			break
+		}
+		p := view.Problem{
+			Kind: "call_stuck", Thing: r.Name, Since: in.Exec.Now().Add(-r.For).UTC(), Stack: r.Stack,
+			Reason: fmt.Sprintf("%s does not return on node %s%s", r.Call, in.name(), where(r.Stack)),
+		}
+		switch _, hosted := in.Host.Info(r.Group); {
+		case !hosted:
+			p.Remedy = "the node no longer has that member, and the call keeps only its memory and processor time: restart node " + in.name() + " to end it"
+		case r.Kind == running.Command:
+			p.Remedy = "wait if it is only slow; else deploy a fix, or restart node " + in.name() + ": only that ends it"
+			if r.At != 0 {
+				p.Remedy = "wait if it is only slow; else " + skipRemedy(r.Name, []running.Position{r.At})
+			}
+		default:
+			p.Remedy = "wait if it is only slow; else fix it, and restart node " + in.name() + ": only that ends it"
+		}
+		out = append(out, p)
+	}
+	for _, d := range in.Host.Deaths() {
+		if !d.Aside && len(out) < 2*maxProblems {
+			out = append(out, view.Problem{
+				Kind: "process_killed", Thing: d.Name, Stack: d.Stack,
+				Reason: fmt.Sprintf("%s has killed the process of node %s by %s%s", d.Call, in.name(), d.Cause, where(d.Stack)),
+				Remedy: "deploy a fix. If it happens again within an hour, the node sets the group aside",
+			})
+		}
+	}
+	return out
+}
+
+func where(stack string) string {
+	if brief := running.Brief(stack, shownFrames); brief != "" {
+		return ", in " + brief
+	}
+	return ""
+}
+
+// skipRemedy leaves Problem.Command empty on purpose: a skip discards a command, so nobody should run it without reading.
+func skipRemedy(name string, at []running.Position) string {
+	var texts []string
+	for _, p := range at {
+		texts = append(texts, p.String())
+	}
+	return fmt.Sprintf("deploy a build that can run the command. To discard the command instead: fleetctl group skip --at %s %s", strings.Join(texts, ","), quote.Operand(name))
+}
+
+// failedProblem describes a member of this node that has failed.
+func (in *Inspector) failedProblem(info *engine.Info) view.Problem {
+	reason := failure(info.Failed)
+	p := view.Problem{Kind: "member_failed", Thing: info.Name, Reason: reason, Remedy: failedRemedy(in.name(), reason)}
+	halted, ok := errors.AsType[*engine.HaltedError](info.Failed)
+	if !ok {
+		return p
+	}
+	p.Reason, p.Stack = "on node "+in.name()+", "+p.Reason+where(halted.Stack), halted.Stack
+	if len(halted.At) > 0 {
+		p.Remedy = skipRemedy(info.Name, halted.At)
+	}
+	if errors.Is(halted, engine.ErrSetAside) {
+		if len(halted.At) == 0 {
+			p.Remedy = "deploy a fix: another build runs the group again"
+		}
+		p.Remedy += ". To try again with this build, which may kill the node once more: fleetctl group release " + quote.Operand(info.Name)
+	}
+	return p
+}

@@ -1,0 +1,28 @@
+package inspect
+
+import (
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/effects"
+	"github.com/raftfleet/raftfleet/internal/quote"
+)
+
+const effectFailing = "effect_failing"
+
+// effectProblems returns one problem for each cause.
+func effectProblems(causes effects.Causes) (out []view.Problem) {
+	for _, c := range causes[:min(len(causes), maxProblems)] {
+		e := c.Example
+		reason := fmt.Sprintf("its effect %s with the key %q has failed %s: %s", e.Action, e.Key, count(e.Failures, "time"), firstLine(e.Error))
+		if c.Effects > 1 {
+			reason += fmt.Sprintf(" (and %s of this action in groups of type %q)", count(c.Effects-1, "other effect"), e.Of.Type)
+		}
+		which := fmt.Sprintf("--type %s --action %s", quote.Shell(e.Of.Type), quote.Shell(e.Action))
+		out = append(out, view.Problem{
+			Kind: effectFailing, Thing: e.Of.Group, Reason: reason, Command: "fleetctl effect ls " + which,
+			Remedy: fmt.Sprintf("fix the cause. Effects are tried again about every minute, or at once: fleetctl effect retry %s; fleetctl effect cancel gives them up", which),
+		})
+	}
+	return out
+}

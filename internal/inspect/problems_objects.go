@@ -1,0 +1,51 @@
+package inspect
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/engine"
+)
+
+// troubleProblems returns what this node's build cannot do with its groups: one problem for each type and cause.
+func (in *Inspector) troubleProblems() (out []view.Problem) {
+	var causes []engine.Trouble
+	groups := make(map[engine.Trouble][]string)
+	for _, t := range in.Host.Troubles() {
+		cause := t
+		cause.Group = ""
+		if groups[cause] = append(groups[cause], t.Group); len(groups[cause]) == 1 && len(causes) < maxProblems {
+			causes = append(causes, t)
+		}
+	}
+	for _, t := range causes {
+		p := view.Problem{Thing: t.Group}
+		switch t.Kind {
+		case engine.StateMismatch:
+			p.Kind, p.Reason = "state_mismatch", fmt.Sprintf("node %s refuses its calls, and nothing is lost: %s", in.name(), firstLine(t.Detail))
+			p.Remedy = "deploy a build that fits the stored state; see docs/change.md"
+		case engine.FieldsCarried:
+			p.Kind, p.Reason = "fields_unknown", fmt.Sprintf("it stores %s, which type %q lacks on node %s; the values are kept, and calls work", t.Detail, t.Type, in.name())
+			p.Remedy = "deploy a build that has these fields, or that declares them with Dropped"
+		case engine.FieldsDropped:
+			p.Kind, p.Reason = "fields_dropped", fmt.Sprintf("its snapshot had %s, which type %q lacks on node %s; the values are lost there with the next snapshot", t.Detail, t.Type, in.name())
+			p.Remedy = "deploy a build that has these fields, or that declares them with Renamed or Dropped; if a snapshot has replaced the values, a backup has them"
+		case engine.NotAnObject:
+			p.Kind, p.Reason = "not_an_object", "it stays a state machine, so its commands must be deterministic: "+firstLine(t.Detail)
+			p.Remedy = "remove the cause; for a large state, raise the type's MaxStateBytes or make it smaller. It tries again after each snapshot"
+		case engine.TimersWait:
+			p.Kind, p.Reason = "timers_wait", fmt.Sprintf("its timers for %s wait, because a build cannot run them", t.Detail)
+			p.Remedy = "deploy a build that has these commands and can read their arguments and the state; to drop the timers, let the commands do nothing"
+		}
+		t.Group = ""
+		const named = 5
+		if others := groups[t][1:]; len(others) > named {
+			p.Reason += fmt.Sprintf(" (also %s, and at least %s)", strings.Join(others[:named], ", "), count(len(others)-named, "other group"))
+		} else if len(others) > 0 {
+			p.Reason += fmt.Sprintf(" (also %s)", strings.Join(others, ", "))
+		}
+		out = append(out, p)
+	}
+	return out
+}

@@ -1,0 +1,87 @@
+package planner
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/placement"
+)
+
+// drainOf returns a fleet of four nodes that drains one with very many members of a size, while its calls are fast.
+func drainOf(t *testing.T, size int64) *fleet {
+	f := newFleet(t, 4, 1, 0)
+	for i := range 3000 {
+		f.apply(&catalog.AddGroup{Name: fmt.Sprint("g", i), Type: "t", Replicas: 3, Members: []ident.NodeID{1, 2, 3}, Preferred: 2})
+	}
+	f.apply(&catalog.SetNodeState{ID: 1, To: placement.Draining})
+	f.size, f.calls, f.took = func(ident.GroupID) int64 { return size }, []Calls{{All: 1000}, {All: 1000}}, time.Second
+	return f
+}
+
+// movingAfter lets all moves end some times, and returns how many run then.
+func (f *fleet) movingAfter(rounds int) int {
+	for range rounds {
+		f.settle()
+		f.after(100 * time.Millisecond)
+		f.do()
+	}
+	return f.moving()
+}
+
+func TestHazard200_GroupsMoveInBulkByTheirBytes(t *testing.T) {
+	for size, want := range map[int64]int{100: 4 + 256, 16*placeBytes - 1: 4 + 16, 1 << 30: 4, -1: 4} {
+		f := drainOf(t, size)
+		if got := f.movingAfter(23); got != want {
+			t.Errorf("%d groups of %d bytes move, want %d", got, size, want)
+		}
+	}
+}
+
+func TestHazard200_MovesYieldToCalls(t *testing.T) {
+	for name, calls := range map[string][]Calls{
+		"on all nodes": {{1000, 30}, {1000, 30}}, "on one of many": {{100, 30}, {100_000, 0}},
+	} {
+		f := drainOf(t, 100)
+		fast := f.movingAfter(10)
+		f.calls = calls
+		if slow := f.movingAfter(20); fast < 40 || slow != 5 {
+			t.Errorf("%d groups move while calls are fast, and %d while they are slow %s", fast, slow, name)
+		}
+	}
+}
+
+func TestHazard200_MovesThatDoNotEndGetNoCompany(t *testing.T) {
+	f := drainOf(t, 100)
+	for range 30 {
+		f.after(100 * time.Millisecond)
+		f.do()
+	}
+	if got := f.moving(); got != 4+firstPlaces {
+		t.Errorf("%d groups move", got)
+	}
+}
+
+func TestHazard200_LimitsOfOperatorsBindSmallGroups(t *testing.T) {
+	f := drainOf(t, 100)
+	if f.movingAfter(10); f.do().Report.TransfersAtNode < 2 {
+		t.Error("leaderships are transferred one by one")
+	}
+	f.set("moves", "7")
+	f.set("transfers", "4")
+	if got, r := f.movingAfter(1), f.do().Report; got != 7 || r.MoveLimit != 7 || r.TransfersAtNode != 1 {
+		t.Errorf("%d groups move, of at most %d, and a node transfers %d at a time", got, r.MoveLimit, r.TransfersAtNode)
+	}
+}
+
+// Between two plans, the report counts down what has begun.
+func TestTheQueueShrinksWhileAPlanIsContinued(t *testing.T) {
+	f := drainOf(t, 100)
+	f.movingAfter(5)
+	r := f.decide().Report
+	if queued := r.Queue[placement.Drain]; queued != f.loads()[1] || queued > 2950 || r.Held[HeldMoveLimit] > queued {
+		t.Errorf("%d groups have not begun; the queue is %v, held are %v", f.loads()[1], r.Queue, r.Held)
+	}
+}

@@ -1,0 +1,76 @@
+package router
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// offered is a model of a fleet that answers 20 calls each millisecond, in the order in which they came.
+type offered struct {
+	admission Admission
+	now       time.Time
+	queue     []time.Time // when each call began
+
+	answered, refused int
+	longest           time.Duration
+}
+
+func newOffered() *offered {
+	return &offered{admission: Admission{Delay: 500 * time.Millisecond}, now: time.Unix(1000, 0)}
+}
+
+// run offers the calls that each returns every millisecond. It counts anew.
+func (o *offered) run(t *testing.T, d time.Duration, each func() int) {
+	o.answered, o.refused, o.longest = 0, 0, 0
+	for range d / time.Millisecond {
+		for range each() {
+			if err := o.admission.Enter(o.now); err == nil {
+				o.queue = append(o.queue, o.now)
+			} else if o.refused++; !errors.Is(err, group.ErrOverloaded) || group.OutcomeOf(err) != group.NotProposed {
+				t.Fatal(err)
+			}
+		}
+		o.now = o.now.Add(time.Millisecond)
+		for range min(20, len(o.queue)) {
+			took := o.now.Sub(o.queue[0])
+			o.admission.Leave(o.queue[0], took, true)
+			o.queue, o.answered, o.longest = o.queue[1:], o.answered+1, max(o.longest, took)
+		}
+	}
+}
+
+// Twice the load ends in refusals at the full rate, and the refusals end with it.
+func TestOverloadIsRefused(t *testing.T) {
+	o := newOffered()
+	o.run(t, 4*time.Second, func() int { return 40 })
+	if o.run(t, 5*time.Second, func() int { return 40 }); o.answered != 100_000 || o.refused < 99_000 || o.longest > 550*time.Millisecond {
+		t.Errorf("%d answered, after up to %s; %d refused", o.answered, o.longest, o.refused)
+	}
+	o.run(t, time.Second, func() int { return 15 })
+	if o.run(t, 3*time.Second, func() int { return 15 }); o.refused > 0 {
+		t.Errorf("%d refused after the overload", o.refused)
+	}
+}
+
+func TestClientsThatWaitAreNotRefused(t *testing.T) {
+	for clients, delay := range map[int]time.Duration{9000: 500 * time.Millisecond, alwaysAdmitted: time.Millisecond, 50_000: -1} {
+		o := newOffered()
+		o.admission.Delay = delay
+		if o.run(t, 5*time.Second, func() int { return clients - len(o.queue) }); o.refused > 0 {
+			t.Errorf("%d clients and a delay of %s: %d refused", clients, delay, o.refused)
+		}
+	}
+}
+
+func TestCallsThatHangCauseNoRefusals(t *testing.T) {
+	o := newOffered()
+	o.run(t, 3*time.Second, func() int { return 40 })
+	o.admission.underWay.Add(50_000) // they hang from now on
+	o.run(t, time.Second, func() int { return 10 })
+	if o.run(t, 2*time.Second, func() int { return 10 }); o.refused > 0 {
+		t.Errorf("%d refused", o.refused)
+	}
+}

@@ -1,0 +1,27 @@
+package router
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/cache"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/wire"
+)
+
+// A group that sleeps without a leader elects one only when a call reaches a member.
+func TestACallLooksForALeaderAmongTheNodesThatItCanReach(t *testing.T) {
+	dead := cache.Route{Group: 7, Leader: 1, Term: 2}
+	for _, err := range []error{wire.ErrNotSent, group.ErrNoMember} {
+		b := backoff{exec: exec.System}
+		b.note(dead, err)
+		if asked := b.others([]ident.NodeID{1, 2, 3}); !slices.Equal(asked, []ident.NodeID{2, 3}) {
+			t.Errorf("after %q it asks %v", err, asked)
+		}
+		if b.avoids(dead) {
+			t.Errorf("after %q it avoids the node even where that is known to lead", err)
+		}
+	}
+}

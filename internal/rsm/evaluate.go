@@ -1,0 +1,300 @@
+package rsm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/delta"
+	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+const (
+	// BatchBytes is the size at which a batch takes no more items. With larger ones, followers would acknowledge their first entries later.
+	BatchBytes = 512 << 10
+	// maxResultBytes limits the answer, timers and effects of one command of an object. With the largest state, they fit into an entry.
+	maxResultBytes = 7 << 20
+	// maxErrorBytes limits the text of an error of an object's command.
+	maxErrorBytes = 64 << 10
+	// TimerRetries is how often a timer of an object runs again after it has failed. The first pause is a second, and each is twice the last.
+	TimerRetries = 10
+)
+
+// Evaluation is an entry with the results of an object's commands.
+type Evaluation struct {
+	Entry  []byte
+	Timers int // the entry begins with the results of so many timers
+	Items  int // so many of the given items follow them. The others had no room
+	// Runs has the commands that ran, by their position in the entry: all of them if that was asked for, and otherwise those that failed.
+	Runs map[int]Run
+}
+
+// A Panic is the error of a command or query that panicked. It matches group.ErrPanicked.
+type Panic struct {
+	Operation, Value string
+	Stack            []byte
+}
+
+// newPanic must be called by the deferred function that recovers.
+func newPanic(command []byte, value any) *Panic {
+	return &Panic{typed.Operation(command), fmt.Sprint(value), debug.Stack()}
+}
+
+func (p *Panic) Error() string { return fmt.Sprintf("%.1000s: %v", p.Value, group.ErrPanicked) }
+func (p *Panic) Unwrap() error { return group.ErrPanicked }
+
+// Evaluate runs the timers that are due and the commands among the items, and returns the entry that has their results. now is the leader's
+// time. The replicated state does not change. The entry counts only as the next one of the log.
+//
+// If the group is still a state machine, the entry makes it an object. Evaluate fails only if that is not possible.
+func (s *State) Evaluate(now int64, items []Item, allRuns bool) (*Evaluation, error) {
+	e := evaluator{trial: trial{state: s}, now: max(s.Time, now), allRuns: allRuns, closed: s.Sealed != 0}
+	var base []byte
+	if o := s.object; o != nil {
+		if base, e.data = o.data, o.data; o.work != nil && bytes.Equal(o.work.data, base) {
+			e.work = o.work
+		}
+		o.work = nil
+	} else if err := e.takeOver(); err != nil {
+		return nil, err
+	}
+	defer e.rollBack(0)
+	e.meta = s.Meta(s.Index + 1)
+	e.meta.Time, e.meta.Rules = time.Unix(0, e.now).UTC(), max(e.meta.Rules, DeployRules)
+	e.fireTimers()
+	for ; e.Items < len(items) && (e.Items == 0 || len(e.items) < BatchBytes); e.Items++ {
+		e.evaluate(&items[e.Items])
+	}
+	var change []byte
+	if !bytes.Equal(base, e.data) {
+		change = delta.Append(nil, base, e.data)
+	}
+	if s.object != nil {
+		s.object.work = e.work
+	}
+	done := e.Evaluation
+	done.Entry = append(appendEvaluatedHeader(make([]byte, 0, 32+len(change)+len(e.items)), e.now, s.Index, change), e.items...)
+	return &done, nil
+}
+
+// evaluator builds one Evaluation.
+type evaluator struct {
+	Evaluation
+	trial
+	now     int64
+	meta    group.Meta
+	allRuns bool
+
+	data    []byte   // the state after the last command that succeeded
+	owned   bool     // data is not that of the object, so its memory can be used again
+	spare   []byte   // memory for the next state
+	work    *decoded // has data, or is nil
+	items   []byte
+	body    []byte // memory for the body of an item
+	closed  bool   // the group may refuse commands at this point of the entry
+	claimed map[[2]uint64]bool
+}
+
+// takeOver begins with the state of a state machine.
+func (e *evaluator) takeOver() (err error) {
+	s := e.state
+	defer func() {
+		if p := recover(); p != nil {
+			err = newPanic(nil, p)
+		}
+	}()
+	if err := s.machine.checkWrapper(); err != nil || s.pristine {
+		return err
+	}
+	_, limit := s.definition.Object()
+	write, _, err := s.Capture(DeployRules)
+	if err == nil {
+		err = write(&limitedWriter{limit}) // so that a huge state is not encoded in memory
+	}
+	if err == nil {
+		e.data, err = s.machine.typed.AppendObject(nil)
+	}
+	if errors.Is(err, group.ErrStateTooLarge) || len(e.data) > limit {
+		return fmt.Errorf("its state has more than %d bytes: %w", limit, group.ErrStateTooLarge)
+	}
+	return err
+}
+
+// checkWrapper returns an error if a machine wraps the typed one, and has a state of its own. An object would lose that.
+func (in *instance) checkWrapper() error {
+	if _, bare := in.Machine.(typed.Machine); bare {
+		return nil
+	}
+	var sizes [2]limitedWriter
+	for i, m := range []group.Machine{in.Machine, in.typed.(group.Machine)} {
+		sizes[i].left = math.MaxInt
+		write, err := m.Snapshot()
+		if err == nil {
+			err = write(&sizes[i])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if sizes[0] != sizes[1] {
+		return errors.New("a machine wraps that of the type and writes snapshots of its own, and an object stores only the inner state: move all fields there")
+	}
+	return nil
+}
+
+// limitedWriter discards a number of bytes, and then fails.
+type limitedWriter struct{ left int }
+
+func (w *limitedWriter) Write(b []byte) (int, error) {
+	if w.left -= len(b); w.left < 0 {
+		return 0, group.ErrStateTooLarge
+	}
+	return len(b), nil
+}
+
+func (e *evaluator) fireTimers() {
+	s := e.state
+	for _, t := range s.Timers.Due(e.now) {
+		if e.closed || e.ended || len(e.items) >= BatchBytes {
+			return
+		}
+		if s.Timers.Get(t.Operation, t.Key) != t {
+			continue // a timer before it has canceled or replaced it
+		}
+		before := len(e.undo)
+		e.CancelTimer(t.Operation, t.Key)
+		run := e.run(t.Command, before)
+		switch run.Timer = t; {
+		case run.Err == nil:
+		case isUnreadable(run.Err):
+			if !slices.Contains(s.unreadable, t.Operation) {
+				s.unreadable = append(slices.Clip(s.unreadable), t.Operation)
+			}
+			continue // it waits, see Unrunnable
+		case errors.Is(run.Err, group.ErrStateMismatch):
+			return
+		case t.Failures < TimerRetries:
+			again := pending.Timer{At: e.now + int64(time.Second)<<t.Failures, Operation: t.Operation, Key: t.Key, Command: t.Command, Failures: t.Failures + 1}
+			_ = e.setTimer(&again) // it replaces one of the same size
+		default:
+			e.CancelTimer(t.Operation, t.Key)
+		}
+		e.appendResult(Item{}, &run, nil)
+		e.Timers++
+	}
+}
+
+// evaluate appends an item, or the result of a command.
+func (e *evaluator) evaluate(it *Item) {
+	switch it.Kind {
+	case ItemCommand:
+		if e.closed || e.ended || !e.claim(it) {
+			// Apply finds the stored answer, or the reason to refuse it.
+			e.items = AppendItem(e.items, &Item{Session: it.Session, Sequence: it.Sequence, Slots: it.Slots})
+			return
+		}
+		run := Run{}
+		if string(it.Body) != typed.Discard {
+			run = e.run(it.Body, len(e.undo))
+		} else if len(e.data) == 0 {
+			e.End()
+		}
+		e.appendResult(*it, &run, EncodeResult(make([]byte, 0, 1+len(run.Result)), run.Result, run.Err))
+		return
+	case ItemSeal, ItemUnseal, ItemEndUnused:
+		e.closed = true
+	case ItemBuild:
+		if version, _, ok := readBehavior(it.Body); ok {
+			e.meta.Behavior = max(e.meta.Behavior, version)
+		}
+	}
+	e.items = AppendItem(e.items, it)
+}
+
+// claim reports whether a command was certainly not applied yet, and whether it is the first one of its slot in this entry.
+func (e *evaluator) claim(it *Item) bool {
+	if it.Session == 0 {
+		return true
+	}
+	slot := [2]uint64{it.Session, uint64(SlotOf(it.Sequence))}
+	if e.claimed[slot] || !e.state.sessions.fresh(it.Session, it.Sequence, e.now, len(e.claimed)) {
+		return false
+	}
+	if e.claimed == nil {
+		e.claimed = make(map[[2]uint64]bool)
+	}
+	e.claimed[slot] = true
+	return true
+}
+
+func (e *evaluator) appendResult(it Item, run *Run, answer []byte) {
+	if run.Command != nil && (e.allRuns || run.Err != nil) {
+		if e.Runs == nil {
+			e.Runs = make(map[int]Run)
+		}
+		e.Runs[e.Timers+e.Items] = *run
+	}
+	e.body = append(appendBytes(e.body[:0], answer), e.requests...)
+	it.Kind, it.Body = itemResult, e.body
+	e.items, e.requests = AppendItem(e.items, &it), e.requests[:0]
+}
+
+// run runs a command. If it fails, nothing is left of it, and the changes of timers and effects after the first before are undone.
+func (e *evaluator) run(command []byte, before int) Run {
+	run := Run{Command: command}
+	run.Result, run.Err = e.try(command)
+	if run.Err != nil {
+		run.Result = nil
+		e.rollBack(before)
+	}
+	return run
+}
+
+func (e *evaluator) try(command []byte) (result []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = newPanic(command, p)
+		}
+	}()
+	s, work := e.state, e.work
+	_ = s.before(0, command)
+	if work == nil {
+		work = s.decode(e.data)
+	}
+	if work.drift != nil && work.drift.Commands != nil {
+		e.work = work
+		return nil, work.drift.Commands
+	}
+	e.work = nil // until the command has succeeded
+	meta := withCommand(e.meta, typed.Command{Outbox: &e.trial, Strict: true})
+	if result, err = work.apply(&meta, command, &e.trial); err != nil {
+		if text := err.Error(); len(text) > maxErrorBytes {
+			err = errors.New(text[:maxErrorBytes/2] + "…" + text[len(text)-maxErrorBytes/2:])
+		}
+		return nil, err
+	}
+	if size := len(result) + len(e.requests); size > maxResultBytes {
+		return nil, fmt.Errorf("its result, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
+	}
+	if cap(e.spare) == 0 {
+		e.spare = make([]byte, 0, len(e.data)+64)
+	}
+	data, err := work.typed.AppendObject(e.spare[:0])
+	if err != nil {
+		return nil, fmt.Errorf("%v: %w", err, group.ErrCannotEncode)
+	}
+	if _, limit := s.definition.Object(); len(data) > max(limit, len(e.data)) { // it may still shrink after the limit was lowered
+		return nil, fmt.Errorf("the state would have %d bytes, and the limit is %d: %w", len(data), limit, group.ErrStateTooLarge)
+	}
+	if e.spare = nil; e.owned {
+		e.spare = e.data
+	}
+	e.data, e.owned, e.work, work.data = data, true, work, data
+	return result, nil
+}

@@ -1,0 +1,24 @@
+package rsm
+
+// Footprint returns about how many bytes of memory the machine or the object needs, 0 if only its program knows. See codec.Codec.Footprint for
+// sample.
+func (s *State) Footprint(sample int) int64 {
+	o := s.object
+	if o == nil {
+		return s.machine.footprint(sample)
+	}
+	decodedBytes := int64(0)
+	for _, d := range [...]*decoded{o.work, o.view.Load()} {
+		if d != nil {
+			decodedBytes += d.footprint(sample)
+		}
+	}
+	return int64(len(o.data)) + max(decodedBytes, 2*int64(len(o.data))) // any query may decode it
+}
+
+func (in *instance) footprint(sample int) int64 {
+	if in == nil || in.typed == nil {
+		return 0
+	}
+	return in.typed.Footprint(sample)
+}

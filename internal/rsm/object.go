@@ -1,0 +1,182 @@
+package rsm
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/delta"
+	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// maxObjectBytes is more than any type allows.
+const maxObjectBytes = 16 << 20
+
+// object is the state of a group whose entries hold results. Only data is replicated; machines are decoded from it when they are needed.
+type object struct {
+	// data is the state as a machine's snapshot has it. It is replaced, never changed. It is empty until a command has succeeded: then the
+	// state is that of a new group.
+	data  []byte
+	view  atomic.Pointer[decoded]     // of data, for queries
+	drift atomic.Pointer[typed.Drift] // of data, if it was decoded
+	work  *decoded                    // what the last evaluation left. It may never be committed, so nothing else may read it
+}
+
+// decoded is a machine with the state that data holds.
+type decoded struct {
+	*instance
+	data  []byte
+	drift *typed.Drift
+}
+
+// decode returns a machine for the data of an object. Its drift says whether it can be used.
+func (s *State) decode(data []byte) *decoded {
+	d := &decoded{instance: newInstance(s.Type.NewMachine()), data: data}
+	if d.typed == nil {
+		detail := fmt.Sprintf("the group is an object, and this build has raw machines for type %q: use group.DefineObject", s.Type.TypeName())
+		err := fmt.Errorf("%s: %w", detail, group.ErrStateMismatch)
+		d.drift = &typed.Drift{Detail: detail, Commands: err, Queries: err}
+	} else if len(data) > 0 {
+		d.drift = d.typed.LoadObject(data)
+	}
+	if s.object != nil {
+		s.object.drift.Store(d.drift)
+	}
+	return d
+}
+
+// Drift returns how the stored object differs from the type in this build, as far as commands and queries have found. It is nil if it does not.
+func (s *State) Drift() *typed.Drift {
+	if s.object == nil {
+		return nil
+	}
+	return s.object.drift.Load()
+}
+
+// Blank reports whether the state is that of an object on which no command has succeeded.
+func (s *State) Blank() bool { return s.object != nil && len(s.object.data) == 0 }
+
+// View returns the machine that answers queries.
+func (s *State) View() group.Machine {
+	if s.object == nil {
+		return s.Machine()
+	}
+	return s.view().Machine
+}
+
+func (s *State) view() *decoded {
+	v := s.object.view.Load()
+	if v == nil { // queries that come together may each decode one
+		v = s.decode(s.object.data)
+		v.at(s.Meta(max(s.Index, s.begun)))
+		s.object.view.Store(v)
+	}
+	return v
+}
+
+func (s *State) queryObject(meta group.Meta, query []byte) (result []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			result, err = nil, newPanic(query, p)
+		}
+	}()
+	v := s.view()
+	if v.drift != nil && v.drift.Queries != nil {
+		return nil, v.drift.Queries
+	}
+	return v.query(meta, query)
+}
+
+// Forget frees the machines of an object. The next command or query decodes the state again.
+func (s *State) Forget() {
+	if o := s.object; o != nil {
+		o.work = nil
+		o.view.Store(nil)
+	}
+}
+
+// changeObject applies the change of the state in an evaluated batch. The first such batch makes the group an object, and has the whole state.
+func (s *State) changeObject(change []byte) error {
+	if s.object == nil {
+		if err := s.followRules(DeployRules); err != nil {
+			return err
+		}
+		s.machine, s.object = nil, new(object)
+	}
+	o := s.object
+	o.view.Store(nil)
+	if len(change) == 0 {
+		return nil
+	}
+	data, err := delta.Apply(o.data, change, maxObjectBytes)
+	if err != nil {
+		return fmt.Errorf("%w: %w", err, ErrDiffers)
+	}
+	if o.data = data; o.work != nil && bytes.Equal(o.work.data, data) {
+		o.work.data = data // in memory once
+	} else {
+		o.work = nil
+		o.drift.Store(nil)
+	}
+	return nil
+}
+
+// The body of an itemResult has what one command of an object did, beside changing the state. All numbers are varints, and each string has its
+// length before it.
+//
+//	result  = answer request*
+//	request = requestSchedule operation key time failures command
+//	        | requestCancelTimer operation key
+//	        | requestDo action key argument
+//	        | requestCancelEffect action key
+//	        | requestEnd
+const (
+	requestSchedule = iota
+	requestCancelTimer
+	requestDo
+	requestCancelEffect
+	requestEnd
+)
+
+func appendSchedule(dst []byte, t *pending.Timer) []byte {
+	dst = appendStrings(append(dst, requestSchedule), t.Operation, t.Key)
+	return appendBytes(binary.AppendUvarint(binary.AppendVarint(dst, t.At), uint64(t.Failures)), t.Command)
+}
+
+// applyResult carries out what a command did on the leader. The state has its change already, so nothing may refuse it now.
+func (s *State) applyResult(c *command, it *Item) error {
+	r := reader{rest: it.Body}
+	answer := r.bytes()
+	var err error
+	for len(r.rest) > 0 && !r.failed && err == nil {
+		switch r.uvarint() {
+		case requestSchedule:
+			err = s.Timers.Set(&pending.Timer{Operation: r.text(), Key: r.text(), At: r.varint(), Failures: uint8(r.uvarint()), Command: r.bytes()})
+		case requestCancelTimer:
+			c.CancelTimer(r.text(), r.text())
+		case requestDo:
+			err = c.Do(r.text(), r.text(), r.bytes())
+		case requestCancelEffect:
+			c.CancelEffect(r.text(), r.text())
+		case requestEnd:
+			c.End()
+		default:
+			r.failed = true
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("the leader had room for a timer or effect, and this member has %v: %w", err, ErrDiffers)
+	}
+	if r.failed || s.object == nil {
+		return errBadBatch
+	}
+	if it.Session != 0 {
+		s.sessions.Lookup(it.Session, it.Sequence, it.Slots) // it opens the first session, and frees slots
+		s.sessions.Store(it.Session, it.Sequence, s.Time, answer)
+	}
+	c.out.Ran, c.out.Answer = true, answer
+	return nil
+}

@@ -1,0 +1,97 @@
+package rsm
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/pending"
+)
+
+// A group's pending timers and effects in a snapshot. All numbers are varints, and each string has its length before it. The parts in
+// brackets are in version 2, which comes with DeployRules.
+//
+//	version   1 or 2
+//	[count    operations whose timers are held]
+//	count     timers: time, operation, key, command, [failures]
+//	last      position of the newest effect
+//	count     pending effects, the oldest first: group, number, action, key, argument, [position, index]
+const pendingVersion = 2
+
+// appendPending appends the pending timers and effects to dst.
+func (s *State) appendPending(dst []byte) []byte {
+	long := s.Rules >= DeployRules
+	if long {
+		dst = appendStrings(binary.AppendUvarint(append(dst, pendingVersion), uint64(len(s.Timers.Held()))), s.Timers.Held()...)
+	} else {
+		dst = append(dst, 1)
+	}
+	dst = binary.AppendUvarint(dst, uint64(s.Timers.Len()))
+	for t := range s.Timers.All() {
+		dst = appendBytes(appendStrings(binary.AppendVarint(dst, t.At), t.Operation, t.Key), t.Command)
+		if long {
+			dst = binary.AppendUvarint(dst, uint64(t.Failures))
+		}
+	}
+	dst = binary.AppendUvarint(dst, s.Effects.Last)
+	dst = binary.AppendUvarint(dst, uint64(s.Effects.Len()))
+	for _, e := range s.Effects.Ordered() {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Group)), e.Number)
+		dst = appendBytes(appendStrings(dst, e.Action, e.Key), e.Arg)
+		if long {
+			dst = binary.AppendUvarint(binary.AppendUvarint(dst, e.Order), e.Index)
+		}
+	}
+	return dst
+}
+
+// readPending replaces the pending timers and effects by those in b.
+func (s *State) readPending(b []byte) error {
+	if len(b) == 0 || b[0] < 1 || b[0] > pendingVersion {
+		return fmt.Errorf("read the pending timers: unknown version: %w", ErrUnknownVersion)
+	}
+	r, long := reader{rest: b[1:]}, b[0] > 1
+	var timers pending.Timers
+	if long {
+		var held []string
+		for n := r.uvarint(); n > 0 && !r.failed; n-- {
+			held = append(held, r.text())
+		}
+		timers.Hold(held)
+	}
+	for n := r.uvarint(); n > 0 && !r.failed; n-- {
+		t := &pending.Timer{At: r.varint(), Operation: r.text(), Key: r.text(), Command: r.bytes()}
+		if long {
+			t.Failures = uint8(r.uvarint())
+		}
+		r.failed = r.failed || timers.Set(t) != nil
+	}
+	var effects pending.Effects
+	effects.Last = r.uvarint()
+	for n, last := r.uvarint(), effects.Last; n > 0 && !r.failed; n-- {
+		e := &pending.Effect{Group: ident.GroupID(r.uvarint()), Number: r.uvarint(), Action: r.text(), Key: r.text(), Arg: r.bytes()}
+		if long {
+			e.Order, e.Index = r.uvarint(), r.uvarint()
+		}
+		_, err := effects.Add(e)
+		r.failed = r.failed || err != nil || effects.Last != last
+	}
+	if r.failed || len(r.rest) != 0 {
+		return fmt.Errorf("read the pending timers: byte %d of %d is not as expected: %w", len(b)-len(r.rest), len(b), ErrMalformed)
+	}
+	s.Timers, s.Effects = timers, effects
+	return nil
+}
+
+// ChecksumHead returns what the members of a state machine compare besides their machines. Arguments of timers and effects are left out: they
+// may have types that encode themselves.
+func (s *State) ChecksumHead() []byte {
+	b := binary.AppendUvarint(binary.LittleEndian.AppendUint64(nil, s.Sealed), uint64(s.Timers.Len()))
+	for t := range s.Timers.All() {
+		b = appendStrings(binary.AppendVarint(b, t.At), t.Operation, t.Key)
+	}
+	for _, e := range s.Effects.Ordered() {
+		b = appendStrings(binary.AppendUvarint(b, e.Number), e.Action, e.Key)
+	}
+	return b
+}

@@ -1,0 +1,89 @@
+package rsm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/pending"
+)
+
+// trial is the outbox.Outbox of an object's commands while they are evaluated. It changes the real timers and effects, so that limits and
+// replacements are exactly those that all members will find. It records each request, and how to undo it.
+type trial struct {
+	state    *State
+	requests []byte // of the command that runs, see requestSchedule
+	undo     []func()
+	ended    bool
+}
+
+// rollBack undoes all but the first n changes.
+func (t *trial) rollBack(n int) {
+	for _, undo := range slices.Backward(t.undo[n:]) {
+		undo()
+	}
+	t.undo, t.requests = t.undo[:n], t.requests[:0]
+}
+
+func (t *trial) Schedule(operation, key string, at time.Time, command []byte) error {
+	return t.setTimer(&pending.Timer{At: pending.Time(at), Operation: operation, Key: key, Command: command})
+}
+
+func (t *trial) setTimer(timer *pending.Timer) error {
+	timers := &t.state.Timers
+	old := timers.Get(timer.Operation, timer.Key)
+	if err := timers.Set(timer); err != nil {
+		return err
+	}
+	t.requests = appendSchedule(t.requests, timer)
+	t.undo = append(t.undo, func() {
+		if timers.Cancel(timer.Operation, timer.Key); old != nil {
+			_ = timers.Set(old) // it had room before
+		}
+	})
+	return nil
+}
+
+func (t *trial) CancelTimer(operation, key string) {
+	timers := &t.state.Timers
+	if old := timers.Get(operation, key); old != nil {
+		timers.Cancel(operation, key)
+		t.requests = appendStrings(append(t.requests, requestCancelTimer), operation, key)
+		t.undo = append(t.undo, func() { _ = timers.Set(old) })
+	}
+}
+
+func (t *trial) Do(action, key string, arg []byte) error {
+	effects := &t.state.Effects
+	last := effects.Last
+	added := &pending.Effect{Number: last + 1, Action: action, Key: key, Arg: arg}
+	old, err := effects.Add(added)
+	if err != nil {
+		return err
+	}
+	t.requests = appendBytes(appendStrings(append(t.requests, requestDo), action, key), arg)
+	t.undo = append(t.undo, func() {
+		if effects.Remove(added); old != nil {
+			_, _ = effects.Add(old)
+		}
+		effects.Last = last
+	})
+	return nil
+}
+
+func (t *trial) CancelEffect(action, key string) {
+	effects := &t.state.Effects
+	if old := effects.Find(action, key); old != nil {
+		effects.Remove(old)
+		t.requests = appendStrings(append(t.requests, requestCancelEffect), action, key)
+		t.undo = append(t.undo, func() { _, _ = effects.Add(old) })
+	}
+}
+
+func (t *trial) End() {
+	was := t.ended
+	t.ended, t.requests = true, append(t.requests, requestEnd)
+	t.undo = append(t.undo, func() { t.ended = was })
+}
+
+// CannotEncode is called by package group.
+func (t *trial) CannotEncode(err error) { t.state.running.CannotEncode(err) }

@@ -1,0 +1,64 @@
+package mutants
+
+const unloadedTimersFire = "./internal/testing/sim -run ^TestHazard210_"
+
+// agendaMutants are bugs of members that are unloaded although they have timers, or because memory is short.
+var agendaMutants = []Mutant{
+	{
+		Name: "unloaded-member-forgets-its-timers", Hazard: 210, File: "internal/engine/unload.go",
+		Old: "due: m.nextDue(), ", New: "", CaughtBy: unloadedTimersFire,
+	},
+	{
+		Name: "unloaded-follower-leaves-timers-to-a-lost-leader", Hazard: 210, File: "internal/engine/agenda.go",
+		Old: "case info.Leader != 0 && info.Leader != h.node, ", New: "case u.common.leaderNode != 0 && info.Leader != h.node, ", CaughtBy: unloadedTimersFire,
+	},
+	{
+		Name: "restart-forgets-the-timers-on-disk", Hazard: 210, File: "internal/engine/resume.go",
+		Old: "due: dueAfterStart(mark.due, typ.removeAfter), ", New: "", CaughtBy: unloadedTimersFire,
+	},
+	{
+		Name: "record-lacks-what-is-due", Hazard: 210, File: "internal/engine/export_unsafe.go", Level: ByTest,
+		Old: "\t\tr.Due = &mark.due\n", New: "",
+		Why: "the simulator's states are too small to be unloaded with a part of the log", CaughtBy: "./internal/engine -run ^TestHazard210_AnUnloadedGroupKeeps",
+	},
+	{
+		Name: "release-2-finds-a-member-with-timers-idle", Hazard: 211, File: "internal/engine/resume.go", Level: ByTest,
+		Old: "m.readableRules() >= rsm.DeployRules && ", New: "",
+		Why: "the simulator's older builds have today's engine", CaughtBy: "./internal/engine -run ^TestHazard211_",
+	},
+	{
+		Name: "all-due-groups-are-loaded-at-once", Hazard: 212, File: "internal/engine/agenda.go", Level: ByTest,
+		Old: "maxUnderWay - int(a.underWay.Load())", New: "maxUnderWay",
+		Why: "the simulator has few groups", CaughtBy: "./internal/engine -run ^TestHazard212_",
+	},
+	{
+		Name: "quiet-followers-stay-in-short-memory", Hazard: 213, File: "internal/engine/memory.go", Level: ByTest,
+		Old: "&& m.core.SleepAlone()", New: "&& false",
+		Why: "it only costs memory", CaughtBy: "./internal/engine -run ^TestHazard213_AQuiet",
+	},
+	{
+		Name: "the-catalog-takes-the-memory-of-members", Hazard: 214, File: "internal/engine/memory.go", Level: ByTest,
+		Old: " && !m.spec.Group.IsCatalog()", New: "",
+		Why: "it only costs time", CaughtBy: "./internal/engine -run ^TestHazard214_",
+	},
+	{
+		Name: "all-members-of-a-start-campaign-at-once", Hazard: 215, File: "internal/engine/resume.go", Level: ByTest,
+		Old: "if i < h.startsAtOnce {", New: "if true {",
+		Why: "the simulator has few groups", CaughtBy: "./internal/engine -run ^TestHazard215_ACall",
+	},
+	{
+		Name: "the-turn-of-a-member-never-comes", Hazard: 215, File: "internal/engine/resume.go", Level: ByTest,
+		Old: "idle && m.loop.now() < m.turnAt && ", New: "idle && m.turnAt > 1 && ",
+		Why: "the simulator has few groups", CaughtBy: "./internal/engine -run ^TestHazard215_Members",
+	},
+	{
+		Name: "a-split-vote-costs-a-whole-timeout", Hazard: 216, File: "consensus/election.go", Level: ByTest,
+		Old: "\tc.noteRival(m)\n", New: "",
+		Why: "it only costs time", CaughtBy: "./consensus -run ^TestHazard216_After",
+	},
+	{
+		Name: "a-follower-that-refused-a-vote-waits-a-whole-timeout", Hazard: 216, File: "consensus/quiet.go", Level: ByTest,
+		Old: "max(c.electionElapsed, c.electionTimeout-1)", New: "max(c.electionElapsed, 0)",
+		Why: "it only costs time", CaughtBy: "./consensus -run ^TestHazard216_AFollower",
+	},
+}

@@ -1,0 +1,32 @@
+package mutants
+
+const noProgramBugs = "the commands of the simulator's state machines always return"
+
+// bugMutants let a bug of the program leave its group, or let a skip change history.
+var bugMutants = []Mutant{
+	{
+		Name: "few-workers-get-a-substitute", Hazard: 180, File: "internal/engine/stuck.go", Level: ByTest,
+		Old: "return o.host.applyWorkers.replace()", New: "return o.host.applyWorkers.standIn()",
+		Why: noProgramBugs, CaughtBy: "./internal/engine -run ^TestHazard180_",
+	},
+	{
+		Name: "skipped-command-is-answered", Hazard: 181, File: "internal/engine/halt.go", Level: ByTest,
+		Old: "a.guard.halting.Store(true)", New: "a.guard.halting.Store(false)",
+		Why: noProgramBugs, CaughtBy: "./internal/engine -run ^TestHazard181_",
+	},
+	{
+		Name: "applied-command-is-skipped", Hazard: 181, File: "internal/control/group_skip.go", Level: ByTest,
+		Old: "if h.Passed >= at[0] {", New: "if false {",
+		Why: noProgramBugs, CaughtBy: "./internal/control -run ^TestHazard181_",
+	},
+	{
+		Name: "minority-skips", Hazard: 181, File: "internal/control/group_skip.go", Level: ByTest,
+		Old: "all.quorum(&best.Config); !quorum {", New: "all.quorum(&best.Config); !quorum && false {",
+		Why: noProgramBugs, CaughtBy: "./internal/control -run ^TestHazard181_",
+	},
+	{
+		Name: "kill-blames-a-group", Hazard: 182, File: "internal/deaths/history.go", Level: ByTest,
+		Old: "proven := i == culprit ||", New: "proven := !c.happened || i == culprit ||",
+		Why: "the simulator has no processes", CaughtBy: "./internal/deaths -run ^TestHazard182_",
+	},
+}

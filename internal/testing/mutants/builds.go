@@ -1,0 +1,47 @@
+package mutants
+
+const sameBuild = "all nodes of a simulated group run the same build"
+
+// buildMutants are bugs that show while nodes run different builds of a program.
+var buildMutants = []Mutant{
+	{
+		Name: "behavior-switches-with-the-leader-alone", Hazard: 170, File: "internal/engine/builds.go", Level: ByTest,
+		Old: "common = min(common, p.Behavior(m.spec.Type))", New: "common = max(common, p.Behavior(m.spec.Type))",
+		Why: sameBuild, CaughtBy: "./internal/engine -run ^TestHazard170_ANode",
+	},
+	{
+		Name: "build-of-an-earlier-start-counts", Hazard: 170, File: "internal/engine/builds.go", Level: ByTest,
+		Old: "!m.isNew(k) && !h.runs(node, p.Boot) {", New: "!m.isNew(k) && !h.runs(node, p.Boot) && false {",
+		Why: sameBuild, CaughtBy: "./internal/engine -run ^TestHazard170_ANode",
+	},
+	{
+		Name: "member-moves-to-an-older-behavior", Hazard: 170, File: "internal/engine/transfer.go", Level: ByTest,
+		Old: "m.checkLearners(c.AddLearners)", New: "m.checkLearners(nil)",
+		Why: sameBuild, CaughtBy: "./internal/engine -run ^TestHazard170_NoMember",
+	},
+	{
+		Name: "snapshot-forgets-the-behavior", Hazard: 170, File: "internal/rsm/snapshot.go", Level: ByTest,
+		Old: "if s.Behavior > 0 {", New: "if s.Behavior < 0 {",
+		Why: sameBuild, CaughtBy: "./internal/rsm -run ^TestHazard170_",
+	},
+	{
+		Name: "older-build-runs-a-newer-behavior", Hazard: 170, File: "internal/rsm/build.go", Level: ByTest,
+		Old: "s.Behavior > known {", New: "s.Behavior > known+1 {",
+		Why: sameBuild, CaughtBy: "./internal/rsm -run ^TestHazard170_",
+	},
+	{
+		Name: "added-field-gets-the-constructors-value", Hazard: 171, File: "internal/rsm/build.go", Level: ByTest,
+		Old: "if len(fields) == 0 || !s.pristine", New: "if len(fields) >= 0 || !s.pristine",
+		Why: sameBuild, CaughtBy: "./internal/rsm -run ^TestHazard171_",
+	},
+	{
+		Name: "close-leaves-the-log-of-unloaded-members", Hazard: 172, File: "internal/engine/save_applied.go", Level: ByTest,
+		Old: "err == nil && !m.applyState.state.IsObject() {", New: "err == nil && m.applyState.state.IsObject() {",
+		Why: sameBuild, CaughtBy: "./internal/engine -run ^TestHazard172_AnUnloaded",
+	},
+	{
+		Name: "members-builds-refuse-nothing", Hazard: 173, File: "internal/engine/builds.go", Level: ByTest,
+		Old: "t != nil && !t.HasCommand(operation) {", New: "t != nil && !t.HasCommand(operation) && t.Opaque {",
+		Why: sameBuild, CaughtBy: "./internal/engine -run ^TestHazard173_",
+	},
+}

@@ -1,0 +1,77 @@
+package mutants
+
+// Only one entry of an object is under way, and members ignore a result that does not follow the entry that it was computed from. So a leader that
+// evaluates too early does no harm by itself: such a bug also needs anyBase.
+var anyBase = &Patch{"internal/rsm/apply.go", Change{"void := r.evaluated && r.base != s.Index", "void := r.evaluated && r.base > s.Index"}}
+
+const (
+	objectsHold = "./internal/testing/sim -run ^TestHazard160_"
+	awaitsLog   = "max(m.handedOver, m.appliedAt) < m.core.LastIndex()"
+)
+
+// objectMutants are bugs of groups whose log holds results.
+var objectMutants = []Mutant{
+	{
+		Name: "object-evaluated-before-the-log-is-applied", Hazard: 160, File: "internal/engine/evaluate.go", With: anyBase,
+		Old: awaitsLog, New: awaitsLog + " && m.inflight.len() > 0", CaughtBy: objectsHold,
+	},
+	{
+		Name: "object-result-counts-on-another-base", Hazard: 161, File: "internal/engine/evaluate.go", With: anyBase,
+		Old: awaitsLog, New: "max(m.handedOver, m.appliedAt)+1 < m.core.LastIndex()", CaughtBy: objectsHold,
+	},
+	{
+		// There is no pipeline. The nearest bug: the next evaluation continues from one whose entry was refused or lost.
+		Name: "object-continues-from-a-refused-result", Hazard: 162, File: "internal/rsm/evaluate.go",
+		Old: "o.work != nil && bytes.Equal(o.work.data, base) {", New: "o.work != nil {", CaughtBy: "./internal/rsm -run ^TestHazard161_163_",
+	},
+	{
+		// A retry waits until the entry under way is applied. The nearest bug: it shares an entry with the first attempt.
+		Name: "object-runs-a-retry-beside-the-first-run", Hazard: 163, File: "internal/rsm/evaluate.go",
+		Old: "e.claimed[slot] = true", New: "e.claimed[slot] = false", CaughtBy: "./internal/rsm -run ^TestHazard161_163_",
+	},
+	{
+		Name: "object-answers-an-error-before-its-commit", Hazard: 164, File: "internal/engine/evaluate.go",
+		Old: "\tn := done.Items\n",
+		New: `	n := done.Items
+	for i := range m.waiting[:n] {
+		if run := done.Runs[done.Timers+i]; run.Err != nil {
+			m.waiting[i].done(rsm.EncodeResult(nil, nil, run.Err), nil)
+			m.waiting[i].done = func([]byte, error) {}
+		}
+	}
+`,
+		CaughtBy: objectsHold,
+	},
+	{
+		Name: "object-snapshot-has-an-uncommitted-state", Hazard: 165, File: "internal/rsm/snapshot.go",
+		Old: "if data := o.data; len(data) > 0 {", New: "if data := o.data; len(data) > 0 {\nif o.work != nil {\ndata = o.work.data\n}",
+		CaughtBy: "./internal/rsm -run ^TestHazard161_163_165_",
+	},
+	{
+		Name: "object-query-reads-an-uncommitted-state", Hazard: 166, File: "internal/rsm/object.go",
+		Old: "\tv := s.view()\n", New: "\tv := s.view()\nif s.object.work != nil {\nv = s.object.work\n}\n", CaughtBy: objectsHold,
+	},
+	{
+		// The leader forgets the timer, and the entry does not say so.
+		Name: "object-timer-fires-on-two-leaders", Hazard: 167, File: "internal/rsm/evaluate.go",
+		Old: "\t\tbefore := len(e.undo)\n\t\te.CancelTimer(t.Operation, t.Key)\n", New: "\t\tbefore := len(e.undo)\n\t\ts.Timers.Cancel(t.Operation, t.Key)\n",
+		CaughtBy: objectsHold,
+	},
+	{
+		Name: "object-keeps-the-change-of-a-failed-command", Hazard: 168, File: "internal/rsm/evaluate.go",
+		Old: "e.work = nil // until the command has succeeded", New: "e.work = work", CaughtBy: objectsHold,
+	},
+	{
+		Name: "object-keeps-the-requests-of-a-failed-command", Hazard: 168, File: "internal/rsm/evaluate.go",
+		Old: "\t\te.rollBack(before)\n", New: "", CaughtBy: "./internal/rsm -run ^TestHazard168_",
+	},
+	{
+		Name: "object-is-asked-for-the-checksum-of-its-machine", Hazard: 57, File: "internal/engine/checksum.go", Level: ByTest,
+		Old: "if a.state.IsObject() {", New: "if a.state.IsObject() && index == 0 {",
+		Why: "few seeds ask for a checksum in the entry that makes a group an object", CaughtBy: "./internal/engine -run ^TestTheEntryThatMakesAnObject",
+	},
+	{
+		Name: "object-loses-the-field-of-another-build", Hazard: 169, File: "group/object.go",
+		Old: "\tm.drift = found\n", New: "", CaughtBy: "./internal/testing/sim -run ^TestHazard169_",
+	},
+}

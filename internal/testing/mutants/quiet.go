@@ -1,0 +1,38 @@
+package mutants
+
+const quietGroupsHold = "./internal/testing/sim -run ^TestHazard190_"
+
+// quietMutants are bugs of groups that send no heartbeats between calls.
+var quietMutants = []Mutant{
+	{
+		Name: "quiet-follower-ignores-a-silent-node", Hazard: 190, File: "internal/engine/pace.go",
+		Old: "case lost || few && m.role == consensus.Leader:", New: "case (lost || few) && m.role == consensus.Leader:", CaughtBy: quietGroupsHold,
+	},
+	{
+		Name: "quiet-follower-ignores-a-restarted-node", Hazard: 190, File: "internal/engine/pace.go",
+		Old: "\t\tcase lost && silence == 0:\n\t\t\tm.core.Wake()\n", New: "\t\tcase lost && silence == 0:\n", CaughtBy: quietGroupsHold,
+	},
+	{
+		// A leader that only says nothing would do no harm: its pre-votes soon tell the followers.
+		Name: "quiet-follower-ignores-that-its-leader-stepped-down", Hazard: 190, File: "consensus/quiet.go",
+		Old: "(m.Kind != MsgWakeUp || m.From == c.leader):", New: "m.Kind != MsgWakeUp && m.From != c.leader:", CaughtBy: quietGroupsHold,
+	},
+	{
+		Name: "quiet-follower-misses-a-commit", Hazard: 190, File: "consensus/quiet.go",
+		Old: "c.state.Commit == c.log.last && c.Configuration().Contains(c.leader)", New: "c.Configuration().Contains(c.leader)", CaughtBy: quietGroupsHold,
+	},
+	{
+		Name: "quiet-leader-stays-without-a-quorum", Hazard: 190, File: "internal/engine/pace.go",
+		Old: "return down > 0 && 2*down", New: "return down < 0 && 2*down", CaughtBy: quietGroupsHold,
+	},
+	{
+		Name: "quiet-leader-fails-and-tells-nobody", Hazard: 190, File: "internal/engine/member.go", Level: ByTest,
+		Old: "\t\tm.awaitSuccessor(firstWakePause)\n", New: "",
+		Why: "a simulated member fails only with its disk, and its node is then restarted", CaughtBy: "./internal/engine -run ^TestHazard190_",
+	},
+	{
+		Name: "quiet-leader-leaves-a-follower-behind", Hazard: 190, File: "consensus/quiet.go",
+		Old: "\treturn c.idle()\n", New: "\treturn c.idle() || c.committedInTerm() && c.applied == c.log.last && len(c.reads) == 0 && c.transfer.target == 0 && len(c.Configuration().Learners) == 0\n",
+		CaughtBy: quietGroupsHold,
+	},
+}

@@ -1,0 +1,47 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+// Objects whose commands are random, fail and panic, while builds are deployed and rolled back during all other faults.
+func TestHazard160_162_164_166_167_ObjectsHold(t *testing.T) {
+	t.Parallel()
+	wanted := []string{"deploys", "rollbacks", "became objects", "errors of objects", "panics of objects", "timers of objects", "effects of objects"}
+	holdUntil(t, 20, wanted, func(seed uint64) Plan { return shortPlan(5*seed + 1) })
+}
+
+// The leadership of an object often changes between builds with different fields.
+func TestHazard169_FieldsOfOtherBuildsAreKept(t *testing.T) {
+	t.Parallel()
+	holdUntil(t, 4, []string{"fields carried"}, func(seed uint64) Plan {
+		p := NewPlan(Groups, 10*seed+6, Deploy|Transfer, Sound)
+		p.Faults, p.hot = p.Faults|Transfer, Transfer
+		p.Steps, p.Size, p.members, p.think, p.pace = shortRun, Size{Nodes: 3, Groups: 1, Clients: 1}, 3, 30*time.Millisecond, 3*time.Second
+		return p
+	})
+}
+
+// On whole nodes, objects are also watched, moved, unloaded, backed up and restored.
+func TestObjectsHoldInFleets(t *testing.T) {
+	t.Parallel()
+	wanted := []string{"deploys", "errors of objects", "timers of objects", "watched", "fleets restored"}
+	holdUntil(t, 2, wanted, func(seed uint64) Plan {
+		p := NewPlan(Fleets, 120*seed+1+5*(seed%2), Deploy|Sleep|Compact|Drain, Sound)
+		p.Faults |= Backup
+		p.Duration, p.pace, p.think = 15*time.Second, 2*time.Second, 100*time.Millisecond
+		p.Limit(Size{Nodes: 4, Groups: 2, Clients: 3})
+		return p
+	})
+}
+
+// Quiet groups that nobody calls get over a leader that is cut off, restarts or steps down, and over a lost entry.
+func TestHazard190_QuietGroupsMendThemselves(t *testing.T) {
+	t.Parallel()
+	holdUntil(t, 10, []string{"quiet groups disturbed"}, func(seed uint64) Plan {
+		p := NewPlan(Groups, 7*seed+2, Sleep|Transfer, Sound)
+		p.Steps, p.Size, p.members, p.config.SleepAfter = 500, Size{Nodes: 3, Groups: 1, Clients: 1}, 3, longAwake
+		return p
+	})
+}

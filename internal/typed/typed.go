@@ -1,0 +1,83 @@
+// Package typed lists what package rsm needs of the types that group.Define and group.DefineObject make, beyond group.Machine.
+package typed
+
+import (
+	"github.com/raftfleet/raftfleet/internal/codec"
+	"github.com/raftfleet/raftfleet/internal/outbox"
+)
+
+// A Definition is the part of a type that has no state. It is safe for concurrent use.
+type Definition interface {
+	// Check returns an *Unreadable if this build cannot run a command. rules is as in group.Meta. If strict is true, it also refuses
+	// an argument with fields that the build does not know.
+	Check(command []byte, rules int, strict bool) error
+	// Object reports whether the type's groups should be objects, and how many bytes the state of one that is an object may have.
+	Object() (wanted bool, limit int)
+	// Behavior returns the newest version of the type's behavior.
+	Behavior() int
+	// Fields returns the paths of the state's fields, and one that stands for its version. There are none if it writes its own snapshots.
+	Fields() []string
+}
+
+// Named is a group.Type.
+type Named interface{ TypeName() string }
+
+// Of returns the Definition that a type is or embeds, or nil. Package group sets it.
+var Of func(Named) Definition
+
+// A Machine is a machine of such a type.
+type Machine interface {
+	Definition() Definition
+	// LoadObject replaces the state by the one that AppendObject wrote, possibly in another build. drift is nil if the stored fields
+	// are all known.
+	LoadObject(b []byte) (drift *Drift)
+	// AppendObject appends the state, with the fields that LoadObject carries along.
+	AppendObject(dst []byte) ([]byte, error)
+	// KeepFields makes the state what it would be after a snapshot of a build whose Definition.Fields are those for which keep returns true.
+	KeepFields(keep func(path string) bool) error
+	// Footprint returns about how many bytes of memory the state needs, 0 if it writes its own snapshots. See codec.Codec.Footprint.
+	Footprint(sample int) int64
+	// Unknown returns the fields that the last Restore has found and this build lacks. If there are any, it also returns those that were missing.
+	Unknown() (unknown, missing []string)
+}
+
+// Schema has the codecs of all that a type stores.
+type Schema struct {
+	Version           int                  // of the state
+	States            map[int]*codec.Codec // by version; nil for a Snapshotter
+	Commands, Effects map[string]*codec.Codec
+}
+
+// Drift says how a stored object differs from the type in this build.
+type Drift struct {
+	Detail string // names the fields, and says what to do
+	// Commands and Queries are the errors with which they are refused, nil if they can run.
+	Commands, Queries error
+}
+
+// Unreadable is the error of a command that did not run, because this build does not know its operation or cannot decode its argument.
+type Unreadable struct{ Err error }
+
+func (e *Unreadable) Error() string { return e.Err.Error() }
+func (e *Unreadable) Unwrap() error { return e.Err }
+
+// Command is what a running command has beside the public fields of its group.Meta. It travels inside the Meta, so it also passes a
+// machine that wraps another.
+type Command struct {
+	Outbox outbox.Outbox
+	Strict bool // see Definition.Check
+}
+
+// Attach is a func(group.Meta, Command) group.Meta. Package group sets it, so that its Meta needs no exported method for this.
+var Attach any
+
+// Discard is the command that ends an object on which no command has succeeded yet. No operation has an empty name.
+const Discard = "\x00discard"
+
+// Operation returns the name of the operation in a command or query, "" if there is none.
+func Operation(command []byte) string {
+	if len(command) == 0 || int(command[0]) >= len(command) {
+		return ""
+	}
+	return string(command[1 : 1+int(command[0])])
+}
