@@ -34,6 +34,10 @@ type Options struct {
 	Group ident.GroupID
 	// OnDemand is set if a command creates the group when there is none, and a query answers from a new state.
 	OnDemand *OnDemand
+	// Key is the caller's name for a command, see group.WithKey. It is ignored by queries.
+	Key string
+	// Transaction says that the command is the list of steps that group.Transact has encoded.
+	Transaction bool
 }
 
 // OnDemand says how to create a group of a type.
