@@ -139,6 +139,9 @@ func (in *Inspector) addFailed(ctx context.Context, g ident.GroupID, v *view.Gro
 }
 
 func (in *Inspector) listGroups(ctx context.Context, c *catalog.Machine, about question.About) ([]view.Group, error) {
+	if about.Names {
+		return in.groupNames(ctx, about)
+	}
 	var on ident.NodeID
 	if about.Node != "" {
 		node, err := c.FindNode(about.Node)
@@ -158,6 +161,24 @@ func (in *Inspector) listGroups(ctx context.Context, c *catalog.Machine, about q
 		}
 	}
 	return out, nil
+}
+
+// groupNames lists groups without asking their members. It knows all that were added before the call.
+func (in *Inspector) groupNames(ctx context.Context, about question.About) (out []view.Group, err error) {
+	_, err = in.Router.Retry(ctx, func(ctx context.Context) ([]byte, error) {
+		if err := in.Router.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+		c := in.Catalog.Load()
+		if c == nil {
+			return nil, rpc.ErrNobodyToAsk // the copy is being replaced
+		}
+		for _, g := range pageOf(c, about, 0) {
+			out = append(out, view.Group{Name: g.Name})
+		}
+		return nil, nil
+	})
+	return out, err
 }
 
 // pageOf returns the groups that a question is about. If on is not 0, they have a member on that node.
