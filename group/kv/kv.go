@@ -116,7 +116,7 @@ type ListArgument struct {
 
 // ListResult is a page of items, sorted by key.
 type ListResult struct {
-	Items []Item `json:"items" msgpack:"i"`
+	Items []Item `json:"items" msgpack:"i" nullable:"false"`
 	// More is set if there are more items. List returns them with After set to the last key.
 	More bool `json:"more" msgpack:"m"`
 }

@@ -112,7 +112,7 @@ type ReceiveArgument struct {
 
 // ReceiveResult is the result of Receive.
 type ReceiveResult struct {
-	Messages []Message `json:"messages" msgpack:"m"` // empty if no message is visible
+	Messages []Message `json:"messages" msgpack:"m" nullable:"false"` // empty if no message is visible
 }
 
 // ReceiptResult is the result of Ack, Extend and Release.
@@ -155,7 +155,7 @@ type DeadArgument struct {
 
 // DeadResult is a page of dead letters, the oldest first.
 type DeadResult struct {
-	Messages []Message `json:"messages" msgpack:"m"`
+	Messages []Message `json:"messages" msgpack:"m" nullable:"false"`
 	More     bool      `json:"more" msgpack:"o"`
 }
 

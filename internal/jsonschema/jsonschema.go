@@ -1,5 +1,7 @@
 // Package jsonschema describes the JSON that encoding/json writes and reads for a Go type: for people as a short text, and
-// for programs as a JSON Schema.
+// for programs as a JSON Schema. One walk over the type serves both, and types may contain themselves.
+//
+// The tag `nullable:"false"` on a field promises that its slice, map or pointer is never nil.
 package jsonschema
 
 import (
@@ -7,7 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -17,13 +19,14 @@ type Schema struct {
 	text     string         // for people, if there is nothing inside
 	keywords map[string]any // of the JSON Schema, likewise
 
-	target *Schema // of a pointer
+	target  *Schema // of a pointer
+	nilable bool    // a slice or a map
 
 	elem   *Schema // of an array or a map
 	isMap  bool
 	length int // of an array of fixed length, otherwise -1
 
-	goType reflect.Type // of a struct
+	goType reflect.Type // of a struct, an array or a map
 	fields []field
 }
 
@@ -31,6 +34,9 @@ type field struct {
 	name     string
 	schema   *Schema
 	optional bool
+	neverNil bool // also if it is left out in place of null
+	depth    int  // in how many embedded structs it is
+	tagged   bool // with its name
 }
 
 // Of returns the schema of a type.
@@ -46,8 +52,13 @@ func (b builder) of(t reflect.Type) *Schema {
 	if s := b[t]; s != nil {
 		return s
 	}
-	if t == reflect.TypeFor[time.Time]() {
+	switch {
+	case t == reflect.TypeFor[time.Time]():
 		return leaf("RFC 3339 time", map[string]any{"type": "string", "format": "date-time"})
+	case t == reflect.TypeFor[json.Number]():
+		return leaf("number", map[string]any{"type": "number"})
+	case t.Kind() == reflect.Pointer:
+		return &Schema{target: b.of(t.Elem())}
 	}
 	for _, pointer := range []reflect.Type{t, reflect.PointerTo(t)} {
 		if isCommandID(t) {
@@ -73,21 +84,21 @@ func (b builder) of(t reflect.Type) *Schema {
 		return leaf("string", map[string]any{"type": "string"})
 	case reflect.Interface:
 		return leaf("anything", map[string]any{})
-	case reflect.Pointer:
-		return &Schema{target: b.of(t.Elem())}
 	case reflect.Slice:
 		if t.Elem().Kind() == reflect.Uint8 {
-			return leaf("base64 string", map[string]any{"type": "string", "contentEncoding": "base64"})
+			s := leaf("base64 string", map[string]any{"type": "string", "contentEncoding": "base64"})
+			s.nilable = true
+			return s
 		}
 	case reflect.Array, reflect.Map, reflect.Struct:
 	default:
 		return leaf(t.String(), map[string]any{})
 	}
-	s := &Schema{length: -1}
+	s := &Schema{goType: t, length: -1, nilable: t.Kind() == reflect.Slice || t.Kind() == reflect.Map}
 	b[t] = s
 	switch t.Kind() {
 	case reflect.Struct:
-		s.goType, s.fields = t, b.fieldsOf(t)
+		s.fields = visible(b.fieldsOf(t, nil))
 		return s
 	case reflect.Map:
 		s.isMap = true
@@ -98,10 +109,15 @@ func (b builder) of(t reflect.Type) *Schema {
 	return s
 }
 
-func (b builder) fieldsOf(t reflect.Type) (fields []field) {
+// fieldsOf returns the fields of a struct and of those that it embeds. outer are the structs that embed it.
+func (b builder) fieldsOf(t reflect.Type, outer []reflect.Type) (fields []field) {
+	if slices.Contains(outer, t) {
+		return nil
+	}
 	for f := range t.Fields() {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-		embedded := f.Type
+		has := func(option string) bool { return slices.Contains(strings.Split(options, ","), option) }
+		embedded, tagged := f.Type, name != ""
 		if embedded.Kind() == reflect.Pointer {
 			embedded = embedded.Elem()
 		}
@@ -109,18 +125,48 @@ func (b builder) fieldsOf(t reflect.Type) (fields []field) {
 		case name == "-" && options == "":
 			continue
 		case f.Anonymous && name == "" && embedded.Kind() == reflect.Struct:
-			fields = append(fields, b.of(embedded).fields...)
+			for _, inner := range b.fieldsOf(embedded, append(outer, t)) {
+				inner.optional = inner.optional || f.Type.Kind() == reflect.Pointer
+				fields = append(fields, inner)
+			}
 			continue
 		case !f.IsExported():
 			continue
 		case name == "":
 			name = f.Name
 		}
-		inner, optional := b.of(f.Type), strings.Contains(options, "omit")
-		if optional && inner.target != nil {
-			inner = inner.target // it is left out in place of null
+		inner, optional := b.of(f.Type), has("omitempty") || has("omitzero")
+		if has("string") {
+			inner = inner.quoted()
 		}
-		fields = append(fields, field{name, inner, optional})
+		fields = append(fields, field{name, inner, optional, optional || f.Tag.Get("nullable") == "false", len(outer), tagged})
+	}
+	return fields
+}
+
+// quoted returns the schema of a field with the option "string".
+func (s *Schema) quoted() *Schema {
+	if s.target != nil {
+		return &Schema{target: s.target.quoted()}
+	}
+	switch s.keywords["type"] {
+	case "boolean", "integer", "number":
+		return leaf("string ("+s.text+")", map[string]any{"type": "string"})
+	}
+	return s
+}
+
+// visible returns the fields that encoding/json uses. Of those with one name, it takes the least deep one, then the one with a tag,
+// and none if that does not decide.
+func visible(all []field) (fields []field) {
+	for i, f := range all {
+		hidden := false
+		for j, other := range all {
+			hidden = hidden || i != j && other.name == f.name && (other.depth < f.depth || other.depth == f.depth && (other.tagged || !f.tagged))
+		}
+		if !hidden {
+			fields = append(fields, f)
+		}
 	}
 	return fields
 }
@@ -151,61 +197,4 @@ func (s *Schema) describe(depth int) string {
 		all = append(all, fmt.Sprintf("%q: %s", f.name, f.schema.describe(depth+1)))
 	}
 	return "{" + strings.Join(all, ", ") + "}"
-}
-
-// Components are the JSON Schemas of structs, which other schemas refer to, for an OpenAPI description.
-type Components struct {
-	Schemas map[string]any // by name, for example view.Node
-	types   map[string]reflect.Type
-}
-
-// JSON returns the JSON Schema, and adds the structs in it to the components.
-func (s *Schema) JSON(c *Components) map[string]any {
-	switch {
-	case s.keywords != nil:
-		return s.keywords
-	case s.target != nil:
-		return map[string]any{"anyOf": []any{s.target.JSON(c), map[string]any{"type": "null"}}}
-	case s.isMap:
-		return map[string]any{"type": "object", "additionalProperties": s.elem.JSON(c)}
-	case s.elem != nil && s.length >= 0:
-		return map[string]any{"type": "array", "items": s.elem.JSON(c), "minItems": s.length, "maxItems": s.length}
-	case s.elem != nil:
-		return map[string]any{"type": "array", "items": s.elem.JSON(c)}
-	}
-	if s.goType.Name() == "" {
-		return s.object(c)
-	}
-	return map[string]any{"$ref": "#/components/schemas/" + s.component(c)}
-}
-
-func (s *Schema) object(c *Components) map[string]any {
-	properties, required := make(map[string]any), []string{}
-	for _, f := range s.fields {
-		properties[f.name] = f.schema.JSON(c)
-		if !f.optional {
-			required = append(required, f.name)
-		}
-	}
-	return map[string]any{"type": "object", "properties": properties, "required": required}
-}
-
-// notInNames are characters in the names of generic types that the names of components must not have.
-var notInNames = regexp.MustCompile(`[^a-zA-Z0-9._-]+`)
-
-// component adds a struct to the components, and returns its name.
-func (s *Schema) component(c *Components) string {
-	if c.types == nil {
-		c.Schemas, c.types = make(map[string]any), make(map[string]reflect.Type)
-	}
-	name := notInNames.ReplaceAllString(s.goType.String(), "_")
-	for c.types[name] != nil && c.types[name] != s.goType { // of another package of the same name
-		name += "_"
-	}
-	if c.types[name] != nil {
-		return name
-	}
-	c.types[name] = s.goType // before its fields, which may contain it
-	c.Schemas[name] = s.object(c)
-	return name
 }

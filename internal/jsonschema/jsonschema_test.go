@@ -26,7 +26,7 @@ type node struct {
 
 func TestSchema(t *testing.T) {
 	s, c := Of(reflect.TypeFor[[]node]()), Components{}
-	reference, err := json.Marshal(s.JSON(&c))
+	reference, err := json.Marshal(s.JSON(&c, WithoutNil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,8 +77,8 @@ func TestTypesOfTheSameNameAreTwoComponents(t *testing.T) {
 		other = reflect.TypeFor[point]()
 	}
 	var c Components
-	first, second := Of(one).JSON(&c)["$ref"], Of(other).JSON(&c)["$ref"]
-	if first == second || len(c.Schemas) != 2 || Of(one).JSON(&c)["$ref"] != first {
+	first, second := Of(one).JSON(&c, Encoded)["$ref"], Of(other).JSON(&c, Encoded)["$ref"]
+	if first == second || len(c.Schemas) != 2 || Of(one).JSON(&c, Encoded)["$ref"] != first {
 		t.Errorf("%v and %v of %d", first, second, len(c.Schemas))
 	}
 }
