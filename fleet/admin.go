@@ -108,7 +108,7 @@ func (n adminNode) Backup(ctx context.Context, w io.Writer, o view.BackupOptions
 }
 
 // Ready returns an error if the node should get no new work: it has not joined a fleet, the catalog has no leader, or the node is
-// draining.
+// draining. A node that only calls groups, and so was never activated, is ready while it hears an active node.
 func (n *Node) Ready() error {
 	if err := n.Live(); err != nil {
 		return err
@@ -118,6 +118,9 @@ func (n *Node) Ready() error {
 	}
 	c := n.catalog.Load()
 	if c == nil {
+		if n.onlyCalls() && len(n.peers.Active()) > 0 {
+			return nil
+		}
 		_, why := n.inspector.Joining(nil)
 		return fmt.Errorf("fleet: %w", why)
 	}
@@ -130,6 +133,13 @@ func (n *Node) Ready() error {
 	return nil
 }
 
+// onlyCalls reports whether the node has found a fleet, and nobody has activated it, in this process or an earlier one.
+func (n *Node) onlyCalls() bool {
+	self := n.peers.Gossip.Self()
+	_, hosted := n.host.Info(n.catalog.Group())
+	return self.Fleet != 0 && self.Zone == "" && !hosted
+}
+
 // Live returns an error if the process should be restarted.
 func (n *Node) Live() error { return n.Err() }
 
@@ -139,7 +149,7 @@ func (n *Node) openAdmin() error {
 		return nil
 	}
 	server, err := admin.NewServer(adminNode{n}, admin.Options{
-		Addr: n.cfg.Admin, Token: n.cfg.AdminToken, TLS: n.adminTLS(), Logger: n.log,
+		Addr: n.cfg.Admin, Token: n.cfg.AdminToken, TLS: n.adminTLS(), Logger: n.log, MaxWatches: n.cfg.AdminMaxWatches,
 		Registerer: n.cfg.Registerer, Collectors: n.metrics.collectors(), GroupMetrics: n.cfg.GroupMetrics, Profiles: n.cfg.AdminProfiles,
 	})
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/waiting"
 )
 
 // The admin API runs commands and queries by name, with their arguments and results as JSON.
@@ -126,6 +127,13 @@ func (n adminNode) operate(ctx context.Context, o admin.Operation, query bool, o
 	caller := group.Caller(n.Node)
 	if o.Type == "" {
 		caller = existing{caller}
+	}
+	if command := waiting.Of(t, o.Name); command != nil {
+		var wait time.Duration
+		if o.Argument, wait, err = waiting.Split(o.Argument); err != nil {
+			return nil, apiError(err)
+		}
+		caller = command.Caller(caller, wait, o.BeginWait)
 	}
 	result, err := group.CallJSON(ctx, caller, t, o.Group, o.Name, o.Argument, query, opts...)
 	return result, callError(err, o.Group)

@@ -82,6 +82,10 @@ type Config struct {
 	AdminToken    string
 	AdminTLS      *tls.Config
 	AdminTLSFiles TLSFiles
+	// AdminMaxWatches is how many watches and waiting commands the admin API holds at a time. It refuses more as overloaded; the console
+	// does not count. Each takes a connection, so the node lowers the number to leave 2048 of the files that the process may open, but not
+	// below 256, and logs that. Default 10 000.
+	AdminMaxWatches int
 	// AdminProfiles adds /debug/pprof/ to the admin API. GroupMetrics adds metrics for each group, which can be very
 	// many. Both are off by default.
 	AdminProfiles, GroupMetrics bool
@@ -260,6 +264,9 @@ func (c Config) Validate() error {
 	}
 	if c.Weight < 0 || c.Weight > 1000 {
 		return bad("Weight", c.Weight, "give 1 to 1000")
+	}
+	if c.AdminMaxWatches < 0 {
+		return bad("AdminMaxWatches", c.AdminMaxWatches, "give 1 or more, or 0 for the default")
 	}
 	if c.MemberMemory < 0 {
 		return bad("MemberMemory", c.MemberMemory, "give a number of bytes, or 0 for the default")

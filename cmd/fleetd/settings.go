@@ -35,6 +35,7 @@ type settings struct {
 	AdvertiseListen     string    `toml:"advertise-listen"`
 	AdminTokenFile      string    `toml:"admin-token-file"`
 	AdminTLS            bool      `toml:"admin-tls"`
+	AdminMaxWatches     int       `toml:"admin-max-watches"`
 	TLSCert             string    `toml:"tls-cert"`
 	TLSKey              string    `toml:"tls-key"`
 	TLSCA               string    `toml:"tls-ca"`
@@ -60,7 +61,7 @@ type settings struct {
 
 func defaultSettings() settings {
 	return settings{
-		Zone: "default", Gossip: "127.0.0.1:7946", Listen: "127.0.0.1:7947", Admin: admin.DefaultAddr, Weight: 1,
+		Zone: "default", Gossip: "127.0.0.1:7946", Listen: "127.0.0.1:7947", Admin: admin.DefaultAddr, AdminMaxWatches: admin.DefaultMaxWatches, Weight: 1,
 		BackupEvery: duration(time.Hour), BackupKeep: 24, ScrubEvery: duration(24 * time.Hour),
 		PurgeAfter: duration(10 * time.Minute), DrainTimeout: duration(30 * time.Second),
 		LogLevel: logLevel(slog.LevelInfo), LogFormat: "console",
@@ -82,6 +83,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.StringVar(&s.AdvertiseListen, "advertise-listen", s.AdvertiseListen, "listen address that other nodes use, if it differs")
 	f.StringVar(&s.AdminTokenFile, "admin-token-file", s.AdminTokenFile, "file with the token for the admin API, or with lines NAME ROLE TOKEN (role: read, call:TYPE,TYPE or all); needed beyond loopback")
 	f.BoolVar(&s.AdminTLS, "admin-tls", s.AdminTLS, "serve the admin API over HTTPS, with --tls-cert; fleetctl then needs --ca")
+	f.IntVar(&s.AdminMaxWatches, "admin-max-watches", s.AdminMaxWatches, "how many watches and waiting commands the admin API holds at a time")
 	f.StringVar(&s.TLSCert, "tls-cert", s.TLSCert, "certificate of the node, PEM: for its --name and its listen address, as server and as client")
 	f.StringVar(&s.TLSKey, "tls-key", s.TLSKey, "private key of --tls-cert, PEM")
 	f.StringVar(&s.TLSCA, "tls-ca", s.TLSCA, "authority that signs the certificates of all nodes, PEM")
@@ -206,7 +208,7 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		SharedCertificate: s.TLSShared, Insecure: s.Insecure, Admin: s.Admin, Weight: s.Weight, Labels: s.Label, MemberMemory: int64(s.MemberMemory), PurgeAfter: time.Duration(s.PurgeAfter), StabilizationWindow: time.Duration(s.StabilizationWindow),
 		Backups:    fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep},
 		ScrubEvery: cmp.Or(time.Duration(s.ScrubEvery), -1),
-		Local:      s.Local, Logger: log,
+		Local:      s.Local, AdminMaxWatches: s.AdminMaxWatches, Logger: log,
 	}
 	switch {
 	case s.Data == "" && !s.InMemory:

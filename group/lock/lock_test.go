@@ -38,7 +38,7 @@ func TestJSON(t *testing.T) {
 	}{
 		{"holder", ``, free, true},
 		{"acquire", `{"owner":"ana","ttl_ms":5000}`, `{"acquired":true,"token":"00000000000000010000000000000001","owner":"ana","expires":"2026-01-01T00:00:05Z"}`, false},
-		{"acquire", `{"owner":"ben","ttl_ms":5000}`, `{"acquired":false,"token":"00000000000000010000000000000001","owner":"ana","expires":"2026-01-01T00:00:05Z"}`, false},
+		{"acquire", `{"owner":"ben","ttl_ms":5000}`, `{"acquired":false,"token":"","owner":"ana","expires":"2026-01-01T00:00:05Z"}`, false},
 		{"holder", ``, `{"held":true,"owner":"ana","token":"00000000000000010000000000000001","expires":"2026-01-01T00:00:05Z"}`, true},
 		{"acquire", `{"owner":"ana","ttl_ms":6000}`, `{"acquired":true,"token":"00000000000000010000000000000001","owner":"ana","expires":"2026-01-01T00:00:06Z"}`, false},
 		{"release", `{"token":"00000000000000010000000000000002"}`, `{"released":false}`, false},
@@ -88,7 +88,11 @@ func TestAgainstAModel(t *testing.T) {
 					}
 					now = lock.Lease{Held: true, Owner: a.Owner, Token: last, Expires: g.Now().Add(time.Duration(a.TTLMillis) * time.Millisecond)}
 				}
-				if got != (lock.AcquireResult{Acquired: want, Token: now.Token, Owner: now.Owner, Expires: now.Expires}) {
+				result := lock.AcquireResult{Acquired: want, Owner: now.Owner, Expires: now.Expires}
+				if want {
+					result.Token = now.Token
+				}
+				if got != result {
 					rt.Fatalf("acquire %+v: %+v; want %t, %+v", a, got, want, now)
 				}
 			},

@@ -8,19 +8,37 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 )
 
-func acquire(meta group.Meta, l *Lock, a AcquireArgument) (AcquireResult, error) {
+// secretTokenRules are the first rules under which a failed acquire returns no token. Replicas keep results for repeated commands, so all
+// must change at the same entry.
+const secretTokenRules = 3
+
+func (a AcquireArgument) check() error {
 	if a.Owner == "" || len(a.Owner) > MaxOwnerBytes || !utf8.ValidString(a.Owner) {
-		return AcquireResult{}, ErrOwner
+		return ErrOwner
 	}
 	if a.TTLMillis < 1 || a.TTLMillis > MaxTTL.Milliseconds() {
-		return AcquireResult{}, ErrTTL
+		return ErrTTL
+	}
+	return nil
+}
+
+// refusal is the result for somebody who does not get the lock. With the token, its release would free the lock of the holder.
+func (l Lease) refusal() AcquireResult { return AcquireResult{Owner: l.Owner, Expires: l.Expires} }
+
+func acquire(meta group.Meta, l *Lock, a AcquireArgument) (AcquireResult, error) {
+	if err := a.check(); err != nil {
+		return AcquireResult{}, err
 	}
 	lease := &l.Lease
 	// A restored lock may have the lease of a former group. It keeps others out, but cannot be renewed: there may have been
 	// holders with higher tokens since.
 	renewable := lease.Held && l.Group == uint64(meta.Group)
 	if lease.Held && lease.Owner != a.Owner || a.Token != "" && (!renewable || lease.Token != a.Token) {
-		return AcquireResult{Token: lease.Token, Owner: lease.Owner, Expires: lease.Expires}, nil
+		result := lease.refusal()
+		if meta.Rules < secretTokenRules {
+			result.Token = lease.Token
+		}
+		return result, nil
 	}
 	if !renewable {
 		if l.Group != uint64(meta.Group) {

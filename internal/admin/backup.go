@@ -66,7 +66,7 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) error {
 	who := callerOf(r).name
 	s.node.Note(view.Event{Kind: view.EventOperator + "restore", Detail: fmt.Sprintf("%d groups, by %s", done.Groups, who)})
 	s.log.Info("restored through the admin API", "by", who, "groups", done.Groups, "selected", o.Names, "as", o.As, "from", r.RemoteAddr)
-	return writeJSON(w, done)
+	return writeJSON(w, withoutNull(done))
 }
 
 // stream is a long body or answer. It has no time limit, but each part of it has one.

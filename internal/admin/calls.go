@@ -15,6 +15,8 @@ type Operation struct {
 	Argument []byte
 	// Types are the types of groups that the caller may call. nil means all.
 	Types []string
+	// BeginWait is called by the node before a command waits, at most once. An error ends the command. It may be nil.
+	BeginWait func() error
 }
 
 // operationOf reads what all calls have in common, but not the argument.
@@ -26,6 +28,12 @@ func operationOf(r *http.Request, q *query) (o Operation, err error) {
 		return o, err
 	}
 	o.Name, o.Type = r.PathValue("op"), q.text("type")
+	if inPath := r.PathValue("type"); inPath != "" {
+		if o.Type != "" && o.Type != inPath {
+			return o, newError(KindInvalid, "leave out the parameter type", fmt.Sprintf("the path has the type %q, and the parameter %q", inPath, o.Type))
+		}
+		o.Type = inPath
+	}
 	if who := callerOf(r); !who.all {
 		o.Types = who.types
 	}
@@ -47,6 +55,7 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	o.BeginWait = func() error { return s.beginWait(w, r) }
 	result, err := s.node.CallJSON(r.Context(), o, q.text("command_id"))
 	if err != nil {
 		return err

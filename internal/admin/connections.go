@@ -19,7 +19,7 @@ const (
 // many, it closes the one that has been without an accepted request for the longest time. What a stranger does with a connection never
 // protects it.
 type connections struct {
-	limit int
+	limit func() int    // grows with the watches, which have shown that they may be here
 	body  time.Duration // bodyTimeout
 
 	mu      sync.Mutex
@@ -27,7 +27,7 @@ type connections struct {
 	waiting map[net.Conn]time.Time // since when they are without an accepted request
 }
 
-func newConnections(limit int) *connections {
+func newConnections(limit func() int) *connections {
 	return &connections{limit: limit, body: bodyTimeout, waiting: make(map[net.Conn]time.Time)}
 }
 
@@ -58,7 +58,7 @@ func (c *connections) add(conn net.Conn) (surplus net.Conn) {
 	defer c.mu.Unlock()
 	c.all++
 	c.waiting[conn] = time.Now()
-	if c.all <= c.limit {
+	if c.all <= c.limit() {
 		return nil
 	}
 	for other, since := range c.waiting {

@@ -13,7 +13,8 @@
 // A watch answers with server-sent events: one with the result of the query as its data, and one for each new result after
 // commands have changed it. An event named "rejected" has the error that the query returned, and results may follow. One named
 // "end" has the reason why nothing follows. If the connection ends without it, ask again, any node: with the header
-// Last-Event-ID, the result is only sent if it has changed since. There is an empty event every 15 s.
+// Last-Event-ID, the result is only sent if it has changed since. There is an empty event every 15 s. A request that accepts
+// text/event-stream, as that of an EventSource does, gets the status 200 and one event named "retry" in place of the statuses 429 and 503.
 //
 // GET /v1/follow?ask=/v1/status&ask=/v1/top answers questions, and again when an answer changes. The data of each event is an object
 // with the new answers by question: {"/v1/status": {"answer": …}}, or "error" instead of "answer".

@@ -58,7 +58,7 @@ func routesWithBodies(t *testing.T, s *admin.Server) (routes [][2]string) {
 	for path, methods := range api.Paths {
 		for method := range methods {
 			if (method == "post" || method == "patch") && path != "/v1/backup" && path != "/v1/restore" {
-				routes = append(routes, [2]string{strings.ToUpper(method), strings.NewReplacer("{name}", "orders", "{node}", "a", "{op}", "add").Replace(path)})
+				routes = append(routes, [2]string{strings.ToUpper(method), strings.NewReplacer("{name}", "orders", "{node}", "a", "{op}", "add", "{type}", "counter").Replace(path)})
 			}
 		}
 	}

@@ -1,17 +1,13 @@
 package admin
 
 import (
-	"maps"
 	"net/http"
-	"net/url"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/jsonschema"
 	"github.com/raftfleet/raftfleet/internal/question"
 )
 
@@ -42,6 +38,11 @@ const (
 	routeWatch   = "GET /v1/groups/{name}/watch/{op}"
 	routeFollow  = "GET /v1/follow"
 	routeOpenAPI = "GET /v1/openapi.json"
+
+	// These are like the routes above with the parameter type. Each operation of each type has a path, and so a description, of its own.
+	routeTypedCall  = "POST /v1/types/{type}/groups/{name}/call/{op}"
+	routeTypedQuery = "POST /v1/types/{type}/groups/{name}/query/{op}"
+	routeTypedWatch = "GET /v1/types/{type}/groups/{name}/watch/{op}"
 )
 
 // descriptions are all routes except those of profiles and of the console.
@@ -73,6 +74,9 @@ var descriptions = []description{
 	{routeCall, []string{"type", "command_id"}, "run a command of a group", nil, nil},
 	{routeQuery, []string{"type", "local", "stale"}, "run a query of a group", nil, nil},
 	{routeWatch, []string{"type", "arg"}, "the result of a query, and each new one, as server-sent events", nil, nil},
+	{routeTypedCall, []string{"command_id"}, "run a command of a group of a type", nil, nil},
+	{routeTypedQuery, []string{"local", "stale"}, "run a query of a group of a type", nil, nil},
+	{routeTypedWatch, []string{"arg"}, "the result of a query of a group of a type, and each new one, as server-sent events", nil, nil},
 
 	asks(question.Effects, "the oldest pending effects, also of groups that have ended"),
 	{routeRetryEffects, nil, "try effects now that wait after a failure", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
@@ -141,118 +145,4 @@ func (s *Server) openAPI(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	return writeJSON(w, describe(types))
-}
-
-// object is an object in JSON.
-type object = map[string]any
-
-// describe returns the OpenAPI description of all routes and of the operations of types.
-func describe(types []group.Type) object {
-	d := &describer{paths: make(map[string]object)}
-	for _, route := range descriptions {
-		d.add(route, d.schema(route.body), d.schema(route.answer))
-	}
-	// The operations of all types share their paths: an OpenAPI path cannot depend on the type of the group.
-	arguments, results, names := make(map[string][]any), make(map[string][]any), make(map[string][]string)
-	for _, t := range types {
-		for _, o := range group.Operations(t) {
-			route := routeCall
-			if o.Query {
-				route = routeQuery
-			}
-			route = strings.Replace(route, "{op}", url.PathEscape(o.Name), 1)
-			arguments[route] = append(arguments[route], d.schema(o.ArgumentType))
-			results[route] = append(results[route], d.schema(o.ResultType))
-			names[route] = append(names[route], t.TypeName())
-		}
-	}
-	for _, route := range slices.Sorted(maps.Keys(names)) {
-		general := descriptions[slices.IndexFunc(descriptions, func(d description) bool {
-			return d.route == routeCall && strings.Contains(route, "/call/") || d.route == routeQuery && strings.Contains(route, "/query/")
-		})]
-		general.route, general.summary = route, "for groups of type "+strings.Join(names[route], ", ")
-		d.add(general, oneOf(arguments[route]), oneOf(results[route]))
-	}
-	return object{
-		"openapi": "3.1.0",
-		"info":    object{"title": "raftfleet", "version": "1", "description": "The HTTP API of a node. Any node answers for all groups."},
-		"paths":   d.paths,
-		"components": object{
-			"schemas":         d.components.Schemas,
-			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}},
-		},
-		"security": []any{object{}, object{"token": []string{}}},
-	}
-}
-
-func oneOf(schemas []any) any {
-	if len(schemas) == 1 {
-		return schemas[0]
-	}
-	return object{"anyOf": schemas}
-}
-
-type describer struct {
-	paths      map[string]object
-	components jsonschema.Components
-}
-
-func (d *describer) schema(t reflect.Type) any {
-	if t == nil {
-		return object{}
-	}
-	return jsonschema.Of(t).JSON(&d.components)
-}
-
-var (
-	pathParameter = regexp.MustCompile(`\{(\w+)\}`)
-	notInIDs      = regexp.MustCompile(`\W+`)
-)
-
-func (d *describer) add(route description, body, answer any) {
-	method, path, _ := strings.Cut(route.route, " ")
-	var all []any
-	parameter := func(in, name string) {
-		all = append(all, object{"name": name, "in": in, "required": in == "path", "description": parameters[name], "schema": object{"type": "string"}})
-	}
-	for _, m := range pathParameter.FindAllStringSubmatch(path, -1) {
-		parameter("path", m[1])
-	}
-	for _, name := range route.query {
-		parameter("query", name)
-	}
-	content := "application/json"
-	switch route.route {
-	case "GET /metrics":
-		content = "text/plain"
-	case routeWatch, routeFollow:
-		content = "text/event-stream"
-	}
-	sent := "application/json"
-	if route.body == bytesType {
-		sent, body = "application/octet-stream", object{"type": "string", "format": "binary"}
-	}
-	if route.answer == bytesType {
-		content, answer = "application/octet-stream", object{"type": "string", "format": "binary"}
-	}
-	id := strings.ToLower(method) + strings.TrimPrefix(path, "/v1")
-	if _, operation, ok := strings.Cut(path, "/groups/{name}/"); ok {
-		id = operation // as call_put: programs that generate a client name its functions like this
-	}
-	operation := object{
-		"operationId": strings.Trim(notInIDs.ReplaceAllString(id, "_"), "_"),
-		"summary":     route.summary,
-		"parameters":  all,
-		"responses": object{
-			"200":     object{"description": "done", "content": object{content: object{"schema": answer}}},
-			"default": object{"description": "an error", "content": object{"application/json": object{"schema": d.schema(reflect.TypeFor[Error]())}}},
-		},
-	}
-	if method == http.MethodPost || method == http.MethodPatch {
-		operation["requestBody"] = object{"content": object{sent: object{"schema": body}}}
-	}
-	if d.paths[path] == nil {
-		d.paths[path] = make(object)
-	}
-	d.paths[path][strings.ToLower(method)] = operation
 }

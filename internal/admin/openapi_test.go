@@ -56,7 +56,7 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	if checked < 15 {
 		t.Errorf("only %d answers were checked", checked)
 	}
-	for path, in := range map[string]string{"/v1/groups/orders/call/add": "5", "/v1/groups/orders/query/get": "{}"} {
+	for path, in := range map[string]string{"/v1/groups/orders/call/add": "5", "/v1/groups/orders/query/get": "{}", "/v1/types/counter/groups/orders/call/add": "5"} {
 		code, body, _ := ask(t, s, "POST", path, in)
 		if err := d.CheckBody(path, []byte(in)); err != nil || code != 200 {
 			t.Errorf("%s: %d, %v", path, code, err)

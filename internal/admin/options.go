@@ -12,6 +12,9 @@ import (
 // DefaultAddr is the default address of the API, for servers and clients.
 const DefaultAddr = "127.0.0.1:7900"
 
+// DefaultMaxWatches is the default of Options.MaxWatches.
+const DefaultMaxWatches = 10_000
+
 // minToken is the minimum length of a token.
 const minToken = 16
 
@@ -45,8 +48,11 @@ type Options struct {
 
 	// MaxConcurrent is the maximum number of concurrent commands and queries, and also that of all other requests, without those for
 	// health. The server refuses more with KindOverloaded. Default 128. A quarter as many requests may wait for events. There may be
-	// twice as many watches, and four times as many connections.
+	// twice as many open consoles, and four times as many connections beside those of watches.
 	MaxConcurrent int
+	// MaxWatches is the maximum number of watches and of commands that wait, together. Default DefaultMaxWatches. It is lowered so that
+	// they leave the process 2048 of its open files, but not below 256.
+	MaxWatches int
 	// Logger logs changes and errors. Default slog.Default().
 	Logger *slog.Logger
 }
@@ -57,6 +63,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.MaxConcurrent == 0 {
 		o.MaxConcurrent = 128
+	}
+	if o.MaxWatches == 0 {
+		o.MaxWatches = DefaultMaxWatches
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
@@ -73,6 +82,9 @@ func (o Options) Validate() error {
 	}
 	if o.MaxConcurrent < 0 || o.MaxConcurrent > 0 && o.MaxConcurrent < 4 {
 		return fmt.Errorf("admin: MaxConcurrent is %d: set 4 or more, or 0 for the default", o.MaxConcurrent)
+	}
+	if o.MaxWatches < 0 {
+		return fmt.Errorf("admin: MaxWatches is %d: set 1 or more, or 0 for the default", o.MaxWatches)
 	}
 	if tokens, err := parseTokens(o.Token); err != nil {
 		return fmt.Errorf("admin: Token: %w", err)

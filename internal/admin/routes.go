@@ -27,6 +27,7 @@ type path struct {
 	reads     bool          // changes nothing, whatever its method
 	noTimeout bool          // the endpoint limits its own time
 	streams   bool          // the endpoint reads the body, which can be long
+	events    bool          // answers with server-sent events
 	slots     chan struct{} // one for each concurrent request
 }
 
@@ -66,15 +67,18 @@ func (s *Server) paths() map[string]*path {
 	for route, e := range s.changes() {
 		add(route, e)
 	}
-	call := add(routeCall, s.call)
-	call.operates, call.slots = true, s.calls
-	query := add(routeQuery, s.query)
-	query.operates, query.secret, query.reads, query.slots = true, true, true, s.calls
+	for _, call := range []*path{add(routeCall, s.call), add(routeTypedCall, s.call)} {
+		call.operates, call.slots = true, s.calls
+	}
+	for _, query := range []*path{add(routeQuery, s.query), add(routeTypedQuery, s.query)} {
+		query.operates, query.secret, query.reads, query.slots = true, true, true, s.calls
+	}
+	for _, watch := range []*path{add(routeWatch, s.watch), add(routeTypedWatch, s.watch)} {
+		watch.operates, watch.secret, watch.noTimeout, watch.events, watch.slots = true, true, true, true, s.watches
+	}
 	add(routeOpenAPI, s.openAPI)
-	watch := add(routeWatch, s.watch)
-	watch.operates, watch.secret, watch.noTimeout, watch.slots = true, true, true, s.watches
 	follow := add(routeFollow, s.follow)
-	follow.noTimeout, follow.slots = true, s.watches
+	follow.noTimeout, follow.events, follow.slots = true, true, s.follows
 	for route, e := range map[string]endpoint{routeBackup: s.backup, routeRestore: s.restore} {
 		p := add(route, e)
 		p.noTimeout, p.streams, p.reads, p.secret, p.slots = true, true, route == routeBackup, true, s.backups
@@ -122,6 +126,10 @@ func (s *Server) serve(p *path) http.Handler {
 		e := asError(err, changes)
 		if changes && e.Kind == KindInternal {
 			s.log.Warn("a change that was asked for through the admin API failed", "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr, "error", err)
+		}
+		if p.events && reconnects(r, e) {
+			s.askToReconnect(answer, r, e)
+			return
 		}
 		writeError(answer, e)
 	})
@@ -174,12 +182,12 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 			}
 			r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, b))
 		}
-		select {
-		case p.slots <- struct{}{}:
-			defer func() { <-p.slots }()
-		default:
-			return newError(KindOverloaded, kinds[KindOverloaded].remedy, fmt.Sprintf("the admin API serves %d requests already", cap(p.slots)))
+		held := new(slot)
+		if err := s.take(held, p.slots); err != nil {
+			return err
 		}
+		defer held.release()
+		r = r.WithContext(context.WithValue(r.Context(), slotKey{}, held))
 		s.connections.accepted(w, r)
 	}
 	if !p.noTimeout {

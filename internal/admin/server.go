@@ -31,7 +31,8 @@ type Server struct {
 	slots   chan struct{} // one for each concurrent request, without those that have slots of their own
 	calls   chan struct{} // one for each concurrent command or query: groups without a quorum must not prevent a diagnosis
 	waits   chan struct{} // one for each wait for events
-	watches chan struct{} // one for each watch
+	watches chan struct{} // one for each watch, and for each command that waits
+	follows chan struct{} // one for each open console: watchers must not lock operators out
 	backups chan struct{} // one for each backup or restore
 
 	connections *connections
@@ -64,9 +65,10 @@ func NewServer(node Node, o Options) (*Server, error) {
 	s := &Server{
 		node: node, options: o, log: o.Logger, metrics: m,
 		slots: make(chan struct{}, o.MaxConcurrent), calls: make(chan struct{}, o.MaxConcurrent),
-		waits: make(chan struct{}, o.MaxConcurrent/4), watches: make(chan struct{}, 2*o.MaxConcurrent), backups: make(chan struct{}, maxBackups),
-		connections: newConnections(connectionsPerRequest * o.MaxConcurrent), bodies: bodies{limit: maxBodies},
+		waits: make(chan struct{}, o.MaxConcurrent/4), follows: make(chan struct{}, 2*o.MaxConcurrent), backups: make(chan struct{}, maxBackups),
+		watches: make(chan struct{}, o.watchesWithin(openFileLimit())), bodies: bodies{limit: maxBodies},
 	}
+	s.connections = newConnections(func() int { return connectionsPerRequest*o.MaxConcurrent + len(s.watches) })
 	s.guard.Store(newGuard(o))
 	s.life, s.end = context.WithCancel(context.Background())
 	s.pages = newLive(s.life, node.Questions(), o.MaxConcurrent, o.Logger)
@@ -92,6 +94,9 @@ func (s *Server) Start() error {
 		return err
 	}
 	s.listener = l
+	if cap(s.watches) < s.options.MaxWatches {
+		s.log.Warn("the limit of open files allows fewer watches than configured: raise it, for example with LimitNOFILE", "watches", cap(s.watches), "configured", s.options.MaxWatches, "open_files", openFileLimit())
+	}
 	if c := s.options.TLS; c != nil {
 		c = c.Clone()
 		if len(c.NextProtos) == 0 {

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"math/rand/v2"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -23,6 +25,7 @@ const (
 const (
 	eventRejected = "rejected" // the query returned an error; the watch continues
 	eventEnd      = "end"      // nothing follows
+	eventRetry    = "retry"    // the node cannot answer now, and the caller should connect again
 )
 
 // news is an answer to a watched query, or an error.
@@ -102,6 +105,19 @@ func (s *Server) beginEvents(w http.ResponseWriter, r *http.Request) *eventStrea
 	}
 	e.control.Flush()
 	return e
+}
+
+// reconnects reports whether a request comes from an EventSource, and has failed for a reason that passes.
+func reconnects(r *http.Request, e *Error) bool {
+	return (e.Kind == KindUnavailable || e.Kind == KindOverloaded) && strings.Contains(r.Header.Get("Accept"), "text/event-stream")
+}
+
+// askToReconnect answers with a stream that has only an error. An EventSource connects again when a stream ends, but closes for good
+// after any status other than 200. The pause is random, so that the watchers of a node that has restarted do not all come at once.
+func (s *Server) askToReconnect(w http.ResponseWriter, r *http.Request, e *Error) {
+	data, _ := json.Marshal(e) // it has only strings
+	s.beginEvents(w, r)
+	fmt.Fprintf(w, "retry: %d\nevent: %s\ndata: %s\n\n", 1000+rand.IntN(2000), eventRetry, data)
 }
 
 // send returns false if the caller has gone, or may not know more.

@@ -82,9 +82,9 @@ var lockModel = Model{
 			switch {
 			case !r.Acquired && !now.Held: // the lease to renew was over
 				return allowed(free, s.free() && a.Token != "")
-			case !r.Acquired:
-				shown, can := s.after(now)
-				return allowed(shown, can && (now.Owner != a.Owner || a.Token != "" && a.Token != now.Token))
+			case !r.Acquired: // the result does not show the token, so an open lease stays open
+				same := s.lease.Held && s.lease.Owner == r.Owner && (s.open || s.lease.Expires == r.Expires)
+				return allowed(s, same && (r.Owner != a.Owner || a.Token != "" && (s.open || a.Token != s.lease.Token)))
 			case s.lease.Held && r.Token == s.lease.Token: // renewed
 				return allowed(next, r.Owner == s.lease.Owner && r.Owner == a.Owner)
 			case s.open && r.Owner == s.lease.Owner: // renewed, or new

@@ -184,12 +184,22 @@ func (s step) check(ctx context.Context, node *fleet.Node) error {
 	case s.TooLarge || s.Error != "":
 		err = errors.Join(fmt.Errorf("want an error %s", s.Error), err)
 	case err == nil:
-		err = contains(have, s.Want)
+		err = contains(have, s.corrected())
 	}
 	if err != nil {
 		return fmt.Errorf("%s of group %s on node %s: %w", s.Op, s.Group, node.Name(), err)
 	}
 	return nil
+}
+
+// corrected returns the wanted answer without what the release got wrong: release 2 gave the holder's token to a failed acquire.
+func (s step) corrected() json.RawMessage {
+	var fields map[string]json.RawMessage
+	if s.Op != "acquire" || json.Unmarshal(s.Want, &fields) != nil || string(fields["acquired"]) != "false" {
+		return s.Want
+	}
+	delete(fields, "token")
+	return encode(fields)
 }
 
 // list returns the part of the answers that the catalog has.

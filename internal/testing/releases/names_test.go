@@ -129,11 +129,19 @@ func routes(t *testing.T, base string) Names {
 		must(t, err)
 		return response.Header, body
 	}
+	n := Names{}
+	addRoutes(t, n, ask, "/v1/openapi.json")
+	for _, typ := range builtin.Types() { // the path of an operation whose name several types use is described for one type at a time
+		addRoutes(t, n, ask, "/v1/openapi.json?type="+typ.TypeName())
+	}
+	return n
+}
+
+func addRoutes(t *testing.T, n Names, ask func(method, path string) (http.Header, []byte), document string) {
 	var d description
-	_, body := ask(http.MethodGet, "/v1/openapi.json")
+	_, body := ask(http.MethodGet, document)
 	must(t, json.Unmarshal(body, &d))
 
-	n := Names{}
 	n.Add("header %s", admin.TimeoutHeader)
 	// A route counts if the server has it, whatever the description says. No path has the method PUT, and the refusal lists those it has.
 	undescribed := []string{"/", "/console/{file}", "/debug/pprof/", "/debug/pprof/{profile}", "/debug/pprof/profile", "/debug/pprof/trace"}
@@ -165,7 +173,6 @@ func routes(t *testing.T, base string) Names {
 			}
 		}
 	}
-	return n
 }
 
 // add adds each field by its path, so the names of Go types do not matter. A field that an answer always has must not become optional.

@@ -140,7 +140,7 @@ func lockScript(r *recorder, name string) (step, func()) {
 	return r.step(name, "acquire", fmt.Sprintf(`{"owner":"ann","ttl_ms":3600000,"token":%q}`, held), ``), func() {
 		r.read(name, "holder", ``)
 		const bob = `{"owner":"bob","ttl_ms":3600000}`
-		r.Writes = append(r.Writes, r.step(name, "acquire", bob, fmt.Sprintf(`{"acquired":false,"owner":"ann","token":%q}`, held)))
+		r.Writes = append(r.Writes, r.step(name, "acquire", bob, `{"acquired":false,"owner":"ann"}`))
 		fourth := r.step(name, "acquire", bob, fmt.Sprintf(`{"token":"%s%016x"}`, held[:16], 4))
 		fourth.NotInBackup = true // a restored group has other tokens
 		r.Later = append(r.Later, awaited(r.step(name, "holder", ``, `{"held":false}`)), r.step(name, "acquire", bob, `{"acquired":true}`), fourth)
