@@ -24,6 +24,8 @@ var numbers = []struct{ document, source string }{
 	{"| a command | 1 MiB;", "cmp.Or(c.MaxCommandBytes, 1<<20)"},
 	{"`MaxCommandBytes` allows up to 16 MiB", "d.MaxCommandBytes > 16<<20"},
 	{"the HTTP API 8 MiB", "MaxBodyBytes = 8 << 20"},
+	{"A node holds 10 000 watches and", "DefaultMaxWatches = 10_000"},
+	{"process 2048 of the files", "reservedFiles = 2048"},
 	{"members of a group | 1 to 9", "replicas < 1 || replicas > 9"},
 	{"group, type: 200 bytes", "MaxNameBytes = 200"},
 	{"operation: 100", "maxOperationName = 100"},

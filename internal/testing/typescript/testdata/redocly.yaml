@@ -1,0 +1,3 @@
+extends:
+  - recommended-strict # warnings are errors
+telemetry: "off"
