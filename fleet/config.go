@@ -76,8 +76,8 @@ type Config struct {
 	// AdminTLS. If it has a CA, clients need a certificate that this CA has signed.
 	//
 	// AdminToken is one token that allows everything, or a line NAME ROLE TOKEN for each caller. The role read sees the fleet, and the keys
-	// of the timers and effects of groups, but not their states; call:TYPE,TYPE may also call groups of these types; all may do everything.
-	// Changes are logged with the name.
+	// of the timers and effects of groups, but not their states; call:TYPE,TYPE may also call groups of these types; state, or state:TYPE,TYPE,
+	// may also see the states of groups and query them, but run no commands; all may do everything. Changes are logged with the name.
 	Admin         string
 	AdminToken    string
 	AdminTLS      *tls.Config

@@ -89,13 +89,18 @@ func newQuery(a *app) *cobra.Command {
 	var typeName string
 	var local bool
 	var stale time.Duration
+	var all allGroups
 	cmd := &cobra.Command{
 		Use:   "query GROUP OP [JSON]",
 		Short: "Run a query of a group and print its result as JSON",
 		Long: "By default the answer contains everything that was acknowledged before the query. --local and\n" +
-			"--stale allow older answers.",
-		Example:           "  fleetctl query orders get",
-		Args:              arguments("GROUP", "OP", "[JSON]"),
+			"--stale allow older answers.\n" +
+			"\n" +
+			"With --all, leave out GROUP: it asks all groups of a type or with a prefix, 16 at a time, and prints a line\n" +
+			"of JSON for each, sorted by name. That is no snapshot: each group answers at another time. A group that\n" +
+			"fails gets a line with its error, and the exit code is then 1.",
+		Example:           "  fleetctl query orders get\n  fleetctl query --all --type counter --prefix eu/ get",
+		Args:              all.arguments,
 		ValidArgsFunction: a.completeGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -103,6 +108,8 @@ func newQuery(a *app) *cobra.Command {
 				return usagef("use a duration such as 2s", "--stale is %s", stale)
 			case local && stale > 0:
 				return usagef("choose one", "--local and --stale cannot be used together")
+			case all.on:
+				return a.queryAll(cmd.Context(), typeName, all.filter, args, local, stale)
 			}
 			return a.operate(cmd.Context(), args, func(ctx context.Context, c *admin.Client, argument []byte) ([]byte, error) {
 				return c.Query(ctx, admin.Operation{Group: args[0], Name: args[1], Type: typeName, Argument: argument}, local, stale)
@@ -110,6 +117,7 @@ func newQuery(a *app) *cobra.Command {
 		},
 	}
 	addType(cmd, &typeName)
+	all.flags(cmd)
 	cmd.Flags().BoolVar(&local, "local", false, "answer from the state of the asked node, however old it is")
 	cmd.Flags().DurationVar(&stale, "stale", 0, "accept an answer that is at most this old")
 	return cmd

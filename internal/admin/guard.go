@@ -69,7 +69,7 @@ func (g *guard) check(r *http.Request) (*caller, error) {
 func (g *guard) allowsStill(r *http.Request) bool {
 	now, err := g.check(r)
 	was := callerOf(r)
-	return err == nil && now.all == was.all && slices.Equal(now.types, was.types)
+	return err == nil && now.all == was.all && now.state == was.state && slices.Equal(now.types, was.types)
 }
 
 func changesState(method string) bool {

@@ -82,6 +82,8 @@ type Node interface {
 	// ResumeEffects lets the effects run that a restore has paused.
 	ResumeEffects(ctx context.Context) error
 
+	Inside
+
 	// Types returns the types that the node knows, sorted by name.
 	Types() []group.Type
 	// CallJSON runs a command. An empty commandID means a new one.

@@ -24,6 +24,7 @@ type path struct {
 	open      bool          // health and the files of the console: needs no token, and does not count as a request
 	operates  bool          // runs an operation of a group
 	secret    bool          // shows more than the state of the fleet, so that a token for reading is not enough
+	shows     bool          // shows the state of a group
 	reads     bool          // changes nothing, whatever its method
 	noTimeout bool          // the endpoint limits its own time
 	streams   bool          // the endpoint reads the body, which can be long
@@ -76,6 +77,7 @@ func (s *Server) paths() map[string]*path {
 	for _, watch := range []*path{add(routeWatch, s.watch), add(routeTypedWatch, s.watch)} {
 		watch.operates, watch.secret, watch.noTimeout, watch.events, watch.slots = true, true, true, true, s.watches
 	}
+	s.addInside(add)
 	add(routeOpenAPI, s.openAPI)
 	follow := add(routeFollow, s.follow)
 	follow.noTimeout, follow.events, follow.slots = true, true, s.follows

@@ -14,11 +14,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
-// The roles of a token. Each may do what the ones before it may.
+// The roles of a token. Each may do what read may.
 const (
-	roleRead = "read"  // see the fleet, but not the states of its groups
-	roleCall = "call:" // with types, separated by commas: also run commands and queries of their groups
-	roleAll  = "all"   // everything
+	roleRead  = "read"  // see the fleet, but not the states of its groups
+	roleCall  = "call:" // with types, separated by commas: also run commands and queries of their groups
+	roleState = "state" // also see the states of groups, and run their queries; after a colon, only of some types
+	roleAll   = "all"   // everything
 )
 
 // caller is who sends a request, and what they may do.
@@ -27,11 +28,12 @@ type caller struct {
 	sum   [sha256.Size]byte // of the token, so that comparing always takes the same time
 	token bool              // there is one
 	all   bool
-	types []string // of the groups that they may call, if not all
+	state bool     // the role is state, so they may run no commands
+	types []string // of the groups that they may call or see; nil for the roles read and all, and for state without types
 }
 
 // columns matches NAME ROLE TOKEN as a spreadsheet saves it. As a token alone, that would allow everything, whatever the role.
-var columns = regexp.MustCompile(`^[^,;]+[,;]"?(read|all|call:.+)"?[,;].`)
+var columns = regexp.MustCompile(`^[^,;]+[,;]"?(read|all|state|(call|state):.+)"?[,;].`)
 
 // parseTokens reads the tokens of Options.Token. A word alone is a token that allows everything. Errors quote no word, since each may be
 // a token in the wrong place.
@@ -63,8 +65,12 @@ func parseTokens(text string) (all []caller, err error) {
 		c := caller{name: quote.Line(name), sum: sha256.Sum256([]byte(token)), token: true, all: role == roleAll}
 		if types, ok := strings.CutPrefix(role, roleCall); ok && types != "" {
 			c.types = strings.Split(types, ",")
+		} else if types, ok := strings.CutPrefix(role, roleState+":"); ok && types != "" {
+			c.state, c.types = true, strings.Split(types, ",")
+		} else if role == roleState {
+			c.state = true
 		} else if role != roleAll && role != roleRead {
-			return nil, fmt.Errorf("line %d of the tokens has an unknown role: write NAME ROLE TOKEN, with the role read, call:TYPE,TYPE or all", number)
+			return nil, fmt.Errorf("line %d of the tokens has an unknown role: write NAME ROLE TOKEN, with the role state, state:TYPE,TYPE, read, call:TYPE,TYPE or all", number)
 		}
 		if len(token) < minToken {
 			return nil, fmt.Errorf("the token on line %d has %d bytes and can be guessed: use %d or more, as `head -c 32 /dev/urandom | base64` makes them", number, len(token), minToken)
@@ -101,10 +107,19 @@ func anybody(r *http.Request) *caller {
 
 // mayNot returns an error if the caller may not send a request to a path.
 func (c *caller) mayNot(p *path, r *http.Request) error {
-	if c.all || !p.secret && !p.changes(r) || p.operates && len(c.types) > 0 { // the node checks the type of the group
+	// Where a role has types, the endpoint checks the type of the group.
+	remedy := "use a token with the role all"
+	switch {
+	case c.all, !p.secret && !p.changes(r):
 		return nil
+	case c.state && (p.shows || p.operates) && !p.changes(r), !c.state && p.operates && len(c.types) > 0:
+		return nil
+	case p.operates:
+		remedy += ", or call:TYPE with the type of the group"
+	case p.shows:
+		remedy += ", state, or state:TYPE with the type of the group"
 	}
-	return newError(KindForbidden, "use a token with the role all"+map[bool]string{true: ", or call:TYPE with the type of the group"}[p.operates], fmt.Sprintf("the token of %s does not allow this", c.name))
+	return newError(KindForbidden, remedy, fmt.Sprintf("the token of %s does not allow this", c.name))
 }
 
 type callerKey struct{}

@@ -70,6 +70,7 @@ type Request struct {
 	Forget   *ForgetRequest   `msgpack:"f,omitempty"`
 	Settings *SettingsRequest `msgpack:"l,omitempty"`
 	Effects  *effects.Change  `msgpack:"t,omitempty"`
+	Config   *ConfigRequest   `msgpack:"c,omitempty"`
 
 	// Within is how long the caller waits if the state of a group moves, 0 if it does not say.
 	Within time.Duration `msgpack:"w,omitempty"`
@@ -149,6 +150,9 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		}
 		if r.Effects != nil {
 			return encoded(ctl.changeEffects(ctx, *r.Effects))
+		}
+		if r.Config != nil {
+			return ctl.serveConfig(ctx, r.Config)
 		}
 		return nil, ctl.do(ctx, r)
 	case rpc.OpChangeEffects:

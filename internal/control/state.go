@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/running"
+	"github.com/raftfleet/raftfleet/internal/wire"
 )
 
 // The state of a group moves between nodes as a stream, see engine.Host.OpenState, in a snapshot connection. So it may have any size,
@@ -200,7 +201,11 @@ func (ctl *Control) serveRead(ctx context.Context, to ident.NodeID, r readReques
 	if r.Closed != 0 && head.Sealed != r.Closed {
 		return fmt.Errorf("the member on node %s does not have everything yet: %w", ctl.Name, group.ErrNoMember)
 	}
-	return ctl.sendState(ctx, to, head, state)
+	err = ctl.sendState(ctx, to, head, state)
+	if errors.Is(err, wire.ErrNotSent) { // gossip may not have told of the node yet. Unlike ErrNotSent, this error lets it ask again
+		return fmt.Errorf("%w: %w", err, rpc.ErrNobodyToAsk)
+	}
+	return err
 }
 
 // atLeader calls do with the node that leads a group, which need not have a name, or that can begin to lead it. It repeats that while it can

@@ -3,6 +3,7 @@
 import { act } from './acts.js';
 import { h, update } from './dom.js';
 import * as fleet from './fleet.js';
+import * as inside from './inside.js';
 import { groups, happened, moving } from './lists.js';
 import { allowActs, copy } from './parts.js';
 import { Stream } from './stream.js';
@@ -33,6 +34,7 @@ function decoded(text) {
 
 let page = pageOf(location.hash);
 const stream = new Stream(render, () => sessionStorage.getItem(stored));
+inside.connect(stream.token, render);
 
 function open() {
   const before = page;
@@ -40,7 +42,10 @@ function open() {
   if (document.activeElement !== search) search.value = page.query.get('prefix') ?? '';
   stream.follow(['/v1/status', ...pages[page.name].questions(page)]);
   const other = before.name !== page.name || before.thing !== page.thing;
-  if (other) main.replaceChildren();
+  if (other) {
+    main.replaceChildren();
+    inside.forget();
+  }
   render();
   if (other) scrollTo(0, 0);
 }
@@ -85,6 +90,8 @@ function login() {
 
 document.addEventListener('submit', (event) => {
   event.preventDefault();
+  if (event.target.id === 'query') return inside.runQuery(event.target);
+  inside.forget();
   sessionStorage.setItem(stored, new FormData(event.target).get('token').trim());
   stream.reconnect();
 });
@@ -93,6 +100,11 @@ document.addEventListener('click', (event) => {
   const button = event.target.closest('button');
   if (button?.dataset.copy) copy(button, render);
   if (button?.dataset.path) act(button, sessionStorage.getItem(stored));
+  if (button?.id === 'read-state') inside.readState();
+});
+
+document.addEventListener('change', (event) => {
+  if (event.target.matches('#query select')) inside.chooseQuery(event.target.value);
 });
 
 let typing = 0; // the timer that waits for the end of a word, so that not every letter asks the node
@@ -112,7 +124,7 @@ search.addEventListener('input', () => {
 });
 
 document.addEventListener('keydown', (event) => {
-  const inField = event.target.matches('input');
+  const inField = event.target.matches('input, select');
   if (event.ctrlKey || event.metaKey || event.altKey) return;
   if (event.key === 'Escape' && inField) event.target.blur();
   if (event.key === 'Enter' && event.target === search) {

@@ -2,6 +2,7 @@
 
 import { h } from './dom.js';
 import { nodeState } from './fleet.js';
+import { inside } from './inside.js';
 import { groupTable } from './lists.js';
 import { command, dot, events, facts, leader, nodeLink, panel, problems, quiet, segment, table, tag } from './parts.js';
 import { bytes, clock, count, number, operand, rate, since } from './words.js';
@@ -16,8 +17,8 @@ export const group = {
     if (!status?.answer) return [h('section', { class: 'summary' }, title('off')), panel('Members', status, () => [])];
     const g = status.answer;
     if (g.unused) {
-      return h('section', { class: 'summary', 'data-key': 'summary' }, title('off', ' ', tag(g.type)),
-        facts([['State', 'not used yet: it gets its members with its first command'], ['Replicas', number(g.replicas)]]));
+      return [h('section', { class: 'summary', 'data-key': 'summary' }, title('off', ' ', tag(g.type)),
+        facts([['State', 'not used yet: it gets its members with its first command'], ['Replicas', number(g.replicas)]])), inside(g)];
     }
     return [
       h('section', { class: 'summary', 'data-key': 'summary' },
@@ -31,6 +32,7 @@ export const group = {
         ])),
       g.problems.length > 0 && problems(g.problems),
       panel('Members', status, () => members(g)),
+      inside(g),
       h('div', { class: 'columns' },
         h('div', {}, pending(g.pending), panel('Why here', explanation, why, command(`fleetctl balance explain ${operand(g.name)}`))),
         panel('History', history, (list) => events(list, g.name))),

@@ -78,6 +78,8 @@ func TestConsole(t *testing.T) {
 	p.run(fmt.Sprintf("location.hash = '#/group/%s'", url.PathEscape(hostile)))
 	p.await("a group whose name looks like HTML", `document.querySelector('h1 .name')?.innerText.startsWith('<img') && document.querySelectorAll('[aria-label=Members] tbody tr').length === 3`)
 
+	lookInside(p, first.Client())
+
 	first.Kill()
 	p.await("a word that the data is old, and where else to look", `document.querySelector('#notice')?.innerText.includes('Look from another node: n2')`)
 	if err := first.Start(); err != nil {

@@ -31,6 +31,8 @@ var leftOut = map[string]string{
 		func newOrder() *struct{ Items []struct{ Cents int } } { return nil }
 		func newAccount() *Account { return nil }
 		var errRefused error`,
+	"docs/inside.md": `
+		var balance = group.Query0(group.Define("wallet", func() *int64 { return nil }), "balance", func(*int64) (int64, error) { return 0, nil })`,
 	"docs/migrate.md": `
 		var orders, sessions group.Type`,
 	"docs/types.md": `

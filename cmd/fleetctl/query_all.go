@@ -1,0 +1,135 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/scan"
+)
+
+// allGroups has the flags of query --all.
+type allGroups struct {
+	on     bool
+	filter group.Filter
+}
+
+func (all *allGroups) flags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&all.on, "all", false, "ask all groups that --type and --prefix select, and print a line for each")
+	cmd.Flags().StringVar(&all.filter.Prefix, "prefix", "", "with --all: only names with this prefix")
+	cmd.Flags().StringVar(&all.filter.After, "after", "", "with --all: only names after this one, to continue")
+	cmd.Flags().BoolVar(&all.filter.Used, "used", false, "with --all: leave out groups that nobody has used yet")
+}
+
+// arguments checks the arguments of query, which has no group with --all.
+func (all *allGroups) arguments(cmd *cobra.Command, args []string) error {
+	switch {
+	case !all.on && all.filter != group.Filter{}:
+		return usagef("add --all, and leave out the group", "--prefix, --after and --used select many groups")
+	case !all.on:
+		return arguments("GROUP", "OP", "[JSON]")(cmd, args)
+	case len(args) == 0 || args[0] == "" || len(args) > 2:
+		return usagef("use fleetctl query --all --type TYPE OP [JSON]", "fleetctl query --all needs OP, and takes no group")
+	}
+	return nil
+}
+
+// answerLine is what query --all prints for a group.
+type answerLine struct {
+	Group  string          `json:"group"`
+	Result json.RawMessage `json:"result,omitempty"`
+	Error  string          `json:"error,omitempty"`
+}
+
+// queryAll runs a query in many groups. args are the operation and its argument.
+func (a *app) queryAll(ctx context.Context, typeName string, f group.Filter, args []string, local bool, stale time.Duration) error {
+	if typeName == "" && f.Prefix == "" {
+		return usagef("add --type TYPE or --prefix PREFIX", "--all needs to know which groups are meant")
+	}
+	argument, err := a.argument(append([]string{""}, args...))
+	if err != nil {
+		return err
+	}
+	if _, err := a.client(); err != nil { // before several goroutines need it
+		return err
+	}
+	source := scan.Source[[]byte]{
+		List: func(ctx context.Context, after string, limit int) (names []string, err error) {
+			page := f
+			page.After = after
+			err = a.request(ctx, func(ctx context.Context, c *admin.Client) (err error) {
+				names, err = c.GroupNames(ctx, typeName, page, limit)
+				return err
+			})
+			return names, err
+		},
+		Ask: func(ctx context.Context, name string) (result []byte, found bool, err error) {
+			// Without the type, a group that has ended since it was listed does not answer from the state of a new one.
+			err = a.request(ctx, func(ctx context.Context, c *admin.Client) (err error) {
+				result, err = c.Query(ctx, admin.Operation{Group: name, Name: args[0], Argument: argument}, local, stale)
+				return err
+			})
+			return result, admin.KindOf(err) != admin.KindNotFound || !a.isGone(ctx, name), err
+		},
+		Overloaded: func(err error) bool { return admin.KindOf(err) == admin.KindOverloaded },
+	}
+	printed, failed, last := 0, 0, ""
+	for answer, err := range source.All(ctx, f.After) {
+		line := answerLine{Group: answer.Group, Result: answer.Value}
+		if err != nil && (answer.Group == "" || concernsAll(err)) {
+			if printed > 0 {
+				fmt.Fprintf(a.errs, "fleetctl: stopped after %d groups; to continue, add --after %s\n", printed, quote.Shell(last))
+			}
+			return err
+		}
+		if err != nil {
+			line.Error = inWords(err.Error())
+			failed++
+		}
+		if err := a.printLine(line); err != nil {
+			return err
+		}
+		printed, last = printed+1, answer.Group
+	}
+	if failed > 0 {
+		return failure(fmt.Sprintf("%d of %d groups gave no result", failed, printed), `see the lines with "error"`, admin.KindInternal)
+	}
+	if printed == 0 {
+		fmt.Fprintln(a.errs, "fleetctl: no group matches")
+	}
+	return nil
+}
+
+// isGone tells a group that is not found from an operation that is not.
+func (a *app) isGone(ctx context.Context, name string) bool {
+	_, err := ask(ctx, a, question.GroupStatus, question.About{Group: name})
+	return admin.KindOf(err) == admin.KindNotFound
+}
+
+// concernsAll reports whether the next groups would fail like one has: for the operation, its argument, the token or the node.
+func concernsAll(err error) bool {
+	switch admin.KindOf(err) {
+	case admin.KindNotFound, admin.KindInvalid, admin.KindForbidden, admin.KindUnreachable:
+		return true
+	}
+	return false
+}
+
+func (a *app) printLine(line answerLine) error {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(line); err != nil {
+		return err
+	}
+	_, err := a.out.Write(quote.JSON(b.Bytes()))
+	return err
+}

@@ -1,0 +1,118 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/control"
+	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/router"
+	"github.com/raftfleet/raftfleet/internal/statejson"
+)
+
+// GroupState returns the state of a group as JSON, for people, with every command that was acknowledged before the call. It shows what
+// is stored: also fields that this build lacks or that have the tag `json:"-"`, and also if this node lacks the type. A
+// [group.Snapshotter] or a raw machine is shown by its method MarshalJSON, if it has one.
+//
+// The leader loads the group, and writes a snapshot if the state has changed since the last one. The call creates and begins no group.
+// The error is [ErrNoGroup] if there is none, and [ErrRefused] if the state has more than 8 MiB, or more than 32 MiB as JSON.
+func (n *Node) GroupState(ctx context.Context, name string) (view.GroupState, error) {
+	return n.groupState(ctx, name, func(string) error { return nil })
+}
+
+// groupState calls allow with the type of the group, before it reads the state.
+func (n *Node) groupState(ctx context.Context, name string, allow func(typeName string) error) (v view.GroupState, err error) {
+	ctx, cancel := n.router.WithTimeout(ctx)
+	defer cancel()
+	s, unused, err := n.readMachine(ctx, name, allow)
+	if err == nil {
+		v, err = statejson.Show(n.types[s.Type], s.Bytes)
+	}
+	if errors.Is(err, statejson.ErrTooLarge) {
+		err = fmt.Errorf("%w: %w", err, ErrRefused)
+	}
+	if err != nil {
+		return v, fmt.Errorf("fleet: state of group %q: %w", name, err)
+	}
+	v.Name, v.Type, v.Index, v.Unused = name, s.Type, s.Index, unused
+	return v, nil
+}
+
+// readMachine returns the state of a group, or one byte more of it than can be shown.
+func (n *Node) readMachine(ctx context.Context, name string, allow func(typeName string) error) (s control.MachineState, unused bool, err error) {
+	if name == catalog.GroupName {
+		return s, false, errOwnState
+	}
+	var found router.LocateReply
+	if _, err := n.router.Retry(ctx, func(ctx context.Context) (_ []byte, err error) {
+		found, err = n.router.Locate(ctx, name)
+		return nil, err
+	}); err != nil {
+		return s, false, err
+	}
+	if found.Group != 0 {
+		s, err = n.control.ReadMachine(ctx, name, statejson.MaxBytes+1, allow)
+		return s, false, err
+	}
+	if err := allow(found.Type); err != nil {
+		return s, true, err
+	}
+	t := n.types[found.Type]
+	if t == nil {
+		return s, true, fmt.Errorf("nobody has used it yet, so nothing is stored, and this node lacks its type %q: ask another node: %w", found.Type, group.ErrUnknownType)
+	}
+	s.Type = found.Type
+	s.Bytes, err = statejson.New(t)
+	return s, true, err
+}
+
+var errOwnState = fmt.Errorf("the name stands for the fleet's own state, which fleetctl status shows: %w", group.ErrInvalidArgument)
+
+// GroupConfig returns the configuration that a group was added with, or that the last successful [Node.UpdateGroup] gave it. Fields that
+// are 0 mean their defaults, see [group.Config.WithDefaults]. It asks the catalog, so it does not load or begin the group. The error is
+// [ErrNoGroup] if there is none.
+func (n *Node) GroupConfig(ctx context.Context, name string) (c group.Config, err error) {
+	ctx, cancel := n.router.WithTimeout(ctx)
+	defer cancel()
+	if name == catalog.GroupName {
+		err = errOwnState
+	} else {
+		c, err = n.control.GroupConfig(ctx, name)
+	}
+	if err != nil {
+		return c, fmt.Errorf("fleet: configuration of group %q: %w", name, err)
+	}
+	return c, nil
+}
+
+func (n adminNode) GroupState(ctx context.Context, name string, allow func(typeName string) error) (view.GroupState, error) {
+	if err := n.awaitFleet(ctx); err != nil {
+		return view.GroupState{}, err
+	}
+	v, err := n.groupState(ctx, name, allow)
+	if errors.Is(err, statejson.ErrTooLarge) {
+		err = admin.NewError(admin.KindRefused, "fleetctl query "+quote.Operand(name)+" OP", err)
+	}
+	return v, callError(err, name)
+}
+
+func (n adminNode) GroupConfig(ctx context.Context, name string) (group.Config, error) {
+	if err := n.awaitFleet(ctx); err != nil {
+		return group.Config{}, err
+	}
+	c, err := n.Node.GroupConfig(ctx, name)
+	return c, apiError(err)
+}
+
+func (n adminNode) GroupNames(ctx context.Context, typeName string, f group.Filter, limit int) ([]string, error) {
+	if err := n.awaitFleet(ctx); err != nil {
+		return nil, err
+	}
+	names, err := n.Node.GroupNames(ctx, typeName, f, limit)
+	return names, apiError(err)
+}
