@@ -13,11 +13,12 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/adminurl"
 )
 
 // maxAnswerBytes is the maximum size of an answer.
@@ -47,9 +48,9 @@ type Client struct {
 // NewClient returns a client for the node at addr: host, host:port, or a URL with
 // http or https. A missing port is that of DefaultAddr. It does not connect yet.
 func NewClient(addr string, o ClientOptions) (*Client, error) {
-	base, err := baseURL(addr, o.TLS != nil)
+	base, err := adminurl.Parse(addr, o.TLS != nil)
 	if err != nil {
-		return nil, err
+		return nil, newError(KindInvalid, "give host:port, such as "+DefaultAddr, err.Error())
 	}
 	if o.DialTimeout <= 0 {
 		o.DialTimeout = 5 * time.Second
@@ -68,42 +69,6 @@ func NewClient(addr string, o ClientOptions) (*Client, error) {
 		// The API never redirects. Another server must not get the token.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil
-}
-
-func baseURL(addr string, secure bool) (string, error) {
-	invalid := func(why string) error {
-		return newError(KindInvalid, "give host:port, such as "+DefaultAddr, fmt.Sprintf("the address %q %s", addr, why))
-	}
-	scheme := "http"
-	if secure {
-		scheme = "https"
-	}
-	if !strings.Contains(addr, "://") {
-		if ip := net.ParseIP(addr); ip != nil && ip.To4() == nil {
-			addr = "[" + addr + "]"
-		}
-		addr = scheme + "://" + addr
-	}
-	u, err := url.Parse(addr)
-	switch {
-	case err != nil:
-		return "", invalid("cannot be read")
-	case u.Scheme != "http" && u.Scheme != "https":
-		return "", invalid("has a scheme that is neither http nor https")
-	case u.Hostname() == "":
-		return "", invalid("names no host")
-	case u.User != nil || u.RawQuery != "" || u.Fragment != "" || u.Path != "" && u.Path != "/":
-		return "", invalid("has more than a host and a port")
-	case secure && u.Scheme != "https":
-		return "", invalid("is not https though TLS is configured")
-	}
-	port := u.Port()
-	if port == "" {
-		_, port, _ = net.SplitHostPort(DefaultAddr)
-	} else if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return "", invalid("has no port from 1 to 65535")
-	}
-	return u.Scheme + "://" + net.JoinHostPort(u.Hostname(), port), nil
 }
 
 // URL returns the address of the node.

@@ -57,7 +57,7 @@ func routesWithBodies(t *testing.T, s *admin.Server) (routes [][2]string) {
 	}
 	for path, methods := range api.Paths {
 		for method := range methods {
-			if (method == "post" || method == "patch") && path != "/v1/backup" && path != "/v1/restore" {
+			if (method == "post" || method == "patch") && path != "/v1/backup" && path != "/v1/restore" && path != "/v1/calls" {
 				routes = append(routes, [2]string{strings.ToUpper(method), strings.NewReplacer("{name}", "orders", "{node}", "a", "{op}", "add", "{type}", "counter").Replace(path)})
 			}
 		}

@@ -98,6 +98,7 @@ var descriptions = []description{
 	asks(question.Archives, "the kept states of removed groups"),
 	changes[nothingBody](routeDropArchive, "delete the kept state of a removed group"),
 	asks(question.History, "what happened to a group or, without one, to the fleet and its nodes"),
+	{routeCalls, nil, "the calls of the Go package fleet/client, as a binary stream in both directions", bytesType, bytesType},
 	{routeFollow, []string{"ask"}, "the answers to questions, and new ones when they change, as server-sent events", nil, nil},
 	{routeBackup, []string{"group", "prefix", "type"}, "a backup of groups. The body can be an earlier backup: what has not changed since is left out", bytesType, bytesType},
 	{routeRestore, []string{"group", "as", "partial", "pause_effects"}, "add the groups of the backup in the body. It is followed by those that it is based on", bytesType, reflect.TypeFor[view.Restored]()},

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/callstream"
 	"github.com/raftfleet/raftfleet/internal/jsonschema"
 	"github.com/raftfleet/raftfleet/internal/waiting"
 )
@@ -142,6 +143,9 @@ func (d *describer) add(route description, id string, body, answer object) objec
 	}
 	if route.body == bytesType {
 		sent = "application/octet-stream"
+	}
+	if route.route == routeCalls {
+		sent, received = callstream.ContentType, callstream.ContentType
 	}
 	failure := object{"application/json": object{"schema": d.schema(reflect.TypeFor[Error](), jsonschema.WithoutNil)}}
 	operation := object{

@@ -78,6 +78,8 @@ func (s *Server) paths() map[string]*path {
 		watch.operates, watch.secret, watch.noTimeout, watch.events, watch.slots = true, true, true, true, s.watches
 	}
 	s.addInside(add)
+	calls := add(routeCalls, s.streamCalls)
+	calls.operates, calls.noTimeout, calls.streams, calls.slots = true, true, true, s.watches
 	add(routeOpenAPI, s.openAPI)
 	follow := add(routeFollow, s.follow)
 	follow.noTimeout, follow.events, follow.slots = true, true, s.follows

@@ -33,6 +33,9 @@ var leftOut = map[string]string{
 		var errRefused error`,
 	"docs/inside.md": `
 		var balance = group.Query0(group.Define("wallet", func() *int64 { return nil }), "balance", func(*int64) (int64, error) { return 0, nil })`,
+	"docs/client.md": `
+		var token string
+		var add = group.Command(group.Define("sum", func() *int { return nil }), "add", func(*int, int) (int, error) { return 0, nil })`,
 	"docs/migrate.md": `
 		var orders, sessions group.Type`,
 	"docs/types.md": `
@@ -43,8 +46,8 @@ var (
 	goCode   = regexp.MustCompile("(?s)```go\n(.*?)```")
 	declares = regexp.MustCompile(`(?m)^(//|type|var|func) `)
 	assigned = regexp.MustCompile(`(?m)^(\w+)(?:, (\w+))? :?= `)
-	packages = regexp.MustCompile(`\b(context|errors|maps|slices|testing|time|fleet|group|kv|lock|grouptest|fleettest|migrate)\.[A-Z]`)
-	module   = map[string]string{"fleet": "", "group": "", "kv": "group/", "lock": "group/", "grouptest": "group/", "fleettest": "fleet/", "migrate": "fleet/"}
+	packages = regexp.MustCompile(`\b(context|errors|maps|slices|testing|time|fleet|group|kv|lock|grouptest|fleettest|migrate|client)\.[A-Z]`)
+	module   = map[string]string{"fleet": "", "group": "", "kv": "group/", "lock": "group/", "grouptest": "group/", "fleettest": "fleet/", "migrate": "fleet/", "client": "fleet/"}
 )
 
 // The Go code of the documents compiles.

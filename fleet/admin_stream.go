@@ -1,0 +1,187 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/callstream"
+	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/router"
+	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// The admin API runs the encoded commands and queries of package client.
+
+var _ admin.StreamNode = adminNode{}
+
+func (n adminNode) Beat() callstream.Answer {
+	return callstream.Answer{Count: n.router.Count(), Beat: &callstream.Beat{Node: n.id, Fleet: n.peers.Gossip.Self().Fleet, Ready: n.Ready() == nil}}
+}
+
+func (n adminNode) Answer(ctx context.Context, q *callstream.Request, types []string) (a callstream.Answer) {
+	if q.Verb == callstream.List { // every token may see the names of groups
+		return n.list(ctx, q)
+	}
+	if a.Failure = n.accept(ctx, q, types); a.Failure != nil {
+		return a
+	}
+	var err error
+	renew := false
+	switch q.Verb {
+	case callstream.Command:
+		a.Body, err = n.Command(ctx, q.Name, q.Body, optionsOf(q))
+	case callstream.Query:
+		a.Body, err = n.Query(ctx, q.Name, q.Body, optionsOf(q))
+	case callstream.Open:
+		if a.Session, a.Count, err = n.router.OpenSession(ctx, q); err != nil {
+			err = notSent(err)
+		}
+	case callstream.SessionCommand:
+		began := n.exec.Now()
+		if err = n.admit(began, "command", q.Name, nil, &n.metrics.command); err == nil {
+			a.Body, renew, err = n.router.SessionCommand(ctx, began, q)
+			n.metrics.command.observe(n.leave(began, err), err)
+		}
+	default:
+		err = fmt.Errorf("node %s does not know request %d of the client: upgrade the node: %w", n.cfg.Name, q.Verb, group.ErrInvalidArgument)
+	}
+	if err != nil {
+		a.Failure = n.failure(q, err)
+		a.Failure.Renew = renew
+	}
+	if route, ok := n.router.Table.Get(q.Name); ok {
+		a.Leader = route.Leader
+	}
+	return a
+}
+
+func (n adminNode) Answers(ctx context.Context, q *callstream.Request, types []string) iter.Seq[callstream.Answer] {
+	return func(yield func(callstream.Answer) bool) {
+		finding, cancel := n.router.WithTimeout(ctx)
+		refusal := n.accept(finding, q, types)
+		if cancel(); refusal != nil {
+			yield(callstream.Answer{Failure: refusal})
+			return
+		}
+		for body, err := range n.Watch(ctx, q.Name, q.Body, optionsOf(q)) {
+			a := callstream.Answer{Body: body}
+			if err != nil {
+				a.Failure = n.failure(q, err)
+			}
+			if !yield(a) {
+				return
+			}
+		}
+	}
+}
+
+func (n adminNode) list(ctx context.Context, q *callstream.Request) callstream.Answer {
+	names, err := n.GroupNames(ctx, q.Options.Type, q.Filter, int(q.Limit))
+	if err != nil {
+		return callstream.Answer{Failure: n.failure(q, notSent(err))}
+	}
+	return callstream.Answer{Names: names}
+}
+
+func optionsOf(q *callstream.Request) group.CallOption {
+	return func(calloption.Options) calloption.Options { return q.Options }
+}
+
+// accept checks a request, and completes its options from this node's definition of the type.
+func (n adminNode) accept(ctx context.Context, q *callstream.Request, types []string) *callstream.Failure {
+	o := &q.Options
+	invalid := func(why string) *callstream.Failure {
+		return callstream.Refusal(group.Final, fmt.Errorf("%s: %w", why, group.ErrInvalidArgument))
+	}
+	switch {
+	case q.Name == catalog.GroupName:
+		return invalid("the catalog belongs to the fleet, and takes no calls from clients")
+	case o.Read > calloption.Local:
+		return invalid("the node does not know this way to read")
+	case o.Transaction && q.Verb != callstream.Command:
+		return invalid("a transaction must be sent as a command with a key")
+	}
+	if o.Transaction {
+		return n.acceptTransaction(q, types)
+	}
+	definition := n.definitionOf(o.Type)
+	if d, ok := definition.(interface{ CallOptions() []group.CallOption }); ok && q.OnDemand {
+		o.OnDemand = calloption.Resolve(d.CallOptions()).OnDemand
+	}
+	if types != nil && o.Type == "" { // the router makes sure that the group still has this type when it is called
+		_, err := n.router.Retry(ctx, func(ctx context.Context) ([]byte, error) {
+			reply, err := n.router.Locate(ctx, q.Name)
+			o.Type = reply.Type
+			return nil, err
+		})
+		if err != nil {
+			return n.failure(q, notSent(err))
+		}
+		definition = n.definitionOf(o.Type)
+	}
+	if refusal := checkRight(types, o.Type); refusal != nil {
+		return refusal
+	}
+	// No operation has an empty name. Such commands are the fleet's own, see typed.Discard.
+	if len(q.Body) > 0 && q.Body[0] == 0 && definition != nil {
+		return invalid("the bytes do not begin with an operation's name")
+	}
+	return nil
+}
+
+// acceptTransaction is accept for a transaction.
+func (n adminNode) acceptTransaction(q *callstream.Request, types []string) *callstream.Failure {
+	if types != nil {
+		return callstream.Refusal(group.Final, fmt.Errorf("%w: a transaction needs a token with the role all", callstream.ErrForbidden))
+	}
+	return nil
+}
+
+// definitionOf returns nil if this node does not know a type, or if the type is not made by package group.
+func (n *Node) definitionOf(typeName string) typed.Definition {
+	if t := n.types[typeName]; t != nil {
+		return typed.Of(t)
+	}
+	return nil
+}
+
+func checkRight(types []string, typeName string) *callstream.Failure {
+	if types == nil || slices.Contains(types, typeName) {
+		return nil
+	}
+	return callstream.Refusal(group.Final, fmt.Errorf("%w: the token allows only groups of type %s: use one with the role call:%s", callstream.ErrForbidden, strings.Join(types, ", "), typeName))
+}
+
+// notSent gives an outcome to the error of a step that comes before a call.
+func notSent(err error) error {
+	if group.OutcomeOf(err) == group.Final {
+		return &group.CallError{Outcome: group.Final, Err: err}
+	}
+	return &group.CallError{Outcome: group.NotProposed, Err: err}
+}
+
+// failure describes the error of a request, and says whether the client should try again.
+func (n adminNode) failure(q *callstream.Request, err error) *callstream.Failure {
+	f := callstream.FailureOf(err)
+	switch {
+	case f.Machine:
+	case q.OnDemand && n.types[q.Options.Type] == nil && errors.Is(err, ErrNoGroup) && f.Outcome == group.Final:
+		f = callstream.Refusal(group.NotProposed, n.unknownType(q.Options.Type))
+		f.Retry = true // during a deploy, another node can create the group
+	case f.Outcome == group.Final:
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, rpc.ErrClosed), errors.Is(err, rpc.ErrNotActive), n.Err() != nil:
+		f.Retry = true
+	default:
+		// A client passes on a refusal for overload as a node does. But it goes on with a command that may have been applied.
+		f.Retry = router.Retriable(err) && (!errors.Is(err, ErrOverloaded) || q.Proposed || f.Outcome == group.Unknown)
+	}
+	return f
+}

@@ -1,0 +1,194 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/callstream"
+	"github.com/raftfleet/raftfleet/internal/ident"
+)
+
+const (
+	// attemptTimeout is how long the first node may try. It may be cut off from the others. The time doubles with each attempt that uses it
+	// up, to 24 s.
+	attemptTimeout = 3 * time.Second
+	// reportTime is the most that a node stops before the deadline of a call, so that the caller learns the reason and the outcome.
+	reportTime = 200 * time.Millisecond
+)
+
+// Query returns the answer of a group's machine, which is linearizable unless an option asks for less. "This node" in [group.Local],
+// [group.Stale] and [group.AnyMember] is the node that the client asks: the leader, if the client knows it and has its address. The query
+// is tried again, at other nodes, until ctx ends or, if ctx has no deadline, until [Config].CallTimeout is over.
+func (c *Client) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
+	k := c.newCall("query", callstream.Query, name, query, opts)
+	return k.run(ctx, k.result)
+}
+
+// call is one call, with all its attempts.
+type call struct {
+	client  *Client
+	op      string // as in group.CallError
+	request callstream.Request
+	entry   *entry
+	leader  ident.NodeID
+	stop    time.Time // when nodes stop trying
+
+	attempts int
+	rounds   int   // attempts that have failed
+	timeouts int   // attempts that have used up their time
+	node     *node // of the last attempt, if that has failed
+	last     error // of that attempt
+	final    bool  // the error of the call would be the same again
+	// id repeats a command. It counts only while request.Proposed is set.
+	id group.CommandID
+}
+
+func (c *Client) newCall(op string, verb callstream.Verb, name string, body []byte, opts []group.CallOption) *call {
+	o := calloption.Resolve(opts)
+	k := &call{client: c, op: op, request: callstream.Request{Verb: verb, Name: name, Options: o, OnDemand: o.OnDemand != nil, Body: body}}
+	if verb != callstream.Command {
+		k.request.Options.Key, k.request.Options.CommandID = "", group.CommandID{}
+	}
+	return k
+}
+
+// run calls do within the time of the call, and returns what the caller gets.
+func (k *call) run(ctx context.Context, do func(context.Context) ([]byte, error)) ([]byte, error) {
+	if err := k.checkSize(); err != nil {
+		return nil, k.failed(err)
+	}
+	now := time.Now()
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		var cancel context.CancelFunc
+		deadline = now.Add(k.client.timeout)
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
+	k.stop = deadline.Add(-min(deadline.Sub(now)/10, reportTime))
+	k.entry, k.leader = k.client.groups.use(k.request.Name)
+	result, err := do(ctx)
+	k.client.groups.leave(k.entry, k.leader)
+	if err != nil {
+		return nil, k.failed(err)
+	}
+	return result, nil
+}
+
+func (k *call) checkSize() error {
+	size := k.request.Size()
+	if size <= callstream.MaxRequestBytes {
+		return nil
+	}
+	k.final = true
+	return fmt.Errorf("it has %d bytes, and a client sends at most 16 MiB: %w", size, group.ErrCommandTooLarge)
+}
+
+// failed wraps an error that is not the group's answer.
+func (k *call) failed(err error) error {
+	if isAnswer(err) {
+		return err
+	}
+	e := &group.CallError{Op: k.op, Group: k.request.Name, Attempts: k.attempts, Outcome: group.NotProposed, Err: err}
+	if k.request.Proposed {
+		e.Outcome, e.CommandID = group.Unknown, k.id
+	} else if k.final {
+		e.Outcome = group.Final
+	}
+	return e
+}
+
+// isAnswer reports whether an error comes from a group's machine.
+func isAnswer(err error) bool {
+	_, ok := errors.AsType[*group.MachineError](err)
+	return ok
+}
+
+// result sends the request, and returns the result.
+func (k *call) result(ctx context.Context) ([]byte, error) {
+	a, err := k.send(ctx, &k.request)
+	if err != nil {
+		return nil, err
+	}
+	return a.Body, nil
+}
+
+// send makes attempts until another one cannot help. If a node has answered with a failure, it returns the answer too.
+func (k *call) send(ctx context.Context, q *callstream.Request) (*callstream.Answer, error) {
+	for {
+		a, err := k.attempt(ctx, q)
+		if a != nil && (a.Failure == nil || !a.Failure.Retry || a.Failure.Renew) {
+			k.node = nil
+			return a, err
+		}
+		if k.node == nil { // there was nobody to ask
+			return nil, err
+		}
+		if ctx.Err() == nil || a != nil {
+			k.last = err
+		}
+		if err := k.pause(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// attempt asks one node, which it notes in k.node. It returns an answer, an error, or both.
+func (k *call) attempt(ctx context.Context, q *callstream.Request) (*callstream.Answer, error) {
+	s, err := k.client.awaitStream(ctx, k.leader, k.node)
+	if k.node = nil; err != nil {
+		k.final = errors.Is(err, ErrForbidden) && ctx.Err() == nil
+		return nil, err
+	}
+	k.node = s.node
+	if q.Timeout = min(attemptTimeout<<min(k.timeouts, 3), time.Until(k.stop)); q.Timeout <= 0 {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	answers, err := s.send(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	changes := q.Verb == callstream.Command || q.Verb == callstream.SessionCommand
+	if q.Verb != callstream.Open || k.rounds > 0 {
+		k.attempts++
+	}
+	a, err := s.await(ctx, answers, nil)
+	if err != nil {
+		q.Proposed, k.leader = changes, 0
+		return nil, err
+	}
+	k.leader = a.Leader
+	f := a.Failure
+	if f == nil {
+		return a, nil
+	}
+	if err = f.Err(); errors.Is(err, context.DeadlineExceeded) {
+		k.timeouts++
+	}
+	if k.final = f.Outcome == group.Final && !f.Retry; changes && f.Outcome == group.Unknown {
+		if q.Proposed = true; k.id.IsZero() {
+			k.id = f.CommandID
+		}
+	}
+	return a, err
+}
+
+// pause waits before the next attempt: not after the first one, and then longer each time, up to 250 ms.
+func (k *call) pause(ctx context.Context) error {
+	err := ctx.Err()
+	if k.rounds++; k.rounds > 1 && err == nil {
+		err = sleep(ctx, min(2*time.Millisecond<<min(k.rounds, 7), 250*time.Millisecond))
+	}
+	switch {
+	case err == nil || k.last == nil:
+		return err
+	case errors.Is(k.last, err):
+		return k.last
+	}
+	return fmt.Errorf("%w; last: %w", err, k.last)
+}

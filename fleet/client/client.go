@@ -1,0 +1,126 @@
+// Package client calls the groups of a fleet from a process that is not a node, such as a stateless front end:
+//
+//	c, err := client.New(client.Config{Addresses: []string{"a:7900", "b:7900", "c:7900"}, Token: token})
+//	if err != nil {
+//		return err
+//	}
+//	defer c.Close()
+//	sum, err := add.Call(ctx, c, "orders", 1) // applied exactly once, also if a node dies
+//
+// A [Client] is a [group.Caller], so typed calls, watches and transactions work as on a node, and return the same errors. It needs only
+// the admin API of some nodes. It has no data folder, gossip key or node certificate, and also builds for Windows.
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/adminurl"
+	"github.com/raftfleet/raftfleet/internal/callstream"
+)
+
+// Errors of calls, beside those of package group. They come in a [group.CallError].
+var (
+	// ErrForbidden means that the token does not allow the call, or that all nodes have refused the token.
+	ErrForbidden = callstream.ErrForbidden
+	// ErrUnreachable means that the client had no connection to any node. The text has the reason for each address.
+	ErrUnreachable = errors.New("no node can be reached")
+	// ErrClosed means that the client was closed.
+	ErrClosed = errors.New("the client is closed")
+)
+
+// Config has the settings of a client. Only Addresses is required.
+type Config struct {
+	// Addresses are those of the admin API of nodes of one fleet: host, host:port, or a URL with http or https. The default port is 7900.
+	// The client keeps a connection to each, and to no others. Give at least two, so that it can fail over. A call takes one hop less if the
+	// group's leader is among them.
+	Addresses []string
+	// Token is a token of the nodes' AdminToken, with the role all or call:TYPE. White space around it is ignored. Without TLS it is
+	// sent in clear text.
+	Token string
+	// TLS makes the client use HTTPS. It can have the CA of the nodes and a client certificate. An address with https:// needs none if the
+	// system trusts the node's certificate.
+	TLS *tls.Config
+	// CallTimeout ends calls whose context has no deadline, and a watch without a first answer. Default 10 s.
+	CallTimeout time.Duration
+	// CachedGroups is for how many groups the client remembers the leader and its session, with about 300 bytes each. A command for another
+	// group takes one more round trip. Default 100 000.
+	CachedGroups int
+}
+
+// A Client sends calls to the nodes of a fleet. It is safe for concurrent use. A process needs only one: concurrent calls share
+// connections and writes.
+type Client struct {
+	token   string
+	timeout time.Duration
+	http    *http.Transport
+	nodes   []*node
+	turn    atomic.Uint32 // spreads calls whose leader is not known
+	changed signal        // a node was connected or lost, or its readiness has changed
+	groups  *groups
+
+	life  context.Context
+	end   context.CancelFunc
+	tasks sync.WaitGroup
+}
+
+var _ group.Caller = (*Client)(nil)
+
+// New returns a client, which connects in the background and reconnects by itself. It fails only if the configuration is not valid, so a
+// program can start before its fleet. Call Close when the client is no longer needed.
+func New(c Config) (*Client, error) {
+	token := strings.TrimSpace(c.Token)
+	switch {
+	case len(c.Addresses) == 0:
+		return nil, errors.New("client: Config.Addresses is empty: give the admin addresses of some nodes, such as 127.0.0.1:7900")
+	case strings.ContainsFunc(token, func(r rune) bool { return r == ' ' || unicode.IsControl(r) }):
+		return nil, errors.New("client: Config.Token has spaces or several lines: give one token, without its name and role")
+	case c.CallTimeout < 0:
+		return nil, fmt.Errorf("client: Config.CallTimeout is %s: give a positive duration, or 0 for the default", c.CallTimeout)
+	case c.CachedGroups < 0:
+		return nil, fmt.Errorf("client: Config.CachedGroups is %d: give a positive number, or 0 for the default", c.CachedGroups)
+	}
+	client := &Client{
+		token: token, timeout: cmp.Or(c.CallTimeout, 10*time.Second), groups: newGroups(cmp.Or(c.CachedGroups, 100_000)),
+		// A Transport follows no redirects and uses no proxy, so only the given addresses see the token.
+		http: &http.Transport{
+			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: connectTimeout,
+			TLSClientConfig: c.TLS.Clone(), ForceAttemptHTTP2: true, DisableCompression: true, WriteBufferSize: 40 << 10, ReadBufferSize: 40 << 10,
+		},
+	}
+	for _, address := range c.Addresses {
+		url, err := adminurl.Parse(strings.TrimSpace(address), c.TLS != nil)
+		if err != nil {
+			return nil, fmt.Errorf("client: Config.Addresses: %w: give host:port, such as 127.0.0.1:7900", err)
+		}
+		if !slices.ContainsFunc(client.nodes, func(n *node) bool { return n.url == url }) {
+			client.nodes = append(client.nodes, &node{url: url})
+		}
+	}
+	client.life, client.end = context.WithCancel(context.Background())
+	for _, n := range client.nodes {
+		client.tasks.Go(func() { client.keepConnected(n) })
+	}
+	return client, nil
+}
+
+// Close closes all connections. Calls and watches end with [ErrClosed]; the outcome of a command that was sent is unknown. Close may be
+// called more than once, and returns nil.
+func (c *Client) Close() error {
+	c.end()
+	c.tasks.Wait()
+	c.http.CloseIdleConnections()
+	return nil
+}

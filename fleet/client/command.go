@@ -1,0 +1,146 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/callstream"
+)
+
+// togetherCommands is how many commands of one call of Commands are under way at a time.
+const togetherCommands = 1000
+
+// Command replicates a command in a group, and returns the answer of the group's machine. The command is tried again, at other nodes, until
+// ctx ends or, if ctx has no deadline, until [Config].CallTimeout is over. All attempts have the same id or key, so it is applied at most
+// once. The error is a [group.MachineError] if the machine returned it, and otherwise a [group.CallError].
+func (c *Client) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) ([]byte, error) {
+	k := c.newCall("command", callstream.Command, name, command, opts)
+	o := &k.request.Options
+	switch k.id = group.CommandID(o.CommandID); {
+	case !k.id.IsZero():
+		k.request.Proposed = true
+		return k.run(ctx, k.repeat)
+	case o.Transaction && o.Key == "":
+		o.Key = rand.Text()
+	case o.Key == "":
+		return k.run(ctx, k.inSession)
+	}
+	return k.run(ctx, k.result)
+}
+
+// Commands is like Command for many commands of one group, and returns the result of each in the same order. They may be applied in
+// another order. It has up to 1000 of them under way at a time.
+func (c *Client) Commands(ctx context.Context, name string, commands [][]byte, opts ...group.CallOption) []group.Result[[]byte] {
+	if o := calloption.Resolve(opts); o.Key != "" || !group.CommandID(o.CommandID).IsZero() {
+		cause := fmt.Errorf("%d commands with the same id or key: send each in a call of its own: %w", len(commands), group.ErrInvalidArgument)
+		return slices.Repeat([]group.Result[[]byte]{{Err: &group.CallError{Op: "command", Group: name, Outcome: group.Final, Err: cause}}}, len(commands))
+	}
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.timeout)
+		defer cancel()
+	}
+	results := make([]group.Result[[]byte], len(commands))
+	var taken atomic.Int64
+	var senders sync.WaitGroup
+	for range min(len(commands), togetherCommands) {
+		senders.Go(func() {
+			for i := taken.Add(1) - 1; i < int64(len(commands)); i = taken.Add(1) - 1 {
+				results[i].Value, results[i].Err = c.Command(ctx, name, commands[i], opts...)
+			}
+		})
+	}
+	senders.Wait()
+	return results
+}
+
+// repeat sends a command with the id that the caller has given.
+func (k *call) repeat(ctx context.Context) ([]byte, error) {
+	a, err := k.send(ctx, &k.request)
+	if a == nil {
+		return nil, err
+	}
+	if err == nil || isAnswer(err) {
+		k.client.groups.repeated(k.entry, k.id)
+	} else if a.Failure.Outcome == group.NotProposed { // the group has ended without it
+		k.request.Proposed = false
+	}
+	return a.Body, err
+}
+
+// inSession sends a command with an id from the client's session. It takes another id only if a node says that the first one will never
+// be applied.
+func (k *call) inSession(ctx context.Context) ([]byte, error) {
+	groups, q := k.client.groups, &k.request
+	for {
+		s, err := k.takeID(ctx)
+		if err != nil {
+			return nil, err
+		}
+		k.id = q.CommandID()
+		a, err := k.send(ctx, q)
+		switch {
+		case err == nil:
+			groups.done(s, q.Sequence)
+			return a.Body, nil
+		case a != nil && a.Failure.Renew:
+			groups.renew(s, q.Sequence, errors.Is(err, group.ErrSessionExpired))
+			q.Proposed, k.last = false, errors.New(err.Error()) // not the error of the call, so it must not match
+			if err = k.pause(ctx); err == nil {
+				continue
+			}
+		case q.Proposed && !isAnswer(err) && !errors.Is(err, group.ErrSessionExpired):
+			groups.retain(s, q.Sequence)
+		default:
+			groups.done(s, q.Sequence)
+		}
+		return nil, err
+	}
+}
+
+// takeID gives the request an id. If the client has no session with the group, one call asks for it, and the others wait.
+func (k *call) takeID(ctx context.Context) (*session, error) {
+	groups, q, created := k.client.groups, &k.request, false
+	for waited := false; ; waited = true {
+		s, opening, opens, err := groups.begin(k.entry, q)
+		switch {
+		case opening == nil:
+			q.Session.Created = created
+			return s, err
+		case opens:
+			open := *q
+			open.Body = nil
+			var got callstream.Session
+			var final error
+			a, err := k.send(ctx, &open)
+			if err == nil {
+				got, created = a.Session, a.Session.Created
+			} else if k.final {
+				final = err
+			}
+			if groups.opened(k.entry, got, final); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		select {
+		case <-opening.done:
+		case <-ctx.Done():
+			if s, _ := k.client.choose(0, nil); s == nil {
+				return nil, fmt.Errorf("%w; %w", ctx.Err(), k.client.unreachable())
+			}
+			return nil, ctx.Err()
+		}
+		if waited && opening.final != nil { // the first opening may be older than this call, and than the group
+			k.final = true
+			return nil, opening.final
+		}
+	}
+}

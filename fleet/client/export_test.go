@@ -1,0 +1,22 @@
+package client
+
+// CountAhead makes the client count as if its clock had jumped ahead by some days.
+func (c *Client) CountAhead(name string) {
+	c.groups.mu.Lock()
+	defer c.groups.mu.Unlock()
+	c.groups.byName[name].count += 1 << 36
+}
+
+// Registered reports whether the client's session with a group is a registered one.
+func (c *Client) Registered(name string) bool {
+	c.groups.mu.Lock()
+	defer c.groups.mu.Unlock()
+	return c.groups.byName[name].session.Registered
+}
+
+// Cached returns about how many groups the client knows something.
+func (c *Client) Cached() int {
+	c.groups.mu.Lock()
+	defer c.groups.mu.Unlock()
+	return len(c.groups.byName)
+}

@@ -1,0 +1,153 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/ident"
+)
+
+// node is one of the client's addresses.
+type node struct {
+	url    string
+	stream atomic.Pointer[stream] // nil while there is none
+	failed atomic.Pointer[error]  // why the last one has ended or did not begin
+}
+
+// keepConnected opens one stream after another, until the client is closed.
+func (c *Client) keepConnected(n *node) {
+	for failures := 0; ; failures++ {
+		began := time.Now()
+		err := c.runStream(n)
+		n.failed.Store(&err)
+		n.stream.Store(nil)
+		c.changed.raise()
+		if time.Since(began) > connectTimeout {
+			failures = 0
+		}
+		if sleep(c.life, min(25*time.Millisecond<<min(failures, 6), time.Second)) != nil {
+			return
+		}
+	}
+}
+
+// choose returns the best stream for an attempt. It prefers any other node to the one of the last attempt, then nodes that are ready, and
+// then the leader. If there is no stream, it returns nil, and an error if waiting cannot help.
+func (c *Client) choose(leader ident.NodeID, last *node) (best *stream, err error) {
+	if c.life.Err() != nil {
+		return nil, ErrClosed
+	}
+	var member *stream // of a fleet
+	highest, first := -1, int(c.turn.Add(1)%uint32(len(c.nodes)))
+	for i := range c.nodes {
+		s := c.nodes[(first+i)%len(c.nodes)].stream.Load()
+		if s == nil {
+			continue
+		}
+		beat, rank := s.beat.Load(), 0
+		if beat.Fleet != 0 {
+			if member != nil && member.beat.Load().Fleet != beat.Fleet {
+				return nil, fmt.Errorf("%s and %s belong to different fleets: correct Config.Addresses: %w", member.node.url, s.node.url, group.ErrInvalidArgument)
+			}
+			member = s
+		}
+		if s.node != last {
+			rank += 4
+		}
+		if beat.Ready {
+			rank += 2
+		}
+		if beat.Node == leader {
+			rank++
+		}
+		if rank > highest {
+			best, highest = s, rank
+		}
+	}
+	if best != nil {
+		return best, nil
+	}
+	for _, n := range c.nodes {
+		if failed := n.failed.Load(); failed == nil || !isRefusal(*failed) {
+			return nil, nil
+		}
+	}
+	return nil, c.unreachable()
+}
+
+// isRefusal reports whether a stream has failed because of the client's configuration.
+func isRefusal(err error) bool {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return untrusted || errors.Is(err, ErrForbidden) || errors.Is(err, errNoStreams)
+}
+
+// awaitStream is like choose, but waits for a stream.
+func (c *Client) awaitStream(ctx context.Context, leader ident.NodeID, last *node) (*stream, error) {
+	for {
+		changed := c.changed.next()
+		if s, err := c.choose(leader, last); s != nil || err != nil {
+			return s, err
+		}
+		select {
+		case <-changed:
+		case <-c.life.Done():
+		case <-ctx.Done():
+			return nil, fmt.Errorf("%w; %w", ctx.Err(), c.unreachable())
+		}
+	}
+}
+
+// unreachable returns ErrUnreachable with the reason for each address.
+func (c *Client) unreachable() error {
+	err := ErrUnreachable
+	var silent []string
+	for _, n := range c.nodes {
+		if failed := n.failed.Load(); failed != nil {
+			err = fmt.Errorf("%w; %s: %w", err, n.url, *failed)
+		} else {
+			silent = append(silent, n.url)
+		}
+	}
+	if len(silent) > 0 {
+		err = fmt.Errorf("%w; no answer yet from %s", err, strings.Join(silent, ", "))
+	}
+	return err
+}
+
+// sleep waits for between half of d and all of it, so that clients do not act in step.
+func sleep(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d/2 + rand.N(d/2))
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// signal wakes all goroutines that wait for a change. The zero value is ready for use.
+type signal struct{ waiting atomic.Pointer[chan struct{}] }
+
+// next returns a channel that the next raise closes.
+func (s *signal) next() <-chan struct{} {
+	for {
+		if c := s.waiting.Load(); c != nil {
+			return *c
+		}
+		s.waiting.CompareAndSwap(nil, new(make(chan struct{})))
+	}
+}
+
+func (s *signal) raise() {
+	if c := s.waiting.Swap(nil); c != nil {
+		close(*c)
+	}
+}

@@ -1,0 +1,257 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/callstream"
+)
+
+const (
+	// connectTimeout is how long a node may take until its first beat, and silenceTimeout how long it may then send nothing.
+	connectTimeout = 5 * time.Second
+	silenceTimeout = 3 * time.Second
+)
+
+var (
+	errSilent    = errors.New("the node does not answer")
+	errNoStreams = errors.New("this is not the admin API of a node that serves package client: check the address and the TLS settings, or upgrade the node")
+)
+
+// stream is the HTTP request that carries all calls to one node. See package callstream.
+type stream struct {
+	node     *node
+	ctx      context.Context // ends with the stream, and has the cause
+	requests *callstream.Queue
+	beat     atomic.Pointer[callstream.Beat] // the last one
+	patience atomic.Int32                    // beats that may still be missed
+	slots    chan struct{}                   // one for each call without an answer, also if its caller has left
+
+	mu      sync.Mutex
+	last    uint64 // number of a request
+	waiting map[uint64]receiver
+}
+
+// receiver takes the answers to a request. Sending to it never blocks.
+type receiver struct {
+	answers chan *callstream.Answer
+	watches bool
+}
+
+// runStream opens a stream to a node, and delivers its answers. It returns why the stream has ended.
+func (c *Client) runStream(n *node) error {
+	ctx, end := context.WithCancelCause(c.life)
+	s := &stream{
+		node: n, ctx: ctx, requests: callstream.NewQueue(ctx.Done()),
+		slots: make(chan struct{}, callstream.MaxCalls), waiting: make(map[uint64]receiver),
+	}
+	s.patience.Store(int32(connectTimeout / callstream.BeatEvery))
+	c.tasks.Go(func() { end(s.awaitSilence()) })
+	body, err := c.post(s)
+	if err == nil {
+		defer body.Close()
+		err = c.receive(s, body)
+	}
+	n.stream.Store(nil) // before the calls look for another stream
+	end(err)
+	return context.Cause(ctx)
+}
+
+// post begins the request, and returns the body of the response.
+func (c *Client) post(s *stream) (io.ReadCloser, error) {
+	r, err := http.NewRequestWithContext(s.ctx, http.MethodPost, s.node.url+callstream.Path, s.requests)
+	if err != nil {
+		return nil, err
+	}
+	r.ContentLength = -1
+	r.Close = true // otherwise a server of HTTP/1 waits for the end of the body before it sends a refusal
+	r.Header.Set("Content-Type", callstream.ContentType)
+	r.Header.Set("Raftfleet-Admin", "client")
+	if c.token != "" {
+		r.Header.Set("Authorization", "Bearer "+c.token)
+	}
+	response, err := c.http.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode == http.StatusOK && response.Header.Get("Content-Type") == callstream.ContentType {
+		return response.Body, nil
+	}
+	defer response.Body.Close()
+	var refusal struct{ Error, Remedy string }
+	why := response.Status
+	if json.NewDecoder(io.LimitReader(response.Body, 8<<10)).Decode(&refusal) == nil && refusal.Error != "" {
+		why = refusal.Error
+	}
+	switch status := response.StatusCode; {
+	case status == http.StatusUnauthorized:
+		return nil, fmt.Errorf("%w: %s: set Config.Token to a token of the node", ErrForbidden, why)
+	case status == http.StatusForbidden, status == http.StatusMisdirectedRequest:
+		return nil, fmt.Errorf("%w: %s: %s", ErrForbidden, why, refusal.Remedy)
+	case status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status >= 500:
+		return nil, errors.New(why)
+	}
+	return nil, fmt.Errorf("%s: %w", why, errNoStreams)
+}
+
+// awaitSilence returns when the node has sent nothing for too long. It counts ticks, so a pause of this process does not count. Until the
+// node has answered, it also sends a message with each tick: net/http reports a failed connection only after its read of the body has returned.
+func (s *stream) awaitSilence() error {
+	ticks := time.NewTicker(callstream.BeatEvery)
+	defer ticks.Stop()
+	for s.patience.Add(-1) >= 0 {
+		select {
+		case <-ticks.C:
+			if s.beat.Load() == nil {
+				s.cancel(math.MaxUint64)
+			}
+		case <-s.ctx.Done():
+			return nil
+		}
+	}
+	return errSilent
+}
+
+// heard takes each read as a sign of life: a beat may wait behind a large answer.
+type heard struct {
+	io.Reader
+	stream *stream
+}
+
+func (h heard) Read(p []byte) (int, error) {
+	n, err := h.Reader.Read(p)
+	h.stream.patience.Store(int32(silenceTimeout / callstream.BeatEvery))
+	return n, err
+}
+
+func (c *Client) receive(s *stream, body io.Reader) error {
+	in := callstream.NewReader(heard{body, s})
+	for {
+		a, err := in.Answer()
+		switch {
+		case err == io.EOF:
+			return errors.New("the node has closed the connection")
+		case err != nil:
+			return err
+		case a.Count != 0:
+			c.groups.setClock(a.Count)
+		}
+		if a.Beat == nil {
+			s.deliver(a)
+		} else if former := s.beat.Swap(a.Beat); former == nil || *former != *a.Beat {
+			s.node.stream.Store(s)
+			c.changed.raise()
+		}
+	}
+}
+
+func (s *stream) deliver(a *callstream.Answer) {
+	s.mu.Lock()
+	r, ok := s.waiting[a.Number]
+	more := r.watches && !a.EndsWatch()
+	if !more {
+		delete(s.waiting, a.Number)
+	}
+	s.mu.Unlock()
+	switch {
+	case !ok:
+		return
+	case !r.watches:
+		<-s.slots
+	case more:
+		select {
+		case <-r.answers: // a slow watcher gets only the newest answer
+		default:
+		}
+	}
+	r.answers <- a
+}
+
+// send gives a request a number and queues it. If it returns an error, the request was not sent.
+func (s *stream) send(ctx context.Context, q *callstream.Request) (<-chan *callstream.Answer, error) {
+	r := receiver{answers: make(chan *callstream.Answer, 2), watches: q.Verb == callstream.Watch} // an answer, and the end of a watch
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	if !r.watches {
+		if err := s.takeSlot(ctx); err != nil {
+			return nil, err
+		}
+	}
+	s.mu.Lock()
+	s.last++
+	q.Number, s.waiting[s.last] = s.last, r
+	s.mu.Unlock()
+	if err := s.requests.Put(ctx, q.Append); err != nil {
+		if s.forget(q.Number) && !r.watches {
+			<-s.slots
+		}
+		return nil, err
+	}
+	return r.answers, nil
+}
+
+func (s *stream) takeSlot(ctx context.Context) error {
+	if s.ctx.Err() != nil {
+		return s.lost()
+	}
+	select {
+	case s.slots <- struct{}{}: // costs less than the select below
+		return nil
+	default:
+	}
+	select {
+	case s.slots <- struct{}{}:
+		return nil
+	case <-s.ctx.Done():
+		return s.lost()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// forget reports whether the request was still waiting for an answer.
+func (s *stream) forget(number uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, waits := s.waiting[number]
+	delete(s.waiting, number)
+	return waits
+}
+
+// cancel tells the node to end a watch. If there is none with the number, the node ignores it.
+func (s *stream) cancel(number uint64) {
+	s.requests.PutNow((&callstream.Request{Number: number, Verb: callstream.Cancel}).Append)
+}
+
+// await returns the next answer, or an error when the stream or ctx has ended. It returns neither when wake is closed, which may be nil.
+func (s *stream) await(ctx context.Context, answers <-chan *callstream.Answer, wake <-chan struct{}) (a *callstream.Answer, err error) {
+	select {
+	case a = <-answers:
+		return a, nil
+	case <-wake:
+	case <-s.ctx.Done():
+		err = s.lost()
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	select {
+	case a = <-answers:
+		return a, nil
+	default:
+		return nil, err
+	}
+}
+
+// lost returns the error of an attempt whose stream has ended. It does not wrap the cause, which says nothing about the call.
+func (s *stream) lost() error {
+	return fmt.Errorf("the connection to %s was lost: %v", s.node.url, context.Cause(s.ctx))
+}

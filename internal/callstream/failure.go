@@ -1,0 +1,97 @@
+package callstream
+
+import (
+	"context"
+	"errors"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/quote"
+)
+
+// ErrForbidden is client.ErrForbidden.
+var ErrForbidden = errors.New("access denied")
+
+// causes are the errors that errors.Is finds on the client's side. The position of each is part of the protocol: only append.
+var causes = [...]error{
+	ErrForbidden, context.DeadlineExceeded,
+	group.ErrNoGroup, group.ErrNoMember, group.ErrMemberFailed, group.ErrOverloaded, group.ErrCommandTooLarge, group.ErrTooManySessions,
+	group.ErrSessionExpired, group.ErrTooManyGroups, group.ErrTooManyPending, group.ErrUnknownType, group.ErrWrongType,
+	group.ErrUnknownOperation, group.ErrInvalidArgument, group.ErrNoJSON, group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode,
+	group.ErrStateMismatch,
+}
+
+// maxText limits the text of an error that is not a machine's. It may repeat what the client has sent.
+const maxText = 2000
+
+// Failure is the error of a request.
+type Failure struct {
+	Text    string
+	Causes  uint64 // a bit for each of causes
+	Outcome group.Outcome
+	// CommandID is that of a group.CallError.
+	CommandID group.CommandID
+	// Machine says that it is a group.MachineError. Op is the name of its operation.
+	Machine bool
+	Op      string
+	// Retry says that another attempt can help, best at another node.
+	Retry bool
+	// Renew says that no attempt of a SessionCommand was or will be applied, and that it needs another session.
+	Renew bool
+}
+
+func (f *Failure) fields(c *coder) {
+	c.text(&f.Text)
+	number(c, &f.Causes)
+	number(c, &f.Outcome)
+	number(c, &f.CommandID.Session)
+	number(c, &f.CommandID.Sequence)
+	c.flag(&f.Machine)
+	c.text(&f.Op)
+	c.flag(&f.Retry)
+	c.flag(&f.Renew)
+}
+
+// FailureOf describes the error of a call. Of a group.CallError it keeps the cause: the client makes one of its own.
+func FailureOf(err error) *Failure {
+	if m, ok := errors.AsType[*group.MachineError](err); ok {
+		return &Failure{Machine: true, Op: m.Op, Text: m.Text, Outcome: group.Final}
+	}
+	f := &Failure{Outcome: group.OutcomeOf(err)}
+	if call, ok := errors.AsType[*group.CallError](err); ok && call.Err != nil {
+		f.CommandID, err = call.CommandID, call.Err
+	}
+	f.Text = quote.Short(err.Error(), maxText)
+	for i, cause := range causes {
+		if errors.Is(err, cause) {
+			f.Causes |= 1 << i
+		}
+	}
+	return f
+}
+
+// Refusal describes an error with which a node answers a request before it has called a group.
+func Refusal(outcome group.Outcome, err error) *Failure {
+	return FailureOf(&group.CallError{Outcome: outcome, Err: err})
+}
+
+// Err returns a *group.MachineError, or an error that matches the causes.
+func (f *Failure) Err() error {
+	if f.Machine {
+		return &group.MachineError{Op: f.Op, Text: f.Text}
+	}
+	e := &remoteError{text: f.Text}
+	for i, cause := range causes {
+		if f.Causes&(1<<i) != 0 {
+			e.causes = append(e.causes, cause)
+		}
+	}
+	return e
+}
+
+type remoteError struct {
+	text   string
+	causes []error
+}
+
+func (e *remoteError) Error() string   { return e.text }
+func (e *remoteError) Unwrap() []error { return e.causes }
