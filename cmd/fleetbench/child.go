@@ -97,6 +97,7 @@ type OpenArgs struct {
 	Name, Dir string
 	Join      []string
 	Memory    Memory
+	Admin     bool
 }
 
 // Memory limits a process. 0 means the default.
@@ -123,10 +124,14 @@ func (c *child) limitMemory(m Memory) (members int64) {
 // Open makes the process an active node and returns its gossip address.
 func (c *child) Open(o OpenArgs, gossip *string) (err error) {
 	c.dir = o.Dir
+	admin := ""
+	if o.Admin {
+		admin = "127.0.0.1:0"
+	}
 	c.node, err = fleet.Activate(c.ctx, "zone-"+o.Name, fleet.Config{
 		DataDir: o.Dir, Name: o.Name, Join: o.Join, Types: types, MemberMemory: c.limitMemory(o.Memory),
-		Registerer: elections,
-		Logger:     slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Registerer: elections, Admin: admin,
+		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if err == nil {
 		*gossip = c.node.GossipAddr()

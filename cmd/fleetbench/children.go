@@ -31,6 +31,7 @@ type children struct {
 	dir      string
 	progress io.Writer
 	memory   Memory
+	admin    bool
 	used     int // groups
 }
 
@@ -41,7 +42,7 @@ func startChildren(ctx context.Context, o *options, progress io.Writer) (*childr
 	if err != nil {
 		return nil, fmt.Errorf("make a folder for the data: %w; see --dir", err)
 	}
-	c := &children{dir: dir, progress: progress, memory: o.memory}
+	c := &children{dir: dir, progress: progress, memory: o.memory, admin: o.admin}
 	began := time.Now()
 	for i := range o.Processes {
 		name := fmt.Sprintf("n%d", i+1)
@@ -91,7 +92,7 @@ func (c *children) launch(ctx context.Context, name, dir string, join []string) 
 	}
 	p.client = rpc.NewClient(stream{out, in})
 	c.all = append(c.all, p)
-	p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{Name: name, Dir: dir, Join: join, Memory: c.memory})
+	p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{Name: name, Dir: dir, Join: join, Memory: c.memory, Admin: c.admin})
 	return p, err
 }
 

@@ -6,13 +6,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/client"
+	"github.com/raftfleet/raftfleet/group"
 )
 
 // DriveArgs are the arguments of Drive.
 type DriveArgs struct {
 	Load load
 	Measured
-	Groups int // if it is not 0, the clients call so many groups, and nobody lists them: that needs much memory
+	Groups int      // if it is not 0, the clients call so many groups, and nobody lists them: that needs much memory
+	Admins []string // the addresses for package client
 }
 
 // mostNames is up to how many groups the clients keep all names.
@@ -20,7 +24,16 @@ const mostNames = 200_000
 
 // Drive runs clients while it measures.
 func (c *child) Drive(o DriveArgs, r *Report) error {
-	d := drive{call: o.Load.caller(c.node), groups: o.Groups, name: groupName, load: o.Load}
+	caller := group.Caller(c.node)
+	if o.Load.Via == "client" {
+		remote, err := client.New(client.Config{Addresses: o.Admins})
+		if err != nil {
+			return err
+		}
+		defer remote.Close()
+		caller = remote
+	}
+	d := drive{call: o.Load.caller(caller), groups: o.Groups, name: groupName, load: o.Load}
 	if o.Groups > 0 && o.Groups <= mostNames {
 		names := make([]string, o.Groups)
 		for i := range names {
@@ -47,6 +60,12 @@ func (c *child) Drive(o DriveArgs, r *Report) error {
 	defer wg.Wait()
 	defer d.stop.Store(true)
 	return d.measure(c.ctx, o.Measured, r)
+}
+
+// AdminAddr returns the address of the node's admin API, if it has one.
+func (c *child) AdminAddr(_ bool, address *string) error {
+	*address = c.node.AdminAddr()
+	return nil
 }
 
 // targets returns the groups that the clients of this process call.

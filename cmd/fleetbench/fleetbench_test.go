@@ -62,7 +62,7 @@ func positive(t *testing.T, r map[string]any, names ...string) {
 
 func TestLoad(t *testing.T) {
 	for _, args := range [][]string{
-		{"write", "--target", "local"}, {"write", "--target", "any"}, {"read", "--target", "random", "--rate", "3000"}, {"write", "--processes", "1"},
+		{"write", "--target", "local"}, {"write", "--target", "any", "--via", "client"}, {"read", "--target", "random", "--rate", "3000"}, {"write", "--processes", "1"},
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			r := bench(t, append(args, "--groups", "6", "--clients", "4", "--warmup", "100ms", "--duration", "300ms")...)
@@ -135,7 +135,7 @@ func TestDeadlineEndsEverything(t *testing.T) {
 
 func TestArguments(t *testing.T) {
 	for _, args := range [][]string{
-		{"write", "--clients", "0"}, {"write", "--payload", "-1"}, {"write", "--target", "all"}, {"write", "--duration", "0"},
+		{"write", "--clients", "0"}, {"write", "--payload", "-1"}, {"write", "--target", "all"}, {"write", "--via", "http"}, {"write", "--duration", "0"},
 		{"read", "--groups", "0"}, {"idle", "--for", "0"}, {"timers", "--timers", "0"}, {"watch", "--watchers", "0"},
 		{"start", "--processes", "2"}, {"failover", "--processes", "1"}, {"write", "extra"},
 	} {

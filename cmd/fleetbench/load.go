@@ -24,6 +24,7 @@ type load struct {
 	Type    string  `json:"type"`                      // raw, machine or object
 	State   int     `json:"state"`                     // bytes
 	Rate    float64 `json:"offered_per_s_and_process"` // 0: closed loops
+	Via     string  `json:"via"`                       // node or client
 }
 
 // loadResult is what write and read print.
@@ -32,14 +33,14 @@ type loadResult struct {
 	options
 	load
 	totals
-	OfFirst float64 `json:"of_first_type,omitempty"` // the rate, relative to that of the first type
+	OfFirst float64 `json:"of_first_type,omitempty"` // the rate, relative to that of the first measurement
 }
 
 func newLoadCommand(kind, short string) *cobra.Command {
 	var o options
 	l := load{Kind: kind}
 	var m Measured
-	var kinds []string
+	var kinds, vias []string
 	var rate float64
 	c := &cobra.Command{
 		Use: kind, Short: short, Args: cobra.NoArgs,
@@ -50,11 +51,13 @@ func newLoadCommand(kind, short string) *cobra.Command {
 			if l.Rate = rate / float64(o.Processes); rate > 0 && !cmd.Flags().Changed("clients") {
 				l.Clients = maxClients
 			}
-			if err := cmp.Or(l.validate(kinds), m.validate()); err != nil {
+			if err := cmp.Or(l.validate(kinds), checkVias(vias), m.validate()); err != nil {
 				return err
 			}
 			first := 0.0
-			for _, l.Type = range kinds {
+			for i := range len(kinds) * len(vias) {
+				l.Type, l.Via = kinds[i/len(vias)], vias[i%len(vias)]
+				o.admin = l.Via == "client"
 				ctx, cancel := o.bounded(cmd.Context(), m.Warmup+m.Duration)
 				r, err := measureLoad(ctx, &o, l, m, cmd.ErrOrStderr())
 				if cancel(); first > 0 {
@@ -76,6 +79,7 @@ func newLoadCommand(kind, short string) *cobra.Command {
 	f.IntVar(&l.Payload, "payload", 16, "bytes of a command or query")
 	f.StringVar(&l.Target, "target", "local", "local: a client calls a group that its own process leads; any: groups in turn, routed; random: each call goes to a random group; zipf: likewise, and few groups get most calls")
 	f.StringSliceVar(&kinds, "type", []string{"raw"}, "raw: a minimal Machine; machine, object: an account by Define or DefineObject; timed: an object with a timer. Several are measured one after the other")
+	f.StringSliceVar(&vias, "via", []string{"node"}, "node: the clients call the node of their process; client: they call all nodes through package fleet/client. Several are measured one after the other")
 	f.IntVar(&l.State, "state", 100, "about how many bytes the encoded state of an account has")
 	f.Float64Var(&rate, "rate", 0, "calls a second that all clients offer together. Latencies count from when a call was due (default: each client calls as fast as it can)")
 	m.flags(f)
@@ -96,6 +100,13 @@ func (l load) validate(types []string) error {
 		return fmt.Errorf("--payload %d: give 0 to 1048576", l.Payload)
 	case l.Target != "local" && l.Target != "any" && l.Target != "random" && l.Target != "zipf":
 		return fmt.Errorf("--target %q: give local, any, random or zipf", l.Target)
+	}
+	return nil
+}
+
+func checkVias(vias []string) error {
+	if len(vias) == 0 || slices.ContainsFunc(vias, func(v string) bool { return v != "node" && v != "client" }) {
+		return fmt.Errorf("--via %q: give node or client", strings.Join(vias, ","))
 	}
 	return nil
 }
@@ -133,7 +144,11 @@ func (c *children) drive(ctx context.Context, l load, m Measured) (totals, error
 	if l.Target == "local" {
 		groups = 0
 	}
-	return c.measure(ctx, "Drive", m.Duration, func(i int) any { return DriveArgs{Load: l, Measured: m.in(i), Groups: groups} })
+	admins, err := askAll[string](ctx, c, "AdminAddr", func(int) any { return true })
+	if err != nil {
+		return totals{}, err
+	}
+	return c.measure(ctx, "Drive", m.Duration, func(i int) any { return DriveArgs{Load: l, Measured: m.in(i), Groups: groups, Admins: admins} })
 }
 
 func (r loadResult) print(w io.Writer) error {
@@ -142,11 +157,14 @@ func (r loadResult) print(w io.Writer) error {
 	if r.Type != "raw" {
 		title += fmt.Sprintf(", %s of %d bytes", r.Type, r.State)
 	}
+	if r.Via == "client" {
+		title += ", through fleet/client"
+	}
 	if r.Rate > 0 {
 		title += fmt.Sprintf(", %.0f offered a second", r.Rate*float64(r.Processes))
 	}
 	if r.OfFirst > 0 {
-		title, rows = "\n"+title, append(rows, row{"rate, of the first type's", fmt.Sprintf("%12.2f", r.OfFirst)})
+		title, rows = "\n"+title, append(rows, row{"rate, of the first one's", fmt.Sprintf("%12.2f", r.OfFirst)})
 	}
 	return printResult(w, r.JSON, r, title, rows)
 }

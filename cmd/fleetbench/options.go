@@ -20,6 +20,7 @@ type options struct {
 	JSON      bool          `json:"-"`
 	Profiles  Profiles      `json:"-"`
 	memory    Memory
+	admin     bool // the nodes serve the admin API
 }
 
 func (o *options) flags(c *cobra.Command, groups int) {
