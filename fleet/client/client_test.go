@@ -173,6 +173,14 @@ func TestASilentNodeIsLeft(t *testing.T) {
 func TestACommandReachesTheNextGroupOfItsName(t *testing.T) {
 	f, ctx := start(t, 3), t.Context()
 	c := connect(t, adminToken, addresses(f)...)
+	// A member that is removed with the command in its log cannot say what became of it.
+	writeNote := func() (int, error) {
+		for {
+			if n, err := write.Call(ctx, c, "note", "hi"); !errors.Is(err, group.ErrNoGroup) || group.OutcomeOf(err) != group.Unknown {
+				return n, err
+			}
+		}
+	}
 	for range 3 {
 		is(t, 1)(add.Call(ctx, c, "ann", 1))
 		is(t, 1)(end.Call(ctx, f.Node(0), "ann", group.None{}))
@@ -180,12 +188,12 @@ func TestACommandReachesTheNextGroupOfItsName(t *testing.T) {
 		if err := f.Node(0).AddConsensusGroup(ctx, "note", 3, notes); err != nil {
 			t.Fatal(err)
 		}
-		is(t, 2)(write.Call(ctx, c, "note", "hi"))
+		is(t, 2)(writeNote())
 		if err := f.Node(0).RemoveConsensusGroup(ctx, "note"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	fails(t, errorOf(write.Call(ctx, c, "note", "hi")), group.ErrNoGroup, group.Final)
+	fails(t, errorOf(writeNote()), group.ErrNoGroup, group.Final)
 }
 
 func TestSumsAreExactWhileConnectionsBreakAndANodeStops(t *testing.T) {
