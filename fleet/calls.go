@@ -23,7 +23,7 @@ func (n *Node) Command(ctx context.Context, name string, command []byte, opts ..
 	if err := n.admit(began, "command", name, opts, &n.metrics.command); err != nil {
 		return nil, err
 	}
-	result, err := n.router.Command(ctx, began, name, command, opts...)
+	result, err := n.command(ctx, began, name, command, opts)
 	n.metrics.command.observe(n.leave(began, err), err)
 	return result, err
 }

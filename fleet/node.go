@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/control"
+	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/deaths"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
@@ -76,6 +77,7 @@ type Node struct {
 	inspector    *inspect.Inspector
 	questions    question.Answers // the functions that answer each question
 	router       *router.Router
+	courier      *courier.Courier
 	queries      routedQueries
 	events       *events.Log
 	elections    *events.Log // won by this node
@@ -230,11 +232,12 @@ func (n *Node) openWire(open func(wire.Config) (deps.Wire, error)) (err error) {
 func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) error {
 	types := append(slices.Clone(n.cfg.Types), n.catalog, n.catalog.Recovered())
 	var err error
+	n.courier = n.newCourier()
 	n.host, err = open(engine.HostConfig{
 		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
 		OnChange: func(i engine.Info) { n.reconciler.MemberChanged(i) }, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
 		Build: n.bootstrap.Build, Builds: n.catalog.Builds, SaveOnClose: n.cfg.SnapshotOnClose,
-		BeforeSubmit: n.guard.Vouch, Deaths: n.deaths,
+		BeforeSubmit: n.guard.Vouch, Deaths: n.deaths, OnErrands: n.courier.Changed,
 	})
 	if err != nil {
 		return err

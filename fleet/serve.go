@@ -60,7 +60,7 @@ func (h handler) Request(from ident.NodeID, b []byte, reply func([]byte)) {
 		return
 	}
 	switch rpc.Operation(b[0]) {
-	case rpc.OpCommand:
+	case rpc.OpCommand, rpc.OpRequest:
 		g, c, err := rpc.DecodeCommand(b)
 		if err != nil {
 			reply(rpc.AnswerFor(err))
@@ -107,12 +107,16 @@ func (h handler) Request(from ident.NodeID, b []byte, reply func([]byte)) {
 			reply(rpc.AnswerBody(rpc.EncodeWatched(a)))
 		})
 	case rpc.OpReadIndex:
-		g, _, err := rpc.DecodeGroup(b)
+		g, confirms, err := rpc.DecodeGroup(b)
 		if err != nil {
 			reply(rpc.AnswerFor(err))
 			return
 		}
-		n.host.Grant(g, func(grant engine.ReadGrant, err error) {
+		ask := n.host.Grant
+		if len(confirms) > 0 {
+			ask = n.host.Confirm
+		}
+		ask(g, func(grant engine.ReadGrant, err error) {
 			if err != nil {
 				reply(rpc.AnswerFor(err))
 				return
@@ -199,6 +203,11 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 		return encode(n.bootstrap.ServeEnter())
 	case rpc.OpLogEnds:
 		return encode(n.control.LogEnds(ctx, n.boot))
+	case rpc.OpCut:
+		var number uint64
+		err := rpc.DecodeBody(body, &number)
+		n.host.RaiseCut(number)
+		return encode(n.host.Cut(), err)
 	case rpc.OpScrub:
 		return encode(n.serveScrub(body))
 	case rpc.OpEffects:

@@ -26,6 +26,8 @@ type Definition[S any] struct {
 	object      bool          // see DefineObject
 	maxBytes    int           // see MaxStateBytes
 	behavior    int           // see Behavior
+	keyTime     time.Duration // see KeepKeys
+	maxKeys     int           // see KeepKeys
 
 	operations map[string]stateOperation[S]
 	actions    map[string]action

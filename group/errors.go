@@ -28,6 +28,14 @@ var (
 	ErrTooManyGroups = errors.New("the fleet has too many groups of this type: remove some, or raise the type's limit")
 	// ErrTooManyPending means that a command wants more timers or effects than its group can have.
 	ErrTooManyPending = errors.New("the group has too many pending timers or effects: use more groups, or fewer timers in each")
+	// ErrTooManyMessages means that a command sends a message, and its group's backlog is full; see [Operation.Send].
+	ErrTooManyMessages = errors.New("too many messages are not delivered yet: send fewer, and see fleetctl doctor")
+	// ErrKeyReused means that the group knows the key from another command or transaction; see [WithKey]. Nothing was applied.
+	ErrKeyReused = errors.New("the key was used for another call: give each its own")
+	// ErrTooManyKeys means that the group has as many keys as [Definition.KeepKeys] allows. Nothing was applied.
+	ErrTooManyKeys = errors.New("the group has too many keys: wait until some expire, or raise the limit with KeepKeys")
+	// ErrAborted means that a group of a transaction did not answer in time. Nothing was applied.
+	ErrAborted = errors.New("the transaction was aborted: try it again")
 
 	// ErrUnknownType means that a node does not have the group's type in fleet.Config.Types.
 	ErrUnknownType = errors.New("unknown type: add it to Config.Types on all nodes")
@@ -104,9 +112,9 @@ func OutcomeOf(err error) Outcome {
 		return Final
 	case errors.As(err, &other):
 		return other.Outcome()
-	case isAny(ErrOverloaded, ErrTooManySessions, ErrTooManyGroups):
+	case isAny(ErrOverloaded, ErrTooManySessions, ErrTooManyGroups, ErrTooManyKeys, ErrAborted):
 		return NotProposed
-	case isAny(ErrNoGroup, ErrNoMember, ErrUnknownOperation, ErrUnknownType, ErrWrongType, ErrNoJSON, ErrInvalidArgument, ErrCommandTooLarge):
+	case isAny(ErrNoGroup, ErrNoMember, ErrUnknownOperation, ErrUnknownType, ErrWrongType, ErrNoJSON, ErrInvalidArgument, ErrCommandTooLarge, ErrKeyReused):
 		return Final
 	}
 	return Unknown
@@ -114,7 +122,7 @@ func OutcomeOf(err error) Outcome {
 
 // CallError is the error of a failed call. errors.Is and errors.As find its cause.
 type CallError struct {
-	Op       string  // "command", "query" or "watch"
+	Op       string  // "command", "query", "watch" or "transaction"
 	Group    string  // the group's name
 	Attempts int     // how often the call was sent
 	Outcome  Outcome // of the command; NotProposed or Final for queries and watches
@@ -170,7 +178,7 @@ func (e *MachineError) Error() string {
 
 // Unwrap returns the error that was registered with [Definition.Errors], an error of objects such as [ErrPanicked], or nil.
 func (e *MachineError) Unwrap() error {
-	for _, own := range [...]error{ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch} {
+	for _, own := range [...]error{ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages} {
 		if strings.HasSuffix(e.Text, own.Error()) {
 			return own
 		}

@@ -40,6 +40,9 @@ func (o *Operation[S, A, R]) Cancel(meta Meta, key string) {
 // that are pending still run, and the group's replicas stay until they succeed. For another minute, a command that is repeated
 // with its [CommandID] gets its answer. Call End inside a command, with its Meta. If the type is created [OnDemand], the next
 // command creates a new group.
+//
+// A group that has keys, messages or decisions of transactions keeps these, and with them its replicas, its GroupID and its name, until they
+// expire or are delivered. Calls see no difference, but a watch may miss the last state.
 func End(meta Meta) {
 	meta.mustBeInCommand("end a group")
 	meta.outbox.End()
@@ -51,7 +54,7 @@ func checkPending(meta Meta, typeName, key string) error {
 		return fmt.Errorf("%w: it needs the Meta of a command that runs now", ErrInvalidArgument)
 	}
 	if meta.typeName != typeName {
-		return fmt.Errorf("%w: it belongs to type %q, and the command to type %q: call the other group in an effect", ErrInvalidArgument, typeName, meta.typeName)
+		return fmt.Errorf("%w: it belongs to type %q, and the command to type %q: send the other group a message", ErrInvalidArgument, typeName, meta.typeName)
 	}
 	if len(key) > ident.MaxNameBytes {
 		return fmt.Errorf("%w: a key of %d bytes, the limit is %d", ErrInvalidArgument, len(key), ident.MaxNameBytes)

@@ -96,6 +96,10 @@ func (g *Group) evaluate(items []rsm.Item) []rsm.Output {
 		g.fail("%s: the group cannot become an object: %v", g.last, err)
 		return nil
 	}
+	if e.Entry == nil {
+		g.fail("%s: a transaction holds the object, and was not carried through", g.last)
+		return slices.Repeat([]rsm.Output{{Refusal: group.ErrOverloaded}}, len(items))
+	}
 	for _, i := range slices.Sorted(maps.Keys(e.Runs)) {
 		if p, ok := errors.AsType[*rsm.Panic](e.Runs[i].Err); ok {
 			fmt.Fprintf(g.t.Output(), "command %q panicked: %s\n%s", p.Operation, p.Value, p.Stack)

@@ -7,6 +7,8 @@
 //		...
 //	}
 //
+// A [Fleet] has many groups, with their messages and transactions.
+//
 // The group runs the same code as a fleet's replicas. It also looks for what would make them differ. The test fails, and says which
 // operation is to blame and what differs, if
 //
@@ -70,6 +72,8 @@ type Group struct {
 
 var _ group.Caller = (*Group)(nil)
 
+var firstTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
 // New returns a new group. Its time begins at 2026-01-01 00:00 UTC.
 func New(t testing.TB, typ group.Type) *Group {
 	t.Helper()
@@ -98,7 +102,7 @@ func begin(t testing.TB, typ group.Type, what string, first func() (group.Machin
 		t.Fatalf("grouptest: %v", err)
 	}
 	g := &Group{
-		t: t, typ: typ, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
+		t: t, typ: typ, now: firstTime,
 		changed: make(chan struct{}), running: make(map[*pending.Effect]context.CancelFunc),
 		last:    fmt.Sprintf("%s of type %q", what, typ.TypeName()),
 		checked: make(map[string]bool), budget: copiedAtFirst, reported: make(map[string]bool),
@@ -188,30 +192,62 @@ func (g *Group) Commands(ctx context.Context, name string, commands [][]byte, op
 	return results
 }
 
+// beginAnew replaces a group that has ended by the next one of its name.
+func (g *Group) beginAnew(name string) {
+	g.left = append(g.left, g.live.Effects.Ordered()...) // they still run
+	g.start(g.live.Group+1, nil)
+	g.live.Name = name
+}
+
+// itemOf returns the item for one of n commands, as a node and the leader make it.
+func (g *Group) itemOf(name string, command []byte, o *calloption.Options, n int) (rsm.Item, error) {
+	r, err := rsm.Keyed(rsm.RequestCommand, o.Key, command)
+	switch {
+	case o.Transaction:
+		err = fmt.Errorf("%w: a transaction needs a grouptest.Fleet", group.ErrInvalidArgument)
+	case o.Key != "" && n > 1:
+		err = fmt.Errorf("%d commands with the same key: send each in a call of its own: %w", n, group.ErrInvalidArgument)
+	}
+	if err != nil {
+		return rsm.Item{}, &group.CallError{Op: "command", Group: name, Outcome: group.Final, Err: err}
+	}
+	item := rsm.Item{Body: command}
+	if o.Key != "" || g.live.Dormant() {
+		item = g.requestItem(&r)
+	}
+	item.Session, item.Sequence = o.CommandID.Session, o.CommandID.Sequence
+	return item, nil
+}
+
+func (g *Group) requestItem(r *rsm.Request) rsm.Item {
+	return rsm.Item{Kind: rsm.ItemRequest, Body: rsm.TermsOf(g.live.Definition(), 0, 0).Item(r.Encode())}
+}
+
 // send proposes the commands at the given positions and sets their results. It returns the positions of those that met the end of the group.
 func (g *Group) send(ctx context.Context, name string, commands [][]byte, open []int, results []group.Result[[]byte], opts []group.CallOption) (again []int) {
 	o := calloption.Resolve(opts)
 	if g.ended() && o.OnDemand != nil && ctx.Err() == nil {
-		g.left = append(g.left, g.live.Effects.Ordered()...) // they still run
-		g.start(g.live.Group+1, nil)
-		g.live.Name = name
+		g.beginAnew(name)
 	}
 	var items []rsm.Item
 	open = slices.DeleteFunc(open, func(i int) bool {
 		if results[i].Err = g.refuse(ctx, "command", name, commands[i], opts); results[i].Err == nil {
-			items = append(items, rsm.Item{Session: o.CommandID.Session, Sequence: o.CommandID.Sequence, Body: commands[i]})
+			var item rsm.Item
+			if item, results[i].Err = g.itemOf(name, commands[i], &o, len(commands)); results[i].Err == nil {
+				items = append(items, item)
+			}
 		}
 		return results[i].Err != nil
 	})
 	if len(items) == 0 {
 		return nil
 	}
-	g.name("command", items[0].Body)
+	g.name("command", commands[open[0]])
 	for k, a := range g.propose(items...) {
 		switch r := &results[open[k]]; {
 		case a.Refusal == nil:
 			r.Value, r.Err = answer("command", name, a.Answer)
-		case errors.Is(a.Refusal, rsm.ErrEnded):
+		case errors.Is(a.Refusal, rsm.ErrEnded), errors.Is(a.Refusal, rsm.ErrAgain) && (g.live.Dormant() || g.ended()):
 			again = append(again, open[k])
 		default:
 			r.Err = &group.CallError{Op: "command", Group: name, Attempts: 1, Outcome: group.OutcomeOf(a.Refusal), Err: a.Refusal}
@@ -319,7 +355,7 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 	switch want := calloption.Resolve(opts).Type; {
 	case ctx.Err() != nil:
 		refused.Outcome, refused.Err = group.NotProposed, ctx.Err()
-	case g.ended() && !onDemand(opts):
+	case g.ended() && !onDemand(opts), (op == "query" || op == "watch") && g.live.Gone() != nil:
 		refused.Err = group.ErrNoGroup
 	case want != "" && want != g.typ.TypeName():
 		refused.Err = fmt.Errorf("group %q is of type %q and not of type %q: %w", name, g.typ.TypeName(), want, group.ErrWrongType)
@@ -364,5 +400,5 @@ func (g *Group) name(kind string, b []byte) {
 func (g *Group) Ended() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.ended()
+	return g.ended() || g.live.Dormant()
 }

@@ -38,6 +38,8 @@ type Options struct {
 	Key string
 	// Transaction says that the command is the list of steps that group.Transact has encoded.
 	Transaction bool
+	// Request says that the command is an encoded rsm.Request. Only a node itself sets it.
+	Request bool
 }
 
 // OnDemand says how to create a group of a type.

@@ -16,6 +16,8 @@ import (
 
 // Backup writes a backup with the given ID. After an error, the readers of w learn that it was not finished.
 func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.BackupOptions) (view.Backup, error) {
+	cut, endCut := ctl.beginCut(ctx)
+	defer endCut()
 	c, err := ctl.completeCatalog(ctx)
 	if err != nil {
 		return view.Backup{}, err
@@ -71,7 +73,7 @@ func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.B
 	if err != nil {
 		return view.Backup{}, err
 	}
-	if err := backup.Create(ctx, ctl.Exec, out, groups, base, source.read); err != nil {
+	if err := backup.Create(ctx, ctl.Exec, out, groups, base, source.atCut(cut)); err != nil {
 		out.Fail(err)
 		return view.Backup{}, err
 	}

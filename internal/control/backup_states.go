@@ -202,10 +202,10 @@ func (s *states) committed(ctx context.Context, record *catalog.Group) (index ui
 	defer cancel()
 	err = s.atLeader(ctx, record, func(node ident.NodeID) (err error) {
 		if node == s.ID {
-			index, err = s.Host.ReadIndex(ctx, record.ID)
+			index, err = s.Host.Committed(ctx, record.ID)
 			return err
 		}
-		b, err := s.Client.Ask(ctx, node, rpc.AppendGroup(nil, rpc.OpReadIndex, record.ID, nil))
+		b, err := s.Client.Ask(ctx, node, rpc.AppendConfirm(nil, record.ID))
 		if err != nil {
 			return err
 		}

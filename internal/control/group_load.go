@@ -92,10 +92,10 @@ func (ctl *Control) load(ctx context.Context, g *catalog.Group, first ident.Node
 // confirmLeader returns nil if a node leads a group and has a majority. It wakes the group if that sleeps.
 func (ctl *Control) confirmLeader(ctx context.Context, g ident.GroupID, node ident.NodeID) error {
 	if node == ctl.ID {
-		_, err := ctl.Host.ReadIndex(ctx, g)
+		_, err := ctl.Host.Committed(ctx, g)
 		return err
 	}
-	_, err := ctl.Client.Ask(ctx, node, rpc.AppendGroup(nil, rpc.OpReadIndex, g, nil))
+	_, err := ctl.Client.Ask(ctx, node, rpc.AppendConfirm(nil, g))
 	return err
 }
 

@@ -185,7 +185,7 @@ func (ctl *Control) serveRead(ctx context.Context, to ident.NodeID, r readReques
 		if !r.Behind {
 			asking, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout)
 			defer cancel()
-			if _, err := ctl.Host.ReadIndex(asking, r.Group); err != nil {
+			if _, err := ctl.Host.Committed(asking, r.Group); err != nil {
 				return err
 			}
 		}

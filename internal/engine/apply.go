@@ -53,6 +53,7 @@ type applyState struct {
 	sealed          atomic.Uint64
 	kind            atomic.Pointer[groupKind]   // nil until there is a state
 	drift           atomic.Pointer[typed.Drift] // as it was reported last
+	ledger          atomic.Pointer[ledgerInfo]  // nil in most groups
 
 	switching  atomic.Bool // the leader's rsm.ItemBuild is not applied or refused yet
 	comparable atomic.Bool // the machine can be compared with others, see checksum.go

@@ -56,6 +56,7 @@ func (m *member) applyBatch(t *applyTask) error {
 		m.becameObject()
 	}
 	a.publish()
+	m.tellErrands()
 	return nil
 }
 
@@ -99,11 +100,13 @@ func (o *outputs) Release(out *rsm.Output) {
 func (m *member) commandRan(t *applyTask, out *rsm.Output) {
 	if a := &m.applyState; !a.state.IsObject() {
 		a.lastRun = t.entry.Index
+		m.noteUnheard(&out.Run)
 		m.tellCommand(t.entry.Index, &out.Run)
 	} else if run, ran := t.runs[out.Item]; ran {
 		if run.Timer != nil && run.Err != nil {
 			m.timerFailed(run.Timer.Operation, run.Err)
 		}
+		m.noteUnheard(&run)
 		m.tellCommand(t.entry.Index, &run)
 	}
 }
@@ -130,4 +133,5 @@ func (a *applyState) publish() {
 		a.kind.Store(sharedKinds.of(now))
 	}
 	a.publishTimers()
+	a.publishLedger()
 }

@@ -21,12 +21,20 @@ import (
 
 // check returns why a command of a state machine must not be proposed.
 func (m *member) check(k *groupKind, it *rsm.Item) error {
-	if k.definition == nil || it.Kind != rsm.ItemCommand || m.applyState.sealed.Load() == rsm.EndedSeal { // that group runs nothing, and has a better reason
+	command, runs := it.Body, it.Kind == rsm.ItemCommand
+	if it.Kind == rsm.ItemRequest { // only on the event loop
+		if err := m.checkRules(); err != nil {
+			return err
+		}
+		_, r, _ := rsm.ReadItem(it.Body)
+		command, runs = r.Body, r.RunsCommand()
+	}
+	if k.definition == nil || !runs || m.applyState.sealed.Load() == rsm.EndedSeal { // that group runs nothing, and has a better reason
 		return nil
 	}
-	err := k.definition.Check(it.Body, m.readableRules(), false)
+	err := k.definition.Check(command, m.readableRules(), false)
 	if builds := m.host.mixedBuilds(); builds != nil && (err == nil || errors.Is(err, group.ErrUnknownOperation)) {
-		operation := typed.Operation(it.Body)
+		operation := typed.Operation(command)
 		if err == nil {
 			if node, found := m.lacking(builds, operation); found {
 				err = notDeployed(node.Name, node.Build, m.spec.Type, operation)

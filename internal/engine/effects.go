@@ -67,7 +67,10 @@ func (h *Host) HasEffects(g ident.GroupID) bool {
 	return m.hasEffects()
 }
 
-func (m *member) hasEffects() bool { return m.applyState.effects.Len() > 0 }
+// hasEffects also counts messages and transactions: they too need a leader that is loaded.
+func (m *member) hasEffects() bool {
+	return m.applyState.effects.Len() > 0 || m.applyState.ledgerInfo().Errands
+}
 
 // busyWithEffects reports whether effects are pending or run.
 func (m *member) busyWithEffects() bool { return m.hasEffects() || m.applyState.effects.Runs() > 0 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -49,7 +50,7 @@ func (m *member) awaitsState() bool {
 		return false // they are refused
 	}
 	k := m.applyState.kind.Load()
-	if k == nil || m.evaluation != nil {
+	if k == nil || m.evaluation != nil || m.awaitsRelease() {
 		return true
 	}
 	return k.evaluates() && (k.object || !m.tooLarge && m.reachesRules(rsm.DeployRules)) && max(m.handedOver, m.appliedAt) < m.core.LastIndex()
@@ -67,13 +68,15 @@ func (m *member) evaluate() bool {
 		}
 		// The fleet is new and has not heard all its nodes yet. Commands that were written for an object must not run on all members meanwhile.
 		m.waiting = slices.DeleteFunc(m.waiting, func(p proposal) bool {
-			if p.item.Kind == rsm.ItemCommand {
+			runs := p.item.Kind == rsm.ItemCommand || p.item.Kind == rsm.ItemRequest
+			if runs {
 				p.done(nil, fmt.Errorf("group %q: not all nodes have said yet that they know objects: %w", m.spec.Name, ErrTransferring))
 			}
-			return p.item.Kind == rsm.ItemCommand
+			return runs
 		})
 		return false
 	}
+	m.overtake()
 	n, _ := fitting(m.waiting)
 	e, now := &evaluation{items: make([]rsm.Item, n)}, m.stamp()
 	for i := range e.items {
@@ -97,12 +100,16 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, err error) {
 	}
 	m.evaluation = nil
 	m.loop.touch(m)
+	if errors.Is(err, rsm.ErrDiffers) {
+		m.fail(err)
+		return
+	}
 	if err != nil {
 		m.tooLarge = true
 		m.host.troubles.set(m, NotAnObject, err.Error())
 		return
 	}
-	if m.fenced != 0 {
+	if m.fenced != 0 || done.Entry == nil {
 		return
 	}
 	if len(done.Entry) > maxDrawn && m.host.wal.Full() { // a small command that frees space may still change much

@@ -57,6 +57,9 @@ func TestALocalQueryWaitsNoLongerThanItMay(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	m := c.host(c.leader(g1)).member(g1)
+	if _, err := c.host(1).QueryLocal(t.Context(), g1, nil); err != nil { // the member may lead before it has its machine
+		t.Fatal(err)
+	}
 	m.applyState.machineMu.Lock()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

@@ -50,6 +50,8 @@ type HostConfig struct {
 	OnChange func(Info)
 	// OnElected is called when a member has become the leader of its group, before OnChange and like it.
 	OnElected func(Info)
+	// OnErrands is called when a group that is led here may have something new to send, see ReadLedger. It must not block.
+	OnErrands func(g ident.GroupID, name, typeName string)
 	// OnDiskFailure is called once if the node's log or store fails. The host has stopped all members, and the process
 	// should end.
 	OnDiskFailure func(error)
@@ -118,6 +120,8 @@ type Host struct {
 	memberMemory  int64
 	onChange      func(Info)
 	onElected     func(Info)
+	onErrands     func(g ident.GroupID, name, typeName string)
+	cut           atomic.Uint64
 	onDiskFailure func(error)
 	onSynced      func(ident.NodeID, uint64, uint64)
 	beforeSubmit  func() error
@@ -205,7 +209,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	h := &Host{
 		node: c.Node, wal: c.Log, store: c.Store, transport: c.Transport, log: c.Logger, limited: loglimit.New(c.Logger), caller: c.Caller, exec: c.Exec, rand: c.Rand,
 		manual: c.Manual, tune: c.Tune, rules: c.Rules, program: c.Program, build: c.Build, builds: c.Builds, saveOnClose: c.SaveOnClose, tick: c.Tick, memberMemory: c.MemberMemory,
-		onChange: c.OnChange, onElected: c.OnElected, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
+		onChange: c.OnChange, onElected: c.OnElected, onErrands: c.OnErrands, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
 		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), members: make(map[ident.GroupID]*member),
 		loading: make(map[ident.GroupID][]loadWaiter), loadWorkers: newWorkerPool(),
 		applyWorkers: newWorkerPool(), snapshotWorkers: newWorkerPool(), sending: newSemaphore(2), receiving: newSemaphore(2),

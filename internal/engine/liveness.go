@@ -104,7 +104,9 @@ func (h *Host) heard(node ident.NodeID, boot uint64) {
 // A heartbeat contains the node's clock in ns since 1970, how far its log is synced, whether its disk is full, and the newest
 // rules that its program knows:
 //
-//	clock(8) synced(8) full(1) rules(1)
+//	clock(8) synced(8) full(1) rules(1) [cut(8)]
+//
+// cut is there once the node has heard of a backup, see Host.Cut. Release 2 ignores it.
 const heartbeatBytes = 18
 
 func appendHeartbeat(b []byte, wall int64, full bool, synced uint64, rules uint8) []byte {
@@ -120,6 +122,9 @@ func appendHeartbeat(b []byte, wall int64, full bool, synced uint64, rules uint8
 func (h *Host) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	if len(payload) >= heartbeatBytes && h.onSynced != nil {
 		h.onSynced(from, boot, binary.LittleEndian.Uint64(payload[8:]))
+	}
+	if len(payload) >= heartbeatBytes+8 {
+		h.RaiseCut(binary.LittleEndian.Uint64(payload[heartbeatBytes:]))
 	}
 	l := &h.liveness
 	l.mu.Lock()
@@ -212,6 +217,9 @@ func (h *Host) SendHeartbeats() {
 	l.stalled.Store(h.diskStalled())
 	if h.mayBeHeard() {
 		heartbeat := appendHeartbeat(nil, wall, h.wal.Full(), h.wal.Synced(), h.rules)
+		if cut := h.Cut(); cut != 0 {
+			heartbeat = binary.LittleEndian.AppendUint64(heartbeat, cut)
+		}
 		for _, n := range to {
 			h.transport.SendHeartbeat(n, heartbeat)
 		}

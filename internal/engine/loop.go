@@ -84,11 +84,13 @@ type proposal struct {
 	done     func(result []byte, err error)
 	timeline *Timeline
 	checked  bool // see member.check
+	hasTerms bool // see member.admit
 }
 
 type readRequest struct {
-	member *member
-	done   func(ReadGrant, error)
+	member   *member
+	done     func(ReadGrant, error)
+	confirms bool // see Host.Confirm
 }
 
 type inMessage struct {
@@ -363,13 +365,17 @@ func (l *eventLoop) handle(in *inbox) {
 		queued += rsm.ItemOverhead
 		if !r.member.running() {
 			if r.member.unloaded.Load() {
-				l.host.Grant(r.member.spec.Group, r.done)
+				l.host.grant(r.member.spec.Group, r.confirms, r.done)
 			} else {
 				r.done(ReadGrant{}, r.member.endedError())
 			}
 			continue
 		}
-		r.member.newReads = append(r.member.newReads, r.done)
+		if r.confirms && r.member.mayBeLocked() {
+			r.member.startRound([]func(ReadGrant, error){r.done}, true)
+		} else {
+			r.member.newReads = append(r.member.newReads, r.done)
+		}
 		l.touch(r.member)
 	}
 	l.mu.Lock()

@@ -38,7 +38,7 @@ func (l *eventLoop) weigh(m *member) {
 		if state == 0 {
 			state = 2 * a.snapshotSize.Load()
 		}
-		bytes = memberOverhead + state + a.logBytes.Load() + timerOverhead*a.timerCount.Load()
+		bytes = memberOverhead + state + a.logBytes.Load() + timerOverhead*a.timerCount.Load() + a.ledgerInfo().Bytes
 	}
 	if bytes != m.bytes {
 		l.bytes.Add(bytes - m.bytes)

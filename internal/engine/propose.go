@@ -21,6 +21,8 @@ type Proposal struct {
 	// unknown.
 	Slots int
 	Body  []byte // must not change afterwards
+	// Request says that Body is an encoded rsm.Request.
+	Request bool
 	// Timeline gets the times at which the command passed its steps. It is complete when done is called. nil: nobody needs them.
 	Timeline *Timeline
 }
@@ -57,7 +59,11 @@ func (e *NotLeaderError) Unwrap() error { return ErrNotLeader }
 // goroutine, and must not block. It gets the answer in the form that DecodeResult reads, or the error that prevented one;
 // group.OutcomeOf tells what the error means for the command.
 func (h *Host) Propose(g ident.GroupID, c Proposal, done func(result []byte, err error)) {
-	h.offer(g, &proposal{item: rsm.Item{Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, timeline: c.Timeline})
+	kind := rsm.ItemCommand
+	if c.Request {
+		kind = rsm.ItemRequest
+	}
+	h.offer(g, &proposal{item: rsm.Item{Kind: kind, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, timeline: c.Timeline})
 }
 
 // Register opens a session in a group and passes its id to done.
@@ -121,17 +127,10 @@ func (h *Host) offer(g ident.GroupID, p *proposal) {
 		h.afterLoad(g, len(item.Body)+rsm.ItemOverhead, err, func() { h.offer(g, &again) }, func(err error) { done(nil, err) })
 		return
 	}
-	if item.Kind == rsm.ItemCommand {
-		if limit := m.applyState.config.Load().MaxCommandBytes; len(item.Body) > limit {
-			err = fmt.Errorf("group %q: a command of %d bytes, the limit is %d: %w", m.spec.Name, len(item.Body), limit, group.ErrCommandTooLarge)
-		} else {
-			err = m.checkSpace(item.Body)
-		}
-	}
-	if err == nil {
+	if err = m.admit(p); err == nil {
 		err = m.busy()
 	}
-	if k := m.applyState.kind.Load(); err == nil && k != nil && !k.evaluates() {
+	if k := m.applyState.kind.Load(); err == nil && k != nil && !k.evaluates() && item.Kind != rsm.ItemRequest {
 		err, p.checked = m.check(k, item), true
 	}
 	if p.member = m; err == nil {
@@ -199,7 +198,7 @@ func (m *member) wait(p *proposal, size int) {
 	if len(m.waiting) == 0 {
 		m.waitingBytes = 0
 	}
-	if m.waitingBytes > maxQueuedBytes {
+	if m.waitingBytes > maxQueuedBytes && !m.releases(&p.item) {
 		p.done(nil, fmt.Errorf("group %q: it is busy with a command: %w", m.spec.Name, group.ErrOverloaded))
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
@@ -26,14 +27,25 @@ type ReadGrant struct {
 }
 
 // Grant calls done when this node's member, which must lead, may answer a linearizable query.
-func (h *Host) Grant(g ident.GroupID, done func(ReadGrant, error)) {
+func (h *Host) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, false, done) }
+
+// Confirm is Grant for callers that answer no query, and only need to know that the member leads and what is committed. It waits for no transaction.
+func (h *Host) Confirm(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, true, done) }
+
+func (h *Host) grant(g ident.GroupID, confirms bool, done func(ReadGrant, error)) {
 	m, err := h.leading(g)
 	if err == nil {
-		err = m.loop.read(readRequest{m, done})
+		err = m.loop.read(readRequest{m, done, confirms})
 	}
 	if err != nil {
-		h.afterLoad(g, rsm.ItemOverhead, err, func() { h.Grant(g, done) }, func(err error) { done(ReadGrant{}, err) })
+		h.afterLoad(g, rsm.ItemOverhead, err, func() { h.grant(g, confirms, done) }, func(err error) { done(ReadGrant{}, err) })
 	}
+}
+
+// Committed returns an index that includes all that the group has committed before the call, see Confirm.
+func (h *Host) Committed(ctx context.Context, g ident.GroupID) (uint64, error) {
+	grant, err := await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Confirm(g, done) })
+	return grant.Index, err
 }
 
 func (h *Host) awaitGrant(ctx context.Context, g ident.GroupID) (ReadGrant, error) {
@@ -79,6 +91,11 @@ func (h *Host) QueryLocal(ctx context.Context, g ident.GroupID, q []byte) ([]byt
 		if !m.used.Load() {
 			m.used.Store(true)
 		}
+		if m.applyState.kind.Load() == nil { // a member that has just started gets its machine with its first task
+			if err := m.awaitApplied(ctx, 0); err != nil && !errors.Is(err, errUnloaded) {
+				return nil, err
+			}
+		}
 		if result, err := m.query(ctx, q); err == nil || !errors.Is(err, errUnloaded) {
 			return result, err
 		}
@@ -122,6 +139,9 @@ type readRound struct {
 	index   uint64
 	allowed bool // the core has returned index
 	waiters []func(ReadGrant, error)
+
+	confirms bool   // see Confirm
+	lockedAt uint64 // see waitsForDecision
 }
 
 // startReads asks for one read index for all queries of this iteration.
@@ -134,15 +154,23 @@ func (m *member) startReads() {
 	m.traffic.add(m.loop.now(), 0, len(waiters))
 	m.noteUse()
 	if until := m.core.LeaseUntil(); until > m.loop.now() {
-		if index := m.core.LeaseIndex(); index > 0 && index <= m.appliedAt {
+		if index := m.core.LeaseIndex(); index > 0 && index <= m.appliedAt && !m.applyState.ledgerInfo().ReadsWait {
 			for _, done := range waiters {
-				done(ReadGrant{Index: index, LeaseUntil: until, member: m}, nil)
+				done(ReadGrant{Index: max(index, m.applyState.ledgerInfo().since), LeaseUntil: until, member: m}, nil)
 			}
 			return
 		}
 	}
+	m.startRound(waiters, false)
+}
+
+func (m *member) startRound(waiters []func(ReadGrant, error), confirms bool) {
 	m.lastRead++
-	if err := m.busy(); err != nil && len(m.reads) > 0 { // they would wait without end, as those before them
+	err := m.busy()
+	if len(m.reads) >= maxAwaited && !confirms && m.applyState.ledgerInfo().ReadsWait {
+		err = fmt.Errorf("group %q waits for the decision of a transaction: %w", m.spec.Name, group.ErrOverloaded)
+	}
+	if err != nil && len(m.reads) > 0 { // they would wait without end, as those before them
 		for _, done := range waiters {
 			done(ReadGrant{}, err)
 		}
@@ -155,7 +183,7 @@ func (m *member) startReads() {
 		}
 		return
 	}
-	m.reads = append(m.reads, readRound{id: m.lastRead, waiters: waiters})
+	m.reads = append(m.reads, readRound{id: m.lastRead, waiters: waiters, confirms: confirms})
 }
 
 func (m *member) readReady(r consensus.ReadReady) {
@@ -172,7 +200,7 @@ func (m *member) readReady(r consensus.ReadReady) {
 func (m *member) answerReads() {
 	kept := m.reads[:0]
 	for _, b := range m.reads {
-		if !b.allowed || b.index > m.appliedAt {
+		if !b.allowed || b.index > m.appliedAt || b.waitsForDecision(m.applyState.ledgerInfo()) {
 			kept = append(kept, b)
 			continue
 		}
@@ -220,6 +248,9 @@ func (m *member) queryMachine(ctx context.Context, q []byte) (result []byte, ans
 	defer a.machineMu.RUnlock()
 	if a.state.Ready() && a.sealed.Load() != 0 {
 		return nil, false, fmt.Errorf("group %q: %w", m.spec.Name, a.state.SealedError())
+	}
+	if err := a.state.Gone(); err != nil {
+		return nil, false, fmt.Errorf("group %q: %w", m.spec.Name, err)
 	}
 	return m.queryLocked(q)
 }

@@ -92,7 +92,7 @@ func (m *member) checkSpace(command []byte) error {
 
 // overdraws reports whether a command would take too much of the reserve. checkSpace cannot know how many others passed it at the same time.
 func (l *eventLoop) overdraws(p *proposal, size int) bool {
-	if !l.host.wal.Full() || p.item.Kind != rsm.ItemCommand || p.member.spec.Group.IsCatalog() {
+	if !l.host.wal.Full() || p.item.Kind != rsm.ItemCommand && p.item.Kind != rsm.ItemRequest || p.member.spec.Group.IsCatalog() {
 		return false
 	}
 	l.drawn += size

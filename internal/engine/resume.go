@@ -27,6 +27,8 @@ func (m *member) markAt(index uint64) idleMark {
 	a := &m.applyState
 	switch timers := a.timerCount.Load(); {
 	case a.sealed.Load() != 0:
+	case a.ledgerInfo().EndsAt != 0: // to a start, the end of a dormant group is like a timer
+		return idleMark{index, store.Due{Time: a.time.Load(), Timer: a.ledgerInfo().EndsAt, Timers: 1}}
 	case timers == 0 && a.removeAfter.Load() == 0:
 		return idleMark{index: index}
 	case m.readableRules() >= rsm.DeployRules && !a.timersWait() && a.time.Load() != 0 && a.time.Load() <= m.host.Now().Add(clockTolerance).UnixNano():

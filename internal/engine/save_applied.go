@@ -35,7 +35,7 @@ func (h *Host) ApplyStored(ctx context.Context) {
 						continue
 					}
 					if leader := m.core.Leader(); m.role == consensus.Leader && len(m.peers) > 0 {
-						_ = l.read(readRequest{m, func(ReadGrant, error) {}})
+						_ = l.read(readRequest{member: m, done: func(ReadGrant, error) {}})
 					} else if leader != 0 && m.core.Commit() < m.core.LastIndex() && !h.isGone(uint64(m.nodeOf(leader))) {
 						all = append(all, behind{m, m.core.LastIndex()})
 					}

@@ -14,6 +14,9 @@ import (
 // keep it. While the group is watched, it returns when the time must move.
 func (m *member) unusedAt() int64 {
 	a := &m.applyState
+	if l := a.ledgerInfo(); l.Dormant {
+		return l.EndsAt
+	}
 	after := a.removeAfter.Load()
 	if after == 0 || a.timerCount.Load() != 0 || m.hasEffects() {
 		return 0
@@ -41,7 +44,7 @@ func (m *member) useIsOld(now int64) bool {
 
 // endUnused proposes the end of the group. It counts only if nothing was applied since the state from which this was decided.
 func (m *member) endUnused() {
-	if m.isWatched() || m.stamp() < m.unusedAt() { // the last watcher may just have left
+	if m.isWatched() && !m.applyState.ledgerInfo().Dormant || m.stamp() < m.unusedAt() { // the last watcher may just have left
 		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 		return
 	}

@@ -81,6 +81,9 @@ func (m *member) queryWatched(query string, index uint64) (r watch.Result, err e
 	r.Index = a.state.Index
 	if a.sealed.Load() != 0 {
 		r.Closed = a.state.SealedError()
+	} else if gone := a.state.Gone(); gone != nil {
+		a.machineMu.RUnlock()
+		return r, gone
 	}
 	r.Took = time.Duration(m.host.exec.Monotonic() - began)
 	a.machineMu.RUnlock()

@@ -18,3 +18,20 @@ type Outbox interface {
 	// End ends the group after this command.
 	End()
 }
+
+// A Sender is an Outbox that also takes messages.
+type Sender interface {
+	// Send has another group apply a command exactly once.
+	Send(*Message) error
+}
+
+// MaxMessageBytes limits the command in a message, and the result in a reply.
+const MaxMessageBytes = 256 << 10
+
+// A Message is a command for another group.
+type Message struct {
+	To, Type string // of the receiver
+	Command  []byte
+	Reply    string // the operation of the sender that gets the result, if any
+	IsReply  bool
+}

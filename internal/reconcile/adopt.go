@@ -63,7 +63,7 @@ func (r *Reconciler) adopt(ctx context.Context, unknown []engine.Info) error {
 // report: the members may have changed again before it began.
 func (r *Reconciler) confirm(ctx context.Context, l *ledGroup) error {
 	err := r.Exec.Outcome(ctx, func(done func(error)) {
-		r.Host.Grant(l.id, func(_ engine.ReadGrant, err error) { done(err) })
+		r.Host.Confirm(l.id, func(_ engine.ReadGrant, err error) { done(err) })
 	})
 	if err != nil {
 		return err

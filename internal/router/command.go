@@ -13,13 +13,16 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
 func (r *Router) command(ctx context.Context, began time.Time, name string, body []byte, opts []group.CallOption, span tracing.Context) ([]byte, error) {
 	call := commandCall{router: r, name: name, span: span, deadline: r.deadlineFrom(ctx, began), backoff: backoff{exec: r.Exec, began: began}}
-	call.command.Body = body
 	o := calloption.Resolve(opts)
+	if err := call.setBody(body, &o); err != nil {
+		return call.answer(nil, err)
+	}
 	result, err := call.run(ctx, o)
 	call.discardEmpty(ctx, o, err)
 	return call.answer(result, err)
@@ -48,6 +51,22 @@ type commandCall struct {
 	// the fleet has forgotten that group.
 	former      error
 	formerRoute cache.Route
+}
+
+// setBody makes the proposal for a command with its options.
+func (c *commandCall) setBody(body []byte, o *calloption.Options) error {
+	c.command.Body, c.command.Request = body, o.Request || o.Key != ""
+	switch {
+	case o.Transaction:
+		return fmt.Errorf("%w: a transaction needs a call of its own", group.ErrInvalidArgument)
+	case c.command.Request && !c.router.Host.KnowsRequests():
+		return engine.ErrOlderNode
+	case o.Key != "":
+		r, err := rsm.Keyed(rsm.RequestCommand, o.Key, body)
+		c.command.Body = r.Encode()
+		return err
+	}
+	return nil
 }
 
 // answer returns what the caller gets. An error that is not from the group's machine becomes a group.CallError.

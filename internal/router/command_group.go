@@ -67,7 +67,7 @@ func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, er
 
 // discardEmpty ends the object that this call has created, if its command failed with err and no other one has succeeded there.
 func (c *commandCall) discardEmpty(ctx context.Context, o calloption.Options, err error) {
-	if c.created && o.OnDemand.Object && err != nil && c.outcome(err) == group.Final && c.group != 0 {
+	if c.created && !o.Request && o.OnDemand.Object && err != nil && c.outcome(err) == group.Final && c.group != 0 {
 		discard := commandCall{router: c.router, name: c.name, deadline: c.deadline, backoff: backoff{exec: c.router.Exec}}
 		discard.command.Body = []byte(typed.Discard)
 		_, _ = discard.run(ctx, calloption.Options{Group: c.group}) // at worst an empty group stays

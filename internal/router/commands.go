@@ -25,12 +25,17 @@ func (r *Router) Commands(ctx context.Context, began time.Time, name string, bod
 	}
 	o, deadline := calloption.Resolve(opts), r.deadlineFrom(ctx, began)
 	calls := make([]oneOfMany, len(bodies))
+	var refusal error
 	for i, body := range bodies {
 		calls[i].commandCall = commandCall{router: r, name: name, deadline: deadline, backoff: backoff{exec: r.Exec}}
-		calls[i].command.Body = body
+		refusal = calls[i].setBody(body, &o)
 	}
 	switch {
 	case len(calls) == 0:
+	case refusal != nil:
+		endAll(calls, refusal)
+	case o.Key != "":
+		endAll(calls, fmt.Errorf("%d commands with the same key: send each in a call of its own: %w", len(calls), group.ErrInvalidArgument))
 	case !group.CommandID(o.CommandID).IsZero():
 		endAll(calls, fmt.Errorf("%d commands with the same id: repeat each in a call of its own: %w", len(calls), group.ErrInvalidArgument))
 	case r.isReady(name):

@@ -60,8 +60,11 @@ func (r *Router) WithTimeout(ctx context.Context) (context.Context, context.Canc
 func (r *Router) AwaitServing(ctx context.Context, name string) (leader cache.Route, err error) {
 	err = r.AtLeader(ctx, name, func(ctx context.Context, route cache.Route) error {
 		leader = route
-		_, err := r.readIndex(ctx, route, r.deadline(ctx))
-		return err
+		if route.Leader == r.ID {
+			_, err := r.Host.Committed(ctx, route.Group)
+			return err
+		}
+		return r.ask(ctx, route, rpc.AppendConfirm(nil, route.Group), r.deadline(ctx)).err
 	})
 	return leader, err
 }

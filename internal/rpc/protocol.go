@@ -29,7 +29,7 @@ const (
 	OpCommand        Operation = iota + 1 // group(8) session(8) sequence(8) slots(8) body
 	OpRegister                            // group(8): opens a session
 	OpQuery                               // group(8) body: linearizable, at the leader
-	OpReadIndex                           // group(8)
+	OpReadIndex                           // group(8), and a byte if no query follows: see AppendConfirm
 	OpLocate                              // router.LocateRequest: where is the group of this name
 	OpStatus                              // group(8): what the member on that node knows
 	OpTransfer                            // control.TransferRequest
@@ -64,6 +64,8 @@ const (
 	OpChangeEffects                       // control.effectsRequest: retry or cancel effects of the groups led there
 	OpSizes                               // groups: the bytes of their members there, -1 for none
 	OpCalls                               // whether nothing has moved since the last one: planner.Calls of the program there
+	OpRequest                             // as OpCommand, with an rsm.Request as its body
+	OpCut                                 // the number of a backup: the newest one that is known there
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
@@ -96,7 +98,11 @@ const CommandHead = 1 + 4*8
 
 // AppendCommand appends an OpCommand request.
 func AppendCommand(dst []byte, g ident.GroupID, c *engine.Proposal) []byte {
-	dst = append(dst, byte(OpCommand))
+	op := OpCommand
+	if c.Request {
+		op = OpRequest
+	}
+	dst = append(dst, byte(op))
 	for _, v := range [...]uint64{uint64(g), c.ID.Session, c.ID.Sequence, uint64(c.Slots)} {
 		dst = binary.LittleEndian.AppendUint64(dst, v)
 	}
@@ -113,7 +119,7 @@ func DecodeCommand(b []byte) (g ident.GroupID, c engine.Proposal, err error) {
 	if at(3) > engine.SessionSlots {
 		return 0, c, ErrMalformedRequest
 	}
-	c.Slots, c.Body = int(at(3)), b[CommandHead:]
+	c.Slots, c.Body, c.Request = int(at(3)), b[CommandHead:], Operation(b[0]) == OpRequest
 	return ident.GroupID(at(0)), c, nil
 }
 
@@ -125,6 +131,11 @@ func AppendGroup(dst []byte, op Operation, g ident.GroupID, body []byte) []byte 
 	dst = append(dst, byte(op))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(g))
 	return append(dst, body...)
+}
+
+// AppendConfirm appends an OpReadIndex request for engine.Host.Confirm.
+func AppendConfirm(dst []byte, g ident.GroupID) []byte {
+	return AppendGroup(dst, OpReadIndex, g, []byte{1})
 }
 
 // DecodeGroup reads what AppendGroup wrote. The body aliases b.

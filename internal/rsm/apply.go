@@ -31,6 +31,7 @@ type Run struct {
 	Timer           *pending.Timer // that has fired, nil for the command of a caller
 	Command, Result []byte
 	Err             error
+	Unheard         bool // it came in a message, and nobody gets its result
 }
 
 // A Consumer gets each Output in the order of the log. It must not keep it. Meanwhile the state can be queried and captured.
@@ -147,7 +148,7 @@ func isUnreadable(err error) bool {
 func (s *State) applyItem(c *command, it *Item) error {
 	out := &c.out
 	switch it.Kind {
-	case ItemCommand:
+	case ItemCommand, ItemRequest:
 		return s.applyCommand(c, it)
 	case itemResult:
 		return s.applyResult(c, it)
@@ -225,10 +226,20 @@ func (s *State) applyCommand(c *command, it *Item) error {
 		out.Refusal = ErrAgain
 		return nil
 	}
-	if err := s.run(c, it.Body); err != nil {
+	var err error
+	switch {
+	case it.Kind == ItemCommand && (s.ledger == nil || !s.Dormant()):
+		err = s.run(c, it.Body)
+		out.Answer = EncodeResult(make([]byte, 0, 1+len(out.Result)), out.Result, out.Err)
+	case it.Kind == ItemRequest && s.Rules >= DeployRules:
+		out.Answer, err = s.applyRequest(c, it)
+	default: // the leader makes a request of the command for a dormant group
+		out.Refusal = ErrAgain
+		return nil
+	}
+	if err != nil {
 		return err
 	}
-	out.Answer = EncodeResult(make([]byte, 0, 1+len(out.Result)), out.Result, out.Err)
 	if it.Session != 0 {
 		s.sessions.Store(it.Session, it.Sequence, s.Time, out.Answer)
 	}

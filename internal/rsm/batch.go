@@ -36,6 +36,7 @@ const (
 	ItemHold                       // body: see HoldItem
 	itemResult                     // body: see requestSchedule
 	ItemBuild                      // body: see BuildItem
+	ItemRequest                    // body: see Terms.Item
 	itemKinds
 )
 

@@ -10,6 +10,9 @@
 //	state.go apply.go outbox.go     the state, entries, and what commands ask for
 //	object.go evaluate.go           objects
 //	sessions.go                     each command is applied once
+//	ledger.go request.go linger.go  what a group owes to others, and how they ask for it
+//	keys.go messages.go             keys of callers; messages between groups
+//	transaction.go cut.go           transactions; backups that are consistent for both
 //	batch.go snapshot.go result.go  the formats of entries, snapshots and answers
 //	rules.go                        versions of all this
 package rsm

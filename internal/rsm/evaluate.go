@@ -28,9 +28,9 @@ const (
 
 // Evaluation is an entry with the results of an object's commands.
 type Evaluation struct {
-	Entry  []byte
-	Timers int // the entry begins with the results of so many timers
-	Items  int // so many of the given items follow them. The others had no room
+	Entry  []byte // nil if all items wait for a transaction
+	Timers int    // the entry begins with so many results that nobody waits for, such as those of timers
+	Items  int    // so many of the given items follow them. The others had no room, or must wait
 	// Runs has the commands that ran, by their position in the entry: all of them if that was asked for, and otherwise those that failed.
 	Runs map[int]Run
 }
@@ -52,9 +52,9 @@ func (p *Panic) Unwrap() error { return group.ErrPanicked }
 // Evaluate runs the timers that are due and the commands among the items, and returns the entry that has their results. now is the leader's
 // time. The replicated state does not change. The entry counts only as the next one of the log.
 //
-// If the group is still a state machine, the entry makes it an object. Evaluate fails only if that is not possible.
+// If the group is still a state machine, the entry makes it an object. Evaluate fails if that is not possible, or with ErrDiffers.
 func (s *State) Evaluate(now int64, items []Item, allRuns bool) (*Evaluation, error) {
-	e := evaluator{trial: trial{state: s}, now: max(s.Time, now), allRuns: allRuns, closed: s.Sealed != 0}
+	e := evaluator{trial: trial{state: s, now: max(s.Time, now)}, allRuns: allRuns, closed: s.Sealed != 0}
 	var base []byte
 	if o := s.object; o != nil {
 		if base, e.data = o.data, o.data; o.work != nil && bytes.Equal(o.work.data, base) {
@@ -64,12 +64,15 @@ func (s *State) Evaluate(now int64, items []Item, allRuns bool) (*Evaluation, er
 	} else if err := e.takeOver(); err != nil {
 		return nil, err
 	}
-	defer e.rollBack(0)
+	defer e.rollBack(mark{})
 	e.meta = s.Meta(s.Index + 1)
 	e.meta.Time, e.meta.Rules = time.Unix(0, e.now).UTC(), max(e.meta.Rules, DeployRules)
 	e.fireTimers()
-	for ; e.Items < len(items) && (e.Items == 0 || len(e.items) < BatchBytes); e.Items++ {
+	for ; e.Items < len(items) && (e.Items == 0 || len(e.items) < BatchBytes) && e.admits(&items[e.Items]); e.Items++ {
 		e.evaluate(&items[e.Items])
+	}
+	if e.broken != nil {
+		return nil, e.broken
 	}
 	var change []byte
 	if !bytes.Equal(base, e.data) {
@@ -79,6 +82,9 @@ func (s *State) Evaluate(now int64, items []Item, allRuns bool) (*Evaluation, er
 		s.object.work = e.work
 	}
 	done := e.Evaluation
+	if len(items) > 0 && len(e.items) == 0 {
+		return &done, nil
+	}
 	done.Entry = append(appendEvaluatedHeader(make([]byte, 0, 32+len(change)+len(e.items)), e.now, s.Index, change), e.items...)
 	return &done, nil
 }
@@ -87,7 +93,6 @@ func (s *State) Evaluate(now int64, items []Item, allRuns bool) (*Evaluation, er
 type evaluator struct {
 	Evaluation
 	trial
-	now     int64
 	meta    group.Meta
 	allRuns bool
 
@@ -99,6 +104,59 @@ type evaluator struct {
 	body    []byte // memory for the body of an item
 	closed  bool   // the group may refuse commands at this point of the entry
 	claimed map[[2]uint64]bool
+
+	// Of the request that is served.
+	last       Run
+	keptResult bool  // see maxKeptResult
+	broken     error // see commit
+}
+
+// admits reports whether an item can be the next one of the entry. It cannot while it waits for a transaction. And the state must be saved for a backup
+// in an entry of its own, since members have no state between two items.
+func (e *evaluator) admits(it *Item) bool {
+	s := e.state
+	if e.closed || e.ended {
+		return true
+	}
+	if holder := s.ledger.holder(); holder != (ID{}) && !Passes(it, holder) {
+		return false
+	}
+	if it.Kind != ItemRequest {
+		return true
+	}
+	terms, r, err := ReadItem(it.Body)
+	if err != nil || !s.passesCut(terms, &r) {
+		return true
+	}
+	if len(e.items) == 0 {
+		e.moveCut(terms.Cut)
+		e.appendResult(Item{}, &Run{}, nil)
+		e.Timers++
+	}
+	return false
+}
+
+// serve appends the result of a request.
+func (e *evaluator) serve(it *Item) {
+	terms, r, err := ReadItem(it.Body)
+	if err != nil {
+		e.appendResult(*it, &Run{}, EncodeRefusal(err))
+		return
+	}
+	answer := (&clerk{books: e.books(), Terms: terms, runner: e, object: e}).serve(&r)
+	e.last.Unheard = r.Kind == RequestDeliver && r.Reply == "" && !isProgramsFault(e.last.Err)
+	e.appendResult(*it, &e.last, answer)
+	e.last, e.keptResult = Run{}, false
+}
+
+func (e *evaluator) runCommand(command []byte) ([]byte, bool, error) {
+	e.last = e.run(command, e.mark())
+	return e.last.Result, isProgramsFault(e.last.Err), e.last.Err
+}
+
+// isProgramsFault reports whether a command failed for a reason that another build may remove.
+func isProgramsFault(err error) bool {
+	return err != nil && (isUnreadable(err) || slices.ContainsFunc([]error{group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode, group.ErrStateMismatch, group.ErrTooManyMessages}, func(e error) bool { return errors.Is(err, e) }))
 }
 
 // takeOver begins with the state of a state machine.
@@ -160,6 +218,9 @@ func (w *limitedWriter) Write(b []byte) (int, error) {
 
 func (e *evaluator) fireTimers() {
 	s := e.state
+	if s.ledger.count(recordLock) > 0 {
+		return
+	}
 	for _, t := range s.Timers.Due(e.now) {
 		if e.closed || e.ended || len(e.items) >= BatchBytes {
 			return
@@ -167,7 +228,7 @@ func (e *evaluator) fireTimers() {
 		if s.Timers.Get(t.Operation, t.Key) != t {
 			continue // a timer before it has canceled or replaced it
 		}
-		before := len(e.undo)
+		before := e.mark()
 		e.CancelTimer(t.Operation, t.Key)
 		run := e.run(t.Command, before)
 		switch run.Timer = t; {
@@ -193,15 +254,19 @@ func (e *evaluator) fireTimers() {
 // evaluate appends an item, or the result of a command.
 func (e *evaluator) evaluate(it *Item) {
 	switch it.Kind {
-	case ItemCommand:
-		if e.closed || e.ended || !e.claim(it) {
+	case ItemCommand, ItemRequest:
+		if e.closed || e.ended || it.Kind == ItemCommand && e.state.Dormant() || !e.claim(it) {
 			// Apply finds the stored answer, or the reason to refuse it.
 			e.items = AppendItem(e.items, &Item{Session: it.Session, Sequence: it.Sequence, Slots: it.Slots})
 			return
 		}
+		if it.Kind == ItemRequest {
+			e.serve(it)
+			return
+		}
 		run := Run{}
 		if string(it.Body) != typed.Discard {
-			run = e.run(it.Body, len(e.undo))
+			run = e.run(it.Body, e.mark())
 		} else if len(e.data) == 0 {
 			e.End()
 		}
@@ -245,8 +310,8 @@ func (e *evaluator) appendResult(it Item, run *Run, answer []byte) {
 	e.items, e.requests = AppendItem(e.items, &it), e.requests[:0]
 }
 
-// run runs a command. If it fails, nothing is left of it, and the changes of timers and effects after the first before are undone.
-func (e *evaluator) run(command []byte, before int) Run {
+// run runs a command. If it fails, nothing is left of it, and the changes of timers and effects after the mark are undone.
+func (e *evaluator) run(command []byte, before mark) Run {
 	run := Run{Command: command}
 	run.Result, run.Err = e.try(command)
 	if run.Err != nil {
@@ -281,6 +346,9 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	}
 	if size := len(result) + len(e.requests); size > maxResultBytes {
 		return nil, fmt.Errorf("its result, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
+	}
+	if e.keptResult && len(result) > maxKeptResult {
+		return nil, fmt.Errorf("its result has %d bytes, and a key allows %d: %w", len(result), maxKeptResult, group.ErrStateTooLarge)
 	}
 	if cap(e.spare) == 0 {
 		e.spare = make([]byte, 0, len(e.data)+64)

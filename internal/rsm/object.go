@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/delta"
+	"github.com/raftfleet/raftfleet/internal/outbox"
 	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
@@ -133,12 +134,19 @@ func (s *State) changeObject(change []byte) error {
 //	        | requestDo action key argument
 //	        | requestCancelEffect action key
 //	        | requestEnd
+//	        | requestPut key value | requestDelete key, for a record of the ledger
+//	        | requestSend receiver message, only in a Lock: its number is given when it is committed
+//	        | requestCut number, only in an entry without other results
 const (
 	requestSchedule = iota
 	requestCancelTimer
 	requestDo
 	requestCancelEffect
 	requestEnd
+	requestPut
+	requestDelete
+	requestSend
+	requestCut
 )
 
 func appendSchedule(dst []byte, t *pending.Timer) []byte {
@@ -146,32 +154,63 @@ func appendSchedule(dst []byte, t *pending.Timer) []byte {
 	return appendBytes(binary.AppendUvarint(binary.AppendVarint(dst, t.At), uint64(t.Failures)), t.Command)
 }
 
-// applyResult carries out what a command did on the leader. The state has its change already, so nothing may refuse it now.
-func (s *State) applyResult(c *command, it *Item) error {
-	r := reader{rest: it.Body}
-	answer := r.bytes()
-	var err error
+// A target carries out requests: a command that is applied, or a trial.
+type target interface {
+	outbox.Outbox
+	writer
+	setTimer(*pending.Timer) error
+	books() books
+	moveCut(number uint64)
+}
+
+// carryOut carries out encoded requests. The error is errBadBatch if they are malformed.
+func carryOut(requests []byte, to target) (err error) {
+	r := reader{rest: requests}
 	for len(r.rest) > 0 && !r.failed && err == nil {
-		switch r.uvarint() {
+		switch kind := r.uvarint(); kind {
 		case requestSchedule:
-			err = s.Timers.Set(&pending.Timer{Operation: r.text(), Key: r.text(), At: r.varint(), Failures: uint8(r.uvarint()), Command: r.bytes()})
+			err = to.setTimer(&pending.Timer{Operation: r.text(), Key: r.text(), At: r.varint(), Failures: uint8(r.uvarint()), Command: r.bytes()})
 		case requestCancelTimer:
-			c.CancelTimer(r.text(), r.text())
+			to.CancelTimer(r.text(), r.text())
 		case requestDo:
-			err = c.Do(r.text(), r.text(), r.bytes())
+			err = to.Do(r.text(), r.text(), r.bytes())
 		case requestCancelEffect:
-			c.CancelEffect(r.text(), r.text())
+			to.CancelEffect(r.text(), r.text())
 		case requestEnd:
-			c.End()
+			to.End()
+		case requestPut, requestDelete:
+			key, value := r.text(), []byte(nil)
+			if kind == requestPut {
+				value = r.bytes()
+			}
+			if r.failed = r.failed || !validKey(key); !r.failed {
+				to.put(key, value)
+			}
+		case requestSend:
+			to.books().enqueue(new(readMessage(r.text(), r.next())))
+		case requestCut:
+			to.moveCut(r.uvarint())
 		default:
 			r.failed = true
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("the leader had room for a timer or effect, and this member has %v: %w", err, ErrDiffers)
+	if err == nil && r.failed {
+		return errBadBatch
 	}
+	return err
+}
+
+// applyResult carries out what a command did on the leader. The state has its change already, so nothing may refuse it now.
+func (s *State) applyResult(c *command, it *Item) error {
+	r := reader{rest: it.Body}
+	answer := r.bytes()
 	if r.failed || s.object == nil {
 		return errBadBatch
+	}
+	if err := carryOut(r.rest, c); err == errBadBatch {
+		return err
+	} else if err != nil {
+		return fmt.Errorf("the leader had room for a timer or effect, and this member has %v: %w", err, ErrDiffers)
 	}
 	if it.Session != 0 {
 		s.sessions.Lookup(it.Session, it.Sequence, it.Slots) // it opens the first session, and frees slots

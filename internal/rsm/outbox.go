@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/outbox"
 	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
@@ -35,10 +36,13 @@ func (c *command) currentMeta() *group.Meta {
 }
 
 func (c *command) release(to Consumer) {
+	if c.out.Settings {
+		c.state.linger()
+	}
 	if to != nil {
 		to.Release(&c.out)
 	}
-	if o := &c.out; o.Started == nil && o.Stopped == nil && o.Timer == nil && o.Err == nil && o.Refusal == nil && !o.Settings && !o.Checksum {
+	if o := &c.out; o.Started == nil && o.Stopped == nil && o.Timer == nil && o.Err == nil && o.Refusal == nil && !o.Settings && !o.Checksum && !o.Unheard {
 		o.Ran, o.Answer, o.Command, o.Result = false, nil, nil, nil // the usual command. To clear all takes as long as to run it
 	} else {
 		*o = Output{}
@@ -97,6 +101,14 @@ func (c *command) stopped(e *pending.Effect) {
 		c.out.Stopped = append(c.out.Stopped, e)
 	}
 }
+
+// Send implements outbox.Sender.
+func (c *command) Send(m *outbox.Message) error { return c.books().send(m) }
+
+func (c *command) books() books                    { return books{c.state, c, c.state.Time} }
+func (c *command) put(key string, value []byte)    { c.state.put(key, value) }
+func (c *command) setTimer(t *pending.Timer) error { return c.state.Timers.Set(t) }
+func (c *command) moveCut(number uint64)           { c.state.moveCut(number) }
 
 func (c *command) End() {
 	c.state.Sealed, c.out.Settings = EndedSeal, true

@@ -28,14 +28,34 @@ var refusals = [...]error{
 	group.ErrUnknownOperation,
 	group.ErrInvalidArgument,
 	ErrMalformed,
+	// Only requests are refused with the following. In the error of a command they are text, as in release 2.
+	group.ErrNoGroup,
+	group.ErrWrongType,
+	group.ErrUnknownType,
+	group.ErrTooManyGroups,
+	group.ErrCommandTooLarge,
+	group.ErrKeyReused,
+	group.ErrTooManyKeys,
+	group.ErrTooManyMessages,
+	group.ErrAborted,
 }
+
+// commandRefusals are those of the refusals that a command can have.
+var commandRefusals = refusals[:6]
 
 // EncodeResult appends the encoded answer to dst: result, or err if it is not nil.
 func EncodeResult(dst []byte, result []byte, err error) []byte {
 	if err == nil {
 		return append(append(dst, resultOK), result...)
 	}
-	for code, e := range refusals {
+	return appendError(dst, err, commandRefusals)
+}
+
+// EncodeRefusal returns the answer for an error that does not come from a command.
+func EncodeRefusal(err error) []byte { return appendError(nil, err, refusals[:]) }
+
+func appendError(dst []byte, err error, known []error) []byte {
+	for code, e := range known {
 		if errors.Is(err, e) {
 			return append(append(dst, resultRefused, byte(code)), err.Error()...)
 		}
@@ -87,7 +107,7 @@ func (e *refusedError) Unwrap() error { return e.sentinel }
 func EncodeQueryResult(result []byte, err error) ([]byte, error) {
 	var answered *group.MachineError
 	if err != nil && !errors.As(err, &answered) {
-		for _, e := range refusals {
+		for _, e := range commandRefusals {
 			if e != group.ErrOverloaded && errors.Is(err, e) {
 				return EncodeResult(nil, nil, err), nil
 			}

@@ -21,7 +21,7 @@ const (
 	FirstRules = 1
 	// ChecksumRules know ItemChecksum.
 	ChecksumRules = 2
-	// DeployRules know objects, snapshots with sections, timers that wait, ItemBuild, implicit sessions, effect ids that do not depend on other effects, and the wide
+	// DeployRules know objects, snapshots with sections, timers that wait, ItemBuild, ItemRequest, implicit sessions, effect ids that do not depend on other effects, and the wide
 	// form of package codec. A member never skips a command that it cannot read.
 	DeployRules = codec.WideRules
 	// NewestRules is the newest version that this program knows.

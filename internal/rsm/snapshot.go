@@ -30,8 +30,13 @@ const (
 	sectionObject   // blank(1). Only objects have it. If blank is 1, no command has succeeded yet
 	sectionBehavior // version(uvarint). Only groups that have switched to one have it
 	sectionHorizon  // see Sessions.appendHorizon. Only groups that have had an implicit session have it
+	sectionLedger   // see ledger.appendTo. Only groups that have had a record have it
+	sectionCut      // see cut. Only groups that have had a request during or after a backup have it
 	sectionTags
 )
+
+// fixedHead is the length of what comes before the sections.
+const fixedHead = 1 + 4*8
 
 const (
 	// MaxHeadBytes limits what comes before the machine in a snapshot.
@@ -69,6 +74,12 @@ func (s *State) Head() []byte {
 	}
 	if s.sessions.highest > 0 {
 		section(sectionHorizon, s.sessions.appendHorizon)
+	}
+	if s.ledger != nil {
+		section(sectionLedger, s.ledger.appendTo)
+	}
+	if s.cut != nil {
+		section(sectionCut, s.cut.appendTo)
 	}
 	b[0] = taggedSnapshot
 	return append(b, sectionEnd)
@@ -175,7 +186,7 @@ func SkipHead(r io.Reader) error {
 // readHead restores what comes before the machine, and returns an object without data if the state is one. Without own, the snapshot may come
 // from anywhere: then readHead skips the configuration and the sessions.
 func (s *State) readHead(r io.Reader, own bool) (o *object, blank bool, err error) {
-	var fixed [1 + 4*8]byte
+	var fixed [fixedHead]byte
 	if _, err := io.ReadFull(r, fixed[:]); err != nil {
 		return nil, false, err
 	}
@@ -184,7 +195,7 @@ func (s *State) readHead(r io.Reader, own bool) (o *object, blank bool, err erro
 	}
 	var skipped []byte
 	if !own {
-		skipped = []byte{sectionConfig, sectionSessions}
+		skipped = []byte{sectionConfig, sectionSessions, sectionCut}
 	}
 	sections, err := readSections(r, fixed[0] == taggedSnapshot, skipped)
 	if err != nil {
@@ -218,6 +229,12 @@ func (s *State) readHead(r io.Reader, own bool) (o *object, blank bool, err erro
 	if b := sections[sectionHorizon]; b != nil && (s.Rules < DeployRules || !s.sessions.readHorizon(b, own)) {
 		return nil, false, fmt.Errorf("snapshot: the section of the horizon: %w", ErrMalformed)
 	}
+	if err := s.readLedger(sections[sectionLedger], !own); err != nil {
+		return nil, false, err
+	}
+	if s.cut, err = readCut(sections[sectionCut]); err != nil {
+		return nil, false, err
+	}
 	if b := sections[sectionObject]; b != nil {
 		if len(b) != 1 || s.Rules < DeployRules {
 			return nil, false, fmt.Errorf("snapshot: the section of an object: %w", ErrMalformed)
@@ -247,7 +264,7 @@ func readSections(r io.Reader, tagged bool, skipped []byte) (sections [sectionTa
 			return sections, err
 		}
 		n := binary.LittleEndian.Uint32(b[:])
-		if n > MaxHeadBytes || tag >= sectionPending && n > maxPendingBytes {
+		if n > MaxHeadBytes || tag >= sectionPending && tag < sectionLedger && n > maxPendingBytes {
 			return sections, fmt.Errorf("snapshot: a section of %d bytes: %w", n, ErrMalformed)
 		}
 		if slices.Contains(skipped, tag) {

@@ -36,6 +36,8 @@ type State struct {
 
 	begun    uint64 // index of the last entry whose commands the machine got
 	sessions *Sessions
+	ledger   *ledger
+	cut      *cut
 	machine  *instance // of a state machine
 	object   *object   // of an object. Both are nil before Begin or Restore
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/outbox"
 	"github.com/raftfleet/raftfleet/internal/pending"
 )
 
@@ -14,15 +15,49 @@ type trial struct {
 	requests []byte // of the command that runs, see requestSchedule
 	undo     []func()
 	ended    bool
+	now      int64
+	holding  bool // the requests go into a Lock
 }
 
-// rollBack undoes all but the first n changes.
-func (t *trial) rollBack(n int) {
-	for _, undo := range slices.Backward(t.undo[n:]) {
+// A mark is a point to which a trial can go back.
+type mark struct{ undo, requests int }
+
+func (t *trial) mark() mark { return mark{len(t.undo), len(t.requests)} }
+
+// rollBack undoes the changes after a mark.
+func (t *trial) rollBack(to mark) {
+	for _, undo := range slices.Backward(t.undo[to.undo:]) {
 		undo()
 	}
-	t.undo, t.requests = t.undo[:n], t.requests[:0]
+	t.undo, t.requests = t.undo[:to.undo], t.requests[:to.requests]
 }
+
+func (t *trial) books() books { return books{t.state, t, t.now} }
+
+func (t *trial) put(key string, value []byte) {
+	s, had := t.state, t.state.ledger
+	old := s.put(key, value)
+	if t.undo = append(t.undo, func() { s.put(key, old); s.ledger = had }); t.holding {
+		return
+	}
+	if value == nil {
+		t.requests = appendStrings(append(t.requests, requestDelete), key)
+	} else {
+		t.requests = appendBytes(appendStrings(append(t.requests, requestPut), key), value)
+	}
+}
+
+// Send implements outbox.Sender.
+func (t *trial) Send(m *outbox.Message) error {
+	err := t.books().send(m)
+	if err == nil && t.holding {
+		t.requests = appendBytes(appendStrings(append(t.requests, requestSend), m.To), appendMessage(nil, m))
+	}
+	return err
+}
+
+// moveCut changes nothing yet, so the entry must end after it.
+func (t *trial) moveCut(number uint64) { t.requests = appendNumbers(t.requests, requestCut, number) }
 
 func (t *trial) Schedule(operation, key string, at time.Time, command []byte) error {
 	return t.setTimer(&pending.Timer{At: pending.Time(at), Operation: operation, Key: key, Command: command})

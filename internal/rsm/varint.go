@@ -83,3 +83,17 @@ func appendStrings(dst []byte, all ...string) []byte {
 	}
 	return dst
 }
+
+func appendNumbers(dst []byte, all ...uint64) []byte {
+	for _, n := range all {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
+func byteOf(b bool) byte {
+	if b {
+		return 1
+	}
+	return 0
+}

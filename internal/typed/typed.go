@@ -2,6 +2,9 @@
 package typed
 
 import (
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/outbox"
 )
@@ -17,7 +20,26 @@ type Definition interface {
 	Behavior() int
 	// Fields returns the paths of the state's fields, and one that stands for its version. There are none if it writes its own snapshots.
 	Fields() []string
+	// Keys returns for how long a group keeps the keys of callers, and how many. Each is 0 for the default.
+	Keys() (keep time.Duration, most int)
+	// OnDemand reports whether a command creates its group.
+	OnDemand() bool
+	// Options returns those of every call.
+	Options() []calloption.Option
+	// Reply returns the command with which an operation of a sender gets the result or error of its message. from is the group that has run it.
+	Reply(operation, from string, command, result []byte, failure error) []byte
 }
+
+// The keys of callers.
+const (
+	DefaultKeyTime = 24 * time.Hour
+	DefaultMaxKeys = 100_000
+	MaxKeyBytes    = 255
+	// BriefKey begins a key that only covers the retries of one call. A group keeps it for some minutes.
+	BriefKey = "\x00"
+	// EmptyKey stands for a key that the caller has left empty, and is refused.
+	EmptyKey = BriefKey
+)
 
 // Named is a group.Type.
 type Named interface{ TypeName() string }

@@ -12,7 +12,8 @@ import (
 
 // leftOut has what the Go code in a document does not declare.
 var leftOut = map[string]string{
-	"README.md": "",
+	"README.md":        "",
+	"docs/together.md": "",
 	"docs/embedding.md": `
 		var orders, tenants = counters, []string{}
 		type Room struct{}

@@ -54,7 +54,7 @@ var objectMutants = []Mutant{
 	{
 		// The leader forgets the timer, and the entry does not say so.
 		Name: "object-timer-fires-on-two-leaders", Hazard: 167, File: "internal/rsm/evaluate.go",
-		Old: "\t\tbefore := len(e.undo)\n\t\te.CancelTimer(t.Operation, t.Key)\n", New: "\t\tbefore := len(e.undo)\n\t\ts.Timers.Cancel(t.Operation, t.Key)\n",
+		Old: "\t\tbefore := e.mark()\n\t\te.CancelTimer(t.Operation, t.Key)\n", New: "\t\tbefore := e.mark()\n\t\ts.Timers.Cancel(t.Operation, t.Key)\n",
 		CaughtBy: objectsHold,
 	},
 	{

@@ -1,0 +1,84 @@
+package fleet
+
+import (
+	"context"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/courier"
+	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// poster is a node as a courier.Poster.
+type poster struct{ node *Node }
+
+func (p poster) Now() time.Time { return p.node.host.Now() }
+
+func (p poster) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	return p.node.exec.WithTimeout(ctx, d)
+}
+
+func (p poster) Post(ctx context.Context, to courier.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+	n, answers := p.node, make([]group.Result[rsm.Answer], len(requests))
+	err := n.exec.Await(ctx, 0, n.ready) // the first members lead before the node is open
+	if err != nil {
+		for i := range answers {
+			answers[i].Err = err
+		}
+		return answers
+	}
+	bodies := make([][]byte, len(requests))
+	for i, r := range requests {
+		r.Cut = n.host.Cut()
+		bodies[i] = r.Encode()
+	}
+	o := calloption.Options{Request: true, Type: to.Type}
+	if t := n.types[to.Type]; t != nil && to.Create {
+		o.OnDemand = onDemandOf(t)
+	}
+	option := func(calloption.Options) calloption.Options { return o }
+	take := func(i int, result []byte, err error) {
+		if answers[i].Err = err; err == nil {
+			answers[i].Value, answers[i].Err = rsm.DecodeAnswer(result)
+			n.host.RaiseCut(answers[i].Value.Cut)
+		}
+	}
+	if len(bodies) == 1 {
+		result, err := n.router.Command(ctx, n.exec.Now(), to.Name, bodies[0], option)
+		take(0, result, err)
+		return answers
+	}
+	for i, r := range n.router.Commands(ctx, n.exec.Now(), to.Name, bodies, option) {
+		take(i, r.Value, r.Err)
+	}
+	return answers
+}
+
+// onDemandOf returns how the groups of a type are created, nil if they must be added.
+func onDemandOf(t group.Type) *calloption.OnDemand {
+	if d := typed.Of(t); d != nil {
+		return calloption.Resolve(d.Options()).OnDemand
+	}
+	return nil
+}
+
+func (n *Node) newCourier() *courier.Courier {
+	return &courier.Courier{
+		Exec: n.exec, Poster: poster{n}, NotLeading: engine.ErrNotLeader,
+		Read: func(g GroupID, read func(*rsm.State)) error { return n.host.ReadLedger(g, read) },
+	}
+}
+
+// command sends a command, or carries out a transaction.
+func (n *Node) command(ctx context.Context, began time.Time, name string, command []byte, opts []group.CallOption) ([]byte, error) {
+	o := calloption.Resolve(opts)
+	if !o.Transaction {
+		return n.router.Command(ctx, began, name, command, opts...)
+	}
+	ctx, cancel := n.router.WithTimeout(ctx)
+	defer cancel()
+	return courier.Transact(ctx, poster{n}, o.Key, command)
+}

@@ -1,0 +1,303 @@
+package grouptest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/courier"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// A Fleet is many named groups of several types, for one test. It is a [group.Caller] and a [group.Lister], and checks each group like a [Group].
+// A transaction is over when its call returns. Messages wait for [Fleet.Deliver], so a test can also see what is true while they are under way. Its
+// methods are safe for concurrent use.
+type Fleet struct {
+	t     testing.TB
+	types map[string]group.Type
+
+	mu     sync.Mutex
+	groups map[string]*Group
+	unused map[string]bool // groups that are only watched so far
+	added  int
+	now    time.Time
+}
+
+var _ group.Lister = (*Fleet)(nil)
+
+// NewFleet returns a fleet without groups. Those of types that are [group.OnDemand] begin with their first command, and others with [Fleet.Add]. Its time
+// begins at 2026-01-01 00:00 UTC.
+func NewFleet(t testing.TB, types ...group.Type) *Fleet {
+	f := &Fleet{t: t, types: make(map[string]group.Type), groups: make(map[string]*Group), unused: make(map[string]bool), now: firstTime}
+	for _, typ := range types {
+		f.types[typ.TypeName()] = typ
+	}
+	return f
+}
+
+// Add adds a group, and returns it. The test fails if the name is taken.
+func (f *Fleet) Add(name string, typ group.Type) *Group {
+	f.t.Helper()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if g := f.groups[name]; g != nil && !g.isOver() {
+		f.t.Fatalf("grouptest: there is a group %q already", name)
+	}
+	return f.add(name, typ)
+}
+
+func (f *Fleet) add(name string, typ group.Type) *Group {
+	g := New(f.t, typ)
+	f.added++
+	g.Caller, g.now = f, f.now
+	g.start(ident.GroupID(f.added)<<20, nil) // with room for the next groups of the name
+	g.live.Name, f.groups[name] = name, g
+	return g
+}
+
+// Group returns the group of a name, or nil. Use it to look at the group, and the Fleet to call it and to move its time.
+func (f *Fleet) Group(name string) *Group {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.groups[name]
+}
+
+// find returns the group for a call, which it creates if the options allow that.
+func (f *Fleet) find(op, name string, o calloption.Options) (*Group, error) {
+	g, typ, err := f.groups[name], f.types[o.Type], group.ErrNoGroup
+	switch {
+	case g != nil && (o.OnDemand == nil || !g.isOver()):
+		if op == "command" && o.OnDemand != nil {
+			delete(f.unused, name)
+		}
+		if o.OnDemand != nil || !f.unused[name] {
+			return g, nil
+		}
+	case g != nil && g.typ.TypeName() == o.Type:
+		return g, nil // it begins anew by itself
+	case o.OnDemand != nil && typ == nil:
+		err = fmt.Errorf("type %q was not given to NewFleet: %w", o.Type, group.ErrUnknownType)
+	case o.OnDemand != nil:
+		f.unused[name] = op != "command"
+		return f.add(name, typ), nil
+	}
+	return nil, &group.CallError{Op: op, Group: name, Outcome: group.Final, Err: err}
+}
+
+// Command implements [group.Caller].
+func (f *Fleet) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) ([]byte, error) {
+	o := calloption.Resolve(opts)
+	if !o.Transaction {
+		r := f.Commands(ctx, name, [][]byte{command}, opts...)[0]
+		return r.Value, r.Err
+	}
+	if err := refuseNested("transaction", name); err != nil {
+		return nil, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return courier.Transact(ctx, (*poster)(f), o.Key, command)
+}
+
+// Commands implements [group.Caller].
+func (f *Fleet) Commands(ctx context.Context, name string, commands [][]byte, opts ...group.CallOption) []group.Result[[]byte] {
+	err := refuseNested("command", name)
+	if err == nil {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		var g *Group
+		if g, err = f.find("command", name, calloption.Resolve(opts)); err == nil {
+			return g.Commands(ctx, name, commands, opts...)
+		}
+	}
+	return slices.Repeat([]group.Result[[]byte]{{Err: err}}, len(commands))
+}
+
+// Query implements [group.Caller].
+func (f *Fleet) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
+	if err := refuseNested("query", name); err != nil {
+		return nil, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	g, err := f.find("query", name, calloption.Resolve(opts))
+	if err != nil {
+		return nil, err
+	}
+	return g.Query(ctx, name, query, opts...)
+}
+
+// Watch implements [group.Caller].
+func (f *Fleet) Watch(ctx context.Context, name string, query []byte, opts ...group.CallOption) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		var g *Group
+		err := refuseNested("watch", name)
+		if err == nil {
+			f.mu.Lock()
+			g, err = f.find("watch", name, calloption.Resolve(opts))
+			f.mu.Unlock()
+		}
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		g.Watch(ctx, name, query, opts...)(yield)
+	}
+}
+
+// GroupNames implements [group.Lister].
+func (f *Fleet) GroupNames(_ context.Context, typeName string, filter group.Filter, limit int) ([]string, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	names := slices.DeleteFunc(f.names(), func(name string) bool {
+		g := f.groups[name]
+		return f.unused[name] || g.Ended() || name <= filter.After || !strings.HasPrefix(name, filter.Prefix) || typeName != "" && g.typ.TypeName() != typeName
+	})
+	return names[:max(0, min(limit, len(names)))], nil
+}
+
+func (f *Fleet) names() []string { return slices.Sorted(maps.Keys(f.groups)) }
+
+// Now returns the time of all groups. Only Advance moves it.
+func (f *Fleet) Now() time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.now
+}
+
+// Advance is [Group.Advance] for all groups. The messages that timers send wait for Deliver.
+func (f *Fleet) Advance(d time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.now = f.now.Add(max(d, 0))
+	for _, name := range f.names() {
+		f.groups[name].Advance(d)
+	}
+}
+
+// RunEffects is [Group.RunEffects] for all groups, in the order of their names.
+func (f *Fleet) RunEffects(ctx context.Context) error {
+	f.mu.Lock()
+	names, groups := f.names(), maps.Clone(f.groups)
+	f.mu.Unlock()
+	var errs []error
+	for _, name := range names {
+		errs = append(errs, groups[name].RunEffects(ctx))
+	}
+	return errors.Join(errs...)
+}
+
+// Deliver delivers all messages, also those that these lead to. It returns why some cannot be delivered. They wait for the next call. The test fails if
+// messages follow each other for 10 000 rounds.
+func (f *Fleet) Deliver() error {
+	f.t.Helper()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.runErrands(courier.MessageErrands)
+}
+
+// runErrands repeats rounds of errands until one changes nothing, and returns the errors of that one.
+func (f *Fleet) runErrands(of func(*rsm.State) []courier.Errand) error {
+	for range 10_000 {
+		var errs []error
+		p := &progress{poster: (*poster)(f)}
+		for _, name := range f.names() {
+			g := f.groups[name]
+			g.mu.Lock()
+			errands := of(g.live)
+			g.mu.Unlock()
+			for _, run := range errands {
+				errs = append(errs, run(context.Background(), p))
+			}
+		}
+		if !p.made {
+			return errors.Join(errs...)
+		}
+	}
+	f.t.Errorf("grouptest: messages follow each other without end")
+	return nil
+}
+
+// progress is a poster that notes whether a request has done something.
+type progress struct {
+	*poster
+	made bool
+}
+
+func (p *progress) Post(ctx context.Context, to courier.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+	results := p.poster.Post(ctx, to, requests...)
+	p.made = p.made || results[0].Err == nil
+	return results
+}
+
+// poster is a Fleet, whose lock is held, as a courier.Poster.
+type poster Fleet
+
+func (p *poster) Now() time.Time { return p.now }
+
+func (p *poster) WithTimeout(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
+	return ctx, func() {}
+}
+
+func (p *poster) Post(ctx context.Context, to courier.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+	f, o := (*Fleet)(p), calloption.Options{Type: to.Type}
+	if d := typed.Of(f.types[to.Type]); d != nil && to.Create {
+		o = calloption.Resolve(d.Options())
+	}
+	results := make([]group.Result[rsm.Answer], len(requests))
+	for i := range requests {
+		g, err := f.find("command", to.Name, o)
+		if err == nil {
+			results[i].Value, err = g.request(ctx, to.Name, &requests[i], o)
+		}
+		if err == nil && requests[i].Kind == rsm.RequestBegin {
+			err = f.runErrands(courier.TransactionErrands)
+		}
+		results[i].Err = err
+	}
+	return results
+}
+
+// isOver reports whether the group has ended, and does not linger.
+func (g *Group) isOver() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.ended()
+}
+
+// request serves a request of another group, or the beginning of a transaction.
+func (g *Group) request(ctx context.Context, name string, r *rsm.Request, o calloption.Options) (rsm.Answer, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.ended() && o.OnDemand != nil {
+		g.beginAnew(name)
+	}
+	op := "request"
+	if r.RunsCommand() {
+		op = "command"
+		g.name(op, r.Body)
+	}
+	if err := g.refuse(ctx, op, name, r.Body, []group.CallOption{func(calloption.Options) calloption.Options { return o }}); err != nil {
+		return rsm.Answer{}, err
+	}
+	out := g.propose(g.requestItem(r))[0]
+	if out.Refusal != nil {
+		return rsm.Answer{}, out.Refusal
+	}
+	result, err := rsm.DecodeResult(out.Answer)
+	if err != nil {
+		return rsm.Answer{}, err
+	}
+	return rsm.DecodeAnswer(result)
+}

@@ -1,0 +1,118 @@
+package group
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"sync"
+
+	"github.com/raftfleet/raftfleet/internal/codec"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/outbox"
+)
+
+// Send has the group named to run this command, soon after the command that runs now is committed. Call it inside a command of any type, with that
+// command's Meta. The message is applied exactly once, and after those that this group has sent to the same receiver before. It creates its receiver if
+// that type is [OnDemand]. The result is dropped, and an error that the operation returns is only logged; see [Ask].
+//
+// A message waits while it cannot be delivered: if its receiver does not exist, has no leader, is of another type or lacks the operation, or if it is an
+// object in which the command panics or finds no room. That holds up only the messages to the same receiver. fleetctl shows and cancels them.
+//
+// The encoded argument has at most 256 KiB. A group can have 100 000 messages with 64 MiB that are not delivered, of which 10 000 with 16 MiB are for
+// one receiver. The error for more is [ErrTooManyMessages].
+func (o *Operation[S, A, R]) Send(meta Meta, to string, arg A) error {
+	return o.send(meta, to, &arg, "")
+}
+
+// Send is [Operation.Send] without an argument.
+func (o *Operation0[S, R]) Send(meta Meta, to string) error { return o.with.Send(meta, to, None{}) }
+
+// Ask is [Operation.Send] with a reply: the receiver's result or error comes back exactly once, as a message to the command reply. That must belong
+// to the type of the command that runs now. If the group that asked no longer exists by then, the reply is dropped. A result has at most 256 KiB.
+func Ask[S, A, R, Own, Dropped any](meta Meta, o *Operation[S, A, R], to string, arg A, reply *Operation[Own, Reply[A, R], Dropped]) error {
+	if reply.info.Query || meta.outbox != nil && reply.definition.name != meta.typeName {
+		return fmt.Errorf("send %s: %w: the reply %s must be a command of type %q", o.info.Name, ErrInvalidArgument, reply.info.Name, meta.typeName)
+	}
+	return o.send(meta, to, &arg, reply.info.Name)
+}
+
+// A Reply says what a message has led to, see [Ask].
+type Reply[A, R any] struct {
+	From   string // the receiver of the message
+	Arg    A      // of the message
+	Result R
+	Error  string // the text of the error, empty if the command has succeeded
+}
+
+// Is reports whether the command has returned target, also behind a context. It compares texts, as [Definition.Errors] does.
+func (r Reply[A, R]) Is(target error) bool {
+	return r.Error == target.Error() || strings.HasSuffix(r.Error, ": "+target.Error())
+}
+
+func (o *Operation[S, A, R]) send(meta Meta, to string, arg *A, reply string) error {
+	refuse := func(format string, args ...any) error {
+		return fmt.Errorf("send %s: %w: %s", o.info.Name, ErrInvalidArgument, fmt.Sprintf(format, args...))
+	}
+	sender, inCommand := meta.outbox.(outbox.Sender)
+	switch err := ident.CheckName(to, ident.MaxNameBytes); {
+	case !inCommand:
+		return refuse("it needs the Meta of a command that runs now")
+	case meta.Rules < codec.WideRules:
+		return refuse("not all nodes run a release that has messages")
+	case o.info.Query:
+		return refuse("it is a query")
+	case err != nil:
+		return refuse("the receiver's name: %v", err)
+	}
+	command, err := o.argument.Under(meta.Rules).Append(appendOperation(nil, o.info.Name), arg)
+	if err != nil {
+		return meta.cannotEncode(refuse("%v", err))
+	}
+	if size := len(command) - 1 - len(o.info.Name); size > outbox.MaxMessageBytes {
+		return refuse("the argument has %d bytes, the limit is %d", size, outbox.MaxMessageBytes)
+	}
+	return sender.Send(&outbox.Message{To: to, Type: o.definition.name, Command: command, Reply: reply})
+}
+
+func (t *typedDefinition[S]) Reply(operation, from string, command, result []byte, failure error) []byte {
+	o, payload, err := (*Definition[S])(t).find(command, false)
+	if err != nil { // a wrapper has translated the command
+		return replyOf[None, None](operation, Reply[None, None]{From: from, Error: err.Error()})
+	}
+	return o.reply(operation, from, payload, result, failure)
+}
+
+func (o *Operation[S, A, R]) reply(operation, from string, payload, result []byte, failure error) []byte {
+	r := Reply[A, R]{From: from}
+	if err := o.argument.Under(codec.WideRules).Decode(payload, &r.Arg); failure == nil {
+		if failure = err; err == nil {
+			failure = o.result.Under(codec.WideRules).Decode(result, &r.Result)
+		}
+	}
+	if failure != nil {
+		r.Error = fmt.Sprintf("%.65536s", failure.Error())
+		if r.Error == "" {
+			r.Error = "failed"
+		}
+	}
+	return replyOf(operation, r)
+}
+
+// replyCodecs has a *codec.Codec for each reflect.Type of a Reply. Few operations need one.
+var replyCodecs sync.Map
+
+// replyOf returns the command for a reply. The sender could define its operation, so the type can be encoded, and the values were just decoded.
+func replyOf[A, R any](operation string, r Reply[A, R]) []byte {
+	typ := reflect.TypeFor[Reply[A, R]]()
+	known, ok := replyCodecs.Load(typ)
+	if !ok {
+		known, _ = codec.New(typ, false)
+		replyCodecs.Store(typ, known)
+	}
+	if c := known.(*codec.Codec); c != nil {
+		if b, err := c.Under(codec.WideRules).Append(appendOperation(nil, operation), &r); err == nil {
+			return b
+		}
+	}
+	return appendOperation(nil, operation) // the sender cannot read it, so it waits and is shown
+}

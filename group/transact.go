@@ -1,0 +1,144 @@
+package group
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// A Step is one command or query of a transaction. [Operation.On] and [StepJSON] make them. A step must not be in two transactions at the same time.
+type Step interface {
+	encoded() (typed.Step, error)
+	// settle takes the step's result, or returns the error for the operation's failure.
+	settle(result []byte, failure error) error
+}
+
+// A StepOf is a [Step] with a result of type R.
+type StepOf[R any] struct {
+	step   typed.Step
+	err    error
+	decode func(result []byte, failure error) (R, error)
+	result R
+}
+
+// Result returns the step's result once its transaction has succeeded.
+func (s *StepOf[R]) Result() R { return s.result }
+
+func (s *StepOf[R]) encoded() (typed.Step, error) { return s.step, s.err }
+
+func (s *StepOf[R]) settle(result []byte, failure error) (err error) {
+	s.result, err = s.decode(result, failure)
+	return err
+}
+
+// On returns the step that calls this command or query on a group, for [Transact].
+func (o *Operation[S, A, R]) On(group string, arg A) *StepOf[R] {
+	body, err := o.encode(group, &arg)
+	return &StepOf[R]{
+		step: typed.Step{Group: group, Type: o.definition.name, Query: o.info.Query, Body: body}, err: err,
+		decode: func(result []byte, failure error) (R, error) { return o.decode(group, result, failure) },
+	}
+}
+
+// On is [Operation.On] without an argument.
+func (o *Operation0[S, R]) On(group string) *StepOf[R] { return o.with.On(group, None{}) }
+
+// StepJSON returns the step that calls the command or query named op. Its argument and its result are JSON, as in [CallJSON]. The errors are those
+// of CallJSON for the type, the operation and the argument.
+func StepJSON(ctx context.Context, t Type, group, op string, argument []byte) (*StepOf[[]byte], error) {
+	typ, ok := t.(jsonType)
+	if !ok {
+		return nil, fmt.Errorf("type %q: %w", t.TypeName(), ErrNoJSON)
+	}
+	o := typ.operationNamed(op)
+	if o == nil {
+		return nil, fmt.Errorf("type %q has no operation %q: %w", t.TypeName(), op, ErrUnknownOperation)
+	}
+	payload, err := o.argumentFromJSON(ctx, argument)
+	if err != nil {
+		return nil, err
+	}
+	return &StepOf[[]byte]{
+		step: typed.Step{Group: group, Type: t.TypeName(), Query: o.describe().Query, Body: append(appendOperation(nil, op), payload...)},
+		decode: func(result []byte, failure error) ([]byte, error) {
+			if failure != nil {
+				return nil, o.explain(failure)
+			}
+			return o.resultToJSON(result)
+		},
+	}, nil
+}
+
+// A StepError says which operation has made a transaction fail. Nothing was applied.
+type StepError struct {
+	Step  int // its position, from 0
+	Group string
+	Err   error // a [MachineError]
+}
+
+// Error names the group, the operation and its error.
+func (e *StepError) Error() string { return fmt.Sprintf("group %q: %v", e.Group, e.Err) }
+
+// Unwrap returns Err.
+func (e *StepError) Unwrap() error { return e.Err }
+
+// Transact runs commands and queries of several objects as one: all of them or none. Transactions and single calls are strictly serializable: each takes
+// effect at one moment between its call and its return. Steps of the same group run in the given order, and each sees what the earlier ones did. Timers,
+// effects and messages of the commands begin only if the transaction succeeds.
+//
+//	paid := debit.On("wallet/ann", 5)
+//	err := group.Transact(ctx, node, paid, credit.On("wallet/bob", 5))
+//	balance := paid.Result()
+//
+// If an operation returns an error or panics, the error is a [StepError]. If several would, it is that of the first group by name. All other errors are
+// a [CallError]: [ErrAborted] if a group did not answer within 10 s, and [ErrInvalidArgument] for a state machine. If its outcome is [Unknown], the
+// transaction goes on without its caller, and is still applied whole or not at all; see [TransactWithKey].
+//
+// Each group is locked from its steps to the decision, which takes one commit for each group. Its commands, timers and linearizable queries wait meanwhile,
+// in the order of their arrival. Groups of [OnDemand] types are created, also for a query or if the transaction fails. The hook OnCommand is not called for steps that succeed.
+//
+// A transaction has at most 1024 steps on 64 groups. All steps together count as one command for [Config.MaxCommandBytes], and their results have at most 1 MiB.
+func Transact(ctx context.Context, c Caller, steps ...Step) error {
+	return transact(ctx, c, nil, steps)
+}
+
+// TransactWithKey is [Transact] with a key, as in [WithKey]: any process can repeat it, and gets the first results or [StepError]. The key belongs
+// to the first group by name, so repeat it with the same steps.
+func TransactWithKey(ctx context.Context, c Caller, key string, steps ...Step) error {
+	return transact(ctx, c, WithKey(key), steps)
+}
+
+func transact(ctx context.Context, c Caller, key CallOption, steps []Step) (err error) {
+	all := make(typed.Steps, len(steps))
+	for i, s := range steps {
+		if all[i], err = s.encoded(); err != nil {
+			return err
+		}
+	}
+	if err := all.Check(); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalidArgument, err)
+	}
+	answer, err := c.Command(ctx, all.Groups()[0], typed.StepsFormat.Append(nil, all), key, asTransaction)
+	if err != nil {
+		return err
+	}
+	switch o, err := typed.OutcomeFormat.Decode(answer); {
+	case err == nil && o.Failed && o.Step >= 0 && o.Step < len(steps):
+		return &StepError{Step: o.Step, Group: all[o.Step].Group, Err: steps[o.Step].settle(nil, &MachineError{Text: string(o.Failure)})}
+	case err == nil && !o.Failed && len(o.Results) == len(steps):
+		for i, s := range steps {
+			if err := s.settle(o.Results[i], nil); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return fmt.Errorf("the answer to a transaction cannot be read: %T must pass on the options of its calls", c)
+}
+
+func asTransaction(o calloption.Options) calloption.Options {
+	o.Transaction = true
+	return o
+}

@@ -1,0 +1,260 @@
+// Package courier carries the requests between groups: it delivers their messages, and takes their transactions through both phases. What it must do is in
+// the ledger of the groups that this node leads, see package rsm. Each request can be repeated, so a new leader simply begins again.
+//
+//	protocol.go   the requests of each errand, for a node and for package grouptest
+//	courier.go    which groups have errands
+//	errands.go    when each errand of a group runs
+//	once.go       all errands of a group in turn, without a clock
+package courier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// An Address names a group.
+type Address struct {
+	Name   string
+	Type   string // empty if any will do
+	Create bool   // if the type is created on demand
+}
+
+// A Poster sends requests to groups.
+type Poster interface {
+	// Post sends requests together, and returns the result of each. It retries until ctx ends.
+	Post(ctx context.Context, to Address, requests ...rsm.Request) []group.Result[rsm.Answer]
+	// Now returns the fleet's time.
+	Now() time.Time
+	// WithTimeout limits a context by the clock of the node.
+	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
+}
+
+// Timeout limits each request of an errand. A transaction whose participant takes longer is aborted.
+const Timeout = 10 * time.Second
+
+func post(ctx context.Context, p Poster, to Address, r rsm.Request) (rsm.Answer, error) {
+	ctx, cancel := p.WithTimeout(ctx, Timeout)
+	defer cancel()
+	result := p.Post(ctx, to, r)[0]
+	return result.Value, result.Err
+}
+
+// unlessGone returns nil if the error says that there is no such group. Then there is nothing to tell it.
+func unlessGone(err error) error {
+	if errors.Is(err, group.ErrNoGroup) {
+		return nil
+	}
+	return err
+}
+
+// Delivery says how far Deliver has come.
+type Delivery struct {
+	Number  uint64 // of the last message that needs no more delivery, 0 if there is none
+	Horizon uint64 // if it is not 0, the stream needs a higher stamp
+	Err     error  // why the next message was not delivered
+}
+
+// Deliver sends the first messages of a stream, all of whose earlier ones are delivered.
+func Deliver(ctx context.Context, p Poster, from Address, pair rsm.Pair, messages []rsm.Message) (d Delivery) {
+	first := &messages[0]
+	var requests []rsm.Request
+	for i, m := range messages {
+		if m.Type != first.Type || m.IsReply != first.IsReply {
+			break
+		}
+		r := rsm.Request{Kind: rsm.RequestDeliver, ID: pair.ID, Stamp: pair.Stamp, Number: m.Number, Brief: m.IsReply, Body: m.Command}
+		if i > 0 {
+			r.Previous = messages[i-1].Number
+		}
+		if m.Reply != "" {
+			r.Name, r.Type, r.Reply = from.Name, from.Type, m.Reply
+		}
+		requests = append(requests, r)
+	}
+	ctx, cancel := p.WithTimeout(ctx, Timeout)
+	defer cancel()
+	for i, result := range p.Post(ctx, Address{Name: pair.To, Type: first.Type, Create: !first.IsReply}, requests...) {
+		if result.Err != nil && !(first.IsReply && unlessGone(result.Err) == nil) {
+			d.Err = result.Err
+			break
+		}
+		if result.Value.Status == rsm.StatusStale {
+			d.Horizon = result.Value.Number
+		}
+		if result.Value.Status != rsm.StatusDone {
+			break
+		}
+		d.Number = messages[i].Number
+	}
+	return d
+}
+
+// Chores returns what the sender must do after a delivery.
+func (d Delivery) Chores(pair rsm.Pair) (chores []rsm.Request) {
+	if d.Horizon >= pair.Stamp {
+		chores = append(chores, rsm.Request{Kind: rsm.ChoreRestamp, ID: pair.ID, Name: pair.To, Stamp: d.Horizon})
+	}
+	if d.Number != 0 {
+		chores = append(chores, rsm.Request{Kind: rsm.ChoreAcknowledge, ID: pair.ID, Name: pair.To, Number: d.Number})
+	}
+	return chores
+}
+
+// Close tells a receiver that streams are over.
+func Close(ctx context.Context, p Poster, to string, streams []rsm.Closing) error {
+	chores := make([]rsm.Request, len(streams))
+	for i, s := range streams {
+		chores[i] = rsm.Request{Kind: rsm.ChoreClose, ID: s.ID, Stamp: s.Stamp}
+	}
+	return unlessGone(Settle(ctx, p, to, chores))
+}
+
+// Settle has a group do chores.
+func Settle(ctx context.Context, p Poster, name string, chores []rsm.Request) error {
+	_, err := post(ctx, p, Address{Name: name}, rsm.Chores(chores))
+	return err
+}
+
+// Cancel removes one message to a receiver, or all for number 0. It returns how many there were.
+func Cancel(ctx context.Context, p Poster, from, to string, number uint64) (int, error) {
+	result := p.Post(ctx, Address{Name: from}, rsm.Request{Kind: rsm.RequestCancel, Name: to, Number: number})[0]
+	return int(result.Value.Number), result.Err
+}
+
+// Transact is the caller's part of a transaction whose steps are encoded in body. It returns the encoded typed.Outcome, or a *group.CallError.
+func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, error) {
+	failed := func(name string, outcome group.Outcome, err error) ([]byte, error) {
+		failure := &group.CallError{Op: "transaction", Group: name, Outcome: outcome, Err: err}
+		if call, ok := errors.AsType[*group.CallError](err); ok { // its id is that of only a part
+			failure.Attempts, failure.Err = call.Attempts, call.Err
+		}
+		return nil, failure
+	}
+	steps, err := typed.StepsFormat.Decode(body)
+	if err == nil {
+		err = steps.Check()
+	}
+	if err != nil {
+		return failed("", group.Final, fmt.Errorf("%w: %w", group.ErrInvalidArgument, err))
+	}
+	name := steps.Groups()[0]
+	own, _ := steps.Of(name)
+	begin, err := rsm.Keyed(rsm.RequestBegin, key, body)
+	if err != nil {
+		return failed(name, group.Final, err)
+	}
+	result := p.Post(ctx, Address{Name: name, Type: own[0].Type, Create: true}, begin)[0]
+	if result.Err != nil {
+		return failed(name, group.OutcomeOf(result.Err), result.Err)
+	}
+	if id := result.Value.Body; result.Value.Status == rsm.StatusPending && len(id) == len(rsm.ID{}) {
+		if result = p.Post(ctx, Address{Name: name}, rsm.Request{Kind: rsm.RequestCollect, ID: rsm.ID(id)})[0]; result.Err != nil {
+			return failed(name, group.Unknown, result.Err)
+		}
+	}
+	outcome, err := typed.OutcomeFormat.Decode(result.Value.Body)
+	if err != nil || outcome.Step < 0 || outcome.Step >= len(steps) {
+		return failed(name, group.Unknown, rsm.ErrMalformed)
+	}
+	if !outcome.Failed {
+		return result.Value.Body, nil
+	}
+	_, err = rsm.DecodeResult(outcome.Failure)
+	refusal, isOperations := errors.AsType[*group.MachineError](err)
+	if !isOperations {
+		if group.OutcomeOf(err) == group.Final {
+			return failed(steps[outcome.Step].Group, group.Final, err)
+		}
+		return failed(steps[outcome.Step].Group, group.NotProposed, err)
+	}
+	outcome.Failure = []byte(refusal.Text)
+	return typed.OutcomeFormat.Append(nil, outcome), nil
+}
+
+// Coordinate prepares the participants of the transaction that holds its coordinator, and has that decide.
+func Coordinate(ctx context.Context, p Poster, coordinator string, l rsm.Lock) error {
+	d := prepareAll(ctx, p, coordinator, &l)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	for i := range d.Participants {
+		if d.Outcome.Failed {
+			d.Participants[i].Token = 0
+		}
+	}
+	_, err := post(ctx, p, Address{Name: coordinator}, d.Request(l.ID))
+	return err
+}
+
+func prepareAll(ctx context.Context, p Poster, coordinator string, l *rsm.Lock) (d rsm.Decision) {
+	results := make([][]byte, len(l.Steps))
+	for _, name := range l.Steps.Groups() {
+		steps, positions := l.Steps.Of(name)
+		outcome := typed.Outcome{Results: l.Results}
+		if name != coordinator {
+			var token uint64
+			token, outcome = prepare(ctx, p, rsm.Request{Kind: rsm.RequestPrepare, ID: l.ID, Name: coordinator}, steps)
+			if token != 0 {
+				d.Participants = append(d.Participants, rsm.Participant{Name: name, Token: token})
+			}
+		}
+		if outcome.Failed {
+			d.Outcome = outcome
+			d.Outcome.Step = positions[outcome.Step]
+			return d
+		}
+		for i, result := range outcome.Results {
+			results[positions[i]] = result
+		}
+	}
+	d.Outcome = rsm.SummarizeResults(results)
+	return d
+}
+
+// prepare returns the token of a participant's lock, 0 if it has none. One that has a lock although its answer was lost asks for the decision by itself.
+func prepare(ctx context.Context, p Poster, r rsm.Request, steps typed.Steps) (token uint64, outcome typed.Outcome) {
+	r.Stamp, r.Body = uint64(p.Now().Add(Timeout).UnixNano()), typed.StepsFormat.Append(nil, steps)
+	a, err := post(ctx, p, Address{Name: steps[0].Group, Type: steps[0].Type, Create: true}, r)
+	if err == nil {
+		if outcome, err = typed.OutcomeFormat.Decode(a.Body); err == nil && outcome.Step >= 0 && outcome.Step < len(steps) && (outcome.Failed || len(outcome.Results) == len(steps)) {
+			return a.Number, outcome
+		}
+		err = rsm.ErrMalformed
+	}
+	if call, ok := errors.AsType[*group.CallError](err); ok {
+		err = call.Err
+	}
+	for _, lasting := range []error{group.ErrNoGroup, group.ErrWrongType, group.ErrUnknownType, group.ErrTooManyGroups, group.ErrInvalidArgument, group.ErrAborted} {
+		if errors.Is(err, lasting) {
+			return 0, rsm.Failure(0, err)
+		}
+	}
+	return 0, rsm.Failure(0, fmt.Errorf("%v: %w", err, group.ErrAborted))
+}
+
+// Resolve tells a participant the decision.
+func Resolve(ctx context.Context, p Poster, id rsm.ID, to rsm.Participant) error {
+	_, err := post(ctx, p, Address{Name: to.Name}, rsm.Request{Kind: rsm.RequestResolve, ID: id, Number: to.Token})
+	return unlessGone(err)
+}
+
+// ErrUndecided is returned by Inquire while the coordinator prepares other participants.
+var ErrUndecided = errors.New("the coordinator waits for another group")
+
+// Inquire asks for the decision about a participant's lock, and releases that. If the coordinator was removed, the transaction is aborted.
+func Inquire(ctx context.Context, p Poster, participant string, l rsm.Lock) error {
+	a, err := post(ctx, p, Address{Name: l.Coordinator}, rsm.Request{Kind: rsm.RequestInquire, ID: l.ID, Name: participant})
+	if err = unlessGone(err); err != nil {
+		return err
+	}
+	if a.Status == rsm.StatusPending {
+		return ErrUndecided
+	}
+	return Resolve(ctx, p, l.ID, rsm.Participant{Name: participant, Token: a.Number})
+}

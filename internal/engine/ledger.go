@@ -1,0 +1,176 @@
+package engine
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// ledgerInfo is what is published of a group's keys, messages and transactions.
+type ledgerInfo struct {
+	rsm.Summary
+	since uint64 // index from which on the holder is the same
+}
+
+// noLedger is that of a group that uses none of them.
+var noLedger ledgerInfo
+
+func (a *applyState) ledgerInfo() *ledgerInfo {
+	if l := a.ledger.Load(); l != nil {
+		return l
+	}
+	return &noLedger
+}
+
+// publishLedger is the part of publish for the ledger.
+func (a *applyState) publishLedger() {
+	if now, was := a.state.Summary(), a.ledgerInfo(); now != was.Summary {
+		next := &ledgerInfo{Summary: now, since: was.since}
+		if now.Holder != was.Holder {
+			next.since = a.state.Index
+		}
+		a.ledger.Store(next)
+	}
+}
+
+// tellErrands runs on the apply worker, after an entry or when the member has begun to lead.
+func (m *member) tellErrands() {
+	if a := &m.applyState; a.leading && a.ledgerInfo().Errands && m.host.onErrands != nil {
+		m.host.onErrands(m.spec.Group, m.spec.Name, m.spec.Type)
+	}
+}
+
+// ReadLedger calls read with the state of a group between two entries. read must not wait, or keep anything that the state may change. The error is
+// ErrNotLeader if the group is not led here, or is closed or unloaded, and ErrBusy if a command runs for long.
+func (h *Host) ReadLedger(g ident.GroupID, read func(*rsm.State)) error {
+	m := h.member(g)
+	if m == nil || m.leading.Load() == 0 {
+		return ErrNotLeader
+	}
+	if err := m.lockBriefly(); err != nil {
+		return err
+	}
+	defer m.applyState.machineMu.RUnlock()
+	if s := &m.applyState.state; !s.Ready() || !s.BetweenEntries() {
+		return ErrBusy
+	}
+	h.RaiseCut(m.applyState.state.Cut())
+	read(&m.applyState.state)
+	return nil
+}
+
+// Cut returns the newest number of a backup that this node knows, see rsm.AtCut. Heartbeats and requests spread it. It is not stored: a backup does not
+// outlive all nodes.
+func (h *Host) Cut() uint64 { return h.cut.Load() }
+
+// RaiseCut tells the node a number.
+func (h *Host) RaiseCut(number uint64) {
+	for known := h.cut.Load(); number > known && !h.cut.CompareAndSwap(known, number); known = h.cut.Load() {
+	}
+}
+
+// ErrOlderNode refuses keys and transactions during an upgrade.
+var ErrOlderNode = fmt.Errorf("%w: keys, messages and transactions need a newer release than some nodes run: finish the upgrade", group.ErrInvalidArgument)
+
+// KnowsRequests is false while a node runs a release that has no rsm.Request.
+func (h *Host) KnowsRequests() bool { return !h.knowsOlderNode(rsm.DeployRules) }
+
+// admit checks a command or request of a caller. It adds the leader's terms to a request, and makes one of a command for a dormant group.
+func (m *member) admit(p *proposal) error {
+	item, a := &p.item, &m.applyState
+	command := item.Body
+	switch {
+	case item.Kind == rsm.ItemRequest && !p.hasTerms:
+		r, err := rsm.DecodeRequest(item.Body)
+		if err != nil || m.spec.Group.IsCatalog() {
+			return fmt.Errorf("group %q takes no such request: %w", m.spec.Name, group.ErrInvalidArgument)
+		}
+		m.host.RaiseCut(r.Cut)
+		if command = nil; r.RunsCommand() || r.Kind == rsm.RequestBegin {
+			command = r.Body
+		}
+	case item.Kind != rsm.ItemCommand:
+		return nil
+	}
+	if limit := a.config.Load().MaxCommandBytes; len(command) > limit {
+		return fmt.Errorf("group %q: a command of %d bytes, the limit is %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)
+	}
+	if err := m.checkSpace(command); err != nil {
+		return err
+	}
+	if item.Kind == rsm.ItemCommand {
+		if !a.ledgerInfo().Dormant {
+			return nil
+		}
+		item.Kind, item.Body = rsm.ItemRequest, (&rsm.Request{Body: command}).Encode()
+	}
+	item.Body, p.hasTerms = rsm.TermsOf(typed.Of(m.typ), m.host.Cut(), m.spec.Created).Item(item.Body), true
+	return nil
+}
+
+// checkRules returns why a request must not be proposed yet. It runs on the event loop.
+func (m *member) checkRules() error {
+	switch {
+	case m.reachesRules(rsm.DeployRules):
+		return nil
+	case m.host.KnowsRequests():
+		return fmt.Errorf("group %q: not all nodes have said yet that they know keys, messages and transactions: %w", m.spec.Name, ErrTransferring)
+	}
+	return ErrOlderNode
+}
+
+// awaitsRelease reports whether all proposals wait for the transaction that holds the object.
+func (m *member) awaitsRelease() bool {
+	l := m.applyState.ledgerInfo()
+	return l.Holder != rsm.ID{} && m.appliedAt == m.core.LastIndex() && !slices.ContainsFunc(m.waiting, func(p proposal) bool { return rsm.Passes(&p.item, l.Holder) })
+}
+
+// overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, so none starves.
+func (m *member) overtake() {
+	holder := m.applyState.ledgerInfo().Holder
+	if holder == (rsm.ID{}) {
+		return
+	}
+	first := 0
+	for i := range m.waiting {
+		if p := m.waiting[i]; rsm.Passes(&p.item, holder) {
+			copy(m.waiting[first+1:i+1], m.waiting[first:i])
+			m.waiting[first], first = p, first+1
+		}
+	}
+}
+
+// waitsForDecision reports whether a round of queries must wait for the transaction that holds the object: its caller may have heard already that it is
+// committed. The round does not wait for later ones, which had not locked the object when the queries began.
+func (r *readRound) waitsForDecision(l *ledgerInfo) bool {
+	if l.ReadsWait && !r.confirms && (r.lockedAt == 0 || r.lockedAt == l.since) {
+		r.lockedAt = l.since
+		return true
+	}
+	r.index = max(r.index, l.since) // so that other members answer after the release too
+	return false
+}
+
+// noteUnheard logs the error of a message that nobody else learns of. Only the leader does.
+func (m *member) noteUnheard(run *rsm.Run) {
+	if run.Unheard && run.Err != nil && m.applyState.leading {
+		operation := typed.Operation(run.Command)
+		m.host.limited.Log(slog.LevelWarn, "message "+m.spec.Type+" "+operation, "the command of a message failed; send it with group.Ask to hear of that", "group", m.spec.Name, "operation", operation, "error", run.Err)
+	}
+}
+
+// releases reports whether an item may be what all others wait for.
+func (m *member) releases(it *rsm.Item) bool {
+	holder := m.applyState.ledgerInfo().Holder
+	return holder != rsm.ID{} && it.Kind == rsm.ItemRequest && rsm.Passes(it, holder)
+}
+
+// mayBeLocked reports whether queries may have to wait for a decision. That is not known before the member has applied its log.
+func (m *member) mayBeLocked() bool {
+	return m.applyState.ledgerInfo().ReadsWait || m.spec.Loaded && m.appliedAt < m.core.LastIndex()
+}

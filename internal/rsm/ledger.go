@@ -1,0 +1,195 @@
+package rsm
+
+import (
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/google/btree"
+)
+
+// The ledger has what a group owes to others: the answers to keys, messages, and its part in transactions. It is a sorted map of bytes beside
+// the machine or object. So an object's entries hold changes of the ledger as they hold those of the state, and no build computes them again.
+//
+// The key of a record begins with its kind. The kinds are stored, so only append to the list.
+const (
+	recordCounter  = iota // name of the counter → number
+	recordExpiry          // time(8) key of a record → nothing
+	recordKey             // hash of a caller's key → see remembered
+	recordOutcome         // transaction → see remembered
+	recordPair            // receiver → see Pair
+	recordMessage         // receiver 0 number(8) → see Message
+	recordClosing         // stream → see Closing
+	recordSender          // stream → number of its last message that was applied
+	recordLock            // nothing → transaction, and a Lock
+	recordDecision        // transaction → the participants
+	recordKinds
+)
+
+// The counters. They are absent if they are 0.
+const (
+	counterNumber  = "\x00n" // the last number that the group has given out
+	counterHorizon = "\x00h" // see deliver
+	counterDormant = "\x00d" // see linger
+	ownerKey       = "\x00o" // no counter: the name of the group that has given out the numbers
+)
+
+// recordOverhead is about what a record costs in memory beside its bytes.
+const recordOverhead = 64
+
+type record struct {
+	key   string
+	value []byte
+}
+
+// ledger is nil in a group that has never had a record. All methods that read it allow that.
+type ledger struct {
+	records *btree.BTreeG[record]
+	tallies [recordKinds]struct{ count, bytes int }
+}
+
+func keyOf(kind byte, rest string) string { return string(rune(kind)) + rest }
+
+func sortable(n uint64) string { return string(binary.BigEndian.AppendUint64(make([]byte, 0, 8), n)) }
+
+// put sets a record, or deletes it if value is nil. It returns the former value.
+func (s *State) put(key string, value []byte) []byte {
+	if s.ledger == nil {
+		s.ledger = &ledger{records: btree.NewG(16, func(a, b record) bool { return a.key < b.key })}
+	}
+	l, tally := s.ledger, &s.ledger.tallies[key[0]]
+	var old record
+	var had bool
+	if value == nil {
+		old, had = l.records.Delete(record{key: key})
+	} else {
+		old, had = l.records.ReplaceOrInsert(record{key, value})
+		tally.count, tally.bytes = tally.count+1, tally.bytes+len(key)+len(value)
+	}
+	if had {
+		tally.count, tally.bytes = tally.count-1, tally.bytes-len(key)-len(old.value)
+	}
+	return old.value
+}
+
+// get returns the value of a record, nil if there is none.
+func (l *ledger) get(key string) []byte {
+	if l.count(key[0]) == 0 {
+		return nil
+	}
+	r, _ := l.records.Get(record{key: key})
+	return r.value
+}
+
+func (l *ledger) number(key string) uint64 {
+	n, _ := binary.Uvarint(l.get(key))
+	return n
+}
+
+func (l *ledger) count(kind byte) int {
+	if l == nil {
+		return 0
+	}
+	return l.tallies[kind].count
+}
+
+func (l *ledger) bytes(kind byte) int {
+	if l == nil {
+		return 0
+	}
+	return l.tallies[kind].bytes
+}
+
+// scan yields the records whose keys begin with a prefix, from prefix+from on, without the prefix. The ledger must not change meanwhile.
+func (l *ledger) scan(prefix, from string) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		if l.count(prefix[0]) > 0 {
+			l.records.AscendGreaterOrEqual(record{key: prefix + from}, func(r record) bool {
+				rest, within := strings.CutPrefix(r.key, prefix)
+				return within && yield(rest, r.value)
+			})
+		}
+	}
+}
+
+// appendTo appends all records: the section of a snapshot.
+func (l *ledger) appendTo(dst []byte) []byte {
+	l.records.Ascend(func(r record) bool {
+		dst = appendBytes(appendStrings(dst, r.key), r.value)
+		return true
+	})
+	return dst
+}
+
+// readLedger replaces the ledger by the one in a section. With another, the state gets a new name: it is a copy, which must not send the
+// messages of the original again, or act in its transactions. Then only the keys stay.
+func (s *State) readLedger(b []byte, another bool) error {
+	s.ledger = nil
+	copied := false
+	for r := (reader{rest: b}); len(r.rest) > 0; {
+		key, value := r.text(), r.bytes()
+		if r.failed || !validKey(key) {
+			return fmt.Errorf("snapshot: the section of the ledger: %w", ErrMalformed)
+		}
+		if key == ownerKey { // the counters come first
+			copied = another && string(value) != s.Name
+		}
+		if !copied || key[0] == recordKey || key[0] == recordExpiry {
+			s.put(key, value)
+		}
+	}
+	return nil
+}
+
+// validKey reports whether a key has the length that its kind needs.
+func validKey(key string) bool {
+	if key == "" {
+		return false
+	}
+	switch key[0] {
+	case recordExpiry:
+		return len(key) == 1+8+1+len(ID{}) && (key[9] == recordKey || key[9] == recordOutcome)
+	case recordKey, recordOutcome, recordClosing, recordSender, recordDecision:
+		return len(key) == 1+len(ID{})
+	case recordMessage:
+		return len(key) > 1+8 && strings.IndexByte(key, 0) == len(key)-9
+	}
+	return key[0] < recordKinds
+}
+
+// Summary is what the engine must know of the ledger between two entries.
+type Summary struct {
+	Holder    ID   // the transaction that has locked the object, or zero
+	ReadsWait bool // another group decides about the holder
+	Errands   bool // the leader has something to send, see package courier
+	Dormant   bool // see linger
+	// EndsAt is the time at which a dormant group ends, in ns since 1970. It is 0 while the group waits for other groups.
+	EndsAt int64
+	Bytes  int64 // of memory, rounded so that it seldom changes
+}
+
+// Summary returns the zero value for a group that has never used keys, messages or transactions.
+func (s *State) Summary() Summary {
+	l := s.ledger
+	if l == nil && s.cut == nil {
+		return Summary{}
+	}
+	sum := Summary{Holder: l.holder(), Errands: l.hasErrands(), Dormant: s.Dormant()}
+	sum.ReadsWait = sum.Holder != ID{} && !l.decidesItself()
+	if sum.Dormant && !l.awaitsOthers() {
+		sum.EndsAt = s.owesUntil()
+	}
+	for kind := range byte(recordKinds) {
+		sum.Bytes += int64(l.bytes(kind) + recordOverhead*l.count(kind))
+	}
+	if s.cut != nil {
+		sum.Bytes += int64(len(s.cut.saved))
+	}
+	sum.Bytes |= 4<<10 - 1
+	return sum
+}
+
+func (l *ledger) hasErrands() bool {
+	return l.count(recordPair)+l.count(recordClosing)+l.count(recordLock)+l.count(recordDecision) > 0
+}

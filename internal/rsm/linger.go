@@ -1,0 +1,71 @@
+package rsm
+
+import (
+	"encoding/binary"
+	"time"
+)
+
+// A group that ends may still owe something: answers to keys, messages, decisions. Then it lingers: it loses its state and its timers like any group
+// that ends, and is dormant. Callers find no group, or a new one if the type is created on demand. The next command of such a type wakes it with the state
+// of a new group. Otherwise it ends for good when it owes nothing.
+
+// horizonTime is how long a group lingers after the stamp of its last stream. The next group of the name begins with the time of its creation as
+// its horizon, so the fleet's time must not go back further than this.
+const horizonTime = time.Minute
+
+// Dormant reports whether the group has ended and lingers.
+func (s *State) Dormant() bool { return s.ledger.get(counterDormant) != nil }
+
+// Gone returns an error if a dormant group answers no queries.
+func (s *State) Gone() error {
+	if s.ledger != nil && s.Dormant() && (s.definition == nil || !s.definition.OnDemand()) {
+		return errDormant
+	}
+	return nil
+}
+
+// linger is called after each item or timer that may have ended the group.
+func (s *State) linger() {
+	if s.Sealed != EndedSeal || !s.ledger.awaitsOthers() && s.owesUntil() <= s.Time {
+		return
+	}
+	s.Sealed = 0
+	s.put(counterDormant, []byte{1})
+	if s.object != nil {
+		s.object = new(object)
+	} else {
+		s.machine = s.adopt(s.Type.NewMachine())
+	}
+}
+
+func (l *ledger) awaitsOthers() bool { return l.hasErrands() || l.count(recordSender) > 0 }
+
+// owesUntil returns until when the group must last if it waits for no other group.
+func (s *State) owesUntil() int64 {
+	until := int64(1)
+	if l := s.ledger; l.count(recordExpiry) > 0 {
+		l.records.DescendLessOrEqual(record{key: keyOf(recordExpiry+1, "")}, func(last record) bool {
+			until = int64(binary.BigEndian.Uint64([]byte(last.key[1:9])))
+			return false
+		})
+	}
+	if horizon := s.ledger.number(counterHorizon); horizon != 0 {
+		until = max(until, int64(horizon)+int64(horizonTime))
+	}
+	if s.cut != nil && s.cut.saved != nil {
+		until = max(until, s.cut.until)
+	}
+	return until
+}
+
+// wake prepares the group for a command. It returns an error if the group is dormant and must stay so.
+func (b books) wake(allowed bool) error {
+	if !b.Dormant() {
+		return nil
+	}
+	if !allowed {
+		return errDormant
+	}
+	b.remove(counterDormant)
+	return nil
+}

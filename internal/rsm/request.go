@@ -1,0 +1,321 @@
+package rsm
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// An ID names a key, a stream of messages, or a transaction. It stays the same when a group is recovered or restored.
+type ID [16]byte
+
+func (id ID) key(kind byte) string { return keyOf(kind, string(id[:])) }
+
+// RequestKind says what a Request asks for. It is stored, so only append to the list.
+type RequestKind uint8
+
+// The kinds, with the fields that each uses. Those that are marked come from package courier.
+const (
+	RequestCommand RequestKind = iota // ID of a key or zero, Brief, Body: a command
+	RequestBegin                      // ID of a key or zero, Brief, Body: the steps of a transaction
+	RequestCollect                    // ID of a transaction: its outcome
+	RequestDeliver                    // courier. ID and Stamp of a stream, Name and Type of its sender, Number, Previous, Reply, Brief, Body
+	RequestPrepare                    // courier. ID, Name of the deciding group, Stamp: the deadline, Body: the steps
+	RequestDecide                     // courier. ID, Body: a Decision
+	RequestResolve                    // courier. ID, Number: the token of the lock to commit, or 0
+	RequestInquire                    // courier. ID, Name of a participant
+	RequestChores                     // courier. Body: requests of the kinds below, see Chores
+	RequestCancel                     // Name of a receiver, Number of a message or 0 for all
+
+	ChoreAcknowledge // ID of a stream, Name of its receiver, Number of the last message that was delivered
+	ChoreRestamp     // ID of a stream, Name of its receiver, Stamp: that one's horizon
+	ChoreClose       // ID and Stamp of a stream, at its receiver
+	ChoreClosed      // ID of a stream, at its sender
+	ChoreForget      // ID of a transaction whose participants all know the decision
+	requestKinds
+)
+
+// A Request is the part of an ItemRequest that comes from the caller.
+//
+//	request = kind(1) brief(1) id(16) cut number previous stamp name type reply body(rest)
+//
+// Numbers are uvarints, and strings have their length before them.
+type Request struct {
+	Kind RequestKind
+	// Brief marks a key that only covers the retries of one call. On a message it marks a reply, which never begins a group anew.
+	Brief                   bool
+	ID                      ID
+	Cut                     uint64 // the newest one that the sending node knows
+	Number, Previous, Stamp uint64
+	Name, Type, Reply       string
+	Body                    []byte
+}
+
+// Encode returns the request as it travels to the leader.
+func (r *Request) Encode() []byte {
+	b := append(make([]byte, 0, 64+len(r.Name)+len(r.Type)+len(r.Reply)+len(r.Body)), byte(r.Kind), byteOf(r.Brief))
+	b = appendNumbers(append(b, r.ID[:]...), r.Cut, r.Number, r.Previous, r.Stamp)
+	return append(appendStrings(b, r.Name, r.Type, r.Reply), r.Body...)
+}
+
+var errBadRequest = fmt.Errorf("a request cannot be read: run the same release on all nodes: %w", ErrMalformed)
+
+// DecodeRequest reads what Encode wrote. The body aliases b.
+func DecodeRequest(b []byte) (Request, error) {
+	const fixed = 2 + len(ID{})
+	if len(b) < fixed || RequestKind(b[0]) >= requestKinds {
+		return Request{}, errBadRequest
+	}
+	in := reader{rest: b[fixed:]}
+	r := Request{
+		Kind: RequestKind(b[0]), Brief: b[1] != 0, ID: ID(b[2:]), Cut: in.uvarint(), Number: in.uvarint(), Previous: in.uvarint(), Stamp: in.uvarint(),
+		Name: in.text(), Type: in.text(), Reply: in.text(),
+	}
+	if r.Body = in.rest; in.failed {
+		return Request{}, errBadRequest
+	}
+	return r, nil
+}
+
+// RunsCommand reports whether the body is a command.
+func (r *Request) RunsCommand() bool { return r.Kind == RequestCommand || r.Kind == RequestDeliver }
+
+// Chores returns one request that does many chores.
+func Chores(all []Request) Request {
+	var body []byte
+	for i := range all {
+		body = appendBytes(body, all[i].Encode())
+	}
+	return Request{Kind: RequestChores, Body: body}
+}
+
+// Terms are what the leader adds to a request. They come from its build and its node, so members whose builds differ still act alike.
+type Terms struct {
+	Cut      uint64
+	Created  int64 // when the group was added, in ns since 1970
+	KeyTime  time.Duration
+	MaxKeys  int
+	OnDemand bool
+}
+
+// TermsOf returns the terms of a type. d is nil if it has raw machines.
+func TermsOf(d typed.Definition, cut uint64, created int64) Terms {
+	t := Terms{Cut: cut, Created: created}
+	if d != nil {
+		t.KeyTime, t.MaxKeys = d.Keys()
+		t.OnDemand = d.OnDemand()
+	}
+	t.KeyTime, t.MaxKeys = cmp.Or(t.KeyTime, typed.DefaultKeyTime), cmp.Or(t.MaxKeys, typed.DefaultMaxKeys)
+	return t
+}
+
+// Item returns the body of an ItemRequest: cut created keyTime maxKeys onDemand, each a uvarint, and an encoded request.
+func (t Terms) Item(request []byte) []byte {
+	b := make([]byte, 0, 40+len(request))
+	return append(appendNumbers(b, t.Cut, uint64(t.Created), uint64(t.KeyTime), uint64(t.MaxKeys), uint64(byteOf(t.OnDemand))), request...)
+}
+
+// ReadItem reads what Terms.Item wrote.
+func ReadItem(body []byte) (Terms, Request, error) {
+	in := reader{rest: body}
+	t := Terms{Cut: in.uvarint(), Created: int64(in.uvarint()), KeyTime: time.Duration(in.uvarint()), MaxKeys: int(min(in.uvarint(), 1<<30)), OnDemand: in.uvarint() != 0}
+	if in.failed {
+		return t, Request{}, errBadRequest
+	}
+	r, err := DecodeRequest(in.rest)
+	return t, r, err
+}
+
+// Status is the main part of an Answer.
+type Status uint8
+
+const (
+	StatusDone    Status = iota
+	StatusPending        // the transaction is not decided yet
+	StatusStale          // the stream's stamp is not above the horizon, which is the Number
+	StatusGap            // an earlier message has not arrived
+)
+
+// An Answer is the result of all requests but RequestCommand, which has that of its command.
+type Answer struct {
+	Status Status
+	Cut    uint64 // of the group that answers
+	Number uint64
+	Body   []byte
+}
+
+// DecodeAnswer reads the result of a request. The body aliases b.
+func DecodeAnswer(b []byte) (Answer, error) {
+	in := reader{rest: b}
+	a := Answer{Status: Status(in.uvarint()), Cut: in.uvarint(), Number: in.uvarint()}
+	if a.Body = in.rest; in.failed {
+		return Answer{}, errBadRequest
+	}
+	return a, nil
+}
+
+// A writer changes the ledger.
+type writer interface {
+	put(key string, value []byte)
+}
+
+// A runner runs commands for a clerk: in a state machine on each member, in an object on the leader.
+type runner interface {
+	writer
+	// runCommand runs a command. undone says that it has left nothing behind, because the program could not carry it out.
+	runCommand(command []byte) (result []byte, undone bool, err error)
+}
+
+// books changes the ledger of a state at a time.
+type books struct {
+	*State
+	to  writer
+	now int64
+}
+
+func (b books) set(key string, value []byte) { b.to.put(key, value) }
+func (b books) remove(key string)            { b.to.put(key, nil) }
+func (b books) setNumber(key string, n uint64) {
+	b.set(key, binary.AppendUvarint(nil, n))
+}
+
+// nextNumber returns a number that is higher than all that the group has given out. It follows the clock, so that this also holds after the group
+// was set back to a backup.
+func (b books) nextNumber() uint64 {
+	if b.ledger.get(ownerKey) == nil {
+		b.set(ownerKey, append([]byte{}, b.Name...))
+	}
+	n := max(b.ledger.number(counterNumber)+1, uint64(b.now))
+	b.setNumber(counterNumber, n)
+	return n
+}
+
+func (b books) idOf(number uint64) (id ID) {
+	binary.BigEndian.PutUint64(id[:], number)
+	binary.BigEndian.PutUint64(id[8:], uint64(b.Group))
+	return id
+}
+
+// A clerk serves one request.
+type clerk struct {
+	books
+	Terms
+	runner runner
+	object *evaluator // nil in a state machine
+}
+
+// serve returns the encoded answer to a request.
+func (c *clerk) serve(r *Request) []byte {
+	if r.Kind == RequestCommand {
+		return c.command(r)
+	}
+	a, err := c.answer(r)
+	if err != nil {
+		return EncodeRefusal(err)
+	}
+	return append(appendNumbers(append(make([]byte, 0, 24+len(a.Body)), resultOK), uint64(a.Status), c.State.Cut(), a.Number), a.Body...)
+}
+
+func (c *clerk) answer(r *Request) (Answer, error) {
+	switch r.Kind {
+	case RequestDeliver:
+		return c.deliver(r)
+	case RequestCancel:
+		return Answer{Number: c.cancel(r.Name, r.Number)}, nil
+	case RequestChores:
+		return Answer{}, c.chores(r.Body)
+	case RequestBegin:
+		return c.begin(r)
+	case RequestCollect:
+		return c.collect(r.ID)
+	case RequestPrepare:
+		return c.prepare(r)
+	case RequestDecide:
+		d, err := decisionFormat.Decode(r.Body)
+		if err != nil {
+			return Answer{}, errBadRequest
+		}
+		c.decide(r.ID, d)
+		return Answer{}, nil
+	case RequestResolve:
+		c.resolve(r.ID, r.Number)
+		return Answer{}, nil
+	case RequestInquire:
+		return c.inquire(r.ID, r.Name), nil
+	}
+	return Answer{}, errBadRequest
+}
+
+func (c *clerk) chores(body []byte) error {
+	for in := (reader{rest: body}); len(in.rest) > 0; {
+		r, err := DecodeRequest(in.next())
+		if err != nil {
+			return err
+		}
+		switch r.Kind {
+		case ChoreAcknowledge:
+			c.acknowledge(r.Name, r.ID, r.Number)
+		case ChoreRestamp:
+			c.restamp(r.Name, r.ID, r.Stamp)
+		case ChoreClose:
+			c.closeStream(r.ID, r.Stamp)
+		case ChoreClosed:
+			c.remove(r.ID.key(recordClosing))
+		case ChoreForget:
+			c.remove(r.ID.key(recordDecision))
+		default:
+			return errBadRequest
+		}
+	}
+	return nil
+}
+
+// machineRunner is the runner of a state machine.
+type machineRunner struct {
+	*command
+	failed error // the member cannot go on
+}
+
+func (m *machineRunner) runCommand(command []byte) ([]byte, bool, error) {
+	m.failed = m.state.run(m.command, command)
+	return m.out.Result, false, m.out.Err
+}
+
+// applyRequest serves a request of a state machine.
+func (s *State) applyRequest(c *command, it *Item) (answer []byte, err error) {
+	terms, r, err := ReadItem(it.Body)
+	if err != nil {
+		return EncodeRefusal(err), nil
+	}
+	if s.passesCut(terms, &r) {
+		s.moveCut(terms.Cut)
+	}
+	run := machineRunner{command: c}
+	answer = (&clerk{books: c.books(), Terms: terms, runner: &run}).serve(&r)
+	c.out.Unheard = r.Kind == RequestDeliver && r.Reply == ""
+	return answer, run.failed
+}
+
+// Passes reports whether an item can be evaluated while a transaction holds the object. All others wait in their order.
+func Passes(it *Item, holder ID) bool {
+	switch it.Kind {
+	case ItemCommand, ItemTime, ItemEndUnused:
+		return false
+	case ItemRequest:
+		switch _, r, _ := ReadItem(it.Body); r.Kind {
+		case RequestCommand, RequestBegin, RequestDeliver:
+			return false
+		case RequestCollect:
+			return r.ID != holder
+		case RequestPrepare:
+			return r.ID == holder
+		}
+	}
+	return true
+}
+
+var errDormant = fmt.Errorf("the group has ended: %w", group.ErrNoGroup)

@@ -1,0 +1,329 @@
+package rsm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/delta"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// A transaction is a two-phase commit, whose coordinator is the first of its groups by name. Each group runs its steps, and holds the result back in a
+// lock. The coordinator does so first, and its leader then prepares the others in the order of their names, so transactions never wait for each other in
+// a circle. One entry of the coordinator decides, and applies or drops its own result. It keeps the decision until all participants have heard it.
+//
+// Each lock of a participant has a token, and a decision commits only the locks whose tokens it names. So a late copy of a prepare, which makes another
+// lock, is never committed. A participant that waits for long asks the coordinator. If that has neither the lock nor the decision, it has aborted.
+
+const (
+	// maxHeldBytes limits what a lock holds back. An entry must have room for it.
+	maxHeldBytes = 6 << 20
+	// maxOutcomeBytes is the size of the outcomes that nobody has collected, at which a group begins no more transactions.
+	maxOutcomeBytes = 64 << 20
+)
+
+// A Lock is a prepared transaction.
+//
+//	lock = transaction(16) decidesItself(1) fields
+type Lock struct {
+	ID          ID            `msgpack:"-"`
+	Coordinator string        `msgpack:"c"` // empty in the coordinator itself
+	Token       uint64        `msgpack:"t"`
+	Results     [][]byte      `msgpack:"r"` // of the steps of this group
+	Change      []byte        `msgpack:"d"` // of the state, see package delta
+	Requests    []byte        `msgpack:"q"` // see requestSchedule
+	Steps       typed.Steps   `msgpack:"s"` // all of them; like the following, only in the coordinator
+	Key         []byte        `msgpack:"k"` // its ID and the fingerprint, if the caller gave one
+	KeyTime     time.Duration `msgpack:"e"`
+}
+
+// A Decision ends a transaction.
+type Decision struct {
+	Outcome      typed.Outcome `msgpack:"o"`
+	Participants []Participant `msgpack:"p"` // that may have a lock
+}
+
+// A Participant is a group of a transaction other than its coordinator.
+type Participant struct {
+	Name  string `msgpack:"n"`
+	Token uint64 `msgpack:"t"` // 0 if the transaction is aborted
+}
+
+var (
+	lockKey            = keyOf(recordLock, "")
+	lockFormat         = typed.NewFormat[Lock]()
+	decisionFormat     = typed.NewFormat[Decision]()
+	participantsFormat = typed.NewFormat[[]Participant]()
+)
+
+const lockHead = len(ID{}) + 1
+
+// Request returns the request that decides a transaction.
+func (d Decision) Request(id ID) Request {
+	return Request{Kind: RequestDecide, ID: id, Body: decisionFormat.Append(nil, d)}
+}
+
+// Failure returns the outcome of a transaction that fails at a step.
+func Failure(step int, err error) typed.Outcome {
+	return typed.Outcome{Failed: true, Step: step, Failure: EncodeRefusal(err)}
+}
+
+// holder returns the transaction that has locked the object, or zero.
+func (l *ledger) holder() ID {
+	if b := l.get(lockKey); len(b) >= lockHead {
+		return ID(b)
+	}
+	return ID{}
+}
+
+func (l *ledger) decidesItself() bool { return l.get(lockKey)[len(ID{})] != 0 }
+
+// Holder returns the transaction that has locked the object, or zero.
+func (s *State) Holder() ID { return s.ledger.holder() }
+
+// Lock returns the lock, if a transaction holds it.
+func (s *State) Lock(id ID) (Lock, bool) {
+	if id == (ID{}) || s.ledger.holder() != id {
+		return Lock{}, false
+	}
+	l, err := lockFormat.Decode(s.ledger.get(lockKey)[lockHead:])
+	l.ID = id
+	return l, err == nil
+}
+
+// Decisions yields the transactions that were decided here, and whose participants may not know it yet. See Participants.
+func (s *State) Decisions() iter.Seq[ID] {
+	return func(yield func(ID) bool) {
+		for id := range s.ledger.scan(keyOf(recordDecision, ""), "") {
+			if !yield(ID([]byte(id))) {
+				return
+			}
+		}
+	}
+}
+
+// Participants returns those of a transaction among the Decisions.
+func (s *State) Participants(id ID) []Participant {
+	all, _ := participantsFormat.Decode(s.ledger.get(id.key(recordDecision)))
+	return all
+}
+
+// SummarizeResults returns the outcome of steps that have succeeded, unless their results are too large.
+func SummarizeResults(results [][]byte) typed.Outcome {
+	size := 0
+	for i, r := range results {
+		if size += len(r); size > maxKeptResult {
+			return Failure(i, fmt.Errorf("the results of a transaction have at most %d bytes: %w", maxKeptResult, group.ErrStateTooLarge))
+		}
+	}
+	return typed.Outcome{Results: results}
+}
+
+// hold runs steps, and locks the object with their result if all succeed.
+func (c *clerk) hold(l *Lock, steps typed.Steps) typed.Outcome {
+	if c.object == nil {
+		return Failure(0, fmt.Errorf("%w: group %q is a state machine, and only objects take part in transactions: use group.DefineObject", group.ErrInvalidArgument, c.Name))
+	}
+	if c.Dormant() && !c.OnDemand {
+		return Failure(0, errDormant)
+	}
+	outcome := c.object.rehearse(l, steps)
+	if !outcome.Failed {
+		l.Results, l.Token = outcome.Results, c.nextNumber()
+		if l.Coordinator == "" {
+			l.ID = c.idOf(l.Token)
+		}
+		c.set(lockKey, lockFormat.Append(append(bytes.Clone(l.ID[:]), byteOf(l.Coordinator == "")), *l))
+	}
+	return outcome
+}
+
+// rehearse runs steps, puts what they did into a lock, and takes it back.
+func (e *evaluator) rehearse(l *Lock, steps typed.Steps) typed.Outcome {
+	base, before := e.data, e.mark()
+	e.owned, e.holding = false, true // so that the memory of base is not used again
+	defer func() {
+		if e.rollBack(before); !bytes.Equal(e.data, base) {
+			e.work = nil
+		} else if e.work != nil {
+			e.work.data = base
+		}
+		e.data, e.owned, e.holding = base, false, false
+	}()
+	results := make([][]byte, len(steps))
+	for i, step := range steps {
+		var err error
+		switch name := e.state.Type.TypeName(); {
+		case step.Type != name:
+			err = fmt.Errorf("group %q is of type %q and not of type %q: %w", e.state.Name, name, step.Type, group.ErrWrongType)
+			return Failure(i, err)
+		case e.ended:
+			return Failure(i, fmt.Errorf("%w: an earlier step has ended the group", group.ErrInvalidArgument))
+		case step.Query:
+			results[i], err = e.ask(step.Body)
+		default:
+			results[i], err = e.try(step.Body)
+		}
+		if err != nil {
+			e.last = Run{Command: step.Body, Err: err}
+			return typed.Outcome{Failed: true, Step: i, Failure: EncodeResult(nil, nil, err)}
+		}
+	}
+	if l.Requests = bytes.Clone(e.requests[before.requests:]); !bytes.Equal(base, e.data) {
+		l.Change = delta.Append(nil, base, e.data)
+	}
+	if size := len(l.Change) + len(l.Requests); size > maxHeldBytes {
+		return Failure(len(steps)-1, fmt.Errorf("the steps of a group change %d bytes, and a transaction allows %d: %w", size, maxHeldBytes, group.ErrStateTooLarge))
+	}
+	return SummarizeResults(results)
+}
+
+// ask runs a query on the state that the commands so far have left.
+func (e *evaluator) ask(query []byte) (result []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			result, err = nil, newPanic(query, p)
+		}
+	}()
+	_ = e.state.before(0, query)
+	if e.work == nil {
+		e.work = e.state.decode(e.data)
+	}
+	if drift := e.work.drift; drift != nil && drift.Queries != nil {
+		return nil, drift.Queries
+	}
+	e.work.at(e.meta)
+	return e.work.query(e.meta, query)
+}
+
+// release removes a lock. With commit, what it has held back takes effect.
+func (c *clerk) release(l *Lock, commit bool) {
+	c.remove(lockKey)
+	if e := c.object; commit && e != nil && len(l.Change)+len(l.Requests) > 0 {
+		_ = c.wake(true)
+		e.commit(l)
+	}
+}
+
+// commit carries out what rehearse has put into a lock. The state, the timers and the backlog have not grown since.
+func (e *evaluator) commit(l *Lock) {
+	var err error
+	if len(l.Change) > 0 {
+		var data []byte
+		if data, err = delta.Apply(e.data, l.Change, maxObjectBytes); err == nil {
+			e.data, e.owned, e.work = data, false, nil
+		}
+	}
+	if err = errors.Join(err, carryOut(l.Requests, &e.trial)); err != nil {
+		e.broken = fmt.Errorf("the result of a transaction does not fit the object: %v: %w", err, ErrDiffers)
+	}
+}
+
+func outcomeAnswer(o typed.Outcome) Answer { return Answer{Body: typed.OutcomeFormat.Append(nil, o)} }
+
+// begin locks the coordinator. The answer has the outcome, or else the transaction's ID for a RequestCollect.
+func (c *clerk) begin(r *Request) (Answer, error) {
+	steps, err := typed.StepsFormat.Decode(r.Body)
+	if err != nil || steps.Check() != nil || steps.Groups()[0] != c.Name {
+		return Answer{}, errBadRequest
+	}
+	l := Lock{Steps: steps}
+	if r.ID != (ID{}) {
+		fingerprint := fingerprintOf(r)
+		if first, err := c.lookUp(r, fingerprint); err != nil || first != nil {
+			return Answer{Body: first}, err
+		}
+		l.Key, l.KeyTime = append(bytes.Clone(r.ID[:]), fingerprint[:]...), c.keyTime(r)
+	}
+	if c.expire(2); c.ledger.bytes(recordOutcome) >= maxOutcomeBytes {
+		return Answer{}, fmt.Errorf("too many callers of its transactions have not waited for the outcome: %w", group.ErrOverloaded)
+	}
+	own, positions := steps.Of(c.Name)
+	outcome := c.hold(&l, own)
+	switch {
+	case outcome.Failed:
+		outcome.Step = positions[outcome.Step]
+	case len(own) < len(steps):
+		return Answer{Status: StatusPending, Body: l.ID[:]}, nil
+	default:
+		c.release(&l, true)
+	}
+	return Answer{Body: c.conclude(&l, outcome)}, nil
+}
+
+// conclude encodes the outcome, and remembers it for the caller's key. A transaction that failed for another reason than the error of an operation can
+// be tried again.
+func (c *clerk) conclude(l *Lock, o typed.Outcome) []byte {
+	encoded := typed.OutcomeFormat.Append(nil, o)
+	if len(l.Key) == 2*len(ID{}) && (!o.Failed || bytes.HasPrefix(o.Failure, []byte{resultError})) {
+		c.remember(ID(l.Key).key(recordKey), l.KeyTime, ID(l.Key[len(ID{}):]), encoded)
+	}
+	return encoded
+}
+
+// prepare locks a participant. The answer has the token, and the outcome of its steps.
+func (c *clerk) prepare(r *Request) (Answer, error) {
+	l, again := c.Lock(r.ID)
+	outcome := typed.Outcome{Results: l.Results}
+	if !again {
+		steps, err := typed.StepsFormat.Decode(r.Body)
+		if err != nil || len(steps) == 0 || r.Name == "" || r.ID == (ID{}) {
+			return Answer{}, errBadRequest
+		}
+		if uint64(c.now) > r.Stamp { // the coordinator has given up. The lock would only make others wait
+			return Answer{}, group.ErrAborted
+		}
+		l = Lock{ID: r.ID, Coordinator: r.Name}
+		outcome = c.hold(&l, steps)
+	}
+	a := outcomeAnswer(outcome)
+	a.Number = l.Token
+	return a, nil
+}
+
+// decide ends a transaction in its coordinator, unless that has happened before.
+func (c *clerk) decide(id ID, d Decision) {
+	l, held := c.Lock(id)
+	if !held || l.Coordinator != "" {
+		return
+	}
+	c.release(&l, !d.Outcome.Failed)
+	c.remember(id.key(recordOutcome), briefTime, ID{}, c.conclude(&l, d.Outcome))
+	if len(d.Participants) > 0 {
+		c.set(id.key(recordDecision), participantsFormat.Append(nil, d.Participants))
+	}
+}
+
+// collect returns the outcome of a transaction, once. See Passes for how it waits.
+func (c *clerk) collect(id ID) (Answer, error) {
+	outcome := c.recall(id.key(recordOutcome))
+	if outcome == nil {
+		return Answer{}, group.ErrSessionExpired
+	}
+	c.forget(id.key(recordOutcome))
+	return Answer{Body: outcome.answer()}, nil
+}
+
+// resolve ends a transaction in a participant.
+func (c *clerk) resolve(id ID, token uint64) {
+	if l, held := c.Lock(id); held && l.Coordinator != "" {
+		c.release(&l, l.Token == token)
+	}
+}
+
+// inquire tells a participant the token for its RequestResolve.
+func (c *clerk) inquire(id ID, participant string) Answer {
+	if c.Holder() == id {
+		return Answer{Status: StatusPending}
+	}
+	for _, p := range c.Participants(id) {
+		if p.Name == participant {
+			return Answer{Number: p.Token}
+		}
+	}
+	return Answer{}
+}

@@ -1,0 +1,43 @@
+package mutants
+
+const moneyIsConserved = "./internal/courier -run ^TestHazard230_"
+
+// togetherMutants are bugs of keys, messages and transactions.
+var togetherMutants = []Mutant{
+	{
+		Name: "key-is-forgotten-when-the-table-is-full", Hazard: 232, File: "internal/rsm/keys.go",
+		Old: `oldest == "" || oldest[:8] > sortable(uint64(b.now))`, New: `oldest == "" || n > 1 && oldest[:8] > sortable(uint64(b.now))`, CaughtBy: "./group/grouptest -run ^TestHazard232_",
+	},
+	{
+		Name: "message-is-applied-again", Hazard: 230, File: "internal/rsm/messages.go",
+		Old: "case r.Number <= last:", New: "case r.Number < last:", CaughtBy: moneyIsConserved,
+	},
+	{
+		Name: "message-overtakes-a-lost-one", Hazard: 230, File: "internal/rsm/messages.go",
+		Old: "case r.Previous > last:", New: "case r.Previous > r.Number:", CaughtBy: moneyIsConserved,
+	},
+	{
+		Name: "message-opens-a-closed-stream", Hazard: 230, File: "internal/rsm/messages.go",
+		Old: "case last == 0 && r.Stamp <= horizon:", New: "case last == 0 && r.Stamp < horizon:", CaughtBy: moneyIsConserved,
+	},
+	{
+		Name: "prepare-takes-a-held-lock", Hazard: 230, File: "internal/rsm/request.go",
+		Old: "\t\t\treturn r.ID == holder\n", New: "\t\t\treturn true\n", CaughtBy: moneyIsConserved,
+	},
+	{
+		Name: "decision-commits-the-lock-of-a-late-prepare", Hazard: 230, File: "internal/rsm/transaction.go",
+		Old: "c.release(&l, l.Token == token)", New: "c.release(&l, token != 0)", CaughtBy: moneyIsConserved,
+	},
+	{
+		Name: "participant-aborts-before-the-decision", Hazard: 230, File: "internal/rsm/transaction.go",
+		Old: "\tif c.Holder() == id {\n", New: "\tif c.Holder() == id && participant == \"\" {\n", CaughtBy: moneyIsConserved,
+	},
+	{
+		Name: "backup-takes-the-state-after-the-cut", Hazard: 230, File: "internal/rsm/cut.go",
+		Old: "case c == nil || c.number < number:", New: "case c == nil || c.number <= number:", CaughtBy: moneyIsConserved,
+	},
+	{
+		Name: "query-does-not-wait-for-the-decision", Hazard: 231, File: "internal/engine/ledger.go",
+		Old: "(r.lockedAt == 0 || r.lockedAt == l.since)", New: "r.lockedAt == l.since", CaughtBy: "./fleet -run ^TestHazard231_",
+	},
+}
