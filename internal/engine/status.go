@@ -344,12 +344,15 @@ func (h *Host) Pending(g ident.GroupID, limit int) (Pending, error) {
 
 // LoadPending is Pending, after it has loaded a member that has timers.
 func (h *Host) LoadPending(ctx context.Context, g ident.GroupID, limit int) (Pending, error) {
-	if _, u := h.find(g); u != nil && u.timers > 0 {
+	for { // the member may be unloaded again before it is asked
+		p, err := h.Pending(g, limit)
+		if err != nil || p.Timers == 0 || limit == 0 || len(p.FirstTimers) > 0 {
+			return p, err
+		}
 		m, err := h.loaded(ctx, g)
 		if err != nil {
 			return Pending{}, err
 		}
 		m.used.Store(true)
 	}
-	return h.Pending(g, limit)
 }
