@@ -61,6 +61,9 @@ func TestHazard210_AnUnloadedGroupKeepsItsTimer(t *testing.T) {
 				must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g7", ring{Key: fmt.Sprintf("%040d", i), After: 5 * time.Hour}))
 			}
 			c.awaitUnloaded(g1, 1, 2, 3)
+			for id := range c.nodes {
+				c.snapshot(id, g1) // so that the next command is no reason for another one
+			}
 			must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g7", ring{Key: "bell", After: time.Hour}))
 			c.eventually("all are unloaded with the timer", func() bool {
 				for id := range c.nodes {

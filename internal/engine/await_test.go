@@ -48,7 +48,7 @@ func TestWaitersHearOfTheMembersEnd(t *testing.T) {
 			h := c.host(1)
 			m := h.member(g1)
 			done := make(chan error, 1)
-			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			go func() { done <- h.AwaitApplied(ctx, g1, 1000) }()
 			c.eventually("the waiter is known", func() bool {

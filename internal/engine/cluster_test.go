@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -39,7 +40,8 @@ type cluster struct {
 	cut          map[[2]ident.NodeID]bool
 	logged       syncBuffer // the log lines of all hosts
 	beforeResume func(*Host)
-	created      int64 // Spec.Created of new groups
+	created      int64                            // Spec.Created of new groups
+	sessions     map[ident.GroupID]*SessionClient // see command
 }
 
 type testNode struct {
@@ -64,7 +66,7 @@ type setClock struct {
 func (c setClock) Now() time.Time { return c.Exec.Now().Add(time.Duration(c.ahead.Load())) }
 
 func newCluster(t *testing.T, nodes int, types ...group.Type) *cluster {
-	c := &cluster{t: t, types: types, nodes: make(map[ident.NodeID]*testNode), cut: make(map[[2]ident.NodeID]bool)}
+	c := &cluster{t: t, types: types, nodes: make(map[ident.NodeID]*testNode), cut: make(map[[2]ident.NodeID]bool), sessions: make(map[ident.GroupID]*SessionClient)}
 	for i := range nodes {
 		id := ident.NodeID(i + 1)
 		c.nodes[id] = &testNode{c: c, id: id, fs: crashfs.New(), store: store.OpenMemory(fmt.Sprint(id))}
@@ -227,8 +229,7 @@ func (c *cluster) host(id ident.NodeID) *Host {
 	return c.nodes[id].host
 }
 
-// quick never sleeps. Its timeout is longer than the pauses of a busy machine: after an election that no test wants, command may apply a
-// command twice.
+// quick never sleeps. Its timeout is longer than the pauses of a busy machine, so that the leader changes only when a test wants that.
 var quick = group.Config{HeartbeatInterval: 50 * time.Millisecond, ElectionTimeout: 700 * time.Millisecond, SleepAfter: -1}
 
 func (c *cluster) add(g ident.GroupID, typ string, config group.Config, on ...ident.NodeID) {
@@ -257,34 +258,97 @@ func (c *cluster) eventually(what string, ok func() bool) {
 	}
 }
 
+// leader waits until a group has a leader whose machine exists or is unloaded.
 func (c *cluster) leader(g ident.GroupID) ident.NodeID {
 	c.t.Helper()
 	var leader ident.NodeID
 	c.eventually(fmt.Sprintf("group %d has a leader", g), func() bool {
 		var term uint64
+		var m *member
 		leader = 0
 		for id := range c.nodes {
 			if h := c.host(id); h != nil {
 				if info, ok := h.Info(g); ok && info.Role == consensus.Leader && info.Term >= term {
-					leader, term = id, info.Term
+					leader, term, m = id, info.Term, h.member(g)
 				}
 			}
 		}
-		return leader != 0
+		return leader != 0 && (m == nil || m.applyState.kind.Load() != nil)
 	})
 	return leader
 }
 
-// command retries until it is acknowledged.
+// command retries until it is acknowledged. The command is applied once: if it has no id, it gets one.
 func (c *cluster) command(g ident.GroupID, p Proposal) []byte {
 	c.t.Helper()
-	var result []byte
+	return c.commandTo(func(error) ident.NodeID { return c.leader(g) }, g, p)
+}
+
+// commandAt is like command for a group that may need the call to elect a leader. It asks the member on a node, and another one only if
+// that has won the election.
+func (c *cluster) commandAt(node ident.NodeID, g ident.GroupID, p Proposal) []byte {
+	c.t.Helper()
+	return c.commandTo(func(last error) ident.NodeID { return cmp.Or(leaderIn(last), node) }, g, p)
+}
+
+// leaderIn returns the leader that an error names, 0 if there is none.
+func leaderIn(err error) ident.NodeID {
+	if refusal, is := errors.AsType[*NotLeaderError](err); is {
+		return refusal.Leader
+	}
+	return 0
+}
+
+// commandTo sends each attempt to the node that next returns. next gets the error of the last attempt, nil before the first.
+func (c *cluster) commandTo(next func(last error) ident.NodeID, g ident.GroupID, p Proposal) (result []byte) {
+	c.t.Helper()
+	var err error
+	defer func() {
+		if err != nil {
+			c.t.Logf("the last attempt: %v", err)
+		}
+	}()
+	session, needsID, unknown := c.session(g), p.ID == group.CommandID{}, false
 	c.eventually("a command is acknowledged", func() bool {
-		b, err := c.try(c.leader(g), g, p)
-		result = b
+		if p.ID == (group.CommandID{}) {
+			if p.ID, p.Slots, err = session.Begin(); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+		result, err = c.try(next(err), g, p)
+		if needsID && !unknown && errors.Is(err, group.ErrSessionExpired) { // the test has set the clocks forward, or has loaded a state
+			session.SetSession(c.register(g))
+			p.ID = group.CommandID{}
+		} else if err != nil && group.OutcomeOf(err) == group.Unknown {
+			unknown = true
+		}
 		return err == nil
 	})
+	if needsID {
+		session.Done(p.ID)
+	}
 	return result
+}
+
+// session returns the client for the commands of a group. It begins with the first session, which needs no entry of its own.
+func (c *cluster) session(g ident.GroupID) *SessionClient {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.sessions[g] == nil {
+		c.sessions[g] = new(SessionClient)
+		c.sessions[g].SetSession(FirstSession(g))
+	}
+	return c.sessions[g]
+}
+
+// snapshot makes the member on a node take a snapshot of all that it has applied.
+func (c *cluster) snapshot(id ident.NodeID, g ident.GroupID) {
+	c.t.Helper()
+	_, state, err := c.host(id).OpenState(c.t.Context(), g)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	state.Close()
 }
 
 // errNoAnswer leaves the outcome of a command unknown.

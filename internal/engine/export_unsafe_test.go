@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -18,7 +19,9 @@ type follower struct {
 
 func newFollower(t *testing.T) *follower {
 	c := newCluster(t, 1, sumType)
-	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(quick), InitialVoters: []Peer{{1, 1}, {2, 8}, {3, 9}}}
+	config := quick
+	config.ElectionTimeout = time.Minute // its leader sends no heartbeats
+	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(config), InitialVoters: []Peer{{1, 1}, {2, 8}, {3, 9}}}
 	f := &follower{c, c.host(ident.NodeID(1))}
 	if err := f.h.Start(spec); err != nil {
 		t.Fatal(err)

@@ -118,9 +118,12 @@ func TestHazard43_TheLeaderAppliesTheLogsBytes(t *testing.T) {
 		bodies[i] = bytes.Repeat([]byte{byte(i)}, 100)
 		c.host(1).Propose(g1, Proposal{Body: bodies[i]}, func(_ []byte, err error) { done <- err })
 	}
-	for range 2 { // the first call may run before the commands of its iteration
-		c.host(1).member(g1).loop.callWait(func() {})
-	}
+	m := c.host(1).member(g1)
+	m.loop.callWait(func() {}) // it may run before the commands of its iteration
+	c.eventually("all commands are in entries", func() (all bool) {
+		m.loop.callWait(func() { all = len(m.waiting) == 0 })
+		return all
+	})
 	for _, b := range bodies {
 		clear(b)
 	}

@@ -103,6 +103,16 @@ func (c *cluster) handOver(g ident.GroupID, to ident.NodeID) {
 	})
 }
 
+// awaitElected waits until the hooks have been told who leads. Before that, they are not told of commands and members.
+func (c *cluster) awaitElected(g ident.GroupID) {
+	c.t.Helper()
+	c.eventually("the leader has called OnElected", func() bool {
+		m := c.host(c.leader(g)).member(g)
+		told, _ := betweenEntries(c.t.Context(), m, func() (bool, error) { return m.applyState.leading, nil })
+		return told
+	})
+}
+
 func (c *cluster) termOn(id ident.NodeID, g ident.GroupID) uint64 {
 	info, _ := c.host(id).Info(g)
 	return info.Term
@@ -158,6 +168,7 @@ func TestHooksAreToldOfMembers(t *testing.T) {
 	c := newHookedCluster(t, 4, func(id ident.NodeID) group.Hooks { return diaries[id].hooks() })
 	c.add(g1, "sum", quick, 1, 2, 3)
 	c.handOver(g1, 1)
+	c.awaitElected(g1)
 	c.command(g1, Proposal{Body: number(1)})
 	spec, _ := c.host(1).Spec(g1)
 	spec.Member = 4
@@ -349,6 +360,7 @@ func TestPanickingHooksDoNoHarm(t *testing.T) {
 	}
 	c := newHookedCluster(t, 3, func(ident.NodeID) group.Hooks { return all })
 	c.add(g1, "sum", quick, 1, 2, 3)
+	c.awaitElected(g1)
 	c.command(g1, Proposal{Body: number(1)})
 	c.handOver(g1, c.leader(g1)%3+1)
 	c.command(g1, Proposal{Body: number(1)})

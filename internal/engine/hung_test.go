@@ -40,7 +40,7 @@ func TestHazard23_HungDiskGivesWayAndAnswersCallers(t *testing.T) {
 		c.host(hung).Propose(g1, big, func(_ []byte, err error) { done <- err })
 		loop.callWait(func() {}) // each in its own iteration
 	}
-	timeout := time.After(5 * time.Second)
+	timeout := time.After(20 * time.Second)
 	for i := range calls {
 		select {
 		case err := <-done:

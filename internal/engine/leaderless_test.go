@@ -55,10 +55,7 @@ func TestHazard89_ALostNodeWakesNoSleepingGroup(t *testing.T) {
 		}
 		terms[id] = info.Term
 	}
-	c.eventually("a call is answered by the member that was asked", func() bool {
-		_, err := c.try(a, g1, Proposal{Body: number(1)})
-		return err == nil
-	})
+	c.commandAt(a, g1, Proposal{Body: number(1)})
 	if info, _ := c.host(a).Info(g1); info.Term <= terms[a] {
 		t.Errorf("it answers in term %d, after term %d", info.Term, terms[a])
 	}
@@ -121,9 +118,10 @@ func TestHazard58_ATimerElectsALeader(t *testing.T) {
 	typ := newTower(w)
 	c := newCluster(t, 3, typ)
 	c.add(g1, "tower", inMemory(), 1, 2, 3)
-	must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g7", ring{Key: "bell", After: 4 * time.Second}))
+	at := time.Now().Add(4 * time.Second)
+	must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g7", ring{Key: "bell", At: at}))
 	a, _ := c.loseSleepingLeader(g1)
-	if info, _ := c.host(a).Info(g1); !info.Asleep {
+	if info, _ := c.host(a).Info(g1); !info.Asleep && time.Until(at) > 2*quick.ElectionTimeout { // see member.nap
 		t.Errorf("it is awake long before the timer: %+v", info)
 	}
 	c.eventually("the timer fires", func() bool {

@@ -58,10 +58,7 @@ func TestHazard79_AnUnloadedMemberNeedsNoLog(t *testing.T) {
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	session := c.register(g1)
 	for i := range 3 { // from the second on, a command needs an election
-		c.eventually("a command is acknowledged", func() bool {
-			_, err := c.try(1, g1, Proposal{ID: group.CommandID{Session: session, Sequence: command(uint64(i+1), 0)}, Body: number(5)})
-			return err == nil
-		})
+		c.commandAt(1, g1, Proposal{ID: group.CommandID{Session: session, Sequence: command(uint64(i+1), 0)}, Body: number(5)})
 		c.awaitUnloaded(g1, 1, 2, 3)
 		terms := make(map[ident.NodeID]uint64)
 		for id, n := range c.nodes {

@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"slices"
 	"strings"
@@ -121,9 +123,13 @@ func (c caller) Command(_ context.Context, name string, b []byte, _ ...group.Cal
 	return c.command(c.named(name), Proposal{Body: b}), nil
 }
 
-func (c caller) Query(ctx context.Context, name string, b []byte, _ ...group.CallOption) ([]byte, error) {
+func (c caller) Query(ctx context.Context, name string, b []byte, _ ...group.CallOption) (result []byte, err error) {
 	g := c.named(name)
-	return c.host(c.leader(g)).Query(ctx, g, b)
+	c.eventually("a query reaches the leader", func() bool {
+		result, err = c.host(c.leader(g)).Query(ctx, g, b)
+		return !errors.Is(err, ErrNotLeader)
+	})
+	return result, err
 }
 
 func must[T any](t *testing.T) func(T, error) T {
@@ -144,7 +150,7 @@ func TestHazard58_TimersFireOnceInOrderAndNotEarly(t *testing.T) {
 	ctx, call := t.Context(), caller{c}
 	ok := must[group.None](t)
 	began := time.Now()
-	for _, r := range []ring{{Key: "soon", After: 300 * time.Millisecond}, {Key: "never", After: 400 * time.Millisecond}, {Key: "moved", After: time.Hour}} {
+	for _, r := range []ring{{Key: "soon", After: 300 * time.Millisecond}, {Key: "never", After: time.Hour}, {Key: "moved", After: time.Hour}} {
 		ok(typ.set.Call(ctx, call, "g1", r))
 	}
 	ok(typ.cancel.Call(ctx, call, "g1", "never"))
@@ -160,6 +166,9 @@ func TestHazard58_TimersFireOnceInOrderAndNotEarly(t *testing.T) {
 	})
 	if want := []string{"soon", "moved", "later"}; !slices.Equal(rung, want) {
 		t.Errorf("they rang as %q, want %q", rung, want)
+	}
+	if left := must[Pending](t)(c.host(c.leader(1)).Pending(1, 2)); left.Timers != 0 {
+		t.Errorf("timers that were canceled or moved are left: %+v", left.FirstTimers)
 	}
 }
 
@@ -180,8 +189,7 @@ func TestTimersSurviveARestartOfAllNodes(t *testing.T) {
 		c.start(id)
 	}
 	c.eventually("the bell rings", func() bool {
-		rung, err := typ.rung.Call(ctx, call, "g1") // an error while the leader does not know the time yet
-		return err == nil && slices.Equal(rung, []string{"b"})
+		return slices.Equal(must[[]string](t)(typ.rung.Call(ctx, call, "g1")), []string{"b"})
 	})
 }
 
@@ -299,8 +307,9 @@ func TestHazard59_ANewLeaderRepeatsNoEffect(t *testing.T) {
 	c.add(1, "tower", quick, 1, 2, 3)
 	from := c.leader(1)
 	to := from%3 + 1
-	m, slow := c.host(to).member(1), make(chan struct{})
-	m.enqueueTask(applyTask{do: func() { <-slow }})
+	m, held, slow := c.host(to).member(1), make(chan struct{}), make(chan struct{})
+	m.enqueueTask(applyTask{do: func() { close(held); <-slow }})
+	<-held // later tasks stay in the queue
 	must[group.None](t)(typ.letter.Call(t.Context(), caller{c}, "g1", ring{Key: "dora"}))
 	index, _, err := c.host(from).Applied(1)
 	if err != nil {
@@ -383,27 +392,30 @@ func TestPendingTimersAndEffectsGoWithTheState(t *testing.T) {
 	c := newCluster(t, 1, typ)
 	c.add(1, "tower", quick, 1)
 	ctx, call := t.Context(), caller{c}
-	must[group.None](t)(typ.set.Call(ctx, call, "g1", ring{Key: "bell", After: 200 * time.Millisecond}))
+	must[group.None](t)(typ.set.Call(ctx, call, "g1", ring{Key: "bell", After: time.Hour}))
 	must[group.None](t)(typ.letter.Call(ctx, call, "g1", ring{Key: "cleo"}))
 	_, state, err := c.host(1).OpenState(ctx, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer state.Close()
+	saved := must[[]byte](t)(io.ReadAll(state))
+	state.Close()
 	if err := c.host(1).Destroy(1); err != nil {
 		t.Fatal(err)
 	}
+	c.setClocksForward(time.Hour)
+	c.restartAll() // a clock that leaps alone is not believed at once
 	spec := Spec{Group: 2, Member: 1, Name: "g2", Type: "tower", Config: EncodeConfig(quick), Loaded: true, InitialVoters: []Peer{{Member: 1, Node: 1}}}
 	if err := c.host(1).Start(spec); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.host(1).LoadState(ctx, 2, 1, state); err != nil {
+	if err := c.host(1).LoadState(ctx, 2, 1, bytes.NewReader(saved)); err != nil {
 		t.Fatal(err)
 	}
 	close(w.block)
 	c.eventually("the bell is due", func() bool {
 		p, err := c.host(1).Pending(2, 1)
-		return err == nil && len(p.FirstTimers) == 1 && p.FirstTimers[0].At.Before(time.Now()) && c.leader(2) != 0
+		return err == nil && len(p.FirstTimers) == 1 && p.FirstTimers[0].At.Before(c.host(1).Now()) && c.leader(2) != 0
 	})
 	if n := len(w.all()); n != 0 {
 		t.Errorf("%d letters were written before the group serves", n)

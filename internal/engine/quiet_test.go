@@ -31,6 +31,9 @@ func quietGroup(t *testing.T, config group.Config) (c *cluster, leader ident.Nod
 	c.command(g1, Proposal{Body: number(7)})
 	c.eventually("all members have the command, and are quiet", func() bool {
 		for id := range c.nodes {
+			if c.paceOf(id, g1) >= asleep { // the test has missed the time before SleepAfter
+				c.command(g1, Proposal{Body: number(0)})
+			}
 			if c.local(id, g1) != 7 || c.paceOf(id, g1) != quiet {
 				return false
 			}

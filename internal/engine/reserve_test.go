@@ -33,21 +33,25 @@ func (a *atticMachine) Snapshot() (func(io.Writer) error, error) {
 	return a.blob.Snapshot()
 }
 
-// fillDisks sends commands to g1 until the disks of the nodes are full.
+// fillDisks sends commands to g1 until the disks of the nodes are full. That group refuses them when most of its disks are full, so the
+// last disk is filled by a group of the same type that is only there.
 func (c *cluster) fillDisks(nodes ...ident.NodeID) {
 	c.t.Helper()
 	for _, id := range nodes {
 		c.nodes[id].fs.SetCapacity(1)
 	}
-	c.eventually("the disks are full", func() bool {
-		_, _ = c.try(c.leader(g1), g1, Proposal{Body: make([]byte, 32<<10)})
-		for _, id := range nodes {
-			if !c.nodes[id].log.Full() {
-				return false
+	ballast := Proposal{Body: make([]byte, 32<<10)}
+	for _, id := range nodes {
+		c.eventually("the disks are full", func() bool {
+			if _, err := c.try(c.leader(g1), g1, ballast); errors.Is(err, group.ErrOverloaded) && !c.nodes[id].log.Full() {
+				info, _ := c.host(id).Info(g1)
+				alone := 900 + ident.GroupID(id)
+				c.add(alone, info.Type, quick, id)
+				_, _ = c.try(id, alone, ballast)
 			}
-		}
-		return true
-	})
+			return c.nodes[id].log.Full()
+		})
+	}
 }
 
 func TestACommandThatFreesSpacePassesFullDisks(t *testing.T) {

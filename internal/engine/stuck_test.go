@@ -163,6 +163,7 @@ func TestLoadsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
 	for g := g1; g <= healthy; g++ {
 		c.add(g, "buggy", config, 1)
 		c.command(g, Proposal{Body: number(1)})
+		c.snapshot(1, g) // so that the log has only the next command
 	}
 	for g := g1; g <= healthy; g++ {
 		c.awaitUnloaded(g, 1)

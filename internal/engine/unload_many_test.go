@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -129,16 +130,12 @@ func TestHazard71_AGroupWhoseLeaderFailsInItsSleepElectsAnother(t *testing.T) {
 // callAsRouter calls a group until that succeeds: first a member on a node, then the leader that the others name, or any other.
 func (c *cluster) callAsRouter(first ident.NodeID, g ident.GroupID) {
 	c.t.Helper()
-	asked := first
-	c.eventually("another member answers a call", func() bool {
-		_, err := c.try(asked, g, Proposal{Body: number(1)})
-		asked = first%3 + 1
-		var other *NotLeaderError
-		if errors.As(err, &other) && other.Leader != 0 {
-			asked = other.Leader
+	c.commandTo(func(last error) ident.NodeID {
+		if last == nil {
+			return first
 		}
-		return err == nil
-	})
+		return cmp.Or(leaderIn(last), first%3+1)
+	}, g, Proposal{Body: number(1)})
 }
 
 // inPlace is a sum that writes its snapshots in place, as machines without a cheap copy do.
@@ -192,14 +189,17 @@ func TestStatusOfAMemberThatIsBeingUnloaded(t *testing.T) {
 	c.command(g1, Proposal{Body: number(5)})
 	h := c.host(1)
 	c.eventually("it sleeps", func() bool { return h.MemberCounts().Asleep == 1 })
-	_, state, err := h.OpenState(t.Context(), g1) // takes the snapshot
-	if err != nil {
-		t.Fatal(err)
-	}
-	state.Close()
+	c.snapshot(1, g1)
 	m, goOn, status := h.member(g1), make(chan struct{}), make(chan Status, 1)
 	c.eventually("it can be unloaded", func() (ready bool) {
-		m.loop.callWait(func() { _, ready = m.core.Rest() })
+		m.loop.callWait(func() {
+			a := &m.applyState
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			saved, _ := m.core.SnapshotIndex()
+			_, rests := m.core.Rest()
+			ready = rests && saved == m.core.LastIndex() && !a.scheduled && !a.snapshotting.Load()
+		})
 		return ready
 	})
 	m.loop.call(func() {
@@ -280,18 +280,18 @@ func TestCloseLoadsNoMembers(t *testing.T) {
 	}
 	h := c.host(1)
 	c.eventually("all are unloaded", func() bool { return h.MemberCounts().Unloaded == many })
-	s.reads.Lock()
+	for range parallelLoads { // so that all loads wait for a worker
+		h.loadWorkers.push(func() bool { <-h.ctx.Done(); return false })
+	}
+	before := s.read.Load()
 	var calls sync.WaitGroup
 	for g := range ident.GroupID(many) {
 		calls.Add(1)
 		h.Propose(g1+g, Proposal{Body: number(1)}, func([]byte, error) { calls.Done() })
 	}
-	before := s.read.Load()
-	calls.Go(func() { c.stop(1) })
-	<-h.ctx.Done()
-	s.reads.Unlock()
+	c.stop(1)
 	calls.Wait()
-	if n := s.read.Load() - before; n > parallelLoads {
+	if n := s.read.Load() - before; n > 0 {
 		t.Errorf("%d members were loaded", n)
 	}
 }

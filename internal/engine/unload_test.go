@@ -117,10 +117,9 @@ func TestHazard70_AShortLogNeedsNoSnapshot(t *testing.T) {
 			t.Errorf("node %d has loaded a group that has nothing to do", id)
 		}
 	}
-	c.eventually("a repeated command is answered", func() bool {
-		b, err := c.try(2, g1, second)
-		return err == nil && string(b) == string(number(6))
-	})
+	if b := c.commandAt(2, g1, second); string(b) != string(number(6)) {
+		t.Errorf("a repeated command is answered with %v", b)
+	}
 	if n := c.query(g1); n != 6 {
 		t.Errorf("the state is %d after a restart", n)
 	}
@@ -178,11 +177,8 @@ func TestHazard71_ACallElectsALeaderForAnUnloadedGroup(t *testing.T) {
 	if info, _ := c.host(asked).Info(g1); !info.Unloaded {
 		t.Error("the death of a node loads its groups")
 	}
-	c.eventually("a call is answered by the member that was asked", func() bool {
-		_, err := c.try(asked, g1, Proposal{Body: number(1)})
-		return err == nil
-	})
-	if n := c.query(g1); n < 6 {
+	c.commandAt(asked, g1, Proposal{Body: number(1)})
+	if n := c.query(g1); n != 6 {
 		t.Errorf("%d", n)
 	}
 }
@@ -235,11 +231,8 @@ func TestHazard71_ARestartLoadsOnlyWhatHasWork(t *testing.T) {
 			t.Errorf("node %d has not loaded a group that stays in memory", id)
 		}
 	}
-	c.eventually("a call is answered by the member that was asked", func() bool {
-		_, err := c.try(2, g1, Proposal{Body: number(1)})
-		return err == nil
-	})
-	if n := c.query(g1); n < 6 {
+	c.commandAt(2, g1, Proposal{Body: number(1)})
+	if n := c.query(g1); n != 6 {
 		t.Errorf("the state is %d", n)
 	}
 	if n := c.query(g1 + 1); n != 6 {

@@ -90,10 +90,10 @@ func TestAnUnusedGroupEnds(t *testing.T) {
 func TestTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
 	typ, write, _, _ := noteType(time.Hour)
 	c := newCluster(t, 3, typ)
-	c.addNow(1, "note", quick)
-	must[group.None](t)(write.Call(t.Context(), caller{c}, "g1", "x"))
+	c.addNow(g1, "note", quick)
+	must[group.None](t)(write.Call(t.Context(), caller{c}, "g7", "x"))
 	last := func() uint64 {
-		index, _, err := c.host(c.leader(1)).Applied(1)
+		index, _, err := c.host(c.leader(g1)).Applied(g1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,17 +101,17 @@ func TestTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
 	}
 	end := func(since uint64) {
 		done := make(chan error, 1)
-		c.host(c.leader(1)).propose(1, rsm.Item{Kind: rsm.ItemEndUnused, Body: appendUint64(nil, since)}, func(_ []byte, err error) { done <- err })
+		c.host(c.leader(g1)).propose(g1, rsm.Item{Kind: rsm.ItemEndUnused, Body: appendUint64(nil, since)}, func(_ []byte, err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
 	}
 	before := last()
-	must[group.None](t)(write.Call(t.Context(), caller{c}, "g1", "y"))
+	must[group.None](t)(write.Call(t.Context(), caller{c}, "g7", "y"))
 	end(before)
-	must[group.None](t)(write.Call(t.Context(), caller{c}, "g1", "z"))
+	must[group.None](t)(write.Call(t.Context(), caller{c}, "g7", "z"))
 	end(last())
-	_, err := c.try(c.leader(1), 1, Proposal{Body: []byte("any")})
+	_, err := c.try(c.leader(g1), g1, Proposal{Body: []byte("any")})
 	if !errors.Is(err, ErrEnded) || !errors.Is(err, ErrRemoved) || group.OutcomeOf(err) != group.NotProposed {
 		t.Errorf("after the end: %v", err)
 	}
