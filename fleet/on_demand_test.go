@@ -297,6 +297,10 @@ func TestAWatchedGroupStays(t *testing.T) {
 	}
 	enter("watched")
 	for here, err := range room.visit.Watch(ctx, n, "watched", "ana") {
+		if err == nil && here == 0 { // the group has ended before the watch reached it
+			enter("watched")
+			continue
+		}
 		if err != nil || here != 1 {
 			t.Fatalf("ana is there %d times, %v", here, err)
 		}
@@ -308,9 +312,9 @@ func TestAWatchedGroupStays(t *testing.T) {
 				return err == nil && len(left) == 0
 			})
 		}
+		if here, err := room.visit.Call(ctx, n, "watched", "ana"); err != nil || here != 1 {
+			t.Errorf("the watched group has ended: ana is there %d times, %v", here, err)
+		}
 		break
-	}
-	if here, err := room.visit.Call(ctx, n, "watched", "ana"); err != nil || here != 1 {
-		t.Errorf("the watched group has ended: ana is there %d times, %v", here, err)
 	}
 }

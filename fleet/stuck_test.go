@@ -26,10 +26,13 @@ func TestCallTimeoutBoundsALocalCall(t *testing.T) {
 	cfg := testConfig(t, "n1")
 	cfg.CallTimeout = 300 * time.Millisecond
 	n := activate(t, "z1", cfg)
-	if err := n.AddConsensusGroup(t.Context(), "g", 1, counterType); err != nil {
+	ctx := withTime(t) // it has a deadline, so CallTimeout does not limit these calls
+	if err := n.AddConsensusGroup(ctx, "g", 1, counterType); err != nil {
 		t.Fatal(err)
 	}
-	mustAdd(t, n, "g", 1, 1)
+	if _, err := add.Call(ctx, n, "g", 1); err != nil {
+		t.Fatal(err)
+	}
 	slowMayEnd.Lock()
 	defer slowMayEnd.Unlock() // before the node is closed, because Close waits for the command
 	_, err := slow.Call(context.Background(), n, "g")
