@@ -20,7 +20,7 @@ func TestASleepingGroupLosesItsMajority(t *testing.T) {
 		configs[i] = fleet.Config{Types: []group.Type{counterType}, Defaults: group.Config{SleepAfter: 100 * time.Millisecond, UnloadAfter: time.Millisecond}}
 	}
 	f := fleettest.StartWith(t, configs...)
-	ctx, asked := t.Context(), f.Node(0)
+	ctx, asked := withTime(t), f.Node(0)
 	show := func() view.GroupStatus {
 		s, err := asked.GroupStatus(ctx, "orders")
 		if err != nil {
@@ -28,17 +28,13 @@ func TestASleepingGroupLosesItsMajority(t *testing.T) {
 		}
 		return s
 	}
-	eventually(t, "the catalog has five voters", func() bool {
-		s, err := asked.GroupStatus(ctx, "catalog")
-		return err == nil && s.Replicas == 5
-	})
 	if err := asked.AddConsensusGroup(ctx, "orders", 3, counterType); err != nil {
 		t.Fatal(err)
 	}
 	mustAdd(t, asked, "orders", 4, 4)
-	eventually(t, "the group is on disk only", func() bool { return show().Unloaded })
+	var s view.GroupStatus
+	eventually(t, "the group is on disk only", func() bool { s = show(); return s.Unloaded && s.Leader != "" })
 	var stop []int
-	s := show()
 	for i := range configs {
 		if name := f.Node(i).Name(); name != s.Leader && slices.ContainsFunc(s.Members, func(m view.Member) bool { return m.Node == name }) {
 			stop = append(stop, i)

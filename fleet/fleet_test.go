@@ -58,7 +58,17 @@ func startFleet(t *testing.T, nodes, zones int) []*fleet.Node {
 		}
 		out = append(out, activate(t, fmt.Sprintf("zone-%d", i%zones), testConfig(t, fmt.Sprintf("n%d", i+1), join...)))
 	}
+	awaitVoters(t, out)
 	return out
+}
+
+// awaitVoters waits until the catalog has as many voters as it will get. Before that, the fleet cannot do without its first node.
+func awaitVoters(t *testing.T, nodes []*fleet.Node) {
+	t.Helper()
+	eventually(t, "the catalog has all its voters", func() bool {
+		s, err := nodes[0].Status(t.Context())
+		return err == nil && len(s.Catalog.Voters) == min(5, (len(nodes)-1)|1)
+	})
 }
 
 func TestOneNode(t *testing.T) {

@@ -58,6 +58,7 @@ func TestActOutlastsAnAbsentCatalog(t *testing.T) {
 		configs = append(configs, testConfig(t, fmt.Sprintf("n%d", i+1), join...))
 		nodes = append(nodes, activate(t, "zone", configs[i]))
 	}
+	awaitVoters(t, nodes)
 	client, err := fleet.Open(t.Context(), testConfig(t, "client", nodes[0].GossipAddr()))
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,6 @@ func TestAGroupThatCannotBeArchivedIsRecovered(t *testing.T) {
 	t.Parallel()
 	f, ctx := fleettest.Start(t, 3, counterType), t.Context()
 	n := f.Node(0)
-	eventually(t, "three voters of the catalog", func() bool { s, _ := n.Status(ctx); return len(s.Catalog.Voters) == 3 })
 	if err := n.AddConsensusGroup(ctx, "g", 2, counterType); err != nil {
 		t.Fatal(err)
 	}

@@ -20,10 +20,6 @@ func TestNodesThatAreDrainedTogetherLeaveAQuorumBehind(t *testing.T) {
 			if err := nodes[0].AddConsensusGroup(t.Context(), "g", 1, counterType); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "the catalog has all its voters", func() bool {
-				s, err := nodes[0].GroupStatus(t.Context(), "catalog")
-				return err == nil && s.Replicas == min(5, c.of-(c.of+1)%2)
-			})
 			var all sync.WaitGroup
 			for _, n := range nodes[:c.drained] {
 				all.Go(func() { shutDown(t, n) })

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
@@ -40,7 +41,7 @@ type node struct {
 }
 
 // Start starts a fleet whose nodes have the given types. Each node is in a zone of its own. Start returns when all nodes are
-// active. They are closed when the test ends.
+// active and the catalog has its voters, so a fleet of three or more can do without any one node. They are closed when the test ends.
 //
 // The nodes log to the test: warnings and errors, and more with the flag -v.
 func Start(t testing.TB, nodes int, types ...group.Type) *Fleet {
@@ -79,7 +80,22 @@ func StartWith(t testing.TB, configs ...fleet.Config) *Fleet {
 	}
 	t.Cleanup(f.close)
 	f.Start(all...)
+	f.awaitVoters()
 	return f
+}
+
+// awaitVoters waits until the catalog has as many voters as it will get. At first only the node that has created the fleet votes.
+func (f *Fleet) awaitVoters() {
+	f.t.Helper()
+	for want := min(5, (len(f.nodes)-1)|1); want > 1; time.Sleep(5 * time.Millisecond) {
+		s, err := f.Node(0).Status(f.t.Context())
+		if err != nil {
+			f.t.Fatalf("fleettest: %v", err)
+		}
+		if len(s.Catalog.Voters) == want {
+			return
+		}
+	}
 }
 
 // Node returns a node by its number, from 0 on. After Stop and Start, it is another one.

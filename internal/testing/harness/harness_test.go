@@ -76,14 +76,16 @@ func finish(t *testing.T, ctx context.Context, l *localfleet.Load) localfleet.Ac
 	return a
 }
 
-// leaderOf returns the node that leads a group. The group must have a known leader.
+// leaderOf returns the node that leads a group. It waits for the end of an election.
 func leaderOf(t *testing.T, ctx context.Context, f *localfleet.Fleet, group string) *localfleet.Node {
 	t.Helper()
-	s, err := admin.Ask(ctx, f.Running()[0].Client(), question.GroupStatus, question.About{Group: group})
-	must(t, err)
-	n := f.Node(s.Leader)
-	if n == nil {
-		t.Fatalf("group %s is led by %q, which is no node of the fleet", group, s.Leader)
+	for ; ; localfleet.Sleep(ctx, localfleet.Poll) {
+		s, err := admin.Ask(ctx, f.Running()[0].Client(), question.GroupStatus, question.About{Group: group})
+		must(t, err)
+		if n := f.Node(s.Leader); n != nil {
+			return n
+		} else if s.Leader != "" {
+			t.Fatalf("group %s is led by %q, which is no node of the fleet", group, s.Leader)
+		}
 	}
-	return n
 }

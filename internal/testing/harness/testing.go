@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
@@ -101,6 +102,15 @@ func New(t TB, c localfleet.Config) *localfleet.Fleet {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	if err := f.StartAll(ctx); err != nil {
+		t.Fatalf("%v", err)
+	}
+	// At first only the node that has created the fleet votes, and a test must not kill it then.
+	if _, err := f.Await(ctx, "the voters of the catalog", func(s view.Status) error {
+		if want := min(5, (len(f.Nodes())-1)|1); len(s.Catalog.Voters) != want {
+			return fmt.Errorf("%v vote, not %d nodes", s.Catalog.Voters, want)
+		}
+		return nil
+	}); err != nil {
 		t.Fatalf("%v", err)
 	}
 	return f
