@@ -173,8 +173,9 @@ func TestCallsThatHangStayInTheirGroups(t *testing.T) {
 				b.expect(t, n, name, 5, 5)
 			}
 			go b.bad.Call(ctx, n, "command", 100)
+			follower := f.Node((f.Leader("query") + 1) % 3) // once a query hangs, Leader may wait for it too
 			for range 50 {
-				go b.peek.Call(ctx, f.Node((f.Leader("query")+1)%3), "query")
+				go b.peek.Call(ctx, follower, "query")
 			}
 			stuck := make(map[string]view.Problem)
 			eventually(t, "both are reported", func() bool {

@@ -47,7 +47,7 @@ func TestOnlyTheLeaderRunsACommandOfAnObject(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 90 {
 		all.Go(func() {
-			n, err := roll.Call(t.Context(), f.Node(i%3), "d", int64(i%10)*1e9)
+			n, err := roll.Call(withTime(t), f.Node(i%3), "d", int64(i%10)*1e9)
 			if err == nil {
 				want.Add(n + 1)
 			} else if i%10 != 0 || !errors.Is(err, group.ErrPanicked) {
