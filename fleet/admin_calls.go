@@ -58,6 +58,9 @@ func (n adminNode) CallJSON(ctx context.Context, o admin.Operation, commandID st
 		}
 		opts = append(opts, group.WithCommandID(id))
 	}
+	if o.Key != "" {
+		opts = append(opts, group.WithKey(o.Key))
+	}
 	return n.operate(ctx, o, false, opts)
 }
 

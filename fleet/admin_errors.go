@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"errors"
+	"net/http"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
@@ -32,6 +33,7 @@ var apiKinds = []struct {
 	{group.ErrTooManyGroups, admin.KindRefused, ""},
 	{rpc.ErrNodeInUse, admin.KindRefused, ""},
 	{ErrRefused, admin.KindRefused, ""},
+	{group.ErrTooManyKeys, admin.KindOverloaded, "try again when older keys have expired"},
 	{ErrOverloaded, admin.KindOverloaded, ""},
 	{engine.ErrTransferAborted, admin.KindUnavailable, "the member takes over once it has caught up: see fleetctl group show"},
 	{rpc.ErrNoLeader, admin.KindUnavailable, "fleetctl doctor shows what is missing"},
@@ -61,6 +63,10 @@ func apiError(err error) error {
 	switch {
 	case errors.As(err, &machine):
 		return admin.NewError(admin.KindRejected, remedy, err)
+	case errors.Is(err, group.ErrKeyReused):
+		e := admin.NewError(admin.KindInvalid, remedy, err)
+		e.Status = http.StatusUnprocessableEntity // as clients of the header Idempotency-Key expect it
+		return e
 	case called && call.Outcome == group.Unknown, errors.Is(err, ErrSessionExpired):
 		// The cause does not matter here. For example, a group that was removed meanwhile may have applied the command.
 		e := admin.NewError(admin.KindUnknownOutcome, remedy, err)

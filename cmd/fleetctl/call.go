@@ -17,7 +17,7 @@ import (
 )
 
 func newCall(a *app) *cobra.Command {
-	var typeName, commandID string
+	var typeName, commandID, key string
 	cmd := &cobra.Command{
 		Use:   "call GROUP OP [JSON]",
 		Short: "Run a command of a group and print its result as JSON",
@@ -28,13 +28,20 @@ func newCall(a *app) *cobra.Command {
 		Args:              arguments("GROUP", "OP", "[JSON]"),
 		ValidArgsFunction: a.completeGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case key == "" && cmd.Flags().Changed("idempotency-key"): // as from a variable that is not set
+				return usagef("give a key, or leave out the flag", "--idempotency-key is empty")
+			case key != "" && commandID != "":
+				return usagef("repeat the command as it was sent first", "--idempotency-key and --command-id cannot be used together")
+			}
 			return a.operate(cmd.Context(), args, func(ctx context.Context, c *admin.Client, argument []byte) ([]byte, error) {
-				return c.Call(ctx, admin.Operation{Group: args[0], Name: args[1], Type: typeName, Argument: argument}, commandID)
+				return c.Call(ctx, admin.Operation{Group: args[0], Name: args[1], Type: typeName, Argument: argument, Key: key}, commandID)
 			})
 		},
 	}
 	addType(cmd, &typeName)
 	cmd.Flags().StringVar(&commandID, "command-id", "", "repeat the command with this id, whose outcome was unknown; it is applied once")
+	cmd.Flags().StringVar(&key, "idempotency-key", "", "name the command with 1 to 255 bytes; a repetition with this key gets the first answer, by default for 24 hours")
 	return cmd
 }
 

@@ -15,6 +15,8 @@ type Operation struct {
 	Argument []byte
 	// Types are the types of groups that the caller may call. nil means all.
 	Types []string
+	// Key is the key of a command, see group.WithKey, or empty.
+	Key string
 	// BeginWait is called by the node before a command waits, at most once. An error ends the command. It may be nil.
 	BeginWait func() error
 }
@@ -52,13 +54,19 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		o, err = o.withBody(r)
 	}
+	if err == nil {
+		o.Key, err = keyOf(r)
+	}
 	if err != nil {
 		return err
+	}
+	if o.Key != "" && q.text("command_id") != "" {
+		return newError(KindInvalid, "repeat the command as it was sent first: with its key, or with its id", "the header "+KeyHeader+" and the parameter command_id exclude each other")
 	}
 	o.BeginWait = func() error { return s.beginWait(w, r) }
 	result, err := s.node.CallJSON(r.Context(), o, q.text("command_id"))
 	if err != nil {
-		return err
+		return withKey(err, o.Key)
 	}
 	return writeRaw(w, orNull(result))
 }

@@ -91,6 +91,7 @@ type request struct {
 	thing   string // {node} or {name}
 	op      string
 	query   url.Values
+	key     string // of a command
 	body    []byte
 	stream  io.Reader // in place of body, if it is set
 	changes bool
@@ -136,6 +137,12 @@ func (c *Client) do(ctx context.Context, o request) ([]byte, error) {
 	if method != http.MethodGet {
 		r.Header.Set("Content-Type", "application/json")
 		r.Header.Set(AdminHeader, "1")
+	}
+	if o.key != "" {
+		if err := checkKey(o.key); err != nil {
+			return nil, err
+		}
+		r.Header.Set(KeyHeader, quoteKey(o.key))
 	}
 	if c.token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.token)

@@ -141,7 +141,8 @@ func (c *Client) Call(ctx context.Context, o Operation, commandID string) ([]byt
 	if commandID != "" {
 		q.Set("command_id", commandID)
 	}
-	return c.do(ctx, request{route: "POST /v1/groups/{name}/call/{op}", thing: o.Group, op: o.Name, query: q, body: o.Argument, changes: true})
+	result, err := c.do(ctx, request{route: "POST /v1/groups/{name}/call/{op}", thing: o.Group, op: o.Name, query: q, key: o.Key, body: o.Argument, changes: true})
+	return result, withKey(err, o.Key)
 }
 
 // Query runs a query. By default it is linearizable. With local it reads the state of the node, however old; with stale > 0, a state

@@ -38,7 +38,7 @@ const maxQuoted = 100
 // bodyLimit returns the maximum size of the body for a route.
 func bodyLimit(route string) int {
 	switch route {
-	case routeCall, routeQuery, routeTypedCall, routeTypedQuery:
+	case routeCall, routeQuery, routeTypedCall, routeTypedQuery, routeTransact:
 		return MaxBodyBytes
 	case routeAddGroups, routeChangeGroups, string(question.WhatIf):
 		return maxListBytes

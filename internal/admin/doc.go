@@ -8,7 +8,9 @@
 // The body of a call or a query is the argument of the operation as JSON. The answer is its result as JSON. Unknown fields and
 // parameters are errors. A body has at most MaxBodyBytes, and less on routes that run no operation: see bodyLimit.
 //
-// The answer to a request that fails is {"error", "kind", "remedy", "outcome", "command_id"}; see Error.
+// The answer to a request that fails is {"error", "kind", "remedy", "outcome", "command_id", "step"}; see Error.
+//
+// Commands and transactions take the header Idempotency-Key, and all other paths refuse it.
 //
 // A watch answers with server-sent events: one with the result of the query as its data, and one for each new result after
 // commands have changed it. An event named "rejected" has the error that the query returned, and results may follow. One named

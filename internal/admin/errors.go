@@ -42,6 +42,8 @@ type Error struct {
 	// CommandID identifies a command whose outcome is unknown. If the command is repeated with this id, it is applied
 	// only once. It may be empty.
 	CommandID string `json:"command_id,omitempty"`
+	// Step is the position of the step, from 0, that has made a transaction fail. It is nil for other errors.
+	Step *int `json:"step,omitempty"`
 	// Status is the HTTP status of the answer. It is zero without an answer.
 	Status int `json:"-"`
 

@@ -88,6 +88,8 @@ type Node interface {
 	Types() []group.Type
 	// CallJSON runs a command. An empty commandID means a new one.
 	CallJSON(ctx context.Context, o Operation, commandID string) ([]byte, error)
+	// TransactJSON runs commands and queries as one transaction, and returns their results. Each step has a type. key may be empty.
+	TransactJSON(ctx context.Context, steps []Operation, key string) ([][]byte, error)
 	// QueryJSON runs a query. By default it is linearizable. With local, it reads the
 	// state of this node, however old; with stale > 0, a state that is at most this old.
 	QueryJSON(ctx context.Context, o Operation, local bool, stale time.Duration) ([]byte, error)

@@ -76,6 +76,7 @@ var descriptions = []description{
 	{routeWatch, []string{"type", "arg"}, "the result of a query, and each new one, as server-sent events", nil, nil},
 	{routeTypedCall, []string{"command_id"}, "run a command of a group of a type", nil, nil},
 	{routeTypedQuery, []string{"local", "stale"}, "run a query of a group of a type", nil, nil},
+	{routeTransact, nil, "run commands and queries of several objects, all or none", reflect.TypeFor[transactionBody](), reflect.TypeFor[transactionAnswer]()},
 	{routeTypedWatch, []string{"arg"}, "the result of a query of a group of a type, and each new one, as server-sent events", nil, nil},
 
 	asks(question.Effects, "the oldest pending effects, also of groups that have ended"),

@@ -192,6 +192,9 @@ func parametersFor(route description) []object {
 		}
 		add("query", name, name == "ask", parameters[name], schema)
 	}
+	if route.route == routeTransact || slices.Contains(route.query, "command_id") {
+		add("header", KeyHeader, false, "1 to 255 bytes, plain or as a quoted string; a repetition with the same key gets the first answer", text)
+	}
 	if method == http.MethodDelete || route.body == bytesType {
 		add("header", AdminHeader, true, "any value; it takes the place of the content type application/json, which pages of other sites cannot send", text)
 	}

@@ -23,6 +23,7 @@ type path struct {
 	methods   map[string]endpoint
 	open      bool          // health and the files of the console: needs no token, and does not count as a request
 	operates  bool          // runs an operation of a group
+	keyed     bool          // takes the header Idempotency-Key
 	secret    bool          // shows more than the state of the fleet, so that a token for reading is not enough
 	shows     bool          // shows the state of a group
 	reads     bool          // changes nothing, whatever its method
@@ -68,8 +69,8 @@ func (s *Server) paths() map[string]*path {
 	for route, e := range s.changes() {
 		add(route, e)
 	}
-	for _, call := range []*path{add(routeCall, s.call), add(routeTypedCall, s.call)} {
-		call.operates, call.slots = true, s.calls
+	for _, call := range []*path{add(routeCall, s.call), add(routeTypedCall, s.call), add(routeTransact, s.transact)} {
+		call.operates, call.keyed, call.slots = true, true, s.calls
 	}
 	for _, query := range []*path{add(routeQuery, s.query), add(routeTypedQuery, s.query)} {
 		query.operates, query.secret, query.reads, query.slots = true, true, true, s.calls
@@ -175,6 +176,9 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 		slices.Sort(allowed)
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
 		return newError(KindInvalid, "use "+strings.Join(allowed, " or "), fmt.Sprintf("%s is not a method of %s", r.Method, p.pattern)).withStatus(http.StatusMethodNotAllowed)
+	}
+	if err := p.refuseKey(r); err != nil {
+		return err
 	}
 	if !p.open {
 		// Read the body first: a caller that does not send it must not take a slot.

@@ -390,7 +390,7 @@ func of(o admin.Operation) string {
 
 // CallJSON implements admin.Node. The only command is add, for a counter.
 func (n *Node) CallJSON(ctx context.Context, o admin.Operation, commandID string) ([]byte, error) {
-	if err := n.begin(ctx, "CallJSON", of(o), o.Name, string(o.Argument), commandID); err != nil {
+	if err := n.begin(ctx, "CallJSON", of(o), o.Name, string(o.Argument), commandID+keyed(o.Key)); err != nil {
 		return nil, err
 	}
 	n.mu.Lock()

@@ -73,6 +73,7 @@ var machines = map[string][]page{
 		{path: "examples/rooms/main.go"},
 		{path: "docs/embedding.md"},
 		{path: "docs/types.md", before: map[string]string{"post .settings/call": "until fleetctl doctor > /dev/null; do sleep 0.2; done"}},
+		{path: "docs/http.md"},
 		{path: "TESTING.md"},
 	},
 	"backup": {{

@@ -66,6 +66,19 @@ async function queues() {
   assert.equal((await messages)[0].body, 'to: ann');
 }
 
+async function transactions() {
+  const header = { 'Idempotency-Key': 'order-17' };
+  const add = (body: string) => a.POST('/v1/types/wiki%2Fpage/groups/{name}/call/add_word', { params: { ...named('start'), header }, body });
+  assert.deepEqual([await ok(add('one')), await ok(add('one'))], [['one'], ['one']]);
+  assert.equal((await add('two')).response.status, 422);
+
+  const steps = ['left', 'right'].map((group) => ({ group, type: 'wiki/page', operation: 'add_word', argument: group }));
+  for (const node of [a, b]) {
+    const { results } = await ok(node.POST('/v1/transactions', { params: { header }, body: { steps } }));
+    assert.deepEqual(results, [['left'], ['right']]);
+  }
+}
+
 // The second watcher is refused at first, and connects again by itself.
 async function watches() {
   const url = `${nodes[2]}/v1/types/kv/groups/user%2Fann/watch/get?arg=${encodeURIComponent('{"key":"color"}')}`;
@@ -79,4 +92,4 @@ async function watches() {
   second.close();
 }
 
-for (const part of [operations, administration, locks, queues, watches]) await part();
+for (const part of [operations, administration, locks, queues, transactions, watches]) await part();
