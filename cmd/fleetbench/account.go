@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"math/rand/v2"
+	"strconv"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -28,11 +30,21 @@ type booking struct {
 	Payload []byte
 }
 
+// passing is a booking that also sends one to another account.
+type passing struct {
+	Booking booking
+	To      string
+}
+
+// keyTime is short, so that a run forgets as many keys as it gets.
+const keyTime = 2 * time.Second
+
 // accountType is the same type as a state machine or as an object.
 type accountType struct {
 	group.Type
 	book  *group.Operation[account, booking, int64]
 	count *group.Operation[account, []byte, int64]
+	pass  *group.Operation[account, passing, int64]
 }
 
 var accountTypes = map[string]accountType{
@@ -47,35 +59,52 @@ func newAccountType(d *group.Definition[account], timed bool) accountType {
 	if timed {
 		remind = group.Command(d, "remind", func(*account, group.None) (group.None, error) { return group.None{}, nil })
 	}
-	return accountType{
-		Type: d,
-		book: group.CommandWithMeta(d, "book", func(meta group.Meta, a *account, b booking) (int64, error) {
-			if timed && a.Commands == 0 {
-				if err := remind.Schedule(meta, "", meta.Time.Add(24*time.Hour), group.None{}); err != nil {
-					return 0, err
-				}
+	book := func(meta group.Meta, a *account, b booking) (int64, error) {
+		if timed && a.Commands == 0 {
+			if err := remind.Schedule(meta, "", meta.Time.Add(24*time.Hour), group.None{}); err != nil {
+				return 0, err
 			}
-			for len(a.Orders) < max(1, (b.State-accountBytes+orderBytes/2)/orderBytes) {
-				a.Orders = append(a.Orders, order{ID: 1<<20 + int64(len(a.Orders)), Item: "article 1234567", Cents: 1000})
-			}
-			a.Commands++
-			a.Orders[a.Commands%int64(len(a.Orders))].Cents += int64(len(b.Payload))
-			return a.Commands, nil
-		}),
+		}
+		for len(a.Orders) < max(1, (b.State-accountBytes+orderBytes/2)/orderBytes) {
+			a.Orders = append(a.Orders, order{ID: 1<<20 + int64(len(a.Orders)), Item: "article 1234567", Cents: 1000})
+		}
+		a.Commands++
+		a.Orders[a.Commands%int64(len(a.Orders))].Cents += int64(len(b.Payload))
+		return a.Commands, nil
+	}
+	t := accountType{
+		Type:  d.KeepKeys(keyTime, 0),
+		book:  group.CommandWithMeta(d, "book", book),
 		count: group.Query(d, "count", func(a *account, _ []byte) (int64, error) { return a.Commands, nil }),
 	}
+	t.pass = group.CommandWithMeta(d, "pass", func(meta group.Meta, a *account, p passing) (int64, error) {
+		if err := t.book.Send(meta, p.To, p.Booking); err != nil {
+			return 0, err
+		}
+		return book(meta, a, p.Booking)
+	})
+	return t
 }
 
-// caller returns the call that the clients of a load repeat.
-func (l load) caller(c group.Caller) func(ctx context.Context, name string) error {
+// caller returns the call that the clients of a load repeat. other chooses the second group of a message or transaction.
+func (l load) caller(c group.Caller, other func() string) func(ctx context.Context, name string) error {
 	t, typed := accountTypes[l.Type]
 	body := make([]byte, l.Payload)
 	return func(ctx context.Context, name string) (err error) {
+		b := booking{l.State, body}
 		switch {
+		case l.With == "key":
+			_, err = t.book.Call(ctx, c, name, b, group.WithKey(strconv.FormatUint(rand.Uint64(), 36)))
+		case l.With == "message":
+			_, err = t.pass.Call(ctx, c, name, passing{b, other()})
+		case l.With == "transaction":
+			err = group.Transact(ctx, c, t.book.On(name, b), t.book.On(other(), b))
+		case l.With == "hot":
+			err = group.Transact(ctx, c, t.book.On(name, b), t.book.On(groupName(0), b))
 		case typed && l.Kind == "read":
 			_, err = t.count.Call(ctx, c, name, body)
 		case typed:
-			_, err = t.book.Call(ctx, c, name, booking{l.State, body})
+			_, err = t.book.Call(ctx, c, name, b)
 		case l.Kind == "read":
 			_, err = c.Query(ctx, name, body)
 		default:
@@ -92,7 +121,7 @@ func (c *child) Fill(o DriveArgs, _ *bool) error {
 	if err != nil {
 		return err
 	}
-	l.Kind = "write"
-	call := l.caller(c.node)
+	l.Kind, l.With = "write", "nothing"
+	call := l.caller(c.node, nil)
 	return forEach(len(groups), func(i int) error { return call(c.ctx, groups[i].Name) })
 }

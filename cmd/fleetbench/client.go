@@ -33,7 +33,8 @@ func (c *child) Drive(o DriveArgs, r *Report) error {
 		defer remote.Close()
 		caller = remote
 	}
-	d := drive{call: o.Load.caller(caller), groups: o.Groups, name: groupName, load: o.Load}
+	d := drive{groups: o.Groups, name: groupName, load: o.Load}
+	d.call = o.Load.caller(caller, func() string { return d.name(rand.IntN(d.groups)) })
 	if o.Groups > 0 && o.Groups <= mostNames {
 		names := make([]string, o.Groups)
 		for i := range names {

@@ -25,6 +25,7 @@ type load struct {
 	State   int     `json:"state"`                     // bytes
 	Rate    float64 `json:"offered_per_s_and_process"` // 0: closed loops
 	Via     string  `json:"via"`                       // node or client
+	With    string  `json:"with"`                      // see the flag
 }
 
 // loadResult is what write and read print.
@@ -40,7 +41,7 @@ func newLoadCommand(kind, short string) *cobra.Command {
 	var o options
 	l := load{Kind: kind}
 	var m Measured
-	var kinds, vias []string
+	var kinds, vias, withs []string
 	var rate float64
 	c := &cobra.Command{
 		Use: kind, Short: short, Args: cobra.NoArgs,
@@ -51,12 +52,12 @@ func newLoadCommand(kind, short string) *cobra.Command {
 			if l.Rate = rate / float64(o.Processes); rate > 0 && !cmd.Flags().Changed("clients") {
 				l.Clients = maxClients
 			}
-			if err := cmp.Or(l.validate(kinds), checkVias(vias), m.validate()); err != nil {
+			if err := cmp.Or(l.validate(kinds), checkVias(vias), l.checkWiths(withs, kinds), m.validate()); err != nil {
 				return err
 			}
 			first := 0.0
-			for i := range len(kinds) * len(vias) {
-				l.Type, l.Via = kinds[i/len(vias)], vias[i%len(vias)]
+			for i := range len(kinds) * len(vias) * len(withs) {
+				l.Type, l.Via, l.With = kinds[i/len(withs)/len(vias)], vias[i/len(withs)%len(vias)], withs[i%len(withs)]
 				o.admin = l.Via == "client"
 				ctx, cancel := o.bounded(cmd.Context(), m.Warmup+m.Duration)
 				r, err := measureLoad(ctx, &o, l, m, cmd.ErrOrStderr())
@@ -80,6 +81,7 @@ func newLoadCommand(kind, short string) *cobra.Command {
 	f.StringVar(&l.Target, "target", "local", "local: a client calls a group that its own process leads; any: groups in turn, routed; random: each call goes to a random group; zipf: likewise, and few groups get most calls")
 	f.StringSliceVar(&kinds, "type", []string{"raw"}, "raw: a minimal Machine; machine, object: an account by Define or DefineObject; timed: an object with a timer. Several are measured one after the other")
 	f.StringSliceVar(&vias, "via", []string{"node"}, "node: the clients call the node of their process; client: they call all nodes through package fleet/client. Several are measured one after the other")
+	f.StringSliceVar(&withs, "with", []string{"nothing"}, "what each command of an account comes with: nothing; a key; a message to a random group; a transaction with a random group; hot: a transaction with the first group. Several are measured one after the other")
 	f.IntVar(&l.State, "state", 100, "about how many bytes the encoded state of an account has")
 	f.Float64Var(&rate, "rate", 0, "calls a second that all clients offer together. Latencies count from when a call was due (default: each client calls as fast as it can)")
 	m.flags(f)
@@ -107,6 +109,22 @@ func (l load) validate(types []string) error {
 func checkVias(vias []string) error {
 	if len(vias) == 0 || slices.ContainsFunc(vias, func(v string) bool { return v != "node" && v != "client" }) {
 		return fmt.Errorf("--via %q: give node or client", strings.Join(vias, ","))
+	}
+	return nil
+}
+
+func (l load) checkWiths(withs, types []string) error {
+	for _, with := range withs {
+		switch locks := with == "transaction" || with == "hot"; {
+		case with == "nothing":
+		case !locks && with != "key" && with != "message":
+			return fmt.Errorf("--with %q: give nothing, key, message, transaction or hot", with)
+		case l.Kind != "write" || slices.Contains(types, "raw") || locks && slices.Contains(types, "machine"):
+			return fmt.Errorf("--with %s: use it with write and --type object", with)
+		}
+	}
+	if len(withs) == 0 {
+		return errors.New("--with is empty: give nothing, key, message, transaction or hot")
 	}
 	return nil
 }
@@ -159,6 +177,9 @@ func (r loadResult) print(w io.Writer) error {
 	}
 	if r.Via == "client" {
 		title += ", through fleet/client"
+	}
+	if r.With != "" && r.With != "nothing" {
+		title += ", with " + r.With
 	}
 	if r.Rate > 0 {
 		title += fmt.Sprintf(", %.0f offered a second", r.Rate*float64(r.Processes))
