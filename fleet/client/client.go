@@ -58,6 +58,8 @@ type Config struct {
 	// CachedGroups is for how many groups the client remembers the leader and its session, with about 300 bytes each. A command for another
 	// group takes one more round trip. Default 100 000.
 	CachedGroups int
+	// Dial opens the connections, for example through a proxy or a tunnel. It must end with ctx. Default: TCP.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // A Client sends calls to the nodes of a fleet. It is safe for concurrent use. A process needs only one: concurrent calls share
@@ -92,11 +94,19 @@ func New(c Config) (*Client, error) {
 	case c.CachedGroups < 0:
 		return nil, fmt.Errorf("client: Config.CachedGroups is %d: give a positive number, or 0 for the default", c.CachedGroups)
 	}
+	if c.Dial == nil {
+		c.Dial = new(net.Dialer).DialContext
+	}
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		return c.Dial(ctx, network, address)
+	}
 	client := &Client{
 		token: token, timeout: cmp.Or(c.CallTimeout, 10*time.Second), groups: newGroups(cmp.Or(c.CachedGroups, 100_000)),
 		// A Transport follows no redirects and uses no proxy, so only the given addresses see the token.
 		http: &http.Transport{
-			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: connectTimeout,
+			DialContext: dial, TLSHandshakeTimeout: connectTimeout,
 			TLSClientConfig: c.TLS.Clone(), ForceAttemptHTTP2: true, DisableCompression: true, WriteBufferSize: 40 << 10, ReadBufferSize: 40 << 10,
 		},
 	}

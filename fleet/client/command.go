@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/callstream"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // togetherCommands is how many commands of one call of Commands are under way at a time.
@@ -28,7 +29,7 @@ func (c *Client) Command(ctx context.Context, name string, command []byte, opts 
 		k.request.Proposed = true
 		return k.run(ctx, k.repeat)
 	case o.Transaction && o.Key == "":
-		o.Key = rand.Text()
+		o.Key = typed.BriefKey + rand.Text()
 	case o.Key == "":
 		return k.run(ctx, k.inSession)
 	}
