@@ -202,6 +202,7 @@ func (r *chaos) test(ctx context.Context) {
 		clients.Go(func() { c.visit(g) })
 		number++
 	}
+	clients.Go(r.runBank)
 	checks.Go(r.check)
 	for range cleaners {
 		checks.Go(r.newClient(r.nodes[0], number).cleanUp)

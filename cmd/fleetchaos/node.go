@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/setback"
 	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/testing/bank"
 	"github.com/raftfleet/raftfleet/internal/vfs"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -43,7 +44,7 @@ func runNode(args []string) error {
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	c.Types = append(c.Types, installedBuild(c.DataDir))
+	c.Types = append(c.Types, installedBuild(c.DataDir), bank.Type)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	d := new(disturbed)

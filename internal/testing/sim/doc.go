@@ -29,6 +29,7 @@
 //     is applied twice, and reads are linearizable (command.go);
 //   - groups that their first command creates and their last one ends: a name has one group at
 //     a time, and no command is applied in two of them (fleet_rooms.go);
+//   - a bank, with transactions, messages and keys (fleet_bank.go);
 //   - objects, while builds are deployed and rolled back: only one run of a command counts, one that
 //     fails leaves nothing, and nobody sees what is not committed (objects.go).
 //

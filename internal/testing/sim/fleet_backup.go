@@ -48,6 +48,9 @@ func (f *fleetRun) backUp() {
 		}
 		f.mayAct("of any name", "is backed up")
 		f.backups = append(file.Bytes(), bases...)
+		if f.tellers != nil {
+			f.tellers.incomplete = len(made.Missing) > 0
+		}
 		f.result.Counts["backups"]++
 		f.result.Counts["unchanged in backups"] += int64(made.Unchanged)
 		f.checkBackup(&made, all)

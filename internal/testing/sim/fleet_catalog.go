@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -200,5 +201,8 @@ func (f *fleetRun) unnamedGroup(g *groupModel) {
 	n.group = 0
 	if f.rooms != nil {
 		f.rooms.gone(g.name)
+	}
+	if f.tellers != nil && slices.Contains(f.tellers.names, n) {
+		f.tellers.void = true
 	}
 }

@@ -19,6 +19,9 @@ func (f *fleetRun) checkWell() {
 	if f.rooms != nil {
 		checks = append(checks, f.rooms.watchersAreCurrent, f.rooms.visitAll)
 	}
+	if f.tellers != nil {
+		checks = append(checks, f.tellers.close)
+	}
 	for _, check := range checks {
 		if err := check(); err != nil {
 			f.unhealed("all is well, and %v", err)

@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/testing/bank"
 )
 
 // types returns the types that a node's program registers.
@@ -19,6 +20,9 @@ func (f *fleetRun) types(n *node) []group.Type {
 	}
 	if f.rooms != nil {
 		types = append(types, f.rooms.kind)
+	}
+	if f.tellers != nil {
+		types = append(types, bank.Type)
 	}
 	return types
 }

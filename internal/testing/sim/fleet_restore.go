@@ -46,11 +46,16 @@ func (f *fleetRun) successor(p Plan) *world {
 	w.random, w.trace, w.result, w.lastID, w.set = f.random, f.trace, f.result, f.lastID, f.set+f.now+int64(time.Second)
 	next := w.newFleet()
 	next.restoring = &restoring{files: f.backups, groups: groups}
+	if f.tellers != nil {
+		next.tellers.void = f.tellers.void || f.tellers.incomplete
+	}
 	next.balancing = f.balancing // the limits are in the backup
 	for _, g := range groups {
 		was := f.historyOf(g.Type)
 		if was == nil {
-			next.rooms.restore(&g, f.rooms.places[g.ID])
+			if f.rooms != nil {
+				next.rooms.restore(&g, f.rooms.places[g.ID])
+			}
 			continue
 		}
 		h := w.histories[was.ordinal]

@@ -26,7 +26,8 @@ type fleetRun struct {
 	restoring *restoring // nil unless the fleet begins with a restore
 	balancing balancing
 	watchers  []*watcher
-	rooms     *rooms // nil in most runs
+	rooms     *rooms   // nil in most runs
+	tellers   *tellers // likewise
 }
 
 // name is a name of groups.
@@ -47,6 +48,9 @@ func (f *fleetRun) nameOf(text string) *name {
 }
 
 func (f *fleetRun) allNames() []*name {
+	if f.tellers != nil { // such a run has no rooms
+		return slices.Concat(f.names, f.tellers.names)
+	}
 	if f.rooms == nil {
 		return f.names
 	}
@@ -65,6 +69,9 @@ func (w *world) newFleet() *fleetRun {
 	}
 	if p.rooms {
 		f.rooms = f.newRooms()
+	}
+	if p.bank {
+		f.tellers = f.newTellers()
 	}
 	return f
 }
@@ -109,6 +116,9 @@ func (f *fleetRun) startClients() {
 	}
 	if f.rooms != nil {
 		f.rooms.open()
+	}
+	if f.tellers != nil {
+		f.tellers.open()
 	}
 }
 

@@ -46,6 +46,7 @@ type Plan struct {
 	purgeAfter, settle      time.Duration
 	callTimeout, lateJoiner time.Duration
 	rooms                   bool // there are groups that are created on first use
+	bank                    bool // there are transactions and messages
 	recovers                bool // the catalog loses the majority of its voters, and is recovered: every eighth seed
 }
 
@@ -164,7 +165,7 @@ func (p *Plan) drawFleet(r *rand.Rand) {
 	p.settle = pick(r, 200*time.Millisecond, time.Second, 2*time.Second)
 	p.callTimeout = pick(r, 3*time.Second, 10*time.Second)
 	p.lateJoiner = pick(r, 0, 0, 3*time.Second, 10*time.Second)
-	p.rooms = p.Seed%3 == 2
+	p.rooms, p.bank = p.Seed%3 == 2, p.Seed%6 == 3 && p.Seed > 24 && !p.recovers
 	if mostlyDamage(p.Seed) {
 		p.pace, p.rooms = min(p.pace, 3*time.Second), false
 	}

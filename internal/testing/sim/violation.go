@@ -45,6 +45,7 @@ const (
 	Restored     Invariant = "a restore brings back all groups, and none acts before"
 	Undone       Invariant = "a command that fails or is not committed leaves nothing"
 	Carried      Invariant = "a build keeps the fields that it does not know"
+	Serial       Invariant = "transactions are strictly serializable, and messages arrive once"
 	Replays      Invariant = "a plan gives one run"
 )
 

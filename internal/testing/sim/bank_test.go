@@ -1,0 +1,18 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+// Transactions, messages and keys hold while whole nodes fail, and in a fleet that restores a backup of that time.
+func TestHazard233_ABankKeepsItsCoinsAndLetters(t *testing.T) {
+	t.Parallel()
+	holdUntil(t, 2, []string{"calls of the bank", "letters", "banks restored"}, func(seed uint64) Plan {
+		p := NewPlan(Fleets, 24*seed, AllFaults, Sound) // neither rooms nor lost catalogs
+		p.Faults, p.pace, p.Duration, p.think = Backup|Crash|Delay|Partition|Transfer|Sleep, 2*time.Second, 20*time.Second, 100*time.Millisecond
+		p.config.SleepAfter, p.config.UnloadAfter, p.bank = time.Second, time.Millisecond, true
+		p.Limit(Size{Nodes: 3 + int(seed%2), Groups: 2, Clients: 1})
+		return p
+	})
+}

@@ -1,0 +1,89 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/testing/bank"
+)
+
+// tellers are the clients of a bank, see package bank. One whose node crashes repeats its call through another, with the same key.
+type tellers struct {
+	f          *fleetRun
+	bank       bank.Bank
+	names      []*name
+	void       bool // an operator has removed an account that could never begin
+	incomplete bool // the newest backup says that it lacks groups
+}
+
+func (f *fleetRun) newTellers() *tellers {
+	t := &tellers{f: f, bank: bank.Bank{Now: func() int64 { return f.now }}}
+	for i := range bank.Accounts {
+		t.names = append(t.names, &name{text: bank.Name(i)})
+	}
+	return t
+}
+
+func (t *tellers) open() {
+	for range 4 {
+		t.later()
+	}
+}
+
+func (t *tellers) later() {
+	f := t.f
+	f.after(time.Duration(f.about(f.plan.think+50*time.Millisecond)), func() {
+		if !f.healing {
+			f.open++
+			t.try(t.bank.NewCall(f.random, fmt.Sprint(f.newID())))
+		}
+	})
+}
+
+func (t *tellers) try(c *bank.Call) {
+	f, over := t.f, false
+	next := func() {
+		if !over {
+			f.after(time.Duration(f.about(300*time.Millisecond)), func() { t.try(c) })
+			return
+		}
+		f.open--
+		f.result.Counts["calls of the bank"]++
+		t.later()
+	}
+	m := f.anyServing()
+	if m == nil || f.fleetID == 0 {
+		next()
+		return
+	}
+	m.run(func(p *process, api *fleet.Node) {
+		ctx, cancel := f.clientTime(p)
+		defer cancel()
+		var violation error
+		if over, violation = c.Try(ctx, api); violation != nil && !t.void {
+			f.violate(Serial, "%v", violation)
+		}
+	}, next)
+}
+
+// close checks the history and the letters when all is well.
+func (t *tellers) close() error {
+	f := t.f
+	if t.void {
+		return nil
+	}
+	calls, err := t.bank.Check(0)
+	if f.result.Checked += int64(calls); err != nil {
+		f.violate(Serial, "%v", err)
+	}
+	return f.through(f.machines[:1], func(ctx context.Context, m *machine, api *fleet.Node) error {
+		letters, err := bank.AwaitLetters(ctx, api, func() error { return exec.Sleep(ctx, m.node.process, time.Second) })
+		if f.result.Counts["letters"] += int64(letters); f.restoring != nil {
+			f.result.Counts["banks restored"]++
+		}
+		return err
+	})
+}
