@@ -264,7 +264,7 @@ func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) erro
 	*n.inspector = inspect.Inspector{
 		ID: n.id, Name: n.cfg.Name, Folder: n.cfg.folder(), Join: n.cfg.Join, TLS: n.nodeTLS() != nil, NodeLimits: n.cfg.limits(), Exec: n.exec,
 		Store: n.store, Wal: n.wal, Wire: n.wire, Host: n.host, Client: n.client, Peers: n.peers, Catalog: n.catalog, Router: n.router,
-		Members: n.members, Reconciler: n.reconciler, Bootstrap: n.bootstrap, Events: n.events, Elections: n.elections,
+		Members: n.members, Courier: n.courier, Reconciler: n.reconciler, Bootstrap: n.bootstrap, Events: n.events, Elections: n.elections,
 		NodeProblems: func() []view.Problem { return append(n.certificateProblems(), n.backupProblems()...) }, Planning: exec.NewLock(),
 	}
 	if err := n.markSetBack(); err != nil {

@@ -216,6 +216,12 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 			return nil, err
 		}
 		return encode(n.inspector.EffectsHere(r), nil)
+	case rpc.OpMessages:
+		var r inspect.Messages
+		if err := rpc.DecodeBody(body, &r); err != nil {
+			return nil, err
+		}
+		return encode(n.inspector.MessagesHere(r), nil)
 	case rpc.OpReport:
 		return encode(n.inspector.Report(), nil)
 	case rpc.OpLeaders:

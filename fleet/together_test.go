@@ -1,10 +1,12 @@
 package fleet_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -258,4 +260,46 @@ func TestRemovingAPreparedParticipantLeavesTheOthersTheirDecision(t *testing.T) 
 	if got, err := j.add.Call(ctx, n, "a", 10); got != want || err != nil {
 		t.Errorf("the coordinator: %d, %v", got, err)
 	}
+}
+
+func TestAMessageThatCannotBeDeliveredIsShownAndCanBeCanceled(t *testing.T) {
+	t.Parallel()
+	j, ctx := newJars(group.DefineObject[jar], "jar", 0), patiently(t)
+	n := fleettest.Start(t, 1, j).Node(0)
+	err := n.AddConsensusGroup(ctx, "a", 1, j)
+	for _, to := range []string{"later", "later", "a"} {
+		_, failed := j.write.Call(ctx, n, "a", to)
+		err = errors.Join(err, failed)
+	}
+	var list view.Messages
+	for ; err == nil && (list.Total == 0 || list.Oldest[0].Waiting < 2); err = cmp.Or(err, ctx.Err()) {
+		list, err = n.Messages(ctx, "later", 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := list.Oldest[0]
+	if first.From != "a" || first.To != "later" || first.Operation != "read" || !strings.Contains(first.Error, "no such group") {
+		t.Errorf("%+v", first)
+	}
+	awaitLetter := func(name string) {
+		for got, err := range j.get.Watch(ctx, n, name) {
+			if err != nil {
+				t.Fatal(err)
+			} else if got.Letters > 0 {
+				return
+			}
+		}
+	}
+	awaitLetter("a")
+	if canceled, err := n.CancelMessages(ctx, view.MessageFilter{From: "a", To: "later", ID: first.ID}); canceled != 1 || err != nil {
+		t.Errorf("%d are canceled, %v", canceled, err)
+	}
+	if _, err := n.CancelMessages(ctx, view.MessageFilter{From: "a", To: "later", ID: "0"}); !errors.Is(err, group.ErrInvalidArgument) {
+		t.Errorf("an id that no message has: %v", err)
+	}
+	if err := n.AddConsensusGroup(ctx, "later", 1, j); err != nil {
+		t.Fatal(err)
+	}
+	awaitLetter("later")
 }

@@ -115,11 +115,12 @@ func (s *Server) changes() map[string]endpoint {
 		routePause:       change(s, checkPause, func(ctx context.Context, _ string, b pauseBody) error { return n.Pause(ctx, b.By, b.Reason) }),
 		routeResume: change(s, func(_ string, b resumeBody) error { return checkNote("by", b.By) },
 			func(ctx context.Context, _ string, b resumeBody) error { return n.Resume(ctx, b.By) }),
-		routeRetryEffects:  s.changeEffects(n.RetryEffects),
-		routeCancelEffects: s.changeEffects(n.CancelEffects),
-		routeAcceptRestore: change(s, nil, func(ctx context.Context, _ string, _ nothingBody) error { return n.AcceptRestore(ctx) }),
-		routeResumeEffects: change(s, nil, func(ctx context.Context, _ string, _ nothingBody) error { return n.ResumeEffects(ctx) }),
-		routeSetLimits:     change(s, checkLimits, func(ctx context.Context, _ string, b limitsBody) error { return n.SetLimits(ctx, b.Values) }),
+		routeRetryEffects:   s.changeEffects(n.RetryEffects),
+		routeCancelEffects:  s.changeEffects(n.CancelEffects),
+		routeCancelMessages: s.cancelMessages,
+		routeAcceptRestore:  change(s, nil, func(ctx context.Context, _ string, _ nothingBody) error { return n.AcceptRestore(ctx) }),
+		routeResumeEffects:  change(s, nil, func(ctx context.Context, _ string, _ nothingBody) error { return n.ResumeEffects(ctx) }),
+		routeSetLimits:      change(s, checkLimits, func(ctx context.Context, _ string, b limitsBody) error { return n.SetLimits(ctx, b.Values) }),
 	}
 }
 

@@ -58,6 +58,8 @@ type Node interface {
 	RetryEffects(ctx context.Context, f view.EffectFilter) (int, error)
 	// CancelEffects removes the pending effects that match, and returns how many.
 	CancelEffects(ctx context.Context, f view.EffectFilter) (int, error)
+	// CancelMessages removes messages that are not delivered, and returns how many.
+	CancelMessages(ctx context.Context, f view.MessageFilter) (int, error)
 	// RecoverCatalog replaces a catalog without a majority of its voters, which may
 	// lose the last changes of the fleet. confirm must be "catalog".
 	RecoverCatalog(ctx context.Context, confirm string, ignoreSilent bool) error

@@ -82,6 +82,8 @@ var descriptions = []description{
 	asks(question.Effects, "the oldest pending effects, also of groups that have ended"),
 	{routeRetryEffects, nil, "try effects now that wait after a failure", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
 	{routeCancelEffects, nil, "give up pending effects; needs a group, an id, or a type and an action", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
+	asks(question.Messages, "the messages between groups that cannot be delivered"),
+	{routeCancelMessages, nil, "give up one message, or all from a sender to a receiver", reflect.TypeFor[view.MessageFilter](), reflect.TypeFor[messagesAnswer]()},
 
 	asks(question.Balance, "the state of balancing"),
 	asks(question.Plan, "moves that have not started"),

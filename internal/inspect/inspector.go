@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/events"
@@ -47,6 +48,7 @@ type Inspector struct {
 	Catalog    *catalog.Local
 	Router     *router.Router
 	Members    *members.Members
+	Courier    *courier.Courier
 
 	Reconciler *reconcile.Reconciler
 	Bootstrap  *bootstrap.Bootstrap
@@ -87,6 +89,7 @@ func (in *Inspector) Questions() question.Answers {
 	fromCatalog(in, a, question.Explain, oneByOne(in, in.explain))
 	fromCatalog(in, a, question.Top, in.top)
 	fromCatalog(in, a, question.Effects, in.effects)
+	fromCatalog(in, a, question.Messages, in.messages)
 	fromCatalog(in, a, question.History, in.history)
 	fromCatalog(in, a, question.Archives, in.archives)
 	fromCatalog(in, a, question.Balance, in.balance)

@@ -162,6 +162,7 @@ func (in *Inspector) OwnProblems() []view.Problem {
 		})
 	}
 	out = append(out, effectProblems(in.Host.Effects().Failing())...)
+	out = append(out, in.errandProblems()...)
 	out = append(out, in.troubleProblems()...)
 	out = append(out, in.bugProblems()...)
 	out = append(out, in.diskProblems()...)

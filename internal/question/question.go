@@ -38,6 +38,7 @@ const (
 	Explain       Of[view.Explanation]    = "GET /v1/groups/{name}/explain"
 	Top           Of[view.Top]            = "GET /v1/top?by&limit"
 	Effects       Of[view.Effects]        = "GET /v1/effects?group&type&action&id&limit"
+	Messages      Of[view.Messages]       = "GET /v1/messages?group&limit"
 	History       Of[[]view.Event]        = "GET /v1/history?group&limit"
 	Archives      Of[[]view.Archive]      = "GET /v1/archives"
 	Balance       Of[view.Balance]        = "GET /v1/balance"

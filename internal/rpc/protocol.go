@@ -66,6 +66,7 @@ const (
 	OpCalls                               // whether nothing has moved since the last one: planner.Calls of the program there
 	OpRequest                             // as OpCommand, with an rsm.Request as its body
 	OpCut                                 // the number of a backup: the newest one that is known there
+	OpMessages                            // inspect.Messages: those of the groups led there that cannot be delivered
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -64,6 +64,9 @@ func (n *Node) Questions() question.Answers {
 		e := view.Effect{Action: "notify", Key: "ana", ID: "0000000000000002-1", Failures: 3, Error: "no route to host"}
 		return view.Effects{Total: 12, Oldest: []view.PendingEffect{{Group: "orders", Type: "kv", Node: "a", Effect: e, State: "backoff"}}}, nil
 	})
+	answer(n, a, "Messages", question.Messages, func(question.About) (view.Messages, error) {
+		return view.Messages{Total: 3, Oldest: []view.WaitingMessage{{From: "orders", To: "stock", Operation: "take", ID: "17", Waiting: 2, Error: "no such group"}}}, nil
+	})
 	answer(n, a, "Top", question.Top, func(about question.About) (view.Top, error) {
 		v := view.Top{}
 		for _, g := range n.Groups {
