@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/callstream"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/typed"
@@ -98,23 +99,14 @@ func optionsOf(q *callstream.Request) group.CallOption {
 // accept checks a request, and completes its options from this node's definition of the type.
 func (n adminNode) accept(ctx context.Context, q *callstream.Request, types []string) *callstream.Failure {
 	o := &q.Options
-	invalid := func(why string) *callstream.Failure {
-		return callstream.Refusal(group.Final, fmt.Errorf("%s: %w", why, group.ErrInvalidArgument))
-	}
 	switch {
-	case q.Name == catalog.GroupName:
-		return invalid("the catalog belongs to the fleet, and takes no calls from clients")
 	case o.Read > calloption.Local:
-		return invalid("the node does not know this way to read")
-	case o.Transaction && q.Verb != callstream.Command:
-		return invalid("a transaction must be sent as a command with a key")
-	}
-	if o.Transaction {
+		return invalidCall("the node does not know this way to read")
+	case o.Transaction:
 		return n.acceptTransaction(q, types)
 	}
-	definition := n.definitionOf(o.Type)
-	if d, ok := definition.(interface{ CallOptions() []group.CallOption }); ok && q.OnDemand {
-		o.OnDemand = calloption.Resolve(d.CallOptions()).OnDemand
+	if t := n.types[o.Type]; t != nil && q.OnDemand {
+		o.OnDemand = onDemandOf(t)
 	}
 	if types != nil && o.Type == "" { // the router makes sure that the group still has this type when it is called
 		_, err := n.router.Retry(ctx, func(ctx context.Context) ([]byte, error) {
@@ -125,39 +117,39 @@ func (n adminNode) accept(ctx context.Context, q *callstream.Request, types []st
 		if err != nil {
 			return n.failure(q, notSent(err))
 		}
-		definition = n.definitionOf(o.Type)
 	}
-	if refusal := checkRight(types, o.Type); refusal != nil {
-		return refusal
-	}
-	// No operation has an empty name. Such commands are the fleet's own, see typed.Discard.
-	if len(q.Body) > 0 && q.Body[0] == 0 && definition != nil {
-		return invalid("the bytes do not begin with an operation's name")
-	}
-	return nil
+	return n.acceptStep(typed.Step{Group: q.Name, Type: o.Type, Body: q.Body}, types)
 }
 
-// acceptTransaction is accept for a transaction.
 func (n adminNode) acceptTransaction(q *callstream.Request, types []string) *callstream.Failure {
-	if types != nil {
-		return callstream.Refusal(group.Final, fmt.Errorf("%w: a transaction needs a token with the role all", callstream.ErrForbidden))
+	steps, err := typed.StepsFormat.Decode(q.Body)
+	if err != nil || q.Verb != callstream.Command {
+		return invalidCall("this is not a transaction of group.Transact")
+	}
+	for _, step := range steps {
+		if refusal := n.acceptStep(step, types); refusal != nil {
+			refusal.Group = quote.Short(step.Group, catalog.MaxName)
+			return refusal
+		}
 	}
 	return nil
 }
 
-// definitionOf returns nil if this node does not know a type, or if the type is not made by package group.
-func (n *Node) definitionOf(typeName string) typed.Definition {
-	if t := n.types[typeName]; t != nil {
-		return typed.Of(t)
+// acceptStep checks whether a client may send a command or query to a group of a type.
+func (n adminNode) acceptStep(s typed.Step, types []string) *callstream.Failure {
+	switch {
+	case s.Group == catalog.GroupName:
+		return invalidCall("the catalog belongs to the fleet, and takes no calls from clients")
+	case types != nil && !slices.Contains(types, s.Type):
+		return callstream.Refusal(group.Final, fmt.Errorf("%w: the token allows only groups of type %s: use one with the role call:%s", callstream.ErrForbidden, strings.Join(types, ", "), s.Type))
+	case len(s.Body) > 0 && s.Body[0] == 0 && n.types[s.Type] != nil && typed.Of(n.types[s.Type]) != nil:
+		return invalidCall("the bytes do not begin with an operation's name") // such commands are the fleet's own, see typed.Discard
 	}
 	return nil
 }
 
-func checkRight(types []string, typeName string) *callstream.Failure {
-	if types == nil || slices.Contains(types, typeName) {
-		return nil
-	}
-	return callstream.Refusal(group.Final, fmt.Errorf("%w: the token allows only groups of type %s: use one with the role call:%s", callstream.ErrForbidden, strings.Join(types, ", "), typeName))
+func invalidCall(why string) *callstream.Failure {
+	return callstream.Refusal(group.Final, fmt.Errorf("%s: %w", why, group.ErrInvalidArgument))
 }
 
 // notSent gives an outcome to the error of a step that comes before a call.
@@ -176,7 +168,7 @@ func (n adminNode) failure(q *callstream.Request, err error) *callstream.Failure
 	case q.OnDemand && n.types[q.Options.Type] == nil && errors.Is(err, ErrNoGroup) && f.Outcome == group.Final:
 		f = callstream.Refusal(group.NotProposed, n.unknownType(q.Options.Type))
 		f.Retry = true // during a deploy, another node can create the group
-	case f.Outcome == group.Final:
+	case f.Outcome == group.Final, errors.Is(err, group.ErrAborted):
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, rpc.ErrClosed), errors.Is(err, rpc.ErrNotActive), n.Err() != nil:
 		f.Retry = true
 	default:

@@ -25,7 +25,13 @@ const (
 // is tried again, at other nodes, until ctx ends or, if ctx has no deadline, until [Config].CallTimeout is over.
 func (c *Client) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
 	k := c.newCall("query", callstream.Query, name, query, opts)
-	return k.run(ctx, k.result)
+	return k.run(ctx, func(ctx context.Context) ([]byte, error) {
+		a, err := k.send(ctx, &k.request)
+		if err != nil {
+			return nil, err
+		}
+		return a.Body, nil
+	})
 }
 
 // call is one call, with all its attempts.
@@ -106,15 +112,6 @@ func (k *call) failed(err error) error {
 func isAnswer(err error) bool {
 	_, ok := errors.AsType[*group.MachineError](err)
 	return ok
-}
-
-// result sends the request, and returns the result.
-func (k *call) result(ctx context.Context) ([]byte, error) {
-	a, err := k.send(ctx, &k.request)
-	if err != nil {
-		return nil, err
-	}
-	return a.Body, nil
 }
 
 // send makes attempts until another one cannot help. If a node has answered with a failure, it returns the answer too.

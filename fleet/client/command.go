@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
@@ -15,8 +16,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
-// togetherCommands is how many commands of one call of Commands are under way at a time.
-const togetherCommands = 1000
+const (
+	// togetherCommands is how many commands of one call of Commands are under way at a time.
+	togetherCommands = 1000
+	// briefTimeout limits a transaction without a key of the caller. A group keeps the client's own key for twice as long.
+	briefTimeout = 5 * time.Minute
+)
 
 // Command replicates a command in a group, and returns the answer of the group's machine. The command is tried again, at other nodes, until
 // ctx ends or, if ctx has no deadline, until [Config].CallTimeout is over. All attempts have the same id or key, so it is applied at most
@@ -24,16 +29,20 @@ const togetherCommands = 1000
 func (c *Client) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) ([]byte, error) {
 	k := c.newCall("command", callstream.Command, name, command, opts)
 	o := &k.request.Options
+	if o.Transaction {
+		k.op = "transaction"
+	}
 	switch k.id = group.CommandID(o.CommandID); {
+	case o.Transaction && o.Key == "":
+		o.Key = typed.BriefKey + rand.Text()
+		return k.run(ctx, k.briefly)
 	case !k.id.IsZero():
 		k.request.Proposed = true
 		return k.run(ctx, k.repeat)
-	case o.Transaction && o.Key == "":
-		o.Key = typed.BriefKey + rand.Text()
-	case o.Key == "":
-		return k.run(ctx, k.inSession)
+	case o.Key != "":
+		return k.run(ctx, k.withKey)
 	}
-	return k.run(ctx, k.result)
+	return k.run(ctx, k.inSession)
 }
 
 // Commands is like Command for many commands of one group, and returns the result of each in the same order. They may be applied in
@@ -60,6 +69,28 @@ func (c *Client) Commands(ctx context.Context, name string, commands [][]byte, o
 	}
 	senders.Wait()
 	return results
+}
+
+// withKey sends a command or transaction that its key makes safe to repeat.
+func (k *call) withKey(ctx context.Context) ([]byte, error) {
+	a, err := k.send(ctx, &k.request)
+	if a == nil {
+		return nil, err
+	}
+	if errors.Is(err, group.ErrKeyReused) && !isAnswer(err) { // the earlier attempts were refused too
+		k.request.Proposed = false
+	}
+	if err != nil && k.request.Options.Transaction && a.Failure.Group != "" {
+		k.request.Name = a.Failure.Group // for the error
+	}
+	return a.Body, err
+}
+
+// briefly is withKey for a typed.BriefKey.
+func (k *call) briefly(ctx context.Context) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, briefTimeout)
+	defer cancel()
+	return k.withKey(ctx)
 }
 
 // repeat sends a command with the id that the caller has given.

@@ -37,6 +37,9 @@ var (
 		return *sum, nil
 	})
 
+	stocks  = group.DefineObject("stock", func() *int { return new(int) }).OnDemand(group.OnDemand{}).KeepKeys(0, 1)
+	deliver = group.Command(stocks, "deliver", func(count *int, n int) (int, error) { *count += n; return *count, nil })
+
 	notes = group.Define("note", func() *string { return new(string) })
 	write = group.Command(notes, "write", func(s *string, text string) (int, error) { *s = text; return len(text), nil })
 	read  = group.Query0(notes, "read", func(s *string) (string, error) { return *s, nil })
@@ -55,7 +58,7 @@ func start(t *testing.T, nodes int, change ...func(*fleet.Config)) *fleettest.Fl
 	t.Parallel()
 	configs := make([]fleet.Config, nodes)
 	for i := range configs {
-		configs[i] = fleet.Config{Types: []group.Type{wallets, notes}, Admin: "127.0.0.1:0", AdminToken: tokens, CallTimeout: patient}
+		configs[i] = fleet.Config{Types: []group.Type{wallets, stocks, notes}, Admin: "127.0.0.1:0", AdminToken: tokens, CallTimeout: patient}
 		for _, f := range change {
 			f(&configs[i])
 		}

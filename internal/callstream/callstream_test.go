@@ -55,6 +55,7 @@ func filled[T any]() *T {
 // This test also fails if calloption.Options gets a field that a request does not carry.
 func TestEveryFieldArrives(t *testing.T) {
 	request, answer := filled[Request](), filled[Answer]()
+	request.Options.Request = false // see TestOnlyNodesSendRequestsOfGroups
 	answer.Body = bytes.Repeat([]byte("large"), readBytes)
 	in := NewReader(bytes.NewReader(answer.Append(request.Append(nil))))
 	if got, err := in.Request(); err != nil || !reflect.DeepEqual(got, request) {
@@ -65,6 +66,12 @@ func TestEveryFieldArrives(t *testing.T) {
 	}
 	if _, err := in.Answer(); err != io.EOF {
 		t.Errorf("at the end: %v", err)
+	}
+}
+
+func TestOnlyNodesSendRequestsOfGroups(t *testing.T) {
+	if got, err := NewReader(bytes.NewReader(filled[Request]().Append(nil))).Request(); err != nil || got.Options.Request {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 

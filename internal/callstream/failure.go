@@ -17,7 +17,7 @@ var causes = [...]error{
 	group.ErrNoGroup, group.ErrNoMember, group.ErrMemberFailed, group.ErrOverloaded, group.ErrCommandTooLarge, group.ErrTooManySessions,
 	group.ErrSessionExpired, group.ErrTooManyGroups, group.ErrTooManyPending, group.ErrUnknownType, group.ErrWrongType,
 	group.ErrUnknownOperation, group.ErrInvalidArgument, group.ErrNoJSON, group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode,
-	group.ErrStateMismatch,
+	group.ErrStateMismatch, group.ErrTooManyMessages, group.ErrKeyReused, group.ErrTooManyKeys, group.ErrAborted,
 }
 
 // maxText limits the text of an error that is not a machine's. It may repeat what the client has sent.
@@ -28,7 +28,8 @@ type Failure struct {
 	Text    string
 	Causes  uint64 // a bit for each of causes
 	Outcome group.Outcome
-	// CommandID is that of a group.CallError.
+	// Group and CommandID are those of a group.CallError. In a transaction, Group is the one that has failed.
+	Group     string
 	CommandID group.CommandID
 	// Machine says that it is a group.MachineError. Op is the name of its operation.
 	Machine bool
@@ -49,6 +50,7 @@ func (f *Failure) fields(c *coder) {
 	c.text(&f.Op)
 	c.flag(&f.Retry)
 	c.flag(&f.Renew)
+	c.text(&f.Group)
 }
 
 // FailureOf describes the error of a call. Of a group.CallError it keeps the cause: the client makes one of its own.
@@ -58,7 +60,7 @@ func FailureOf(err error) *Failure {
 	}
 	f := &Failure{Outcome: group.OutcomeOf(err)}
 	if call, ok := errors.AsType[*group.CallError](err); ok && call.Err != nil {
-		f.CommandID, err = call.CommandID, call.Err
+		f.Group, f.CommandID, err = quote.Short(call.Group, maxText), call.CommandID, call.Err
 	}
 	f.Text = quote.Short(err.Error(), maxText)
 	for i, cause := range causes {

@@ -63,7 +63,7 @@ type Request struct {
 	Verb    Verb
 	Timeout time.Duration // after which the node answers with a Failure; not for Watch
 	Name    string        // of the group
-	// Options never have OnDemand: the node takes that from its own definition of the type.
+	// Options never have OnDemand, which the node takes from its own definition of the type, or Request, which only nodes may set.
 	Options calloption.Options
 	// OnDemand says that the call may create the group, or be answered from a new state, if the node's definition allows that.
 	OnDemand bool
