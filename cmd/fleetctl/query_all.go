@@ -58,9 +58,11 @@ func (a *app) queryAll(ctx context.Context, typeName string, f group.Filter, arg
 	if err != nil {
 		return err
 	}
-	if _, err := a.client(); err != nil { // before several goroutines need it
+	c, err := a.client() // before several goroutines need it
+	if err != nil {
 		return err
 	}
+	c.KeepConnections(scan.Window + 1)
 	source := scan.Source[[]byte]{
 		List: func(ctx context.Context, after string, limit int) (names []string, err error) {
 			page := f

@@ -129,6 +129,10 @@ func (c *Client) GroupState(ctx context.Context, name string) (view.GroupState, 
 	return get[view.GroupState](ctx, c, request{route: routeState, thing: name})
 }
 
+// KeepConnections makes the client keep n connections open between requests. Call it before the first one, if n run at a time. Otherwise
+// most of them open a connection, and many requests use up the ports of the machine.
+func (c *Client) KeepConnections(n int) { c.http.Transport.(*http.Transport).MaxIdleConnsPerHost = n }
+
 // GroupNames implements group.Lister.
 func (c *Client) GroupNames(ctx context.Context, typeName string, f group.Filter, limit int) ([]string, error) {
 	q := url.Values{"limit": {strconv.Itoa(limit)}, "used": {strconv.FormatBool(f.Used)}}
