@@ -142,6 +142,10 @@ func TestGroupStateInAFleet(t *testing.T) {
 		t.Error("a look has begun the group")
 	}
 
+	f.must(group.Transact(ctx, f.host, pay.On("payee", 5), pay.On("payer", -1)))
+	f.expect("group state payer", 0, `{"Cents":0,"Tags":null}`, "")
+	f.expect("group state payee", 0, `{"Cents":6,"Tags":null}`, "")
+
 	// The guest remembers the route to the archive.
 	f.must(f.host.RemoveConsensusGroup(ctx, "ann", fleet.Keep()))
 	f.expect("group state ann --addr "+older, exitNotFound, "", "no such group")

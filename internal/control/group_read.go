@@ -28,13 +28,18 @@ func (ctl *Control) ReadMachine(ctx context.Context, name string, limit int64, a
 		if err := allow(route.Type); err != nil {
 			return err
 		}
-		// A node that hangs is given up soon. One that answers gets more time, since it may have to write a snapshot.
-		if route.Leader != ctl.ID {
-			if _, err := ctl.Client.Ask(attempt, route.Leader, rpc.AppendGroup(nil, rpc.OpReadIndex, route.Group, nil)); err != nil {
-				return err
-			}
+		// Wait like a query, also for the decision of a transaction, and give up a node that hangs as soon. One that answers gets more
+		// time, since it may have to write a snapshot.
+		var err error
+		if route.Leader == ctl.ID {
+			_, err = ctl.Host.ReadIndex(attempt, route.Group)
+		} else {
+			_, err = ctl.Client.Ask(attempt, route.Leader, rpc.AppendGroup(nil, rpc.OpReadIndex, route.Group, nil))
 		}
-		err := ctl.read(ctx, route.Leader, readRequest{Group: route.Group}, func(h StateHead, state io.Reader) error {
+		if err != nil {
+			return err
+		}
+		err = ctl.read(ctx, route.Leader, readRequest{Group: route.Group}, func(h StateHead, state io.Reader) error {
 			if h.Sealed != 0 { // it may be an archive, and another group may have the name
 				return fmt.Errorf("group %q: %w", name, engine.ErrRemoved)
 			}
