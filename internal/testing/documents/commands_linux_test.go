@@ -157,6 +157,7 @@ var notRun = map[string][]string{
 // elsewhere are documents with commands that are not on a machine.
 var elsewhere = []string{
 	"docs/performance.md",             // measures for an hour; cmd/fleetbench checks the flags
+	"docs/client.md",                  // measures; cmd/fleetbench checks the flags
 	"docs/migrate.md",                 // needs folders of release 1; the tests of cmd/fleetd have them
 	"docs/rehearsal.md",               // see TestRehearsal
 	"ARCHITECTURE.md", "CHANGELOG.md", // they name commands, and tell nobody to run them
