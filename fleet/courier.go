@@ -15,8 +15,6 @@ import (
 // poster is a node as a courier.Poster.
 type poster struct{ node *Node }
 
-func (p poster) Now() time.Time { return p.node.host.Now() }
-
 func (p poster) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return p.node.exec.WithTimeout(ctx, d)
 }
@@ -32,6 +30,9 @@ func (p poster) Post(ctx context.Context, to courier.Address, requests ...rsm.Re
 	}
 	bodies := make([][]byte, len(requests))
 	for i, r := range requests {
+		if deadline, limited := ctx.Deadline(); limited && r.Locks() {
+			r.Stamp = uint64(n.host.Now().Add(deadline.Sub(n.exec.Now())).UnixNano())
+		}
 		r.Cut = n.host.Cut()
 		bodies[i] = r.Encode()
 	}
@@ -68,6 +69,7 @@ func onDemandOf(t group.Type) *calloption.OnDemand {
 func (n *Node) newCourier() *courier.Courier {
 	return &courier.Courier{
 		Exec: n.exec, Poster: poster{n}, NotLeading: engine.ErrNotLeader,
+		Now:  func() time.Time { return n.host.Now() },
 		Read: func(g GroupID, read func(*rsm.State)) error { return n.host.ReadLedger(g, read) },
 	}
 }

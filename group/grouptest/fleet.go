@@ -244,8 +244,6 @@ func (p *progress) Post(ctx context.Context, to courier.Address, requests ...rsm
 // poster is a Fleet, whose lock is held, as a courier.Poster.
 type poster Fleet
 
-func (p *poster) Now() time.Time { return p.now }
-
 func (p *poster) WithTimeout(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
 	return ctx, func() {}
 }

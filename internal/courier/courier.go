@@ -29,6 +29,7 @@ const (
 type Courier struct {
 	Exec   *exec.Scope
 	Poster Poster
+	Now    func() time.Time // the fleet's time
 	// Read calls a function with the state of a group. Its error is NotLeading if the group has no errands here.
 	Read       func(ident.GroupID, func(*rsm.State)) error
 	NotLeading error
@@ -138,7 +139,7 @@ func (c *Courier) closeStreams(ctx context.Context) {
 		streams []rsm.Closing
 		senders []*agent
 	}
-	parcels, before := make(map[string]*parcel), uint64(c.Poster.Now().Add(-closePause).UnixNano())
+	parcels, before := make(map[string]*parcel), uint64(c.Now().Add(-closePause).UnixNano())
 	for _, a := range c.all() {
 		_ = c.Read(a.id, func(s *rsm.State) { // else in the next round
 			for stream := range s.Closings() {

@@ -29,8 +29,6 @@ type Address struct {
 type Poster interface {
 	// Post sends requests together, and returns the result of each. It retries until ctx ends.
 	Post(ctx context.Context, to Address, requests ...rsm.Request) []group.Result[rsm.Answer]
-	// Now returns the fleet's time.
-	Now() time.Time
 	// WithTimeout limits a context by the clock of the node.
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
 }
@@ -219,7 +217,7 @@ func prepareAll(ctx context.Context, p Poster, coordinator string, l *rsm.Lock) 
 
 // prepare returns the token of a participant's lock, 0 if it has none. One that has a lock although its answer was lost asks for the decision by itself.
 func prepare(ctx context.Context, p Poster, r rsm.Request, steps typed.Steps) (token uint64, outcome typed.Outcome) {
-	r.Stamp, r.Body = uint64(p.Now().Add(Timeout).UnixNano()), typed.StepsFormat.Append(nil, steps)
+	r.Body = typed.StepsFormat.Append(nil, steps)
 	a, err := post(ctx, p, Address{Name: steps[0].Group, Type: steps[0].Type, Create: true}, r)
 	if err == nil {
 		if outcome, err = typed.OutcomeFormat.Decode(a.Body); err == nil && outcome.Step >= 0 && outcome.Step < len(steps) && (outcome.Failed || len(outcome.Results) == len(steps)) {
@@ -230,7 +228,7 @@ func prepare(ctx context.Context, p Poster, r rsm.Request, steps typed.Steps) (t
 	if call, ok := errors.AsType[*group.CallError](err); ok {
 		err = call.Err
 	}
-	for _, lasting := range []error{group.ErrNoGroup, group.ErrWrongType, group.ErrUnknownType, group.ErrTooManyGroups, group.ErrInvalidArgument, group.ErrAborted} {
+	for _, lasting := range []error{group.ErrNoGroup, group.ErrWrongType, group.ErrUnknownType, group.ErrTooManyGroups, group.ErrInvalidArgument} {
 		if errors.Is(err, lasting) {
 			return 0, rsm.Failure(0, err)
 		}

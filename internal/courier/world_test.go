@@ -121,8 +121,6 @@ func (w *world) serve(name string, r rsm.Request) ([]byte, error) {
 	}
 }
 
-func (w *world) Now() time.Time { return w.now.Add(time.Hour) } // so that late prepares make locks
-
 func (w *world) WithTimeout(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
 	return ctx, func() {}
 }

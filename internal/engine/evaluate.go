@@ -76,7 +76,9 @@ func (m *member) evaluate() bool {
 		})
 		return false
 	}
-	m.overtake()
+	if m.overtake(); len(m.waiting) == 0 {
+		return true
+	}
 	n, _ := fitting(m.waiting)
 	e, now := &evaluation{items: make([]rsm.Item, n)}, m.stamp()
 	for i := range e.items {

@@ -90,7 +90,9 @@ func (m *member) admit(p *proposal) error {
 		if err != nil || m.spec.Group.IsCatalog() {
 			return fmt.Errorf("group %q takes no such request: %w", m.spec.Name, group.ErrInvalidArgument)
 		}
-		m.host.RaiseCut(r.Cut)
+		if m.host.RaiseCut(r.Cut); r.Locks() {
+			p.expires = int64(r.Stamp)
+		}
 		if command = nil; r.RunsCommand() || r.Kind == rsm.RequestBegin {
 			command = r.Body
 		}
@@ -130,13 +132,21 @@ func (m *member) awaitsRelease() bool {
 	return l.Holder != rsm.ID{} && m.appliedAt == m.core.LastIndex() && !slices.ContainsFunc(m.waiting, func(p proposal) bool { return rsm.Passes(&p.item, l.Holder) })
 }
 
-// overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, so none starves.
+// overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, so none starves. But it
+// refuses those that would lock the object for somebody who has given up: with each retry of their callers there would be more of them.
 func (m *member) overtake() {
 	holder := m.applyState.ledgerInfo().Holder
 	if holder == (rsm.ID{}) {
 		return
 	}
-	first := 0
+	now, first := m.host.Now().UnixNano(), 0
+	m.waiting = slices.DeleteFunc(m.waiting, func(p proposal) bool {
+		expired := p.expires != 0 && p.expires < now && !rsm.Passes(&p.item, holder)
+		if expired {
+			p.done(nil, fmt.Errorf("group %q: other transactions have held it for too long: %w", m.spec.Name, group.ErrOverloaded))
+		}
+		return expired
+	})
 	for i := range m.waiting {
 		if p := m.waiting[i]; rsm.Passes(&p.item, holder) {
 			copy(m.waiting[first+1:i+1], m.waiting[first:i])

@@ -83,8 +83,9 @@ type proposal struct {
 	item     rsm.Item
 	done     func(result []byte, err error)
 	timeline *Timeline
-	checked  bool // see member.check
-	hasTerms bool // see member.admit
+	checked  bool  // see member.check
+	hasTerms bool  // see member.admit
+	expires  int64 // see member.overtake
 }
 
 type readRequest struct {

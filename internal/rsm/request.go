@@ -21,10 +21,10 @@ type RequestKind uint8
 // The kinds, with the fields that each uses. Those that are marked come from package courier.
 const (
 	RequestCommand RequestKind = iota // ID of a key or zero, Brief, Body: a command
-	RequestBegin                      // ID of a key or zero, Brief, Body: the steps of a transaction
+	RequestBegin                      // ID of a key or zero, Brief, Stamp: see Locks, Body: the steps of a transaction
 	RequestCollect                    // ID of a transaction: its outcome
 	RequestDeliver                    // courier. ID and Stamp of a stream, Name and Type of its sender, Number, Previous, Reply, Brief, Body
-	RequestPrepare                    // courier. ID, Name of the deciding group, Stamp: the deadline, Body: the steps
+	RequestPrepare                    // courier. ID, Name of the deciding group, Stamp: see Locks, Body: the steps
 	RequestDecide                     // courier. ID, Body: a Decision
 	RequestResolve                    // courier. ID, Number: the token of the lock to commit, or 0
 	RequestInquire                    // courier. ID, Name of a participant
@@ -83,6 +83,10 @@ func DecodeRequest(b []byte) (Request, error) {
 
 // RunsCommand reports whether the body is a command.
 func (r *Request) RunsCommand() bool { return r.Kind == RequestCommand || r.Kind == RequestDeliver }
+
+// Locks reports whether the request locks an object. Its Stamp is then the fleet's time at which its sender gives up, or 0. Only the leader's queue
+// looks at that: the time of a group can be ahead for long.
+func (r *Request) Locks() bool { return r.Kind == RequestBegin || r.Kind == RequestPrepare }
 
 // Chores returns one request that does many chores.
 func Chores(all []Request) Request {

@@ -274,9 +274,6 @@ func (c *clerk) prepare(r *Request) (Answer, error) {
 		if err != nil || len(steps) == 0 || r.Name == "" || r.ID == (ID{}) {
 			return Answer{}, errBadRequest
 		}
-		if uint64(c.now) > r.Stamp { // the coordinator has given up. The lock would only make others wait
-			return Answer{}, group.ErrAborted
-		}
 		l = Lock{ID: r.ID, Coordinator: r.Name}
 		outcome = c.hold(&l, steps)
 	}
