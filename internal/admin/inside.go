@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,16 +24,6 @@ const (
 
 // maxStates is how many states a node shows at a time. Each may need some 100 MB on its way.
 const maxStates = 4
-
-func init() {
-	descriptions = append(descriptions,
-		description{route: routeState, summary: "the state of a group as JSON, up to 8 MiB encoded; needs the role state or all", answer: reflect.TypeFor[view.GroupState]()},
-		description{route: routeConfig, summary: "the configuration of a group", answer: reflect.TypeFor[[]view.GroupSetting]()},
-		changes[configBody](routeSetConfig, "change settings of a group; an empty value restores the default"),
-		description{route: routeNames, query: []string{"prefix", "type", "used", "after", "limit"}, summary: "up to 1000 names of groups, sorted; unlike /v1/groups, it knows all that were added before the request", answer: reflect.TypeFor[[]string]()},
-		description{route: routeTypes, summary: "the types that this node knows, with their operations", answer: reflect.TypeFor[[]view.GroupType]()},
-	)
-}
 
 // Inside is the part of a Node that looks into groups.
 type Inside interface {

@@ -82,6 +82,11 @@ var descriptions = []description{
 	asks(question.Effects, "the oldest pending effects, also of groups that have ended"),
 	{routeRetryEffects, nil, "try effects now that wait after a failure", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
 	{routeCancelEffects, nil, "give up pending effects; needs a group, an id, or a type and an action", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
+	{route: routeState, summary: "the state of a group as JSON, up to 8 MiB encoded; needs the role state or all", answer: reflect.TypeFor[view.GroupState]()},
+	{route: routeConfig, summary: "the configuration of a group", answer: reflect.TypeFor[[]view.GroupSetting]()},
+	changes[configBody](routeSetConfig, "change settings of a group; an empty value restores the default"),
+	{route: routeNames, query: []string{"prefix", "type", "used", "after", "limit"}, summary: "up to 1000 names of groups, sorted; unlike /v1/groups, it knows all that were added before the request", answer: reflect.TypeFor[[]string]()},
+	{route: routeTypes, summary: "the types that this node knows, with their operations", answer: reflect.TypeFor[[]view.GroupType]()},
 	asks(question.Messages, "the messages between groups that cannot be delivered"),
 	{routeCancelMessages, nil, "give up one message, or all from a sender to a receiver", reflect.TypeFor[view.MessageFilter](), reflect.TypeFor[messagesAnswer]()},
 

@@ -60,6 +60,7 @@ var machines = map[string][]page{
 		{path: "docs/releases.md"},
 		{path: "docs/guarantees.md"},
 		{path: "docs/objects.md"},
+		{path: "docs/together.md"},
 		{path: "docs/change.md"},
 		{path: "docs/faq.md"},
 		{path: "docs/limits.md"},
@@ -160,6 +161,7 @@ var elsewhere = []string{
 	"docs/client.md",                  // measures; cmd/fleetbench checks the flags
 	"docs/migrate.md",                 // needs folders of release 1; the tests of cmd/fleetd have them
 	"docs/rehearsal.md",               // see TestRehearsal
+	"examples/shop/main.go",           // its own test runs it with these flags and requests
 	"ARCHITECTURE.md", "CHANGELOG.md", // they name commands, and tell nobody to run them
 }
 
