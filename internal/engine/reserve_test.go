@@ -94,6 +94,9 @@ func TestHazard135_CommandsThatFreeSpaceLeaveTheRestOfTheReserve(t *testing.T) {
 		}
 		return c.nodes[1].log.Reserve() <= groupReserve
 	})
+	if _, err := c.try(1, g1, Proposal{Body: make([]byte, maxFreeingBytes)}); !errors.Is(err, group.ErrOverloaded) {
+		t.Errorf("a command beyond the reserve of groups: %v", err)
+	}
 	if !c.host(1).takesEntries(ident.Catalog) {
 		t.Errorf("the catalog cannot remove a group: %d bytes are left", c.nodes[1].log.Reserve())
 	}
