@@ -18,6 +18,9 @@ import (
 // A message waits while it cannot be delivered: if its receiver does not exist, has no leader, is of another type or lacks the operation, or if it is an
 // object in which the command panics or finds no room. That holds up only the messages to the same receiver. fleetctl shows and cancels them.
 //
+// A state machine runs its commands again after a restart. So a build must not change what a command sends to a receiver without a
+// [Definition.Behavior]: a message could be applied twice, or not at all. Objects have no such rule.
+//
 // The encoded argument has at most 256 KiB. A group can have 100 000 messages with 64 MiB that are not delivered, of which 10 000 with 16 MiB are for
 // one receiver. The error for more is [ErrTooManyMessages].
 func (o *Operation[S, A, R]) Send(meta Meta, to string, arg A) error {
@@ -28,7 +31,7 @@ func (o *Operation[S, A, R]) Send(meta Meta, to string, arg A) error {
 func (o *Operation0[S, R]) Send(meta Meta, to string) error { return o.with.Send(meta, to, None{}) }
 
 // Ask is [Operation.Send] with a reply: the receiver's result or error comes back exactly once, as a message to the command reply. That must belong
-// to the type of the command that runs now. If the group that asked no longer exists by then, the reply is dropped. A result has at most 256 KiB.
+// to the type of the command that runs now. It goes to the name of the group that asked, and is dropped if no group has that by then. A result has at most 256 KiB.
 func Ask[S, A, R, Own, Dropped any](meta Meta, o *Operation[S, A, R], to string, arg A, reply *Operation[Own, Reply[A, R], Dropped]) error {
 	if reply.info.Query || meta.outbox != nil && reply.definition.name != meta.typeName {
 		return fmt.Errorf("send %s: %w: the reply %s must be a command of type %q", o.info.Name, ErrInvalidArgument, reply.info.Name, meta.typeName)

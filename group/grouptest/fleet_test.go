@@ -129,6 +129,9 @@ func TestKeysOutliveTheirGroup(t *testing.T) {
 					t.Fatal(n, err)
 				}
 			}
+			if _, err := p.add.Call(ctx, g, "p", -1); err == nil || !g.Ended() && strings.HasSuffix(t.Name(), "object") {
+				t.Errorf("a command that fails has woken the object, or none has failed: %v", err)
+			}
 			state, queryErr := p.get.Call(ctx, g, "p")
 			n, err := p.add.Call(ctx, g, "p", 1)
 			if onDemand && (state.Coins != 0 || queryErr != nil || n != 1 || err != nil || g.Ended()) {

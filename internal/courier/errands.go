@@ -1,8 +1,10 @@
 package courier
 
 import (
+	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,8 +80,17 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 			chores = append(chores, rsm.Request{Kind: rsm.ChoreForget, ID: id})
 		}
 	}
+	var retries []retry
 	for pair := range s.Pairs() {
-		if e := a.lookAtPair(s, pair); settles {
+		e := a.errand(errandKey{id: pair.ID, other: pair.To}, 0)
+		switch e.trouble.Waiting = pair.Count; {
+		case !a.isDue(e) || e.delivery.Horizon >= pair.Stamp:
+		case e.failures > 0:
+			retries = append(retries, retry{e, pair})
+		default:
+			a.deliver(s, e, pair)
+		}
+		if settles {
 			d := e.delivery
 			for first := range s.Messages(pair.To, 0) {
 				if d.Number < first.Number {
@@ -89,6 +100,10 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 			}
 			chores = append(chores, d.Chores(pair)...)
 		}
+	}
+	slices.SortStableFunc(retries, func(x, y retry) int { return cmp.Compare(x.retryAt, y.retryAt) }) // so that each gets its turn
+	for _, r := range retries {
+		a.deliver(s, r.errand, r.pair)
 	}
 	maps.DeleteFunc(a.errands, func(_ errandKey, e *errand) bool { return e.look != a.looks })
 	if settles {
@@ -188,12 +203,17 @@ func (a *agent) lookAtDecision(s *rsm.State, id rsm.ID) bool {
 	return all.done
 }
 
-func (a *agent) lookAtPair(s *rsm.State, pair rsm.Pair) *errand {
-	e := a.errand(errandKey{id: pair.ID, other: pair.To}, 0)
-	e.trouble.Waiting = pair.Count
+// A retry is a delivery that has failed, and is due again.
+type retry struct {
+	*errand
+	pair rsm.Pair
+}
+
+// deliver begins the next delivery of a stream, unless too many run.
+func (a *agent) deliver(s *rsm.State, e *errand, pair rsm.Pair) {
 	again := min(e.failures, 1)
-	if !a.isDue(e) || e.delivery.Horizon >= pair.Stamp || a.running >= mostRunning || again > 0 && a.retry >= mostRunning/2 {
-		return e
+	if a.running >= mostRunning || again > 0 && a.retry >= mostRunning/2 {
+		return
 	}
 	var messages []rsm.Message
 	size := 0
@@ -204,7 +224,7 @@ func (a *agent) lookAtPair(s *rsm.State, pair rsm.Pair) *errand {
 	}
 	if len(messages) == 0 {
 		e.failedAt = 0 // the one that failed was canceled
-		return e
+		return
 	}
 	var d Delivery
 	a.running, a.retry = a.running+1, a.retry+again
@@ -226,7 +246,6 @@ func (a *agent) lookAtPair(s *rsm.State, pair rsm.Pair) *errand {
 			a.settleIn(settlePause)
 		}
 	})
-	return e
 }
 
 // closed notes that the receiver of a stream has closed it.

@@ -43,9 +43,10 @@ func post(ctx context.Context, p Poster, to Address, r rsm.Request) (rsm.Answer,
 	return result.Value, result.Err
 }
 
-// unlessGone returns nil if the error says that there is no such group. Then there is nothing to tell it.
+// unlessGone returns nil if the error says that there is no such group. Then there is nothing to tell it. An unknown outcome does not say so: the group that
+// got the request may have been recovered, and its successor has the ledger.
 func unlessGone(err error) error {
-	if errors.Is(err, group.ErrNoGroup) {
+	if errors.Is(err, group.ErrNoGroup) && group.OutcomeOf(err) != group.Unknown {
 		return nil
 	}
 	return err
@@ -225,11 +226,12 @@ func prepare(ctx context.Context, p Poster, r rsm.Request, steps typed.Steps) (t
 		}
 		err = rsm.ErrMalformed
 	}
+	known := group.OutcomeOf(err) != group.Unknown
 	if call, ok := errors.AsType[*group.CallError](err); ok {
 		err = call.Err
 	}
 	for _, lasting := range []error{group.ErrNoGroup, group.ErrWrongType, group.ErrUnknownType, group.ErrTooManyGroups, group.ErrInvalidArgument} {
-		if errors.Is(err, lasting) {
+		if known && errors.Is(err, lasting) {
 			return 0, rsm.Failure(0, err)
 		}
 	}

@@ -100,6 +100,13 @@ func (w *world) serve(name string, r rsm.Request) ([]byte, error) {
 	if w.chance(10) {
 		w.must(s.Restore(bytes.NewReader(w.image(s)), s.Index))
 	}
+	if w.chance(2) { // it is recovered
+		rest := bytes.NewReader(w.image(s))
+		s.Init(rsm.Identity{Group: s.Group + 1000, Name: name, Type: s.Type, KnownRules: rsm.NewestRules}, group.Config{}, 1, 0)
+		head, err := s.Transplant(rest, 0)
+		w.must(err)
+		w.must(s.Restore(io.MultiReader(bytes.NewReader(head), rest), 1))
+	}
 	item := rsm.Item{Kind: rsm.ItemRequest, Body: rsm.TermsOf(s.Definition(), w.cut, 0).Item(r.Encode())}
 	for {
 		e := &rsm.Evaluation{Entry: rsm.AppendItem(rsm.AppendHeader(nil, now), &item), Items: 1}
@@ -320,5 +327,52 @@ func TestHazard230_MessagesAndTransactionsConserveMoneyAlsoInBackups(t *testing.
 		if seen[what] == 0 {
 			t.Errorf("%s: never", what)
 		}
+	}
+}
+
+type failing struct {
+	Poster
+	err   error
+	kinds []rsm.RequestKind
+}
+
+func (f *failing) Post(_ context.Context, _ Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+	f.kinds = append(f.kinds, requests[0].Kind)
+	return []group.Result[rsm.Answer]{{Err: f.err}}
+}
+
+// The router says this of a request that was under way while its group was recovered.
+func TestAGroupThatWasReplacedDoesNotCountAsRemoved(t *testing.T) {
+	p := &failing{Poster: new(world), err: &group.CallError{Outcome: group.Unknown, Err: group.ErrNoGroup}}
+	if err := Inquire(t.Context(), p, "b", rsm.Lock{Coordinator: "a"}); err == nil || len(p.kinds) != 1 {
+		t.Errorf("the participant has sent requests of the kinds %v: %v", p.kinds, err)
+	}
+	if Resolve(t.Context(), p, rsm.ID{1}, rsm.Participant{Name: "b"}) == nil || Close(t.Context(), p, "b", nil) == nil {
+		t.Error("a request counts as done")
+	}
+}
+
+func TestAStreamStaysTheSameWhenABuildAlsoSendsToOthers(t *testing.T) {
+	toLast := func(receivers ...string) (rsm.Pair, []rsm.Message) {
+		d := group.Define("sender", func() *int { return new(int) })
+		receive := group.Command0(d, "receive", func(*int) (int, error) { return 0, nil })
+		group.Command0WithMeta(d, "send", func(m group.Meta, _ *int) (n int, err error) {
+			for _, to := range receivers {
+				err = errors.Join(err, receive.Send(m, to))
+			}
+			return 0, err
+		})
+		w := newWorld(t, 1, nil)
+		s := w.groups["machine"]
+		s.Type = d
+		s.Begin()
+		_, err := w.serve("machine", rsm.Request{Body: []byte("\x04send\x80")})
+		w.must(err)
+		pairs := slices.Collect(s.Pairs())
+		return pairs[len(pairs)-1], slices.Collect(s.Messages("z", 0))
+	}
+	pair, messages := toLast("z")
+	if again, replayed := toLast("index", "z"); again != pair || replayed[0].Number != messages[0].Number {
+		t.Errorf("%+v with %+v has become %+v with %+v", pair, messages, again, replayed)
 	}
 }

@@ -83,7 +83,7 @@ func (h *Host) KnowsRequests() bool { return !h.knowsOlderNode(rsm.DeployRules) 
 // admit checks a command or request of a caller. It adds the leader's terms to a request, and makes one of a command for a dormant group.
 func (m *member) admit(p *proposal) error {
 	item, a := &p.item, &m.applyState
-	command := item.Body
+	command, settles := item.Body, false
 	switch {
 	case item.Kind == rsm.ItemRequest && !p.hasTerms:
 		r, err := rsm.DecodeRequest(item.Body)
@@ -96,13 +96,14 @@ func (m *member) admit(p *proposal) error {
 		if command = nil; r.RunsCommand() || r.Kind == rsm.RequestBegin {
 			command = r.Body
 		}
+		settles = !r.RunsCommand() && !r.Locks()
 	case item.Kind != rsm.ItemCommand:
 		return nil
 	}
 	if limit := a.config.Load().MaxCommandBytes; len(command) > limit {
 		return fmt.Errorf("group %q: a command of %d bytes, the limit is %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)
 	}
-	if err := m.checkSpace(command); err != nil {
+	if err := m.checkSpace(command, settles); err != nil {
 		return err
 	}
 	if item.Kind == rsm.ItemCommand {

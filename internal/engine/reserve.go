@@ -71,13 +71,13 @@ func (m *member) needsReserve() bool {
 }
 
 // checkSpace returns an error if full disks keep a leader from accepting a command. Commands that no majority can store would only wait
-// in the log, ahead of those that free space.
-func (m *member) checkSpace(command []byte) error {
+// in the log, ahead of those that free space. settles marks a request that only ends a lock or a backlog, and counts as one of them.
+func (m *member) checkSpace(command []byte, settles bool) error {
 	h, g := m.host, m.spec.Group
 	if h.takesEntries(g) && (g.IsCatalog() || !m.needsReserve()) {
 		return nil
 	}
-	if typ, ok := m.typ.(interface{ FreesSpace([]byte) bool }); ok && len(command) <= maxFreeingBytes && typ.FreesSpace(command) {
+	if typ, ok := m.typ.(interface{ FreesSpace([]byte) bool }); settles || ok && len(command) <= maxFreeingBytes && typ.FreesSpace(command) {
 		if !h.wal.Full() || h.wal.Reserve() > groupReserve {
 			h.freeing.add(m.walKey())
 			return nil

@@ -307,7 +307,7 @@ func (e *evaluator) appendResult(it Item, run *Run, answer []byte) {
 	}
 	e.body = append(appendBytes(e.body[:0], answer), e.requests...)
 	it.Kind, it.Body = itemResult, e.body
-	e.items, e.requests = AppendItem(e.items, &it), e.requests[:0]
+	e.items, e.requests, e.item = AppendItem(e.items, &it), e.requests[:0], e.item+1
 }
 
 // run runs a command. If it fails, nothing is left of it, and the changes of timers and effects after the mark are undone.

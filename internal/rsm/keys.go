@@ -139,10 +139,10 @@ func (c *clerk) command(r *Request) []byte {
 	} else if c.definition != nil && string(r.Body) == typed.Discard {
 		return EncodeResult(nil, nil, nil) // the group is dormant, or was so a moment ago
 	}
-	if err := c.wake(c.OnDemand); err != nil {
-		return EncodeRefusal(err)
+	if c.staysDormant() {
+		return EncodeRefusal(errDormant)
 	}
-	result, _, err := c.runner.runCommand(r.Body)
+	result, _, err := c.run(r.Body)
 	answer := EncodeResult(make([]byte, 0, 1+len(result)), result, err)
 	if keyed && !(c.object != nil && isUnreadable(err)) { // else it has not run, and may after a deploy
 		c.remember(r.ID.key(recordKey), c.keyTime(r), fingerprint, answer)

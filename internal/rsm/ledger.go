@@ -29,10 +29,9 @@ const (
 
 // The counters. They are absent if they are 0.
 const (
-	counterNumber  = "\x00n" // the last number that the group has given out
 	counterHorizon = "\x00h" // see deliver
 	counterDormant = "\x00d" // see linger
-	ownerKey       = "\x00o" // no counter: the name of the group that has given out the numbers
+	ownerKey       = "\x00o" // no counter: the name under which other groups know this one
 )
 
 // recordOverhead is about what a record costs in memory beside its bytes.
@@ -122,11 +121,16 @@ func (l *ledger) appendTo(dst []byte) []byte {
 	return dst
 }
 
-// readLedger replaces the ledger by the one in a section. With another, the state gets a new name: it is a copy, which must not send the
-// messages of the original again, or act in its transactions. Then only the keys stay.
+// readLedger replaces the ledger by the one in a section, which may be that of another group. If that had another name, this one is a copy, which must not
+// send the messages of the original again, or act in its transactions. Then only the keys stay.
 func (s *State) readLedger(b []byte, another bool) error {
 	s.ledger = nil
 	copied := false
+	defer func() {
+		if copied {
+			s.cut = nil
+		}
+	}()
 	for r := (reader{rest: b}); len(r.rest) > 0; {
 		key, value := r.text(), r.bytes()
 		if r.failed || !validKey(key) {
@@ -175,7 +179,7 @@ func (s *State) Summary() Summary {
 	if l == nil && s.cut == nil {
 		return Summary{}
 	}
-	sum := Summary{Holder: l.holder(), Errands: l.hasErrands(), Dormant: s.Dormant()}
+	sum := Summary{Holder: l.holder(), Errands: l.hasErrands() && s.Sealed == 0, Dormant: s.Dormant()}
 	sum.ReadsWait = sum.Holder != ID{} && !l.decidesItself()
 	if sum.Dormant && !l.awaitsOthers() {
 		sum.EndsAt = s.owesUntil()

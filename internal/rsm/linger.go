@@ -52,20 +52,25 @@ func (s *State) owesUntil() int64 {
 	if horizon := s.ledger.number(counterHorizon); horizon != 0 {
 		until = max(until, int64(horizon)+int64(horizonTime))
 	}
-	if s.cut != nil && s.cut.saved != nil {
+	if s.cut != nil && s.cut.number%2 == 1 {
 		until = max(until, s.cut.until)
 	}
 	return until
 }
 
-// wake prepares the group for a command. It returns an error if the group is dormant and must stay so.
-func (b books) wake(allowed bool) error {
-	if !b.Dormant() {
-		return nil
+// staysDormant reports whether the group is dormant, and no command may wake it.
+func (c *clerk) staysDormant() bool { return !c.OnDemand && c.Dormant() }
+
+// run runs a command. That wakes a dormant group, unless it leaves nothing behind.
+func (c *clerk) run(command []byte) (result []byte, undone bool, err error) {
+	if result, undone, err = c.runner.runCommand(command); err == nil || c.object == nil {
+		c.wake()
 	}
-	if !allowed {
-		return errDormant
+	return result, undone, err
+}
+
+func (b books) wake() {
+	if b.Dormant() {
+		b.remove(counterDormant)
 	}
-	b.remove(counterDormant)
-	return nil
 }

@@ -30,12 +30,12 @@ const (
 
 // A Pair is the stream to one receiver.
 //
-//	pair = id(16) stamp count bytes
+//	pair = id(16) stamp last count bytes
 type Pair struct {
 	To           string
 	ID           ID
-	Stamp        uint64
-	Count, Bytes int // of its messages
+	Stamp, last  uint64 // last is the number of the last message
+	Count, Bytes int    // of its messages
 }
 
 func readPair(to string, b []byte) (p Pair, ok bool) {
@@ -43,7 +43,7 @@ func readPair(to string, b []byte) (p Pair, ok bool) {
 		return Pair{To: to}, false
 	}
 	in := reader{rest: b[len(ID{}):]}
-	return Pair{To: to, ID: ID(b), Stamp: in.uvarint(), Count: int(in.uvarint()), Bytes: int(in.uvarint())}, true
+	return Pair{To: to, ID: ID(b), Stamp: in.uvarint(), last: in.uvarint(), Count: int(in.uvarint()), Bytes: int(in.uvarint())}, true
 }
 
 func (l *ledger) pair(to string) (Pair, bool) { return readPair(to, l.get(keyOf(recordPair, to))) }
@@ -51,7 +51,7 @@ func (l *ledger) pair(to string) (Pair, bool) { return readPair(to, l.get(keyOf(
 // setPair stores a stream, or begins to close it if it has no messages.
 func (b books) setPair(p Pair) {
 	if p.Count > 0 {
-		b.set(keyOf(recordPair, p.To), appendNumbers(append(make([]byte, 0, 32), p.ID[:]...), p.Stamp, uint64(p.Count), uint64(p.Bytes)))
+		b.set(keyOf(recordPair, p.To), appendNumbers(append(make([]byte, 0, 48), p.ID[:]...), p.Stamp, p.last, uint64(p.Count), uint64(p.Bytes)))
 		return
 	}
 	b.remove(keyOf(recordPair, p.To))
@@ -110,7 +110,7 @@ type Closing struct {
 	Stamp uint64
 }
 
-// Closings yields them, the oldest first.
+// Closings yields them.
 func (s *State) Closings() iter.Seq[Closing] {
 	return func(yield func(Closing) bool) {
 		for id, value := range s.ledger.scan(keyOf(recordClosing, ""), "") {
@@ -143,14 +143,15 @@ func (b books) send(m *outbox.Message) error {
 }
 
 func (b books) enqueue(m *outbox.Message) {
-	number, value := b.nextNumber(), appendMessage(make([]byte, 0, 8+len(m.Type)+len(m.Reply)+len(m.Command)), m)
+	value := appendMessage(make([]byte, 0, 8+len(m.Type)+len(m.Reply)+len(m.Command)), m)
 	p, open := b.ledger.pair(m.To)
 	if !open {
-		p.ID, p.Stamp = b.idOf(number), number
+		p.ID, p.Stamp = b.newID(m.To), uint64(b.now)
 	}
+	p.last = max(p.last+1, uint64(b.now)) // by the clock, so that they also rise after the group was set back to a backup
 	p.Count, p.Bytes = p.Count+1, p.Bytes+len(value)
 	b.setPair(p)
-	b.set(messagesOf(m.To)+sortable(number), value)
+	b.set(messagesOf(m.To)+sortable(p.last), value)
 }
 
 // drop removes the messages of a stream with numbers from first to last, and returns how many.
@@ -226,15 +227,16 @@ func (c *clerk) deliver(r *Request) (Answer, error) {
 			return Answer{}, err
 		}
 	}
+	c.own()
 	c.setNumber(stream, r.Number)
 	return Answer{}, nil
 }
 
 func (c *clerk) runMessage(r *Request) error {
-	if err := c.wake(c.OnDemand); err != nil {
-		return err
+	if c.staysDormant() {
+		return errDormant
 	}
-	result, undone, err := c.runner.runCommand(r.Body)
+	result, undone, err := c.run(r.Body)
 	if undone {
 		return err
 	}

@@ -179,6 +179,9 @@ type books struct {
 	*State
 	to  writer
 	now int64
+	// The place in the log of what changes it.
+	index uint64
+	item  int
 }
 
 func (b books) set(key string, value []byte) { b.to.put(key, value) }
@@ -187,21 +190,18 @@ func (b books) setNumber(key string, n uint64) {
 	b.set(key, binary.AppendUvarint(nil, n))
 }
 
-// nextNumber returns a number that is higher than all that the group has given out. It follows the clock, so that this also holds after the group
-// was set back to a backup.
-func (b books) nextNumber() uint64 {
+// own records the group's name before it first has to do with another group, see readLedger.
+func (b books) own() {
 	if b.ledger.get(ownerKey) == nil {
 		b.set(ownerKey, append([]byte{}, b.Name...))
 	}
-	n := max(b.ledger.number(counterNumber)+1, uint64(b.now))
-	b.setNumber(counterNumber, n)
-	return n
 }
 
-func (b books) idOf(number uint64) (id ID) {
-	binary.BigEndian.PutUint64(id[:], number)
-	binary.BigEndian.PutUint64(id[8:], uint64(b.Group))
-	return id
+// newID returns the ID of a stream to a receiver, or of a lock for "". Like the id of an effect, it depends on nothing but its place in the log. So a
+// state machine's stream stays the same when a build that also sends to others applies the log again.
+func (b books) newID(to string) ID {
+	b.own()
+	return hashOf(append(appendNumbers(make([]byte, 0, 64), uint64(b.Group), b.index, uint64(b.item)), to...))
 }
 
 // A clerk serves one request.

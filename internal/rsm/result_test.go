@@ -17,7 +17,7 @@ func TestResultsKeepWhatTheySay(t *testing.T) {
 			t.Errorf("%x came back as %x, %v", result, got, err)
 		}
 	}
-	for _, refusal := range refusals {
+	for _, refusal := range commandRefusals {
 		if _, err := DecodeResult(EncodeResult(nil, nil, refusal)); err != refusal {
 			t.Errorf("%v came back as %v", refusal, err)
 		}
@@ -61,4 +61,16 @@ func FuzzDecodeResult(f *testing.F) {
 			t.Fatalf("%x: %x, %q", b, result, err)
 		}
 	})
+}
+
+// In the error of a command, the refusals of requests stay text: members of release 2 must give the same answer.
+func TestOnlyRequestsHaveTheLaterRefusals(t *testing.T) {
+	for _, refusal := range refusals[len(commandRefusals):] {
+		if _, err := DecodeResult(EncodeRefusal(fmt.Errorf("detail: %w", refusal))); !errors.Is(err, refusal) {
+			t.Errorf("%v came back as %v", refusal, err)
+		}
+		if EncodeResult(nil, nil, refusal)[0] != resultError {
+			t.Errorf("a command is refused with %v", refusal)
+		}
+	}
 }

@@ -195,7 +195,7 @@ func (s *State) readHead(r io.Reader, own bool) (o *object, blank bool, err erro
 	}
 	var skipped []byte
 	if !own {
-		skipped = []byte{sectionConfig, sectionSessions, sectionCut}
+		skipped = []byte{sectionConfig, sectionSessions}
 	}
 	sections, err := readSections(r, fixed[0] == taggedSnapshot, skipped)
 	if err != nil {
@@ -229,10 +229,10 @@ func (s *State) readHead(r io.Reader, own bool) (o *object, blank bool, err erro
 	if b := sections[sectionHorizon]; b != nil && (s.Rules < DeployRules || !s.sessions.readHorizon(b, own)) {
 		return nil, false, fmt.Errorf("snapshot: the section of the horizon: %w", ErrMalformed)
 	}
-	if err := s.readLedger(sections[sectionLedger], !own); err != nil {
+	if s.cut, err = readCut(sections[sectionCut]); err != nil { // also of another group: it may be recovered during a backup
 		return nil, false, err
 	}
-	if s.cut, err = readCut(sections[sectionCut]); err != nil {
+	if err := s.readLedger(sections[sectionLedger], !own); err != nil {
 		return nil, false, err
 	}
 	if b := sections[sectionObject]; b != nil {

@@ -2,6 +2,7 @@ package rsm
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
@@ -128,14 +129,15 @@ func (c *clerk) hold(l *Lock, steps typed.Steps) typed.Outcome {
 	if c.object == nil {
 		return Failure(0, fmt.Errorf("%w: group %q is a state machine, and only objects take part in transactions: use group.DefineObject", group.ErrInvalidArgument, c.Name))
 	}
-	if c.Dormant() && !c.OnDemand {
+	if c.staysDormant() {
 		return Failure(0, errDormant)
 	}
 	outcome := c.object.rehearse(l, steps)
 	if !outcome.Failed {
-		l.Results, l.Token = outcome.Results, c.nextNumber()
+		id := c.newID("")
+		l.Results, l.Token = outcome.Results, binary.LittleEndian.Uint64(id[:])|1
 		if l.Coordinator == "" {
-			l.ID = c.idOf(l.Token)
+			l.ID = id
 		}
 		c.set(lockKey, lockFormat.Append(append(bytes.Clone(l.ID[:]), byteOf(l.Coordinator == "")), *l))
 	}
@@ -204,7 +206,7 @@ func (e *evaluator) ask(query []byte) (result []byte, err error) {
 func (c *clerk) release(l *Lock, commit bool) {
 	c.remove(lockKey)
 	if e := c.object; commit && e != nil && len(l.Change)+len(l.Requests) > 0 {
-		_ = c.wake(true)
+		c.wake()
 		e.commit(l)
 	}
 }

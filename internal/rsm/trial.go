@@ -16,6 +16,7 @@ type trial struct {
 	undo     []func()
 	ended    bool
 	now      int64
+	item     int  // counts the results of the entry
 	holding  bool // the requests go into a Lock
 }
 
@@ -32,7 +33,7 @@ func (t *trial) rollBack(to mark) {
 	t.undo, t.requests = t.undo[:to.undo], t.requests[:to.requests]
 }
 
-func (t *trial) books() books { return books{t.state, t, t.now} }
+func (t *trial) books() books { return books{t.state, t, t.now, t.state.Index + 1, t.item} }
 
 func (t *trial) put(key string, value []byte) {
 	s, had := t.state, t.state.ledger
