@@ -99,7 +99,9 @@ func (c *cluster) handOver(g ident.GroupID, to ident.NodeID) {
 		}
 		moved := make(chan error, 1)
 		c.host(from).Transfer(g, to, func(err error) { moved <- err })
-		return <-moved == nil
+		err := <-moved
+		c.host(from).loopOf(g).callWait(func() {}) // the answer comes before the former leader ends its hooks
+		return err == nil
 	})
 }
 
