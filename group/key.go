@@ -25,7 +25,7 @@ const mostKeys = 1_000_000
 
 // KeepKeys sets for how long each group of the type keeps a key, see [WithKey], and how many it keeps at most. The defaults are 24 hours and
 // 100 000, and 0 chooses them. A group that has as many, or 64 MiB of answers, refuses new keys and forgets none early. Each key needs about
-// 250 bytes and its answer, in memory while the group is loaded. A changed time holds for new keys.
+// 300 bytes and its answer, in memory while the group is loaded. A changed time holds for new keys.
 //
 // Call it in package variables. It panics for more than 10 years or a million keys. It returns d.
 func (d *Definition[S]) KeepKeys(keep time.Duration, most int) *Definition[S] {

@@ -54,7 +54,7 @@ func StepJSON(ctx context.Context, t Type, group, op string, argument []byte) (*
 	}
 	o := typ.operationNamed(op)
 	if o == nil {
-		return nil, fmt.Errorf("type %q has no operation %q: %w", t.TypeName(), op, ErrUnknownOperation)
+		return nil, fmt.Errorf("%w: type %q has no operation %q; %s", ErrUnknownOperation, t.TypeName(), op, choice(typ.describe()))
 	}
 	payload, err := o.argumentFromJSON(ctx, argument)
 	if err != nil {

@@ -21,7 +21,8 @@ func newMessageList(a *app) *cobra.Command {
 		Aliases: []string{"list"},
 		Short:   "List the messages between groups that cannot be delivered",
 		Long: "ls lists the first such message of each sender and receiver. WAITING counts it and those behind it.\n" +
-			"GROUP is a sender or a receiver. AGE counts since the sender's present leader first failed.",
+			"GROUP is a sender or a receiver. AGE counts since the sender's present leader first failed.\n" +
+			"To give messages up: fleetctl message cancel FROM TO",
 		Example: "  fleetctl message ls\n  fleetctl message ls orders",
 		Args:    arguments("[GROUP]"), ValidArgsFunction: a.completeGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -77,6 +78,9 @@ func newMessageCancel(a *app) *cobra.Command {
 				return err
 			}); err != nil {
 				return err
+			}
+			if n == 0 {
+				fmt.Fprintln(a.errs, "no such message waits: check the names and the id with fleetctl message ls")
 			}
 			return a.say(map[string]any{"done": "cancel", "messages": n}, "canceled %s", plural(n, "message"))
 		},

@@ -16,6 +16,10 @@ import (
 const (
 	// settlePause is how long a group's chores gather. Nobody waits for them, so they share an entry.
 	settlePause = time.Second
+	// forgetPause is that for decisions, which hold up nothing.
+	forgetPause = 5 * time.Second
+	// manyDecisions is how many do not wait for it.
+	manyDecisions = 64
 	// hurry is the number of messages or chores that do not wait for settlePause.
 	hurry = 1000
 	// inquireAfter is how long a participant waits for the decision before it asks.
@@ -75,7 +79,11 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 	settles := a.settleAt != 0 && a.settleAt <= a.now && !a.settling
 	a.lookAtLock(s)
 	var chores []rsm.Request
+	decisions := 0
 	for id := range s.Decisions() {
+		if decisions++; decisions == manyDecisions {
+			a.settleIn(tick) // each look reads them all
+		}
 		if a.lookAtDecision(s, id) && settles {
 			chores = append(chores, rsm.Request{Kind: rsm.ChoreForget, ID: id})
 		}
@@ -83,7 +91,14 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 	var retries []retry
 	for pair := range s.Pairs() {
 		e := a.errand(errandKey{id: pair.ID, other: pair.To}, 0)
-		switch e.trouble.Waiting = pair.Count; {
+		if e.failures > 0 {
+			e.trouble.Waiting = pair.Count
+			for next := range s.Messages(pair.To, e.delivery.Number) {
+				e.trouble.Number, e.trouble.Operation = next.Number, typed.Operation(next.Command)
+				break
+			}
+		}
+		switch {
 		case !a.isDue(e) || e.delivery.Horizon >= pair.Stamp:
 		case e.failures > 0:
 			retries = append(retries, retry{e, pair})
@@ -195,7 +210,7 @@ func (a *agent) lookAtDecision(s *rsm.State, id rsm.ID) bool {
 		if all.done = all.done && e.done; a.isDue(e) {
 			a.start(e, func(ctx context.Context) error { return Resolve(ctx, a.courier.Poster, id, p) }, func(err error) {
 				if e.done = err == nil; e.done {
-					a.settleIn(settlePause)
+					a.settleIn(forgetPause)
 				}
 			})
 		}
@@ -234,12 +249,6 @@ func (a *agent) deliver(s *rsm.State, e *errand, pair rsm.Pair) {
 	}, func(error) {
 		a.running, a.retry = a.running-1, a.retry-again
 		e.delivery = Delivery{Number: max(e.delivery.Number, d.Number), Horizon: d.Horizon}
-		for _, m := range messages {
-			if m.Number > d.Number {
-				e.trouble.Number, e.trouble.Operation = m.Number, typed.Operation(m.Command)
-				break
-			}
-		}
 		if d.Horizon != 0 || d.Number != 0 && (pair.Count >= hurry || pair.Bytes >= windowBytes) {
 			a.settleIn(0)
 		} else if d.Number != 0 {

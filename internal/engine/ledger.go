@@ -130,7 +130,15 @@ func (m *member) checkRules() error {
 // awaitsRelease reports whether all proposals wait for the transaction that holds the object.
 func (m *member) awaitsRelease() bool {
 	l := m.applyState.ledgerInfo()
-	return l.Holder != rsm.ID{} && m.appliedAt == m.core.LastIndex() && !slices.ContainsFunc(m.waiting, func(p proposal) bool { return rsm.Passes(&p.item, l.Holder) })
+	if l.Holder == (rsm.ID{}) || m.appliedAt != m.core.LastIndex() {
+		return false
+	}
+	for i := range m.waiting {
+		if rsm.Passes(&m.waiting[i].item, l.Holder) {
+			return false
+		}
+	}
+	return true
 }
 
 // overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, so none starves. But it
@@ -148,12 +156,17 @@ func (m *member) overtake() {
 		}
 		return expired
 	})
-	for i := range m.waiting {
-		if p := m.waiting[i]; rsm.Passes(&p.item, holder) {
-			copy(m.waiting[first+1:i+1], m.waiting[first:i])
-			m.waiting[first], first = p, first+1
+	advance := func(wanted func(*rsm.Item) bool) {
+		for i := first; i < len(m.waiting); i++ {
+			if wanted(&m.waiting[i].item) {
+				p := m.waiting[i]
+				copy(m.waiting[first+1:i+1], m.waiting[first:i])
+				m.waiting[first], first = p, first+1
+			}
 		}
 	}
+	advance(func(it *rsm.Item) bool { return rsm.Passes(it, holder) })
+	advance(rsm.Collects) // so that the holder's caller gets the outcome with the entry that decides
 }
 
 // waitsForDecision reports whether a round of queries must wait for the transaction that holds the object: its caller may have heard already that it is

@@ -49,6 +49,14 @@ func (in *Inspector) messages(ctx context.Context, c *catalog.Machine, about que
 		}
 		v.Total, v.Oldest = v.Total+there.Total, append(v.Oldest, there.Oldest...)
 	})
+	listed := make(map[[2]string]bool) // a former leader may not know yet that it is one
+	v.Oldest = slices.DeleteFunc(v.Oldest, func(m view.WaitingMessage) bool {
+		again := listed[[2]string{m.From, m.To}]
+		if listed[[2]string{m.From, m.To}] = true; again {
+			v.Total--
+		}
+		return again
+	})
 	slices.Sort(v.Unanswered)
 	slices.SortFunc(v.Oldest, func(a, b view.WaitingMessage) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
@@ -82,7 +90,7 @@ func (in *Inspector) errandProblems() (out []view.Problem) {
 		if t.Waiting > 0 {
 			p.Kind, p.Command = "message_waiting", "fleetctl message ls "+quote.Shell(t.Other)
 			p.Reason = fmt.Sprintf("its message %s to group %q cannot be delivered, and %d wait in all: %s", t.Operation, t.Other, t.Waiting, firstLine(t.Error))
-			p.Remedy = "add the receiver, or fix the cause: messages are tried again every 5 s. The list has what you need to cancel them"
+			p.Remedy = "add the receiver, or fix the cause: messages are tried again every 5 s. The help of the command that lists them says how to give them up"
 		}
 		out = append(out, p)
 	}

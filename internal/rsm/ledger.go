@@ -35,12 +35,21 @@ const (
 )
 
 // recordOverhead is about what a record costs in memory beside its bytes.
-const recordOverhead = 64
+const recordOverhead = 80
 
 type record struct {
+	head  uint64 // the first bytes of the key. Among many groups, to follow the pointer of each key would miss the cache
 	key   string
 	value []byte
 }
+
+func recordOf(key string, value []byte) record {
+	var head [8]byte
+	copy(head[:], key)
+	return record{binary.BigEndian.Uint64(head[:]), key, value}
+}
+
+func (a record) less(b record) bool { return a.head < b.head || a.head == b.head && a.key < b.key }
 
 // ledger is nil in a group that has never had a record. All methods that read it allow that.
 type ledger struct {
@@ -55,15 +64,15 @@ func sortable(n uint64) string { return string(binary.BigEndian.AppendUint64(mak
 // put sets a record, or deletes it if value is nil. It returns the former value.
 func (s *State) put(key string, value []byte) []byte {
 	if s.ledger == nil {
-		s.ledger = &ledger{records: btree.NewG(16, func(a, b record) bool { return a.key < b.key })}
+		s.ledger = &ledger{records: btree.NewG(16, record.less)}
 	}
 	l, tally := s.ledger, &s.ledger.tallies[key[0]]
 	var old record
 	var had bool
 	if value == nil {
-		old, had = l.records.Delete(record{key: key})
+		old, had = l.records.Delete(recordOf(key, nil))
 	} else {
-		old, had = l.records.ReplaceOrInsert(record{key, value})
+		old, had = l.records.ReplaceOrInsert(recordOf(key, value))
 		tally.count, tally.bytes = tally.count+1, tally.bytes+len(key)+len(value)
 	}
 	if had {
@@ -77,7 +86,7 @@ func (l *ledger) get(key string) []byte {
 	if l.count(key[0]) == 0 {
 		return nil
 	}
-	r, _ := l.records.Get(record{key: key})
+	r, _ := l.records.Get(recordOf(key, nil))
 	return r.value
 }
 
@@ -104,7 +113,7 @@ func (l *ledger) bytes(kind byte) int {
 func (l *ledger) scan(prefix, from string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		if l.count(prefix[0]) > 0 {
-			l.records.AscendGreaterOrEqual(record{key: prefix + from}, func(r record) bool {
+			l.records.AscendGreaterOrEqual(recordOf(prefix+from, nil), func(r record) bool {
 				rest, within := strings.CutPrefix(r.key, prefix)
 				return within && yield(rest, r.value)
 			})

@@ -44,7 +44,7 @@ func (l *ledger) awaitsOthers() bool { return l.hasErrands() || l.count(recordSe
 func (s *State) owesUntil() int64 {
 	until := int64(1)
 	if l := s.ledger; l.count(recordExpiry) > 0 {
-		l.records.DescendLessOrEqual(record{key: keyOf(recordExpiry+1, "")}, func(last record) bool {
+		l.records.DescendLessOrEqual(recordOf(keyOf(recordExpiry+1, ""), nil), func(last record) bool {
 			until = int64(binary.BigEndian.Uint64([]byte(last.key[1:9])))
 			return false
 		})

@@ -62,15 +62,16 @@ func (r *Request) Encode() []byte {
 	return append(appendStrings(b, r.Name, r.Type, r.Reply), r.Body...)
 }
 
+const requestHead = 2 + len(ID{})
+
 var errBadRequest = fmt.Errorf("a request cannot be read: run the same release on all nodes: %w", ErrMalformed)
 
 // DecodeRequest reads what Encode wrote. The body aliases b.
 func DecodeRequest(b []byte) (Request, error) {
-	const fixed = 2 + len(ID{})
-	if len(b) < fixed || RequestKind(b[0]) >= requestKinds {
+	if len(b) < requestHead || RequestKind(b[0]) >= requestKinds {
 		return Request{}, errBadRequest
 	}
-	in := reader{rest: b[fixed:]}
+	in := reader{rest: b[requestHead:]}
 	r := Request{
 		Kind: RequestKind(b[0]), Brief: b[1] != 0, ID: ID(b[2:]), Cut: in.uvarint(), Number: in.uvarint(), Previous: in.uvarint(), Stamp: in.uvarint(),
 		Name: in.text(), Type: in.text(), Reply: in.text(),
@@ -105,6 +106,8 @@ type Terms struct {
 	MaxKeys  int
 	OnDemand bool
 }
+
+const termsFields = 5
 
 // TermsOf returns the terms of a type. d is nil if it has raw machines.
 func TermsOf(d typed.Definition, cut uint64, created int64) Terms {
@@ -310,7 +313,7 @@ func Passes(it *Item, holder ID) bool {
 	case ItemCommand, ItemTime, ItemEndUnused:
 		return false
 	case ItemRequest:
-		switch _, r, _ := ReadItem(it.Body); r.Kind {
+		switch r := peekItem(it.Body); r.Kind {
 		case RequestCommand, RequestBegin, RequestDeliver:
 			return false
 		case RequestCollect:
@@ -320,6 +323,26 @@ func Passes(it *Item, holder ID) bool {
 		}
 	}
 	return true
+}
+
+// Collects reports whether an item asks for the outcome of a transaction.
+func Collects(it *Item) bool {
+	return it.Kind == ItemRequest && peekItem(it.Body).Kind == RequestCollect
+}
+
+// peekItem reads only the kind and the ID of a request. A queue is searched often.
+func peekItem(body []byte) (r struct {
+	Kind RequestKind
+	ID   ID
+}) {
+	in := reader{rest: body}
+	for range termsFields {
+		in.uvarint()
+	}
+	if len(in.rest) >= requestHead {
+		r.Kind, r.ID = RequestKind(in.rest[0]), ID(in.rest[2:])
+	}
+	return r
 }
 
 var errDormant = fmt.Errorf("the group has ended: %w", group.ErrNoGroup)
