@@ -57,9 +57,6 @@ func TestALocalQueryWaitsNoLongerThanItMay(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	m := c.host(c.leader(g1)).member(g1)
-	if _, err := c.host(1).QueryLocal(t.Context(), g1, nil); err != nil { // the member may lead before it has its machine
-		t.Fatal(err)
-	}
 	m.applyState.machineMu.Lock()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -108,4 +105,15 @@ func TestWhileLeadingWaitsForThatOfAnEarlierMember(t *testing.T) {
 	}
 	stays[1].leave <- struct{}{}
 	<-stays[1].began
+}
+
+// A member is listed before its first task has given it a machine.
+func TestALocalQueryOfANewMemberWaitsForItsMachine(t *testing.T) {
+	c := newCluster(t, 1, sumType)
+	for g := range ident.GroupID(50) {
+		c.add(g1+g, "sum", quick, 1)
+		if _, err := c.host(1).QueryLocal(t.Context(), g1+g, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
