@@ -236,6 +236,7 @@ func (m *member) applyChunks(tasks []applyTask) {
 			return
 		}
 		m.applyState.watched.Load().Applied()
+		m.tellErrands()
 		m.loop.applied(m, a.state.Index)
 		a.answerAwaited()
 		m.snapshotWhenDue()

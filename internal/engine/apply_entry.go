@@ -56,7 +56,6 @@ func (m *member) applyBatch(t *applyTask) error {
 		m.becameObject()
 	}
 	a.publish()
-	m.tellErrands()
 	return nil
 }
 

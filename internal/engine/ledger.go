@@ -38,7 +38,7 @@ func (a *applyState) publishLedger() {
 	}
 }
 
-// tellErrands runs on the apply worker, after an entry or when the member has begun to lead.
+// tellErrands runs on the apply worker, after its tasks, such as entries or the beginning of a leadership. The machine's lock is free then.
 func (m *member) tellErrands() {
 	if a := &m.applyState; a.leading && a.ledgerInfo().Errands && m.host.onErrands != nil {
 		m.host.onErrands(m.spec.Group, m.spec.Name, m.spec.Type)

@@ -49,7 +49,6 @@ func (m *member) leadingChanged() {
 	m.enqueueTask(applyTask{do: func() {
 		m.applyState.leading = term != 0
 		m.applyState.effects.Lead((*actor)(m), term)
-		m.tellErrands()
 		if h != nil && was != 0 && h.OnDeposed != nil {
 			m.callHook("OnDeposed", func() { h.OnDeposed(name, was) })
 		}

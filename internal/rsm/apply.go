@@ -85,6 +85,10 @@ func (s *State) Apply(index uint64, entry []byte, to Consumer) error {
 func (s *State) beginEntry(index uint64, r *batchReader, to Consumer) error {
 	s.Time, s.begun, s.running.meta.Index = max(s.Time, r.time), index, 0
 	s.sessions.expire(s.Time)
+	if s.ledger != nil {
+		s.running.begin(s, index, -1)
+		s.running.books().expire(expiredAtOnce)
+	}
 	if r.evaluated {
 		return s.changeObject(r.change)
 	}

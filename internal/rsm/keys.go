@@ -15,6 +15,8 @@ const (
 	maxKeyBytes = 64 << 20
 	// maxKeptResult limits the result of an object's command with a key, and all results of a transaction. An entry has them twice.
 	maxKeptResult = 1 << 20
+	// expiredAtOnce is how many answers whose time is over each entry deletes, before its items. Until then they count as absent.
+	expiredAtOnce = 4096
 	// briefTime is how long a brief key lasts, and the outcome of a transaction that nobody collects.
 	briefTime = 10 * time.Minute
 )
@@ -59,12 +61,11 @@ func (b books) recall(key string) remembered {
 }
 
 func (b books) remember(key string, keep time.Duration, fingerprint ID, answer []byte) {
-	b.expire(2) // more than come, so the table shrinks again
 	b.forget(key)
 	until := sortable(uint64(b.now + int64(keep)))
 	value := append(make([]byte, 0, rememberedHead+len(answer)), until...)
 	b.set(key, append(append(value, fingerprint[:]...), answer...))
-	b.set(keyOf(recordExpiry, until+key), []byte{})
+	b.to.putUnread(keyOf(recordExpiry, until+key), []byte{})
 }
 
 func (b books) forget(key string) {
@@ -76,18 +77,19 @@ func (b books) forget(key string) {
 
 // expire deletes at most n answers whose time is over, and reports whether there were as many.
 func (b books) expire(n int) bool {
-	for ; n > 0; n-- {
-		oldest := ""
-		for oldest = range b.ledger.scan(keyOf(recordExpiry, ""), "") {
-			break
-		}
-		if oldest == "" || oldest[:8] > sortable(uint64(b.now)) {
-			return false
-		}
-		b.remove(keyOf(recordExpiry, oldest))
-		b.remove(oldest[8:])
+	if b.ledger.count(recordExpiry) == 0 {
+		return false
 	}
-	return true
+	var over []string
+	b.ledger.records.AscendRange(recordOf(keyOf(recordExpiry, ""), nil), recordOf(keyOf(recordExpiry, sortable(uint64(b.now)+1)), nil), func(r record) bool {
+		over = append(over, r.key)
+		return len(over) < n
+	})
+	for _, key := range over {
+		b.remove(key)
+		b.remove(key[1+8:])
+	}
+	return len(over) == n
 }
 
 // lookUp returns the first answer to the key of a request. If there is none, it returns an error unless the group has room for one.

@@ -168,6 +168,8 @@ func DecodeAnswer(b []byte) (Answer, error) {
 // A writer changes the ledger.
 type writer interface {
 	put(key string, value []byte)
+	// putUnread is put for a record that nothing needs before the next entry. An evaluation then need not set it, and take it back.
+	putUnread(key string, value []byte)
 }
 
 // A runner runs commands for a clerk: in a state machine on each member, in an object on the leader.

@@ -241,7 +241,7 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 		}
 		l.Key, l.KeyTime = append(bytes.Clone(r.ID[:]), fingerprint[:]...), c.keyTime(r)
 	}
-	if c.expire(2); c.ledger.bytes(recordOutcome) >= maxOutcomeBytes {
+	if c.ledger.bytes(recordOutcome) >= maxOutcomeBytes {
 		return Answer{}, fmt.Errorf("too many callers of its transactions have not waited for the outcome: %w", group.ErrOverloaded)
 	}
 	own, positions := steps.Of(c.Name)

@@ -44,8 +44,12 @@ func (t *trial) put(key string, value []byte) {
 	if value == nil {
 		t.requests = appendStrings(append(t.requests, requestDelete), key)
 	} else {
-		t.requests = appendBytes(appendStrings(append(t.requests, requestPut), key), value)
+		t.putUnread(key, value)
 	}
+}
+
+func (t *trial) putUnread(key string, value []byte) {
+	t.requests = appendBytes(appendStrings(append(t.requests, requestPut), key), value)
 }
 
 // Send implements outbox.Sender.
