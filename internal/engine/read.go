@@ -91,15 +91,28 @@ func (h *Host) QueryLocal(ctx context.Context, g ident.GroupID, q []byte) ([]byt
 		if !m.used.Load() {
 			m.used.Store(true)
 		}
-		if m.applyState.kind.Load() == nil { // a member that has just started gets its machine with its first task
-			if err := m.awaitApplied(ctx, 0); err != nil && !errors.Is(err, errUnloaded) {
-				return nil, err
-			}
+		if err := m.awaitMachine(ctx); err != nil && !errors.Is(err, errUnloaded) {
+			return nil, err
 		}
 		if result, err := m.query(ctx, q); err == nil || !errors.Is(err, errUnloaded) {
 			return result, err
 		}
 	}
+}
+
+// awaitMachine waits for a member that has just started. Its event loop begins it, and then its first task gives it the machine.
+func (m *member) awaitMachine(ctx context.Context) error {
+	if m.applyState.kind.Load() != nil {
+		return nil
+	}
+	if _, err := await(ctx, m.host.exec, func(done func(struct{}, error)) {
+		if !m.loop.call(func() { done(struct{}{}, nil) }) {
+			done(struct{}{}, ErrStopped)
+		}
+	}); err != nil {
+		return err
+	}
+	return m.awaitApplied(ctx, 0)
 }
 
 // QueryAt answers from this node's member once it has applied index.
