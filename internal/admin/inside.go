@@ -27,7 +27,8 @@ const maxStates = 4
 
 // Inside is the part of a Node that looks into groups.
 type Inside interface {
-	group.Lister
+	// GroupNames is that of group.Lister. Embedded, it would look to apidiff like a new method of a public interface.
+	GroupNames(ctx context.Context, typeName string, f group.Filter, limit int) ([]string, error)
 	// GroupState returns the state of a group. It calls allow with the group's type first, and returns its error.
 	GroupState(ctx context.Context, name string, allow func(typeName string) error) (view.GroupState, error)
 	// GroupConfig returns the configuration of a group, without defaults.
