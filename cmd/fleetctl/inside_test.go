@@ -87,8 +87,11 @@ func (f *insideFleet) must(err error) {
 }
 
 func (f *insideFleet) until(ok func() bool) {
-	for !ok() {
-		time.Sleep(10 * time.Millisecond)
+	f.t.Helper()
+	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			f.t.Fatal("this did not become true within a minute")
+		}
 	}
 }
 

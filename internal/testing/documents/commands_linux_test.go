@@ -21,7 +21,7 @@ type page struct {
 }
 
 // functions are for what a reader does between the commands. node starts a node like docs/operating.md, and safe_node one like SECURITY.md.
-// answer runs the next fleetctl on a terminal, and types the answer.
+// settled waits until these nodes serve and nothing moves any more. answer runs the next fleetctl on a terminal, and types the answer.
 const functions = `
 join=127.0.0.1:7946,127.0.0.1:7956,127.0.0.1:7966
 node() { # a, b, c or d
@@ -36,6 +36,7 @@ safe_node() { # NAME HOST
         --gossip-keys-file secrets/$1/gossip.keys --admin-token-file secrets/$1/admin.token --admin-tls 2>> /tmp/$1.log &
 }
 nodes() { for n; do node $n; done; for n; do fleetctl node wait $n; done; }
+settled() { for n; do fleetctl node wait $n; done; fleetctl balance status --wait; until fleetctl doctor > /dev/null; do sleep 0.2; done; }
 lose() { # until the nodes that are left have noticed
     for n; do pkill -9 -f "^[^ ]*fleetd run .*--name $n "; done
     for n; do until fleetctl node show $n | grep -q 'alive.*no'; do sleep 0.2; done; done
@@ -47,12 +48,12 @@ answer() { text=$1; fleetctl() { unset -f fleetctl; echo $text | script -qec "fl
 var machines = map[string][]page{
 	"operator": {
 		{path: "docs/operating.md", before: map[string]string{
-			"bin/fleetctl status":       "for n in a b c; do fleetctl node wait $n; done",
+			"bin/fleetctl status":       "settled a b c",
 			"fleetctl node drain a":     "nodes d",
 			"fleetctl group add --from": `printf 'eu/ana\neu/bob\n' > names.txt`,
 			"fleetctl node forget a":    "export FLEET_ADDR=127.0.0.1:7910; lose a; answer y",
 			"fleetctl balance status":   "nodes a",
-			"fleetctl doctor":           "fleetctl group place orders --any-node; fleetctl group scale orders --replicas 3; until fleetctl doctor > /dev/null; do sleep 0.2; done",
+			"fleetctl doctor":           "fleetctl group place orders --any-node; fleetctl group scale orders --replicas 3; settled",
 		}},
 		{path: "docs/alerts.md"},
 		{path: "docs/console.md"},
@@ -86,7 +87,7 @@ var machines = map[string][]page{
 	}},
 	"loss": {{
 		path:  "docs/lost-nodes.md",
-		start: "nodes a b c; for g in orders stock; do fleetctl group add $g --type counter -y; done; export FLEET_ADDR=127.0.0.1:7910",
+		start: "nodes a b c; for g in orders stock; do fleetctl group add $g --type counter -y; done; export FLEET_ADDR=127.0.0.1:7910; settled a b c",
 		before: map[string]string{
 			"fleetctl node forget a":             "lose a; answer y",
 			"fleetctl catalog recover --dry-run": "rm -r /tmp/fleet/a; nodes a; fleetctl balance status --wait; lose a c; until fleetctl catalog recover --dry-run; do sleep 1; done",
@@ -99,7 +100,7 @@ var machines = map[string][]page{
 		path: "SECURITY.md",
 		before: map[string]string{
 			"fleetd run":      "cp -r secrets/a /etc/fleetd; safe_node b 10.0.0.2; safe_node c 10.0.0.3",
-			"fleetctl doctor": "export FLEET_ADDR=https://10.0.0.2:7900 FLEET_CA=secrets/ca.pem FLEET_TOKEN_FILE=secrets/admin.token; fleetctl node wait a",
+			"fleetctl doctor": "export FLEET_ADDR=https://10.0.0.2:7900 FLEET_CA=secrets/ca.pem FLEET_TOKEN_FILE=secrets/admin.token; settled a b c",
 		},
 	}},
 	"deploy": {
@@ -110,7 +111,7 @@ var machines = map[string][]page{
 				setpriv --reuid fleetd --regid fleetd --clear-groups $(sed -n 's/^ExecStart=//p' /etc/systemd/system/fleetd.service) 2> /tmp/a.log & }
 				install -d -o fleetd /var/lib/fleetd`,
 			"export":                 `cd "$OLDPWD"; safe_node b 10.0.0.2; safe_node c 10.0.0.3`,
-			"fleetctl doctor":        "for n in a b c; do fleetctl node wait $n; done",
+			"fleetctl doctor":        "settled a b c",
 			"fleetctl node drain a$": "safe_node d 10.0.0.4; fleetctl node wait d",
 		}},
 		{path: "deploy/Containerfile"},
