@@ -16,10 +16,8 @@ import (
 const (
 	// settlePause is how long a group's chores gather. Nobody waits for them, so they share an entry.
 	settlePause = time.Second
-	// forgetPause is that for decisions, which hold up nothing.
+	// forgetPause is that for decisions, which hold up nothing. Most are forgotten earlier, with the next decision.
 	forgetPause = 5 * time.Second
-	// manyDecisions is how many do not wait for it.
-	manyDecisions = 64
 	// hurry is the number of messages or chores that do not wait for settlePause.
 	hurry = 1000
 	// inquireAfter is how long a participant waits for the decision before it asks.
@@ -77,16 +75,16 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 	a.now = a.courier.Exec.Monotonic()
 	a.next = a.now + int64(closePause)
 	settles := a.settleAt != 0 && a.settleAt <= a.now && !a.settling
-	a.lookAtLock(s)
-	var chores []rsm.Request
-	decisions := 0
+	var known []rsm.ID
 	for id := range s.Decisions() {
-		if decisions++; decisions == manyDecisions {
-			a.settleIn(tick) // each look reads them all
+		if a.lookAtDecision(s, id) {
+			known = append(known, id)
 		}
-		if a.lookAtDecision(s, id) && settles {
-			chores = append(chores, rsm.Request{Kind: rsm.ChoreForget, ID: id})
-		}
+	}
+	a.lookAtLock(s, known[:min(len(known), mostChores)])
+	var chores []rsm.Request
+	for i := 0; settles && i < len(known); i++ {
+		chores = append(chores, rsm.Request{Kind: rsm.ChoreForget, ID: known[i]})
 	}
 	var retries []retry
 	for pair := range s.Pairs() {
@@ -171,7 +169,7 @@ func (a *agent) start(e *errand, attempt func(context.Context) error, then func(
 	})
 }
 
-func (a *agent) lookAtLock(s *rsm.State) {
+func (a *agent) lookAtLock(s *rsm.State, known []rsm.ID) {
 	holder, pause := s.Holder(), time.Duration(0)
 	if holder == (rsm.ID{}) {
 		return
@@ -189,7 +187,7 @@ func (a *agent) lookAtLock(s *rsm.State) {
 		if l.Coordinator != "" {
 			return Inquire(ctx, a.courier.Poster, a.self.Name, l)
 		}
-		return Coordinate(ctx, a.courier.Poster, a.self.Name, l)
+		return Coordinate(ctx, a.courier.Poster, a.self.Name, l, known)
 	}, func(err error) {
 		// Not done: a late prepare can lock a participant again before the next look.
 		if now := a.courier.Exec.Monotonic(); err == nil || e.retryAt > now+int64(inquireAfter) {

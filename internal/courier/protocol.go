@@ -176,9 +176,15 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 	return typed.OutcomeFormat.Append(nil, outcome), nil
 }
 
-// Coordinate prepares the participants of the transaction that holds its coordinator, and has that decide.
-func Coordinate(ctx context.Context, p Poster, coordinator string, l rsm.Lock) error {
-	d := prepareAll(ctx, p, coordinator, &l)
+// Coordinate prepares the participants of the transaction that holds its coordinator, and has that decide. With the same request it
+// forgets the decisions that are known to all their participants.
+func Coordinate(ctx context.Context, p Poster, coordinator string, l rsm.Lock, known []rsm.ID) error {
+	all, err := typed.StepsFormat.Decode(l.Steps)
+	if err != nil {
+		return err
+	}
+	d := prepareAll(ctx, p, coordinator, &l, all)
+	d.Forget = known
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -187,14 +193,14 @@ func Coordinate(ctx context.Context, p Poster, coordinator string, l rsm.Lock) e
 			d.Participants[i].Token = 0
 		}
 	}
-	_, err := post(ctx, p, Address{Name: coordinator}, d.Request(l.ID))
+	_, err = post(ctx, p, Address{Name: coordinator}, d.Request(l.ID))
 	return err
 }
 
-func prepareAll(ctx context.Context, p Poster, coordinator string, l *rsm.Lock) (d rsm.Decision) {
-	results := make([][]byte, len(l.Steps))
-	for _, name := range l.Steps.Groups() {
-		steps, positions := l.Steps.Of(name)
+func prepareAll(ctx context.Context, p Poster, coordinator string, l *rsm.Lock, all typed.Steps) (d rsm.Decision) {
+	results := make([][]byte, len(all))
+	for _, name := range all.Groups() {
+		steps, positions := all.Of(name)
 		outcome := typed.Outcome{Results: l.Results}
 		if name != coordinator {
 			var token uint64

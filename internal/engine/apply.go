@@ -229,6 +229,7 @@ func (m *member) applyChunks(tasks []applyTask) {
 	a := &m.applyState
 	for from := 0; from < len(tasks); from += applyChunk {
 		chunk := tasks[from:min(from+applyChunk, len(tasks))]
+		index, leading := a.state.Index, a.leading
 		if err := m.applyTasks(chunk); err != nil {
 			m.drop(tasks[from:]) // other members may apply them
 			m.stopApplying()
@@ -236,7 +237,9 @@ func (m *member) applyChunks(tasks []applyTask) {
 			return
 		}
 		m.applyState.watched.Load().Applied()
-		m.tellErrands()
+		if a.state.Index != index || a.leading != leading {
+			m.tellErrands()
+		}
 		m.loop.applied(m, a.state.Index)
 		a.answerAwaited()
 		m.snapshotWhenDue()

@@ -87,7 +87,8 @@ func (s *State) beginEntry(index uint64, r *batchReader, to Consumer) error {
 	s.sessions.expire(s.Time)
 	if s.ledger != nil {
 		s.running.begin(s, index, -1)
-		s.running.books().expire(expiredAtOnce)
+		s.running.books().expire(recordKey, expiredAtOnce)
+		s.running.books().expire(recordOutcome, expiredAtOnce)
 	}
 	if r.evaluated {
 		return s.changeObject(r.change)

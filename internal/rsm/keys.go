@@ -41,55 +41,29 @@ func hashOf(b []byte) ID {
 	return ID(sum[:len(ID{})])
 }
 
-// remembered is an answer that the group keeps for a time.
-//
-//	remembered = until(8) fingerprint(16) answer(rest)
-type remembered []byte
-
-const rememberedHead = 8 + len(ID{})
-
-func (r remembered) until() int64    { return int64(binary.BigEndian.Uint64(r)) }
-func (r remembered) fingerprint() ID { return ID(r[8:]) }
-func (r remembered) answer() []byte  { return r[rememberedHead:] }
-
 // recall returns what is remembered in a record, nil if there is nothing or its time is over.
 func (b books) recall(key string) remembered {
-	if r := remembered(b.ledger.get(key)); len(r) >= rememberedHead && r.until() > b.now {
+	if r := remembered(b.ledger.get(key)); r != nil && r.until() > b.now {
 		return r
 	}
 	return nil
 }
 
 func (b books) remember(key string, keep time.Duration, fingerprint ID, answer []byte) {
-	b.forget(key)
-	until := sortable(uint64(b.now + int64(keep)))
-	value := append(make([]byte, 0, rememberedHead+len(answer)), until...)
+	value := binary.BigEndian.AppendUint64(make([]byte, 0, rememberedHead+len(answer)), uint64(b.now+int64(keep)))
 	b.set(key, append(append(value, fingerprint[:]...), answer...))
-	b.to.putUnread(keyOf(recordExpiry, until+key), []byte{})
 }
 
-func (b books) forget(key string) {
-	if r := b.ledger.get(key); len(r) >= rememberedHead {
-		b.remove(keyOf(recordExpiry, string(r[:8])+key))
-		b.remove(key)
+// expire deletes at most n answers of a kind whose time is over, and reports whether there were as many.
+func (b books) expire(kind byte, n int) bool {
+	for ; n > 0 && b.ledger.count(kind) > 0; n-- {
+		id, over := b.ledger.answersOf(kind).first(b.now)
+		if !over {
+			break
+		}
+		b.remove(id.key(kind))
 	}
-}
-
-// expire deletes at most n answers whose time is over, and reports whether there were as many.
-func (b books) expire(n int) bool {
-	if b.ledger.count(recordExpiry) == 0 {
-		return false
-	}
-	var over []string
-	b.ledger.records.AscendRange(recordOf(keyOf(recordExpiry, ""), nil), recordOf(keyOf(recordExpiry, sortable(uint64(b.now)+1)), nil), func(r record) bool {
-		over = append(over, r.key)
-		return len(over) < n
-	})
-	for _, key := range over {
-		b.remove(key)
-		b.remove(key[1+8:])
-	}
-	return len(over) == n
+	return n == 0
 }
 
 // lookUp returns the first answer to the key of a request. If there is none, it returns an error unless the group has room for one.
@@ -104,7 +78,7 @@ func (c *clerk) lookUp(r *Request, fingerprint ID) (answer []byte, err error) {
 		if c.ledger.count(recordKey) < c.MaxKeys && c.ledger.bytes(recordKey) < maxKeyBytes {
 			return nil, nil
 		}
-		if !c.expire(1) {
+		if !c.expire(recordKey, 1) {
 			break
 		}
 	}

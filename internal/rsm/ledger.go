@@ -9,20 +9,19 @@ import (
 	"github.com/google/btree"
 )
 
-// The ledger has what a group owes to others: the answers to keys, messages, and its part in transactions. It is a sorted map of bytes beside
+// The ledger has what a group owes to others: the answers to keys, messages, and its part in transactions. It is a map of bytes beside
 // the machine or object. So an object's entries hold changes of the ledger as they hold those of the state, and no build computes them again.
 //
 // The key of a record begins with its kind. The kinds are stored, so only append to the list.
 const (
 	recordCounter  = iota // name of the counter → number
-	recordExpiry          // time(8) key of a record → nothing
 	recordKey             // hash of a caller's key → see remembered
 	recordOutcome         // transaction → see remembered
 	recordPair            // receiver → see Pair
 	recordMessage         // receiver 0 number(8) → see Message
 	recordClosing         // stream → see Closing
 	recordSender          // stream → number of its last message that was applied
-	recordLock            // nothing → transaction, and a Lock
+	recordLock            // nothing → a Lock
 	recordDecision        // transaction → the participants
 	recordKinds
 )
@@ -53,8 +52,19 @@ func (a record) less(b record) bool { return a.head < b.head || a.head == b.head
 
 // ledger is nil in a group that has never had a record. All methods that read it allow that.
 type ledger struct {
-	records *btree.BTreeG[record]
 	tallies [recordKinds]struct{ count, bytes int }
+	lock    []byte                // the one of recordLock
+	answers [2]answers            // of recordKey and recordOutcome
+	records *btree.BTreeG[record] // of the other kinds, nil before the first one
+}
+
+func isAnswer(kind byte) bool { return kind == recordKey || kind == recordOutcome }
+
+func (l *ledger) answersOf(kind byte) *answers { return &l.answers[kind-recordKey] }
+
+func idIn(key string) (id ID) {
+	copy(id[:], key[1:])
+	return id
 }
 
 func keyOf(kind byte, rest string) string { return string(rune(kind)) + rest }
@@ -64,18 +74,27 @@ func sortable(n uint64) string { return string(binary.BigEndian.AppendUint64(mak
 // put sets a record, or deletes it if value is nil. It returns the former value.
 func (s *State) put(key string, value []byte) []byte {
 	if s.ledger == nil {
-		s.ledger = &ledger{records: btree.NewG(16, record.less)}
+		s.ledger = new(ledger)
 	}
 	l, tally := s.ledger, &s.ledger.tallies[key[0]]
 	var old record
-	var had bool
-	if value == nil {
-		old, had = l.records.Delete(recordOf(key, nil))
-	} else {
-		old, had = l.records.ReplaceOrInsert(recordOf(key, value))
+	switch {
+	case isAnswer(key[0]):
+		old.value = l.answersOf(key[0]).put(idIn(key), value)
+	case key[0] == recordLock:
+		old.value, l.lock = l.lock, value
+	case value != nil:
+		if l.records == nil {
+			l.records = btree.NewG(16, record.less)
+		}
+		old, _ = l.records.ReplaceOrInsert(recordOf(key, value))
+	case tally.count > 0:
+		old, _ = l.records.Delete(recordOf(key, nil))
+	}
+	if value != nil {
 		tally.count, tally.bytes = tally.count+1, tally.bytes+len(key)+len(value)
 	}
-	if had {
+	if old.value != nil {
 		tally.count, tally.bytes = tally.count-1, tally.bytes-len(key)-len(old.value)
 	}
 	return old.value
@@ -85,6 +104,11 @@ func (s *State) put(key string, value []byte) []byte {
 func (l *ledger) get(key string) []byte {
 	if l.count(key[0]) == 0 {
 		return nil
+	}
+	if isAnswer(key[0]) {
+		return l.answersOf(key[0]).byID[idIn(key)]
+	} else if key[0] == recordLock {
+		return l.lock
 	}
 	r, _ := l.records.Get(recordOf(key, nil))
 	return r.value
@@ -109,7 +133,8 @@ func (l *ledger) bytes(kind byte) int {
 	return l.tallies[kind].bytes
 }
 
-// scan yields the records whose keys begin with a prefix, from prefix+from on, without the prefix. The ledger must not change meanwhile.
+// scan yields the records whose keys begin with a prefix, from prefix+from on, without the prefix. They must not be answers or the lock, and the ledger must not
+// change meanwhile.
 func (l *ledger) scan(prefix, from string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		if l.count(prefix[0]) > 0 {
@@ -123,10 +148,21 @@ func (l *ledger) scan(prefix, from string) iter.Seq2[string, []byte] {
 
 // appendTo appends all records: the section of a snapshot.
 func (l *ledger) appendTo(dst []byte) []byte {
-	l.records.Ascend(func(r record) bool {
-		dst = appendBytes(appendStrings(dst, r.key), r.value)
-		return true
-	})
+	if l.records != nil {
+		l.records.Ascend(func(r record) bool {
+			dst = appendBytes(appendStrings(dst, r.key), r.value)
+			return true
+		})
+	}
+	if l.lock != nil {
+		dst = appendBytes(appendStrings(dst, lockKey), l.lock)
+	}
+	for _, kind := range []byte{recordKey, recordOutcome} {
+		a := l.answersOf(kind)
+		for _, id := range a.sortedIDs() {
+			dst = appendBytes(appendStrings(dst, id.key(kind)), a.byID[id])
+		}
+	}
 	return dst
 }
 
@@ -142,29 +178,31 @@ func (s *State) readLedger(b []byte, another bool) error {
 	}()
 	for r := (reader{rest: b}); len(r.rest) > 0; {
 		key, value := r.text(), r.bytes()
-		if r.failed || !validKey(key) {
+		if r.failed || !validRecord(key, value) {
 			return fmt.Errorf("snapshot: the section of the ledger: %w", ErrMalformed)
 		}
 		if key == ownerKey { // the counters come first
 			copied = another && string(value) != s.Name
 		}
-		if !copied || key[0] == recordKey || key[0] == recordExpiry {
+		if !copied || key[0] == recordKey {
 			s.put(key, value)
 		}
 	}
 	return nil
 }
 
-// validKey reports whether a key has the length that its kind needs.
-func validKey(key string) bool {
+// validRecord reports whether a key, and a value that is not nil, have the lengths that their kind needs.
+func validRecord(key string, value []byte) bool {
 	if key == "" {
 		return false
 	}
 	switch key[0] {
-	case recordExpiry:
-		return len(key) == 1+8+1+len(ID{}) && (key[9] == recordKey || key[9] == recordOutcome)
-	case recordKey, recordOutcome, recordClosing, recordSender, recordDecision:
+	case recordKey, recordOutcome:
+		return len(key) == 1+len(ID{}) && (value == nil || len(value) >= rememberedHead)
+	case recordClosing, recordSender, recordDecision:
 		return len(key) == 1+len(ID{})
+	case recordLock:
+		return len(key) == 1
 	case recordMessage:
 		return len(key) > 1+8 && strings.IndexByte(key, 0) == len(key)-9
 	}

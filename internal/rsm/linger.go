@@ -1,9 +1,6 @@
 package rsm
 
-import (
-	"encoding/binary"
-	"time"
-)
+import "time"
 
 // A group that ends may still owe something: answers to keys, messages, decisions. Then it lingers: it loses its state and its timers like any group
 // that ends, and is dormant. Callers find no group, or a new one if the type is created on demand. The next command of such a type wakes it with the state
@@ -43,11 +40,8 @@ func (l *ledger) awaitsOthers() bool { return l.hasErrands() || l.count(recordSe
 // owesUntil returns until when the group must last if it waits for no other group.
 func (s *State) owesUntil() int64 {
 	until := int64(1)
-	if l := s.ledger; l.count(recordExpiry) > 0 {
-		l.records.DescendLessOrEqual(recordOf(keyOf(recordExpiry+1, ""), nil), func(last record) bool {
-			until = int64(binary.BigEndian.Uint64([]byte(last.key[1:9])))
-			return false
-		})
+	if l := s.ledger; l != nil {
+		until = max(until, l.answersOf(recordKey).last(), l.answersOf(recordOutcome).last())
 	}
 	if horizon := s.ledger.number(counterHorizon); horizon != 0 {
 		until = max(until, int64(horizon)+int64(horizonTime))

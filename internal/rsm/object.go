@@ -183,7 +183,7 @@ func carryOut(requests []byte, to target) (err error) {
 			if kind == requestPut {
 				value = r.bytes()
 			}
-			if r.failed = r.failed || !validKey(key); !r.failed {
+			if r.failed = r.failed || !validRecord(key, value); !r.failed {
 				to.put(key, value)
 			}
 		case requestSend:

@@ -168,8 +168,6 @@ func DecodeAnswer(b []byte) (Answer, error) {
 // A writer changes the ledger.
 type writer interface {
 	put(key string, value []byte)
-	// putUnread is put for a record that nothing needs before the next entry. An evaluation then need not set it, and take it back.
-	putUnread(key string, value []byte)
 }
 
 // A runner runs commands for a clerk: in a state machine on each member, in an object on the leader.
@@ -244,8 +242,8 @@ func (c *clerk) answer(r *Request) (Answer, error) {
 	case RequestPrepare:
 		return c.prepare(r)
 	case RequestDecide:
-		d, err := decisionFormat.Decode(r.Body)
-		if err != nil {
+		d, ok := decodeDecision(r.Body)
+		if !ok {
 			return Answer{}, errBadRequest
 		}
 		c.decide(r.ID, d)

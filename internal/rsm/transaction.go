@@ -28,45 +28,32 @@ const (
 )
 
 // A Lock is a prepared transaction.
-//
-//	lock = transaction(16) decidesItself(1) fields
 type Lock struct {
-	ID          ID            `msgpack:"-"`
-	Coordinator string        `msgpack:"c"` // empty in the coordinator itself
-	Token       uint64        `msgpack:"t"`
-	Results     [][]byte      `msgpack:"r"` // of the steps of this group
-	Change      []byte        `msgpack:"d"` // of the state, see package delta
-	Requests    []byte        `msgpack:"q"` // see requestSchedule
-	Steps       typed.Steps   `msgpack:"s"` // all of them; like the following, only in the coordinator
-	Key         []byte        `msgpack:"k"` // its ID and the fingerprint, if the caller gave one
-	KeyTime     time.Duration `msgpack:"e"`
+	ID          ID
+	Coordinator string // empty in the coordinator itself
+	Token       uint64
+	Results     [][]byte // of the steps of this group
+	Change      []byte   // of the state, see package delta
+	Requests    []byte   // see requestSchedule
+	Steps       []byte   // all of them, in typed.StepsFormat; like the following, only in the coordinator
+	Key         []byte   // its ID and the fingerprint, if the caller gave one
+	KeyTime     time.Duration
 }
 
 // A Decision ends a transaction.
 type Decision struct {
-	Outcome      typed.Outcome `msgpack:"o"`
-	Participants []Participant `msgpack:"p"` // that may have a lock
+	Outcome      typed.Outcome
+	Participants []Participant // that may have a lock
+	Forget       []ID          // earlier transactions, as with ChoreForget
 }
 
 // A Participant is a group of a transaction other than its coordinator.
 type Participant struct {
-	Name  string `msgpack:"n"`
-	Token uint64 `msgpack:"t"` // 0 if the transaction is aborted
+	Name  string
+	Token uint64 // 0 if the transaction is aborted
 }
 
-var (
-	lockKey            = keyOf(recordLock, "")
-	lockFormat         = typed.NewFormat[Lock]()
-	decisionFormat     = typed.NewFormat[Decision]()
-	participantsFormat = typed.NewFormat[[]Participant]()
-)
-
-const lockHead = len(ID{}) + 1
-
-// Request returns the request that decides a transaction.
-func (d Decision) Request(id ID) Request {
-	return Request{Kind: RequestDecide, ID: id, Body: decisionFormat.Append(nil, d)}
-}
+var lockKey = keyOf(recordLock, "")
 
 // Failure returns the outcome of a transaction that fails at a step.
 func Failure(step int, err error) typed.Outcome {
@@ -75,13 +62,13 @@ func Failure(step int, err error) typed.Outcome {
 
 // holder returns the transaction that has locked the object, or zero.
 func (l *ledger) holder() ID {
-	if b := l.get(lockKey); len(b) >= lockHead {
-		return ID(b)
+	if l != nil && len(l.lock) >= lockHead {
+		return ID(l.lock)
 	}
 	return ID{}
 }
 
-func (l *ledger) decidesItself() bool { return l.get(lockKey)[len(ID{})] != 0 }
+func (l *ledger) decidesItself() bool { return l.lock[len(ID{})] != 0 }
 
 // Holder returns the transaction that has locked the object, or zero.
 func (s *State) Holder() ID { return s.ledger.holder() }
@@ -91,9 +78,7 @@ func (s *State) Lock(id ID) (Lock, bool) {
 	if id == (ID{}) || s.ledger.holder() != id {
 		return Lock{}, false
 	}
-	l, err := lockFormat.Decode(s.ledger.get(lockKey)[lockHead:])
-	l.ID = id
-	return l, err == nil
+	return decodeLock(s.ledger.lock)
 }
 
 // Decisions yields the transactions that were decided here, and whose participants may not know it yet. See Participants.
@@ -109,7 +94,7 @@ func (s *State) Decisions() iter.Seq[ID] {
 
 // Participants returns those of a transaction among the Decisions.
 func (s *State) Participants(id ID) []Participant {
-	all, _ := participantsFormat.Decode(s.ledger.get(id.key(recordDecision)))
+	all, _ := decodeParticipants(s.ledger.get(id.key(recordDecision)))
 	return all
 }
 
@@ -139,7 +124,7 @@ func (c *clerk) hold(l *Lock, steps typed.Steps) typed.Outcome {
 		if l.Coordinator == "" {
 			l.ID = id
 		}
-		c.set(lockKey, lockFormat.Append(append(bytes.Clone(l.ID[:]), byteOf(l.Coordinator == "")), *l))
+		c.set(lockKey, l.encode())
 	}
 	return outcome
 }
@@ -233,7 +218,7 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 	if err != nil || steps.Check() != nil || steps.Groups()[0] != c.Name {
 		return Answer{}, errBadRequest
 	}
-	l := Lock{Steps: steps}
+	l := Lock{Steps: r.Body}
 	if r.ID != (ID{}) {
 		fingerprint := fingerprintOf(r)
 		if first, err := c.lookUp(r, fingerprint); err != nil || first != nil {
@@ -286,6 +271,9 @@ func (c *clerk) prepare(r *Request) (Answer, error) {
 
 // decide ends a transaction in its coordinator, unless that has happened before.
 func (c *clerk) decide(id ID, d Decision) {
+	for _, known := range d.Forget {
+		c.remove(known.key(recordDecision))
+	}
 	l, held := c.Lock(id)
 	if !held || l.Coordinator != "" {
 		return
@@ -293,7 +281,7 @@ func (c *clerk) decide(id ID, d Decision) {
 	c.release(&l, !d.Outcome.Failed)
 	c.remember(id.key(recordOutcome), briefTime, ID{}, c.conclude(&l, d.Outcome))
 	if len(d.Participants) > 0 {
-		c.set(id.key(recordDecision), participantsFormat.Append(nil, d.Participants))
+		c.set(id.key(recordDecision), appendParticipants(nil, d.Participants))
 	}
 }
 
@@ -303,7 +291,7 @@ func (c *clerk) collect(id ID) (Answer, error) {
 	if outcome == nil {
 		return Answer{}, group.ErrSessionExpired
 	}
-	c.forget(id.key(recordOutcome))
+	c.remove(id.key(recordOutcome))
 	return Answer{Body: outcome.answer()}, nil
 }
 

@@ -44,12 +44,8 @@ func (t *trial) put(key string, value []byte) {
 	if value == nil {
 		t.requests = appendStrings(append(t.requests, requestDelete), key)
 	} else {
-		t.putUnread(key, value)
+		t.requests = appendBytes(appendStrings(append(t.requests, requestPut), key), value)
 	}
-}
-
-func (t *trial) putUnread(key string, value []byte) {
-	t.requests = appendBytes(appendStrings(append(t.requests, requestPut), key), value)
 }
 
 // Send implements outbox.Sender.

@@ -6,7 +6,7 @@ const moneyIsConserved = "./internal/courier -run ^TestHazard230_"
 var togetherMutants = []Mutant{
 	{
 		Name: "key-is-forgotten-when-the-table-is-full", Hazard: 232, File: "internal/rsm/keys.go",
-		Old: "if !c.expire(1) {", New: "if c.now += int64(c.KeyTime); !c.expire(1) {", CaughtBy: "./group/grouptest -run ^TestHazard232_",
+		Old: "if !c.expire(recordKey, 1) {", New: "if c.now += int64(c.KeyTime); !c.expire(recordKey, 1) {", CaughtBy: "./group/grouptest -run ^TestHazard232_",
 	},
 	{
 		Name: "message-is-applied-again", Hazard: 230, File: "internal/rsm/messages.go",

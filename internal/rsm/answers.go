@@ -1,0 +1,129 @@
+package rsm
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"slices"
+)
+
+// remembered is an answer that the group keeps for a time.
+//
+//	remembered = until(8) fingerprint(16) answer(rest)
+type remembered []byte
+
+const rememberedHead = 8 + len(ID{})
+
+func (r remembered) until() int64    { return int64(binary.BigEndian.Uint64(r)) }
+func (r remembered) fingerprint() ID { return ID(r[8:]) }
+func (r remembered) answer() []byte  { return r[rememberedHead:] }
+
+// answers are the records of one kind that are remembered for a time. Each call with a key adds one and later drops it, on every member. In a sorted
+// tree with an index by time, that would miss the cache three times as often.
+type answers struct {
+	byID map[ID]remembered
+	// due is a heap that has each answer at least once. It may still have those that were deleted or replaced.
+	due []expiry
+}
+
+type expiry struct {
+	until int64
+	id    ID
+}
+
+func (a *expiry) compare(b *expiry) int {
+	if a.until != b.until {
+		return cmp.Compare(a.until, b.until)
+	}
+	return bytes.Compare(a.id[:], b.id[:])
+}
+
+// put sets an answer, or deletes it if r is nil. It returns the former one.
+func (a *answers) put(id ID, r remembered) (old remembered) {
+	old = a.byID[id]
+	if r != nil {
+		if a.byID == nil {
+			a.byID = make(map[ID]remembered)
+		}
+		a.byID[id] = r
+		a.push(expiry{r.until(), id})
+	} else if old != nil {
+		delete(a.byID, id)
+		switch last := len(a.due) - 1; id { // one that has expired, or that an evaluation takes back
+		case a.due[0].id:
+			a.pop()
+		case a.due[last].id:
+			a.due = a.due[:last]
+		}
+	}
+	if len(a.due) > 2*len(a.byID)+8 || cap(a.due) > 4*len(a.byID)+64 {
+		a.rebuild()
+	}
+	return old
+}
+
+// first returns the answer whose time is over first, if that is at or before now.
+func (a *answers) first(now int64) (ID, bool) {
+	for len(a.due) > 0 && a.due[0].until <= now {
+		e := a.due[0]
+		if len(a.due) == len(a.byID) {
+			return e.id, true
+		}
+		if r := a.byID[e.id]; r != nil && r.until() == e.until {
+			return e.id, true
+		}
+		a.pop()
+	}
+	return ID{}, false
+}
+
+// last returns when the time of all answers is over, 0 if there are none.
+func (a *answers) last() (until int64) {
+	for _, r := range a.byID {
+		until = max(until, r.until())
+	}
+	return until
+}
+
+func (a *answers) sortedIDs() []ID {
+	return slices.SortedFunc(maps.Keys(a.byID), func(x, y ID) int { return bytes.Compare(x[:], y[:]) })
+}
+
+// rebuild frees the memory of deleted answers. A map never does that by itself.
+func (a *answers) rebuild() {
+	all := a.byID
+	if *a = (answers{}); len(all) > 0 {
+		a.byID, a.due = make(map[ID]remembered, len(all)), make([]expiry, 0, len(all))
+	}
+	for id, r := range all {
+		a.byID[id] = r
+		a.push(expiry{r.until(), id})
+	}
+}
+
+// push and pop are those of container/heap, which would allocate each element.
+func (a *answers) push(e expiry) {
+	at := len(a.due)
+	a.due = append(a.due, e)
+	for parent := (at - 1) / 2; at > 0 && e.compare(&a.due[parent]) < 0; at, parent = parent, (parent-1)/2 {
+		a.due[at] = a.due[parent]
+	}
+	a.due[at] = e
+}
+
+func (a *answers) pop() {
+	n, at := len(a.due)-1, 0
+	e := a.due[n]
+	for child := 1; child < n; at, child = child, 2*child+1 {
+		if child+1 < n && a.due[child+1].compare(&a.due[child]) < 0 {
+			child++
+		}
+		if e.compare(&a.due[child]) <= 0 {
+			break
+		}
+		a.due[at] = a.due[child]
+	}
+	a.due[at] = e
+	a.due = a.due[:n]
+}
