@@ -38,7 +38,7 @@ func (a *applyState) publishLedger() {
 	}
 }
 
-// tellErrands runs on the apply worker, after its tasks, such as entries or the beginning of a leadership. The machine's lock is free then.
+// tellErrands runs on the apply worker, after entries or the beginning of a leadership. The machine's lock is free then.
 func (m *member) tellErrands() {
 	if a := &m.applyState; a.leading && a.ledgerInfo().Errands && m.host.onErrands != nil {
 		m.host.onErrands(m.spec.Group, m.spec.Name, m.spec.Type)
@@ -91,7 +91,7 @@ func (m *member) admit(p *proposal) error {
 			return fmt.Errorf("group %q takes no such request: %w", m.spec.Name, group.ErrInvalidArgument)
 		}
 		if m.host.RaiseCut(r.Cut); r.Locks() {
-			p.expires = int64(r.Stamp)
+			p.request, p.expires = r.Kind, int64(r.Stamp)
 		}
 		if command = nil; r.RunsCommand() || r.Kind == rsm.RequestBegin {
 			command = r.Body
@@ -141,7 +141,7 @@ func (m *member) awaitsRelease() bool {
 	return true
 }
 
-// overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, so none starves. But it
+// overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, but see preferPrepare. It
 // refuses those that would lock the object for somebody who has given up: with each retry of their callers there would be more of them.
 func (m *member) overtake() {
 	holder := m.applyState.ledgerInfo().Holder
@@ -167,6 +167,27 @@ func (m *member) overtake() {
 	}
 	advance(func(it *rsm.Item) bool { return rsm.Passes(it, holder) })
 	advance(rsm.Collects) // so that the holder's caller gets the outcome with the entry that decides
+	preferPrepare(m.waiting[first:])
+}
+
+// mostOvertakes is how many transactions may go ahead of the next one that begins in a group. So none starves.
+const mostOvertakes = 8
+
+// preferPrepare lets a transaction that holds other groups lock this one before a transaction that holds none yet. In the order of their arrival, each
+// would wait for the other ones' whole queues while it holds its groups, and under load these waits would grow to many seconds.
+func preferPrepare(waiting []proposal) {
+	next := slices.IndexFunc(waiting, func(p proposal) bool { return p.request == rsm.RequestBegin || p.request == rsm.RequestPrepare })
+	if next < 0 || waiting[next].request != rsm.RequestBegin || waiting[next].overtaken == mostOvertakes {
+		return
+	}
+	for i := next + 1; i < len(waiting); i++ {
+		if p := waiting[i]; p.request == rsm.RequestPrepare {
+			waiting[next].overtaken++
+			copy(waiting[next+1:i+1], waiting[next:i])
+			waiting[next] = p
+			return
+		}
+	}
 }
 
 // waitsForDecision reports whether a round of queries must wait for the transaction that holds the object: its caller may have heard already that it is

@@ -83,9 +83,12 @@ type proposal struct {
 	item     rsm.Item
 	done     func(result []byte, err error)
 	timeline *Timeline
-	checked  bool  // see member.check
-	hasTerms bool  // see member.admit
-	expires  int64 // see member.overtake
+	checked  bool // see member.check
+	hasTerms bool // see member.admit
+	// See member.overtake.
+	request   rsm.RequestKind
+	overtaken uint8
+	expires   int64
 }
 
 type readRequest struct {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // attic is a type whose commands of one byte free space. Only they let its machines write snapshots, so its log fills any disk.
@@ -73,6 +74,25 @@ func TestACommandThatFreesSpacePassesFullDisks(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A lock that stayed until the disks have room would hold up the commands that free it.
+func TestARequestThatEndsALockPassesFullDisks(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, attic{})
+	c.add(g1, "attic", quick, 1, 2, 3)
+	resolve := Proposal{Request: true, Body: (&rsm.Request{Kind: rsm.RequestResolve, ID: rsm.ID{1}}).Encode()}
+	passes := func() bool {
+		_, err := c.try(c.leader(g1), g1, resolve)
+		return err == nil
+	}
+	c.eventually("the group knows requests", passes)
+	c.fillDisks(1, 2, 3)
+	c.eventually("a request that locks is refused", func() bool {
+		_, err := c.try(c.leader(g1), g1, Proposal{Request: true, Body: (&rsm.Request{Kind: rsm.RequestPrepare, ID: rsm.ID{1}}).Encode()})
+		return errors.Is(err, group.ErrOverloaded)
+	})
+	c.eventually("one that ends a lock is committed", passes)
 }
 
 func TestHazard135_CommandsThatFreeSpaceLeaveTheRestOfTheReserve(t *testing.T) {
