@@ -25,6 +25,8 @@ type answers struct {
 	byID map[ID]remembered
 	// due is a heap that has each answer at least once. It may still have those that were deleted or replaced.
 	due []expiry
+	// bound is at least the time of the last one. Like due, it can differ between members.
+	bound int64
 }
 
 type expiry struct {
@@ -49,7 +51,9 @@ func (a *answers) put(id ID, r remembered) (old remembered) {
 		a.byID[id] = r
 		a.push(expiry{r.until(), id})
 	} else if old != nil {
-		delete(a.byID, id)
+		if delete(a.byID, id); len(a.byID) == 0 {
+			a.bound = 0
+		}
 		switch last := len(a.due) - 1; id { // one that has expired, or that an evaluation takes back
 		case a.due[0].id:
 			a.pop()
@@ -78,12 +82,14 @@ func (a *answers) first(now int64) (ID, bool) {
 	return ID{}, false
 }
 
-// last returns when the time of all answers is over, 0 if there are none.
-func (a *answers) last() (until int64) {
+// outlast reports whether the time of any answer is not over.
+func (a *answers) outlast(now int64) bool {
 	for _, r := range a.byID {
-		until = max(until, r.until())
+		if r.until() > now {
+			return true
+		}
 	}
-	return until
+	return false
 }
 
 func (a *answers) sortedIDs() []ID {
@@ -105,7 +111,7 @@ func (a *answers) rebuild() {
 // push and pop are those of container/heap, which would allocate each element.
 func (a *answers) push(e expiry) {
 	at := len(a.due)
-	a.due = append(a.due, e)
+	a.due, a.bound = append(a.due, e), max(a.bound, e.until)
 	for parent := (at - 1) / 2; at > 0 && e.compare(&a.due[parent]) < 0; at, parent = parent, (parent-1)/2 {
 		a.due[at] = a.due[parent]
 	}

@@ -38,6 +38,9 @@ func TestAnswersExpireLikeThoseOfAPlainMap(t *testing.T) {
 			if model[id] = r; r == nil {
 				delete(model, id)
 			}
+			if r != nil && (a.bound < r.until() || r.until() > now && !a.outlast(now)) || a.outlast(a.bound) {
+				t.Fatalf("seed %d, step %d: all answers are said to end by %d", seed, step, a.bound)
+			}
 			if len(a.due) > 2*len(model)+8 {
 				t.Fatalf("seed %d, step %d: %d times for %d answers", seed, step, len(a.due), len(model))
 			}

@@ -215,7 +215,7 @@ type Summary struct {
 	ReadsWait bool // another group decides about the holder
 	Errands   bool // the leader has something to send, see package courier
 	Dormant   bool // see linger
-	// EndsAt is the time at which a dormant group ends, in ns since 1970. It is 0 while the group waits for other groups.
+	// EndsAt is a time at which a dormant group can end, in ns since 1970. It is 0 while the group waits for other groups.
 	EndsAt int64
 	Bytes  int64 // of memory, rounded so that it seldom changes
 }
@@ -229,7 +229,7 @@ func (s *State) Summary() Summary {
 	sum := Summary{Holder: l.holder(), Errands: l.hasErrands() && s.Sealed == 0, Dormant: s.Dormant()}
 	sum.ReadsWait = sum.Holder != ID{} && !l.decidesItself()
 	if sum.Dormant && !l.awaitsOthers() {
-		sum.EndsAt = s.owesUntil()
+		sum.EndsAt = max(s.owesUntil(), l.answersOf(recordKey).bound, l.answersOf(recordOutcome).bound)
 	}
 	for kind := range byte(recordKinds) {
 		sum.Bytes += int64(l.bytes(kind) + recordOverhead*l.count(kind))

@@ -23,7 +23,7 @@ func (s *State) Gone() error {
 
 // linger is called after each item or timer that may have ended the group.
 func (s *State) linger() {
-	if s.Sealed != EndedSeal || !s.ledger.awaitsOthers() && s.owesUntil() <= s.Time {
+	if s.Sealed != EndedSeal || !s.ledger.awaitsOthers() && !s.ledger.hasAnswers(s.Time) && s.owesUntil() <= s.Time {
 		return
 	}
 	s.Sealed = 0
@@ -37,12 +37,13 @@ func (s *State) linger() {
 
 func (l *ledger) awaitsOthers() bool { return l.hasErrands() || l.count(recordSender) > 0 }
 
-// owesUntil returns until when the group must last if it waits for no other group.
+func (l *ledger) hasAnswers(now int64) bool {
+	return l != nil && (l.answersOf(recordKey).outlast(now) || l.answersOf(recordOutcome).outlast(now))
+}
+
+// owesUntil returns until when the group must last, apart from its answers, if it waits for no other group.
 func (s *State) owesUntil() int64 {
 	until := int64(1)
-	if l := s.ledger; l != nil {
-		until = max(until, l.answersOf(recordKey).last(), l.answersOf(recordOutcome).last())
-	}
 	if horizon := s.ledger.number(counterHorizon); horizon != 0 {
 		until = max(until, int64(horizon)+int64(horizonTime))
 	}
