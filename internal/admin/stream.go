@@ -117,14 +117,16 @@ func (t *callStream) beat() {
 
 // read starts the requests of the client, until the stream ends.
 func (t *callStream) read() error {
-	in := callstream.NewReader(t.request.Body)
+	body := &arrivingRequest{from: t.request.Body, all: &t.server.bodies, end: t.end}
+	defer body.done()
+	in := callstream.NewReader(body)
 	var checked *guard
 	for {
 		q, err := in.Request()
 		if err == nil {
 			err = t.answers.AwaitRoom(t.ctx) // a client that takes no answers gets no more work done
 		}
-		if err != nil {
+		if body.done(); err != nil {
 			return err
 		}
 		if g := t.server.guard.Load(); g != checked {
@@ -252,6 +254,14 @@ func (t *callStream) send(number uint64, a callstream.Answer) bool {
 	}
 	if size > callstream.MaxAnswerBytes {
 		a = callstream.Answer{Failure: callstream.Refusal(group.Final, fmt.Errorf("the call was carried out, but its result has %d bytes, and a client takes %d: return less", size, callstream.MaxAnswerBytes))}
+	} else if all := &t.server.bodies; size > callBytes {
+		if all.bytes.Add(int64(size)) <= all.limit {
+			defer all.bytes.Add(-int64(size))
+		} else {
+			all.bytes.Add(-int64(size))
+			a = callstream.Answer{Failure: callstream.Refusal(group.Unknown, fmt.Errorf("too many large results wait for clients of the node: %w", group.ErrOverloaded))}
+			a.Failure.Retry = true
+		}
 	}
 	a.Number = number
 	return t.answers.Put(t.ctx, a.Append) == nil && !a.EndsWatch()

@@ -2,6 +2,7 @@ package callstream
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -126,6 +127,9 @@ func (r Reader) Request() (*Request, error) {
 	request := new(Request)
 	if request.fields(&c); c.malformed || request.Number == 0 {
 		return nil, ErrMalformed
+	}
+	if len(c.b) > 0 { // fields of a later release, which Size does not count
+		request.Body = bytes.Clone(request.Body)
 	}
 	return request, nil
 }
