@@ -176,7 +176,8 @@ type Host struct {
 	failedTimers atomic.Int64
 	saving       atomic.Int64 // shares of the members that wait for a snapshot, see maxSaving
 	loadTime     atomic.Int64 // ns
-	// unloadedBytes is about how much memory the members needed that were unloaded since returnMemory has returned memory.
+	// unloadedBytes is about how much memory the members needed that were unloaded since returnMemory has returned memory, less those
+	// that came since.
 	unloadedBytes atomic.Int64
 	// storeFull is when the last write to the store found a full disk (monotonic), 0 if it did not.
 	storeFull atomic.Int64

@@ -209,6 +209,7 @@ func (h *Host) start(r record, leader consensus.MemberID, turnAt int64) error {
 	}
 	h.mu.Unlock()
 
+	h.reuse(memberOverhead)
 	fresh, err := m.load(consensus.Start{Leader: leader}, false)
 	if !m.loop.call(func() { m.begin(fresh, err) }) {
 		return ErrStopped

@@ -326,6 +326,7 @@ func (m *member) reloaded(err error) {
 	h.members[g] = m
 	h.roster.list(m, true)
 	h.mu.Unlock()
+	h.reuse(memberOverhead + u.size)
 	m.begin(false, err)
 	for _, w := range waiters {
 		if w.serve {

@@ -5,8 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -55,8 +53,10 @@ func (h *Host) leaveOnDisk(seen func(store.Key)) (others []store.MemberRecord, e
 	h.mu.Lock()
 	h.agenda.resuming = true
 	h.mu.Unlock()
+	var listing sync.WaitGroup // of one page, while the next one is read
 	for page, err := range h.store.MemberPages() {
 		if err != nil {
+			listing.Wait()
 			return nil, err
 		}
 		stays := make([]*unloadedMember, len(page))
@@ -69,16 +69,20 @@ func (h *Host) leaveOnDisk(seen func(store.Key)) (others []store.MemberRecord, e
 			})
 		}
 		all.Wait()
-		h.mu.Lock()
-		for i, u := range stays {
-			if seen(page[i].Key); u == nil {
-				others = append(others, page[i])
-			} else {
-				h.setUnloaded(page[i].Key.Group, u)
+		listing.Wait()
+		listing.Go(func() {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			for i, u := range stays {
+				if seen(page[i].Key); u == nil {
+					others = append(others, page[i])
+				} else {
+					h.setUnloaded(page[i].Key.Group, u)
+				}
 			}
-		}
-		h.mu.Unlock()
+		})
 	}
+	listing.Wait()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := range workers {
@@ -142,17 +146,8 @@ func (w *resumer) unloaded(stored *store.MemberRecord) *unloadedMember {
 	if s.Index == 0 {
 		return nil
 	}
-	var r struct {
-		Group   ident.GroupID  `msgpack:"g"`
-		Member  ident.MemberID `msgpack:"m"`
-		Name    string         `msgpack:"n"`
-		Type    string         `msgpack:"t"`
-		Fenced  uint64         `msgpack:"fenced"`
-		Differs *string        `msgpack:"differs"`
-		Idle    uint64         `msgpack:"idle"`
-		Due     store.Due      `msgpack:"due"`
-	}
-	if err := msgpack.Unmarshal(stored.Record, &r); err != nil || r.Group != stored.Key.Group || r.Member != stored.Key.Member {
+	r, err := readSummary(stored.Record)
+	if err != nil || r.Group != stored.Key.Group || r.Member != stored.Key.Member {
 		return nil // Resume says what is wrong
 	}
 	if _, aside := h.deaths.Aside(r.Group); aside || r.Fenced != 0 || r.Differs != nil || r.Group.IsCatalog() {

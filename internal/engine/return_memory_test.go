@@ -22,3 +22,14 @@ func TestMemoryIsReturnedAfterManyMembersWereUnloaded(t *testing.T) {
 		t.Error("a terabyte was not worth a garbage collection")
 	}
 }
+
+// While members take the place of others, nothing is left to return, and a collection would only cost time.
+func TestMemoryThatIsUsedAgainIsNotReturned(t *testing.T) {
+	var h Host
+	h.unloadedBytes.Store(3 * memberOverhead)
+	for _, want := range []int64{memberOverhead, 0} {
+		if h.reuse(2 * memberOverhead); h.unloadedBytes.Load() != want {
+			t.Errorf("%d bytes are left to return, want %d", h.unloadedBytes.Load(), want)
+		}
+	}
+}

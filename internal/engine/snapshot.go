@@ -70,7 +70,7 @@ func (m *member) readSnapshot(state *rsm.State, slot *running.Slot, workers *wor
 	if s.Size > longSnapshot && workers != nil {
 		defer workers.standIn()()
 	}
-	if err := state.Restore(&snapshotReader{Reader: bufio.NewReaderSize(body, int(min(s.Size, 64<<10))), left: s.Size, slot: slot}, s.Index); err != nil {
+	if err := state.Restore(&snapshotReader{Reader: bufio.NewReaderSize(body, int(min(s.Size, 64<<10))), left: s.Size, slot: slot, ours: m.spec.Group.IsCatalog()}, s.Index); err != nil {
 		return s, false, fmt.Errorf("snapshot at %d: %w", s.Index, err)
 	}
 	return s, true, nil
@@ -81,6 +81,7 @@ type snapshotReader struct {
 	io.Reader
 	left int64
 	slot *running.Slot // a machine that reads on is not stuck
+	ours bool          // nor is the catalog, which builds its tables for seconds after it has read a million groups
 }
 
 func (r *snapshotReader) Len() int { return int(r.left) }
@@ -88,7 +89,9 @@ func (r *snapshotReader) Len() int { return int(r.left) }
 func (r *snapshotReader) Read(b []byte) (int, error) {
 	r.slot.Wait()
 	n, err := r.Reader.Read(b)
-	r.slot.Set(running.Restore, nil, 0)
+	if !r.ours {
+		r.slot.Set(running.Restore, nil, 0)
+	}
 	r.left -= int64(n)
 	return n, err
 }

@@ -96,21 +96,23 @@ func (h *Host) infosIf(keep func(*Info) bool, unloaded bool) (out []Info) {
 			out = append(out, *info)
 		}
 	})
+	slices.SortFunc(out, func(a, b Info) int { return cmp.Compare(a.Group, b.Group) })
 	return out
 }
 
-// visit calls f by GroupID for each member that is in memory now, and on request for those that are unloaded. A million of them take a second, so
+// visit calls f by GroupID for each member that is in memory now, and then on request for those that are unloaded. A million of them take a second, so
 // it holds no lock while f runs. The unloadedMember is valid until f returns.
 func (h *Host) visit(unloaded bool, f func(ident.GroupID, *member, *unloadedMember)) {
 	type listed struct {
 		group ident.GroupID
-		row   *unloadedRow // that it had. Rows are mostly in this order, so that is much quicker than to look it up
+		row   *unloadedRow // that it had. That is much quicker than to look it up
 	}
 	h.mu.RLock()
 	all := make([]listed, 0, len(h.members))
 	for g := range h.members {
 		all = append(all, listed{group: g})
 	}
+	loaded := len(all)
 	if unloaded {
 		all = slices.Grow(all, h.unloaded.len())
 		for row := range h.unloaded.all() {
@@ -118,7 +120,7 @@ func (h *Host) visit(unloaded bool, f func(ident.GroupID, *member, *unloadedMemb
 		}
 	}
 	h.mu.RUnlock()
-	slices.SortFunc(all, func(a, b listed) int { return cmp.Compare(a.group, b.group) })
+	slices.SortFunc(all[:loaded], func(a, b listed) int { return cmp.Compare(a.group, b.group) })
 	var rested unloadedMember
 	for _, one := range all {
 		var m *member

@@ -101,6 +101,7 @@ func (d *disk) memberPage(from []byte) (all []MemberRecord, next []byte, err err
 	err = d.view(func(tx *bbolt.Tx) error {
 		members, snapshots := tx.Bucket(bucketMembers).Cursor(), tx.Bucket(bucketSnapshots).Cursor() // in the same order
 		at, saved := snapshots.Seek(from)
+		var memory []byte // that records share
 		for key, sealed := members.Seek(from); key != nil; key, sealed = members.Next() {
 			if len(all) == pageRecords {
 				next = bytes.Clone(key)
@@ -119,7 +120,11 @@ func (d *disk) memberPage(from []byte) (all []MemberRecord, next []byte, err err
 				r.Key = trueKey(k, sealed)
 				r.Err = fmt.Errorf("store: the record of %s: %w", r.Key, err)
 			} else {
-				r.Record = append([]byte{}, record[keyBytes:]...)
+				if cap(memory)-len(memory) < len(record) {
+					memory = make([]byte, 0, max(len(record), 4<<10))
+				}
+				memory = append(memory, record[keyBytes:]...)
+				r.Record, memory = memory[:len(memory):len(memory)], memory[len(memory):]
 			}
 			for at != nil && bytes.Compare(at, key) < 0 {
 				at, saved = snapshots.Next()
