@@ -13,9 +13,9 @@ import (
 //
 // It goes by the time of the groups, not by the monotonic clock, so that a leap of the clocks moves nothing.
 type agenda struct {
-	queue    dueQueue[*unloadedRow] // guarded by Host.mu, like the next two
-	resuming bool                   // not all members are listed yet
-	at       int64                  // monotonic time at which time was set
+	queue    dueQueue[ident.GroupID] // guarded by Host.mu, like the next two
+	resuming bool                    // not all members are listed yet
+	at       int64                   // monotonic time at which time was set
 	// time follows Host.Now, but like the time of a group it never goes back.
 	time     atomic.Int64
 	underWay atomic.Int32 // loads and elections that were begun here
@@ -74,10 +74,11 @@ func (h *Host) keepAppointments() {
 	}
 	var load []ident.GroupID
 	for looks := agendaLooks; looks > 0 && len(load) < room; looks-- {
-		next, due := a.queue.first(now)
+		g, due := a.queue.first(now)
 		if !due {
 			break
 		}
+		next := h.unloaded.row(g)
 		u := new(h.unloaded.member(next))
 		again := min(max(agendaRetry, time.Duration(now-u.due)/2), longestNap) // also if the load fails
 		switch info := h.infoOf(next.group, u); {
@@ -88,7 +89,7 @@ func (h *Host) keepAppointments() {
 		default:
 			load = append(load, next.group)
 		}
-		a.queue.move(0, now+int64(again))
+		a.queue.move(next.ticket, now+int64(again))
 	}
 	h.mu.Unlock()
 	for _, g := range load {

@@ -7,11 +7,9 @@ import (
 )
 
 type queuedNumber struct {
-	at       int64
-	position int
+	at     int64
+	ticket dueTicket
 }
-
-func (n *queuedNumber) movedTo(position int) { n.position = position }
 
 func TestDueQueueReturnsTheEarliest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -20,14 +18,14 @@ func TestDueQueueReturnsTheEarliest(t *testing.T) {
 		for _, at := range rapid.SliceOfN(rapid.Int64Range(-1, 50), 1, 200).Draw(t, "times") {
 			if at >= 0 && (at%3 != 0 || len(all) == 0) {
 				all = append(all, &queuedNumber{at: at})
-				q.add(all[len(all)-1], at)
+				all[len(all)-1].ticket = q.add(all[len(all)-1], at)
 			} else if len(all) > 0 {
 				i := rapid.IntRange(0, len(all)-1).Draw(t, "item")
 				if n := all[i]; at%2 == 0 {
 					n.at = at
-					q.move(n.position, at)
+					q.move(n.ticket, at)
 				} else {
-					q.remove(n.position)
+					q.remove(n.ticket)
 					all = append(all[:i], all[i+1:]...)
 				}
 			}
@@ -35,14 +33,14 @@ func TestDueQueueReturnsTheEarliest(t *testing.T) {
 		last := int64(0)
 		for range all {
 			n, due := q.first(never)
-			if _, early := q.first(n.at - 1); !due || early || n.at < last || n.position != 0 {
+			if _, early := q.first(n.at - 1); !due || early || n.at < last {
 				t.Fatalf("%+v follows %d", n, last)
 			}
 			last = n.at
-			q.remove(0)
+			q.remove(n.ticket)
 		}
-		if len(q) > 0 {
-			t.Fatalf("%d are left", len(q))
+		if q.len() > 0 {
+			t.Fatalf("%d are left", q.len())
 		}
 	})
 }

@@ -262,9 +262,9 @@ func (l *eventLoop) shutdown() {
 
 // inOrder returns the loop's members in a list that stays as it is while they change. In a simulated run the order is always the same.
 func (l *eventLoop) inOrder() []*member {
-	all := make([]*member, len(l.members))
-	for i, e := range l.members {
-		all[i] = e.item
+	all := make([]*member, l.members.len())
+	for i := range all {
+		all[i] = l.members.item(i)
 	}
 	return all
 }

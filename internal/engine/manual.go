@@ -69,9 +69,9 @@ func (h *Host) CheckQueues() error {
 			return fmt.Errorf("group: %d bytes wait for event loop %d, which counted %d; the bound is %d", bytes, l.index, queued, maxQueuedBytes)
 		}
 		var members int64
-		for i, e := range l.members {
-			m := e.item
-			if members += m.bytes; int(m.queuedAt) != i || m.dueAt != e.at || e.at < l.members[(i-1)/4].at || !m.onLoop() {
+		for i, e := range l.members.heap {
+			m := l.members.item(i)
+			if members += m.bytes; m.ticket != e.ticket || int(l.members.slots[e.ticket].position) != i || m.dueAt != e.at || e.at < l.members.heap[(i-1)/4].at || !m.onLoop() {
 				return fmt.Errorf("group %q: its member is out of place in the queue of event loop %d", m.spec.Name, l.index)
 			}
 		}

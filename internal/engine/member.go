@@ -31,18 +31,18 @@ type member struct {
 	near [3]consensus.Member
 
 	pace      pace
-	slept     bool   // since it was loaded
-	touched   bool   // it is in eventLoop.touched
-	gathering bool   // it is in eventLoop.gathering
-	awakeAt   int32  // position in eventLoop.awake while it is ticking
-	queuedAt  int32  // position in eventLoop.members
-	dueAt     int64  // its time there: no later than due
-	usedAt    int64  // monotonic time at which it last became quiet after some work
-	work      uint64 // changes with each entry and read of a leader
-	bytes     int64  // counted in eventLoop.bytes
-	turnAt    int64  // monotonic time until which it is quiet after the start of its node, see awaitsTurn
-	unloadAt  int64  // monotonic time at which it is unloaded if it sleeps on
-	failed    error  // why it failed
+	slept     bool      // since it was loaded
+	touched   bool      // it is in eventLoop.touched
+	gathering bool      // it is in eventLoop.gathering
+	awakeAt   int32     // position in eventLoop.awake while it is ticking
+	ticket    dueTicket // in eventLoop.members
+	dueAt     int64     // its time there: no later than due
+	usedAt    int64     // monotonic time at which it last became quiet after some work
+	work      uint64    // changes with each entry and read of a leader
+	bytes     int64     // counted in eventLoop.bytes
+	turnAt    int64     // monotonic time until which it is quiet after the start of its node, see awaitsTurn
+	unloadAt  int64     // monotonic time at which it is unloaded if it sleeps on
+	failed    error     // why it failed
 
 	// Calls that wait.
 	waiting      []proposal               // to be proposed in this iteration

@@ -126,11 +126,11 @@ func (h *Host) followHeap(live, limit int64) {
 func (l *eventLoop) makeRoom() {
 	const sample, stride = 8, 1_000_003 // a prime, so that the hand reaches all members
 	h, tired := l.host, int64(0)        // bytes of those that can be unloaded at the next tick
-	for looks := min(len(l.members), 2*unloadsPerTick); looks > 0 && h.excess() > tired*int64(len(h.loops)); looks-- {
+	for looks := min(l.members.len(), 2*unloadsPerTick); looks > 0 && h.excess() > tired*int64(len(h.loops)); looks-- {
 		var first *member
-		for range min(sample, len(l.members)) {
-			l.hand = (l.hand + stride) % len(l.members)
-			if m := l.members[l.hand].item; (first == nil || m.leavesBefore(first)) && m.mayLeaveEarly() {
+		for range min(sample, l.members.len()) {
+			l.hand = (l.hand + stride) % l.members.len()
+			if m := l.members.item(l.hand); (first == nil || m.leavesBefore(first)) && m.mayLeaveEarly() {
 				first = m
 			}
 		}

@@ -41,8 +41,6 @@ const (
 func (m *member) onLoop() bool  { return m.pace >= halted }
 func (m *member) running() bool { return m.pace >= ticking }
 
-func (m *member) movedTo(position int) { m.queuedAt = int32(position) }
-
 // setPace is the only transition of a member's life.
 func (l *eventLoop) setPace(m *member, next pace) {
 	was := m.pace
@@ -52,10 +50,9 @@ func (l *eventLoop) setPace(m *member, next pace) {
 	m.pace = next
 	switch {
 	case was < halted && next >= halted:
-		m.dueAt = never
-		l.members.add(m, never)
+		m.dueAt, m.ticket = never, l.members.add(m, never)
 	case was >= halted && next < halted:
-		l.members.remove(int(m.queuedAt))
+		l.members.remove(m.ticket)
 	}
 	switch {
 	case next == ticking:
@@ -129,7 +126,7 @@ func (l *eventLoop) hasten(m *member) {
 
 func (l *eventLoop) visitAt(m *member, at int64) {
 	m.dueAt = at
-	l.members.move(int(m.queuedAt), at)
+	l.members.move(m.ticket, at)
 }
 
 // visitDue does for all members what is due. It runs at each tick.

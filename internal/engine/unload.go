@@ -74,7 +74,7 @@ func (h *Host) setUnloaded(g ident.GroupID, u *unloadedMember) {
 			h.resting--
 		}
 		if was.due != 0 {
-			h.agenda.queue.remove(int(was.queuedAt))
+			h.agenda.queue.remove(was.ticket)
 		}
 		h.unloaded.remove(was)
 	}
@@ -82,7 +82,7 @@ func (h *Host) setUnloaded(g ident.GroupID, u *unloadedMember) {
 		return
 	}
 	if row := h.unloaded.add(g, u); u.due != 0 {
-		h.agenda.queue.add(row, u.due-int64(agendaLead))
+		row.ticket = h.agenda.queue.add(g, u.due-int64(agendaLead))
 	}
 	if u.common.serves() {
 		h.resting++

@@ -25,11 +25,9 @@ type unloadedRow struct {
 	group         ident.GroupID
 	name          nameRef
 	common, nodes uint32
-	queuedAt      int32 // position in the agenda, if something is due
-	waited        bool  // for another member to campaign
+	ticket        dueTicket // in the agenda, if something is due
+	waited        bool      // for another member to campaign
 }
-
-func (r *unloadedRow) movedTo(position int) { r.queuedAt = int32(position) }
 
 func (t *unloadedTable) len() int { return len(t.places) }
 
