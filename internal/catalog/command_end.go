@@ -71,7 +71,7 @@ func (e *EndGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		}
 		return nothing, nil
 	}
-	g, ok := m.byID.get(e.Group)
+	g, ok := m.groupWithID(e.Group)
 	switch {
 	case !ok:
 		return nil, refuse(group.ErrNoGroup, "group %s is not in the catalog: it was removed", e.Group)

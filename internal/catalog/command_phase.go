@@ -90,7 +90,7 @@ func (m *Machine) replace(g *Group) error {
 	if err := m.nameFree(g.Name, g.Replaces); err != nil || g.Replaces == 0 {
 		return err
 	}
-	old, ok := m.byID.get(g.Replaces)
+	old, ok := m.groupWithID(g.Replaces)
 	if !ok || old.PhaseEpoch != g.ReplacesEpoch {
 		return refuse(ErrPhaseMoved, "the state of group %q came from %s, which was removed or serves again: look at the group again", g.Name, g.Replaces)
 	}

@@ -153,7 +153,6 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	if other, taken := m.groupNamed(a.Name); taken && !a.Loaded && other.ID < a.Group && other.ID>>32 == a.Group>>32 {
 		next := other.copy()
 		next.Name = m.freeName(other.Name, other.ID)
-		m.unlist(other)
 		m.putGroup(next)
 	}
 	name := m.freeName(a.Name, a.Group)

@@ -89,7 +89,7 @@ func (s *SetTargets) apply(m *Machine, at moment) (func(*coder), error) {
 }
 
 func (m *Machine) setTarget(t Target, now int64) TargetOutcome {
-	g, ok := m.byID.get(t.Group)
+	g, ok := m.groupWithID(t.Group)
 	if !ok {
 		return TargetOutcome{Group: t.Group, Err: group.ErrNoGroup}
 	}
@@ -203,7 +203,7 @@ func (r *Report) check() error {
 }
 
 func (r *Report) apply(m *Machine, at moment) (func(*coder), error) {
-	g, ok := m.byID.get(r.Group)
+	g, ok := m.groupWithID(r.Group)
 	if !ok {
 		return nil, refuse(group.ErrNoGroup, "group %s is not in the catalog: it was removed", r.Group)
 	}

@@ -33,7 +33,7 @@ type tables struct {
 
 	// The state. A record is never changed after it was added here.
 	nodes      map[ident.NodeID]*Node
-	groups     *btree.BTreeG[*Group]      // those that have their name, by name
+	groups     *groupTable                // those that have their name
 	apart      *btree.BTreeG[*Group]      // the others, by identifier: archives, and groups that are being loaded
 	ended      *btree.BTreeG[*Ended]      // by time
 	unused     *btree.BTreeG[unusedGroup] // by name
@@ -43,7 +43,6 @@ type tables struct {
 	origin     origin // zero in the first catalog of the fleet
 
 	// Derived from the state.
-	byID      groupsByID // all
 	archives  map[string]*Group
 	endedByID map[ident.GroupID]*Ended
 	ofType    map[string]int        // groups of each type, including ended ones and those that nobody has used
@@ -73,9 +72,8 @@ func (m *Machine) clear() {
 	m.time = 0
 	m.index, m.seen, m.nextGroup, m.nextMember, m.origin = 0, 0, uint64(ident.Catalog)+1, 1, origin{}
 	m.nodes = make(map[ident.NodeID]*Node)
-	m.groups = btree.NewG(degree, func(a, b *Group) bool { return a.Name < b.Name })
+	m.groups = newGroupTable()
 	m.apart = btree.NewG(degree, func(a, b *Group) bool { return a.ID < b.ID })
-	m.byID = newGroupsByID()
 	m.ended, m.endedByID, m.ofType = newEnded(), make(map[ident.GroupID]*Ended), make(map[string]int)
 	m.archives = make(map[string]*Group)
 	m.unused = newUnused()
@@ -138,12 +136,19 @@ func (m *Machine) node(id ident.NodeID) (*Node, error) {
 	return nil, refuse(ErrNoNode, "node %s is not registered: it was forgotten, or never joined", id)
 }
 
-func (m *Machine) groupNamed(name string) (*Group, bool) { return m.groups.Get(&Group{Name: name}) }
+func (m *Machine) groupNamed(name string) (*Group, bool) { return m.groups.named(name) }
+
+func (m *Machine) groupWithID(id ident.GroupID) (*Group, bool) {
+	if g, ok := m.groups.withID(id); ok || m.apart.Len() == 0 {
+		return g, ok
+	}
+	return m.apart.Get(&Group{ID: id})
+}
 
 // groupIf returns the group with a name. If expected is not 0, the group must have that ID, and may be one that does not have the
 // name any more, or not yet.
 func (m *Machine) groupIf(name string, expected ident.GroupID) (*Group, error) {
-	if g, ok := m.byID.get(expected); ok && g.Name == name {
+	if g, ok := m.groupWithID(expected); ok && g.Name == name {
 		return g, nil
 	}
 	g, ok := m.groupNamed(name)
@@ -164,7 +169,7 @@ func (m *Machine) putNode(n *Node) {
 }
 
 func (m *Machine) putGroup(g *Group) {
-	old, _ := m.byID.get(g.ID)
+	old, _ := m.groupWithID(g.ID)
 	m.enterGroup(g)
 	m.ring.group(g.ID)
 	m.dropForgotten(old)
@@ -185,8 +190,8 @@ func (m *Machine) dropForgotten(old *Group) {
 
 func (m *Machine) enterGroup(g *Group) {
 	m.shared.share(g)
-	old, _ := m.byID.get(g.ID)
-	if old != nil && old.Phase.named() != g.Phase.named() {
+	old, _ := m.groupWithID(g.ID)
+	if old != nil && (old.Phase.named() != g.Phase.named() || old.Name != g.Name) {
 		m.unlist(old)
 	}
 	if old != nil && !old.settled() {
@@ -200,8 +205,9 @@ func (m *Machine) enterGroup(g *Group) {
 	}
 }
 
-// enterGroups is enterGroup for new groups that share their parts already. It counts those together that are alike.
-func (m *Machine) enterGroups(groups []*Group) {
+// enterTable is enterGroup for all groups of a machine without any. They share their parts already. It counts those together that are alike.
+func (m *Machine) enterTable(t *groupTable) {
+	m.groups = t
 	alike := make(map[parts]int)
 	count := func() {
 		for p, number := range alike {
@@ -210,9 +216,11 @@ func (m *Machine) enterGroups(groups []*Group) {
 		}
 		clear(alike)
 	}
-	for _, g := range groups {
-		m.list(g)
-		if alike[parts{g.Spec, g.Membership, g.Rare}]++; len(alike) == maxSpecs {
+	for g := range t.after("") {
+		if !g.settled() {
+			m.unsettled.ReplaceOrInsert(kept(*g))
+		}
+		if alike[g.parts()]++; len(alike) == maxSpecs {
 			count()
 		}
 	}
@@ -222,14 +230,13 @@ func (m *Machine) enterGroups(groups []*Group) {
 // list adds a group to the tables that find it, or replaces its former record there.
 func (m *Machine) list(g *Group) {
 	if g.Phase.named() {
-		m.groups.ReplaceOrInsert(g)
+		m.groups.put(g)
 	} else {
 		m.apart.ReplaceOrInsert(g)
 	}
 	if g.Phase == Archived {
 		m.archives[g.Name] = g
 	}
-	m.byID.put(g)
 	if !g.settled() {
 		m.unsettled.ReplaceOrInsert(g)
 	}
@@ -252,7 +259,7 @@ func (m *Machine) count(g *Group, by int) {
 // unlist removes a group from the groups by name, or from those apart.
 func (m *Machine) unlist(g *Group) {
 	if g.Phase.named() {
-		m.groups.Delete(g)
+		m.groups.delete(g.Name)
 		return
 	}
 	m.apart.Delete(g)
@@ -264,7 +271,6 @@ func (m *Machine) unlist(g *Group) {
 func (m *Machine) dropGroup(g *Group) {
 	m.unlist(g)
 	m.count(g, -1)
-	m.byID.delete(g.ID)
 	m.unsettled.Delete(g)
 	add(m.ofType, g.Type, -1)
 	m.noteGone(g.ID)

@@ -267,7 +267,7 @@ func TestAddGroup(t *testing.T) {
 	}
 	f.refused(add, ErrGroupExists)
 	f.refused(&AddGroup{Name: "x", Type: "t", Replicas: 1, Members: []ident.NodeID{1, 9}}, ErrNoNode)
-	if byID, ok := f.m.GroupByID(2); !ok || byID != g {
+	if byID, ok := f.m.GroupByID(2); !ok || *byID != *g {
 		t.Errorf("by identifier: %+v", byID)
 	}
 }

@@ -147,7 +147,7 @@ func checkInvariants(t *rapid.T, m *Machine) {
 		if !g.settled() {
 			unsettled = append(unsettled, g)
 		}
-		if byID, ok := m.GroupByID(g.ID); !ok || byID != g {
+		if byID, ok := m.GroupByID(g.ID); !ok || *byID != *g {
 			t.Fatalf("group %s is not found by its identifier", g.Name)
 		}
 		nodes := make(map[ident.NodeID]bool)
@@ -173,7 +173,7 @@ func checkInvariants(t *rapid.T, m *Machine) {
 			t.Fatalf("node %s hosts %d groups, its index has %d", node, hosted[node], got)
 		}
 	}
-	if got := m.Unsettled(); len(got) != len(unsettled) || slices.ContainsFunc(unsettled, func(g *Group) bool { return !slices.Contains(got, g) }) {
+	if got := m.Unsettled(); len(got) != len(unsettled) || slices.ContainsFunc(unsettled, func(g *Group) bool { return !slices.ContainsFunc(got, func(o *Group) bool { return *o == *g }) }) {
 		t.Fatalf("%d groups are unsettled, the index has %d", len(unsettled), len(got))
 	}
 	if got := m.Members(); !maps.Equal(got, members) {
@@ -182,7 +182,7 @@ func checkInvariants(t *rapid.T, m *Machine) {
 	if census := m.Census(); !reflect.DeepEqual(census, placement.Census(counted)) {
 		t.Fatalf("the census is %+v, counted are %+v", census, counted)
 	}
-	groups := m.groups.Len() + m.apart.Len()
+	groups := m.groups.count + m.apart.Len()
 	ofType := 0
 	for _, n := range m.ofType {
 		ofType += n
@@ -190,13 +190,12 @@ func checkInvariants(t *rapid.T, m *Machine) {
 	if len(m.endedByID) != m.ended.Len() || ofType != groups+m.ended.Len()+m.unused.Len() {
 		t.Fatalf("%d groups, %d ended and %d unused ones, counted are %v", groups, m.ended.Len(), m.unused.Len(), m.ofType)
 	}
-	m.groups.Ascend(func(g *Group) bool {
+	for g := range m.groups.after("") {
 		if m.unused.Has(unusedGroup{name: g.Name}) {
 			t.Fatalf("group %s is used and unused", g.Name)
 		}
-		return true
-	})
-	if groups != m.byID.len() || len(m.AllGroups()) != groups || len(m.Archives()) != len(m.archives) || len(m.hosted) != len(hosted) {
+	}
+	if len(m.AllGroups()) != groups || len(m.Archives()) != len(m.archives) || len(m.hosted) != len(hosted) {
 		t.Fatal("an index has what the state has not")
 	}
 }

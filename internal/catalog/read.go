@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/btree"
+
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
@@ -69,7 +71,7 @@ func (m *Machine) Group(name string) (*Group, bool) {
 func (m *Machine) GroupByID(id ident.GroupID) (*Group, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.byID.get(id)
+	return m.groupWithID(id)
 }
 
 // Groups returns the groups with names after the given one, ordered by name. It returns at most
@@ -80,13 +82,16 @@ func (m *Machine) Groups(after string, limit int) []*Group {
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	groups := make([]*Group, 0, min(limit, m.groups.Len()))
-	m.groups.AscendGreaterOrEqual(&Group{Name: after}, func(g *Group) bool {
-		if g.Name != after && len(groups) < limit {
-			groups = append(groups, g)
+	return m.groupsAfter(after, limit)
+}
+
+func (m *Machine) groupsAfter(name string, limit int) []*Group {
+	groups := make([]*Group, 0, min(limit, m.groups.count))
+	for g := range m.groups.after(name) {
+		if groups = append(groups, kept(*g)); len(groups) >= limit {
+			break
 		}
-		return len(groups) < limit
-	})
+	}
 	return groups
 }
 
@@ -95,30 +100,32 @@ func (m *Machine) AllGroups() []*Group {
 	return m.AllGroupsIf(func(*Group) bool { return true })
 }
 
-// AllGroupsIf returns those of AllGroups for which keep returns true.
+// AllGroupsIf returns those of AllGroups for which keep returns true. keep must not hold on to its argument.
 func (m *Machine) AllGroupsIf(keep func(*Group) bool) (groups []*Group) {
 	for g := range m.EachGroup() {
 		if keep(g) {
-			groups = append(groups, g)
+			groups = append(groups, kept(*g))
 		}
 	}
 	return groups
 }
 
-// EachGroup yields what AllGroups returns. It reads copies of the trees, so nobody waits for it, and it yields the same each time.
+// EachGroup yields what AllGroups returns. It reads copies of the trees, so nobody waits for it, and it yields the same each time. Each record is
+// valid only until the next one.
 func (m *Machine) EachGroup() iter.Seq[*Group] {
 	m.mu.Lock() // cloning a tree marks both sides as shared, which is a write
-	named, apart := m.groups.Clone(), m.apart.Clone()
-	m.mu.Unlock()
+	defer m.mu.Unlock()
+	return eachGroup(m.groups.clone(), m.apart.Clone())
+}
+
+func eachGroup(named groupList, apart *btree.BTreeG[*Group]) iter.Seq[*Group] {
 	return func(yield func(*Group) bool) {
-		more := true
-		each := func(g *Group) bool {
-			more = yield(g)
-			return more
+		for g := range named.after("") {
+			if !yield(g) {
+				return
+			}
 		}
-		if named.Ascend(each); more {
-			apart.Ascend(each)
-		}
+		apart.Ascend(yield)
 	}
 }
 
@@ -140,7 +147,7 @@ func (m *Machine) Unsettled() []*Group {
 func (m *Machine) NumGroups() int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.groups.Len()
+	return m.groups.count
 }
 
 // HostedBy returns the groups that have a member on a node, in their target or in the last

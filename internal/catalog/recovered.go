@@ -5,8 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/google/btree"
-
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -114,7 +112,7 @@ func (m *Machine) MayExist(id ident.GroupID) bool {
 
 // wasLost reports whether a GroupID may have been given by a lost command, and no group with it is known.
 func (m *Machine) wasLost(id ident.GroupID) bool {
-	_, known := m.byID.get(id)
+	_, known := m.groupWithID(id)
 	if _, gone := slices.BinarySearch(m.origin.gone, uint64(id)); known || gone || m.endedByID[id] != nil {
 		return false
 	}
@@ -166,8 +164,8 @@ func (m *Machine) continueAs(r *RecoverCatalog, at moment) {
 		m.nodes[next.ID] = &next
 	}
 	var all []*Group
-	for _, tree := range [...]*btree.BTreeG[*Group]{m.groups, m.apart} {
-		tree.Ascend(func(g *Group) bool { all = append(all, g); return true })
+	for g := range eachGroup(m.groups.groupList, m.apart) {
+		all = append(all, kept(*g))
 	}
 	for _, known := range all {
 		next := known.copy()

@@ -27,10 +27,10 @@ type image struct {
 	time                         int64
 	version                      uint64
 	origin                       origin
-	nodes                        []*Node               // by identifier
-	groups                       []*Group              // by name; only of an image that was read
-	tree                         *btree.BTreeG[*Group] // the groups of an image that will be written
-	apart                        []*Group              // by identifier
+	nodes                        []*Node     // by identifier
+	groups                       groupList   // of an image that will be written
+	table                        *groupTable // of one that was read
+	apart                        []*Group    // by identifier
 	apartTree                    *btree.BTreeG[*Group]
 	ended                        []*Ended              // by time; only of an image that was read
 	endedTree                    *btree.BTreeG[*Ended] // the ended groups of an image that will be written
@@ -48,7 +48,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 func (m *Machine) image() *image {
 	m.mu.Lock() // cloning a tree marks both sides as shared, which is a write
 	defer m.mu.Unlock()
-	img := &image{index: m.index, time: m.time, nextGroup: m.nextGroup, nextMember: m.nextMember, origin: m.origin, tree: m.groups.Clone(), apartTree: m.apart.Clone(),
+	img := &image{index: m.index, time: m.time, nextGroup: m.nextGroup, nextMember: m.nextMember, origin: m.origin, groups: m.groups.clone(), apartTree: m.apart.Clone(),
 		endedTree: m.ended.Clone(), unused: m.unused.Clone(), settings: sortedSettings(m.settings)}
 	img.nodes = slices.SortedFunc(maps.Values(m.nodes), func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
 	if img.version = versionWithoutBuilds; img.hasBuilds() {
@@ -62,7 +62,7 @@ func (img *image) write(w io.Writer) error {
 	c := &coder{enc: msgpack.NewEncoder(out)}
 	img.head(c)
 	list(c, &img.nodes, MaxNodes, record[Node])
-	writeTree(c, img.tree)
+	writeGroups(c, img.groups)
 	writeTree(c, img.apartTree)
 	writeTree(c, img.endedTree)
 	writeUnused(c, img.unused)
@@ -91,8 +91,11 @@ func (img *image) read(r io.Reader) error {
 	c := &coder{dec: msgpack.NewDecoder(in)}
 	img.head(c)
 	list(c, &img.nodes, MaxNodes, record[Node])
-	list(c, &img.groups, maxListed, groups.read)
-	list(c, &img.apart, maxListed, groups.read)
+	img.table = groups.readTable(c, img.nextGroup)
+	list(c, &img.apart, maxListed, func(c *coder, g **Group) {
+		*g = new(Group)
+		groups.read(c, *g)
+	})
 	list(c, &img.ended, maxListed, record[Ended])
 	img.readUnused(c)
 	img.tail(c)
@@ -175,7 +178,10 @@ func (m *Machine) take(img *image) {
 		m.nodes[n.ID] = n
 	}
 	m.buildsChanged()
-	m.enterGroups(slices.Concat(img.groups, img.apart))
+	m.enterTable(img.table)
+	for _, g := range img.apart {
+		m.enterGroup(g)
+	}
 	for _, e := range img.ended {
 		m.enterEnded(e)
 	}
@@ -191,8 +197,8 @@ func (m *Machine) take(img *image) {
 
 // check verifies the invariants on which the machine relies.
 func (img *image) check() error {
-	ids := make([]ident.GroupID, 0, len(img.groups)+len(img.apart)+len(img.ended))
-	for _, g := range slices.Concat(img.groups, img.apart) {
+	ids := make([]ident.GroupID, 0, len(img.apart)+len(img.ended))
+	for _, g := range img.apart {
 		ids = append(ids, g.ID)
 	}
 	for _, e := range img.ended {
@@ -200,23 +206,24 @@ func (img *image) check() error {
 	}
 	slices.Sort(ids)
 	for i, id := range ids {
-		if i > 0 && id == ids[i-1] || uint64(id) >= img.nextGroup || id <= ident.Catalog {
-			return fmt.Errorf("group identifier %s repeats or was never given", id)
+		if i > 0 && id == ids[i-1] || uint64(id) >= img.nextGroup || id <= ident.Catalog || img.table.has(id) {
+			return errWrongID(id)
 		}
 	}
 	ascend := slices.IsSortedFunc(img.nodes, func(a, b *Node) int { return order(a.ID, b.ID) }) &&
-		slices.IsSortedFunc(img.groups, func(a, b *Group) int { return order(a.Name, b.Name) }) &&
 		slices.IsSortedFunc(img.ended, compareEnded) &&
 		slices.IsSortedFunc(img.apart, func(a, b *Group) int { return order(a.ID, b.ID) }) &&
 		slices.IsSortedFunc(img.settings, func(a, b setting) int { return order(a.key, b.key) })
 	if !ascend {
-		return errors.New("records are out of order or repeat")
+		return errOutOfOrder
 	}
-	if slices.ContainsFunc(img.groups, func(g *Group) bool { return !g.Phase.named() }) || slices.ContainsFunc(img.apart, func(g *Group) bool { return g.Phase.named() }) {
-		return errors.New("a group is listed with its name and does not have it, or the reverse")
+	if slices.ContainsFunc(img.apart, func(g *Group) bool { return g.Phase.named() }) {
+		return errWrongList
 	}
-	if i := slices.IndexFunc(img.groups, func(g *Group) bool { return img.unused.Has(unusedGroup{name: g.Name}) }); i >= 0 {
-		return fmt.Errorf("group %q is listed as used and as unused", img.groups[i].Name)
+	for g := range img.table.after("") {
+		if img.unused.Has(unusedGroup{name: g.Name}) {
+			return fmt.Errorf("group %q is listed as used and as unused", g.Name)
+		}
 	}
 	for _, n := range img.nodes {
 		if n.ID == 0 || !n.State.Valid() || uint64(n.Member) >= img.nextMember {

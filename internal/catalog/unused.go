@@ -58,7 +58,7 @@ func (m *Machine) dropUnused(name string) {
 }
 
 // total is the number of groups that count for MaxGroups.
-func (m *Machine) total() int { return m.byID.len() + m.ended.Len() + m.unused.Len() }
+func (m *Machine) total() int { return m.groups.count + m.apart.Len() + m.ended.Len() + m.unused.Len() }
 
 // Find returns the group that has a name, also if nobody has used it yet, see [Group.Unused].
 func (m *Machine) Find(name string) (*Group, bool) {
@@ -111,12 +111,9 @@ func (m *Machine) List(after string, limit int, unused bool) []Listed {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	var used, rows []Listed
-	m.groups.AscendGreaterOrEqual(&Group{Name: after}, func(g *Group) bool {
-		if g.Name != after {
-			used = append(used, Listed{g.Name, g.Spec, g})
-		}
-		return len(used) < limit
-	})
+	for _, g := range m.groupsAfter(after, limit) {
+		used = append(used, Listed{g.Name, g.Spec, g})
+	}
 	m.unused.AscendGreaterOrEqual(unusedGroup{name: after}, func(row unusedGroup) bool {
 		if row.name != after && unused {
 			rows = append(rows, Listed{row.name, row.spec, nil})

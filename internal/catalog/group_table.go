@@ -1,0 +1,242 @@
+package catalog
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/google/btree"
+
+	"github.com/raftfleet/raftfleet/internal/ident"
+)
+
+// groupTable has the groups that have their name, and finds them by name and by GroupID. It is a B+ tree whose leaves pack the records of some dozen
+// groups. To follow the pointers of a million single records would be most of the work of the garbage collector. So each read returns a new record.
+type groupTable struct {
+	groupList
+	leaves []*leaf                             // by number, from 1
+	free   []uint32                            // numbers
+	leafOf map[ident.GroupID][idsInPage]uint32 // by GroupID / idsInPage, since they are given one after the other
+}
+
+// groupList has groups in the order of their names.
+type groupList struct {
+	tree  *btree.BTreeG[branch]
+	count int
+}
+
+// A branch leads to the leaf for the names from one on. The first one is from "".
+type branch struct {
+	from   string
+	number uint32
+	*leaf
+}
+
+const (
+	idsInPage = 8
+	// A leaf with more than mostRows is split. One with fewer than leastRows joins its neighbor.
+	mostRows  = 48
+	leastRows = 8
+)
+
+// A leaf is never changed.
+type leaf struct {
+	names string // of all rows
+	rows  []groupRow
+	parts []parts // that the rows have, each once
+}
+
+// groupRow has the fields of a Group that it does not share.
+type groupRow struct {
+	id                            ident.GroupID
+	created, since, cooldownUntil int64
+	configuredIndex               uint64
+	nameFrom, nameTo, parts       uint16
+}
+
+func newLeaf(groups []Group) *leaf {
+	l, size := &leaf{rows: make([]groupRow, len(groups))}, 0
+	for i := range groups {
+		size += len(groups[i].Name)
+	}
+	var names strings.Builder
+	names.Grow(size)
+	distinct := make([]parts, 0, mostRows)
+	for i := range groups {
+		g, from := &groups[i], names.Len()
+		at := slices.Index(distinct, g.parts())
+		if at < 0 {
+			at, distinct = len(distinct), append(distinct, g.parts())
+		}
+		names.WriteString(g.Name)
+		l.rows[i] = groupRow{g.ID, g.Created, g.Since, g.CooldownUntil, g.ConfiguredIndex, uint16(from), uint16(names.Len()), uint16(at)}
+	}
+	l.names, l.parts = names.String(), slices.Clone(distinct)
+	return l
+}
+
+// group returns the record of a row. Its name is a part of all names of the leaf.
+func (l *leaf) group(row int) Group {
+	r := &l.rows[row]
+	p := &l.parts[r.parts]
+	return Group{r.id, l.names[r.nameFrom:r.nameTo], r.created, r.since, r.cooldownUntil, r.configuredIndex, p.Spec, p.Membership, p.Rare}
+}
+
+func (l *leaf) appendGroups(groups []Group) []Group {
+	for row := range l.rows {
+		groups = append(groups, l.group(row))
+	}
+	return groups
+}
+
+// search returns the row of a name, or where it would be.
+func (l *leaf) search(name string) (row int, found bool) {
+	return slices.BinarySearchFunc(l.rows, name, func(r groupRow, name string) int { return strings.Compare(l.names[r.nameFrom:r.nameTo], name) })
+}
+
+// kept returns a record that holds on to nothing of its leaf.
+func kept(g Group) *Group {
+	g.Name = strings.Clone(g.Name)
+	return &g
+}
+
+func newGroupTable() *groupTable {
+	t := &groupTable{leaves: []*leaf{nil}, leafOf: make(map[ident.GroupID][idsInPage]uint32)}
+	t.tree = btree.NewG(degree, func(a, b branch) bool { return a.from < b.from })
+	t.store(t.newBranch(""), nil)
+	return t
+}
+
+// clone returns a list that stays as it is. For the locks it counts as a write.
+func (s *groupList) clone() groupList { return groupList{s.tree.Clone(), s.count} }
+
+func (s *groupList) branchOf(name string) (found branch) {
+	s.tree.DescendLessOrEqual(branch{from: name}, func(b branch) bool {
+		found = b
+		return false
+	})
+	return found
+}
+
+func (s *groupList) named(name string) (*Group, bool) {
+	l := s.branchOf(name).leaf
+	if row, found := l.search(name); found {
+		return kept(l.group(row)), true
+	}
+	return nil, false
+}
+
+// after yields the groups whose names come after one. Each record is valid only until the next one, see kept.
+func (s *groupList) after(name string) iter.Seq[*Group] {
+	return func(yield func(*Group) bool) {
+		var g Group
+		first := s.branchOf(name)
+		row, found := first.search(name)
+		if found {
+			row++
+		}
+		s.tree.AscendGreaterOrEqual(first, func(b branch) bool {
+			for ; row < len(b.rows); row++ {
+				if g = b.group(row); !yield(&g) {
+					return false
+				}
+			}
+			row = 0
+			return true
+		})
+	}
+}
+
+func (t *groupTable) has(id ident.GroupID) bool { return t.leafOf[id/idsInPage][id%idsInPage] != 0 }
+
+func (t *groupTable) withID(id ident.GroupID) (*Group, bool) {
+	l := t.leaves[t.leafOf[id/idsInPage][id%idsInPage]]
+	if l == nil {
+		return nil, false
+	}
+	return kept(l.group(slices.IndexFunc(l.rows, func(r groupRow) bool { return r.id == id }))), true
+}
+
+// put adds a group in place of the one with its name. No other group may have its GroupID.
+func (t *groupTable) put(g *Group) {
+	b := t.branchOf(g.Name)
+	groups := b.appendGroups(make([]Group, 0, mostRows+1))
+	if row, found := b.search(g.Name); found {
+		t.point(groups[row].ID, 0)
+		groups[row] = *g
+	} else {
+		groups = slices.Insert(groups, row, *g)
+		t.count++
+	}
+	t.point(g.ID, b.number)
+	t.store(b, groups)
+}
+
+func (t *groupTable) delete(name string) {
+	b := t.branchOf(name)
+	row, found := b.search(name)
+	if !found {
+		return
+	}
+	t.point(b.rows[row].id, 0)
+	t.count--
+	groups := slices.Delete(b.appendGroups(make([]Group, 0, mostRows+leastRows)), row, row+1)
+	if len(groups) < leastRows && b.from != "" {
+		t.tree.Delete(b)
+		t.leaves[b.number], t.free = nil, append(t.free, b.number)
+		b = t.branchOf(name)
+		t.pointAll(groups, b.number)
+		groups = append(b.appendGroups(nil), groups...)
+	}
+	t.store(b, groups)
+}
+
+// extend adds up to mostRows groups, which are in order and come after all others.
+func (t *groupTable) extend(groups []Group) {
+	b := t.branchOf(groups[0].Name)
+	if len(b.rows) > 0 {
+		b = t.newBranch(groups[0].Name)
+	}
+	t.pointAll(groups, b.number)
+	t.count += len(groups)
+	t.store(b, groups)
+}
+
+// store gives a branch another leaf.
+func (t *groupTable) store(b branch, groups []Group) {
+	if half := len(groups) / 2; len(groups) > mostRows {
+		next := t.newBranch(groups[half].Name)
+		t.pointAll(groups[half:], next.number)
+		t.store(next, groups[half:])
+		groups = groups[:half]
+	}
+	b.leaf = newLeaf(groups)
+	t.leaves[b.number] = b.leaf
+	t.tree.ReplaceOrInsert(b)
+}
+
+func (t *groupTable) newBranch(from string) branch {
+	b := branch{from: strings.Clone(from), number: uint32(len(t.leaves))}
+	if last := len(t.free) - 1; last >= 0 {
+		b.number, t.free = t.free[last], t.free[:last]
+	} else {
+		t.leaves = append(t.leaves, nil)
+	}
+	return b
+}
+
+// point notes the number of a group's leaf, 0 for none.
+func (t *groupTable) point(id ident.GroupID, number uint32) {
+	page := t.leafOf[id/idsInPage]
+	if page[id%idsInPage] = number; page == [idsInPage]uint32{} {
+		delete(t.leafOf, id/idsInPage)
+	} else {
+		t.leafOf[id/idsInPage] = page
+	}
+}
+
+func (t *groupTable) pointAll(groups []Group, number uint32) {
+	for i := range groups {
+		t.point(groups[i].ID, number)
+	}
+}
