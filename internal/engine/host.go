@@ -168,7 +168,7 @@ type Host struct {
 	roster       roster
 	agenda       agenda
 	pressure     memoryPressure
-	committing   atomic.Int64 // see commitBeside
+	committing   atomic.Int64 // see maxCommitting
 	clock        fleetClock
 	failed       atomic.Bool // the disk failed
 	loads        atomic.Int64

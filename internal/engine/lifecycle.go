@@ -168,7 +168,7 @@ func (h *Host) newMember(r record) *member {
 	m.differs.Store(r.Differs)
 	m.voted.Store(&noVote)
 	m.savedVote.Store(&noVote)
-	mark := &idleMark{index: r.Idle}
+	mark := &storedMark{idleMark{index: r.Idle}, r.Idle != 0}
 	if r.Due != nil {
 		mark.due = *r.Due
 	}

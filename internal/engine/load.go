@@ -51,7 +51,7 @@ func (m *member) load(start consensus.Start, unlogged bool) (fresh bool, err err
 	if !spec.Loaded { // else it has nothing until it gets a snapshot
 		start.Snapshot, start.State, start.LastIndex = spec.initialMeta(), consensus.HardState{Term: 1, Commit: 1}, 1
 	}
-	s, found, err := h.store.SnapshotInfo(m.key())
+	s, found, err := m.newestSnapshot()
 	if err != nil {
 		return false, err
 	}
@@ -64,7 +64,7 @@ func (m *member) load(start consensus.Start, unlogged bool) (fresh bool, err err
 		start.State = consensus.HardState{Term: s.VoteTerm, Vote: consensus.MemberID(s.Vote), Commit: s.Index}
 		start.LastIndex, m.storedUpTo = s.Index, s.Index
 		m.savedVote.Store(&vote{s.VoteTerm, consensus.MemberID(s.Vote)})
-		m.mark.Store(new(newerMark(*m.mark.Load(), &s)))
+		m.mark.Store(new(newerMark(m.mark.Load().idleMark, &s)))
 	}
 	logged, ok := h.wal.Load(m.walKey())
 	if ok = ok && !unlogged; ok {
@@ -83,6 +83,13 @@ func (m *member) load(start consensus.Start, unlogged bool) (fresh bool, err err
 	m.appliedAt = m.core.AppliedIndex()
 	m.unlogged = !ok
 	return !ok && !found, m.checkAside()
+}
+
+func (m *member) newestSnapshot() (store.Snapshot, bool, error) {
+	if o := m.opened; o != nil {
+		return o.Snapshot, true, nil
+	}
+	return m.host.store.SnapshotInfo(m.key())
 }
 
 func (m *member) coreConfig(c group.Config) consensus.Config {

@@ -58,7 +58,8 @@ type eventLoop struct {
 	nextWarning    int64          // monotonic time before which no warning about a blocked log is repeated
 	down           []ident.NodeID // the nodes that are silent
 	wakes, unloads turns          // see visit
-	hand           int            // position in members, see makeRoom
+	hand           int            // position in members, see nextCandidate
+	candidates     []dueTicket
 
 	bytes atomic.Int64 // memory of the members, see weigh
 }

@@ -96,6 +96,7 @@ type member struct {
 	}
 
 	applyState applyState
+	opened     *smallSnapshot // from reopen until the state is restored
 	measure    stateMeasure
 	patient    bool // the first of applyState.wanted is saveLast, which can wait. Only the apply worker uses it
 
@@ -104,9 +105,9 @@ type member struct {
 	whileLeading atomic.Pointer[leadingRun]
 	differs      atomic.Pointer[string] // why it was stopped for good: its state differs from that of the others
 	traffic      traffic
-	used         atomic.Bool              // by local queries, which do not wake the group
-	unloaded     atomic.Bool              // another member may be loaded in its place
-	mark         atomic.Pointer[idleMark] // the newest one on disk
+	used         atomic.Bool                // by local queries, which do not wake the group
+	unloaded     atomic.Bool                // another member may be loaded in its place
+	mark         atomic.Pointer[storedMark] // the newest one
 
 	// voted is the newest vote that went to the log, and savedVote that of the newest snapshot. The log can be deleted while they are equal.
 	voted, savedVote atomic.Pointer[vote]

@@ -1,13 +1,16 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"runtime/metrics"
+	"slices"
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
 // If the members in memory need more than they may use, those that sleep are unloaded early, and then those that are quiet. If that does not keep up,
@@ -124,13 +127,12 @@ func (h *Host) followHeap(live, limit int64) {
 // makeRoom unloads members early while memory is short. Of a few at a time, it takes the one that is missed least. To keep all of them in that order
 // would cost each call something.
 func (l *eventLoop) makeRoom() {
-	const sample, stride = 8, 1_000_003 // a prime, so that the hand reaches all members
-	h, tired := l.host, int64(0)        // bytes of those that can be unloaded at the next tick
+	const sample = 4
+	h, tired := l.host, int64(0) // bytes of those that can be unloaded at the next tick
 	for looks := min(l.members.len(), 2*unloadsPerTick); looks > 0 && h.excess() > tired*int64(len(h.loops)); looks-- {
 		var first *member
 		for range min(sample, l.members.len()) {
-			l.hand = (l.hand + stride) % l.members.len()
-			if m := l.members.item(l.hand); (first == nil || m.leavesBefore(first)) && m.mayLeaveEarly() {
+			if m := l.nextCandidate(); m != nil && (first == nil || m.leavesBefore(first)) && m.mayLeaveEarly() {
 				first = m
 			}
 		}
@@ -148,6 +150,31 @@ func (l *eventLoop) makeRoom() {
 			l.unload(first)
 		}
 	}
+}
+
+// nextCandidate returns the members one after the other, and nil for some that have left. It goes through many of them by GroupID, so that snapshots which
+// are written together are close to each other in the store.
+func (l *eventLoop) nextCandidate() *member {
+	const most, stride = 16 << 10, 1_000_003 // a prime, so that the hand reaches all members
+	if len(l.candidates) == 0 {
+		type candidate struct {
+			group  ident.GroupID
+			ticket dueTicket
+		}
+		all := make([]candidate, min(l.members.len(), most))
+		for i := range all {
+			l.hand = (l.hand + stride) % l.members.len()
+			m := l.members.item(l.hand)
+			all[i] = candidate{m.spec.Group, m.ticket}
+		}
+		slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.group, b.group) })
+		for _, c := range all {
+			l.candidates = append(l.candidates, c.ticket)
+		}
+	}
+	next := l.candidates[0]
+	l.candidates = l.candidates[1:]
+	return l.members.holder(next)
 }
 
 func (m *member) leavesBefore(other *member) bool {

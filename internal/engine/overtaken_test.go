@@ -23,7 +23,9 @@ func TestHazard25_OlderSnapshotDoesNotReplaceANewerOne(t *testing.T) {
 	h.settle()
 	meta := oneOfThree.initialMeta()
 	meta.Index = 10
-	if err := m.commitSnapshot(writtenSnapshot{writer: older}, meta, noVote); err != nil {
+	committed := make(chan error, 1)
+	m.commitSnapshot(writtenSnapshot{writer: older}, meta, noVote, func(err error) { committed <- err })
+	if err := <-committed; err != nil {
 		t.Fatal(err)
 	}
 	if have, _, err := h.kept.SnapshotInfo(m.key()); err != nil || have.Index != 20 {

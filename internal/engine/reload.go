@@ -45,7 +45,10 @@ func (h *Host) find(g ident.GroupID) (*member, *unloadedMember) {
 // more than maxQueuedBytes, it is refused, unless it has none. then is called from any goroutine, and must not block.
 func (h *Host) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
 	h.mu.Lock()
-	m, u, waiters, err := h.members[g], h.unloaded.get(g), h.loading[g], error(nil)
+	m, u, waiters, err := h.members[g], (*unloadedMember)(nil), h.loading[g], error(nil)
+	if m == nil {
+		u = h.unloaded.get(g)
+	}
 	switch {
 	case h.closed:
 		err = ErrStopped
@@ -223,6 +226,9 @@ func (h *Host) reopen(g ident.GroupID, u *unloadedMember) (*member, *Info, error
 	info.Unloaded = false
 	m.info.Store(&info)
 	if err == nil {
+		if u.size <= longSnapshot {
+			m.opened = m.openSmall()
+		}
 		rested := u.rested()
 		rested.Behind = h.behind.of(g)
 		if info.Leader == 0 {
@@ -296,22 +302,29 @@ func (m *member) hearSuccessor(body []byte) {
 	}
 }
 
-// recordOf reads the record of an unloaded member. If it is damaged, the member fails and keeps what is known of it.
-func (h *Host) recordOf(g ident.GroupID, u *unloadedMember) (r record, err error) {
-	c := u.common
-	b, err := h.store.Member(store.Key{Group: g, Member: c.member})
+// recordOf returns the record of an unloaded member. If it is read and is damaged, the member fails and keeps what is known of it.
+func (h *Host) recordOf(g ident.GroupID, u *unloadedMember) (record, error) {
+	known := record{Spec: Spec{Group: g, Member: u.member(), Name: u.name, Type: u.common.typ}}
+	if u.origin != nil {
+		known.Created = u.created
+		u.origin.complete(&known.Spec)
+		return known, nil
+	}
+	var r record
+	b, err := h.store.Member(store.Key{Group: g, Member: u.member()})
 	if err == nil {
 		err = msgpack.Unmarshal(b, &r)
 	}
 	if err != nil {
-		r = record{Spec: Spec{Group: g, Member: c.member, Name: u.name, Type: c.typ}}
+		return known, err
 	}
-	return r, err
+	return r, nil
 }
 
 // reloaded puts a member on its event loop that was unloaded, and answers those who wait for it.
 func (m *member) reloaded(err error) {
 	h, g := m.host, m.spec.Group
+	m.opened = nil // if the load has failed
 	h.mu.Lock()
 	waiters, u := h.loadEnded(g), h.unloaded.get(g)
 	if err == nil && h.infoOf(g, u).Leader == 0 {

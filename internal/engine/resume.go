@@ -19,6 +19,12 @@ type idleMark struct {
 	due   store.Due
 }
 
+// storedMark is an idleMark on disk.
+type storedMark struct {
+	idleMark
+	recorded bool // it is in the record, and not in the snapshot
+}
+
 // markAt returns the mark for the state as it was published last. Release 2 would leave a member with timers on disk for good, so such a member gets
 // none while a node may go back to that release.
 func (m *member) markAt(index uint64) idleMark {
@@ -36,11 +42,11 @@ func (m *member) markAt(index uint64) idleMark {
 }
 
 // newerMark returns the mark of a member's snapshot if that is newer than the one in its record.
-func newerMark(recorded idleMark, s *store.Snapshot) idleMark {
+func newerMark(recorded idleMark, s *store.Snapshot) storedMark {
 	if s.Idle && s.Index > recorded.index {
-		return idleMark{s.Index, s.Due}
+		return storedMark{idleMark: idleMark{s.Index, s.Due}}
 	}
-	return recorded
+	return storedMark{recorded, recorded.index != 0}
 }
 
 // leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others, and tells seen of all. There may be
@@ -186,9 +192,9 @@ func (w *resumer) unloaded(stored *store.MemberRecord) *unloadedMember {
 	h.countPeers(config.others, nil)
 	w.latest = max(w.latest, mark.due.Time)
 	return &unloadedMember{
-		unloadedNumbers{
+		unloadedNumbers: unloadedNumbers{
 			index: logged.Last, configIndex: s.ConfigIndex, size: s.Size, due: dueAfterStart(mark.due, typ.removeAfter), timers: countTimers(int64(mark.due.Timers)),
 		},
-		r.Name, config.nodes, &unloadedCommon{typ: r.Type, member: r.Member, term: logged.State.Term, unlogged: !ok},
+		name: r.Name, nodes: config.nodes, common: &unloadedCommon{typ: r.Type, member: r.Member, term: logged.State.Term, unlogged: !ok},
 	}
 }

@@ -12,20 +12,6 @@ import (
 // scrubBytes is how much Scrub reads at a time.
 const scrubBytes = 256 << 10
 
-// Groups returns the groups that have a member here, in no order.
-func (h *Host) Groups() []ident.GroupID {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	groups := make([]ident.GroupID, 0, len(h.members)+h.unloaded.len())
-	for g := range h.members {
-		groups = append(groups, g)
-	}
-	for row := range h.unloaded.all() {
-		groups = append(groups, row.group)
-	}
-	return groups
-}
-
 // Scrub reads the record, the snapshot and the log of a member, without loading it. It calls read with the size of each piece, and ends
 // with its error. If the error is damage (see IsDamage), a member in memory writes its data again. Another one is loaded, so that it fails and
 // is rebuilt. A member that has failed or is gone is skipped.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +16,7 @@ import (
 // restore loads the member's newest snapshot. Before the first one, the machine is new. It runs while machineMu is held.
 func (m *member) restore() error {
 	a := &m.applyState
-	s, found, err := m.readSnapshot(&a.state, a.guard.slot, m.host.applyWorkers)
+	s, found, err := m.restoreState()
 	if err != nil || !a.state.Ready() { // then the state comes later, see LoadState
 		return err
 	}
@@ -40,6 +41,44 @@ func (m *member) restore() error {
 		m.loop.call(m.adoptSettings)
 	}
 	return nil
+}
+
+// A smallSnapshot was read at once, and is intact.
+type smallSnapshot struct {
+	store.Snapshot
+	body bytes.Reader
+}
+
+// openSmall returns the member's newest snapshot if that is small and can be read, or else nil.
+func (m *member) openSmall() *smallSnapshot {
+	s, body, err := m.host.store.OpenSnapshot(m.key())
+	if err != nil {
+		return nil
+	}
+	defer body.Close()
+	if s.Size > longSnapshot {
+		return nil
+	}
+	small, b := &smallSnapshot{Snapshot: s}, make([]byte, s.Size)
+	if _, err := io.ReadFull(body, b); err != nil {
+		return nil
+	}
+	small.body.Reset(b)
+	return small
+}
+
+// restoreState is readSnapshot for the member's own state.
+func (m *member) restoreState() (s store.Snapshot, found bool, err error) {
+	a, small := &m.applyState, m.opened
+	if small == nil {
+		return m.readSnapshot(&a.state, a.guard.slot, m.host.applyWorkers)
+	}
+	m.opened = nil
+	a.guard.slot.Set(running.Restore, nil, 0)
+	if err := a.state.Restore(&small.body, small.Index); err != nil {
+		return s, false, fmt.Errorf("snapshot at %d: %w", small.Index, err)
+	}
+	return small.Snapshot, true, nil
 }
 
 // readSnapshot gives a state the member's newest snapshot, or else the machine of a new group. The caller runs on one of workers, if that

@@ -119,8 +119,7 @@ func (m *member) takeSnapshot(done func(error)) bool {
 	m.host.snapshotWorkers.push(func() bool {
 		s := save()
 		s.mark, s.patient = mark, patient
-		m.host.commitBeside(s.size, func() {
-			err := m.commitSnapshot(s, meta, *m.voted.Load())
+		m.commitSnapshot(s, meta, *m.voted.Load(), func(err error) {
 			if err != nil && s.err == nil {
 				s.writer.Abort()
 			}
@@ -149,24 +148,6 @@ func (m *member) endSnapshotting() {
 	if a.snapshotting.Store(false); a.snapshotRefused.Load() {
 		m.enqueueTask(applyTask{do: func() {}})
 	}
-}
-
-// maxCommitting is how many bytes of small snapshots may wait for the store beside the snapshot workers. Each counts 2 KiB more.
-const maxCommitting = 8 << 20
-
-// commitBeside runs commit, which writes some bytes to the store, for a snapshot worker. If they are few, the worker goes on meanwhile, so that many
-// share a transaction.
-func (h *Host) commitBeside(bytes int64, commit func()) {
-	share := bytes + 2<<10
-	if bytes > longSnapshot || h.manual || h.committing.Load()+share > maxCommitting {
-		commit()
-		return
-	}
-	h.committing.Add(share)
-	h.snapshotWorkers.wg.Go(func() {
-		commit()
-		h.committing.Add(-share)
-	})
 }
 
 // noteUnsaved publishes why the machine could not write its state, or that it could.
@@ -265,39 +246,68 @@ func (m *member) writeSnapshotIn(slot *running.Slot, applying bool, body func(io
 	return s
 }
 
-// commitSnapshot makes a written snapshot durable, unless the member is gone or has a newer one.
-func (m *member) commitSnapshot(s writtenSnapshot, meta consensus.SnapshotMeta, voted vote) error {
+// maxCommitting is how many bytes of small snapshots may wait for the store beside the snapshot workers. Each counts 2 KiB more.
+const maxCommitting = 8 << 20
+
+// commitSnapshot makes a written snapshot durable, unless the member is gone or has a newer one. It runs on a snapshot worker. If the snapshot is small,
+// the worker goes on meanwhile, so that many share a transaction. So done must not block.
+func (m *member) commitSnapshot(s writtenSnapshot, meta consensus.SnapshotMeta, voted vote, done func(error)) {
 	if s.err != nil {
-		return s.err
+		done(s.err)
+		return
 	}
+	h := m.host
 	m.storeMu.Lock()
-	defer m.storeMu.Unlock()
-	if m.destroyed {
+	if stores, err := m.mayStore(meta.Index); !stores {
 		s.writer.Abort()
-		return errDestroyed
-	}
-	if meta.Index <= m.storedUpTo {
-		if have, ok, err := m.host.store.SnapshotInfo(m.key()); err == nil && ok && (have.Index > meta.Index || have.Index == meta.Index && !m.snapshotDamaged.Load()) {
-			s.writer.Abort()
-			return nil
-		}
+		m.storeMu.Unlock()
+		done(err)
+		return
 	}
 	m.storedUpTo = max(m.storedUpTo, meta.Index)
 	config := meta.Config.AppendBinary(nil)
 	if len(config) > store.MaxConfigBytes-store.DueBytes {
 		s.mark = idleMark{} // it goes into the record
 	}
-	err := s.writer.Commit(store.Snapshot{
+	mark, header := s.mark, store.Snapshot{
 		Index: meta.Index, Term: meta.Term, Config: config, ConfigIndex: meta.ConfigIndex,
 		VoteTerm: voted.term, Vote: uint64(voted.member), Idle: s.mark.index != 0, Due: s.mark.due, Size: s.size, Patient: s.patient,
-	})
-	if err == nil {
-		m.savedVote.Store(&voted)
-		if s.mark.index != 0 {
-			m.mark.Store(new(s.mark))
-		}
 	}
-	return err
+	committed := func(err error) {
+		if err == nil {
+			m.savedVote.Store(&voted)
+			if mark.index != 0 {
+				m.mark.Store(&storedMark{idleMark: mark})
+			}
+		}
+		m.storeMu.Unlock()
+		done(err)
+	}
+	share := s.size + 2<<10
+	w, queues := s.writer.(store.QueuingWriter)
+	if !queues || s.size > longSnapshot || h.manual || h.committing.Load()+share > maxCommitting {
+		committed(s.writer.Commit(header))
+		return
+	}
+	h.committing.Add(share)
+	h.snapshotWorkers.wg.Add(1)
+	w.CommitThen(header, func(err error) {
+		committed(err)
+		h.committing.Add(-share)
+		h.snapshotWorkers.wg.Done()
+	})
+}
+
+// mayStore reports whether the store should get a snapshot of an index. The caller holds storeMu.
+func (m *member) mayStore(index uint64) (bool, error) {
+	if m.destroyed {
+		return false, errDestroyed
+	}
+	if index > m.storedUpTo {
+		return true, nil
+	}
+	have, ok, err := m.host.store.SnapshotInfo(m.key())
+	return err != nil || !ok || have.Index < index || have.Index == index && m.snapshotDamaged.Load(), nil
 }
 
 // longSnapshot is the size in bytes above which writing or loading a snapshot takes noticeable time.
@@ -343,8 +353,9 @@ func (m *member) snapshotSaved(meta consensus.SnapshotMeta) {
 	}
 	m.compactAt, m.tooLarge = &meta, false // it may have shrunk
 	m.compactWhenFollowed()
-	m.leaveSoon()
-	m.loop.touch(m)
+	if m.leaveSoon(); m.running() {
+		m.loop.touch(m)
+	}
 }
 
 // compactWhenFollowed compacts the log once every active follower has the entries, so that a short lag does not cost a

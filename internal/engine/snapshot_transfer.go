@@ -178,8 +178,7 @@ const installRetry = time.Second
 // writes and no entries to apply.
 func (m *member) install(s writtenSnapshot, w consensus.Write) {
 	m.host.snapshotWorkers.push(func() bool {
-		m.host.commitBeside(s.size, func() {
-			err := m.commitSnapshot(s, *w.Install, voteOf(w.State))
+		m.commitSnapshot(s, *w.Install, voteOf(w.State), func(err error) {
 			if errors.Is(err, store.ErrFull) {
 				m.host.exec.AfterFunc(installRetry, func() { m.install(s, w) })
 				return

@@ -204,6 +204,7 @@ func (h *Host) mendSnapshot(k store.Key) {
 	if m, u := h.find(k.Group); m != nil && m.key() == k {
 		m.replaceSnapshot()
 	} else if u != nil {
+		h.forgetOrigin(k.Group)
 		h.load(k.Group, false, 0, func(error) {})
 	}
 }

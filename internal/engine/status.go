@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -73,75 +74,67 @@ func (h *Host) infoOf(g ident.GroupID, u *unloadedMember) Info {
 	return info
 }
 
-// Infos lists all members of this node, by GroupID.
-func (h *Host) Infos() []Info { return h.InfosIf(func(*Info) bool { return true }) }
-
-// InfosIf lists the members of this node for which keep returns true, by GroupID. Use LoadedIf where it is
-// enough: there may be a million members.
-func (h *Host) InfosIf(keep func(*Info) bool) []Info { return h.infosIf(keep, true) }
-
-// LoadedIf is like InfosIf, but leaves out the members that are unloaded. They have not failed, and those of a catalog are never among them.
-func (h *Host) LoadedIf(keep func(*Info) bool) []Info { return h.infosIf(keep, false) }
-
-func (h *Host) infosIf(keep func(*Info) bool, unloaded bool) (out []Info) {
-	var rested Info
-	h.visit(unloaded, func(g ident.GroupID, m *member, u *unloadedMember) {
-		info := &rested
-		if m != nil {
-			info = m.info.Load()
-		} else {
-			rested = h.infoOf(g, u)
-		}
-		if keep(info) {
-			out = append(out, *info)
-		}
-	})
-	slices.SortFunc(out, func(a, b Info) int { return cmp.Compare(a.Group, b.Group) })
-	return out
+// Infos lists all members of this node, by GroupID. There may be a million.
+func (h *Host) Infos() []Info {
+	return h.infosIf(func(*unloadedCommon) bool { return true }, func(*Info) bool { return true })
 }
 
-// visit calls f by GroupID for each member that is in memory now, and then on request for those that are unloaded. A million of them take a second, so
-// it holds no lock while f runs. The unloadedMember is valid until f returns.
-func (h *Host) visit(unloaded bool, f func(ident.GroupID, *member, *unloadedMember)) {
-	type listed struct {
-		group ident.GroupID
-		row   *unloadedRow // that it had. That is much quicker than to look it up
-	}
+// LoadedIf lists the members in memory for which keep returns true, by GroupID. The others have not failed, and those of a catalog are never among them.
+func (h *Host) LoadedIf(keep func(*Info) bool) []Info { return h.infosIf(nil, keep) }
+
+// NotableIf is like LoadedIf, but also has the unloaded members that lead, or whose groups are closed.
+func (h *Host) NotableIf(keep func(*Info) bool) []Info {
+	return h.infosIf(func(c *unloadedCommon) bool { return c.leads() || c.sealed != 0 }, keep)
+}
+
+// infosIf holds no lock while keep runs. unloaded, which may be nil, chooses among the unloaded members.
+func (h *Host) infosIf(unloaded func(*unloadedCommon) bool, keep func(*Info) bool) (out []Info) {
 	h.mu.RLock()
-	all := make([]listed, 0, len(h.members))
-	for g := range h.members {
-		all = append(all, listed{group: g})
-	}
-	loaded := len(all)
-	if unloaded {
-		all = slices.Grow(all, h.unloaded.len())
+	groups := slices.AppendSeq(make([]ident.GroupID, 0, len(h.members)), maps.Keys(h.members))
+	if unloaded != nil {
 		for row := range h.unloaded.all() {
-			all = append(all, listed{row.group, row})
+			if unloaded(h.unloaded.commonOf(row)) {
+				groups = append(groups, row.group)
+			}
 		}
 	}
 	h.mu.RUnlock()
-	slices.SortFunc(all[:loaded], func(a, b listed) int { return cmp.Compare(a.group, b.group) })
-	var rested unloadedMember
-	for _, one := range all {
-		var m *member
-		h.mu.RLock()
-		row := one.row
-		if row == nil || row.group != one.group {
-			m, row = h.members[one.group], h.unloaded.row(one.group)
-		}
-		if row != nil {
-			rested = h.unloaded.member(row)
-		}
-		h.mu.RUnlock()
-		if m != nil {
-			f(one.group, m, nil)
-		} else if row != nil && unloaded {
-			f(one.group, nil, &rested)
+	slices.Sort(groups)
+	var info Info
+	for _, g := range groups {
+		var here bool
+		if info, here = h.Info(g); here && (unloaded != nil || !info.Unloaded) && keep(&info) {
+			out = append(out, info)
 		}
 	}
+	return out
 }
 
-// publish stores the member's Info and reports the change, unless a member with a leader only falls asleep, or a follower only wakes up or is loaded.
+// Hosted is a member of this node.
+type Hosted struct {
+	Group  ident.GroupID
+	Member ident.MemberID
+	Fenced bool
+}
+
+// Hosted lists all members by GroupID. It is much quicker than Infos.
+func (h *Host) Hosted() []Hosted {
+	h.mu.RLock()
+	all := make([]Hosted, 0, len(h.members)+h.unloaded.len())
+	loaded := slices.AppendSeq(make([]*member, 0, len(h.members)), maps.Values(h.members))
+	for row := range h.unloaded.all() {
+		all = append(all, Hosted{Group: row.group, Member: h.unloaded.commonOf(row).member})
+	}
+	h.mu.RUnlock()
+	for _, m := range loaded {
+		info := m.info.Load()
+		all = append(all, Hosted{info.Group, info.Member, info.Fenced != 0})
+	}
+	slices.SortFunc(all, func(a, b Hosted) int { return cmp.Compare(a.Group, b.Group) })
+	return all
+}
+
+// publish stores the member's Info and reports the change, unless a member with a leader only falls asleep or wakes up, or a follower is only loaded.
 func (m *member) publish() {
 	info := &Info{
 		Group: m.spec.Group, Name: m.spec.Name, Type: m.spec.Type, Member: m.spec.Member,
@@ -169,7 +162,7 @@ func (m *member) publish() {
 	if was.Asleep = info.Asleep; was.config == nil { // it was just loaded
 		was.config = info.config
 	}
-	if dozes := was == *info && info.Leader != 0 && (info.Asleep && !before.Asleep || info.Role != consensus.Leader); m.host.onChange != nil && !dozes {
+	if dozes := was == *info && info.Leader != 0 && (info.Asleep != before.Asleep || info.Role != consensus.Leader); m.host.onChange != nil && !dozes {
 		m.host.onChange(*info)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -15,6 +16,13 @@ type timerOperations struct {
 	all, unrunnable, held []string // see rsm.State.Unrunnable and rsm.HoldItem
 }
 
+func (t *timerOperations) equal(o *timerOperations) bool {
+	return o != nil && slices.Equal(t.all, o.all) && slices.Equal(t.unrunnable, o.unrunnable) && slices.Equal(t.held, o.held)
+}
+
+// lastTimerOperations lets members share theirs, see shared.
+var lastTimerOperations atomic.Pointer[timerOperations]
+
 // publishTimers is the part of publish for the timers.
 func (a *applyState) publishTimers() {
 	timers, was := &a.state.Timers, a.timerOperations.Load()
@@ -24,8 +32,13 @@ func (a *applyState) publishTimers() {
 	switch now := (timerOperations{timers.Operations(), a.state.Unrunnable(), timers.Held()}); {
 	case len(now.all)+len(now.held) == 0:
 		a.timerOperations.Store(nil)
-	case was == nil || !slices.Equal(was.all, now.all) || !slices.Equal(was.unrunnable, now.unrunnable) || !slices.Equal(was.held, now.held):
-		a.timerOperations.Store(new(now))
+	case !now.equal(was):
+		last := lastTimerOperations.Load()
+		if !now.equal(last) {
+			last = new(now)
+			lastTimerOperations.Store(last)
+		}
+		a.timerOperations.Store(last)
 	}
 	a.nextTimer.Store(timers.Next())
 	a.timerCount.Store(int64(timers.Len()))

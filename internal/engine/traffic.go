@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -71,19 +72,26 @@ func (b *Busiest) Add(g GroupLoad, order LoadOrder, limit int) {
 // Busiest returns the load of the groups that this node leads, without the catalog.
 func (h *Host) Busiest(order LoadOrder, limit int) Busiest {
 	var out Busiest
-	now := h.exec.Monotonic()
-	h.visit(true, func(g ident.GroupID, m *member, u *unloadedMember) {
-		var l Load
-		if u != nil && u.common.serves() {
-			l = Load{Bytes: u.size, Timers: int64(u.timers)}
-		} else if m != nil && !g.IsCatalog() {
-			if info := m.info.Load(); info.Role == consensus.Leader && !info.Ended() {
-				l = m.measured(now)
-			}
+	var led []GroupLoad
+	h.mu.RLock()
+	loaded := slices.Collect(maps.Values(h.members))
+	for row := range h.unloaded.all() {
+		if h.unloaded.commonOf(row).serves() {
+			led = append(led, GroupLoad{row.group, Load{Bytes: row.size, Timers: int64(row.timers)}})
 		}
-		out.Total.Add(l)
-		out.Add(GroupLoad{g, l}, order, limit)
-	})
+	}
+	h.mu.RUnlock()
+	slices.SortFunc(loaded, func(a, b *member) int { return cmp.Compare(a.spec.Group, b.spec.Group) }) // the sum of the rates depends on the order
+	now := h.exec.Monotonic()
+	for _, m := range loaded {
+		if info := m.info.Load(); info.Role == consensus.Leader && !info.Ended() && !info.Group.IsCatalog() {
+			led = append(led, GroupLoad{info.Group, m.measured(now)})
+		}
+	}
+	for _, g := range led {
+		out.Total.Add(g.Load)
+		out.Add(g, order, limit)
+	}
 	return out
 }
 

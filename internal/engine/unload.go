@@ -27,6 +27,7 @@ type unloadedMember struct {
 	name   string
 	nodes  string // of the configuration, see nodesOf
 	common *unloadedCommon
+	origin *origin // nil if only the record has it, or if that has more
 }
 
 type unloadedNumbers struct {
@@ -35,6 +36,7 @@ type unloadedNumbers struct {
 	configIndex uint64
 	size        int64  // of the snapshot
 	due         int64  // see nextDue
+	created     int64  // as in the Spec, if there is an origin
 	timers      uint16 // see countTimers
 }
 
@@ -246,17 +248,22 @@ func (m *member) saveIdle(mark idleMark) {
 		return
 	}
 	h.saving.Add(1)
+	save := func() {
+		before := m.mark.Swap(&storedMark{mark, true})
+		if err := m.saveRecord(); err != nil {
+			m.mark.Store(before)
+			a.snapshotAgain.Store(h.exec.Monotonic() + int64(snapshotRetry))
+		}
+		m.endSnapshotting()
+		h.saving.Add(-1)
+		m.loop.call(m.leaveSoon)
+	}
 	h.snapshotWorkers.push(func() bool {
-		h.commitBeside(0, func() {
-			before := m.mark.Swap(&mark)
-			if err := m.saveRecord(); err != nil {
-				m.mark.Store(before)
-				a.snapshotAgain.Store(h.exec.Monotonic() + int64(snapshotRetry))
-			}
-			m.endSnapshotting()
-			h.saving.Add(-1)
-			m.loop.call(m.leaveSoon)
-		})
+		if h.manual {
+			save()
+		} else {
+			h.snapshotWorkers.wg.Go(save) // so that many share a transaction
+		}
 		return false
 	})
 }
@@ -277,8 +284,12 @@ func (m *member) saveLast() {
 
 // leaveSoon is called when a member may no longer have to wait before it is unloaded.
 func (m *member) leaveSoon() {
-	if m.pace == leaving {
-		m.loop.putOff(m, leaving, 1)
+	switch l := m.loop; {
+	case m.pace != leaving:
+	case l.mayUnload(): // while it is in the cache
+		l.unload(m)
+	default:
+		l.putOff(m, leaving, 1)
 	}
 }
 
@@ -302,7 +313,7 @@ func (l *eventLoop) unload(m *member) bool {
 		l.putOff(m, asleep, after) // see shrinkLog
 		return false
 	}
-	if !stored || !startLoads && *m.mark.Load() != mark {
+	if !stored || !startLoads && m.mark.Load().idleMark != mark {
 		switch {
 		case a.snapshotting.Load() || l.now() < a.snapshotAgain.Load():
 		case !m.core.Asleep(): // a message of this iteration has woken it, and its last entries may never be committed
@@ -326,14 +337,18 @@ func (l *eventLoop) unload(m *member) bool {
 	}
 	info := m.info.Load()
 	u := &unloadedMember{
-		unloadedNumbers{
-			index: rested.Index, round: rested.Round, configIndex: info.ConfigIndex, size: a.snapshotSize.Load(), due: m.nextDue(), timers: countTimers(a.timerCount.Load()),
+		unloadedNumbers: unloadedNumbers{
+			index: rested.Index, round: rested.Round, configIndex: info.ConfigIndex, size: a.snapshotSize.Load(), due: m.nextDue(), created: m.spec.Created,
+			timers: countTimers(a.timerCount.Load()),
 		},
-		m.spec.Name, nodesOf(m.core.Configuration()),
-		&unloadedCommon{
+		name: m.spec.Name, nodes: nodesOf(m.core.Configuration()),
+		common: &unloadedCommon{
 			typ: m.spec.Type, member: m.spec.Member, term: rested.Term, leader: rested.Leader, leaderNode: info.Leader, leaderBoot: h.bootOf(info.Leader),
 			sealed: info.Sealed, leaseOver: rested.LeaseOver, unlogged: m.unlogged,
 		},
+	}
+	if !m.mark.Load().recorded {
+		u.origin = originOf(&m.spec)
 	}
 	h.mu.Lock()
 	delete(h.members, m.spec.Group)

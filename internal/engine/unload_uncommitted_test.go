@@ -38,7 +38,7 @@ func TestAMemberWithAnUncommittedEntryIsNotLeftOnDisk(t *testing.T) {
 				m.used.Store(false)
 				m.loop.unload(m)
 				if marked {
-					m.mark.Store(&idleMark{index: last})
+					m.mark.Store(&storedMark{idleMark: idleMark{index: last}})
 					if err := m.saveRecord(); err != nil {
 						t.Error(err)
 					}

@@ -15,6 +15,7 @@ type unloadedTable struct {
 	names   nameArena
 	commons interned[unloadedCommon]
 	nodes   interned[string]
+	origins interned[origin]
 }
 
 const rowsInPage = 256
@@ -26,6 +27,7 @@ type unloadedRow struct {
 	name          nameRef
 	common, nodes uint32
 	ticket        dueTicket // in the agenda, if something is due
+	origin        uint16    // one more than its number, 0 for none
 	waited        bool      // for another member to campaign
 }
 
@@ -63,7 +65,11 @@ func (t *unloadedTable) get(g ident.GroupID) *unloadedMember {
 }
 
 func (t *unloadedTable) member(r *unloadedRow) unloadedMember {
-	return unloadedMember{r.unloadedNumbers, t.names.get(r.name), *t.nodes.get(r.nodes), t.commonOf(r)}
+	u := unloadedMember{unloadedNumbers: r.unloadedNumbers, name: t.names.get(r.name), nodes: *t.nodes.get(r.nodes), common: t.commonOf(r)}
+	if r.origin != 0 {
+		u.origin = t.origins.get(uint32(r.origin - 1))
+	}
+	return u
 }
 
 func (t *unloadedTable) commonOf(r *unloadedRow) *unloadedCommon { return t.commons.get(r.common) }
@@ -82,6 +88,9 @@ func (t *unloadedTable) add(g ident.GroupID, u *unloadedMember) *unloadedRow {
 	t.places[g] = place
 	r := t.at(place)
 	*r = unloadedRow{unloadedNumbers: u.unloadedNumbers, group: g, name: t.names.add(u.name), common: t.commons.add(*u.common), nodes: t.nodes.add(u.nodes)}
+	if u.origin != nil && len(t.origins.numbers) < maxOrigins {
+		r.origin = uint16(1 + t.origins.add(*u.origin))
+	}
 	return r
 }
 
@@ -91,6 +100,9 @@ func (t *unloadedTable) remove(r *unloadedRow) {
 	t.names.remove(r.name)
 	t.commons.remove(r.common)
 	t.nodes.remove(r.nodes)
+	if r.origin != 0 {
+		t.origins.remove(uint32(r.origin - 1))
+	}
 	if *r = (unloadedRow{}); t.len() == 0 && len(t.pages) > 1 {
 		*t = unloadedTable{}
 	}

@@ -26,7 +26,7 @@ func TestTheUnloadedTableIsLikeAMapAndUsesItsMemoryAgain(t *testing.T) {
 		}
 		letter := string(rune('a' + random.IntN(26)))
 		want[g] = &unloadedMember{
-			unloadedNumbers{index: random.Uint64()}, strings.Repeat(letter, random.IntN(longest+1)), letter, &unloadedCommon{term: random.Uint64N(groups)},
+			unloadedNumbers{index: random.Uint64()}, strings.Repeat(letter, random.IntN(longest+1)), letter, &unloadedCommon{term: random.Uint64N(groups)}, nil,
 		}
 		table.add(g, want[g])
 	}

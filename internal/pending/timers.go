@@ -49,6 +49,9 @@ type slot struct{ name, key string }
 
 // Timers are the timers of a group. The zero value has none.
 type Timers struct {
+	// only is the timer of a group that has had no second one and holds none, as most. Then there are no map and no trees.
+	only *Timer
+
 	bySlot  map[slot]*Timer
 	byTime  *btree.BTreeG[*Timer] // those that are not held
 	waiting *btree.BTreeG[*Timer] // the others; nil while nothing is held
@@ -75,7 +78,12 @@ func (t *Timers) Held() []string { return t.held }
 func (t *Timers) Operations() []string { return t.operations }
 
 // Get returns the timer with an operation and key, or nil.
-func (t *Timers) Get(operation, key string) *Timer { return t.bySlot[slot{operation, key}] }
+func (t *Timers) Get(operation, key string) *Timer {
+	if only := t.only; only != nil && only.Operation == operation && only.Key == key {
+		return only
+	}
+	return t.bySlot[slot{operation, key}]
+}
 
 func (t *Timers) treeOf(timer *Timer) *btree.BTreeG[*Timer] {
 	if !slices.Contains(t.held, timer.Operation) {
@@ -112,8 +120,7 @@ func timerBefore(a, b *Timer) bool {
 
 // Set adds a timer in place of the one with the same operation and key.
 func (t *Timers) Set(added *Timer) error {
-	at := slot{added.Operation, added.Key}
-	old := t.bySlot[at]
+	old := t.Get(added.Operation, added.Key)
 	count, size := t.Len()+1, t.bytes+added.size()
 	if old != nil {
 		count, size = count-1, size-old.size()
@@ -125,44 +132,65 @@ func (t *Timers) Set(added *Timer) error {
 	if old != nil {
 		t.remove(old)
 	}
+	t.bytes += added.size()
+	if t.bySlot == nil && t.only == nil && len(t.held) == 0 {
+		t.only = added
+		return nil
+	}
 	if t.bySlot == nil {
 		t.bySlot, t.byTime = make(map[slot]*Timer), newTree()
 	}
-	t.bySlot[at] = added
-	t.treeOf(added).ReplaceOrInsert(added)
-	t.bytes += added.size()
+	if t.only != nil {
+		t.enter(t.only)
+		t.only = nil
+	}
+	t.enter(added)
 	return nil
+}
+
+func (t *Timers) enter(timer *Timer) {
+	t.bySlot[slot{timer.Operation, timer.Key}] = timer
+	t.treeOf(timer).ReplaceOrInsert(timer)
 }
 
 // Cancel removes a timer, if there is one.
 func (t *Timers) Cancel(operation, key string) {
-	if old := t.bySlot[slot{operation, key}]; old != nil {
+	if old := t.Get(operation, key); old != nil {
 		t.remove(old)
 		t.release()
 	}
 }
 
 func (t *Timers) remove(old *Timer) {
-	delete(t.bySlot, slot{old.Operation, old.Key})
-	t.treeOf(old).Delete(old)
+	if old == t.only {
+		t.only = nil
+	} else {
+		delete(t.bySlot, slot{old.Operation, old.Key})
+		t.treeOf(old).Delete(old)
+	}
 	t.count(old.Operation, -1)
 	t.bytes -= old.size()
 }
 
 // release frees the memory if there are no timers, as in most groups most of the time.
 func (t *Timers) release() {
-	if len(t.bySlot) == 0 {
+	if t.Len() == 0 {
 		*t = Timers{held: t.held}
 	}
 }
 
 // Len returns how many timers there are.
-func (t *Timers) Len() int { return len(t.bySlot) }
+func (t *Timers) Len() int {
+	if t.only != nil {
+		return 1
+	}
+	return len(t.bySlot)
+}
 
 // All returns the timers in the order in which they fire, and then those that are held.
 func (t *Timers) All() iter.Seq[*Timer] {
 	return func(yield func(*Timer) bool) {
-		more := true
+		more := t.only == nil || yield(t.only)
 		for _, tree := range [...]*btree.BTreeG[*Timer]{t.byTime, t.waiting} {
 			if tree != nil && more {
 				tree.Ascend(func(timer *Timer) bool { more = yield(timer); return more })
@@ -173,6 +201,9 @@ func (t *Timers) All() iter.Seq[*Timer] {
 
 // Next returns when the first timer fires, 0 if none does.
 func (t *Timers) Next() int64 {
+	if t.only != nil {
+		return t.only.At
+	}
 	if t.byTime == nil || t.byTime.Len() == 0 {
 		return 0
 	}
@@ -186,7 +217,7 @@ func (t *Timers) Next() int64 {
 func (t *Timers) Fire(now int64) iter.Seq[*Timer] {
 	return func(yield func(*Timer) bool) {
 		for _, next := range t.Due(now) {
-			if t.bySlot[slot{next.Operation, next.Key}] != next {
+			if t.Get(next.Operation, next.Key) != next {
 				continue
 			}
 			t.remove(next)
@@ -202,6 +233,9 @@ func (t *Timers) Fire(now int64) iter.Seq[*Timer] {
 func (t *Timers) Due(now int64) []*Timer {
 	if next := t.Next(); next == 0 || next > now {
 		return nil
+	}
+	if t.only != nil {
+		return []*Timer{t.only}
 	}
 	var due []*Timer
 	t.byTime.Ascend(func(next *Timer) bool {

@@ -114,16 +114,13 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 			r.Host.LimitSnapshots(engine.SnapshotLimit{Count: limits.SnapshotsOut, All: limits.FixedSnapshotsOut}, engine.SnapshotLimit{Count: limits.SnapshotsIn, All: limits.FixedSnapshotsIn})
 			groups, nodes, index, complete := c.Changes(seen)
 			if !complete {
-				groups = nil
-				for _, info := range r.Host.InfosIf(func(info *engine.Info) bool { return r.mayHaveToMove(c, info) }) {
-					groups = append(groups, info.Group)
-				}
+				groups = r.mayHaveToMove(c)
 			}
 			seen = index
 			before := restoring
 			restoring = c.Restores().Incomplete()
 			if len(before) > 0 && !slices.EqualFunc(before, restoring, catalog.Restore.Same) { // the groups of one can open now
-				for _, info := range r.Host.InfosIf(func(info *engine.Info) bool { return info.Sealed != 0 }) {
+				for _, info := range r.Host.NotableIf(func(info *engine.Info) bool { return info.Sealed != 0 }) {
 					groups = append(groups, info.Group)
 				}
 			}
@@ -134,8 +131,10 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 				return !ok || node.State != placement.Active
 			})
 			if len(back) > 0 {
-				for _, g := range c.AllGroupsIf(func(g *catalog.Group) bool { return slices.Contains(back, g.Preferred) }) {
-					groups = append(groups, g.ID)
+				for g := range c.EachGroup() {
+					if slices.Contains(back, g.Preferred) && (g.Preferred != r.ID || awaitsLeader(g)) {
+						groups = append(groups, g.ID)
+					}
 				}
 			}
 			if len(nodes) > 0 {
@@ -161,11 +160,24 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 	}
 }
 
-// mayHaveToMove reports whether a group may need a step, or has ended and the catalog does not know. Most members of a node may be unloaded,
+// mayHaveToMove returns the groups that may need a step, or have ended and the catalog does not know. Most members of a node may be unloaded,
 // and need nothing.
-func (r *Reconciler) mayHaveToMove(c *catalog.Machine, info *engine.Info) bool {
-	g, exists := c.GroupByID(info.Group)
-	return !info.Unloaded || exists && (awaitsLeader(g) || info.Sealed != 0 || info.Role == consensus.Leader && g.Preferred != r.ID)
+func (r *Reconciler) mayHaveToMove(c *catalog.Machine) (groups []ident.GroupID) {
+	for _, info := range r.Host.NotableIf(func(info *engine.Info) bool {
+		if !info.Unloaded {
+			return true
+		}
+		g, exists := c.GroupByID(info.Group)
+		return exists && (info.Sealed != 0 || info.Role == consensus.Leader && g.Preferred != r.ID)
+	}) {
+		groups = append(groups, info.Group)
+	}
+	for g := range c.EachGroup() {
+		if awaitsLeader(g) {
+			groups = append(groups, g.ID)
+		}
+	}
+	return groups
 }
 
 // awaitsLeader reports whether a group needs a leader although nobody calls it: to change its members, or to confirm them.
@@ -348,7 +360,7 @@ func (r *Reconciler) isCurrent(l *ledGroup) bool {
 		return false
 	}
 	g, exists := c.GroupByID(l.id)
-	return exists && g == l.record
+	return exists && l.record != nil && *g == *l.record
 }
 
 func (r *Reconciler) nextStep(s *consensus.Status, t target) step {

@@ -21,7 +21,7 @@ const (
 // hosted lists what this node hosts. An engine.Host implements it.
 type hosted interface {
 	Info(ident.GroupID) (engine.Info, bool)
-	InfosIf(keep func(*engine.Info) bool) []engine.Info
+	Hosted() []engine.Hosted
 }
 
 // differences finds which members a node must start and remove to host what its copy of the catalog lists. It compares only
@@ -72,22 +72,18 @@ func (d *differences) look(c *catalog.Machine, now time.Time) toDo {
 func (d *differences) compareAll(c *catalog.Machine, now time.Time) toDo {
 	do := toDo{all: true, lacks: d.lacks}
 	index, unknown := c.Index(), c.NextGroup() // read these first, so that the next look finds later changes
-	// Most members are as they should be. They are not copied, because there may be very many.
-	var members []ident.GroupID
-	others := d.host.InfosIf(func(info *engine.Info) bool {
-		members = append(members, info.Group)
-		return !d.asListed(c, info)
-	})
-	slices.Sort(members)
-	missing := c.AllGroupsIf(func(g *catalog.Group) bool {
-		_, here := slices.BinarySearch(members, g.ID)
-		return !here && g.HostedBy(d.node)
-	})
-	slices.SortFunc(missing, func(a, b *catalog.Group) int { return cmp.Compare(a.ID, b.ID) })
-	for _, g := range missing {
-		do.compare(d.node, g.ID, g, true, engine.Info{}, false)
+	members := d.host.Hosted()
+	missing, others := d.unlike(c, members)
+	for _, id := range missing {
+		if g, exists := c.GroupByID(id); exists {
+			do.compare(d.node, id, g, true, engine.Info{}, false)
+		}
 	}
-	for _, info := range others {
+	for _, id := range others {
+		info, here := d.host.Info(id)
+		if !here {
+			continue
+		}
 		// A copy that still replays the log does not know the newest groups. They were not removed.
 		if info.Group.IsCatalog() || info.Group >= unknown {
 			continue
@@ -106,14 +102,30 @@ func (d *differences) compareAll(c *catalog.Machine, now time.Time) toDo {
 	return do
 }
 
-// asListed reports whether a member here is the one that the catalog lists.
-func (d *differences) asListed(c *catalog.Machine, info *engine.Info) bool {
-	g, exists := c.GroupByID(info.Group)
-	if !exists || info.Fenced != 0 {
-		return false
+// unlike returns the groups that lack a member here, and those whose member here is not just the one in their target. There may be a million
+// others, so it goes through two sorted lists.
+func (d *differences) unlike(c *catalog.Machine, members []engine.Hosted) (missing, others []ident.GroupID) {
+	listed := make([]engine.Hosted, 0, c.NumHosted(d.node))
+	for g := range c.EachGroup() {
+		if m, target := catalog.MemberOn(g.Target, d.node); target || g.HostedBy(d.node) {
+			listed = append(listed, engine.Hosted{Group: g.ID, Member: m.ID})
+		}
 	}
-	m, listed := catalog.MemberOn(g.Target, d.node)
-	return listed && m.ID == info.Member
+	slices.SortFunc(listed, func(a, b engine.Hosted) int { return cmp.Compare(a.Group, b.Group) })
+	for len(listed)+len(members) > 0 {
+		switch {
+		case len(members) == 0 || len(listed) > 0 && listed[0].Group < members[0].Group:
+			missing, listed = append(missing, listed[0].Group), listed[1:]
+		case len(listed) == 0 || members[0].Group < listed[0].Group:
+			others, members = append(others, members[0].Group), members[1:]
+		default:
+			if members[0] != listed[0] {
+				others = append(others, members[0].Group)
+			}
+			listed, members = listed[1:], members[1:]
+		}
+	}
+	return missing, others
 }
 
 // failed makes look compare everything again at the given time.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -24,13 +25,11 @@ func (h hostedModel) Info(id ident.GroupID) (engine.Info, bool) {
 	return info, ok
 }
 
-func (h hostedModel) InfosIf(keep func(*engine.Info) bool) (infos []engine.Info) {
-	for _, info := range h {
-		if keep(&info) {
-			infos = append(infos, info)
-		}
+func (h hostedModel) Hosted() (all []engine.Hosted) {
+	for _, g := range slices.Sorted(maps.Keys(h)) {
+		all = append(all, engine.Hosted{Group: g, Member: h[g].Member, Fenced: h[g].Fenced != 0})
 	}
-	return infos
+	return all
 }
 
 // carryOut applies do to the model, and reports whether all of it succeeded. A step for which trouble returns true

@@ -82,7 +82,10 @@ func (r *Reconciler) Start() {
 
 // MemberChanged handles a change of a member on this node. The engine calls it on an event loop, so it does not block.
 func (r *Reconciler) MemberChanged(info engine.Info) {
-	name := r.nameOf(&info)
+	name := info.Name
+	if !info.Unloaded || info.Leader == 0 { // else the route is right, and only takes memory
+		name = r.nameOf(&info)
+	}
 	if info.Unloaded || info.Asleep && info.Leader == 0 {
 		r.Router.ForgetRoute(name, info.Group) // the next call finds the leader by the member
 		return

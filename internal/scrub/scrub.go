@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/binary"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -102,9 +101,8 @@ func (s *Scrubber) save(ended int64) {
 // scrub reads all members once. It returns an error if ctx has ended.
 func (s *Scrubber) scrub(ctx context.Context) error {
 	s.update(func() { s.wanted, s.status = false, view.Scrub{Running: true, Ended: s.status.Ended} })
-	groups := s.Host.Groups()
-	slices.Sort(groups) // as they are in the store
-	s.update(func() { s.status.Members = len(groups) })
+	members := s.Host.Hosted() // in the order of the store
+	s.update(func() { s.status.Members = len(members) })
 	var owed time.Duration
 	read := func(bytes int) error {
 		s.update(func() { s.status.Bytes += int64(bytes) })
@@ -114,7 +112,8 @@ func (s *Scrubber) scrub(ctx context.Context) error {
 		}
 		return ctx.Err()
 	}
-	for _, g := range groups {
+	for _, m := range members {
+		g := m.Group
 		err := s.Host.Scrub(g, read)
 		if ctx.Err() != nil {
 			return ctx.Err()

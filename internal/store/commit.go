@@ -29,7 +29,7 @@ const (
 // and a single caller has no delay. (bbolt's own Batch waits for more changes. It also commits on another goroutine,
 // where a panic because of a damaged page would end the process.)
 //
-// The queue needs no bound: each caller waits for its change.
+// The queue has no bound: callers that do not wait for their changes must have one.
 type committer struct {
 	db     *bbolt.DB
 	stamps *stamps
@@ -55,7 +55,7 @@ type change struct {
 	apply func(*bbolt.Tx) error
 	bytes int
 	err   error
-	ready chan struct{}
+	done  func(error)
 }
 
 // refused is an error for one caller. The transaction continues without its change.
@@ -75,23 +75,26 @@ func newCommitter(db *bbolt.DB, s *stamps) *committer {
 // do commits a change and returns when it is durable. bytes is the approximate size of
 // what it writes.
 func (c *committer) do(bytes int, apply func(*bbolt.Tx) error) error {
-	return c.submit(bytes, false, apply)
+	ready := make(chan error, 1)
+	c.submit(bytes, false, apply, func(err error) { ready <- err })
+	return <-ready
 }
 
-// submit is like do. A patient change can wait for others.
-func (c *committer) submit(bytes int, patient bool, apply func(*bbolt.Tx) error) error {
-	ch := &change{apply: apply, bytes: bytes, ready: make(chan struct{})}
+// submit is like do, but calls done instead of waiting. That must not block. A patient change can wait for others.
+func (c *committer) submit(bytes int, patient bool, apply func(*bbolt.Tx) error, done func(error)) {
 	c.mu.Lock()
 	if err := c.unusable(); err != nil {
 		c.mu.Unlock()
-		return err
+		done(err)
+		return
 	}
-	c.queue, c.queued = append(c.queue, ch), c.queued+bytes
+	c.queue, c.queued = append(c.queue, &change{apply: apply, bytes: bytes, done: done}), c.queued+bytes
 	c.urgent = c.urgent || !patient
+	news := len(c.queue) == 1 || !c.canWaitLocked()
 	c.mu.Unlock()
-	c.signal()
-	<-ch.ready
-	return ch.err
+	if news {
+		c.signal()
+	}
 }
 
 // alone runs f between two transactions, unless the committer has failed or is closed.
@@ -166,7 +169,7 @@ func (c *committer) run() {
 			c.writing.Unlock()
 			last = time.Now()
 			for _, ch := range batch {
-				close(ch.ready)
+				ch.done(ch.err)
 			}
 		}
 	}
@@ -176,6 +179,10 @@ func (c *committer) run() {
 func (c *committer) canWait() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.canWaitLocked()
+}
+
+func (c *committer) canWaitLocked() bool {
 	return len(c.queue) > 0 && len(c.queue) < enough && c.queued < enoughBytes && !c.urgent && !c.closed
 }
 

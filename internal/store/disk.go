@@ -275,7 +275,9 @@ func (d *disk) Close() error {
 func (d *disk) put(bucket, key, value []byte) error {
 	sealed := seal(bucket, key, value)
 	return d.commits.do(len(sealed), func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucket).Put(key, sealed)
+		b := tx.Bucket(bucket)
+		b.FillPercent = 0.9 // new members mostly come last, and their records do not grow
+		return b.Put(key, sealed)
 	})
 }
 

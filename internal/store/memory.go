@@ -171,11 +171,7 @@ func (m *memory) hosted(k Key) error {
 }
 
 func (m *memory) CreateSnapshot(k Key) (SnapshotWriter, error) {
-	err := checkKey(k)
-	if err == nil {
-		err = m.read(func() error { return m.hosted(k) })
-	}
-	if err != nil {
+	if err := checkKey(k); err != nil {
 		return nil, fmt.Errorf("store: create a snapshot of %s: %w", k, err)
 	}
 	return &memoryWriter{m: m, key: k}, nil

@@ -72,11 +72,7 @@ func (d *disk) removeBody(h *header) {
 }
 
 func (d *disk) CreateSnapshot(k Key) (SnapshotWriter, error) {
-	err := checkKey(k)
-	if err == nil {
-		err = d.view(func(tx *bbolt.Tx) error { return hosted(tx, k) })
-	}
-	if err != nil {
+	if err := checkKey(k); err != nil {
 		return nil, fmt.Errorf("store: create a snapshot of %s: %w", k, err)
 	}
 	return &diskWriter{d: d, key: k}, nil
@@ -198,18 +194,45 @@ func (w *diskWriter) drop() {
 }
 
 func (w *diskWriter) Commit(s Snapshot) error {
-	if w.done {
-		return fmt.Errorf("store: commit a snapshot of %s: %w", w.key, os.ErrClosed)
-	}
-	err := w.commit(&s)
-	w.done = w.done || !errors.Is(err, ErrFull)
-	if err != nil {
-		return fmt.Errorf("store: commit the snapshot of %s at index %d: %w", w.key, s.Index, err)
-	}
-	return nil
+	ready := make(chan error, 1)
+	w.CommitThen(s, func(err error) { ready <- err })
+	return <-ready
 }
 
-func (w *diskWriter) commit(s *Snapshot) error {
+func (w *diskWriter) CommitThen(s Snapshot, done func(error)) {
+	if w.done {
+		done(fmt.Errorf("store: commit a snapshot of %s: %w", w.key, os.ErrClosed))
+		return
+	}
+	h := &header{Key: w.key, Snapshot: s, nonce: w.nonce}
+	h.Size, h.CRC = w.size, w.crc
+	ended := func(err error) {
+		if w.done = w.done || !errors.Is(err, ErrFull); err != nil {
+			err = fmt.Errorf("store: commit the snapshot of %s at index %d: %w", w.key, h.Index, err)
+		}
+		done(err)
+	}
+	switch err := w.prepare(&s, h); {
+	case err != nil:
+		ended(err)
+	case w.file == nil:
+		w.d.record(h, w.buf, func(old *header, err error) {
+			if err == nil && old.nonce != 0 { // removing a file takes too long for the committer
+				go func() {
+					w.d.removeOld(old)
+					ended(nil)
+				}()
+			} else {
+				ended(err)
+			}
+		})
+	default:
+		ended(w.d.recordFile(h))
+	}
+}
+
+// prepare checks a snapshot, and makes its file durable if it has one.
+func (w *diskWriter) prepare(s *Snapshot, h *header) error {
 	err := w.err
 	if err == nil {
 		err = checkSnapshot(s)
@@ -221,22 +244,13 @@ func (w *diskWriter) commit(s *Snapshot) error {
 		w.drop()
 		return err
 	}
-	h := &header{Key: w.key, Snapshot: *s, nonce: w.nonce}
-	h.Size, h.CRC = w.size, w.crc
-	if w.file == nil {
-		return w.d.record(h, w.buf)
-	}
-	if w.published == nil {
+	if w.file != nil && w.published == nil {
 		if err := w.publish(h); err != nil {
 			return err
 		}
 		w.published = h
 	}
-	err = w.d.record(h, nil)
-	if errors.Is(err, ErrNotFound) || errors.Is(err, ErrStale) || errors.Is(err, ErrClosed) {
-		w.d.removeBody(h) // no record refers to it
-	}
-	return err
+	return nil
 }
 
 // publish makes the file durable under its final name. If a sync fails, the store fails, except
@@ -280,12 +294,12 @@ func (w *diskWriter) publish(h *header) error {
 }
 
 // record replaces a member's snapshot record in one transaction, together with a small
-// body, and removes the file of the previous snapshot.
-func (d *disk) record(h *header, body []byte) error {
+// body. done gets the previous record, and must not block.
+func (d *disk) record(h *header, body []byte, done func(old *header, err error)) {
 	key := appendKey(nil, h.Key)
 	value := append(h.append(make([]byte, 0, headerFixed+len(h.Config)+DueBytes+4+len(body))), body...)
 	var old header
-	err := d.commits.submit(len(value), h.Patient, func(tx *bbolt.Tx) error {
+	d.commits.submit(len(value), h.Patient, func(tx *bbolt.Tx) error {
 		old = header{}
 		bucket := tx.Bucket(bucketSnapshots)
 		if b := bucket.Get(key); b == nil { // else the member has a record: both are deleted together
@@ -303,12 +317,27 @@ func (d *disk) record(h *header, body []byte) error {
 			}
 		}
 		return bucket.Put(key, value)
+	}, func(err error) { done(&old, err) })
+}
+
+// recordFile records a snapshot whose file is durable, and removes the file of the previous one.
+func (d *disk) recordFile(h *header) (err error) {
+	var old *header
+	ready := make(chan struct{})
+	d.record(h, nil, func(was *header, failure error) {
+		old, err = was, failure
+		close(ready)
 	})
-	if err != nil {
-		return err
+	if <-ready; err == nil {
+		d.removeOld(old)
+	} else if errors.Is(err, ErrNotFound) || errors.Is(err, ErrStale) || errors.Is(err, ErrClosed) {
+		d.removeBody(h) // no record refers to it
 	}
+	return err
+}
+
+func (d *disk) removeOld(old *header) {
 	d.step("recorded")
-	d.removeBody(&old)
+	d.removeBody(old)
 	d.step("old removed")
-	return nil
 }

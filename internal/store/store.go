@@ -102,6 +102,13 @@ type SnapshotWriter interface {
 	Abort()
 }
 
+// QueuingWriter is a SnapshotWriter whose caller need not wait for the disk, so that very many small snapshots can share a transaction.
+type QueuingWriter interface {
+	// CommitThen is Commit, and passes its result to done, which must not block. With a body of at most 64 KiB it returns at once. The caller
+	// must limit how many are under way, and not use the writer before done is called.
+	CommitThen(s Snapshot, done func(error))
+}
+
 // Store is the durable data of a node. All methods may be called concurrently. It
 // keeps no byte slices of the caller, and the caller may keep those that it returns.
 // Writes may also fail with ErrFull, ErrFailed or ErrClosed.
@@ -126,7 +133,7 @@ type Store interface {
 	// read to the end.
 	DeleteMember(Key) error
 
-	// CreateSnapshot starts a snapshot of a member.
+	// CreateSnapshot starts a snapshot of a member. Only Commit looks whether that has a record.
 	CreateSnapshot(Key) (SnapshotWriter, error)
 
 	// OpenSnapshot returns the member's newest snapshot and its body, or ErrNotFound.

@@ -185,8 +185,6 @@ func TestDeleteMemberTakesItsSnapshotAndIsIdempotent(t *testing.T) {
 			}
 			_, _, err = s.OpenSnapshot(k)
 			wantError(t, err, ErrNotFound)
-			_, err = s.CreateSnapshot(k)
-			wantError(t, err, ErrNotFound)
 			wantError(t, writing.Commit(snapshotAt(9)), ErrNotFound)
 			got, err := io.ReadAll(reading)
 			if err != nil || !bytes.Equal(got, body) {
@@ -373,8 +371,6 @@ func TestClosed(t *testing.T) {
 		_, _, err = s.SnapshotInfo(k)
 		wantError(t, err, ErrClosed)
 		_, _, err = s.OpenSnapshot(k)
-		wantError(t, err, ErrClosed)
-		_, err = s.CreateSnapshot(k)
 		wantError(t, err, ErrClosed)
 		if got, err := io.ReadAll(reading); err != nil || !bytes.Equal(got, large) {
 			t.Fatalf("the open snapshot after Close: %d bytes, %v", len(got), err)

@@ -142,7 +142,7 @@ var groupMutants = []Mutant{
 	{
 		Name: "log-reset-before-the-snapshot-is-installed", Hazard: 25, File: "internal/engine/snapshot_transfer.go",
 		Old:      "\t\tm.install(s, out.Write)\n",
-		New:      "\t\tw := out.Write\n\t\tm.loop.call(func() { m.installed(w, nil) })\n\t\tm.host.snapshotWorkers.push(func() bool { m.commitSnapshot(s, *w.Install, noVote); return false })\n",
+		New:      "\t\tw := out.Write\n\t\tm.loop.call(func() { m.installed(w, nil) })\n\t\tm.host.snapshotWorkers.push(func() bool { m.commitSnapshot(s, *w.Install, noVote, func(error) {}); return false })\n",
 		CaughtBy: simulated,
 	},
 	{
