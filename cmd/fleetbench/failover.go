@@ -15,26 +15,28 @@ import (
 type failoverResult struct {
 	Name string `json:"name"`
 	options
-	ForS      float64      `json:"for_s"`
-	Active    int          `json:"active"`     // groups in use
-	Led       int          `json:"led"`        // groups that the killed process led
-	LedActive int          `json:"led_active"` // those of them in use
-	GapP50    float64      `json:"gap_p50_s"`  // of LedActive
-	GapMax    float64      `json:"gap_max_s"`
-	OtherP50  float64      `json:"other_gap_p50_s"` // of the other groups in use
-	OtherMax  float64      `json:"other_gap_max_s"`
-	Errors    int64        `json:"errors"`            // of commands that were repeated
-	Before    float64      `json:"cores_before"`      // of the processes that stay
-	After     float64      `json:"cores_after"`       // the same, after the kill
-	Peak      float64      `json:"cores_peak"`        // in the worst second
-	P99Before float64      `json:"p99_before_ms"`     // of commands to groups in use
-	Drained   bool         `json:"drained,omitempty"` // the process was not killed
-	Repair    *repairState `json:"repair,omitempty"`
+	ForS       float64      `json:"for_s"`
+	Active     int          `json:"active"`            // groups in use
+	Clients    int          `json:"clients,omitempty"` // in each process that stays
+	Led        int          `json:"led"`               // groups that the killed process led
+	LedActive  int          `json:"led_active"`        // those of them in use
+	GapP50     float64      `json:"gap_p50_s"`         // of LedActive
+	GapMax     float64      `json:"gap_max_s"`
+	OtherP50   float64      `json:"other_gap_p50_s"` // of the other groups in use
+	OtherMax   float64      `json:"other_gap_max_s"`
+	Errors     int64        `json:"errors"`        // of commands that were repeated
+	Before     float64      `json:"cores_before"`  // of the processes that stay
+	After      float64      `json:"cores_after"`   // the same, after the kill
+	Peak       float64      `json:"cores_peak"`    // in the worst second
+	P99Before  float64      `json:"p99_before_ms"` // of commands to groups in use
+	RateBefore float64      `json:"ops_per_s_before"`
+	Drained    bool         `json:"drained,omitempty"` // the process was not killed
+	Repair     *repairState `json:"repair,omitempty"`
 }
 
 func newFailoverCommand() *cobra.Command {
 	var o options
-	var active int
+	var active, clients int
 	var drain bool
 	var length, repair time.Duration
 	c := &cobra.Command{
@@ -55,6 +57,8 @@ func newFailoverCommand() *cobra.Command {
 				return fmt.Errorf("--active %d: give 1 to the number of used groups", active)
 			case length < time.Second || length > time.Hour || repair < 0 || repair > 24*time.Hour:
 				return fmt.Errorf("--for %s and --repair %s: give 1s to 1h, and 0 to 24h", length, repair)
+			case clients < 0 || clients > 10_000:
+				return fmt.Errorf("--clients %d: give 0 to 10000", clients)
 			case drain && repair == 0:
 				return fmt.Errorf("--drain needs --repair, which says for how long")
 			case repair > 0 && o.Processes < 4:
@@ -62,7 +66,7 @@ func newFailoverCommand() *cobra.Command {
 			}
 			ctx, cancel := o.bounded(cmd.Context(), unloadLimit+2*length+repair)
 			defer cancel()
-			r, err := measureFailover(ctx, &o, active, length, repair, drain, cmd.ErrOrStderr())
+			r, err := measureFailover(ctx, &o, active, clients, length, repair, drain, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
@@ -73,6 +77,7 @@ func newFailoverCommand() *cobra.Command {
 	o.usedFlag(c)
 	o.Profiles.flags(c.Flags())
 	c.Flags().IntVar(&active, "active", -1, "how many of the used groups clients call all the time (default: all)")
+	c.Flags().IntVar(&clients, "clients", 0, "closed-loop clients in each other process that call random groups in use, beside 1000 commands a second")
 	c.Flags().DurationVar(&length, "for", 10*time.Second, "measured time, as long before the kill as after it")
 	c.Flags().DurationVar(&repair, "repair", 0, "then replace the members of the killed process, for at most so long")
 	c.Flags().BoolVar(&drain, "drain", false, "drain the first process instead of killing it")
@@ -86,8 +91,8 @@ const (
 	unloadLimit = 10 * time.Minute
 )
 
-func measureFailover(ctx context.Context, o *options, active int, length, repair time.Duration, drain bool, progress io.Writer) (r failoverResult, err error) {
-	r = failoverResult{Name: "raftfleet", options: *o, ForS: length.Seconds(), Active: active, Drained: drain}
+func measureFailover(ctx context.Context, o *options, active, clients int, length, repair time.Duration, drain bool, progress io.Writer) (r failoverResult, err error) {
+	r = failoverResult{Name: "raftfleet", options: *o, ForS: length.Seconds(), Active: active, Clients: clients, Drained: drain}
 	c, err := startChildren(ctx, o, progress)
 	if err != nil {
 		return r, err
@@ -109,7 +114,9 @@ func measureFailover(ctx context.Context, o *options, active int, length, repair
 	victim := c.first()
 	stay := &children{all: c.all[1:], dir: c.dir, progress: progress}
 	every := max(5*time.Millisecond, time.Duration(active)*time.Second/failoverRate)
-	if _, err := askAll[bool](ctx, stay, "Pace", func(i int) any { return PaceArgs{First: i, Step: len(stay.all), Groups: active, Every: every} }); err != nil {
+	if _, err := askAll[bool](ctx, stay, "Pace", func(i int) any {
+		return PaceArgs{First: i, Step: len(stay.all), Groups: active, Every: every, Clients: clients}
+	}); err != nil {
 		return r, err
 	}
 	if err := sleep(ctx, every+time.Second); err != nil { // until then, all groups in use are loaded
@@ -132,6 +139,7 @@ func measureFailover(ctx context.Context, o *options, active int, length, repair
 	}
 	var before histogram
 	before.addSparse(lap.Latencies)
+	r.RateBefore = float64(before.total()) / length.Seconds()
 	if r.P99Before = before.quantile(.99); drain {
 		r.Repair, err = stay.repair(ctx, "Drain", victim.name, length, repair, o.Profiles)
 		return r, err
@@ -270,6 +278,7 @@ func (r failoverResult) print(w io.Writer) error {
 			row{"groups " + verb + " a second", fmt.Sprintf("%12.1f, %.1f to %.1f", p.PerS, p.Slow, p.Fast)},
 			row{"cores used meanwhile", fmt.Sprintf("%12.2f", p.Cores)},
 			row{"memory of each process", fmt.Sprintf("%12d MB", p.RSS)},
+			row{"commands a second", fmt.Sprintf("%12.0f, before %.0f", p.Rate, r.RateBefore)},
 			row{"commands to groups in use, p50", fmt.Sprintf("%12.3f ms", p.P50)},
 			row{"commands to groups in use, p99", fmt.Sprintf("%12.3f ms, before %.3f ms", p.P99, r.P99Before)},
 			row{"longest one", fmt.Sprintf("%12.0f ms", p.Max)},

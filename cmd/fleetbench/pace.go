@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,7 @@ type paced struct {
 type PaceArgs struct {
 	First, Step, Groups int
 	Every               time.Duration
+	Clients             int  // more clients, which call random groups below Groups without a pause
 	Load                load // what a call is; the zero value is an empty command
 }
 
@@ -40,28 +42,41 @@ func (c *child) Pace(a PaceArgs, _ *bool) error {
 		c.pacer.groups = append(c.pacer.groups, g)
 		go c.pace(g, a.Load.caller(c.node, nil), now.Add(a.Every*time.Duration(i)/time.Duration(a.Groups)), a.Every)
 	}
+	for range a.Clients {
+		go func() {
+			for call := a.Load.caller(c.node, nil); c.ctx.Err() == nil; {
+				c.callUntilDone(call, groupName(rand.IntN(a.Groups)), time.Now())
+			}
+		}()
+	}
 	return nil
 }
 
-func (c *child) pace(g *paced, call func(context.Context, string) error, due time.Time, every time.Duration) {
+// callUntilDone repeats a call until it succeeds or the process ends. It returns the time since the call was due.
+func (c *child) callUntilDone(call func(context.Context, string) error, name string, due time.Time) time.Duration {
 	p := &c.pacer
+	for {
+		err := call(c.ctx, name)
+		if err == nil {
+			break
+		}
+		p.errors.Add(1)
+		p.first.CompareAndSwap(nil, &err)
+		if sleep(c.ctx, 20*time.Millisecond) != nil {
+			break
+		}
+	}
+	took := time.Since(due)
+	p.latencies.Load().observe(took)
+	return took
+}
+
+func (c *child) pace(g *paced, call func(context.Context, string) error, due time.Time, every time.Duration) {
 	for sleep(c.ctx, time.Until(due)) == nil {
 		g.mu.Lock()
 		g.due = due
 		g.mu.Unlock()
-		for {
-			err := call(c.ctx, g.name)
-			if err == nil {
-				break
-			}
-			p.errors.Add(1)
-			p.first.CompareAndSwap(nil, &err)
-			if sleep(c.ctx, 20*time.Millisecond) != nil {
-				return
-			}
-		}
-		took := time.Since(due)
-		p.latencies.Load().observe(took)
+		took := c.callUntilDone(call, g.name, due)
 		g.mu.Lock()
 		g.due, g.gap = time.Time{}, max(g.gap, took)
 		g.mu.Unlock()

@@ -15,7 +15,8 @@ type repairState struct {
 	PerS   float64 `json:"per_s"`
 	Slow   float64 `json:"slowest_per_s"` // in the time of --for
 	Fast   float64 `json:"fastest_per_s"`
-	P50    float64 `json:"p50_ms"` // of commands to groups in use meanwhile
+	Rate   float64 `json:"ops_per_s"` // of commands to groups in use meanwhile
+	P50    float64 `json:"p50_ms"`
 	P99    float64 `json:"p99_ms"`
 	Max    float64 `json:"max_ms"`
 	Errors int64   `json:"errors"`
@@ -65,7 +66,7 @@ func (c *children) repair(ctx context.Context, method, node string, lapTime, lim
 		c.say("%4.0f s  %6d done, %6.1f/s  %.2f cores  p99 %.1f ms  %v MB  %s", r.TookS, r.Done, rate, r.Cores, p99, r.RSS, r.Status)
 	}
 	r.Groups, r.PerS = r.Done+r.Left, float64(r.Done)/r.TookS
-	r.P50, r.P99 = latencies.quantile(.5), latencies.quantile(.99)
+	r.Rate, r.P50, r.P99 = float64(latencies.total())/r.TookS, latencies.quantile(.5), latencies.quantile(.99)
 	_, err = askAll[Usage](ctx, c, "End", func(int) any { return false })
 	return r, err
 }

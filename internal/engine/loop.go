@@ -59,7 +59,8 @@ type eventLoop struct {
 	down           []ident.NodeID // the nodes that are silent
 	wakes, unloads turns          // see visit
 	hand           int            // position in members, see nextCandidate
-	candidates     []dueTicket
+	candidates     []dueTicket    // likewise
+	candidatesAt   int64          // monotonic time at which they were listed
 
 	bytes atomic.Int64 // memory of the members, see weigh
 }

@@ -127,13 +127,16 @@ func (h *Host) followHeap(live, limit int64) {
 // makeRoom unloads members early while memory is short. Of a few at a time, it takes the one that is missed least. To keep all of them in that order
 // would cost each call something.
 func (l *eventLoop) makeRoom() {
-	const sample = 4
+	const sample, manyCandidates = 8, 1024
 	h, tired := l.host, int64(0) // bytes of those that can be unloaded at the next tick
 	for looks := min(l.members.len(), 2*unloadsPerTick); looks > 0 && h.excess() > tired*int64(len(h.loops)); looks-- {
 		var first *member
 		for range min(sample, l.members.len()) {
 			if m := l.nextCandidate(); m != nil && (first == nil || m.leavesBefore(first)) && m.mayLeaveEarly() {
 				first = m
+			}
+			if first != nil && first.pace == asleep && first.usedAt < l.candidatesAt && l.members.len() > manyCandidates {
+				break // the more neighbors leave together, the fewer pages the store writes for each
 			}
 		}
 		switch {
@@ -155,7 +158,7 @@ func (l *eventLoop) makeRoom() {
 // nextCandidate returns the members one after the other, and nil for some that have left. It goes through many of them by GroupID, so that snapshots which
 // are written together are close to each other in the store.
 func (l *eventLoop) nextCandidate() *member {
-	const most, stride = 16 << 10, 1_000_003 // a prime, so that the hand reaches all members
+	const most, stride = 32 << 10, 1_000_003 // a prime, so that the hand reaches all members
 	if len(l.candidates) == 0 {
 		type candidate struct {
 			group  ident.GroupID
@@ -168,6 +171,7 @@ func (l *eventLoop) nextCandidate() *member {
 			all[i] = candidate{m.spec.Group, m.ticket}
 		}
 		slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.group, b.group) })
+		l.candidatesAt = l.now()
 		for _, c := range all {
 			l.candidates = append(l.candidates, c.ticket)
 		}

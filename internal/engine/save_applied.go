@@ -206,8 +206,11 @@ func (h *Host) saveUnloaded(g ident.GroupID, done func(error)) {
 
 // compactToSnapshot removes the log that the newest snapshot has made needless, as Close leaves it. It runs on the event loop.
 func (m *member) compactToSnapshot() {
+	if m.unlogged {
+		return
+	}
 	index, term := m.core.SnapshotIndex()
-	if logged, ok := m.host.wal.Load(m.walKey()); ok && !m.unlogged && logged.Base < index && index <= logged.Last {
+	if logged, ok := m.host.wal.Load(m.walKey()); ok && logged.Base < index && index <= logged.Last {
 		m.loop.openBatch()
 		m.loop.batch.Compact(m.walKey(), index, term)
 	}

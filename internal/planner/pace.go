@@ -16,7 +16,7 @@ const (
 	placeBytes = 64 << 10
 	// There are firstPlaces when moves begin, and at most placesPerMove for each group of any size that may move, up to maxPlaces.
 	firstPlaces   = 16
-	placesPerMove = 64
+	placesPerMove = 256
 	maxPlaces     = 1024
 
 	// slowShare is the part of all calls that may be slow, see Calls. It is below 1 %, so that the p99 at most doubles.

@@ -197,7 +197,9 @@ func (r *Reconciler) ask(c *catalog.Machine, id ident.GroupID, all bool) ask {
 	case !info.Asleep || info.Leader != 0 || !all && r.ID != r.firstOf(g) || !r.Host.MayElect(id):
 		return askLater
 	}
-	r.Host.Campaign(id)
+	if r.Host.Campaign(id); !g.Unconfirmed {
+		return askLater // the planner limits how many move
+	}
 	return askDone
 }
 

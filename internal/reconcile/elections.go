@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// parallelElections is how many sleeping groups of this node elect a leader at the same time.
+	// parallelElections is how many sleeping groups of this node elect a leader at the same time, beside those that move.
 	parallelElections = 8
 	// electRetry is how long a group may sleep without a leader before every member campaigns, and not only the first.
 	electRetry = 2 * time.Second
@@ -41,7 +41,7 @@ type ask uint8
 
 const (
 	askNeedless ask = iota // it needs none
-	askLater               // it is awake, has a leader, or lacks most of its voters, or another node has to ask it first
+	askLater               // it is awake, has a leader, or lacks most of its voters, or another node has to ask it first, or its election needs no turn
 	askDone
 )
 
