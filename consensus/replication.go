@@ -196,7 +196,7 @@ func (c *Core) sendCommits() {
 	c.mustSendCommits = false
 	for i := range c.peers {
 		p := &c.peers[i]
-		if p.id != c.cfg.ID && (min(p.Match, c.state.Commit) > p.commitSent || p.Match == 0 && !p.voter && !p.outgoing && !p.leaving) {
+		if p.id != c.cfg.ID && (min(p.Match, c.state.Commit) > p.commitSent || p.Match == 0 && p.roundSeen == 0 && !p.voter && !p.outgoing && !p.leaving) {
 			c.sendHeartbeat(p)
 			if c.quietness.allowed && p.Match == c.log.last {
 				c.outbox[len(c.outbox)-1].Context = 0

@@ -61,6 +61,7 @@ func (c *Core) Status() Status {
 		}
 	}
 	if c.role == Leader {
+		s.Members = slices.Grow(s.Members, len(c.peers))
 		for i := range c.peers {
 			p := &c.peers[i]
 			m := MemberStatus{

@@ -59,11 +59,11 @@ func (c *children) repair(ctx context.Context, method, node string, lapTime, lim
 			r.Slow = rate
 		}
 		r.Done, r.Left, r.Status, r.Fast, r.TookS = b.Done-earlier, b.Left, b.State+": "+b.Why, max(r.Fast, rate), time.Since(began).Seconds()
-		p99, err := r.addLap(ctx, c, first, &latencies)
+		own, err := r.addLap(ctx, c, first, &latencies)
 		if err != nil {
 			return nil, err
 		}
-		c.say("%4.0f s  %6d done, %6.1f/s  %.2f cores  p99 %.1f ms  %v MB  %s", r.TookS, r.Done, rate, r.Cores, p99, r.RSS, r.Status)
+		c.say("%4.0f s  %6d done, %6.1f/s  %.2f cores  %d commands, p99 %.1f ms  %v MB  %s", r.TookS, r.Done, rate, r.Cores, own.total(), own.quantile(.99), r.RSS, r.Status)
 	}
 	r.Groups, r.PerS = r.Done+r.Left, float64(r.Done)/r.TookS
 	r.Rate, r.P50, r.P99 = float64(latencies.total())/r.TookS, latencies.quantile(.5), latencies.quantile(.99)
@@ -71,11 +71,11 @@ func (c *children) repair(ctx context.Context, method, node string, lapTime, lim
 	return r, err
 }
 
-// addLap adds what the processes have measured since the last lap, and returns the p99 of that. first is their usage before the first lap.
-func (r *repairState) addLap(ctx context.Context, c *children, first []Usage, latencies *histogram) (float64, error) {
+// addLap adds what the processes have measured since the last lap, and returns the latencies of that. first is their usage before the first lap.
+func (r *repairState) addLap(ctx context.Context, c *children, first []Usage, latencies *histogram) (*histogram, error) {
 	used, err := askAll[Usage](ctx, c, "Usage", func(int) any { return false })
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	r.Cores = 0
 	for i, u := range used {
@@ -90,7 +90,7 @@ func (r *repairState) addLap(ctx context.Context, c *children, first []Usage, la
 	var own histogram
 	own.addSparse(lap.Latencies)
 	latencies.addSparse(lap.Latencies)
-	return own.quantile(.99), err
+	return &own, err
 }
 
 // CommandEach sends a command to each of the first groups. Without one, a new member would need no snapshot.

@@ -171,8 +171,8 @@ func nodeResult(n *Node) func(*coder) {
 }
 
 func groupResult(g *Group) func(*coder) {
-	slim := g.copy()
-	slim.Config, slim.FirstConfig = "", ""
+	slim, spec := *g, *g.Spec
+	slim.Spec, spec.Config, spec.FirstConfig = &spec, "", ""
 	return func(c *coder) {
 		c.version(resultVersion)
 		slim.fields(c)

@@ -278,6 +278,7 @@ func (f *ForgetNode) apply(m *Machine, at moment) (func(*coder), error) {
 // dropNode removes a node that was forgotten.
 func (m *Machine) dropNode(id ident.NodeID) {
 	delete(m.nodes, id)
+	m.names.Store(nil)
 	m.buildsChanged()
 	m.ring.node(id)
 	m.dropLost()

@@ -121,7 +121,7 @@ func (r *groupReader) readTable(c *coder, next uint64) *groupTable {
 			t.extend(groups)
 			groups = groups[:0]
 		default:
-			t.point(g.ID, 1) // until it has its leaf
+			t.leafOf.Set(g.ID, 1) // until it has its leaf
 		}
 		last = g.Name
 	}

@@ -14,9 +14,9 @@ import (
 // groups. To follow the pointers of a million single records would be most of the work of the garbage collector. So each read returns a new record.
 type groupTable struct {
 	groupList
-	leaves []*leaf                             // by number, from 1
-	free   []uint32                            // numbers
-	leafOf map[ident.GroupID][idsInPage]uint32 // by GroupID / idsInPage, since they are given one after the other
+	leaves []*leaf  // by number, from 1
+	free   []uint32 // numbers
+	leafOf ident.GroupIndex
 }
 
 // groupList has groups in the order of their names.
@@ -33,7 +33,6 @@ type branch struct {
 }
 
 const (
-	idsInPage = 8
 	// A leaf with more than mostRows is split. One with fewer than leastRows joins its neighbor.
 	mostRows  = 48
 	leastRows = 8
@@ -101,7 +100,7 @@ func kept(g Group) *Group {
 }
 
 func newGroupTable() *groupTable {
-	t := &groupTable{leaves: []*leaf{nil}, leafOf: make(map[ident.GroupID][idsInPage]uint32)}
+	t := &groupTable{leaves: []*leaf{nil}}
 	t.tree = btree.NewG(degree, func(a, b branch) bool { return a.from < b.from })
 	t.store(t.newBranch(""), nil)
 	return t
@@ -147,10 +146,10 @@ func (s *groupList) after(name string) iter.Seq[*Group] {
 	}
 }
 
-func (t *groupTable) has(id ident.GroupID) bool { return t.leafOf[id/idsInPage][id%idsInPage] != 0 }
+func (t *groupTable) has(id ident.GroupID) bool { return t.leafOf.Get(id) != 0 }
 
 func (t *groupTable) withID(id ident.GroupID) (*Group, bool) {
-	l := t.leaves[t.leafOf[id/idsInPage][id%idsInPage]]
+	l := t.leaves[t.leafOf.Get(id)]
 	if l == nil {
 		return nil, false
 	}
@@ -162,13 +161,13 @@ func (t *groupTable) put(g *Group) {
 	b := t.branchOf(g.Name)
 	groups := b.appendGroups(make([]Group, 0, mostRows+1))
 	if row, found := b.search(g.Name); found {
-		t.point(groups[row].ID, 0)
+		t.leafOf.Set(groups[row].ID, 0)
 		groups[row] = *g
 	} else {
 		groups = slices.Insert(groups, row, *g)
 		t.count++
 	}
-	t.point(g.ID, b.number)
+	t.leafOf.Set(g.ID, b.number)
 	t.store(b, groups)
 }
 
@@ -178,7 +177,7 @@ func (t *groupTable) delete(name string) {
 	if !found {
 		return
 	}
-	t.point(b.rows[row].id, 0)
+	t.leafOf.Set(b.rows[row].id, 0)
 	t.count--
 	groups := slices.Delete(b.appendGroups(make([]Group, 0, mostRows+leastRows)), row, row+1)
 	if len(groups) < leastRows && b.from != "" {
@@ -225,18 +224,8 @@ func (t *groupTable) newBranch(from string) branch {
 	return b
 }
 
-// point notes the number of a group's leaf, 0 for none.
-func (t *groupTable) point(id ident.GroupID, number uint32) {
-	page := t.leafOf[id/idsInPage]
-	if page[id%idsInPage] = number; page == [idsInPage]uint32{} {
-		delete(t.leafOf, id/idsInPage)
-	} else {
-		t.leafOf[id/idsInPage] = page
-	}
-}
-
 func (t *groupTable) pointAll(groups []Group, number uint32) {
 	for i := range groups {
-		t.point(groups[i].ID, number)
+		t.leafOf.Set(groups[i].ID, number)
 	}
 }

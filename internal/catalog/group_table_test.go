@@ -57,15 +57,13 @@ func TestGroupTableIsLikeAMap(t *testing.T) {
 		if step%200 != 0 {
 			continue
 		}
-		pages := make(map[ident.GroupID]bool)
 		for _, want := range model {
 			if g, ok := table.withID(want.ID); !ok || *g != want {
 				t.Fatalf("step %d: %s is %+v, want %+v", step, want.ID, g, want)
 			}
-			pages[want.ID/idsInPage] = true
 		}
-		if leaves := table.tree.Len(); len(table.leafOf) != len(pages) || leaves > 1+len(model)/leastRows || leaves+len(table.free) != len(table.leaves)-1 {
-			t.Fatalf("step %d: %d groups have %d leaves and %d pages", step, len(model), leaves, len(table.leafOf))
+		if leaves := table.tree.Len(); leaves > 1+len(model)/leastRows || leaves+len(table.free) != len(table.leaves)-1 {
+			t.Fatalf("step %d: %d groups have %d leaves", step, len(model), leaves)
 		}
 		checkList(t, table.groupList, model, name)
 		checkList(t, earlier, was, "")

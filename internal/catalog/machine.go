@@ -45,10 +45,11 @@ type tables struct {
 	// Derived from the state.
 	archives  map[string]*Group
 	endedByID map[ident.GroupID]*Ended
-	ofType    map[string]int        // groups of each type, including ended ones and those that nobody has used
-	hosted    map[ident.NodeID]int  // groups that have or should have a member on each node
-	members   map[ident.NodeID]int  // members on each node, as last reported
-	unsettled *btree.BTreeG[*Group] // see Unsettled
+	ofType    map[string]int         // groups of each type, including ended ones and those that nobody has used
+	hosted    map[ident.NodeID]int   // groups that have or should have a member on each node
+	members   map[ident.NodeID]int   // members on each node, as last reported
+	unsettled *btree.BTreeG[*Group]  // see Unsettled
+	names     *atomic.Pointer[Names] // a cache, see Names
 	census    census
 	shared    shared
 }
@@ -71,7 +72,7 @@ func compareNames(a, b *Group) int {
 func (m *Machine) clear() {
 	m.time = 0
 	m.index, m.seen, m.nextGroup, m.nextMember, m.origin = 0, 0, uint64(ident.Catalog)+1, 1, origin{}
-	m.nodes = make(map[ident.NodeID]*Node)
+	m.nodes, m.names = make(map[ident.NodeID]*Node), new(atomic.Pointer[Names])
 	m.groups = newGroupTable()
 	m.apart = btree.NewG(degree, func(a, b *Group) bool { return a.ID < b.ID })
 	m.ended, m.endedByID, m.ofType = newEnded(), make(map[ident.GroupID]*Ended), make(map[string]int)
@@ -165,6 +166,7 @@ func (m *Machine) groupIf(name string, expected ident.GroupID) (*Group, error) {
 // only changes the state.
 func (m *Machine) putNode(n *Node) {
 	m.nodes[n.ID] = n
+	m.names.Store(nil)
 	m.ring.node(n.ID)
 }
 

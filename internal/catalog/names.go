@@ -41,6 +41,18 @@ func NamesOf(nodes []Node) Names {
 	return out
 }
 
+// Names returns the names of all nodes. The caller must not change them.
+func (m *Machine) Names() Names {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	names := m.names.Load()
+	if names == nil {
+		names = new(NamesOf(m.sortedNodes()))
+		m.names.Store(names)
+	}
+	return *names
+}
+
 func (ns Names) Of(id ident.NodeID) string {
 	if id == 0 {
 		return ""

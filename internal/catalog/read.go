@@ -42,6 +42,10 @@ func (m *Machine) NextGroup() ident.GroupID {
 func (m *Machine) Nodes() []Node {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	return m.sortedNodes()
+}
+
+func (m *Machine) sortedNodes() []Node {
 	nodes := make([]Node, 0, len(m.nodes))
 	for _, n := range m.nodes {
 		nodes = append(nodes, *n)

@@ -220,10 +220,8 @@ func (img *image) check() error {
 	if slices.ContainsFunc(img.apart, func(g *Group) bool { return g.Phase.named() }) {
 		return errWrongList
 	}
-	for g := range img.table.after("") {
-		if img.unused.Has(unusedGroup{name: g.Name}) {
-			return fmt.Errorf("group %q is listed as used and as unused", g.Name)
-		}
+	if name, found := img.usedAndUnused(); found {
+		return fmt.Errorf("group %q is listed as used and as unused", name)
 	}
 	for _, n := range img.nodes {
 		if n.ID == 0 || !n.State.Valid() || uint64(n.Member) >= img.nextMember {
@@ -231,6 +229,24 @@ func (img *image) check() error {
 		}
 	}
 	return nil
+}
+
+// usedAndUnused returns a name that is in both lists. It goes through the shorter one.
+func (img *image) usedAndUnused() (name string, found bool) {
+	if img.unused.Len() < img.table.count {
+		img.unused.Ascend(func(row unusedGroup) bool {
+			_, found = img.table.named(row.name)
+			name = row.name
+			return !found
+		})
+		return name, found
+	}
+	for g := range img.table.after("") {
+		if img.unused.Has(unusedGroup{name: g.Name}) {
+			return g.Name, true
+		}
+	}
+	return "", false
 }
 
 // order is like cmp.Compare, but treats equal neighbors as out of order.

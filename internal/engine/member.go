@@ -98,7 +98,7 @@ type member struct {
 	applyState applyState
 	opened     *smallSnapshot // from reopen until the state is restored
 	measure    stateMeasure
-	patient    bool // the first of applyState.wanted is saveLast, which can wait. Only the apply worker uses it
+	patient    bool // the first of applyState.wanted can wait, see wantSnapshot. Only the apply worker uses it
 
 	// Any goroutine may use these.
 	info         atomic.Pointer[Info]

@@ -61,6 +61,15 @@ func (m *member) snapshotWhenDue() {
 	m.takeSnapshot(nil)
 }
 
+// wantSnapshot has a snapshot taken that may wait for those of other members. done must not block, and may be called twice.
+func (m *member) wantSnapshot(done func(error)) {
+	a := &m.applyState
+	m.enqueueTask(applyTask{
+		do:      func() { a.wanted, m.patient = append(a.wanted, done), len(a.wanted) == 0 },
+		dropped: func() { done(m.endedError()) },
+	})
+}
+
 // takeSnapshot captures the state on the apply worker, between two commands. Another worker writes it, and calls done, which is nil if
 // nobody waits for the snapshot. It returns false, and does nothing, while another snapshot is written.
 func (m *member) takeSnapshot(done func(error)) bool {
@@ -127,7 +136,7 @@ func (m *member) takeSnapshot(done func(error)) bool {
 				a.savedAt.Store(meta.Index)
 			}
 			m.endSnapshotting()
-			done(err)
+			defer done(err)
 			switch {
 			case errors.Is(err, errDestroyed), errors.Is(err, ErrStopped):
 			case m.host.noteStore(err) != nil:

@@ -54,6 +54,34 @@ func (h *Host) permitsFor(node ident.NodeID, size int64) []*semaphore {
 	return []*semaphore{own.(*semaphore), h.sending}
 }
 
+// longLog is how many entries take longer to read than a small snapshot takes to write and send. Among those of many other groups, each needs a read
+// of its own.
+const longLog = 32
+
+// PrepareForLearners replaces a long log of this node's member by a snapshot, if that is small, so that new members get the snapshot. It returns when
+// that is done or has failed, or when ctx ends.
+func (h *Host) PrepareForLearners(ctx context.Context, g ident.GroupID) {
+	m := h.member(g)
+	if m == nil || g.IsCatalog() {
+		return
+	}
+	_, _ = await(ctx, h.exec, func(answer func(struct{}, error)) {
+		done := func(err error) { answer(struct{}{}, err) }
+		if !m.loop.call(func() {
+			a := &m.applyState
+			if !m.running() || a.snapshotSize.Load() > longSnapshot || m.busy() != nil || h.wal.Full() || h.StoreFull() {
+				done(nil)
+			} else if saved, _ := m.core.SnapshotIndex(); m.appliedAt < saved+longLog {
+				done(nil)
+			} else {
+				m.wantSnapshot(done)
+			}
+		}) {
+			done(ErrStopped)
+		}
+	})
+}
+
 // sendSnapshot sends the newest snapshot of a member to a follower that lags behind the log. It is called on the event loop
 // and works in the background.
 func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,7 +116,7 @@ type Hosted struct {
 	Fenced bool
 }
 
-// Hosted lists all members by GroupID. It is much quicker than Infos.
+// Hosted lists all members in no order. It is much quicker than Infos.
 func (h *Host) Hosted() []Hosted {
 	h.mu.RLock()
 	all := make([]Hosted, 0, len(h.members)+h.unloaded.len())
@@ -130,7 +129,6 @@ func (h *Host) Hosted() []Hosted {
 		info := m.info.Load()
 		all = append(all, Hosted{info.Group, info.Member, info.Fenced != 0})
 	}
-	slices.SortFunc(all, func(a, b Hosted) int { return cmp.Compare(a.Group, b.Group) })
 	return all
 }
 

@@ -276,10 +276,8 @@ func (m *member) saveLast() {
 		shares = min(shares, 1+(max(m.measure.bytes.Load(), a.snapshotSize.Load())+a.logBytes.Load())/(longSnapshot/8))
 	}
 	h.saving.Add(shares)
-	saved := sync.OnceFunc(func() { h.saving.Add(-shares) })
-	m.enqueueTask(applyTask{do: func() {
-		a.wanted, m.patient = append(a.wanted, func(error) { saved() }), len(a.wanted) == 0
-	}, dropped: saved})
+	var once sync.Once
+	m.wantSnapshot(func(error) { once.Do(func() { h.saving.Add(-shares) }) })
 }
 
 // leaveSoon is called when a member may no longer have to wait before it is unloaded.

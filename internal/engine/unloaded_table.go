@@ -9,7 +9,8 @@ import (
 // unloadedTable has the unloaded members of a node. Its rows, names and index contain no pointers: to follow those of a million members would be much of
 // the work of the garbage collector. Memory of members that have left is used for others, and freed with the last one. The zero value is empty.
 type unloadedTable struct {
-	places  map[ident.GroupID]uint32 // of the rows
+	places  ident.GroupIndex // one more than those of the rows
+	count   int
 	pages   []*[rowsInPage]unloadedRow
 	free    []uint32 // places
 	names   nameArena
@@ -31,12 +32,12 @@ type unloadedRow struct {
 	waited        bool      // for another member to campaign
 }
 
-func (t *unloadedTable) len() int { return len(t.places) }
+func (t *unloadedTable) len() int { return t.count }
 
 // row returns the row of a group, or nil. When it is removed, it gets another group or 0.
 func (t *unloadedTable) row(g ident.GroupID) *unloadedRow {
-	if place, ok := t.places[g]; ok {
-		return t.at(place)
+	if place := t.places.Get(g); place != 0 {
+		return t.at(place - 1)
 	}
 	return nil
 }
@@ -76,16 +77,14 @@ func (t *unloadedTable) commonOf(r *unloadedRow) *unloadedCommon { return t.comm
 
 // add adds the member of a group that has none.
 func (t *unloadedTable) add(g ident.GroupID, u *unloadedMember) *unloadedRow {
-	if t.places == nil {
-		t.places = make(map[ident.GroupID]uint32)
-	}
 	place, reused := pop(&t.free)
 	if !reused {
 		if place = uint32(t.len()); place%rowsInPage == 0 {
 			t.pages = append(t.pages, new([rowsInPage]unloadedRow))
 		}
 	}
-	t.places[g] = place
+	t.places.Set(g, place+1)
+	t.count++
 	r := t.at(place)
 	*r = unloadedRow{unloadedNumbers: u.unloadedNumbers, group: g, name: t.names.add(u.name), common: t.commons.add(*u.common), nodes: t.nodes.add(u.nodes)}
 	if u.origin != nil && len(t.origins.numbers) < maxOrigins {
@@ -95,8 +94,9 @@ func (t *unloadedTable) add(g ident.GroupID, u *unloadedMember) *unloadedRow {
 }
 
 func (t *unloadedTable) remove(r *unloadedRow) {
-	t.free = append(t.free, t.places[r.group])
-	delete(t.places, r.group)
+	t.free = append(t.free, t.places.Get(r.group)-1)
+	t.places.Set(r.group, 0)
+	t.count--
 	t.names.remove(r.name)
 	t.commons.remove(r.common)
 	t.nodes.remove(r.nodes)

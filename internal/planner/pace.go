@@ -2,7 +2,6 @@ package planner
 
 import (
 	"maps"
-	"math"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -18,15 +17,23 @@ const (
 	firstPlaces   = 16
 	placesPerMove = 256
 	maxPlaces     = 1024
+	// Groups that begin together take each step together, and calls wait meanwhile. So one decision begins at most one for every startShare places.
+	startShare = 8
 
 	// slowShare is the part of all calls that may be slow, see Calls. It is below 1 %, so that the p99 at most doubles.
 	slowShare = 0.008
 	// The calls of one node count by themselves if at least slowAtNode are slow. It may have slowerAtNode times the share.
 	slowAtNode   = 4
 	slowerAtNode = 5
-	// The places are multiplied by at most growth, and by at least shrinkage, with each View.Calls.
-	growth    = 1.15
-	shrinkage = 0.5
+	// Slow calls come in bursts. So the share is a budget, which can be saved up or overdrawn for budgetViews times View.Calls.
+	budgetViews = 20
+	// In the time of a move, the places at most double, and grow by at most quickGrowth or by slowGrowth of them, whichever is more. So callers feel them before
+	// there are far too many.
+	quickGrowth = 128
+	slowGrowth  = 0.125
+	// The places are multiplied by shrinkage, at most once in shrinkPause: the moves that run must end before calls become faster.
+	shrinkage   = 0.75
+	shrinkPause = 300 * time.Millisecond
 
 	// The sizes of measureAtOnce groups are asked for when one of the next measureAhead is not known. They count for sizesLife.
 	measureAtOnce = 2048
@@ -40,7 +47,9 @@ type Calls struct{ All, Slow int }
 // pace decides how many small groups move.
 type pace struct {
 	places   float64
-	progress bool                  // something has moved since the last View.Calls
+	ended    int     // moves since the last View.Calls
+	budget   float64 // for slow calls, see budgetViews
+	shrunkAt time.Time
 	movedAt  time.Time             // when something was moving last
 	taken    map[ident.GroupID]int // places of the groups that move
 	needs    map[ident.GroupID]int // places of groups that move soon; 0 if their size is not known
@@ -53,14 +62,10 @@ func (p *pace) follow(d *decision, t *tracker) room {
 	if len(t.moving)+t.done+d.Transferred > 0 {
 		p.movedAt = d.Now
 	} else if d.Now.Sub(p.movedAt) > doneApart {
-		p.places = firstPlaces
+		p.places, p.budget = firstPlaces, 0
 	}
-	p.progress = p.progress || t.done > 0 || d.Transferred > 0
-	if len(d.Calls) > 0 {
-		if factor := max(shrinkage, math.Pow(growth, 1-slowPart(d.Calls)/slowShare)); factor < 1 || p.progress {
-			p.places *= factor
-		}
-		p.progress = false
+	if p.ended += t.done + d.Transferred; len(d.Calls) > 0 {
+		p.adapt(slowPart(d.Calls)/slowShare, d.Now)
 	}
 	limit := d.limits.MovesFor(len(d.nodes))
 	p.places = min(max(p.places, 1), float64(min(placesPerMove*limit, maxPlaces)))
@@ -79,7 +84,20 @@ func (p *pace) follow(d *decision, t *tracker) room {
 			r.any--
 		}
 	})
+	r.atOnce = max(firstPlaces, int(p.places)/startShare)
 	return r
+}
+
+// adapt changes the places. slow is the part of the calls that were slow, in units of slowShare.
+func (p *pace) adapt(slow float64, now time.Time) {
+	p.budget = min(max(p.budget+1-slow, -budgetViews), budgetViews)
+	switch {
+	case slow > 1 && p.budget < 0 && now.Sub(p.shrunkAt) >= shrinkPause:
+		p.places, p.shrunkAt = p.places*shrinkage, now
+	case slow <= 1 && p.budget >= 0:
+		p.places += float64(p.ended) * min(1, max(slowGrowth, quickGrowth/p.places))
+	}
+	p.ended = 0
 }
 
 // slowPart returns the part of the calls that were slow.
@@ -119,6 +137,7 @@ type room struct {
 	limit          int // of the groups of any size
 	any            int // how many more of them may begin
 	places         int // that are free
+	atOnce         int // how many more small groups may begin, see startShare
 	full           bool
 	next           []ident.GroupID // groups that wait for room, in their order
 }
@@ -127,13 +146,14 @@ type room struct {
 func (r *room) take(id ident.GroupID) bool {
 	switch places := r.needs[id]; {
 	case r.full:
-	case places > 0 && places <= r.places:
+	case places > 0 && places <= r.places && r.atOnce > 0:
 		if r.taken == nil {
 			r.taken = make(map[ident.GroupID]int)
 		}
 		r.taken[id] = places
 		r.places -= places
 		r.small++
+		r.atOnce--
 		return true
 	case r.any > 0:
 		delete(r.taken, id)

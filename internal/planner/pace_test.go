@@ -32,7 +32,7 @@ func (f *fleet) movingAfter(rounds int) int {
 }
 
 func TestHazard200_GroupsMoveInBulkByTheirBytes(t *testing.T) {
-	for size, want := range map[int64]int{100: 4 + 256, 16*placeBytes - 1: 4 + 16, 1 << 30: 4, -1: 4} {
+	for size, want := range map[int64]int{100: 4 + 1024, 16*placeBytes - 1: 4 + 64, 1 << 30: 4, -1: 4} {
 		f := drainOf(t, size)
 		if got := f.movingAfter(23); got != want {
 			t.Errorf("%d groups of %d bytes move, want %d", got, size, want)

@@ -23,12 +23,16 @@ const (
 	// begins with firstRetry, and doubles. Usually the group's leader ends the pause, see lookWhen.
 	stepRetry  = 100 * time.Millisecond
 	firstRetry = 5 * time.Millisecond
+	// longestAwait is how long a group is left alone while its leader watches for the next step.
+	longestAwait = time.Second
 	// effectsRetry is the pause before the next check whether the effects of an ended group have succeeded.
 	effectsRetry = time.Second
 	// preferredRetry is the pause before the next check whether the preferred leader has caught up.
 	preferredRetry = time.Second
 	// stepTimeout bounds one step.
 	stepTimeout = 5 * time.Second
+	// prepareTimeout is how long new members wait for a snapshot that would spare them the log.
+	prepareTimeout = time.Second
 	// parallelSteps is how many groups of this node take a step at the same time. They share requests to the catalog, and entries of its log.
 	parallelSteps = 256
 )
@@ -301,10 +305,10 @@ func (r *Reconciler) advance(ctx context.Context, now look, toPreferred bool) {
 	}
 }
 
-// lookWhen schedules the next look at a group for the moment when its leader sees something, and after stepRetry at the latest.
+// lookWhen schedules the next look at a group for the moment when its leader sees something, and after longestAwait at the latest.
 func (r *Reconciler) lookWhen(id ident.GroupID, reached func(*consensus.Status) bool) {
-	r.queue.add(id, r.Exec.Now().Add(stepRetry))
-	r.Host.WhenLeaderSees(id, stepRetry, reached, func() { r.queue.add(id, r.Exec.Now()) })
+	r.queue.await(id, r.Exec.Now().Add(longestAwait))
+	r.Host.WhenLeaderSees(id, longestAwait, reached, func() { r.queue.add(id, r.Exec.Now()) })
 }
 
 // ledGroup is a group that this node leads.
@@ -373,7 +377,7 @@ func (r *Reconciler) nextStep(s *consensus.Status, t target) step {
 func (r *Reconciler) take(ctx context.Context, l *ledGroup, next step) (err error) {
 	switch next.kind {
 	case stepChange:
-		err = r.Exec.Outcome(ctx, func(done func(error)) { r.Host.Change(l.id, next.change, l.status.ConfigIndex, done) })
+		err = r.change(ctx, l, next.change)
 	case stepTransfer:
 		err = r.Exec.Outcome(ctx, func(done func(error)) { r.Host.Transfer(l.id, next.to, done) })
 	default:
@@ -382,6 +386,22 @@ func (r *Reconciler) take(ctx context.Context, l *ledGroup, next step) (err erro
 	if err == nil {
 		r.Log.Debug("took a step", "group", l.name, "step", next.String())
 		r.Events.Add(view.Event{Kind: "move_step", Node: r.Name, Group: l.name, Detail: next.String()})
+	}
+	return err
+}
+
+// change proposes a change of members.
+func (r *Reconciler) change(ctx context.Context, l *ledGroup, c consensus.Change) error {
+	adds := len(c.AddLearners) > 0
+	if adds {
+		preparing, cancel := r.Exec.WithTimeout(ctx, prepareTimeout)
+		r.Host.PrepareForLearners(preparing, l.id)
+		cancel()
+	}
+	at := r.Exec.Now()
+	err := r.Exec.Outcome(ctx, func(done func(error)) { r.Host.Change(l.id, c, l.status.ConfigIndex, done) })
+	if err == nil && adds && l.record != nil { // all groups depend on the catalog, and it seldom changes
+		r.rollCalls.add(l.id, rollCall{basis: l.basis(), at: at, addsLearners: true})
 	}
 	return err
 }
@@ -443,7 +463,7 @@ func (r *Reconciler) mayLead(id ident.NodeID) bool {
 // nodeName returns the name that operators see for a node.
 func (r *Reconciler) nodeName(id ident.NodeID) string {
 	if c := r.Catalog.Load(); c != nil {
-		return catalog.NamesOf(c.Nodes()).Of(id)
+		return c.Names().Of(id)
 	}
 	return id.String()
 }

@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -102,29 +101,29 @@ func (d *differences) compareAll(c *catalog.Machine, now time.Time) toDo {
 	return do
 }
 
-// unlike returns the groups that lack a member here, and those whose member here is not just the one in their target. There may be a million
-// others, so it goes through two sorted lists.
+// unlike returns the groups that lack a member here, and those whose member here is not just the one in their target, both by GroupID. There may be a million
+// others, so it asks the host nothing about them.
 func (d *differences) unlike(c *catalog.Machine, members []engine.Hosted) (missing, others []ident.GroupID) {
-	listed := make([]engine.Hosted, 0, c.NumHosted(d.node))
+	var places ident.GroupIndex // one more than those in members
+	for i, m := range members {
+		places.Set(m.Group, uint32(i+1))
+	}
+	asListed := make([]bool, len(members))
 	for g := range c.EachGroup() {
-		if m, target := catalog.MemberOn(g.Target, d.node); target || g.HostedBy(d.node) {
-			listed = append(listed, engine.Hosted{Group: g.ID, Member: m.ID})
+		m, target := catalog.MemberOn(g.Target, d.node)
+		if place := places.Get(g.ID); place != 0 {
+			asListed[place-1] = target && members[place-1] == engine.Hosted{Group: g.ID, Member: m.ID}
+		} else if g.HostedBy(d.node) {
+			missing = append(missing, g.ID)
 		}
 	}
-	slices.SortFunc(listed, func(a, b engine.Hosted) int { return cmp.Compare(a.Group, b.Group) })
-	for len(listed)+len(members) > 0 {
-		switch {
-		case len(members) == 0 || len(listed) > 0 && listed[0].Group < members[0].Group:
-			missing, listed = append(missing, listed[0].Group), listed[1:]
-		case len(listed) == 0 || members[0].Group < listed[0].Group:
-			others, members = append(others, members[0].Group), members[1:]
-		default:
-			if members[0] != listed[0] {
-				others = append(others, members[0].Group)
-			}
-			listed, members = listed[1:], members[1:]
+	for i, m := range members {
+		if !asListed[i] {
+			others = append(others, m.Group)
 		}
 	}
+	slices.Sort(missing)
+	slices.Sort(others)
 	return missing, others
 }
 

@@ -108,7 +108,7 @@ func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 // CarryOut commits a decision. It returns an error only if targets could not be committed. Whatever fails is not tried
 // again here: next time, the planner decides from the state that it finds.
 func (r *Reconciler) CarryOut(ctx context.Context, c *catalog.Machine, d *planner.Decision) error {
-	ns := catalog.NamesOf(c.Nodes())
+	ns := c.Names()
 	for i := range d.States {
 		s := &d.States[i]
 		if _, err := r.Router.Decide(ctx, c.ID(), s); err != nil {

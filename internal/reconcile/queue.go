@@ -21,9 +21,10 @@ type queue struct {
 
 // look is a look at a group that is due.
 type look struct {
-	group ident.GroupID
-	at    time.Time
-	pause time.Duration // since the last look, if nothing but time has passed
+	group  ident.GroupID
+	at     time.Time
+	pause  time.Duration // since the last look, if nothing but time has passed
+	awaits bool          // the group's leader asks for an earlier one when a step is possible
 }
 
 // looks is a heap, the earliest first.
@@ -47,6 +48,24 @@ func newQueue() *queue {
 
 // add schedules the next look at a group for the given time, unless it is due earlier.
 func (q *queue) add(g ident.GroupID, at time.Time) { q.schedule(look{group: g, at: at}) }
+
+// await schedules the next look at a group whose leader asks for an earlier one when a step is possible. Any look before that would be in vain.
+func (q *queue) await(g ident.GroupID, atLatest time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.due[g] = look{group: g, at: atLatest, awaits: true}
+	q.list(q.due[g])
+}
+
+// addUnlessAwaited is add, except after await.
+func (q *queue) addUnlessAwaited(g ident.GroupID, at time.Time) {
+	q.mu.Lock()
+	awaits := q.due[g].awaits
+	q.mu.Unlock()
+	if !awaits {
+		q.add(g, at)
+	}
+}
 
 // again schedules another look at a group that waits for something of which its leader cannot tell. The first pauses are short.
 func (q *queue) again(last look, now time.Time) {

@@ -94,7 +94,7 @@ func (r *Reconciler) MemberChanged(info engine.Info) {
 		r.Router.Table.Put(name, cache.Route{Group: info.Group, Type: info.Type, Leader: info.Leader, Term: info.Term})
 	}
 	if info.Role == consensus.Leader {
-		r.queue.add(info.Group, r.Exec.Now())
+		r.queue.addUnlessAwaited(info.Group, r.Exec.Now())
 	}
 	r.leadersChanged.Raise()
 }

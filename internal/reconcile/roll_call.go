@@ -14,7 +14,7 @@ import (
 // A change of voters is in force as soon as the leader appends it, and only the new majority can commit it or take it back. So that
 // majority must be alive. What the leader has heard does not show that: a node may have died a moment ago, and a sleeping group hears
 // nothing. Heartbeats do not show it either, because a member answers them while its disk is full or hangs. So the leader first appends an
-// empty entry, and changes the voters when the new majority has stored it.
+// empty entry, and changes the voters when the new majority has stored it. If it has just added learners for that change, that entry serves instead.
 
 // rollCallLife is how long the answers to a roll call count.
 const rollCallLife = 5 * time.Second
@@ -25,6 +25,8 @@ type rollCall struct {
 	voters []consensus.MemberID // after the change
 	index  uint64
 	at     time.Time
+	// addsLearners says that the entry is the configuration which follows that of the basis. Then voters and index are not known.
+	addsLearners bool
 }
 
 // rollCallBasis is what a change was derived from.
@@ -42,6 +44,9 @@ func (c *rollCalls) find(g ident.GroupID, wanted rollCall) (uint64, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last, ok := c.last[g]
+	if last.addsLearners && last.basis.configIndex < wanted.basis.configIndex {
+		last.basis.configIndex, last.index, last.voters = wanted.basis.configIndex, wanted.basis.configIndex, wanted.voters
+	}
 	return last.index, ok && last.basis == wanted.basis && slices.Equal(last.voters, wanted.voters) && wanted.at.Sub(last.at) < rollCallLife
 }
 
@@ -58,12 +63,17 @@ func (c *rollCalls) add(g ident.GroupID, call rollCall) {
 	c.last[g] = call
 }
 
+func (l *ledGroup) basis() rollCallBasis {
+	b := rollCallBasis{term: l.status.Term, configIndex: l.status.ConfigIndex}
+	if l.record != nil {
+		b.epoch = l.record.Epoch
+	}
+	return b
+}
+
 // callRoll reports whether a group may change its voters now. If not, it schedules the next look, and starts a roll call if none runs.
 func (r *Reconciler) callRoll(ctx context.Context, l *ledGroup, next step, now look) bool {
-	call := rollCall{basis: rollCallBasis{term: l.status.Term, configIndex: l.status.ConfigIndex}, voters: next.voters, at: r.Exec.Now()}
-	if l.record != nil {
-		call.basis.epoch = l.record.Epoch
-	}
+	call := rollCall{basis: l.basis(), voters: next.voters, at: r.Exec.Now()}
 	var err error
 	var runs bool
 	if call.index, runs = r.rollCalls.find(l.id, call); runs {

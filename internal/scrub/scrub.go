@@ -3,9 +3,11 @@
 package scrub
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -101,7 +103,8 @@ func (s *Scrubber) save(ended int64) {
 // scrub reads all members once. It returns an error if ctx has ended.
 func (s *Scrubber) scrub(ctx context.Context) error {
 	s.update(func() { s.wanted, s.status = false, view.Scrub{Running: true, Ended: s.status.Ended} })
-	members := s.Host.Hosted() // in the order of the store
+	members := s.Host.Hosted()
+	slices.SortFunc(members, func(a, b engine.Hosted) int { return cmp.Compare(a.Group, b.Group) }) // as they are in the store
 	s.update(func() { s.status.Members = len(members) })
 	var owed time.Duration
 	read := func(bytes int) error {

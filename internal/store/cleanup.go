@@ -26,7 +26,13 @@ func (d *disk) prepareSnapshots() error {
 	if err != nil {
 		return folderError(folder, err)
 	}
-	needed, unsure, err := d.referenced()
+	withFiles := make(map[Key]bool)
+	for _, f := range files {
+		if k, _, ours := parseBodyName(f.Name()); ours {
+			withFiles[k] = true
+		}
+	}
+	needed, unsure, err := d.referenced(withFiles)
 	if err != nil {
 		return err
 	}
@@ -54,12 +60,12 @@ func (d *disk) prepareSnapshots() error {
 // referenced returns the files that snapshot records refer to, and the members with a
 // damaged record, whose files are kept. If a valid record has the key of another member, it
 // returns ErrCorrupt: the key is damaged, and the record's member would seem to have no snapshot.
-func (d *disk) referenced() (needed map[string]bool, unsure map[Key]bool, err error) {
+func (d *disk) referenced(withFiles map[Key]bool) (needed map[string]bool, unsure map[Key]bool, err error) {
 	needed, unsure = make(map[string]bool), make(map[Key]bool)
 	err = d.view(func(tx *bbolt.Tx) error {
 		return tx.Bucket(bucketSnapshots).ForEach(func(key, b []byte) error {
 			k, err := decodeKey(key)
-			if err != nil {
+			if err != nil || !withFiles[k] && claims(b, k) {
 				return err
 			}
 			h, _, err := decodeHeader(b)

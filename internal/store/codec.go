@@ -186,6 +186,11 @@ func decodeHeader(b []byte) (h header, n int, err error) {
 	return h, end + 4, nil
 }
 
+// claims reports whether an encoded header says that it is of a member. It checks nothing else.
+func claims(b []byte, k Key) bool {
+	return len(b) >= headerFixed && binary.LittleEndian.Uint64(b[8:]) == uint64(k.Group) && binary.LittleEndian.Uint64(b[16:]) == uint64(k.Member)
+}
+
 func (h *header) equal(o *header) bool {
 	return h.Key == o.Key && h.Index == o.Index && h.Term == o.Term && h.ConfigIndex == o.ConfigIndex &&
 		h.VoteTerm == o.VoteTerm && h.Vote == o.Vote && h.Idle == o.Idle && h.Due == o.Due && h.Size == o.Size && h.CRC == o.CRC && h.nonce == o.nonce && bytes.Equal(h.Config, o.Config)

@@ -1,6 +1,8 @@
 package wal
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -123,15 +125,16 @@ func (l *Log) readExtent(entries []Entry, m Member, e *extent, lo, hi uint64, le
 		}
 		return nil, fmt.Errorf("wal: read %s at %d: %w", l.path(segmentName(e.segment.number)), e.off, err)
 	}
-	from, bytes := len(entries), 0
+	from, size := len(entries), 0
+	own := binary.AppendUvarint(binary.AppendUvarint(make([]byte, 0, 2*binary.MaxVarintLen64), m.Group), m.ID) // among many groups, few records have it
 	for at := 0; at < len(buf) && lo < hi && !left.spent; {
-		body, size, ok := item(buf[at:])
+		body, length, ok := item(buf[at:])
 		if !ok {
 			return nil, fail(at, "no record where one was written")
 		}
 		begin := at
-		at += size
-		if body[0] != kindAppend && body[0] != kindMove {
+		at += length
+		if body[0] != kindAppend && body[0] != kindMove || len(body) > 2 && !bytes.HasPrefix(body[2:], own) {
 			continue
 		}
 		r, ok := decodeRecord(body)
@@ -153,7 +156,7 @@ func (l *Log) readExtent(entries []Entry, m Member, e *extent, lo, hi uint64, le
 			if entry.Index >= hi || !left.take(len(entry.Data)) {
 				break
 			}
-			bytes += len(entry.Data)
+			size += len(entry.Data)
 			entries = append(entries, entry)
 			lo++
 		}
@@ -162,7 +165,7 @@ func (l *Log) readExtent(entries []Entry, m Member, e *extent, lo, hi uint64, le
 		return nil, fail(0, fmt.Sprintf("entry %d is not where it was written", lo))
 	}
 	if shared {
-		slab := make([]byte, 0, bytes)
+		slab := make([]byte, 0, size)
 		for i := from; i < len(entries); i++ {
 			if d := entries[i].Data; d != nil {
 				n := len(slab)

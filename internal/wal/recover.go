@@ -69,12 +69,13 @@ func (l *Log) recover() error {
 	if r.torn {
 		l.logger.Info("cut a torn write at the end of the log; it was never reported durable", "segment", l.path(segmentName(l.active.number)), "offset", l.active.end)
 	}
-	for _, ml := range l.members.all() {
+	all := l.members.all()
+	l.members.init() // most of them may have been deleted, and a map never gets smaller
+	for _, ml := range all {
 		if !ml.exists {
-			s := l.members.shard(ml.member)
-			delete(s.members, ml.member)
 			continue
 		}
+		l.members.shard(ml.member).members[ml.member] = ml
 		ml.nextExists, ml.nextBase, ml.nextLast = true, ml.base, ml.last
 		ml.nextCuts, ml.nextMetas = ml.cuts, ml.metas
 	}
