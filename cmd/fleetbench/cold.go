@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,7 +21,8 @@ type coldResult struct {
 	Memory
 	Active int `json:"active"` // groups in use when a process is killed
 	totals
-	Baseline  float64 `json:"baseline_ops_per_s,omitempty"` // of write with 48 groups
+	Rounds    int     `json:"rounds"`                       // totals are of the median one
+	Baseline  float64 `json:"baseline_ops_per_s,omitempty"` // of write with 48 groups, right after that round
 	BegunPerS float64 `json:"begun_per_s"`
 	Heap      []int64 `json:"heap_mb"`      // live, of each process after the commands
 	Peak      []int64 `json:"peak_anon_mb"` // of each process, without mapped files
@@ -49,17 +51,12 @@ func newColdCommand() *cobra.Command {
 			if r.Active = min(r.Active, r.Groups); r.Active < 2 || r.ProcessMB < 64 || r.ProcessMB > 1<<20 || r.MembersMB < 0 || r.MembersMB > r.ProcessMB {
 				return fmt.Errorf("give at least 2 for --groups and --active, 64 to %d for --memory, and at most as much for --member-memory", 1<<20)
 			}
-			ctx, cancel := r.bounded(cmd.Context(), m.Warmup+m.Duration+time.Minute)
-			defer cancel()
-			if baseline {
-				o := options{Processes: r.Processes, Groups: 48, Used: 48, Dir: r.Dir}
-				few, err := measureLoad(ctx, &o, load{Kind: "write", Clients: 256, Payload: 16, Target: "random", Type: "raw"}, Measured{Warmup: 2 * time.Second, Duration: 5 * time.Second}, cmd.ErrOrStderr())
-				if err != nil {
-					return err
-				}
-				r.Baseline = few.OpsPerS
+			if r.Rounds < 1 || r.Rounds > 99 {
+				return fmt.Errorf("--rounds %d: give 1 to 99", r.Rounds)
 			}
-			if err := r.measure(ctx, m, cmd.ErrOrStderr()); err != nil {
+			ctx, cancel := r.bounded(cmd.Context(), time.Duration(r.Rounds)*(m.Warmup+m.Duration+time.Minute))
+			defer cancel()
+			if err := r.measure(ctx, m, baseline, cmd.ErrOrStderr()); err != nil {
 				return err
 			}
 			return r.print(cmd.OutOrStdout())
@@ -73,11 +70,12 @@ func newColdCommand() *cobra.Command {
 	f.IntVar(&r.Active, "active", 1000, "how many groups are in use when a process is killed")
 	f.Int64Var(&r.ProcessMB, "memory", 1024, "MiB that each process may use")
 	f.Int64Var(&r.MembersMB, "member-memory", 0, "MiB of that for members (default: a quarter)")
-	f.BoolVar(&baseline, "baseline", true, "first measure commands to 48 groups, for comparison")
+	f.BoolVar(&baseline, "baseline", true, "after each round, measure commands to 48 groups in another fleet, for comparison")
+	f.IntVar(&r.Rounds, "rounds", 1, "how often commands are measured; the median is shown")
 	return c
 }
 
-func (r *coldResult) measure(ctx context.Context, m Measured, progress io.Writer) error {
+func (r *coldResult) measure(ctx context.Context, m Measured, baseline bool, progress io.Writer) error {
 	r.options.memory, r.Used = r.Memory, 0
 	c, err := startChildren(ctx, &r.options, progress)
 	if err != nil {
@@ -91,7 +89,7 @@ func (r *coldResult) measure(ctx context.Context, m Measured, progress io.Writer
 	if err := r.fill(ctx, c, m.Profiles.also("add")); err != nil {
 		return err
 	}
-	if r.totals, err = c.measure(ctx, "Drive", m.Duration, func(i int) any { return DriveArgs{Load: r.load, Measured: m.in(i), Groups: r.Groups} }); err != nil {
+	if err := r.drive(ctx, c, m, baseline); err != nil {
 		return err
 	}
 	used, err := r.notePeaks(ctx, c, true)
@@ -120,6 +118,36 @@ func (r *coldResult) measure(ctx context.Context, m Measured, progress io.Writer
 	}
 	_, err = r.notePeaks(ctx, c, false)
 	return err
+}
+
+// drive measures the commands in rounds, and keeps the median one: by its ratio to the baseline, if there is one.
+func (r *coldResult) drive(ctx context.Context, c *children, m Measured, baseline bool) (err error) {
+	type round struct {
+		totals
+		baseline float64
+	}
+	ratio := func(of round) float64 { return of.OpsPerS / cmp.Or(of.baseline, 1) }
+	rounds := make([]round, r.Rounds)
+	for i := range rounds {
+		one := &rounds[i]
+		if one.totals, err = c.measure(ctx, "Drive", m.Duration, func(i int) any { return DriveArgs{Load: r.load, Measured: m.in(i), Groups: r.Groups} }); err != nil {
+			return err
+		}
+		if !baseline {
+			continue
+		}
+		o := options{Processes: r.Processes, Groups: 48, Used: 48, Dir: r.Dir}
+		few, err := measureLoad(ctx, &o, load{Kind: "write", Clients: 256, Payload: 16, Target: "random", Type: "raw"}, Measured{Warmup: 3 * time.Second, Duration: 5 * time.Second}, io.Discard)
+		if err != nil {
+			return err
+		}
+		one.baseline = few.OpsPerS
+		c.say("round %d: %.0f commands a second, %.3f of the %.0f with 48 groups", i+1, one.OpsPerS, ratio(*one), one.baseline)
+	}
+	slices.SortFunc(rounds, func(a, b round) int { return cmp.Compare(ratio(a), ratio(b)) })
+	median := rounds[(len(rounds)-1)/2]
+	r.totals, r.Baseline = median.totals, median.baseline
+	return nil
 }
 
 // fill calls each group once, a part of them through each process.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -168,11 +169,10 @@ func (h *Host) newMember(r record) *member {
 	m.differs.Store(r.Differs)
 	m.voted.Store(&noVote)
 	m.savedVote.Store(&noVote)
-	mark := &storedMark{idleMark{index: r.Idle}, r.Idle != 0}
-	if r.Due != nil {
-		mark.due = *r.Due
+	m.mark.Store(&noMark)
+	if r.Idle != 0 {
+		m.mark.Store(&storedMark{idleMark{r.Idle, *cmp.Or(r.Due, new(store.Due))}, true})
 	}
-	m.mark.Store(mark)
 	return m
 }
 

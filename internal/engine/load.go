@@ -48,9 +48,6 @@ func (m *member) load(start consensus.Start, unlogged bool) (fresh bool, err err
 	if why := m.differs.Load(); why != nil {
 		return false, markedError(*why)
 	}
-	if !spec.Loaded { // else it has nothing until it gets a snapshot
-		start.Snapshot, start.State, start.LastIndex = spec.initialMeta(), consensus.HardState{Term: 1, Commit: 1}, 1
-	}
 	s, found, err := m.newestSnapshot()
 	if err != nil {
 		return false, err
@@ -63,8 +60,10 @@ func (m *member) load(start consensus.Start, unlogged bool) (fresh bool, err err
 		start.Snapshot = consensus.SnapshotMeta{Index: s.Index, Term: s.Term, Config: c, ConfigIndex: s.ConfigIndex}
 		start.State = consensus.HardState{Term: s.VoteTerm, Vote: consensus.MemberID(s.Vote), Commit: s.Index}
 		start.LastIndex, m.storedUpTo = s.Index, s.Index
-		m.savedVote.Store(&vote{s.VoteTerm, consensus.MemberID(s.Vote)})
+		m.savedVote.Store(sharedVotes.of(vote{s.VoteTerm, consensus.MemberID(s.Vote)}))
 		m.mark.Store(new(newerMark(m.mark.Load().idleMark, &s)))
+	} else if !spec.Loaded { // else it has nothing until it gets a snapshot
+		start.Snapshot, start.State, start.LastIndex = spec.initialMeta(), consensus.HardState{Term: 1, Commit: 1}, 1
 	}
 	logged, ok := h.wal.Load(m.walKey())
 	if ok = ok && !unlogged; ok {
@@ -113,7 +112,9 @@ func (m *member) coreConfig(c group.Config) consensus.Config {
 		cc.LeaseNanos = max(1, int64(c.ElectionTimeout-c.LeaseDrift-3*h.tick))
 	}
 	if h.tune != nil {
-		h.tune(&cc)
+		tuned := cc // only this copy is allocated
+		h.tune(&tuned)
+		return tuned
 	}
 	return cc
 }

@@ -102,7 +102,7 @@ func voteOf(s consensus.HardState) vote { return vote{s.Term, s.Vote} }
 func (m *member) noteVote(s consensus.HardState) {
 	if v := voteOf(s); v != m.lastVote {
 		m.lastVote = v
-		m.voted.Store(new(v))
+		m.voted.Store(sharedVotes.of(v))
 	}
 }
 

@@ -93,6 +93,7 @@ type member struct {
 		core     consensus.Core
 		waiting  [1]proposal
 		inflight [1]proposed
+		peers    [2]ident.NodeID
 	}
 
 	applyState applyState

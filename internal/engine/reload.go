@@ -330,6 +330,7 @@ func (m *member) reloaded(err error) {
 	if err == nil && h.infoOf(g, u).Leader == 0 {
 		m.core.ForgetLeader() // its node was lost meanwhile, and this member was not told
 	}
+	m.peers = m.inline.peers[:0]
 	for node := range u.allNodes() { // they were counted all the time
 		if node != h.node {
 			m.peers = append(m.peers, node)

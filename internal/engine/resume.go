@@ -25,6 +25,8 @@ type storedMark struct {
 	recorded bool // it is in the record, and not in the snapshot
 }
 
+var noMark storedMark
+
 // markAt returns the mark for the state as it was published last. Release 2 would leave a member with timers on disk for good, so such a member gets
 // none while a node may go back to that release.
 func (m *member) markAt(index uint64) idleMark {

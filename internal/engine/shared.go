@@ -8,7 +8,10 @@ type shared[T comparable] struct {
 	added  atomic.Uint32
 }
 
-var sharedKinds shared[groupKind]
+var (
+	sharedKinds shared[groupKind]
+	sharedVotes shared[vote]
+)
 
 // of returns a pointer to an equal value, which nobody may change.
 func (s *shared[T]) of(value T) *T {

@@ -16,13 +16,16 @@ import (
 // restore loads the member's newest snapshot. Before the first one, the machine is new. It runs while machineMu is held.
 func (m *member) restore() error {
 	a := &m.applyState
+	loading := m.opened != nil // then load has read the same snapshot, and begin adopts the settings
 	s, found, err := m.restoreState()
 	if err != nil || !a.state.Ready() { // then the state comes later, see LoadState
 		return err
 	}
 	if found {
-		if a.membership, err = consensus.DecodeConfiguration(s.Config); err != nil {
-			return fmt.Errorf("snapshot at %d: %w", s.Index, err)
+		if !loading {
+			if a.membership, err = consensus.DecodeConfiguration(s.Config); err != nil {
+				return fmt.Errorf("snapshot at %d: %w", s.Index, err)
+			}
 		}
 		a.memberIndex, a.term, a.restored = s.ConfigIndex, s.Term, s.Index
 		a.logBytes.Store(0)
@@ -37,7 +40,7 @@ func (m *member) restore() error {
 	a.beginCommands()
 	m.measure.calls = 0
 	m.measureState()
-	if found {
+	if found && !loading {
 		m.loop.call(m.adoptSettings)
 	}
 	return nil
@@ -46,7 +49,7 @@ func (m *member) restore() error {
 // A smallSnapshot was read at once, and is intact.
 type smallSnapshot struct {
 	store.Snapshot
-	body bytes.Reader
+	body bytes.Buffer
 }
 
 // openSmall returns the member's newest snapshot if that is small and can be read, or else nil.
@@ -59,12 +62,11 @@ func (m *member) openSmall() *smallSnapshot {
 	if s.Size > longSnapshot {
 		return nil
 	}
-	small, b := &smallSnapshot{Snapshot: s}, make([]byte, s.Size)
-	if _, err := io.ReadFull(body, b); err != nil {
+	b, err := store.ReadBody(s, body)
+	if err != nil {
 		return nil
 	}
-	small.body.Reset(b)
-	return small
+	return &smallSnapshot{s, *bytes.NewBuffer(b)}
 }
 
 // restoreState is readSnapshot for the member's own state.

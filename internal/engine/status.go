@@ -132,7 +132,7 @@ func (h *Host) Hosted() []Hosted {
 	return all
 }
 
-// publish stores the member's Info and reports the change, unless a member with a leader only falls asleep or wakes up, or a follower is only loaded.
+// publish stores the member's Info and reports the change, unless a member with a leader only falls asleep, wakes up or is loaded.
 func (m *member) publish() {
 	info := &Info{
 		Group: m.spec.Group, Name: m.spec.Name, Type: m.spec.Type, Member: m.spec.Member,
@@ -160,7 +160,7 @@ func (m *member) publish() {
 	if was.Asleep = info.Asleep; was.config == nil { // it was just loaded
 		was.config = info.config
 	}
-	if dozes := was == *info && info.Leader != 0 && (info.Asleep != before.Asleep || info.Role != consensus.Leader); m.host.onChange != nil && !dozes {
+	if dozes := was == *info && info.Leader != 0 && (info.Asleep != before.Asleep || before.config == nil || info.Role != consensus.Leader); m.host.onChange != nil && !dozes {
 		m.host.onChange(*info)
 	}
 }

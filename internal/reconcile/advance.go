@@ -336,7 +336,8 @@ func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool
 		return nil, false
 	}
 	if err != nil {
-		r.Host.Campaign(id) // loads an unloaded leader: then it fails, and others lead, or MemberChanged has the group looked at again
+		r.Host.Campaign(id) // loads an unloaded leader: then it fails and others lead, or it can answer
+		r.queue.add(id, r.Exec.Now().Add(stepRetry))
 		return nil, false
 	}
 	s := &status.Core

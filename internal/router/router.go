@@ -173,13 +173,16 @@ func (r *Router) guess(name string, avoid *backoff) (cache.Route, bool) {
 		return cache.Route{}, false
 	}
 	route := cache.Route{Group: g.ID, Type: g.Type, Leader: g.Preferred}
-	if info, here := r.Host.Info(g.ID); here && info.Leader != 0 {
+	info, here := r.Host.Info(g.ID)
+	if here && info.Leader != 0 {
 		route.Leader, route.Term = info.Leader, info.Term
 	}
 	if route.Leader == 0 || !r.Peers.Hears(route.Leader) || route.Leader == r.ID && r.Host.LeavesToOthers(g.ID) {
 		return cache.Route{}, false
 	}
-	r.Table.Put(name, route)
+	if !info.Unloaded { // among very many groups, this may be the only call for long
+		r.Table.Put(name, route)
+	}
 	return route, true
 }
 

@@ -1,6 +1,7 @@
 package rsm
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -269,6 +270,8 @@ func readSections(r io.Reader, tagged bool, skipped []byte) (sections [sectionTa
 		}
 		if slices.Contains(skipped, tag) {
 			_, err = io.CopyN(io.Discard, r, int64(n))
+		} else if whole, ok := r.(*bytes.Buffer); ok && tag < sectionLedger && whole.Len() >= int(n) { // nothing keeps a part of these
+			sections[tag] = whole.Next(int(n))
 		} else {
 			sections[tag], err = readBytes(r, int(n))
 		}

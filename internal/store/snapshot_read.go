@@ -38,7 +38,7 @@ func (d *disk) openSnapshot(k Key) (header, *bodyReader, error) {
 			return h, nil, err
 		}
 		if h.nonce == 0 {
-			return h, newBodyReader(&h, bytes.NewReader(body), nil), nil
+			return h, newBodyReader(&h, bytes.NewBuffer(body), nil), nil
 		}
 		d.step("looked up")
 		f, err := os.Open(d.bodyPath(&h))
@@ -107,6 +107,18 @@ func (d *disk) snapshot(k Key, withBody bool) (h header, body []byte, err error)
 		return nil
 	})
 	return h, body, err
+}
+
+// ReadBody returns the whole body of a snapshot that was just opened.
+func ReadBody(s Snapshot, body io.Reader) ([]byte, error) {
+	if r, ok := body.(*bodyReader); ok {
+		if own, ok := r.src.(*bytes.Buffer); ok && crc32.Checksum(own.Bytes(), castagnoli) == s.CRC {
+			return own.Bytes(), nil // that is a copy already
+		}
+	}
+	b := make([]byte, s.Size)
+	_, err := io.ReadFull(body, b)
+	return b, err
 }
 
 // bodyReader checks a body while it is read. It returns the last part only if the

@@ -46,7 +46,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "begins-without-its-state", Hazard: 61, File: "internal/engine/load.go", Level: ByTest,
-		Old: "if !spec.Loaded {", New: "if true {",
+		Old: "} else if !spec.Loaded {", New: "} else {",
 		Why:      "a member that has begun refuses the state, so no group is ever restored",
 		CaughtBy: "./internal/engine -run ^TestHazard61_OnlyMembersWithTheFirstStateLead$",
 	},
