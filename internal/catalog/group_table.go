@@ -93,8 +93,8 @@ func (l *leaf) search(name string) (row int, found bool) {
 	return slices.BinarySearchFunc(l.rows, name, func(r groupRow, name string) int { return strings.Compare(l.names[r.nameFrom:r.nameTo], name) })
 }
 
-// kept returns a record that holds on to nothing of its leaf.
-func kept(g Group) *Group {
+// detach returns a record that holds on to nothing of its leaf.
+func detach(g Group) *Group {
 	g.Name = strings.Clone(g.Name)
 	return &g
 }
@@ -120,12 +120,12 @@ func (s *groupList) branchOf(name string) (found branch) {
 func (s *groupList) named(name string) (*Group, bool) {
 	l := s.branchOf(name).leaf
 	if row, found := l.search(name); found {
-		return kept(l.group(row)), true
+		return detach(l.group(row)), true
 	}
 	return nil, false
 }
 
-// after yields the groups whose names come after one. Each record is valid only until the next one, see kept.
+// after yields the groups whose names come after one. Each record is valid only until the next one, see detach.
 func (s *groupList) after(name string) iter.Seq[*Group] {
 	return func(yield func(*Group) bool) {
 		var g Group
@@ -153,7 +153,7 @@ func (t *groupTable) withID(id ident.GroupID) (*Group, bool) {
 	if l == nil {
 		return nil, false
 	}
-	return kept(l.group(slices.IndexFunc(l.rows, func(r groupRow) bool { return r.id == id }))), true
+	return detach(l.group(slices.IndexFunc(l.rows, func(r groupRow) bool { return r.id == id }))), true
 }
 
 // put adds a group in place of the one with its name. No other group may have its GroupID.

@@ -220,7 +220,7 @@ func (m *Machine) enterTable(t *groupTable) {
 	}
 	for g := range t.after("") {
 		if !g.settled() {
-			m.unsettled.ReplaceOrInsert(kept(*g))
+			m.unsettled.ReplaceOrInsert(detach(*g))
 		}
 		if alike[g.parts()]++; len(alike) == maxSpecs {
 			count()

@@ -42,3 +42,15 @@ func TestNodesWithTheSameName(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesFollowTheNodes(t *testing.T) {
+	m := New()
+	m.putNode(&Node{ID: 1 << 60, Name: "a"})
+	alone := m.Names().Of(1 << 60)
+	m.putNode(&Node{ID: 2 << 60, Name: "a"})
+	beside := m.Names().Of(1 << 60)
+	m.dropNode(2 << 60)
+	if again := m.Names().Of(1 << 60); alone != "a" || beside != "a@1000" || again != "a" {
+		t.Errorf("it is shown as %s, beside another as %s, and then as %s", alone, beside, again)
+	}
+}

@@ -92,7 +92,7 @@ func (m *Machine) Groups(after string, limit int) []*Group {
 func (m *Machine) groupsAfter(name string, limit int) []*Group {
 	groups := make([]*Group, 0, min(limit, m.groups.count))
 	for g := range m.groups.after(name) {
-		if groups = append(groups, kept(*g)); len(groups) >= limit {
+		if groups = append(groups, detach(*g)); len(groups) >= limit {
 			break
 		}
 	}
@@ -108,7 +108,7 @@ func (m *Machine) AllGroups() []*Group {
 func (m *Machine) AllGroupsIf(keep func(*Group) bool) (groups []*Group) {
 	for g := range m.EachGroup() {
 		if keep(g) {
-			groups = append(groups, kept(*g))
+			groups = append(groups, detach(*g))
 		}
 	}
 	return groups

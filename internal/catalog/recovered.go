@@ -165,7 +165,7 @@ func (m *Machine) continueAs(r *RecoverCatalog, at moment) {
 	}
 	var all []*Group
 	for g := range eachGroup(m.groups.groupList, m.apart) {
-		all = append(all, kept(*g))
+		all = append(all, detach(*g))
 	}
 	for _, known := range all {
 		next := known.copy()

@@ -265,8 +265,21 @@ func (m *member) commitSnapshot(s writtenSnapshot, meta consensus.SnapshotMeta, 
 		done(s.err)
 		return
 	}
+	if m.host.manual {
+		m.storeMu.Lock()
+	} else if !m.storeMu.TryLock() { // another snapshot of the member may wait for the store
+		m.host.snapshotWorkers.wg.Go(func() {
+			m.storeMu.Lock()
+			m.commitLocked(s, meta, voted, done)
+		})
+		return
+	}
+	m.commitLocked(s, meta, voted, done)
+}
+
+// commitLocked goes on with commitSnapshot, and unlocks storeMu before it calls done.
+func (m *member) commitLocked(s writtenSnapshot, meta consensus.SnapshotMeta, voted vote, done func(error)) {
 	h := m.host
-	m.storeMu.Lock()
 	if stores, err := m.mayStore(meta.Index); !stores {
 		s.writer.Abort()
 		m.storeMu.Unlock()
@@ -301,7 +314,11 @@ func (m *member) commitSnapshot(s writtenSnapshot, meta consensus.SnapshotMeta, 
 	h.committing.Add(share)
 	h.snapshotWorkers.wg.Add(1)
 	w.CommitThen(header, func(err error) {
-		committed(err)
+		if err == nil {
+			committed(nil)
+		} else { // it is logged, and the program's logger may block
+			h.snapshotWorkers.wg.Go(func() { committed(err) })
+		}
 		h.committing.Add(-share)
 		h.snapshotWorkers.wg.Done()
 	})

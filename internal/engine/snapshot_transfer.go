@@ -58,8 +58,8 @@ func (h *Host) permitsFor(node ident.NodeID, size int64) []*semaphore {
 // of its own.
 const longLog = 32
 
-// PrepareForLearners replaces a long log of this node's member by a snapshot, if that is small, so that new members get the snapshot. It returns when
-// that is done or has failed, or when ctx ends.
+// PrepareForLearners takes a snapshot of this node's member if that is small and the log is long. The log is then compacted, unless a follower lags, and new
+// members get the snapshot. It returns when that is done or has failed, or when ctx ends.
 func (h *Host) PrepareForLearners(ctx context.Context, g ident.GroupID) {
 	m := h.member(g)
 	if m == nil || g.IsCatalog() {

@@ -132,7 +132,8 @@ func (h *Host) Hosted() []Hosted {
 	return all
 }
 
-// publish stores the member's Info and reports the change, unless a member with a leader only falls asleep, wakes up or is loaded.
+// publish stores the member's Info and reports the change, unless a member with a leader only falls asleep, wakes up or is loaded. A leader of a closed group
+// always reports: it may have to open it, and have missed that while it had no quorum.
 func (m *member) publish() {
 	info := &Info{
 		Group: m.spec.Group, Name: m.spec.Name, Type: m.spec.Type, Member: m.spec.Member,
@@ -160,7 +161,7 @@ func (m *member) publish() {
 	if was.Asleep = info.Asleep; was.config == nil { // it was just loaded
 		was.config = info.config
 	}
-	if dozes := was == *info && info.Leader != 0 && (info.Asleep != before.Asleep || before.config == nil || info.Role != consensus.Leader); m.host.onChange != nil && !dozes {
+	if dozes := was == *info && info.Leader != 0 && (info.Sealed == 0 && (info.Asleep != before.Asleep || before.config == nil) || info.Role != consensus.Leader); m.host.onChange != nil && !dozes {
 		m.host.onChange(*info)
 	}
 }

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"maps"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -13,11 +12,11 @@ import (
 const (
 	// placeBytes is how much of a group's state needs another place.
 	placeBytes = 64 << 10
-	// There are firstPlaces when moves begin, and at most placesPerMove for each group of any size that may move, up to maxPlaces.
-	firstPlaces   = 16
-	placesPerMove = 256
-	maxPlaces     = 1024
-	// Groups that begin together take each step together, and calls wait meanwhile. So one decision begins at most one for every startShare places.
+	// There are firstPlaces when moves begin, and at most maxPlaces.
+	firstPlaces = 16
+	maxPlaces   = 1024
+	// Groups that begin together take each step together, and calls wait meanwhile. So one decision gives places to at most one group for
+	// every startShare of them, or to firstPlaces groups.
 	startShare = 8
 
 	// slowShare is the part of all calls that may be slow, see Calls. It is below 1 %, so that the p99 at most doubles.
@@ -47,7 +46,7 @@ type Calls struct{ All, Slow int }
 // pace decides how many small groups move.
 type pace struct {
 	places   float64
-	ended    int     // moves since the last View.Calls
+	ended    int     // places of the moves that have ended since the last View.Calls
 	budget   float64 // for slow calls, see budgetViews
 	shrunkAt time.Time
 	movedAt  time.Time             // when something was moving last
@@ -62,20 +61,25 @@ func (p *pace) follow(d *decision, t *tracker) room {
 	if len(t.moving)+t.done+d.Transferred > 0 {
 		p.movedAt = d.Now
 	} else if d.Now.Sub(p.movedAt) > doneApart {
-		p.places, p.budget = firstPlaces, 0
+		p.places, p.budget, p.ended = firstPlaces, 0, 0
+	}
+	for id, places := range p.taken {
+		if t.moving[id] == nil {
+			p.ended += places - 1
+			delete(p.taken, id)
+		}
 	}
 	if p.ended += t.done + d.Transferred; len(d.Calls) > 0 {
 		p.adapt(slowPart(d.Calls)/slowShare, d.Now)
 	}
 	limit := d.limits.MovesFor(len(d.nodes))
-	p.places = min(max(p.places, 1), float64(min(placesPerMove*limit, maxPlaces)))
+	p.places = min(max(p.places, 1), maxPlaces)
 	p.noteSizes(d)
 
 	r := room{pace: p, limit: limit, any: limit}
 	if d.limits.Moves == 0 {
 		r.places = int(p.places)
 	}
-	maps.DeleteFunc(p.taken, func(id ident.GroupID, _ int) bool { return t.moving[id] == nil })
 	r.members, r.leads = d.onTheMove(t, func(id ident.GroupID) {
 		if places := p.taken[id]; places > 0 && d.limits.Moves == 0 {
 			r.places -= places
@@ -94,8 +98,11 @@ func (p *pace) adapt(slow float64, now time.Time) {
 	switch {
 	case slow > 1 && p.budget < 0 && now.Sub(p.shrunkAt) >= shrinkPause:
 		p.places, p.shrunkAt = p.places*shrinkage, now
+		if slow*slowShare > 0.5 { // most calls
+			p.places /= 2
+		}
 	case slow <= 1 && p.budget >= 0:
-		p.places += float64(p.ended) * min(1, max(slowGrowth, quickGrowth/p.places))
+		p.places += min(float64(p.ended), p.places) * min(1, max(slowGrowth, quickGrowth/p.places))
 	}
 	p.ended = 0
 }

@@ -277,6 +277,8 @@ func (r *Reconciler) advance(ctx context.Context, now look, toPreferred bool) {
 			retry(stepRetry)
 		} else if p := l.target.preferred; p != 0 && p != r.ID && r.mayLead(p) {
 			retry(preferredRetry)
+		} else if p != 0 && p != r.ID {
+			r.awaitPreferred(p)
 		}
 		return
 	case next.optional && !toPreferred:
@@ -391,13 +393,17 @@ func (r *Reconciler) take(ctx context.Context, l *ledGroup, next step) (err erro
 	return err
 }
 
+var errTargetChanged = errors.New("the record of the group has changed meanwhile")
+
 // change proposes a change of members.
 func (r *Reconciler) change(ctx context.Context, l *ledGroup, c consensus.Change) error {
 	adds := len(c.AddLearners) > 0
 	if adds {
 		preparing, cancel := r.Exec.WithTimeout(ctx, prepareTimeout)
 		r.Host.PrepareForLearners(preparing, l.id)
-		cancel()
+		if cancel(); l.record != nil && !r.isCurrent(l) {
+			return errTargetChanged
+		}
 	}
 	at := r.Exec.Now()
 	err := r.Exec.Outcome(ctx, func(done func(error)) { r.Host.Change(l.id, c, l.status.ConfigIndex, done) })

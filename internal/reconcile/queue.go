@@ -21,10 +21,11 @@ type queue struct {
 
 // look is a look at a group that is due.
 type look struct {
-	group  ident.GroupID
-	at     time.Time
-	pause  time.Duration // since the last look, if nothing but time has passed
-	awaits bool          // the group's leader asks for an earlier one when a step is possible
+	group    ident.GroupID
+	at       time.Time
+	pause    time.Duration // since the last look, if nothing but time has passed
+	reported bool          // it is due only because the member here has changed
+	awaits   bool          // the group's leader asks for an earlier one when a step is possible
 }
 
 // looks is a heap, the earliest first.
@@ -49,38 +50,44 @@ func newQueue() *queue {
 // add schedules the next look at a group for the given time, unless it is due earlier.
 func (q *queue) add(g ident.GroupID, at time.Time) { q.schedule(look{group: g, at: at}) }
 
-// await schedules the next look at a group whose leader asks for an earlier one when a step is possible. Any look before that would be in vain.
+// await schedules the next look at a group whose leader asks for an earlier one when a step is possible. Until then, changes of its member are no reason
+// for a look.
 func (q *queue) await(g ident.GroupID, atLatest time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.due[g] = look{group: g, at: atLatest, awaits: true}
-	q.list(q.due[g])
+	if old, ok := q.due[g]; !ok || old.reported || old.awaits || atLatest.Before(old.at) {
+		q.due[g] = look{group: g, at: atLatest, awaits: true}
+		q.list(q.due[g])
+	}
 }
 
-// addUnlessAwaited is add, except after await.
-func (q *queue) addUnlessAwaited(g ident.GroupID, at time.Time) {
-	q.mu.Lock()
-	awaits := q.due[g].awaits
-	q.mu.Unlock()
-	if !awaits {
-		q.add(g, at)
-	}
+// report is add for a change of the member here.
+func (q *queue) report(g ident.GroupID, at time.Time) {
+	q.schedule(look{group: g, at: at, reported: true})
 }
 
 // again schedules another look at a group that waits for something of which its leader cannot tell. The first pauses are short.
 func (q *queue) again(last look, now time.Time) {
-	last.pause = min(stepRetry, max(firstRetry, 2*last.pause))
-	last.at = now.Add(last.pause)
-	q.schedule(last)
+	pause := min(stepRetry, max(firstRetry, 2*last.pause))
+	q.schedule(look{group: last.group, at: now.Add(pause), pause: pause})
 }
 
 func (q *queue) schedule(next look) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if old, ok := q.due[next.group]; !ok || next.at.Before(old.at) {
-		q.due[next.group] = next
-		q.list(next)
+	switch old, ok := q.due[next.group]; {
+	case !ok:
+	case old.awaits && next.reported:
+		return
+	case next.at.Before(old.at):
+		next.reported = next.reported && old.reported
+	case old.reported && !next.reported:
+		next = look{group: old.group, at: old.at}
+	default:
+		return
 	}
+	q.due[next.group] = next
+	q.list(next)
 }
 
 // list adds a look to the order, unless another one at its group runs. The caller holds mu.

@@ -64,6 +64,7 @@ type Reconciler struct {
 	leadersChanged exec.Signal   // a member here began or ceased to lead, or its group changed
 	caughtUp       atomic.Bool   // the copy of the catalog is newer than the start of this node, see catchUpOnce
 	damagedAsked   atomic.Uint32 // see damagedHere
+	awaited        sync.Map      // NodeIDs, see awaitPreferred
 	unhosted       sync.Map      // GroupIDs whose type the program lacks, so that each is logged once
 }
 
@@ -94,7 +95,7 @@ func (r *Reconciler) MemberChanged(info engine.Info) {
 		r.Router.Table.Put(name, cache.Route{Group: info.Group, Type: info.Type, Leader: info.Leader, Term: info.Term})
 	}
 	if info.Role == consensus.Leader {
-		r.queue.addUnlessAwaited(info.Group, r.Exec.Now())
+		r.queue.report(info.Group, r.Exec.Now())
 	}
 	r.leadersChanged.Raise()
 }

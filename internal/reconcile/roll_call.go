@@ -16,8 +16,12 @@ import (
 // nothing. Heartbeats do not show it either, because a member answers them while its disk is full or hangs. So the leader first appends an
 // empty entry, and changes the voters when the new majority has stored it. If it has just added learners for that change, that entry serves instead.
 
-// rollCallLife is how long the answers to a roll call count.
-const rollCallLife = 5 * time.Second
+const (
+	// rollCallLife is how long the answers to a roll call count.
+	rollCallLife = 5 * time.Second
+	// learnersCallLife is the same for an entry that has added learners. The voters have answered it before these caught up.
+	learnersCallLife = time.Second
+)
 
 // rollCall is an empty entry that was appended for one change.
 type rollCall struct {
@@ -25,7 +29,7 @@ type rollCall struct {
 	voters []consensus.MemberID // after the change
 	index  uint64
 	at     time.Time
-	// addsLearners says that the entry is the configuration which follows that of the basis. Then voters and index are not known.
+	// addsLearners says that the entry is a configuration after that of the basis, so the newest one will do. Then voters and index are not known.
 	addsLearners bool
 }
 
@@ -44,10 +48,10 @@ func (c *rollCalls) find(g ident.GroupID, wanted rollCall) (uint64, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last, ok := c.last[g]
-	if last.addsLearners && last.basis.configIndex < wanted.basis.configIndex {
+	if last.addsLearners && last.basis.configIndex < wanted.basis.configIndex && wanted.at.Sub(last.at) < learnersCallLife {
 		last.basis.configIndex, last.index, last.voters = wanted.basis.configIndex, wanted.basis.configIndex, wanted.voters
 	}
-	return last.index, ok && last.basis == wanted.basis && slices.Equal(last.voters, wanted.voters) && wanted.at.Sub(last.at) < rollCallLife
+	return last.index, ok && last.index != 0 && last.basis == wanted.basis && slices.Equal(last.voters, wanted.voters) && wanted.at.Sub(last.at) < rollCallLife
 }
 
 func (c *rollCalls) add(g ident.GroupID, call rollCall) {

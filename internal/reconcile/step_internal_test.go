@@ -83,3 +83,24 @@ func TestARollCallCountsForOneChangeAndNotForLong(t *testing.T) {
 		}
 	}
 }
+
+func TestHazard150_TheEntryThatAddsLearnersIsARollCall(t *testing.T) {
+	var calls rollCalls
+	calls.add(1, rollCall{basis: rollCallBasis{2, 7, 3}, at: time.Unix(1, 0), addsLearners: true})
+	next := rollCall{basis: rollCallBasis{2, 9, 3}, voters: []consensus.MemberID{1, 2}, at: time.Unix(1, 1)}
+	if index, ok := calls.find(1, next); !ok || index != 9 {
+		t.Errorf("the voters must have stored index %d, %v; want 9", index, ok)
+	}
+	for name, change := range map[string]func(*rollCall){
+		"another term":           func(c *rollCall) { c.basis.term++ },
+		"another target":         func(c *rollCall) { c.basis.epoch++ },
+		"the same configuration": func(c *rollCall) { c.basis.configIndex = 7 },
+		"a later time":           func(c *rollCall) { c.at = c.at.Add(learnersCallLife) },
+	} {
+		wanted := next
+		change(&wanted)
+		if _, ok := calls.find(1, wanted); ok {
+			t.Errorf("it counts for %s", name)
+		}
+	}
+}

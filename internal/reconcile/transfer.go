@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/placement"
 )
 
 // Transfers to preferred leaders are never urgent, but callers notice each of them, and most groups of a fleet may need
@@ -146,4 +147,35 @@ func (r *Reconciler) TransferAll(within time.Duration) {
 			return
 		}
 	}
+}
+
+// awaitPreferred looks at the groups that prefer a node when it may lead again, for example because its disk is no longer full. If the node is not
+// active, the catalog tells of its return.
+func (r *Reconciler) awaitPreferred(id ident.NodeID) {
+	active := func() bool {
+		c := r.Catalog.Current()
+		if c == nil {
+			return false
+		}
+		node, known := c.Node(id)
+		return known && node.State == placement.Active
+	}
+	if !active() {
+		return
+	}
+	if _, runs := r.awaited.LoadOrStore(id, true); runs {
+		return
+	}
+	r.Exec.Background(func(ctx context.Context) {
+		for r.Exec.Sleep(ctx, preferredRetry) && active() && !r.mayLead(id) {
+		}
+		r.awaited.Delete(id)
+		if c := r.Catalog.Current(); c != nil && ctx.Err() == nil && r.mayLead(id) {
+			for g := range c.EachGroup() {
+				if g.Preferred == id && r.Leads(g.ID) {
+					r.queue.add(g.ID, r.Exec.Now())
+				}
+			}
+		}
+	})
 }

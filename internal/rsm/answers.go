@@ -20,7 +20,7 @@ func (r remembered) fingerprint() ID { return ID(r[8:]) }
 func (r remembered) answer() []byte  { return r[rememberedHead:] }
 
 // answers are the records of one kind that are remembered for a time. Each call with a key adds one and later drops it, on every member. In a sorted
-// tree with an index by time, that would miss the cache three times as often.
+// tree with an index by time, that would miss the cache more often.
 type answers struct {
 	byID map[ID]remembered
 	// due is a heap that has each answer at least once. It may still have those that were deleted or replaced.

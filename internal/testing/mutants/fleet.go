@@ -187,7 +187,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "moves-ignore-slow-calls", Hazard: 200, File: "internal/planner/pace.go", Level: ByTest,
-		Old: "1-slowPart(d.Calls)/slowShare", New: "1",
+		Old: "p.adapt(slowPart(d.Calls)/slowShare,", New: "p.adapt(0,",
 		Why:      "the simulator's moves take no time from calls",
 		CaughtBy: "./internal/planner -run ^TestHazard200_",
 	},
@@ -247,6 +247,18 @@ var fleetMutants = []Mutant{
 		Name: "voters-change-without-a-fresh-answer", Hazard: 150, File: "internal/reconcile/roll_call.go", Level: ByFleets,
 		Old: "\tvar err error\n", New: "\tif l.status != nil {\n\t\treturn true\n\t}\n\tvar err error\n",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard150_ -fleetseeds=30",
+	},
+	{
+		Name: "voters-change-after-an-answer-from-before-the-learners", Hazard: 150, File: "internal/reconcile/roll_call.go", Level: ByTest,
+		Old: "= wanted.basis.configIndex, wanted.basis.configIndex, wanted.voters", New: "= wanted.basis.configIndex, 1, wanted.voters",
+		Why:      "a learner that has answered at all has nearly always stored the entry that added it",
+		CaughtBy: "./internal/reconcile -run ^TestHazard150_",
+	},
+	{
+		Name: "a-loaded-member-forgets-when-its-group-began", Hazard: 70, File: "internal/engine/reload.go", Level: ByTest,
+		Old: "\t\tknown.Created = u.created\n", New: "",
+		Why:      "the simulator does not compare records",
+		CaughtBy: "./internal/engine -run ^TestHazard70_AMemberIsLoaded",
 	},
 	{
 		Name: "catalog-grows-beside-a-dead-voter", Hazard: 151, File: "internal/reconcile/step.go", Level: ByTest,

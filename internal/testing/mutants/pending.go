@@ -14,7 +14,7 @@ var pendingMutants = []Mutant{
 	},
 	{
 		Name: "replaced-timer-fires", Hazard: 58, File: "internal/pending/timers.go",
-		Old: "if t.bySlot[slot{next.Operation, next.Key}] != next {", New: "if t.bySlot[slot{next.Operation, next.Key}] == nil {",
+		Old: "if t.Get(next.Operation, next.Key) != next {", New: "if t.Get(next.Operation, next.Key) == nil {",
 		CaughtBy: simulated,
 	},
 	{

@@ -148,7 +148,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "restart-loads-what-has-nothing-to-do", Hazard: 131, File: "internal/engine/unload.go", Level: ByTest,
-		Old: "!startLoads && *m.mark", New: "saved != m.core.LastIndex() && !startLoads && *m.mark",
+		Old: "!startLoads && m.mark", New: "saved != m.core.LastIndex() && !startLoads && m.mark",
 		Why:      "it only costs time, and only if there are very many such groups",
 		CaughtBy: "./internal/engine -run ^TestHazard131_",
 	},
