@@ -149,7 +149,7 @@ func (d *disk) covered(r *wal.Record) {
 	}
 	key := store.Key{Group: ident.GroupID(r.Member.Group), Member: ident.MemberID(r.Member.ID)}
 	if s, ok, err := d.store.Store.SnapshotInfo(key); err != nil || !ok || s.Index < r.Base {
-		if _, err := d.store.Store.CreateSnapshot(key); errors.Is(err, store.ErrNotFound) {
+		if _, err := d.store.Store.Member(key); errors.Is(err, store.ErrNotFound) {
 			return // the member is being deleted; its snapshot and record go first
 		}
 		d.n.w.violate(Covered, "node %d, %v: the log up to %d is gone and the snapshot is of %d", d.n.id, key, r.Base, s.Index)
