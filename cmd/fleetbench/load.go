@@ -148,6 +148,8 @@ func startLoaded(ctx context.Context, o *options, l load, progress io.Writer) (*
 	}
 	if err = c.addSpread(ctx, o, cmp.Or(accountTypes[l.Type].Type, tallyType)); err == nil && l.Type != "raw" {
 		_, err = ask[bool](ctx, c.first(), "Fill", DriveArgs{Load: l})
+	} else if err == nil { // else most commands to very many groups would be first ones, while the groups that were added first are unloaded
+		_, err = ask[bool](ctx, c.first(), "CommandEach", c.used)
 	}
 	if err != nil {
 		c.stop()
