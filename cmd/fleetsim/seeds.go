@@ -184,8 +184,8 @@ func (s *settings) replay(p sim.Plan) string {
 	if p.Level == sim.Fleets {
 		c += " --level fleet"
 	}
-	c += fmt.Sprintf(" --seed %d --faults %v", p.Seed, p.Faults)
-	drawn := sim.NewPlan(p.Level, p.Seed, p.Faults, p.Broken).Size
+	c += fmt.Sprintf(" --seed %d --faults %v", p.Seed, p.Faults|p.Drawn)
+	drawn := sim.NewPlan(p.Level, p.Seed, p.Faults|p.Drawn, p.Broken).Size
 	for _, limit := range []struct {
 		flag         string
 		drawn, limit int

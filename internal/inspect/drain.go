@@ -84,11 +84,11 @@ func (in *Inspector) drainOf(c *catalog.Machine, node catalog.Node) view.DrainPr
 		blocked[why] = append(blocked[why], g.Name)
 	}
 	others := activeBut(c, node.ID)
-	var hosted []*catalog.Group
-	if c.Members()[node.ID] > 0 { // else there is no need to go through all groups
-		hosted = c.HostedBy(node.ID)
-	}
-	for _, g := range hosted {
+	hasMembers := c.Members()[node.ID] > 0
+	for g := range c.EachGroup() {
+		if !hasMembers { // then there is no need to go through all groups
+			break
+		}
 		if _, ok := catalog.MemberOn(g.Configured(), node.ID); !ok {
 			continue
 		}

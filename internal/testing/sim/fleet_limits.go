@@ -104,7 +104,7 @@ func (l *catalogModel) settingsDecided(log int64) {
 	moves, _ := strconv.Atoi(settings[limitKey+"moves"])
 	if moves == 0 {
 		anySize := min(64, max(4, len(nodes)/2))
-		moves = anySize + min(64*anySize, 1024) // small groups move beside them
+		moves = anySize + 1024 // small groups move beside them
 	}
 	if moves != h.moves {
 		h.before, h.moves, h.changed = max(h.moves, moves), moves, since{true, f.now, log}

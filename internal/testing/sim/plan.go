@@ -12,6 +12,9 @@ import (
 // Plan is everything that defines a run. A seed gives a plan, and a plan always gives the
 // same run.
 type Plan struct {
+	// Drawn has kinds of faults that have shaped the plan, and that it may have left out then. To draw it again, allow these too.
+	Drawn Faults
+
 	Level  Level
 	Seed   uint64
 	Faults Faults
@@ -224,6 +227,7 @@ func (p *Plan) drawGroups(r *rand.Rand, allowed Faults) {
 
 // mostlySleep makes a run whose groups sleep every few seconds and are unloaded at once. With many other faults they would hardly sleep.
 func (p *Plan) mostlySleep() {
+	p.Drawn = p.Faults
 	p.Faults &= Sleep | Delay | Reorder | Duplicate | Partition | OneWay | Crash | Power | Transfer | Compact | Deploy
 	p.hot, p.pace = Sleep, 2*time.Second
 	p.config.SleepAfter, p.config.UnloadAfter = 300*time.Millisecond, time.Millisecond
