@@ -150,7 +150,6 @@ func (f *fleetRun) setLimits(m *machine) {
 	}
 	f.wishes(wished...)
 	f.act(m, func(ctx context.Context, api *fleet.Node) {
-		wished := slices.DeleteFunc(slices.Clone(wished), func(w wish) bool { return f.catalog.held.settings[w.key] == w.value }) // these may change nothing
 		err := api.SetLimits(ctx, values)
 		f.logf("set limits %v through node %d: %v", values, m.node.id, err)
 		switch {

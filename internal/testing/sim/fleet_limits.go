@@ -138,6 +138,9 @@ func (l *catalogModel) settingDecided(key, value string) {
 // mustHaveDecided checks that the catalog had the settings that it acknowledged, at least
 // for a moment.
 func (f *fleetRun) mustHaveDecided(wished ...wish) {
+	if f.plan.recovers { // of two catalogs that are recovered at once, the one that loses may have acknowledged them
+		return
+	}
 	h := &f.catalog.held
 	for _, w := range wished {
 		f.result.Checked++
