@@ -190,15 +190,43 @@ func (m *Machine) continueAs(r *RecoverCatalog, at moment) {
 	}
 }
 
-// freeName returns a name for a group whose own name may belong to another one.
+// freeName returns a name for a group whose own name may belong to another one: that name, NAME.ID, NAME.ID.2 and so on. If that gets
+// too long, "adopted" takes the place of NAME.
+//
+// Release 2 takes NAME.ID also if another group has it. All copies must agree, so this program does the same until the catalog has a
+// build, which no program of release 2 can read: see SetBuild. That also keeps the outcome of a log that release 2 wrote.
 func (m *Machine) freeName(name string, id ident.GroupID) string {
-	if _, taken := m.groupNamed(name); !taken && !m.unused.Has(unusedGroup{name: name}) {
+	if !m.nameTaken(name) {
 		return name
 	}
-	if name = fmt.Sprintf("%s.%s", name, id); checkName("name", name) != nil {
-		name = "adopted." + id.String()
+	for n := 1; ; n++ {
+		suffix := "." + id.String()
+		if n > 1 {
+			suffix = fmt.Sprintf("%s.%d", suffix, n)
+		}
+		next := name + suffix
+		if checkName("name", next) != nil {
+			next = "adopted" + suffix
+		}
+		if !m.nameTaken(next) || !m.hasBuilds() {
+			return next
+		}
 	}
-	return name
+}
+
+func (m *Machine) nameTaken(name string) bool {
+	_, taken := m.groupNamed(name)
+	return taken || m.unused.Has(unusedGroup{name: name})
+}
+
+// hasBuilds reports whether a node has published its build.
+func (m *Machine) hasBuilds() bool {
+	for _, n := range m.nodes {
+		if n.Build != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // FirstMember is the first member of the catalog's group.
