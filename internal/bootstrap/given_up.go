@@ -70,8 +70,11 @@ func (b *Bootstrap) givenUp(ctx context.Context) bool {
 }
 
 // ServeGivenUp answers rpc.OpGivenUp: 1 if the copy of the catalog here lists the node as dead or without a copy, or no longer lists
-// it, and the catalog that this node follows.
+// it, and the catalog that this node follows. A recovery of the catalog asks for node 0, and gets more: see serveCatalogs.
 func (b *Bootstrap) ServeGivenUp(id ident.NodeID) []byte {
+	if id == 0 {
+		return b.serveCatalogs()
+	}
 	answer := []byte{0}
 	if c := b.Catalog.Current(); c != nil {
 		if node, listed := c.Node(id); !listed || node.State == placement.Dead || node.Member == 0 {

@@ -82,6 +82,17 @@ func (b *Bootstrap) ResumeCatalog() error {
 
 func isCatalog(info *engine.Info) bool { return info.Group.IsCatalog() }
 
+// serveCatalogs answers a node that recovers the catalog: 0, the catalog that this node follows, and the highest one of which it has a
+// member. If that is higher, a recovery is under way here.
+func (b *Bootstrap) serveCatalogs() []byte {
+	var hosted ident.GroupID
+	for _, info := range b.Host.LoadedIf(isCatalog) {
+		hosted = max(hosted, info.Group)
+	}
+	followed := b.Catalog.Group() // after the members, one of which it may have deleted
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64([]byte{0}, uint64(followed)), uint64(hosted))
+}
+
 // fenceReplaced fences the members of former catalogs. It also removes what a recovery left behind that did not end.
 func (b *Bootstrap) fenceReplaced() error {
 	followed := b.Catalog.Group()

@@ -21,7 +21,8 @@ import (
 // A catalog without a quorum cannot be replaced by one of its own commands, as other groups are. So the node with the most complete
 // copy starts a new group for it, of which it is the only voter, and which begins with that copy (package catalog, recovered.go).
 // From the moment when this node records that it follows the new catalog, all nodes that talk to it do the same (package bootstrap,
-// recovered.go). If the node crashes before that, nothing has changed.
+// recovered.go). If the node crashes before that, nothing has changed. Of several recoveries at the same time only one gets so far
+// (catalog_recover_rivals.go).
 
 // CatalogRecoverRequest recovers a catalog that has lost the majority of its voters for good.
 type CatalogRecoverRequest struct {
@@ -34,12 +35,13 @@ type CatalogRecoverRequest struct {
 
 // RecoverCatalog recovers the catalog, on this node or on another one with a more complete copy.
 func (ctl *Control) RecoverCatalog(ctx context.Context, r CatalogRecoverRequest) error {
-	from, of, err := ctl.catalogSurvivor(ctx, r.IgnoreSilent, nil)
+	var found Replicas
+	from, of, err := ctl.catalogSurvivor(ctx, r.IgnoreSilent, &found)
 	switch {
 	case err != nil:
 		return fmt.Errorf("recover the catalog: %w", err)
 	case from.Node == ctl.ID:
-		return ctl.recoverCatalogHere(ctx, of, r)
+		return ctl.recoverCatalogHere(ctx, of, found, r)
 	case r.Chosen:
 		return fmt.Errorf("node %s has a more complete copy of the catalog: try again: %w", from.Node, catalog.ErrRefused)
 	}
@@ -115,7 +117,7 @@ func (ctl *Control) catalogSurvivor(ctx context.Context, ignoreSilent bool, foun
 		return from, of, err // a node that did not answer in time may be alive
 	}
 	if ctl.Catalog.Group() != of {
-		return from, of, fmt.Errorf("the catalog was recovered already, and this node gets a copy of the new one: %w", catalog.ErrRefused)
+		return from, of, errRecoveredAlready
 	}
 	if ignoreSilent {
 		for i := range all {
@@ -142,41 +144,50 @@ func (ctl *Control) nodeNames() (ns catalog.Names) {
 	return ns
 }
 
-func (ctl *Control) recoverCatalogHere(ctx context.Context, of ident.GroupID, r CatalogRecoverRequest) error {
+var errRecoveredAlready = fmt.Errorf("the catalog was recovered already, and this node gets a copy of the new one: %w", catalog.ErrRefused)
+
+// recoverCatalogHere replaces a catalog by one that begins with this node's copy. found is what the nodes said about theirs.
+func (ctl *Control) recoverCatalogHere(ctx context.Context, of ident.GroupID, found Replicas, r CatalogRecoverRequest) error {
 	id := of.NextCatalog(ctl.Draw())
 	if id == 0 {
 		return fmt.Errorf("the catalog was recovered %d times, which is the limit: %w", ident.MaxRecoveries, catalog.ErrRefused)
 	}
+	err := ctl.Host.Start(engine.Spec{
+		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: engine.EncodeConfig(catalog.GroupConfig),
+		InitialVoters: []engine.Peer{{Member: catalog.FirstMember, Node: ctl.ID}}, Created: ctl.Host.Now().UnixNano(),
+	})
+	if err != nil {
+		return errors.Join(fmt.Errorf("start the new catalog: %w", err), ctl.Host.Destroy(id))
+	}
+	if err := ctl.excludeRivals(ctx, of, id, found, r.IgnoreSilent); err != nil {
+		return errors.Join(fmt.Errorf("recover the catalog: %w", err), ctl.Host.Destroy(id))
+	}
 	ctl.Log.Warn("recovering the catalog", "from", of, "to", id, "asked_through", r.Through)
 	s, stream, err := ctl.Host.ExportUnsafe(ctx, of, uint64(id))
 	if err != nil {
-		return fmt.Errorf("read this node's copy of the catalog: %w", err)
+		return errors.Join(fmt.Errorf("read this node's copy of the catalog: %w", err), ctl.Host.Destroy(id))
 	}
 	state, err := engine.MachineState(stream)
 	if err == nil {
-		err = ctl.startCatalog(ctx, id, catalog.Position{Catalog: of, Index: s.Index}, state)
+		err = ctl.loadCatalog(ctx, id, catalog.Position{Catalog: of, Index: s.Index}, state)
 	}
-	if err = errors.Join(err, stream.Close()); err == nil {
+	if err = errors.Join(err, stream.Close()); err == nil && ctl.Catalog.Group() == of {
 		err = ctl.FollowCatalog(id)
 	}
-	if err != nil && ctl.Catalog.Group() == of { // nothing has changed for any other node
-		return errors.Join(fmt.Errorf("start the new catalog: %w", err), ctl.Host.Destroy(id), ctl.Host.Unfence(of, uint64(id)))
-	} else if err != nil {
+	switch followed := ctl.Catalog.Group(); {
+	case followed == of: // nothing has changed for any other node
+		return errors.Join(fmt.Errorf("start the new catalog: %w", err), ctl.Host.Unfence(of, uint64(id)), ctl.Host.Destroy(id))
+	case followed != id: // by a node that this one did not reach
+		return fmt.Errorf("recover the catalog: %w", errRecoveredAlready)
+	case err != nil:
 		return err
 	}
 	ctl.Events.Add(view.Event{Kind: "catalog_recovered", Node: ctl.Name, Detail: fmt.Sprintf("by an operator through node %s, from the copy on node %s at index %d of term %d", r.Through, ctl.Name, s.Index, s.Term)})
 	return nil
 }
 
-// startCatalog starts a new catalog on this node, and loads the state of the previous one.
-func (ctl *Control) startCatalog(ctx context.Context, id ident.GroupID, from catalog.Position, state io.Reader) error {
-	err := ctl.Host.Start(engine.Spec{
-		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: engine.EncodeConfig(catalog.GroupConfig),
-		InitialVoters: []engine.Peer{{Member: catalog.FirstMember, Node: ctl.ID}}, Created: ctl.Host.Now().UnixNano(),
-	})
-	if err != nil {
-		return err
-	}
+// loadCatalog gives a new catalog on this node the state of the previous one.
+func (ctl *Control) loadCatalog(ctx context.Context, id ident.GroupID, from catalog.Position, state io.Reader) error {
 	size := uint64(0)
 	for {
 		part, err := io.ReadAll(io.LimitReader(state, catalog.MaxPart))

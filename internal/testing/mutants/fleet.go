@@ -360,6 +360,24 @@ var fleetMutants = []Mutant{
 		CaughtBy: "./internal/starts -run ^TestHazard65_",
 	},
 	{
+		Name: "two-recoveries-of-the-catalog-succeed", Hazard: 65, File: "internal/control/catalog_recover.go", Level: ByTest,
+		Old: "found, r.IgnoreSilent); err != nil {", New: "found, r.IgnoreSilent); err != nil && false {",
+		Why:      "in few seeds of fleetsim two recoveries overlap: the test has its own",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard65_OnlyOne",
+	},
+	{
+		Name: "recovery-does-not-wait-for-a-lower-one", Hazard: 65, File: "internal/control/catalog_recover_rivals.go", Level: ByTest,
+		Old: "lower = true", New: "lower = false",
+		Why:      "the higher recovery must begin in the moment in which the lower one loads its state",
+		CaughtBy: "./internal/control -run ^TestHazard65_",
+	},
+	{
+		Name: "adopted-group-displaces-another", Hazard: 64, File: "internal/catalog/recovered.go", Level: ByTest,
+		Old: "if !m.nameTaken(next) || !m.hasBuilds() {", New: "if true {",
+		Why:      "no simulated group has the GroupID of another in its name",
+		CaughtBy: "./internal/catalog -run ^TestHazard64_",
+	},
+	{
 		Name: "member-of-a-former-catalog-starts", Hazard: 65, File: "internal/bootstrap/recovered.go", Level: ByTest,
 		Old: "if b.Catalog.Group() != s.Group {", New: "if false {",
 		Why:      "few seeds see it: the answer of a former voter must arrive just after the recovery",

@@ -124,6 +124,9 @@ func (l *catalogModel) decide(meta group.Meta, b, answer []byte) {
 	}
 	l.machine.AppliedUpTo(meta.Index)
 	l.log = meta.Time.UnixNano()
+	if loaded {
+		f.serves(l)
+	}
 	if loaded && l.id > f.catalog.id {
 		f.follow(l)
 	}

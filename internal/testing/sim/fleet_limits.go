@@ -138,13 +138,10 @@ func (l *catalogModel) settingDecided(key, value string) {
 // mustHaveDecided checks that the catalog had the settings that it acknowledged, at least
 // for a moment.
 func (f *fleetRun) mustHaveDecided(wished ...wish) {
-	if f.plan.recovers { // of two catalogs that are recovered at once, the one that loses may have acknowledged them
-		return
-	}
 	h := &f.catalog.held
 	for _, w := range wished {
 		f.result.Checked++
-		if (w.by != "" || h.settings[w.key] != w.value) && !slices.Contains(h.decided, w) {
+		if (w.by != "" || h.settings[w.key] != w.value) && !slices.Contains(h.decided, w) && !f.rivals.had(w) {
 			f.violate(Kept, "%s was acknowledged to be %q for %q, and the catalog never said so", w.key, w.value, w.by)
 		}
 	}

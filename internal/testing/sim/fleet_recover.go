@@ -2,7 +2,9 @@ package sim
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -49,8 +51,9 @@ func (f *fleetRun) loseCatalog() {
 			}
 		}
 		f.result.Counts["catalogs lost"]++
+		f.rivals.unheard = nil
 		f.recoverCatalog(f.catalog.id)
-		if f.chance(40) {
+		if f.chance(40) || f.plan.rivals {
 			f.recoverCatalog(f.catalog.id) // a second operator
 		}
 		f.after(10*time.Second+time.Duration(f.about(20*time.Second)), func() {
@@ -73,6 +76,8 @@ func (f *fleetRun) recoverCatalog(lost ident.GroupID) {
 			f.logf("recover the catalog through node %d: %v", api.ID(), err)
 			if err == nil {
 				f.result.Counts["catalogs recovered"]++
+			} else if strings.Contains(err.Error(), "another recovery is under way") {
+				f.result.Counts["rival recoveries refused"]++
 			}
 		})
 		f.recoverCatalog(lost)
@@ -83,6 +88,11 @@ func (f *fleetRun) recoverCatalog(lost ident.GroupID) {
 func (f *fleetRun) follow(l *catalogModel) {
 	l.held = f.catalog.held
 	l.held.began = nil
+	if l.machine.Lacks(f.catalog.machine.Seen()) { // settings that only the lost voters had are gone, although nobody has reset them
+		kept := l.machine.Settings()
+		l.held.settings = maps.Clone(l.held.settings)
+		maps.DeleteFunc(l.held.settings, func(key, _ string) bool { return strings.HasPrefix(key, limitKey) && kept[key] == "" })
+	}
 	f.catalog = l
 	for _, a := range l.machine.Archives() {
 		l.before.archives[a.Name] = a

@@ -25,6 +25,7 @@ type fleetRun struct {
 	backups   []byte     // the newest one, and those that it is based on
 	restoring *restoring // nil unless the fleet begins with a restore
 	balancing balancing
+	rivals    rivals
 	watchers  []*watcher
 	rooms     *rooms   // nil in most runs
 	tellers   *tellers // likewise

@@ -206,6 +206,12 @@ func (t *fleetWire) answer(to *node, end func([]byte, error), lost func(error) f
 
 // Call implements deps.Wire.
 func (t *fleetWire) Call(ctx context.Context, to ident.NodeID, body []byte) ([]byte, error) {
+	b, err := t.call(ctx, to, body)
+	t.m.f.rivals.asked(t.n.id, to, body, b, err)
+	return b, err
+}
+
+func (t *fleetWire) call(ctx context.Context, to ident.NodeID, body []byte) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, t.failed(to, wire.ErrNotSent, err)
 	}
