@@ -28,8 +28,10 @@ type coder struct {
 type fielder interface{ fields(*coder) }
 
 func pack(visit func(*coder)) ([]byte, error) {
-	var out bytes.Buffer
-	c := &coder{enc: msgpack.NewEncoder(&out)}
+	out, enc := bytes.NewBuffer(make([]byte, 0, 256)), msgpack.GetEncoder()
+	defer msgpack.PutEncoder(enc)
+	enc.Reset(out)
+	c := &coder{enc: enc}
 	visit(c)
 	return out.Bytes(), c.err
 }

@@ -22,6 +22,7 @@
 //     restored a snapshot in between. [Machine.Snapshot] writes equal states as equal bytes.
 //   - Records that reads return are immutable: they may be kept and shared, and
 //     must not be changed. Compare them by value: each read may return another copy.
+//     Only those that [Machine.EachGroup] yields must not be kept.
 //   - Reads are safe at any time, and never see a part of a command's changes.
 //   - Apply and Restore never panic, whatever bytes they get. Their memory is limited by
 //     the length of the bytes and by the limits in limits.go.

@@ -11,12 +11,14 @@ import (
 )
 
 // groupTable has the groups that have their name, and finds them by name and by GroupID. It is a B+ tree whose leaves pack the records of some dozen
-// groups. To follow the pointers of a million single records would be most of the work of the garbage collector. So each read returns a new record.
+// groups. To follow the pointers of a million single records would be most of the work of the garbage collector. So most reads return a new record.
 type groupTable struct {
 	groupList
 	leaves []*leaf  // by number, from 1
 	free   []uint32 // numbers
 	leafOf ident.GroupIndex
+	// changed has the records that were put last, by their GroupIDs. Many look at a group that has just changed.
+	changed [1 << 11]*Group
 }
 
 // groupList has groups in the order of their names.
@@ -72,6 +74,29 @@ func newLeaf(groups []Group) *leaf {
 	}
 	l.names, l.parts = names.String(), slices.Clone(distinct)
 	return l
+}
+
+// with returns a leaf in which a row has another group of the same name.
+func (l *leaf) with(row int, g *Group) *leaf {
+	next := &leaf{names: l.names, rows: slices.Clone(l.rows), parts: append(make([]parts, 0, len(l.parts)+1), l.parts...)}
+	was := l.rows[row]
+	at := slices.Index(next.parts, g.parts())
+	if at < 0 {
+		at, next.parts = len(next.parts), append(next.parts, g.parts())
+	}
+	next.rows[row] = groupRow{g.ID, g.Created, g.Since, g.CooldownUntil, g.ConfiguredIndex, was.nameFrom, was.nameTo, uint16(at)}
+	if slices.ContainsFunc(next.rows, func(r groupRow) bool { return r.parts == was.parts }) {
+		return next
+	}
+	last := len(next.parts) - 1 // takes the place of those that no row has any more
+	next.parts[was.parts], next.parts[last] = next.parts[last], parts{}
+	next.parts = next.parts[:last]
+	for i := range next.rows {
+		if r := &next.rows[i]; int(r.parts) == last {
+			r.parts = was.parts
+		}
+	}
+	return next
 }
 
 // group returns the record of a row. Its name is a part of all names of the leaf.
@@ -148,7 +173,20 @@ func (s *groupList) after(name string) iter.Seq[*Group] {
 
 func (t *groupTable) has(id ident.GroupID) bool { return t.leafOf.Get(id) != 0 }
 
+func (t *groupTable) changedAt(id ident.GroupID) **Group {
+	return &t.changed[uint64(id)%uint64(len(t.changed))]
+}
+
+// forget makes sure that a GroupID is not found any more.
+func (t *groupTable) forget(id ident.GroupID) {
+	t.leafOf.Set(id, 0)
+	*t.changedAt(id) = nil
+}
+
 func (t *groupTable) withID(id ident.GroupID) (*Group, bool) {
+	if g := *t.changedAt(id); g != nil && g.ID == id {
+		return g, true
+	}
 	l := t.leaves[t.leafOf.Get(id)]
 	if l == nil {
 		return nil, false
@@ -159,16 +197,18 @@ func (t *groupTable) withID(id ident.GroupID) (*Group, bool) {
 // put adds a group in place of the one with its name. No other group may have its GroupID.
 func (t *groupTable) put(g *Group) {
 	b := t.branchOf(g.Name)
-	groups := b.appendGroups(make([]Group, 0, mostRows+1))
-	if row, found := b.search(g.Name); found {
-		t.leafOf.Set(groups[row].ID, 0)
-		groups[row] = *g
-	} else {
-		groups = slices.Insert(groups, row, *g)
-		t.count++
+	row, found := b.search(g.Name)
+	if found {
+		t.forget(b.rows[row].id)
 	}
 	t.leafOf.Set(g.ID, b.number)
-	t.store(b, groups)
+	*t.changedAt(g.ID) = detach(*g)
+	if found {
+		t.setLeaf(b, b.with(row, g))
+		return
+	}
+	t.count++
+	t.store(b, slices.Insert(b.appendGroups(make([]Group, 0, mostRows+1)), row, *g))
 }
 
 func (t *groupTable) delete(name string) {
@@ -177,7 +217,7 @@ func (t *groupTable) delete(name string) {
 	if !found {
 		return
 	}
-	t.leafOf.Set(b.rows[row].id, 0)
+	t.forget(b.rows[row].id)
 	t.count--
 	groups := slices.Delete(b.appendGroups(make([]Group, 0, mostRows+leastRows)), row, row+1)
 	if len(groups) < leastRows && b.from != "" {
@@ -209,8 +249,11 @@ func (t *groupTable) store(b branch, groups []Group) {
 		t.store(next, groups[half:])
 		groups = groups[:half]
 	}
-	b.leaf = newLeaf(groups)
-	t.leaves[b.number] = b.leaf
+	t.setLeaf(b, newLeaf(groups))
+}
+
+func (t *groupTable) setLeaf(b branch, l *leaf) {
+	b.leaf, t.leaves[b.number] = l, l
 	t.tree.ReplaceOrInsert(b)
 }
 

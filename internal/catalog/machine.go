@@ -171,8 +171,7 @@ func (m *Machine) putNode(n *Node) {
 }
 
 func (m *Machine) putGroup(g *Group) {
-	old, _ := m.groupWithID(g.ID)
-	m.enterGroup(g)
+	old := m.enterGroup(g)
 	m.ring.group(g.ID)
 	m.dropForgotten(old)
 }
@@ -190,9 +189,9 @@ func (m *Machine) dropForgotten(old *Group) {
 	}
 }
 
-func (m *Machine) enterGroup(g *Group) {
+func (m *Machine) enterGroup(g *Group) (old *Group) {
 	m.shared.share(g)
-	old, _ := m.groupWithID(g.ID)
+	old, _ = m.groupWithID(g.ID)
 	if old != nil && (old.Phase.named() != g.Phase.named() || old.Name != g.Name) {
 		m.unlist(old)
 	}
@@ -205,6 +204,7 @@ func (m *Machine) enterGroup(g *Group) {
 	if old == nil {
 		add(m.ofType, g.Type, 1)
 	}
+	return old
 }
 
 // enterTable is enterGroup for all groups of a machine without any. They share their parts already. It counts those together that are alike.

@@ -68,7 +68,7 @@ func (in *Inspector) replacesAll(c *catalog.Machine, node catalog.Node) bool {
 // tried again later, each with the reason.
 func (in *Inspector) drainOf(c *catalog.Machine, node catalog.Node) view.DrainProgress {
 	var p view.DrainProgress
-	ns, holder := catalog.NamesOf(c.Nodes()), planner.HolderOf(c, in.NodeLimits, in.Host.Now(), in.Peers.Hears)
+	ns, holder := c.Names(), planner.HolderOf(c, in.NodeLimits, in.Host.Now(), in.Peers.Hears)
 	paused := 0
 	var reasons []string // why groups cannot leave
 	blocked := make(map[string][]string)
