@@ -119,6 +119,9 @@ func (c *Core) appendConfig(config *Configuration) {
 	c.appendOwn(EntryConfig, config.AppendBinary(nil))
 	c.configs = append(c.configs, configAt{c.log.last, config})
 	c.changed = true
+	if c.quietness.allowed && c.quietness.loud == 0 {
+		c.heartbeatElapsed = 0 // the entry serves as a heartbeat
+	}
 	// The lease depends on a quorum of the former configuration.
 	c.lease.restart()
 	c.rebuildPeers()

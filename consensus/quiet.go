@@ -57,6 +57,23 @@ func (c *Core) needsNoTicks() bool {
 	return c.idle()
 }
 
+// sendDueHeartbeats is sendHeartbeats without the followers that are quiet, if the leader only waits for others to catch up. It still hears each of them
+// in each election timeout, at least once.
+func (c *Core) sendDueHeartbeats() {
+	if !c.quietness.allowed || c.quietness.loud > 0 || c.state.Commit != c.log.last || len(c.reads) > 0 || c.transfer.target != 0 {
+		c.sendHeartbeats()
+		return
+	}
+	c.heartbeatElapsed = 0
+	c.openRound()
+	for i := range c.peers {
+		p := &c.peers[i]
+		if heard := p.active && c.electionElapsed-p.heardAt < c.cfg.ElectionTicks/2; !heard || p.Match != c.log.last || p.commitSent != c.log.last {
+			c.sendHeartbeat(p)
+		}
+	}
+}
+
 // Quiet returns what Settle returned last.
 func (c *Core) Quiet() bool { return c.quietness.quiet }
 

@@ -61,7 +61,7 @@ func (c *Core) tickLeader() {
 		c.heartbeatElapsed = 0
 		c.requestSleep()
 	default:
-		c.sendHeartbeats()
+		c.sendDueHeartbeats()
 		c.confirmRounds()
 		if c.transfer.target != 0 {
 			c.tryTransfer()

@@ -31,6 +31,11 @@ var quietMutants = []Mutant{
 		Why: "a simulated member fails only with its disk, and its node is then restarted", CaughtBy: "./internal/engine -run ^TestHazard190_",
 	},
 	{
+		Name: "leader-that-waits-for-a-learner-hears-no-quorum", Hazard: 190, File: "consensus/quiet.go", Level: ByTest,
+		Old: "c.cfg.ElectionTicks/2; !heard || ", New: "c.cfg.ElectionTicks/2; !heard && false || ",
+		Why: "it only costs an election", CaughtBy: "./consensus -run ^TestHazard190_ALeaderThatWaits",
+	},
+	{
 		Name: "quiet-leader-leaves-a-follower-behind", Hazard: 190, File: "consensus/quiet.go",
 		Old: "\treturn c.idle()\n", New: "\treturn c.idle() || c.committedInTerm() && c.applied == c.log.last && len(c.reads) == 0 && c.transfer.target == 0 && len(c.Configuration().Learners) == 0\n",
 		CaughtBy: quietGroupsHold,
