@@ -19,7 +19,7 @@ const (
 	// every startShare of them, or to firstPlaces groups.
 	startShare = 8
 
-	// slowShare is the part of all calls that may be slow, see Calls. It is below 1 %, so that the p99 at most doubles.
+	// slowShare is the part of all calls that may be slow, see Calls. It is below 1 %, so that the p99 stays at about twice the usual one, or below.
 	slowShare = 0.008
 	// The calls of one node count by themselves if at least slowAtNode are slow. It may have slowerAtNode times the share.
 	slowAtNode   = 4

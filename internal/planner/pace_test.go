@@ -99,7 +99,7 @@ func TestABurstOfSlowCallsIsPaidFromTheBudget(t *testing.T) {
 	}
 	views(budgetViews, 0)
 	before := p.places
-	if views(1, budgetViews); before != min(before, 512+2*budgetViews) || before <= 512 || p.places != before {
+	if views(1, budgetViews); before <= 512 || before > 512+2*budgetViews || p.places != before {
 		t.Fatalf("%.0f places before a burst, and %.0f after it", before, p.places)
 	}
 	if views(3, budgetViews); p.places != before*shrinkage {

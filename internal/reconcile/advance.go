@@ -257,7 +257,7 @@ func (r *Reconciler) advance(ctx context.Context, now look, toPreferred bool) {
 			retry(stepRetry)
 			return
 		}
-		if len(next.change.AddLearners) == 0 || !r.isCurrent(l) { // learners depend on nothing but the target and the configuration
+		if next.kind != stepChange || !r.isCurrent(l) { // a change depends on nothing but the target, the configuration and a roll call
 			if l, ok = r.led(ctx, id); !ok {
 				return
 			}

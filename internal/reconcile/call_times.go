@@ -23,8 +23,9 @@ const (
 	bulkLinger = time.Second
 	// enoughCalls is how many calls give a p99.
 	enoughCalls = 200
-	// keptP99 is of how many p99 the median is usual.
-	keptP99 = 15
+	// The calls of the last keptPeriods show what is usual. A period whose p99 is more than failureBuckets above their median had a failure, and does not count.
+	keptPeriods    = 15
+	failureBuckets = perDoubling
 	// unknownP99 is assumed while a node has had too few calls.
 	unknownP99 = 25 * time.Millisecond
 
@@ -37,9 +38,29 @@ const (
 type CallTimes struct {
 	recent [timeBuckets]atomic.Uint32 // since the node was asked
 
-	mu    sync.Mutex
-	calm  [timeBuckets]int // calls while nothing moved, until they are enough
-	usual []int            // the buckets of the last p99 while nothing moved
+	mu      sync.Mutex
+	calm    histogram   // calls while nothing moved, until they are enough
+	periods []histogram // the last ones that were
+	usual   int         // the bucket of their p99
+}
+
+// histogram counts calls by bucket.
+type histogram [timeBuckets]int
+
+func (h *histogram) total() (calls int) {
+	for _, n := range h {
+		calls += n
+	}
+	return calls
+}
+
+// p99 returns a bucket. There must be a call.
+func (h *histogram) p99() int {
+	bucket, hundredth := timeBuckets-1, h.total()/100
+	for slower := h[bucket]; slower <= hundredth; slower += h[bucket] {
+		bucket--
+	}
+	return bucket
 }
 
 // Observe counts a call that has succeeded. It is safe for concurrent use.
@@ -56,8 +77,8 @@ func (c *CallTimes) take(calm bool) (calls planner.Calls) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p99 := bucketOf(unknownP99)
-	if len(c.usual) > 0 {
-		p99 = slices.Sorted(slices.Values(c.usual))[(len(c.usual)-1)/2] // a failure before the moves is not usual
+	if len(c.periods) > 0 {
+		p99 = c.usual
 	}
 	for i := range c.recent {
 		n := int(c.recent[i].Swap(0))
@@ -72,20 +93,28 @@ func (c *CallTimes) take(calm bool) (calls planner.Calls) {
 	return calls
 }
 
-// learn notes the p99 of the calm calls if they are enough.
+// learn ends a period if it has enough calls. Pauses that come every few seconds, like those of the garbage collector, make the p99 of all periods together,
+// and not that of most.
 func (c *CallTimes) learn() {
-	all := 0
-	for _, n := range c.calm {
-		all += n
-	}
-	if all < enoughCalls {
+	if c.calm.total() < enoughCalls {
 		return
 	}
-	p99 := timeBuckets - 1
-	for slower := c.calm[p99]; slower <= all/100; slower += c.calm[p99] {
-		p99--
+	c.periods, c.calm = append(c.periods[max(0, len(c.periods)+1-keptPeriods):], c.calm), histogram{}
+	p99s := make([]int, len(c.periods))
+	for i := range c.periods {
+		p99s[i] = c.periods[i].p99()
 	}
-	c.usual, c.calm = append(c.usual[max(0, len(c.usual)+1-keptP99):], p99), [timeBuckets]int{}
+	median := slices.Sorted(slices.Values(p99s))[(len(p99s)-1)/2]
+	var all histogram
+	for i := range c.periods {
+		if p99s[i] > median+failureBuckets {
+			continue
+		}
+		for bucket, n := range &c.periods[i] {
+			all[bucket] += n
+		}
+	}
+	c.usual = all.p99()
 }
 
 // callWatch asks the nodes about their calls for the planner. A node that hangs must not delay decisions, so it asks in the background.

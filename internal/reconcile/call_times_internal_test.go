@@ -28,3 +28,19 @@ func TestCallsAreSlowFromTwiceTheUsualP99(t *testing.T) {
 		}
 	}
 }
+
+// Pauses that come in a few periods are a part of the usual p99.
+func TestTheUsualP99IsThatOfAllPeriods(t *testing.T) {
+	var c CallTimes
+	for _, p99 := range []time.Duration{40, 40, 70, 40, 40} {
+		for i := range 1000 {
+			c.Observe(p99 * time.Millisecond / time.Duration(1+min(i/100, 1)))
+		}
+		c.take(true)
+	}
+	c.Observe(100 * time.Millisecond)
+	c.Observe(150 * time.Millisecond)
+	if got := c.take(false); got != (planner.Calls{All: 2, Slow: 1}) {
+		t.Errorf("%+v", got)
+	}
+}

@@ -19,7 +19,8 @@ import (
 const (
 	// rollCallLife is how long the answers to a roll call count.
 	rollCallLife = 5 * time.Second
-	// learnersCallLife is the same for an entry that has added learners. The voters have answered it before these caught up.
+	// learnersCallLife is the same for an entry that has added learners. The voters have answered it before these caught up, so it counts for longer only
+	// if their answers are not needed.
 	learnersCallLife = time.Second
 )
 
@@ -31,6 +32,8 @@ type rollCall struct {
 	at     time.Time
 	// addsLearners says that the entry is a configuration after that of the basis, so the newest one will do. Then voters and index are not known.
 	addsLearners bool
+	// promotedSuffice says that the leader and the promoted members are a majority after the change.
+	promotedSuffice bool
 }
 
 // rollCallBasis is what a change was derived from.
@@ -48,7 +51,7 @@ func (c *rollCalls) find(g ident.GroupID, wanted rollCall) (uint64, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last, ok := c.last[g]
-	if last.addsLearners && last.basis.configIndex < wanted.basis.configIndex && wanted.at.Sub(last.at) < learnersCallLife {
+	if last.addsLearners && last.basis.configIndex < wanted.basis.configIndex && (wanted.promotedSuffice || wanted.at.Sub(last.at) < learnersCallLife) {
 		last.basis.configIndex, last.index, last.voters = wanted.basis.configIndex, wanted.basis.configIndex, wanted.voters
 	}
 	return last.index, ok && last.index != 0 && last.basis == wanted.basis && slices.Equal(last.voters, wanted.voters) && wanted.at.Sub(last.at) < rollCallLife
@@ -77,7 +80,7 @@ func (l *ledGroup) basis() rollCallBasis {
 
 // callRoll reports whether a group may change its voters now. If not, it schedules the next look, and starts a roll call if none runs.
 func (r *Reconciler) callRoll(ctx context.Context, l *ledGroup, next step, now look) bool {
-	call := rollCall{basis: l.basis(), voters: next.voters, at: r.Exec.Now()}
+	call := rollCall{basis: l.basis(), voters: next.voters, at: r.Exec.Now(), promotedSuffice: next.promotedSuffice(l.status.ID)}
 	var err error
 	var runs bool
 	if call.index, runs = r.rollCalls.find(l.id, call); runs {

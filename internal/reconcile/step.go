@@ -220,6 +220,11 @@ func votersAfter(cfg *consensus.Configuration, promote, leave []consensus.Member
 	return voters
 }
 
+// promotedSuffice reports whether a leader and the members that a change promotes are a majority of the voters after it.
+func (s step) promotedSuffice(leader consensus.MemberID) bool {
+	return slices.Contains(s.voters, leader) && 1+len(s.change.Promote) > len(s.voters)/2
+}
+
 // answered reports whether the members that a change relies on were heard lately and have stored the log up to an index.
 func (s step) answered(status *consensus.Status, index uint64) bool {
 	stored := 0

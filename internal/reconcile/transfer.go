@@ -86,9 +86,10 @@ func (r *Reconciler) transferRound(nodes []ident.NodeID, transfer func(ident.Nod
 	return pending.Load()
 }
 
-// mayTransfer reports whether the planner here allows transfers: none starts during a pause or a safety hold.
+// mayTransfer reports whether the planner here allows transfers: none starts during a pause or a safety hold. Nor while so many members move that
+// others wait for room: those are more urgent, and callers can bear only so much.
 func mayTransfer(report *planner.Report) bool {
-	return report != nil && report.Pause == nil && report.SafetyHold == ""
+	return report != nil && report.Pause == nil && report.SafetyHold == "" && (report.Moving <= report.MoveLimit/2 || report.Left <= report.MoveLimit)
 }
 
 // transferAt makes a node transfer some groups. It returns false if none is pending there, or the node does not answer.

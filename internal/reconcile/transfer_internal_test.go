@@ -53,10 +53,11 @@ func TestTransfersAreBounded(t *testing.T) {
 	}
 }
 
-// A pause, a safety hold and the end of the leadership stop transfers between two groups.
+// A pause, a safety hold, moves in bulk and the end of the leadership stop transfers between two groups.
 func TestTransfersStop(t *testing.T) {
 	for name, stop := range map[string]*planner.Report{
 		"pause": {Pause: &planner.Pause{By: "ana"}}, "safety hold": {SafetyHold: "a zone is gone"}, "another planner": nil,
+		"members wait for room": {Limits: planner.Limits{Transfers: 1}, Moving: 90, MoveLimit: 100, Left: 5000},
 	} {
 		r := New(Config{Exec: exec.NewScope(exec.System)})
 		r.plan.Store(&planner.Report{Limits: planner.Limits{Transfers: 1}})
