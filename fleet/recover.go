@@ -54,8 +54,8 @@ func (n *Node) CatalogRecovery(ctx context.Context) (view.CatalogRecovery, error
 // added last are not lost if one of their nodes is there or returns: the new catalog adopts them. Nodes that return later, also
 // former voters, follow the new catalog. confirm must be "catalog".
 //
-// RecoverCatalog returns ErrRefused if a majority of the voters is there, if the catalog has a leader, or if a node is alive but does
-// not say what it has. With ignoreSilent, it ignores such nodes, and what only they know is lost. If it fails, nothing changes.
+// RecoverCatalog returns ErrRefused if a majority of the voters is there, if the catalog has a leader, if another recovery is under way,
+// or if a node is alive but does not say what it has. With ignoreSilent, it ignores such nodes, and what only they know is lost. If it fails, nothing changes.
 func (n *Node) RecoverCatalog(ctx context.Context, confirm string, ignoreSilent bool) error {
 	if confirm != catalog.GroupName {
 		return fmt.Errorf("fleet: the last changes of the fleet may be lost: confirm with %q, not %q: %w", catalog.GroupName, confirm, ErrRefused)

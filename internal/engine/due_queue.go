@@ -35,14 +35,6 @@ func (q *dueQueue[T]) len() int { return len(q.heap) }
 // item returns the item at a position below len.
 func (q *dueQueue[T]) item(position int) T { return q.slots[q.heap[position].ticket].item }
 
-// holder returns the item that has a ticket now, or the zero value.
-func (q *dueQueue[T]) holder(t dueTicket) (item T) {
-	if int(t) < len(q.slots) {
-		item = q.slots[t].item
-	}
-	return item
-}
-
 // first returns the item that is due first, if it is due by now.
 func (q *dueQueue[T]) first(now int64) (item T, due bool) {
 	if len(q.heap) == 0 || q.heap[0].at > now {

@@ -155,9 +155,10 @@ type Host struct {
 	resting       int                            // how many of the others lead, see unloadedCommon.serves
 	loading       map[ident.GroupID][]loadWaiter // who waits for one of the others
 	stuckLoads    map[ident.GroupID]*loadRun     // those among them that do not go on
-	loadingBytes  int                            // of what they have
-	newestCatalog atomic.Uint64                  // the highest GroupID of a catalog that has a member here; guarded by mu for writing
-	removed       []*member                      // members that were destroyed while one of their hooks ran
+	writeBack     writeBack
+	loadingBytes  int           // of what they have
+	newestCatalog atomic.Uint64 // the highest GroupID of a catalog that has a member here; guarded by mu for writing
+	removed       []*member     // members that were destroyed while one of their hooks ran
 	closed        bool
 
 	lastConfig atomic.Pointer[decodedConfig] // see decodeConfig
@@ -225,6 +226,7 @@ func NewHost(c HostConfig) (*Host, error) {
 			h.hooks[t.TypeName()] = with.GroupHooks()
 		}
 	}
+	h.writeBack.waiting = newWriteBackTree()
 	h.gone, h.startsAtOnce, h.startInterval = h.isGone, startsAtOnce, startInterval
 	h.deaths, h.stuckAfter, h.stuckLoads = c.Deaths, cmp.Or(c.StuckAfter, defaultStuckAfter), make(map[ident.GroupID]*loadRun)
 	h.calls = running.New(running.Limits{Every: h.stuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())

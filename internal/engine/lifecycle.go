@@ -59,25 +59,13 @@ func (h *Host) Resume() error {
 			newest = max(newest, k.Group)
 		}
 		delete(orphans, wal.Member{Group: uint64(k.Group), ID: uint64(k.Member)})
-	})
+	}, func(r *store.MemberRecord) error { return h.resume(r, 0) })
 	if err != nil {
 		return err
 	}
 	h.tellWitness(newest)
 	for i := range records {
-		r := &records[i]
-		if r.Err != nil {
-			h.log.Error("a member's record is damaged; the member is not started", "group_id", r.Key.Group, "member", r.Key.Member, "error", r.Err)
-			continue
-		}
-		var member record
-		if err := msgpack.Unmarshal(r.Record, &member); err != nil {
-			return fmt.Errorf("group: read the record of member %s of group %s: %w", r.Key.Member, r.Key.Group, err)
-		}
-		if member.Group != r.Key.Group || member.Member != r.Key.Member {
-			return fmt.Errorf("group: the record of member %s of group %s describes another member: the data folder is damaged", r.Key.Member, r.Key.Group)
-		}
-		if err := h.start(member, 0, h.turnOf(i)); err != nil {
+		if err := h.resume(&records[i], h.turnOf(i)); err != nil {
 			return err
 		}
 	}
@@ -89,6 +77,22 @@ func (h *Host) Resume() error {
 		return nil // their records may be written again
 	}
 	return h.DeleteOrphans()
+}
+
+// resume starts the member of a record, unless that is damaged. turnAt is for awaitsTurn.
+func (h *Host) resume(r *store.MemberRecord, turnAt int64) error {
+	if r.Err != nil {
+		h.log.Error("a member's record is damaged; the member is not started", "group_id", r.Key.Group, "member", r.Key.Member, "error", r.Err)
+		return nil
+	}
+	var member record
+	if err := msgpack.Unmarshal(r.Record, &member); err != nil {
+		return fmt.Errorf("group: read the record of member %s of group %s: %w", r.Key.Member, r.Key.Group, err)
+	}
+	if member.Group != r.Key.Group || member.Member != r.Key.Member {
+		return fmt.Errorf("group: the record of member %s of group %s describes another member: the data folder is damaged", r.Key.Member, r.Key.Group)
+	}
+	return h.start(member, 0, turnAt)
 }
 
 // DeleteOrphans deletes the logs for which Resume found no record, unless they have one now. Resume calls it, except with TrustNone.
@@ -180,7 +184,7 @@ func (h *Host) newMember(r record) *member {
 // nil. leader is for load, and turnAt for awaitsTurn.
 func (h *Host) start(r record, leader consensus.MemberID, turnAt int64) error {
 	m := h.newMember(r)
-	if r.Fenced == 0 {
+	if m.passing = h.churns(); r.Fenced == 0 {
 		m.turnAt = turnAt
 	}
 	m.info.Store(&Info{Group: r.Group, Name: r.Name, Type: r.Type, Member: r.Member, Fenced: r.Fenced})

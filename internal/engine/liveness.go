@@ -230,6 +230,7 @@ func (h *Host) SendHeartbeats() {
 	}
 	h.wakeBehind()
 	h.keepAppointments()
+	h.writeBackSome()
 	if !h.manual {
 		h.watchHeap()
 	}

@@ -58,9 +58,7 @@ type eventLoop struct {
 	nextWarning    int64          // monotonic time before which no warning about a blocked log is repeated
 	down           []ident.NodeID // the nodes that are silent
 	wakes, unloads turns          // see visit
-	hand           int            // position in members, see nextCandidate
-	candidates     []dueTicket    // likewise
-	candidatesAt   int64          // monotonic time at which they were listed
+	hand           int            // position in members, see makeRoom
 
 	bytes atomic.Int64 // memory of the members, see weigh
 }
@@ -507,7 +505,9 @@ func (l *eventLoop) step(in *inMessage) {
 		msg.Entries = m.storable(msg.Entries)
 	}
 	memory = l.host.copySmall(msg.Entries, memory)
-	err = m.core.Step(*msg)
+	if err = m.core.Step(*msg); msg.Kind == consensus.MsgAppendReply {
+		m.noteProgress()
+	}
 	if n := len(msg.Entries); n > 0 {
 		m.borrow(msg.Entries[n-1].Index, memory)
 		memory = nil

@@ -32,6 +32,7 @@ type member struct {
 
 	pace      pace
 	slept     bool      // since it was loaded
+	passing   bool      // it leaves the memory when its calls end, see churns
 	touched   bool      // it is in eventLoop.touched
 	gathering bool      // it is in eventLoop.gathering
 	awakeAt   int32     // position in eventLoop.awake while it is ticking
@@ -107,6 +108,7 @@ type member struct {
 	differs      atomic.Pointer[string] // why it was stopped for good: its state differs from that of the others
 	traffic      traffic
 	used         atomic.Bool                // by local queries, which do not wake the group
+	early        atomic.Bool                // it is to be unloaded before its time, see leaveBefore
 	unloaded     atomic.Bool                // another member may be loaded in its place
 	mark         atomic.Pointer[storedMark] // the newest one
 
@@ -209,6 +211,7 @@ func (m *member) persisted(ticket uint64) {
 		return
 	}
 	m.core.Persisted(ticket)
+	m.noteProgress()
 	if m.campaigns && !m.core.Installing() {
 		m.campaigns = false
 		m.core.Campaign()

@@ -1,27 +1,30 @@
 package engine
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"runtime/metrics"
-	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
 // If the members in memory need more than they may use, those that sleep are unloaded early, and then those that are quiet. If that does not keep up,
 // the node loads no more.
+//
+// If far more groups are in use than fit, most members would be displaced before their next call, and only displace others and busy the garbage collector until
+// then. So while the node churns, a member stays only if it would still be there had all stayed: fewer have left since it did than there is room for. This is 2Q.
 
 // memoryPressure is what a node knows about its memory, beside what each event loop counts.
 type memoryPressure struct {
-	cut      atomic.Int64 // bytes of HostConfig.MemberMemory that members may not use, because the heap is near the limit of the process
-	critical atomic.Bool  // it is very near
-	lagged   atomic.Int64 // monotonic time until which unloading counts as too slow
-	cycle    uint64       // the last garbage collection that watchHeap has seen
+	cut      atomic.Int64  // bytes of HostConfig.MemberMemory that members may not use, because the heap is near the limit of the process
+	critical atomic.Bool   // it is very near
+	lagged   atomic.Int64  // monotonic time until which unloading counts as too slow
+	left     atomic.Uint32 // counts the members that were unloaded early, and wraps around
+	churning atomic.Int64  // monotonic time until which the node churns
+	cycle    uint64        // the last garbage collection that watchHeap has seen
 }
 
 const (
@@ -74,11 +77,27 @@ func (m *member) measureState() {
 }
 
 // memberBytes returns about how much memory all members but the catalog's need.
-func (h *Host) memberBytes() (bytes int64) {
+func (h *Host) memberBytes() int64 {
+	bytes := h.writeBack.bytes.Load()
 	for _, l := range h.loops {
 		bytes += l.bytes.Load()
 	}
 	return bytes
+}
+
+// capacity returns how many members fit into the memory at most.
+func (h *Host) capacity() int64 { return max(1, h.memberMemory/memberOverhead) }
+
+// churns reports whether, within the last minute, another capacity of members has left the memory early.
+func (h *Host) churns() bool {
+	until := h.pressure.churning.Load()
+	return until != 0 && h.exec.Monotonic() < until
+}
+
+func (h *Host) leftEarly() {
+	if int64(h.pressure.left.Add(1))%h.capacity() == 0 {
+		h.pressure.churning.Store(h.exec.Monotonic() + int64(time.Minute))
+	}
 }
 
 // excess returns how much more memory the members need than they may use. It is negative if there is room.
@@ -127,58 +146,33 @@ func (h *Host) followHeap(live, limit int64) {
 // makeRoom unloads members early while memory is short. Of a few at a time, it takes the one that is missed least. To keep all of them in that order
 // would cost each call something.
 func (l *eventLoop) makeRoom() {
-	const sample, manyCandidates = 8, 1024
-	h, tired := l.host, int64(0) // bytes of those that can be unloaded at the next tick
-	for looks := min(l.members.len(), 2*unloadsPerTick); looks > 0 && h.excess() > tired*int64(len(h.loops)); looks-- {
+	const sample, patience, stride = 8, 32, 1_000_003 // a prime, so that the hand reaches all members
+	h, tired := l.host, int64(0)                      // bytes of those that can be unloaded at the next tick
+	inVain := 0                                       // looks since the last one that found a member. After a start, none may be able to leave for a long time
+	for looks := min(l.members.len(), 2*unloadsPerTick); looks > 0 && inVain < patience && h.excess() > tired*int64(len(h.loops)); looks-- {
 		var first *member
 		for range min(sample, l.members.len()) {
-			if m := l.nextCandidate(); m != nil && (first == nil || m.leavesBefore(first)) && m.mayLeaveEarly() {
+			l.hand = (l.hand + stride) % l.members.len()
+			if m := l.members.item(l.hand); (first == nil || m.leavesBefore(first)) && m.mayLeaveEarly() {
 				first = m
 			}
-			if first != nil && first.pace == asleep && first.usedAt < l.candidatesAt && l.members.len() > manyCandidates {
-				break // the more neighbors leave together, the fewer pages the store writes for each
-			}
 		}
-		switch {
+		switch inVain++; {
 		case first == nil:
 		case first.pace != asleep:
 			if first.tire() {
-				tired += first.bytes
+				tired, inVain = tired+first.bytes, 0
 				l.touch(first)
 			}
 		case !l.mayUnload():
 			h.pressure.lagged.Store(l.now() + 4*int64(h.tick))
 			return
 		default:
+			first.early.Store(true)
 			l.unload(first)
+			inVain = 0
 		}
 	}
-}
-
-// nextCandidate returns the members one after the other, and nil for some that have left. It goes through many of them by GroupID, so that snapshots which
-// are written together are close to each other in the store.
-func (l *eventLoop) nextCandidate() *member {
-	const most, stride = 32 << 10, 1_000_003 // a prime, so that the hand reaches all members
-	if len(l.candidates) == 0 {
-		type candidate struct {
-			group  ident.GroupID
-			ticket dueTicket
-		}
-		all := make([]candidate, min(l.members.len(), most))
-		for i := range all {
-			l.hand = (l.hand + stride) % l.members.len()
-			m := l.members.item(l.hand)
-			all[i] = candidate{m.spec.Group, m.ticket}
-		}
-		slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.group, b.group) })
-		l.candidatesAt = l.now()
-		for _, c := range all {
-			l.candidates = append(l.candidates, c.ticket)
-		}
-	}
-	next := l.candidates[0]
-	l.candidates = l.candidates[1:]
-	return l.members.holder(next)
 }
 
 func (m *member) leavesBefore(other *member) bool {

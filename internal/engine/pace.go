@@ -75,7 +75,11 @@ func (l *eventLoop) setPace(m *member, next pace) {
 		m.releaseMemory()
 	}
 	if next == asleep {
-		m.unloadIn(m.unloadAfter())
+		after, passed := m.unloadAfter(), m.passing && m.slept && m.core.LastIndex() > 1
+		if m.early.Store(passed); passed {
+			after = min(after, 1)
+		}
+		m.unloadIn(after)
 	}
 	if min(was, next) < ticking || max(was, next) > quiet {
 		l.weigh(m)

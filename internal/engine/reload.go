@@ -70,8 +70,9 @@ func (h *Host) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
 	default:
 		h.loading[g] = append(waiters, loadWaiter{serve, bytes, then})
 		h.loadingBytes += bytes
+		begins := waiters == nil && h.writeBack.cancel(g)
 		h.mu.Unlock()
-		if waiters == nil {
+		if begins {
 			h.loadWorkers.push(func() bool { h.reload(g, u); return false })
 		}
 		return
@@ -341,6 +342,7 @@ func (m *member) reloaded(err error) {
 	h.roster.list(m, true)
 	h.mu.Unlock()
 	h.reuse(memberOverhead + u.size)
+	m.passing = h.churns() && int64(h.pressure.left.Load()-u.leftAt) >= h.capacity()
 	m.begin(false, err)
 	for _, w := range waiters {
 		if w.serve {

@@ -52,8 +52,9 @@ func newerMark(recorded idleMark, s *store.Snapshot) storedMark {
 }
 
 // leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others, and tells seen of all. There may be
-// a million of them, and the node answers nobody before that, so all CPUs share the work.
-func (h *Host) leaveOnDisk(seen func(store.Key)) (others []store.MemberRecord, err error) {
+// a million of them, and the node answers nobody before that, so all CPUs share the work. The catalog's record usually comes first. It goes to start at once,
+// so that its state is read meanwhile.
+func (h *Host) leaveOnDisk(seen func(store.Key), start func(*store.MemberRecord) error) (others []store.MemberRecord, err error) {
 	workers := make([]resumer, runtime.GOMAXPROCS(0))
 	for i := range workers {
 		workers[i] = resumer{host: h, types: make(map[string]restingType), configs: make(map[string]knownConfig)}
@@ -63,6 +64,10 @@ func (h *Host) leaveOnDisk(seen func(store.Key)) (others []store.MemberRecord, e
 	h.mu.Unlock()
 	var listing sync.WaitGroup // of one page, while the next one is read
 	for page, err := range h.store.MemberPages() {
+		if err == nil && len(page) > 0 && page[0].Key.Group == ident.Catalog {
+			seen(page[0].Key)
+			page, err = page[1:], start(&page[0])
+		}
 		if err != nil {
 			listing.Wait()
 			return nil, err

@@ -72,10 +72,19 @@ func (h *Host) saveApplied(members []*member) {
 	defer h.closeSaves.Store(false)
 	limit := time.NewTimer(h.saveOnClose)
 	defer limit.Stop()
-	s := &lastSnapshots{host: h, over: limit.C, done: make(chan error, maxSaving)}
+	s := &lastSnapshots{host: h, over: limit.C, done: make(chan error, maxSaving*savingShares)}
 	if h.failed.Load() || h.wal.Full() {
 		s.ended = "the disk is full or has failed"
 	}
+	h.mu.Lock()
+	deferred := h.writeBack.take(h.writeBack.waiting.Len())
+	h.mu.Unlock()
+	for _, d := range deferred {
+		if s.begin(cap(s.done)) {
+			h.commitDeferred(d, func(err error) { s.done <- err })
+		}
+	}
+	s.wait(0)
 	slices.SortFunc(members, func(a, b *member) int {
 		return cmp.Or(cmp.Compare(a.applyState.snapshotSize.Load(), b.applyState.snapshotSize.Load()), cmp.Compare(a.spec.Group, b.spec.Group))
 	})

@@ -79,18 +79,15 @@ func (m *member) takeSnapshot(done func(error)) bool {
 	}
 	a.snapshotRefused.Store(false)
 	patient := done == nil || m.patient && len(a.wanted) == 1
+	deferrable := done != nil && patient && m.early.Load()
 	if done == nil {
 		done = func(error) {}
-	}
-	failed := func(what string, err error) {
-		a.snapshotAgain.Store(m.host.exec.Monotonic() + int64(snapshotRetry))
-		m.host.log.Error(what, "group", m.spec.Name, "error", err)
 	}
 	write, inPlace, err := m.capture()
 	if err != nil {
 		a.snapshotting.Store(false)
 		a.logBytes.Store(0) // otherwise the next attempt would follow at the next entry
-		failed("a snapshot could not be captured", err)
+		m.snapshotFailed("a snapshot could not be captured", err)
 		m.noteUnsaved(err)
 		done(err)
 		return true
@@ -126,29 +123,50 @@ func (m *member) takeSnapshot(done func(error)) bool {
 		save = func() writtenSnapshot { return s }
 	}
 	m.host.snapshotWorkers.push(func() bool {
-		s := save()
+		s, voted := save(), *m.voted.Load()
 		s.mark, s.patient = mark, patient
-		m.commitSnapshot(s, meta, *m.voted.Load(), func(err error) {
-			if err != nil && s.err == nil {
-				s.writer.Abort()
+		commit := func() (again bool) {
+			m.commitSnapshot(s, meta, voted, func(err error) { m.snapshotEnded(s, meta, err, done) })
+			return false
+		}
+		if !deferrable || s.err != nil || s.size > maxDeferredBytes || !m.loop.call(func() {
+			if m.leaveBefore(s, meta, voted) {
+				done(nil)
+			} else {
+				m.host.snapshotWorkers.push(commit)
 			}
-			if err == nil {
-				a.savedAt.Store(meta.Index)
-			}
-			m.endSnapshotting()
-			defer done(err)
-			switch {
-			case errors.Is(err, errDestroyed), errors.Is(err, ErrStopped):
-			case m.host.noteStore(err) != nil:
-				failed("a snapshot could not be saved; the log is kept", err)
-			default:
-				a.snapshotSize.Store(s.size)
-				m.loop.call(func() { m.snapshotSaved(meta) })
-			}
-		})
+		}) {
+			commit()
+		}
 		return false
 	})
 	return true
+}
+
+// snapshotEnded is called when a snapshot is durable, or has failed.
+func (m *member) snapshotEnded(s writtenSnapshot, meta consensus.SnapshotMeta, err error, done func(error)) {
+	a := &m.applyState
+	if err != nil && s.err == nil {
+		s.writer.Abort()
+	}
+	if err == nil {
+		a.savedAt.Store(meta.Index)
+	}
+	m.endSnapshotting()
+	defer done(err)
+	switch {
+	case errors.Is(err, errDestroyed), errors.Is(err, ErrStopped):
+	case m.host.noteStore(err) != nil:
+		m.snapshotFailed("a snapshot could not be saved; the log is kept", err)
+	default:
+		a.snapshotSize.Store(s.size)
+		m.loop.call(func() { m.snapshotSaved(meta) })
+	}
+}
+
+func (m *member) snapshotFailed(what string, err error) {
+	m.applyState.snapshotAgain.Store(m.host.exec.Monotonic() + int64(snapshotRetry))
+	m.host.log.Error(what, "group", m.spec.Name, "error", err)
 }
 
 // endSnapshotting lets the apply worker take the snapshot that it has wanted meanwhile.
@@ -216,6 +234,18 @@ type writtenSnapshot struct {
 
 	mark    idleMark
 	patient bool // see store.Snapshot
+}
+
+// header returns what the store keeps beside the body.
+func (s *writtenSnapshot) header(meta consensus.SnapshotMeta, voted vote) store.Snapshot {
+	config, mark := meta.Config.AppendBinary(nil), s.mark
+	if len(config) > store.MaxConfigBytes-store.DueBytes {
+		mark = idleMark{} // it goes into the record
+	}
+	return store.Snapshot{
+		Index: meta.Index, Term: meta.Term, Config: config, ConfigIndex: meta.ConfigIndex,
+		VoteTerm: voted.term, Vote: uint64(voted.member), Idle: mark.index != 0, Due: mark.due, Size: s.size, Patient: s.patient,
+	}
 }
 
 // writeSnapshot writes the body of a snapshot to the store. applying is true on an apply worker.
@@ -287,19 +317,12 @@ func (m *member) commitLocked(s writtenSnapshot, meta consensus.SnapshotMeta, vo
 		return
 	}
 	m.storedUpTo = max(m.storedUpTo, meta.Index)
-	config := meta.Config.AppendBinary(nil)
-	if len(config) > store.MaxConfigBytes-store.DueBytes {
-		s.mark = idleMark{} // it goes into the record
-	}
-	mark, header := s.mark, store.Snapshot{
-		Index: meta.Index, Term: meta.Term, Config: config, ConfigIndex: meta.ConfigIndex,
-		VoteTerm: voted.term, Vote: uint64(voted.member), Idle: s.mark.index != 0, Due: s.mark.due, Size: s.size, Patient: s.patient,
-	}
+	header := s.header(meta, voted)
 	committed := func(err error) {
 		if err == nil {
 			m.savedVote.Store(&voted)
-			if mark.index != 0 {
-				m.mark.Store(&storedMark{idleMark: mark})
+			if header.Idle {
+				m.mark.Store(&storedMark{idleMark: s.mark})
 			}
 		}
 		m.storeMu.Unlock()

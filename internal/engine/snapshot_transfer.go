@@ -191,6 +191,7 @@ func (m *member) snapshotReceived(from ident.NodeID, msg consensus.Message, s wr
 	m.core.Output(out)
 	if out.Write.Install != nil {
 		m.compactAt, m.commitMoved = nil, false
+		s.patient = !m.core.Configuration().IsVoter(m.core.ID()) // no commit waits for a learner
 		m.install(s, out.Write)
 	} else {
 		s.writer.Abort() // the member has all of it already

@@ -17,7 +17,7 @@ import (
 // a snapshot has everything that it applied, or everything but a short log. An unloadedMember stays, from which the member sleeps on when
 // it is loaded again, see reload.go. So a leader still leads, and the next call needs no election.
 //
-// If memory is short, members are unloaded earlier, see memory.go. Timers, and the time at which a group ends unused, pass to the agenda.
+// If memory is short, members are unloaded earlier, see memory.go and write_back.go. Timers, and the time at which a group ends unused, pass to the agenda.
 //
 // Members with something to do or to remember stay loaded: effects, watchers, hooks. So does the catalog.
 
@@ -37,6 +37,7 @@ type unloadedNumbers struct {
 	size        int64  // of the snapshot
 	due         int64  // see nextDue
 	created     int64  // as in the Spec, if there is an origin
+	leftAt      uint32 // memoryPressure.left then
 	timers      uint16 // see countTimers
 }
 
@@ -183,8 +184,9 @@ func (m *member) idleUntilDue() bool {
 		!m.busyWithEffects() && !m.isWatched() && len(m.runningHooks()) == 0
 }
 
-// stopIdle gives up the machine and takes no more tasks. It returns false, and does nothing, if somebody uses the machine.
-func (m *member) stopIdle() bool {
+// stopIdle gives up the machine and takes no more tasks. It returns false, and does nothing, if somebody uses the machine. saving says that
+// the caller has the snapshot that is being taken.
+func (m *member) stopIdle(saving bool) bool {
 	a := &m.applyState
 	if !a.machineMu.TryLock() {
 		return false
@@ -192,7 +194,7 @@ func (m *member) stopIdle() bool {
 	defer a.machineMu.Unlock()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.scheduled || len(a.queue)+len(a.awaited)+len(a.wanted) > 0 || a.snapshotting.Load() {
+	if a.scheduled || len(a.queue)+len(a.awaited)+len(a.wanted) > 0 || a.snapshotting.Load() && !saving {
 		return false
 	}
 	m.unloaded.Store(true) // first, so that everybody learns why the machine is gone
@@ -324,7 +326,7 @@ func (l *eventLoop) unload(m *member) bool {
 		return false
 	}
 	rested, ok := m.core.Rest()
-	if !ok || !m.stopIdle() {
+	if !ok || !m.stopIdle(false) {
 		l.putOff(m, leaving, min(after, unloadRetry/4))
 		return false
 	}
@@ -333,11 +335,20 @@ func (l *eventLoop) unload(m *member) bool {
 		l.batch.Delete(m.walKey())
 		m.unlogged = true
 	}
-	info := m.info.Load()
+	l.leave(m, rested, nil)
+	return true
+}
+
+// leave replaces a member that has stopped by what stays of it. deferred may be nil.
+func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *deferredSnapshot) {
+	h, a, info := l.host, &m.applyState, m.info.Load()
+	if m.early.Load() {
+		h.leftEarly()
+	}
 	u := &unloadedMember{
 		unloadedNumbers: unloadedNumbers{
 			index: rested.Index, round: rested.Round, configIndex: info.ConfigIndex, size: a.snapshotSize.Load(), due: m.nextDue(), created: m.spec.Created,
-			timers: countTimers(a.timerCount.Load()),
+			leftAt: h.pressure.left.Load(), timers: countTimers(a.timerCount.Load()),
 		},
 		name: m.spec.Name, nodes: nodesOf(m.core.Configuration()),
 		common: &unloadedCommon{
@@ -352,7 +363,9 @@ func (l *eventLoop) unload(m *member) bool {
 	delete(h.members, m.spec.Group)
 	h.roster.list(m, false)
 	h.members = withoutSlack(h.members, &h.left)
-	h.setUnloaded(m.spec.Group, u)
+	if h.setUnloaded(m.spec.Group, u); deferred != nil {
+		h.writeBack.add(deferred)
+	}
 	h.mu.Unlock()
 	l.setPace(m, onDisk)
 	m.leading.Store(0)
@@ -360,7 +373,6 @@ func (l *eventLoop) unload(m *member) bool {
 	if h.onChange != nil {
 		h.onChange(h.infoOf(m.spec.Group, u))
 	}
-	return true
 }
 
 // withoutSlack is called when a member has left a map. A map never gets smaller, so if few of the members are left, it returns another one

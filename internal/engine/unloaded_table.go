@@ -93,6 +93,14 @@ func (t *unloadedTable) add(g ident.GroupID, u *unloadedMember) *unloadedRow {
 	return r
 }
 
+// saved notes that the member of a row has a new snapshot, and whether its log is deleted.
+func (t *unloadedTable) saved(r *unloadedRow, size int64, unlogged bool) {
+	common, former := *t.commonOf(r), r.common
+	common.unlogged = unlogged
+	r.size, r.common = size, t.commons.add(common)
+	t.commons.remove(former)
+}
+
 func (t *unloadedTable) remove(r *unloadedRow) {
 	t.free = append(t.free, t.places.Get(r.group)-1)
 	t.places.Set(r.group, 0)

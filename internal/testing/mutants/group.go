@@ -136,7 +136,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "log-given-up-before-the-snapshot-is-durable", Hazard: 28, File: "internal/engine/snapshot_take.go",
-		Old: "\tm.host.snapshotWorkers.push(func() bool {\n\t\ts := save()", New: "\tm.loop.call(func() { m.snapshotSaved(meta) })\n\tm.host.snapshotWorkers.push(func() bool {\n\t\ts := save()",
+		Old: "\tm.host.snapshotWorkers.push(func() bool {\n\t\ts, voted := save()", New: "\tm.loop.call(func() { m.snapshotSaved(meta) })\n\tm.host.snapshotWorkers.push(func() bool {\n\t\ts, voted := save()",
 		CaughtBy: simulated,
 	},
 	{

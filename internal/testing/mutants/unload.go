@@ -20,6 +20,11 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard70_",
 	},
 	{
+		Name: "log-deleted-before-a-deferred-snapshot", Hazard: 217, File: "internal/engine/write_back.go",
+		Old: "\tm.loop.leave(m, rested, &", New: "\tm.loop.openBatch()\n\tm.loop.batch.Delete(m.walKey())\n\tm.loop.leave(m, rested, &",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard217_",
+	},
+	{
 		Name: "messages-load-no-member", Hazard: 71, File: "internal/engine/send.go",
 		Old: "return err == nil && msg.To == consensus.MemberID(u.member()) && !u.rested().Ignores(msg.To, &msg)", New: "_ = msg\n\treturn false && err == nil",
 		CaughtBy: "./internal/engine -run ^TestHazard70_",

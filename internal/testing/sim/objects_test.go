@@ -45,3 +45,13 @@ func TestHazard190_QuietGroupsMendThemselves(t *testing.T) {
 		return p
 	})
 }
+
+// Hazard 217: nodes without memory unload their members before the snapshots are durable, and crash at any moment.
+func TestHazard217_MembersLeaveBeforeTheirSnapshots(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(4) {
+		p := NewPlan(Groups, 7*seed+2, Sleep|Crash, Sound)
+		p.Steps, p.Size, p.members, p.memory, p.config.UnloadAfter = 300, Size{Nodes: 3, Groups: 4, Clients: 1}, 3, 1, time.Hour
+		hold(t, p)
+	}
+}
