@@ -51,14 +51,18 @@ type record struct {
 func (h *Host) Resume() error {
 	var newest ident.GroupID
 	orphans := make(map[wal.Member]bool)
+	var logged ident.GroupIndex
 	for _, k := range h.wal.Members() {
 		orphans[k] = k.Group != 0 // group 0 is the node's own
+		logged.Set(ident.GroupID(k.Group), 1)
 	}
-	records, err := h.leaveOnDisk(func(k store.Key) {
+	records, err := h.leaveOnDisk(&logged, func(k store.Key) {
 		if !k.Group.IsCatalog() {
 			newest = max(newest, k.Group)
 		}
-		delete(orphans, wal.Member{Group: uint64(k.Group), ID: uint64(k.Member)})
+		if logged.Get(k.Group) != 0 {
+			delete(orphans, wal.Member{Group: uint64(k.Group), ID: uint64(k.Member)})
+		}
 	}, func(r *store.MemberRecord) error { return h.resume(r, 0) })
 	if err != nil {
 		return err

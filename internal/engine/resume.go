@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"runtime"
-	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -51,58 +49,65 @@ func newerMark(recorded idleMark, s *store.Snapshot) storedMark {
 	return storedMark{recorded, recorded.index != 0}
 }
 
-// leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others, and tells seen of all. There may be
-// a million of them, and the node answers nobody before that, so all CPUs share the work. The catalog's record usually comes first. It goes to start at once,
-// so that its state is read meanwhile.
-func (h *Host) leaveOnDisk(seen func(store.Key), start func(*store.MemberRecord) error) (others []store.MemberRecord, err error) {
-	workers := make([]resumer, runtime.GOMAXPROCS(0))
-	for i := range workers {
-		workers[i] = resumer{host: h, types: make(map[string]restingType), configs: make(map[string]knownConfig)}
-	}
+// leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others, and tells seen of all. There may be a million of
+// them, and the node answers nobody before that. So it allocates little: fresh memory costs a new process more than the work. The catalog's record usually
+// comes first. It goes to start at once, so that its state is read meanwhile. logged has the groups that may have a log.
+func (h *Host) leaveOnDisk(logged *ident.GroupIndex, seen func(store.Key), start func(*store.MemberRecord) error) (others []store.MemberRecord, err error) {
+	w := resumer{host: h, logged: logged, types: make(map[string]restingType), configs: make(map[string]knownConfig)}
 	h.mu.Lock()
 	h.agenda.resuming = true
 	h.mu.Unlock()
-	var listing sync.WaitGroup // of one page, while the next one is read
+	var stays []resting
 	for page, err := range h.store.MemberPages() {
-		if err == nil && len(page) > 0 && page[0].Key.Group == ident.Catalog {
-			seen(page[0].Key)
-			page, err = page[1:], start(&page[0])
+		stays = stays[:0]
+		for i := 0; i < len(page) && err == nil; i++ {
+			r := &page[i]
+			if seen(r.Key); r.Key.Group == ident.Catalog {
+				err = start(r)
+			} else if u, ok := w.unloaded(r); ok {
+				stays = append(stays, u)
+			} else {
+				others = append(others, r.Clone())
+			}
 		}
 		if err != nil {
-			listing.Wait()
 			return nil, err
 		}
-		stays := make([]*unloadedMember, len(page))
-		var all sync.WaitGroup
-		for w := range workers {
-			all.Go(func() {
-				for i := w * len(page) / len(workers); i < (w+1)*len(page)/len(workers); i++ {
-					stays[i] = workers[w].unloaded(&page[i])
-				}
-			})
-		}
-		all.Wait()
-		listing.Wait()
-		listing.Go(func() {
-			h.mu.Lock()
-			defer h.mu.Unlock()
-			for i, u := range stays {
-				if seen(page[i].Key); u == nil {
-					others = append(others, page[i])
-				} else {
-					h.setUnloaded(page[i].Key.Group, u)
-				}
-			}
-		})
+		h.listResting(stays)
 	}
-	listing.Wait()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for i := range workers {
-		h.agenda.time.Store(max(h.agenda.time.Load(), workers[i].latest-int64(clockTolerance)))
-	}
+	h.agenda.time.Store(max(h.agenda.time.Load(), w.latest-int64(clockTolerance)))
 	h.agenda.resuming = false
 	return others, nil
+}
+
+// resting is an unloadedMember without pointers of its own.
+type resting struct {
+	group ident.GroupID
+	unloadedMember
+	unloadedCommon
+}
+
+func (h *Host) listResting(members []resting) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i := range members {
+		r, names, q := &members[i], &h.unloaded.names, &h.agenda.queue
+		if names.bytes = doubled(names.bytes, len(r.name)+cellBytes); r.due != 0 {
+			q.heap, q.slots = doubled(q.heap, 1), doubled(q.slots, 1)
+		}
+		r.common = &r.unloadedCommon
+		h.setUnloaded(r.group, &r.unloadedMember)
+	}
+}
+
+// doubled returns a slice with room for some more. In its small steps, append would copy a long one five times over.
+func doubled[T any](s []T, more int) []T {
+	if cap(s)-len(s) < more {
+		return append(make([]T, 0, 2*len(s)+more), s...)
+	}
+	return s
 }
 
 // A start may load tens of thousands of members, which know no leader. If all of them asked for one at once, the fleet would serve nobody for a minute.
@@ -137,6 +142,7 @@ func (m *member) awaitsTurn() bool {
 // A resumer keeps what most groups share with others.
 type resumer struct {
 	host    *Host
+	logged  *ident.GroupIndex
 	types   map[string]restingType
 	configs map[string]knownConfig
 	latest  int64 // time of any group: the clocks may have been set back
@@ -152,19 +158,19 @@ type knownConfig struct {
 	others []ident.NodeID
 }
 
-// unloaded returns what stays in memory of a member that has nothing to do, or else nil. The member knows no leader, so the next call makes the
+// unloaded returns what stays in memory of a member that has nothing to do, or else false. The member knows no leader, so the next call makes the
 // group elect one.
-func (w *resumer) unloaded(stored *store.MemberRecord) *unloadedMember {
+func (w *resumer) unloaded(stored *store.MemberRecord) (resting, bool) {
 	h, s := w.host, &stored.Snapshot
 	if s.Index == 0 {
-		return nil
+		return resting{}, false
 	}
 	r, err := readSummary(stored.Record)
 	if err != nil || r.Group != stored.Key.Group || r.Member != stored.Key.Member {
-		return nil // Resume says what is wrong
+		return resting{}, false // Resume says what is wrong
 	}
 	if _, aside := h.deaths.Aside(r.Group); aside || r.Fenced != 0 || r.Differs != nil || r.Group.IsCatalog() {
-		return nil
+		return resting{}, false
 	}
 	typ, known := w.types[r.Type]
 	if !known {
@@ -175,33 +181,37 @@ func (w *resumer) unloaded(stored *store.MemberRecord) *unloadedMember {
 	}
 	mark := newerMark(idleMark{r.Idle, r.Due}, s)
 	if !typ.mayRest || typ.removeAfter != 0 && mark.due.Time == 0 { // the build that wrote the mark had no RemoveAfter
-		return nil
+		return resting{}, false
 	}
-	logged, ok := h.wal.Load(wal.Member{Group: uint64(r.Group), ID: uint64(r.Member)})
+	logged, ok := wal.Recovered{}, w.logged.Get(r.Group) != 0
+	if ok {
+		logged, ok = h.wal.Load(wal.Member{Group: uint64(r.Group), ID: uint64(r.Member)})
+	}
 	if !ok {
 		logged.State.Term, logged.Last = s.VoteTerm, s.Index
 	}
 	if logged.Last != mark.index || mark.index < s.Index {
-		return nil
+		return resting{}, false
 	}
 	if logged.Last > s.Index && logged.State.Commit < logged.Last {
-		return nil // reload would apply them. Release 2 also recorded members as idle whose last entries were not committed
+		return resting{}, false // reload would apply them. Release 2 also recorded members as idle whose last entries were not committed
 	}
 	config, known := w.configs[string(s.Config)]
 	if !known {
 		decoded, err := consensus.DecodeConfiguration(s.Config)
 		if err != nil {
-			return nil
+			return resting{}, false
 		}
 		config = knownConfig{nodesOf(&decoded), h.others(&decoded)}
 		w.configs[string(s.Config)] = config
 	}
 	h.countPeers(config.others, nil)
 	w.latest = max(w.latest, mark.due.Time)
-	return &unloadedMember{
-		unloadedNumbers: unloadedNumbers{
-			index: logged.Last, configIndex: s.ConfigIndex, size: s.Size, due: dueAfterStart(mark.due, typ.removeAfter), timers: countTimers(int64(mark.due.Timers)),
-		},
-		name: r.Name, nodes: config.nodes, common: &unloadedCommon{typ: r.Type, member: r.Member, term: logged.State.Term, unlogged: !ok},
+	numbers := unloadedNumbers{
+		index: logged.Last, configIndex: s.ConfigIndex, size: s.Size, due: dueAfterStart(mark.due, typ.removeAfter), timers: countTimers(int64(mark.due.Timers)),
 	}
+	return resting{
+		r.Group, unloadedMember{unloadedNumbers: numbers, name: r.Name, nodes: config.nodes},
+		unloadedCommon{typ: r.Type, member: r.Member, term: logged.State.Term, unlogged: !ok},
+	}, true
 }

@@ -153,6 +153,13 @@ func (h *header) append(dst []byte) []byte {
 // decodeHeader reads a header from the beginning of b and returns its length.
 // Config is a copy.
 func decodeHeader(b []byte) (h header, n int, err error) {
+	h, n, err = peekHeader(b)
+	h.Config = bytes.Clone(h.Config)
+	return h, n, err
+}
+
+// peekHeader is decodeHeader with a Config that is a part of b.
+func peekHeader(b []byte) (h header, n int, err error) {
 	if len(b) < headerFixed+4 || string(b[:4]) != headerMagic {
 		return h, 0, fmt.Errorf("no snapshot header: %w", ErrCorrupt)
 	}
@@ -176,7 +183,7 @@ func decodeHeader(b []byte) (h header, n int, err error) {
 	h.Size, h.nonce = int64(word(48)), word(56)
 	h.VoteTerm, h.Vote = word(64), word(72)
 	h.CRC = binary.LittleEndian.Uint32(b[80:])
-	h.Config, h.Idle = bytes.Clone(b[headerFixed:end-due]), b[6] == 1
+	h.Config, h.Idle = b[headerFixed:end-due], b[6] == 1
 	if due > 0 {
 		h.Due = Due{int64(word(end - 20)), int64(word(end - 12)), binary.LittleEndian.Uint32(b[end-4:])}
 	}

@@ -83,27 +83,41 @@ func (d *disk) SetIdentity(id Identity) error {
 
 func (d *disk) MemberPages() iter.Seq2[[]MemberRecord, error] {
 	return func(yield func([]MemberRecord, error) bool) {
+		var page memberPage
 		for from := []byte{}; from != nil; {
-			page, next, err := d.memberPage(from)
-			if !yield(page, err) || err != nil {
+			var err error
+			if from, err = d.readPage(&page, from); err != nil {
+				yield(nil, fmt.Errorf("store: list the members: %w", err))
 				return
 			}
-			from = next
+			if !yield(page.records, nil) {
+				return
+			}
 		}
 	}
 }
 
-// memberPage returns the records from a key on, and the key of the next page, nil if there is none.
-func (d *disk) memberPage(from []byte) (all []MemberRecord, next []byte, err error) {
-	if len(from) > 0 {
-		all = make([]MemberRecord, 0, pageRecords)
-	}
+// memberPage is a page of MemberPages. The next one uses its memory again.
+type memberPage struct {
+	records []MemberRecord
+	memory  []byte
+}
+
+// keep returns a copy of b.
+func (p *memberPage) keep(b []byte) []byte {
+	from := len(p.memory)
+	p.memory = append(p.memory, b...)
+	return p.memory[from:len(p.memory):len(p.memory)]
+}
+
+// readPage reads the records from a key on. It returns the key of the next page, nil if there is none.
+func (d *disk) readPage(page *memberPage, from []byte) (next []byte, err error) {
+	page.records, page.memory = page.records[:0], page.memory[:0]
 	err = d.view(func(tx *bbolt.Tx) error {
 		members, snapshots := tx.Bucket(bucketMembers).Cursor(), tx.Bucket(bucketSnapshots).Cursor() // in the same order
 		at, saved := snapshots.Seek(from)
-		var memory []byte // that records share
 		for key, sealed := members.Seek(from); key != nil; key, sealed = members.Next() {
-			if len(all) == pageRecords {
+			if len(page.records) == pageRecords {
 				next = bytes.Clone(key)
 				break
 			}
@@ -120,28 +134,22 @@ func (d *disk) memberPage(from []byte) (all []MemberRecord, next []byte, err err
 				r.Key = trueKey(k, sealed)
 				r.Err = fmt.Errorf("store: the record of %s: %w", r.Key, err)
 			} else {
-				if cap(memory)-len(memory) < len(record) {
-					memory = make([]byte, 0, max(len(record), 4<<10))
-				}
-				memory = append(memory, record[keyBytes:]...)
-				r.Record, memory = memory[:len(memory):len(memory)], memory[len(memory):]
+				r.Record = page.keep(record[keyBytes:])
 			}
 			for at != nil && bytes.Compare(at, key) < 0 {
 				at, saved = snapshots.Next()
 			}
 			if bytes.Equal(at, key) {
-				if h, _, err := decodeHeader(saved); err == nil && h.Key == r.Key {
+				if h, _, err := peekHeader(saved); err == nil && h.Key == r.Key {
 					r.Snapshot = h.Snapshot
+					r.Snapshot.Config = page.keep(h.Config)
 				}
 			}
-			all = append(all, r)
+			page.records = append(page.records, r)
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, nil, fmt.Errorf("store: list the members: %w", err)
-	}
-	return all, next, nil
+	return next, err
 }
 
 func (d *disk) Member(k Key) (record []byte, err error) {

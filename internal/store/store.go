@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"iter"
@@ -50,6 +51,12 @@ type MemberRecord struct {
 	Record   []byte
 	Snapshot Snapshot
 	Err      error
+}
+
+// Clone returns a record that shares no memory with its page.
+func (r MemberRecord) Clone() MemberRecord {
+	r.Record, r.Snapshot.Config = bytes.Clone(r.Record), bytes.Clone(r.Snapshot.Config)
+	return r
 }
 
 // Snapshot describes a snapshot's body. Config is opaque. Idle says that the member has
@@ -110,7 +117,7 @@ type QueuingWriter interface {
 }
 
 // Store is the durable data of a node. All methods may be called concurrently. It
-// keeps no byte slices of the caller, and the caller may keep those that it returns.
+// keeps no byte slices of the caller, and the caller may keep those that it returns, except for pages.
 // Writes may also fail with ErrFull, ErrFailed or ErrClosed.
 type Store interface {
 	// Identity returns the identity without reading the disk.
@@ -119,7 +126,7 @@ type Store interface {
 	// SetIdentity changes Name, and Fleet if it is zero. Any other change is ErrIdentity.
 	SetIdentity(Identity) error
 
-	// MemberPages returns all records, ordered by group and member, a few thousand at a time. An error ends it.
+	// MemberPages returns all records, ordered by group and member, a few hundred at a time. A page and its bytes are valid until the next one. An error ends it.
 	MemberPages() iter.Seq2[[]MemberRecord, error]
 
 	// Member returns a member's record, or ErrNotFound.
@@ -170,7 +177,7 @@ type Store interface {
 }
 
 // pageRecords is the length of a page of Store.MemberPages.
-const pageRecords = 4096
+const pageRecords = 512
 
 // Members returns all records of a store at once. A million of them need about 400 MB.
 func Members(s Store) (all []MemberRecord, err error) {
@@ -178,7 +185,9 @@ func Members(s Store) (all []MemberRecord, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, page...)
+		for _, r := range page {
+			all = append(all, r.Clone())
+		}
 	}
 	return all, nil
 }
