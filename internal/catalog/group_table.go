@@ -55,6 +55,10 @@ type groupRow struct {
 	nameFrom, nameTo, parts       uint16
 }
 
+func rowOf(g *Group, nameFrom, nameTo uint16, parts int) groupRow {
+	return groupRow{g.ID, g.Created, g.Since, g.CooldownUntil, g.ConfiguredIndex, nameFrom, nameTo, uint16(parts)}
+}
+
 func newLeaf(groups []Group) *leaf {
 	l, size := &leaf{rows: make([]groupRow, len(groups))}, 0
 	for i := range groups {
@@ -70,7 +74,7 @@ func newLeaf(groups []Group) *leaf {
 			at, distinct = len(distinct), append(distinct, g.parts())
 		}
 		names.WriteString(g.Name)
-		l.rows[i] = groupRow{g.ID, g.Created, g.Since, g.CooldownUntil, g.ConfiguredIndex, uint16(from), uint16(names.Len()), uint16(at)}
+		l.rows[i] = rowOf(g, uint16(from), uint16(names.Len()), at)
 	}
 	l.names, l.parts = names.String(), slices.Clone(distinct)
 	return l
@@ -84,7 +88,7 @@ func (l *leaf) with(row int, g *Group) *leaf {
 	if at < 0 {
 		at, next.parts = len(next.parts), append(next.parts, g.parts())
 	}
-	next.rows[row] = groupRow{g.ID, g.Created, g.Since, g.CooldownUntil, g.ConfiguredIndex, was.nameFrom, was.nameTo, uint16(at)}
+	next.rows[row] = rowOf(g, was.nameFrom, was.nameTo, at)
 	if slices.ContainsFunc(next.rows, func(r groupRow) bool { return r.parts == was.parts }) {
 		return next
 	}

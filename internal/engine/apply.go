@@ -48,6 +48,7 @@ type applyState struct {
 	timerOperations atomic.Pointer[timerOperations]
 	removeAfter     atomic.Int64 // see unused.go
 	config          atomic.Pointer[group.Config]
+	reconfigured    atomic.Bool // since the state was restored
 	rules           atomic.Uint32
 	time            atomic.Int64
 	sealed          atomic.Uint64

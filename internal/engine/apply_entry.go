@@ -115,7 +115,9 @@ func (a *applyState) publishSettings() {
 	s := &a.state
 	a.time.Store(s.Time)
 	if a.config.Load() != s.Config || a.sealed.Load() != s.Sealed || a.rules.Load() != uint32(s.Rules) {
-		a.config.Store(s.Config)
+		if a.config.Swap(s.Config) != s.Config {
+			a.reconfigured.Store(true)
+		}
 		a.sealed.Store(s.Sealed)
 		a.rules.Store(uint32(s.Rules))
 	}

@@ -328,6 +328,7 @@ func (h *Host) Close() {
 	h.applyWorkers.close()
 	h.snapshotWorkers.close()
 	h.loadWorkers.close()
+	h.writeBack.commits.Wait()
 	h.wg.Wait()
 	h.stopWatching()
 }

@@ -75,7 +75,7 @@ func (l *eventLoop) setPace(m *member, next pace) {
 		m.releaseMemory()
 	}
 	if next == asleep {
-		after, passed := m.unloadAfter(), m.passing && m.slept && m.core.LastIndex() > 1
+		after, passed := m.unloadAfter(), m.passing && m.slept && m.core.LastIndex() > 1 && l.host.churns()
 		if m.early.Store(passed); passed {
 			after = min(after, 1)
 		}

@@ -76,15 +76,6 @@ func (h *Host) saveApplied(members []*member) {
 	if h.failed.Load() || h.wal.Full() {
 		s.ended = "the disk is full or has failed"
 	}
-	h.mu.Lock()
-	deferred := h.writeBack.take(h.writeBack.waiting.Len())
-	h.mu.Unlock()
-	for _, d := range deferred {
-		if s.begin(cap(s.done)) {
-			h.commitDeferred(d, func(err error) { s.done <- err })
-		}
-	}
-	s.wait(0)
 	slices.SortFunc(members, func(a, b *member) int {
 		return cmp.Or(cmp.Compare(a.applyState.snapshotSize.Load(), b.applyState.snapshotSize.Load()), cmp.Compare(a.spec.Group, b.spec.Group))
 	})
@@ -97,6 +88,7 @@ func (h *Host) saveApplied(members []*member) {
 			m.saveApplied(func(err error) { s.done <- err })
 		}
 	}
+	s.saveDeferred()
 	for _, g := range h.unloadedWithLog() {
 		if s.begin(2) { // their states are large
 			h.loadWorkers.push(func() bool {
@@ -172,12 +164,12 @@ func (m *member) saveApplied(done func(error)) {
 	}})
 }
 
-// unloadedWithLog returns the groups whose members were unloaded with entries behind their snapshots.
+// unloadedWithLog returns the groups whose members were unloaded with entries behind their snapshots, and have no deferred one.
 func (h *Host) unloadedWithLog() (groups []ident.GroupID) {
 	logged := make(map[store.Key]uint64)
 	h.mu.RLock()
 	for row := range h.unloaded.all() {
-		if c := h.unloaded.commonOf(row); !c.unlogged {
+		if c := h.unloaded.commonOf(row); !c.unlogged && !h.writeBack.has(row.group) {
 			logged[store.Key{Group: row.group, Member: c.member}] = row.index
 		}
 	}

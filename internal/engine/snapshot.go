@@ -36,6 +36,7 @@ func (m *member) restore() error {
 	}
 	a.removeAfter.Store(int64(a.state.RemoveAfter()))
 	a.publishSettings()
+	a.reconfigured.Store(false)
 	a.publish()
 	a.beginCommands()
 	m.measure.calls = 0

@@ -101,7 +101,7 @@ func (m *member) takeSnapshot(done func(error)) bool {
 	if asleep && m.unloadAfter() > 0 && !m.hasEffects() {
 		mark = m.markAt(meta.Index)
 	}
-	a.logBytes.Store(0)
+	logBytes := a.logBytes.Swap(0)
 	save := func() writtenSnapshot {
 		return m.writeSnapshot(inPlace, func(w io.Writer) error {
 			if len(head) > rsm.MaxHeadBytes {
@@ -124,7 +124,7 @@ func (m *member) takeSnapshot(done func(error)) bool {
 	}
 	m.host.snapshotWorkers.push(func() bool {
 		s, voted := save(), *m.voted.Load()
-		s.mark, s.patient = mark, patient
+		s.mark, s.patient, s.logBytes = mark, patient, logBytes
 		commit := func() (again bool) {
 			m.commitSnapshot(s, meta, voted, func(err error) { m.snapshotEnded(s, meta, err, done) })
 			return false
@@ -232,8 +232,9 @@ type writtenSnapshot struct {
 	size   int64
 	err    error
 
-	mark    idleMark
-	patient bool // see store.Snapshot
+	mark     idleMark
+	patient  bool  // see store.Snapshot
+	logBytes int64 // since the last snapshot
 }
 
 // header returns what the store keeps beside the body.

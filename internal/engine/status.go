@@ -191,7 +191,11 @@ func (h *Host) Status(ctx context.Context, g ident.GroupID) (Status, error) {
 	m, u := h.find(g)
 	switch {
 	case u != nil:
-		return h.unloadedStatus(g, u)
+		s, err := h.unloadedStatus(g, u)
+		if errors.Is(err, wal.ErrUnavailable) || errors.Is(err, wal.ErrCompacted) { // a newer snapshot has just replaced the log
+			s, err = h.unloadedStatus(g, u)
+		}
+		return s, err
 	case m == nil:
 		return Status{}, noMember(g)
 	}

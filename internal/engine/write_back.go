@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"github.com/google/btree"
@@ -14,7 +15,7 @@ import (
 )
 
 // A small snapshot costs the store several pages, unless its neighbors are written in the same transaction. So a member that leaves the memory early does not
-// wait for its snapshot. Only the bytes stay, and are written some seconds later in the order of the groups.
+// wait for its snapshot. Only the bytes stay, and are written later, within about half a minute, in the order of the groups.
 //
 // Nothing relies on such a snapshot before it is durable: the member's former snapshot and its log have the same. A load or a start reads these.
 
@@ -38,17 +39,22 @@ type deferredSnapshot struct {
 	writing bool // the store is at it
 }
 
+func (d *deferredSnapshot) walKey() wal.Member {
+	return wal.Member{Group: uint64(d.key.Group), ID: uint64(d.key.Member)}
+}
+
 type deferredEntry struct {
 	group ident.GroupID
 	*deferredSnapshot
 }
 
-// writeBack has the deferred snapshots of a node. Host.mu guards it.
+// writeBack has the deferred snapshots of a node. Host.mu guards the first three fields.
 type writeBack struct {
 	waiting *btree.BTreeG[deferredEntry]
 	next    ident.GroupID // where the next batch begins
 	writing int           // how many of waiting are
 	bytes   atomic.Int64  // of memory
+	commits sync.WaitGroup
 }
 
 func newWriteBackTree() *btree.BTreeG[deferredEntry] {
@@ -64,6 +70,8 @@ func (w *writeBack) remove(d *deferredSnapshot) {
 	w.waiting.Delete(deferredEntry{group: d.key.Group})
 	w.bytes.Add(-deferredOverhead - d.header.Size)
 }
+
+func (w *writeBack) has(g ident.GroupID) bool { return w.waiting.Has(deferredEntry{group: g}) }
 
 // cancel discards the snapshot of a member that is about to be loaded. It returns false if that is being written. Then the load must wait, see wroteBack.
 func (w *writeBack) cancel(g ident.GroupID) bool {
@@ -102,7 +110,7 @@ func (m *member) leaveBefore(s writtenSnapshot, meta consensus.SnapshotMeta, vot
 	h := m.host
 	saved, _ := m.core.SnapshotIndex()
 	isLast := meta.Index == m.core.LastIndex() && voted == voteOf(m.core.HardState())
-	replays := m.replaysQuickly() && meta.Index-saved <= longLog && !m.snapshotDamaged.Load()
+	replays := m.replaysQuickly() && meta.Index-saved <= longLog && s.logBytes <= longSnapshot && !m.snapshotDamaged.Load() && !m.applyState.reconfigured.Load()
 	h.mu.RLock()
 	room := h.writeBack.waiting.Len() < h.mostDeferred()
 	h.mu.RUnlock()
@@ -129,16 +137,34 @@ func (h *Host) writeBackSome() {
 			batch = w.take(max(leastWriteBack, w.waiting.Len()/writeBackShare, w.waiting.Len()-h.mostDeferred()*3/4))
 		}
 		h.mu.Unlock()
-		for _, d := range batch {
-			h.commitDeferred(d, func(err error) { h.loopOf(d.key.Group).call(func() { h.wroteBack(d, err) }) })
-		}
+		h.writeBackAll(batch)
 		return false
 	})
 }
 
-// commitDeferred makes a snapshot durable. done must not block.
+// writeBackNow has the deferred snapshot of a group written before the member is loaded, if there is one.
+func (h *Host) writeBackNow(g ident.GroupID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if d, found := h.writeBack.waiting.Get(deferredEntry{group: g}); found && !d.writing && !h.closed {
+		d.writing = true
+		h.writeBack.writing++
+		h.loadWorkers.push(func() bool { h.writeBackAll([]*deferredSnapshot{d.deferredSnapshot}); return false })
+	}
+}
+
+func (h *Host) writeBackAll(batch []*deferredSnapshot) {
+	for i, d := range batch {
+		d.header.Patient = i < len(batch)-1 // loads may wait
+		h.commitDeferred(d, func(err error) { h.loopOf(d.key.Group).call(func() { h.wroteBack(d, err) }) })
+	}
+}
+
+// commitDeferred makes a snapshot durable. done must not block. Close waits for it.
 func (h *Host) commitDeferred(d *deferredSnapshot, done func(error)) {
+	h.writeBack.commits.Add(1)
 	ended := func(err error) {
+		defer h.writeBack.commits.Done()
 		if err != nil {
 			d.writer.Abort()
 		}
@@ -151,7 +177,37 @@ func (h *Host) commitDeferred(d *deferredSnapshot, done func(error)) {
 	}
 }
 
-// wroteBack deletes the log that a snapshot has made needless, and begins the load that has waited for it. It runs on the event loop of the group.
+// saveDeferred writes all deferred snapshots of a host whose event loops have ended, and deletes the logs that they replace.
+func (s *lastSnapshots) saveDeferred() {
+	h := s.host
+	h.mu.Lock()
+	all := h.writeBack.take(h.writeBack.waiting.Len())
+	h.mu.Unlock()
+	saved := make([]atomic.Bool, len(all))
+	for i, d := range all {
+		if s.begin(cap(s.done)) {
+			h.commitDeferred(d, func(err error) {
+				saved[i].Store(err == nil)
+				s.done <- err
+			})
+		}
+	}
+	if s.wait(0); len(all) == 0 || s.ended != "" {
+		return
+	}
+	b := h.wal.NewBatch()
+	for i, d := range all {
+		if saved[i].Load() {
+			b.Delete(d.walKey())
+		}
+	}
+	if h.submit(b, false, nil) != nil { // then each log stays until its member is unloaded again
+		b.Discard()
+	}
+}
+
+// wroteBack deletes the log that a snapshot has made needless, and begins the load that has waited for it. It runs on the event loop of the group. After
+// an error the log stays until the member is unloaded again.
 func (h *Host) wroteBack(d *deferredSnapshot, err error) {
 	g, l := d.key.Group, h.loopOf(d.key.Group)
 	if err != nil {
@@ -173,6 +229,6 @@ func (h *Host) wroteBack(d *deferredSnapshot, err error) {
 	h.mu.Unlock()
 	if needless {
 		l.openBatch()
-		l.batch.Delete(wal.Member{Group: uint64(g), ID: uint64(d.key.Member)})
+		l.batch.Delete(d.walKey())
 	}
 }

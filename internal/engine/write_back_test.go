@@ -58,6 +58,7 @@ func deferring(t *testing.T) (c *cluster, commit func(error)) {
 	for add := uint64(1); ; add = 0 {
 		gate.shut.Store(true)
 		c.command(g1, Proposal{Body: number(add)})
+		c.eventually("a snapshot is at the gate", func() bool { return len(gate.waiting) > 0 })
 		commit = <-gate.waiting
 		gate.shut.Store(false)
 		if info, _ := c.host(1).Info(g1); info.Unloaded {
@@ -103,6 +104,10 @@ func TestHazard217_ALoadWaitsForTheSnapshot(t *testing.T) {
 		c, commit := deferring(t)
 		loaded := make(chan error, 1)
 		c.host(1).load(g1, true, 0, func(err error) { loaded <- err })
+		c.add(g1+1, "sum", quick, 1) // gives the load time
+		if len(loaded) > 0 {
+			t.Error("the load has not waited")
+		}
 		commit(outcome)
 		if err := <-loaded; err != nil {
 			t.Fatal(err)
@@ -111,6 +116,29 @@ func TestHazard217_ALoadWaitsForTheSnapshot(t *testing.T) {
 		c.stop(1)
 		c.start(1)
 		c.eventually("the sum is 16", func() bool { return c.local(1, g1) == 16 })
+	}
+}
+
+func TestCloseWritesDeferredSnapshots(t *testing.T) {
+	t.Parallel()
+	c, commit := deferring(t)
+	commit(nil)
+	c.eventually("the log is deleted", func() bool { return !c.hasLog(1, g1) })
+	h := c.host(1)
+	h.mu.Lock()
+	h.writeBack.writing++ // no more are written
+	h.mu.Unlock()
+	for add := uint64(1); h.writeBack.bytes.Load() == 0; add = 0 {
+		c.command(g1, Proposal{Body: number(add)})
+		c.awaitUnloaded(g1, 1)
+	}
+	c.stopSaving(1, time.Minute)
+	c.start(1)
+	if info, _ := c.host(1).Info(g1); !info.Unloaded || c.hasLog(1, g1) {
+		t.Errorf("after a start the member is unloaded: %v, and has a log: %v", info.Unloaded, c.hasLog(1, g1))
+	}
+	if n := c.local(1, g1); n != 7 {
+		t.Errorf("the sum is %d", n)
 	}
 }
 

@@ -183,6 +183,7 @@ func (r *room) await(id ident.GroupID) bool {
 // finish asks for the sizes of the groups that wait, and reports the limits.
 func (r *room) finish(d *decision) {
 	d.report.Moving, d.report.Leading, d.report.MoveLimit, d.report.TransfersAtNode = r.members, r.leads, r.limit, 1
+	d.report.InBulk = r.small > 0 && d.report.waiting > 0 && d.report.Held[HeldMoveLimit] > 0
 	if !d.limits.FixedTransfers {
 		d.report.TransfersAtNode = max(1, int(r.pace.places)/firstPlaces)
 	}

@@ -61,8 +61,8 @@ func TestHazard200_MovesThatDoNotEndGetNoCompany(t *testing.T) {
 		f.after(100 * time.Millisecond)
 		f.do()
 	}
-	if got := f.moving(); got != 4+firstPlaces {
-		t.Errorf("%d groups move", got)
+	if got, bulk := f.moving(), f.do().Report.InBulk; got != 4+firstPlaces || !bulk {
+		t.Errorf("%d groups move; in bulk: %v", got, bulk)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestHazard200_LimitsOfOperatorsBindSmallGroups(t *testing.T) {
 	}
 	f.set("moves", "7")
 	f.set("transfers", "4")
-	if got, r := f.movingAfter(1), f.do().Report; got != 7 || r.MoveLimit != 7 || r.TransfersAtNode != 1 {
+	if got, r := f.movingAfter(1), f.do().Report; got != 7 || r.MoveLimit != 7 || r.TransfersAtNode != 1 || r.InBulk {
 		t.Errorf("%d groups move, of at most %d, and a node transfers %d at a time", got, r.MoveLimit, r.TransfersAtNode)
 	}
 }

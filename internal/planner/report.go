@@ -83,11 +83,12 @@ type Report struct {
 	Limits       Limits
 	BrokenLimits error // settings that this program cannot read
 
-	Moving, MoveLimit int // groups that move members now, without those that have no quorum; how many may
-	TransfersAtNode   int // transfers to preferred leaders that one node may do at a time. Limits.Transfers nodes may do so
-	Leading           int // groups that only change their leader
-	Left              int // groups that move members now or still have to
-	waiting           int // those of Left that do not move yet
+	Moving, MoveLimit int  // groups that move members now, without those that have no quorum; how many may
+	InBulk            bool // small groups move members, and others wait for room
+	TransfersAtNode   int  // transfers to preferred leaders that one node may do at a time. Limits.Transfers nodes may do so
+	Leading           int  // groups that only change their leader
+	Left              int  // groups that move members now or still have to
+	waiting           int  // those of Left that do not move yet
 	// Uncommitted is why the last targets could not be committed; nil if they were.
 	Uncommitted error
 	// Queue counts the groups that should change, by cause. Held counts those that may not

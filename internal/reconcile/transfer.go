@@ -69,7 +69,7 @@ func (r *Reconciler) transferToPreferred(ctx context.Context) {
 }
 
 // transferRound gives each node a turn, in which the node transfers one group after another until transfer returns
-// false. It reports whether any transfer was pending.
+// false. It reports whether more should follow soon. While members move in bulk, a turn has one transfer.
 func (r *Reconciler) transferRound(nodes []ident.NodeID, transfer func(ident.NodeID) bool) bool {
 	report := r.Report()
 	if !mayTransfer(report) {
@@ -78,24 +78,26 @@ func (r *Reconciler) transferRound(nodes []ident.NodeID, transfer func(ident.Nod
 	var pending atomic.Bool
 	_ = r.Exec.Each(len(nodes), report.Limits.Transfers, func(i int) error {
 		for end := r.Exec.Now().Add(transferTurn); r.Exec.Now().Before(end) && mayTransfer(r.Report()) && transfer(nodes[i]); {
-			pending.Store(true)
 			r.transferred.Add(1)
+			if report := r.Report(); report != nil && report.InBulk {
+				break // members are more urgent, and callers can bear only so much
+			}
+			pending.Store(true)
 		}
 		return nil
 	})
 	return pending.Load()
 }
 
-// mayTransfer reports whether the planner here allows transfers: none starts during a pause or a safety hold. Nor while so many members move that
-// others wait for room: those are more urgent, and callers can bear only so much.
+// mayTransfer reports whether the planner here allows transfers: none starts during a pause or a safety hold.
 func mayTransfer(report *planner.Report) bool {
-	return report != nil && report.Pause == nil && report.SafetyHold == "" && (report.Moving <= report.MoveLimit/2 || report.Left <= report.MoveLimit)
+	return report != nil && report.Pause == nil && report.SafetyHold == ""
 }
 
 // transferAt makes a node transfer some groups. It returns false if none is pending there, or the node does not answer.
 func (r *Reconciler) transferAt(ctx context.Context, node ident.NodeID) bool {
 	count := 1
-	if report := r.Report(); report != nil {
+	if report := r.Report(); report != nil && !report.InBulk {
 		count = report.TransfersAtNode
 	}
 	b, err := r.Client.AskFor(ctx, node, rpc.EncodeRequest(rpc.OpTransferNext, count), stepTimeout)

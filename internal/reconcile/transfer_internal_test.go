@@ -53,11 +53,10 @@ func TestTransfersAreBounded(t *testing.T) {
 	}
 }
 
-// A pause, a safety hold, moves in bulk and the end of the leadership stop transfers between two groups.
+// A pause, a safety hold and the end of the leadership stop transfers between two groups.
 func TestTransfersStop(t *testing.T) {
 	for name, stop := range map[string]*planner.Report{
 		"pause": {Pause: &planner.Pause{By: "ana"}}, "safety hold": {SafetyHold: "a zone is gone"}, "another planner": nil,
-		"members wait for room": {Limits: planner.Limits{Transfers: 1}, Moving: 90, MoveLimit: 100, Left: 5000},
 	} {
 		r := New(Config{Exec: exec.NewScope(exec.System)})
 		r.plan.Store(&planner.Report{Limits: planner.Limits{Transfers: 1}})
@@ -88,5 +87,14 @@ func TestPendingTransfersAreInOrder(t *testing.T) {
 		if got, ok := p.take(); got != want || ok != (want != 0) {
 			t.Fatalf("got %d, %v, want %d", got, ok, want)
 		}
+	}
+}
+
+func TestTransfersTrickleWhileMembersMoveInBulk(t *testing.T) {
+	r := New(Config{Exec: exec.NewScope(exec.System)})
+	r.plan.Store(&planner.Report{Limits: planner.Limits{Transfers: 1}, InBulk: true})
+	var transfers atomic.Int32
+	if soon := r.transferRound([]ident.NodeID{1, 2, 3}, func(ident.NodeID) bool { return transfers.Add(1) > 0 }); soon || transfers.Load() != 3 {
+		t.Errorf("%d transfers at 3 nodes; more follow soon: %v", transfers.Load(), soon)
 	}
 }

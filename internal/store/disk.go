@@ -105,6 +105,9 @@ type memberPage struct {
 
 // keep returns a copy of b.
 func (p *memberPage) keep(b []byte) []byte {
+	if p.memory == nil {
+		p.memory = make([]byte, 0, 4<<10)
+	}
 	from := len(p.memory)
 	p.memory = append(p.memory, b...)
 	return p.memory[from:len(p.memory):len(p.memory)]
