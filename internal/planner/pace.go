@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/placement"
 )
 
 // A few groups of any size may always move, see Limits.MovesFor. Unless an operator has set that number, small groups move beside them. Each takes
@@ -73,7 +74,7 @@ func (p *pace) follow(d *decision, t *tracker) room {
 		p.adapt(slowPart(d.Calls)/slowShare, d.Now)
 	}
 	limit := d.limits.MovesFor(len(d.nodes))
-	p.places = min(max(p.places, 1), maxPlaces)
+	p.places = min(max(p.places, leastPlaces(t)), maxPlaces)
 	p.noteSizes(d)
 
 	r := room{pace: p, limit: limit, any: limit}
@@ -90,6 +91,16 @@ func (p *pace) follow(d *decision, t *tracker) room {
 	})
 	r.atOnce = max(firstPlaces, int(p.places)/startShare)
 	return r
+}
+
+// leastPlaces returns how many places there are however slow calls are. Groups that lack a member are in danger, and calls may be slow for another reason.
+func leastPlaces(t *tracker) float64 {
+	for _, g := range t.moving {
+		if g.Cause.Kind == placement.Repair || g.Cause.Kind == placement.Damaged {
+			return firstPlaces
+		}
+	}
+	return 1
 }
 
 // adapt changes the places. slow is the part of the calls that were slow, in units of slowShare.
@@ -183,7 +194,7 @@ func (r *room) await(id ident.GroupID) bool {
 // finish asks for the sizes of the groups that wait, and reports the limits.
 func (r *room) finish(d *decision) {
 	d.report.Moving, d.report.Leading, d.report.MoveLimit, d.report.TransfersAtNode = r.members, r.leads, r.limit, 1
-	d.report.InBulk = r.small > 0 && d.report.waiting > 0 && d.report.Held[HeldMoveLimit] > 0
+	d.report.InBulk = r.small > 0 && len(r.next) > 0
 	if !d.limits.FixedTransfers {
 		d.report.TransfersAtNode = max(1, int(r.pace.places)/firstPlaces)
 	}

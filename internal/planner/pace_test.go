@@ -118,3 +118,12 @@ func TestMovesDoNotAllBeginAtOnce(t *testing.T) {
 		t.Errorf("%d moves begin at once, after %d have ended", begun, moving)
 	}
 }
+
+func TestRepairsKeepSomePlacesWhileCallsAreSlow(t *testing.T) {
+	for kind, want := range map[placement.Kind]float64{placement.Repair: firstPlaces, placement.Damaged: firstPlaces, placement.Drain: 1, placement.Balance: 1} {
+		g := &catalog.Group{Membership: &catalog.Membership{Progress: &catalog.Progress{Cause: placement.Cause{Kind: kind}}}}
+		if got := leastPlaces(&tracker{moving: map[ident.GroupID]*catalog.Group{7: g}}); got != want {
+			t.Errorf("%s keeps %.0f places", kind, got)
+		}
+	}
+}

@@ -136,7 +136,7 @@ func (w *callWatch) take() []planner.Calls {
 // watchCalls asks the nodes if that is due, and returns when to call it again.
 func (p *planning) watchCalls(r *planner.Report, transferred bool) time.Duration {
 	w, now := &p.calls, p.Exec.Now()
-	if transferred || r.Moving+r.Leading > 0 && r.Held[planner.HeldMoveLimit] > 0 || len(p.measure) > 0 {
+	if transferred || r.InBulk || r.Moving+r.Leading > 0 && r.Held[planner.HeldMoveLimit] > 0 || len(p.measure) > 0 {
 		w.bulkAt = now
 	}
 	every, bulk := calmCallsEvery, now.Sub(w.bulkAt) < bulkLinger
