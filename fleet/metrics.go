@@ -53,7 +53,7 @@ func newMetrics(n *Node) *metrics {
 		free:      prometheus.NewDesc("raftfleet_disk_free_bytes", "Free space on the volume of the data folder.", nil, nil),
 		hosted:    prometheus.NewDesc("raftfleet_hosted_members", "Members on this node: awake, asleep in memory, or unloaded, which means asleep on disk only.", []string{"state"}, nil),
 		loads:     prometheus.NewDesc("raftfleet_member_load_duration_seconds", "How long it took to load members that were unloaded.", nil, nil),
-		memory:    prometheus.NewDesc("raftfleet_member_memory_bytes", "About how much memory the members use that are not unloaded, without the catalog. Beyond the limit, those that sleep are unloaded early.", nil, nil),
+		memory:    prometheus.NewDesc("raftfleet_member_memory_bytes", "About how much memory the members use that are not unloaded, without the catalog. Beyond the limit, members are unloaded early.", nil, nil),
 		limit:     prometheus.NewDesc("raftfleet_member_memory_limit_bytes", "The node's limit for raftfleet_member_memory_bytes.", nil, nil),
 		backup:    newBackupMetrics(),
 	}
