@@ -9,7 +9,7 @@ import (
 func TestHazard65_OnlyOneOfTwoRecoveriesSucceeds(t *testing.T) {
 	t.Parallel()
 	refused := int64(0)
-	for _, seed := range []uint64{95, 47, 87} {
+	for _, seed := range []uint64{15, 23, 175} {
 		p := NewPlan(Fleets, seed, AllFaults, Sound)
 		p.Faults |= Balance
 		p.pace, p.rivals = 2*time.Second, true
