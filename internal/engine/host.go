@@ -155,10 +155,10 @@ type Host struct {
 	resting       int                            // how many of the others lead, see unloadedCommon.serves
 	loading       map[ident.GroupID][]loadWaiter // who waits for one of the others
 	stuckLoads    map[ident.GroupID]*loadRun     // those among them that do not go on
+	loadingBytes  int                            // of what they have
+	newestCatalog atomic.Uint64                  // the highest GroupID of a catalog that has a member here; guarded by mu for writing
+	removed       []*member                      // members that were destroyed while one of their hooks ran
 	writeBack     writeBack
-	loadingBytes  int           // of what they have
-	newestCatalog atomic.Uint64 // the highest GroupID of a catalog that has a member here; guarded by mu for writing
-	removed       []*member     // members that were destroyed while one of their hooks ran
 	closed        bool
 
 	lastConfig atomic.Pointer[decodedConfig] // see decodeConfig

@@ -108,7 +108,7 @@ type member struct {
 	differs      atomic.Pointer[string] // why it was stopped for good: its state differs from that of the others
 	traffic      traffic
 	used         atomic.Bool                // by local queries, which do not wake the group
-	early        atomic.Bool                // it is to be unloaded before its time, see leaveBefore
+	early        atomic.Bool                // memory is short, so it does not wait for UnloadAfter
 	unloaded     atomic.Bool                // another member may be loaded in its place
 	mark         atomic.Pointer[storedMark] // the newest one
 

@@ -15,7 +15,7 @@ import (
 // the node loads no more.
 //
 // If far more groups are in use than fit, most members would be displaced before their next call, and only displace others and busy the garbage collector until
-// then. So while the node churns, a member stays only if it would still be there had all stayed: fewer have left since it did than there is room for. This is 2Q.
+// then. So while the node churns, a member stays only if it came back soon: fewer others have left meanwhile than fit. This is 2Q.
 
 // memoryPressure is what a node knows about its memory, beside what each event loop counts.
 type memoryPressure struct {
@@ -88,7 +88,7 @@ func (h *Host) memberBytes() int64 {
 // capacity returns how many members fit into the memory at most.
 func (h *Host) capacity() int64 { return max(1, h.memberMemory/memberOverhead) }
 
-// churns reports whether, within the last minute, another capacity of members has left the memory early.
+// churns is true for a minute each time that as many members have left early as fit, however long that took.
 func (h *Host) churns() bool {
 	until := h.pressure.churning.Load()
 	return until != 0 && h.exec.Monotonic() < until

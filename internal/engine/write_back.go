@@ -15,7 +15,7 @@ import (
 )
 
 // A small snapshot costs the store several pages, unless its neighbors are written in the same transaction. So a member that leaves the memory early does not
-// wait for its snapshot. Only the bytes stay, and are written later, within about half a minute, in the order of the groups.
+// wait for its snapshot. Only the bytes stay, and are written later, usually within a minute, in the order of the groups.
 //
 // Nothing relies on such a snapshot before it is durable: the member's former snapshot and its log have the same. A load or a start reads these.
 
