@@ -22,7 +22,7 @@ import (
 // answers is the file answers.json of a release: what its data must give.
 type answers struct {
 	Killed   time.Time
-	Groups   []listed // without those of bulkPrefix
+	Groups   []listed // without those of bulkPrefix and unlisted
 	Bulk     int      // how many these are
 	Archives []listed
 	Limits   map[string]string
@@ -37,6 +37,8 @@ type answers struct {
 const (
 	bulkPrefix = "bulk/"
 	logPrefix  = "log/" // of the groups without a snapshot; they are in no backup, which would take one
+	// unlisted is in the names of groups that listings may have or lack: they have ended, or a message is about to create them.
+	unlisted = "/unlisted/"
 )
 
 // listed is a group or an archive.
@@ -54,10 +56,16 @@ type step struct {
 	Arg, Want       json.RawMessage `json:",omitempty"`
 	Error           string          `json:",omitempty"` // what the group's own error says
 	TooLarge        bool            `json:",omitempty"` // the group's configuration refuses the command
+	Refused         string          `json:",omitempty"` // one of refusals
+	Or              json.RawMessage `json:",omitempty"` // another right answer
+	Parts           []part          `json:",omitempty"` // the step is a transaction
+	Key             string          `json:",omitempty"`
 	CommandID       string          `json:",omitempty"`
-	Await           bool            `json:",omitempty"` // it takes a timer or an effect
+	Await           bool            `json:",omitempty"` // it takes a timer, an effect, a message or a transaction
 	NotInBackup     bool            `json:",omitempty"`
 }
+
+var refusals = map[string]error{"no group": group.ErrNoGroup, "key reused": group.ErrKeyReused}
 
 // The folders that a release left behind after kill -9 open whole, and so do its backups. Both go on from there.
 func TestData(t *testing.T) {
@@ -158,11 +166,17 @@ func (f *testFleet) run(steps []step) {
 }
 
 func (s step) isQuery() bool {
-	return slices.ContainsFunc(group.Operations(typeNamed(s.Type)), func(o group.OperationInfo) bool { return o.Name == s.Op && o.Query })
+	return s.Parts == nil && slices.ContainsFunc(group.Operations(typeNamed(s.Type)), func(o group.OperationInfo) bool { return o.Name == s.Op && o.Query })
 }
 
 func (s step) call(ctx context.Context, node *fleet.Node) ([]byte, error) {
+	if s.Parts != nil {
+		return transact(ctx, node, s.Key, s.Parts)
+	}
 	var options []group.CallOption
+	if s.Key != "" {
+		options = append(options, group.WithKey(s.Key))
+	}
 	if s.isQuery() {
 		options = append(options, group.AnyMember())
 	}
@@ -181,8 +195,10 @@ func (s step) check(ctx context.Context, node *fleet.Node) error {
 	switch {
 	case s.TooLarge && errors.Is(err, group.ErrCommandTooLarge), s.Error != "" && errors.Is(err, errUser) && strings.Contains(err.Error(), s.Error):
 		return nil
-	case s.TooLarge || s.Error != "":
-		err = errors.Join(fmt.Errorf("want an error %s", s.Error), err)
+	case s.Refused != "" && err != nil && errors.Is(err, refusals[s.Refused]), s.Or != nil && err == nil && contains(have, s.Or) == nil:
+		return nil
+	case s.TooLarge || s.Error != "" || s.Refused != "":
+		err = errors.Join(fmt.Errorf("want an error %s", s.Error+s.Refused), err)
 	case err == nil:
 		err = contains(have, s.corrected())
 	}
@@ -211,7 +227,7 @@ func list(ctx context.Context, node *fleet.Node) (answers, error) {
 			return a, err
 		case strings.HasPrefix(g.Name, bulkPrefix):
 			a.Bulk++
-		default:
+		case !strings.Contains(g.Name, unlisted):
 			a.Groups = append(a.Groups, listed{g.Name, g.Type, g.Replicas, g.Unused, g.Require, g.PreferLeader})
 		}
 	}

@@ -69,12 +69,15 @@ func (r *recorder) fill(prefixes ...string) {
 	var last []step
 	var then []func()
 	for _, prefix := range prefixes {
-		scripts := map[string]script{"counter": counterScript, "kv": kvScript, "lock": lockScript, "queue": queueScript, "user": userScript}
+		scripts := map[string]script{
+			"counter": counterScript, "kv": kvScript, "lock": lockScript, "queue": queueScript, "user": userScript,
+			"account": accountScript, "deposit": accountScript, "ledger": accountScript,
+		}
 		for _, typ := range types() {
 			name := typ.TypeName()
 			must(r.t, expect(scripts[name] != nil, "the type %s has no script", name))
-			// Counters and locks are always small. Groups with timers stay in memory.
-			if prefix == "file/" && (name == "counter" || name == "lock") || prefix == "unloaded/" && name != "counter" && name != "kv" {
+			// Counters and locks are always small. Groups with effects stay in memory.
+			if prefix == "file/" && (name == "counter" || name == "lock") || prefix == "unloaded/" && !slices.Contains([]string{"counter", "kv", "account", "ledger"}, name) {
 				continue
 			}
 			r.add(prefix+name, name, 3, fleet.WithConfig(places[prefix]))

@@ -22,6 +22,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/builtin"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -61,8 +62,10 @@ func runNode(t *testing.T, name string) {
 		os.Exit(1)
 	}()
 	work := os.Getenv("RAFTFLEET_WORK")
-	node, err := fleet.Activate(t.Context(), name, config(filepath.Join(work, "folders"), name, strings.Fields(os.Getenv("RAFTFLEET_JOIN"))...))
+	node, err := fleet.Open(t.Context(), config(filepath.Join(work, "folders"), name, strings.Fields(os.Getenv("RAFTFLEET_JOIN"))...))
 	must(t, err)
+	holdRequests(t, node, work)
+	must(t, node.Activate(t.Context(), name))
 	if name == "n1" {
 		r := &recorder{t: t, node: node, work: work, types: map[string]string{}, called: map[string]bool{}, stored: map[string]view.GroupStatus{}}
 		r.others = []*exec.Cmd{startNode(t, "n2", node.GossipAddr()), startNode(t, "n3", node.GossipAddr())}
@@ -99,17 +102,20 @@ func (r *recorder) record() {
 	r.add("behind", "counter", 3, fleet.WithPlacement(group.Placement{PreferLeader: on("n1")}))
 	r.add("moving", "counter", 1, fleet.WithPlacement(group.Placement{Require: on("n1")}))
 	r.call("moving", "add", `5`)
+	r.leaveWork("db/early/")
 	r.addBulk()
-	full, _ := r.backup("full.backup", nil)
+	full, _ := r.backup("full.backup", nil, func() {})
 
 	r.fillCatalog("late", "purge_after", "20m")
 	r.fill("file/")
+	r.leaveWork("db/late/")
 	r.call("changed", "add", `2`)
 	r.read("changed", "get", ``)
 	r.read("moving", "get", ``)
-	_, made := r.backup("incremental.backup", bytes.NewReader(full))
+	_, made := r.backup("incremental.backup", bytes.NewReader(full), r.transferDuringBackup("db/cut/"))
 	must(t, expect(made.Unchanged > 0 && made.Unchanged < made.Groups, "the second backup is not incremental: %+v", made))
 	r.fill(logPrefix)
+	r.leaveWork(logPrefix)
 
 	catalog, err := list(ctx, r.node)
 	must(t, err)
@@ -123,9 +129,18 @@ func (r *recorder) record() {
 	must(t, os.WriteFile(filepath.Join(Recording(), "answers.json"), linePerItem(r.answers), 0o644))
 }
 
-func (r *recorder) backup(name string, since io.Reader) ([]byte, view.Backup) {
+// notifier is a writer that only calls a function.
+type notifier func()
+
+func (n notifier) Write(b []byte) (int, error) {
+	n()
+	return len(b), nil
+}
+
+// backup makes a backup, and calls meanwhile when its first bytes arrive.
+func (r *recorder) backup(name string, since io.Reader, meanwhile func()) ([]byte, view.Backup) {
 	var b bytes.Buffer
-	made, err := r.node.Backup(r.t.Context(), &b, view.BackupOptions{Since: since})
+	made, err := r.node.Backup(r.t.Context(), io.MultiWriter(&b, notifier(sync.OnceFunc(meanwhile))), view.BackupOptions{Since: since})
 	must(r.t, errors.Join(err, expect(len(made.Missing) == 0, "the backup lacks %v", made.Missing)))
 	must(r.t, os.MkdirAll(filepath.Join(r.work, "backups"), 0o700))
 	must(r.t, os.WriteFile(filepath.Join(r.work, "backups", name), b.Bytes(), 0o600))
@@ -163,14 +178,19 @@ func (r *recorder) leaveUnknown(steps []step) {
 		t.FailNow()
 	}
 	for _, s := range steps {
-		var err error
-		if s.Want, err = s.call(t.Context(), r.node); errors.Is(err, errUser) {
-			answer, _ := errors.AsType[*group.MachineError](err)
-			s.Error, err = answer.Error(), nil
-		}
-		must(t, err)
-		r.Retries = append(r.Retries, s)
+		r.Retries = append(r.Retries, r.answered(s))
 	}
+}
+
+// answered takes a step, and returns it with the release's result or the group's own error.
+func (r *recorder) answered(s step) step {
+	var err error
+	if s.Want, err = s.call(r.t.Context(), r.node); errors.Is(err, errUser) {
+		answer, _ := errors.AsType[*group.MachineError](err)
+		s.Error, err = answer.Error(), nil
+	}
+	must(r.t, err)
+	return s
 }
 
 func (r *recorder) signal(s syscall.Signal) {
@@ -201,10 +221,10 @@ func (r *recorder) settle() {
 			return errors.Join(err, expect(s.Unloaded == (place == "unloaded"), "group %s: unloaded is %v", name, s.Unloaded))
 		})
 	}
-	for _, typ := range types() {
+	for _, typ := range builtin.Types() {
 		for _, o := range group.Operations(typ) {
 			name := logPrefix + typ.TypeName()
-			must(r.t, expect(typ == group.Type(userType) || r.called[name+" "+o.Name], "the script for group %s lacks the operation %s", name, o.Name))
+			must(r.t, expect(r.called[name+" "+o.Name], "the script for group %s lacks the operation %s", name, o.Name))
 		}
 	}
 }

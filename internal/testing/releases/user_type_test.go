@@ -175,7 +175,9 @@ var (
 	_ = group.Query0(userType, "delivered", func(s *userState) (map[string]shown, error) { return s.Delivered, nil })
 )
 
-func types() []group.Type { return append(builtin.Types(), userType) }
+func types() []group.Type {
+	return append(builtin.Types(), userType, accounts.Definition, deposits.Definition, ledgers.Definition)
+}
 
 func typeNamed(name string) group.Type {
 	for _, t := range types() {

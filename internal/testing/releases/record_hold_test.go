@@ -1,0 +1,72 @@
+//go:build unix
+
+package releases
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/courier"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+// holdRequests makes a node stall before some requests between groups. Work that takes milliseconds then stays half done, through backups
+// and until the node is killed. Call it before the node has groups. A release cannot get a hook for this, hence the reflection.
+func holdRequests(t *testing.T, node *fleet.Node, work string) {
+	field := reflect.ValueOf(node).Elem().FieldByName("courier")
+	must(t, expect(field.IsValid() && field.Type() == reflect.TypeFor[*courier.Courier](), "a node has no field with its courier"))
+	c := (*courier.Courier)(field.UnsafePointer())
+	c.Poster = holdingPoster{c.Poster, t, work}
+}
+
+type holdingPoster struct {
+	courier.Poster
+	t    *testing.T
+	work string
+}
+
+func (p holdingPoster) Post(ctx context.Context, to courier.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+	for _, r := range requests {
+		if isHeld(to.Name, r) {
+			must(p.t, os.WriteFile(heldFile(p.work, r.Kind, to.Name), nil, 0o600))
+			select {}
+		}
+	}
+	return p.Poster.Post(ctx, to, requests...)
+}
+
+func isHeld(to string, r rsm.Request) bool {
+	switch r.Kind {
+	case rsm.RequestDeliver:
+		return r.Brief || bytes.Contains(r.Body, []byte("held")) // all replies, and the messages that say so
+	case rsm.RequestPrepare:
+		return strings.HasSuffix(to, "unasked")
+	case rsm.RequestResolve:
+		return strings.HasSuffix(to, "unheard")
+	case rsm.RequestChores:
+		return !strings.HasSuffix(to, "settled") // other senders keep what they have delivered
+	}
+	return r.Kind == rsm.RequestInquire
+}
+
+// heldFile names the file by which any node tells the recorder that it holds a request.
+func heldFile(work string, kind rsm.RequestKind, to string) string {
+	return filepath.Join(work, fmt.Sprint("held-", kind, "-", url.PathEscape(to)))
+}
+
+func (r *recorder) awaitHeld(kind rsm.RequestKind, to string) {
+	r.t.Helper()
+	await(r.t, func() error {
+		_, err := os.Stat(heldFile(r.work, kind, to))
+		return err
+	})
+}
