@@ -30,6 +30,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ports"
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/releases"
 )
 
 var backups = flag.Int("backups", 2, "how many backups are made under load, and restored")
@@ -79,9 +80,14 @@ type process struct {
 	cmd  *exec.Cmd
 }
 
-func (p *process) start(t *testing.T, build string) {
-	p.cmd = exec.Command(os.Args[0], p.args...)
-	p.cmd.Env, p.cmd.Stderr = append(os.Environ(), "SHOP_BUILD="+build), t.Output()
+// A build is a program of the shop: this test with a value for SHOP_BUILD, or the shop of a release.
+type build struct{ program, variant string }
+
+var today, next = build{os.Args[0], "first"}, build{os.Args[0], "next"}
+
+func (p *process) start(t *testing.T, b build) {
+	p.cmd = exec.Command(b.program, p.args...)
+	p.cmd.Env, p.cmd.Stderr = append(os.Environ(), "SHOP_BUILD="+b.variant), t.Output()
 	if _, err := p.cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
@@ -222,7 +228,42 @@ func backUp(ctx context.Context, t *testing.T, address string) (file []byte) {
 
 func TestTheShopKeepsItsMoneyAndItsStock(t *testing.T) {
 	integration.Only(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute+time.Duration(*backups)*20*time.Second)
+	t.Parallel()
+	trade(t, today, *backups, func(all []*process, restart restarter) {
+		for _, victims := range [][]*process{all[:1], all[2:4], all} {
+			restart(os.Kill, today, victims...)
+		}
+		for _, p := range all {
+			restart(syscall.SIGTERM, next, p)
+		}
+	})
+}
+
+// Each program takes over transactions and messages that the other one has begun, and the old front ends call the new nodes.
+func TestTheShopIsUpgradedFromTheLastRelease(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	known := releases.All(t)
+	old := build{program: known[len(known)-1].Build(t, "./examples/shop")}
+	trade(t, old, 0, func(all []*process, restart restarter) {
+		restart(os.Kill, today, all[0])
+		restart(os.Kill, old, all[1:]...)
+		restart(syscall.SIGTERM, today, all[3]) // a new front end calls old nodes too
+		restart(syscall.SIGTERM, today, all[1])
+		restart(os.Kill, old, all[0]) // it goes back
+		restart(syscall.SIGTERM, today, all[0])
+		restart(os.Kill, today, all[2])
+		restart(os.Kill, today, all...)
+	})
+}
+
+// A restarter waits for more orders, ends processes together, and starts them with a build.
+type restarter func(os.Signal, build, ...*process)
+
+// trade runs a shop under load, makes backups, and lets disturb restart its three nodes and two front ends, which come in this order.
+// Then it audits the shop and each backup.
+func trade(t *testing.T, first build, backups int, disturb func([]*process, restarter)) {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute+time.Duration(backups)*20*time.Second)
 	defer cancel()
 	var addresses []string
 	for range 8 {
@@ -237,7 +278,7 @@ func TestTheShopKeepsItsMoneyAndItsStock(t *testing.T) {
 		all = append(all, &process{args: []string{"-http", front, "-nodes", strings.Join(admins, ",")}})
 	}
 	for _, p := range all {
-		p.start(t, "first")
+		p.start(t, first)
 		defer func() { p.end(os.Kill) }()
 	}
 	insist(ctx, t, admins[0], func(c *admin.Client) error {
@@ -263,24 +304,20 @@ func TestTheShopKeepsItsMoneyAndItsStock(t *testing.T) {
 		})
 	}
 	var files [][]byte
-	for i := range *backups {
+	for i := range backups {
 		s.awaitOrders(t)
 		files = append(files, backUp(ctx, t, admins[i%3]))
 	}
-	for _, victims := range [][]*process{all[:1], all[2:4], all} {
+	disturb(all, func(signal os.Signal, b build, victims ...*process) {
 		s.awaitOrders(t)
 		for _, p := range victims {
-			p.end(os.Kill)
+			p.end(signal)
 		}
 		for _, p := range victims {
-			p.start(t, "first")
+			p.start(t, b)
 		}
-	}
-	for _, p := range all {
-		s.awaitOrders(t)
-		p.end(syscall.SIGTERM)
-		p.start(t, "next")
-	}
+	})
+	s.awaitOrders(t)
 	stop()
 	load.Wait()
 
