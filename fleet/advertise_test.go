@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/testing/offline"
 )
 
 // told returns what the last node hears about the named one.
@@ -37,6 +38,9 @@ func port(t *testing.T, addr string) string {
 // Nodes that listen on all addresses announce one at which others can reach them, and so form a fleet.
 func TestNodesThatListenEverywhereAreReached(t *testing.T) {
 	t.Parallel()
+	if !offline.Isolated(t) {
+		return
+	}
 	for _, everywhere := range []string{"0.0.0.0:0", ":0"} {
 		first := testConfig(t, "n1")
 		first.Listen, first.Admin, first.AdminToken = everywhere, everywhere, "a-token-that-nobody-guesses"
@@ -62,6 +66,9 @@ func TestNodesThatListenEverywhereAreReached(t *testing.T) {
 
 func TestAdvertisedAddressIsTold(t *testing.T) {
 	t.Parallel()
+	if !offline.Isolated(t) {
+		return
+	}
 	cfg := testConfig(t, "n1")
 	cfg.Listen, cfg.AdvertiseListen = "0.0.0.0:0", "localhost:0"
 	cfg.Insecure = true

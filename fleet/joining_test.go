@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/offline"
 )
 
 // open starts a node and activates it in the background, until the test ends.
@@ -267,6 +268,9 @@ func (s *syncBuffer) String() string {
 }
 
 func TestAListenAddressOutOfReachIsWarnedOf(t *testing.T) {
+	if !offline.Isolated(t) {
+		return
+	}
 	for gossip, want := range map[string]bool{"": false, "192.0.2.7:7946": true} {
 		var log syncBuffer
 		cfg := testConfig(t, "n1")

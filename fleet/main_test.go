@@ -3,7 +3,11 @@ package fleet_test
 import (
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/testing/offline"
 	"github.com/raftfleet/raftfleet/internal/testing/parallel"
 )
 
-func TestMain(m *testing.M) { parallel.Main(m) }
+func TestMain(m *testing.M) {
+	offline.ReplaceResolver()
+	parallel.Main(m)
+}

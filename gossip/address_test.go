@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/offline"
 )
 
 // names is a DNS server with one name.
@@ -27,6 +29,9 @@ func (n *names) set(ip string) { n.ip.Store(&ip) }
 // address.
 func TestTheAdvertisedNameIsFollowed(t *testing.T) {
 	t.Parallel()
+	if !offline.Isolated(t) {
+		return
+	}
 	w := newWorld(t)
 	var dns names
 	c := w.config(1)

@@ -5,6 +5,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/offline"
 )
 
 func TestConfigNamesTheField(t *testing.T) {
@@ -43,6 +45,9 @@ func TestAllAddressesNeedOneToAdvertise(t *testing.T) {
 }
 
 func TestAdvertise(t *testing.T) {
+	if !offline.Isolated(t) {
+		return
+	}
 	w := newWorld(t)
 	c := w.config(1)
 	c.Bind, c.Advertise = "0.0.0.0:0", "127.0.0.1"

@@ -17,10 +17,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/testing/offline"
 	"github.com/raftfleet/raftfleet/internal/testing/parallel"
 )
 
-func TestMain(m *testing.M) { parallel.Main(settling{m}) }
+func TestMain(m *testing.M) {
+	offline.ReplaceResolver()
+	parallel.Main(settling{m})
+}
 
 // settling fails if the tests leave goroutines behind.
 type settling struct{ *testing.M }
@@ -173,7 +177,7 @@ func (w *world) config(node ident.NodeID, join ...*Gossip) Config {
 		OnChange: w.notify,
 		Logger:   slog.New(slog.NewTextHandler(w.t.Output(), nil)),
 		adjust: func(c *memberlist.Config) {
-			ip, port, err := c.Transport.FinalAdvertiseAddr("", 0)
+			ip, port, err := c.Transport.FinalAdvertiseAddr(c.AdvertiseAddr, c.AdvertisePort)
 			if err != nil {
 				w.t.Error(err)
 			}

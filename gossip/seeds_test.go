@@ -78,7 +78,7 @@ func TestANameOfSeveralNodesIsNoSeedOfOne(t *testing.T) {
 func TestASeedThatAdvertisesAnotherAddress(t *testing.T) {
 	w := newWorld(t)
 	c := w.config(1)
-	c.Advertise = "192.0.2.1:7946"
+	c.Advertise = "127.0.0.1:1"
 	hidden := w.start(c)
 	bound := hidden.transport.NetTransport
 	c = w.config(2)
