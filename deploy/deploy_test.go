@@ -156,7 +156,7 @@ func TestQueriesWithPromtool(t *testing.T) {
 	integration.Only(t)
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
-		t.Skip("promtool, which is part of Prometheus, is not installed. .ci/run has it")
+		t.Skip("promtool, which is part of Prometheus, is not installed. .ci/install has it")
 	}
 	run := func(args ...string) {
 		t.Helper()

@@ -4,18 +4,43 @@
 //	RAFTFLEET_INTEGRATION=1 go test -timeout 30m ./...
 package integration
 
-import "os"
+import (
+	"errors"
+	"fmt"
+	"os"
+)
 
 // Enabled reports whether the slow tests were asked for.
 func Enabled() bool { return os.Getenv("RAFTFLEET_INTEGRATION") != "" }
 
-// Only skips t, a test, unless the slow tests were asked for.
+// folder is that of the package under test, also after a test has left it.
+var folder, _ = os.Getwd()
+
+// Only skips t, a test, unless the slow tests were asked for. It appends the folder, a tab and the name of a skipped test to the file that
+// RAFTFLEET_SKIPPED names, so that .ci/run can run these tests next without repeating the quick ones.
 func Only(t interface {
 	Helper()
+	Name() string
 	Skip(args ...any)
+	Fatalf(format string, args ...any)
 }) {
 	t.Helper()
-	if !Enabled() {
-		t.Skip("slow: run with RAFTFLEET_INTEGRATION=1")
+	if Enabled() {
+		return
 	}
+	if file := os.Getenv("RAFTFLEET_SKIPPED"); file != "" {
+		if err := appendLine(file, folder+"\t"+t.Name()); err != nil {
+			t.Fatalf("note the skipped test: %v", err)
+		}
+	}
+	t.Skip("slow: run with RAFTFLEET_INTEGRATION=1")
+}
+
+func appendLine(file, line string) error {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(f, line)
+	return errors.Join(err, f.Close())
 }

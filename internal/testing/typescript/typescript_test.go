@@ -35,7 +35,7 @@ func pages() group.Type {
 
 func TestAGeneratedClient(t *testing.T) {
 	if os.Getenv("RAFTFLEET_NPM") == "" {
-		t.Skip("installs npm packages: run with RAFTFLEET_NPM=1")
+		t.Skip("needs the npm packages that .ci/install downloads: run with RAFTFLEET_NPM=1")
 	}
 	config := fleet.Config{Types: append(builtin.Types(), pages()), Admin: "127.0.0.1:0", CallTimeout: time.Minute}
 	narrow := config
@@ -51,7 +51,7 @@ func TestAGeneratedClient(t *testing.T) {
 	download(t, nodes[0]+"/v1/openapi.json", filepath.Join(dir, "openapi.json"))
 	download(t, nodes[0]+"/v1/openapi.json?type=queue", filepath.Join(dir, "queue.json"))
 	for _, line := range [][]string{
-		{"npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier", "--prefer-offline"},
+		{"npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier", "--offline"},
 		{"node_modules/.bin/redocly", "lint", "--format=stylish", "openapi.json", "queue.json"},
 		{"node_modules/.bin/openapi-typescript", "openapi.json", "--output", "api.d.ts"},
 		{"node_modules/.bin/tsc"},
