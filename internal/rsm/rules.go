@@ -24,8 +24,10 @@ const (
 	// DeployRules know objects, snapshots with sections, timers that wait, ItemBuild, ItemRequest, implicit sessions, effect ids that do not depend on other effects, and the wide
 	// form of package codec. A member never skips a command that it cannot read.
 	DeployRules = codec.WideRules
+	// AnswerRules tell refusals from answers, and end a group that lingers like any other, see linger.go.
+	AnswerRules = 4
 	// NewestRules is the newest version that this program knows.
-	NewestRules = DeployRules
+	NewestRules = AnswerRules
 )
 
 // followRules puts a version of the rules in force. All members do so at the same index.

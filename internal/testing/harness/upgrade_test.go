@@ -23,11 +23,11 @@ var nextRelease = map[string][]string{
 		"return h, errors.Join(err, writeErr)\n	}\n	return h, conn",
 		"return h, errors.Join(err, writeErr)\n	}\n	if w.protocol == 3 {\n		if _, err := conn.Read(make([]byte, 1)); err != nil {\n			return h, err\n		}\n	}\n	return h, conn",
 	},
-	"internal/rsm/rules.go": {"NewestRules = DeployRules", "NewestRules = DeployRules + 1"},
+	"internal/rsm/rules.go": {"NewestRules = AnswerRules", "NewestRules = AnswerRules + 1"},
 	"internal/builtin/counter.go": {
 		"struct{ Value int64 }", "struct{ Value, Again int64 }",
 		`Add = group.Command(Counters, "add", func(c *Counter,`, `Add = group.CommandWithMeta(Counters, "add", func(m group.Meta, c *Counter,`,
-		"	c.Value += n\n", "	c.Value += n\n	if m.Rules == 4 {\n		c.Again = c.Value\n	}\n",
+		"	c.Value += n\n", "	c.Value += n\n	if m.Rules == 5 {\n		c.Again = c.Value\n	}\n",
 		"func(c *Counter) (int64, error) {\n	return c.Value, nil\n})",
 		`func(c *Counter) (int64, error) {
 	if c.Again != 0 && c.Again != c.Value {
