@@ -5,13 +5,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/localfleet"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
+
+var todaysRules, nextRules = strconv.Itoa(rsm.NewestRules), strconv.Itoa(rsm.NewestRules + 1)
 
 // nextRelease turns the source into that of an imagined next release: pairs of old and new text by file. It speaks another version of the
 // protocol, in which a handshake is longer, and its groups have newer rules, under which the command "add" does more.
@@ -23,11 +27,11 @@ var nextRelease = map[string][]string{
 		"return h, errors.Join(err, writeErr)\n	}\n	return h, conn",
 		"return h, errors.Join(err, writeErr)\n	}\n	if w.protocol == 3 {\n		if _, err := conn.Read(make([]byte, 1)); err != nil {\n			return h, err\n		}\n	}\n	return h, conn",
 	},
-	"internal/rsm/rules.go": {"NewestRules = AnswerRules", "NewestRules = AnswerRules + 1"},
+	"internal/rsm/rules.go": {"\tNewestRules = ", "\tNewestRules = 1 + "},
 	"internal/builtin/counter.go": {
 		"struct{ Value int64 }", "struct{ Value, Again int64 }",
 		`Add = group.Command(Counters, "add", func(c *Counter,`, `Add = group.CommandWithMeta(Counters, "add", func(m group.Meta, c *Counter,`,
-		"	c.Value += n\n", "	c.Value += n\n	if m.Rules == 5 {\n		c.Again = c.Value\n	}\n",
+		"	c.Value += n\n", "	c.Value += n\n	if m.Rules == " + nextRules + " {\n		c.Again = c.Value\n	}\n",
 		"func(c *Counter) (int64, error) {\n	return c.Value, nil\n})",
 		`func(c *Counter) (int64, error) {
 	if c.Again != 0 && c.Again != c.Value {
@@ -104,7 +108,7 @@ func TestHazard67_AnUpgradeCanBeTakenBack(t *testing.T) {
 		run(n, release)
 	}
 	for _, g := range f.Groups() {
-		if now := rules(g); now != "3" {
+		if now := rules(g); now != todaysRules {
 			t.Errorf("group %s follows rules %s, which node %s does not know", g, now, nodes[3].Name)
 		}
 	}
@@ -112,7 +116,7 @@ func TestHazard67_AnUpgradeCanBeTakenBack(t *testing.T) {
 	run(nodes[1], release)
 	run(nodes[3], release)
 	for _, g := range f.Groups() {
-		for rules(g) != "4" { // they rise with the next commands
+		for rules(g) != nextRules { // they rise with the next commands
 			progress(t, ctx, l)
 		}
 	}
