@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 )
 
@@ -77,6 +78,15 @@ func (m *mutantReport) print(w io.Writer) {
 		fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%.1f\t%.1f\t%s\n", r.Name, r.Hazard, r.by(), r.after(), r.Seconds, r.CPU, r.Replay)
 	}
 	t.Flush()
+	var missed []string
+	for _, r := range m.Table {
+		if !r.Caught {
+			missed = append(missed, r.Name)
+		}
+	}
+	if len(missed) > 0 {
+		fmt.Fprintf(w, "not caught: --only '%s'\n", strings.Join(missed, ","))
+	}
 	fmt.Fprintf(w, "%d bugs planted, %d caught; built in %.0f s, then %.0f s of computing\n", m.Planted, m.Caught, m.BuildSeconds, m.CPU)
 	if m.Interrupted {
 		fmt.Fprintln(w, "interrupted: the others were not tried")

@@ -88,16 +88,17 @@ func (r *mutantRow) computed(cmd *exec.Cmd) {
 
 // runTest runs the test that was written for the bug.
 func (r *mutantRow) runTest(ctx context.Context, g *plantedBuild, m *mutants.Mutant) {
-	caught, output, err := g.schemata.Test(ctx, g.root, g.dir, m)
+	o, err := g.schemata.Test(ctx, g.root, g.dir, m)
+	r.CPU += o.CPU.Seconds()
 	if err != nil {
 		r.Error = err.Error()
 		return
 	}
-	if !caught {
-		r.Error = strings.TrimSpace(output)
+	if !o.Caught {
+		r.Error = "this passes: go test " + m.CaughtBy
 		return
 	}
-	r.Caught, r.By = true, "test "+failedTest(output)
+	r.Caught, r.By = true, "test "+failedTest(o.Output)
 	r.Replay = fmt.Sprintf("go test ./internal/testing/mutants -run Caught -mutants '^%s$'", m.Name)
 }
 

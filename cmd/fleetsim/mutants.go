@@ -155,7 +155,7 @@ func tryAll(ctx context.Context, s *settings, g *plantedBuild, all []*trial, std
 				}
 				mu.Lock()
 				done = append(done, t)
-				fmt.Fprintf(stderr, "%3d of %d  %-44s %s after %s, %.1f s\n", len(done), len(all), t.row.Name, t.row.by(), t.row.after(), t.row.Seconds)
+				fmt.Fprintf(stderr, "%3d of %d  %-44s %s after %s, %.1f s of CPU\n", len(done), len(all), t.row.Name, t.row.by(), t.row.after(), t.row.CPU)
 				mu.Unlock()
 			}
 		})

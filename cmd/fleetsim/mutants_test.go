@@ -68,7 +68,7 @@ func TestMutantTable(t *testing.T) {
 	told := strings.Join(strings.Fields(b.String()), " ")
 	for _, want := range []string{
 		"one 3 logs match 7 seeds 0.0 2.0 go run it",
-		"99 states", "NOT CAUGHT", "20000 schedules of the core", "NOT CAUGHT: does not build", "2 seeds of fleets", "5 bugs planted, 3 caught; built in 21 s, then 42 s of computing",
+		"99 states", "NOT CAUGHT", "20000 schedules of the core", "NOT CAUGHT: does not build", "2 seeds of fleets", "not caught: --only 'three,four'", "5 bugs planted, 3 caught; built in 21 s, then 42 s of computing",
 	} {
 		if !strings.Contains(told, want) {
 			t.Errorf("no %q in\n%s", want, b.String())

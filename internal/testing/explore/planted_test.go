@@ -51,14 +51,20 @@ func TestPlantedBugs(t *testing.T) {
 			if !ok {
 				t.Fatal("no such mutant")
 			}
-			caught, output, err := m.Test(t.Context(), root, t.TempDir(), "./internal/testing/explore", "-complete", "-v", "-run", "^TestExhaustive$/^"+p.scope+"$")
+			m.CaughtBy = "./internal/testing/explore -complete -v -run ^TestExhaustive$/^" + p.scope + "$"
+			dir := t.TempDir()
+			build, err := mutants.NewSchemata(root, dir, []mutants.Mutant{m}, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !caught || !strings.Contains(output, "BROKEN") {
-				t.Fatalf("hazard %d lives in scope %s:\n%s", m.Hazard, p.scope, output)
+			o, err := build.Test(t.Context(), root, dir, &m)
+			if err != nil {
+				t.Fatal(err)
 			}
-			t.Logf("hazard %d: %s", m.Hazard, found(output))
+			if !o.Caught || !strings.Contains(o.Output, "BROKEN") {
+				t.Fatalf("hazard %d lives in scope %s:\n%s", m.Hazard, p.scope, o.Output)
+			}
+			t.Logf("hazard %d: %s", m.Hazard, found(o.Output))
 		})
 	}
 }

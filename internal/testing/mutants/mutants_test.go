@@ -187,12 +187,12 @@ func TestMutantsAreCaught(t *testing.T) {
 	}
 	for _, m := range planted {
 		t.Run(m.Name, func(t *testing.T) {
-			caught, output, err := schemata.Test(t.Context(), root, dir, &m)
+			o, err := schemata.Test(t.Context(), root, dir, &m)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !caught {
-				t.Fatalf("hazard %d lives: go test %s\n%s", m.Hazard, m.CaughtBy, output)
+			if !o.Caught {
+				t.Fatalf("hazard %d lives: go test %s\n%s", m.Hazard, m.CaughtBy, o.Output)
 			}
 		})
 	}

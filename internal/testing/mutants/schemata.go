@@ -31,6 +31,8 @@ type Schemata struct {
 	Alone []Mutant
 	// Files are the replaced and added files, by their path in the module.
 	Files map[string][]byte
+
+	tests testBinaries
 }
 
 // NewSchemata writes an overlay with the given mutants for the module at root to

@@ -6,58 +6,106 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 )
 
-// Test runs "go test" with the bug planted and returns whether a test failed on
-// it, and what was printed. Without arguments it runs what CaughtBy names. dir
-// takes the overlay. A mutant that does not compile is ErrNotBuilt, not caught.
-func (m *Mutant) Test(ctx context.Context, root, dir string, args ...string) (caught bool, output string, err error) {
-	overlay, err := m.Overlay(root, dir)
-	if err != nil {
-		return false, "", err
-	}
-	return m.test(ctx, root, overlay, os.Environ(), args)
+// Outcome is what a test did with a planted bug.
+type Outcome struct {
+	Caught bool          // a test failed
+	Output string        // what it printed
+	CPU    time.Duration // without the build
 }
 
-// Test is Mutant.Test in the build with all mutants, which is compiled once for
-// all of them. The mutant is one of those that NewSchemata was given, dir the
-// folder that it wrote to.
-func (s *Schemata) Test(ctx context.Context, root, dir string, m *Mutant, args ...string) (caught bool, output string, err error) {
+// Test runs the test that m.CaughtBy names with the bug turned on, until the first failure. The mutant is one of those that NewSchemata
+// was given, and dir the folder that it wrote to. The tests of a package are linked once for all mutants. A mutant that does not
+// compile is ErrNotBuilt, not caught. Test may be called concurrently.
+func (s *Schemata) Test(ctx context.Context, root, dir string, m *Mutant) (Outcome, error) {
+	args := strings.Fields(m.CaughtBy)
+	overlay, environment := s.Overlay, append(os.Environ(), "RAFTFLEET_INTEGRATION=1") // some of the named tests are slow
 	if slices.ContainsFunc(s.Alone, func(alone Mutant) bool { return alone.Name == m.Name }) {
-		return m.Test(ctx, root, dir, args...)
+		var err error
+		if overlay, err = m.Overlay(root, dir); err != nil {
+			return Outcome{}, err
+		}
+	} else {
+		environment = append(environment, Switch+"="+m.Name)
 	}
-	return m.test(ctx, root, s.Overlay, append(os.Environ(), Switch+"="+m.Name), args)
-}
-
-func (m *Mutant) test(ctx context.Context, root, overlay string, environment, args []string) (caught bool, output string, err error) {
-	if len(args) == 0 {
-		args = strings.Fields(m.CaughtBy)
+	binary, err := s.tests.link(ctx, root, overlay, args[0])
+	if err != nil {
+		return Outcome{}, fmt.Errorf("mutant %s: %w", m.Name, err)
 	}
-	cmd := exec.CommandContext(ctx, "go", append([]string{"test", "-overlay", overlay, "-count=1", "-vet=off", "-timeout=5m"}, args...)...)
-	cmd.Dir, cmd.Env = root, append(environment, "RAFTFLEET_INTEGRATION=1") // some of the named tests are slow
+	cmd := exec.CommandContext(ctx, binary, testFlags(args[1:])...)
+	cmd.Dir, cmd.Env = filepath.Join(root, args[0]), environment
 	out, err := cmd.CombinedOutput()
-	output = string(out)
+	o := Outcome{Output: string(out)}
+	if p := cmd.ProcessState; p != nil {
+		o.CPU = p.UserTime() + p.SystemTime()
+	}
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return false, output, fmt.Errorf("mutants: mutant %s: %w", m.Name, ctx.Err())
-	case err == nil && strings.Contains(output, "no tests to run"):
-		return false, output, fmt.Errorf("%w: mutant %s: no test is named %q", ErrNotBuilt, m.Name, m.CaughtBy)
+		return o, fmt.Errorf("mutants: mutant %s: %w", m.Name, ctx.Err())
+	case err == nil && strings.Contains(o.Output, "no tests to run"):
+		return o, fmt.Errorf("%w: mutant %s: no test is named %q", ErrNotBuilt, m.Name, m.CaughtBy)
 	case err == nil:
-		return false, output, nil
+		return o, nil
 	case !errors.As(err, &exit):
-		return false, output, fmt.Errorf("mutants: mutant %s: %w", m.Name, err)
-	case timedOut(output):
-		return false, output, fmt.Errorf("%w: mutant %s: go test %s", ErrTimedOut, m.Name, strings.Join(args, " "))
-	case strings.Contains(output, "--- FAIL") || strings.Contains(output, "panic: "):
-		return true, output, nil
+		return o, fmt.Errorf("mutants: mutant %s: %w", m.Name, err)
+	case timedOut(o.Output):
+		return o, fmt.Errorf("%w: mutant %s: go test %s", ErrTimedOut, m.Name, m.CaughtBy)
+	case strings.Contains(o.Output, "--- FAIL") || strings.Contains(o.Output, "panic: "):
+		o.Caught = true
+		return o, nil
 	}
-	return false, output, fmt.Errorf("%w: mutant %s: %w\n%s", ErrNotBuilt, m.Name, err, output)
+	return o, fmt.Errorf("%w: mutant %s: %w\n%s", ErrNotBuilt, m.Name, err, o.Output)
 }
 
-// timedOut reports whether the go command has ended the tests before any of them had failed.
+// testFlags turns the flags of "go test" in CaughtBy into those of a test binary.
+func testFlags(args []string) []string {
+	flags := []string{"-test.failfast", "-test.timeout=5m"}
+	for _, arg := range args {
+		if name, _, _ := strings.Cut(arg, "="); slices.Contains([]string{"-run", "-timeout", "-count", "-short", "-v"}, name) {
+			arg = "-test." + arg[1:]
+		}
+		flags = append(flags, arg)
+	}
+	return flags
+}
+
+// testBinaries has one test binary for each overlay and package. The zero value is empty.
+type testBinaries struct {
+	mu     sync.Mutex
+	linked map[[2]string]func() (string, error)
+}
+
+// link returns the path of a package's test binary. The first call builds it beside the overlay.
+func (b *testBinaries) link(ctx context.Context, root, overlay, pkg string) (string, error) {
+	b.mu.Lock()
+	key := [2]string{overlay, pkg}
+	if b.linked == nil {
+		b.linked = make(map[[2]string]func() (string, error))
+	}
+	if b.linked[key] == nil {
+		binary := filepath.Join(filepath.Dir(overlay), fmt.Sprintf("%d-%s.test", len(b.linked), filepath.Base(pkg)))
+		b.linked[key] = sync.OnceValues(func() (string, error) {
+			cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", overlay, "-o", binary, pkg)
+			cmd.Dir = root
+			if out, err := cmd.CombinedOutput(); err != nil {
+				return "", fmt.Errorf("%w: %w\n%s", ErrNotBuilt, err, out)
+			}
+			return binary, nil
+		})
+	}
+	link := b.linked[key]
+	b.mu.Unlock()
+	return link()
+}
+
+// timedOut reports whether the tests were ended before any of them had failed.
 func timedOut(output string) bool {
 	before, _, found := strings.Cut(output, "panic: test timed out")
 	return found && !strings.Contains(before, "--- FAIL")
