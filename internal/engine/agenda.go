@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -49,7 +50,11 @@ func (m *member) mayLeaveUntilDue() bool {
 	}
 	// Timers that wait need a leader that watches the builds. A group whose time is ahead of the clocks counts it by itself, see stamp.
 	a, now := &m.applyState, m.host.Now().UnixNano()
-	return !a.timersWait() && a.time.Load() <= now+int64(clockTolerance) && m.nextDue() > max(now, m.host.agenda.time.Load())+int64(leastAbsence)
+	groupTime := a.time.Load()
+	if m.role == consensus.Leader {
+		groupTime = m.stamp() // what it has counted since the last entry is only in its memory
+	}
+	return !a.timersWait() && groupTime <= now+int64(clockTolerance) && m.nextDue() > max(now, m.host.agenda.time.Load())+int64(leastAbsence)
 }
 
 // keepAppointments loads the members that have something to do soon. It runs with each heartbeat.

@@ -61,4 +61,9 @@ var agendaMutants = []Mutant{
 		Old: "max(c.electionElapsed, c.electionTimeout-1)", New: "max(c.electionElapsed, 0)",
 		Why: "it only costs time", CaughtBy: "./consensus -run ^TestHazard216_AFollower",
 	},
+	{
+		Name: "leader-ahead-of-the-clocks-is-unloaded", Hazard: 210, File: "internal/engine/agenda.go", Level: ByTest,
+		Old: "groupTime = m.stamp()", New: "groupTime = a.time.Load()",
+		Why: "one seed in a thousand sets the clocks back so far", CaughtBy: "./internal/engine -run ^TestHazard210_ALeaderAhead",
+	},
 }

@@ -9,6 +9,9 @@ const (
 	// lateTimer is so far away that its group is unloaded meanwhile.
 	lateTimer         = 15 * time.Second
 	timerDisturbances = 3
+	// mostAhead is how much later that timer may fire if the time of its group was ahead of the clocks, which have gone back: the group then waits for
+	// them. It is unloaded only when it is at most 2 s ahead, and until then it loses an eighth of at most lateTimer/2.
+	mostAhead = 3 * time.Second
 )
 
 // tryTimer sets a timer, and disturbs the group when it is on disk only. Nobody calls it any more, and the timer must fire on time.
@@ -24,7 +27,8 @@ func (c *client) tryTimer(disturbance int) {
 	if !w.runUntil(began+int64(3*time.Second), func() bool { return len(h.timers) == 1 && c.open == 0 }) {
 		return
 	}
-	due, timer := w.now+int64(lateTimer), h.timers[0]
+	timer := h.timers[0]
+	due := w.now + int64(lateTimer+min(w.aheadOfClocks(timer.set.time), mostAhead))
 	unloaded := func() bool {
 		return !slices.ContainsFunc(g.replicas, func(s *replica) bool {
 			if s.removed || s.node.host == nil {
@@ -70,4 +74,14 @@ func (c *client) tryTimer(disturbance int) {
 		w.unhealed("group %d was unloaded, and its timer does not fire after %s: %s", g.id, what, w.describeGroups())
 	}
 	w.runUntil(due+int64(late), func() bool { return len(w.net.cut) == 0 })
+}
+
+// aheadOfClocks returns how far a time is ahead of the fleet's clock on the node where that is most behind, or 0.
+func (w *world) aheadOfClocks(t int64) (ahead time.Duration) {
+	for _, n := range w.nodes {
+		if n.up && n.host != nil {
+			ahead = max(ahead, time.Duration(t-n.host.Now().UnixNano()))
+		}
+	}
+	return ahead
 }
