@@ -500,6 +500,9 @@ func (l *eventLoop) step(in *inMessage) {
 		return
 	}
 	m.takeTurn()
+	if m.role != consensus.Leader {
+		m.work = 0 // only messages tell it of the leader's reads
+	}
 	if len(msg.Entries) > 0 {
 		// Without its entries the message still serves as a heartbeat, and the leader sends them again.
 		msg.Entries = m.storable(msg.Entries)

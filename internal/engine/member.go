@@ -39,7 +39,7 @@ type member struct {
 	ticket    dueTicket // in eventLoop.members
 	dueAt     int64     // its time there: no later than due
 	usedAt    int64     // monotonic time at which it last became quiet after some work
-	work      uint64    // changes with each entry and read of a leader
+	work      uint64    // changes with each entry and read, and with each message to a follower
 	bytes     int64     // counted in eventLoop.bytes
 	turnAt    int64     // monotonic time until which it is quiet after the start of its node, see awaitsTurn
 	unloadAt  int64     // monotonic time at which it is unloaded if it sleeps on

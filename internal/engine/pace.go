@@ -97,7 +97,7 @@ func (l *eventLoop) updatePace(m *member) {
 		l.setPace(m, max(m.pace, asleep))
 	case m.core.Settle() && !m.needsTicks():
 		l.setPace(m, quiet)
-		if work := m.core.LastIndex() + m.lastRead; m.role != consensus.Leader || work != m.work || m.usedAt == 0 {
+		if work := m.core.LastIndex() + m.lastRead; work != m.work || m.usedAt == 0 {
 			m.work, m.usedAt = work, l.now()
 		}
 	default:

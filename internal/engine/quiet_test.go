@@ -95,6 +95,20 @@ func TestAQuietGroupFallsAsleep(t *testing.T) {
 	}
 }
 
+// While a disk is nearly full, the node looks at the log of its members with each heartbeat. That is no use of them: they must sleep and be unloaded, which frees their logs.
+func TestHazard97_UpkeepKeepsNoQuietMemberAwake(t *testing.T) {
+	t.Parallel()
+	c, _ := quietGroup(t, group.Config{SleepAfter: time.Second})
+	c.eventually("all members sleep", func() bool {
+		all := true
+		for id := range c.nodes {
+			c.host(id).member(g1).shrinkLog()
+			all = all && c.paceOf(id, g1) == asleep
+		}
+		return all
+	})
+}
+
 func TestSomeGroupsAreNeverQuiet(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, sumType)

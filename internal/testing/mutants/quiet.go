@@ -40,4 +40,9 @@ var quietMutants = []Mutant{
 		Old: "\treturn c.idle()\n", New: "\treturn c.idle() || c.committedInTerm() && c.applied == c.log.last && len(c.reads) == 0 && c.transfer.target == 0 && len(c.Configuration().Learners) == 0\n",
 		CaughtBy: quietGroupsHold,
 	},
+	{
+		Name: "upkeep-keeps-a-quiet-follower-awake", Hazard: 97, File: "internal/engine/pace.go", Level: ByTest,
+		Old: "; work != m.work ||", New: "; m.role != consensus.Leader || work != m.work ||",
+		Why: "one seed in a thousand ends with a log that counts as tight", CaughtBy: "./internal/engine -run ^TestHazard97_Upkeep",
+	},
 }
