@@ -44,4 +44,9 @@ var buildMutants = []Mutant{
 		Old: "t != nil && !t.HasCommand(operation) {", New: "t != nil && !t.HasCommand(operation) && t.Opaque {",
 		Why: sameBuild, CaughtBy: "./internal/engine -run ^TestHazard173_",
 	},
+	{
+		Name: "unused-object-reports-dropped-fields", Hazard: 169, File: "internal/engine/builds.go", Level: ByFleets,
+		Old: " || m.applyState.state.Time == m.spec.Created && !m.spec.Loaded {", New: " {",
+		CaughtBy: fleetSeeds,
+	},
 }

@@ -312,6 +312,13 @@ var groupMutants = []Mutant{
 		Old: "case 2*most > voters:", New: "case 2*most >= voters:",
 		CaughtBy: "./internal/engine -run ^TestHazard57_OnlyAMajorityIsRight$",
 	},
+	{
+		Name: "log-survives-an-installed-snapshot", Hazard: 5, File: "internal/engine/snapshot_transfer.go",
+		Old: "\tl.batch.Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))\n",
+		New: "\tif r, ok := m.host.wal.Load(m.walKey()); ok && !m.unlogged && r.Last >= w.Install.Index {\n\t\tl.batch.Compact(m.walKey(), w.Install.Index, w.Install.Term)\n\t} else {\n" +
+			"\t\tl.batch.Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))\n\t}\n",
+		CaughtBy: simulated,
+	},
 }
 
 // twoVersions are seeds in which nodes are upgraded one after another.

@@ -111,12 +111,20 @@ func (f *fleetRun) reportsNoProblem(ctx context.Context, _ *machine, api *fleet.
 		case p.Kind == "identity" && f.plan.Faults&Copy != 0: // somebody did start a copy
 		case p.Kind == "catalog_recovered_twice" && f.plan.recovers: // shown for an hour
 		case p.Kind == "fields_unknown" && f.plan.objects(): // a node was rolled back
+		case p.Kind == "fields_dropped" && f.plan.objects() && f.restoredBlank(p.Thing):
 		case p.Kind == "infeasible", p.Kind == "too_few_members" && len(f.machines) < mostReplicas:
 		default:
 			return fmt.Errorf("it reports the problem %s %s: %s", p.Kind, p.Thing, p.Reason)
 		}
 	}
 	return nil
+}
+
+// restoredBlank reports whether a group was restored from a state on which no command had run. That is no object yet, but what the constructor of
+// some build gave. A build with fewer fields cannot tell it from the state of a state machine, and rightly reports what it drops.
+func (f *fleetRun) restoredBlank(name string) bool {
+	known, ok := f.catalog.machine.Group(name)
+	return ok && f.groupOf(known.ID).restored && f.groupOf(known.ID).began == 0
 }
 
 // checkIdle looks for work that waits in processes when there is nothing to do.

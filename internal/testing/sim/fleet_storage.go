@@ -86,6 +86,7 @@ func (f *fleetRun) hosted(n *node, spec *engine.Spec) {
 		g.kind = spec.Type
 	}
 	f.result.Checked++
+	g.restored = g.restored || spec.Loaded
 	renamed := strings.HasPrefix(spec.Name, g.name+".") // a recovered catalog adopted it
 	if g.name != spec.Name && !renamed || g.kind != spec.Type || !slices.Equal(g.first, spec.InitialVoters) {
 		f.violate(Apart, "node %d begins group %d as %q of type %s with %v, others as %q of type %s with %v", n.id, spec.Group, spec.Name, spec.Type, spec.InitialVoters, g.name, g.kind, g.first)

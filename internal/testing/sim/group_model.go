@@ -21,6 +21,7 @@ type groupModel struct {
 	removed  bool
 	kind     string // in a fleet: its type,
 	began    uint64 // and how many commands were in the state that it was restored from
+	restored bool   // if it was
 	first    []engine.Peer
 	begun    bool // a client has the group's first session
 	replicas []*replica

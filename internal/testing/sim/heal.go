@@ -210,6 +210,9 @@ func (g *groupModel) memberOn(n *node) ident.MemberID {
 		return f.memberOn(n, g)
 	} else if f != nil && g.id != f.catalog.id {
 		return 0 // another catalog has replaced it
+	} else if f != nil {
+		known, _ := f.catalog.machine.Node(n.id) // not g.replicas: a record that was lost with a set-back was never deleted
+		return known.Member
 	}
 	for _, s := range g.replicas {
 		if s.node == n && !s.removed {

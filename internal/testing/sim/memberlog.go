@@ -315,15 +315,22 @@ func (d *disk) recoveredMember(m wal.Member, r *wal.Recovered, entries []wal.Ent
 	}
 	last := *old
 	last.entries, last.configs = append([]logEntry(nil), old.entries...), append([]configEntry(nil), old.configs...)
+	// The log of a member that installs a snapshot is reset, and the crash may have come before that was reported. It may have had other entries
+	// up to there and beyond. None of them can be committed, and append notices if any has stayed.
+	atBase, has := old.at(r.Base)
+	diverged := has && r.Base > old.base && atBase.term != r.BaseTerm
 	if r.Base != old.base || r.BaseTerm != old.baseTerm {
-		old.rebase(r.Base, r.BaseTerm, r.Base > old.last())
+		if diverged {
+			d.covered(&wal.Record{Member: m, Base: r.Base})
+		}
+		old.rebase(r.Base, r.BaseTerm, !has || diverged)
 	}
 	old.setState(r.State, true)
 	old.entries, old.configs = nil, nil
 	if len(entries) > 0 {
 		old.append(entries)
 	}
-	for i := max(last.base, r.Base) + 1; i <= last.last(); i++ {
+	for i := max(last.base, r.Base) + 1; i <= last.last() && !diverged; i++ {
 		was, _ := last.at(i)
 		is, ok := old.at(i)
 		if ok && is.chain == was.chain {
