@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -36,6 +37,8 @@ var (
 	ErrTooManyKeys = errors.New("the group has too many keys: wait until some expire, or raise the limit with KeepKeys")
 	// ErrAborted means that a group of a transaction did not answer in time. Nothing was applied.
 	ErrAborted = errors.New("the transaction was aborted: try it again")
+	// ErrResultLost is in a [Reply] from a state machine: the command was applied, and its result is too large for a reply.
+	ErrResultLost = errors.New("the command was applied, but its result cannot be delivered: read the state")
 
 	// ErrUnknownType means that a node does not have the group's type in fleet.Config.Types.
 	ErrUnknownType = errors.New("unknown type: add it to Config.Types on all nodes")
@@ -49,8 +52,8 @@ var (
 	ErrNoJSON = errors.New("the type has no JSON form: send bytes instead, or build the type with Define")
 )
 
-// Errors of objects, see [DefineObject]. They come in a [MachineError]: the command has changed nothing, and the same call gets the same
-// answer again.
+// Errors of objects, see [DefineObject]. They come in a [MachineError], as does [ErrTooManyPending] or [ErrTooManyMessages] if the
+// command returns it. All these are refusals: the command has changed nothing, no key keeps the error, and a message or timer waits.
 var (
 	// ErrPanicked means that the command or query panicked. If it was the command of a state machine, the error is a [CallError] with the outcome
 	// Unknown instead: the command is in the log, and all calls of the group fail like this until a build can apply it or an operator skips it.
@@ -72,7 +75,7 @@ const (
 	Unknown Outcome = iota
 	// NotProposed: the command was not and will not be applied. It can be sent again.
 	NotProposed
-	// Final: the group has answered. The same call gets the same answer again.
+	// Final: the group has answered. The same call gets the same answer again, unless an object had no room for it, or its build could not run it.
 	Final
 )
 
@@ -178,10 +181,18 @@ func (e *MachineError) Error() string {
 
 // Unwrap returns the error that was registered with [Definition.Errors], an error of objects such as [ErrPanicked], or nil.
 func (e *MachineError) Unwrap() error {
-	for _, own := range [...]error{ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages} {
+	for _, own := range libraryErrors {
 		if strings.HasSuffix(e.Text, own.Error()) {
 			return own
 		}
 	}
 	return e.sentinel
 }
+
+// Is finds an error of this package, such as [ErrTooManyPending], wherever the operation has put it into its own.
+func (e *MachineError) Is(target error) bool {
+	return target != nil && (errors.Is(e.sentinel, target) || slices.Contains(libraryErrors[:], target) && strings.Contains(e.Text, target.Error()))
+}
+
+// libraryErrors are those that a command can meet.
+var libraryErrors = [...]error{ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending}

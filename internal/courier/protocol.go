@@ -172,7 +172,7 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 		}
 		return failed(steps[outcome.Step].Group, group.NotProposed, err)
 	}
-	outcome.Failure = []byte(refusal.Text)
+	outcome.Failure, outcome.Answered = []byte(refusal.Text), false
 	return typed.OutcomeFormat.Append(nil, outcome), nil
 }
 

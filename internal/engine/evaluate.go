@@ -80,14 +80,14 @@ func (m *member) evaluate() bool {
 		return true
 	}
 	n, _ := fitting(m.waiting)
-	e, now := &evaluation{items: make([]rsm.Item, n)}, m.stamp()
+	e, now, rules := &evaluation{items: make([]rsm.Item, n)}, m.stamp(), m.nextRules()
 	for i := range e.items {
 		e.items[i] = m.waiting[i].item
 	}
 	m.evaluation = e
 	m.enqueueTask(applyTask{do: func() {
 		a := &m.applyState
-		done, err := a.state.Evaluate(now, e.items, m.hooks != nil && m.hooks.OnCommand != nil)
+		done, err := a.state.EvaluateUnder(rules, now, e.items, m.hooks != nil && m.hooks.OnCommand != nil)
 		a.publish()
 		m.reportDrift()
 		m.loop.call(func() { m.evaluated(e, done, err) })

@@ -27,8 +27,15 @@ type Timer struct {
 	At             int64 // ns since 1970
 	Operation, Key string
 	Command        []byte
-	Failures       uint8 // of an object's timer, which runs again
+	// The timer of an object runs again after it has failed or was refused. Refusals are those since the last failure. Each is below 16.
+	Failures, Refusals uint8
 }
+
+// Tries returns Failures and Refusals as they are stored.
+func (t *Timer) Tries() uint64 { return uint64(t.Refusals<<4 | t.Failures) }
+
+// SetTries reads what Tries returned.
+func (t *Timer) SetTries(n uint64) { t.Failures, t.Refusals = uint8(n)&15, uint8(n)>>4 }
 
 // Time returns a time in ns since 1970, as Timer.At has it. What is too early or too late for that becomes the first or the last
 // time, since 0 means no time.

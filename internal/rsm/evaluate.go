@@ -11,7 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/delta"
-	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -24,6 +24,8 @@ const (
 	maxErrorBytes = 64 << 10
 	// TimerRetries is how often a timer of an object runs again after it has failed. The first pause is a second, and each is twice the last.
 	TimerRetries = 10
+	// mostRefusals limits the pause of a timer that is refused, which grows in the same way, to about a minute. It runs again until it is not.
+	mostRefusals = 6
 )
 
 // Evaluation is an entry with the results of an object's commands.
@@ -54,20 +56,31 @@ func (p *Panic) Unwrap() error { return group.ErrPanicked }
 //
 // If the group is still a state machine, the entry makes it an object. Evaluate fails if that is not possible, or with ErrDiffers.
 func (s *State) Evaluate(now int64, items []Item, allRuns bool) (*Evaluation, error) {
+	return s.EvaluateUnder(0, now, items, allRuns)
+}
+
+// EvaluateUnder is Evaluate with an entry that first raises the rules to a version, if they are lower.
+func (s *State) EvaluateUnder(rules uint8, now int64, items []Item, allRuns bool) (*Evaluation, error) {
 	e := evaluator{trial: trial{state: s, now: max(s.Time, now)}, allRuns: allRuns, closed: s.Sealed != 0}
 	var base []byte
 	if o := s.object; o != nil {
-		if base, e.data = o.data, o.data; o.work != nil && bytes.Equal(o.work.data, base) {
-			e.work = o.work
-		}
-		o.work = nil
+		base, e.data, o.evaluated = o.data, o.data, true
 	} else if err := e.takeOver(); err != nil {
 		return nil, err
 	}
 	defer e.rollBack(mark{})
 	e.meta = s.Meta(s.Index + 1)
 	e.meta.Time, e.meta.Rules = time.Unix(0, e.now).UTC(), max(e.meta.Rules, DeployRules)
-	e.fireTimers()
+	var head []byte
+	if int(rules) > e.meta.Rules && (len(items) == 0 || items[0].Kind != ItemEndUnused) { // that counts only as the first item
+		head, e.meta.Rules, e.Timers, e.item = AppendItem(nil, &Item{Kind: ItemRules, Body: []byte{rules}}), int(rules), 1, 1
+		if s.Dormant() { // the rules change such a group, see followRules
+			items = nil
+		}
+	}
+	if head == nil || !s.Dormant() {
+		e.fireTimers()
+	}
 	for ; e.Items < len(items) && (e.Items == 0 || len(e.items) < BatchBytes) && e.admits(&items[e.Items]); e.Items++ {
 		e.evaluate(&items[e.Items])
 	}
@@ -78,14 +91,11 @@ func (s *State) Evaluate(now int64, items []Item, allRuns bool) (*Evaluation, er
 	if !bytes.Equal(base, e.data) {
 		change = delta.Append(nil, base, e.data)
 	}
-	if s.object != nil {
-		s.object.work = e.work
-	}
 	done := e.Evaluation
 	if len(items) > 0 && len(e.items) == 0 {
 		return &done, nil
 	}
-	done.Entry = append(appendEvaluatedHeader(make([]byte, 0, 32+len(change)+len(e.items)), e.now, s.Index, change), e.items...)
+	done.Entry = append(append(appendEvaluatedHeader(make([]byte, 0, 40+len(change)+len(e.items)), e.now, s.Index, change), head...), e.items...)
 	return &done, nil
 }
 
@@ -96,10 +106,9 @@ type evaluator struct {
 	meta    group.Meta
 	allRuns bool
 
-	data    []byte   // the state after the last command that succeeded
-	owned   bool     // data is not that of the object, so its memory can be used again
-	spare   []byte   // memory for the next state
-	work    *decoded // has data, or is nil
+	data    []byte // the state after the last command that succeeded
+	owned   bool   // data is not that of the object, so its memory can be used again
+	spare   []byte // memory for the next state
 	items   []byte
 	body    []byte // memory for the body of an item
 	closed  bool   // the group may refuse commands at this point of the entry
@@ -107,7 +116,7 @@ type evaluator struct {
 
 	// Of the request that is served.
 	last       Run
-	keptResult bool  // see maxKeptResult
+	resultRoom int   // how many bytes of a result can be kept or sent on, 0 for all
 	broken     error // see commit
 }
 
@@ -144,19 +153,14 @@ func (e *evaluator) serve(it *Item) {
 		return
 	}
 	answer := (&clerk{books: e.books(), Terms: terms, runner: e, object: e}).serve(&r)
-	e.last.Unheard = r.Kind == RequestDeliver && r.Reply == "" && !isProgramsFault(e.last.Err)
+	e.last.Unheard = r.Kind == RequestDeliver && r.Reply == "" && !refusal.Is(e.last.Err)
 	e.appendResult(*it, &e.last, answer)
-	e.last, e.keptResult = Run{}, false
+	e.last, e.resultRoom = Run{}, 0
 }
 
 func (e *evaluator) runCommand(command []byte) ([]byte, bool, error) {
 	e.last = e.run(command, e.mark())
-	return e.last.Result, isProgramsFault(e.last.Err), e.last.Err
-}
-
-// isProgramsFault reports whether a command failed for a reason that another build may remove.
-func isProgramsFault(err error) bool {
-	return err != nil && (isUnreadable(err) || slices.ContainsFunc([]error{group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode, group.ErrStateMismatch, group.ErrTooManyMessages}, func(e error) bool { return errors.Is(err, e) }))
+	return e.last.Result, refusal.Is(e.last.Err), e.last.Err
 }
 
 // takeOver begins with the state of a state machine.
@@ -240,9 +244,16 @@ func (e *evaluator) fireTimers() {
 			continue // it waits, see Unrunnable
 		case errors.Is(run.Err, group.ErrStateMismatch):
 			return
-		case t.Failures < TimerRetries:
-			again := pending.Timer{At: e.now + int64(time.Second)<<t.Failures, Operation: t.Operation, Key: t.Key, Command: t.Command, Failures: t.Failures + 1}
+		case refusal.Is(run.Err):
+			again := *t
+			if again.At = e.now + int64(time.Second)<<t.Refusals; e.meta.Rules >= AnswerRules { // release 3 would count them as failures
+				again.Refusals = min(t.Refusals+1, mostRefusals)
+			}
 			_ = e.setTimer(&again) // it replaces one of the same size
+		case t.Failures < TimerRetries:
+			again := *t
+			again.At, again.Failures, again.Refusals = e.now+int64(time.Second)<<t.Failures, t.Failures+1, 0
+			_ = e.setTimer(&again)
 		default:
 			e.CancelTimer(t.Operation, t.Key)
 		}
@@ -327,16 +338,12 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 			err = newPanic(command, p)
 		}
 	}()
-	s, work := e.state, e.work
+	s := e.state
 	_ = s.before(0, command)
-	if work == nil {
-		work = s.decode(e.data)
-	}
+	work := s.decodeAnew(e.data)
 	if work.drift != nil && work.drift.Commands != nil {
-		e.work = work
 		return nil, work.drift.Commands
 	}
-	e.work = nil // until the command has succeeded
 	meta := withCommand(e.meta, typed.Command{Outbox: &e.trial, Strict: true})
 	if result, err = work.apply(&meta, command, &e.trial); err != nil {
 		if text := err.Error(); len(text) > maxErrorBytes {
@@ -347,8 +354,8 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	if size := len(result) + len(e.requests); size > maxResultBytes {
 		return nil, fmt.Errorf("its result, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
 	}
-	if e.keptResult && len(result) > maxKeptResult {
-		return nil, fmt.Errorf("its result has %d bytes, and a key allows %d: %w", len(result), maxKeptResult, group.ErrStateTooLarge)
+	if e.resultRoom > 0 && len(result) > e.resultRoom {
+		return nil, resultTooLarge(len(result), e.resultRoom)
 	}
 	if cap(e.spare) == 0 {
 		e.spare = make([]byte, 0, len(e.data)+64)
@@ -363,6 +370,15 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	if e.spare = nil; e.owned {
 		e.spare = e.data
 	}
-	e.data, e.owned, e.work, work.data = data, true, work, data
+	e.data, e.owned = data, true
 	return result, nil
+}
+
+// resultTooLarge is the error of a command whose result does not fit under a key or into a reply. The first is a refusal. The second is an
+// answer, since the group that has asked would otherwise never hear of it.
+func resultTooLarge(size, room int) error {
+	if room == maxMessageCommand {
+		return fmt.Errorf("its result has %d bytes, and a reply at most %d, so the command was not applied", size, room)
+	}
+	return fmt.Errorf("its result has %d bytes, and a key allows %d: %w", size, room, group.ErrStateTooLarge)
 }

@@ -8,10 +8,8 @@ func (s *State) Footprint(sample int) int64 {
 		return s.machine.footprint(sample)
 	}
 	decodedBytes := int64(0)
-	for _, d := range [...]*decoded{o.work, o.view.Load()} {
-		if d != nil {
-			decodedBytes += d.footprint(sample)
-		}
+	if v := o.view.Load(); v != nil {
+		decodedBytes = v.footprint(sample)
 	}
 	return int64(len(o.data)) + max(decodedBytes, 2*int64(len(o.data))) // any query may decode it
 }

@@ -110,7 +110,7 @@ func (c *clerk) command(r *Request) []byte {
 			return first
 		}
 		if c.object != nil {
-			c.object.keptResult = true
+			c.object.resultRoom = maxKeptResult
 		}
 	} else if c.definition != nil && string(r.Body) == typed.Discard {
 		return EncodeResult(nil, nil, nil) // the group is dormant, or was so a moment ago
@@ -118,9 +118,9 @@ func (c *clerk) command(r *Request) []byte {
 	if c.staysDormant() {
 		return EncodeRefusal(errDormant)
 	}
-	result, _, err := c.run(r.Body)
+	result, refused, err := c.run(r.Body)
 	answer := EncodeResult(make([]byte, 0, 1+len(result)), result, err)
-	if keyed && !(c.object != nil && isUnreadable(err)) { // else it has not run, and may after a deploy
+	if keyed && !refused {
 		c.remember(r.ID.key(recordKey), c.keyTime(r), fingerprint, answer)
 	}
 	return answer

@@ -57,11 +57,11 @@ func (s *State) owesUntil() int64 {
 func (c *clerk) staysDormant() bool { return !c.OnDemand && c.Dormant() }
 
 // run runs a command. That wakes a dormant group, unless it leaves nothing behind.
-func (c *clerk) run(command []byte) (result []byte, undone bool, err error) {
-	if result, undone, err = c.runner.runCommand(command); err == nil || c.object == nil {
+func (c *clerk) run(command []byte) (result []byte, refused bool, err error) {
+	if result, refused, err = c.runner.runCommand(command); err == nil || c.object == nil {
 		c.wake()
 	}
-	return result, undone, err
+	return result, refused, err
 }
 
 func (b books) wake() {

@@ -236,13 +236,18 @@ func (c *clerk) runMessage(r *Request) error {
 	if c.staysDormant() {
 		return errDormant
 	}
-	result, undone, err := c.run(r.Body)
-	if undone {
+	if r.Reply != "" && c.object != nil {
+		c.object.resultRoom = maxMessageCommand
+	}
+	result, refused, err := c.run(r.Body)
+	if refused {
 		return err
 	}
 	if r.Reply != "" {
-		if len(result) > maxMessageCommand {
-			result, err = nil, fmt.Errorf("the command was applied, but its result has %d bytes, and a reply at most %d", len(result), maxMessageCommand)
+		if size := len(result); size > maxMessageCommand && c.Rules >= AnswerRules { // only in a state machine
+			result, err = nil, fmt.Errorf("it has %d bytes, and a reply at most %d: %w", size, maxMessageCommand, group.ErrResultLost)
+		} else if size > maxMessageCommand {
+			result, err = nil, fmt.Errorf("the command was applied, but its result has %d bytes, and a reply at most %d", size, maxMessageCommand)
 		}
 		command := c.definition.Reply(r.Reply, c.Name, bytes.Clone(r.Body), result, err)
 		c.enqueue(&outbox.Message{To: r.Name, Type: r.Type, Command: command, IsReply: true})

@@ -1,7 +1,6 @@
 package rsm
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"sync/atomic"
@@ -23,19 +22,19 @@ type object struct {
 	data  []byte
 	view  atomic.Pointer[decoded]     // of data, for queries
 	drift atomic.Pointer[typed.Drift] // of data, if it was decoded
-	work  *decoded                    // what the last evaluation left. It may never be committed, so nothing else may read it
+
+	evaluated bool // this build has computed the next entry, so the drift stays
 }
 
 // decoded is a machine with the state that data holds.
 type decoded struct {
 	*instance
-	data  []byte
 	drift *typed.Drift
 }
 
 // decode returns a machine for the data of an object. Its drift says whether it can be used.
 func (s *State) decode(data []byte) *decoded {
-	d := &decoded{instance: newInstance(s.Type.NewMachine()), data: data}
+	d := &decoded{instance: newInstance(s.Type.NewMachine())}
 	if d.typed == nil {
 		detail := fmt.Sprintf("the group is an object, and this build has raw machines for type %q: use group.DefineObject", s.Type.TypeName())
 		err := fmt.Errorf("%s: %w", detail, group.ErrStateMismatch)
@@ -45,6 +44,18 @@ func (s *State) decode(data []byte) *decoded {
 	}
 	if s.object != nil {
 		s.object.drift.Store(d.drift)
+	}
+	return d
+}
+
+// decodeAnew returns a machine for one command or step of a transaction. It shares no memory with anything that ran before, so the next state depends
+// only on the encoded one. A new object's state takes the same way: its constructor may return maps that the program also uses elsewhere.
+func (s *State) decodeAnew(data []byte) *decoded {
+	d := s.decode(data)
+	if len(data) == 0 && d.drift == nil {
+		if first, err := d.typed.AppendObject(nil); err == nil { // else the command must make it a state that can be encoded
+			return s.decode(first)
+		}
 	}
 	return d
 }
@@ -91,10 +102,9 @@ func (s *State) queryObject(meta group.Meta, query []byte) (result []byte, err e
 	return v.query(meta, query)
 }
 
-// Forget frees the machines of an object. The next command or query decodes the state again.
+// Forget frees the machine of an object. The next query decodes the state again.
 func (s *State) Forget() {
 	if o := s.object; o != nil {
-		o.work = nil
 		o.view.Store(nil)
 	}
 }
@@ -109,17 +119,16 @@ func (s *State) changeObject(change []byte) error {
 	}
 	o := s.object
 	o.view.Store(nil)
-	if len(change) == 0 {
+	ours := o.evaluated
+	if o.evaluated = false; len(change) == 0 {
 		return nil
 	}
 	data, err := delta.Apply(o.data, change, maxObjectBytes)
 	if err != nil {
 		return fmt.Errorf("%w: %w", err, ErrDiffers)
 	}
-	if o.data = data; o.work != nil && bytes.Equal(o.work.data, data) {
-		o.work.data = data // in memory once
-	} else {
-		o.work = nil
+	o.data = data
+	if !ours {
 		o.drift.Store(nil)
 	}
 	return nil
@@ -129,7 +138,7 @@ func (s *State) changeObject(change []byte) error {
 // length before it.
 //
 //	result  = answer request*
-//	request = requestSchedule operation key time failures command
+//	request = requestSchedule operation key time tries command
 //	        | requestCancelTimer operation key
 //	        | requestDo action key argument
 //	        | requestCancelEffect action key
@@ -151,7 +160,7 @@ const (
 
 func appendSchedule(dst []byte, t *pending.Timer) []byte {
 	dst = appendStrings(append(dst, requestSchedule), t.Operation, t.Key)
-	return appendBytes(binary.AppendUvarint(binary.AppendVarint(dst, t.At), uint64(t.Failures)), t.Command)
+	return appendBytes(binary.AppendUvarint(binary.AppendVarint(dst, t.At), t.Tries()), t.Command)
 }
 
 // A target carries out requests: a command that is applied, or a trial.
@@ -169,7 +178,10 @@ func carryOut(requests []byte, to target) (err error) {
 	for len(r.rest) > 0 && !r.failed && err == nil {
 		switch kind := r.uvarint(); kind {
 		case requestSchedule:
-			err = to.setTimer(&pending.Timer{Operation: r.text(), Key: r.text(), At: r.varint(), Failures: uint8(r.uvarint()), Command: r.bytes()})
+			t := &pending.Timer{Operation: r.text(), Key: r.text(), At: r.varint()}
+			t.SetTries(r.uvarint())
+			t.Command = r.bytes()
+			err = to.setTimer(t)
 		case requestCancelTimer:
 			to.CancelTimer(r.text(), r.text())
 		case requestDo:

@@ -13,7 +13,7 @@ import (
 //
 //	version   1 or 2
 //	[count    operations whose timers are held]
-//	count     timers: time, operation, key, command, [failures]
+//	count     timers: time, operation, key, command, [tries]
 //	last      position of the newest effect
 //	count     pending effects, the oldest first: group, number, action, key, argument, [position, index]
 const pendingVersion = 2
@@ -30,7 +30,7 @@ func (s *State) appendPending(dst []byte) []byte {
 	for t := range s.Timers.All() {
 		dst = appendBytes(appendStrings(binary.AppendVarint(dst, t.At), t.Operation, t.Key), t.Command)
 		if long {
-			dst = binary.AppendUvarint(dst, uint64(t.Failures))
+			dst = binary.AppendUvarint(dst, t.Tries())
 		}
 	}
 	dst = binary.AppendUvarint(dst, s.Effects.Last)
@@ -62,7 +62,7 @@ func (s *State) readPending(b []byte) error {
 	for n := r.uvarint(); n > 0 && !r.failed; n-- {
 		t := &pending.Timer{At: r.varint(), Operation: r.text(), Key: r.text(), Command: r.bytes()}
 		if long {
-			t.Failures = uint8(r.uvarint())
+			t.SetTries(r.uvarint())
 		}
 		r.failed = r.failed || timers.Set(t) != nil
 	}

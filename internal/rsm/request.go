@@ -173,8 +173,8 @@ type writer interface {
 // A runner runs commands for a clerk: in a state machine on each member, in an object on the leader.
 type runner interface {
 	writer
-	// runCommand runs a command. undone says that it has left nothing behind, because the program could not carry it out.
-	runCommand(command []byte) (result []byte, undone bool, err error)
+	// runCommand runs a command. refused says that its error is no answer, see package refusal.
+	runCommand(command []byte) (result []byte, refused bool, err error)
 }
 
 // books changes the ledger of a state at a time.

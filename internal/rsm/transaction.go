@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/delta"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -134,11 +135,7 @@ func (e *evaluator) rehearse(l *Lock, steps typed.Steps) typed.Outcome {
 	base, before := e.data, e.mark()
 	e.owned, e.holding = false, true // so that the memory of base is not used again
 	defer func() {
-		if e.rollBack(before); !bytes.Equal(e.data, base) {
-			e.work = nil
-		} else if e.work != nil {
-			e.work.data = base
-		}
+		e.rollBack(before)
 		e.data, e.owned, e.holding = base, false, false
 	}()
 	results := make([][]byte, len(steps))
@@ -157,7 +154,7 @@ func (e *evaluator) rehearse(l *Lock, steps typed.Steps) typed.Outcome {
 		}
 		if err != nil {
 			e.last = Run{Command: step.Body, Err: err}
-			return typed.Outcome{Failed: true, Step: i, Failure: EncodeResult(nil, nil, err)}
+			return typed.Outcome{Failed: true, Step: i, Failure: EncodeResult(nil, nil, err), Answered: e.meta.Rules >= AnswerRules && !refusal.Is(err)}
 		}
 	}
 	if l.Requests = bytes.Clone(e.requests[before.requests:]); !bytes.Equal(base, e.data) {
@@ -177,14 +174,12 @@ func (e *evaluator) ask(query []byte) (result []byte, err error) {
 		}
 	}()
 	_ = e.state.before(0, query)
-	if e.work == nil {
-		e.work = e.state.decode(e.data)
+	work := e.state.decodeAnew(e.data)
+	if work.drift != nil && work.drift.Queries != nil {
+		return nil, work.drift.Queries
 	}
-	if drift := e.work.drift; drift != nil && drift.Queries != nil {
-		return nil, drift.Queries
-	}
-	e.work.at(e.meta)
-	return e.work.query(e.meta, query)
+	work.at(e.meta)
+	return work.query(e.meta, query)
 }
 
 // release removes a lock. With commit, what it has held back takes effect.
@@ -202,7 +197,7 @@ func (e *evaluator) commit(l *Lock) {
 	if len(l.Change) > 0 {
 		var data []byte
 		if data, err = delta.Apply(e.data, l.Change, maxObjectBytes); err == nil {
-			e.data, e.owned, e.work = data, false, nil
+			e.data, e.owned = data, false
 		}
 	}
 	if err = errors.Join(err, carryOut(l.Requests, &e.trial)); err != nil {
@@ -242,14 +237,24 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 	return Answer{Body: c.conclude(&l, outcome)}, nil
 }
 
-// conclude encodes the outcome, and remembers it for the caller's key. A transaction that failed for another reason than the error of an operation can
+// conclude encodes the outcome, and remembers it for the caller's key. A transaction that failed for another reason than the answer of an operation can
 // be tried again.
 func (c *clerk) conclude(l *Lock, o typed.Outcome) []byte {
 	encoded := typed.OutcomeFormat.Append(nil, o)
-	if len(l.Key) == 2*len(ID{}) && (!o.Failed || bytes.HasPrefix(o.Failure, []byte{resultError})) {
+	if len(l.Key) == 2*len(ID{}) && isAnswered(o) {
 		c.remember(ID(l.Key).key(recordKey), l.KeyTime, ID(l.Key[len(ID{}):]), encoded)
 	}
 	return encoded
+}
+
+// isAnswered reports whether an outcome is an answer, see package refusal. Before AnswerRules only its text tells.
+func isAnswered(o typed.Outcome) bool {
+	if !o.Failed || o.Answered {
+		return true
+	}
+	_, err := DecodeResult(o.Failure)
+	_, ran := errors.AsType[*group.MachineError](err)
+	return ran && !refusal.Is(err)
 }
 
 // prepare locks a participant. The answer has the token, and the outcome of its steps.

@@ -63,6 +63,8 @@ type Outcome struct {
 	// Failure is empty if all have succeeded. Between nodes it is an encoded answer. A caller gets the text of the operation's error.
 	Failure []byte `msgpack:"f"`
 	Failed  bool   `msgpack:"x"`
+	// Answered says that the failure is the operation's own error, and no refusal. Only groups get it, from version 4 of the rules on.
+	Answered bool `msgpack:"a,omitempty"`
 }
 
 // A Format encodes values of one of this module's own types.

@@ -4,6 +4,12 @@ package mutants
 // evaluates too early does no harm by itself: such a bug also needs anyBase.
 var anyBase = &Patch{"internal/rsm/apply.go", Change{"void := r.evaluated && r.base != s.Index", "void := r.evaluated && r.base > s.Index"}}
 
+// With these two, an object remembers the state that its last evaluation led to, which may never be committed.
+var (
+	keepsResult = Change{"\tvar change []byte\n", "if s.object != nil {\ns.object.last = e.data\n}\nvar change []byte\n"}
+	lastResult  = &Patch{"internal/rsm/object.go", Change{"\tevaluated bool //", "last []byte\nevaluated bool //"}}
+)
+
 const (
 	objectsHold = "./internal/testing/sim -run ^TestHazard160_"
 	awaitsLog   = "max(m.handedOver, m.appliedAt) < m.core.LastIndex()"
@@ -22,7 +28,8 @@ var objectMutants = []Mutant{
 	{
 		// There is no pipeline. The nearest bug: the next evaluation continues from one whose entry was refused or lost.
 		Name: "object-continues-from-a-refused-result", Hazard: 162, File: "internal/rsm/evaluate.go",
-		Old: "o.work != nil && bytes.Equal(o.work.data, base) {", New: "o.work != nil {", CaughtBy: "./internal/rsm -run ^TestHazard161_163_",
+		Old: "base, e.data, o.evaluated = o.data, o.data, true\n", New: "base, e.data, o.evaluated = o.data, o.data, true\nif o.last != nil {\ne.data = o.last\n}\n",
+		Also: []Change{keepsResult}, With: lastResult, CaughtBy: "./internal/rsm -run ^TestHazard161_163_",
 	},
 	{
 		// A retry waits until the entry under way is applied. The nearest bug: it shares an entry with the first attempt.
@@ -43,13 +50,14 @@ var objectMutants = []Mutant{
 		CaughtBy: objectsHold,
 	},
 	{
-		Name: "object-snapshot-has-an-uncommitted-state", Hazard: 165, File: "internal/rsm/snapshot.go",
-		Old: "if data := o.data; len(data) > 0 {", New: "if data := o.data; len(data) > 0 {\nif o.work != nil {\ndata = o.work.data\n}",
+		Name: "object-snapshot-has-an-uncommitted-state", Hazard: 165, File: "internal/rsm/evaluate.go",
+		Old: keepsResult.Old, New: "if s.object != nil && len(s.object.data) > 0 {\ns.object.view.Store(s.decode(e.data))\n}\n" + keepsResult.Old,
+		With:     &Patch{"internal/rsm/snapshot.go", Change{"if data := o.data; len(data) > 0 {", "if data := o.data; len(data) > 0 {\nif v := o.view.Load(); v != nil {\ndata, _ = v.typed.AppendObject(nil)\n}"}},
 		CaughtBy: "./internal/rsm -run ^TestHazard161_163_165_",
 	},
 	{
-		Name: "object-query-reads-an-uncommitted-state", Hazard: 166, File: "internal/rsm/object.go",
-		Old: "\tv := s.view()\n", New: "\tv := s.view()\nif s.object.work != nil {\nv = s.object.work\n}\n", CaughtBy: objectsHold,
+		Name: "object-query-reads-an-uncommitted-state", Hazard: 166, File: "internal/rsm/evaluate.go",
+		Old: keepsResult.Old, New: "if s.object != nil {\ns.object.view.Store(s.decode(e.data))\n}\n" + keepsResult.Old, CaughtBy: objectsHold,
 	},
 	{
 		// The leader forgets the timer, and the entry does not say so.
@@ -59,7 +67,7 @@ var objectMutants = []Mutant{
 	},
 	{
 		Name: "object-keeps-the-change-of-a-failed-command", Hazard: 168, File: "internal/rsm/evaluate.go",
-		Old: "e.work = nil // until the command has succeeded", New: "e.work = work", CaughtBy: objectsHold,
+		Old: "\t\tif text := err.Error();", New: "e.data, _ = work.typed.AppendObject(nil)\nif text := err.Error();", CaughtBy: objectsHold,
 	},
 	{
 		Name: "object-keeps-the-requests-of-a-failed-command", Hazard: 168, File: "internal/rsm/evaluate.go",

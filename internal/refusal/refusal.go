@@ -1,0 +1,35 @@
+// Package refusal tells a refusal from an answer.
+//
+// An answer is the result or the error of a command itself. A key keeps it, it uses up a message, and an error uses one of a timer's tries. A refusal
+// says that there is no room now, or that this build cannot carry out the command. It has left nothing behind and does none of this, so the same
+// command can succeed later.
+//
+// Only the command of an object can be refused after it has begun. That of a state machine keeps its changes, so whatever it returns is an answer.
+package refusal
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+var reasons = [...]error{
+	group.ErrTooManyPending, group.ErrTooManyMessages, group.ErrTooManyKeys, group.ErrTooManyGroups, group.ErrOverloaded,
+	group.ErrStateMismatch, group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode,
+}
+
+// Is reports whether the error of an object's command is a refusal. It also looks at the text, since that is all that reaches a caller. So the
+// group and its callers decide alike, however the command has wrapped the error.
+func Is(err error) bool {
+	if err == nil {
+		return false
+	}
+	if _, unreadable := errors.AsType[*typed.Unreadable](err); unreadable {
+		return true
+	}
+	text := err.Error()
+	return slices.ContainsFunc(reasons[:], func(reason error) bool { return errors.Is(err, reason) || strings.Contains(text, reason.Error()) })
+}
