@@ -51,6 +51,10 @@ func (n *Node) addMany(ctx context.Context, names iter.Seq[string], replicas int
 		if len(add.Names) == 0 {
 			return nil
 		}
+		again, err := n.addAgain(ctx, add, r)
+		if added += again; err != nil {
+			return err
+		}
 		result, err := n.router.Propose(ctx, add)
 		if err != nil {
 			return err
@@ -86,6 +90,27 @@ func (n *Node) addMany(ctx context.Context, names iter.Seq[string], replicas int
 		err = fmt.Errorf("groups of other types have %d of the names, the first is %q; the others are added: %w", len(others), others[0], group.ErrWrongType)
 	}
 	return added, err
+}
+
+// addAgain adds those of many groups whose names have a group that lingers, and returns how many. They need members at once.
+func (n *Node) addAgain(ctx context.Context, add *catalog.AddGroups, r *groupOptions) (added int, err error) {
+	n.router.CatchUpBriefly(ctx)
+	c := n.catalog.Load()
+	if c == nil || c.NumLingering("") == 0 {
+		return 0, nil
+	}
+	for _, name := range add.Names {
+		if g, ok := c.Group(name); ok && g.Lingers() {
+			one := *r
+			one.Name, one.MaxOfType = name, add.MaxOfType
+			if err := n.addWith(ctx, &one); err == nil {
+				added++
+			} else if !errors.Is(err, ErrGroupExists) {
+				return added, err
+			}
+		}
+	}
+	return added, nil
 }
 
 // worksWhileLeading reports whether the groups of a type do something without being called.

@@ -71,6 +71,12 @@ func (n *Node) newCourier() *courier.Courier {
 		Exec: n.exec, Poster: poster{n}, NotLeading: engine.ErrNotLeader,
 		Now:  func() time.Time { return n.host.Now() },
 		Read: func(g GroupID, read func(*rsm.State)) error { return n.host.ReadLedger(g, read) },
+		ReportLife: func(ctx context.Context, g GroupID, life uint64) error {
+			if err := n.exec.Await(ctx, 0, n.ready); err != nil {
+				return err
+			}
+			return n.control.ReportLife(ctx, g, life)
+		},
 	}
 }
 

@@ -78,7 +78,7 @@ func (r *onceReader) Read(b []byte) (int, error) {
 // AddConsensusGroup adds a group of the given type with the given number of members, on nodes that the fleet chooses.
 // It returns when the group has a leader and serves. If it begins with a state, that may take long: then only ctx limits the time, and
 // not Config.CallTimeout. Until it serves, nobody can call it. A name has 1 to 200 bytes of printable text. If a group has the
-// name already, the error is ErrGroupExists. The name of a removed group can be used again, for a new group.
+// name already, the error is ErrGroupExists. The name of a group that was removed or has ended can be used again, for a new group.
 func (n *Node) AddConsensusGroup(ctx context.Context, name string, replicas int, t group.Type, opts ...GroupOption) error {
 	if t == nil {
 		return fmt.Errorf("fleet: add group %q: the type is nil: give one of Config.Types", name)
@@ -109,6 +109,9 @@ func (n *Node) awaitExisting(ctx context.Context, name string, t group.Type) err
 	if err != nil {
 		return fmt.Errorf("fleet: ensure group %q: %w", name, err)
 	}
+	if found.Lingers {
+		return ErrNoGroup
+	}
 	if found.Type != t.TypeName() {
 		return fmt.Errorf("fleet: ensure group %q of type %q: there is one of type %q: %w", name, t.TypeName(), found.Type, group.ErrWrongType)
 	}
@@ -117,17 +120,35 @@ func (n *Node) awaitExisting(ctx context.Context, name string, t group.Type) err
 }
 
 // create creates the group of a command, see group.OnDemand.
-func (n *Node) create(ctx context.Context, name, typeName string, o *calloption.OnDemand) error {
+func (n *Node) create(ctx context.Context, name, typeName string, o *calloption.OnDemand) (bool, error) {
+	r, err := n.creation(name, typeName, o)
+	if err != nil {
+		return false, err
+	}
+	return n.control.Create(ctx, r)
+}
+
+// revive is create for a name whose group lingers.
+func (n *Node) revive(ctx context.Context, name, typeName string, o *calloption.OnDemand) (bool, error) {
+	r, err := n.creation(name, typeName, o)
+	if err != nil {
+		return false, err
+	}
+	r.MadeHere = true
+	return n.control.Revive(ctx, r, n.types[typeName])
+}
+
+func (n *Node) creation(name, typeName string, o *calloption.OnDemand) (r control.AddRequest, err error) {
 	if err := checkGroupName(name); err != nil {
-		return err
+		return r, err
 	}
 	if _, ok := n.types[typeName]; !ok {
-		return n.unknownType(typeName)
+		return r, n.unknownType(typeName)
 	}
-	return n.control.Create(ctx, control.AddRequest{
-		Name: name, Type: typeName, Replicas: o.Replicas, Config: engine.EncodeConfig(n.cfg.Defaults), MaxOfType: o.MaxGroups,
+	return control.AddRequest{
+		Name: name, Type: typeName, Replicas: o.Replicas, Config: engine.EncodeConfig(n.cfg.Defaults), MaxOfType: o.MaxGroups, MaxLingering: o.MaxLingering,
 		Labels: labelsOf(&group.Placement{Require: o.Require, PreferLeader: o.PreferLeader}),
-	})
+	}, nil
 }
 
 func checkGroupName(name string) error {
@@ -177,12 +198,13 @@ func (n *Node) addWith(ctx context.Context, r *groupOptions) error {
 			return n.control.AddWithState(ctx, r.AddRequest, engine.NewState(state))
 		}
 	}
-	if !r.Restore {
-		limited, cancel := n.router.WithTimeout(ctx)
-		defer cancel()
-		ctx = limited
+	if r.Restore {
+		return n.control.Do(ctx, control.Request{Add: &r.AddRequest})
 	}
-	return n.control.Do(ctx, control.Request{Add: &r.AddRequest})
+	ctx, cancel := n.router.WithTimeout(ctx)
+	defer cancel()
+	r.MadeHere = true
+	return n.control.Add(ctx, r.AddRequest, n.types[r.Type])
 }
 
 // UpdateGroup replaces a group's configuration. It returns when the group has committed the new one. All members apply

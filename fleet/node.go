@@ -253,7 +253,7 @@ func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) erro
 		Peers: n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Events: n.events, Draw: n.bootstrap.NewID,
 		FollowCatalog: n.bootstrap.FollowCatalog, FollowNewest: n.bootstrap.FollowNewest,
 	}
-	n.router.Create, n.router.Begin, n.router.AllTold = n.create, n.control.Begin, n.control.AllTold
+	n.router.Create, n.router.Revive, n.router.Begin, n.router.AllTold = n.create, n.revive, n.control.Begin, n.control.AllTold
 	n.bootstrap.Wire, n.bootstrap.Host, n.bootstrap.Client, n.bootstrap.Router = n.wire, n.host, n.client, n.router
 	n.reconciler = reconcile.New(reconcile.Config{
 		ID: n.id, Name: n.cfg.Name, Limits: n.cfg.limits(), Log: n.log, Exec: n.exec, Store: n.store, Host: n.host, Client: n.client,

@@ -195,4 +195,7 @@ func (e *MachineError) Is(target error) bool {
 }
 
 // libraryErrors are those that a command can meet.
-var libraryErrors = [...]error{ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending}
+var libraryErrors = [...]error{
+	ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending,
+	ErrTooManyKeys, ErrTooManyGroups, ErrOverloaded,
+}

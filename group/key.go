@@ -9,7 +9,8 @@ import (
 )
 
 // WithKey names a command, so that any process can repeat it safely. The first call with the key is applied. Later ones get its result or its
-// error, for 24 hours or as [Definition.KeepKeys] says, also if the group has ended meanwhile. Each group has its own keys, and its backups have them too.
+// error, for 24 hours or as [Definition.KeepKeys] says, also if the group has ended meanwhile. A refusal, such as [ErrTooManyPending] or [ErrPanicked] of an
+// object, is not kept: the next call with the key is tried anew. Each group has its own keys, and its backups have them too.
 // Removing a group removes its keys. Queries ignore the key, and [Operation.CallAll] refuses it.
 //
 // A key has 1 to 255 bytes, and must not begin with a zero byte. The errors are [ErrKeyReused] if the key came with another operation or other

@@ -15,12 +15,15 @@ type OnDemand struct {
 	// Placement says on which nodes the members of a new group may be. Default: on all.
 	Placement Placement
 	// MaxGroups protects the fleet from a client that invents names: it is how many groups of the type the fleet may have.
-	// Those that were added by other means count too, and one that has ended counts for another minute. Neither a call nor
+	// Those that were added by other means count too, and one that has ended may count for another minute. Neither a call nor
 	// fleet.Node.AddConsensusGroups adds more. Default 100 000.
 	MaxGroups int
 	// RemoveAfter ends every group of the type that nobody has used for this time, or up to a quarter longer. Commands,
 	// watches, and queries that ask the leader are use. A group with pending timers or effects stays. Default 0: groups stay.
 	RemoveAfter time.Duration
+	// MaxLingering is how many groups of the type may have ended and still keep keys, messages or decisions. They have members, and do not count for
+	// MaxGroups. While there are so many, a call that needs another name fails with [ErrTooManyGroups]. Default: MaxGroups, and at least 100 000.
+	MaxLingering int
 }
 
 const (
@@ -40,12 +43,13 @@ const (
 func (d *Definition[S]) OnDemand(o OnDemand) *Definition[S] {
 	d.mustBeOpen()
 	o.Replicas, o.MaxGroups = cmp.Or(o.Replicas, 3), cmp.Or(o.MaxGroups, 100_000)
-	if o.Replicas < 1 || o.Replicas > maxReplicas || o.MaxGroups < 1 || o.RemoveAfter < 0 || o.RemoveAfter > maxRemoveAfter {
+	o.MaxLingering = cmp.Or(o.MaxLingering, max(o.MaxGroups, 100_000))
+	if o.MaxLingering < 1 || o.Replicas < 1 || o.Replicas > maxReplicas || o.MaxGroups < 1 || o.RemoveAfter < 0 || o.RemoveAfter > maxRemoveAfter {
 		panic(fmt.Sprintf("group: type %q: OnDemand is %+v: give 1 to %d replicas, at least one group, and at most 10 years", d.name, o, maxReplicas))
 	}
 	d.removeAfter, d.maxGroups = o.RemoveAfter, o.MaxGroups
 	create := &calloption.OnDemand{
-		Replicas: o.Replicas, MaxGroups: o.MaxGroups, Require: o.Placement.Require, PreferLeader: o.Placement.PreferLeader,
+		Replicas: o.Replicas, MaxGroups: o.MaxGroups, MaxLingering: o.MaxLingering, Require: o.Placement.Require, PreferLeader: o.Placement.PreferLeader,
 		Object: d.object,
 		Query: func(name string, now time.Time, query []byte) ([]byte, error) {
 			return d.NewMachine().(*stateMachine[S]).QueryWith(Meta{Name: name, Time: now, Behavior: d.behavior}, query)

@@ -41,8 +41,8 @@ func (o *Operation[S, A, R]) Cancel(meta Meta, key string) {
 // with its [CommandID] gets its answer. Call End inside a command, with its Meta. If the type is created [OnDemand], the next
 // command creates a new group.
 //
-// A group that has keys, messages or decisions of transactions keeps these, and with them its replicas, its GroupID and its name, until they
-// expire or are delivered. Calls see no difference, but a watch may miss the last state.
+// A group that has keys, messages or decisions of transactions keeps these, and with them its replicas, until they expire or are delivered. The next
+// group of the name inherits them, and may have the same GroupID. See also [OnDemand].MaxLingering.
 func End(meta Meta) {
 	meta.mustBeInCommand("end a group")
 	meta.outbox.End()

@@ -59,6 +59,9 @@ func (a *app) printStatus(s view.Status) error {
 	if s.GroupsUnused > 0 {
 		facts.add("not used yet", s.GroupsUnused)
 	}
+	if s.GroupsLingering > 0 {
+		facts.add("ended, lingering", s.GroupsLingering)
+	}
 	facts.add("without leader", s.GroupsWithoutLeader)
 	facts.add("members", s.Members)
 	facts.add("moves in flight", s.MovesInFlight)

@@ -17,7 +17,8 @@ type Status struct {
 	Node                string        `json:"node"` // the node that answers
 	Nodes               []Node        `json:"nodes"`
 	Groups              int           `json:"groups"`
-	GroupsUnused        int           `json:"groups_unused"` // those of them that nobody has used yet, so they have no members
+	GroupsUnused        int           `json:"groups_unused"`    // those of them that nobody has used yet, so they have no members
+	GroupsLingering     int           `json:"groups_lingering"` // not among them: they have ended, and their members keep keys, messages or decisions
 	GroupsWithoutLeader int           `json:"groups_without_leader"`
 	Members             int           `json:"members"`
 	MovesInFlight       int           `json:"moves_in_flight"`

@@ -249,6 +249,8 @@ func (g *Group) send(ctx context.Context, name string, commands [][]byte, open [
 			r.Value, r.Err = answer("command", name, a.Answer)
 		case errors.Is(a.Refusal, rsm.ErrEnded), errors.Is(a.Refusal, rsm.ErrAgain) && (g.live.Dormant() || g.ended()):
 			again = append(again, open[k])
+		case errors.Is(a.Refusal, rsm.ErrDormant):
+			r.Err = &group.CallError{Op: "command", Group: name, Attempts: 1, Outcome: group.Final, Err: a.Refusal}
 		default:
 			r.Err = &group.CallError{Op: "command", Group: name, Attempts: 1, Outcome: group.OutcomeOf(a.Refusal), Err: a.Refusal}
 		}
@@ -355,7 +357,7 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 	switch want := calloption.Resolve(opts).Type; {
 	case ctx.Err() != nil:
 		refused.Outcome, refused.Err = group.NotProposed, ctx.Err()
-	case g.ended() && !onDemand(opts), (op == "query" || op == "watch") && g.live.Gone() != nil:
+	case g.ended() && !onDemand(opts), (op == "query" || op == "watch") && g.live.Gone(rsm.DeployRules) != nil:
 		refused.Err = group.ErrNoGroup
 	case want != "" && want != g.typ.TypeName():
 		refused.Err = fmt.Errorf("group %q is of type %q and not of type %q: %w", name, g.typ.TypeName(), want, group.ErrWrongType)

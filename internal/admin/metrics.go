@@ -105,6 +105,7 @@ type fleetCollector struct {
 	alive    *prometheus.Desc
 	groups   *prometheus.Desc
 	unused   *prometheus.Desc
+	lingers  *prometheus.Desc
 	noLeader *prometheus.Desc
 	moves    *prometheus.Desc
 	lead     *prometheus.Desc
@@ -128,6 +129,7 @@ func newFleetCollector(node Node, status *statusSource, byGroup bool) *fleetColl
 	c.alive = desc("node_alive", "1 if gossip hears the node.", "node", "zone")
 	c.groups = desc("groups", "Groups of the fleet.")
 	c.unused = desc("groups_unused", "Those of them that nobody has used yet. They have no members.")
+	c.lingers = desc("groups_lingering", "Groups that have ended, and whose members still keep keys, messages or decisions.")
 	c.noLeader = desc("groups_without_leader", "Groups without a leader.")
 	c.moves = desc("moves_in_flight", "Groups that are moving to their target.")
 	c.lead = desc("catalog_has_leader", "1 if the catalog has a leader.")
@@ -185,6 +187,7 @@ func (c *fleetCollector) Collect(to chan<- prometheus.Metric) {
 	}
 	gauge(c.groups, float64(status.Groups))
 	gauge(c.unused, float64(status.GroupsUnused))
+	gauge(c.lingers, float64(status.GroupsLingering))
 	gauge(c.noLeader, float64(status.GroupsWithoutLeader))
 	gauge(c.moves, float64(status.MovesInFlight))
 	gauge(c.lead, truth(status.Catalog.Leader != ""))

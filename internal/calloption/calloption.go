@@ -44,8 +44,9 @@ type Options struct {
 
 // OnDemand says how to create a group of a type.
 type OnDemand struct {
-	Replicas  int
-	MaxGroups int // of the type, in the fleet
+	Replicas     int
+	MaxGroups    int // of the type, in the fleet
+	MaxLingering int // likewise
 	// Require and PreferLeader are those of group.Placement.
 	Require, PreferLeader map[string]string
 	// Query answers a query from the state of a new group.

@@ -54,6 +54,7 @@ const (
 	kindBeginGroups
 	kindFinishAdoption
 	kindSetBuild
+	kindSetLife
 )
 
 func newCommand(k kind) Command {
@@ -104,6 +105,8 @@ func newCommand(k kind) Command {
 		return new(FinishAdoption)
 	case kindSetBuild:
 		return new(SetBuild)
+	case kindSetLife:
+		return new(SetLife)
 	}
 	return nil
 }

@@ -81,11 +81,19 @@ func (a *AddGroup) apply(m *Machine, at moment) (func(*coder), error) {
 // mayCreate refuses new groups if they were too many. maxOfType is AddGroup.MaxOfType.
 func (m *Machine) mayCreate(names []string, typeName string, maxOfType int) error {
 	for _, name := range names {
-		if _, kept := m.archives[name]; kept && maxOfType > 0 {
-			return refuse(ErrArchived, "the state of group %q is archived: restore the group, or drop the archive", name)
+		if err := m.nameOpen(name); err != nil && maxOfType > 0 {
+			return err
 		}
 	}
 	return m.roomFor(len(names), typeName, maxOfType)
+}
+
+// nameOpen refuses a name that has an archive.
+func (m *Machine) nameOpen(name string) error {
+	if _, kept := m.archives[name]; kept {
+		return refuse(ErrArchived, "the state of group %q is archived: restore the group, or drop the archive", name)
+	}
+	return nil
 }
 
 // roomFor refuses new groups if the fleet would have more than MaxGroups, or more than maxOfType of their type. 0 is no limit.
@@ -93,7 +101,12 @@ func (m *Machine) roomFor(added int, typeName string, maxOfType int) error {
 	if n := m.total(); n+added > MaxGroups {
 		return refuse(ErrLimit, "the fleet has %d groups, and can have %d: remove some first", n, MaxGroups)
 	}
-	if n := m.ofType[typeName]; added > 0 && maxOfType > 0 && n+added > maxOfType {
+	return m.roomInType(added, typeName, maxOfType)
+}
+
+// roomInType is the part of roomFor for the type. Groups that linger do not count.
+func (m *Machine) roomInType(added int, typeName string, maxOfType int) error {
+	if n := m.ofType[typeName] - m.lingering[typeName]; added > 0 && maxOfType > 0 && n+added > maxOfType {
 		return refuse(group.ErrTooManyGroups, "the fleet has %d groups of type %q, and OnDemand.MaxGroups allows %d: raise it, or remove some", n, typeName, maxOfType)
 	}
 	return nil

@@ -94,7 +94,7 @@ func (m *Machine) replace(g *Group) error {
 	if !ok || old.PhaseEpoch != g.ReplacesEpoch {
 		return refuse(ErrPhaseMoved, "the state of group %q came from %s, which was removed or serves again: look at the group again", g.Name, g.Replaces)
 	}
-	if old.Phase == Recovering {
+	if old.Phase == Recovering && !old.Lingers() {
 		g.Replicas, g.Labels = old.Replicas, old.Labels
 	}
 	m.dropGroup(old)

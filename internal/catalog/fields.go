@@ -115,7 +115,7 @@ func (r *Rare) fields(c *coder) {
 	c.bool(&r.Loaded)
 	c.bool(&r.Back)
 	c.int(&r.Failures)
-	phase(c, &r.Phase)
+	phaseAndLife(c, r)
 	c.uint(&r.PhaseEpoch)
 	c.int64(&r.PhaseSince)
 	c.bool(&r.Unconfirmed)

@@ -41,11 +41,13 @@ type tables struct {
 	nextGroup  uint64
 	nextMember uint64 // of the catalog's own group
 	origin     origin // zero in the first catalog of the fleet
+	hasLives   bool   // a SetLife was applied, so all nodes can read lives
 
 	// Derived from the state.
 	archives  map[string]*Group
 	endedByID map[ident.GroupID]*Ended
 	ofType    map[string]int         // groups of each type, including ended ones and those that nobody has used
+	lingering map[string]int         // those of them that linger
 	hosted    map[ident.NodeID]int   // groups that have or should have a member on each node
 	members   map[ident.NodeID]int   // members on each node, as last reported
 	unsettled *btree.BTreeG[*Group]  // see Unsettled
@@ -76,7 +78,7 @@ func (m *Machine) clear() {
 	m.groups = newGroupTable()
 	m.apart = btree.NewG(degree, func(a, b *Group) bool { return a.ID < b.ID })
 	m.ended, m.endedByID, m.ofType = newEnded(), make(map[ident.GroupID]*Ended), make(map[string]int)
-	m.archives = make(map[string]*Group)
+	m.archives, m.lingering, m.hasLives = make(map[string]*Group), make(map[string]int), false
 	m.unused = newUnused()
 	m.settings = make(map[string]string)
 	m.hosted, m.members, m.census = make(map[ident.NodeID]int), make(map[ident.NodeID]int), newCensus()
@@ -249,7 +251,9 @@ func (m *Machine) count(g *Group, by int) {
 	if g == nil {
 		return
 	}
-	m.census.count(g, by)
+	if m.census.count(g, by); g.Lingers() && g.Phase.named() {
+		add(m.lingering, g.Type, by)
+	}
 	for _, node := range g.hosts() {
 		add(m.hosted, node, by)
 	}

@@ -133,6 +133,9 @@ type Rare struct {
 	PhaseEpoch uint64
 	PhaseSince int64
 
+	// Life counts how often the group has ended and lingered, and has begun again. It is odd while the group lingers.
+	Life uint64
+
 	// Unconfirmed says that the catalog was recovered, and that the group's leader has not reported its members since. They may be
 	// others than those listed here, so a node must not start a member that it may have deleted.
 	Unconfirmed bool

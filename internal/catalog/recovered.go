@@ -174,7 +174,7 @@ func (m *Machine) continueAs(r *RecoverCatalog, at moment) {
 			next.Replaces, next.ReplacesEpoch = 0, 0
 			next.Name = m.freeName(next.Name, next.ID)
 		}
-		next.Unconfirmed = true
+		next.Unconfirmed, next.Life = true, 0 // the copy may not know that it has begun again
 		next.NextMember = max(next.NextMember, inGroup)
 		next.Epoch = max(next.Epoch, inGroup)
 		if known.Settled == known.Epoch {

@@ -16,7 +16,9 @@ import (
 )
 
 const (
-	snapshotVersion = 14
+	snapshotVersion = 15
+	// versionWithoutLives is the format of release 3. It is written until a group has lingered, see SetLife.
+	versionWithoutLives = 14
 	// versionWithoutBuilds is the format of release 2. It is written until a node has published its build, see SetBuild.
 	versionWithoutBuilds = 13
 )
@@ -51,8 +53,10 @@ func (m *Machine) image() *image {
 	img := &image{index: m.index, time: m.time, nextGroup: m.nextGroup, nextMember: m.nextMember, origin: m.origin, groups: m.groups.clone(), apartTree: m.apart.Clone(),
 		endedTree: m.ended.Clone(), unused: m.unused.Clone(), settings: sortedSettings(m.settings)}
 	img.nodes = slices.SortedFunc(maps.Values(m.nodes), func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
-	if img.version = versionWithoutBuilds; img.hasBuilds() {
+	if img.version = versionWithoutBuilds; m.hasLives {
 		img.version = snapshotVersion
+	} else if img.hasBuilds() {
+		img.version = versionWithoutLives
 	}
 	return img
 }
@@ -104,8 +108,8 @@ func (img *image) read(r io.Reader) error {
 }
 
 func (img *image) head(c *coder) {
-	if c.uint(&img.version); c.err == nil && img.version != snapshotVersion && img.version != versionWithoutBuilds {
-		c.err = fmt.Errorf("%w: it has format %d, this program reads %d and %d: use the program version that wrote it", ErrVersion, img.version, versionWithoutBuilds, snapshotVersion)
+	if c.uint(&img.version); c.err == nil && (img.version > snapshotVersion || img.version < versionWithoutBuilds) {
+		c.err = fmt.Errorf("%w: it has format %d, this program reads %d to %d: use the program version that wrote it", ErrVersion, img.version, versionWithoutBuilds, snapshotVersion)
 	}
 	c.uint(&img.index)
 	c.int64(&img.time)
@@ -116,7 +120,7 @@ func (img *image) head(c *coder) {
 
 func (img *image) tail(c *coder) {
 	list(c, &img.settings, MaxSettings, func(c *coder, s *setting) { s.fields(c) })
-	if c.err == nil && img.version == snapshotVersion {
+	if c.err == nil && img.version > versionWithoutBuilds {
 		img.builds(c)
 	}
 }
@@ -172,7 +176,7 @@ func readImage(r io.Reader) (*image, error) {
 // take replaces the whole state.
 func (m *Machine) take(img *image) {
 	m.clear()
-	m.shared = img.shared
+	m.shared, m.hasLives = img.shared, img.version > versionWithoutLives
 	m.index, m.seen, m.time, m.nextGroup, m.nextMember, m.origin = img.index, img.index, img.time, img.nextGroup, img.nextMember, img.origin
 	for _, n := range img.nodes {
 		m.nodes[n.ID] = n

@@ -71,6 +71,7 @@ type Request struct {
 	Settings *SettingsRequest `msgpack:"l,omitempty"`
 	Effects  *effects.Change  `msgpack:"t,omitempty"`
 	Config   *ConfigRequest   `msgpack:"c,omitempty"`
+	Reuse    *ReuseRequest    `msgpack:"n,omitempty"`
 
 	// Within is how long the caller waits if the state of a group moves, 0 if it does not say.
 	Within time.Duration `msgpack:"w,omitempty"`
@@ -148,6 +149,9 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		if r.Begin != nil {
 			return encoded(ctl.beginGroups(ctx, r.Begin))
 		}
+		if r.Reuse != nil {
+			return encoded(ctl.claimName(ctx, r.Reuse))
+		}
 		if r.Effects != nil {
 			return encoded(ctl.changeEffects(ctx, *r.Effects))
 		}
@@ -189,6 +193,9 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 				return nil, err
 			}
 			return nil, ctl.Exec.Outcome(ctx, func(done func(error)) { ctl.Host.Configure(g, c, done) })
+		case op == rpc.OpLife:
+			life, err := ctl.Host.Life(g)
+			return binary.LittleEndian.AppendUint64(nil, life), err
 		case op == rpc.OpSeal && len(body) == 8:
 			return nil, ctl.serveSeal(ctx, g, binary.LittleEndian.Uint64(body))
 		}

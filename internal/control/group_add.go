@@ -22,12 +22,13 @@ import (
 
 // AddRequest adds a group.
 type AddRequest struct {
-	Name, Type string
-	Replicas   int
-	Labels     catalog.Labels
-	Config     []byte
-	Restore    bool // begin with the archive of this name; its type and configuration are the default
-	MaxOfType  int  // refuse the group if the fleet has as many of its type; 0: no limit
+	Name, Type   string
+	Replicas     int
+	Labels       catalog.Labels
+	Config       []byte
+	Restore      bool // begin with the archive of this name; its type and configuration are the default
+	MaxOfType    int  // refuse the group if the fleet has as many of its type; 0: no limit
+	MaxLingering int  `msgpack:",omitempty"` // likewise, for the groups of its type that linger
 
 	// These are for AddWithState, see catalog.AddGroup.
 	Load          bool
@@ -93,7 +94,7 @@ func (ctl *Control) restoreGroup(ctx context.Context, r AddRequest) error {
 	if err != nil {
 		return err
 	}
-	if _, exists := c.Group(r.Name); exists {
+	if there, exists := c.Group(r.Name); exists && !there.Lingers() {
 		return catalog.ErrGroupExists
 	}
 	archive, ok := c.Archive(r.Name)

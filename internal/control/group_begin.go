@@ -32,6 +32,8 @@ type BeginReply struct {
 	Refused map[string][]byte `msgpack:",omitempty"`
 	// Begun are the groups that began by this request. A node of release 2 that gets this reply uses their first sessions.
 	Begun []ident.GroupID `msgpack:",omitempty"`
+	// Created are the names of those that Create has added.
+	Created []string `msgpack:",omitempty"`
 }
 
 const (
@@ -51,30 +53,34 @@ type beginnings struct {
 }
 
 type beginning struct {
-	create *AddRequest
-	errs   map[string]error // by name; valid when done is closed
-	done   chan struct{}
+	create  *AddRequest
+	errs    map[string]error // by name; valid when done is closed
+	created []string         // likewise
+	done    chan struct{}
 }
 
 // Begin gives a group its members that nobody has used yet. It returns nil if the group has members already, or does not exist.
-func (ctl *Control) Begin(ctx context.Context, name string) error { return ctl.begin(ctx, name, nil) }
+func (ctl *Control) Begin(ctx context.Context, name string) error {
+	_, err := ctl.begin(ctx, name, nil)
+	return err
+}
 
-// Create adds a group and gives it its members, unless there is one of its name.
-func (ctl *Control) Create(ctx context.Context, r AddRequest) error {
+// Create adds a group and gives it its members, unless there is one of its name. It reports whether it did.
+func (ctl *Control) Create(ctx context.Context, r AddRequest) (created bool, err error) {
 	name := r.Name
 	r.Name = ""
 	return ctl.begin(ctx, name, &r)
 }
 
-func (ctl *Control) begin(ctx context.Context, name string, create *AddRequest) error {
+func (ctl *Control) begin(ctx context.Context, name string, create *AddRequest) (created bool, err error) {
 	b, err := ctl.joinBeginning(name, create)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if _, err := exec.Await(ctx, ctl.Exec, b.done); err != nil {
-		return fmt.Errorf("the catalog has not given the group its first members yet: %w", err)
+		return false, fmt.Errorf("the catalog has not given the group its first members yet: %w", err)
 	}
-	return b.errs[name]
+	return slices.Contains(b.created, name), b.errs[name]
 }
 
 // BeginAll is Begin for many groups.
@@ -82,7 +88,7 @@ func (ctl *Control) BeginAll(ctx context.Context, names []string) error {
 	for some := range slices.Chunk(names, maxBeginnings) {
 		limited, cancel := ctl.Router.WithTimeout(ctx)
 		_, err := ctl.Router.Retry(limited, func(ctx context.Context) ([]byte, error) {
-			refused, err := ctl.beginNow(ctx, BeginRequest{Names: some})
+			_, refused, err := ctl.beginNow(ctx, BeginRequest{Names: some})
 			for _, name := range some {
 				err = cmp.Or(err, refused[name])
 			}
@@ -123,13 +129,13 @@ func (r *AddRequest) alike(o *AddRequest) bool {
 	if r == nil || o == nil {
 		return r == o
 	}
-	return r.Type == o.Type && r.Replicas == o.Replicas && r.Labels == o.Labels && bytes.Equal(r.Config, o.Config) && r.MaxOfType == o.MaxOfType
+	return r.Type == o.Type && r.Replicas == o.Replicas && r.Labels == o.Labels && bytes.Equal(r.Config, o.Config) && r.MaxOfType == o.MaxOfType && r.MaxLingering == o.MaxLingering
 }
 
 func (ctl *Control) beginWaiting(ctx context.Context, b *beginning) {
 	names := slices.Sorted(maps.Keys(b.errs)) // sorted for the simulator
-	refused, err := ctl.beginNow(ctx, BeginRequest{names, b.create})
-	if err != nil && ctx.Err() != nil {
+	created, refused, err := ctl.beginNow(ctx, BeginRequest{names, b.create})
+	if b.created = created; err != nil && ctx.Err() != nil {
 		err = rpc.ErrClosed
 	}
 	for _, name := range names {
@@ -139,13 +145,13 @@ func (ctl *Control) beginWaiting(ctx context.Context, b *beginning) {
 }
 
 // beginNow begins groups. refused has the errors of those that cannot begin. They keep no others from it.
-func (ctl *Control) beginNow(ctx context.Context, r BeginRequest) (refused map[string]error, err error) {
+func (ctl *Control) beginNow(ctx context.Context, r BeginRequest) (created []string, refused map[string]error, err error) {
 	limited, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout)
 	defer cancel()
 	b, err := ctl.Router.AtCatalog(limited, rpc.EncodeRequest(rpc.OpForward, Request{Begin: &r}), true, rpc.ServeTimeout)
 	// The callers may have more time. A timeout within the request can end a moment before that of limited.
 	if err != nil && ctx.Err() == nil && (limited.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
-		return nil, fmt.Errorf("begin %d groups, such as %q: %w (%v)", len(r.Names), r.Names[0], rpc.ErrNoAnswer, err)
+		return nil, nil, fmt.Errorf("begin %d groups, such as %q: %w (%v)", len(r.Names), r.Names[0], rpc.ErrNoAnswer, err)
 	}
 	var reply BeginReply
 	if err == nil {
@@ -155,7 +161,7 @@ func (ctl *Control) beginNow(ctx context.Context, r BeginRequest) (refused map[s
 	for name, answer := range reply.Refused {
 		_, refused[name] = rpc.ReadAnswer(0, name, answer)
 	}
-	return refused, err
+	return reply.Created, refused, err
 }
 
 // beginGroups chooses the members of groups that nobody has used yet, from the nodes that are alive now. One command of the catalog
@@ -176,7 +182,7 @@ func (ctl *Control) beginGroups(ctx context.Context, r *BeginRequest) (reply Beg
 			reply.Begun, err = begin.Result(result)
 			ctl.Router.CatchUpBriefly(ctx) // so that the other nodes hear of it at once, see addGroup
 			if r.Create != nil {
-				ctl.tellCreated(c, reply.Begun)
+				reply.Created = ctl.tellCreated(c, reply.Begun)
 			}
 			ctl.awaitMembers(ctx, c, reply.Begun)
 		}
@@ -184,7 +190,9 @@ func (ctl *Control) beginGroups(ctx context.Context, r *BeginRequest) (reply Beg
 		switch {
 		case errors.Is(err, catalog.ErrNoNode) && tries < 3: // a node was forgotten meanwhile
 		case errors.As(err, &no) && r.Create != nil:
-			reply.Refused = ctl.createEach(ctx, r)
+			r.Names = slices.DeleteFunc(r.Names, func(name string) bool { return refused[name] != nil })
+			reply.Created, reply.Refused = ctl.createEach(ctx, r)
+			maps.Copy(reply.Refused, refused)
 			return reply, nil
 		default:
 			return reply, err
@@ -234,7 +242,7 @@ func (ctl *Control) Awaited(c *catalog.Machine) []ident.NodeID {
 }
 
 // createEach creates groups by a command for each, when the catalog has refused to create all of them together.
-func (ctl *Control) createEach(ctx context.Context, r *BeginRequest) (refused map[string][]byte) {
+func (ctl *Control) createEach(ctx context.Context, r *BeginRequest) (created []string, refused map[string][]byte) {
 	errs := make([]error, len(r.Names))
 	_ = ctl.Exec.Each(len(errs), parallelCreations, func(i int) error {
 		one := *r.Create
@@ -244,20 +252,24 @@ func (ctl *Control) createEach(ctx context.Context, r *BeginRequest) (refused ma
 	})
 	refused = make(map[string][]byte)
 	for i, err := range errs {
-		if err != nil && !errors.Is(err, catalog.ErrGroupExists) {
+		if err == nil {
+			created = append(created, r.Names[i])
+		} else if !errors.Is(err, catalog.ErrGroupExists) {
 			refused[r.Names[i]] = rpc.AnswerFor(err)
 		}
 	}
-	return refused
+	return created, refused
 }
 
-// tellCreated adds an event for each group that its first command has created.
-func (ctl *Control) tellCreated(c *catalog.Machine, begun []ident.GroupID) {
+// tellCreated adds an event for each group that its first command has created, and returns their names.
+func (ctl *Control) tellCreated(c *catalog.Machine, begun []ident.GroupID) (names []string) {
 	for _, id := range begun {
 		if g, ok := c.GroupByID(id); ok {
 			ctl.Events.Add(view.Event{Kind: "group_added", Group: g.Name, Detail: fmt.Sprintf("type %s, %d replicas, by its first command", g.Type, len(g.Target))})
+			names = append(names, g.Name)
 		}
 	}
+	return names
 }
 
 func (ctl *Control) placeUnused(ctx context.Context, c *catalog.Machine, r *BeginRequest) (begin *catalog.BeginGroups, refused map[string][]byte) {
@@ -274,6 +286,9 @@ func (ctl *Control) placeUnused(ctx context.Context, c *catalog.Machine, r *Begi
 				continue
 			}
 		} else if r.Create == nil {
+			continue
+		} else if err := roomToEnd(c, r.Create); err != nil {
+			refused[name] = rpc.AnswerFor(err)
 			continue
 		}
 		if err := awaitRestore(c, name, typeName); err != nil {

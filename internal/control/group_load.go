@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/exec"
@@ -24,7 +25,25 @@ import (
 // The new group has a new GroupID, and no command id of the past is valid in it. The error is catalog.ErrGroupExists if a group has the
 // name, also if that was added while the state moved.
 func (ctl *Control) AddWithState(ctx context.Context, r AddRequest, state io.Reader) error {
-	return ctl.addWithState(ctx, r, state, func() error { return nil })
+	unread := &peeked{Reader: state}
+	add := func() error { return ctl.addWithState(ctx, r, unread, func() error { return nil }) }
+	return ctl.addOrReuse(ctx, ReuseRequest{AddRequest: r}, add, func() (io.Reader, error) {
+		if unread.begun.Load() { // the name was taken while the state moved
+			return nil, catalog.ErrGroupExists
+		}
+		return unread, nil
+	})
+}
+
+// peeked tells whether anything was read.
+type peeked struct {
+	io.Reader
+	begun atomic.Bool
+}
+
+func (p *peeked) Read(b []byte) (int, error) {
+	p.begun.Store(true)
+	return p.Reader.Read(b)
 }
 
 // addWithState calls may when a majority has the state. If that returns an error, the group does not serve, and is removed.

@@ -28,6 +28,9 @@ func (ctl *Control) removeGroup(ctx context.Context, r *RemoveRequest) error {
 	if err != nil {
 		return err
 	}
+	if g.Lingers() && r.Keep {
+		return fmt.Errorf("group %q has ended: %w", r.Name, group.ErrNoGroup)
+	}
 	if g.Unused() && r.Keep {
 		if err := ctl.Begin(ctx, r.Name); err != nil {
 			return fmt.Errorf("keep its state: %w", err)

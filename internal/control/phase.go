@@ -90,7 +90,7 @@ func (s Replicas) lackState(first []catalog.Member) bool {
 // first state.
 func (ctl *Control) Reopen(ctx context.Context, g *catalog.Group, sealed uint64) error {
 	switch {
-	case g.Phase == catalog.Recovering:
+	case g.Phase == catalog.Recovering && !g.Lingers(): // else the next group of the name replaces it
 		return ctl.cancel(ctx, g)
 	case g.Phase == catalog.Serving && !g.MayLackState && sealed != 0 && g.PhaseEpoch > sealed:
 		if c := ctl.Catalog.Load(); c == nil {

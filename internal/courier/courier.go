@@ -33,6 +33,8 @@ type Courier struct {
 	// Read calls a function with the state of a group. Its error is NotLeading if the group has no errands here.
 	Read       func(ident.GroupID, func(*rsm.State)) error
 	NotLeading error
+	// ReportLife tells the catalog the life of a group, see rsm.State.Life.
+	ReportLife func(ctx context.Context, g ident.GroupID, life uint64) error
 
 	mu      sync.Mutex
 	agents  map[ident.GroupID]*agent

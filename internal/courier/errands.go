@@ -82,6 +82,7 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 		}
 	}
 	a.lookAtLock(s, known[:min(len(known), mostChores)])
+	a.lookAtLife(s)
 	var chores []rsm.Request
 	for i := 0; settles && i < len(known); i++ {
 		chores = append(chores, rsm.Request{Kind: rsm.ChoreForget, ID: known[i]})

@@ -74,6 +74,7 @@ type applyState struct {
 	leading         bool // as the hooks were told
 
 	watched atomic.Pointer[watch.Table] // nil until a query is watched
+	former  atomic.Pointer[formerLife]  // nil until the group has lingered
 }
 
 // init starts at a snapshot, or at the beginning of the group.

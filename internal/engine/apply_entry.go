@@ -55,7 +55,10 @@ func (m *member) applyBatch(t *applyTask) error {
 	if !wasObject && a.state.IsObject() {
 		m.becameObject()
 	}
-	a.publish()
+	life := a.ledgerInfo().Life
+	if a.publish(); m.hooks != nil && a.ledgerInfo().Life != life {
+		m.loop.call(m.adoptLife)
+	}
 	return nil
 }
 
@@ -72,6 +75,9 @@ func (o *outputs) Release(out *rsm.Output) {
 	}
 	if out.Settings {
 		m.loop.call(m.adoptSettings)
+	}
+	if out.Last != nil {
+		m.endLife(out.Last)
 	}
 	if len(out.Started)+len(out.Stopped) > 0 {
 		a.effects.Apply((*actor)(m), out)

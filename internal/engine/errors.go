@@ -18,6 +18,8 @@ var (
 	// ErrEnded is returned by a group that has ended itself. The command was not applied in it, and never will be. It
 	// matches ErrRemoved.
 	ErrEnded = rsm.ErrEnded
+	// ErrDormant is returned by a group that has ended and lingers. It matches group.ErrNoGroup.
+	ErrDormant = rsm.ErrDormant
 	// ErrNoSession is returned by SessionClient.Begin before a session is registered.
 	ErrNoSession error = rsm.NotProposed("no session is registered yet: call Establish first")
 	// ErrCommandNotDeployed and ErrTypeNotDeployed refuse what only some nodes know. They match group.ErrUnknownOperation and

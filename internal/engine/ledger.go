@@ -112,7 +112,11 @@ func (m *member) admit(p *proposal) error {
 		}
 		item.Kind, item.Body = rsm.ItemRequest, (&rsm.Request{Body: command}).Encode()
 	}
-	item.Body, p.hasTerms = rsm.TermsOf(typed.Of(m.typ), m.host.Cut(), m.spec.Created).Item(item.Body), true
+	terms := rsm.TermsOf(typed.Of(m.typ), m.host.Cut(), m.spec.Created)
+	if catalog := m.host.catalog(); catalog != nil && catalog.applyState.rules.Load() >= rsm.AnswerRules {
+		terms.OnDemand = false // the catalog decides that
+	}
+	item.Body, p.hasTerms = terms.Item(item.Body), true
 	return nil
 }
 

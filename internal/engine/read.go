@@ -262,7 +262,7 @@ func (m *member) queryMachine(ctx context.Context, q []byte) (result []byte, ans
 	if a.state.Ready() && a.sealed.Load() != 0 {
 		return nil, false, fmt.Errorf("group %q: %w", m.spec.Name, a.state.SealedError())
 	}
-	if err := a.state.Gone(); err != nil {
+	if err := a.state.Gone(m.readableRules()); err != nil {
 		return nil, false, fmt.Errorf("group %q: %w", m.spec.Name, err)
 	}
 	return m.queryLocked(q)

@@ -51,6 +51,8 @@ func (m *member) startPoll(query []byte, known watch.Known, done func(watch.Answ
 	case m.core.Role() != consensus.Leader:
 		done(watch.Answer{}, m.notLeader())
 		return
+	case m.pollsEnded(query, known, done):
+		return
 	}
 	m.noteUse()
 	t := m.applyState.watched.Load()
@@ -81,8 +83,10 @@ func (m *member) queryWatched(query string, index uint64) (r watch.Result, err e
 	r.Index = a.state.Index
 	if a.sealed.Load() != 0 {
 		r.Closed = a.state.SealedError()
-	} else if gone := a.state.Gone(); gone != nil {
-		a.machineMu.RUnlock()
+	} else if gone := a.state.Gone(m.readableRules()); gone != nil {
+		if a.machineMu.RUnlock(); gone == ErrDormant {
+			gone = ErrTransferring // the poll comes again, see pollsEnded
+		}
 		return r, gone
 	}
 	r.Took = time.Duration(m.host.exec.Monotonic() - began)

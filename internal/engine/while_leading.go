@@ -56,7 +56,7 @@ func (m *member) leadingChanged() {
 			m.callHook("OnElected", func() { h.OnElected(name, term) })
 		}
 	}})
-	if h != nil && term != 0 && h.WhileLeading != nil && m.applyState.sealed.Load() != rsm.EndedSeal {
+	if term != 0 && m.worksWhileLeading() {
 		m.startLeading(term)
 	}
 }

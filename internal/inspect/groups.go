@@ -63,6 +63,9 @@ func (in *Inspector) groupStatus(ctx context.Context, c *catalog.Machine, about 
 	} else {
 		v.Problems = append(v.Problems, in.leaderlessProblem(g, ns, in.leaders(ctx)))
 	}
+	if g.Lingers() && len(v.Problems) == 0 { // else an operator needs its members
+		return view.GroupStatus{}, fmt.Errorf("fleet: group %q has ended, and only keeps keys or messages: %w", name, group.ErrNoGroup)
+	}
 	return v, nil
 }
 
@@ -205,7 +208,7 @@ func pageOf(c *catalog.Machine, about question.About, on ident.NodeID) (out []*c
 }
 
 func addMatching(out []*catalog.Group, g *catalog.Group, about question.About, on ident.NodeID) []*catalog.Group {
-	if _, member := catalog.MemberOn(g.Configured(), on); (about.Type == "" || g.Type == about.Type) && (on == 0 || member) {
+	if _, member := catalog.MemberOn(g.Configured(), on); (about.Type == "" || g.Type == about.Type) && (on == 0 || member) && !g.Lingers() {
 		return append(out, g)
 	}
 	return out

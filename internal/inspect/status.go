@@ -51,7 +51,8 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ quest
 	table := in.leaders(ctx)
 	nodes, hosted := c.Nodes(), c.Members()
 	ns := catalog.NamesOf(nodes)
-	s := view.Status{FleetID: in.Store.Identity().Fleet, Node: in.name(), Groups: c.NumGroups() + c.NumUnused(), GroupsUnused: c.NumUnused(), Problems: []view.Problem{}}
+	s := view.Status{FleetID: in.Store.Identity().Fleet, Node: in.name(), GroupsUnused: c.NumUnused(), GroupsLingering: c.NumLingering(""), Problems: []view.Problem{}}
+	s.Groups = c.NumGroups() + s.GroupsUnused - s.GroupsLingering
 	for _, node := range nodes {
 		s.Nodes = append(s.Nodes, in.viewNode(node, ns, hosted[node.ID], table))
 	}

@@ -42,6 +42,7 @@ func (e *Effect) size() int { return len(e.Action) + len(e.Key) + len(e.Arg) }
 // Effects are the pending effects of a group. The zero value has none.
 type Effects struct {
 	Last     uint64 // position of the newest effect
+	Detached uint64 // position of the newest one that a group has left when it ended. These cannot be found, so nothing replaces or cancels them
 	bySlot   map[slot]*Effect
 	byNumber map[uint64]*Effect
 	bytes    int
@@ -49,15 +50,21 @@ type Effects struct {
 
 // Clone returns a table with the same effects.
 func (t *Effects) Clone() Effects {
-	return Effects{t.Last, maps.Clone(t.bySlot), maps.Clone(t.byNumber), t.bytes}
+	return Effects{t.Last, t.Detached, maps.Clone(t.bySlot), maps.Clone(t.byNumber), t.bytes}
 }
 
 // Len returns how many effects are pending.
-func (t *Effects) Len() int { return len(t.bySlot) }
+func (t *Effects) Len() int { return len(t.byNumber) }
+
+// Detach keeps all pending effects apart from later ones.
+func (t *Effects) Detach() {
+	t.Detached = t.Last
+	clear(t.bySlot)
+}
 
 // Ordered returns the pending effects, the oldest first.
 func (t *Effects) Ordered() []*Effect {
-	return slices.SortedFunc(maps.Values(t.bySlot), func(a, b *Effect) int { return cmp.Compare(a.Position(), b.Position()) })
+	return slices.SortedFunc(maps.Values(t.byNumber), func(a, b *Effect) int { return cmp.Compare(a.Position(), b.Position()) })
 }
 
 // Get returns the pending effect with a number, or nil.
@@ -68,7 +75,10 @@ func (t *Effects) Find(action, key string) *Effect { return t.bySlot[slot{action
 
 // Add adds an effect in place of the one with the same action and key, which it returns.
 func (t *Effects) Add(added *Effect) (replaced *Effect, err error) {
-	replaced = t.Find(added.Action, added.Key)
+	attached := added.Position() > t.Detached
+	if attached {
+		replaced = t.Find(added.Action, added.Key)
+	}
 	count, size := t.Len()+1, t.bytes+added.size()
 	if replaced != nil {
 		count, size = count-1, size-replaced.size()
@@ -81,7 +91,9 @@ func (t *Effects) Add(added *Effect) (replaced *Effect, err error) {
 		t.bySlot, t.byNumber = make(map[slot]*Effect), make(map[uint64]*Effect)
 	}
 	t.Last = max(t.Last, added.Position())
-	t.bySlot[slot{added.Action, added.Key}], t.byNumber[added.Number] = added, added
+	if t.byNumber[added.Number] = added; attached {
+		t.bySlot[slot{added.Action, added.Key}] = added
+	}
 	t.bytes += added.size()
 	return replaced, nil
 }
@@ -91,7 +103,9 @@ func (t *Effects) Remove(e *Effect) {
 	if e == nil {
 		return
 	}
-	delete(t.bySlot, slot{e.Action, e.Key})
+	if e.Position() > t.Detached {
+		delete(t.bySlot, slot{e.Action, e.Key})
+	}
 	delete(t.byNumber, e.Number)
 	t.bytes -= e.size()
 }

@@ -53,9 +53,12 @@ func (r *Router) OpenSession(ctx context.Context, q *callstream.Request) (s call
 		if !errors.Is(err, group.ErrNoGroup) || o.OnDemand == nil {
 			return s, count, err
 		}
-		s.Created = true
-		if err := cmp.Or(ctx.Err(), r.Create(ctx, q.Name, o.Type, o.OnDemand)); err != nil {
-			return s, 0, err
+		create := r.Create
+		if errors.Is(err, engine.ErrDormant) {
+			create = r.Revive
+		}
+		if s.Created, err = create(ctx, q.Name, o.Type, o.OnDemand); err != nil || ctx.Err() != nil {
+			return s, 0, cmp.Or(ctx.Err(), err)
 		}
 	}
 }
@@ -66,6 +69,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 	c := commandCall{
 		router: r, name: q.Name, deadline: r.deadlineFrom(ctx, began), backoff: backoff{exec: r.Exec, began: began},
 		group: g, prepared: true, repeated: true, borrowed: true, proposed: q.Proposed, created: q.Session.Created && q.Options.OnDemand != nil,
+		creates: q.Options.OnDemand,
 	}
 	c.command.Body, c.command.ID, c.command.Slots = q.Body, id, int(q.Slots)
 	if r.Tracer != nil {
@@ -95,7 +99,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		c.proposed = c.proposed || q.Proposed
 	}
 	_, answered := errors.AsType[*group.MachineError](err)
-	renew = !c.proposed && !answered && (errors.Is(err, engine.ErrEnded) || errors.Is(err, group.ErrSessionExpired) ||
+	renew = !c.proposed && !answered && !c.dormant && (errors.Is(err, engine.ErrEnded) || errors.Is(err, group.ErrSessionExpired) ||
 		errors.Is(err, group.ErrNoGroup) || errors.Is(err, rpc.ErrNobodyToAsk) && !errors.Is(err, context.DeadlineExceeded))
 	if renew {
 		r.ForgetRoute(q.Name, g)

@@ -40,12 +40,15 @@ type commandCall struct {
 	registers  bool          // the group has refused the implicit session
 	tries      int
 	rounds     int // tries, and lookups that found nobody to ask
+	revives    int
 	backoff    backoff
-	proposed   bool // some attempt may have been proposed
-	repeated   bool // the id was given by the application
-	borrowed   bool // another caller repeats the command too, and frees its slot
-	created    bool // there was no group, and this call had one created
-	unreadable bool // the leader has refused the last attempt, since its build cannot read it
+	proposed   bool                 // some attempt may have been proposed
+	repeated   bool                 // the id was given by the application
+	borrowed   bool                 // another caller repeats the command too, and frees its slot
+	created    bool                 // there was no group, and this call had one created
+	unreadable bool                 // the leader has refused the last attempt, since its build cannot read it
+	dormant    bool                 // the group lingers, and this call cannot create the next one
+	creates    *calloption.OnDemand // of a client's command, whose options create nothing
 
 	// former is set while the command asks the group that gave it its id, which has ended. It is the error of the call if
 	// the fleet has forgotten that group.
@@ -121,6 +124,9 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 		}
 		if err == nil && c.former == nil {
 			err = c.router.checkType(ctx, c.name, route, o.Type)
+			if errors.Is(err, group.ErrWrongType) && o.OnDemand != nil && c.revives == 0 {
+				err = engine.ErrDormant // it may just have ended, which the catalog does not know yet
+			}
 		}
 		if err == nil {
 			fresh := !c.prepared

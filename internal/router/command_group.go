@@ -1,8 +1,11 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
@@ -49,6 +52,8 @@ func (c *commandCall) learn(asked cache.Route, err error) {
 // withoutGroup continues after err, which says that no group has the name. It returns nil if the call can go on at once.
 func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, err error) error {
 	switch {
+	case errors.Is(err, engine.ErrDormant):
+		return c.revive(ctx, cmp.Or(o.OnDemand, c.creates), o.Type)
 	case c.former != nil:
 		return err
 	case c.proposed:
@@ -61,15 +66,43 @@ func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, er
 	}
 	ctx, cancel := exec.WithDeadline(ctx, c.router.Exec, c.deadline)
 	defer cancel()
-	c.rounds, c.created = 0, true
-	return c.router.Create(ctx, c.name, o.Type, o.OnDemand)
+	c.rounds = 0
+	c.created, err = c.router.Create(ctx, c.name, o.Type, o.OnDemand)
+	return err
 }
 
-// discardEmpty ends the object that this call has created, if its command failed with err and no other one has succeeded there.
+// revive continues after the group of the name has said that it lingers. The command keeps its id, since the group may be woken.
+func (c *commandCall) revive(ctx context.Context, o *calloption.OnDemand, typeName string) (err error) {
+	if o == nil {
+		c.dormant = true
+		return fmt.Errorf("group %q has ended: %w", c.name, group.ErrNoGroup)
+	}
+	ctx, cancel := exec.WithDeadline(ctx, c.router.Exec, c.deadline)
+	defer cancel()
+	if c.revives++; c.revives > 1 { // it has ended again, or was not woken
+		if err := c.pause(ctx, engine.ErrDormant); err != nil {
+			return err
+		}
+	}
+	c.created, err = c.router.Revive(ctx, c.name, typeName, o)
+	return err
+}
+
+// discardEmpty ends the object that this call has created, if no command has succeeded there.
 func (c *commandCall) discardEmpty(ctx context.Context, o calloption.Options, err error) {
-	if c.created && !o.Request && o.OnDemand.Object && err != nil && c.outcome(err) == group.Final && c.group != 0 {
-		discard := commandCall{router: c.router, name: c.name, deadline: c.deadline, backoff: backoff{exec: c.router.Exec}}
-		discard.command.Body = []byte(typed.Discard)
-		_, _ = discard.run(ctx, calloption.Options{Group: c.group}) // at worst an empty group stays
+	if !c.created || o.OnDemand == nil || !o.OnDemand.Object || c.group == 0 {
+		return
+	}
+	r, name, g := c.router, c.name, c.group
+	discard := func(ctx context.Context, deadline time.Time) {
+		call := commandCall{router: r, name: name, deadline: deadline, backoff: backoff{exec: r.Exec}}
+		call.command.Body = []byte(typed.Discard)
+		_, _ = call.run(ctx, calloption.Options{Group: g}) // at worst an empty group stays
+	}
+	switch {
+	case o.Request && err == nil: // a message may have failed, and a transaction may fail or only read. That shows when its lock is released
+		r.Exec.Background(func(ctx context.Context) { discard(ctx, r.Exec.Now().Add(3*r.Timeout)) })
+	case !o.Request && err != nil && c.outcome(err) == group.Final:
+		discard(ctx, c.deadline)
 	}
 }

@@ -115,7 +115,7 @@ func (r *Router) LocateHere(ctx context.Context, name string) (LocateReply, erro
 		nodes = slices.Insert(nodes, 0, g.Preferred)
 	}
 	reply, err := r.reply(name, g.ID, g.Type, nodes)
-	reply.Recovered = g.Recovered != ""
+	reply.Recovered, reply.Lingers = g.Recovered != "", g.Lingers()
 	return reply, err
 }
 
@@ -197,6 +197,7 @@ type LocateReply struct {
 	Term    uint64
 	// Recovered says that the group has the state of a former one, which lost its quorum.
 	Recovered bool
+	Lingers   bool `msgpack:",omitempty"` // see catalog.Rare.Lingers
 	// Groups has a group for each of the request's Names, 0 for none.
 	Groups []ident.GroupID
 }

@@ -14,8 +14,8 @@ import (
 )
 
 // Watchers of a name without a group wait for its next group. There can be many of them, while other groups are created all the
-// time. So one goroutine looks for all of them. It does so a moment after a change of the catalog, and only at the groups that are
-// new there.
+// time. So one goroutine looks for all of them. It does so a moment after a change of the catalog, and only at the groups that have
+// changed there.
 const (
 	lookupPause = 50 * time.Millisecond
 	// A node without a copy of the catalog asks another node for many names at a time.
@@ -70,15 +70,14 @@ func (r *Router) awaitGroup(ctx context.Context, name string, last ident.GroupID
 
 // lookForGroups looks for the awaited groups until nobody waits.
 func (r *Router) lookForGroups(ctx context.Context) {
-	var seen *catalog.Machine // the copy of the catalog that it looked at, where it has seen the groups before next
-	var next ident.GroupID
+	var seen *catalog.Machine // the copy of the catalog that it looked at, up to an index
+	var index uint64
 	for r.awaited.wanted() {
 		changed, pause := r.Catalog.Changed(), lookupPause
 		if c := r.Catalog.Load(); c != nil {
-			from := next
-			next = c.NextGroup() // before the names are read: who comes later looks for itself
-			if c == seen {
-				r.awaited.found(groupsBetween(c, from, next))
+			groups, _, now, complete := c.Changes(index) // before the names are read: who comes later looks for itself
+			if index = now; c == seen && complete {
+				r.awaited.found(servingAmong(c, groups))
 			} else {
 				names := r.awaited.names()
 				r.awaited.found(names, newestGroups(c, names))
@@ -153,17 +152,17 @@ func (r *Router) LocateAll(names []string) (LocateReply, error) {
 func newestGroups(c *catalog.Machine, names []string) []ident.GroupID {
 	groups := make([]ident.GroupID, len(names))
 	for i, name := range names {
-		if g, ok := c.Group(name); ok {
+		if g, ok := c.Group(name); ok && !g.Lingers() {
 			groups[i] = g.ID
 		}
 	}
 	return groups
 }
 
-// groupsBetween returns the groups from one id to before another, and their names.
-func groupsBetween(c *catalog.Machine, from, to ident.GroupID) (names []string, groups []ident.GroupID) {
-	for id := from; id < to; id++ {
-		if g, ok := c.GroupByID(id); ok {
+// servingAmong returns those of some groups that callers find, and their names.
+func servingAmong(c *catalog.Machine, ids []ident.GroupID) (names []string, groups []ident.GroupID) {
+	for _, id := range ids {
+		if g, ok := c.GroupByID(id); ok && !g.Lingers() {
 			names, groups = append(names, g.Name), append(groups, id)
 		}
 	}

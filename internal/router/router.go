@@ -44,8 +44,10 @@ type Router struct {
 	Timeout time.Duration  // of calls whose context has no deadline
 	Tracer  tracing.Tracer // nil: calls are not traced
 	Table   *cache.Table
-	// Create creates a group for a command, unless there is one.
-	Create func(ctx context.Context, name, typeName string, o *calloption.OnDemand) error
+	// Create creates a group for a command, unless there is one, and reports whether it did.
+	Create func(ctx context.Context, name, typeName string, o *calloption.OnDemand) (bool, error)
+	// Revive is Create for a name whose group lingers.
+	Revive func(ctx context.Context, name, typeName string, o *calloption.OnDemand) (bool, error)
 	// Begin gives a group its members that nobody has used yet. It returns nil if another node was faster, or has removed the group.
 	Begin func(ctx context.Context, name string) error
 	// AllTold returns an error until a recovered catalog knows the groups that the nodes host. Before that, a group that seems not to
@@ -69,6 +71,9 @@ func (r *Router) checkType(ctx context.Context, name string, route cache.Route, 
 	now, err := r.LocateNow(ctx, name)
 	if err != nil || now.Type == want {
 		return cmp.Or(err, errStaleRoute(name))
+	}
+	if now.Lingers {
+		return fmt.Errorf("group %q: %w", name, engine.ErrDormant)
 	}
 	return fmt.Errorf("group %q is of type %q and not of type %q: %w", name, now.Type, want, group.ErrWrongType)
 }

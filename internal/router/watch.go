@@ -54,17 +54,23 @@ type watcher struct {
 // run yields answers of one group of the name after another. If the type is created on demand and there is no group, it yields the
 // answer from the state of a new one.
 func (w *watcher) run(ctx context.Context) error {
-	for {
+	for dormant := 0; ; {
 		first, err := w.firstAnswer(ctx)
 		switch {
 		case err == nil:
-			err = w.watchGroup(ctx, first)
+			if dormant, err = 0, w.watchGroup(ctx, first); errors.Is(err, engine.ErrDormant) {
+				w.group-- // it may begin again
+			}
 			if errors.Is(err, group.ErrNoGroup) {
 				err = w.afterGroup(ctx, err)
 			}
 		case errors.Is(err, group.ErrNoGroup) && w.options.OnDemand != nil:
 			// The catalog's leader has confirmed it during this attempt, see groupNamed.
-			if err = w.tellNew(); err == nil {
+			lingers := errors.Is(err, engine.ErrDormant)
+			if err = w.tellNew(); err == nil && lingers { // the catalog may not know that yet, and then awaitGroup does not wait
+				err, dormant = w.pauseFollowing(ctx, dormant, engine.ErrDormant), dormant+1
+			}
+			if err == nil {
 				err = w.awaitGroup(ctx, w.name, w.group)
 			}
 		}

@@ -67,6 +67,7 @@ const (
 	OpRequest                             // as OpCommand, with an rsm.Request as its body
 	OpCut                                 // the number of a backup: the newest one that is known there
 	OpMessages                            // inspect.Messages: those of the groups led there that cannot be delivered
+	OpLife                                // group(8): see engine.Host.Life
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
@@ -225,7 +226,7 @@ var remoteErrors = [...]error{
 	group.ErrUnknownOperation, group.ErrInvalidArgument, engine.ErrTransferAborted, catalog.ErrNoNode, ErrNotActive,
 	catalog.ErrRefused, catalog.ErrNoArchive, ErrNodeInUse, engine.ErrEnded, engine.ErrRemoved, ErrNobodyToAsk, ErrNoLeader,
 	group.ErrTooManyGroups,
-	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed,
+	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed, engine.ErrDormant,
 }
 
 // AnswerBody makes the answer of a request that succeeded.

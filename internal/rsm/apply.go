@@ -22,6 +22,7 @@ type Output struct {
 
 	Started, Stopped []*pending.Effect // the effects that are pending now, and that no longer are
 	Settings         bool              // Config or Sealed has changed
+	Last             *State            // only for queries: the last state of a group that has become dormant
 	Checksum         bool              // the leader asks for a checksum of the state as it is now
 	Equal            uint64            // the last index at which all checksums were equal
 }
@@ -228,7 +229,9 @@ func (s *State) applyCommand(c *command, it *Item) error {
 		return nil
 	}
 	if s.object != nil {
-		out.Refusal = ErrAgain
+		if out.Refusal = ErrAgain; it.Kind == ItemRequest && len(it.Body) == 0 && s.Dormant() { // see evaluator.serve
+			out.Refusal = ErrDormant
+		}
 		return nil
 	}
 	var err error
@@ -242,7 +245,7 @@ func (s *State) applyCommand(c *command, it *Item) error {
 		out.Refusal = ErrAgain
 		return nil
 	}
-	if err != nil {
+	if err != nil || out.Refusal != nil {
 		return err
 	}
 	if it.Session != 0 {

@@ -11,6 +11,7 @@
 //	object.go evaluate.go           objects
 //	sessions.go                     each command is applied once
 //	ledger.go request.go linger.go  what a group owes to others, and how they ask for it
+//	inherit.go                      how the next group of a name takes that over
 //	keys.go messages.go             keys of callers; messages between groups
 //	transaction.go cut.go           transactions; backups that are consistent for both
 //	batch.go snapshot.go result.go  the formats of entries, snapshots and answers

@@ -12,6 +12,9 @@ var (
 	// ErrEnded is returned by a group that has ended itself. The command was not applied in it, and never will be. It
 	// matches ErrRemoved.
 	ErrEnded error = endedError{}
+	// ErrDormant is returned by a group that has ended and lingers. It has not applied the command, and will not before it is woken. It matches
+	// group.ErrNoGroup.
+	ErrDormant error = dormantError{}
 	// ErrAgain refuses a command for which the entry has no valid result. A leader must evaluate it again.
 	ErrAgain error = NotProposed("the command has no result for the present state: try again")
 
@@ -38,3 +41,9 @@ type endedError struct{}
 func (endedError) Error() string          { return "the group has ended: call its name again" }
 func (endedError) Unwrap() error          { return ErrRemoved }
 func (endedError) Outcome() group.Outcome { return group.NotProposed }
+
+type dormantError struct{}
+
+func (dormantError) Error() string          { return errDormant.Error() }
+func (dormantError) Unwrap() error          { return group.ErrNoGroup }
+func (dormantError) Outcome() group.Outcome { return group.NotProposed }

@@ -152,7 +152,13 @@ func (e *evaluator) serve(it *Item) {
 		e.appendResult(*it, &Run{}, EncodeRefusal(err))
 		return
 	}
-	answer := (&clerk{books: e.books(), Terms: terms, runner: e, object: e}).serve(&r)
+	before := e.mark()
+	answer, dormant := (&clerk{books: e.books(), Terms: terms, runner: e, object: e}).serve(&r)
+	if dormant && e.meta.Rules >= AnswerRules { // the session keeps no answer, since the caller may wake the group and repeat the request
+		e.rollBack(before)
+		e.items, e.resultRoom = AppendItem(e.items, &Item{Kind: ItemRequest, Session: it.Session, Sequence: it.Sequence, Slots: it.Slots}), 0
+		return
+	}
 	e.last.Unheard = r.Kind == RequestDeliver && r.Reply == "" && !refusal.Is(e.last.Err)
 	e.appendResult(*it, &e.last, answer)
 	e.last, e.resultRoom = Run{}, 0

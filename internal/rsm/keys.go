@@ -100,28 +100,26 @@ func fingerprintOf(r *Request) ID {
 }
 
 // command serves a RequestCommand.
-func (c *clerk) command(r *Request) []byte {
+func (c *clerk) command(r *Request) ([]byte, error) {
 	keyed, fingerprint := r.ID != ID{}, ID{}
 	if keyed {
 		fingerprint = fingerprintOf(r)
-		if first, err := c.lookUp(r, fingerprint); err != nil {
-			return EncodeRefusal(err)
-		} else if first != nil {
-			return first
+		if first, err := c.lookUp(r, fingerprint); err != nil || first != nil {
+			return first, err
 		}
 		if c.object != nil {
 			c.object.resultRoom = maxKeptResult
 		}
 	} else if c.definition != nil && string(r.Body) == typed.Discard {
-		return EncodeResult(nil, nil, nil) // the group is dormant, or was so a moment ago
+		return EncodeResult(nil, nil, nil), nil // the group is dormant, or was so a moment ago
 	}
 	if c.staysDormant() {
-		return EncodeRefusal(errDormant)
+		return nil, errDormant
 	}
 	result, refused, err := c.run(r.Body)
 	answer := EncodeResult(make([]byte, 0, 1+len(result)), result, err)
 	if keyed && !refused {
 		c.remember(r.ID.key(recordKey), c.keyTime(r), fingerprint, answer)
 	}
-	return answer
+	return answer, nil
 }

@@ -28,9 +28,11 @@ const (
 
 // The counters. They are absent if they are 0.
 const (
-	counterHorizon = "\x00h" // see deliver
-	counterDormant = "\x00d" // see linger
-	ownerKey       = "\x00o" // no counter: the name under which other groups know this one
+	counterHorizon  = "\x00h" // see deliver
+	counterDormant  = "\x00d" // see linger
+	counterLife     = "\x00l" // see Life, which is one more in a dormant group
+	counterReported = "\x00r" // see report
+	ownerKey        = "\x00o" // no counter: the name under which other groups know this one
 )
 
 // recordOverhead is about what a record costs in memory beside its bytes.
@@ -211,10 +213,11 @@ func validRecord(key string, value []byte) bool {
 
 // Summary is what the engine must know of the ledger between two entries.
 type Summary struct {
-	Holder    ID   // the transaction that has locked the object, or zero
-	ReadsWait bool // another group decides about the holder
-	Errands   bool // the leader has something to send, see package courier
-	Dormant   bool // see linger
+	Holder    ID     // the transaction that has locked the object, or zero
+	ReadsWait bool   // another group decides about the holder
+	Errands   bool   // the leader has something to send, see package courier
+	Dormant   bool   // see linger
+	Life      uint64 // likewise
 	// EndsAt is a time at which a dormant group can end, in ns since 1970. It is 0 while the group waits for other groups.
 	EndsAt int64
 	Bytes  int64 // of memory, rounded so that it seldom changes
@@ -226,7 +229,7 @@ func (s *State) Summary() Summary {
 	if l == nil && s.cut == nil {
 		return Summary{}
 	}
-	sum := Summary{Holder: l.holder(), Errands: l.hasErrands() && s.Sealed == 0, Dormant: s.Dormant()}
+	sum := Summary{Holder: l.holder(), Errands: (l.hasErrands() || s.Unreported() != 0) && s.Sealed == 0, Dormant: s.Dormant(), Life: s.Life()}
 	sum.ReadsWait = sum.Holder != ID{} && !l.decidesItself()
 	if sum.Dormant && !l.awaitsOthers() {
 		sum.EndsAt = max(s.owesUntil(), l.answersOf(recordKey).bound, l.answersOf(recordOutcome).bound)

@@ -264,7 +264,7 @@ func TestHazard168_AFailedCommandOfAnObjectLeavesNothing(t *testing.T) {
 func TestATimerOfAnObjectIsRetried(t *testing.T) {
 	build := newShop(group.DefineObject)
 	s := newState(build)
-	apply(t, s, evaluate(t, s, 1, build.item(1, wish{Timer: "panic"})).Entry)
+	apply(t, s, evaluate(t, s, 1, build.item(1, wish{Timer: "error"})).Entry)
 	var pauses []time.Duration
 	for s.Timers.Len() > 0 {
 		pauses = append(pauses, time.Duration(s.Timers.Next()-s.Time))

@@ -37,7 +37,7 @@ func (c *command) currentMeta() *group.Meta {
 
 func (c *command) release(to Consumer) {
 	if c.out.Settings {
-		c.state.linger()
+		c.out.Last = c.state.linger()
 	}
 	if to != nil {
 		to.Release(&c.out)

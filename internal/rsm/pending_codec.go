@@ -9,22 +9,22 @@ import (
 )
 
 // A group's pending timers and effects in a snapshot. All numbers are varints, and each string has its length before it. The parts in
-// brackets are in version 2, which comes with DeployRules.
+// brackets are in version 2, which comes with DeployRules. Version 3 comes with AnswerRules: it has detached, and counts refusals in tries.
 //
-//	version   1 or 2
+//	version   1 to 3
 //	[count    operations whose timers are held]
 //	count     timers: time, operation, key, command, [tries]
 //	last      position of the newest effect
+//	detached  see pending.Effects
 //	count     pending effects, the oldest first: group, number, action, key, argument, [position, index]
-const pendingVersion = 2
+const pendingVersion = 3
 
 // appendPending appends the pending timers and effects to dst.
 func (s *State) appendPending(dst []byte) []byte {
 	long := s.Rules >= DeployRules
-	if long {
-		dst = appendStrings(binary.AppendUvarint(append(dst, pendingVersion), uint64(len(s.Timers.Held()))), s.Timers.Held()...)
-	} else {
-		dst = append(dst, 1)
+	version := 1 + byteOf(long) + byteOf(s.Rules >= AnswerRules)
+	if dst = append(dst, version); long {
+		dst = appendStrings(binary.AppendUvarint(dst, uint64(len(s.Timers.Held()))), s.Timers.Held()...)
 	}
 	dst = binary.AppendUvarint(dst, uint64(s.Timers.Len()))
 	for t := range s.Timers.All() {
@@ -33,7 +33,9 @@ func (s *State) appendPending(dst []byte) []byte {
 			dst = binary.AppendUvarint(dst, t.Tries())
 		}
 	}
-	dst = binary.AppendUvarint(dst, s.Effects.Last)
+	if dst = binary.AppendUvarint(dst, s.Effects.Last); version > 2 {
+		dst = binary.AppendUvarint(dst, s.Effects.Detached)
+	}
 	dst = binary.AppendUvarint(dst, uint64(s.Effects.Len()))
 	for _, e := range s.Effects.Ordered() {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Group)), e.Number)
@@ -67,7 +69,10 @@ func (s *State) readPending(b []byte) error {
 		r.failed = r.failed || timers.Set(t) != nil
 	}
 	var effects pending.Effects
-	effects.Last = r.uvarint()
+	if effects.Last = r.uvarint(); b[0] > 2 {
+		effects.Detached = r.uvarint()
+		r.failed = r.failed || effects.Detached > effects.Last
+	}
 	for n, last := r.uvarint(), effects.Last; n > 0 && !r.failed; n-- {
 		e := &pending.Effect{Group: ident.GroupID(r.uvarint()), Number: r.uvarint(), Action: r.text(), Key: r.text(), Arg: r.bytes()}
 		if long {
@@ -92,6 +97,12 @@ func (s *State) ChecksumHead() []byte {
 	}
 	for _, e := range s.Effects.Ordered() {
 		b = appendStrings(binary.AppendUvarint(b, e.Number), e.Action, e.Key)
+	}
+	if s.Rules >= AnswerRules { // members that differ in what they have sent or received would lose or repeat messages
+		b = appendNumbers(b, uint64(s.ledger.count(recordKey)), uint64(s.ledger.count(recordSender)))
+		for p := range s.Pairs() {
+			b = appendNumbers(appendStrings(b, p.To), p.last, uint64(p.Count))
+		}
 	}
 	return b
 }

@@ -3,6 +3,7 @@ package rsm
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
 
@@ -36,6 +37,8 @@ const (
 	ChoreClose       // ID and Stamp of a stream, at its receiver
 	ChoreClosed      // ID of a stream, at its sender
 	ChoreForget      // ID of a transaction whose participants all know the decision
+	ChoreReported    // Stamp: a group, Number: its life, which the catalog knows
+	RequestWake      // Number: the life that the catalog has given to a dormant group
 	requestKinds
 )
 
@@ -104,7 +107,7 @@ type Terms struct {
 	Created  int64 // when the group was added, in ns since 1970
 	KeyTime  time.Duration
 	MaxKeys  int
-	OnDemand bool
+	OnDemand bool // a command wakes a dormant group
 }
 
 const termsFields = 5
@@ -215,16 +218,19 @@ type clerk struct {
 	object *evaluator // nil in a state machine
 }
 
-// serve returns the encoded answer to a request.
-func (c *clerk) serve(r *Request) []byte {
-	if r.Kind == RequestCommand {
-		return c.command(r)
+// serve returns the encoded answer to a request, and whether that only says that the group is dormant.
+func (c *clerk) serve(r *Request) (answer []byte, dormant bool) {
+	var a Answer
+	var err error
+	if r.Kind != RequestCommand {
+		a, err = c.answer(r)
+	} else if answer, err = c.command(r); err == nil {
+		return answer, false
 	}
-	a, err := c.answer(r)
 	if err != nil {
-		return EncodeRefusal(err)
+		return EncodeRefusal(err), errors.Is(err, errDormant)
 	}
-	return append(appendNumbers(append(make([]byte, 0, 24+len(a.Body)), resultOK), uint64(a.Status), c.State.Cut(), a.Number), a.Body...)
+	return append(appendNumbers(append(make([]byte, 0, 24+len(a.Body)), resultOK), uint64(a.Status), c.State.Cut(), a.Number), a.Body...), false
 }
 
 func (c *clerk) answer(r *Request) (Answer, error) {
@@ -253,6 +259,8 @@ func (c *clerk) answer(r *Request) (Answer, error) {
 		return Answer{}, nil
 	case RequestInquire:
 		return c.inquire(r.ID, r.Name), nil
+	case RequestWake:
+		return c.beginLife(r.Number), nil
 	}
 	return Answer{}, errBadRequest
 }
@@ -274,6 +282,8 @@ func (c *clerk) chores(body []byte) error {
 			c.remove(r.ID.key(recordClosing))
 		case ChoreForget:
 			c.remove(r.ID.key(recordDecision))
+		case ChoreReported:
+			c.noteReported(r.Stamp, r.Number)
 		default:
 			return errBadRequest
 		}
@@ -302,7 +312,11 @@ func (s *State) applyRequest(c *command, it *Item) (answer []byte, err error) {
 		s.moveCut(terms.Cut)
 	}
 	run := machineRunner{command: c}
-	answer = (&clerk{books: c.books(), Terms: terms, runner: &run}).serve(&r)
+	answer, dormant := (&clerk{books: c.books(), Terms: terms, runner: &run}).serve(&r)
+	if dormant && s.Rules >= AnswerRules {
+		c.out.Refusal = ErrDormant
+		return nil, nil
+	}
 	c.out.Unheard = r.Kind == RequestDeliver && r.Reply == ""
 	return answer, run.failed
 }

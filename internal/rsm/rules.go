@@ -35,7 +35,10 @@ func (s *State) followRules(version uint8) error {
 	if version > s.KnownRules {
 		return fmt.Errorf("the group follows rules of version %d and this program knows %d: upgrade this node: %w", version, s.KnownRules, ErrUnknownVersion)
 	}
-	s.Rules = max(s.Rules, version)
+	rises := s.Rules < AnswerRules && version >= AnswerRules
+	if s.Rules = max(s.Rules, version); rises && s.Dormant() {
+		s.forgetLife() // older rules have let its timers go on
+	}
 	s.sessions.implicit = s.Rules >= DeployRules
 	return nil
 }

@@ -115,9 +115,6 @@ func (c *clerk) hold(l *Lock, steps typed.Steps) typed.Outcome {
 	if c.object == nil {
 		return Failure(0, fmt.Errorf("%w: group %q is a state machine, and only objects take part in transactions: use group.DefineObject", group.ErrInvalidArgument, c.Name))
 	}
-	if c.staysDormant() {
-		return Failure(0, errDormant)
-	}
 	outcome := c.object.rehearse(l, steps)
 	if !outcome.Failed {
 		id := c.newID("")
@@ -186,7 +183,7 @@ func (e *evaluator) ask(query []byte) (result []byte, err error) {
 func (c *clerk) release(l *Lock, commit bool) {
 	c.remove(lockKey)
 	if e := c.object; commit && e != nil && len(l.Change)+len(l.Requests) > 0 {
-		c.wake()
+		c.wake(c.Life() + 1)
 		e.commit(l)
 	}
 }
@@ -223,6 +220,9 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 	}
 	if c.ledger.bytes(recordOutcome) >= maxOutcomeBytes {
 		return Answer{}, fmt.Errorf("too many callers of its transactions have not waited for the outcome: %w", group.ErrOverloaded)
+	}
+	if c.object != nil && c.staysDormant() {
+		return Answer{}, errDormant
 	}
 	own, positions := steps.Of(c.Name)
 	outcome := c.hold(&l, own)
@@ -265,6 +265,9 @@ func (c *clerk) prepare(r *Request) (Answer, error) {
 		steps, err := typed.StepsFormat.Decode(r.Body)
 		if err != nil || len(steps) == 0 || r.Name == "" || r.ID == (ID{}) {
 			return Answer{}, errBadRequest
+		}
+		if c.object != nil && c.staysDormant() {
+			return Answer{}, errDormant
 		}
 		l = Lock{ID: r.ID, Coordinator: r.Name}
 		outcome = c.hold(&l, steps)

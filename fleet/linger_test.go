@@ -1,0 +1,167 @@
+package fleet_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// closeWithKey fills a jar and ends it, so that it lingers.
+func (j *jars) closeWithKey(ctx context.Context, t *testing.T, n *fleet.Node, name, key string) {
+	t.Helper()
+	if _, err := j.add.Call(ctx, n, name, 5, group.WithKey(key)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := j.close.Call(ctx, n, name); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func awaitListed(ctx context.Context, t *testing.T, n *fleet.Node, lingering int, names ...string) {
+	t.Helper()
+	eventually(t, fmt.Sprintf("%q are listed, and %d groups linger", names, lingering), func() bool {
+		listed, err := n.GroupNames(ctx, "", group.Filter{}, 100)
+		status, _ := n.Status(ctx)
+		return err == nil && slices.Equal(listed, names) && status.Groups == len(names) && status.GroupsLingering == lingering
+	})
+}
+
+func TestTheNameOfAGroupThatLingersCanBeAddedAgain(t *testing.T) {
+	t.Parallel()
+	object, machine, onDemand := newJars(group.DefineObject, "object", 0), newJars(group.Define, "machine", 0), newJars(group.DefineObject, "made", 3)
+	f, ctx := fleettest.Start(t, 3, object, machine, onDemand), patiently(t)
+	n := f.Node(0)
+	state, err := object.EncodeState(&jar{Coins: 40})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, next := range []struct {
+		*jars
+		coins int
+		add   func() error
+	}{
+		{object, 0, func() error { return n.AddConsensusGroup(ctx, "jar", 3, object) }},
+		{object, 0, func() error { return n.AddConsensusGroup(ctx, "jar", 1, object) }},
+		{object, 40, func() error { return n.AddConsensusGroup(ctx, "jar", 3, object, fleet.WithInitialState(state)) }},
+		{onDemand, 0, func() error { return nil }},
+		{machine, 0, func() error {
+			errs := make([]error, 3)
+			var all sync.WaitGroup
+			for i := range errs {
+				all.Go(func() { errs[i] = f.Node(i).EnsureConsensusGroup(ctx, "jar", 3, machine) })
+			}
+			all.Wait()
+			return errors.Join(errs...)
+		}},
+		{machine, 0, func() error {
+			awaitListed(ctx, t, n, 1)
+			added, err := n.AddConsensusGroups(ctx, slices.Values([]string{"jar"}), 3, machine)
+			if err == nil && added != 1 {
+				err = fmt.Errorf("%d groups are new", added)
+			}
+			return err
+		}},
+	} {
+		if err := next.add(); err != nil {
+			t.Fatalf("group %d: %v", i, err)
+		}
+		if got, err := next.jars.add.Call(ctx, f.Node(1), "jar", 0); got != next.coins || err != nil {
+			t.Fatalf("group %d begins with %d coins: %v", i, got, err)
+		}
+		if got, err := next.jars.add.Call(ctx, f.Node(2), "jar", 5, group.WithKey("0")); got != 5 || err != nil {
+			t.Fatalf("group %d answers the first key with %d: %v", i, got, err)
+		}
+		if err := n.AddConsensusGroup(ctx, "jar", 3, next.jars); !errors.Is(err, fleet.ErrGroupExists) {
+			t.Fatalf("group %d is added twice: %v", i, err)
+		}
+		next.closeWithKey(ctx, t, n, "jar", fmt.Sprint(i))
+	}
+	awaitListed(ctx, t, n, 1)
+	_, err = machine.add.Call(ctx, n, "jar", 1)
+	_, statusErr := n.GroupStatus(ctx, "jar")
+	if !errors.Is(err, group.ErrNoGroup) || group.OutcomeOf(err) != group.Final || !errors.Is(statusErr, group.ErrNoGroup) {
+		t.Errorf("a command gets %v, and the status is %v", err, statusErr)
+	}
+}
+
+func TestGroupsThatLingerHaveALimitOfTheirOwn(t *testing.T) {
+	t.Parallel()
+	j := newJars(group.DefineObject, "jar", 0)
+	j.OnDemand(group.OnDemand{Replicas: 1, MaxGroups: 1, MaxLingering: 2})
+	n, ctx := fleettest.Start(t, 1, j).Node(0), patiently(t)
+	refused := func(name, why string) {
+		t.Helper()
+		if _, err := j.add.Call(ctx, n, name, 1); !errors.Is(err, group.ErrTooManyGroups) || group.OutcomeOf(err) != group.NotProposed {
+			t.Fatalf("%s: %v", why, err)
+		}
+	}
+	for i, name := range []string{"a", "b"} {
+		j.closeWithKey(ctx, t, n, name, "key")
+		awaitListed(ctx, t, n, i+1)
+	}
+	refused("c", "two groups linger")
+	if got, err := j.add.Call(ctx, n, "a", 1); got != 1 || err != nil {
+		t.Fatalf("the next group of a name has %d coins: %v", got, err)
+	}
+	if listed, err := n.GroupNames(ctx, "jar", group.Filter{}, 10); !slices.Equal(listed, []string{"a"}) {
+		t.Errorf("right after its first command, the groups are %q: %v", listed, err)
+	}
+	refused("b", "one group serves")
+	if got, err := j.add.Call(ctx, n, "b", 5, group.WithKey("key")); got != 5 || err != nil {
+		t.Errorf("a key needs no room, and gives %d: %v", got, err)
+	}
+}
+
+func TestWatchersAndHooksSeeEachEndOfAGroupThatLingers(t *testing.T) {
+	t.Parallel()
+	j := newJars(group.DefineObject, "jar", 3)
+	last := group.Command0WithMeta(j.Definition, "last", func(m group.Meta, s *jar) (int, error) { s.Coins = 100; group.End(m); return 0, nil })
+	var working atomic.Int32
+	hooked := group.WithHooks(j.Definition, group.Hooks{WhileLeading: func(ctx context.Context, _ group.Caller, _ string, _ uint64) {
+		working.Add(1)
+		<-ctx.Done()
+		working.Add(-1)
+	}})
+	f, ctx := fleettest.Start(t, 3, hooked), patiently(t)
+	var seen []int
+	for s, err := range j.get.Watch(ctx, f.Node(1), "jar") {
+		if seen = append(seen, s.Coins); err != nil || len(seen) == 7 {
+			break
+		}
+		switch s.Coins {
+		case 0:
+			eventually(t, "the hook has returned", func() bool { return working.Load() == 0 })
+			_, err = j.add.Call(ctx, f.Node(0), "jar", 5, group.WithKey(fmt.Sprint(len(seen))))
+		case 5:
+			eventually(t, "the hook runs", func() bool { return working.Load() == 1 })
+			_, err = last.Call(ctx, f.Node(2), "jar")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !slices.Equal(slices.Compact(seen), []int{0, 5, 100, 0, 5, 100, 0}) {
+		t.Errorf("the watcher saw %v", seen)
+	}
+}
+
+func TestATransactionThatChangesNothingLeavesNoGroups(t *testing.T) {
+	t.Parallel()
+	j := newJars(group.DefineObject, "jar", 1)
+	n, ctx := fleettest.Start(t, 1, j).Node(0), patiently(t)
+	if err := group.Transact(ctx, n, j.get.On("a"), j.add.On("b", 1), j.get.On("c")); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "only the group that was changed is left", func() bool {
+		listed, _ := n.GroupNames(ctx, "jar", group.Filter{}, 10)
+		return slices.Equal(listed, []string{"b"})
+	})
+}

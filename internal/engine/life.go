@@ -1,0 +1,110 @@
+package engine
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
+	"github.com/raftfleet/raftfleet/internal/watch"
+)
+
+// A group that lingers, see rsm.State.Life, looks to hooks and watchers like any other that has ended.
+
+// LifeOver is the life of a group that has ended for good.
+const LifeOver = math.MaxUint64
+
+// lastStateTime is how long watchers can get the last state of a group that lingers: as long as the members of other ended groups stay.
+const lastStateTime = time.Minute
+
+// KnowsLives reports whether all nodes know groups that the catalog wakes.
+func (h *Host) KnowsLives() bool {
+	c := h.catalog()
+	if c == nil {
+		return !h.knowsOlderNode(rsm.AnswerRules)
+	}
+	return c.applyState.rules.Load() >= rsm.AnswerRules
+}
+
+// Life returns the life of a group that is led here. It is 0 if the member is unloaded: then the catalog has been told.
+func (h *Host) Life(g ident.GroupID) (uint64, error) {
+	m, u := h.find(g)
+	switch {
+	case m == nil && u == nil:
+		return 0, noMember(g)
+	case m == nil:
+		return 0, nil
+	case m.applyState.sealed.Load() == rsm.EndedSeal:
+		return LifeOver, nil
+	}
+	if _, err := h.leading(g); err != nil {
+		return 0, err
+	}
+	if m.lockBriefly() == nil { // the caller that has ended it may have its answer before the entry is published
+		defer m.applyState.machineMu.RUnlock()
+	}
+	return m.applyState.ledgerInfo().Life, nil
+}
+
+// formerLife is what watchers need of the life that has ended last.
+type formerLife struct {
+	index uint64     // of the entry that ended it
+	last  *rsm.State // nil after lastStateTime
+}
+
+// endLife runs on the apply worker. The polls that wait are repeated, and then answered by tellLast.
+func (m *member) endLife(last *rsm.State) {
+	a := &m.applyState
+	former := &formerLife{index: last.Index, last: last}
+	a.former.Store(former)
+	a.watched.Load().Fail(ErrTransferring)
+	m.host.exec.AfterFunc(lastStateTime, func() { a.former.CompareAndSwap(former, &formerLife{index: former.index}) })
+}
+
+// pollsEnded answers a poll if it belongs to a life that has ended. It runs on the event loop.
+func (m *member) pollsEnded(query []byte, known watch.Known, done func(watch.Answer, error)) bool {
+	a := &m.applyState
+	if m.readableRules() < rsm.AnswerRules {
+		return false // the watcher's node may not know that a group begins again
+	}
+	former := a.former.Load()
+	watched := former != nil && known.Sum != [16]byte{} && known.Index <= former.index
+	switch {
+	case watched && former.last != nil:
+		m.host.background(func(context.Context) { done(m.tellLast(former.last, query, known)) })
+	case watched, a.ledgerInfo().Dormant:
+		done(watch.Answer{}, ErrDormant)
+	default:
+		return false
+	}
+	return true
+}
+
+// tellLast answers a poll from the last state of a life, unless the watcher has that answer.
+func (m *member) tellLast(last *rsm.State, query []byte, known watch.Known) (a watch.Answer, err error) {
+	var result []byte
+	m.host.calls.Run(m.spec.Group, m.spec.Name, &m.applyState.slowQueries, func(slot *running.Slot) {
+		slot.Set(running.Query, last.Operation(query), 0)
+		result, err = m.host.answerQuery(m.spec.Name, func(q []byte) ([]byte, error) { return last.Query(q, m.readableRules()) }, query)
+	})
+	if a.Body, err = EncodeQueryResult(result, err); err == nil && watch.SumOf(a.Body) == known.Sum {
+		return watch.Answer{}, ErrDormant
+	}
+	a.Index = last.Index
+	return a, err
+}
+
+// adoptLife stops the hook WhileLeading of the life that has ended, and starts it for the next one. It runs on the event loop.
+func (m *member) adoptLife() {
+	m.stopLeading()
+	if term := m.leading.Load(); term != 0 && m.running() && m.worksWhileLeading() {
+		m.startLeading(term)
+	}
+}
+
+func (m *member) worksWhileLeading() bool {
+	a := &m.applyState
+	return m.hooks != nil && m.hooks.WhileLeading != nil && a.sealed.Load() != rsm.EndedSeal && !a.ledgerInfo().Dormant
+}

@@ -1,0 +1,106 @@
+package rsm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/pending"
+)
+
+// ErrAwake is returned by ReadRemains for a group that has not ended.
+var ErrAwake = errors.New("the group has not ended")
+
+// Remains are what a dormant group owes. The group that replaces it inherits them.
+type Remains struct{ state State }
+
+// ReadRemains reads the snapshot of the dormant group with a name.
+func ReadRemains(snapshot io.Reader, name string) (*Remains, error) {
+	r := new(Remains)
+	r.state.Init(Identity{Name: name}, group.Config{}, 0, 0)
+	if _, _, err := r.state.readHead(snapshot, false); err != nil {
+		return nil, err
+	}
+	if !r.state.Dormant() {
+		return nil, ErrAwake
+	}
+	_, err := io.Copy(io.Discard, snapshot) // at the end, the store checks the CRC
+	return r, err
+}
+
+// NeedType reports whether only a group of the same type can inherit: its actions run the effects, and its commands get the replies.
+func (r *Remains) NeedType() bool {
+	return r.state.Effects.Len() > 0 || r.state.ledger.count(recordMessage) > 0
+}
+
+// Inherit returns a snapshot with the remains added. It can be called once. If the snapshot is from an earlier time of the same name, the remains know
+// better which messages and transactions are open. So of its ledger only the keys stay.
+func (r *Remains) Inherit(snapshot io.Reader) (io.Reader, error) {
+	old := &r.state
+	var s State
+	s.Init(old.Identity, group.Config{}, 0, 0)
+	o, blank, err := s.readHead(snapshot, false)
+	if err != nil {
+		return nil, err
+	}
+	if s.object = o; o != nil && !blank {
+		o.data = []byte{0} // Head only asks whether there is any
+	}
+	if s.ledger != nil {
+		for id, answer := range s.ledger.answersOf(recordKey).byID {
+			if key := id.key(recordKey); old.ledger.get(key) == nil {
+				old.put(key, answer)
+			}
+		}
+	}
+	old.put(counterDormant, s.ledger.get(counterDormant))
+	old.put(counterLife, nil)
+	old.put(counterReported, nil)
+	if s.Effects, err = joinEffects(&old.Effects, &s.Effects); err != nil {
+		return nil, fmt.Errorf("the group that had the name still has effects: %w", err)
+	}
+	if old.sessions.highest > s.sessions.highest {
+		s.sessions = old.sessions
+	}
+	s.ledger, s.cut, s.Time, s.Rules = old.ledger, old.cut, max(s.Time, old.Time), max(s.Rules, old.Rules, AnswerRules)
+	return io.MultiReader(bytes.NewReader(s.Head()), snapshot), nil
+}
+
+// joinEffects returns the effects of a group that has ended, followed by those of the next one.
+func joinEffects(old, next *pending.Effects) (pending.Effects, error) {
+	all := old.Clone()
+	all.Detach()
+	all.Detached, all.Last = old.Last+next.Detached, old.Last+next.Last
+	for _, e := range next.Ordered() {
+		if all.Get(e.Number) != nil {
+			continue
+		}
+		moved := *e
+		moved.Order = old.Last + e.Position()
+		if _, err := all.Add(&moved); err != nil {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// NewSnapshot returns the snapshot of a new group of a type.
+func NewSnapshot(t group.Type) (io.Reader, error) {
+	var s State
+	s.Init(Identity{Type: t}, group.Config{}, 1, 0)
+	s.Begin()
+	s.Rules = AnswerRules
+	if s.definition != nil {
+		if wanted, _ := s.definition.Object(); wanted {
+			s.machine, s.object = nil, new(object)
+		}
+	}
+	b := bytes.NewBuffer(s.Head())
+	write, _, err := s.Capture(AnswerRules)
+	if err == nil {
+		err = write(b)
+	}
+	return b, err
+}

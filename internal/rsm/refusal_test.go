@@ -1,0 +1,94 @@
+package rsm
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// serveRequest has an object serve one request under the newest rules.
+func serveRequest(t *testing.T, s *State, r Request) ([]byte, error) {
+	t.Helper()
+	terms := TermsOf(s.Definition(), 0, 0)
+	terms.OnDemand = false
+	e, err := s.EvaluateUnder(NewestRules, s.Time+1, []Item{{Kind: ItemRequest, Body: terms.Item(r.Encode())}}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := apply(t, s, e.Entry)
+	if last := o[len(o)-1]; last.Refusal != nil {
+		return nil, last.Refusal
+	}
+	return DecodeResult(o[len(o)-1].Answer)
+}
+
+func TestOnlyAnAnswerIsKeptOrUsesUpAMessage(t *testing.T) {
+	command := []byte("\x01c\x80")
+	requests := map[string]Request{
+		"key":         {Kind: RequestCommand, ID: ID{1}, Body: command},
+		"message":     {Kind: RequestDeliver, ID: ID{1}, Stamp: 1, Number: 1, Body: command},
+		"transaction": {Kind: RequestBegin, ID: ID{1}, Body: typed.StepsFormat.Append(nil, typed.Steps{{Group: "g", Type: "t", Body: command}})},
+	}
+	for _, c := range []struct {
+		first   error
+		refusal bool
+	}{
+		{errors.New("not enough money"), false},
+		{fmt.Errorf("the amount: %w", group.ErrInvalidArgument), false},
+		{group.ErrTooManyPending, true},
+		{fmt.Errorf("%v, so the order waits", group.ErrTooManyMessages), true},
+		{fmt.Errorf("%w (order 7)", group.ErrOverloaded), true},
+		{group.ErrStateMismatch, true},
+	} {
+		for path, r := range requests {
+			failure, runs := c.first, 0
+			d := group.DefineObject("t", func() *int { return new(int) })
+			group.Command0(d, "c", func(*int) (int, error) { runs++; return 0, failure })
+			s := newState(d)
+			s.Name = "g"
+			for range 3 {
+				_, _ = serveRequest(t, s, r)
+				failure = nil
+			}
+			if (runs == 2) != c.refusal || runs > 2 {
+				t.Errorf("%s, first %q: the command ran %d times", path, c.first, runs)
+			}
+		}
+	}
+}
+
+func TestARefusedTimerUsesNoTries(t *testing.T) {
+	build := newShop(group.DefineObject)
+	s := newState(build)
+	s.Rules = NewestRules
+	apply(t, s, evaluate(t, s, 1, build.item(1, wish{Timer: "panic"})).Entry)
+	var pauses []time.Duration
+	for range 3 * TimerRetries {
+		apply(t, s, evaluate(t, s, s.Timers.Next(), Item{Kind: ItemTime}).Entry)
+		s = restored(t, s, build)
+		pauses = append(pauses, time.Duration(s.Timers.Next()-s.Time))
+	}
+	if timer := s.Timers.Get("do", "panic"); timer == nil || timer.Failures != 0 || pauses[0] != time.Second || slices.Max(pauses) != 64*time.Second {
+		t.Errorf("the timer is %+v after the pauses %v", timer, pauses)
+	}
+}
+
+func TestACommandSeesOnlyWhatIsEncoded(t *testing.T) {
+	type plan struct{ Limits map[string]int }
+	shared := map[string]int{"seats": 3}
+	d := group.DefineObject("t", func() *plan { return &plan{shared} })
+	group.Command0(d, "s", func(p *plan) (int, error) { p.Limits = shared; return 0, nil })
+	group.Command0(d, "b", func(p *plan) (int, error) { p.Limits["seats"]++; return 0, errors.New("too many") })
+	buy, set := Item{Body: []byte("\x01b\x80")}, Item{Body: []byte("\x01s\x80")}
+	s := newState(d)
+	apply(t, s, evaluate(t, s, 1, buy, set, buy, set).Entry)
+	apply(t, s, evaluate(t, s, 2, buy).Entry)
+	if shared["seats"] != 3 {
+		t.Errorf("refused commands have changed a map of the program: %v", shared)
+	}
+}
