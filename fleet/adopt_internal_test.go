@@ -39,8 +39,8 @@ func TestHazard107_AGroupWithoutAStateKeepsNoOthersFromBeginning(t *testing.T) {
 	for _, here := n.host.Info(g.ID); !here && exec.Sleep(ctx, n.exec, time.Millisecond) == nil; _, here = n.host.Info(g.ID) {
 	}
 	recoverFrom(ctx, t, n, old.Bytes(), at)
-	if v, err := addSum.Call(ctx, n, "b", 1); err != nil || v != 1 {
-		t.Errorf("another group begins with %d, %v", v, err)
+	if v, err := addSum.Call(soon(t), n, "b", 1); err != nil || v != 1 {
+		t.Fatalf("another group begins with %d, %v", v, err)
 	}
 	g, known := n.catalog.Load().GroupByID(g.ID)
 	if !known {

@@ -121,7 +121,7 @@ func TestHazard111_AMemberThatDoesNotStartKeepsNoGroupFromBeginning(t *testing.T
 		t.Fatal(err)
 	}
 	recoverOn(ctx, t, n)
-	if !begins(ctx, t, n, "a") {
+	if !begins(soon(t), t, n, "a") {
 		t.Error("it waits for a node that cannot start a member of another group")
 	}
 }

@@ -439,3 +439,10 @@ func TestAnArchivedGroupIsNotCreatedOnFirstUse(t *testing.T) {
 	}
 	join("ben", 2)
 }
+
+// soon returns the context for a single call that a bug would keep waiting for good.
+func soon(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}

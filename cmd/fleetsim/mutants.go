@@ -89,12 +89,7 @@ func plantAll(ctx context.Context, s *settings, stderr io.Writer) (report, bool,
 		return report{}, false, fmt.Errorf("--only is %q: no bug is named so", s.only)
 	}
 	began := time.Now()
-	var planted []mutants.Mutant
-	for _, t := range all {
-		if t.mutant != nil {
-			planted = append(planted, *t.mutant)
-		}
-	}
+	planted := mutants.All() // also those that are not tried, so that the build cache has the program for the next --only
 	fmt.Fprintf(stderr, "building with %d bugs ...\n", len(planted))
 	g, err := buildPlanted(planted)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
@@ -76,6 +77,24 @@ func TestHazard137_AHungNodeLosesItsSleepingGroups(t *testing.T) {
 			return err == nil
 		})
 	})
+}
+
+// Hazard 137: that is because only the messages of its leaders count as signs of life, and it holds those back.
+func TestHazard137_OnlyALeadersMessageRevivesANode(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, sumType)
+	c.add(g1, "sum", quick, 1, 2)
+	c.command(g1, Proposal{Body: number(5)})
+	c.stop(2)
+	h := c.host(1)
+	c.eventually("the other node is silent", func() bool { return h.isGone(2) })
+	for _, kind := range []consensus.MessageKind{consensus.MsgAppendReply, consensus.MsgHeartbeatReply, consensus.MsgPreVote, consensus.MsgHeartbeat} {
+		message := consensus.AppendMessage(appendUint64(nil, uint64(g1+1)), &consensus.Message{Kind: kind, From: 2, To: 1, Term: 1})
+		h.Messages(2, 1, [][]byte{message}, nil)
+		if alive := !h.isGone(2); alive != (kind == consensus.MsgHeartbeat) {
+			t.Fatalf("after %v the node is alive: %t", kind, alive)
+		}
+	}
 }
 
 // Hazard 155: a node whose disk hangs refuses the calls of its sleeping groups at once, so that the callers ask other members.

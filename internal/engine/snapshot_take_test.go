@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -48,6 +49,8 @@ func TestLongSnapshotsHoldUpNoOtherGroup(t *testing.T) {
 	groups := runtime.GOMAXPROCS(0)
 	began, goOn := make(chan struct{}, 100), make(chan struct{})
 	c := newCluster(t, 1, sumType, group.RawType("slow", func() group.Machine { return &slow{t: t, began: began, goOn: goOn} }))
+	c.stuckAfter = time.Hour // else the workers would get substitutes later, for being slow
+	c.restartAll()
 	release := sync.OnceFunc(func() { close(goOn) })
 	t.Cleanup(release)
 	config := quick

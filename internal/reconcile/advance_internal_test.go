@@ -106,7 +106,10 @@ func TestHazard107_AnUnreadableMemberFailsSoThatTheCatalogHearsOfIt(t *testing.T
 	if err := r.adopt(t.Context(), []engine.Info{info}); err == nil {
 		t.Error("the catalog was told of members that nobody can read")
 	}
-	for ; info.Failed == nil; info, _ = r.Host.Info(g) {
+	for deadline := time.Now().Add(30 * time.Second); info.Failed == nil; info, _ = r.Host.Info(g) {
+		if time.Now().After(deadline) {
+			t.Fatal("the member stays unloaded, so the catalog never hears of it")
+		}
 		time.Sleep(time.Millisecond)
 	}
 }

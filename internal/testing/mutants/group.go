@@ -79,7 +79,7 @@ var groupMutants = []Mutant{
 		Name: "hung-node-keeps-its-sleeping-groups", Hazard: 137, File: "internal/engine/send.go", Level: ByTest,
 		Old: "len(b) > messageHeader && keepsLeadership(consensus.MessageKind(b[messageHeader]))", New: "len(b) > messageHeader",
 		Why:      "in the simulator who waits for a hanging disk asks another node in the end",
-		CaughtBy: "./internal/engine -run ^TestHazard137_AHungNodeLosesItsSleepingGroups$",
+		CaughtBy: "./internal/engine -run ^TestHazard137_OnlyALeader",
 	},
 	{
 		Name: "paused-node-misses-all-others", Hazard: 121, File: "internal/engine/liveness.go", Level: ByTest,

@@ -45,7 +45,7 @@ var onDemandMutants = []Mutant{
 		Name: "node-that-cannot-start-a-member-tells-nothing", Hazard: 111, File: "internal/reconcile/adopt.go", Level: ByTest,
 		Old: "do.all && !c.Told(r.ID) {", New: "do.all && len(do.start) == 0 && !c.Told(r.ID) {",
 		Why:      "the start of a member must fail again and again after the catalog was recovered",
-		CaughtBy: "./fleet -run ^TestHazard111_AMember -timeout 20s",
+		CaughtBy: "./fleet -run ^TestHazard111_AMember",
 	},
 	{
 		Name: "recovered-catalog-waits-for-a-node-that-was-given-up", Hazard: 111, File: "internal/catalog/command_node.go", Level: ByTest,
@@ -69,19 +69,19 @@ var onDemandMutants = []Mutant{
 		Name: "group-without-a-state-is-not-adopted", Hazard: 107, File: "internal/reconcile/adopt.go", Level: ByTest,
 		Old: "if info.Failed != nil || spec.Loaded &&", New: "if info.Failed != nil || false && spec.Loaded &&",
 		Why:      "the catalog must be lost while a group waits for its first state, just after the group was added",
-		CaughtBy: "./fleet -run ^TestHazard107_ -timeout 20s",
+		CaughtBy: "./fleet -run ^TestHazard107_",
 	},
 	{
 		Name: "unreadable-member-is-not-adopted", Hazard: 107, File: "internal/reconcile/adopt.go", Level: ByTest,
 		Old: "if err != nil && info.Unloaded {", New: "if false && err != nil && info.Unloaded {",
 		Why:      "the simulator damages no member that is unloaded while the catalog is recovered",
-		CaughtBy: "./internal/reconcile -run ^TestHazard107_ -timeout 20s",
+		CaughtBy: "./internal/reconcile -run ^TestHazard107_",
 	},
 	{
 		Name: "torn-state-is-a-success", Hazard: 62, File: "internal/control/group_load.go", Level: ByTest,
 		Old: "if complete && errors.Is(dropped", New: "if (complete || true) && errors.Is(dropped",
 		Why:      "the catalog must be recovered while a state arrives that ends too early",
-		CaughtBy: "./fleet -run ^TestHazard62_AStateThatDidNotArrive -timeout 20s",
+		CaughtBy: "./fleet -run ^TestHazard62_AStateThatDidNotArrive",
 	},
 	{
 		Name: "recovered-catalog-begins-a-group-again", Hazard: 69, File: "internal/catalog/command_recover_catalog.go", Level: ByTest,
