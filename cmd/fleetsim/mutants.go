@@ -45,9 +45,6 @@ func trials(only string) []*trial {
 		switch m.Level {
 		case mutants.ByFleets:
 			t.attempt = []attempt{{levelFleet, []string{"--level", "fleet"}}}
-			if strings.Contains(m.CaughtBy, "TestHazard") { // that test runs fleets with just the faults that the bug needs
-				t.attempt = []attempt{{level: levelTest}}
-			}
 		case mutants.ByCore:
 			t.attempt = []attempt{{level: levelCore}}
 		case mutants.BySearch:
@@ -56,6 +53,11 @@ func trials(only string) []*trial {
 			t.attempt = []attempt{{level: levelTest}}
 		default:
 			t.attempt = []attempt{seeds}
+		}
+		// A hazard's test simulates just the faults that the bug needs. Fleets are so slow that any such test is tried before them.
+		simulates := m.Level == mutants.BySeeds && strings.HasPrefix(m.CaughtBy, "./internal/testing/sim ")
+		if (simulates || m.Level == mutants.ByFleets) && strings.Contains(m.CaughtBy, "TestHazard") {
+			t.attempt = slices.Insert(t.attempt, 0, attempt{level: levelTest})
 		}
 		all = append(all, t)
 	}

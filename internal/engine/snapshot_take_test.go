@@ -3,6 +3,7 @@ package engine
 import (
 	"io"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -65,7 +66,15 @@ func TestLongSnapshotsHoldUpNoOtherGroup(t *testing.T) {
 
 	waits := make(chan error, 1)
 	c.host(1).Propose(100, Proposal{Body: number(1)}, func(_ []byte, err error) { waits <- err })
-	c.command(g1, Proposal{Body: number(1)})
+	a := &c.host(1).member(100).applyState
+	c.eventually("the command is committed", func() bool {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		return len(waits) > 0 || slices.ContainsFunc(a.queue, func(t applyTask) bool { return len(t.entry.Data) > 0 })
+	})
+	for range 3 { // workers take their tasks in order
+		c.command(g1, Proposal{Body: number(1)})
+	}
 	select {
 	case err := <-waits:
 		t.Fatalf("a command did not wait for the snapshot: %v", err)

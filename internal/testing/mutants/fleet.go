@@ -119,7 +119,7 @@ var fleetMutants = []Mutant{
 	{
 		Name: "founders-do-not-agree", Hazard: 39, File: "internal/bootstrap/vote.go", Level: ByFleets,
 		Old: "return len(p.votes) >= p.needed }", New: "return len(p.votes) >= 1 }",
-		CaughtBy: fleetSeeds,
+		CaughtBy: "./internal/testing/sim -run ^TestHazard39_ -fleetseeds=100",
 	},
 	{
 		Name: "fresh-node-does-not-listen", Hazard: 39, File: "internal/bootstrap/create.go", Level: ByTest,
@@ -171,7 +171,7 @@ var fleetMutants = []Mutant{
 	{
 		Name: "more-moves-than-the-limit", Hazard: 47, File: "internal/planner/moves.go", Level: ByFleets,
 		Old: "begins && !d.room.take(t.Group):", New: "begins && false:",
-		CaughtBy: fleetSeeds,
+		CaughtBy: "./internal/testing/sim -run ^TestHazard47_ -fleetseeds=30",
 	},
 	{
 		Name: "small-groups-exceed-the-operators-limit", Hazard: 200, File: "internal/planner/pace.go", Level: ByTest,

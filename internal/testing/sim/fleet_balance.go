@@ -162,6 +162,18 @@ func (f *fleetRun) setLimits(m *machine) {
 	}, func() {})
 }
 
+// allowOneMove sets the limit of moves to 1 as soon as that is possible.
+func (f *fleetRun) allowOneMove() {
+	if f.catalog.held.moves == 1 {
+		return
+	}
+	f.wishes(wish{key: limitKey + "moves", value: "1"})
+	f.actAnywhere(func(ctx context.Context, api *fleet.Node) {
+		f.logf("allow one move: %v", api.SetLimits(ctx, map[string]string{"moves": "1"}))
+	})
+	f.after(time.Second, f.allowOneMove)
+}
+
 // setWrongLimits sets an invalid limit together with valid ones. All of them must be
 // refused.
 func (f *fleetRun) setWrongLimits(m *machine) {

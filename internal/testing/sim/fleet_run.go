@@ -96,6 +96,9 @@ func (f *fleetRun) start() {
 		f.startClients()
 	}
 	f.disturbFounding()
+	if p.oneMove {
+		f.allowOneMove()
+	}
 	if p.recovers {
 		f.after(time.Duration(5*time.Second)+time.Duration(f.about(5*time.Second)), f.loseCatalog)
 	}

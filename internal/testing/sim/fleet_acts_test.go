@@ -1,0 +1,26 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+// Fresh nodes are cut off from each other while they choose who creates the fleet, and gossip has not noticed yet. They create one fleet.
+func TestHazard39_FoundersThatAreCutOffCreateOneFleet(t *testing.T) {
+	holdUntil(t, 20, nil, func(seed uint64) Plan {
+		p := NewPlan(Fleets, 24*seed, AllFaults, Sound) // neither rooms nor lost catalogs
+		p.Faults, p.pace, p.Duration, p.think = Partition, 3*time.Second, 12*time.Second, time.Second
+		p.Size, p.founders, p.zones = Size{Nodes: 3, Groups: 1, Clients: 1}, 3, 1
+		return p
+	})
+}
+
+// Nodes are drained and activated again, and an operator has allowed one move at a time.
+func TestHazard47_MovesKeepToTheLimit(t *testing.T) {
+	holdUntil(t, 2, []string{"moves at the limit"}, func(seed uint64) Plan {
+		p := NewPlan(Fleets, 24*seed, AllFaults, Sound)
+		p.Faults, p.pace, p.Duration, p.think, p.callTimeout = Drain, 6*time.Second, 40*time.Second, time.Second, 3*time.Second
+		p.Size, p.founders, p.zones, p.oneMove = Size{Nodes: 5, Groups: 8, Clients: 1}, 0, 1, true
+		return p
+	})
+}
