@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // Hooks are called when something happens to a replica on this node. They are not replicated: other nodes may have other
@@ -47,8 +48,8 @@ func WithHooks(t Type, h Hooks) Type {
 		panic("group.WithHooks: the type is nil")
 	}
 	with := hookedType{Type: t, hooks: &h}
-	if typed, ok := t.(jsonType); ok {
-		return hookedJSONType{hookedType: with, jsonType: typed}
+	if operations, ok := t.(jsonType); ok {
+		return hookedJSONType{hookedType: with, jsonType: operations}
 	}
 	return with
 }
@@ -60,6 +61,8 @@ type hookedType struct {
 
 // GroupHooks is for the engine.
 func (t hookedType) GroupHooks() *Hooks { return t.hooks }
+
+func (t hookedType) typedDefinition() typed.Definition { return typed.Of(t.Type) }
 
 // hookedJSONType is a hookedType with operations.
 type hookedJSONType struct {
