@@ -170,6 +170,9 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	if err := n.openAdmin(); err != nil {
 		return nil, err
 	}
+	if parts.Admin != nil && n.admin != nil {
+		parts.Admin(n.admin.Handler())
+	}
 	if n.store, n.wal, err = parts.Storage(); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@
 //	fleetsim --seed 42                 run one seed; --trace prints every event
 //	fleetsim --seed 42 --faults drop,crash --steps 5000
 //	fleetsim --scope small             search every schedule of a small group, see package internal/testing/explore
+//	fleetsim --level model --for 20m   compare what callers see with package internal/testing/model
 //	fleetsim --mutants                 plant bugs, one at a time, and show what finds each of them
 //	fleetsim --plant BUG --seed 42     run with one of them
 //
@@ -38,6 +39,7 @@ type settings struct {
 	count    uint64
 	first    uint64
 	level    string
+	target   string // of the model
 	faults   sim.Faults
 	size     sim.Size // upper limits for the size of a run
 	steps    int64
@@ -86,6 +88,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			return 2
 		}
 		return status
+	case s.level == "model":
+		return runModel(ctx, s, stdout, stderr)
 	case s.mutants:
 		r, failed, err = plantAll(ctx, s, stderr)
 	case s.scopes != nil:
@@ -124,7 +128,8 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.DurationVar(&s.duration, "for", 0, "run seeds for this time (default 10s without --count)")
 	f.Uint64Var(&s.seed, "seed", 0, "the seed to run; with --for or --count, the first one")
 	f.Uint64Var(&s.count, "count", 0, "run this many seeds; with --mutants, at most this many for each bug (0: depends on the level)")
-	f.StringVar(&s.level, "level", "group", "what to simulate: group (groups on bare engines), fleet (whole nodes), all (both in turn), or core (a random schedule of package consensus; needs --seed)")
+	f.StringVar(&s.level, "level", "group", "what to simulate: group (groups on bare engines), fleet (whole nodes), all (both in turn), model (applications against the model of what callers may see), or core (a random schedule of package consensus; needs --seed)")
+	f.StringVar(&s.target, "target", "all", "with --level model: where the applications run: grouptest, sim, client, http, or all")
 	f.StringVar(&faults, "faults", "all", "allow only these kinds of faults, separated by commas: "+sim.AllFaults.String())
 	f.Int64Var(&s.steps, "steps", 0, "end the faults of a run after this many steps (0: depends on the seed)")
 	f.IntVar(&s.size.Nodes, "nodes", 0, "largest number of nodes (0: depends on the seed)")
@@ -200,7 +205,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 
 // levels are the values of --level, with the kinds of faults that each has.
 var levels = map[string]sim.Faults{
-	"group": sim.Groups.Faults(), "fleet": sim.Fleets.Faults(), "all": sim.AllFaults, "core": sim.AllFaults,
+	"group": sim.Groups.Faults(), "fleet": sim.Fleets.Faults(), "all": sim.AllFaults, "core": sim.AllFaults, "model": 0,
 }
 
 // brokenWorlds are the values of --broken.

@@ -5,6 +5,7 @@ package deps
 import (
 	"context"
 	"net"
+	"net/http"
 	"time"
 
 	"github.com/raftfleet/raftfleet/gossip"
@@ -32,6 +33,9 @@ type Node struct {
 	Wire    func(wire.Config) (Wire, error) // Config.Listener is left open
 	Host    func(engine.HostConfig) (*engine.Host, error)
 	Gossip  func(gossip.Config) (Gossip, error)
+
+	// Admin is optional. It gets the admin API of a node with a Registerer, to serve it on a network of its own.
+	Admin func(http.Handler)
 }
 
 // Wire carries bytes between nodes; *wire.Transport is the real one and says what the

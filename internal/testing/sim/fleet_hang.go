@@ -12,6 +12,9 @@ import (
 
 // types returns the types that a node's program registers.
 func (f *fleetRun) types(n *node) []group.Type {
+	if f.program != nil {
+		return f.program(n)
+	}
 	types := n.types()
 	if f.plan.Faults&Hang != 0 {
 		for i := 0; i < len(types); i += 2 { // not all, since a group with hooks is never unloaded

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -29,6 +30,8 @@ type fleetRun struct {
 	watchers  []*watcher
 	rooms     *rooms   // nil in most runs
 	tellers   *tellers // likewise
+
+	program func(*node) []group.Type // in place of the run's own types, see Model
 }
 
 // name is a name of groups.

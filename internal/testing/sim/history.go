@@ -257,7 +257,7 @@ func (w *world) snapshotSaved(n *node, key store.Key, meta store.Snapshot, body 
 	if g.committed >= meta.Index && g.at(meta.Index).term != meta.Term {
 		wrong("has term %d, but the entry has %d", meta.Term, g.at(meta.Index).term)
 	}
-	if g.id.IsCatalog() || g.kind == "room" || g.kind == "account" {
+	if g.id.IsCatalog() || g.kind == "room" || g.kind == "account" || w.fleet != nil && w.fleet.program != nil {
 		return
 	}
 	h, count, _, ok := w.decode(w.stateIn(body))

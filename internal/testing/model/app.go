@@ -1,0 +1,326 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// Nodes is how many nodes a fleet has that runs two builds.
+const Nodes = 3
+
+// An App is the program of a Case, in an old and a new build. Its commands carry out scripts with the public API of package group.
+type App struct {
+	scripts map[int]*Script
+	thens   map[int]*Script // by the script that is asked for
+	builds  [2][2]group.Type
+	ops     [2]operations
+	shared  map[string]int
+
+	start  time.Time
+	outage atomic.Bool
+	acted  func(id string, arg Arg)
+
+	mu    sync.Mutex
+	times map[int]time.Duration // of timers, since the start
+}
+
+// Types returns the types of the new or the old build.
+func (a *App) Types(upgraded bool) []group.Type {
+	build := a.builds[0]
+	if upgraded {
+		build = a.builds[1]
+	}
+	return build[:]
+}
+
+// Names returns all names that groups can have.
+func Names() (all []string) {
+	for n := range Name(names) {
+		all = append(all, n.String())
+	}
+	return all
+}
+
+// Arg is the argument of commands and effects.
+type Arg struct {
+	Script int
+	Mark   int `msgpack:",omitempty" json:",omitempty"` // only the new build has it
+}
+
+type oldArg struct{ Script int }
+
+func argOf(s *Script) Arg {
+	if s.Needs == newField {
+		return Arg{s.ID, s.ID}
+	}
+	return Arg{Script: s.ID}
+}
+
+// Answer is the result of commands and queries.
+type Answer struct {
+	View   string
+	Pad    []byte
+	Number float64
+}
+
+// rest is the part of the state that both builds have in common.
+type rest struct {
+	Blocked bool
+	Limits  map[string]int
+	Pad     []byte
+	Knot    *knot
+}
+
+type knot struct{ Next *knot }
+
+type oldState struct {
+	Log  string
+	Rest rest
+}
+
+type newState struct {
+	Entries string
+	Rest    rest
+}
+
+// state points into either.
+type state struct {
+	log *string
+	*rest
+}
+
+func (s state) view() string { return viewOf(*s.log, s.Blocked, s.Limits["quota"]) }
+
+func viewOf(log string, blocked bool, quota int) string {
+	return "[" + words(" ", log, when(blocked, "blocked"), when(quota > 0, "quota=%d", quota)) + "]"
+}
+
+func entry(log string, script int, note string) string {
+	return words(" ", log, strconv.Itoa(script)+note)
+}
+
+// noteOf returns what the log says of a reply.
+func noteOf(view string, failed bool) string {
+	if failed {
+		return "<error"
+	}
+	return "<" + strconv.Itoa(len(view))
+}
+
+const (
+	sharedQuota = 3
+	stateBytes  = 8 << 10
+	// tooMany is one more than a group can have of effects, and of messages to one receiver.
+	tooMany = 10_001
+)
+
+var errOwn = errors.New("the script says no")
+
+var wrapped = map[Failure]error{
+	ownError: errOwn, wrapsPending: group.ErrTooManyPending, wrapsMessages: group.ErrTooManyMessages, wrapsKeys: group.ErrTooManyKeys,
+	wrapsGroups: group.ErrTooManyGroups, wrapsOverload: group.ErrOverloaded,
+}
+
+// operations describe a type to callers and commands, as the new build has it. So the old build can meet what only the new one can read.
+type operations struct {
+	run, novel    *group.Operation[oldState, Arg, Answer]
+	replied       *group.Operation[oldState, group.Reply[Arg, Answer], Answer]
+	look, scrawls *group.Operation0[oldState, Answer]
+	act           *group.Action[oldState, Arg]
+}
+
+func (o *operations) of(s *Script) *group.Operation[oldState, Arg, Answer] {
+	if s.Needs == newOperation {
+		return o.novel
+	}
+	return o.run
+}
+
+func newApp(c *Case) *App {
+	a := &App{scripts: c.scripts(), thens: make(map[int]*Script), shared: map[string]int{"quota": sharedQuota}, times: make(map[int]time.Duration)}
+	for _, s := range a.scripts {
+		for _, act := range s.Acts {
+			if act.Then != nil {
+				a.thens[act.Script.ID] = act.Then
+			}
+		}
+	}
+	ofOld, ofNew := func(s *oldState) state { return state{&s.Log, &s.Rest} }, func(s *newState) state { return state{&s.Entries, &s.Rest} }
+	whole, cut := func(arg Arg) Arg { return arg }, func(arg oldArg) Arg { return Arg{Script: arg.Script} }
+	for kind, t := range c.Types {
+		newest := define(a, kind, t, true, ofOld, whole)
+		a.ops[kind] = operations{newest.run, newest.novel, newest.replied, newest.look, newest.scrawls, newest.act}
+		a.builds[0][kind], a.builds[1][kind] = newest.typ(t), newest.typ(t)
+		if !t.Machine {
+			a.builds[0][kind] = define(a, kind, t, false, ofOld, cut).typ(t)
+		}
+		if t.Renames {
+			renamed := define(a, kind, t, true, ofNew, whole)
+			renamed.Renamed("Log", "Entries")
+			a.builds[1][kind] = renamed.typ(t)
+		}
+	}
+	return a
+}
+
+type definition[S, A any] struct {
+	*group.Definition[S]
+	run, novel    *group.Operation[S, A, Answer]
+	replied       *group.Operation[S, group.Reply[A, Answer], Answer]
+	look, scrawls *group.Operation0[S, Answer]
+	act           *group.Action[S, A]
+}
+
+func (d definition[S, A]) typ(t Type) group.Type {
+	if !t.Hooks {
+		return d.Definition
+	}
+	return group.WithHooks(d.Definition, group.Hooks{
+		OnElected: func(string, uint64) {}, OnCommand: func(string, group.Meta, []byte, []byte, error) {}, OnQuery: func(string, []byte, []byte, error) {},
+	})
+}
+
+func typeName(kind int) string { return "model-" + string(rune('a'+kind)) }
+
+func (t Type) replicas() int {
+	if t.Alone {
+		return 1
+	}
+	return 3
+}
+
+func define[S, A any](a *App, kind int, t Type, upgraded bool, open func(*S) state, read func(A) Arg) (d definition[S, A]) {
+	if t.Machine {
+		d.Definition = group.Define(typeName(kind), func() *S { return new(S) })
+	} else {
+		d.Definition = group.DefineObject(typeName(kind), func() *S { return new(S) }).MaxStateBytes(stateBytes)
+	}
+	if d.Errors(errOwn).KeepKeys(keepKeys, t.MaxKeys); !t.Added {
+		d.OnDemand(group.OnDemand{Replicas: t.replicas(), MaxGroups: t.MaxGroups, RemoveAfter: t.RemoveAfter})
+	}
+	run := func(m group.Meta, s *S, arg A) (Answer, error) {
+		return a.carryOut(m, kind, open(s), a.scripts[read(arg).Script], a.damage(read(arg)))
+	}
+	if d.run = group.CommandWithMeta(d.Definition, "run", run); upgraded {
+		d.novel = group.CommandWithMeta(d.Definition, "novel", run)
+	}
+	d.replied = group.CommandWithMeta(d.Definition, "replied", func(m group.Meta, s *S, r group.Reply[A, Answer]) (Answer, error) {
+		return a.carryOut(m, kind, open(s), a.thens[read(r.Arg).Script], noteOf(r.Result.View, r.Error != "")+a.damage(read(r.Arg)))
+	})
+	d.look = group.Query0(d.Definition, "look", func(s *S) (Answer, error) { return Answer{View: open(s).view()}, nil })
+	d.scrawls = group.Query0(d.Definition, "scrawls", func(s *S) (Answer, error) {
+		view := open(s).view()
+		*open(s).log += " scrawled"
+		return Answer{View: view}, nil
+	})
+	d.act = group.Effect(d.Definition, "act", func(_ context.Context, _ group.Caller, id string, arg A) error {
+		if a.outage.Load() {
+			return errors.New("the outside world does not answer")
+		}
+		a.acted(id, read(arg))
+		return nil
+	})
+	return d
+}
+
+// damage returns a note if an argument has not arrived whole.
+func (a *App) damage(arg Arg) string {
+	return when(arg != argOf(a.scripts[arg.Script]), "(without its new field)")
+}
+
+// setTimes fixes the times of the timers that follow from a script, when it is first called. No two are equal.
+func (a *App) setTimes(s *Script, now time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s.walk(func(s *Script) {
+		for _, act := range s.Acts {
+			if act.Verb == schedule && a.times[act.Script.ID] == 0 {
+				a.times[act.Script.ID] = now + act.After + time.Duration(act.Script.ID)*time.Microsecond
+			}
+		}
+	})
+}
+
+func (a *App) timeOf(s *Script) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.times[s.ID]
+}
+
+// carryOut is the command. It fails only at the end, so that there is something to undo.
+func (a *App) carryOut(m group.Meta, kind int, st state, s *Script, note string) (Answer, error) {
+	own, fails := &a.ops[kind], s.Fails != "" && (s.Always || st.Blocked)
+	if *st.log = entry(*st.log, s.ID, note); s.has(bump) && st.Limits != nil {
+		st.Limits["quota"]++
+	}
+	for _, act := range s.Acts {
+		var err error
+		switch key := strconv.Itoa(act.Key); act.Verb {
+		case end:
+			group.End(m)
+		case block, unblock:
+			st.Blocked = act.Verb == block
+		case share:
+			st.Limits = a.shared
+		case schedule:
+			err = own.of(act.Script).Schedule(m, key, a.start.Add(a.timeOf(act.Script)), argOf(act.Script))
+		case cancelTimer:
+			own.run.Cancel(m, key)
+		case do:
+			err = own.act.Do(m, key, argOf(act.Script))
+		case cancelEffect:
+			own.act.Cancel(m, key)
+		case send:
+			err = a.ops[act.To.kind()].of(act.Script).Send(m, act.To.String(), argOf(act.Script))
+		case ask:
+			err = group.Ask(m, a.ops[act.To.kind()].of(act.Script), act.To.String(), argOf(act.Script), own.replied)
+		}
+		if err != nil {
+			return Answer{}, err
+		}
+	}
+	if fails {
+		return Answer{}, own.fail(m, st, s)
+	}
+	answer := Answer{View: st.view()}
+	switch s.Result {
+	case large:
+		answer.Pad = make([]byte, 300<<10)
+	case huge:
+		answer.Pad = make([]byte, 1100<<10)
+	case notNum:
+		answer.Number = math.NaN()
+	}
+	return answer, nil
+}
+
+func (o *operations) fail(m group.Meta, st state, s *Script) (err error) {
+	switch s.Fails {
+	case panics:
+		panic("the script says so")
+	case grows:
+		st.Pad = make([]byte, stateBytes)
+	case tangles:
+		st.Knot = new(knot)
+		st.Knot.Next = st.Knot
+	case floodsEffects:
+		for i := 0; i < tooMany && err == nil; i++ {
+			err = o.act.Do(m, "flood"+strconv.Itoa(i), argOf(s))
+		}
+	case floodsMessages:
+		for i := 0; i < tooMany && err == nil; i++ {
+			err = o.run.Send(m, "flooded", argOf(s))
+		}
+	default:
+		err = fmt.Errorf("#%d: %w", s.ID, wrapped[s.Fails])
+	}
+	return err
+}

@@ -1,0 +1,231 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"runtime"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/client"
+	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/deps"
+	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/vfs"
+	"github.com/raftfleet/raftfleet/internal/wal"
+	"github.com/raftfleet/raftfleet/internal/wire"
+)
+
+// Client and HTTP run cases through package client and through the JSON API. Three nodes run with their own goroutines, connections and admin API, on a
+// network in memory and a clock that skips all waiting. So a seed gives the same history, but not always the same run. No other
+// node may run in the process.
+var (
+	Client = throughAdmin("client", false)
+	HTTP   = throughAdmin("http", true)
+)
+
+var oneBubble sync.Mutex
+
+func throughAdmin(name string, json bool) Target {
+	return Target{Name: name, Features: All &^ (Builds | Restores | LongWaits), Slack: 100 * time.Millisecond, Start: func(app *App, _ uint64, use func(System)) (err error) {
+		// Nodes keep channels in a sync.Pool, and a channel belongs to its bubble. Two collections empty all pools.
+		oneBubble.Lock()
+		defer oneBubble.Unlock()
+		defer runtime.GC()
+		defer runtime.GC()
+		today := time.Now()
+		inBubble(func(ctx context.Context, background *sync.WaitGroup) {
+			time.Sleep(time.Until(today) + time.Hour) // nodes count from the start of the process
+			s := &nodes{network: network{ctx: ctx, background: background, listeners: make(map[string]*listener), held: make(map[[2]int]time.Time)}, json: json}
+			defer s.close()
+			if err = s.start(app); err == nil {
+				use(s)
+			}
+		})
+		return err
+	}}
+}
+
+type nodes struct {
+	network
+	json   bool
+	all    []*fleet.Node
+	admins []string
+	client *client.Client
+	http   *http.Client
+	calls  int
+	ends   []func() error
+}
+
+// Port numbers of the first node.
+const (
+	wirePort   = 7000
+	adminPort  = 7100
+	gossipPort = 7200
+)
+
+func (s *nodes) start(app *App) (err error) {
+	for i := range Nodes {
+		if err := s.startNode(i, app); err != nil {
+			return err
+		}
+	}
+	dial := func(_ context.Context, _, addr string) (net.Conn, error) { return s.dial(callers, addr) }
+	s.http = &http.Client{Transport: &http.Transport{DialContext: dial}}
+	if s.client, err = client.New(client.Config{Addresses: s.admins, Dial: dial}); err != nil {
+		return err
+	}
+	s.ends = append(s.ends, s.client.Close)
+	time.Sleep(10 * time.Second) // until the catalog has its voters
+	return nil
+}
+
+func (s *nodes) startNode(i int, app *App) error {
+	log := slog.New(slog.DiscardHandler)
+	c := fleet.Config{
+		Name: fmt.Sprint("n", i), InMemory: true, Insecure: true, Types: app.Types(true), Logger: log, Registerer: prometheus.NewRegistry(), SnapshotOnClose: -1,
+		Gossip: fmt.Sprint("127.0.0.1:", gossipPort+i), Defaults: group.Config{SleepAfter: time.Second, UnloadAfter: time.Second},
+	}
+	if i > 0 {
+		c.Join = []string{s.all[0].GossipAddr()}
+	}
+	n, err := fleet.OpenWith(s.ctx, c, deps.Node{
+		Exec: exec.System, Rand: rand.IntN, ID: func() uint64 { return rand.Uint64() | 1 },
+		Storage: func() (store.Store, *wal.Log, error) {
+			kept := store.OpenMemory(c.Name)
+			l, err := wal.Open("wal", wal.Options{FS: vfs.NewMemory(), SegmentBytes: 4 << 20, Checkpoints: kept, Logger: log})
+			return kept, l, err
+		},
+		Wire: func(c wire.Config) (deps.Wire, error) {
+			c.Listener, c.Dial = s.listen(i, wirePort), func(_ context.Context, addr string) (net.Conn, error) { return s.dial(i, addr) }
+			return wire.New(c)
+		},
+		Host: func(c engine.HostConfig) (*engine.Host, error) {
+			c.Loops = 1
+			return engine.NewHost(c)
+		},
+		Gossip: func(c gossip.Config) (deps.Gossip, error) { return s.join(c), nil },
+		Admin: func(h http.Handler) {
+			l, server := s.listen(i, adminPort), &http.Server{Handler: h}
+			s.admins, s.ends = append(s.admins, l.Addr().String()), append(s.ends, server.Close)
+			s.background.Go(func() { _ = server.Serve(l) }) // it ends with an error when it is closed
+		},
+	})
+	if err != nil {
+		return err
+	}
+	s.all, s.ends = append(s.all, n), append(s.ends, n.Close)
+	ctx, cancel := context.WithTimeout(s.ctx, time.Minute)
+	defer cancel()
+	return n.Activate(ctx, fmt.Sprint("z", i))
+}
+
+func (s *nodes) close() {
+	for i := len(s.ends) - 1; i >= 0; i-- {
+		_ = s.ends[i]() // the case is over
+	}
+}
+
+// port returns the way through the next node.
+func (s *nodes) port() Port {
+	s.calls++
+	p := NodePort(s.all[s.calls%Nodes])
+	if s.json {
+		p.web = &web{s.http, "http://" + s.admins[s.calls%Nodes]}
+	} else {
+		p.Caller = s.client
+	}
+	return p
+}
+
+// NodePort returns the way through a node.
+func NodePort(n *fleet.Node) Port {
+	return Port{Caller: n, Add: func(ctx context.Context, name string, replicas int, t group.Type) (bool, error) {
+		err := n.AddConsensusGroup(ctx, name, replicas, t)
+		if errors.Is(err, fleet.ErrGroupExists) {
+			return false, nil
+		}
+		return true, err
+	}}
+}
+
+func (s *nodes) Now() time.Time       { return time.Now() }
+func (s *nodes) Wait(d time.Duration) { time.Sleep(d); synctest.Wait() }
+
+func (s *nodes) Err() (err error) {
+	for _, n := range s.all {
+		err = errors.Join(err, n.Err())
+	}
+	return err
+}
+
+func (s *nodes) Do(jobs ...Job) {
+	ctx, cancel := context.WithTimeout(s.ctx, 45*time.Second)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, job := range jobs {
+		p := s.port()
+		all.Go(func() { job(ctx, p) })
+	}
+	all.Wait()
+}
+
+func (s *nodes) Go(job func(context.Context, Port) bool) {
+	p := s.port()
+	s.background.Go(func() {
+		for !job(s.ctx, p) && s.ctx.Err() == nil {
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
+}
+
+func (s *nodes) Disturb(what Deed, name string, seed uint64) {
+	r := rand.New(rand.NewPCG(seed, 0))
+	ctx, cancel := context.WithTimeout(s.ctx, 30*time.Second)
+	defer cancel()
+	switch n := s.all[r.IntN(Nodes)]; what {
+	case Fault:
+		for range 1 + r.IntN(2) {
+			s.fault(r)
+		}
+	case Unload:
+		s.Wait(5 * time.Second)
+	case Transfer:
+		_ = n.TransferLeader(ctx, name, n.Name()) // there may be no such member
+	case Move:
+		for _, replicas := range []int{1, 3} {
+			_ = n.SetReplicas(ctx, name, replicas) // there may be no such group
+			s.Wait(4 * time.Second)
+		}
+	}
+}
+
+// fault delays the requests to a node, or its answers, or all between it and the other nodes. Or it breaks the callers' connections during the next call.
+func (s *nodes) fault(r *rand.Rand) {
+	node, long := r.IntN(Nodes), pick(r, time.Second, 5*time.Second, 15*time.Second, 30*time.Second)
+	switch r.IntN(4) {
+	case 0:
+		s.hold(callers, node, long)
+	case 1:
+		s.hold(node, callers, long)
+	case 2:
+		for other := range Nodes {
+			s.hold(node, other, long)
+			s.hold(other, node, long)
+		}
+	default:
+		time.AfterFunc(time.Duration(r.IntN(3000))*time.Microsecond, s.cutCallers)
+	}
+}

@@ -1,0 +1,120 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// A Port is one way to reach the groups of a target.
+type Port struct {
+	group.Caller // it is a group.Lister too
+	// Add adds a group, and reports whether the name was free.
+	Add func(ctx context.Context, name string, replicas int, t group.Type) (bool, error)
+
+	web *web // if it is set, calls and watches use it
+}
+
+var refusals = []struct {
+	err     error
+	outcome Outcome
+}{
+	{group.ErrNoGroup, noGroup}, {group.ErrKeyReused, keyReused}, {group.ErrTooManyPending, tooManyPending}, {group.ErrTooManyMessages, tooManySent},
+	{group.ErrTooManyKeys, tooManyKeys}, {group.ErrTooManyGroups, tooManyGroups}, {group.ErrOverloaded, overloaded}, {group.ErrPanicked, panicked},
+	{group.ErrStateTooLarge, tooLarge}, {group.ErrCannotEncode, unencodable},
+	{group.ErrUnknownOperation, unfit}, {group.ErrInvalidArgument, unfit}, {group.ErrStateMismatch, unfit},
+}
+
+// failed is an error without its wrappers, which differ between the ports.
+type failed struct {
+	error
+	is      func(error) bool
+	outcome group.Outcome
+	step    int // -1 for none
+}
+
+func (f failed) told() Outcome {
+	switch {
+	case f.outcome == group.Unknown && f.is(group.ErrAborted):
+		return "aborted and unknown"
+	case f.outcome == group.Unknown:
+		return unknown
+	case f.is(errOwn) && f.step >= 0:
+		return rejectedIn(f.step)
+	case f.is(errOwn):
+		return rejected
+	case f.is(group.ErrAborted):
+		return notDone
+	}
+	for _, r := range refusals {
+		if f.is(r.err) {
+			return r.outcome
+		}
+	}
+	if f.outcome == group.NotProposed {
+		return notDone
+	}
+	return Outcome(fmt.Sprint("an error that matches nothing: ", f.error))
+}
+
+// told returns what an error tells its caller.
+func told(err error) Outcome {
+	if f, ok := errors.AsType[failed](err); ok {
+		return f.told()
+	}
+	f := failed{error: err, is: func(target error) bool { return errors.Is(err, target) }, outcome: group.OutcomeOf(err), step: -1}
+	if step, ok := errors.AsType[*group.StepError](err); ok {
+		f.step = step.Step
+	}
+	return f.told()
+}
+
+// call makes a call, and returns the view of each part.
+func (a *App) call(ctx context.Context, p Port, c *Call) (views []string, err error) {
+	if p.web != nil {
+		return p.web.call(ctx, c)
+	}
+	if !c.transaction() {
+		var answer Answer
+		var opts []group.CallOption
+		if c.key() != "" {
+			opts = append(opts, group.WithKey(c.key()))
+		}
+		if part := c.Parts[0]; part.Script == nil {
+			answer, err = a.ops[part.Name.kind()].look.Call(ctx, p.Caller, part.Name.String())
+		} else {
+			answer, err = a.ops[part.Name.kind()].of(part.Script).Call(ctx, p.Caller, part.Name.String(), argOf(part.Script), opts...)
+		}
+		return []string{answer.View}, err
+	}
+	var steps []group.Step
+	for _, part := range c.Parts {
+		switch ops, name := &a.ops[part.Name.kind()], part.Name.String(); {
+		case part.Script != nil:
+			steps = append(steps, ops.of(part.Script).On(name, argOf(part.Script)))
+		case part.Scrawls:
+			steps = append(steps, ops.scrawls.On(name))
+		default:
+			steps = append(steps, ops.look.On(name))
+		}
+	}
+	if c.key() == "" {
+		err = group.Transact(ctx, p.Caller, steps...)
+	} else {
+		err = group.TransactWithKey(ctx, p.Caller, c.key(), steps...)
+	}
+	for _, s := range steps {
+		views = append(views, s.(*group.StepOf[Answer]).Result().View)
+	}
+	return views, err
+}
+
+func (a *App) watch(ctx context.Context, p Port, n Name) iter.Seq2[Answer, error] {
+	if p.web != nil {
+		return p.web.watch(ctx, n)
+	}
+	return a.ops[n.kind()].look.Watch(ctx, p.Caller, n.String())
+}

@@ -1,0 +1,372 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// A Job is what a caller does through a port. If the caller's process dies, it ends with a panic that the target recovers.
+type Job func(ctx context.Context, p Port)
+
+// A System is the product under test, with the new build on all nodes. One goroutine calls its methods, and jobs call Now.
+type System interface {
+	Now() time.Time
+	// Do runs jobs at the same time, and returns when all have ended.
+	Do(jobs ...Job)
+	// Go runs a job in the background until the system ends. It begins it again unless it returns true.
+	Go(job func(ctx context.Context, p Port) (over bool))
+	// Wait lets time pass.
+	Wait(time.Duration)
+	// Err returns an error if a check of the system itself has failed.
+	Err() error
+}
+
+// A Disturbable is a System with nodes.
+type Disturbable interface {
+	// Disturb carries out a Fault, Unload, Move or Transfer. A fault may begin a little later, and is over within a minute.
+	Disturb(what Deed, name string, seed uint64)
+}
+
+// A Replaceable is a System whose nodes can be replaced.
+type Replaceable interface {
+	// Deploy restarts nodes one after another, so that a number of them run the new build.
+	Deploy(upgraded int)
+	// Restore makes a backup while the jobs run. If that is whole, it destroys the fleet, calls lost, and restores the backup in a new one.
+	Restore(jobs []Job, lost func())
+}
+
+// A Target says where cases run.
+type Target struct {
+	Name     string
+	Features Features // that it can have
+	// Slack is by how much its clocks differ.
+	Slack time.Duration
+	// Start starts a system, calls use, and ends the system. It returns an error if it cannot start.
+	Start func(app *App, seed uint64, use func(System)) error
+}
+
+// A Report says how a case went.
+type Report struct {
+	Violation *Violation // nil if all was right
+	Undecided bool       // the model had too many worlds, and ended the run
+	Trace     []string
+	Calls     int
+
+	observed []string // all that must be the same in the plain form of the case
+}
+
+// run runs a case, and checks it.
+func run(t Target, c *Case, seed uint64) Report {
+	r := runOnce(t, c, seed)
+	if !c.Compared || r.Violation != nil || r.Undecided {
+		return r
+	}
+	plain := runOnce(Grouptest, c.plain(), seed)
+	if plain.Violation != nil || plain.Undecided {
+		return plain
+	}
+	for i := range min(len(r.observed), len(plain.observed)) {
+		if got, want := r.observed[i], plain.observed[i]; got != want {
+			r.Violation = &Violation{"what may change nothing has changed something", fmt.Sprintf("%s, and in the plain history in grouptest %s", got, want)}
+			break
+		}
+	}
+	return r
+}
+
+// A runner takes a system through the steps of a case, and tells the model what it observes.
+type runner struct {
+	System
+	app *App
+
+	mu       sync.Mutex
+	model    model
+	report   Report
+	over     bool
+	extra    bool           // the step is
+	lost     int            // calls with an unknown outcome since the last rest
+	began    map[int]int    // how often each script was part of a call
+	ids      map[string]int // the script of each effect's id
+	watching [names]bool
+}
+
+func runOnce(t Target, c *Case, seed uint64) Report {
+	r := &runner{app: newApp(c), began: make(map[int]int), ids: make(map[string]int)}
+	r.model = model{types: c.Types, app: r.app, slack: t.Slack, worlds: []*world{{}}, upgraded: Nodes, acted: make(map[int]bool)}
+	r.app.acted = r.acted
+	err := t.Start(r.app, seed, func(s System) {
+		r.System, r.app.start = s, s.Now()
+		for _, step := range c.Steps {
+			if r.goesOn() {
+				r.step(step)
+			}
+		}
+		r.finish()
+		r.observe(func(time.Duration) { r.over = true })
+	})
+	if err != nil {
+		r.model.violate("the target does not start", "%v", err)
+	}
+	r.report.Violation, _ = errors.AsType[*Violation](r.model.err)
+	r.report.Undecided = errors.Is(r.model.err, errUndecided)
+	return r.report
+}
+
+// observe calls f with the lock, unless the run is over.
+func (r *runner) observe(f func(now time.Duration)) {
+	now := r.Now().Sub(r.app.start)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.model.err == nil && !r.over {
+		f(now)
+	}
+}
+
+func (r *runner) trace(now time.Duration, format string, args ...any) {
+	r.report.Trace = append(r.report.Trace, fmt.Sprintf("%8.3f  %s", now.Seconds(), fmt.Sprintf(format, args...)))
+}
+
+func (r *runner) goesOn() (on bool) {
+	err := r.Err()
+	r.observe(func(time.Duration) {
+		if on = err == nil; !on {
+			kind, detail, _ := strings.Cut(err.Error(), ": ")
+			r.model.violate(kind, "%s", detail)
+		}
+	})
+	return on
+}
+
+// change tells the model of other circumstances.
+func (r *runner) change(change func(m *model)) {
+	r.observe(func(now time.Duration) { r.model.change(now, func() { change(&r.model) }) })
+}
+
+// shake tells the model that nodes fail. Then the first caller of any name may die.
+func shake(m *model) {
+	m.shaken = true
+	for n := range m.abandoned {
+		m.abandoned[n] = true
+	}
+}
+
+func (r *runner) step(s *Step) {
+	r.observe(func(now time.Duration) {
+		if r.extra = s.Extra; s.Do != call && s.Do != add {
+			r.trace(now, "%v", s)
+		}
+	})
+	var jobs []Job
+	for _, c := range s.Calls {
+		jobs = append(jobs, r.job(c, 0))
+	}
+	nodes, replaceable := r.System.(Replaceable)
+	disturbable, _ := r.System.(Disturbable)
+	switch s.Do {
+	case call:
+		r.Do(jobs...)
+	case add:
+		r.Do(r.job(nil, s.Name))
+	case look:
+		r.look()
+	case watch:
+		r.watch(s.Name)
+	case wait:
+		r.wait(s.For)
+	case outage, repair:
+		r.change(func(*model) { r.app.outage.Store(s.Do == outage) })
+	case deploy:
+		if replaceable {
+			r.deploy(nodes, s.Nodes)
+		}
+	case restore:
+		if replaceable {
+			r.restore(nodes, jobs)
+		}
+	default:
+		if disturbable != nil {
+			if s.Do == Fault {
+				r.change(shake)
+			}
+			disturbable.Disturb(s.Do, s.Name.String(), s.Seed)
+			r.change(func(*model) {})
+		}
+	}
+	// Each open question multiplies the worlds.
+	crowded, lost := false, 0
+	r.observe(func(time.Duration) { crowded, lost, r.extra = len(r.model.worlds) > 24, r.lost, true })
+	if lost > 2 {
+		r.wait(restTime)
+	}
+	if crowded || lost > 2 {
+		r.Wait(300 * time.Millisecond)
+		r.look()
+	}
+}
+
+// job returns the job that makes a call, or that adds a group if c is nil.
+func (r *runner) job(c *Call, added Name) Job {
+	return func(ctx context.Context, p Port) {
+		number, outcome, err := -1, unknown, errors.New("the caller has died")
+		r.observe(func(now time.Duration) {
+			if number = r.model.begin(now, c, added); c != nil {
+				for _, part := range c.Parts {
+					r.app.setTimes(part.Script, now)
+					part.Script.walk(func(s *Script) { r.began[s.ID]++ })
+				}
+			}
+		})
+		if number < 0 {
+			return
+		}
+		defer func() { r.returned(number, outcome, err, p.web != nil && c != nil && c.returns(notNum)) }()
+		if c == nil {
+			t, free := r.model.types[added.kind()], false
+			if free, err = p.Add(ctx, added.String(), t.replicas(), r.app.builds[1][added.kind()]); err == nil {
+				outcome = map[bool]Outcome{true: succeeded(), false: taken}[free]
+			}
+			return
+		}
+		var views []string
+		if views, err = r.app.call(ctx, p, c); err == nil {
+			outcome = succeeded(views...)
+		} else {
+			outcome = told(err)
+		}
+	}
+}
+
+func (r *runner) returned(number int, outcome Outcome, err error, noJSON bool) {
+	r.observe(func(now time.Duration) {
+		c := r.model.calls[number]
+		reads := c != nil && !c.transaction() && c.Parts[0].Script == nil
+		switch {
+		case outcome == unknown && reads:
+			outcome = notDone
+		case outcome == taken && r.model.shaken: // the node may have repeated its request
+			outcome = unknown
+		}
+		if outcome == unknown {
+			r.lost++
+		}
+		r.report.Calls++
+		r.trace(now, "%s%s: %s%s", when(c == nil, "add %v", r.model.names[number]), when(c != nil, "%v", c), outcome, when(outcome == unknown || outcome == notDone, " (%v)", err))
+		if r.model.returned(now, number, outcome, noJSON); c != nil && !r.extra {
+			if c.Wrapped && outcome == rejectedIn(0) {
+				outcome = rejected
+			}
+			r.report.observed = append(r.report.observed, fmt.Sprintf("%v returns %s", &Call{Parts: c.Parts}, outcome))
+		}
+	})
+}
+
+func (r *runner) look() {
+	for n := range Name(names) {
+		r.Do(r.job(&Call{Parts: []Part{{Name: n}}}, 0))
+	}
+}
+
+// acted is called when an effect succeeds.
+func (r *runner) acted(id string, arg Arg) {
+	r.observe(func(now time.Duration) {
+		r.trace(now, "effect #%d runs%s", arg.Script, r.app.damage(arg))
+		if r.app.damage(arg) != "" {
+			r.model.violate("an effect runs without a field of its argument", "#%d", arg.Script)
+		}
+		for other, script := range r.ids {
+			if other == id && script != arg.Script || other != id && script == arg.Script && r.began[script] == 1 {
+				r.model.violate("an effect has the wrong id", "#%d has %s, and #%d had %s", arg.Script, id, script, other)
+			}
+		}
+		r.ids[id] = arg.Script
+		r.model.effectRan(now, arg.Script)
+	})
+}
+
+func (r *runner) watch(n Name) {
+	if r.watching[n] {
+		return
+	}
+	r.watching[n] = true
+	r.Go(func(ctx context.Context, p Port) (over bool) {
+		r.observe(func(now time.Duration) { r.model.watches(now, n) })
+		for answer, err := range r.app.watch(ctx, p, n) {
+			sight := succeeded(answer.View)
+			if err != nil {
+				sight = told(err)
+			}
+			r.observe(func(now time.Duration) {
+				if r.trace(now, "the watcher of %v gets: %s", n, sight); ctx.Err() == nil && !(r.model.shaken && (sight == unknown || sight == notDone)) {
+					r.model.watched(now, n, sight)
+				}
+			})
+			over = sight == noGroup
+		}
+		return over
+	})
+	r.Wait(100 * time.Millisecond)
+}
+
+// restTime is a wait after which all must have happened that was due.
+const restTime = patience + 10*time.Second
+
+func (r *runner) wait(d time.Duration) {
+	if r.Wait(d); d < restTime {
+		return
+	}
+	r.observe(func(now time.Duration) { r.lost = 0; r.model.rested(now) })
+	r.Do(func(ctx context.Context, p Port) {
+		listed, err := p.Caller.(group.Lister).GroupNames(ctx, "", group.Filter{}, 100)
+		r.observe(func(now time.Duration) {
+			if r.trace(now, "the groups are %v", listed); err != nil {
+				r.model.violate("the groups cannot be listed", "%v", err)
+			}
+			r.model.listed(now, listed)
+		})
+	})
+}
+
+func (r *runner) deploy(nodes Replaceable, upgraded int) {
+	r.change(func(m *model) { shake(m); m.deploying, m.upgraded = true, max(m.upgraded, upgraded) })
+	nodes.Deploy(upgraded)
+	r.change(func(m *model) { m.deploying, m.upgraded = false, upgraded })
+}
+
+// restore goes on with the worlds at the beginning of the backup, in which the calls that were made meanwhile have an unknown outcome.
+func (r *runner) restore(nodes Replaceable, jobs []Job) {
+	r.change(func(m *model) {
+		for _, w := range m.worlds {
+			m.saved = append(m.saved, w.clone())
+		}
+	})
+	nodes.Restore(jobs, func() {
+		r.change(func(m *model) {
+			shake(m)
+			m.worlds, r.lost = m.saved, r.lost+len(jobs)
+			clear(r.ids) // what was lost may be done again, under another id
+		})
+	})
+	r.change(func(m *model) { m.saved = nil })
+}
+
+// finish removes what may hold up messages and effects, and looks at what has become of all.
+func (r *runner) finish() {
+	for _, s := range []*Step{{Do: repair}, {Do: deploy, Nodes: Nodes}, {Do: wait, For: restTime}, {Do: look}} {
+		if r.goesOn() && (s.Do != deploy || r.model.upgraded < Nodes) {
+			r.step(s)
+		}
+	}
+	if r.goesOn() {
+		r.observe(func(time.Duration) {
+			r.report.observed = append(r.report.observed, fmt.Sprint("these effects have run: ", slices.Sorted(maps.Keys(r.model.acted))))
+		})
+	}
+}

@@ -1,0 +1,227 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	fleetview "github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/testing/model"
+)
+
+// Model runs the cases of package model on simulated fleets. Faults happen where the case says so. The checks of logs, elections and the catalog apply too.
+var Model = model.Target{
+	Name: "sim", Features: model.All, Slack: 2 * time.Second,
+	Start: func(app *model.App, seed uint64, use func(model.System)) error {
+		s := &modeled{app: app}
+		defer s.destroy()
+		if s.found(newWorld(modelPlan(seed)), model.Nodes); s.Err() != nil {
+			return s.Err()
+		}
+		use(s)
+		return nil
+	},
+}
+
+func modelPlan(seed uint64) Plan {
+	r := rand.New(rand.NewPCG(seed, 0x6d6f64656c))
+	return Plan{
+		Level: Fleets, Seed: seed, Faults: pick(r, 0, Reorder|Duplicate), Size: Size{Nodes: model.Nodes}, zones: model.Nodes, loops: 1,
+		latency: pick(r, 200*time.Microsecond, 5*time.Millisecond), sync: pick(r, 100*time.Microsecond, 5*time.Millisecond), pace: 2 * time.Second,
+		round: time.Second, purgeAfter: time.Hour, settle: time.Second,
+		config: group.Config{SleepAfter: time.Second, UnloadAfter: pick(r, time.Millisecond, time.Second), SnapshotLeast: pick[int64](r, 300, 64<<10), SnapshotFactor: 1},
+	}
+}
+
+// modeled is a fleet as a model.System.
+type modeled struct {
+	*fleetRun
+	app        *model.App
+	upgraded   int
+	background []func(context.Context, model.Port) bool // that are not over
+}
+
+// found starts the nodes of a world, and waits until all are active.
+func (s *modeled) found(w *world, upgraded int) {
+	f := w.newFleet()
+	s.fleetRun, s.upgraded = f, upgraded
+	f.program = func(n *node) []group.Type { return s.app.Types(n.place < s.upgraded) }
+	for _, text := range model.Names() {
+		f.names = append(f.names, &name{text: text})
+	}
+	for i := range f.nodes {
+		f.newMachine(f.newNode(i))
+	}
+	for _, n := range f.nodes {
+		n.start()
+	}
+	s.awaitNodes()
+}
+
+// awaitNodes waits until all nodes serve, and all groups have their members.
+func (s *modeled) awaitNodes() {
+	for range 300 {
+		if s.Wait(time.Second); s.problemOf() == "" || s.failure != nil {
+			return
+		}
+	}
+	s.unhealed("%s", s.problemOf())
+}
+
+func (s *modeled) destroy() {
+	s.background = nil
+	for _, n := range s.nodes {
+		if n.process != nil {
+			n.process.end()
+		}
+	}
+}
+
+func (s *modeled) Now() time.Time       { return time.Unix(0, epoch+s.set+s.now) }
+func (s *modeled) Wait(d time.Duration) { s.runUntil(s.now+int64(d), never) }
+
+func (s *modeled) Err() error {
+	if s.failure == nil {
+		return nil
+	}
+	return s.failure
+}
+
+// anywhere does something through a node as soon as one serves. Then it calls over, also if the node has crashed.
+func (s *modeled) anywhere(do func(ctx context.Context, p *process, api *fleet.Node), over func()) {
+	m := s.anyServing()
+	if m == nil {
+		s.after(100*time.Millisecond, func() { s.anywhere(do, over) })
+		return
+	}
+	m.run(func(p *process, api *fleet.Node) {
+		ctx, cancel := exec.WithCancel(context.Background(), p)
+		defer cancel()
+		do(ctx, p, api)
+	}, over)
+}
+
+// operate does several things at about the same time, and waits for them.
+func (s *modeled) operate(all ...func(context.Context, *fleet.Node)) {
+	left := len(all)
+	for _, do := range all {
+		s.after(time.Duration(s.about(time.Duration(len(all)-1)*(s.plan.latency+s.plan.sync))), func() {
+			s.anywhere(func(ctx context.Context, p *process, api *fleet.Node) {
+				ctx, cancel := exec.WithTimeout(ctx, p, 30*time.Second)
+				defer cancel()
+				do(ctx, api)
+			}, func() { left-- })
+		})
+	}
+	if left > 0 && !s.runUntil(s.now+int64(2*time.Minute), func() bool { return left == 0 }) {
+		s.unhealed("%d calls do not return", left)
+	}
+}
+
+func throughPorts(jobs []model.Job) (all []func(context.Context, *fleet.Node)) {
+	for _, job := range jobs {
+		all = append(all, func(ctx context.Context, api *fleet.Node) { job(ctx, model.NodePort(api)) })
+	}
+	return all
+}
+
+func (s *modeled) Do(jobs ...model.Job) { s.operate(throughPorts(jobs)...) }
+
+func (s *modeled) Go(job func(context.Context, model.Port) bool) {
+	s.background = append(s.background, job)
+	s.keepRunning(len(s.background) - 1)
+}
+
+func (s *modeled) keepRunning(i int) {
+	f := s.fleetRun
+	if i >= len(s.background) || s.background[i] == nil {
+		return
+	}
+	s.anywhere(func(ctx context.Context, _ *process, api *fleet.Node) {
+		if s.background[i](ctx, model.NodePort(api)) {
+			s.background[i] = nil
+		}
+	}, func() { f.after(100*time.Millisecond, func() { s.keepRunning(i) }) })
+}
+
+func (s *modeled) Disturb(what model.Deed, name string, seed uint64) {
+	r := rand.New(rand.NewPCG(seed, 0))
+	to := s.machines[r.IntN(len(s.machines))]
+	switch what {
+	case model.Fault:
+		fault := pick(r, Drop, Delay, Partition, Partition, OneWay, Pause, Crash, Crash, Power, Stall, Stop)
+		s.after(time.Duration(r.Int64N(int64(10*(s.plan.latency+s.plan.sync)))), func() {
+			if s.world.act(fault)(s.world); fault == Power { // it must not wait for a write that comes after the next rest
+				s.after(10*time.Second, s.endPowerCuts)
+			}
+		})
+	case model.Unload:
+		s.Wait(5 * time.Second)
+	case model.Transfer:
+		s.operate(func(ctx context.Context, api *fleet.Node) { _ = api.TransferLeader(ctx, name, to.node.id.String()) }) // there may be no such member
+	case model.Move: // all members but one are deleted, and come back from a snapshot
+		for _, replicas := range []int{1, 3} {
+			s.balancing.groups = append(s.balancing.groups, membersSetting(name, replicas))
+			s.operate(func(ctx context.Context, api *fleet.Node) { _ = api.SetReplicas(ctx, name, replicas) }) // there may be no such group
+			s.Wait(4 * time.Second)
+		}
+	}
+}
+
+func (s *modeled) endPowerCuts() {
+	for _, n := range s.nodes {
+		if n.up && n.disk.ops >= 0 {
+			n.crash()
+		}
+	}
+}
+
+func (s *modeled) Deploy(upgraded int) {
+	for s.upgraded != upgraded && s.failure == nil {
+		s.awaitNodes()
+		place := s.upgraded
+		if upgraded > s.upgraded {
+			s.upgraded++
+		} else {
+			s.upgraded--
+			place--
+		}
+		if m := s.machines[place]; m.serves() && s.chance(50) {
+			m.close()
+		} else if m.node.up {
+			m.node.crash()
+		}
+	}
+	s.awaitNodes()
+}
+
+func (s *modeled) Restore(jobs []model.Job, lost func()) {
+	var file bytes.Buffer
+	whole := false
+	s.operate(append(throughPorts(jobs), func(ctx context.Context, api *fleet.Node) {
+		made, err := api.Backup(ctx, &file, fleetview.BackupOptions{})
+		whole = err == nil && len(made.Missing) == 0
+	})...)
+	if !whole || s.failure != nil {
+		return
+	}
+	background, w := s.background, newWorld(s.plan)
+	s.destroy()
+	lost()
+	w.random, w.lastID, w.set = s.random, s.lastID, s.set+s.now+int64(time.Second)
+	s.found(w, s.upgraded)
+	s.restoring = &restoring{begun: true} // so that the run starts no clients of its own
+	s.operate(func(ctx context.Context, api *fleet.Node) {
+		if _, err := api.Restore(ctx, &file, fleetview.RestoreOptions{}); err != nil {
+			s.violate(Restored, "the restore fails: %v", err)
+		}
+	})
+	s.background = background
+	for i := range background {
+		s.keepRunning(i)
+	}
+}
