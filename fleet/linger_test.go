@@ -153,15 +153,21 @@ func TestWatchersAndHooksSeeEachEndOfAGroupThatLingers(t *testing.T) {
 	}
 }
 
-func TestATransactionThatChangesNothingLeavesNoGroups(t *testing.T) {
+func TestATransactionOrMessageThatChangesNothingLeavesNoGroups(t *testing.T) {
 	t.Parallel()
 	j := newJars(group.DefineObject, "jar", 1)
+	var failed atomic.Bool
+	fail := group.Command0(j.Definition, "fail", func(*jar) (int, error) { failed.Store(true); return 0, errors.New("no") })
+	send := group.Command0WithMeta(j.Definition, "send", func(m group.Meta, _ *jar) (int, error) {
+		return 0, errors.Join(fail.Send(m, "d"), j.add.Send(m, "e", 1))
+	})
 	n, ctx := fleettest.Start(t, 1, j).Node(0), patiently(t)
-	if err := group.Transact(ctx, n, j.get.On("a"), j.add.On("b", 1), j.get.On("c")); err != nil {
+	if err := group.Transact(ctx, n, j.get.On("a"), send.On("b"), j.get.On("c")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "only the group that was changed is left", func() bool {
+	eventually(t, "only the groups that were changed are left", func() bool {
+		ran := failed.Load()
 		listed, _ := n.GroupNames(ctx, "jar", group.Filter{}, 10)
-		return slices.Equal(listed, []string{"b"})
+		return ran && slices.Equal(listed, []string{"b", "e"})
 	})
 }

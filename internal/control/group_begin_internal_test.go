@@ -41,7 +41,7 @@ func TestGroupsThatAreAlikeAreCreatedTogether(t *testing.T) {
 	for _, r := range []AddRequest{
 		{Name: "a", Type: "t", Config: []byte("c")}, {Name: "b", Type: "other"}, {Name: "c", Type: "t", Config: []byte("c")}, {Name: "d", Type: "t"},
 	} {
-		if err := ctl.Create(gone, r); !errors.Is(err, context.Canceled) {
+		if _, err := ctl.Create(gone, r); !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
 	}
@@ -59,7 +59,7 @@ func TestNoGroupIsCreatedOnAClosedNode(t *testing.T) {
 	ctl := &Control{Exec: exec.NewScope(exec.System)}
 	ctl.Exec.End(rpc.ErrClosed)
 	ctl.Exec.Wait()
-	if err := ctl.Create(t.Context(), AddRequest{Name: "late"}); !errors.Is(err, rpc.ErrClosed) {
+	if _, err := ctl.Create(t.Context(), AddRequest{Name: "late"}); !errors.Is(err, rpc.ErrClosed) {
 		t.Errorf("%v", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
@@ -100,9 +101,14 @@ func (c *commandCall) discardEmpty(ctx context.Context, o calloption.Options, er
 		_, _ = call.run(ctx, calloption.Options{Group: g}) // at worst an empty group stays
 	}
 	switch {
-	case o.Request && err == nil: // a message may have failed, and a transaction may fail or only read. That shows when its lock is released
+	case o.Request && err == nil && locks(c.command.Body): // a transaction may fail or only read, which shows when its lock is released
 		r.Exec.Background(func(ctx context.Context) { discard(ctx, r.Exec.Now().Add(3*r.Timeout)) })
 	case !o.Request && err != nil && c.outcome(err) == group.Final:
 		discard(ctx, c.deadline)
 	}
+}
+
+func locks(request []byte) bool {
+	r, err := rsm.DecodeRequest(request)
+	return err == nil && r.Locks()
 }

@@ -243,6 +243,9 @@ func (c *clerk) runMessage(r *Request) error {
 	if refused {
 		return err
 	}
+	if e := c.object; err != nil && e != nil && len(e.data) == 0 && c.createdFor(r) {
+		e.End() // like an object whose first call fails
+	}
 	if r.Reply != "" {
 		if size := len(result); size > maxMessageCommand && c.Rules >= AnswerRules { // only in a state machine
 			result, err = nil, fmt.Errorf("it has %d bytes, and a reply at most %d: %w", size, maxMessageCommand, group.ErrResultLost)
@@ -253,4 +256,9 @@ func (c *clerk) runMessage(r *Request) error {
 		c.enqueue(&outbox.Message{To: r.Name, Type: r.Type, Command: command, IsReply: true})
 	}
 	return nil
+}
+
+// createdFor reports whether a message has had its receiver created. It goes by the clocks, which can only make an empty group stay or end.
+func (c *clerk) createdFor(r *Request) bool {
+	return c.definition != nil && c.definition.OnDemand() && !r.Brief && (c.Life() > 0 || r.Number <= uint64(c.Created))
 }
