@@ -4,11 +4,8 @@ package mutants
 // evaluates too early does no harm by itself: such a bug also needs anyBase.
 var anyBase = &Patch{"internal/rsm/apply.go", Change{"void := r.evaluated && r.base != s.Index", "void := r.evaluated && r.base > s.Index"}}
 
-// With these two, an object remembers the state that its last evaluation led to, which may never be committed.
-var (
-	keepsResult = Change{"\tvar change []byte\n", "if s.object != nil {\ns.object.last = e.data\n}\nvar change []byte\n"}
-	lastResult  = &Patch{"internal/rsm/object.go", Change{"\tevaluated bool //", "last []byte\nevaluated bool //"}}
-)
+// keepsResult lets an object keep the state that its last evaluation led to, which may never be committed, until the next entry is applied.
+var keepsResult = Change{"\tvar change []byte\n", "if s.object != nil {\ns.object.view.Store(s.decode(e.data))\n}\nvar change []byte\n"}
 
 const (
 	objectsHold = "./internal/testing/sim -run ^TestHazard160_"
@@ -28,8 +25,8 @@ var objectMutants = []Mutant{
 	{
 		// There is no pipeline. The nearest bug: the next evaluation continues from one whose entry was refused or lost.
 		Name: "object-continues-from-a-refused-result", Hazard: 162, File: "internal/rsm/evaluate.go",
-		Old: "base, e.data, o.evaluated = o.data, o.data, true\n", New: "base, e.data, o.evaluated = o.data, o.data, true\nif o.last != nil {\ne.data = o.last\n}\n",
-		Also: []Change{keepsResult}, With: lastResult, CaughtBy: "./internal/rsm -run ^TestHazard161_163_",
+		Old: "base, e.data, o.evaluated = o.data, o.data, true\n", New: "base, e.data, o.evaluated = o.data, o.data, true\nif v := o.view.Load(); v != nil {\ne.data, _ = v.typed.AppendObject(nil)\n}\n",
+		Also: []Change{keepsResult}, CaughtBy: "./internal/rsm -run ^TestHazard161_163_",
 	},
 	{
 		// A retry waits until the entry under way is applied. The nearest bug: it shares an entry with the first attempt.
@@ -51,13 +48,13 @@ var objectMutants = []Mutant{
 	},
 	{
 		Name: "object-snapshot-has-an-uncommitted-state", Hazard: 165, File: "internal/rsm/evaluate.go",
-		Old: keepsResult.Old, New: "if s.object != nil && len(s.object.data) > 0 {\ns.object.view.Store(s.decode(e.data))\n}\n" + keepsResult.Old,
+		Old: keepsResult.Old, New: keepsResult.New,
 		With:     &Patch{"internal/rsm/snapshot.go", Change{"if data := o.data; len(data) > 0 {", "if data := o.data; len(data) > 0 {\nif v := o.view.Load(); v != nil {\ndata, _ = v.typed.AppendObject(nil)\n}"}},
 		CaughtBy: "./internal/rsm -run ^TestHazard161_163_165_",
 	},
 	{
 		Name: "object-query-reads-an-uncommitted-state", Hazard: 166, File: "internal/rsm/evaluate.go",
-		Old: keepsResult.Old, New: "if s.object != nil {\ns.object.view.Store(s.decode(e.data))\n}\n" + keepsResult.Old, CaughtBy: objectsHold,
+		Old: keepsResult.Old, New: keepsResult.New, CaughtBy: objectsHold,
 	},
 	{
 		// The leader forgets the timer, and the entry does not say so.
@@ -71,7 +68,7 @@ var objectMutants = []Mutant{
 	},
 	{
 		Name: "object-keeps-the-requests-of-a-failed-command", Hazard: 168, File: "internal/rsm/evaluate.go",
-		Old: "\t\te.rollBack(before)\n", New: "", CaughtBy: "./internal/rsm -run ^TestHazard168_",
+		Old: "run.Result = nil\n\t\te.rollBack(before)\n", New: "run.Result = nil\n", CaughtBy: "./internal/rsm -run ^TestHazard168_",
 	},
 	{
 		Name: "object-is-asked-for-the-checksum-of-its-machine", Hazard: 57, File: "internal/engine/checksum.go", Level: ByTest,
