@@ -16,7 +16,8 @@ func buildOf(types []group.Type) (*build.Build, error) {
 		one, operations := &described[i], group.Operations(t)
 		one.Name, one.Opaque = t.TypeName(), operations == nil
 		if d := typed.Of(t); d != nil {
-			one.Behavior, one.Fields = d.Behavior(), d.Fields()
+			schema := d.Published()
+			one.Behavior, one.Fields = d.Behavior(), append(d.Fields(), schema.Marks()...)
 		}
 		for _, o := range operations {
 			if o.Query {

@@ -32,6 +32,8 @@ type Action[S, A any] struct {
 // A node runs 256 effects of an action at a time, and groups take turns. Beyond these, each group can run 4, up to 1024 in all. Others wait,
 // so fn should give up when nobody answers: see [Action.Timeout].
 //
+// An effect waits while the leader's build lacks its action, or a field of its argument: see [Action.Renamed].
+//
 // Call Effect in package variables. It panics like [Command].
 func Effect[S, A any](d *Definition[S], name string, fn func(ctx context.Context, c Caller, id string, arg A) error) *Action[S, A] {
 	a := &Action[S, A]{typeName: d.name, name: name, fn: fn, mustBeOpen: d.mustBeOpen}
@@ -88,26 +90,32 @@ func (a *Action[S, A]) Cancel(meta Meta, key string) {
 }
 
 func (a *Action[S, A]) act(ctx context.Context, c Caller, id string, arg []byte) error {
-	var v A
-	if err := a.argument.Decode(arg, &v); err != nil {
-		return fmt.Errorf("effect %s: the argument cannot be read: %w", a.name, err)
+	v, err := a.readArgument(arg)
+	if err != nil {
+		return err
 	}
 	if a.timeout == 0 {
 		return a.fn(ctx, c, id, v)
 	}
 	attempt, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	err := a.fn(attempt, c, id, v)
+	err = a.fn(attempt, c, id, v)
 	if err != nil && attempt.Err() != nil && ctx.Err() == nil {
 		return fmt.Errorf("effect %s: its timeout of %s is over: %w", a.name, a.timeout, err)
 	}
 	return err
 }
 
-func (a *Action[S, A]) argumentToJSON(arg []byte) ([]byte, error) { return toJSON[A](a.argument, arg) }
+func (a *Action[S, A]) argumentToJSON(arg []byte) ([]byte, error) {
+	if err := a.check(arg); err != nil {
+		return nil, err
+	}
+	return toJSON[A](a.argument, arg)
+}
 
 // action is an Action of any type.
 type action interface {
+	check(arg []byte) error
 	argumentToJSON(arg []byte) ([]byte, error)
 	act(ctx context.Context, c Caller, id string, arg []byte) error
 }

@@ -144,7 +144,10 @@ func (m *stateMachine[S]) LoadObject(b []byte) *typed.Drift {
 	}
 	how := stateReading{object: true}
 	// b is the replicated state. An UnmarshalText or Restore of the program that keeps or changes its input must not reach it.
-	if err := m.restore(bytes.NewBuffer(bytes.Clone(b)), &how); err != nil {
+	if d := m.definition; d.codec == nil || d.codec.Lends() || len(d.former) > 0 {
+		b = bytes.Clone(b)
+	}
+	if err := m.restore(bytes.NewBuffer(b), &how); err != nil {
 		return refusal(true, "the state cannot be read (%v): run the build that wrote it, or convert it with group.Migrate", err)
 	}
 	found := how.drift

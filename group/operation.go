@@ -166,10 +166,10 @@ func (o *Operation[S, A, R]) check(payload []byte, rules int, strict bool) error
 func (o *Operation[S, A, R]) readArgument(payload []byte, arg *A, rules int, strict bool) (err error) {
 	if c := o.argument.Under(rules); !strict {
 		err = c.Decode(payload, arg)
-	} else if drift, failed := c.DecodeDrift(payload, arg, false); failed != nil {
+	} else if unknown, failed := readWhole(c, payload, arg); failed != nil {
 		err = failed
-	} else if len(drift.Unknown) > 0 {
-		return &typed.Unreadable{Err: fmt.Errorf("%w: operation %q: in the leader's build, %s has no field %s", ErrInvalidArgument, o.info.Name, reflect.TypeFor[A](), strings.Join(drift.Unknown, ", "))}
+	} else if len(unknown) > 0 {
+		return &typed.Unreadable{Err: fmt.Errorf("%w: operation %q: in the leader's build, %s has no field %s", ErrInvalidArgument, o.info.Name, reflect.TypeFor[A](), strings.Join(unknown, ", "))}
 	}
 	if err != nil {
 		// The reason is left out: its text may differ between releases, and all replicas must give the same answer.

@@ -1,8 +1,11 @@
 package group
 
 import (
+	"bytes"
 	"maps"
+	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
@@ -26,4 +29,34 @@ func (m *stateMachine[S]) Schema() typed.Schema {
 		s.Effects[name] = a.(withArgument).argumentCodec()
 	}
 	return s
+}
+
+func (t *typedDefinition[S]) Published() build.Schema {
+	describe := func(c *codec.Codec) build.Struct { return build.Struct{Shapes: c.Shapes(), Former: c.Former()} }
+	s := build.Schema{Version: t.version, Migrates: slices.Sorted(maps.Keys(t.former)), Arguments: map[string]build.Struct{}}
+	if t.codec != nil {
+		s.State = describe(t.codec)
+	}
+	for name, o := range t.operations {
+		if !t.object && !o.describe().Query {
+			s.Arguments[name] = describe(o.(withArgument).argumentCodec())
+		}
+	}
+	return s
+}
+
+func (t *typedDefinition[S]) Stored(object []byte) build.Stored {
+	rest := bytes.NewBuffer(object)
+	version, format, err := readStateHead(rest)
+	if err != nil {
+		return build.Stored{}
+	}
+	c := t.former[version]
+	if version == t.version {
+		c = t.codec
+	}
+	if c == nil || format != formatFields {
+		return build.Stored{Version: version}
+	}
+	return build.Stored{Version: version, Fields: c.StoredFields(rest.Bytes())}
 }

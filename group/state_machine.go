@@ -54,18 +54,18 @@ func (m *stateMachine[S]) Footprint(sample int) int64 {
 
 // Act runs an effect for the engine.
 func (m *stateMachine[S]) Act(ctx context.Context, c Caller, action, id string, arg []byte) error {
-	a := m.definition.actions[action]
-	if a == nil {
-		return fmt.Errorf("type %q has no effect %q: %w", m.definition.name, action, ErrUnknownOperation)
+	a, err := m.definition.findAction(action)
+	if err != nil {
+		return err
 	}
 	return a.act(ctx, c, id, arg)
 }
 
 // EffectToJSON returns the argument of an effect in JSON, to show it.
 func (m *stateMachine[S]) EffectToJSON(action string, arg []byte) ([]byte, error) {
-	a := m.definition.actions[action]
-	if a == nil {
-		return nil, fmt.Errorf("type %q has no effect %q: %w", m.definition.name, action, ErrUnknownOperation)
+	a, err := m.definition.findAction(action)
+	if err != nil {
+		return nil, err
 	}
 	return a.argumentToJSON(arg)
 }

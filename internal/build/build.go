@@ -2,9 +2,10 @@
 // version of its behavior. Each start of a node publishes that in the catalog. Placement and the leaders of groups read it there, so
 // that no member gets a group or a command that its program does not know.
 //
-// What is not published counts as known. So nodes of release 2, and types with a Machine of their own, restrict nothing.
+// Operations that are not published count as known. So nodes of release 2, and types with a Machine of their own, restrict no command. But
+// a node reads only those states of which it has published that, see Voters.
 //
-// The package is pure. Its values are immutable, and reading them takes no lock and allocates nothing.
+// The package is pure. Its values are immutable, and reading them takes no lock.
 package build
 
 import (
@@ -24,8 +25,13 @@ type Type struct {
 	// Opaque says that the operations are not known.
 	Opaque            bool
 	Commands, Queries []string
-	// Fields are the paths of the fields that a new state can have, see codec.Codec.Fields. There are none if they are not known.
+	// Fields are the paths of the fields that a new state can have, see codec.Codec.Fields. There are none if they are not known. The marks of
+	// the Schema are among them.
 	Fields []string
+
+	schema  Schema
+	renamed []string          // today's paths of the state's fields that had others
+	sum     [sha256.Size]byte // of the exported fields
 }
 
 // Build is one program.
@@ -40,12 +46,20 @@ type Build struct {
 func New(program uint64, types []Type) *Build {
 	slices.SortStableFunc(types, func(a, b Type) int { return strings.Compare(a.Name, b.Name) })
 	var all []byte
-	for _, t := range types {
+	for i := range types {
+		t, from := &types[i], len(all)
 		all = fmt.Appendf(all, "%q %d %t", t.Name, t.Behavior, t.Opaque)
 		for _, list := range [...][]string{t.Commands, t.Queries, t.Fields} {
 			slices.Sort(list)
 			all = fmt.Appendf(all, "%q", list)
 		}
+		t.schema, t.renamed, t.sum = readSchema(t.Fields), nil, sha256.Sum256(all[from:])
+		for _, today := range t.schema.State.Former {
+			if today != "" {
+				t.renamed = append(t.renamed, today)
+			}
+		}
+		slices.Sort(t.renamed)
 	}
 	return &Build{Program: program, Types: types, sum: sha256.Sum256(all)}
 }
@@ -81,6 +95,12 @@ func (b *Build) Behavior(typeName string) int {
 	}
 	return 0
 }
+
+// Schema returns what the type has published of the bytes that it reads.
+func (t *Type) Schema() *Schema { return &t.schema }
+
+// Like reports whether two builds have published the same of a type.
+func (t *Type) Like(o *Type) bool { return t.sum == o.sum }
 
 // HasCommand reports whether the type has a command, or may have it.
 func (t *Type) HasCommand(name string) bool {

@@ -4,7 +4,7 @@
 // The format is a subset of msgpack. A struct is a map from the names of its fields; the entries of a map are in the
 // order of their encoded keys; an integer takes its shortest form; a time is a timestamp of 12 bytes, and is decoded as
 // UTC. A type with the methods of encoding.BinaryMarshaler or encoding.TextMarshaler, and those to decode, encodes
-// itself. If that would lose exported fields of a struct, it has the wide form, see embedded.go.
+// itself. If that would lose exported fields of a struct, it has the wide form, see embedded.go. For a big.Float, see bigfloat.go.
 //
 // The memory that decoding needs is in proportion to the size of the input, even if the input announces larger lengths.
 // Values that are nested deeper than 500 are refused.
@@ -28,16 +28,21 @@ const maxNesting = 500
 type Codec struct {
 	layout  *layout
 	foreign bool
+	lends   bool
 	narrow  bool // see Under
+	rounds  bool // likewise
 }
 
 // Foreign reports whether a part of the type encodes itself in a way that this package cannot vouch for: equal values may
 // have different bytes.
 func (c *Codec) Foreign() bool { return c.foreign }
 
+// Lends reports whether decoding passes a part of its input to methods of the type.
+func (c *Codec) Lends() bool { return c.lends }
+
 // Append appends the encoding of the value that v points to.
 func (c *Codec) Append(dst []byte, v any) ([]byte, error) {
-	e := encoder{b: dst, narrow: c.narrow}
+	e := encoder{b: dst, narrow: c.narrow, rounds: c.rounds}
 	if err := e.encode(c.layout, reflect.ValueOf(v).Elem()); err != nil {
 		return dst, err
 	}
@@ -47,7 +52,7 @@ func (c *Codec) Append(dst []byte, v any) ([]byte, error) {
 // Write writes the encoding of the value that v points to, in pieces. Besides the value, it needs memory for the keys
 // and small elements of the maps that it is writing.
 func (c *Codec) Write(w io.Writer, v any) error {
-	e := encoder{b: make([]byte, 0, 512), w: w, narrow: c.narrow} // most states are small
+	e := encoder{b: make([]byte, 0, 512), w: w, narrow: c.narrow, rounds: c.rounds} // most states are small
 	if err := e.encode(c.layout, reflect.ValueOf(v).Elem()); err != nil {
 		return err
 	}
@@ -57,13 +62,13 @@ func (c *Codec) Write(w io.Writer, v any) error {
 
 // Decode decodes all of b into the zero value that v points to.
 func (c *Codec) Decode(b []byte, v any) error {
-	d := decoder{b: b, left: len(b), unclaimed: len(b), narrow: c.narrow}
+	d := decoder{b: b, left: len(b), unclaimed: len(b), narrow: c.narrow, rounds: c.rounds}
 	return d.decode(c.layout, reflect.ValueOf(v).Elem())
 }
 
 // Read is Decode for the next size bytes of r. Errors of r are returned as they are.
 func (c *Codec) Read(r io.Reader, size int, v any) error {
-	d := decoder{r: r, left: size, unclaimed: size, narrow: c.narrow}
+	d := decoder{r: r, left: size, unclaimed: size, narrow: c.narrow, rounds: c.rounds}
 	return d.decode(c.layout, reflect.ValueOf(v).Elem())
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/big"
 	"reflect"
 	"time"
 )
@@ -22,6 +23,7 @@ type decoder struct {
 	unclaimed int
 	depth     int
 	narrow    bool
+	rounds    bool
 	err       error
 	broken    error // the error of r, which is returned unchanged
 
@@ -101,6 +103,11 @@ func (d *decoder) bytes(p []byte) {
 }
 
 func (d *decoder) code() byte {
+	if len(d.b) > 0 && d.left > 0 && d.err == nil {
+		c := d.b[0]
+		d.b, d.left = d.b[1:], d.left-1
+		return c
+	}
 	if p := d.next(1); p != nil {
 		return p[0]
 	}
@@ -250,7 +257,11 @@ func (d *decoder) elements(c byte, l *layout, v reflect.Value) {
 		lengths = bytesLength
 	}
 	n := d.length(c, lengths, 1)
-	if l.kind == reflect.Slice {
+	if l.kind == reflect.Slice && n > 0 && v.IsNil() {
+		v.Grow(n) // one allocation less than MakeSlice
+		v.SetLen(n)
+		v.SetCap(n)
+	} else if l.kind == reflect.Slice {
 		v.Set(reflect.MakeSlice(v.Type(), n, n))
 	} else if n != v.Len() {
 		d.fail("%d elements for %s", n, v.Type())
@@ -309,7 +320,11 @@ func (d *decoder) byMethods(c byte, l *layout, v reflect.Value) {
 		d.bytes(b)
 		err = p.(encoding.BinaryUnmarshaler).UnmarshalBinary(b)
 	case asText:
-		err = p.(encoding.TextUnmarshaler).UnmarshalText(d.next(d.length(c, textLength, 1)))
+		if b := d.next(d.length(c, textLength, 1)); l.float && !d.rounds {
+			err = readFloat(p.(*big.Float), b)
+		} else {
+			err = p.(encoding.TextUnmarshaler).UnmarshalText(b)
+		}
 	}
 	d.err = cmp.Or(d.err, err)
 }

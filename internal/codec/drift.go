@@ -32,13 +32,13 @@ func note(list *[]string, l *layout, name string) {
 
 // DecodeDrift is Decode, and also returns the drift. whole says that AppendWhole wrote b: then a field with omitempty can be missing too.
 func (c *Codec) DecodeDrift(b []byte, v any, whole bool) (*Drift, error) {
-	d := decoder{b: b, left: len(b), unclaimed: len(b), narrow: c.narrow, drift: new(Drift), whole: whole}
+	d := decoder{b: b, left: len(b), unclaimed: len(b), narrow: c.narrow, rounds: c.rounds, drift: new(Drift), whole: whole}
 	return d.drift, d.decode(c.layout, reflect.ValueOf(v).Elem())
 }
 
 // ReadDrift is Read, and also returns the drift.
 func (c *Codec) ReadDrift(r io.Reader, size int, v any) (*Drift, error) {
-	d := decoder{r: r, left: size, unclaimed: size, narrow: c.narrow, drift: new(Drift)}
+	d := decoder{r: r, left: size, unclaimed: size, narrow: c.narrow, rounds: c.rounds, drift: new(Drift)}
 	return d.drift, d.decode(c.layout, reflect.ValueOf(v).Elem())
 }
 
@@ -80,14 +80,22 @@ func (d *decoder) driftingFields(n int, l *layout, v reflect.Value) {
 	if len(l.fields) > len(few) {
 		seen = make([]bool, len(l.fields))
 	}
-	for ; n > 0 && d.err == nil; n-- {
+	for next := 0; n > 0 && d.err == nil; n-- {
 		name := d.next(d.length(d.code(), textLength, 1))
-		i, known := l.byName[string(name)]
+		i, known := next, next < len(l.fields) && l.fields[next].name == string(name) // most fields come in their order
+		if !known {
+			i, known = l.byName[string(name)]
+		}
 		switch {
 		case known && !seen[i]:
-			seen[i] = true
-			d.indexes = append(d.indexes, l.fields[i].index)
-			d.value(l.fields[i].layout, v.Field(l.fields[i].index))
+			f := &l.fields[i]
+			seen[i], next = true, i+1
+			if inside := f.layout.kind; d.lists > 0 || inside != reflect.Struct && inside != reflect.Pointer { // no default is filled in there
+				d.value(f.layout, v.Field(f.index))
+				break
+			}
+			d.indexes = append(d.indexes, f.index)
+			d.value(f.layout, v.Field(f.index))
 			d.indexes = d.indexes[:len(d.indexes)-1]
 		case known: // under its old and its new name
 			d.fail("the field %s%s is stored twice", l.path, l.fields[i].name)

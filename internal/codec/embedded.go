@@ -33,14 +33,14 @@ var errWide = errors.New("the wide form of a struct is not allowed yet")
 const WideRules = 3
 
 // Under returns the codec for a version of a group's rules. Before WideRules it is narrow: like release 2, it neither writes nor reads the
-// wide form. 0 stands for the newest version.
+// wide form. Before FloatRules it rounds a big.Float. 0 stands for the newest version.
 func (c *Codec) Under(rules int) *Codec {
-	if rules == 0 || rules >= WideRules {
+	if rules == 0 || rules >= FloatRules {
 		return c
 	}
-	narrow := *c
-	narrow.narrow = true
-	return &narrow
+	older := *c
+	older.narrow, older.rounds = rules < WideRules, true
+	return &older
 }
 
 // mayInherit reports whether a struct that encodes itself embeds a type that may have given it the methods.
@@ -127,7 +127,7 @@ func embedsPointer(t reflect.Type) bool {
 // exported returns the map of the wide form. If it is only for comparing, all structs inside are wide. To try each of them would double the
 // work with each level.
 func (e *encoder) exported(l *layout, v reflect.Value, comparing bool) []byte {
-	inner := encoder{depth: e.depth + 1, comparing: comparing, whole: e.whole}
+	inner := encoder{depth: e.depth + 1, rounds: e.rounds, comparing: comparing, whole: e.whole}
 	inner.length(mapLength, len(l.exported))
 	for _, f := range l.exported {
 		text(&inner, f.name)

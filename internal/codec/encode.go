@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/big"
 	"math/bits"
 	"reflect"
 	"slices"
@@ -27,6 +28,7 @@ type encoder struct {
 	depth     int
 	err       error
 	narrow    bool
+	rounds    bool
 	comparing bool // see exported
 	whole     bool // see Codec.AppendWhole
 	carry     *Drift
@@ -241,7 +243,7 @@ func (e *encoder) entries(l *layout, m reflect.Value) {
 	} else if !isText {
 		keys = reflect.MakeSlice(reflect.SliceOf(t.Key()), n, n)
 	}
-	encoded, ends := encoder{depth: e.depth, narrow: e.narrow, comparing: e.comparing, whole: e.whole}, []int(nil)
+	encoded, ends := encoder{depth: e.depth, narrow: e.narrow, rounds: e.rounds, comparing: e.comparing, whole: e.whole}, []int(nil)
 	for i, at := m.MapRange(), 0; i.Next(); at++ {
 		key.SetIterKey(i)
 		entries[at].at = at
@@ -308,6 +310,10 @@ func (e *encoder) byMethods(l *layout, v reflect.Value) {
 		e.length(bytesLength, len(b))
 		raw(e, b)
 	case asText:
+		if l.float && !e.rounds {
+			text(e, appendWholeFloat(nil, p.(*big.Float)))
+			return
+		}
 		b, err := p.(encoding.TextMarshaler).MarshalText()
 		e.fail(err)
 		text(e, b)
@@ -329,7 +335,10 @@ func (e *encoder) dynamic(v reflect.Value) {
 		}
 		known, _ = dynamicCodecs.LoadOrStore(v.Type(), c)
 	}
+	rounds := e.rounds
+	e.rounds = true // the reader gets the text of a big.Float
 	e.value(known.(*Codec).layout, v)
+	e.rounds = rounds
 }
 
 var dynamicCodecs sync.Map // by reflect.Type

@@ -3,6 +3,7 @@ package codec
 import (
 	"encoding"
 	"fmt"
+	"math/big"
 	"reflect"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ type layout struct {
 	length    int        // of an array
 	fields    []field    // of a struct
 	byName    map[string]int
+	float     bool            // a big.Float
 	exported  []exportedField // of a struct that may have inherited the methods by which it encodes itself
 
 	path    string // of the fields of a struct, see Drift
@@ -49,7 +51,7 @@ func New(t reflect.Type, state bool) (*Codec, error) {
 	if err == nil {
 		l.name("")
 	}
-	return &Codec{layout: l, foreign: b.foreign}, err
+	return &Codec{layout: l, foreign: b.foreign, lends: b.lends}, err
 }
 
 type builder struct {
@@ -57,6 +59,7 @@ type builder struct {
 	known   map[reflect.Type]*layout // also unfinished ones, since types may contain themselves
 	inKey   bool
 	foreign bool // see Codec.Foreign
+	lends   bool // see Codec.Lends
 }
 
 // layout returns the layout of t. path says where t was found, for errors.
@@ -64,7 +67,7 @@ func (b *builder) layout(t reflect.Type, path string) (*layout, error) {
 	if l := b.known[t]; l != nil && !b.inKey {
 		return l, nil
 	}
-	l := &layout{kind: t.Kind(), itself: selfCodingOf(t)}
+	l := &layout{kind: t.Kind(), itself: selfCodingOf(t), float: t == reflect.TypeFor[big.Float]()}
 	b.known[t] = l
 	fail := func(format string, args ...any) (*layout, error) {
 		return nil, fmt.Errorf("%s: %s", path, fmt.Sprintf(format, args...))
@@ -73,6 +76,7 @@ func (b *builder) layout(t reflect.Type, path string) (*layout, error) {
 		return fail("a time.Time in a map's key is in UTC after a snapshot, and then differs from the same time in another zone: use its UnixNano")
 	}
 	if l.itself != 0 {
+		b.lends = b.lends || l.itself != asTime
 		b.foreign = b.foreign || l.itself != asTime && !plain(t)
 		if l.kind == reflect.Struct && l.itself != asTime && mayInherit(t) {
 			l.exported = b.exportedFields(t, "", nil)

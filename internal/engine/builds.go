@@ -147,7 +147,7 @@ func (m *member) firstFields() []string {
 		}
 	}
 	if t := oldest.Type(m.spec.Type); t != nil {
-		return t.Fields
+		return t.Paths()
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ package typed
 import (
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/outbox"
@@ -14,6 +15,14 @@ type Definition interface {
 	// Check returns an *Unreadable if this build cannot run a command. rules is as in group.Meta. If strict is true, it also refuses
 	// an argument with fields that the build does not know.
 	Check(command []byte, rules int, strict bool) error
+	// CheckEffect returns an *Unreadable if this build lacks an action, or cannot read its argument whole.
+	CheckEffect(action string, arg []byte) error
+	// ArgumentFields returns the paths of the fields in the argument of a command, as they are named there.
+	ArgumentFields(command []byte) []string
+	// Published returns what other nodes must know of the states and arguments that this build reads.
+	Published() build.Schema
+	// Stored describes the data of an object, as far as this build can see inside.
+	Stored(object []byte) build.Stored
 	// Object reports whether the type's groups should be objects, and how many bytes the state of one that is an object may have.
 	Object() (wanted bool, limit int)
 	// Behavior returns the newest version of the type's behavior.
