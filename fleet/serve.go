@@ -236,6 +236,8 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 			return nil, err
 		}
 		return encode(n.inspector.Lagging(ctx, ident.NodeID(g)), nil)
+	case rpc.OpOnlyHere:
+		return encode(n.inspector.OnlyHere(ctx), nil)
 	case rpc.OpBusiest:
 		var r inspect.Busiest
 		if err := rpc.DecodeBody(body, &r); err != nil {

@@ -45,7 +45,7 @@ func newEffectList(a *app) *cobra.Command {
 		Aliases: []string{"list"},
 		Short:   "List the oldest pending effects, also of groups that have ended",
 		Long: "ls lists effects as the leaders of their groups know them. AGE and FAILURES count since the node leads the group.\n" +
-			"STATE is waiting (for its turn), running, backoff (after a failure), paused or succeeded.",
+			"STATE is waiting (for its turn), running, backoff (after a failure), unreadable (for the build), paused or succeeded.",
 		Example: "  fleetctl effect ls\n  fleetctl effect ls --type order --action notify",
 	}, func(ctx context.Context, f view.EffectFilter) error {
 		if limit <= 0 || limit > 1000 {

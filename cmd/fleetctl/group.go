@@ -236,7 +236,11 @@ func (a *app) printPending(p *view.Pending) {
 	if len(p.FirstTimers) > 0 {
 		g := &grid{header: []string{"TIMER", "KEY", "DUE"}}
 		for _, t := range p.FirstTimers {
-			g.add(t.Operation, t.Key, moment(t.At))
+			due := moment(t.At)
+			if t.Waits {
+				due += " (waits for a build)"
+			}
+			g.add(t.Operation, t.Key, due)
 		}
 		fmt.Fprintln(a.out)
 		a.printGrid(g)

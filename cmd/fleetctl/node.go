@@ -20,7 +20,7 @@ func newNodeCheck(a *app) *cobra.Command {
 		Use:   "check NODE",
 		Short: "Show which groups would lose their quorum without a node; the exit code is 5 if any would",
 		Long: "check shows whether you can stop a node now: which groups, also the catalog, would lose their\n" +
-			"quorum. It looks at which nodes answer at this moment.",
+			"quorum, or the last member whose build can serve them. It looks at which nodes answer at this moment.",
 		Args:              arguments("NODE"),
 		ValidArgsFunction: a.completeNodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -30,7 +30,7 @@ func newNodeCheck(a *app) *cobra.Command {
 			}
 			err = a.printCheck(&c)
 			if c.Critical {
-				err = failure(fmt.Sprintf("%s would lose their quorum without node %s", plural(c.AtRisk, "group"), c.Node),
+				err = failure(fmt.Sprintf("%s would lose their quorum without node %s, or the last build that serves them", plural(c.AtRisk, "group"), c.Node),
 					"bring back what is gone, or move them away: fleetctl node drain "+quote.Operand(c.Node), admin.KindUnhealthy)
 			}
 			return err
@@ -48,6 +48,9 @@ func (a *app) printCheck(c *view.NodeCheck) error {
 	facts.add("groups at risk", c.AtRisk)
 	facts.add("without quorum already", c.WithoutQuorum)
 	facts.add("leaders", c.Leaders)
+	if c.Unchecked > 0 {
+		facts.add("objects not checked against other builds", c.Unchecked)
+	}
 	if err := a.printGrid(facts); err != nil || len(c.Groups) == 0 {
 		return err
 	}

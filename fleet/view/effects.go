@@ -24,6 +24,6 @@ type PendingEffect struct {
 	Ended bool   `json:"ended"` // the group has ended itself
 	Node  string `json:"node"`  // that leads the group
 	Effect
-	State string    `json:"state"` // waiting (for its turn), running, backoff (after a failure), paused, succeeded
+	State string    `json:"state"` // waiting (for its turn), running, backoff (after a failure), unreadable (for the leader's build), paused, succeeded
 	Since time.Time `json:"since"` // when it was committed or, if that was later, when the node began to lead
 }

@@ -134,14 +134,16 @@ type NotReady struct {
 // NodeCheck says what would happen to groups if a node stopped now.
 type NodeCheck struct {
 	Node          string        `json:"node"`
-	Critical      bool          `json:"critical"`       // at least one group would lose its quorum
+	Critical      bool          `json:"critical"`       // at least one group would lose its quorum, or the last member whose build can serve it
 	AtRisk        int           `json:"at_risk"`        // how many would
 	Groups        []GroupAtRisk `json:"groups"`         // the first hundred of them, by name
 	WithoutQuorum int           `json:"without_quorum"` // its groups that have no quorum already
 	Leaders       int           `json:"leaders"`        // how many groups would have to elect another leader
+	// Unchecked counts objects that may have a state which only this node's build can serve, and that were not read to find out.
+	Unchecked int `json:"unchecked,omitempty"`
 }
 
-// GroupAtRisk is a group that would lose its quorum.
+// GroupAtRisk is a group that would lose its quorum, or the last member whose build can serve it.
 type GroupAtRisk struct {
 	Group  string `json:"group"`
 	Reason string `json:"reason"`
@@ -241,6 +243,15 @@ type Timer struct {
 	At        time.Time `json:"at"`
 	Operation string    `json:"operation"`
 	Key       string    `json:"key"`
+	Waits     bool      `json:"waits,omitempty"` // it does not fire until a build can run it
+}
+
+// TimerFilter selects timers to cancel.
+type TimerFilter struct {
+	Group     string `json:"group"`
+	Operation string `json:"operation"`
+	Key       string `json:"key,omitempty"`
+	Waiting   bool   `json:"waiting,omitempty"` // all that wait for a build, and not the one with Key
 }
 
 // Effect is something that the leader's node does until it succeeds. See group.Action.Do.

@@ -155,7 +155,7 @@ func (p pin) check(s typed.Schema) string {
 	case shape == "" && p.owner == "state":
 		return fmt.Sprintf("%s is gone: declare it with Dropped(%q) or Renamed(%[2]q, …), or keep its stored name with the tag `msgpack:%q`", what, p.path, p.path[strings.LastIndex(p.path, ".")+1:])
 	case shape == "":
-		return fmt.Sprintf("%s is gone: keep it, if necessary by the tag `msgpack:%q`, or add another %s", what, p.path[strings.LastIndex(p.path, ".")+1:], p.owner)
+		return fmt.Sprintf("%s is gone: declare it on the %s with Dropped(%q) or Renamed(%[3]q, …), or keep its stored name with the tag `msgpack:%q`", what, p.owner, p.path, p.path[strings.LastIndex(p.path, ".")+1:])
 	case p.owner == "state":
 		return fmt.Sprintf("%s was %s and is %s: keep it and add another field, or convert it with group.Migrate", what, p.shape, shape)
 	}

@@ -35,20 +35,26 @@ func TestPin(t *testing.T) {
 	}
 	type renamed struct{ Sales []struct{ Cents int32 } }
 	type text struct{ Sales string }
+	declared := pinned[till, sale]("other")
+	group.Command(declared, "sell", func(*till, struct{ Cents int32 }) (int, error) { return 0, nil }).Renamed("Price", "Cents")
+	dropped := pinned[till, sale]("other")
+	group.Command0(dropped, "sell", func(*till) (int, error) { return 0, nil }).Dropped("Price")
 	for name, c := range map[string]struct {
 		typ  group.Type
 		want string
 	}{
-		"the same":          {pinned[till, sale]("sell"), ""},
-		"wider and more":    {pinned[wider, sale]("sell"), ""},
-		"renamed":           {pinned[renamed, sale]("sell"), `the field Sales.Price of the state is gone: declare it with Dropped("Sales.Price")`},
-		"declared":          {pinned[renamed, sale]("sell").Renamed("Sales.Price", "Cents"), ""},
-		"dropped":           {pinned[struct{}, sale]("sell").Dropped("Sales"), ""},
-		"another type":      {pinned[text, sale]("sell"), "was []struct and is string"},
-		"migrated":          {group.Migrate(pinned[text, sale]("sell"), 1, func(*till) (*text, error) { return new(text), nil }), ""},
-		"another command":   {pinned[till, sale]("book"), `command "sell" is gone`},
-		"another argument":  {pinned[till, struct{ Cents int32 }]("sell"), `the field Price of the argument of command "sell" is gone`},
-		"a narrower number": {pinned[till, struct{ Price int8 }]("sell"), "was int32 and is int8"},
+		"the same":            {pinned[till, sale]("sell"), ""},
+		"wider and more":      {pinned[wider, sale]("sell"), ""},
+		"renamed":             {pinned[renamed, sale]("sell"), `the field Sales.Price of the state is gone: declare it with Dropped("Sales.Price")`},
+		"declared":            {pinned[renamed, sale]("sell").Renamed("Sales.Price", "Cents"), ""},
+		"dropped":             {pinned[struct{}, sale]("sell").Dropped("Sales"), ""},
+		"another type":        {pinned[text, sale]("sell"), "was []struct and is string"},
+		"migrated":            {group.Migrate(pinned[text, sale]("sell"), 1, func(*till) (*text, error) { return new(text), nil }), ""},
+		"another command":     {pinned[till, sale]("book"), `command "sell" is gone`},
+		"another argument":    {pinned[till, struct{ Cents int32 }]("sell"), `the field Price of the argument of command "sell" is gone`},
+		"a declared argument": {declared, ""},
+		"a dropped argument":  {dropped, ""},
+		"a narrower number":   {pinned[till, struct{ Price int8 }]("sell"), "was int32 and is int8"},
 	} {
 		file := filepath.Join(t.TempDir(), "testdata", "till.pin")
 		Pin(t, pinned[till, sale]("sell"), file)

@@ -89,6 +89,7 @@ var descriptions = []description{
 	{route: routeTypes, summary: "the types that this node knows, with their operations", answer: reflect.TypeFor[[]view.GroupType]()},
 	asks(question.Messages, "the messages between groups that cannot be delivered"),
 	{routeCancelMessages, nil, "give up one message, or all from a sender to a receiver", reflect.TypeFor[view.MessageFilter](), reflect.TypeFor[messagesAnswer]()},
+	{routeCancelTimers, nil, "give up one timer, or all of an operation that wait for a build", reflect.TypeFor[view.TimerFilter](), reflect.TypeFor[timersAnswer]()},
 
 	asks(question.Balance, "the state of balancing"),
 	asks(question.Plan, "moves that have not started"),

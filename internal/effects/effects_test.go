@@ -34,6 +34,14 @@ func (g *fakeGroup) Names() Names    { return Names{g.id, fmt.Sprint("g", uint64
 func (g *fakeGroup) Leading() uint64 { return g.leading.Load() }
 func (g *fakeGroup) Paused() bool    { return false }
 
+// Check cannot read the effects with the key "old".
+func (g *fakeGroup) Check(e *pending.Effect) error {
+	if e.Key == "old" {
+		return errors.New("no such field")
+	}
+	return nil
+}
+
 func (g *fakeGroup) Act(ctx context.Context, e *pending.Effect) error { return g.act(ctx, e) }
 
 func (g *fakeGroup) Remove(number uint64, done func(error)) {
@@ -207,6 +215,20 @@ func TestASnapshotKeepsEffectsThatRun(t *testing.T) {
 		g.Replace(snapshot)
 		if synctest.Wait(); g.Acting() != 1 || g.runs[2] == nil || calls.Load() != 2 {
 			t.Errorf("%d run, after %d calls", g.Acting(), calls.Load())
+		}
+	})
+}
+
+func TestUnreadableEffectsTakeNoAttempts(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		for range maxAttempts + 1 {
+			g := n.group(hang)
+			g.Apply(g, &rsm.Output{Started: []*pending.Effect{{Group: g.id, Number: 1, Action: "mail", Key: "old"}}})
+		}
+		other := n.group(work)
+		other.do("mail", 10)
+		if causes := n.Failing(); other.Len() != 0 || len(causes) != 1 || causes[0].Effects != maxAttempts+1 || causes[0].Example.State != Unreadable {
+			t.Errorf("%d other effects wait; reported: %+v", other.Len(), causes)
 		}
 	})
 }

@@ -16,11 +16,12 @@ type State string
 
 // The states.
 const (
-	Waiting   State = "waiting" // for its turn
-	Paused    State = "paused"
-	Running   State = "running"
-	Backoff   State = "backoff"   // after a failure
-	Succeeded State = "succeeded" // its removal is not applied yet
+	Waiting    State = "waiting" // for its turn
+	Paused     State = "paused"
+	Running    State = "running"
+	Backoff    State = "backoff"    // after a failure
+	Unreadable State = "unreadable" // for this build, so it is not tried
+	Succeeded  State = "succeeded"  // its removal is not applied yet
 )
 
 // Status describes a pending effect.
@@ -161,7 +162,8 @@ func (all *Causes) Add(c Cause) {
 	seen := 0
 	for i := range *all {
 		known := &(*all)[i]
-		if known.Example.Of.Type != c.Example.Of.Type || known.Example.Action != c.Example.Action {
+		if known.Example.Of.Type != c.Example.Of.Type || known.Example.Action != c.Example.Action ||
+			(known.Example.State == Unreadable) != (c.Example.State == Unreadable) {
 			continue
 		}
 		if seen++; seen == maxCauses || known.Example.Error == c.Example.Error || loglimit.Kind(known.Example.Error) == loglimit.Kind(c.Example.Error) {
@@ -172,10 +174,10 @@ func (all *Causes) Add(c Cause) {
 	*all = append(*all, c)
 }
 
-// Failing returns why effects keep failing in the groups that are led here, also in those that have ended.
+// Failing returns why effects keep failing or are unreadable in the groups that are led here, also in those that have ended.
 func (r *Runner) Failing() (all Causes) {
 	r.each(Filter{}, func(g Group, run *run) {
-		if run.failures >= reportedFailures && run.state != Succeeded {
+		if run.failures >= reportedFailures && run.state != Succeeded || run.state == Unreadable {
 			all.Add(Cause{status(g, run.effect, run), 1})
 		}
 	})

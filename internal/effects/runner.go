@@ -28,6 +28,8 @@ type Group interface {
 	Leading() uint64
 	// Paused reports whether effects must wait.
 	Paused() bool
+	// Check returns an error if this node's build lacks the action of an effect, or cannot read its argument whole.
+	Check(*pending.Effect) error
 	// Act calls the action of an effect once.
 	Act(context.Context, *pending.Effect) error
 	// Remove proposes the entry that removes an effect, and calls done once it is applied or has failed. done does not block.

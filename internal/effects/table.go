@@ -151,6 +151,14 @@ func (t *Table) setState(r *run, s State) {
 func (t *Table) succeed(g Group, r *run) bool {
 	c, names, e := &g.Runner().config, g.Names(), r.effect
 	action := g.Runner().action(Action{names.Type, e.Action})
+	if err := g.Check(e); err != nil { // only another process can have another build
+		t.mu.Lock()
+		r.state, r.failure = Unreadable, err
+		t.mu.Unlock()
+		c.Log.Log(slog.LevelWarn, "effect waits "+names.Type+" "+e.Action, "an effect waits for a build that can run it", "group", names.Group, "effect", e.Action, "key", e.Key, "error", err)
+		_, _ = exec.Await(r.ctx, c.Exec, (chan struct{})(nil))
+		return false
+	}
 	for backoff := firstBackoff; ; backoff = min(2*backoff, lastBackoff) {
 		for pause := firstBackoff; g.Paused(); pause = min(2*pause, longestPause) {
 			if t.setState(r, Paused); exec.Sleep(r.ctx, c.Exec, pause) != nil {

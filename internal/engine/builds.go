@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"math"
 	"slices"
@@ -21,23 +22,28 @@ import (
 
 // check returns why a command of a state machine must not be proposed.
 func (m *member) check(k *groupKind, it *rsm.Item) error {
-	command, runs := it.Body, it.Kind == rsm.ItemCommand
+	command, runs, message := it.Body, it.Kind == rsm.ItemCommand, false
 	if it.Kind == rsm.ItemRequest { // only on the event loop
 		if err := m.checkRules(); err != nil {
 			return err
 		}
 		_, r, _ := rsm.ReadItem(it.Body)
-		command, runs = r.Body, r.RunsCommand()
+		if r.Kind == rsm.RequestCancelTimers && !m.reachesRules(rsm.AnswerRules) {
+			return errOlderTimers
+		}
+		command, runs, message = r.Body, r.RunsCommand(), r.Kind == rsm.RequestDeliver
 	}
 	if k.definition == nil || !runs || m.applyState.sealed.Load() == rsm.EndedSeal { // that group runs nothing, and has a better reason
 		return nil
 	}
-	err := k.definition.Check(command, m.readableRules(), false)
+	err := k.definition.Check(command, m.readableRules(), message)
 	if builds := m.host.mixedBuilds(); builds != nil && (err == nil || errors.Is(err, group.ErrUnknownOperation)) {
 		operation := typed.Operation(command)
 		if err == nil {
 			if node, found := m.lacking(builds, operation); found {
 				err = notDeployed(node.Name, node.Build, m.spec.Type, operation)
+			} else {
+				err = m.checkArgument(builds, k, command, message)
 			}
 		} else if here, listed := builds.Of(m.host.node); listed && builds.AnyHas(m.spec.Type, operation) {
 			err = notDeployed(here.Name, m.host.build, m.spec.Type, operation)
@@ -47,6 +53,46 @@ func (m *member) check(k *groupKind, it *rsm.Item) error {
 		return nil
 	}
 	return fmt.Errorf("group %q: %w", m.spec.Name, err)
+}
+
+var errOlderTimers = fmt.Errorf("%w: to cancel timers, all nodes must run a release after 3: finish the upgrade", group.ErrInvalidArgument)
+
+// argumentsOf yields the argument of a command in the build of each member, and the name of its node. It is zero where it is not published.
+func (m *member) argumentsOf(builds *build.Fleet, operation string) iter.Seq2[string, build.Struct] {
+	return func(yield func(string, build.Struct) bool) {
+		config := m.info.Load().config
+		if config == nil {
+			return
+		}
+		for _, member := range config.All() {
+			p, ok := builds.Of(ident.NodeID(member.Node))
+			if ident.NodeID(member.Node) == m.host.node {
+				p.Build, ok = m.host.build, true
+			}
+			if ok && p.Type(m.spec.Type) != nil && !yield(p.Name, p.Type(m.spec.Type).Schema().Arguments[operation]) {
+				return
+			}
+		}
+	}
+}
+
+// checkArgument refuses a message that a member would not read whole. So it does with a command, if a build declares former fields of its argument.
+// Other commands may have fields that older builds ignore.
+func (m *member) checkArgument(builds *build.Fleet, k *groupKind, command []byte, whole bool) error {
+	operation := typed.Operation(command)
+	for _, argument := range m.argumentsOf(builds, operation) {
+		whole = whole || len(argument.Former) > 0
+	}
+	if !whole || k.translates {
+		return nil
+	}
+	fields := k.definition.ArgumentFields(command)
+	for node, argument := range m.argumentsOf(builds, operation) {
+		if !argument.Knows(fields) {
+			return fmt.Errorf("node %s has a member, and in its build the argument of command %q lacks one of the fields %s: %w", node, operation, strings.Join(fields, ", "), ErrCommandNotDeployed)
+		}
+	}
+	return nil
 }
 
 func notDeployed(node string, b *build.Build, typeName, operation string) error {
@@ -93,11 +139,19 @@ func (m *member) checkWaiting() {
 	})
 }
 
-// allKnow reports whether the builds of the other members that would run an operation know it. It runs on the event loop.
+// allKnow reports whether the builds of the other members that would run an operation know it, and have renamed no field of its argument without declaring it.
+// It runs on the event loop.
 func (m *member) allKnow(operation string) bool {
 	builds := m.host.mixedBuilds()
 	if k := m.applyState.kind.Load(); builds == nil || k != nil && k.object {
 		return true
+	}
+	if own := m.host.ownType(m.spec.Type); own != nil {
+		for _, argument := range m.argumentsOf(builds, operation) {
+			if argument.Conflicts(own.Schema().Arguments[operation]) {
+				return false
+			}
+		}
 	}
 	_, found := m.lacking(builds, operation)
 	return !found

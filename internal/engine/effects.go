@@ -30,6 +30,13 @@ func (a *actor) Paused() bool {
 	return ok && c.EffectsPaused(a.spec.Group, a.spec.Loaded)
 }
 
+func (a *actor) Check(e *pending.Effect) error {
+	if k := a.applyState.kind.Load(); k != nil && k.definition != nil {
+		return k.definition.CheckEffect(e.Action, e.Arg)
+	}
+	return nil
+}
+
 func (a *actor) Act(ctx context.Context, e *pending.Effect) error {
 	return rsm.Act(ctx, a.typ, a.host.caller, e)
 }

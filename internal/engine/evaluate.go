@@ -87,9 +87,14 @@ func (m *member) evaluate() bool {
 	m.evaluation = e
 	m.enqueueTask(applyTask{do: func() {
 		a := &m.applyState
+		m.guardShape()
 		done, err := a.state.EvaluateUnder(rules, now, e.items, m.hooks != nil && m.hooks.OnCommand != nil)
 		a.publish()
 		m.reportDrift()
+		if offers := m.offersFor(e.items, done); offers != nil {
+			m.loop.call(func() { m.passOn(e, offers) })
+			return
+		}
 		m.loop.call(func() { m.evaluated(e, done, err) })
 	}})
 	return true

@@ -63,15 +63,17 @@ type member struct {
 	peers   []ident.NodeID // the other nodes of the configuration, as Host.countPeers knows them
 	peersOf *consensus.Configuration
 
-	unlogged     bool                    // the snapshot has everything, and there is no log. The next write begins one
-	commitMoved  bool                    // the newest commit index is not written yet
-	compactAt    *consensus.SnapshotMeta // a durable snapshot whose log is kept a while for slow followers
-	unreadable   int64                   // monotonic time since which the log cannot be read, 0 if it can
-	appliedAt    uint64                  // last index that the apply worker reported
-	handedOver   uint64                  // last index that the apply worker got
-	reportedHeld bool                    // see reportHeld
-	tooLarge     bool                    // to become an object
-	holding      atomic.Bool             // an entry that changes which timers wait is under way
+	unlogged     bool                      // the snapshot has everything, and there is no log. The next write begins one
+	commitMoved  bool                      // the newest commit index is not written yet
+	compactAt    *consensus.SnapshotMeta   // a durable snapshot whose log is kept a while for slow followers
+	unreadable   int64                     // monotonic time since which the log cannot be read, 0 if it can
+	appliedAt    uint64                    // last index that the apply worker reported
+	handedOver   uint64                    // last index that the apply worker got
+	reportedHeld bool                      // see reportHeld
+	tooLarge     bool                      // to become an object
+	holding      atomic.Bool               // an entry that changes which timers wait is under way
+	review       *review                   // nil unless timers have waited in this leadership
+	handovers    atomic.Pointer[handovers] // nil in most groups
 	borrowed     borrowed
 	stamper      stamper
 	firing       atomic.Bool        // an entry that moves the group's time is under way
@@ -260,6 +262,7 @@ func (m *member) changed() {
 		}
 		m.applyState.drift.Store(nil)
 		m.tooLarge = false
+		m.forgetWithheld()
 	}
 	m.checkTransfer()
 	m.leadingChanged()

@@ -68,7 +68,7 @@ func (h *Host) Query(ctx context.Context, g ident.GroupID, q []byte) ([]byte, er
 		}
 		result, err := h.QueryLocal(ctx, g, q)
 		if !h.Expired(grant) {
-			return result, err
+			return result, handOverFor(err)
 		}
 	}
 }
@@ -278,7 +278,7 @@ func (m *member) queryLocked(q []byte) (result []byte, answered bool, err error)
 		slot.Set(running.Query, a.state.Operation(q), 0)
 		result, err = m.host.answerQuery(m.spec.Name, m.answer, q)
 	})
-	return result, true, err
+	return result, true, m.explainQuery(q, err)
 }
 
 // answerQuery makes a panic the answer of the query: it would repeat on every member.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -296,6 +298,7 @@ type Pending struct {
 type PendingTimer struct {
 	At             time.Time
 	Operation, Key string
+	Waits          bool // for a build
 }
 
 // PendingEffect is an effect that has not succeeded yet, as far as the member knows.
@@ -327,11 +330,14 @@ func (h *Host) Pending(g ident.GroupID, limit int) (Pending, error) {
 		return Pending{}, m.endedError()
 	}
 	p := Pending{Timers: a.state.Timers.Len()}
-	for t := range a.state.Timers.All() {
-		if len(p.FirstTimers) == limit {
-			break
+	for i, timers := range [...]iter.Seq[*pending.Timer]{a.state.Timers.Waiting(), a.state.Timers.All()} { // operators look for those that wait
+		for t := range timers {
+			waits := a.state.Timers.Waits(t)
+			if len(p.FirstTimers) == limit || waits && i > 0 {
+				break
+			}
+			p.FirstTimers = append(p.FirstTimers, PendingTimer{At: time.Unix(0, t.At).UTC(), Operation: t.Operation, Key: t.Key, Waits: waits})
 		}
-		p.FirstTimers = append(p.FirstTimers, PendingTimer{At: time.Unix(0, t.At).UTC(), Operation: t.Operation, Key: t.Key})
 	}
 	p.Effects = a.effects.Len()
 	for _, e := range a.effects.Oldest((*actor)(m), limit) {

@@ -122,10 +122,10 @@ func (s Substitute) Slow() func() { return s() }
 // Stuck implements running.Owner.
 func (Substitute) Stuck(running.Call) func() { return nil }
 
-// QueryOnWorker is QueryLocal for a goroutine that other groups need too.
+// QueryOnWorker is QueryLocal at a leader, for a goroutine that other groups need too.
 func (h *Host) QueryOnWorker(g ident.GroupID, q []byte, s Substitute) (result []byte, err error) {
 	h.calls.Run(g, "", s, func(*running.Slot) { result, err = h.QueryLocal(context.Background(), g, q) })
-	return result, err
+	return result, handOverFor(err)
 }
 
 // busy returns an error while the member's apply worker is stuck.

@@ -14,10 +14,11 @@ import (
 // timerOperations are the operations that have timers.
 type timerOperations struct {
 	all, unrunnable, held []string // see rsm.State.Unrunnable and rsm.HoldItem
+	waiting               []string // with a timer that is held, also by itself
 }
 
 func (t *timerOperations) equal(o *timerOperations) bool {
-	return o != nil && slices.Equal(t.all, o.all) && slices.Equal(t.unrunnable, o.unrunnable) && slices.Equal(t.held, o.held)
+	return o != nil && slices.Equal(t.all, o.all) && slices.Equal(t.unrunnable, o.unrunnable) && slices.Equal(t.held, o.held) && slices.Equal(t.waiting, o.waiting)
 }
 
 // lastTimerOperations lets members share theirs, see shared.
@@ -29,7 +30,7 @@ func (a *applyState) publishTimers() {
 	if timers.Len()+len(timers.Held()) == 0 && was == nil {
 		return // nothing to publish, as in most groups
 	}
-	switch now := (timerOperations{timers.Operations(), a.state.Unrunnable(), timers.Held()}); {
+	switch now := (timerOperations{timers.Operations(), a.state.Unrunnable(), timers.Held(), timers.WaitingOperations()}); {
 	case len(now.all)+len(now.held) == 0:
 		a.timerOperations.Store(nil)
 	case !now.equal(was):
@@ -47,7 +48,7 @@ func (a *applyState) publishTimers() {
 // timersWait reports whether some timers are held, or should be.
 func (a *applyState) timersWait() bool {
 	t := a.timerOperations.Load()
-	return t != nil && len(t.held)+len(t.unrunnable) > 0
+	return t != nil && len(t.held)+len(t.unrunnable)+len(t.waiting) > 0
 }
 
 // nextHold returns the operations whose timers must wait, because a build that would run them cannot. changed says that the group holds others now.
@@ -95,7 +96,7 @@ func (m *member) nextDue() int64 {
 // proposeDue proposes an entry if a timer of a group that is led here is due, if nobody uses the group, or if it can follow
 // a newer behavior or, as the catalog, newer rules. It runs on the event loop.
 func (m *member) proposeDue() {
-	if m.role != consensus.Leader || m.firing.Load() {
+	if m.reviewTimers(); m.role != consensus.Leader || m.firing.Load() {
 		return
 	}
 	_, holds := m.nextHold()
@@ -131,7 +132,7 @@ const (
 // nap returns how long a member can sleep until something is due, 0 if that is now. It is by the group's time, which may be
 // ahead of this node's. Without a leader, the group needs some time to elect one.
 func (m *member) nap() int64 {
-	if _, holds := m.nextHold(); m.pace == leaderless || holds {
+	if _, holds := m.nextHold(); m.pace == leaderless || holds || m.reviewDue() {
 		return 0
 	}
 	if m.nextDue() == 0 { // only timers that wait. Builds may change, and another leader may know them

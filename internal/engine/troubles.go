@@ -103,7 +103,7 @@ func (m *member) reportDrift() {
 func (m *member) reportHeld() {
 	var waiting []string
 	if t := m.applyState.timerOperations.Load(); t != nil && m.applyState.sealed.Load() == 0 {
-		waiting = t.held
+		waiting = t.waiting
 	}
 	if len(waiting) > 0 || m.reportedHeld {
 		m.reportedHeld = len(waiting) > 0

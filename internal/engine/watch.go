@@ -91,6 +91,6 @@ func (m *member) queryWatched(query string, index uint64) (r watch.Result, err e
 	}
 	r.Took = time.Duration(m.host.exec.Monotonic() - began)
 	a.machineMu.RUnlock()
-	r.Body, err = EncodeQueryResult(result, err)
+	r.Body, err = EncodeQueryResult(result, handOverFor(err))
 	return r, err
 }

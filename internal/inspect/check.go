@@ -10,9 +10,11 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/members"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/rpc"
 )
 
 const (
@@ -60,7 +62,39 @@ func (in *Inspector) check(ctx context.Context, c *catalog.Machine, about questi
 	}); err != nil {
 		return view.NodeCheck{}, err
 	}
+	if q.answers[found.ID] {
+		q.addOnlyThere(in.onlyThere(ctx, found.ID))
+	}
 	return q.done(), nil
+}
+
+// OnlyHere answers rpc.OpOnlyHere.
+func (in *Inspector) OnlyHere(ctx context.Context) engine.OnlyHere {
+	ctx, cancel := in.Exec.WithTimeout(ctx, members.Timeout/2)
+	defer cancel()
+	return in.Host.ServedOnlyHere(ctx)
+}
+
+// onlyThere returns the objects that only the build of a node can serve. A node of release 3 does not tell.
+func (in *Inspector) onlyThere(ctx context.Context, node ident.NodeID) (only engine.OnlyHere) {
+	if node == in.ID {
+		return in.OnlyHere(ctx)
+	}
+	rpc.AskAll(ctx, in.Client, []ident.NodeID{node}, rpc.EncodeRequest(rpc.OpOnlyHere, struct{}{}), members.Timeout, func(_ ident.NodeID, answer engine.OnlyHere, _ error) { only = answer })
+	return only
+}
+
+func (q *quorumCheck) addOnlyThere(only engine.OnlyHere) {
+	listed := make(map[string]bool)
+	for _, g := range q.result.Groups {
+		listed[g.Group] = true
+	}
+	for _, name := range only.Groups {
+		if !listed[name] {
+			q.result.Groups = append(q.result.Groups, view.GroupAtRisk{Group: name, Reason: "no other member runs a build that can serve its stored state; deploy this node's build on another one first"})
+		}
+	}
+	q.result.Unchecked = only.Unchecked
 }
 
 // inDoubt returns the groups that may not go on without a node. A node may have a million members, and the console asks again and again. So

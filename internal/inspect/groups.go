@@ -81,7 +81,7 @@ func (in *Inspector) pending(ctx context.Context, g ident.GroupID, leader ident.
 	}
 	v := &view.Pending{Timers: p.Timers, FirstTimers: []view.Timer{}, Effects: p.Effects, OldestEffects: []view.Effect{}}
 	for _, t := range p.FirstTimers {
-		v.FirstTimers = append(v.FirstTimers, view.Timer{At: t.At.UTC(), Operation: t.Operation, Key: t.Key})
+		v.FirstTimers = append(v.FirstTimers, view.Timer{At: t.At.UTC(), Operation: t.Operation, Key: t.Key, Waits: t.Waits})
 	}
 	for _, e := range p.OldestEffects {
 		v.OldestEffects = append(v.OldestEffects, view.Effect(e))

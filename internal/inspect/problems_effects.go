@@ -15,6 +15,9 @@ func effectProblems(causes effects.Causes) (out []view.Problem) {
 	for _, c := range causes[:min(len(causes), maxProblems)] {
 		e := c.Example
 		reason := fmt.Sprintf("its effect %s with the key %q has failed %s: %s", e.Action, e.Key, count(e.Failures, "time"), firstLine(e.Error))
+		if e.State == effects.Unreadable {
+			reason = fmt.Sprintf("its effect %s with the key %q waits, because the leader's build cannot run it: %s", e.Action, e.Key, firstLine(e.Error))
+		}
 		if c.Effects > 1 {
 			reason += fmt.Sprintf(" (and %s of this action in groups of type %q)", count(c.Effects-1, "other effect"), e.Of.Type)
 		}
@@ -23,6 +26,9 @@ func effectProblems(causes effects.Causes) (out []view.Problem) {
 			Kind: effectFailing, Thing: e.Of.Group, Reason: reason, Command: "fleetctl effect ls " + which,
 			Remedy: fmt.Sprintf("fix the cause. Effects are tried again about every minute, or at once: fleetctl effect retry %s; fleetctl effect cancel gives them up", which),
 		})
+		if e.State == effects.Unreadable {
+			out[len(out)-1].Remedy = "deploy a build that has the action and can read its argument, with Renamed or Dropped for fields that are gone; fleetctl effect cancel gives the effects up"
+		}
 	}
 	return out
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // troubleProblems returns what this node's build cannot do with its groups: one problem for each type and cause.
@@ -36,7 +37,8 @@ func (in *Inspector) troubleProblems() (out []view.Problem) {
 			p.Remedy = "remove the cause; for a large state, raise the type's MaxStateBytes or make it smaller. It tries again after each snapshot"
 		case engine.TimersWait:
 			p.Kind, p.Reason = "timers_wait", fmt.Sprintf("its timers for %s wait, because a build cannot run them", t.Detail)
-			p.Remedy = "deploy a build that has these commands and can read their arguments and the state; to drop the timers, let the commands do nothing"
+			p.Remedy = "deploy a build that has these commands and can read the state and their arguments, with Renamed or Dropped for fields that are gone; fleetctl timer cancel gives them up"
+			p.Command = "fleetctl group show " + quote.Operand(t.Group)
 		}
 		t.Group = ""
 		const named = 5

@@ -29,6 +29,7 @@ type Timer struct {
 	Command        []byte
 	// The timer of an object runs again after it has failed or was refused. Refusals are those since the last failure. Each is below 16.
 	Failures, Refusals uint8
+	Held               bool // it does not fire, whether its operation is held or not
 }
 
 // Tries returns Failures and Refusals as they are stored.
@@ -65,8 +66,24 @@ type Timers struct {
 	bytes   int
 
 	held       []string
-	operations []string // in order. It is replaced, never changed
-	counts     []int    // of the timers of each
+	operations tally
+	waits      *tally // of the timers in waiting
+}
+
+// A tally counts timers by their operations.
+type tally struct {
+	names  []string // in order. It is replaced, never changed
+	counts []int
+}
+
+func (t *tally) add(operation string, n int) {
+	i, found := slices.BinarySearch(t.names, operation)
+	if !found {
+		t.names, t.counts = slices.Insert(slices.Clone(t.names), i, operation), slices.Insert(t.counts, i, 0)
+	}
+	if t.counts[i] += n; t.counts[i] == 0 {
+		t.names, t.counts = slices.Delete(slices.Clone(t.names), i, i+1), slices.Delete(t.counts, i, i+1)
+	}
 }
 
 // Hold keeps the timers of the given operations from firing, and lets all others fire.
@@ -82,7 +99,37 @@ func (t *Timers) Hold(operations []string) {
 func (t *Timers) Held() []string { return t.held }
 
 // Operations returns the operations that have timers, in order. The caller may keep the list, and must not change it.
-func (t *Timers) Operations() []string { return t.operations }
+func (t *Timers) Operations() []string { return t.operations.names }
+
+// SetHeld holds or releases one pending timer, and returns the timer that replaces it.
+func (t *Timers) SetHeld(timer *Timer, held bool) *Timer {
+	next := *timer
+	next.Held = held
+	_ = t.Set(&next) // it has the same size
+	return &next
+}
+
+// Waits reports whether a timer is held, by itself or with its operation.
+func (t *Timers) Waits(timer *Timer) bool {
+	return timer.Held || slices.Contains(t.held, timer.Operation)
+}
+
+// Waiting returns the timers that wait, in the order of their times.
+func (t *Timers) Waiting() iter.Seq[*Timer] {
+	return func(yield func(*Timer) bool) {
+		if t.waiting != nil {
+			t.waiting.Ascend(yield)
+		}
+	}
+}
+
+// WaitingOperations is like Operations for the timers that wait.
+func (t *Timers) WaitingOperations() []string {
+	if t.waits == nil {
+		return nil
+	}
+	return t.waits.names
+}
 
 // Get returns the timer with an operation and key, or nil.
 func (t *Timers) Get(operation, key string) *Timer {
@@ -92,31 +139,10 @@ func (t *Timers) Get(operation, key string) *Timer {
 	return t.bySlot[slot{operation, key}]
 }
 
-func (t *Timers) treeOf(timer *Timer) *btree.BTreeG[*Timer] {
-	if !slices.Contains(t.held, timer.Operation) {
-		return t.byTime
-	}
-	if t.waiting == nil {
-		t.waiting = newTree()
-	}
-	return t.waiting
-}
-
 // noFreeNodes spares each tree a list of free nodes, which is larger than the one timer that most groups have.
 var noFreeNodes = btree.NewFreeListG[*Timer](0)
 
 func newTree() *btree.BTreeG[*Timer] { return btree.NewWithFreeListG(16, timerBefore, noFreeNodes) }
-
-// count adds to the number of an operation's timers.
-func (t *Timers) count(operation string, n int) {
-	i, found := slices.BinarySearch(t.operations, operation)
-	if !found {
-		t.operations, t.counts = slices.Insert(slices.Clone(t.operations), i, operation), slices.Insert(t.counts, i, 0)
-	}
-	if t.counts[i] += n; t.counts[i] == 0 {
-		t.operations, t.counts = slices.Delete(slices.Clone(t.operations), i, i+1), slices.Delete(t.counts, i, i+1)
-	}
-}
 
 func timerBefore(a, b *Timer) bool {
 	if a.At != b.At {
@@ -135,12 +161,12 @@ func (t *Timers) Set(added *Timer) error {
 	if count > maxTimers || size > maxTimerBytes {
 		return fmt.Errorf("%d timers of %d bytes: %w", t.Len(), t.bytes, group.ErrTooManyPending)
 	}
-	t.count(added.Operation, 1)
+	t.operations.add(added.Operation, 1)
 	if old != nil {
 		t.remove(old)
 	}
 	t.bytes += added.size()
-	if t.bySlot == nil && t.only == nil && len(t.held) == 0 {
+	if t.bySlot == nil && t.only == nil && len(t.held) == 0 && !added.Held {
 		t.only = added
 		return nil
 	}
@@ -157,7 +183,15 @@ func (t *Timers) Set(added *Timer) error {
 
 func (t *Timers) enter(timer *Timer) {
 	t.bySlot[slot{timer.Operation, timer.Key}] = timer
-	t.treeOf(timer).ReplaceOrInsert(timer)
+	if !t.Waits(timer) {
+		t.byTime.ReplaceOrInsert(timer)
+		return
+	}
+	if t.waiting == nil {
+		t.waiting, t.waits = newTree(), new(tally)
+	}
+	t.waiting.ReplaceOrInsert(timer)
+	t.waits.add(timer.Operation, 1)
 }
 
 // Cancel removes a timer, if there is one.
@@ -169,13 +203,16 @@ func (t *Timers) Cancel(operation, key string) {
 }
 
 func (t *Timers) remove(old *Timer) {
-	if old == t.only {
+	switch delete(t.bySlot, slot{old.Operation, old.Key}); {
+	case old == t.only:
 		t.only = nil
-	} else {
-		delete(t.bySlot, slot{old.Operation, old.Key})
-		t.treeOf(old).Delete(old)
+	case t.Waits(old):
+		t.waiting.Delete(old)
+		t.waits.add(old.Operation, -1)
+	default:
+		t.byTime.Delete(old)
 	}
-	t.count(old.Operation, -1)
+	t.operations.add(old.Operation, -1)
 	t.bytes -= old.size()
 }
 

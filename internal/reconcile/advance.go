@@ -117,8 +117,8 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 			limits, _ := planner.FromSettings(c.Settings(), r.Limits)
 			r.Host.LimitSnapshots(engine.SnapshotLimit{Count: limits.SnapshotsOut, All: limits.FixedSnapshotsOut}, engine.SnapshotLimit{Count: limits.SnapshotsIn, All: limits.FixedSnapshotsIn})
 			groups, nodes, index, complete := c.Changes(seen)
-			if !complete {
-				groups = r.mayHaveToMove(c)
+			if !complete || len(nodes) > 0 && r.unsuited.Swap(false) { // a node may have published another build
+				groups = append(groups, r.mayHaveToMove(c)...)
 			}
 			seen = index
 			before := restoring
@@ -356,10 +356,20 @@ func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool
 		if l.target = targetOf(l.record); l.record.Unconfirmed {
 			l.target = target{voters: s.Config.Voters} // the catalog may not know its members
 		}
+		l.target = r.suited(l.target, l.record, s)
 		return l, true
 	}
 	e, ended := c.Ended(id)
 	return l, ended && e.Effects
+}
+
+// suited drops the preferred leader of a target while its build serves less than that of this node. See followCatalog for when that ends.
+func (r *Reconciler) suited(t target, g *catalog.Group, s *consensus.Status) target {
+	if t.preferred != 0 && t.preferred != r.ID && !r.Host.Suits(t.preferred, g.Type, &s.Config) {
+		t.preferred = 0
+		r.unsuited.Store(true)
+	}
+	return t
 }
 
 // isCurrent reports whether this node's copy of the catalog still has the record of a group.
@@ -485,7 +495,7 @@ func (r *Reconciler) DescribeStep(id ident.GroupID, s *consensus.Status) (text s
 	if !ok {
 		return "", false
 	}
-	next := r.nextStep(s, targetOf(g))
+	next := r.nextStep(s, r.suited(targetOf(g), g, s))
 	if next.optional {
 		return "wait until the planner starts this: " + next.String(), true
 	}

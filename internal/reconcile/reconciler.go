@@ -65,6 +65,7 @@ type Reconciler struct {
 	caughtUp       atomic.Bool   // the copy of the catalog is newer than the start of this node, see catchUpOnce
 	damagedAsked   atomic.Uint32 // see damagedHere
 	awaited        sync.Map      // NodeIDs, see awaitPreferred
+	unsuited       atomic.Bool   // some groups stay here because of the builds, see suited
 	unhosted       sync.Map      // GroupIDs whose type the program lacks, so that each is logged once
 }
 

@@ -86,11 +86,15 @@ func (r *Router) queryOnce(ctx context.Context, name string, route cache.Route, 
 		return result, err
 	case calloption.Stale:
 		if _, here := r.Host.Info(route.Group); here {
-			return r.queryStale(ctx, route, query, o.MaxStale, deadline)
+			if result, err := r.queryStale(ctx, route, query, o.MaxStale, deadline); !engine.AnsweredElsewhere(err) {
+				return result, err
+			}
 		}
 	case calloption.AnyMember:
 		if _, here := r.Host.Info(route.Group); here && route.Leader != r.ID {
-			return r.queryFollower(ctx, route, query, deadline)
+			if result, err := r.queryFollower(ctx, route, query, deadline); !engine.AnsweredElsewhere(err) {
+				return result, err
+			}
 		}
 	}
 	if route.Leader == r.ID {

@@ -68,6 +68,7 @@ const (
 	OpCut                                 // the number of a backup: the newest one that is known there
 	OpMessages                            // inspect.Messages: those of the groups led there that cannot be delivered
 	OpLife                                // group(8): see engine.Host.Life
+	OpOnlyHere                            // engine.OnlyHere: the objects that only the build there can serve
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -178,6 +178,8 @@ func (s *State) applyControl(c *command, it *Item) ([]byte, error) {
 	switch it.Kind {
 	case ItemTime, ItemHold:
 		return nil, nil
+	case ItemHoldTimers:
+		return nil, s.holdTimers(it.Body)
 	case ItemRegister:
 		if s.Sealed != 0 {
 			return nil, s.SealedError()

@@ -37,6 +37,7 @@ const (
 	itemResult                     // body: see requestSchedule
 	ItemBuild                      // body: see BuildItem
 	ItemRequest                    // body: see Terms.Item
+	ItemHoldTimers                 // body: see State.HoldTimersItem
 	itemKinds
 )
 

@@ -180,6 +180,9 @@ func (e *evaluator) takeOver() (err error) {
 	if err := s.machine.checkWrapper(); err != nil || s.pristine {
 		return err
 	}
+	if s.withheld != nil {
+		return s.withheld
+	}
 	_, limit := s.definition.Object()
 	write, _, err := s.Capture(DeployRules)
 	if err == nil {
@@ -345,7 +348,9 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 		}
 	}()
 	s := e.state
-	_ = s.before(0, command)
+	if _ = s.before(0, command); s.withheld != nil {
+		return nil, s.withheld
+	}
 	work := s.decodeAnew(e.data)
 	if work.drift != nil && work.drift.Commands != nil {
 		return nil, work.drift.Commands

@@ -9,11 +9,11 @@ import (
 )
 
 // A group's pending timers and effects in a snapshot. All numbers are varints, and each string has its length before it. The parts in
-// brackets are in version 2, which comes with DeployRules. Version 3 comes with AnswerRules: it has detached, and counts refusals in tries.
+// brackets are in version 2, which comes with DeployRules. Version 3 comes with AnswerRules: it has held and detached, and counts refusals in tries.
 //
 //	version   1 to 3
 //	[count    operations whose timers are held]
-//	count     timers: time, operation, key, command, [tries]
+//	count     timers: time, operation, key, command, [tries], held
 //	last      position of the newest effect
 //	detached  see pending.Effects
 //	count     pending effects, the oldest first: group, number, action, key, argument, [position, index]
@@ -31,6 +31,9 @@ func (s *State) appendPending(dst []byte) []byte {
 		dst = appendBytes(appendStrings(binary.AppendVarint(dst, t.At), t.Operation, t.Key), t.Command)
 		if long {
 			dst = binary.AppendUvarint(dst, t.Tries())
+		}
+		if version > 2 {
+			dst = append(dst, byteOf(t.Held))
 		}
 	}
 	if dst = binary.AppendUvarint(dst, s.Effects.Last); version > 2 {
@@ -66,6 +69,7 @@ func (s *State) readPending(b []byte) error {
 		if long {
 			t.SetTries(r.uvarint())
 		}
+		t.Held = b[0] > 2 && r.uvarint() != 0
 		r.failed = r.failed || timers.Set(t) != nil
 	}
 	var effects pending.Effects

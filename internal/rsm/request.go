@@ -39,6 +39,8 @@ const (
 	ChoreForget      // ID of a transaction whose participants all know the decision
 	ChoreReported    // Stamp: a group, Number: its life, which the catalog knows
 	RequestWake      // Number: the life that the catalog has given to a dormant group
+
+	RequestCancelTimers // Name of an operation, and Body: a key, or Brief: those that wait. In a state machine it needs AnswerRules
 	requestKinds
 )
 
@@ -176,6 +178,7 @@ type writer interface {
 // A runner runs commands for a clerk: in a state machine on each member, in an object on the leader.
 type runner interface {
 	writer
+	CancelTimer(operation, key string)
 	// runCommand runs a command. refused says that its error is no answer, see package refusal.
 	runCommand(command []byte) (result []byte, refused bool, err error)
 }
@@ -239,6 +242,8 @@ func (c *clerk) answer(r *Request) (Answer, error) {
 		return c.deliver(r)
 	case RequestCancel:
 		return Answer{Number: c.cancel(r.Name, r.Number)}, nil
+	case RequestCancelTimers:
+		return Answer{Number: c.cancelTimers(r)}, nil
 	case RequestChores:
 		return Answer{}, c.chores(r.Body)
 	case RequestBegin:

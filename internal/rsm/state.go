@@ -46,6 +46,7 @@ type State struct {
 	translates  bool     // see MayTranslate
 	pristine    bool     // no command has run on the machine, which is that of a new group
 	unreadable  []string // operations with a timer that this build cannot run
+	withheld    error    // see Withhold
 	running     command
 }
 

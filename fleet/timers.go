@@ -1,0 +1,30 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/courier"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+// CancelTimers removes timers of a group for good, and returns how many. The group is not told. [Node.GroupStatus] lists its first timers, and
+// which of them wait for a build. The errors are those of a command, and [group.ErrInvalidArgument] if the filter lacks Group or Operation, has both
+// Key and Waiting, or if nodes of release 3 cannot do it. After an error some timers may be canceled, and it can be called again.
+func (n *Node) CancelTimers(ctx context.Context, f view.TimerFilter) (canceled int, err error) {
+	if f.Group == "" || f.Operation == "" || f.Waiting && f.Key != "" {
+		return 0, fmt.Errorf("fleet: cancel timers: name their group and their operation, and either a key or those that wait: %w", group.ErrInvalidArgument)
+	}
+	for {
+		request := rsm.Request{Kind: rsm.RequestCancelTimers, Name: f.Operation, Brief: f.Waiting, Body: []byte(f.Key)}
+		result := poster{n}.Post(ctx, courier.Address{Name: f.Group}, request)[0]
+		if result.Err != nil {
+			return canceled, fmt.Errorf("fleet: cancel timers: %w", result.Err)
+		}
+		if canceled += int(result.Value.Number); result.Value.Number < rsm.MostCanceledTimers {
+			return canceled, nil
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package engine
+
+import (
+	"context"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/build"
+	"github.com/raftfleet/raftfleet/internal/ident"
+)
+
+// OnlyHere lists the objects whose stored state only the build of this node can serve, among the voters that are up.
+type OnlyHere struct {
+	Groups []string
+	// Unchecked counts the objects for which that is possible, and whose state was not read.
+	Unchecked int
+}
+
+// mostLoadedToCheck is how many objects ServedOnlyHere loads.
+const mostLoadedToCheck = 1000
+
+// ServedOnlyHere reads the state of an object only if no other voter reads all that this build can write. It ends early with ctx.
+func (h *Host) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
+	if h.mixedBuilds() == nil {
+		return only
+	}
+	type place struct {
+		node ident.NodeID
+		typ  string
+	}
+	covers := make(map[place]bool)
+	covered := func(node ident.NodeID, own *build.Type) bool {
+		reads, seen := covers[place{node, own.Name}]
+		if !seen {
+			if t, up := h.typeOn(node, own.Name); up && t != nil && node != h.node {
+				reads, _ = t.Reads(own.Writes())
+				reads = reads || t.Like(own) || t.Schema().Version == 0 && t != lacksType && !own.Converts()
+			}
+			covers[place{node, own.Name}] = reads
+		}
+		return reads
+	}
+	loads := 0
+	for _, hosted := range h.Hosted() {
+		m, u := h.find(hosted.Group)
+		var typeName string
+		var voters []ident.NodeID
+		if m != nil && m.info.Load().config != nil {
+			for _, v := range m.info.Load().config.Voters {
+				voters = append(voters, ident.NodeID(v.Node))
+			}
+			typeName = m.spec.Type
+		} else if u != nil {
+			for node, votes := range u.allNodes() {
+				if votes {
+					voters = append(voters, node)
+				}
+			}
+			typeName = u.common.typ
+		}
+		own := h.ownType(typeName)
+		if own == nil || len(own.Schema().Arguments) > 0 && m == nil || len(voters) < 2 || !slices.Contains(voters, h.node) ||
+			slices.ContainsFunc(voters, func(node ident.NodeID) bool { return covered(node, own) }) {
+			continue // a state machine has arguments in its schema, and each of its members has a state of its own
+		}
+		if m == nil {
+			loads++
+		}
+		if ctx.Err() != nil || m == nil && loads > mostLoadedToCheck {
+			only.Unchecked++
+		} else if name, alone, err := h.servesAlone(ctx, hosted.Group, own, voters); err != nil {
+			only.Unchecked++
+		} else if alone {
+			only.Groups = append(only.Groups, name)
+		}
+	}
+	return only
+}
+
+func (h *Host) servesAlone(ctx context.Context, g ident.GroupID, own *build.Type, voters []ident.NodeID) (name string, alone bool, err error) {
+	m, err := h.loaded(ctx, g)
+	if err != nil {
+		return "", false, err
+	}
+	stored, err := betweenEntries(ctx, m, func() (build.Stored, error) {
+		if s := &m.applyState.state; s.Sealed == 0 {
+			return s.Stored(), nil
+		}
+		return build.Stored{}, nil
+	})
+	if reads, _ := own.Reads(stored); err != nil || !reads || stored.Version == 0 {
+		return "", false, err
+	}
+	return m.spec.Name, !slices.ContainsFunc(voters, func(node ident.NodeID) bool {
+		t, up := h.typeOn(node, own.Name)
+		if node == h.node || !up || t == nil {
+			return false
+		}
+		reads, _ := t.Reads(stored)
+		return reads
+	}), nil
+}

@@ -1,0 +1,112 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/build"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+// reviewPause is how often a leader looks for a voter that can run the timers that wait, while builds differ.
+const reviewPause = 2 * time.Second
+
+// A review is the leader's last look at the timers that wait. Only the event loop uses it.
+type review struct {
+	of       *timerOperations
+	builds   *build.Fleet
+	term     uint64
+	unmarked bool  // single timers may have to be held or released
+	again    int64 // monotonic time of the next one although nothing has changed, 0 for never
+	running  bool
+}
+
+// reviewDue reports whether the leader must look at the timers that wait.
+func (m *member) reviewDue() bool {
+	a, r := &m.applyState, m.review
+	if !a.timersWait() || m.leading.Load() == 0 || a.sealed.Load() != 0 {
+		return false
+	}
+	return r == nil || !r.running && (r.of != a.timerOperations.Load() || r.term != m.leading.Load() || r.again != 0 && r.again <= m.loop.now() || r.builds != m.host.mixedBuilds())
+}
+
+// reviewTimers holds the single timers that this build cannot read and releases those that it can, see rsm.HoldItem. If the build of another voter can
+// run the timers of an object, it hands the group over. It runs on the event loop.
+func (m *member) reviewTimers() {
+	if !m.reviewDue() {
+		return
+	}
+	a, last := &m.applyState, m.review
+	r := &review{of: a.timerOperations.Load(), builds: m.host.mixedBuilds(), term: m.leading.Load(), running: true}
+	m.review = r
+	r.unmarked = last == nil || last.unmarked || last.of != r.of || last.term != r.term
+	marks := r.unmarked && m.reachesRules(rsm.AnswerRules)
+	m.enqueueTask(applyTask{do: func() {
+		var item rsm.Item
+		if marks {
+			item = a.state.HoldTimersItem()
+		}
+		o := m.offerForTimers()
+		unsettled := a.state.Withheld() != nil || a.state.IsObject() && m.host.mixedBuilds() != nil
+		m.loop.call(func() {
+			if r.unmarked = r.unmarked && (!marks || len(item.Body) > 0); unsettled || r.unmarked {
+				r.again = m.loop.now() + int64(reviewPause)
+			}
+			m.reviewed(r, item, o)
+		})
+	}})
+}
+
+// offerForTimers returns who else may run a timer that waits in an object. It runs on the apply worker.
+func (m *member) offerForTimers() *offer {
+	a := &m.applyState
+	if !a.state.IsObject() {
+		return nil
+	}
+	m.guardShape()
+	a.publish()
+	m.reportDrift()
+	for first := range a.state.Timers.Waiting() {
+		for _, operation := range a.state.Timers.WaitingOperations() {
+			// It is a guess, since the other build may not read the argument.
+			if o := m.offerFor([]string{operation}, uint64(first.At)); o != nil && len(o.able) > 0 {
+				return o
+			}
+		}
+		break
+	}
+	return nil
+}
+
+func (m *member) reviewed(r *review, item rsm.Item, o *offer) {
+	if r.running = false; m.unloaded.Load() || !m.running() || m.leading.Load() != r.term {
+		return
+	}
+	m.loop.touch(m)
+	if o != nil {
+		m.handOver(o)
+	}
+	if len(item.Body) == 0 || m.fenced != 0 || m.evaluation != nil || !m.host.takesEntries(m.spec.Group) {
+		return
+	}
+	r.running = true
+	m.proposeHold()
+	m.proposeBatch([]proposal{{member: m, item: item, done: func(_ []byte, err error) {
+		m.loop.call(func() {
+			if r.running = false; err == nil {
+				r.again = m.loop.now() // there may be more
+			}
+		})
+	}}}, m.stamp())
+}
+
+// forgetWithheld lets a former leader forget that it could not write. Its timers would count as waiting, and keep it in memory.
+func (m *member) forgetWithheld() {
+	if m.review = nil; m.applyState.timerOperations.Load() != nil {
+		m.enqueueTask(applyTask{do: func() {
+			if a := &m.applyState; a.state.Withheld() != nil {
+				a.state.Withhold(nil)
+				a.publish()
+			}
+		}})
+	}
+}
