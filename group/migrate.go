@@ -29,6 +29,9 @@ const maxStateVersion = 200
 // The old program cannot load new snapshots. A replica on a node with the old program gets one if it is new or lacks many entries. Then
 // it stops until the node is upgraded. So upgrade all nodes soon. It is not possible to go back to the old program.
 //
+// An object is written in the new version only once a majority of its members can read it. Until then, a leader with the new program hands it over
+// to one with the old program. So one node can be tried and rolled back.
+//
 // Call Migrate in package variables. It returns d. It panics if version is not 1 to 200, if d has a migration from it, or if an Old
 // cannot be encoded. If *Old is a [Snapshotter], Restore is called on a zero Old.
 func Migrate[S, Old any](d *Definition[S], version int, convert func(old *Old) (*S, error)) *Definition[S] {

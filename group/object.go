@@ -59,7 +59,7 @@ func (d *Definition[S]) MaxStateBytes(n int) *Definition[S] {
 // "Items.Price" for a field of the structs in the list or map Items; its other names are those of today. to is a field of the same struct.
 // Names are those of msgpack tags, if there are any. Keep the declaration: a group that is seldom used keeps its old state.
 //
-// A build without the new name refuses an object that has been written with it. To rename only in Go and keep rollbacks possible, give the
+// An object is written with the new name once a majority of its members can read it. A build without that name cannot serve it then. To rename only in Go and keep rollbacks possible, give the
 // field the tag `msgpack:"OldName"` instead.
 //
 // Call it in package variables. It panics if from still exists, if to does not, or if *S is a [Snapshotter]. It returns d.

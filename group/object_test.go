@@ -148,3 +148,13 @@ func TestACommandCannotReachTheStoredObject(t *testing.T) {
 		t.Errorf("the stored object has become %q", stored)
 	}
 }
+
+func TestAMissingFieldSharesNothingWithTheConstructor(t *testing.T) {
+	type limited struct{ Limits map[string]int }
+	shared := map[string]int{"calls": 1}
+	stored, _, _ := store(t, objectOf(struct{}{}), nil, func(*struct{}) {})
+	_, state, _ := store(t, objectOf(limited{shared}), stored, func(s *limited) { s.Limits["calls"]++ })
+	if state.Limits["calls"] != 2 || shared["calls"] != 1 {
+		t.Errorf("the state has %v, and the constructor %v", state.Limits, shared)
+	}
+}

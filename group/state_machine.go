@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -252,7 +253,12 @@ func readState[S any](r io.Reader, format byte, c *codec.Codec, newState func() 
 			return nil, err
 		}
 		if len(how.drift.Missing) > 0 {
-			how.drift.FillMissing(state, newState())
+			defaults := new(S) // a copy, since the constructor may give all states the same map
+			b, err := c.AppendWhole(nil, newState(), nil)
+			if err = cmp.Or(err, c.Decode(b, defaults)); err != nil {
+				return nil, fmt.Errorf("the state of a new group: %w", err)
+			}
+			how.drift.FillMissing(state, defaults)
 		}
 	case c != nil && format == formatFields:
 		sized, ok := r.(interface{ Len() int }) // the reader of a node has Len

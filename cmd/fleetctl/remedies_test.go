@@ -90,6 +90,16 @@ var scenarios = map[string]scenario{
 		c.follow("member_failed g", "group skip")
 		c.kept("g")
 	}},
+	"timers wait": {[]string{"troubleProblems: timer cancel"}, 1, func(c *clinic) {
+		c.ctl("group", "add", "g", "--type", "forgetful")
+		c.ctl("call", "g", "wind")
+		c.await("timers_wait", "fleetctl timer cancel")
+		c.eventually("the timer is shown", func() bool { return strings.Contains(c.ctl("group", "show", "g"), "waits for a build") })
+		if out := c.ctl("timer", "cancel", "g", "gone", "--waiting", "-y"); !strings.Contains(out, "canceled 1 timer") {
+			c.t.Errorf("cancel: %s", out)
+		}
+		c.awaitGone("timers_wait", "")
+	}},
 	"effects keep failing": {[]string{"effectProblems: effect retry", "effectProblems: effect cancel"}, 3, func(c *clinic) {
 		c.faults.Store(1 << 30)
 		for _, name := range []string{"a", "b", "c"} {
@@ -290,7 +300,7 @@ func newClinic(t *testing.T, nodes int) *clinic {
 	configs := make([]fleet.Config, nodes)
 	for i := range configs {
 		configs[i] = fleet.Config{
-			Types: []group.Type{kv.Type, typ}, Admin: "127.0.0.1:0", StabilizationWindow: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
+			Types: []group.Type{kv.Type, typ, forgetful()}, Admin: "127.0.0.1:0", StabilizationWindow: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 			Labels: map[string]string{"name": "n" + strconv.Itoa(i)},
 		}
 		if i < 2 {
@@ -425,4 +435,12 @@ func (c *clinic) follow(prefix, text string) {
 	c.t.Helper()
 	c.runAll(c.await(prefix, text))
 	c.awaitGone(prefix, text)
+}
+
+// forgetful returns a type that sets a timer for a command which only another build has.
+func forgetful() group.Type {
+	define := func() *group.Definition[int] { return group.DefineObject("forgetful", func() *int { return new(int) }) }
+	gone, d := group.Command0(define(), "gone", func(*int) (int, error) { return 0, nil }), define()
+	group.Command0WithMeta(d, "wind", func(m group.Meta, _ *int) (int, error) { return 0, gone.Schedule(m, "k", m.Time) })
+	return d
 }
