@@ -120,7 +120,10 @@ func TestAnUnreadableTimerHoldsUpOnlyItself(t *testing.T) {
 		}
 		declared := newPayouts(define, newPayment{}, nil)
 		declared.book.Renamed("Cents", "Amount")
-		deployAll(f, declared.Definition)
+		for i := range nodes {
+			f.Deploy(i, declared.Definition)
+			ledBy(t, f, "a", 0) // it can read the timer before the other members can
+		}
 		declared.awaits(t, f.Node(0), "a", "{6}", "{5}")
 	})
 }

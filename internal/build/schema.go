@@ -116,8 +116,16 @@ func (s Struct) Knows(stored []string) bool {
 	return s.Shapes == nil || !slices.ContainsFunc(stored, func(path string) bool { _, known := s.today(path); return !known })
 }
 
-// Conflicts reports whether each of two structs has a field that the other does not know, as after a rename that was not declared.
-func (s Struct) Conflicts(o Struct) bool { return s.lacksFieldOf(o) && o.lacksFieldOf(s) }
+// Misses reports whether the struct may have zero in a renamed field, where another one has the stored value. So it is if each has a field that the other
+// does not know, or if only the other one declares a rename.
+func (s Struct) Misses(o Struct) bool {
+	for from, today := range o.Former {
+		if today != "" && !s.Knows([]string{from}) {
+			return true
+		}
+	}
+	return s.lacksFieldOf(o) && o.lacksFieldOf(s)
+}
 
 func (s Struct) lacksFieldOf(o Struct) bool {
 	for path := range o.Shapes {

@@ -93,3 +93,13 @@ func FuzzSchema(f *testing.F) {
 		}
 	})
 }
+
+func TestAMemberMissesARenameThatItDoesNotDeclare(t *testing.T) {
+	for builds, want := range map[[2]string]bool{ // of a member and of the leader
+		{"A", "B"}: true, {"B", "B A>B"}: true, {"A", "B A>B"}: false, {"B A>B", "A"}: false, {"A", "A B"}: false, {"A B", "A"}: false, {"A", "A B>"}: false,
+	} {
+		if got := typeOf(1, builds[0]).schema.State.Misses(typeOf(1, builds[1]).schema.State); got != want {
+			t.Errorf("%q: %t", builds, got)
+		}
+	}
+}

@@ -148,7 +148,7 @@ func (m *member) allKnow(operation string) bool {
 	}
 	if own := m.host.ownType(m.spec.Type); own != nil {
 		for _, argument := range m.argumentsOf(builds, operation) {
-			if argument.Conflicts(own.Schema().Arguments[operation]) {
+			if argument.Misses(own.Schema().Arguments[operation]) {
 				return false
 			}
 		}
