@@ -3,7 +3,9 @@ package engine
 import (
 	"context"
 	"math"
+	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -50,17 +52,23 @@ func (h *Host) Life(g ident.GroupID) (uint64, error) {
 
 // formerLife is what watchers need of the life that has ended last.
 type formerLife struct {
-	index uint64     // of the entry that ended it
-	last  *rsm.State // nil after lastStateTime
+	index uint64                    // of the entry that ended it
+	last  atomic.Pointer[rsm.State] // nil after lastStateTime
 }
 
 // endLife runs on the apply worker. The polls that wait are repeated, and then answered by tellLast.
 func (m *member) endLife(last *rsm.State) {
 	a := &m.applyState
-	former := &formerLife{index: last.Index, last: last}
+	former := &formerLife{index: last.Index}
+	former.last.Store(last)
 	a.former.Store(former)
 	a.watched.Load().Fail(ErrTransferring)
-	m.host.exec.AfterFunc(lastStateTime, func() { a.former.CompareAndSwap(former, &formerLife{index: former.index}) })
+	kept := weak.Make(former) // the member may be unloaded earlier
+	m.host.exec.AfterFunc(lastStateTime, func() {
+		if former := kept.Value(); former != nil {
+			former.last.Store(nil)
+		}
+	})
 }
 
 // pollsEnded answers a poll if it belongs to a life that has ended. It runs on the event loop.
@@ -71,9 +79,13 @@ func (m *member) pollsEnded(query []byte, known watch.Known, done func(watch.Ans
 	}
 	former := a.former.Load()
 	watched := former != nil && known.Sum != [16]byte{} && known.Index <= former.index
+	var last *rsm.State
+	if watched {
+		last = former.last.Load()
+	}
 	switch {
-	case watched && former.last != nil:
-		m.host.background(func(context.Context) { done(m.tellLast(former.last, query, known)) })
+	case last != nil:
+		m.host.background(func(context.Context) { done(m.tellLast(last, query, known)) })
 	case watched, a.ledgerInfo().Dormant:
 		done(watch.Answer{}, ErrDormant)
 	default:
