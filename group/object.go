@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -117,6 +118,15 @@ func (m *stateMachine[S]) AppendObject(dst []byte) ([]byte, error) {
 		err = again.restore(bytes.NewBuffer(bytes.Clone(b[len(dst):])), &stateReading{object: true})
 	}
 	return b, err
+}
+
+// Renew implements typed.Machine.
+func (m *stateMachine[S]) Renew() (ok bool) {
+	if _, rebuilds := any(m.state).(Rebuilder); rebuilds || m.definition.codec == nil {
+		return false
+	}
+	m.state, ok = codec.Copy(m.state)
+	return ok
 }
 
 func (m *stateMachine[S]) appendObject(dst []byte) ([]byte, error) {

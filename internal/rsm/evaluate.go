@@ -106,9 +106,10 @@ type evaluator struct {
 	meta    group.Meta
 	allRuns bool
 
-	data    []byte // the state after the last command that succeeded
-	owned   bool   // data is not that of the object, so its memory can be used again
-	spare   []byte // memory for the next state
+	data    []byte   // the state after the last command that succeeded
+	owned   bool     // data is not that of the object, so its memory can be used again
+	spare   []byte   // memory for the next state
+	next    *decoded // has what decoding data gives, and nothing has run on it. It may be nil
 	items   []byte
 	body    []byte // memory for the body of an item
 	closed  bool   // the group may refuse commands at this point of the entry
@@ -351,7 +352,7 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	if _ = s.before(0, command); s.withheld != nil {
 		return nil, s.withheld
 	}
-	work := s.decodeAnew(e.data)
+	work := e.takeMachine()
 	if work.drift != nil && work.drift.Commands != nil {
 		return nil, work.drift.Commands
 	}
@@ -382,7 +383,18 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 		e.spare = e.data
 	}
 	e.data, e.owned = data, true
+	if _, bare := work.Machine.(typed.Machine); bare && work.typed.Renew() {
+		e.next = work
+	}
 	return result, nil
+}
+
+// takeMachine returns a machine for one command or step, see decodeAnew.
+func (e *evaluator) takeMachine() (work *decoded) {
+	if work, e.next = e.next, nil; work == nil {
+		work = e.state.decodeAnew(e.data)
+	}
+	return work
 }
 
 // resultTooLarge is the error of a command whose result does not fit under a key or into a reply. The first is a refusal. The second is an

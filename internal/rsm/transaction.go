@@ -133,7 +133,7 @@ func (e *evaluator) rehearse(l *Lock, steps typed.Steps) typed.Outcome {
 	e.owned, e.holding = false, true // so that the memory of base is not used again
 	defer func() {
 		e.rollBack(before)
-		e.data, e.owned, e.holding = base, false, false
+		e.data, e.owned, e.holding, e.next = base, false, false, nil
 	}()
 	results := make([][]byte, len(steps))
 	for i, step := range steps {
@@ -171,7 +171,7 @@ func (e *evaluator) ask(query []byte) (result []byte, err error) {
 		}
 	}()
 	_ = e.state.before(0, query)
-	work := e.state.decodeAnew(e.data)
+	work := e.takeMachine()
 	if work.drift != nil && work.drift.Queries != nil {
 		return nil, work.drift.Queries
 	}
@@ -194,7 +194,7 @@ func (e *evaluator) commit(l *Lock) {
 	if len(l.Change) > 0 {
 		var data []byte
 		if data, err = delta.Apply(e.data, l.Change, maxObjectBytes); err == nil {
-			e.data, e.owned = data, false
+			e.data, e.owned, e.next = data, false, nil
 		}
 	}
 	if err = errors.Join(err, carryOut(l.Requests, &e.trial)); err != nil {

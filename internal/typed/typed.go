@@ -64,6 +64,8 @@ type Machine interface {
 	LoadObject(b []byte) (drift *Drift)
 	// AppendObject appends the state, with the fields that LoadObject carries along.
 	AppendObject(dst []byte) ([]byte, error)
+	// Renew makes the state what LoadObject would make of the bytes that AppendObject has just written, if there is a quicker way to that.
+	Renew() bool
 	// KeepFields makes the state what it would be after a snapshot of a build whose Definition.Fields are those for which keep returns true.
 	KeepFields(keep func(path string) bool) error
 	// Footprint returns about how many bytes of memory the state needs, 0 if it writes its own snapshots. See codec.Codec.Footprint.
