@@ -127,6 +127,7 @@ var consensusMutants = []Mutant{
 	{
 		Name: "snapshot-believes-every-term", Hazard: 54, File: "consensus/follower.go",
 		Old: "own = min(term, c.log.baseTerm)", New: "own = term",
+		Level: ByTest, Why: "a committed entry is contradicted only after a majority has lost data, which the simulator never causes",
 		CaughtBy: "./consensus -run ^TestContradictionOfACommittedEntry$",
 	},
 	{
@@ -283,5 +284,10 @@ var consensusMutants = []Mutant{
 		Name: "believes-the-last-index", Hazard: 52, File: "consensus/step.go",
 		Old: "s.Index == 0 || s.Index > maxNumber ||", New: "s.Index == 0 ||",
 		CaughtBy: "./consensus -run ^TestInvalidMessagesAreRefused$",
+	},
+	{
+		Name: "returning-member-deposes-the-leader", Hazard: 21, File: "consensus/election.go",
+		Old: "(c.leader != candidate || c.cfg.LeaseNanos > 0)", New: "c.cfg.LeaseNanos > 0",
+		CaughtBy: simulated,
 	},
 }

@@ -40,7 +40,7 @@ func (w *world) runDegraded() {
 	w.runUntil(w.now+rest, never)
 	leads := make(map[*groupModel]leadership)
 	for _, g := range w.groups {
-		if n := g.leader(); n != nil && !g.removed {
+		if n := g.leader(); n != nil && !g.removed && !g.sleepsWithoutLeader() {
 			info, _ := n.host.Info(g.id)
 			leads[g] = leadership{n, info.Member, n.boot, info.Term}
 		}
@@ -58,6 +58,18 @@ func (w *world) runDegraded() {
 			w.violate(Heals, "group %d: node %d led term %d, and does no more when others are back: %s", g.id, r.by.id, r.term, w.describeGroups())
 		}
 	}
+}
+
+// sleepsWithoutLeader reports whether a sleeping member has forgotten its leader, whose node was silent for a while. Nothing tells it better before
+// the group wakes, and it votes for whoever asks: that costs one election, where to ask would wake every group of that node.
+func (g *groupModel) sleepsWithoutLeader() bool {
+	return slices.ContainsFunc(g.w.nodes, func(n *node) bool {
+		if !n.up || n.host == nil {
+			return false
+		}
+		info, ok := n.host.Info(g.id)
+		return ok && info.Asleep && info.Leader == 0
+	})
 }
 
 func never() bool { return false }
