@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -85,19 +87,19 @@ func TestHazard63_ABackupFollowsGroupsThatAreReplaced(t *testing.T) {
 func TestHazard63_ABackupNeedsOneGoodCopyAndAMajority(t *testing.T) {
 	t.Parallel()
 	ctx, value := t.Context(), strings.Repeat("v", 100_000)
-	configs := make([]fleet.Config, 3)
+	configs, registries := make([]fleet.Config, 3), make([]*prometheus.Registry, 3)
 	for i := range configs {
-		configs[i] = fleet.Config{DataDir: t.TempDir(), Types: []group.Type{kv.Type, counterType},
+		registries[i] = prometheus.NewRegistry()
+		configs[i] = fleet.Config{DataDir: t.TempDir(), Types: []group.Type{kv.Type, counterType}, Registerer: registries[i],
 			Defaults: group.Config{SleepAfter: 200 * time.Millisecond, UnloadAfter: time.Millisecond}}
 	}
 	f := fleettest.StartWith(t, configs...)
 	_, err := kv.Put.Call(ctx, f.Node(0), "g", kv.PutArgument{Key: "k", Value: value})
 	noErrors(t, err, f.Node(0).AddConsensusGroup(ctx, "quiet", 3, counterType))
 	leader := f.Leader("g")
-	eventually(t, "the group is unloaded", func() bool { // else the leader would have its state in memory
-		s, err := f.Node(leader).GroupStatus(ctx, "g")
-		return err == nil && s.Unloaded
-	})
+	for _, r := range registries { // a member with its state in memory would not notice the damage, and could give the group a majority
+		eventually(t, "both members of the node are unloaded", func() bool { return unloadedMembers(t, r) == 2 })
+	}
 	snapshotOf := func(node int) (file string) {
 		eventually(t, "the member has a snapshot", func() bool {
 			files, _ := filepath.Glob(filepath.Join(configs[node].DataDir, "snapshots", "*.snap"))
@@ -152,4 +154,17 @@ func TestHazard63_EachRestoreOfOneBackupGivesHigherTokens(t *testing.T) {
 		}
 		f.Stop(0)
 	}
+}
+
+func unloadedMembers(t *testing.T, r *prometheus.Registry) float64 {
+	families, err := r.Gather()
+	noErrors(t, err)
+	for _, f := range families {
+		for _, m := range f.GetMetric() {
+			if f.GetName() == "raftfleet_hosted_members" && m.GetLabel()[0].GetValue() == "unloaded" {
+				return m.GetGauge().GetValue()
+			}
+		}
+	}
+	return 0
 }

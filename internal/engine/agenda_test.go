@@ -188,21 +188,13 @@ func TestHazard210_ALeaderAheadOfTheClocksStaysLoaded(t *testing.T) {
 	c := newCluster(t, 3, typ)
 	c.add(g1, "tower", neverDue, 1, 2, 3)
 	must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g7", ring{Key: "bell", After: 5 * time.Hour}))
-	h := c.host(c.leader(g1))
-	m := h.member(g1)
-	mayLeave := func() (may bool) {
-		m.loop.callWait(func() { m.stamp(); may = m.mayLeaveUntilDue() })
-		return may
-	}
-	c.eventually("the leader has heard other clocks", h.clock.certain)
-	c.setClocksForward(time.Hour)
-	c.eventually("the clocks are ahead", func() bool { return time.Until(h.Now()) > time.Minute })
-	if !mayLeave() {
-		t.Fatal("it must stay although its time is that of the clocks")
-	}
-	c.setClocksForward(-time.Hour)
-	c.eventually("the clocks are back", func() bool { return time.Until(h.Now()) < time.Minute })
-	if mayLeave() {
-		t.Fatal("it may be unloaded an hour ahead of the clocks")
-	}
+	m := c.host(c.leader(g1)).member(g1)
+	m.loop.callWait(func() {
+		if m.stamp(); !m.mayLeaveUntilDue() {
+			t.Error("it must stay although its time is that of the clocks")
+		}
+		if m.stamper.last += int64(time.Hour); m.mayLeaveUntilDue() { // as if the clocks had been an hour ahead, without an entry
+			t.Error("it may be unloaded an hour ahead of the clocks")
+		}
+	})
 }
