@@ -171,7 +171,7 @@ var fleetMutants = []Mutant{
 	{
 		Name: "more-moves-than-the-limit", Hazard: 47, File: "internal/planner/moves.go", Level: ByFleets,
 		Old: "begins && !d.room.take(t.Group):", New: "begins && false:",
-		CaughtBy: "./internal/testing/sim -run ^TestHazard47_ -fleetseeds=30",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard47_MovesKeep -fleetseeds=30",
 	},
 	{
 		Name: "small-groups-exceed-the-operators-limit", Hazard: 200, File: "internal/planner/pace.go", Level: ByTest,
@@ -200,12 +200,12 @@ var fleetMutants = []Mutant{
 	{
 		Name: "wrong-limits-are-taken", Hazard: 47, File: "internal/planner/limits.go", Level: ByFleets,
 		Old: "if err != nil || n < l.min || n > l.max {", New: "if err != nil {",
-		CaughtBy: fleetSeeds,
+		CaughtBy: "./internal/testing/sim -run ^TestHazard47_WrongLimits -fleetseeds=30",
 	},
 	{
 		Name: "safety-hold-holds-no-move", Hazard: 47, File: "internal/planner/moves.go", Level: ByFleets,
 		Old: "case d.safetyHold != \"\" && !requested(kind) && ", New: "case d.safetyHold == \"never\" && ",
-		CaughtBy: fleetSeeds,
+		CaughtBy: "./internal/testing/sim -run ^TestHazard47_TheSafetyHold -fleetseeds=150",
 	},
 	{
 		Name: "catalog-grows-by-nodes-that-are-not-heard", Hazard: 151, File: "placement/voters.go", Level: ByTest,

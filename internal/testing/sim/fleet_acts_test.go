@@ -24,3 +24,23 @@ func TestHazard47_MovesKeepToTheLimit(t *testing.T) {
 		return p
 	})
 }
+
+// An operator sets limits, valid and not, several times a second.
+func TestHazard47_WrongLimitsAreRefused(t *testing.T) {
+	holdUntil(t, 1, []string{"limits set", "limits refused"}, func(seed uint64) Plan {
+		p := NewPlan(Fleets, 24*seed, AllFaults, Sound)
+		p.Faults, p.hot, p.pace, p.Duration, p.think = Balance, Balance, 500*time.Millisecond, 30*time.Second, time.Second
+		p.Size, p.founders, p.zones = Size{Nodes: 3, Groups: 1, Clients: 1}, 0, 1
+		return p
+	})
+}
+
+// Nodes stay away for so long that their members would be replaced, often two at a time.
+func TestHazard47_TheSafetyHoldStopsMoves(t *testing.T) {
+	holdUntil(t, 2, []string{"moves"}, func(seed uint64) Plan {
+		p := NewPlan(Fleets, 24*seed, AllFaults, Sound)
+		p.Faults, p.pace, p.Duration, p.think, p.purgeAfter = Leave, 5*time.Second, time.Minute, time.Second, 8*time.Second
+		p.Size, p.founders, p.zones = Size{Nodes: 7, Groups: 6, Clients: 1}, 0, 1
+		return p
+	})
+}
