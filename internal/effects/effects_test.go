@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -229,6 +230,23 @@ func TestUnreadableEffectsTakeNoAttempts(t *testing.T) {
 		other.do("mail", 10)
 		if causes := n.Failing(); other.Len() != 0 || len(causes) != 1 || causes[0].Effects != maxAttempts+1 || causes[0].Example.State != Unreadable {
 			t.Errorf("%d other effects wait; reported: %+v", other.Len(), causes)
+		}
+	})
+}
+
+func TestAnEffectThatEndsItsGoroutineIsTriedAgain(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		var attempts atomic.Int32
+		g := n.group(func(context.Context, *pending.Effect) error {
+			if attempts.Add(1) == 1 {
+				runtime.Goexit()
+			}
+			return nil
+		})
+		g.do("mail", 1)
+		time.Sleep(time.Second)
+		if synctest.Wait(); attempts.Load() != 2 || g.Len() != 0 {
+			t.Errorf("%d effects are pending after %d attempts", g.Len(), attempts.Load())
 		}
 	})
 }

@@ -1,7 +1,9 @@
 package effects
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -11,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/loglimit"
 	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
@@ -178,24 +181,34 @@ func (t *Table) succeed(g Group, r *run) bool {
 		}
 		action.failures.Add(1)
 		c.Log.Log(slog.LevelWarn, "effect "+names.Type+" "+e.Action+" "+loglimit.Kind(err.Error()), "an effect failed and is tried again",
-			"group", names.Group, "effect", e.Action, "key", e.Key, "error", err, "retry_in", backoff.String())
+			"group", names.Group, "effect", e.Action, "key", e.Key, "error", quote.Shorten(err.Error(), 2000), "retry_in", backoff.String())
 		if t.backOff(c.Exec, r, err, backoff/2+time.Duration(c.Rand(int(backoff)))) != nil {
 			return false
 		}
 	}
 }
 
-func (t *Table) attempt(g Group, r *run) (err error) {
+// attempt calls the action on a goroutine of its own, which the action may end.
+func (t *Table) attempt(g Group, r *run) error {
+	runner, done := g.Runner(), make(chan error, 1)
 	t.setState(r, Running)
-	t.acting.Add(1)
-	defer t.acting.Add(-1)
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("it panicked: %v", p)
-		}
-	}()
-	return g.Act(r.ctx, r.effect)
+	runner.config.Go(func() {
+		t.acting.Add(1)
+		err := errExited
+		defer func() {
+			if p := recover(); p != nil {
+				err = fmt.Errorf("it panicked: %v", p)
+			}
+			t.acting.Add(-1)
+			done <- err
+		}()
+		err = g.Act(r.ctx, r.effect)
+	})
+	err, stopped := exec.Await(runner.ctx, runner.config.Exec, done)
+	return cmp.Or(stopped, err)
 }
+
+var errExited = errors.New("it has called runtime.Goexit, as t.Fatal does")
 
 // backOff records a failure, and waits for d or for Retry.
 func (t *Table) backOff(x exec.Exec, r *run, failure error, d time.Duration) error {

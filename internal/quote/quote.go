@@ -104,3 +104,12 @@ func Short(s string, limit int) string {
 	}
 	return s[:head] + "…" + s[tail:]
 }
+
+// Shorten leaves out the middle of a text of more than n bytes. The end of an error is its cause, so it stays.
+func Shorten(text string, n int) string {
+	if len(text) <= n {
+		return text
+	}
+	half := (n - len("…")) / 2
+	return strings.ToValidUTF8(text[:half], "") + "…" + strings.ToValidUTF8(text[len(text)-half:], "")
+}
