@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/outbox"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // Send has the group named to run this command, soon after the command that runs now is committed. Call it inside a command of any type, with that
@@ -67,6 +69,8 @@ func (o *Operation[S, A, R]) send(meta Meta, to string, arg *A, reply string) er
 		return refuse("it is a query")
 	case err != nil:
 		return refuse("the receiver's name: %v", err)
+	case to == "catalog" && meta.Rules > codec.WideRules: // replicas of release 3 send it
+		return refuse("no group can have the name %q", to)
 	}
 	command, err := o.argument.Under(meta.Rules).Append(appendOperation(nil, o.info.Name), arg)
 	if err != nil {
@@ -89,12 +93,12 @@ func (t *typedDefinition[S]) Reply(operation, from string, command, result []byt
 func (o *Operation[S, A, R]) reply(operation, from string, payload, result []byte, failure error) []byte {
 	r := Reply[A, R]{From: from}
 	if err := o.argument.Under(codec.WideRules).Decode(payload, &r.Arg); failure == nil {
-		if failure = err; err == nil {
-			failure = o.result.Under(codec.WideRules).Decode(result, &r.Result)
+		if err = cmp.Or(err, o.result.Under(codec.WideRules).Decode(result, &r.Result)); err != nil {
+			failure = fmt.Errorf("%v: %w", err, ErrResultLost)
 		}
 	}
 	if failure != nil {
-		r.Error = fmt.Sprintf("%.65536s", failure.Error())
+		r.Error = quote.Shorten(failure.Error(), 64<<10)
 		if r.Error == "" {
 			r.Error = "failed"
 		}

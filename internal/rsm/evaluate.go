@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/delta"
+	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
@@ -359,15 +360,15 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	meta := withCommand(e.meta, typed.Command{Outbox: &e.trial, Strict: true})
 	if result, err = work.apply(&meta, command, &e.trial); err != nil {
 		if text := err.Error(); len(text) > maxErrorBytes {
-			err = errors.New(text[:maxErrorBytes/2] + "…" + text[len(text)-maxErrorBytes/2:])
+			err = errors.New(quote.Shorten(text, maxErrorBytes))
 		}
 		return nil, err
 	}
-	if size := len(result) + len(e.requests); size > maxResultBytes {
-		return nil, fmt.Errorf("its result, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
-	}
 	if e.resultRoom > 0 && len(result) > e.resultRoom {
 		return nil, resultTooLarge(len(result), e.resultRoom)
+	}
+	if size := len(result) + len(e.requests); size > maxResultBytes {
+		return nil, fmt.Errorf("its result, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
 	}
 	if cap(e.spare) == 0 {
 		e.spare = make([]byte, 0, len(e.data)+64)

@@ -1,9 +1,11 @@
 package rsm
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -90,5 +92,24 @@ func TestACommandSeesOnlyWhatIsEncoded(t *testing.T) {
 	apply(t, s, evaluate(t, s, 2, buy).Entry)
 	if shared["seats"] != 3 {
 		t.Errorf("refused commands have changed a map of the program: %v", shared)
+	}
+}
+
+func TestAnAskGetsItsReplyWhateverTheSizeOfTheAnswer(t *testing.T) {
+	cause := errors.New("sold out")
+	for _, size := range []int{maxMessageCommand + 1, maxResultBytes + 1, 0} {
+		d := group.DefineObject("t", func() *int { return new(int) })
+		group.Command0(d, "c", func(n *int) ([]byte, error) {
+			if *n++; size == 0 {
+				return nil, fmt.Errorf("%s: %w", strings.Repeat("x", 2*maxErrorBytes), cause)
+			}
+			return make([]byte, size), nil
+		})
+		s := newState(d)
+		_, err := serveRequest(t, s, Request{Kind: RequestDeliver, ID: ID{1}, Stamp: 1, Number: 1, Name: "h", Type: "t", Reply: "r", Body: []byte("\x01c\x80")})
+		replies := slices.Collect(s.Messages("h", 0))
+		if err != nil || !s.Blank() || len(replies) != 1 || size == 0 && !bytes.Contains(replies[0].Command, []byte("x: "+cause.Error())) {
+			t.Errorf("a result of %d bytes: %v, and %d replies", size, err, len(replies))
+		}
 	}
 }
