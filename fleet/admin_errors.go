@@ -61,6 +61,8 @@ func apiError(err error) error {
 	var call *group.CallError
 	called := errors.As(err, &call)
 	switch {
+	case errors.Is(err, group.ErrResultLost):
+		return admin.NewError(admin.KindInternal, "it was applied: do not send it again, and read the state", err)
 	case errors.As(err, &machine):
 		return admin.NewError(admin.KindRejected, remedy, err)
 	case errors.Is(err, group.ErrKeyReused):

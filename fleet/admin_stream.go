@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/callstream"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
@@ -38,7 +39,11 @@ func (n adminNode) Answer(ctx context.Context, q *callstream.Request, types []st
 	renew := false
 	switch q.Verb {
 	case callstream.Command:
-		a.Body, err = n.Command(ctx, q.Name, q.Body, optionsOf(q))
+		if q.Options.Transaction {
+			a.Body, err = n.transact(ctx, q)
+		} else {
+			a.Body, err = n.Command(ctx, q.Name, q.Body, optionsOf(q))
+		}
 	case callstream.Query:
 		a.Body, err = n.Query(ctx, q.Name, q.Body, optionsOf(q))
 	case callstream.Open:
@@ -58,10 +63,22 @@ func (n adminNode) Answer(ctx context.Context, q *callstream.Request, types []st
 		a.Failure = n.failure(q, err)
 		a.Failure.Renew = renew
 	}
+	a.Doubt(q)
 	if route, ok := n.router.Table.Get(q.Name); ok {
 		a.Leader = route.Leader
 	}
 	return a
+}
+
+// transact is Command for a transaction that must begin within the time of one attempt, see callstream.DecisionTime.
+func (n adminNode) transact(ctx context.Context, q *callstream.Request) ([]byte, error) {
+	began := n.exec.Now()
+	if err := n.admit(began, "command", q.Name, nil, &n.metrics.command); err != nil {
+		return nil, err
+	}
+	result, err := courier.Transact(ctx, beginsWithin{poster{n.Node}, q.Timeout}, q.Options.Key, q.Body)
+	n.metrics.command.observe(n.leave(began, err), err)
+	return result, err
 }
 
 func (n adminNode) Answers(ctx context.Context, q *callstream.Request, types []string) iter.Seq[callstream.Answer] {

@@ -12,6 +12,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
+// answerTime is how long before its sender gives up a prepare stops waiting for the lock. A lock whose answer comes too late is held until it has
+// asked for the decision. In a queue that is as long as the timeout, that would be each lock, and the queue would never get shorter.
+const answerTime = time.Second
+
 // poster is a node as a courier.Poster.
 type poster struct{ node *Node }
 
@@ -31,7 +35,11 @@ func (p poster) Post(ctx context.Context, to courier.Address, requests ...rsm.Re
 	bodies := make([][]byte, len(requests))
 	for i, r := range requests {
 		if deadline, limited := ctx.Deadline(); limited && r.Locks() {
-			r.Stamp = uint64(n.host.Now().Add(deadline.Sub(n.exec.Now())).UnixNano())
+			left := deadline.Sub(n.exec.Now())
+			if r.Kind == rsm.RequestPrepare {
+				left -= answerTime
+			}
+			r.Stamp = uint64(n.host.Now().Add(left).UnixNano())
 		}
 		r.Cut = n.host.Cut()
 		bodies[i] = r.Encode()
@@ -56,6 +64,21 @@ func (p poster) Post(ctx context.Context, to courier.Address, requests ...rsm.Re
 		take(i, r.Value, r.Err)
 	}
 	return answers
+}
+
+// beginsWithin is a poster that limits the time for the beginning of a transaction.
+type beginsWithin struct {
+	poster
+	timeout time.Duration
+}
+
+func (p beginsWithin) Post(ctx context.Context, to courier.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+	if requests[0].Kind == rsm.RequestBegin {
+		limited, cancel := p.WithTimeout(ctx, p.timeout)
+		defer cancel()
+		ctx = limited
+	}
+	return p.poster.Post(ctx, to, requests...)
 }
 
 // onDemandOf returns how the groups of a type are created, nil if they must be added.

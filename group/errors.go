@@ -37,7 +37,8 @@ var (
 	ErrTooManyKeys = errors.New("the group has too many keys: wait until some expire, or raise the limit with KeepKeys")
 	// ErrAborted means that a group of a transaction did not answer in time. Nothing was applied.
 	ErrAborted = errors.New("the transaction was aborted: try it again")
-	// ErrResultLost is in a [Reply] from a state machine: the command was applied, and its result is too large for a reply.
+	// ErrResultLost means that a command or transaction was applied, but its result is too large for a client or a [Reply], or cannot be encoded,
+	// decoded or shown as JSON. Do not send it again. [OutcomeOf] reports Unknown, so that nobody takes it for a failure.
 	ErrResultLost = errors.New("the command was applied, but its result cannot be delivered: read the state")
 
 	// ErrUnknownType means that a node does not have the group's type in fleet.Config.Types.
@@ -151,7 +152,7 @@ func (e *CallError) Error() string {
 	case e.Op == "query", e.Op == "watch": // they change nothing, so there is no outcome to act on
 	case e.Outcome == NotProposed:
 		b.WriteString(" (not proposed: safe to send again)")
-	case e.Outcome == Final, errors.Is(e.Err, ErrSessionExpired): // its text says what to do
+	case e.Outcome == Final, errors.Is(e.Err, ErrSessionExpired), errors.Is(e.Err, ErrResultLost): // its text says what to do
 	case e.CommandID.IsZero():
 		b.WriteString(" (outcome unknown: it may have been applied; read the state before sending it again)")
 	default:

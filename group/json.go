@@ -90,7 +90,7 @@ func CallJSON(ctx context.Context, c Caller, t Type, group, op string, body []by
 	}
 	result, err := o.resultToJSON(answer)
 	if err != nil {
-		return nil, withoutJSON(group, op, err)
+		return nil, o.describe().afterRun(withoutJSON(group, op, err))
 	}
 	return result, nil
 }

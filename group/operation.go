@@ -135,7 +135,7 @@ func (o *Operation[S, A, R]) decode(group string, answer []byte, err error) (R, 
 }
 
 func (o *Operation[S, A, R]) unreadable(group string, err error) error {
-	return fmt.Errorf("%s of group %q was carried out, but its result cannot be read: run the same version of the program on all nodes: %w", o.info.Name, group, err)
+	return o.info.afterRun(fmt.Errorf("%s of group %q was carried out, but its result cannot be read: run the same version of the program on all nodes: %w", o.info.Name, group, err))
 }
 
 // operation is an Operation of any type.
@@ -190,6 +190,8 @@ func (o *Operation[S, A, R]) run(meta Meta, state *S, payload []byte) ([]byte, e
 	b, err := o.result.Under(meta.Rules).Append(nil, &result)
 	if err != nil && meta.strict {
 		err = fmt.Errorf("%v: %w", err, ErrCannotEncode)
+	} else if err != nil && !o.info.Query && meta.Rules >= lostResultRules {
+		err = fmt.Errorf("%v: %w", err, ErrResultLost)
 	}
 	return b, err
 }
@@ -199,6 +201,9 @@ func (o *Operation[S, A, R]) explain(err error) error {
 	var from *MachineError
 	if !errors.As(err, &from) {
 		return err
+	}
+	if strings.HasSuffix(from.Text, ErrResultLost.Error()) && !o.info.Query {
+		return lostResult{fmt.Errorf("%s: %s", o.info.Name, from.Text)}
 	}
 	return &MachineError{Op: o.info.Name, Text: from.Text, sentinel: o.definition.sentinelOf(from.Text)}
 }

@@ -92,9 +92,10 @@ func (e *StepError) Unwrap() error { return e.Err }
 //	err := group.Transact(ctx, node, paid, credit.On("wallet/bob", 5))
 //	balance := paid.Result()
 //
-// If an operation returns an error or panics, the error is a [StepError]. If several would, it is that of the first group by name. All other errors are
-// a [CallError]: [ErrAborted] if a group did not answer within 10 s, and [ErrInvalidArgument] for a state machine. If its outcome is [Unknown], the
-// transaction goes on without its caller, and is still applied whole or not at all; see [TransactWithKey].
+// If an operation returns an error or panics, the error is a [StepError]. If several would, it is that of the first group by name. [ErrResultLost] means
+// that it was applied, and a result cannot be read. All other errors are a [CallError]: [ErrAborted] if a group did not answer within 7 s, and
+// [ErrInvalidArgument] for a state machine. If its outcome is [Unknown], the transaction goes on without its caller, and is still applied whole or not
+// at all; see [TransactWithKey].
 //
 // Each group is locked from its steps to the decision, which takes one commit for each group. Its commands, timers and linearizable queries wait meanwhile,
 // in the order of their arrival. Groups of [OnDemand] types are created, also for a query or if the transaction fails. The hook OnCommand is not called for steps that succeed.
@@ -105,7 +106,8 @@ func Transact(ctx context.Context, c Caller, steps ...Step) error {
 }
 
 // TransactWithKey is [Transact] with a key, as in [WithKey]: any process can repeat it, and gets the first results or [StepError]. The key belongs
-// to the first group by name, so repeat it with the same steps.
+// to the first group by name, so repeat it with the same steps. [ErrAborted] and refusals speak only of this call: an earlier call with the
+// key whose outcome was [Unknown] may still be applied.
 func TransactWithKey(ctx context.Context, c Caller, key string, steps ...Step) error {
 	return transact(ctx, c, WithKey(key), steps)
 }
@@ -129,11 +131,11 @@ func transact(ctx context.Context, c Caller, key CallOption, steps []Step) (err 
 		return &StepError{Step: o.Step, Group: all[o.Step].Group, Err: steps[o.Step].settle(nil, &MachineError{Text: string(o.Failure)})}
 	case err == nil && !o.Failed && len(o.Results) == len(steps):
 		for i, s := range steps {
-			if err := s.settle(o.Results[i], nil); err != nil {
-				return err
+			if failed := s.settle(o.Results[i], nil); failed != nil && err == nil {
+				err = lostResult{fmt.Errorf("the transaction was applied, but the result of step %d cannot be delivered: %w", i, failed)}
 			}
 		}
-		return nil
+		return err
 	}
 	return fmt.Errorf("the answer to a transaction cannot be read: %T must pass on the options of its calls", c)
 }

@@ -159,6 +159,7 @@ func (k *call) attempt(ctx context.Context, q *callstream.Request) (*callstream.
 		q.Proposed, k.leader = changes, 0
 		return nil, err
 	}
+	a.Doubt(q)
 	k.leader = a.Leader
 	f := a.Failure
 	if f == nil {
@@ -168,9 +169,7 @@ func (k *call) attempt(ctx context.Context, q *callstream.Request) (*callstream.
 		k.timeouts++
 	}
 	if k.final = f.Outcome == group.Final && !f.Retry; changes && f.Outcome == group.Unknown {
-		if q.Proposed = true; k.id.IsZero() {
-			k.id = f.CommandID
-		}
+		q.Proposed = true // f.CommandID does not repeat a call with a key: each of its attempts has another one
 	}
 	return a, err
 }

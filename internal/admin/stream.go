@@ -200,9 +200,16 @@ func (t *callStream) work(q *callstream.Request) {
 
 func (t *callStream) call(q *callstream.Request) {
 	defer t.server.bodies.bytes.Add(-int64(q.Size() + callBytes))
-	ctx, cancel := context.WithTimeout(t.ctx, min(q.Timeout, changeTimeout))
+	timeout := min(q.Timeout, changeTimeout)
+	if q.Options.Transaction {
+		timeout += callstream.DecisionTime
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
 	a := t.node.Answer(ctx, q, t.types)
+	if size := a.Size(); size > callstream.MaxAnswerBytes && q.Verb != callstream.Query {
+		a = callstream.Answer{Failure: callstream.Refusal(group.Unknown, fmt.Errorf("a client takes %d bytes, and this result has %d: %w", callstream.MaxAnswerBytes, size, group.ErrResultLost))}
+	}
 	t.calls.Add(-1) // before the client can send the next one
 	t.send(q.Number, a)
 }
@@ -248,11 +255,7 @@ func (t *callStream) endAfterPanic() {
 
 // send waits while the client is slow. It reports whether more answers to a watch may follow.
 func (t *callStream) send(number uint64, a callstream.Answer) bool {
-	size := len(a.Body)
-	if a.Failure != nil {
-		size += len(a.Failure.Text)
-	}
-	if size > callstream.MaxAnswerBytes {
+	if size := a.Size(); size > callstream.MaxAnswerBytes {
 		a = callstream.Answer{Failure: callstream.Refusal(group.Final, fmt.Errorf("the call was carried out, but its result has %d bytes, and a client takes %d: return less", size, callstream.MaxAnswerBytes))}
 	} else if all := &t.server.bodies; size > callBytes {
 		if all.bytes.Add(int64(size)) <= all.limit {

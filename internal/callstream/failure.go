@@ -17,7 +17,7 @@ var causes = [...]error{
 	group.ErrNoGroup, group.ErrNoMember, group.ErrMemberFailed, group.ErrOverloaded, group.ErrCommandTooLarge, group.ErrTooManySessions,
 	group.ErrSessionExpired, group.ErrTooManyGroups, group.ErrTooManyPending, group.ErrUnknownType, group.ErrWrongType,
 	group.ErrUnknownOperation, group.ErrInvalidArgument, group.ErrNoJSON, group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode,
-	group.ErrStateMismatch, group.ErrTooManyMessages, group.ErrKeyReused, group.ErrTooManyKeys, group.ErrAborted,
+	group.ErrStateMismatch, group.ErrTooManyMessages, group.ErrKeyReused, group.ErrTooManyKeys, group.ErrAborted, group.ErrResultLost,
 }
 
 // maxText limits the text of an error that is not a machine's. It may repeat what the client has sent.
@@ -63,12 +63,17 @@ func FailureOf(err error) *Failure {
 		f.Group, f.CommandID, err = quote.Short(call.Group, maxText), call.CommandID, call.Err
 	}
 	f.Text = quote.Short(err.Error(), maxText)
+	f.Causes = causesOf(err)
+	return f
+}
+
+func causesOf(err error) (bits uint64) {
 	for i, cause := range causes {
 		if errors.Is(err, cause) {
-			f.Causes |= 1 << i
+			bits |= 1 << i
 		}
 	}
-	return f
+	return bits
 }
 
 // Refusal describes an error with which a node answers a request before it has called a group.

@@ -28,6 +28,9 @@ const (
 	MaxAnswerBytes = 64 << 20
 	// MaxNames is how many names an answer to List may have.
 	MaxNames = 1000
+	// DecisionTime is how long a node waits beyond the Timeout of a request for the outcome of a transaction that has begun. Another attempt could
+	// not end it sooner, and would begin it again if it is aborted.
+	DecisionTime = 10 * time.Second
 	// BeatEvery is how often a node sends a Beat. The first message of its stream is one.
 	BeatEvery = 500 * time.Millisecond
 
@@ -172,4 +175,12 @@ type Beat struct {
 // CommandID returns the id of a SessionCommand.
 func (r *Request) CommandID() group.CommandID {
 	return group.CommandID{Session: r.Session.ID, Sequence: r.Sequence}
+}
+
+// Size returns the bytes that count for MaxAnswerBytes.
+func (a *Answer) Size() int {
+	if a.Failure != nil {
+		return len(a.Body) + len(a.Failure.Text)
+	}
+	return len(a.Body)
 }

@@ -4,6 +4,7 @@
 //	protocol.go   the requests of each errand, for a node and for package grouptest
 //	courier.go    which groups have errands
 //	errands.go    when each errand of a group runs
+//	debts.go      what a group must do before it is removed
 //	once.go       all errands of a group in turn, without a clock
 package courier
 
@@ -11,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -33,8 +35,12 @@ type Poster interface {
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
 }
 
-// Timeout limits each request of an errand. A transaction whose participant takes longer is aborted.
-const Timeout = 10 * time.Second
+const (
+	// Timeout limits each request of an errand.
+	Timeout = 10 * time.Second
+	// prepareTimeout is how long a participant may take before its transaction is aborted. A caller with the default timeout of 10 s must hear of that.
+	prepareTimeout = 7 * time.Second
+)
 
 func post(ctx context.Context, p Poster, to Address, r rsm.Request) (rsm.Answer, error) {
 	ctx, cancel := p.WithTimeout(ctx, Timeout)
@@ -148,7 +154,13 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 	if err != nil {
 		return failed(name, group.Final, err)
 	}
+	if begin.Brief && !slices.ContainsFunc(steps, func(s typed.Step) bool { return !s.Query }) {
+		begin.ID, begin.Brief = rsm.ID{}, false // to read again does no harm
+	}
 	result := p.Post(ctx, Address{Name: name, Type: own[0].Type, Create: true}, begin)[0]
+	if errors.Is(result.Err, group.ErrSessionExpired) { // also from a brief key that has not kept the results
+		return failed(name, group.Unknown, result.Err)
+	}
 	if result.Err != nil {
 		return failed(name, group.OutcomeOf(result.Err), result.Err)
 	}
@@ -224,6 +236,8 @@ func prepareAll(ctx context.Context, p Poster, coordinator string, l *rsm.Lock, 
 
 // prepare returns the token of a participant's lock, 0 if it has none. One that has a lock although its answer was lost asks for the decision by itself.
 func prepare(ctx context.Context, p Poster, r rsm.Request, steps typed.Steps) (token uint64, outcome typed.Outcome) {
+	ctx, cancel := p.WithTimeout(ctx, prepareTimeout)
+	defer cancel()
 	r.Body = typed.StepsFormat.Append(nil, steps)
 	a, err := post(ctx, p, Address{Name: steps[0].Group, Type: steps[0].Type, Create: true}, r)
 	if err == nil {

@@ -119,7 +119,7 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, err error) {
 	if m.fenced != 0 || done.Entry == nil {
 		return
 	}
-	if len(done.Entry) > maxDrawn && m.host.wal.Full() { // a small command that frees space may still change much
+	if len(done.Entry) > maxDrawn && m.host.wal.Full() && !m.mayRelease(&e.items[0], len(done.Entry)) { // a small command that frees space may still change much
 		m.refuseWaiting(fmt.Errorf("group %q: the disk of node %s is full; free some space: %w", m.spec.Name, m.host.node, group.ErrOverloaded))
 		return
 	}

@@ -48,8 +48,16 @@ func (m *member) tellErrands() {
 // ReadLedger calls read with the state of a group between two entries. read must not wait, or keep anything that the state may change. The error is
 // ErrNotLeader if the group is not led here, or is closed or unloaded, and ErrBusy if a command runs for long.
 func (h *Host) ReadLedger(g ident.GroupID, read func(*rsm.State)) error {
+	if m := h.member(g); m == nil || m.leading.Load() == 0 {
+		return ErrNotLeader
+	}
+	return h.ReadAnyLedger(g, read)
+}
+
+// ReadAnyLedger is ReadLedger for a member that need not lead.
+func (h *Host) ReadAnyLedger(g ident.GroupID, read func(*rsm.State)) error {
 	m := h.member(g)
-	if m == nil || m.leading.Load() == 0 {
+	if m == nil {
 		return ErrNotLeader
 	}
 	if err := m.lockBriefly(); err != nil {
@@ -73,6 +81,20 @@ func (h *Host) RaiseCut(number uint64) {
 	for known := h.cut.Load(); number > known && !h.cut.CompareAndSwap(known, number); known = h.cut.Load() {
 	}
 }
+
+// leaveCut tells a dormant group that the backup is over for which it lingers, since no other group may ever send it a request. It reports whether it did.
+func (m *member) leaveCut() bool {
+	cut := m.applyState.ledgerInfo().Cut
+	if m.host.RaiseCut(cut); cut == 0 || m.host.Cut() == cut {
+		return false
+	}
+	nothing := rsm.Chores(nil)
+	m.proposeTime(rsm.Item{Kind: rsm.ItemRequest, Body: rsm.TermsOf(typed.Of(m.typ), m.host.Cut(), m.spec.Created).Item(nothing.Encode())})
+	return true
+}
+
+// IsGone reports whether the heartbeats of a node have stopped. Only nodes that share groups exchange them.
+func (h *Host) IsGone(node ident.NodeID) bool { return h.isGone(uint64(node)) }
 
 // ErrOlderNode refuses keys and transactions during an upgrade.
 var ErrOlderNode = fmt.Errorf("%w: keys, messages and transactions need a newer release than some nodes run: finish the upgrade", group.ErrInvalidArgument)
@@ -217,6 +239,12 @@ func (m *member) noteUnheard(run *rsm.Run) {
 func (m *member) releases(it *rsm.Item) bool {
 	holder := m.applyState.ledgerInfo().Holder
 	return holder != rsm.ID{} && it.Kind == rsm.ItemRequest && rsm.Passes(it, holder)
+}
+
+// mayRelease reports whether a full disk has room for so many bytes that end a transaction. They may be more than maxDrawn: until then the object
+// takes no command, not even one that frees space.
+func (m *member) mayRelease(it *rsm.Item, size int) bool {
+	return m.releases(it) && m.host.wal.Reserve()-int64(size) > groupReserve
 }
 
 // mayBeLocked reports whether queries may have to wait for a decision. That is not known before the member has applied its log.

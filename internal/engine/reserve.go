@@ -96,7 +96,7 @@ func (l *eventLoop) overdraws(p *proposal, size int) bool {
 		return false
 	}
 	l.drawn += size
-	return l.drawn > maxDrawn || l.host.wal.Reserve() <= groupReserve
+	return l.drawn > maxDrawn && !p.member.mayRelease(&p.item, size) || l.host.wal.Reserve() <= groupReserve
 }
 
 // storable returns the first entries of a leader's message for which the disk has room.

@@ -48,7 +48,7 @@ func (m *member) endUnused() {
 		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 		return
 	}
-	if last := m.core.LastIndex(); last == m.appliedAt {
+	if last := m.core.LastIndex(); last == m.appliedAt && !m.leaveCut() {
 		m.proposeTime(rsm.Item{Kind: rsm.ItemEndUnused, Body: appendUint64(nil, last)})
 	}
 }

@@ -81,6 +81,10 @@ func (b *backoff) note(asked cache.Route, err error) {
 	}
 }
 
+// stillAsk lets the next attempt go to the node that has not answered, if it is still known to lead. A request may have waited there for a
+// transaction, and may hold the lock itself by now. If its sender came for the answer only seconds later, all behind it would wait too long in turn.
+func (b *backoff) stillAsk() { b.unreachable = true }
+
 // avoids reports whether a route leads to the node that did not answer, and it is too early to ask that node again. A
 // route with a newer term is not avoided: the node has won an election since.
 func (b *backoff) avoids(route cache.Route) bool {

@@ -6,8 +6,10 @@ import (
 
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/wire"
 )
 
@@ -22,6 +24,21 @@ func TestACallLooksForALeaderAmongTheNodesThatItCanReach(t *testing.T) {
 		}
 		if b.avoids(dead) {
 			t.Errorf("after %q it avoids the node even where that is known to lead", err)
+		}
+	}
+}
+
+func TestARequestThatWaitsForALockReturnsToItsLeaderAtOnce(t *testing.T) {
+	leader := cache.Route{Group: 7, Leader: 1, Term: 2}
+	for _, request := range []bool{false, true} {
+		c := commandCall{router: &Router{Host: new(engine.Host), Table: cache.New()}, backoff: backoff{exec: exec.System}}
+		c.command.Request = request
+		_ = c.settle(leader, &attempt{err: rpc.ErrNoAnswer, sent: true})
+		if c.backoff.avoids(leader) == request {
+			t.Errorf("a request: %t; it avoids its leader: %t", request, request)
+		}
+		if asked := c.backoff.others([]ident.NodeID{1, 2, 3}); !slices.Equal(asked, []ident.NodeID{2, 3}) {
+			t.Errorf("it asks %v who leads", asked)
 		}
 	}
 }

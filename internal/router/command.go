@@ -30,25 +30,26 @@ func (r *Router) command(ctx context.Context, began time.Time, name string, body
 
 // commandCall is one call of Command, with all its attempts.
 type commandCall struct {
-	router     *Router
-	name       string
-	span       tracing.Context // of the call, zero if it is not traced
-	deadline   time.Time
-	command    engine.Proposal
-	group      ident.GroupID // of the session in command.ID
-	prepared   bool          // command has its id, and group is set
-	registers  bool          // the group has refused the implicit session
-	tries      int
-	rounds     int // tries, and lookups that found nobody to ask
-	revives    int
-	backoff    backoff
-	proposed   bool                 // some attempt may have been proposed
-	repeated   bool                 // the id was given by the application
-	borrowed   bool                 // another caller repeats the command too, and frees its slot
-	created    bool                 // there was no group, and this call had one created
-	unreadable bool                 // the leader has refused the last attempt, since its build cannot read it
-	dormant    bool                 // the group lingers, and this call cannot create the next one
-	creates    *calloption.OnDemand // of a client's command, whose options create nothing
+	router      *Router
+	name        string
+	span        tracing.Context // of the call, zero if it is not traced
+	deadline    time.Time
+	command     engine.Proposal
+	group       ident.GroupID // of the session in command.ID
+	prepared    bool          // command has its id, and group is set
+	registers   bool          // the group has refused the implicit session
+	tries       int
+	rounds      int // tries, and lookups that found nobody to ask
+	revives     int
+	backoff     backoff
+	proposed    bool                 // some attempt may have been proposed
+	repeated    bool                 // the id was given by the application
+	borrowed    bool                 // another caller repeats the command too, and frees its slot
+	sessionless bool                 // see rsm.NeedsNoSession. It has no id, and never counts as proposed: any group of the name may get it
+	created     bool                 // there was no group, and this call had one created
+	unreadable  bool                 // the leader has refused the last attempt, since its build cannot read it
+	dormant     bool                 // the group lingers, and this call cannot create the next one
+	creates     *calloption.OnDemand // of a client's command, whose options create nothing
 
 	// former is set while the command asks the group that gave it its id, which has ended. It is the error of the call if
 	// the fleet has forgotten that group.
@@ -64,6 +65,8 @@ func (c *commandCall) setBody(body []byte, o *calloption.Options) error {
 		return fmt.Errorf("%w: a transaction needs a call of its own", group.ErrInvalidArgument)
 	case c.command.Request && !c.router.Host.KnowsRequests():
 		return engine.ErrOlderNode
+	case o.Request:
+		c.sessionless = rsm.NeedsNoSession(body)
 	case o.Key != "":
 		r, err := rsm.Keyed(rsm.RequestCommand, o.Key, body)
 		c.command.Body = r.Encode()
@@ -177,9 +180,12 @@ func (c *commandCall) settle(route cache.Route, a *attempt) error {
 		return nil
 	}
 	c.backoff.note(route, a.err)
+	if c.command.Request && errors.Is(a.err, rpc.ErrNoAnswer) && !c.router.Host.IsGone(route.Leader) {
+		c.backoff.stillAsk()
+	}
 	c.unreadable = errors.Is(a.err, group.ErrUnknownOperation) || errors.Is(a.err, group.ErrInvalidArgument)
 	// ErrSessionExpired means that this attempt applied nothing.
-	c.proposed = c.proposed || a.sent && !errors.Is(a.err, group.ErrSessionExpired)
+	c.proposed = c.proposed || a.sent && !c.sessionless && !errors.Is(a.err, group.ErrSessionExpired)
 	c.learn(route, a.err)
 	return a.err
 }
@@ -187,6 +193,9 @@ func (c *commandCall) settle(route cache.Route, a *attempt) error {
 // prepare gives the command an id in the session with the group of the route. Later attempts keep the id. If the name
 // belongs to another group by now, the command gets a new id there, unless it may have been proposed already.
 func (c *commandCall) prepare(ctx context.Context, route cache.Route) error {
+	if c.sessionless {
+		return nil
+	}
 	if c.prepared {
 		if c.group != route.Group {
 			if c.proposed {

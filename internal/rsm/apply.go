@@ -139,6 +139,9 @@ func (s *State) run(c *command, command []byte) error {
 	if out.Err != nil && s.Rules >= DeployRules && !s.translates && isUnreadable(out.Err) { // other members may have run it
 		return fmt.Errorf("the group has committed a command that this build cannot run (%v): %w", out.Err, ErrNeedsBuild)
 	}
+	if out.Err != nil && s.Rules >= AnswerRules {
+		out.Err = asAnswer(out.Err)
+	}
 	if s.machine.wrapped != nil {
 		s.machine.at(s.Meta(c.index))
 	}

@@ -17,8 +17,9 @@ import (
 const (
 	// maxSavedBytes limits the state of a state machine that is saved for a backup.
 	maxSavedBytes = 256 << 20
-	// savedTime is how long a group that has ended lingers for a backup.
+	// savedTime is the longest that a group that has ended lingers for a backup. After each cutPause its leader looks whether that is over.
 	savedTime = 24 * time.Hour
+	cutPause  = 30 * time.Second
 )
 
 // cut is the section of a snapshot: number since until saved(rest).
@@ -86,7 +87,7 @@ func readCut(b []byte) (*cut, error) {
 }
 
 // ErrCutOvertaken is returned by AtCut if the group has seen a later backup.
-var ErrCutOvertaken = errors.New("another backup began meanwhile, and groups that exchange messages or share transactions keep their state for one at a time: try again")
+var ErrCutOvertaken = errors.New("another backup began meanwhile, or the node of this one was out of reach, so the group has not kept its state for it: try again")
 
 // AtCut returns what belongs into the backup with a number: the given snapshot, or the one that is saved in it. newest is the group's number.
 func AtCut(snapshot io.Reader, number uint64) (state io.Reader, saved bool, newest uint64, err error) {

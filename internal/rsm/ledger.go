@@ -16,7 +16,7 @@ import (
 const (
 	recordCounter  = iota // name of the counter → number
 	recordKey             // hash of a caller's key → see remembered
-	recordOutcome         // transaction → see remembered
+	recordOutcome         // transaction, or hash of a brief key → see remembered
 	recordPair            // receiver → see Pair
 	recordMessage         // receiver 0 number(8) → see Message
 	recordClosing         // stream → see Closing
@@ -55,6 +55,7 @@ func (a record) less(b record) bool { return a.head < b.head || a.head == b.head
 // ledger is nil in a group that has never had a record. All methods that read it allow that.
 type ledger struct {
 	tallies [recordKinds]struct{ count, bytes int }
+	brief   int                   // how many of the bytes of recordOutcome are those of brief keys
 	lock    []byte                // the one of recordLock
 	answers [2]answers            // of recordKey and recordOutcome
 	records *btree.BTreeG[record] // of the other kinds, nil before the first one
@@ -83,6 +84,7 @@ func (s *State) put(key string, value []byte) []byte {
 	switch {
 	case isAnswer(key[0]):
 		old.value = l.answersOf(key[0]).put(idIn(key), value)
+		l.brief += briefBytes(key, value) - briefBytes(key, old.value)
 	case key[0] == recordLock:
 		old.value, l.lock = l.lock, value
 	case value != nil:
@@ -220,7 +222,8 @@ type Summary struct {
 	Life      uint64 // likewise
 	// EndsAt is a time at which a dormant group can end, in ns since 1970. It is 0 while the group waits for other groups.
 	EndsAt int64
-	Bytes  int64 // of memory, rounded so that it seldom changes
+	Cut    uint64 // of a backup that keeps a dormant group. Then EndsAt is only when to look whether that is over
+	Bytes  int64  // of memory, rounded so that it seldom changes
 }
 
 // Summary returns the zero value for a group that has never used keys, messages or transactions.
@@ -232,7 +235,11 @@ func (s *State) Summary() Summary {
 	sum := Summary{Holder: l.holder(), Errands: (l.hasErrands() || s.Unreported() != 0) && s.Sealed == 0, Dormant: s.Dormant(), Life: s.Life()}
 	sum.ReadsWait = sum.Holder != ID{} && !l.decidesItself()
 	if sum.Dormant && !l.awaitsOthers() {
-		sum.EndsAt = max(s.owesUntil(), l.answersOf(recordKey).bound, l.answersOf(recordOutcome).bound)
+		until := s.owesUntil()
+		if s.cut != nil && s.cut.number%2 == 1 && until == s.cut.until {
+			until, sum.Cut = min(until, s.Time+int64(cutPause)), s.cut.number
+		}
+		sum.EndsAt = max(until, l.answersOf(recordKey).bound, l.answersOf(recordOutcome).bound)
 	}
 	for kind := range byte(recordKinds) {
 		sum.Bytes += int64(l.bytes(kind) + recordOverhead*l.count(kind))

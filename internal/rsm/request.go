@@ -94,6 +94,16 @@ func (r *Request) RunsCommand() bool { return r.Kind == RequestCommand || r.Kind
 // looks at that: the time of a group can be ahead for long.
 func (r *Request) Locks() bool { return r.Kind == RequestBegin || r.Kind == RequestPrepare }
 
+// NeedsNoSession reports whether an encoded request ends something, and does no harm if it is applied again at any later time. It goes without a
+// session, since callers can use up those of its group and the slots of its node.
+func NeedsNoSession(request []byte) bool {
+	switch RequestKind(request[0]) {
+	case RequestDecide, RequestResolve, RequestInquire, RequestChores:
+		return true
+	}
+	return false
+}
+
 // Chores returns one request that does many chores.
 func Chores(all []Request) Request {
 	var body []byte

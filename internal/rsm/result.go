@@ -43,6 +43,14 @@ var refusals = [...]error{
 // commandRefusals are those of the refusals that a command can have.
 var commandRefusals = refusals[:6]
 
+// asAnswer keeps the error of a state machine's command, whose changes stay, from telling its caller that it was not applied and can be sent again.
+func asAnswer(err error) error {
+	if errors.Is(err, group.ErrSessionExpired) || errors.Is(err, group.ErrTooManySessions) || errors.Is(err, group.ErrOverloaded) {
+		return errors.New(err.Error())
+	}
+	return err
+}
+
 // EncodeResult appends the encoded answer to dst: result, or err if it is not nil.
 func EncodeResult(dst []byte, result []byte, err error) []byte {
 	if err == nil {

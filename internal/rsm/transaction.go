@@ -37,7 +37,7 @@ type Lock struct {
 	Change      []byte   // of the state, see package delta
 	Requests    []byte   // see requestSchedule
 	Steps       []byte   // all of them, in typed.StepsFormat; like the following, only in the coordinator
-	Key         []byte   // its ID and the fingerprint, if the caller gave one
+	Key         []byte   // its ID and the fingerprint, if the caller gave one, and one more byte if rememberBrief takes it
 	KeyTime     time.Duration
 }
 
@@ -212,13 +212,16 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 	}
 	l := Lock{Steps: r.Body}
 	if r.ID != (ID{}) {
-		fingerprint := fingerprintOf(r)
-		if first, err := c.lookUp(r, fingerprint); err != nil || first != nil {
+		fingerprint, lookUp := fingerprintOf(r), c.lookUp
+		l.Key, l.KeyTime = append(bytes.Clone(r.ID[:]), fingerprint[:]...), c.keyTime(r)
+		if r.Brief && c.Rules >= AnswerRules {
+			l.Key, lookUp = append(l.Key, 1), c.lookUpBrief
+		}
+		if first, err := lookUp(r, fingerprint); err != nil || first != nil {
 			return Answer{Body: first}, err
 		}
-		l.Key, l.KeyTime = append(bytes.Clone(r.ID[:]), fingerprint[:]...), c.keyTime(r)
 	}
-	if c.ledger.bytes(recordOutcome) >= maxOutcomeBytes {
+	if c.ledger.bytes(recordOutcome)-c.ledger.briefBytes() >= maxOutcomeBytes {
 		return Answer{}, fmt.Errorf("too many callers of its transactions have not waited for the outcome: %w", group.ErrOverloaded)
 	}
 	if c.object != nil && c.staysDormant() {
@@ -241,7 +244,11 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 // be tried again.
 func (c *clerk) conclude(l *Lock, o typed.Outcome) []byte {
 	encoded := typed.OutcomeFormat.Append(nil, o)
-	if len(l.Key) == 2*len(ID{}) && isAnswered(o) {
+	switch {
+	case len(l.Key) < 2*len(ID{}) || !isAnswered(o):
+	case len(l.Key) > 2*len(ID{}):
+		c.rememberBrief(ID(l.Key), ID(l.Key[len(ID{}):]), encoded)
+	default:
 		c.remember(ID(l.Key).key(recordKey), l.KeyTime, ID(l.Key[len(ID{}):]), encoded)
 	}
 	return encoded

@@ -1,0 +1,45 @@
+package callstream
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/refusal"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// Doubt turns an answer that says "nothing was applied" into an unknown outcome, if the request has a key and an earlier attempt has no answer. A
+// key does not keep a refusal, so that attempt can still arrive and be applied. The node and the client both call it, since either may be of release 3.
+func (a *Answer) Doubt(q *Request) {
+	if !q.Proposed || q.Verb != Command || q.Options.Key == "" || !group.CommandID(q.Options.CommandID).IsZero() {
+		return // the attempts share an id, and the session keeps whatever the first one got
+	}
+	refused := a.refusal(q.Options.Transaction)
+	if refused == nil {
+		return
+	}
+	text := strings.ReplaceAll(refused.Error(), group.ErrAborted.Error(), "a group did not answer")
+	a.Body, a.Failure = nil, &Failure{
+		Text:    "an earlier attempt has no answer and may still be applied; the last one has failed: " + quote.Short(text, maxText),
+		Causes:  causesOf(refused) &^ causesOf(group.ErrAborted),
+		Outcome: group.Unknown,
+	}
+}
+
+// refusal returns the refusal in an answer, if a caller would rely on it whatever the outcome of the call says.
+func (a *Answer) refusal(transaction bool) error {
+	var err error
+	if a.Failure != nil {
+		err = a.Failure.Err()
+	} else if !transaction {
+		return nil
+	} else if o, malformed := typed.OutcomeFormat.Decode(a.Body); malformed == nil && o.Failed {
+		err = &group.MachineError{Text: string(o.Failure)}
+	}
+	if _, ran := errors.AsType[*group.MachineError](err); ran && refusal.Is(err) || !ran && errors.Is(err, group.ErrAborted) {
+		return err
+	}
+	return nil
+}
