@@ -92,7 +92,14 @@ func (n adminNode) ChangeGroups(ctx context.Context, names []string, replicas in
 }
 
 func (n adminNode) RemoveGroup(ctx context.Context, name string, keep bool) error {
-	var opts []RemoveOption
+	return n.removeGroup(ctx, name, keep)
+}
+
+func (n adminNode) ForceRemoveGroup(ctx context.Context, name string, keep bool) error {
+	return n.removeGroup(ctx, name, keep, ForceRemoval())
+}
+
+func (n adminNode) removeGroup(ctx context.Context, name string, keep bool, opts ...RemoveOption) error {
 	if keep {
 		opts = append(opts, Keep())
 	}

@@ -253,7 +253,7 @@ func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) erro
 	n.members = &members.Members{Host: n.host, Client: n.client, Peers: n.peers, Route: n.router.Table.Get}
 	n.control = &control.Control{
 		ID: n.id, Name: n.cfg.Name, Limits: n.cfg.limits(), Log: n.log, Exec: n.exec, Host: n.host, Client: n.client,
-		Peers: n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Events: n.events, Draw: n.bootstrap.NewID,
+		Peers: n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Courier: n.courier, Events: n.events, Draw: n.bootstrap.NewID,
 		FollowCatalog: n.bootstrap.FollowCatalog, FollowNewest: n.bootstrap.FollowNewest,
 	}
 	n.router.Create, n.router.Revive, n.router.Begin, n.router.AllTold = n.create, n.revive, n.control.Begin, n.control.AllTold

@@ -18,10 +18,17 @@ type RemoveOption func(*control.RemoveRequest)
 // one without it. The next archive of the name replaces this one.
 func Keep() RemoveOption { return func(r *control.RemoveRequest) { r.Keep = true } }
 
+// ForceRemoval removes a group although other groups lose by it: its undelivered messages are never applied, and a transaction that it has
+// decided stays half done. The node logs a warning then. If another node must finish the removal, that one does not force it.
+func ForceRemoval() RemoveOption { return func(r *control.RemoveRequest) { r.Force = true } }
+
 // RemoveConsensusGroup removes a group. Its members stop and delete their data; those on nodes that are away do so when
 // they return. Without Keep the state is lost. If the group's leader cannot be reached within 3 s, the group is removed
 // anyway. Then its members may still acknowledge commands until they hear of the removal, and these commands are lost
 // too.
+//
+// First it delivers the group's messages, unless Keep keeps them, and the decisions of the transactions that it coordinates. If that fails for
+// 3 s, the error is ErrRefused; see ForceRemoval. A transaction that is not decided yet is aborted.
 //
 // If no group has the name, it cancels the pending effects of the groups that had it and have ended themselves.
 //

@@ -163,7 +163,8 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 		return msgpack.Marshal(v)
 	}
 	switch op {
-	case rpc.OpForward, rpc.OpForwardMove, rpc.OpTransfer, rpc.OpConfigure, rpc.OpSeal, rpc.OpReadState, rpc.OpRecoverCatalog, rpc.OpHalt, rpc.OpChangeEffects, rpc.OpLife:
+	case rpc.OpForward, rpc.OpForwardMove, rpc.OpTransfer, rpc.OpConfigure, rpc.OpSeal, rpc.OpReadState, rpc.OpRecoverCatalog, rpc.OpHalt, rpc.OpChangeEffects, rpc.OpLife,
+		rpc.OpSettle, rpc.OpBacksUp:
 		return n.control.Serve(ctx, from, b)
 	case rpc.OpStatus:
 		g, _, err := rpc.DecodeGroup(b)

@@ -95,6 +95,14 @@ func TestChangesInAScript(t *testing.T) {
 	}
 }
 
+func TestAForcedRemovalWarns(t *testing.T) {
+	s := newStand(t)
+	if code, _, errs := s.run("group", "rm", "orders", "--force", "-y"); code != 0 || !strings.Contains(errs, "half done") {
+		t.Errorf("exit %d, %q", code, errs)
+	}
+	s.asked("Force", "RemoveGroup orders false")
+}
+
 // A name that a group of another type has must not keep later groups from being added, however often the command is repeated.
 func TestAddManyGroupsGoesOnAfterATakenName(t *testing.T) {
 	s := newStand(t)

@@ -105,7 +105,7 @@ func newGroupAdd(a *app) *cobra.Command {
 }
 
 func newGroupRemove(a *app) *cobra.Command {
-	var yes, keep bool
+	var yes, keep, force bool
 	cmd := &cobra.Command{
 		Use:               "rm NAME",
 		Aliases:           []string{"remove"},
@@ -125,6 +125,11 @@ func newGroupRemove(a *app) *cobra.Command {
 			if yes && replaces != "" {
 				fmt.Fprintln(a.errs, quote.Line(replaces))
 			}
+			remove := (*admin.Client).RemoveGroup
+			if force {
+				remove = (*admin.Client).ForceRemoveGroup
+				fmt.Fprintln(a.errs, "warning: messages that the group cannot deliver now are lost, and transactions that it has decided may stay half done")
+			}
 			if !yes {
 				what := fmt.Sprintf("Group %s will be removed with all its data.", name)
 				if keep {
@@ -134,7 +139,7 @@ func newGroupRemove(a *app) *cobra.Command {
 					return err
 				}
 			}
-			if err := a.request(ctx, func(ctx context.Context, c *admin.Client) error { return c.RemoveGroup(ctx, name, keep) }); err != nil {
+			if err := a.request(ctx, func(ctx context.Context, c *admin.Client) error { return remove(c, ctx, name, keep) }); err != nil {
 				return err
 			}
 			done := map[string]any{"done": "rm", "group": name}
@@ -146,6 +151,7 @@ func newGroupRemove(a *app) *cobra.Command {
 	}
 	yesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&keep, "keep", false, "keep the last state, for group add --restore")
+	cmd.Flags().BoolVar(&force, "force", false, "also if its messages or the decisions of its transactions cannot be delivered; they are lost")
 	return cmd
 }
 

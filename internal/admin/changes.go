@@ -179,10 +179,13 @@ func (s *Server) removeGroup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	q := readQuery(r, "keep")
-	keep := q.flag("keep")
+	q := readQuery(r, "keep", "force")
+	keep, force := q.flag("keep"), q.flag("force")
 	if q.err != nil {
 		return q.err
+	}
+	if force {
+		return s.carryOut(w, r, func(ctx context.Context) error { return s.node.ForceRemoveGroup(ctx, name, keep) }, "keep", keep, "force", true)
 	}
 	return s.carryOut(w, r, func(ctx context.Context) error { return s.node.RemoveGroup(ctx, name, keep) }, "keep", keep)
 }

@@ -71,6 +71,11 @@ func (c *Client) RemoveGroup(ctx context.Context, name string, keep bool) error 
 	return c.change(ctx, routeRemoveGroup, name, url.Values{"keep": {strconv.FormatBool(keep)}}, nothingBody{})
 }
 
+// ForceRemoveGroup also removes a group whose messages or decisions cannot be delivered.
+func (c *Client) ForceRemoveGroup(ctx context.Context, name string, keep bool) error {
+	return c.change(ctx, routeRemoveGroup, name, url.Values{"keep": {strconv.FormatBool(keep)}, "force": {"true"}}, nothingBody{})
+}
+
 // ChangeGroups changes how many members groups should have, unless replicas is 0, and on which nodes, unless p is nil. It changes at
 // most MaxGroupsChanged at a time. The members change later. If some of the groups do not exist, it changes the others and returns an
 // error of KindNotFound.

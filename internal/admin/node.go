@@ -42,6 +42,8 @@ type Node interface {
 	// RemoveGroup removes the group and its data. With keep, its last state is kept
 	// as an archive.
 	RemoveGroup(ctx context.Context, name string, keep bool) error
+	// ForceRemoveGroup also removes a group whose messages or decisions cannot be delivered.
+	ForceRemoveGroup(ctx context.Context, name string, keep bool) error
 	// ChangeGroups changes how many members groups should have, unless replicas is 0, and on which nodes, unless p is nil. It
 	// returns when that is recorded. If some of the groups do not exist, it changes the others and returns an error of
 	// KindNotFound.

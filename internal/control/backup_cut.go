@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/backup"
@@ -15,17 +16,66 @@ import (
 // no group without such heartbeats.
 const cutTimeout = 2 * time.Second
 
+// A backup counts as interrupted if no node runs one at so many checks in a row.
+const (
+	cutChecks     = 4
+	cutCheckPause = 5 * time.Second
+)
+
+type cuts struct {
+	backups atomic.Int32 // that run here
+	watched atomic.Bool  // see WatchCut
+}
+
 // beginCut gives the nodes the number of a new backup, see rsm.AtCut. The backup must look at the catalog and at the groups only after that. It calls
 // end when it has read them.
 func (ctl *Control) beginCut(ctx context.Context) (number uint64, end func()) {
+	ctl.cuts.backups.Add(1)
 	for round := 0; round == 0 || round == 1 && ctl.Host.Cut() > number; round++ { // another node may know a higher one
 		number = max(uint64(ctl.Host.Now().UnixNano()), ctl.Host.Cut()+1) | 1
-		ctl.Host.RaiseCut(number)
-		rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), rpc.EncodeRequest(rpc.OpCut, number), cutTimeout, func(_ ident.NodeID, known uint64, _ error) {
-			ctl.Host.RaiseCut(known)
-		})
+		ctl.tellCut(ctx, number)
 	}
-	return number, func() { ctl.Host.RaiseCut(number + 1) }
+	return number, func() {
+		ctl.Host.RaiseCut(number + 1)
+		ctl.cuts.backups.Add(-1)
+	}
+}
+
+func (ctl *Control) tellCut(ctx context.Context, number uint64) {
+	ctl.Host.RaiseCut(number)
+	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), rpc.EncodeRequest(rpc.OpCut, number), cutTimeout, func(_ ident.NodeID, known uint64, _ error) {
+		ctl.Host.RaiseCut(known)
+	})
+}
+
+// WatchCut ends the cut of a backup whose node has stopped. The leader of the catalog calls it often: unlike other nodes, it cannot be cut off
+// from most of the fleet. It does not wait. If the backup runs after all, it reports the groups that it lacks.
+func (ctl *Control) WatchCut() {
+	number := ctl.Host.Cut()
+	if number%2 == 0 || ctl.cuts.watched.Swap(true) {
+		return
+	}
+	ctl.Exec.Background(func(ctx context.Context) {
+		defer ctl.cuts.watched.Store(false)
+		for range cutChecks {
+			if !ctl.Exec.Sleep(ctx, cutCheckPause) || ctl.Host.Cut() != number || ctl.mayBackUp(ctx) {
+				return
+			}
+		}
+		if info, _ := ctl.Host.Info(ctl.Catalog.Group()); info.Leader == ctl.ID {
+			ctl.Log.Warn("a backup was interrupted; groups no longer keep their state for it")
+			ctl.tellCut(ctx, number+1)
+		}
+	})
+}
+
+// mayBackUp reports whether a node runs a backup, or a release that cannot tell.
+func (ctl *Control) mayBackUp(ctx context.Context) bool {
+	may := ctl.cuts.backups.Load() > 0
+	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), []byte{byte(rpc.OpBacksUp)}, cutTimeout, func(_ ident.NodeID, runs bool, err error) {
+		may = may || runs || isUnknownOperation(err)
+	})
+	return may
 }
 
 // atCut returns a source that reads the states of a cut.

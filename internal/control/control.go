@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/effects"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/events"
@@ -45,6 +46,7 @@ type Control struct {
 	Catalog *catalog.Local
 	Router  *router.Router
 	Members *members.Members
+	Courier *courier.Courier
 	Events  *events.Log
 	Draw    func() uint64 // a random number, never zero
 	// FollowCatalog makes this node, and soon all others, follow the catalog that replaced the one before.
@@ -55,6 +57,7 @@ type Control struct {
 	beginnings beginnings
 	reads      reads
 	streams    streams
+	cuts       cuts
 }
 
 // Request is one task. Exactly one field is set.
@@ -173,6 +176,10 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 			return nil, err
 		}
 		return nil, ctl.serveRead(ctx, from, r)
+	case rpc.OpSettle:
+		return encoded(ctl.serveSettle(ctx, request[1:]))
+	case rpc.OpBacksUp:
+		return encoded(ctl.cuts.backups.Load() > 0, nil)
 	case rpc.OpHalt:
 		return encoded(ctl.serveHalt(ctx, request[1:]))
 	case rpc.OpTransfer:
@@ -212,6 +219,10 @@ func encoded[T any](v T, err error) ([]byte, error) {
 
 // askLeader sends a request to the leader of a group. The leader may get it twice.
 func (ctl *Control) askLeader(ctx context.Context, g *catalog.Group, op rpc.Operation, body []byte) (answer []byte, err error) {
+	return ctl.askLeaderWith(ctx, g, rpc.AppendGroup(nil, op, g.ID, body))
+}
+
+func (ctl *Control) askLeaderWith(ctx context.Context, g *catalog.Group, request []byte) (answer []byte, err error) {
 	err = ctl.Router.AtLeader(ctx, g.Name, func(ctx context.Context, route cache.Route) (err error) {
 		switch {
 		case route.Group < g.ID: // this drops the route, and the next attempt finds the group
@@ -219,7 +230,7 @@ func (ctl *Control) askLeader(ctx context.Context, g *catalog.Group, op rpc.Oper
 		case route.Group > g.ID:
 			return fmt.Errorf("group %q was removed and added again: %w", g.Name, group.ErrNoGroup)
 		}
-		answer, err = ctl.Client.Ask(ctx, route.Leader, rpc.AppendGroup(nil, op, g.ID, body))
+		answer, err = ctl.Client.Ask(ctx, route.Leader, request)
 		return err
 	})
 	return answer, err

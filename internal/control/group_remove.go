@@ -16,8 +16,9 @@ import (
 
 // RemoveRequest removes a group.
 type RemoveRequest struct {
-	Name string
-	Keep bool // the group becomes an archive
+	Name  string
+	Keep  bool // the group becomes an archive
+	Force bool `msgpack:",omitempty"` // also if other groups lose messages or decisions
 }
 
 func (ctl *Control) removeGroup(ctx context.Context, r *RemoveRequest) error {
@@ -55,7 +56,7 @@ func (ctl *Control) removeGroup(ctx context.Context, r *RemoveRequest) error {
 	if g, err = ctl.SetPhase(ctx, g, to); err != nil {
 		return err
 	}
-	return ctl.FinishRemoval(ctx, g)
+	return ctl.finishRemoval(ctx, g, r.Force)
 }
 
 // removeUnused removes a group that nobody has used yet. The error is ErrPhaseMoved if there is none of the name.
@@ -70,7 +71,11 @@ func (ctl *Control) removeUnused(ctx context.Context, name string) error {
 
 // FinishRemoval takes the remaining steps of a removal that the catalog has recorded. Two nodes may do so at the same time.
 func (ctl *Control) FinishRemoval(ctx context.Context, g *catalog.Group) error {
-	err := ctl.sealAndRemove(ctx, g)
+	return ctl.finishRemoval(ctx, g, false)
+}
+
+func (ctl *Control) finishRemoval(ctx context.Context, g *catalog.Group, force bool) error {
+	err := ctl.sealAndRemove(ctx, g, force)
 	var refused *catalog.Refusal
 	switch {
 	case err == nil:
@@ -99,13 +104,29 @@ func (ctl *Control) isArchived(ctx context.Context, g *catalog.Group) bool {
 
 // sealAndRemove seals a group and removes it. After the seal the group acknowledges nothing that the removal could lose or
 // the archive could lack.
-func (ctl *Control) sealAndRemove(ctx context.Context, g *catalog.Group) error {
+func (ctl *Control) sealAndRemove(ctx context.Context, g *catalog.Group, force bool) error {
 	keep := g.Phase == catalog.Archiving
-	if err := ctl.Seal(ctx, g); err != nil && keep {
+	err := ctl.Seal(ctx, g)
+	if err != nil && keep {
 		return fmt.Errorf("keep its state: %w", err)
 	}
-	_, err := ctl.Router.Propose(ctx, &catalog.RemoveGroup{Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, Keep: keep})
-	return err
+	var settled settleAnswer
+	if !errors.Is(err, catalog.ErrRefused) && !errors.Is(err, group.ErrNoGroup) { // else it has ended or is gone
+		settled = ctl.settleDebts(ctx, g, err == nil)
+	}
+	if settled.Debt != "" && !force {
+		return fmt.Errorf("%w: %s; try again when that is settled, or force the removal and lose it", catalog.ErrRefused, settled.Debt)
+	}
+	if _, err = ctl.Router.Propose(ctx, &catalog.RemoveGroup{Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, Keep: keep}); err != nil {
+		return err
+	}
+	if settled.Debt != "" {
+		ctl.Log.Warn("a group was removed by force: messages are lost, or a transaction may be half done", "group", g.Name, "lost", settled.Debt)
+	}
+	if len(settled.Streams) > 0 {
+		ctl.Exec.Background(func(ctx context.Context) { ctl.Courier.CloseStreams(ctx, settled.Streams) })
+	}
+	return nil
 }
 
 // sealTimeout limits how long a removal waits for the group's leader. A group without a leader can be removed too.
@@ -123,6 +144,7 @@ func (ctl *Control) Seal(ctx context.Context, g *catalog.Group) error {
 var errHasEnded = fmt.Errorf("the group has ended itself, and with it its state: %w", catalog.ErrRefused)
 
 func (ctl *Control) serveSeal(ctx context.Context, g ident.GroupID, epoch uint64) error {
+	ctl.awaitDebts(ctx, g)
 	if err := ctl.Exec.Outcome(ctx, func(done func(error)) { ctl.Host.Seal(g, epoch, done) }); err != nil {
 		return err
 	}

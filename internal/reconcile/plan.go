@@ -84,6 +84,7 @@ func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 	longest := min(planEvery, p.watchCalls(d.Report, v.Transferred > 0))
 	p.queue.add(p.Catalog.Group(), p.Exec.Now()) // its voters depend on which nodes are heard
 	p.reportHold(d.Report.SafetyHold)
+	p.Control.WatchCut()
 	if len(d.Abandoned) > 0 && p.finishing.CompareAndSwap(false, true) {
 		p.Exec.Background(func(ctx context.Context) {
 			defer p.finishing.Store(false)

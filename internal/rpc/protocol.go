@@ -69,6 +69,8 @@ const (
 	OpMessages                            // inspect.Messages: those of the groups led there that cannot be delivered
 	OpLife                                // group(8): see engine.Host.Life
 	OpOnlyHere                            // engine.OnlyHere: the objects that only the build there can serve
+	OpSettle                              // control.settleRequest: what others lose if the group is removed
+	OpBacksUp                             // no body: whether a backup runs there
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -262,6 +262,14 @@ func (n *Node) AddGroups(ctx context.Context, names []string, typeName string, r
 	return added, nil
 }
 
+// ForceRemoveGroup implements admin.Node.
+func (n *Node) ForceRemoveGroup(ctx context.Context, name string, keep bool) error {
+	if err := n.begin(ctx, "Force"); err != nil {
+		return err
+	}
+	return n.RemoveGroup(ctx, name, keep)
+}
+
 // RemoveGroup implements admin.Node.
 func (n *Node) RemoveGroup(ctx context.Context, name string, keep bool) error {
 	if err := n.begin(ctx, "RemoveGroup", name, keep); err != nil {

@@ -25,7 +25,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "removed-without-being-closed", Hazard: 38, File: "internal/control/group_remove.go", Level: ByFleets,
-		Old: "if err := ctl.Seal(ctx, g); err != nil && keep {", New: "if err := error(nil); err != nil && keep {",
+		Old: "err := ctl.Seal(ctx, g)\n", New: "err := error(nil)\n",
 		CaughtBy: fleetSeeds,
 	},
 	{
