@@ -77,6 +77,6 @@ var objectMutants = []Mutant{
 	},
 	{
 		Name: "object-loses-the-field-of-another-build", Hazard: 169, File: "group/object.go",
-		Old: "\tm.drift = found\n", New: "", CaughtBy: "./internal/testing/sim -run ^TestHazard169_",
+		Old: "\tm.drift = found\n", New: "", CaughtBy: "./internal/testing/sim -run ^TestHazard169_FieldsOf",
 	},
 }

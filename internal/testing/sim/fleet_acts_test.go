@@ -44,3 +44,14 @@ func TestHazard47_TheSafetyHoldStopsMoves(t *testing.T) {
 		return p
 	})
 }
+
+// Objects are unloaded before their first command, and builds with other fields load them. No node reports dropped fields.
+func TestHazard169_UnusedObjectsDropNoFields(t *testing.T) {
+	holdUntil(t, 3, []string{"rollbacks", "loads"}, func(seed uint64) Plan {
+		p := NewPlan(Fleets, 120*seed+6, AllFaults, Sound) // the builds differ in a field
+		p.Faults, p.pace, p.Duration, p.think = Deploy|Sleep, 8*time.Second, 25*time.Second, time.Hour
+		p.Size, p.founders, p.zones = Size{Nodes: 3, Groups: 4, Clients: 1}, 0, 1
+		p.config.SleepAfter, p.config.UnloadAfter = time.Second, time.Millisecond
+		return p
+	})
+}
