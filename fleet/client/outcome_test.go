@@ -55,6 +55,11 @@ func TestAResultThatIsTooLargeIsNoFailure(t *testing.T) {
 	count := group.Query0(d, "count", func(n *int) (int, error) { return *n, nil })
 	f := start(t, 1, func(c *fleet.Config) { c.Types = append(c.Types, d) })
 	c := connect(t, adminToken, addresses(f)...)
-	fails(t, errorOf(grow.Call(t.Context(), c, "a")), group.ErrResultLost, group.Unknown)
+	_, err := grow.Call(t.Context(), c, "a")
+	if errors.Is(err, group.ErrSessionExpired) { // the first attempt was too slow, and no session keeps such a result for the second
+		fails(t, err, group.ErrSessionExpired, group.Unknown)
+	} else {
+		fails(t, err, group.ErrResultLost, group.Unknown)
+	}
 	is(t, 1)(count.Call(t.Context(), c, "a"))
 }
