@@ -115,8 +115,11 @@ func (n *Node) awaitExisting(ctx context.Context, name string, t group.Type) err
 	if found.Type != t.TypeName() {
 		return fmt.Errorf("fleet: ensure group %q of type %q: there is one of type %q: %w", name, t.TypeName(), found.Type, group.ErrWrongType)
 	}
-	_, err = n.router.AwaitServing(ctx, name)
-	return err
+	leader, err := n.router.AwaitServing(ctx, name)
+	if err != nil {
+		return err
+	}
+	return n.control.ConfirmAlive(ctx, name, leader.Group) // the catalog may not know that it has ended
 }
 
 // create creates the group of a command, see group.OnDemand.

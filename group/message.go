@@ -82,35 +82,37 @@ func (o *Operation[S, A, R]) send(meta Meta, to string, arg *A, reply string) er
 	return sender.Send(&outbox.Message{To: to, Type: o.definition.name, Command: command, Reply: reply})
 }
 
-func (t *typedDefinition[S]) Reply(operation, from string, command, result []byte, failure error) []byte {
+func (t *typedDefinition[S]) Reply(operation, from string, command, result []byte, failure error, rules int) []byte {
 	o, payload, err := (*Definition[S])(t).find(command, false)
 	if err != nil { // a wrapper has translated the command
-		return replyOf[None, None](operation, Reply[None, None]{From: from, Error: err.Error()})
+		return replyOf[None, None](operation, Reply[None, None]{From: from, Error: err.Error()}, rules)
 	}
-	return o.reply(operation, from, payload, result, failure)
+	return o.reply(operation, from, payload, result, failure, rules)
 }
 
-func (o *Operation[S, A, R]) reply(operation, from string, payload, result []byte, failure error) []byte {
+func (o *Operation[S, A, R]) reply(operation, from string, payload, result []byte, failure error, rules int) []byte {
 	r := Reply[A, R]{From: from}
-	if err := o.argument.Under(codec.WideRules).Decode(payload, &r.Arg); failure == nil {
-		if err = cmp.Or(err, o.result.Under(codec.WideRules).Decode(result, &r.Result)); err != nil {
-			failure = fmt.Errorf("%v: %w", err, ErrResultLost)
+	if err := o.argument.Under(rules).Decode(payload, &r.Arg); failure == nil {
+		if failure = cmp.Or(err, o.result.Under(rules).Decode(result, &r.Result)); failure != nil && rules > codec.WideRules {
+			failure = fmt.Errorf("%v: %w", failure, ErrResultLost)
 		}
 	}
 	if failure != nil {
-		r.Error = quote.Shorten(failure.Error(), 64<<10)
+		if r.Error = quote.Shorten(failure.Error(), 64<<10); rules <= codec.WideRules { // as replicas of release 3 do
+			r.Error = fmt.Sprintf("%.65536s", failure.Error())
+		}
 		if r.Error == "" {
 			r.Error = "failed"
 		}
 	}
-	return replyOf(operation, r)
+	return replyOf(operation, r, rules)
 }
 
 // replyCodecs has a *codec.Codec for each reflect.Type of a Reply. Few operations need one.
 var replyCodecs sync.Map
 
 // replyOf returns the command for a reply. The sender could define its operation, so the type can be encoded, and the values were just decoded.
-func replyOf[A, R any](operation string, r Reply[A, R]) []byte {
+func replyOf[A, R any](operation string, r Reply[A, R], rules int) []byte {
 	typ := reflect.TypeFor[Reply[A, R]]()
 	known, ok := replyCodecs.Load(typ)
 	if !ok {
@@ -118,7 +120,7 @@ func replyOf[A, R any](operation string, r Reply[A, R]) []byte {
 		replyCodecs.Store(typ, known)
 	}
 	if c := known.(*codec.Codec); c != nil {
-		if b, err := c.Under(codec.WideRules).Append(appendOperation(nil, operation), &r); err == nil {
+		if b, err := c.Under(rules).Append(appendOperation(nil, operation), &r); err == nil {
 			return b
 		}
 	}

@@ -152,7 +152,7 @@ type stateOperation[S any] interface {
 	run(meta Meta, state *S, payload []byte) ([]byte, error)
 	check(payload []byte, rules int, strict bool) error
 	mark() uint64
-	reply(operation, from string, payload, result []byte, failure error) []byte
+	reply(operation, from string, payload, result []byte, failure error, rules int) []byte
 }
 
 func (o *Operation[S, A, R]) mark() uint64 { return o.bit }

@@ -201,7 +201,7 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 			}
 			return nil, ctl.Exec.Outcome(ctx, func(done func(error)) { ctl.Host.Configure(g, c, done) })
 		case op == rpc.OpLife:
-			life, err := ctl.Host.Life(g)
+			life, err := ctl.Host.Life(ctx, g)
 			return binary.LittleEndian.AppendUint64(nil, life), err
 		case op == rpc.OpSeal && len(body) == 8:
 			return nil, ctl.serveSeal(ctx, g, binary.LittleEndian.Uint64(body))

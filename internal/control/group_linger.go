@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -122,9 +123,11 @@ func (ctl *Control) inherit(ctx, limited context.Context, old *catalog.Group, r 
 	}
 	next, err := state()
 	if err == nil {
-		next, err = remains.Inherit(next)
+		next, err = remains.Inherit(next, old.Type == r.Type)
 	}
-	if err != nil {
+	if errors.Is(err, rsm.ErrCannotInherit) {
+		return fmt.Errorf("%v: %w", err, catalog.ErrGroupExists)
+	} else if err != nil {
 		return err
 	}
 	archive, epoch := r.Replaces, r.ReplacesEpoch
@@ -178,14 +181,10 @@ func (ctl *Control) endedLife(ctx context.Context, g *catalog.Group) (uint64, er
 	}
 	limited, cancel := ctl.Exec.WithTimeout(ctx, lifeTimeout)
 	defer cancel()
-	b, err := ctl.askLeader(limited, g, rpc.OpLife, nil)
-	if err != nil || len(b) != 8 {
-		if errors.Is(err, group.ErrNoGroup) {
-			return 0, err
-		}
-		return 0, catalog.ErrGroupExists
-	}
-	switch life := binary.LittleEndian.Uint64(b); {
+	switch life, err := ctl.askLife(limited, g); {
+	case errors.Is(err, group.ErrNoGroup):
+		return 0, err
+	case err != nil:
 	case life == engine.LifeOver:
 		return 0, fmt.Errorf("group %q has just ended: %w", g.Name, rpc.ErrNobodyToAsk)
 	case life%2 == 0:
@@ -197,6 +196,26 @@ func (ctl *Control) endedLife(ctx context.Context, g *catalog.Group) (uint64, er
 		}
 	}
 	return 0, catalog.ErrGroupExists
+}
+
+func (ctl *Control) askLife(ctx context.Context, g *catalog.Group) (uint64, error) {
+	b, err := ctl.askLeader(ctx, g, rpc.OpLife, nil)
+	if err != nil || len(b) != 8 {
+		return 0, cmp.Or(err, rpc.ErrMalformedRequest)
+	}
+	return binary.LittleEndian.Uint64(b), nil
+}
+
+// ConfirmAlive returns ErrNoGroup if the leader of a group says that it has ended.
+func (ctl *Control) ConfirmAlive(ctx context.Context, name string, g ident.GroupID) error {
+	if !ctl.Host.KnowsLives() {
+		return nil
+	}
+	life, err := ctl.askLife(ctx, &catalog.Group{ID: g, Name: name})
+	if life%2 == 1 {
+		return fmt.Errorf("group %q has ended: %w", name, group.ErrNoGroup)
+	}
+	return err
 }
 
 // wake lets a group that lingers begin the life that the catalog has given it.

@@ -194,11 +194,6 @@ func (ctl *Control) addFrom(ctx context.Context, head *backup.Head, g *backup.Gr
 			return backup.ErrAlready
 		}
 	}
-	if c := ctl.Catalog.Load(); !g.Kept && c != nil {
-		if there, ok := c.Group(name); ok && there.Lingers() && there.Recovered == how && there.Life == 1 { // it was restored like that
-			return backup.ErrAlready
-		}
-	}
 	if err := ctl.makeRoom(ctx, name); err != nil {
 		return err
 	}

@@ -30,22 +30,25 @@ func (h *Host) KnowsLives() bool {
 	return c.applyState.rules.Load() >= rsm.AnswerRules
 }
 
-// Life returns the life of a group that is led here. It is 0 if the member is unloaded: then the catalog has been told.
-func (h *Host) Life(g ident.GroupID) (uint64, error) {
-	m, u := h.find(g)
-	switch {
-	case m == nil && u == nil:
-		return 0, noMember(g)
-	case m == nil:
-		return 0, nil
-	case m.applyState.sealed.Load() == rsm.EndedSeal:
+// Life returns the life of a group that is led here. It is 0 while the group is closed, as during a restore.
+func (h *Host) Life(ctx context.Context, g ident.GroupID) (uint64, error) {
+	if info, here := h.Info(g); here && info.Ended() {
 		return LifeOver, nil
+	} else if here && info.Sealed != 0 {
+		return 0, nil
 	}
-	if _, err := h.leading(g); err != nil {
+	if _, err := h.Committed(ctx, g); err != nil {
+		return 0, err
+	}
+	m, err := h.loaded(ctx, g)
+	if err != nil {
 		return 0, err
 	}
 	if m.lockBriefly() == nil { // the caller that has ended it may have its answer before the entry is published
 		defer m.applyState.machineMu.RUnlock()
+	}
+	if m.applyState.sealed.Load() == rsm.EndedSeal {
+		return LifeOver, nil
 	}
 	return m.applyState.ledgerInfo().Life, nil
 }

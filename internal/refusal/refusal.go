@@ -10,7 +10,6 @@ package refusal
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/typed"
@@ -21,15 +20,12 @@ var reasons = [...]error{
 	group.ErrStateMismatch, group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode,
 }
 
-// Is reports whether the error of an object's command is a refusal. It also looks at the text, since that is all that reaches a caller. So the
-// group and its callers decide alike, however the command has wrapped the error.
+// Is reports whether the error of an object's command is a refusal. A caller gets only the text of that error, so there it also holds for an answer
+// that quotes a refusal.
 func Is(err error) bool {
 	if err == nil {
 		return false
 	}
-	if _, unreadable := errors.AsType[*typed.Unreadable](err); unreadable {
-		return true
-	}
-	text := err.Error()
-	return slices.ContainsFunc(reasons[:], func(reason error) bool { return errors.Is(err, reason) || strings.Contains(text, reason.Error()) })
+	_, unreadable := errors.AsType[*typed.Unreadable](err)
+	return unreadable || slices.ContainsFunc(reasons[:], func(reason error) bool { return errors.Is(err, reason) })
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -357,12 +358,10 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	if work.drift != nil && work.drift.Commands != nil {
 		return nil, work.drift.Commands
 	}
+	e.noRoom = nil
 	meta := withCommand(e.meta, typed.Command{Outbox: &e.trial, Strict: true})
 	if result, err = work.apply(&meta, command, &e.trial); err != nil {
-		if text := err.Error(); len(text) > maxErrorBytes {
-			err = errors.New(quote.Shorten(text, maxErrorBytes))
-		}
-		return nil, err
+		return nil, e.failure(err)
 	}
 	if e.resultRoom > 0 && len(result) > e.resultRoom {
 		return nil, resultTooLarge(len(result), e.resultRoom)
@@ -389,6 +388,26 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	}
 	return result, nil
 }
+
+// failure returns the error of a command as it is kept. If the command has passed on only the text of a refusal that it met, it is that refusal.
+func (e *evaluator) failure(err error) error {
+	text := err.Error()
+	if e.noRoom != nil && strings.Contains(text, e.noRoom.Error()) {
+		err = errors.Join(err, e.noRoom)
+	} else if len(text) <= maxErrorBytes {
+		return err
+	}
+	return &retold{quote.Shorten(text, maxErrorBytes), err}
+}
+
+// retold is an error with another text.
+type retold struct {
+	text  string
+	cause error
+}
+
+func (e *retold) Error() string { return e.text }
+func (e *retold) Unwrap() error { return e.cause }
 
 // takeMachine returns a machine for one command or step, see decodeAnew.
 func (e *evaluator) takeMachine() (work *decoded) {

@@ -13,6 +13,9 @@ import (
 // ErrAwake is returned by ReadRemains for a group that has not ended.
 var ErrAwake = errors.New("the group has not ended")
 
+// ErrCannotInherit is returned by Inherit for a snapshot that has ended too, or that has open work of its own while the remains do.
+var ErrCannotInherit = errors.New("a group of this name has ended and still has messages or decisions, and the state has others: remove that group first")
+
 // Remains are what a dormant group owes. The group that replaces it inherits them.
 type Remains struct{ state State }
 
@@ -35,9 +38,8 @@ func (r *Remains) NeedType() bool {
 	return r.state.Effects.Len() > 0 || r.state.ledger.count(recordMessage) > 0
 }
 
-// Inherit returns a snapshot with the remains added. It can be called once. If the snapshot is from an earlier time of the same name, the remains know
-// better which messages and transactions are open. So of its ledger only the keys stay.
-func (r *Remains) Inherit(snapshot io.Reader) (io.Reader, error) {
+// Inherit returns a snapshot with the remains added. It can be called once. The keys of both stay, and the messages and transactions of the one that has any.
+func (r *Remains) Inherit(snapshot io.Reader, sameType bool) (io.Reader, error) {
 	old := &r.state
 	var s State
 	s.Init(old.Identity, group.Config{}, 0, 0)
@@ -48,24 +50,35 @@ func (r *Remains) Inherit(snapshot io.Reader) (io.Reader, error) {
 	if s.object = o; o != nil && !blank {
 		o.data = []byte{0} // Head only asks whether there is any
 	}
-	if s.ledger != nil {
-		for id, answer := range s.ledger.answersOf(recordKey).byID {
-			if key := id.key(recordKey); old.ledger.get(key) == nil {
-				old.put(key, answer)
-			}
-		}
+	if s.Dormant() || s.ledger.awaitsOthers() && old.ledger.awaitsOthers() {
+		return nil, ErrCannotInherit
 	}
-	old.put(counterDormant, s.ledger.get(counterDormant))
-	old.put(counterLife, nil)
-	old.put(counterReported, nil)
+	s.joinLedger(old)
+	if s.cut = old.cut; s.cut != nil && !sameType { // a backup must not take the saved state for one of this type
+		s.cut.since, s.cut.saved = s.cut.number, nil
+	}
 	if s.Effects, err = joinEffects(&old.Effects, &s.Effects); err != nil {
 		return nil, fmt.Errorf("the group that had the name still has effects: %w", err)
 	}
 	if old.sessions.highest > s.sessions.highest {
 		s.sessions = old.sessions
 	}
-	s.ledger, s.cut, s.Time, s.Rules = old.ledger, old.cut, max(s.Time, old.Time), max(s.Rules, old.Rules, AnswerRules)
+	s.Time, s.Rules = max(s.Time, old.Time), max(s.Rules, old.Rules, AnswerRules)
 	return io.MultiReader(bytes.NewReader(s.Head()), snapshot), nil
+}
+
+// joinLedger adds the records of a dormant group, but not its life. Where both have one, the dormant group's is the later one.
+func (s *State) joinLedger(old *State) {
+	horizon := max(s.ledger.number(counterHorizon), old.ledger.number(counterHorizon))
+	for r := (reader{rest: old.ledger.appendTo(nil)}); len(r.rest) > 0; {
+		s.put(r.text(), r.bytes())
+	}
+	for _, counter := range []string{counterDormant, counterLife, counterReported, counterHorizon} {
+		s.put(counter, nil)
+	}
+	if horizon != 0 {
+		s.put(counterHorizon, appendNumbers(nil, horizon))
+	}
 }
 
 // joinEffects returns the effects of a group that has ended, followed by those of the next one.

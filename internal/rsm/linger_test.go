@@ -63,7 +63,7 @@ func TestTheNextGroupInheritsKeysAndEffects(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	joined, err := remains.Inherit(bytes.NewReader(snapshotOf(t, earlier)))
+	joined, err := remains.Inherit(bytes.NewReader(snapshotOf(t, earlier)), true)
 	s := newState(build)
 	if err == nil {
 		err = s.Restore(joined, earlier.Index)
@@ -77,5 +77,28 @@ func TestTheNextGroupInheritsKeysAndEffects(t *testing.T) {
 	_, _ = serveRequest(t, s, Request{Body: build.item(2, wish{Cancel: "order"}).Body})
 	if left := s.Effects.Ordered(); len(left) != 1 || left[0].Number != old.Effects.Ordered()[0].Number {
 		t.Errorf("after it has canceled its own effect, it has %+v", left)
+	}
+}
+
+func TestARestoredStateKeepsItsOpenWork(t *testing.T) {
+	for _, both := range []bool{false, true} {
+		build, old := dormantShop(t, AnswerRules)
+		earlier := newState(build)
+		_, _ = serveRequest(t, earlier, Request{Kind: RequestDeliver, ID: ID{3}, Stamp: 1, Number: 1, Body: build.item(1, wish{}).Body})
+		if both {
+			old.put(ID{4}.key(recordSender), []byte{1})
+		}
+		remains, err := ReadRemains(bytes.NewReader(snapshotOf(t, old)), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := newState(build)
+		joined, err := remains.Inherit(bytes.NewReader(snapshotOf(t, earlier)), true)
+		if err == nil {
+			err = s.Restore(joined, earlier.Index)
+		}
+		if both != errors.Is(err, ErrCannotInherit) || !both && (s.ledger.number(ID{3}.key(recordSender)) != 1 || s.ledger.count(recordKey) != 1) {
+			t.Errorf("both have open work: %v; the error is %v, and the ledger %+v", both, err, s.ledger)
+		}
 	}
 }

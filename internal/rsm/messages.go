@@ -252,7 +252,7 @@ func (c *clerk) runMessage(r *Request) error {
 		} else if size > maxMessageCommand {
 			result, err = nil, fmt.Errorf("the command was applied, but its result has %d bytes, and a reply at most %d", size, maxMessageCommand)
 		}
-		command := c.definition.Reply(r.Reply, c.Name, bytes.Clone(r.Body), result, err)
+		command := c.definition.Reply(r.Reply, c.Name, bytes.Clone(r.Body), result, err, int(max(c.Rules, DeployRules)))
 		c.enqueue(&outbox.Message{To: r.Name, Type: r.Type, Command: command, IsReply: true})
 	}
 	return nil

@@ -2,8 +2,10 @@ package rsm
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -43,7 +45,7 @@ func TestOnlyAnAnswerIsKeptOrUsesUpAMessage(t *testing.T) {
 		{errors.New("not enough money"), false},
 		{fmt.Errorf("the amount: %w", group.ErrInvalidArgument), false},
 		{group.ErrTooManyPending, true},
-		{fmt.Errorf("%v, so the order waits", group.ErrTooManyMessages), true},
+		{fmt.Errorf("the other group said: %v", group.ErrTooManyMessages), false},
 		{fmt.Errorf("%w (order 7)", group.ErrOverloaded), true},
 		{group.ErrStateMismatch, true},
 	} {
@@ -111,5 +113,26 @@ func TestAnAskGetsItsReplyWhateverTheSizeOfTheAnswer(t *testing.T) {
 		if err != nil || !s.Blank() || len(replies) != 1 || size == 0 && !bytes.Contains(replies[0].Command, []byte("x: "+cause.Error())) {
 			t.Errorf("a result of %d bytes: %v, and %d replies", size, err, len(replies))
 		}
+	}
+}
+
+func TestACommandMayPassOnOnlyTheTextOfARefusal(t *testing.T) {
+	d, runs := group.DefineObject("t", func() *int { return new(int) }), 0
+	mail := group.Effect(d, "mail", func(context.Context, group.Caller, string, int) error { return nil })
+	group.Command0WithMeta(d, "c", func(m group.Meta, _ *int) (int, error) {
+		for runs++; ; {
+			if err := mail.Do(m, fmt.Sprint(rand.Uint64()), 0); err != nil {
+				return 0, fmt.Errorf("%v, so the order waits", err)
+			}
+		}
+	})
+	s := newState(d)
+	for range 2 {
+		if _, err := serveRequest(t, s, Request{ID: ID{1}, Body: []byte("\x01c\x80")}); !errors.Is(err, group.ErrTooManyPending) {
+			t.Fatal(err)
+		}
+	}
+	if runs != 2 {
+		t.Error("the key has kept the refusal")
 	}
 }

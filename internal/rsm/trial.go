@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/outbox"
 	"github.com/raftfleet/raftfleet/internal/pending"
 )
@@ -16,8 +17,9 @@ type trial struct {
 	undo     []func()
 	ended    bool
 	now      int64
-	item     int  // counts the results of the entry
-	holding  bool // the requests go into a Lock
+	item     int   // counts the results of the entry
+	holding  bool  // the requests go into a Lock
+	noRoom   error // the last refusal that the command has met, without its context
 }
 
 // A mark is a point to which a trial can go back.
@@ -51,7 +53,9 @@ func (t *trial) put(key string, value []byte) {
 // Send implements outbox.Sender.
 func (t *trial) Send(m *outbox.Message) error {
 	err := t.books().send(m)
-	if err == nil && t.holding {
+	if err != nil {
+		t.noRoom = group.ErrTooManyMessages
+	} else if t.holding {
 		t.requests = appendBytes(appendStrings(append(t.requests, requestSend), m.To), appendMessage(nil, m))
 	}
 	return err
@@ -68,6 +72,7 @@ func (t *trial) setTimer(timer *pending.Timer) error {
 	timers := &t.state.Timers
 	old := timers.Get(timer.Operation, timer.Key)
 	if err := timers.Set(timer); err != nil {
+		t.noRoom = group.ErrTooManyPending
 		return err
 	}
 	t.requests = appendSchedule(t.requests, timer)
@@ -94,6 +99,7 @@ func (t *trial) Do(action, key string, arg []byte) error {
 	added := &pending.Effect{Number: last + 1, Action: action, Key: key, Arg: arg}
 	old, err := effects.Add(added)
 	if err != nil {
+		t.noRoom = group.ErrTooManyPending
 		return err
 	}
 	t.requests = appendBytes(appendStrings(append(t.requests, requestDo), action, key), arg)

@@ -36,7 +36,7 @@ type Definition interface {
 	// Options returns those of every call.
 	Options() []calloption.Option
 	// Reply returns the command with which an operation of a sender gets the result or error of its message. from is the group that has run it.
-	Reply(operation, from string, command, result []byte, failure error) []byte
+	Reply(operation, from string, command, result []byte, failure error, rules int) []byte
 }
 
 // The keys of callers.

@@ -64,7 +64,7 @@ var objectMutants = []Mutant{
 	},
 	{
 		Name: "object-keeps-the-change-of-a-failed-command", Hazard: 168, File: "internal/rsm/evaluate.go",
-		Old: "\t\tif text := err.Error();", New: "e.data, _ = work.typed.AppendObject(nil)\nif text := err.Error();", CaughtBy: objectsHold,
+		Old: "\t\treturn nil, e.failure(err)", New: "e.data, _ = work.typed.AppendObject(nil)\nreturn nil, e.failure(err)", CaughtBy: objectsHold,
 	},
 	{
 		Name: "object-keeps-the-requests-of-a-failed-command", Hazard: 168, File: "internal/rsm/evaluate.go",
