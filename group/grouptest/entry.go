@@ -110,10 +110,17 @@ func (g *Group) evaluate(items []rsm.Item) []rsm.Output {
 
 func (g *Group) apply(entry []byte) outcome {
 	g.taken = nil
-	o := outcome{replica: g.live}
+	o, was := outcome{replica: g.live}, g.ended()
 	if o.err = g.live.Apply(g.live.Index+1, entry, &o); o.err != nil {
 		g.fail("%s: %v", g.last, o.err)
 	}
+	if g.ended() && !was {
+		o.ends = append(o.ends, g.live)
+	}
+	for _, last := range o.ends {
+		g.showLast(last)
+	}
+	g.used, g.vacant = g.now, g.vacant && len(o.ends) == 0 && (g.live.Blank() || !g.live.IsObject() && len(o.runs) == 0)
 	return o
 }
 

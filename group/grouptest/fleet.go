@@ -23,13 +23,16 @@ import (
 // A Fleet is many named groups of several types, for one test. It is a [group.Caller] and a [group.Lister], and checks each group like a [Group].
 // A transaction is over when its call returns. Messages wait for [Fleet.Deliver], so a test can also see what is true while they are under way. Its
 // methods are safe for concurrent use.
+//
+// Groups begin and end as in a fleet, but without delays: one that has ended no longer counts for MaxGroups. MaxLingering is not applied, and a group of
+// another type does not inherit the keys of its name.
 type Fleet struct {
 	t     testing.TB
 	types map[string]group.Type
 
 	mu     sync.Mutex
 	groups map[string]*Group
-	unused map[string]bool // groups that are only watched so far
+	former []*Group // that were replaced. Their effects still run
 	added  int
 	now    time.Time
 }
@@ -39,28 +42,43 @@ var _ group.Lister = (*Fleet)(nil)
 // NewFleet returns a fleet without groups. Those of types that are [group.OnDemand] begin with their first command, and others with [Fleet.Add]. Its time
 // begins at 2026-01-01 00:00 UTC.
 func NewFleet(t testing.TB, types ...group.Type) *Fleet {
-	f := &Fleet{t: t, types: make(map[string]group.Type), groups: make(map[string]*Group), unused: make(map[string]bool), now: firstTime}
+	f := &Fleet{t: t, types: make(map[string]group.Type), groups: make(map[string]*Group), now: firstTime}
 	for _, typ := range types {
 		f.types[typ.TypeName()] = typ
 	}
 	return f
 }
 
-// Add adds a group, and returns it. The test fails if the name is taken.
+// Add adds a group, and returns it. The test fails if the name is not valid or is taken. That of a group that has ended is free.
 func (f *Fleet) Add(name string, typ group.Type) *Group {
 	f.t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if g := f.groups[name]; g != nil && !g.isOver() {
+	g := f.groups[name]
+	switch err := checkName(name); {
+	case err != nil:
+		f.t.Fatalf("grouptest: add group %q: %v", name, err)
+	case g == nil:
+	case g.exists():
 		f.t.Fatalf("grouptest: there is a group %q already", name)
+	case g.typ.TypeName() == typ.TypeName() && (!g.isOver() || typed.Of(typ) != nil && typed.Of(typ).OnDemand()):
+		g.revive(name) // with its keys, messages and watchers
+		return g
+	case g.owesOthers():
+		f.t.Fatalf("grouptest: add group %q: %v", name, errOwing)
 	}
 	return f.add(name, typ)
 }
 
+var errOwing = fmt.Errorf("the last group of the name has another type, and its effects or messages are not done: %w", group.ErrOverloaded)
+
 func (f *Fleet) add(name string, typ group.Type) *Group {
 	g := New(f.t, typ)
+	if old := f.groups[name]; old != nil {
+		f.former = append(f.former, old)
+	}
 	f.added++
-	g.Caller, g.now = f, f.now
+	g.Caller, g.now, g.used = f, f.now, f.now
 	g.start(ident.GroupID(f.added)<<20, nil) // with room for the next groups of the name
 	g.live.Name, f.groups[name] = name, g
 	return g
@@ -73,26 +91,40 @@ func (f *Fleet) Group(name string) *Group {
 	return f.groups[name]
 }
 
-// find returns the group for a call, which it creates if the options allow that.
-func (f *Fleet) find(op, name string, o calloption.Options) (*Group, error) {
-	g, typ, err := f.groups[name], f.types[o.Type], group.ErrNoGroup
+// find returns the group for a call or request, which it creates if the options allow that. r is nil for a query or watch.
+func (f *Fleet) find(op, name string, o calloption.Options, r *rsm.Request) (*Group, error) {
+	g, typ, err := f.groups[name], f.types[o.Type], error(nil)
+	same := g != nil && g.typ.TypeName() == o.Type
 	switch {
-	case g != nil && (o.OnDemand == nil || !g.isOver()):
-		if op == "command" && o.OnDemand != nil {
-			delete(f.unused, name)
-		}
-		if o.OnDemand != nil || !f.unused[name] {
-			return g, nil
-		}
-	case g != nil && g.typ.TypeName() == o.Type:
-		return g, nil // it begins anew by itself
-	case o.OnDemand != nil && typ == nil:
+	case g != nil && (g.exists() || r != nil && g.answers(r)):
+		return g, nil
+	case g != nil && r != nil && r.Kind != rsm.RequestCommand && r.Kind != rsm.RequestDeliver && o.Type == "":
+		return g, nil // it settles what it owes
+	case o.OnDemand == nil:
+		err = group.ErrNoGroup
+	case typ == nil && !same:
 		err = fmt.Errorf("type %q was not given to NewFleet: %w", o.Type, group.ErrUnknownType)
-	case o.OnDemand != nil:
-		f.unused[name] = op != "command"
-		return f.add(name, typ), nil
+	case name == catalogName:
+		err = fmt.Errorf("the name stands for the fleet's own state: %w", group.ErrWrongType)
+	case r != nil:
+		err = f.mayCreate(name, o)
 	}
-	return nil, &group.CallError{Op: op, Group: name, Outcome: group.Final, Err: err}
+	switch {
+	case err != nil:
+	case same:
+		return g, nil // it begins anew by itself
+	case op == "query": // which creates nothing
+		g = New(f.t, typ)
+		g.now = f.now
+		return g, nil
+	case g != nil && g.owesOthers():
+		err = errOwing
+	default:
+		g = f.add(name, typ)
+		g.vacant = true
+		return g, nil
+	}
+	return nil, &group.CallError{Op: op, Group: name, Outcome: group.OutcomeOf(err), Err: err}
 }
 
 // Command implements [group.Caller].
@@ -117,7 +149,9 @@ func (f *Fleet) Commands(ctx context.Context, name string, commands [][]byte, op
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		var g *Group
-		if g, err = f.find("command", name, calloption.Resolve(opts)); err == nil {
+		o := calloption.Resolve(opts)
+		r, _ := rsm.Keyed(rsm.RequestCommand, o.Key, nil) // the group refuses a key that is not valid
+		if g, err = f.find("command", name, o, &r); err == nil {
 			return g.Commands(ctx, name, commands, opts...)
 		}
 	}
@@ -131,7 +165,7 @@ func (f *Fleet) Query(ctx context.Context, name string, query []byte, opts ...gr
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	g, err := f.find("query", name, calloption.Resolve(opts))
+	g, err := f.find("query", name, calloption.Resolve(opts), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +179,7 @@ func (f *Fleet) Watch(ctx context.Context, name string, query []byte, opts ...gr
 		err := refuseNested("watch", name)
 		if err == nil {
 			f.mu.Lock()
-			g, err = f.find("watch", name, calloption.Resolve(opts))
+			g, err = f.find("watch", name, calloption.Resolve(opts), nil)
 			f.mu.Unlock()
 		}
 		if err != nil {
@@ -162,7 +196,7 @@ func (f *Fleet) GroupNames(_ context.Context, typeName string, filter group.Filt
 	defer f.mu.Unlock()
 	names := slices.DeleteFunc(f.names(), func(name string) bool {
 		g := f.groups[name]
-		return f.unused[name] || g.Ended() || name <= filter.After || !strings.HasPrefix(name, filter.Prefix) || typeName != "" && g.typ.TypeName() != typeName
+		return !g.exists() || name <= filter.After || !strings.HasPrefix(name, filter.Prefix) || typeName != "" && g.typ.TypeName() != typeName
 	})
 	return names[:max(0, min(limit, len(names)))], nil
 }
@@ -189,11 +223,14 @@ func (f *Fleet) Advance(d time.Duration) {
 // RunEffects is [Group.RunEffects] for all groups, in the order of their names.
 func (f *Fleet) RunEffects(ctx context.Context) error {
 	f.mu.Lock()
-	names, groups := f.names(), maps.Clone(f.groups)
+	groups := slices.Clone(f.former)
+	for _, name := range f.names() {
+		groups = append(groups, f.groups[name])
+	}
 	f.mu.Unlock()
 	var errs []error
-	for _, name := range names {
-		errs = append(errs, groups[name].RunEffects(ctx))
+	for _, g := range groups {
+		errs = append(errs, g.RunEffects(ctx))
 	}
 	return errors.Join(errs...)
 }
@@ -255,9 +292,11 @@ func (p *poster) Post(ctx context.Context, to courier.Address, requests ...rsm.R
 	}
 	results := make([]group.Result[rsm.Answer], len(requests))
 	for i := range requests {
-		g, err := f.find("command", to.Name, o)
-		if err == nil {
-			results[i].Value, err = g.request(ctx, to.Name, &requests[i], o)
+		err := rsm.ErrEnded
+		for range 2 { // a timer that was due may end the group first
+			if errors.Is(err, rsm.ErrEnded) || errors.Is(err, rsm.ErrAgain) {
+				results[i].Value, err = f.request(ctx, to.Name, &requests[i], o)
+			}
 		}
 		if err == nil && requests[i].Kind == rsm.RequestBegin {
 			err = f.runErrands(courier.TransactionErrands)
@@ -265,6 +304,14 @@ func (p *poster) Post(ctx context.Context, to courier.Address, requests ...rsm.R
 		results[i].Err = err
 	}
 	return results
+}
+
+func (f *Fleet) request(ctx context.Context, name string, r *rsm.Request, o calloption.Options) (rsm.Answer, error) {
+	g, err := f.find("command", name, o, r)
+	if err != nil {
+		return rsm.Answer{}, err
+	}
+	return g.request(ctx, name, r, o)
 }
 
 // isOver reports whether the group has ended, and does not linger.

@@ -30,7 +30,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"sync"
 	"testing"
@@ -56,7 +55,9 @@ type Group struct {
 	live         *rsm.State
 	stateMachine bool // although its type is an object
 	older        int  // by how many versions its behavior is older than the newest
-	now          time.Time
+	now, used    time.Time
+	vacant       bool // it waits for its first command, and none has succeeded
+	watchers     map[*watcher]bool
 	changed      chan struct{}     // closed by the next entry
 	left         []*pending.Effect // of groups that have ended
 	running      map[*pending.Effect]context.CancelFunc
@@ -102,7 +103,7 @@ func begin(t testing.TB, typ group.Type, what string, first func() (group.Machin
 		t.Fatalf("grouptest: %v", err)
 	}
 	g := &Group{
-		t: t, typ: typ, now: firstTime,
+		t: t, typ: typ, now: firstTime, used: firstTime, watchers: make(map[*watcher]bool),
 		changed: make(chan struct{}), running: make(map[*pending.Effect]context.CancelFunc),
 		last:    fmt.Sprintf("%s of type %q", what, typ.TypeName()),
 		checked: make(map[string]bool), budget: copiedAtFirst, reported: make(map[string]bool),
@@ -140,7 +141,7 @@ func (g *Group) SetBehavior(version int) {
 }
 
 // Advance moves the group's time. It fires the timers that become due, each at its time, also those that other timers set. In
-// a fleet they may fire a little later.
+// a fleet they may fire a little later. A group that has then had no use for [group.OnDemand].RemoveAfter ends; in a fleet, up to a quarter later.
 func (g *Group) Advance(d time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -161,6 +162,7 @@ func (g *Group) Advance(d time.Duration) {
 		g.fire()
 	}
 	g.now = until
+	g.endUnused()
 }
 
 // Command implements [group.Caller].
@@ -196,7 +198,7 @@ func (g *Group) Commands(ctx context.Context, name string, commands [][]byte, op
 func (g *Group) beginAnew(name string) {
 	g.left = append(g.left, g.live.Effects.Ordered()...) // they still run
 	g.start(g.live.Group+1, nil)
-	g.live.Name = name
+	g.live.Name, g.vacant = name, true
 }
 
 // itemOf returns the item for one of n commands, as a node and the leader make it.
@@ -283,7 +285,7 @@ func (g *Group) askNew(op, name string, query []byte) ([]byte, error) {
 // ask runs a query, and checks it. The caller holds the lock.
 func (g *Group) ask(op, name string, query []byte) ([]byte, error) {
 	g.name("query", query)
-	g.live.Name = name
+	g.live.Name, g.used = name, g.now
 	var before *image
 	if g.checks(g.last) > 0 {
 		before = g.snapshot()
@@ -295,57 +297,6 @@ func (g *Group) ask(op, name string, query []byte) ([]byte, error) {
 		g.checkAnswer(before, query, result, err)
 	}
 	return answer(op, name, rsm.EncodeResult(nil, result, err))
-}
-
-// Watch implements [group.Caller].
-func (g *Group) Watch(ctx context.Context, name string, query []byte, opts ...group.CallOption) iter.Seq2[[]byte, error] {
-	return func(yield func([]byte, error) bool) {
-		if err := refuseNested("watch", name); err != nil {
-			yield(nil, err)
-			return
-		}
-		for last := ""; ; {
-			answers, changed, end := g.look(ctx, name, query, opts, last == "")
-			for _, a := range answers {
-				if now := fmt.Sprintf("%q %v", a.result, a.err); now != last {
-					last = now
-					if !yield(a.result, a.err) {
-						return
-					}
-				}
-			}
-			if end != nil {
-				yield(nil, end)
-				return
-			}
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
-		}
-	}
-}
-
-type watched struct {
-	result []byte
-	err    error
-}
-
-// look returns the answers to a watched query, and a channel that is closed when there may be others. A group that has ended has
-// a last answer for those who watched it. If the type is created on demand, that of a new group follows.
-func (g *Group) look(ctx context.Context, name string, query []byte, opts []group.CallOption, first bool) (answers []watched, changed chan struct{}, end error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	end = g.refuse(ctx, "watch", name, query, opts)
-	if (end == nil || errors.Is(end, group.ErrNoGroup)) && !(first && g.ended()) {
-		result, err := g.ask("watch", name, query)
-		answers = append(answers, watched{result, err})
-	}
-	if end == nil && g.ended() {
-		result, err := g.askNew("watch", name, query)
-		answers = append(answers, watched{result, err})
-	}
-	return answers, g.changed, end
 }
 
 // onDemand reports whether a call creates its group if there is none.

@@ -14,6 +14,7 @@ type outcome struct {
 	replica *rsm.State
 	runs    []rsm.Run    // of a state machine's commands and timers
 	answers []rsm.Output // of the items
+	ends    []*rsm.State // the last state of each group that has ended
 	err     error        // why the replica could not go on
 	after   *image
 }
@@ -22,6 +23,9 @@ type outcome struct {
 func (o *outcome) Release(out *rsm.Output) {
 	if out.Ran {
 		o.runs = append(o.runs, out.Run)
+	}
+	if out.Last != nil {
+		o.ends = append(o.ends, out.Last)
 	}
 	if out.Item >= 0 {
 		o.answers = append(o.answers, rsm.Output{Answer: out.Answer, Refusal: out.Refusal})
