@@ -13,9 +13,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
-// modelTargets are the values of --target, beside all.
-var modelTargets = []model.Target{model.Grouptest, sim.Model, model.Client, model.HTTP}
-
 // shrinkRuns is how often a case of the model may run again to make it smaller.
 const shrinkRuns = 400
 
@@ -38,7 +35,11 @@ type modelTally struct {
 // runModel runs the cases of package model until one fails, and returns the exit status.
 func runModel(ctx context.Context, s *settings, stdout, stderr io.Writer) int {
 	search := &modelSearch{settings: s, until: time.Now().Add(s.duration)}
-	for _, t := range modelTargets {
+	var events io.Writer
+	if s.trace {
+		events, s.noShrink, s.workers = stdout, true, 1
+	}
+	for _, t := range []model.Target{model.Grouptest, sim.Model(events), model.Client, model.HTTP} {
 		if s.target == "all" || s.target == t.Name {
 			search.tallies = append(search.tallies, &modelTally{Target: t})
 		}

@@ -15,11 +15,7 @@ import (
 // found has seeds that once failed, by target.
 var found = map[string][]uint64{}
 
-// mended are the features that the product has right.
-const mended = model.Timers | model.Effects | model.Messages | model.Hooks | model.Machines | model.Together | model.Moves
-
 func runSeeds(t *testing.T, target model.Target, count uint64) {
-	target.Features &= mended
 	seeds, undecided := found[target.Name], uint64(0)
 	for first := seed.Of(t); count > 0; count-- {
 		seeds = append(seeds, first+count-1)
@@ -40,7 +36,9 @@ func runSeeds(t *testing.T, target model.Target, count uint64) {
 }
 
 func TestGrouptest(t *testing.T) { runSeeds(t, model.Grouptest, 200) }
-func TestSimulator(t *testing.T) { runSeeds(t, sim.Model, 8) }
+func TestSimulator(t *testing.T) { runSeeds(t, sim.Model(nil), 8) }
+func TestClient(t *testing.T)    { runSeeds(t, model.Client, 4) }
+func TestHTTP(t *testing.T)      { runSeeds(t, model.HTTP, 4) }
 
 // keyless is a system whose commands lose their keys.
 type keyless struct{ model.System }

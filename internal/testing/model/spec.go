@@ -300,13 +300,16 @@ func (m *model) deliveries(w *world) (all []event) {
 				continue
 			}
 		}
-		if m.refusal(w, g.to, s, g.needs) != "" || g.then != 0 && (s.Result == large || s.Result == huge) {
+		if m.refusal(w, g.to, s, g.needs) != "" {
 			continue
 		}
 		e.happen = func(w *world) {
 			w.messages = slices.Delete(w.messages, i, i+1)
 			w.visit(g.to)
-			failure, view, ends := m.apply(w, g.to, s, g.reply, g.sent)
+			failure, view, ends := tooLarge, "", false // an object does not apply a command whose result a reply cannot hold
+			if g.then == 0 || s.Result != large && s.Result != huge {
+				failure, view, ends = m.apply(w, g.to, s, g.reply, g.sent)
+			}
 			if m.commit(w, g.to, ends); g.then != 0 {
 				reply := message{from: g.to, to: g.from, script: g.then, reply: noteOf(view, failure != ""), sent: g.sent}
 				if g.needs == newField { // a reply has the argument

@@ -57,6 +57,9 @@ func (w *world) deploy() {
 
 // dependsOnBuild reports whether each build may write a snapshot with its own fields: no command of an object has succeeded yet.
 func (w *world) dependsOnBuild(g *groupModel, snapshot []byte) bool {
+	if w.fleet != nil && w.fleet.twoBuilds {
+		return true // the run cannot read these states. The model checks them by queries
+	}
 	if !w.plan.objects() || w.plan.firstBuild() != objectBuild || w.historyOf(g.kind) == nil && g.history == nil {
 		return false
 	}

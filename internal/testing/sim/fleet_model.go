@@ -3,7 +3,9 @@ package sim
 import (
 	"bytes"
 	"context"
+	"io"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
@@ -11,20 +13,22 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
+	"github.com/raftfleet/raftfleet/placement"
 )
 
-// Model runs the cases of package model on simulated fleets. Faults happen where the case says so. The checks of logs, elections and the catalog apply too.
-var Model = model.Target{
-	Name: "sim", Features: model.All, Slack: 2 * time.Second,
-	Start: func(app *model.App, seed uint64, use func(model.System)) error {
-		s := &modeled{app: app}
+// Model returns the target that runs the cases of package model on simulated fleets. Faults happen where the case says so. The checks of logs, elections and the catalog apply too.
+// log, if not nil, gets a line for every event.
+func Model(log io.Writer) model.Target {
+	return model.Target{Name: "sim", Features: model.All, Slack: 2 * time.Second, Start: func(app *model.App, seed uint64, use func(model.System)) error {
+		s, p := &modeled{app: app}, modelPlan(seed)
 		defer s.destroy()
-		if s.found(newWorld(modelPlan(seed)), model.Nodes); s.Err() != nil {
+		p.Log = log
+		if s.found(newWorld(p), model.Nodes); s.Err() != nil {
 			return s.Err()
 		}
 		use(s)
 		return nil
-	},
+	}}
 }
 
 func modelPlan(seed uint64) Plan {
@@ -48,7 +52,7 @@ type modeled struct {
 // found starts the nodes of a world, and waits until all are active.
 func (s *modeled) found(w *world, upgraded int) {
 	f := w.newFleet()
-	s.fleetRun, s.upgraded = f, upgraded
+	s.fleetRun, s.upgraded, f.twoBuilds = f, upgraded, upgraded < model.Nodes
 	f.program = func(n *node) []group.Type { return s.app.Types(n.place < s.upgraded) }
 	for _, text := range model.Names() {
 		f.names = append(f.names, &name{text: text})
@@ -62,10 +66,15 @@ func (s *modeled) found(w *world, upgraded int) {
 	s.awaitNodes()
 }
 
-// awaitNodes waits until all nodes serve, and all groups have their members.
+// awaitNodes waits until all nodes serve and are active, and a little longer for their members.
 func (s *modeled) awaitNodes() {
-	for range 300 {
-		if s.Wait(time.Second); s.problemOf() == "" || s.failure != nil {
+	missing := func(m *machine) bool {
+		state, known := s.stateOf(m.node.id)
+		return !m.serves() || !known || state != placement.Active
+	}
+	for range 120 {
+		if s.Wait(time.Second); s.failure != nil || !slices.ContainsFunc(s.machines, missing) {
+			s.Wait(3 * time.Second)
 			return
 		}
 	}
@@ -85,6 +94,10 @@ func (s *modeled) Now() time.Time       { return time.Unix(0, epoch+s.set+s.now)
 func (s *modeled) Wait(d time.Duration) { s.runUntil(s.now+int64(d), never) }
 
 func (s *modeled) Err() error {
+	// Each attempt of a message that is refused may create its receiver, and there is one every few seconds.
+	if seconds := s.now / int64(time.Second); int64(len(s.groups)) > 100+2*seconds {
+		s.violate(Bounded, "%d groups were created in %d s", len(s.groups), seconds)
+	}
 	if s.failure == nil {
 		return nil
 	}
@@ -184,6 +197,7 @@ func (s *modeled) Deploy(upgraded int) {
 	for s.upgraded != upgraded && s.failure == nil {
 		s.awaitNodes()
 		place := s.upgraded
+		s.twoBuilds = true
 		if upgraded > s.upgraded {
 			s.upgraded++
 		} else {

@@ -31,7 +31,8 @@ type fleetRun struct {
 	rooms     *rooms   // nil in most runs
 	tellers   *tellers // likewise
 
-	program func(*node) []group.Type // in place of the run's own types, see Model
+	program   func(*node) []group.Type // in place of the run's own types, see Model
+	twoBuilds bool                     // of that program have run
 }
 
 // name is a name of groups.
