@@ -200,7 +200,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		return nil, err
 	}
 	n.setStage("starts its members")
-	if err := n.openHost(parts.Host); err != nil {
+	if err := n.openHost(parts); err != nil {
 		return nil, err
 	}
 	n.setStage("begins to gossip")
@@ -232,11 +232,13 @@ func (n *Node) openWire(open func(wire.Config) (deps.Wire, error)) (err error) {
 	return err
 }
 
-func (n *Node) openHost(open func(engine.HostConfig) (*engine.Host, error)) error {
+func (n *Node) openHost(parts *deps.Node) error {
 	types := append(slices.Clone(n.cfg.Types), n.catalog, n.catalog.Recovered())
 	var err error
-	n.courier = n.newCourier()
-	n.host, err = open(engine.HostConfig{
+	if n.courier = n.newCourier(); parts.Poster != nil {
+		n.courier.Poster = parts.Poster(n.courier.Poster)
+	}
+	n.host, err = parts.Host(engine.HostConfig{
 		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
 		OnChange: func(i engine.Info) { n.reconciler.MemberChanged(i) }, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
 		Build: n.bootstrap.Build, Builds: n.catalog.Builds, SaveOnClose: n.cfg.SnapshotOnClose,

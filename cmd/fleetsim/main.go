@@ -29,6 +29,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftfleet/raftfleet/internal/testing/explore"
+	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
@@ -40,6 +41,7 @@ type settings struct {
 	first    uint64
 	level    string
 	target   string // of the model
+	features model.Features
 	faults   sim.Faults
 	size     sim.Size // upper limits for the size of a run
 	steps    int64
@@ -130,6 +132,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.Uint64Var(&s.count, "count", 0, "run this many seeds; with --mutants, at most this many for each bug (0: depends on the level)")
 	f.StringVar(&s.level, "level", "group", "what to simulate: group (groups on bare engines), fleet (whole nodes), all (both in turn), model (applications against the model of what callers may see), or core (a random schedule of package consensus; needs --seed)")
 	f.StringVar(&s.target, "target", "all", "with --level model: where the applications run: grouptest, sim, client, http, or all")
+	f.Var(&s.features, "features", "with --level model: give each case just these features, separated by commas: "+model.All.String())
 	f.StringVar(&faults, "faults", "all", "allow only these kinds of faults, separated by commas: "+sim.AllFaults.String())
 	f.Int64Var(&s.steps, "steps", 0, "end the faults of a run after this many steps (0: depends on the seed)")
 	f.IntVar(&s.size.Nodes, "nodes", 0, "largest number of nodes (0: depends on the seed)")

@@ -90,7 +90,7 @@ func (s *modelSearch) next() (*modelTally, uint64) {
 
 func (s *modelSearch) try(t *modelTally, seed uint64, stdout io.Writer) {
 	began := time.Now()
-	f := model.Try(t.Target, seed)
+	f := model.Try(t.Target, seed, s.features)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t.took, t.calls = t.took+time.Since(began), t.calls+uint64(f.Calls); f.Undecided {

@@ -49,6 +49,8 @@ func trials(only string) []*trial {
 			t.attempt = []attempt{{level: levelCore}}
 		case mutants.BySearch:
 			t.attempt = []attempt{{levelSearch, []string{"--scope", m.Scope}}, seeds}
+		case mutants.ByModel:
+			m.CaughtBy, t.attempt = m.Scope, []attempt{{level: levelTest}}
 		case mutants.ByTest:
 			t.attempt = []attempt{{level: levelTest}}
 		default:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -36,6 +37,8 @@ type Node struct {
 
 	// Admin is optional. It gets the admin API of a node with a Registerer, to serve it on a network of its own.
 	Admin func(http.Handler)
+	// Poster is optional. It wraps what carries the requests between groups.
+	Poster func(courier.Poster) courier.Poster
 }
 
 // Wire carries bytes between nodes; *wire.Transport is the real one and says what the

@@ -7,39 +7,6 @@ import (
 	"time"
 )
 
-// Features are what a case can have.
-type Features uint32
-
-// The features. Each seed draws some of them, so that each has room to meet the others.
-const (
-	Ending Features = 1 << iota
-	RemoveAfter
-	Keys
-	Timers
-	Effects
-	Messages
-	Asks
-	Transactions
-	Watches
-	Errors
-	Refusals
-	Limits   // MaxGroups, and few keys
-	Aliasing // a map of the program in the state, and queries that change their state
-	Results  // that are large, or have no JSON form
-	Machines
-	Added
-	Hooks
-	Together // calls at the same time
-	Builds
-	Restores
-	Faults
-	Moves     // and unloading, and other leaders
-	Alone     // groups with one member
-	LongWaits // until keys expire, unused groups end, and timers are given up
-
-	All = LongWaits<<1 - 1
-)
-
 type generator struct {
 	*rand.Rand
 	Case
@@ -47,11 +14,13 @@ type generator struct {
 	names   []Name
 	scripts int
 	keyed   []*Call
+	focused bool
 	thread  bool // in a compared case: the call may still start a timer or message
 }
 
-// Generate returns the case of a seed, with no other features than those allowed. Every fourth one is compared.
-func Generate(seed uint64, allowed Features) *Case {
+// generate returns the case of a seed, with no other features than those allowed. Every fourth one is compared. With a focus it has just those
+// features, and often.
+func generate(seed uint64, allowed, focus Features) *Case {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0x6d6f64656c))}
 	density := 40 + g.IntN(50)
 	for f := Ending; f < All; f <<= 1 {
@@ -59,7 +28,9 @@ func Generate(seed uint64, allowed Features) *Case {
 			g.on |= f
 		}
 	}
-	if g.on &= allowed; seed%4 == 3 {
+	if g.on &= allowed; focus != 0 {
+		g.on, g.focused = focus&allowed, true
+	} else if seed%4 == 3 {
 		g.Compared = true
 		g.on = g.on&^(RemoveAfter|Watches|Limits|Results|Added|Together|Builds|Faults) | allowed&(Moves|Restores)
 	}
@@ -107,10 +78,16 @@ func (g *generator) unblockAll() {
 	}
 }
 
-func (g *generator) chance(percent int) bool          { return g.IntN(100) < percent }
-func (g *generator) has(f Features, percent int) bool { return g.chance(percent) && g.on&f != 0 }
-func (g *generator) add(s *Step)                      { s.Seed = g.Uint64(); g.Steps = append(g.Steps, s) }
-func (g *generator) name() Name                       { return pick(g.Rand, g.names...) }
+func (g *generator) chance(percent int) bool { return g.IntN(100) < percent }
+func (g *generator) add(s *Step)             { s.Seed = g.Uint64(); g.Steps = append(g.Steps, s) }
+func (g *generator) name() Name              { return pick(g.Rand, g.names...) }
+
+func (g *generator) has(f Features, percent int) bool {
+	if g.focused {
+		percent = max(percent, min(3*percent, 60))
+	}
+	return g.chance(percent) && g.on&f != 0
+}
 
 func (g *generator) orLong(d time.Duration) time.Duration {
 	if g.has(LongWaits, 50) {
@@ -207,7 +184,11 @@ func (g *generator) script(n Name, depth int) *Script {
 		s.Needs = newOperation
 	}
 	for range g.IntN(4 - min(depth, 2)) {
-		if a, ok := g.act(n, depth); ok {
+		a, ok := g.act(n, depth)
+		if !ok && g.focused {
+			a, ok = g.act(n, depth)
+		}
+		if ok {
 			s.Acts = append(s.Acts, a)
 		}
 	}

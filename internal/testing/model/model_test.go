@@ -1,7 +1,9 @@
 package model_test
 
 import (
+	"cmp"
 	"context"
+	"flag"
 	"strings"
 	"testing"
 
@@ -15,15 +17,25 @@ import (
 // found has seeds that once failed, by target.
 var found = map[string][]uint64{}
 
+var (
+	focus     model.Features
+	seedCount = flag.Uint64("seeds", 0, "run this many seeds, and do not shrink one that fails")
+)
+
+func init() { flag.Var(&focus, "features", "give each case just these features") }
+
 func runSeeds(t *testing.T, target model.Target, count uint64) {
-	seeds, undecided := found[target.Name], uint64(0)
-	for first := seed.Of(t); count > 0; count-- {
-		seeds = append(seeds, first+count-1)
+	var seeds []uint64
+	for i, first := uint64(0), seed.Of(t); i < cmp.Or(*seedCount, count); i++ {
+		seeds = append(seeds, first+i)
 	}
+	seeds, undecided := append(seeds, found[target.Name]...), uint64(0)
 	for _, s := range seeds {
-		f := model.Try(target, s)
+		f := model.Try(target, s, focus)
 		if f.Violation != nil {
-			f.Shrink(50)
+			if *seedCount == 0 {
+				f.Shrink(50)
+			}
 			t.Fatal(f)
 		}
 		if f.Undecided {
@@ -35,10 +47,10 @@ func runSeeds(t *testing.T, target model.Target, count uint64) {
 	}
 }
 
-func TestGrouptest(t *testing.T) { runSeeds(t, model.Grouptest, 200) }
-func TestSimulator(t *testing.T) { runSeeds(t, sim.Model(nil), 8) }
-func TestClient(t *testing.T)    { runSeeds(t, model.Client, 4) }
-func TestHTTP(t *testing.T)      { runSeeds(t, model.HTTP, 4) }
+func TestHazard234_Grouptest(t *testing.T) { runSeeds(t, model.Grouptest, 200) }
+func TestHazard234_Simulator(t *testing.T) { runSeeds(t, sim.Model(nil), 8) }
+func TestHazard234_Client(t *testing.T)    { runSeeds(t, model.Client, 4) }
+func TestHazard234_HTTP(t *testing.T)      { runSeeds(t, model.HTTP, 4) }
 
 // keyless is a system whose commands lose their keys.
 type keyless struct{ model.System }
@@ -66,7 +78,7 @@ func TestAFailureShrinksToAFewCalls(t *testing.T) {
 		return model.Grouptest.Start(app, seed, func(s model.System) { use(keyless{s}) })
 	}}
 	for s := range uint64(20) {
-		if f := model.Try(broken, s); f.Violation != nil {
+		if f := model.Try(broken, s, 0); f.Violation != nil {
 			if f.Shrink(1000); len(f.Case.Steps) > 3 || !strings.Contains(f.String(), "--level model --target keyless --seed") {
 				t.Errorf("two calls with one key show it, and the finding is %v", f)
 			}

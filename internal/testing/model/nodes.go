@@ -29,22 +29,22 @@ import (
 )
 
 // Client and HTTP run cases through package client and through the JSON API. Three nodes run with their own goroutines, connections and admin API, on a
-// network in memory and a clock that skips all waiting. So a seed gives the same history, but not always the same run. No other
-// node may run in the process.
+// network in memory and a clock that skips all waiting. So a seed gives the same history, but not always the same run.
 var (
 	Client = throughAdmin("client", false)
 	HTTP   = throughAdmin("http", true)
 )
 
-var oneBubble sync.Mutex
+// emptyPools is needed because nodes keep channels in a sync.Pool, and a channel belongs to its bubble.
+func emptyPools() {
+	runtime.GC()
+	runtime.GC()
+}
 
 func throughAdmin(name string, json bool) Target {
-	return Target{Name: name, Features: All &^ (Builds | Restores | LongWaits), Slack: 100 * time.Millisecond, Start: func(app *App, _ uint64, use func(System)) (err error) {
-		// Nodes keep channels in a sync.Pool, and a channel belongs to its bubble. Two collections empty all pools.
-		oneBubble.Lock()
-		defer oneBubble.Unlock()
-		defer runtime.GC()
-		defer runtime.GC()
+	return Target{Name: name, Features: All &^ (Builds | Restores | LongWaits), Exclusive: true, Slack: 100 * time.Millisecond, Start: func(app *App, _ uint64, use func(System)) (err error) {
+		emptyPools()
+		defer emptyPools()
 		today := time.Now()
 		inBubble(func(ctx context.Context, background *sync.WaitGroup) {
 			time.Sleep(time.Until(today) + time.Hour) // nodes count from the start of the process

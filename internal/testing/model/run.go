@@ -47,6 +47,8 @@ type Replaceable interface {
 type Target struct {
 	Name     string
 	Features Features // that it can have
+	// Exclusive says that no other node may run in the process meanwhile.
+	Exclusive bool
 	// Slack is by how much its clocks differ.
 	Slack time.Duration
 	// Start starts a system, calls use, and ends the system. It returns an error if it cannot start.
@@ -98,7 +100,15 @@ type runner struct {
 	watching [names]bool
 }
 
+var process sync.RWMutex // see Target.Exclusive
+
 func runOnce(t Target, c *Case, seed uint64) Report {
+	lock := process.RLocker()
+	if t.Exclusive {
+		lock = &process
+	}
+	lock.Lock()
+	defer lock.Unlock()
 	r := &runner{app: newApp(c), began: make(map[int]int), ids: make(map[string]int)}
 	r.model = model{types: c.Types, app: r.app, slack: t.Slack, worlds: []*world{{}}, upgraded: Nodes, acted: make(map[int]bool)}
 	r.app.acted = r.acted
@@ -351,6 +361,10 @@ func (r *runner) restore(nodes Replaceable, jobs []Job) {
 		r.change(func(m *model) {
 			shake(m)
 			m.worlds, r.lost = m.saved, r.lost+len(jobs)
+			m.explore(m.calm)
+			for _, w := range m.worlds {
+				w.lostInRestore()
+			}
 			clear(r.ids) // what was lost may be done again, under another id
 		})
 	})

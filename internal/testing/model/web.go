@@ -104,7 +104,10 @@ func readFailure(d *json.Decoder) error {
 		return err
 	}
 	outcome := map[string]group.Outcome{"not_done": group.NotProposed, "final": group.Final}[body.Outcome]
-	return failed{errors.New(body.Error), func(target error) bool { return strings.Contains(body.Error, target.Error()) }, outcome, body.Step}
+	is := func(target error) bool {
+		return strings.Contains(body.Error, target.Error()) || target == group.ErrTooManyGroups && strings.Contains(body.Error, "OnDemand.MaxGroups allows")
+	}
+	return failed{errors.New(body.Error), is, outcome, body.Step}
 }
 
 func (w *web) watch(ctx context.Context, n Name) iter.Seq2[Answer, error] {

@@ -47,6 +47,7 @@ const (
 	ByCore                // random schedules of the protocol alone, of package consensus
 	BySearch              // the search of all that can happen within a scope
 	ByTest                // the test that CaughtBy names, and nothing else
+	ByModel               // generated applications, of package internal/testing/model
 )
 
 // Mutant is a planted bug.
@@ -62,7 +63,7 @@ type Mutant struct {
 	With *Patch
 	// Level is what fleetsim finds the bug with: BySeeds unless said otherwise.
 	Level Level
-	// Scope is that of internal/testing/explore, for BySearch.
+	// Scope is that of internal/testing/explore, for BySearch. For ByModel it is like CaughtBy, see inModel.
 	Scope string
 	// Why says, for ByTest, why neither seeds nor the search can see the bug.
 	Why string
@@ -90,7 +91,7 @@ func (m *Mutant) parts() []Mutant {
 
 // All returns every mutant, those of one package together.
 func All() []Mutant {
-	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, walMutants, fleetMutants, onDemandMutants, backupMutants, unloadMutants, damageMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, togetherMutants)
+	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, walMutants, fleetMutants, onDemandMutants, backupMutants, unloadMutants, damageMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, togetherMutants, modelMutants)
 }
 
 // Find returns the mutant of that name.

@@ -37,7 +37,7 @@ func (t *fleetWire) shaken(peer *machine) *handshake {
 		h.over, h.again = true, f.now+min(f.about(time.Second), int64(maxPause))
 		if h.err == nil {
 			t.taken[peer.node.id] = h.with
-			t.config.Handler.Connected(peer.node.id, h.with.boot)
+			t.config.Handler.Connected(peer.node.id, peer.node.known(h.with.boot))
 		}
 		t.n.busy()
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
@@ -144,6 +145,7 @@ func (m *machine) parts(p *process) deps.Node {
 	f, n := m.f, m.node
 	return deps.Node{
 		Exec: p, Rand: f.random.IntN, ID: f.draw,
+		Poster: func(real courier.Poster) courier.Poster { return f.poster(p, real) },
 		Storage: func() (store.Store, *wal.Log, error) {
 			kept := &fleetStorage{n.disk.store, m}
 			log, err := n.openLog(kept)

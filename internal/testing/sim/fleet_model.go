@@ -58,7 +58,7 @@ func (s *modeled) found(w *world, upgraded int) {
 		f.names = append(f.names, &name{text: text})
 	}
 	for i := range f.nodes {
-		f.newMachine(f.newNode(i))
+		f.newMachine(f.newNode(i)).node.drawn = make(map[uint64]uint64)
 	}
 	for _, n := range f.nodes {
 		n.start()
@@ -122,7 +122,7 @@ func (s *modeled) anywhere(do func(ctx context.Context, p *process, api *fleet.N
 func (s *modeled) operate(all ...func(context.Context, *fleet.Node)) {
 	left := len(all)
 	for _, do := range all {
-		s.after(time.Duration(s.about(time.Duration(len(all)-1)*(s.plan.latency+s.plan.sync))), func() {
+		s.after(time.Duration(s.about(time.Duration(len(all)-1)*(s.plan.latency+s.plan.sync+3*s.net.delay))), func() {
 			s.anywhere(func(ctx context.Context, p *process, api *fleet.Node) {
 				ctx, cancel := exec.WithTimeout(ctx, p, 30*time.Second)
 				defer cancel()
@@ -166,6 +166,10 @@ func (s *modeled) Disturb(what model.Deed, name string, seed uint64) {
 	to := s.machines[r.IntN(len(s.machines))]
 	switch what {
 	case model.Fault:
+		if r.IntN(5) < 2 {
+			s.upsetCouriers()
+			return
+		}
 		fault := pick(r, Drop, Delay, Partition, Partition, OneWay, Pause, Crash, Crash, Power, Stall, Stop)
 		s.after(time.Duration(r.Int64N(int64(10*(s.plan.latency+s.plan.sync)))), func() {
 			if s.world.act(fault)(s.world); fault == Power { // it must not wait for a write that comes after the next rest
@@ -216,6 +220,8 @@ func (s *modeled) Deploy(upgraded int) {
 func (s *modeled) Restore(jobs []model.Job, lost func()) {
 	var file bytes.Buffer
 	whole := false
+	s.net.delay = pick(s.random, 0, 20*time.Millisecond, 20*time.Millisecond) // so that the groups are read at different times
+	defer func() { s.net.delay = 0 }()
 	s.operate(append(throughPorts(jobs), func(ctx context.Context, api *fleet.Node) {
 		made, err := api.Backup(ctx, &file, fleetview.BackupOptions{})
 		whole = err == nil && len(made.Missing) == 0

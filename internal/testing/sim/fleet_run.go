@@ -32,7 +32,8 @@ type fleetRun struct {
 	tellers   *tellers // likewise
 
 	program   func(*node) []group.Type // in place of the run's own types, see Model
-	twoBuilds bool                     // of that program have run
+	couriers  couriers
+	twoBuilds bool // of that program have run
 }
 
 // name is a name of groups.

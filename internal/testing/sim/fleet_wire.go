@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -28,7 +29,14 @@ type fleetWire struct {
 	count  uint64                      // of handshakes
 }
 
+// known returns the number under which other nodes know a process. The model needs the one that the process has drawn: only then does a leader trust
+// the build that it has published.
+func (n *node) known(boot uint64) uint64 { return cmp.Or(n.drawn[boot], boot) }
+
 func newFleetWire(m *machine, c wire.Config) *fleetWire {
+	if n := m.node; n.drawn != nil {
+		n.drawn[n.boot] = c.Boot
+	}
 	return &fleetWire{transport: &transport{m.node, m.node.boot}, m: m, config: c, fleet: c.Fleet,
 		shakes: make(map[*machine]*handshake), taken: make(map[ident.NodeID]*fleetWire)}
 }

@@ -15,7 +15,7 @@ func (n *node) receive(e *event) {
 	memory := buffer.New(len(e.body))
 	n.bodies[0] = append(memory.Bytes, e.body...)
 	core, before := n.notFor(e)
-	n.host.Messages(e.from.id, e.as, n.bodies[:], memory)
+	n.host.Messages(e.from.id, e.from.known(e.as), n.bodies[:], memory)
 	memory.Release()
 	if core != nil {
 		n.turnLoops()

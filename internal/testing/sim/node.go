@@ -27,9 +27,10 @@ type node struct {
 	clock clock
 
 	up          bool
-	gone        bool   // its disk is lost, and it never comes back
-	lostAt      int64  // when that happened
-	boot        uint64 // number of its process
+	gone        bool              // its disk is lost, and it never comes back
+	lostAt      int64             // when that happened
+	boot        uint64            // number of its process
+	drawn       map[uint64]uint64 // see known
 	pausedUntil int64
 	restarting  bool
 	away        bool  // it must not start

@@ -170,7 +170,7 @@ func (w *world) step() bool {
 		}
 	case eventHeartbeat:
 		if n.host != nil {
-			n.host.Heartbeat(e.from.id, e.as, e.body)
+			n.host.Heartbeat(e.from.id, e.from.known(e.as), e.body)
 			n.busy()
 		}
 	}

@@ -1,0 +1,56 @@
+package mutants
+
+import "fmt"
+
+// inModel returns the arguments of "go test" with which package model searches with some features only. It stops at the first failure.
+func inModel(target, features string) string {
+	seeds := 150
+	if target == "Grouptest" {
+		seeds = 2000
+	}
+	return fmt.Sprintf("./internal/testing/model -run ^TestHazard234_%s$ -features %s -seeds %d", target, features, seeds)
+}
+
+// foundByModel returns a bug that has no other test than the model.
+func foundByModel(name, file, old, new, target, features string) Mutant {
+	search := inModel(target, features)
+	return Mutant{Name: name, Hazard: 234, File: file, Old: old, New: new, Level: ByModel, Scope: search, CaughtBy: search}
+}
+
+// modelMutants are bugs that show only where features meet.
+var modelMutants = []Mutant{
+	foundByModel("key-keeps-a-refusal", "internal/rsm/keys.go",
+		"if keyed && !refused {", "if keyed && (!refused || err != nil) {", "Grouptest", "keys,refusals"),
+	foundByModel("key-answers-another-command", "internal/rsm/keys.go",
+		"if first.fingerprint() != fingerprint {", "if first.fingerprint()[0] != fingerprint[0] {", "Grouptest", "keys"),
+	foundByModel("key-of-a-transaction-keeps-a-refusal", "internal/rsm/transaction.go",
+		"return ran && !refusal.Is(err)", "return ran", "Grouptest", "keys,refusals,transactions"),
+	foundByModel("keys-end-with-their-group", "internal/rsm/linger.go",
+		"!s.ledger.awaitsOthers() && !s.ledger.hasAnswers(s.Time) &&", "!s.ledger.awaitsOthers() &&", "Grouptest", "keys,ending"),
+	foundByModel("timer-outlives-a-group-that-lingers", "internal/rsm/linger.go",
+		"s.Timers = pending.Timers{} // a command", "_ = pending.Timers{} // a command", "Grouptest", "keys,ending,timers"),
+	foundByModel("next-group-replaces-an-effect", "internal/rsm/linger.go",
+		"s.Effects.Detach()", "_ = s.Effects.Len()", "Grouptest", "keys,ending,effects"),
+	foundByModel("next-group-has-the-old-state", "internal/rsm/linger.go",
+		"s.object = new(object)", "_ = new(object)", "Grouptest", "keys,ending"),
+	foundByModel("watcher-misses-the-end-of-a-group-that-lingers", "internal/rsm/outbox.go",
+		"c.out.Last = c.state.linger()", "_ = c.state.linger()", "Simulator", "keys,ending,watches"),
+	foundByModel("group-that-lingers-is-listed", "internal/courier/life.go",
+		"if life == 0 {", "if life == 0 || s.Dormant() {", "Simulator", "keys,ending"),
+	foundByModel("refused-message-is-used-up", "internal/rsm/messages.go",
+		"\tif refused {\n", "\tif refused && r.Reply != \"\" {\n", "Grouptest", "messages,refusals"),
+	foundByModel("reply-has-an-error-although-the-command-was-applied", "internal/rsm/messages.go",
+		"c.object.resultRoom = maxMessageCommand", "_ = c.object.resultRoom", "Grouptest", "asks,results"),
+	foundByModel("refusal-uses-a-try-of-a-timer", "internal/rsm/evaluate.go",
+		"case refusal.Is(run.Err):", "case refusal.Is(run.Err) && t.Key == \"\":", "Grouptest", "timers,refusals,longwaits"),
+	foundByModel("coordinator-commits-a-failed-transaction", "internal/rsm/transaction.go",
+		"c.release(&l, !d.Outcome.Failed)", "c.release(&l, true)", "Grouptest", "transactions,errors"),
+	foundByModel("participant-commits-a-failed-transaction", "internal/courier/protocol.go",
+		"d.Participants[i].Token = 0", "_ = d.Participants[i].Token", "Grouptest", "transactions,errors"),
+	foundByModel("transaction-loses-its-messages", "internal/rsm/trial.go",
+		"if err == nil && t.holding {", "if err == nil && t.holding && m.Reply != \"\" {", "Grouptest", "transactions,messages"),
+	foundByModel("transaction-crosses-the-cut", "internal/rsm/cut.go",
+		"return t.Cut > s.Cut() &&", "return t.Cut > s.Cut() && r.Kind == RequestDeliver &&", "Simulator", "transactions,restores"),
+	foundByModel("client-repeats-a-transaction-without-a-key", "fleet/client/command.go",
+		"o.Key = typed.BriefKey + rand.Text()", "_ = typed.BriefKey + rand.Text()", "Client", "transactions,faults"),
+}
