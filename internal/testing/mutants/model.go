@@ -48,7 +48,7 @@ var modelMutants = []Mutant{
 	foundByModel("participant-commits-a-failed-transaction", "internal/courier/protocol.go",
 		"d.Participants[i].Token = 0", "_ = d.Participants[i].Token", "Grouptest", "transactions,errors"),
 	foundByModel("transaction-loses-its-messages", "internal/rsm/trial.go",
-		"if err == nil && t.holding {", "if err == nil && t.holding && m.Reply != \"\" {", "Grouptest", "transactions,messages"),
+		"} else if t.holding {", "} else if t.holding && m.Reply != \"\" {", "Grouptest", "transactions,messages"),
 	foundByModel("transaction-crosses-the-cut", "internal/rsm/cut.go",
 		"return t.Cut > s.Cut() &&", "return t.Cut > s.Cut() && r.Kind == RequestDeliver &&", "Simulator", "transactions,restores"),
 	foundByModel("client-repeats-a-transaction-without-a-key", "fleet/client/command.go",

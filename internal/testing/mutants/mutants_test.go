@@ -51,7 +51,7 @@ func TestMutantsFitTheSource(t *testing.T) {
 		if m.Name == "" || m.Hazard < 1 || m.Old == m.New || len(strings.Fields(m.CaughtBy)) < 2 {
 			t.Errorf("mutant %q: a name, a hazard, a change and the test that catches it are needed", m.Name)
 		}
-		if (m.Level == BySearch) != (m.Scope != "") || (m.Level == ByTest) != (m.Why != "") {
+		if (m.Level == BySearch || m.Level == ByModel) != (m.Scope != "") || (m.Level == ByTest) != (m.Why != "") {
 			t.Errorf("mutant %s: a search needs a scope, a test alone needs a reason, and nothing else does", m.Name)
 		}
 	}
