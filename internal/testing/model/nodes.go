@@ -1,6 +1,7 @@
 package model
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,11 +15,13 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/client"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
@@ -35,6 +38,15 @@ var (
 	HTTP   = throughAdmin("http", true)
 )
 
+// primeDecoder decodes a record outside of any bubble. For each pointer that it embeds, package msgpack then starts a goroutine that never ends.
+var primeDecoder = sync.OnceValue(func() error {
+	var b bytes.Buffer
+	e := msgpack.NewEncoder(&b)
+	e.UseArrayEncodedStructs(true) // so that no field is left out
+	record := catalog.Group{Spec: new(catalog.Spec), Membership: &catalog.Membership{Progress: new(catalog.Progress)}, Rare: new(catalog.Rare)}
+	return errors.Join(e.Encode(&record), msgpack.Unmarshal(b.Bytes(), new(catalog.Group)))
+})
+
 // emptyPools is needed because nodes keep channels in a sync.Pool, and a channel belongs to its bubble.
 func emptyPools() {
 	runtime.GC()
@@ -43,6 +55,9 @@ func emptyPools() {
 
 func throughAdmin(name string, json bool) Target {
 	return Target{Name: name, Features: All &^ (Builds | Restores | LongWaits), Exclusive: true, Slack: 100 * time.Millisecond, Start: func(app *App, _ uint64, use func(System)) (err error) {
+		if err := primeDecoder(); err != nil {
+			return err
+		}
 		emptyPools()
 		defer emptyPools()
 		today := time.Now()
