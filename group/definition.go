@@ -104,7 +104,7 @@ func Define[S any](name string, new func() *S) *Definition[S] {
 }
 
 // Errors registers errors that operations return, so that errors.Is finds them in what the caller gets. An error is
-// recognized by its text, also behind a context as in fmt.Errorf("context: %w", err). Errors panics for a text that is empty
+// recognized by its text, also with a context or details, as in fmt.Errorf("context: %w: details", err). Errors panics for a text that is empty
 // or registered already. It returns d.
 func (d *Definition[S]) Errors(sentinels ...error) *Definition[S] {
 	d.mustBeOpen()
@@ -122,13 +122,20 @@ func (d *Definition[S]) Errors(sentinels ...error) *Definition[S] {
 
 // sentinelOf returns the registered error that a text stands for, or nil.
 func (d *Definition[S]) sentinelOf(text string) error {
-	for _, e := range d.sentinels {
-		if text == e.Error() || strings.HasSuffix(text, ": "+e.Error()) {
-			return e
+	for _, matches := range [...]func(text, cause string) bool{endsWithCause, hasCause} {
+		for _, e := range d.sentinels {
+			if matches(text, e.Error()) {
+				return e
+			}
 		}
 	}
 	return nil
 }
+
+func endsWithCause(text, cause string) bool { return text == cause || strings.HasSuffix(text, ": "+cause) }
+
+// hasCause reports whether the text of a cause is one of the parts of a text that colons separate.
+func hasCause(text, cause string) bool { return strings.Contains(": "+text+": ", ": "+cause+": ") }
 
 // TypeName implements [Type].
 func (d *Definition[S]) TypeName() string { return d.name }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
-	"strings"
 	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/codec"
@@ -50,9 +49,9 @@ type Reply[A, R any] struct {
 	Error  string // the text of the error, empty if the command has succeeded
 }
 
-// Is reports whether the command has returned target, also behind a context. It compares texts, as [Definition.Errors] does.
+// Is reports whether the command has returned target, also with a context or details. It compares texts, as [Definition.Errors] does.
 func (r Reply[A, R]) Is(target error) bool {
-	return r.Error == target.Error() || strings.HasSuffix(r.Error, ": "+target.Error())
+	return hasCause(r.Error, target.Error())
 }
 
 func (o *Operation[S, A, R]) send(meta Meta, to string, arg *A, reply string) error {
