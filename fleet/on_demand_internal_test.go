@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/deps"
@@ -358,28 +360,25 @@ func TestTheEffectsOfAnEndedGroupStillRun(t *testing.T) {
 			t.Fatalf("%d, %v", got, err)
 		}
 	}
-	awaitEffects := func(want int) {
-		for {
-			changed, pending := n.catalog.Changed(), 0
-			for _, e := range n.catalog.Load().EndedAs("order/1") {
-				if e.Effects {
-					pending++
-				}
-			}
-			if pending == want {
-				return
-			}
-			if err := n.exec.Await(ctx, 0, changed); err != nil {
-				t.Fatalf("%d groups have effects, want %d: %v", pending, want, err)
+	await := func(what string, ok func(*catalog.Machine) bool) {
+		for changed := n.catalog.Changed(); !ok(n.catalog.Load()); changed = n.catalog.Changed() {
+			if err := n.exec.Await(ctx, time.Second, changed); err != nil {
+				t.Fatalf("%s: %v", what, err)
 			}
 		}
 	}
-	awaitEffects(2)
-	if s, err := n.Status(ctx); err != nil || s.Groups != 0 || s.Nodes[0].Leaders != 0 || len(s.Problems) != 0 {
-		t.Errorf("the status has the ended groups: %+v, %v", s, err)
+	await("the group lingers with both effects", func(c *catalog.Machine) bool {
+		pending, _ := n.Effects(ctx, view.EffectFilter{}, 0)
+		return c.NumLingering("order") == 1 && pending.Total == 2
+	})
+	if s, err := n.Status(ctx); err != nil || s.Groups != 0 || len(s.Problems) != 0 {
+		t.Errorf("the status has the ended group: %+v, %v", s, err)
+	}
+	if made, err := n.Backup(ctx, io.Discard, view.BackupOptions{}); err != nil || made.Groups != 1 {
+		t.Errorf("a backup lacks the effects: %+v, %v", made, err)
 	}
 	close(shipped)
-	awaitEffects(0)
+	await("the group ends for good", func(c *catalog.Machine) bool { return len(c.EndedAs("order/1")) == 1 })
 }
 
 // A room ends while an operator removes it and keeps its state. The state has ended too: nobody must restore it.

@@ -41,7 +41,7 @@ func (o *Operation[S, A, R]) Cancel(meta Meta, key string) {
 // with its [CommandID] gets its answer. Call End inside a command, with its Meta. If the type is created [OnDemand], the next
 // command creates a new group.
 //
-// A group that has keys, messages or decisions of transactions keeps these, and with them its replicas, until they expire or are delivered. The next
+// A group that has keys, messages, effects or decisions of transactions keeps these, and with them its replicas, until they expire or are done. The next
 // group of the name inherits them, and may have the same GroupID. See also [OnDemand].MaxLingering.
 func End(meta Meta) {
 	meta.mustBeInCommand("end a group")

@@ -56,6 +56,7 @@ func (t *Table) Apply(g Group, out *rsm.Output) {
 			r.cancel()
 		}
 	}
+	t.pending.Detach() // the output says which are replaced. The others may have the same key, if their group has ended
 	for _, e := range out.Started {
 		_, _ = t.pending.Add(e) // the state had room for it
 		t.start(g, e)

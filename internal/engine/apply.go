@@ -86,7 +86,7 @@ func (a *applyState) init(id rsm.Identity, c group.Config, at consensus.Snapshot
 
 // identity returns whose state the member has.
 func (m *member) identity() rsm.Identity {
-	return rsm.Identity{Group: m.spec.Group, Name: m.spec.Name, Type: m.typ, Guard: &m.applyState.guard, KnownRules: m.host.rules}
+	return rsm.Identity{Group: m.spec.Group, Name: m.spec.Name, Type: m.typ, Guard: &m.applyState.guard, KnownRules: m.host.rules, InFleet: m.host.onErrands != nil}
 }
 
 // applyTask is an entry to apply, or work that must happen between two entries.

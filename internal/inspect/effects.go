@@ -43,6 +43,9 @@ func (in *Inspector) effects(ctx context.Context, c *catalog.Machine, about ques
 			}
 			listed[s.ID] = true
 			_, ended := c.Ended(s.Of.ID)
+			if g, ok := c.GroupByID(s.Of.ID); ok {
+				ended = g.Lingers()
+			}
 			v.Oldest = append(v.Oldest, view.PendingEffect{
 				Group: s.Of.Group, Type: s.Of.Type, Ended: ended, Node: ns.Of(node), State: string(s.State), Since: now.Add(-s.Age).UTC().Truncate(time.Millisecond),
 				Effect: view.Effect{Action: s.Action, Key: s.Key, ID: s.ID, Failures: s.Failures, Error: s.Error},

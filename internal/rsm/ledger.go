@@ -234,7 +234,7 @@ func (s *State) Summary() Summary {
 	}
 	sum := Summary{Holder: l.holder(), Errands: (l.hasErrands() || s.Unreported() != 0) && s.Sealed == 0, Dormant: s.Dormant(), Life: s.Life()}
 	sum.ReadsWait = sum.Holder != ID{} && !l.decidesItself()
-	if sum.Dormant && !l.awaitsOthers() {
+	if sum.Dormant && !l.awaitsOthers() && !s.owesEffects() {
 		until := s.owesUntil()
 		if s.cut != nil && s.cut.number%2 == 1 && until == s.cut.until {
 			until, sum.Cut = min(until, s.Time+int64(cutPause)), s.cut.number

@@ -7,7 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/pending"
 )
 
-// A group that ends may still owe something: answers to keys, messages, decisions. Then it lingers: it loses its state and its timers like any group
+// A group that ends may still owe something: answers to keys, messages, decisions, effects. Then it lingers: it loses its state and its timers like any group
 // that ends, and is dormant. Callers find no group. It ends for good when it owes nothing.
 //
 // The next group of the name must know what this one owes. So a dormant group is woken with the state of a new one, or it is replaced, see Inherit. Its
@@ -40,7 +40,7 @@ func (s *State) Gone(rules int) error {
 
 // linger is called after each item or timer that may have ended the group. If the group has become dormant, it returns its last state.
 func (s *State) linger() (last *State) {
-	if s.Sealed != EndedSeal || !s.ledger.awaitsOthers() && !s.ledger.hasAnswers(s.Time) && s.owesUntil() <= s.Time {
+	if s.Sealed != EndedSeal || !s.ledger.awaitsOthers() && !s.owesEffects() && !s.ledger.hasAnswers(s.Time) && s.owesUntil() <= s.Time {
 		return nil
 	}
 	if !s.Dormant() {
@@ -64,6 +64,9 @@ func (s *State) forgetLife() {
 		s.Effects.Detach()
 	}
 }
+
+// owesEffects reports whether the group must linger for its effects. One that has ended for good is in no backup, and its members are not replaced.
+func (s *State) owesEffects() bool { return s.InFleet && s.Rules >= AnswerRules && s.Effects.Len() > 0 }
 
 func (l *ledger) awaitsOthers() bool { return l.hasErrands() || l.count(recordSender) > 0 }
 

@@ -20,6 +20,8 @@ type Identity struct {
 	Type       group.Type
 	Guard      Guard // may be nil
 	KnownRules uint8 // the newest rules that this program follows
+	// InFleet says that a catalog and a courier look after the group if it lingers. It is the same on all members.
+	InFleet bool
 }
 
 // State is one copy of all that a group replicates. Callers only read its fields, except that a test double sets Name, Rules and Behavior. It must not be copied.
