@@ -201,6 +201,30 @@ func TestTimeCatchesUpAfterAnOutage(t *testing.T) {
 	}
 }
 
+// A node falls silent while its clock is wrong. When it is back, and has not yet shown its clock, another one is wrong.
+func TestHazard42_AClockThatWasWrongMakesNoMajority(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, sumType)
+	c.add(g1, "sum", quick, 1, 2, 3)
+	h := c.host(1)
+	c.eventually("node 1 knows the time", h.clock.certain)
+	c.nodes[2].wall.Store(year)
+	c.eventually("node 1 hears the clock of node 2", func() bool { return h.hearsWrongClock(2) })
+	c.stop(2)
+	c.eventually("node 1 misses node 2", func() bool { return h.isGone(2) })
+
+	boot := h.bootOf(2) + 1
+	h.Connected(2, boot)
+	c.nodes[1].wall.Store(year)
+	c.eventually("node 3 hears the clock of node 1", func() bool { // node 1 compares the clocks before each heartbeat
+		h.Connected(2, boot)
+		return c.host(3).hearsWrongClock(1)
+	})
+	if d := time.Until(h.Now()); d.Abs() > time.Minute {
+		t.Fatalf("time is wrong by %v", d)
+	}
+}
+
 // A leader that has heard no other clock since its start does not serve a group that was idle for long.
 func TestHazard58_ALeaderThatKnowsNoTimeWaits(t *testing.T) {
 	t.Parallel()

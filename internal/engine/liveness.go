@@ -32,6 +32,7 @@ type peerState struct {
 	boot    uint64 // identifies the node's process
 	down    bool
 	clock   int64 // the node's clock relative to the monotonic one here, 0 if unknown
+	clockAt int64 // monotonic time of the heartbeat that showed the clock
 	full    bool  // its disk is full
 	rules   uint8 // the newest rules that its program knows, 0 if unknown
 }
@@ -136,7 +137,7 @@ func (h *Host) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 			p.rules = 0 // it may run another program now
 		}
 		if len(payload) >= heartbeatBytes {
-			p.clock = int64(binary.LittleEndian.Uint64(payload)) - p.last
+			p.clock, p.clockAt = int64(binary.LittleEndian.Uint64(payload))-p.last, p.last
 			if p.full = payload[16] != 0; p.full {
 				l.heardFull.Store(p.last)
 			}
@@ -199,10 +200,16 @@ func (h *Host) SendHeartbeats() {
 			p.down = true
 			silent[n] = true
 		}
-		if p.down {
+		switch {
+		case p.down:
 			down = append(down, n)
-		} else if p.clock != 0 {
+		case p.clock == 0:
+		case now-p.clockAt <= int64(nodeTimeout):
 			clocks = append(clocks, p.clock)
+		case h.clock.certain():
+			// The node is back, or this one was paused. Its clock may have been corrected since, and what it showed must not make
+			// a majority with one that is wrong now. Until its next heartbeat, it counts for the time as it is.
+			clocks = append(clocks, h.clock.ahead.Load())
 		}
 	}
 	slices.Sort(down)

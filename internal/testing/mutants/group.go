@@ -108,6 +108,12 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestOneWrongClockMovesNoTime$",
 	},
 	{
+		Name: "corrected-clock-still-counts", Hazard: 42, File: "internal/engine/liveness.go", Level: ByTest,
+		Old: "case now-p.clockAt <= int64(nodeTimeout):", New: "case true:",
+		Why:      "a node must fall silent while its clock is wrong, and return while another one is",
+		CaughtBy: "./internal/engine -run ^TestHazard42_AClockThatWasWrongMakesNoMajority$",
+	},
+	{
 		Name: "leader-that-knows-no-clock-serves", Hazard: 58, File: "internal/engine/propose.go",
 		Old: "case !info.OnlyVoter && !h.clock.certain() && m.timeIsOld()", New: "case false", Level: ByTest,
 		Why:      "a group must be idle for long, and called within a heartbeat after a restart: one seed in thousands",

@@ -72,7 +72,11 @@ func (w *world) deliver(from, to *node, kind eventKind, body []byte) {
 		if w.chance(25) {
 			again = w.about(10 * time.Second) // it may then be from an older term, or from an earlier process
 		}
-		w.queue.push(at+again, e)
+		at += again
+		w.queue.push(at, e)
+	}
+	if kind == eventHeartbeat {
+		w.noteClock(from, at)
 	}
 }
 

@@ -275,11 +275,12 @@ func (w *world) cutOffFor(n *node, long time.Duration) {
 }
 
 // jumpClock sets a wall clock wrong by seconds, or by a year for a while. Only one clock at
-// a time is wrong by a year.
+// a time is wrong by a year, as far as any node can tell: a heartbeat does not say how long it was on its way, so a late one and
+// a second wrong clock are two wrong clocks, which may be a majority.
 func (w *world) jumpClock() {
 	n := w.anyNode()
 	by := w.about(30 * time.Second)
-	wild := w.chance(40) && !w.wildClock
+	wild := w.chance(40) && !w.wildClock && w.now > w.wildHeard+int64(clockMemory)
 	if wild {
 		by = year
 	}
@@ -294,12 +295,23 @@ func (w *world) jumpClock() {
 			if !w.healing { // healing has corrected all clocks
 				n.clock.shift -= by
 			}
-			w.after(2*time.Second, func() { w.wildClock = false }) // until then, others may remember the wrong time
+			w.after(clockMemory, func() { w.wildClock = false })
 		})
 	}
 }
 
-const year = int64(365 * 24 * time.Hour)
+const (
+	year = int64(365 * 24 * time.Hour)
+	// clockMemory is how long a node may go by the clock that a heartbeat has shown.
+	clockMemory = 2 * time.Second
+)
+
+// noteClock records that a heartbeat, which a node sends now, arrives at the given time.
+func (w *world) noteClock(from *node, at int64) {
+	if wrong := from.clock.wall(w.now) - epoch - w.set - w.now; max(wrong, -wrong) > year/2 {
+		w.wildHeard = max(w.wildHeard, at)
+	}
+}
 
 // checkTime checks that one wrong clock does not change the time of a group that had more
 // than one voter.

@@ -37,6 +37,7 @@ type world struct {
 	idleUntil int64 // clients wait until then
 	set       int64 // by how much all wall clocks were set forward
 	wildClock bool  // a clock is wrong by a year
+	wildHeard int64 // when the last heartbeat arrives that shows such a clock
 	trace     trace
 	result    Result
 	failure   *Violation
