@@ -154,7 +154,7 @@ func (e *CallError) Error() string {
 		b.WriteString(" (not proposed: safe to send again)")
 	case e.Outcome == Final, errors.Is(e.Err, ErrSessionExpired), errors.Is(e.Err, ErrResultLost): // its text says what to do
 	case e.CommandID.IsZero():
-		b.WriteString(" (outcome unknown: it may have been applied; read the state before sending it again)")
+		b.WriteString(" (outcome unknown: it may have been applied; read the state before sending it again, unless it has a key)")
 	default:
 		fmt.Fprintf(&b, " (outcome unknown: send it again with command id %s)", e.CommandID)
 	}

@@ -131,7 +131,7 @@ func newGroupRemove(a *app) *cobra.Command {
 				fmt.Fprintln(a.errs, "warning: messages that the group cannot deliver now are lost, and transactions that it has decided may stay half done")
 			}
 			if !yes {
-				what := fmt.Sprintf("Group %s will be removed with all its data.", name)
+				what := fmt.Sprintf("Group %s will be removed with all its data, also its keys, timers and pending effects.", name)
 				if keep {
 					what = strings.TrimSpace(fmt.Sprintf("Group %s will be removed; its last state is kept. %s", name, replaces))
 				}

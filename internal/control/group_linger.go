@@ -119,14 +119,14 @@ func (ctl *Control) inherit(ctx, limited context.Context, old *catalog.Group, r 
 	case err != nil:
 		return fmt.Errorf("read the keys and messages of the group that had the name: %w", err)
 	case old.Type != r.Type && remains.NeedType():
-		return fmt.Errorf("the group of type %q that had the name still has effects or messages: wait for them, or see fleetctl doctor: %w", old.Type, group.ErrOverloaded)
+		return fmt.Errorf("the group of type %q that had the name has ended, and still has effects or messages (see fleetctl doctor): %w", old.Type, group.ErrWrongType)
 	}
 	next, err := state()
 	if err == nil {
 		next, err = remains.Inherit(next, old.Type == r.Type)
 	}
 	if errors.Is(err, rsm.ErrCannotInherit) {
-		return fmt.Errorf("%v: %w", err, catalog.ErrGroupExists)
+		return fmt.Errorf("%w: %w", err, catalog.ErrRefused)
 	} else if err != nil {
 		return err
 	}

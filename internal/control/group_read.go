@@ -39,6 +39,11 @@ func (ctl *Control) ReadMachine(ctx context.Context, name string, limit int64, a
 		if err != nil {
 			return err
 		}
+		if c := ctl.Catalog.Load(); c != nil {
+			if g, ok := c.GroupByID(route.Group); ok && g.Lingers() && errors.Is(ctl.ConfirmAlive(attempt, name, g.ID), group.ErrNoGroup) {
+				return fmt.Errorf("group %q has ended: %w", name, group.ErrNoGroup)
+			}
+		}
 		err = ctl.read(ctx, route.Leader, readRequest{Group: route.Group}, func(h StateHead, state io.Reader) error {
 			if h.Sealed != 0 { // it may be an archive, and another group may have the name
 				return fmt.Errorf("group %q: %w", name, engine.ErrRemoved)

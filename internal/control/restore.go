@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -199,7 +200,7 @@ func (ctl *Control) addFrom(ctx context.Context, head *backup.Head, g *backup.Gr
 	}
 	labels := catalog.Labels{Require: placement.LabelsOf(g.Require), PreferLeader: placement.LabelsOf(g.PreferLeader)}
 	err := ctl.AddWithState(ctx, AddRequest{Name: name, Type: g.Type, Replicas: g.Replicas, Labels: labels, Config: g.Config, Recovered: how, Keep: g.Kept}, state)
-	if errors.Is(err, catalog.ErrGroupExists) {
+	if errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit) {
 		if there, e := ctl.Router.GroupNow(ctx, name); e == nil && there.Recovered == how && !there.MayLackState {
 			return backup.ErrAlready
 		}

@@ -91,7 +91,7 @@ func (m *member) evaluate() bool {
 		done, err := a.state.EvaluateUnder(rules, now, e.items, m.hooks != nil && m.hooks.OnCommand != nil)
 		a.publish()
 		m.reportDrift()
-		if offers := m.offersFor(e.items, done); offers != nil {
+		if offers := m.offersFor(e.items, done, err); offers != nil {
 			m.loop.call(func() { m.passOn(e, offers) })
 			return
 		}
@@ -109,6 +109,10 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, err error) {
 	m.loop.touch(m)
 	if errors.Is(err, rsm.ErrDiffers) {
 		m.fail(err)
+		return
+	}
+	if errors.Is(err, group.ErrStateMismatch) { // the commands were written for an object, so they must not run as those of a state machine
+		m.refuseWaiting(fmt.Errorf("group %q: %v: %w", m.spec.Name, err, ErrTransferring))
 		return
 	}
 	if err != nil {

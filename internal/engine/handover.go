@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -131,13 +132,15 @@ func (m *member) handingOver() error {
 }
 
 // offersFor returns the offers for the items of an evaluation, by their positions. It runs on the apply worker.
-func (m *member) offersFor(items []rsm.Item, done *rsm.Evaluation) (offers map[int]*offer) {
-	if done == nil || len(done.Runs) == 0 {
+func (m *member) offersFor(items []rsm.Item, done *rsm.Evaluation, failure error) (offers map[int]*offer) {
+	if failure != nil {
+		done = &rsm.Evaluation{Items: len(items)}
+	} else if len(done.Runs) == 0 {
 		return nil
 	}
 	found := make(map[string]*offer) // many items have the same operation
 	for i := range done.Items {
-		if err := done.Runs[done.Timers+i].Err; !errors.Is(err, group.ErrUnknownOperation) && !errors.Is(err, group.ErrStateMismatch) {
+		if err := cmp.Or(failure, done.Runs[done.Timers+i].Err); !errors.Is(err, group.ErrUnknownOperation) && !errors.Is(err, group.ErrStateMismatch) {
 			continue
 		}
 		operations := rsm.Operations(&items[i], m.spec.Name)

@@ -64,7 +64,7 @@ func (in *Inspector) groupStatus(ctx context.Context, c *catalog.Machine, about 
 		v.Problems = append(v.Problems, in.leaderlessProblem(g, ns, in.leaders(ctx)))
 	}
 	if g.Lingers() && len(v.Problems) == 0 { // else an operator needs its members
-		return view.GroupStatus{}, fmt.Errorf("fleet: group %q has ended, and only keeps keys or messages: %w", name, group.ErrNoGroup)
+		return view.GroupStatus{}, fmt.Errorf("fleet: group %q has ended, and only keeps keys, messages or effects: %w", name, group.ErrNoGroup)
 	}
 	return v, nil
 }

@@ -56,7 +56,8 @@ func (p *Panic) Unwrap() error { return group.ErrPanicked }
 // Evaluate runs the timers that are due and the commands among the items, and returns the entry that has their results. now is the leader's
 // time. The replicated state does not change. The entry counts only as the next one of the log.
 //
-// If the group is still a state machine, the entry makes it an object. Evaluate fails if that is not possible, or with ErrDiffers.
+// If the group is still a state machine, the entry makes it an object. Evaluate fails if that is not possible, with the error of Withheld if it
+// is not possible yet, or with ErrDiffers.
 func (s *State) Evaluate(now int64, items []Item, allRuns bool) (*Evaluation, error) {
 	return s.EvaluateUnder(0, now, items, allRuns)
 }
@@ -183,9 +184,6 @@ func (e *evaluator) takeOver() (err error) {
 	if err := s.machine.checkWrapper(); err != nil || s.pristine {
 		return err
 	}
-	if s.withheld != nil {
-		return s.withheld
-	}
 	_, limit := s.definition.Object()
 	write, _, err := s.Capture(DeployRules)
 	if err == nil {
@@ -197,7 +195,15 @@ func (e *evaluator) takeOver() (err error) {
 	if errors.Is(err, group.ErrStateTooLarge) || len(e.data) > limit {
 		return fmt.Errorf("its state has more than %d bytes: %w", limit, group.ErrStateTooLarge)
 	}
-	return err
+	if err != nil || s.withheld == nil {
+		return err
+	}
+	// This build must not write its shape yet. A group that was never used needs none, also if it has come from a snapshot.
+	if fresh, err := newInstance(s.Type.NewMachine()).typed.AppendObject(nil); err != nil || !bytes.Equal(fresh, e.data) {
+		return s.withheld
+	}
+	e.data = nil
+	return nil
 }
 
 // checkWrapper returns an error if a machine wraps the typed one, and has a state of its own. An object would lose that.

@@ -136,3 +136,22 @@ func TestACommandMayPassOnOnlyTheTextOfARefusal(t *testing.T) {
 		t.Error("the key has kept the refusal")
 	}
 }
+
+func TestOnlyAnUnusedGroupBecomesAnObjectWhileItsShapeIsWithheld(t *testing.T) {
+	build := newShop(group.DefineObject)
+	for _, used := range []bool{false, true} {
+		s := newState(build)
+		if used {
+			apply(t, s, plain(1, build.item(1, wish{})))
+		}
+		s = restored(t, s, build)
+		s.Withhold(group.ErrStateMismatch)
+		e, err := s.Evaluate(2, []Item{build.item(2, wish{})}, false)
+		if err == nil {
+			err = errorOf(apply(t, s, e.Entry)[0])
+		}
+		if !errors.Is(err, group.ErrStateMismatch) || s.Blank() == used {
+			t.Errorf("used: %v, an empty object: %v, the command gets %v", used, s.Blank(), err)
+		}
+	}
+}

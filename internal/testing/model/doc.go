@@ -21,7 +21,6 @@
 //   - RemoveAfter. A query is a use, so it can make a group last longer. So can the attempts of a message that waits.
 //   - OnCommand is not called for the steps of a transaction. The model does not observe hooks.
 //   - After a restore, what happened during the backup may be undone. Effects may run again, and those that are started again have other ids.
-//     The pending effects of a group that had ended may be missing.
 //   - MaxGroups. A fleet also counts groups that have just ended, and empty ones whose first caller has died. It lists the empty ones too.
 //
 // # What it leaves out

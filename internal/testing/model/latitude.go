@@ -103,13 +103,6 @@ func (w *world) exchanges(n Name) bool {
 	return slices.ContainsFunc(w.messages, func(g message) bool { return g.from == n || g.to == n })
 }
 
-// lostInRestore gives up the effects of groups that have ended. A backup has them only if the group lingers.
-func (w *world) lostInRestore() {
-	for i, e := range w.effects {
-		w.effects[i].canceled = e.canceled || e.key < 0
-	}
-}
-
 // settle forgets all latitude that lasts for less than the patience.
 func (m *model) settle(w *world) {
 	for n := range w.groups {

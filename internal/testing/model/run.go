@@ -362,9 +362,6 @@ func (r *runner) restore(nodes Replaceable, jobs []Job) {
 			shake(m)
 			m.worlds, r.lost = m.saved, r.lost+len(jobs)
 			m.explore(m.calm)
-			for _, w := range m.worlds {
-				w.lostInRestore()
-			}
 			clear(r.ids) // what was lost may be done again, under another id
 		})
 	})
