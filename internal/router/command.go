@@ -132,7 +132,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 			}
 		}
 		if err == nil {
-			fresh := !c.prepared
+			fresh := !c.prepared && !c.sessionless
 			if err = c.prepare(ctx, route); err == nil {
 				err = ctx.Err() // propose nothing for a caller that has given up
 			}

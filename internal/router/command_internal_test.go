@@ -1,0 +1,60 @@
+package router
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/cache"
+	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/deps"
+	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/peers"
+	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
+)
+
+// hearsNode2 is the gossip of a node that hears only node 2.
+type hearsNode2 struct{ deps.Gossip }
+
+func (hearsNode2) Members() []gossip.Member {
+	return []gossip.Member{{Meta: gossip.Meta{Node: 2, Fleet: 1, State: gossip.StateActive}, Alive: true}}
+}
+
+// onlyMember is a wire to node 2, which has the only member of every group. It refuses all commands.
+type onlyMember struct {
+	deps.Wire
+	lookups, commands int
+}
+
+func (w *onlyMember) Call(context.Context, ident.NodeID, []byte) ([]byte, error) {
+	w.lookups++
+	return rpc.AnswerBody(rpc.EncodeRequest(rpc.OpLocate, LocateReply{Group: 7, Members: []ident.NodeID{2}})[1:]), nil
+}
+
+func (w *onlyMember) CallAsync(_ ident.NodeID, _ []byte, _ time.Time, done func([]byte, error)) {
+	w.commands++
+	done(rpc.AnswerFor(group.ErrInvalidArgument), nil)
+}
+
+// If only the node is left that has not answered, a request goes there again. It must not look for another one without a pause.
+func TestARequestWithoutASessionAsksTheOnlyMemberAgain(t *testing.T) {
+	host, err := engine.NewHost(engine.HostConfig{Manual: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w, x, copied := new(onlyMember), exec.NewScope(exec.System), new(catalog.Local)
+	r := &Router{ID: 1, Exec: x, Wire: w, Client: &rpc.Client{Self: 1, Wire: w, Exec: x}, Catalog: copied, Peers: peers.New(1, copied, x), Table: cache.New()}
+	r.Host, r.Rand = host, seed.Rand(t).IntN
+	r.Peers.Start(hearsNode2{})
+	c := commandCall{router: r, name: "g", sessionless: true, deadline: time.Now().Add(time.Minute), backoff: backoff{exec: x}}
+	c.backoff.note(cache.Route{Group: 7, Leader: 2}, rpc.ErrNoAnswer)
+	if _, err := c.run(t.Context(), calloption.Options{}); w.lookups != 1 || w.commands != 1 {
+		t.Errorf("%d lookups and %d commands, then %v", w.lookups, w.commands, err)
+	}
+}
