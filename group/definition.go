@@ -132,7 +132,9 @@ func (d *Definition[S]) sentinelOf(text string) error {
 	return nil
 }
 
-func endsWithCause(text, cause string) bool { return text == cause || strings.HasSuffix(text, ": "+cause) }
+func endsWithCause(text, cause string) bool {
+	return text == cause || strings.HasSuffix(text, ": "+cause)
+}
 
 // hasCause reports whether the text of a cause is one of the parts of a text that colons separate.
 func hasCause(text, cause string) bool { return strings.Contains(": "+text+": ", ": "+cause+": ") }
