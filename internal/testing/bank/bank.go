@@ -96,6 +96,9 @@ func (b *Bank) NewCall(random *rand.Rand, key string) *Call {
 	return c
 }
 
+// NewAudit returns a call that reads all accounts in one transaction.
+func (b *Bank) NewAudit() *Call { return &Call{bank: b, began: b.Now(), kind: audit} }
+
 // Try makes an attempt. If it is not over, repeat it through any caller. An error is a violation.
 func (c *Call) Try(ctx context.Context, through group.Caller) (over bool, violation error) {
 	for i := range c.seen {
@@ -214,6 +217,13 @@ var model = porcupine.Model{
 		}
 		return true, coins
 	},
+}
+
+// Forget begins a new history. No call may be under way.
+func (b *Bank) Forget() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.history = nil
 }
 
 // Check looks for an order of the calls since the last check, and returns how many there are. No call may be under way. A limit of 0 is none.

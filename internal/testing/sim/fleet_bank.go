@@ -17,6 +17,7 @@ type tellers struct {
 	names      []*name
 	void       bool // an operator has removed an account that could never begin
 	incomplete bool // the newest backup says that it lacks groups
+	unsettled  bool // transactions from the backup may still be under way
 }
 
 func (f *fleetRun) newTellers() *tellers {
@@ -27,32 +28,61 @@ func (f *fleetRun) newTellers() *tellers {
 	return t
 }
 
+const tellerCount = 4
+
+// open starts the tellers. In a restored fleet, the transactions that were undecided at the cut go on, and move coins without a call in this
+// history. They are over when an audit has held the locks of all accounts. So the first calls are checked only for sums and letters.
 func (t *tellers) open() {
-	for range 4 {
-		t.later()
+	if t.f.restoring == nil {
+		t.serve()
+		return
+	}
+	t.unsettled = true
+	left := tellerCount + 1
+	settle := func() {
+		if left--; left == 0 {
+			t.unsettled = false
+			t.bank.Forget()
+			t.serve()
+		}
+	}
+	t.later(t.bank.NewAudit, settle)
+	for range tellerCount {
+		t.later(t.draw, settle)
 	}
 }
 
-func (t *tellers) later() {
+func (t *tellers) serve() {
+	var next func()
+	next = func() { t.later(t.draw, next) }
+	for range tellerCount {
+		next()
+	}
+}
+
+func (t *tellers) draw() *bank.Call { return t.bank.NewCall(t.f.random, fmt.Sprint(t.f.newID())) }
+
+// later makes a call after a pause, unless the run heals by then.
+func (t *tellers) later(call func() *bank.Call, then func()) {
 	f := t.f
 	f.after(time.Duration(f.about(f.plan.think+50*time.Millisecond)), func() {
 		if !f.healing {
 			f.open++
-			t.try(t.bank.NewCall(f.random, fmt.Sprint(f.newID())))
+			t.try(call(), then)
 		}
 	})
 }
 
-func (t *tellers) try(c *bank.Call) {
+func (t *tellers) try(c *bank.Call, then func()) {
 	f, over := t.f, false
 	next := func() {
 		if !over {
-			f.after(time.Duration(f.about(300*time.Millisecond)), func() { t.try(c) })
+			f.after(time.Duration(f.about(300*time.Millisecond)), func() { t.try(c, then) })
 			return
 		}
 		f.open--
 		f.result.Counts["calls of the bank"]++
-		t.later()
+		then()
 	}
 	m := f.anyServing()
 	if m == nil || f.fleetID == 0 {
@@ -74,6 +104,9 @@ func (t *tellers) close() error {
 	f := t.f
 	if t.void {
 		return nil
+	}
+	if t.unsettled {
+		t.bank.Forget()
 	}
 	calls, err := t.bank.Check(0)
 	if f.result.Checked += int64(calls); err != nil {
