@@ -14,11 +14,12 @@ import (
 // keep it. While the group is watched, it returns when the time must move.
 func (m *member) unusedAt() int64 {
 	a := &m.applyState
-	if l := a.ledgerInfo(); l.Dormant {
+	l := a.ledgerInfo()
+	if l.Dormant {
 		return l.EndsAt
 	}
 	after := a.removeAfter.Load()
-	if after == 0 || a.timerCount.Load() != 0 || m.hasEffects() {
+	if after == 0 || a.timerCount.Load() != 0 || m.hasEffects() && (l.Errands || !l.Inherited) {
 		return 0
 	}
 	if m.isWatched() {

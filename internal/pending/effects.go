@@ -56,6 +56,9 @@ func (t *Effects) Clone() Effects {
 // Len returns how many effects are pending.
 func (t *Effects) Len() int { return len(t.byNumber) }
 
+// Attached returns how many of them are not detached.
+func (t *Effects) Attached() int { return len(t.bySlot) }
+
 // Detach keeps all pending effects apart from later ones.
 func (t *Effects) Detach() {
 	t.Detached = t.Last

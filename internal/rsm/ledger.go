@@ -220,6 +220,7 @@ type Summary struct {
 	Errands   bool   // the leader has something to send, see package courier
 	Dormant   bool   // see linger
 	Life      uint64 // likewise
+	Inherited bool   // there are effects, and all are those of a group that had the name before
 	// EndsAt is a time at which a dormant group can end, in ns since 1970. It is 0 while the group waits for other groups.
 	EndsAt int64
 	Cut    uint64 // of a backup that keeps a dormant group. Then EndsAt is only when to look whether that is over
@@ -233,6 +234,7 @@ func (s *State) Summary() Summary {
 		return Summary{}
 	}
 	sum := Summary{Holder: l.holder(), Errands: (l.hasErrands() || s.Unreported() != 0) && s.Sealed == 0, Dormant: s.Dormant(), Life: s.Life()}
+	sum.Inherited = s.Effects.Len() > 0 && s.Effects.Attached() == 0
 	sum.ReadsWait = sum.Holder != ID{} && !l.decidesItself()
 	if sum.Dormant && !l.awaitsOthers() && !s.owesEffects() {
 		until := s.owesUntil()
