@@ -26,7 +26,7 @@ var modelMutants = []Mutant{
 	foundByModel("key-of-a-transaction-keeps-a-refusal", "internal/rsm/transaction.go",
 		"return ran && !refusal.Is(err)", "return ran", "Grouptest", "keys,refusals,transactions"),
 	foundByModel("keys-end-with-their-group", "internal/rsm/linger.go",
-		"!s.ledger.awaitsOthers() && !s.ledger.hasAnswers(s.Time) &&", "!s.ledger.awaitsOthers() &&", "Grouptest", "keys,ending"),
+		"!s.owesEffects() && !s.ledger.hasAnswers(s.Time) &&", "!s.owesEffects() &&", "Grouptest", "keys,ending"),
 	foundByModel("timer-outlives-a-group-that-lingers", "internal/rsm/linger.go",
 		"s.Timers = pending.Timers{} // a command", "_ = pending.Timers{} // a command", "Grouptest", "keys,ending,timers"),
 	foundByModel("next-group-replaces-an-effect", "internal/rsm/linger.go",
