@@ -292,6 +292,10 @@ func (f *fleetRun) remove(m *machine, n *name) {
 		if err == nil && n.group == 0 {
 			// If a group has no leader for three seconds, it is removed without being
 			// closed first, and members that cannot be reached may continue to serve.
+			// These seconds count for each node that works on the removal, and one may have begun before this call.
+			if n.removing != 0 {
+				began = min(began, n.removing)
+			}
 			if len(opts) > 0 || f.now-began < int64(2800*time.Millisecond) {
 				h.removed = f.now
 			}

@@ -178,7 +178,7 @@ func (f *fleetRun) addedGroup(g *catalog.Group) {
 // namedGroup records that a group has its name from now on.
 func (f *fleetRun) namedGroup(g *catalog.Group) {
 	n := f.nameOf(g.Name)
-	n.group, n.history = g.ID, f.historyOf(g.Type)
+	n.group, n.history, n.removing = g.ID, f.historyOf(g.Type), 0
 	if n.history != nil { // a room has none
 		n.history.removed = 0
 	}

@@ -65,6 +65,11 @@ func (l *catalogModel) groupDecided(id ident.GroupID) {
 			l.begun(was, g, l.log)
 		}
 		if g.Phase != was.Phase {
+			if n := f.nameOf(g.Name); n != nil && n.group == g.ID {
+				if n.removing = 0; g.Phase == catalog.Removing {
+					n.removing = f.now
+				}
+			}
 			f.cutRemoval(g.Name, atRecord)
 			l.phaseDecided(was, g)
 		}

@@ -42,6 +42,8 @@ type name struct {
 	group   ident.GroupID // that has the name, according to the catalog; 0: none
 	history *history      // of the newest group of that name
 	cut     removalCut    // of the current removal
+	// removing is when the catalog recorded a removal of the group that is not finished or canceled, 0 if there is none.
+	removing int64
 }
 
 func (f *fleetRun) nameOf(text string) *name {
