@@ -29,7 +29,12 @@ var leftOut = map[string]string{
 		var look = group.Query(rooms, "look", func(*Room, string) (int, error) { return 0, nil })`,
 	"docs/change.md": `
 		type Account struct{ Balance int }
-		func newOrder() *struct{ Items []struct{ Cents int } } { return nil }
+		type Order struct{ Items []struct{ Cents int } }
+		type Payment struct{ Amount int }
+		func newOrder() *Order { return nil }
+		func payOut(context.Context, group.Caller, string, Payment) error { return nil }
+		func expireOrder(*Order, struct{}) (int, error) { return 0, nil }
+		func takeQuote(*Order, group.Reply[int, Payment]) (int, error) { return 0, nil }
 		func newAccount() *Account { return nil }
 		var errRefused error`,
 	"docs/inside.md": `
