@@ -130,7 +130,8 @@ var notRun = map[string][]string{
 		"fleetctl backup create FILE", "fleetd run --backup-dir DIR", "fleetctl catalog recover", "fleetctl log inspect DIR",
 		"go test ./PACKAGE", "go test -run '^$' -fuzz '^NAME$' -fuzztime 1000000x ./PACKAGE", "go run ./cmd/fleetsim --seed N …",
 		"go mod edit -replace github.com/raftfleet/raftfleet=PATH/TO/CLONE", "go mod tidy", "go test -v",
-		"fleetd migrate --to FILE DIR...",
+		"fleetd migrate --to FILE DIR...", "fleetctl group rm", "fleetctl group rm --force", "fleetctl node check",
+		"fleetctl timer cancel GROUP OPERATION", "fleetctl effect cancel", "fleetctl message cancel",
 	},
 	"is a step of .ci/run": {"go run ./cmd/fleetd demo", "go run ./cmd/fleetd demo --for 10m"},
 	"calls a type that the reader has written": {
@@ -146,7 +147,7 @@ var notRun = map[string][]string{
 	"needs Kubernetes":        {`files="ca.pem=secrets/ca.pem gossip.keys=secrets/gossip.keys admin.token=secrets/admin.token"`},
 	"tests or measures for minutes": {
 		"go test ./...", "RAFTFLEET_INTEGRATION=1 go test -timeout 30m ./...", ".ci/run", "go run ./cmd/fleetsim --for 10m",
-		"go run ./cmd/fleetsim --mutants", "fleetsim --mutants", "go test ./internal/testing/mutants -mutants . -timeout 60m",
+		"go run ./cmd/fleetsim --level model --for 20m", "go run ./cmd/fleetsim --mutants", "fleetsim --mutants", "go test ./internal/testing/mutants -mutants . -timeout 60m",
 		"go test ./internal/testing/explore -complete", "cd internal/testing/differential && go test .",
 		"go test ./internal/testing/linearizable", "RAFTFLEET_INTEGRATION=1 go test ./internal/testing/harness",
 		"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/documents",
