@@ -193,6 +193,13 @@ func TestACommandOfAnEndedGroupIsNotAppliedInTheNext(t *testing.T) {
 		}
 	}
 	check("without a group")
+	for _, n := range nodes { // the catalog hears of the end after the caller
+		for changed := n.catalog.Changed(); len(n.catalog.Load().EndedAs("room/1")) == 0; changed = n.catalog.Changed() {
+			if err := n.exec.Await(ctx, 0, changed); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 	if n := groupsOf(t, nodes[0]); n != 0 {
 		t.Errorf("repeated commands created %d groups", n)
 	}
