@@ -56,7 +56,7 @@ func TestMistakesOfCallersAreNoFailedCalls(t *testing.T) {
 
 	late, cancel := context.WithTimeout(ctx, 0)
 	defer cancel()
-	if _, err := n.Command(late, "none", []byte("x")); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := n.Command(late, "k", []byte("x")); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}
 	failures(`{call="command"} 1, {call="query"} 0`)
