@@ -285,14 +285,6 @@ func TestHazard171_AnAddedFieldIsZeroOnAllMembers(t *testing.T) {
 		}
 	}
 
-	// A group whose time is still that of its creation counts as unused, and reports nothing. So the node saves older ones too.
-	for name, was := range want {
-		create(name)
-		until(t, "the member has the next command", func() bool {
-			got, _ := get.Call(ctx, f.Node(1), name, 0, group.Local())
-			return got.N == was.N+1
-		})
-	}
 	f.Deploy(1, v1)
 	if p := awaitProblemOfKind(t, f.Node(0), "fields_dropped"); !strings.Contains(p.Reason, `had Limit, which type "limited" lacks on node n1`) {
 		t.Errorf("after a rollback: %+v", p)

@@ -31,7 +31,7 @@ func TestMovesToANodeThatDiesAreGivenUp(t *testing.T) {
 	late := activate(t, "zone-0", config("n4", first.GossipAddr()))
 	eventually(t, "members move to the new node", func() bool {
 		s, err := first.Status(t.Context())
-		return err == nil && s.MovesInFlight > 0
+		return err == nil && (s.MovesInFlight > 0 || membersOf(t, first, "n4") > 0) // all moves can fit between two looks
 	})
 	if err := late.Close(); err != nil {
 		t.Fatal(err)
