@@ -237,8 +237,10 @@ func (m *member) checkLearners(added []consensus.Member) error {
 
 // reportUnknownFields reports the fields that a state machine has lost with its restore. That stays reported when a later snapshot lacks them.
 func (m *member) reportUnknownFields() {
-	unknown, missing := m.applyState.state.UnknownFields()
-	if len(unknown) == 0 || m.applyState.state.Time == m.spec.Created && !m.spec.Loaded { // before its first batch, a group has only what the constructor gave it
+	s := &m.applyState.state
+	unknown, missing := s.UnknownFields()
+	// Before its first batch, a group has only what the constructor gave it. The time alone does not tell: it stays while the leader's clock is behind.
+	if len(unknown) == 0 || s.Time == m.spec.Created && s.Rules < rsm.DeployRules && !m.spec.Loaded {
 		return
 	}
 	detail := strings.Join(unknown, ", ")

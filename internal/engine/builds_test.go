@@ -150,3 +150,22 @@ func TestEqualBuildsCostNoAllocation(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+// The node that created the group has a clock that is ahead of the leader's, so the group's time does not move with its commands.
+func TestDroppedFieldsAreReportedWhileTheTimeIsThatOfTheCreation(t *testing.T) {
+	t.Parallel()
+	type wide struct{ N, Limit int }
+	type narrow struct{ N int }
+	c := newCluster(t, 1, group.Define("limited", func() *wide { return &wide{1, 10} }))
+	c.created = time.Now().Add(time.Hour).UnixNano()
+	c.add(g1, "limited", quick, 1)
+	c.raiseRules(g1)
+	c.snapshot(1, g1)
+	c.stop(1)
+	c.types = []group.Type{group.Define("limited", func() *narrow { return new(narrow) })}
+	c.start(1)
+	c.leader(g1)
+	if all := c.host(1).Troubles(); len(all) != 1 || all[0].Kind != FieldsDropped {
+		t.Errorf("after a start without the field Limit: %+v", all)
+	}
+}
