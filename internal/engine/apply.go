@@ -73,8 +73,8 @@ type applyState struct {
 	awaited         []awaited
 	leading         bool // as the hooks were told
 
-	watched atomic.Pointer[watch.Table] // nil until a query is watched
-	former  atomic.Pointer[formerLife]  // nil until the group has lingered
+	watched atomic.Pointer[watch.Table]   // nil until a query is watched
+	former  atomic.Pointer[[]*formerLife] // nil until the group has lingered
 }
 
 // init starts at a snapshot, or at the beginning of the group.

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 	"weak"
@@ -20,6 +21,9 @@ const LifeOver = math.MaxUint64
 
 // lastStateTime is how long watchers can get the last state of a group that lingers: as long as the members of other ended groups stay.
 const lastStateTime = time.Minute
+
+// maxFormerLives is of how many ends of one group watchers can get the last state.
+const maxFormerLives = 16
 
 // KnowsLives reports whether all nodes know groups that the catalog wakes.
 func (h *Host) KnowsLives() bool {
@@ -53,10 +57,18 @@ func (h *Host) Life(ctx context.Context, g ident.GroupID) (uint64, error) {
 	return m.applyState.ledgerInfo().Life, nil
 }
 
-// formerLife is what watchers need of the life that has ended last.
+// formerLife is what watchers need of a life that has ended.
 type formerLife struct {
 	index uint64                    // of the entry that ended it
 	last  atomic.Pointer[rsm.State] // nil after lastStateTime
+}
+
+// formerLives returns the lives that have ended last, the oldest first.
+func (a *applyState) formerLives() []*formerLife {
+	if lives := a.former.Load(); lives != nil {
+		return *lives
+	}
+	return nil
 }
 
 // endLife runs on the apply worker. The polls that wait are repeated, and then answered by tellLast.
@@ -64,7 +76,9 @@ func (m *member) endLife(last *rsm.State) {
 	a := &m.applyState
 	former := &formerLife{index: last.Index}
 	former.last.Store(last)
-	a.former.Store(former)
+	lives := a.formerLives()
+	lives = append(slices.Clone(lives[max(0, len(lives)+1-maxFormerLives):]), former)
+	a.former.Store(&lives)
 	a.watched.Load().Fail(ErrTransferring)
 	kept := weak.Make(former) // the member may be unloaded earlier
 	m.host.exec.AfterFunc(lastStateTime, func() {
@@ -80,11 +94,12 @@ func (m *member) pollsEnded(query []byte, known watch.Known, done func(watch.Ans
 	if m.readableRules() < rsm.AnswerRules {
 		return false // the watcher's node may not know that a group begins again
 	}
-	former := a.former.Load()
-	watched := former != nil && known.Sum != [16]byte{} && known.Index <= former.index
+	lives := a.formerLives()
+	own := slices.IndexFunc(lives, func(l *formerLife) bool { return known.Index <= l.index })
+	watched := own >= 0 && known.Sum != [16]byte{}
 	var last *rsm.State
 	if watched {
-		last = former.last.Load()
+		last = lives[own].last.Load()
 	}
 	switch {
 	case last != nil:
