@@ -77,6 +77,7 @@ func (s *State) EvaluateUnder(rules uint8, now int64, items []Item, allRuns bool
 	var head []byte
 	if int(rules) > e.meta.Rules && (len(items) == 0 || items[0].Kind != ItemEndUnused) { // that counts only as the first item
 		head, e.meta.Rules, e.Timers, e.item = AppendItem(nil, &Item{Kind: ItemRules, Body: []byte{rules}}), int(rules), 1, 1
+		e.rules = rules
 		if s.Dormant() { // the rules change such a group, see followRules
 			items = nil
 		}

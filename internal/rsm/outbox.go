@@ -105,7 +105,9 @@ func (c *command) stopped(e *pending.Effect) {
 // Send implements outbox.Sender.
 func (c *command) Send(m *outbox.Message) error { return c.books().send(m) }
 
-func (c *command) books() books                    { return books{c.state, c, c.state.Time, c.index, c.out.Item} }
+func (c *command) books() books {
+	return books{c.state, c, c.state.Time, c.index, c.out.Item, c.state.Rules}
+}
 func (c *command) put(key string, value []byte)    { c.state.put(key, value) }
 func (c *command) setTimer(t *pending.Timer) error { return c.state.Timers.Set(t) }
 func (c *command) moveCut(number uint64)           { c.state.moveCut(number) }

@@ -155,3 +155,18 @@ func TestOnlyAnUnusedGroupBecomesAnObjectWhileItsShapeIsWithheld(t *testing.T) {
 		}
 	}
 }
+
+// The first entry of a group raises its rules, and its requests follow the new ones.
+func TestABriefKeyInTheFirstEntryTakesNoRoomOfTheApplication(t *testing.T) {
+	d := group.DefineObject("t", func() *int { return new(int) })
+	group.Command0(d, "c", func(n *int) (int, error) { *n++; return *n, nil })
+	s := newState(d)
+	s.Name = "g"
+	steps := typed.StepsFormat.Append(nil, typed.Steps{{Group: "g", Type: "t", Body: []byte("\x01c\x80")}})
+	if _, err := serveRequest(t, s, Request{Kind: RequestBegin, ID: ID{1}, Brief: true, Body: steps}); err != nil {
+		t.Fatal(err)
+	}
+	if keys, brief := s.ledger.count(recordKey), s.ledger.briefBytes(); keys != 0 || brief == 0 {
+		t.Errorf("%d keys of the application, and %d bytes of brief keys", keys, brief)
+	}
+}

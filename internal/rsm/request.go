@@ -201,6 +201,8 @@ type books struct {
 	// The place in the log of what changes it.
 	index uint64
 	item  int
+	// Rules hides the state's version, which is behind while a leader evaluates the entry that raises it.
+	Rules uint8
 }
 
 func (b books) set(key string, value []byte) { b.to.put(key, value) }

@@ -12,6 +12,7 @@ import (
 // trial is the outbox.Outbox of an object's commands while they are evaluated. It changes the real timers and effects, so that limits and
 // replacements are exactly those that all members will find. It records each request, and how to undo it.
 type trial struct {
+	rules    uint8 // to which the entry raises the rules, or 0
 	state    *State
 	requests []byte // of the command that runs, see requestSchedule
 	undo     []func()
@@ -35,7 +36,9 @@ func (t *trial) rollBack(to mark) {
 	t.undo, t.requests = t.undo[:to.undo], t.requests[:to.requests]
 }
 
-func (t *trial) books() books { return books{t.state, t, t.now, t.state.Index + 1, t.item} }
+func (t *trial) books() books {
+	return books{t.state, t, t.now, t.state.Index + 1, t.item, max(t.rules, t.state.Rules)}
+}
 
 func (t *trial) put(key string, value []byte) {
 	s, had := t.state, t.state.ledger
