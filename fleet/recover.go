@@ -14,8 +14,8 @@ import (
 // in the group's newest known configuration, it chooses the one with the most complete log. The new group has the state
 // of this member, the same name and another GroupID.
 //
-// Acknowledged commands that no reachable member had are lost, and members that return later are deleted. So the fleet
-// never does this by itself, and confirm must be the group's name.
+// Acknowledged commands that no reachable member had are lost, and members that return later are deleted. A message may then be
+// lost or applied again, and a transaction stay half done. So the fleet never does this by itself, and confirm must be the group's name.
 //
 // Recover returns ErrRefused if the group has a leader, if a majority of the voters of that configuration is there (of
 // both halves, while it changes), or if a node is alive but does not say what it has. If Recover fails, nothing changes,

@@ -103,6 +103,23 @@ func TestAForcedRemovalWarns(t *testing.T) {
 	s.asked("Force", "RemoveGroup orders false")
 }
 
+func TestARecoveryOrASkipSaysWhatItMayUndoBeforeItIsConfirmed(t *testing.T) {
+	s := newStand(t)
+	for line, risk := range map[string]string{
+		"group recover stock":        "half done",
+		"group recover --all":        "applied again",
+		"group skip stock --at 17.0": "acknowledged result is undone",
+	} {
+		for _, s.terminal = range []bool{false, true} {
+			s.in = "no\n"
+			if code, _, errs := s.run(strings.Fields(line)...); code == 0 || !strings.Contains(errs, risk) {
+				t.Errorf("%s: exit %d, %q", line, code, errs)
+			}
+			s.asked()
+		}
+	}
+}
+
 // A name that a group of another type has must not keep later groups from being added, however often the command is repeated.
 func TestAddManyGroupsGoesOnAfterATakenName(t *testing.T) {
 	s := newStand(t)

@@ -12,6 +12,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
+const recoveryRisk = "acknowledged commands may be lost, messages lost or applied again, and transactions left half done"
+
 func newGroupRecover(a *app) *cobra.Command {
 	var confirm string
 	var all bool
@@ -40,7 +42,7 @@ func newGroupRecover(a *app) *cobra.Command {
 				return a.recoverGroups(ctx, confirm)
 			}
 			name := args[0]
-			what := fmt.Sprintf("Group %s will serve from what is left of it; acknowledged commands may be lost.", name)
+			what := fmt.Sprintf("Group %s will serve from what is left of it; %s.", name, recoveryRisk)
 			if err := a.confirmRecovery(ctx, confirm, name, what); err != nil {
 				return err
 			}
@@ -79,7 +81,7 @@ func (a *app) recoverGroups(ctx context.Context, confirm string) error {
 	if len(names) == 0 {
 		return a.say(map[string]any{"done": "recover", "groups": 0}, "nothing to recover: all groups have a leader")
 	}
-	what := fmt.Sprintf("%s without a leader will serve from what is left; acknowledged commands may be lost.", plural(len(names), "group"))
+	what := fmt.Sprintf("%s without a leader will serve from what is left; %s.", plural(len(names), "group"), recoveryRisk)
 	if err := a.confirmRecovery(ctx, confirm, "all", what); err != nil {
 		return err
 	}

@@ -33,7 +33,8 @@ func newGroupSkip(a *app) *cobra.Command {
 			if len(at) == 0 {
 				return usagef("add --at with the position that fleetctl doctor names, such as 17.0", "%s needs a command", cmd.CommandPath())
 			}
-			if err := a.confirmRecovery(ctx, confirm, name, fmt.Sprintf("Group %s will never apply the command at %s.", name, which)); err != nil {
+			what := fmt.Sprintf("Group %s will never apply the command at %s; if an earlier build or a node that is down has applied it, its acknowledged result is undone.", name, which)
+			if err := a.confirmRecovery(ctx, confirm, name, what); err != nil {
 				return err
 			}
 			return a.change(ctx, func(ctx context.Context, c *admin.Client) error { return c.SkipCommands(ctx, name, name, at) },
