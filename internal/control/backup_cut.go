@@ -3,9 +3,11 @@ package control
 import (
 	"context"
 	"io"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
@@ -31,9 +33,13 @@ type cuts struct {
 // end when it has read them.
 func (ctl *Control) beginCut(ctx context.Context) (number uint64, end func()) {
 	ctl.cuts.backups.Add(1)
+	var told map[ident.NodeID]bool
 	for round := 0; round == 0 || round == 1 && ctl.Host.Cut() > number; round++ { // another node may know a higher one
 		number = max(uint64(ctl.Host.Now().UnixNano()), ctl.Host.Cut()+1) | 1
-		ctl.tellCut(ctx, number)
+		told = ctl.tellCut(ctx, number)
+	}
+	if ctx.Err() == nil {
+		ctl.reportUntold(told)
 	}
 	return number, func() {
 		ctl.Host.RaiseCut(number + 1)
@@ -41,11 +47,37 @@ func (ctl *Control) beginCut(ctx context.Context) (number uint64, end func()) {
 	}
 }
 
-func (ctl *Control) tellCut(ctx context.Context, number uint64) {
+// tellCut returns the nodes that have answered, and this one.
+func (ctl *Control) tellCut(ctx context.Context, number uint64) map[ident.NodeID]bool {
 	ctl.Host.RaiseCut(number)
-	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), rpc.EncodeRequest(rpc.OpCut, number), cutTimeout, func(_ ident.NodeID, known uint64, _ error) {
+	told := map[ident.NodeID]bool{ctl.ID: true}
+	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), rpc.EncodeRequest(rpc.OpCut, number), cutTimeout, func(node ident.NodeID, known uint64, err error) {
 		ctl.Host.RaiseCut(known)
+		told[node] = err == nil || isUnknownOperation(err) // beside a release without cuts, groups send no messages
 	})
+	return told
+}
+
+// reportUntold names the nodes with members that may not know of a cut. The backup goes on, since they are usually down. But if one runs, its groups can
+// exchange messages across the cut until the first heartbeat reaches it, and no state shows that.
+func (ctl *Control) reportUntold(told map[ident.NodeID]bool) {
+	c := ctl.Catalog.Load()
+	if c == nil {
+		return
+	}
+	var names []string
+	for _, node := range c.Nodes() {
+		if !told[node.ID] && c.NumHosted(node.ID) > 0 {
+			names = append(names, node.Name)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	const risk = "did not confirm the start of a backup. If they were running, it may have only a part of a message or transaction: repeat it when they answer"
+	list := strings.Join(names, ", ")
+	ctl.Log.Warn("some nodes "+risk, "nodes", list)
+	ctl.Events.Add(view.Event{Kind: "backup_unconfirmed", Detail: "these nodes (" + list + ") " + risk})
 }
 
 // WatchCut ends the cut of a backup whose node has stopped. The leader of the catalog calls it often: unlike other nodes, it cannot be cut off
