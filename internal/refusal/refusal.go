@@ -9,7 +9,6 @@ package refusal
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/typed"
@@ -27,5 +26,15 @@ func Is(err error) bool {
 		return false
 	}
 	_, unreadable := errors.AsType[*typed.Unreadable](err)
-	return unreadable || slices.ContainsFunc(reasons[:], func(reason error) bool { return errors.Is(err, reason) })
+	return unreadable || Reason(err) != nil
+}
+
+// Reason returns the error of package group that makes an error a refusal, or nil.
+func Reason(err error) error {
+	for _, reason := range reasons {
+		if errors.Is(err, reason) {
+			return reason
+		}
+	}
+	return nil
 }

@@ -397,14 +397,20 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 }
 
 // failure returns the error of a command as it is kept. If the command has passed on only the text of a refusal that it met, it is that refusal.
+// The text of a refusal always has its reason, since a coordinator and a client get nothing else.
 func (e *evaluator) failure(err error) error {
-	text := err.Error()
-	if e.noRoom != nil && strings.Contains(text, e.noRoom.Error()) {
-		err = errors.Join(err, e.noRoom)
-	} else if len(text) <= maxErrorBytes {
+	whole := err.Error()
+	text := quote.Shorten(whole, maxErrorBytes)
+	if e.noRoom != nil && strings.Contains(whole, e.noRoom.Error()) {
+		err = &retold{whole, errors.Join(err, e.noRoom)}
+	}
+	if reason := refusal.Reason(err); reason != nil && !strings.Contains(text, reason.Error()) {
+		text = reason.Error() + ": " + text // at the end, callers look for a registered error
+	}
+	if text == whole {
 		return err
 	}
-	return &retold{quote.Shorten(text, maxErrorBytes), err}
+	return &retold{text, err}
 }
 
 // retold is an error with another text.

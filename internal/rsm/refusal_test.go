@@ -48,6 +48,8 @@ func TestOnlyAnAnswerIsKeptOrUsesUpAMessage(t *testing.T) {
 		{fmt.Errorf("the other group said: %v", group.ErrTooManyMessages), false},
 		{fmt.Errorf("%w (order 7)", group.ErrOverloaded), true},
 		{group.ErrStateMismatch, true},
+		{&retold{"the shop is busy", group.ErrTooManyMessages}, true},
+		{fmt.Errorf("%[1]s: %[2]w: %[1]s", strings.Repeat("x", maxErrorBytes), group.ErrTooManyPending), true},
 	} {
 		for path, r := range requests {
 			failure, runs := c.first, 0
@@ -60,9 +62,19 @@ func TestOnlyAnAnswerIsKeptOrUsesUpAMessage(t *testing.T) {
 				failure = nil
 			}
 			if (runs == 2) != c.refusal || runs > 2 {
-				t.Errorf("%s, first %q: the command ran %d times", path, c.first, runs)
+				t.Errorf("%s, first %.60q: the command ran %d times", path, c.first, runs)
 			}
 		}
+	}
+}
+
+// A client must know a refusal as one: an earlier attempt with the key can still be applied.
+func TestTheCallerSeesARefusalThatTheTextOfAnErrorHides(t *testing.T) {
+	d := group.DefineObject("t", func() *int { return new(int) })
+	group.Command0(d, "c", func(*int) (int, error) { return 0, &retold{"the shop is busy", group.ErrTooManyMessages} })
+	_, err := serveRequest(t, newState(d), Request{ID: ID{1}, Body: []byte("\x01c\x80")})
+	if !errors.Is(err, group.ErrTooManyMessages) || !strings.HasSuffix(err.Error(), ": the shop is busy") {
+		t.Errorf("the caller gets %v", err)
 	}
 }
 
