@@ -49,9 +49,10 @@ type Reply[A, R any] struct {
 	Error  string // the text of the error, empty if the command has succeeded
 }
 
-// Is reports whether the command has returned target, also with a context or details. It compares texts, as [Definition.Errors] does.
+// Is reports whether the command has returned target, also behind a context as in fmt.Errorf("context: %w", err). It compares the ends of the
+// texts, so unlike [Definition.Errors] it does not find an error that details follow.
 func (r Reply[A, R]) Is(target error) bool {
-	return hasCause(r.Error, target.Error())
+	return endsWithCause(r.Error, target.Error()) // commands call this, so replicas of all releases must agree
 }
 
 func (o *Operation[S, A, R]) send(meta Meta, to string, arg *A, reply string) error {
