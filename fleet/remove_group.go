@@ -28,7 +28,8 @@ func ForceRemoval() RemoveOption { return func(r *control.RemoveRequest) { r.For
 // too.
 //
 // First it delivers the group's messages, unless Keep keeps them, and the decisions of the transactions that it coordinates. If that fails for
-// 3 s, the error is ErrRefused; see ForceRemoval. A transaction that is not decided yet is aborted.
+// 3 s, the error is ErrRefused; see ForceRemoval. A transaction that is not decided yet is aborted; with Keep, it runs again
+// when the archive is restored.
 //
 // If no group has the name, it cancels the pending effects of the groups that had it and have ended themselves.
 //
