@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -178,6 +179,34 @@ func TestANewShapeIsWrittenOnlyOnceAMajorityReadsIt(t *testing.T) {
 			until(t, func() bool { return strings.Contains(fmt.Sprint(atRisk(t, f, 0)), "b") })
 			w.gets(t, n, "b") // it has the new shape already
 			w.has(t, n, "b", 3)
+		})
+	}
+}
+
+func TestTheLastNodeThatConvertsAnOldStateIsCritical(t *testing.T) {
+	t.Parallel()
+	from := func(version int) group.Type {
+		return group.Migrate(balanceWallet().Definition, version, func(old *inCents) (*inBalance, error) { return &inBalance{old.Cents}, nil })
+	}
+	for name, builds := range map[string][2]group.Type{ // the second one reads all that the first one writes
+		"Renamed": {balanceWallet().Renamed("Cents", "Balance"), balanceWallet().Definition},
+		"Migrate": {from(1), from(2)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := oldWallet()
+			f := fleettest.Start(t, 3, w.Definition)
+			w.gets(t, f.Node(2), "a")
+			until(t, func() bool { got, _ := w.balance.Call(t.Context(), f.Node(0), "a", group.Local()); return got == 1 })
+			f.Deploy(0, builds[0])
+			for _, node := range []int{1, 2} {
+				f.Deploy(node, builds[1])
+				name := f.Node(node).Name()
+				own, err := f.Node(node).NodeDetail(t.Context(), name)
+				succeeds(t, err)
+				until(t, func() bool { d, _ := f.Node(0).NodeDetail(t.Context(), name); return d.Build == own.Build })
+			}
+			until(t, func() bool { return slices.Contains(atRisk(t, f, 0), "a") })
 		})
 	}
 }

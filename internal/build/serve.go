@@ -29,6 +29,19 @@ func (t *Type) Reads(s Stored) (commands, queries bool) {
 	}
 }
 
+// ReadsAllOf reports whether the type runs commands on all that another one writes or converts. An object that is seldom used keeps its old state.
+func (t *Type) ReadsAllOf(o *Type) bool {
+	if reads, _ := t.Reads(o.Writes()); !reads || !t.schema.Complete { // a node of release 3 does not publish what it converts
+		return reads
+	}
+	for _, version := range o.schema.Migrates {
+		if reads, _ := t.Reads(Stored{Version: version}); !reads {
+			return false
+		}
+	}
+	return t.schema.Version != o.schema.Version || t.schema.State.Knows(slices.Collect(maps.Keys(o.schema.State.Former)))
+}
+
 // Converts reports whether the type declares Migrate or Renamed.
 func (t *Type) Converts() bool { return t.schema.Version > 1 || len(t.renamed) > 0 }
 

@@ -81,6 +81,25 @@ func TestWhenANewShapeMayBeWritten(t *testing.T) {
 	}
 }
 
+func TestWhetherATypeReadsAllThatAnotherDoes(t *testing.T) {
+	renames, migrates := typeOf(1, "B A>B"), typeOf(2, "A", 1)
+	for name, c := range map[string]struct {
+		reader, other *Type
+		want          bool
+	}{
+		"one more field":        {typeOf(1, "B C A>B"), renames, true},
+		"without the rename":    {typeOf(1, "B"), renames, false},
+		"one more version":      {typeOf(3, "A", 1, 2), migrates, true},
+		"without the migration": {typeOf(3, "A", 2), migrates, false},
+		"release 3":             {ofRelease3("#2", "A"), migrates, true},
+		"release 3, older":      {ofRelease3("#1", "A"), migrates, false},
+	} {
+		if got := c.reader.ReadsAllOf(c.other); got != c.want {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}
+
 func FuzzSchema(f *testing.F) {
 	f.Add(strings.Join(typeOf(2, "A L L.B L.C>L.B D>", 1).Fields, "\n"))
 	f.Add("#1\nA\n\n#later\x001")

@@ -18,7 +18,7 @@ type OnlyHere struct {
 // mostLoadedToCheck is how many objects ServedOnlyHere loads.
 const mostLoadedToCheck = 1000
 
-// ServedOnlyHere reads the state of an object only if no other voter reads all that this build can write. It ends early with ctx.
+// ServedOnlyHere reads the state of an object only if no other voter reads all that this build reads. It ends early with ctx.
 func (h *Host) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 	if h.mixedBuilds() == nil {
 		return only
@@ -32,8 +32,7 @@ func (h *Host) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 		reads, seen := covers[place{node, own.Name}]
 		if !seen {
 			if t, up := h.typeOn(node, own.Name); up && t != nil && node != h.node {
-				reads, _ = t.Reads(own.Writes())
-				reads = reads || t.Like(own) || t.Schema().Version == 0 && t != lacksType && !own.Converts()
+				reads = t.ReadsAllOf(own) || t.Like(own) || t.Schema().Version == 0 && t != lacksType && !own.Converts()
 			}
 			covers[place{node, own.Name}] = reads
 		}
