@@ -135,7 +135,7 @@ func (m *member) admit(p *proposal) error {
 		item.Kind, item.Body = rsm.ItemRequest, (&rsm.Request{Body: command}).Encode()
 	}
 	terms := rsm.TermsOf(typed.Of(m.typ), m.host.Cut(), m.spec.Created)
-	if catalog := m.host.catalog(); catalog != nil && catalog.applyState.rules.Load() >= rsm.AnswerRules {
+	if m.host.catalog() != nil && m.host.KnowsLives() {
 		terms.OnDemand = false // the catalog decides that
 	}
 	item.Body, p.hasTerms = terms.Item(item.Body), true

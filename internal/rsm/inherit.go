@@ -14,7 +14,7 @@ import (
 var ErrAwake = errors.New("the group has not ended")
 
 // ErrCannotInherit is returned by Inherit for a snapshot that has ended too, or that has open work of its own while the remains do.
-var ErrCannotInherit = errors.New("a group of this name has ended and still has messages or decisions, and the state has others: remove that group first")
+var ErrCannotInherit = errors.New("a group of this name has ended and lingers, and the state has ended too, or both have open messages or transactions: remove that group first")
 
 // Remains are what a dormant group owes. The group that replaces it inherits them.
 type Remains struct{ state State }
@@ -43,12 +43,9 @@ func (r *Remains) Inherit(snapshot io.Reader, sameType bool) (io.Reader, error) 
 	old := &r.state
 	var s State
 	s.Init(old.Identity, group.Config{}, 0, 0)
-	o, blank, err := s.readHead(snapshot, false)
+	err := s.readForeignHead(snapshot)
 	if err != nil {
 		return nil, err
-	}
-	if s.object = o; o != nil && !blank {
-		o.data = []byte{0} // Head only asks whether there is any
 	}
 	if s.Dormant() || s.ledger.awaitsOthers() && old.ledger.awaitsOthers() {
 		return nil, ErrCannotInherit

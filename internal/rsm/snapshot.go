@@ -165,16 +165,21 @@ func ReadConfig(snapshot io.Reader) (group.Config, error) {
 // index and configuration, no sessions, and the given seal. Its time continues from the later one of the two. The machine's part is left in r.
 func (s *State) Transplant(r io.Reader, seal uint64) (head []byte, err error) {
 	index, now := s.Index, s.Time
-	o, blank, err := s.readHead(r, false)
-	if err != nil {
+	if err := s.readForeignHead(r); err != nil {
 		return nil, err
-	}
-	if s.object = o; o != nil && !blank {
-		o.data = []byte{0} // Head only asks whether there is any
 	}
 	defer s.Drop()
 	s.Index, s.Time, s.Sealed = index, max(s.Time, now), seal
 	return s.Head(), s.followRules(s.Rules)
+}
+
+// readForeignHead reads enough of any group's snapshot for Head.
+func (s *State) readForeignHead(r io.Reader) error {
+	o, blank, err := s.readHead(r, false)
+	if s.object = o; o != nil && !blank {
+		o.data = []byte{0} // Head only asks whether there is any
+	}
+	return err
 }
 
 // SkipHead reads a snapshot up to the machine's part.
