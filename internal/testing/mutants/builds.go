@@ -46,7 +46,7 @@ var buildMutants = []Mutant{
 	},
 	{
 		Name: "unused-object-reports-dropped-fields", Hazard: 169, File: "internal/engine/builds.go", Level: ByFleets,
-		Old: " || m.applyState.state.Time == m.spec.Created && !m.spec.Loaded {", New: " {",
+		Old: " || s.Time == m.spec.Created && s.Rules < rsm.DeployRules && !m.spec.Loaded {", New: " {",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard169_Unused -fleetseeds=100",
 	},
 }
