@@ -25,9 +25,9 @@ type model struct {
 
 	upgraded  int // nodes with the new build
 	deploying bool
-	shaken    bool        // there was a fault, and the fleet has not had the time to settle
-	abandoned [names]bool // a call or message may have come to the name while the fleet was shaken
-	acted     map[int]bool
+	shaken    bool                  // there was a fault, and the fleet has not had the time to settle
+	abandoned [names]bool           // a call or message may have come to the name while the fleet was shaken
+	acted     map[int]time.Duration // when the effect of a script has last succeeded
 }
 
 // What a caller can be told after a fault, beside the outcomes of spec.go.
@@ -55,7 +55,11 @@ func (m *model) violate(kind, format string, args ...any) {
 	}
 }
 
-func (m *model) owed(e effect) bool { return !e.canceled && !m.acted[e.script] }
+// owed reports whether an effect has yet to succeed. A call that is repeated after its key has expired starts the same script again.
+func (m *model) owed(e effect) bool {
+	at, acted := m.acted[e.script]
+	return !e.canceled && (!acted || at+m.slack < e.since)
+}
 
 // events returns all that can happen next in a world.
 func (m *model) events(w *world) []event {
@@ -200,7 +204,7 @@ func (m *model) effectRan(now time.Duration, script int) {
 	}); !explained {
 		m.violate("an effect runs that is not pending", "#%d", script)
 	}
-	m.acted[script] = true
+	m.acted[script] = now
 }
 
 // watches notes that a watch begins, or begins anew.

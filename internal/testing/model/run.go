@@ -110,7 +110,7 @@ func runOnce(t Target, c *Case, seed uint64) Report {
 	lock.Lock()
 	defer lock.Unlock()
 	r := &runner{app: newApp(c), began: make(map[int]int), ids: make(map[string]int)}
-	r.model = model{types: c.Types, app: r.app, slack: t.Slack, worlds: []*world{{}}, upgraded: Nodes, acted: make(map[int]bool)}
+	r.model = model{types: c.Types, app: r.app, slack: t.Slack, worlds: []*world{{}}, upgraded: Nodes, acted: make(map[int]time.Duration)}
 	r.app.acted = r.acted
 	err := t.Start(r.app, seed, func(s System) {
 		r.System, r.app.start = s, s.Now()

@@ -60,7 +60,8 @@ type message struct {
 type effect struct {
 	script   int
 	name     Name
-	key      int // -1 once its group has ended: nobody can replace or cancel it
+	key      int           // -1 once its group has ended: nobody can replace or cancel it
+	since    time.Duration // it was started then or later
 	canceled bool
 }
 
@@ -142,7 +143,7 @@ func (m *model) apply(w *world, n Name, s *Script, note string, at time.Duration
 			o.cancel(a.Key)
 		case do:
 			w.cancel(n, a.Key)
-			w.effects = append(w.effects, effect{script: a.Script.ID, name: n, key: a.Key})
+			w.effects = append(w.effects, effect{script: a.Script.ID, name: n, key: a.Key, since: at})
 		case cancelEffect:
 			w.cancel(n, a.Key)
 		case send:

@@ -48,7 +48,7 @@ func (w *world) identity() string {
 		b = b.add(int64(g.from), int64(g.to), int64(g.script), int64(g.sent)).text(g.reply)
 	}
 	for _, e := range w.effects {
-		b = b.add(int64(e.script), int64(e.key)).text("", e.canceled)
+		b = b.add(int64(e.script), int64(e.key), int64(e.since)).text("", e.canceled)
 	}
 	for _, r := range w.calls {
 		b = b.add(int64(r.number)).text(string(r.outcome), r.lost)
