@@ -269,6 +269,7 @@ func (m *model) add(w *world, n Name) Outcome {
 		return taken
 	}
 	w.groups[n].exists = true
+	w.groups[n].shape = min(m.written(n, oldShape), eitherShape) // a backup has the state from the constructor of the build that made it
 	m.commit(w, n, false)
 	return succeeded()
 }
