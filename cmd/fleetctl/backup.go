@@ -95,12 +95,14 @@ func newBackupCreate(a *app) *cobra.Command {
 				return err
 			}
 			var made view.Backup
+			var events []view.Event
 			receive := func(w io.Writer) error {
 				to := &counting{Writer: w}
 				line := func() string { return byteSize(to.bytes.Load()) + " have arrived" }
 				return a.showing(line, func() error {
 					return a.long(cmd, func(ctx context.Context, c *admin.Client) error {
 						return c.Backup(ctx, selected, base, func(from io.Reader) error {
+							events, _ = c.Events(ctx, 0, false)                           // now, since a node keeps only the newest. Its log has the same warning
 							head, entries, err := backup.ReadList(io.TeeReader(from, to)) // this also verifies it
 							made = backup.Describe(head, entries)
 							return backupError(err)
@@ -117,6 +119,11 @@ func newBackupCreate(a *app) *cobra.Command {
 			}
 			if err != nil {
 				return err
+			}
+			for _, e := range events {
+				if e.Kind == view.EventBackupUnconfirmed && strings.Contains(e.Detail, made.ID) {
+					fmt.Fprintln(a.errs, "warning: "+quote.Line(e.Detail))
+				}
 			}
 			return a.reportBackup(told, args[0], &made)
 		},

@@ -137,3 +137,15 @@ func TestASecondKeepSaysWhatItReplaces(t *testing.T) {
 		t.Errorf("%d %s", code, errs)
 	}
 }
+
+func TestABackupWarnsOfNodesThatDidNotConfirmIt(t *testing.T) {
+	s := newStand(t)
+	s.node.Do(func(n *admintest.Node) {
+		n.EventLog = append(n.EventLog, view.Event{Seq: 1000, Kind: view.EventBackupUnconfirmed, Detail: "backup 0000000000000001: these nodes (b) did not confirm its start"})
+	})
+	for _, warns := range []bool{true, false} {
+		if code, _, errs := s.run("backup", "create", "-"); code != 0 || strings.Contains(errs, "warning: backup 0000000000000001: these nodes (b)") != warns {
+			t.Errorf("%d %s", code, errs)
+		}
+	}
+}

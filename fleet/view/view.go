@@ -295,6 +295,9 @@ type Problem struct {
 // EventOperator is the beginning of the Kind of what somebody did through the admin API, as in operator_drain. Detail says who.
 const EventOperator = "operator_"
 
+// EventBackupUnconfirmed is the Kind of an event that names a backup, and the nodes that may not have known of its cut.
+const EventBackupUnconfirmed = "backup_unconfirmed"
+
 // Event is something that happened, as the answering node saw it.
 type Event struct {
 	Seq    uint64    `json:"seq"` // ascending on each node; use it to read on

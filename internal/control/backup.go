@@ -16,7 +16,7 @@ import (
 
 // Backup writes a backup with the given ID. After an error, the readers of w learn that it was not finished.
 func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.BackupOptions) (view.Backup, error) {
-	cut, endCut := ctl.beginCut(ctx)
+	cut, endCut := ctl.beginCut(ctx, id)
 	defer endCut()
 	c, err := ctl.completeCatalog(ctx)
 	if err != nil {

@@ -31,7 +31,7 @@ type cuts struct {
 
 // beginCut gives the nodes the number of a new backup, see rsm.AtCut. The backup must look at the catalog and at the groups only after that. It calls
 // end when it has read them.
-func (ctl *Control) beginCut(ctx context.Context) (number uint64, end func()) {
+func (ctl *Control) beginCut(ctx context.Context, id string) (number uint64, end func()) {
 	ctl.cuts.backups.Add(1)
 	var told map[ident.NodeID]bool
 	for round := 0; round == 0 || round == 1 && ctl.Host.Cut() > number; round++ { // another node may know a higher one
@@ -39,7 +39,7 @@ func (ctl *Control) beginCut(ctx context.Context) (number uint64, end func()) {
 		told = ctl.tellCut(ctx, number)
 	}
 	if ctx.Err() == nil {
-		ctl.reportUntold(told)
+		ctl.reportUntold(id, told)
 	}
 	return number, func() {
 		ctl.Host.RaiseCut(number + 1)
@@ -60,7 +60,7 @@ func (ctl *Control) tellCut(ctx context.Context, number uint64) map[ident.NodeID
 
 // reportUntold names the nodes with members that may not know of a cut. The backup goes on, since they are usually down. But if one runs, its groups can
 // exchange messages across the cut until the first heartbeat reaches it, and no state shows that.
-func (ctl *Control) reportUntold(told map[ident.NodeID]bool) {
+func (ctl *Control) reportUntold(id string, told map[ident.NodeID]bool) {
 	c := ctl.Catalog.Load()
 	if c == nil {
 		return
@@ -74,10 +74,10 @@ func (ctl *Control) reportUntold(told map[ident.NodeID]bool) {
 	if len(names) == 0 {
 		return
 	}
-	const risk = "did not confirm the start of a backup. If they were running, it may have only a part of a message or transaction: repeat it when they answer"
+	const risk = "did not confirm its start. If they were running, it may have only a part of a message or transaction: repeat it when they answer"
 	list := strings.Join(names, ", ")
-	ctl.Log.Warn("some nodes "+risk, "nodes", list)
-	ctl.Events.Add(view.Event{Kind: "backup_unconfirmed", Detail: "these nodes (" + list + ") " + risk})
+	ctl.Log.Warn("a backup goes on although some nodes "+risk, "backup", id, "nodes", list)
+	ctl.Events.Add(view.Event{Kind: view.EventBackupUnconfirmed, Detail: "backup " + id + ": these nodes (" + list + ") " + risk})
 }
 
 // WatchCut ends the cut of a backup whose node has stopped. The leader of the catalog calls it often: unlike other nodes, it cannot be cut off
