@@ -171,3 +171,14 @@ func TestATransactionOrMessageThatChangesNothingLeavesNoGroups(t *testing.T) {
 		return ran && slices.Equal(listed, []string{"b", "e"})
 	})
 }
+
+func TestAFirstCommandThatIsRefusedLeavesNoGroup(t *testing.T) {
+	t.Parallel()
+	j := newJars(group.DefineObject, "jar", 1)
+	busy := group.Command0(j.Definition, "busy", func(*jar) (int, error) { return 0, group.ErrOverloaded })
+	n, ctx := fleettest.Start(t, 1, j).Node(0), patiently(t)
+	if _, err := busy.Call(ctx, n, "a"); !errors.Is(err, group.ErrOverloaded) {
+		t.Fatal(err)
+	}
+	awaitListed(ctx, t, n, 0)
+}

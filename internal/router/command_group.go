@@ -100,11 +100,12 @@ func (c *commandCall) discardEmpty(ctx context.Context, o calloption.Options, er
 		call.command.Body = []byte(typed.Discard)
 		_, _ = call.run(ctx, calloption.Options{Group: g}) // at worst an empty group stays
 	}
-	switch {
-	case o.Request && err == nil && locks(c.command.Body): // a transaction may fail or only read, which shows when its lock is released
-		r.Exec.Background(func(ctx context.Context) { discard(ctx, r.Exec.Now().Add(3*r.Timeout)) })
-	case !o.Request && err != nil && c.outcome(err) == group.Final:
+	switch failed := !o.Request && err != nil; {
+	case failed && c.outcome(err) == group.Final:
 		discard(ctx, c.deadline)
+	case failed && c.outcome(err) == group.NotProposed, // a refusal must come at once, and the caller's time may be over
+		o.Request && err == nil && locks(c.command.Body): // a transaction may fail or only read, which shows when its lock is released
+		r.Exec.Background(func(ctx context.Context) { discard(ctx, r.Exec.Now().Add(3*r.Timeout)) })
 	}
 }
 
