@@ -9,12 +9,13 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		level Level
 		seed  uint64
 	}{
-		{Fleets, 3108},  // a late handshake of a process that had ended was reported as a copy of its node
-		{Fleets, 204},   // a node whose database was set back by two starts was refused
-		{Fleets, 732},   // the replacement of a damaged member was taken back, and never tried again
-		{Fleets, 1156},  // an object that was restored before its first command reported the fields of another build
-		{Fleets, 50202}, // a set-back took the record of a member of the catalog, and the check waited for its deletion
-		{Groups, 562},   // a node went on after its log had failed to delete an orphan
+		{Fleets, 3108},      // a late handshake of a process that had ended was reported as a copy of its node
+		{Fleets, 204},       // a node whose database was set back by two starts was refused
+		{Fleets, 732},       // the replacement of a damaged member was taken back, and never tried again
+		{Fleets, 1156},      // an object that was restored before its first command reported the fields of another build
+		{Fleets, 50202},     // a set-back took the record of a member of the catalog, and the check waited for its deletion
+		{Fleets, 732000092}, // a member that had written nothing began again after a set-back, and the check looked at its former log
+		{Groups, 562},       // a node went on after its log had failed to delete an orphan
 	} {
 		hold(t, NewPlan(found.level, found.seed, AllFaults, Sound))
 	}

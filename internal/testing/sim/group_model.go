@@ -89,13 +89,15 @@ func (g *groupModel) at(index uint64) logEntry {
 	return g.entries[index-1]
 }
 
-func (g *groupModel) logOf(id ident.MemberID) *memberLog {
+// logOf returns the log of a member. One that lost only its record, before it had a vote or an entry, may begin another log. For all others, disk.wrote
+// reports that.
+func (g *groupModel) logOf(id ident.MemberID) (found *memberLog) {
 	for _, l := range g.logs {
-		if l.id == id {
-			return l
+		if l.id == id && (found == nil || found.lost && found.n == l.n) {
+			found = l
 		}
 	}
-	return nil
+	return found
 }
 
 // note records an entry that became durable on some disk, and reports whether it is new.
