@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"errors"
 	"context"
 	"time"
 
@@ -48,8 +49,15 @@ func (p poster) Post(ctx context.Context, to courier.Address, requests ...rsm.Re
 	if t := n.types[to.Type]; t != nil && to.Create {
 		o.OnDemand = onDemandOf(t)
 	}
+	unfit := o.OnDemand != nil && !o.OnDemand.Object && requests[0].Locks()
+	if unfit {
+		o.OnDemand = nil // it would refuse the transaction, and stay
+	}
 	option := func(calloption.Options) calloption.Options { return o }
 	take := func(i int, result []byte, err error) {
+		if unfit && errors.Is(err, ErrNoGroup) && group.OutcomeOf(err) == group.Final {
+			err = rsm.NoObject(to.Name)
+		}
 		if answers[i].Err = err; err == nil {
 			answers[i].Value, answers[i].Err = rsm.DecodeAnswer(result)
 			n.host.RaiseCut(answers[i].Value.Cut)

@@ -182,3 +182,17 @@ func TestAFirstCommandThatIsRefusedLeavesNoGroup(t *testing.T) {
 	}
 	awaitListed(ctx, t, n, 0)
 }
+
+func TestATransactionCreatesNoStateMachine(t *testing.T) {
+	t.Parallel()
+	objects, machines := newJars(group.DefineObject, "jar", 1), newJars(group.Define, "tin", 1)
+	n, ctx := fleettest.Start(t, 1, objects, machines).Node(0), patiently(t)
+	for _, name := range []string{"a", "c"} { // as the coordinator, and as a participant
+		if err := group.Transact(ctx, n, machines.add.On(name, 1), objects.add.On("b", 1)); !errors.Is(err, group.ErrInvalidArgument) || group.OutcomeOf(err) != group.Final {
+			t.Errorf("with %s: %v", name, err)
+		}
+	}
+	if listed, err := n.GroupNames(ctx, "tin", group.Filter{}, 10); err != nil || len(listed) > 0 {
+		t.Errorf("%q are listed: %v", listed, err)
+	}
+}

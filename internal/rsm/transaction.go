@@ -110,10 +110,15 @@ func SummarizeResults(results [][]byte) typed.Outcome {
 	return typed.Outcome{Results: results}
 }
 
+// NoObject returns the error of a transaction with a step for a state machine.
+func NoObject(name string) error {
+	return fmt.Errorf("%w: group %q is a state machine, and only objects take part in transactions: use group.DefineObject", group.ErrInvalidArgument, name)
+}
+
 // hold runs steps, and locks the object with their result if all succeed.
 func (c *clerk) hold(l *Lock, steps typed.Steps) typed.Outcome {
 	if c.object == nil {
-		return Failure(0, fmt.Errorf("%w: group %q is a state machine, and only objects take part in transactions: use group.DefineObject", group.ErrInvalidArgument, c.Name))
+		return Failure(0, NoObject(c.Name))
 	}
 	outcome := c.object.rehearse(l, steps)
 	if !outcome.Failed {
