@@ -17,6 +17,7 @@ type behindGroups struct {
 	nodes map[ident.GroupID][]uint64 // the nodes that were gone
 	look  bool                       // a node is back or was lost since the last look at all groups
 	back  []ident.GroupID            // what that look has found: a node of these is back
+	again []ident.GroupID            // of those, the ones that could not be woken
 }
 
 // set records the nodes of the members that may lack entries. There are none while the group is awake.
@@ -49,13 +50,22 @@ func (b *behindGroups) lookAgain() {
 	b.mu.Unlock()
 }
 
+// retry has next return a group once more.
+func (b *behindGroups) retry(g ident.GroupID) {
+	b.mu.Lock()
+	b.again = append(b.again, g)
+	b.mu.Unlock()
+}
+
 // next returns at most n groups with a member that may lack entries and whose node is not gone.
 func (b *behindGroups) next(n int, gone func(node uint64) bool) []ident.GroupID {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.back) == 0 && b.look {
-		b.look = false
-		b.back = slices.DeleteFunc(slices.Sorted(maps.Keys(b.nodes)), func(g ident.GroupID) bool {
+	if len(b.back) == 0 {
+		if b.back, b.again = b.again, nil; b.look {
+			b.back, b.look = slices.Sorted(maps.Keys(b.nodes)), false
+		}
+		b.back = slices.DeleteFunc(b.back, func(g ident.GroupID) bool {
 			return !slices.ContainsFunc(b.nodes[g], func(node uint64) bool { return !gone(node) })
 		})
 	}
@@ -70,7 +80,13 @@ func (b *behindGroups) next(n int, gone func(node uint64) bool) []ident.GroupID 
 func (h *Host) wakeBehind() {
 	for _, g := range h.behind.next(wakesPerTick*len(h.loops), h.gone) {
 		if info, _ := h.Info(g); (info.Role == consensus.Leader || info.Leader == 0) && h.MayElect(g) {
-			refuse := func(error) { h.behind.set(g, nil, h.gone) } // a member that cannot be loaded, or has failed, leaves it to the next leader
+			refuse := func(error) {
+				if info, here := h.Info(g); here && info.Failed == nil {
+					h.behind.retry(g) // a leader that forgot them would believe that they have its whole log
+				} else {
+					h.behind.set(g, nil, h.gone) // it is left to the next leader
+				}
+			}
 			h.load(g, false, 0, func(err error) {
 				if err != nil {
 					refuse(err)

@@ -162,3 +162,24 @@ func TestHazard119_TheLeaderIsLostWhenTheOtherNodeIsBack(t *testing.T) {
 	c.start(lost)
 	c.awaitReturned(lost, last)
 }
+
+// A leader that forgot such a member would send it a commit index beyond its log, and the member would count as damaged.
+func TestHazard119_ALoadThatIsRefusedForgetsNoMemberThatIsBehind(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, sumType)
+	leader, lost, _, last := c.useWithoutANode(drowsy(), c.stop)
+	h := c.host(leader)
+	h.mu.Lock()
+	h.stuckLoads = map[ident.GroupID]*loadRun{g1: {}}
+	h.mu.Unlock()
+	c.start(lost)
+	c.eventually("the node is back", func() bool { return !h.gone(uint64(lost)) })
+	h.behind.lookAgain()
+	if h.wakeBehind(); h.behind.of(g1) == nil {
+		t.Error("the leader's node has forgotten who is behind")
+	}
+	h.mu.Lock()
+	clear(h.stuckLoads)
+	h.mu.Unlock()
+	c.awaitReturned(lost, last)
+}
