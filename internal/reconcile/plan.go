@@ -34,7 +34,12 @@ func (r *Reconciler) runPlanner(ctx context.Context) {
 			if p == nil {
 				p = &planning{Reconciler: r}
 			}
-			wait = p.once(ctx, c)
+			if info, _ := r.Host.Info(c.ID()); info.Term == p.term {
+				wait = p.once(ctx, c)
+			} else if r.Router.CatchUp(ctx) == nil { // a new leader may not have applied what the former one has decided
+				p.term = info.Term
+				continue
+			}
 		} else if p != nil {
 			p = nil
 			r.plan.Store(nil)
@@ -51,6 +56,7 @@ func (r *Reconciler) runPlanner(ctx context.Context) {
 // planning is the planner's work during one leadership of the catalog.
 type planning struct {
 	*Reconciler
+	term      uint64 // in which the catalog here has caught up
 	planner   planner.Planner
 	took      time.Duration
 	damaged   map[ident.GroupID][]catalog.Member
