@@ -108,5 +108,8 @@ func (m *model) settle(w *world) {
 	for n := range w.groups {
 		w.groups[n].ended, w.groups[n].visited = false, false
 	}
-	w.effects = slices.DeleteFunc(w.effects, func(e effect) bool { return !m.owed(e) })
+	w.effects = slices.DeleteFunc(w.effects, func(e effect) bool { // one that is repeated after a restore can wait for a build like any other
+		needs := m.app.scripts[e.script].Needs
+		return !m.owed(e) && (e.canceled || needs == "" || !m.mayNotFit(w, e.name, needs))
+	})
 }
