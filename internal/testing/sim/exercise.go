@@ -155,7 +155,7 @@ func (g *groupModel) tryElect() {
 
 // tryWake makes a sleeping member believe that its leader's node is gone, and calls it. The
 // member must notice, and must not take the leadership from a leader that lives and that the others know. They may
-// have forgotten it while another group was tried.
+// have forgotten it while another group was tried, or forget it now after late heartbeats of a former process.
 func (g *groupModel) tryWake() {
 	w := g.w
 	leader := g.leader()
@@ -183,13 +183,21 @@ func (g *groupModel) tryWake() {
 	})
 	w.net.mute = [2]*node{}
 	before, _ := leader.host.Info(g.id)
-	known := !slices.ContainsFunc(g.replicas, func(s *replica) bool {
+	// without returns what another member knows, if that is no leader.
+	without := func(s *replica) *engine.Info {
 		if s.removed || s.node == n {
-			return false
+			return nil
 		}
-		info, _ := s.node.host.Info(g.id)
-		return info.Leader == 0
-	})
+		if info, _ := s.node.host.Info(g.id); info.Leader == 0 {
+			return &info
+		}
+		return nil
+	}
+	forgets := func(s *replica) bool { // unlike one that an election has taken into the next term
+		info := without(s)
+		return info != nil && s.node != leader && info.Role == consensus.Follower && info.Term == before.Term
+	}
+	known := !slices.ContainsFunc(g.replicas, func(s *replica) bool { return without(s) != nil })
 	if !noticed && w.failure == nil {
 		w.unhealed("group %d: node %d did not hear node %d for a while, and did not notice: %s", g.id, n.id, leader.id, w.describeGroups())
 	}
@@ -199,6 +207,7 @@ func (g *groupModel) tryWake() {
 	n.host.Grant(g.id, func(engine.ReadGrant, error) {})
 	n.busy()
 	knows := w.runUntil(w.now+int64(time.Second+4*w.plan.config.ElectionTimeout), func() bool {
+		known = known && !slices.ContainsFunc(g.replicas, forgets)
 		info, _ := n.host.Info(g.id)
 		return info.Leader != 0
 	})

@@ -97,7 +97,7 @@ func (w *world) checkBounds() {
 func (w *world) endFaults() {
 	w.healing = true
 	w.plan.pace = 100 * time.Millisecond
-	clear(w.net.cut)
+	w.net.cut = make(map[[2]ident.NodeID]int)
 	clear(w.net.slow)
 	clear(w.net.last) // delayed messages must not delay new ones
 	w.net.loss, w.net.delay, w.idleUntil = 0, 0, 0

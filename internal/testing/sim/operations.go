@@ -166,13 +166,14 @@ func (w *world) cutLinks(links [][2]ident.NodeID) {
 
 // cutFor cuts links for some time.
 func (w *world) cutFor(links [][2]ident.NodeID, long time.Duration) {
+	cut := w.net.cut // healing begins another map, so that this ends no later cut
 	for _, l := range links {
-		w.net.cut[l]++
+		cut[l]++
 	}
 	w.after(long, func() {
 		for _, l := range links {
-			if w.net.cut[l]--; w.net.cut[l] <= 0 {
-				delete(w.net.cut, l)
+			if cut[l]--; cut[l] <= 0 {
+				delete(cut, l)
 			}
 		}
 	})
