@@ -20,6 +20,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Fleets, 742000116}, // a new leader of the catalog planned a move before it had applied the start of a safety hold
 		{Groups, 743009198}, // two leaders failed during a move, and only learners had the entries of the second
 		{Groups, 744001435}, // the end of a partition from before the healing ended a later one
+		{Groups, 760008802}, // a later leader replaced an entry by an older one, and the node crashed before the next came
 		{Groups, 562},       // a node went on after its log had failed to delete an orphan
 	} {
 		hold(t, NewPlan(found.level, found.seed, AllFaults, Sound))

@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -336,6 +337,9 @@ func (d *disk) recoveredMember(m wal.Member, r *wal.Recovered, entries []wal.Ent
 		if ok && is.chain == was.chain {
 			continue
 		}
+		if ok && r.State.Term > was.term && old.g.laterLeaderHas(i, is.chain, was.term) {
+			return // it has sent only the beginning of what it has from here on
+		}
 		// Entries of another leader may have replaced it. The end of that leader's log is
 		// newer, even if the entry at this index is older. Otherwise the entry is lost.
 		if end, _ := old.at(old.last()); old.last() == old.base && r.Base <= last.base || end.term <= was.term {
@@ -355,4 +359,13 @@ func (l *memberLog) describe() string {
 		s += "lost"
 	}
 	return s
+}
+
+// laterLeaderHas reports whether an entry is in a log that a leader of a term after the given one has written.
+func (g *groupModel) laterLeaderHas(index, chain, term uint64) bool {
+	return slices.ContainsFunc(g.logs, func(l *memberLog) bool {
+		e, has := l.at(index)
+		end, _ := l.at(l.last())
+		return has && e.chain == chain && end.term > term
+	})
 }
