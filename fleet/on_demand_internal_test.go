@@ -182,10 +182,12 @@ func TestACommandOfAnEndedGroupIsNotAppliedInTheNext(t *testing.T) {
 	must(0)(room.leave.Call(ctx, nodes[1], "room/1", "ben"))
 	check := func(when string) {
 		t.Helper()
+		ctx, cancel := context.WithTimeout(ctx, 45*time.Second) // without the members of the ended group, nobody ever answers
+		defer cancel()
 		for _, n := range nodes {
 			got, err := room.join.Call(ctx, n, "room/1", "ben", group.WithCommandID(applied))
 			if err != nil || got != 2 {
-				t.Errorf("%s, repeated from node %s: %d, %v", when, n.Name(), got, err)
+				t.Fatalf("%s, repeated from node %s: %d, %v", when, n.Name(), got, err)
 			}
 			if _, err = room.join.Call(ctx, n, "room/1", "cleo", group.WithCommandID(never)); group.OutcomeOf(err) != group.NotProposed {
 				t.Errorf("%s, from node %s: %v", when, n.Name(), err)
