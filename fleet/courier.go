@@ -1,8 +1,8 @@
 package fleet
 
 import (
-	"errors"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
