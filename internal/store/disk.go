@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -345,7 +346,12 @@ func isFull(err error) bool {
 // that fails with the same error is worse: data that was written before may be lost.
 func isFullWrite(err error) bool {
 	var path *fs.PathError
-	return isFull(err) && errors.As(err, &path) && path.Op != "sync"
+	return isFull(err) && errors.As(err, &path) && path.Op != "sync" || err != nil && isFullResize(err.Error())
+}
+
+// isFullResize recognizes the error of growing the database, of which bbolt keeps only the text. That comes before it writes a page.
+func isFullResize(text string) bool {
+	return strings.HasPrefix(text, "file resize error: ") && (strings.HasSuffix(text, syscall.ENOSPC.Error()) || strings.HasSuffix(text, syscall.EDQUOT.Error()))
 }
 
 // syncFolder makes the names in a folder durable.

@@ -71,6 +71,9 @@ func TestFullDiskIsNotAFailedDisk(t *testing.T) {
 		{&fs.PathError{Op: "write", Path: "node.db", Err: syscall.EIO}, false},
 		{&fs.PathError{Op: "sync", Path: "node.db", Err: syscall.ENOSPC}, false},
 		{syscall.ENOSPC, false}, // bbolt's fdatasync
+		{fmt.Errorf("file resize error: truncate node.db: %s", syscall.ENOSPC), true},
+		{fmt.Errorf("file resize error: truncate node.db: %s", syscall.EIO), false},
+		{fmt.Errorf("file sync error: sync node.db: %s", syscall.ENOSPC), false},
 	} {
 		if isFullWrite(c.err) != c.full {
 			t.Errorf("%v: full %v", c.err, !c.full)
