@@ -182,3 +182,15 @@ func TestABriefKeyInTheFirstEntryTakesNoRoomOfTheApplication(t *testing.T) {
 		t.Errorf("%d keys of the application, and %d bytes of brief keys", keys, brief)
 	}
 }
+
+func TestATransactionStopsAtTheStepWhoseResultIsTooMuch(t *testing.T) {
+	runs := 0
+	d := group.DefineObject("t", func() *int { return new(int) })
+	group.Query0(d, "q", func(*int) ([]byte, error) { runs++; return make([]byte, maxKeptResult/2), nil })
+	s := newState(d)
+	s.Name = "g"
+	steps := slices.Repeat(typed.Steps{{Group: "g", Type: "t", Query: true, Body: []byte("\x01q\x80")}}, 100)
+	if _, err := serveRequest(t, s, Request{Kind: RequestBegin, Body: typed.StepsFormat.Append(nil, steps)}); err != nil || runs != 2 {
+		t.Errorf("%d steps have run: %v", runs, err)
+	}
+}

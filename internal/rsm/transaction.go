@@ -140,7 +140,7 @@ func (e *evaluator) rehearse(l *Lock, steps typed.Steps) typed.Outcome {
 		e.rollBack(before)
 		e.data, e.owned, e.holding, e.next = base, false, false, nil
 	}()
-	results := make([][]byte, len(steps))
+	results, size := make([][]byte, len(steps)), 0
 	for i, step := range steps {
 		var err error
 		switch name := e.state.Type.TypeName(); {
@@ -157,6 +157,9 @@ func (e *evaluator) rehearse(l *Lock, steps typed.Steps) typed.Outcome {
 		if err != nil {
 			e.last = Run{Command: step.Body, Err: err}
 			return typed.Outcome{Failed: true, Step: i, Failure: EncodeResult(nil, nil, err), Answered: e.meta.Rules >= AnswerRules && !refusal.Is(err)}
+		}
+		if size += len(results[i]); size > maxKeptResult {
+			return SummarizeResults(results) // it fails
 		}
 	}
 	if l.Requests = bytes.Clone(e.requests[before.requests:]); !bytes.Equal(base, e.data) {
