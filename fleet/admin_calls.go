@@ -101,9 +101,11 @@ func (n adminNode) typeWith(ctx context.Context, o admin.Operation, query bool) 
 		if t = n.types[o.Type]; t == nil {
 			return nil, apiError(n.unknownType(o.Type))
 		}
-		if o.Types != nil { // the caller may have given another type than the group has
+		if o.Rights.Types != nil { // a group of another type refuses the call anyway, but the token's limit comes first
 			if actual, err := n.typeOf(ctx, o.Group); err == nil {
-				t = actual
+				if err := o.Rights.Allow(o.Group, actual.TypeName()); err != nil {
+					return nil, err
+				}
 			} else if !errors.Is(err, ErrNoGroup) {
 				return nil, callError(err, o.Group)
 			}
@@ -113,7 +115,7 @@ func (n adminNode) typeWith(ctx context.Context, o admin.Operation, query bool) 
 	} else if err != nil {
 		return nil, callError(err, o.Group)
 	}
-	if err := o.CheckType(t.TypeName()); err != nil {
+	if err := o.Rights.Allow(o.Group, t.TypeName()); err != nil {
 		return nil, err
 	}
 	return t, checkOperation(t, o.Group, o.Name, query)

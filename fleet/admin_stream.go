@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
-	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
@@ -17,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/share"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -28,11 +27,11 @@ func (n adminNode) Beat() callstream.Answer {
 	return callstream.Answer{Count: n.router.Count(), Beat: &callstream.Beat{Node: n.id, Fleet: n.peers.Gossip.Self().Fleet, Ready: n.Ready() == nil}}
 }
 
-func (n adminNode) Answer(ctx context.Context, q *callstream.Request, types []string) (a callstream.Answer) {
-	if q.Verb == callstream.List { // every token may see the names of groups
-		return n.list(ctx, q)
+func (n adminNode) Answer(ctx context.Context, q *callstream.Request, rights admin.Rights) (a callstream.Answer) {
+	if q.Verb == callstream.List {
+		return n.list(ctx, q, rights)
 	}
-	if a.Failure = n.accept(ctx, q, types); a.Failure != nil {
+	if a.Failure = n.accept(ctx, q, rights); a.Failure != nil {
 		return a
 	}
 	var err error
@@ -52,9 +51,10 @@ func (n adminNode) Answer(ctx context.Context, q *callstream.Request, types []st
 		}
 	case callstream.SessionCommand:
 		began := n.exec.Now()
-		if err = n.admit(began, "command", q.Name, nil, &n.metrics.command); err == nil {
+		var place share.Claim
+		if place, err = n.admit(ctx, began, "command", q.Name, nil, &n.metrics.command); err == nil {
 			a.Body, renew, err = n.router.SessionCommand(ctx, began, q)
-			n.metrics.command.observe(n.leave(began, err), err)
+			n.metrics.command.observe(n.leave(&place, began, err), err)
 		}
 	default:
 		err = fmt.Errorf("node %s does not know request %d of the client: upgrade the node: %w", n.cfg.Name, q.Verb, group.ErrInvalidArgument)
@@ -73,18 +73,19 @@ func (n adminNode) Answer(ctx context.Context, q *callstream.Request, types []st
 // transact is Command for a transaction that must begin within the time of one attempt, see callstream.DecisionTime.
 func (n adminNode) transact(ctx context.Context, q *callstream.Request) ([]byte, error) {
 	began := n.exec.Now()
-	if err := n.admit(began, "command", q.Name, nil, &n.metrics.command); err != nil {
+	place, err := n.admit(ctx, began, "command", q.Name, nil, &n.metrics.command)
+	if err != nil {
 		return nil, err
 	}
 	result, err := courier.Transact(ctx, beginsWithin{poster{n.Node}, q.Timeout}, q.Options.Key, q.Body)
-	n.metrics.command.observe(n.leave(began, err), err)
+	n.metrics.command.observe(n.leave(&place, began, err), err)
 	return result, err
 }
 
-func (n adminNode) Answers(ctx context.Context, q *callstream.Request, types []string) iter.Seq[callstream.Answer] {
+func (n adminNode) Answers(ctx context.Context, q *callstream.Request, rights admin.Rights) iter.Seq[callstream.Answer] {
 	return func(yield func(callstream.Answer) bool) {
 		finding, cancel := n.router.WithTimeout(ctx)
-		refusal := n.accept(finding, q, types)
+		refusal := n.accept(finding, q, rights)
 		if cancel(); refusal != nil {
 			yield(callstream.Answer{Failure: refusal})
 			return
@@ -101,8 +102,12 @@ func (n adminNode) Answers(ctx context.Context, q *callstream.Request, types []s
 	}
 }
 
-func (n adminNode) list(ctx context.Context, q *callstream.Request) callstream.Answer {
-	names, err := n.GroupNames(ctx, q.Options.Type, q.Filter, int(q.Limit))
+func (n adminNode) list(ctx context.Context, q *callstream.Request, rights admin.Rights) callstream.Answer {
+	filter, some := rights.Narrow(q.Filter)
+	if !some {
+		return callstream.Answer{}
+	}
+	names, err := n.GroupNames(ctx, q.Options.Type, filter, int(q.Limit))
 	if err != nil {
 		return callstream.Answer{Failure: n.failure(q, notSent(err))}
 	}
@@ -114,18 +119,20 @@ func optionsOf(q *callstream.Request) group.CallOption {
 }
 
 // accept checks a request, and completes its options from this node's definition of the type.
-func (n adminNode) accept(ctx context.Context, q *callstream.Request, types []string) *callstream.Failure {
+func (n adminNode) accept(ctx context.Context, q *callstream.Request, rights admin.Rights) *callstream.Failure {
 	o := &q.Options
-	switch {
+	switch err := rights.AllowName(q.Name); {
+	case err != nil:
+		return forbidden(err)
 	case o.Read > calloption.Local:
 		return invalidCall("the node does not know this way to read")
 	case o.Transaction:
-		return n.acceptTransaction(q, types)
+		return n.acceptTransaction(q, rights)
 	}
 	if t := n.types[o.Type]; t != nil && q.OnDemand {
 		o.OnDemand = onDemandOf(t)
 	}
-	if types != nil && o.Type == "" { // the router makes sure that the group still has this type when it is called
+	if rights.Types != nil && o.Type == "" { // the router makes sure that the group still has this type when it is called
 		_, err := n.router.Retry(ctx, func(ctx context.Context) ([]byte, error) {
 			reply, err := n.router.Locate(ctx, q.Name)
 			o.Type = reply.Type
@@ -135,16 +142,16 @@ func (n adminNode) accept(ctx context.Context, q *callstream.Request, types []st
 			return n.failure(q, notSent(err))
 		}
 	}
-	return n.acceptStep(typed.Step{Group: q.Name, Type: o.Type, Body: q.Body}, types)
+	return n.acceptStep(typed.Step{Group: q.Name, Type: o.Type, Body: q.Body}, rights)
 }
 
-func (n adminNode) acceptTransaction(q *callstream.Request, types []string) *callstream.Failure {
+func (n adminNode) acceptTransaction(q *callstream.Request, rights admin.Rights) *callstream.Failure {
 	steps, err := typed.StepsFormat.Decode(q.Body)
 	if err != nil || q.Verb != callstream.Command {
 		return invalidCall("this is not a transaction of group.Transact")
 	}
 	for _, step := range steps {
-		if refusal := n.acceptStep(step, types); refusal != nil {
+		if refusal := n.acceptStep(step, rights); refusal != nil {
 			refusal.Group = quote.Short(step.Group, catalog.MaxName)
 			return refusal
 		}
@@ -153,16 +160,20 @@ func (n adminNode) acceptTransaction(q *callstream.Request, types []string) *cal
 }
 
 // acceptStep checks whether a client may send a command or query to a group of a type.
-func (n adminNode) acceptStep(s typed.Step, types []string) *callstream.Failure {
-	switch {
+func (n adminNode) acceptStep(s typed.Step, rights admin.Rights) *callstream.Failure {
+	switch err := rights.Allow(s.Group, s.Type); {
 	case s.Group == catalog.GroupName:
 		return invalidCall("the catalog belongs to the fleet, and takes no calls from clients")
-	case types != nil && !slices.Contains(types, s.Type):
-		return callstream.Refusal(group.Final, fmt.Errorf("%w: the token allows only groups of type %s: use one with the role call:%s", callstream.ErrForbidden, strings.Join(types, ", "), s.Type))
+	case err != nil:
+		return forbidden(err)
 	case len(s.Body) > 0 && s.Body[0] == 0 && n.types[s.Type] != nil && typed.Of(n.types[s.Type]) != nil:
 		return invalidCall("the bytes do not begin with an operation's name") // such commands are the fleet's own, see typed.Discard
 	}
 	return nil
+}
+
+func forbidden(err error) *callstream.Failure {
+	return callstream.Refusal(group.Final, fmt.Errorf("%w: %v: %s", callstream.ErrForbidden, err, admin.RemedyOf(err)))
 }
 
 func invalidCall(why string) *callstream.Failure {

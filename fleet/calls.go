@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 // Command replicates a command in a group, and returns the answer of the group's machine. Any node can be called. The
@@ -20,11 +21,12 @@ import (
 // Config.OverloadDelay.
 func (n *Node) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) ([]byte, error) {
 	began := n.exec.Now()
-	if err := n.admit(began, "command", name, opts, &n.metrics.command); err != nil {
+	place, err := n.admit(ctx, began, "command", name, opts, &n.metrics.command)
+	if err != nil {
 		return nil, err
 	}
 	result, err := n.command(ctx, began, name, command, opts)
-	n.metrics.command.observe(n.leave(began, err), err)
+	n.metrics.command.observe(n.leave(&place, began, err), err)
 	return result, err
 }
 
@@ -36,11 +38,12 @@ func (n *Node) Commands(ctx context.Context, name string, commands [][]byte, opt
 	if len(commands) == 0 {
 		return []group.Result[[]byte]{}
 	}
-	if err := n.admit(began, "command", name, opts, &n.metrics.command); err != nil {
+	place, err := n.admit(ctx, began, "command", name, opts, &n.metrics.command)
+	if err != nil {
 		return slices.Repeat([]group.Result[[]byte]{{Err: err}}, len(commands))
 	}
 	results := n.router.Commands(ctx, began, name, commands, opts...)
-	took := n.leave(began, results[0].Err)
+	took := n.leave(&place, began, results[0].Err)
 	for i := range results {
 		n.metrics.command.observe(took, results[i].Err)
 	}
@@ -52,33 +55,36 @@ func (n *Node) Commands(ctx context.Context, name string, commands [][]byte, opt
 // ends or, if ctx has no deadline, until Config.CallTimeout is over.
 func (n *Node) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
 	began := n.exec.Now()
-	if err := n.admit(began, "query", name, nil, &n.metrics.query); err != nil {
+	place, err := n.admit(ctx, began, "query", name, nil, &n.metrics.query)
+	if err != nil {
 		return nil, err
 	}
 	result, err := n.router.Query(ctx, began, name, query, opts...)
-	n.metrics.query.observe(n.leave(began, err), err)
+	n.metrics.query.observe(n.leave(&place, began, err), err)
 	return result, err
 }
 
-// admit refuses a call while the fleet is overloaded, see Config.OverloadDelay. If it returns nil, call leave when the call has ended.
-func (n *Node) admit(now time.Time, op, name string, opts []group.CallOption, m *callMetrics) error {
-	err := n.admission.Enter(now)
+// admit refuses a call while the fleet is overloaded, see Config.OverloadDelay. Without an error, call leave when the call has ended.
+func (n *Node) admit(ctx context.Context, now time.Time, op, name string, opts []group.CallOption, m *callMetrics) (share.Claim, error) {
+	user := share.UserOf(ctx, name)
+	place, err := n.admission.Enter(now, user)
 	if err == nil {
-		return nil
+		return place, nil
 	}
+	n.refusals.Add(now, user, share.Overload)
 	m.duration.Observe(0)
 	m.failed.Inc()
 	refusal := &group.CallError{Op: op, Group: name, Outcome: group.NotProposed, Err: err}
 	if id := group.CommandID(calloption.Resolve(opts).CommandID); !id.IsZero() {
 		refusal.Outcome, refusal.CommandID = group.Unknown, id // an earlier call may have proposed it
 	}
-	return refusal
+	return place, refusal
 }
 
 // leave returns how long a call took.
-func (n *Node) leave(began time.Time, err error) time.Duration {
+func (n *Node) leave(place *share.Claim, began time.Time, err error) time.Duration {
 	took := exec.Since(n.exec, began)
-	n.admission.Leave(began, took, err == nil)
+	n.admission.Leave(place, began, took, err == nil)
 	return took
 }
 

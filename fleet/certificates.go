@@ -74,31 +74,6 @@ func (n *Node) checkCertificateHost(c *tls.Config) error {
 	return nil
 }
 
-// Reload applies the settings that can change while a node runs: AdminToken and Keys. It ignores all other fields of
-// cfg. It also reads the certificate files now, which the node otherwise does when it needs them. If one of these steps
-// fails, the others are still done.
-//
-// To change the key of gossip, call Reload on all nodes with the new key added behind the old one, then with the new
-// key first, then with the new key alone. Finish each step on all nodes before the next one. A running node that has no
-// keys or no token cannot get them, and one that has them cannot drop them.
-func (n *Node) Reload(cfg Config) error {
-	var errs []error
-	if c := n.certificates.nodes; c != nil {
-		errs = append(errs, c.Reload())
-	}
-	if c := n.certificates.admin; c != nil && c != n.certificates.nodes {
-		errs = append(errs, c.Reload())
-	}
-	if n.admin != nil {
-		errs = append(errs, n.admin.SetToken(cfg.AdminToken))
-	}
-	errs = append(errs, n.peers.Gossip.SetKeys(cfg.Keys))
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("fleet: reload node %s: %w", n.cfg.Name, err)
-	}
-	return nil
-}
-
 // nodeTLS returns the source of the TLS configuration between nodes. It is nil if they do not use TLS.
 func (n *Node) nodeTLS() func() *tls.Config {
 	switch {

@@ -78,13 +78,14 @@ type Config struct {
 	// AdminToken is one token that allows everything, or a line NAME ROLE TOKEN for each caller. The role read sees the fleet, and the keys
 	// of the timers and effects of groups, but not their states; call:TYPE,TYPE may also call groups of these types; state, or state:TYPE,TYPE,
 	// may also see the states of groups and query them, but run no commands; all may do everything. Changes are logged with the name.
+	// After the token, prefix=TEXT limits it to the groups whose names begin so, and rate=N to N calls a second at this node.
 	Admin         string
 	AdminToken    string
 	AdminTLS      *tls.Config
 	AdminTLSFiles TLSFiles
 	// AdminMaxWatches is how many watches and waiting commands the admin API holds at a time. It refuses more as overloaded; the console
-	// does not count. Each takes a connection, so the node lowers the number to leave 2048 of the files that the process may open, but not
-	// below 256, and logs that. Default 10 000.
+	// does not count. One group, or one of several tokens, gets three quarters of them. Each takes a connection, so the node lowers the number to
+	// what the process's limit of open files allows, and logs that. Default 10 000.
 	AdminMaxWatches int
 	// AdminProfiles adds /debug/pprof/ to the admin API. GroupMetrics adds metrics for each group, which can be very
 	// many. Both are off by default.

@@ -36,6 +36,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/scrub"
 	"github.com/raftfleet/raftfleet/internal/setback"
+	"github.com/raftfleet/raftfleet/internal/share"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 	"github.com/raftfleet/raftfleet/internal/wire"
@@ -80,8 +81,10 @@ type Node struct {
 	courier      *courier.Courier
 	queries      routedQueries
 	events       *events.Log
-	elections    *events.Log // won by this node
+	elections    *events.Log           // won by this node
+	reloadFailed atomic.Pointer[error] // of the last reload
 	admission    router.Admission
+	refusals     share.Refusals
 	types        map[string]group.Type
 	admin        *admin.Server
 	metrics      *metrics
@@ -270,7 +273,9 @@ func (n *Node) openHost(parts *deps.Node) error {
 		ID: n.id, Name: n.cfg.Name, Folder: n.cfg.folder(), Join: n.cfg.Join, TLS: n.nodeTLS() != nil, NodeLimits: n.cfg.limits(), Exec: n.exec,
 		Store: n.store, Wal: n.wal, Wire: n.wire, Host: n.host, Client: n.client, Peers: n.peers, Catalog: n.catalog, Router: n.router,
 		Members: n.members, Courier: n.courier, Reconciler: n.reconciler, Bootstrap: n.bootstrap, Events: n.events, Elections: n.elections,
-		NodeProblems: func() []view.Problem { return append(n.certificateProblems(), n.backupProblems()...) }, Planning: exec.NewLock(),
+		NodeProblems: func() []view.Problem {
+			return slices.Concat(n.certificateProblems(), n.reloadProblems(), n.backupProblems())
+		}, Planning: exec.NewLock(), Refusals: &n.refusals,
 	}
 	if err := n.markSetBack(); err != nil {
 		return err

@@ -73,8 +73,8 @@ func Operations(t Type) []OperationInfo {
 // UTF-8 or UTF-16, with or without a byte order mark. Other encodings, halves of surrogate pairs and unknown fields are refused.
 //
 // The error is [ErrNoJSON] for a type without operations, [ErrUnknownOperation] if it has no such command, or query, and
-// [ErrInvalidArgument] if the body does not fit. It is [ErrOverloaded] if ctx ends while a large body waits for others to be decoded.
-// Nothing is sent then. Other errors are those of [Operation.Call].
+// [ErrInvalidArgument] if the body does not fit. It is [ErrCommandTooLarge] if the elements of the decoded argument would need more than 32 MiB. It is
+// [ErrOverloaded] if ctx ends while a large body waits for others to be decoded. Nothing is sent then. Other errors are those of [Operation.Call].
 func CallJSON(ctx context.Context, c Caller, t Type, group, op string, body []byte, query bool, opts ...CallOption) ([]byte, error) {
 	o, request, err := prepareJSON(ctx, t, group, op, body, query)
 	if err != nil {
@@ -88,7 +88,7 @@ func CallJSON(ctx context.Context, c Caller, t Type, group, op string, body []by
 	if err != nil {
 		return nil, o.explain(err)
 	}
-	result, err := o.resultToJSON(answer)
+	result, err := o.resultToJSON(ctx, answer)
 	if err != nil {
 		return nil, o.describe().afterRun(withoutJSON(group, op, err))
 	}
@@ -113,6 +113,9 @@ func prepareJSON(ctx context.Context, t Type, group, op string, body []byte, que
 }
 
 func withoutJSON(group, op string, err error) error {
+	if errors.Is(err, ErrOverloaded) {
+		return fmt.Errorf("%s of group %q was carried out, but its result cannot be sent: %w", op, group, err)
+	}
 	return fmt.Errorf("%s of group %q was carried out, but its result has no JSON form: %w", op, group, err)
 }
 
@@ -142,6 +145,9 @@ func (o *Operation[S, A, R]) argumentFromJSON(ctx context.Context, body []byte) 
 		return nil, fmt.Errorf("%w: %w", ErrOverloaded, err)
 	}
 	defer done()
+	if err := jsoninput.Fits(body, reflect.TypeFor[A]()); err != nil {
+		return nil, fmt.Errorf("%w: JSON: %w", ErrCommandTooLarge, err)
+	}
 	var arg A
 	if err := decodeJSON(body, &arg); err != nil {
 		return nil, err
@@ -150,11 +156,11 @@ func (o *Operation[S, A, R]) argumentFromJSON(ctx context.Context, body []byte) 
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidArgument, err)
 	}
-	return b, nil
+	return b, jsoninput.MeterOf(ctx).Encoded(cap(b))
 }
 
-func (o *Operation[S, A, R]) resultToJSON(payload []byte) ([]byte, error) {
-	return toJSON[R](o.result, payload)
+func (o *Operation[S, A, R]) resultToJSON(ctx context.Context, payload []byte) ([]byte, error) {
+	return jsoninput.MeterOf(ctx).Convert(payload, func(b []byte) ([]byte, error) { return toJSON[R](o.result, b) })
 }
 
 // toJSON turns the encoding of a T into JSON.

@@ -142,7 +142,7 @@ func (o *Operation[S, A, R]) unreadable(group string, err error) error {
 type operation interface {
 	describe() OperationInfo
 	argumentFromJSON(ctx context.Context, body []byte) (payload []byte, err error)
-	resultToJSON(payload []byte) ([]byte, error)
+	resultToJSON(ctx context.Context, payload []byte) ([]byte, error)
 	explain(error) error
 }
 

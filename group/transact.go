@@ -66,7 +66,7 @@ func StepJSON(ctx context.Context, t Type, group, op string, argument []byte) (*
 			if failure != nil {
 				return nil, o.explain(failure)
 			}
-			return o.resultToJSON(result)
+			return o.resultToJSON(ctx, result)
 		},
 	}, nil
 }

@@ -65,7 +65,7 @@ func WatchJSON(ctx context.Context, c Caller, t Type, group, op string, body []b
 			var result []byte
 			if err != nil {
 				err = o.explain(err)
-			} else if result, err = o.resultToJSON(answer); err != nil {
+			} else if result, err = o.resultToJSON(ctx, answer); err != nil {
 				yield(nil, withoutJSON(group, op, err))
 				return
 			}

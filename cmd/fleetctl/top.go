@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -17,7 +18,8 @@ func newTop(a *app) *cobra.Command {
 		Use:   "top",
 		Short: "Show the busiest groups",
 		Long: "top shows the groups with the most load, the largest state or the most timers, as their leaders know them.\n" +
-			"Commands and queries are those of the last 10 seconds. BYTES are the last snapshot and the log since then.",
+			"Commands and queries are those of the last 10 seconds. BYTES are the last snapshot and the log since then.\n" +
+			"On a terminal and in JSON, it also shows whose calls the nodes refuse for lack of room.",
 		Example: "  fleetctl top -w\n  fleetctl top --by size",
 		Args:    arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -55,6 +57,14 @@ func (a *app) printTop(v view.Top) error {
 			bytes = byteSize(b.Bytes)
 		}
 		g.add(b.Group, b.Type, b.Leader, perSecond(b.Commands), perSecond(b.Queries), bytes, b.Timers)
+	}
+	if err := a.printGrid(g); err != nil || len(v.Refused) == 0 || !a.outTerminal { // a script expects one table, and has --output json
+		return err
+	}
+	fmt.Fprint(a.out, "\nrefused in the last minute:\n")
+	g = &grid{header: []string{"GROUP", "TOKEN", "NODE", "REASON", "CALLS"}}
+	for _, r := range v.Refused {
+		g.add(cmp.Or(r.Group, "-"), cmp.Or(r.Token, "-"), r.Node, r.Reason, r.Calls)
 	}
 	return a.printGrid(g)
 }

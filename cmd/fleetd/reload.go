@@ -21,20 +21,21 @@ type reloads struct {
 
 // reload reads the settings again, applies those that can change while the node runs, and logs those that need a restart.
 func (s *settings) reload(load func() (settings, error), node *fleet.Node, log *slog.Logger) error {
-	next, err := load()
-	if err != nil {
-		return err
-	}
-	config, err := next.config(log)
-	if err != nil {
-		return err
-	}
-	if late := changed(s, &next); len(late) > 0 {
-		log.Warn("changed settings that need a restart", "settings", late)
-	}
-	s.DrainTimeout, s.LogLevel = next.DrainTimeout, next.LogLevel
-	setLevel(log, s.LogLevel)
-	return node.Reload(config)
+	return node.ReloadFrom(func() (config fleet.Config, err error) {
+		next, err := load()
+		if err == nil {
+			config, err = next.config(log)
+		}
+		if err != nil {
+			return config, err
+		}
+		if late := changed(s, &next); len(late) > 0 {
+			log.Warn("changed settings that need a restart", "settings", late)
+		}
+		s.DrainTimeout, s.LogLevel = next.DrainTimeout, next.LogLevel
+		setLevel(log, s.LogLevel)
+		return config, nil
+	})
 }
 
 // changed lists the settings that differ and are not reloaded.

@@ -81,7 +81,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.StringVar(&s.Admin, "admin", s.Admin, "address of the admin API; empty: off")
 	f.StringVar(&s.AdvertiseGossip, "advertise-gossip", s.AdvertiseGossip, "gossip address that other nodes use, if it differs")
 	f.StringVar(&s.AdvertiseListen, "advertise-listen", s.AdvertiseListen, "listen address that other nodes use, if it differs")
-	f.StringVar(&s.AdminTokenFile, "admin-token-file", s.AdminTokenFile, "file with the token for the admin API, or with lines NAME ROLE TOKEN (role: read, state, state:TYPE,TYPE, call:TYPE,TYPE or all); needed beyond loopback")
+	f.StringVar(&s.AdminTokenFile, "admin-token-file", s.AdminTokenFile, "file with the token for the admin API, or with lines NAME ROLE TOKEN (role: read, state, state:TYPE,TYPE, call:TYPE,TYPE or all; then perhaps prefix=TEXT and rate=N); needed beyond loopback")
 	f.BoolVar(&s.AdminTLS, "admin-tls", s.AdminTLS, "serve the admin API over HTTPS, with --tls-cert; fleetctl then needs --ca")
 	f.IntVar(&s.AdminMaxWatches, "admin-max-watches", s.AdminMaxWatches, "how many watches and waiting commands the admin API holds at a time")
 	f.StringVar(&s.TLSCert, "tls-cert", s.TLSCert, "certificate of the node, PEM: for its --name and its listen address, as server and as client")

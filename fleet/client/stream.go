@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/callstream"
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 const (
@@ -33,7 +34,7 @@ type stream struct {
 	requests *callstream.Queue
 	beat     atomic.Pointer[callstream.Beat] // the last one
 	patience atomic.Int32                    // beats that may still be missed
-	slots    chan struct{}                   // one for each call without an answer, also if its caller has left
+	slots    *share.Bound                    // one for each call without an answer, also if its caller has left
 
 	mu      sync.Mutex
 	last    uint64 // number of a request
@@ -44,6 +45,7 @@ type stream struct {
 type receiver struct {
 	answers chan *callstream.Answer
 	watches bool
+	slot    share.Claim // empty for a watch
 }
 
 // runStream opens a stream to a node, and delivers its answers. It returns why the stream has ended.
@@ -51,7 +53,7 @@ func (c *Client) runStream(n *node) error {
 	ctx, end := context.WithCancelCause(c.life)
 	s := &stream{
 		node: n, ctx: ctx, requests: callstream.NewQueue(ctx.Done()),
-		slots: make(chan struct{}, callstream.MaxCalls), waiting: make(map[uint64]receiver),
+		slots: share.New(callstream.MaxCalls), waiting: make(map[uint64]receiver),
 	}
 	s.patience.Store(int32(connectTimeout / callstream.BeatEvery))
 	c.tasks.Go(func() { end(s.awaitSilence()) })
@@ -165,7 +167,7 @@ func (s *stream) deliver(a *callstream.Answer) {
 	case !ok:
 		return
 	case !r.watches:
-		<-s.slots
+		r.slot.Release()
 	case more:
 		select {
 		case <-r.answers: // a slow watcher gets only the newest answer
@@ -182,39 +184,39 @@ func (s *stream) send(ctx context.Context, q *callstream.Request) (<-chan *calls
 		return nil, err
 	}
 	if !r.watches {
-		if err := s.takeSlot(ctx); err != nil {
+		if s.ctx.Err() != nil {
+			return nil, s.lost()
+		}
+		slot, err := s.takeSlot(ctx, q.Name)
+		if err != nil {
 			return nil, err
 		}
+		r.slot = slot
 	}
 	s.mu.Lock()
 	s.last++
 	q.Number, s.waiting[s.last] = s.last, r
 	s.mu.Unlock()
 	if err := s.requests.Put(ctx, q.Append); err != nil {
-		if s.forget(q.Number) && !r.watches {
-			<-s.slots
+		if s.forget(q.Number) {
+			r.slot.Release()
 		}
 		return nil, err
 	}
 	return r.answers, nil
 }
 
-func (s *stream) takeSlot(ctx context.Context) error {
-	if s.ctx.Err() != nil {
-		return s.lost()
+func (s *stream) takeSlot(ctx context.Context, name string) (share.Claim, error) {
+	if slot := s.slots.For(share.User{Group: name}); slot.Take(1) { // unlike Await, it does not allocate
+		return slot, nil
 	}
-	select {
-	case s.slots <- struct{}{}: // costs less than the select below
-		return nil
+	switch slot := s.slots.For(share.User{Group: name}); {
+	case slot.Await(ctx, s.ctx.Done(), 1):
+		return slot, nil
+	case ctx.Err() != nil:
+		return slot, ctx.Err()
 	default:
-	}
-	select {
-	case s.slots <- struct{}{}:
-		return nil
-	case <-s.ctx.Done():
-		return s.lost()
-	case <-ctx.Done():
-		return ctx.Err()
+		return slot, s.lost()
 	}
 }
 

@@ -220,6 +220,18 @@ type Load struct {
 type Top struct {
 	Total  Load        `json:"total"`  // of all groups that have a leader
 	Groups []BusyGroup `json:"groups"` // the busiest first
+	// Refused has the calls that nodes have refused for lack of room in the last 30 to 60 seconds, the most frequent first.
+	Refused []Refused `json:"refused,omitempty"`
+}
+
+// Refused says whose calls a node has refused.
+type Refused struct {
+	Group string `json:"group,omitempty"` // empty if the request names none, or for all further groups if very many are refused
+	Token string `json:"token,omitempty"` // its name; empty without a token, and for the only one unless it has used up its rate
+	Node  string `json:"node"`
+	// Reason is what had no room: "requests" under way, "memory", "watches", the "rate" of the token, or "overload" if the fleet answers too slowly.
+	Reason string `json:"reason"`
+	Calls  int64  `json:"calls"`
 }
 
 // BusyGroup is a group with its load.

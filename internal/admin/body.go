@@ -5,75 +5,52 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync/atomic"
 )
-
-const (
-	// maxBodies is how much memory the bodies of all requests together may use. Thousands of requests can be under way, and most of them
-	// are not counted as concurrent before their body has arrived. Bodies that are no argument of an operation are refused beyond a quarter of it.
-	maxBodies = 256 << 20
-	// smallBody is how much of each body is read in any case, so that large ones do not keep small requests out.
-	smallBody = 16 << 10
-)
-
-// bodies counts the bytes of all bodies that are in memory.
-type bodies struct {
-	limit int64 // maxBodies
-	bytes atomic.Int64
-}
 
 // arriving is a body that is being read. It fails if there is no room for it.
 type arriving struct {
 	io.Reader
-	all   *bodies
+	stay  *stay
 	bytes int64
-	limit int64 // for all bodies together
 }
-
-var errNoRoom = errors.New("there is no room for the body")
 
 func (a *arriving) Read(p []byte) (int, error) {
 	n, err := a.Reader.Read(p)
-	a.bytes += int64(n)
-	if a.all.bytes.Add(int64(n)) > a.limit && a.bytes > smallBody {
-		return n, errNoRoom
+	if a.bytes += int64(n); a.bytes > smallBytes && !a.stay.grow(int64(n)) {
+		return n, errNoMemory
 	}
 	return n, err
 }
 
-// read reads a body of at most limit bytes. The caller calls release when the request is done. If it refuses a body, it reads and drops a
-// part of the rest, since closing the connection while the caller still sends would reset it, and the caller would not get the error.
-func (b *bodies) read(r *http.Request, limit int) (body []byte, release func(), err error) {
+// readBody reads a body of at most limit bytes. If it refuses a body, it reads and drops a part of the rest, since closing the connection while
+// the caller still sends would reset it, and the caller would not get the error.
+func (y *stay) readBody(r *http.Request, limit int) ([]byte, error) {
 	if r.ContentLength > int64(limit) {
 		if r.Header.Get("Expect") == "" { // otherwise the caller waits, and reading would tell it to send
 			io.CopyN(io.Discard, r.Body, 2*MaxBodyBytes)
 		}
-		return nil, func() {}, tooLarge(limit)
+		return nil, tooLarge(limit)
 	}
-	a := &arriving{Reader: r.Body, all: b, limit: b.limit}
-	if limit < MaxBodyBytes { // even a token for reading can send these
-		a.limit /= 4
-	}
-	release = func() { b.bytes.Add(-a.bytes) }
-	body, err = io.ReadAll(io.LimitReader(a, int64(limit)+1))
+	body, err := io.ReadAll(io.LimitReader(&arriving{Reader: r.Body, stay: y}, int64(limit)+1))
 	switch {
-	case errors.Is(err, errNoRoom):
-		release()
-		io.CopyN(io.Discard, r.Body, MaxBodyBytes)
-		return nil, func() {}, newError(KindOverloaded, "", "the node holds too many large requests already")
+	case errors.Is(err, errNoMemory):
+		err = NewError(KindOverloaded, "", err)
 	case err != nil:
-		err = newError(KindInvalid, "send the whole body, without long pauses", fmt.Sprintf("the body could not be read: %v", err))
+		return nil, newError(KindInvalid, "send the whole body, without long pauses", fmt.Sprintf("the body could not be read: %v", err))
 	case len(body) > limit:
-		io.CopyN(io.Discard, r.Body, MaxBodyBytes)
 		err = tooLarge(limit)
+	default:
+		return body, nil
 	}
-	return body, release, err
+	y.bytes.Release()
+	io.CopyN(io.Discard, r.Body, MaxBodyBytes)
+	return nil, err
 }
-
-type bodyKey struct{}
 
 // bodyOf returns the body of an accepted request.
 func bodyOf(r *http.Request) []byte {
-	b, _ := r.Context().Value(bodyKey{}).([]byte)
-	return b
+	if y, ok := r.Context().Value(stayKey{}).(*stay); ok {
+		return y.body
+	}
+	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -68,7 +67,8 @@ func TestAllBodiesTogetherAreLimited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.bodies.limit = 100 << 10
+	s.memory.SetLimit(200 << 10)
+	s.calls.place = 1
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -79,8 +79,8 @@ func TestAllBodiesTogetherAreLimited(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stuck.Close()
-	fmt.Fprintf(stuck, "POST /v1/groups/g/call/put HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 90000\r\n\r\n%s", text(80_000))
-	for s.bodies.bytes.Load() < 80_000 {
+	fmt.Fprintf(stuck, "POST /v1/groups/g/call/put HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 150000\r\n\r\n%s", text(140_000))
+	for s.memory.Used() < 140_000-smallBytes {
 		time.Sleep(time.Millisecond)
 	}
 	c, err := NewClient(s.Addr(), ClientOptions{})
@@ -88,25 +88,24 @@ func TestAllBodiesTogetherAreLimited(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	call := func(size int) error {
-		_, err := c.Call(t.Context(), Operation{Group: "g", Name: "put", Argument: []byte(text(size))}, "")
+	call := func(group string, size int) error {
+		_, err := c.Call(t.Context(), Operation{Group: group, Name: "put", Argument: []byte(text(size))}, "")
 		return err
 	}
-	if err := call(50_000); KindOf(err) != KindOverloaded {
+	if err := call("g", 50_000); KindOf(err) != KindOverloaded {
 		t.Errorf("a large body: %v", err)
 	}
-	if err := call(1000); err != nil {
+	if err := call("quiet", 40_000); err != nil {
+		t.Errorf("a large body for another group: %v", err)
+	}
+	if err := call("g", 1000); err != nil {
 		t.Errorf("a small body: %v", err)
 	}
 	stuck.Close()
-	for s.bodies.bytes.Load() > 0 {
+	for s.memory.Used() > 0 {
 		time.Sleep(time.Millisecond)
 	}
-	whatIf := httptest.NewRequest("POST", "/", strings.NewReader(text(50_000)))
-	if _, _, err := s.bodies.read(whatIf, maxListBytes); KindOf(err) != KindOverloaded {
-		t.Errorf("a question that needs half of the room: %v", err)
-	}
-	if err := call(50_000); err != nil {
+	if err := call("g", 50_000); err != nil {
 		t.Errorf("a large body when there is room: %v", err)
 	}
 }

@@ -13,8 +13,8 @@ type Operation struct {
 	Type string
 	// Argument is JSON. It is empty for an operation without an argument.
 	Argument []byte
-	// Types are the types of groups that the caller may call. nil means all.
-	Types []string
+	// Rights are those of the caller. The node checks the type.
+	Rights Rights
 	// Key is the key of a command, see group.WithKey, or empty.
 	Key string
 	// BeginWait is called by the node before a command waits, at most once. An error ends the command. It may be nil.
@@ -36,15 +36,15 @@ func operationOf(r *http.Request, q *query) (o Operation, err error) {
 		}
 		o.Type = inPath
 	}
-	if who := callerOf(r); !who.all {
-		o.Types = who.types
-	}
+	o.Rights = callerOf(r).Rights
 	return o, checkName("the operation", o.Name)
 }
 
 // withBody adds the argument, which is the body of the request.
 func (o Operation) withBody(r *http.Request) (_ Operation, err error) {
-	o.Argument, err = argumentOf(bodyOf(r))
+	if err = stayOf(r).awaitTurn(r.Context()); err == nil {
+		o.Argument, err = argumentOf(bodyOf(r))
+	}
 	return o, err
 }
 
@@ -65,7 +65,7 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request) error {
 	}
 	o.BeginWait = func() error { return s.beginWait(w, r) }
 	result, err := s.node.CallJSON(r.Context(), o, q.text("command_id"))
-	if err != nil {
+	if stayOf(r).leaveTurn(); err != nil {
 		return withKey(err, o.Key)
 	}
 	return writeRaw(w, orNull(result))
@@ -85,7 +85,7 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	result, err := s.node.QueryJSON(r.Context(), o, local, stale)
-	if err != nil {
+	if stayOf(r).leaveTurn(); err != nil {
 		return err
 	}
 	return writeRaw(w, orNull(result))
@@ -107,12 +107,11 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
 	}
 	limit := readTimeout
 	if wait {
-		select {
-		case s.waits <- struct{}{}:
-			defer func() { <-s.waits }()
-		default:
-			return newError(KindOverloaded, "ask without wait, or later", fmt.Sprintf("%d callers wait for events already", cap(s.waits)))
+		place, err := s.takePlace(s.waits, stayOf(r).user)
+		if err != nil {
+			return err
 		}
+		defer place.Release()
 		limit = eventWait
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), limit)

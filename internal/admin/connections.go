@@ -1,73 +1,94 @@
 package admin
 
 import (
+	"container/list"
 	"context"
+	"log/slog"
 	"net"
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/loglimit"
 )
 
 const (
 	// bodyTimeout is how long the body of a request may take to arrive.
 	bodyTimeout = 30 * time.Second
-	// connectionsPerRequest is the maximum number of connections per concurrent request.
-	connectionsPerRequest = 4
+	// greetingTime is how long a new connection may take to send its first request before it counts as that of a stranger.
+	greetingTime = time.Second
 )
 
-// connections limits the number of connections, so that strangers do not use up the file descriptors of the process. If there are too
-// many, it closes the one that has been without an accepted request for the longest time. What a stranger does with a connection never
-// protects it.
+// connections limits the number of connections, so that they do not use up the file descriptors of the process. If there are too many, it closes
+// one without an accepted request: that of a stranger, who has never had one, or else the one that has been idle longest. What a stranger does with a
+// connection never protects it.
 type connections struct {
-	limit func() int    // grows with the watches, which have shown that they may be here
+	limit int
 	body  time.Duration // bodyTimeout
+	log   *loglimit.Log
 
-	mu      sync.Mutex
-	all     int
-	waiting map[net.Conn]time.Time // since when they are without an accepted request
+	mu              sync.Mutex
+	all             map[net.Conn]*connection
+	strangers, idle list.List // of *connection, the oldest first
 }
 
-func newConnections(limit func() int) *connections {
-	return &connections{limit: limit, body: bodyTimeout, waiting: make(map[net.Conn]time.Time)}
+type connection struct {
+	net.Conn
+	since time.Time
+	list  *list.List // nil while it has an accepted request
+	place *list.Element
+}
+
+func (c *connection) moveTo(l *list.List) {
+	if c.list != nil {
+		c.list.Remove(c.place)
+	}
+	if c.list = l; l != nil {
+		c.place = l.PushBack(c)
+	}
+}
+
+func newConnections(limit int, log *slog.Logger) *connections {
+	return &connections{limit: limit, body: bodyTimeout, log: loglimit.New(log), all: make(map[net.Conn]*connection)}
 }
 
 // changed is http.Server.ConnState.
 func (c *connections) changed(conn net.Conn, state http.ConnState) {
-	switch state {
-	case http.StateNew:
+	if state == http.StateNew {
 		if surplus := c.add(conn); surplus != nil {
+			c.log.Log(slog.LevelWarn, "connections", "the admin API closes idle connections, since it has too many: keep fewer open, or raise the limit of open files", "limit", c.limit)
 			surplus.Close()
 		}
-	case http.StateIdle:
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if _, waits := c.waiting[conn]; !waits {
-			c.waiting[conn] = time.Now()
-		}
-	case http.StateClosed, http.StateHijacked:
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		delete(c.waiting, conn)
-		c.all--
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch known := c.all[conn]; {
+	case known == nil:
+	case state == http.StateIdle && known.list == nil:
+		known.moveTo(&c.idle)
+	case state == http.StateClosed, state == http.StateHijacked:
+		known.moveTo(nil)
+		delete(c.all, conn)
 	}
 }
 
 // add counts a connection, and returns the one to close for it, if any.
-func (c *connections) add(conn net.Conn) (surplus net.Conn) {
+func (c *connections) add(conn net.Conn) net.Conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.all++
-	c.waiting[conn] = time.Now()
-	if c.all <= c.limit() {
+	fresh := &connection{Conn: conn, since: time.Now()}
+	c.all[conn] = fresh
+	if fresh.moveTo(&c.strangers); len(c.all) <= c.limit {
 		return nil
 	}
-	for other, since := range c.waiting {
-		if surplus == nil || since.Before(c.waiting[surplus]) {
-			surplus = other
-		}
+	surplus := c.strangers.Front().Value.(*connection)
+	if c.idle.Len() > 0 && fresh.since.Sub(surplus.since) < greetingTime && c.strangers.Len() <= max(1, c.limit/8) {
+		surplus = c.idle.Front().Value.(*connection)
 	}
-	delete(c.waiting, surplus) // it counts until it is closed, but must not be chosen again
-	return surplus
+	surplus.moveTo(nil)
+	delete(c.all, surplus.Conn)
+	return surplus.Conn
 }
 
 type connectionKey struct{}
@@ -91,6 +112,8 @@ func (c *connections) accepted(w http.ResponseWriter, r *http.Request) {
 	if conn, ok := r.Context().Value(connectionKey{}).(net.Conn); ok {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		delete(c.waiting, conn)
+		if known := c.all[conn]; known != nil {
+			known.moveTo(nil)
+		}
 	}
 }

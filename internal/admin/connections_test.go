@@ -1,9 +1,11 @@
 package admin_test
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
@@ -14,7 +16,7 @@ import (
 // its log could not be written any more.
 func TestConnectionsThatSayNothingMakeRoom(t *testing.T) {
 	const limit, served = 4 * 4, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"
-	_, s, c := start(t, admin.Options{MaxConcurrent: 4})
+	_, s, c := start(t, admin.Options{OpenFiles: 2 * limit})
 	for name, says := range map[string]string{
 		"nothing":              "",
 		"half a head":          "POST /v1/nodes/a/drain HTTP/1.1\r\nHost: localh",
@@ -53,5 +55,68 @@ func TestConnectionsThatSayNothingMakeRoom(t *testing.T) {
 				t.Errorf("status: %v", err)
 			}
 		})
+	}
+}
+
+// keptConnection sends requests over one connection.
+type keptConnection struct {
+	net.Conn
+	in *bufio.Reader
+}
+
+func keepConnection(t *testing.T, s *admin.Server) keptConnection {
+	t.Helper()
+	conn, err := net.Dial("tcp", s.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return keptConnection{conn, bufio.NewReader(conn)}
+}
+
+// get returns the status of the answer, or 0 if the connection was closed.
+func (c keptConnection) get(path string) int {
+	fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n", path)
+	a, err := http.ReadResponse(c.in, nil)
+	if err != nil {
+		return 0
+	}
+	defer a.Body.Close()
+	return a.StatusCode
+}
+
+func TestManyKeptConnectionsAreAllAnswered(t *testing.T) {
+	_, s, _ := start(t, admin.Options{OpenFiles: 4096})
+	var kept []keptConnection
+	for range 700 {
+		kept = append(kept, keepConnection(t, s))
+	}
+	for range 2 {
+		for i, c := range kept {
+			if status := c.get("/v1/types"); status != 200 {
+				t.Fatalf("connection %d: %d", i, status)
+			}
+		}
+	}
+}
+
+func TestStrangersLoseTheirConnectionsFirst(t *testing.T) {
+	const limit = 32
+	_, s, _ := start(t, admin.Options{OpenFiles: 2 * limit})
+	var known []keptConnection
+	for i := range limit / 2 {
+		if known = append(known, keepConnection(t, s)); known[i].get("/v1/types") != 200 {
+			t.Fatal("no answer")
+		}
+	}
+	for range 3 * limit {
+		if status := keepConnection(t, s).get("/livez"); status != 200 {
+			t.Fatalf("health: %d", status)
+		}
+	}
+	for i, c := range known {
+		if status := c.get("/v1/types"); status != 200 {
+			t.Errorf("connection %d of a caller: %d", i, status)
+		}
 	}
 }

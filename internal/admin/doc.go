@@ -28,7 +28,8 @@
 //
 // By default the server listens on loopback. On other addresses it refuses to start without a token or client certificates. A token has
 // a role, which says what it allows; see Options.Token. A new path that shows more than the state of the fleet must be marked as secret
-// in routes.go, since tokens for reading may ask all others that change nothing.
+// in routes.go, since tokens for reading may ask all others that change nothing. rights.go decides who may use a path, and which
+// groups they reach.
 //
 // Web pages in a browser on the same machine cannot change anything: a change needs the content type application/json or the header
 // Raftfleet-Admin, and requests from other origins and to other host names are refused.

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"slices"
 	"strings"
 )
 
@@ -16,7 +15,7 @@ const AdminHeader = "Raftfleet-Admin"
 
 // guard decides which requests are allowed.
 type guard struct {
-	tokens []caller        // one of them is required; if there are none, everybody is allowed everything
+	tokens []*caller       // one of them is required; if there are none, everybody is allowed everything
 	hosts  map[string]bool // allowed names in the Host header; nil = any
 	origin *http.CrossOriginProtection
 }
@@ -63,13 +62,6 @@ func (g *guard) check(r *http.Request) (*caller, error) {
 		return nil, newError(KindInvalid, "send the header Content-Type: application/json", "a request that changes something must say that it is JSON").withStatus(http.StatusUnsupportedMediaType)
 	}
 	return who, nil
-}
-
-// allowsStill says whether the caller of an accepted request may do the same as then. The tokens may have changed since.
-func (g *guard) allowsStill(r *http.Request) bool {
-	now, err := g.check(r)
-	was := callerOf(r)
-	return err == nil && now.all == was.all && now.state == was.state && slices.Equal(now.types, was.types)
 }
 
 func changesState(method string) bool {

@@ -2,12 +2,9 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
@@ -40,11 +37,12 @@ type Inside interface {
 // addInside adds the routes.
 func (s *Server) addInside(add func(route string, e endpoint) *path) {
 	state := add(routeState, s.groupState)
-	state.secret, state.shows, state.slots = true, true, make(chan struct{}, maxStates)
+	state.secret, state.shows, state.slots = true, true, newRoom(maxStates, "states")
 	add(routeConfig, s.groupConfig)
 	add(routeSetConfig, change(s, checkConfig, s.setConfig))
-	add(routeNames, s.groupNames).slots = s.calls // they wait if the catalog has no leader
-	add(routeTypes, s.groupTypes)
+	names := add(routeNames, s.groupNames)
+	names.narrows, names.slots = true, s.calls // they wait if the catalog has no leader
+	add(routeTypes, s.groupTypes).narrows = true
 }
 
 // groupOf returns the group in the path of a request without parameters.
@@ -61,12 +59,7 @@ func (s *Server) groupState(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	who := callerOf(r)
-	v, err := s.node.GroupState(r.Context(), name, func(typeName string) error {
-		if who.types == nil || slices.Contains(who.types, typeName) {
-			return nil
-		}
-		return newError(KindForbidden, "use a token with the role state:"+typeName, fmt.Sprintf("the token allows only groups of type %s, and this one is of type %s", strings.Join(who.types, ", "), typeName))
-	})
+	v, err := s.node.GroupState(r.Context(), name, func(typeName string) error { return who.Allow(name, typeName) })
 	if err != nil {
 		return err
 	}
@@ -82,6 +75,10 @@ func (s *Server) groupNames(w http.ResponseWriter, r *http.Request) error {
 	}
 	if limit == 0 || limit > MaxGroupsListed {
 		limit = MaxGroupsListed
+	}
+	f, some := callerOf(r).Narrow(f)
+	if !some {
+		return writeJSON(w, []string{})
 	}
 	names, err := s.node.GroupNames(r.Context(), q.text("type"), f, int(limit))
 	if err != nil {

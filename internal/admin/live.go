@@ -215,7 +215,7 @@ func (s *Server) follow(w http.ResponseWriter, r *http.Request) error {
 			text = ":\n\n"
 		}
 		if text != "" {
-			if !events.send(text) {
+			if !events.send([]byte(text)) {
 				return nil
 			}
 			last = time.Now()

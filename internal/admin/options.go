@@ -7,6 +7,8 @@ import (
 	"net"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 // DefaultAddr is the default address of the API, for servers and clients.
@@ -27,7 +29,7 @@ type Options struct {
 	// clear text. To give callers different rights, write a line NAME ROLE TOKEN for each: the role read sees the fleet, and the keys of
 	// the timers and effects of groups, but not their states; call:TYPE,TYPE may also run commands and queries of groups of these types;
 	// state, or state:TYPE,TYPE, may also see the states of groups and query them;
-	// all may do everything. Changes are logged with the name. Lines that begin with # are comments.
+	// all may do everything. prefix=TEXT after the token limits it to the groups whose names begin so, and rate=N to N calls a second. Changes are logged with the name. Lines that begin with # are comments.
 	Token string
 	// TLS makes the server use HTTPS. With ClientAuth RequireAndVerifyClientCert, requests need a client certificate.
 	TLS *tls.Config
@@ -47,13 +49,16 @@ type Options struct {
 	// Profiles serves /debug/pprof/. Off by default.
 	Profiles bool
 
-	// MaxConcurrent is the maximum number of concurrent commands and queries, and also that of all other requests, without those for
-	// health. The server refuses more with KindOverloaded. Default 128. A quarter as many requests may wait for events. There may be
-	// twice as many open consoles, and four times as many connections beside those of watches.
+	// MaxConcurrent is the maximum number of concurrent requests other than calls, watches and those for health. The server refuses more
+	// with KindOverloaded. Default 128. A quarter as many requests may wait for events, and there may be twice as many open consoles.
 	MaxConcurrent int
-	// MaxWatches is the maximum number of watches and of commands that wait, together. Default DefaultMaxWatches. It is lowered so that
-	// they leave the process 2048 of its open files, but not below 256.
+	// MaxWatches is the maximum number of watches and of commands that wait, together. Default DefaultMaxWatches. It is lowered to what
+	// OpenFiles allows.
 	MaxWatches int
+	// OpenFiles is how many files and connections the process may have open. The default is its limit.
+	OpenFiles int
+	// Refusals counts who is refused.
+	Refusals *share.Refusals
 	// Logger logs changes and errors. Default slog.Default().
 	Logger *slog.Logger
 }
@@ -67,6 +72,12 @@ func (o Options) withDefaults() Options {
 	}
 	if o.MaxWatches == 0 {
 		o.MaxWatches = DefaultMaxWatches
+	}
+	if o.OpenFiles == 0 {
+		o.OpenFiles = openFileLimit()
+	}
+	if o.Refusals == nil {
+		o.Refusals = new(share.Refusals)
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()

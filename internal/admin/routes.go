@@ -11,6 +11,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/jsoninput"
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 // endpoint handles one method of a path. If it returns an error, the server sends the error as the answer, so the
@@ -21,16 +24,17 @@ type endpoint func(w http.ResponseWriter, r *http.Request) error
 type path struct {
 	pattern   string
 	methods   map[string]endpoint
-	open      bool          // health and the files of the console: needs no token, and does not count as a request
-	operates  bool          // runs an operation of a group
-	keyed     bool          // takes the header Idempotency-Key
-	secret    bool          // shows more than the state of the fleet, so that a token for reading is not enough
-	shows     bool          // shows the state of a group
-	reads     bool          // changes nothing, whatever its method
-	noTimeout bool          // the endpoint limits its own time
-	streams   bool          // the endpoint reads the body, which can be long
-	events    bool          // answers with server-sent events
-	slots     chan struct{} // one for each concurrent request
+	open      bool  // health and the files of the console: needs no token, and does not count as a request
+	operates  bool  // runs an operation of a group
+	keyed     bool  // takes the header Idempotency-Key
+	secret    bool  // shows more than the state of the fleet, so that a token for reading is not enough
+	shows     bool  // shows the state of a group
+	reads     bool  // changes nothing, whatever its method
+	noTimeout bool  // the endpoint limits its own time
+	streams   bool  // the endpoint reads the body, which can be long
+	events    bool  // answers with server-sent events
+	narrows   bool  // shows nothing that a token with a prefix may not see
+	slots     *room // nil for a path without methods
 }
 
 // changes says whether a request may change something.
@@ -53,7 +57,7 @@ func (s *Server) routes() http.Handler {
 
 // paths returns all paths by pattern. Each route must have a description in openapi.go.
 func (s *Server) paths() map[string]*path {
-	paths := map[string]*path{"/": {pattern: "/"}}
+	paths := map[string]*path{"/": {pattern: "/", narrows: true}}
 	add := func(route string, e endpoint) *path {
 		method, pattern, _ := strings.Cut(route, " ")
 		if paths[pattern] == nil {
@@ -81,7 +85,7 @@ func (s *Server) paths() map[string]*path {
 	s.addInside(add)
 	calls := add(routeCalls, s.streamCalls)
 	calls.operates, calls.noTimeout, calls.streams, calls.slots = true, true, true, s.watches
-	add(routeOpenAPI, s.openAPI)
+	add(routeOpenAPI, s.openAPI).narrows = true
 	follow := add(routeFollow, s.follow)
 	follow.noTimeout, follow.events, follow.slots = true, true, s.follows
 	for route, e := range map[string]endpoint{routeBackup: s.backup, routeRestore: s.restore} {
@@ -155,7 +159,9 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 		if err != nil {
 			return err
 		}
-		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
+		ctx, leave := s.enter(w, r, who)
+		defer leave()
+		r = r.WithContext(share.WithToken(context.WithValue(ctx, callerKey{}, who), who.sharer))
 		if err := s.node.Opening(); err != nil {
 			return err
 		}
@@ -181,21 +187,12 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 		return err
 	}
 	if !p.open {
-		// Read the body first: a caller that does not send it must not take a slot.
-		if r.Body != nil && r.Body != http.NoBody && !p.streams {
-			b, release, err := s.bodies.read(r, bodyLimit(method+" "+p.pattern))
-			defer release()
-			if err != nil {
-				return err
-			}
-			r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, b))
-		}
-		held := new(slot)
-		if err := s.take(held, p.slots); err != nil {
+		y := &stay{server: s, user: share.UserOf(r.Context(), r.PathValue("name")), watch: p.events}
+		defer y.end()
+		if err := y.begin(p, method, r); err != nil {
 			return err
 		}
-		defer held.release()
-		r = r.WithContext(context.WithValue(r.Context(), slotKey{}, held))
+		r = r.WithContext(jsoninput.WithMeter(context.WithValue(r.Context(), stayKey{}, y), y))
 		s.connections.accepted(w, r)
 	}
 	if !p.noTimeout {

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 const (
@@ -28,15 +30,18 @@ type Server struct {
 	guard   atomic.Pointer[guard]
 	metrics *metrics
 	handler http.Handler
-	slots   chan struct{} // one for each concurrent request, without those that have slots of their own
-	calls   chan struct{} // one for each concurrent command or query: groups without a quorum must not prevent a diagnosis
-	waits   chan struct{} // one for each wait for events
-	watches chan struct{} // one for each watch, and for each command that waits
-	follows chan struct{} // one for each open console: watchers must not lock operators out
-	backups chan struct{} // one for each backup or restore
+	memory  *share.Bound
+	slots   *room // for requests without a room of their own
+	calls   *room // for commands and queries. It is the memory: a call that waits holds nothing else
+	waits   *room // for waits for events
+	watches *room // for watches, and commands that wait
+	follows *room // for open consoles: watchers must not lock operators out
+	backups *room // for backups and restores
 
 	connections *connections
-	bodies      bodies
+	conversions conversions
+	large       largeCalls
+	underWay    underWay
 	pages       *live
 
 	life context.Context // ends with Shutdown, which ends the waits for events
@@ -64,11 +69,19 @@ func NewServer(node Node, o Options) (*Server, error) {
 	}
 	s := &Server{
 		node: node, options: o, log: o.Logger, metrics: m,
-		slots: make(chan struct{}, o.MaxConcurrent), calls: make(chan struct{}, o.MaxConcurrent),
-		waits: make(chan struct{}, o.MaxConcurrent/4), follows: make(chan struct{}, 2*o.MaxConcurrent), backups: make(chan struct{}, maxBackups),
-		watches: make(chan struct{}, o.watchesWithin(openFileLimit())), bodies: bodies{limit: maxBodies},
+		memory: share.New(maxMemory), slots: newRoom(o.MaxConcurrent, "requests"), backups: newRoom(maxBackups, "backups and restores"),
+		waits: newRoom(o.MaxConcurrent/4, "waits for events"), follows: newRoom(2*o.MaxConcurrent, "consoles"),
+		large:       largeCalls{byUser: make(map[share.User]*window)},
+		conversions: conversions{byResult: make(map[*byte]*conversion)}, underWay: underWay{all: make(map[*accepted]struct{})},
 	}
-	s.connections = newConnections(func() int { return connectionsPerRequest*o.MaxConcurrent + len(s.watches) })
+	fits := o.capacity(o.OpenFiles)
+	s.calls = &room{Bound: s.memory, place: max(httpCallBytes, maxMemory/int64(fits.calls)), reason: share.Requests, what: "small calls"}
+	s.watches = &room{
+		Bound: share.New(int64(fits.watches)), place: 1, reason: share.Watches, what: "watches and waiting commands",
+		remedy: "ask another node, or raise --admin-max-watches (Config.AdminMaxWatches) and the limit of open files",
+	}
+	s.waits.remedy = "ask without wait, or later"
+	s.connections = newConnections(fits.connections, o.Logger)
 	s.guard.Store(newGuard(o))
 	s.life, s.end = context.WithCancel(context.Background())
 	s.pages = newLive(s.life, node.Questions(), o.MaxConcurrent, o.Logger)
@@ -94,8 +107,8 @@ func (s *Server) Start() error {
 		return err
 	}
 	s.listener = l
-	if cap(s.watches) < s.options.MaxWatches {
-		s.log.Warn("the limit of open files allows fewer watches than configured: raise it, for example with LimitNOFILE", "watches", cap(s.watches), "configured", s.options.MaxWatches, "open_files", openFileLimit())
+	if s.watches.Limit() < int64(s.options.MaxWatches) {
+		s.log.Warn("the limit of open files allows fewer watches than configured: raise it, for example with LimitNOFILE", "watches", s.watches.Limit(), "configured", s.options.MaxWatches, "open_files", s.options.OpenFiles)
 	}
 	if c := s.options.TLS; c != nil {
 		c = c.Clone()
@@ -125,7 +138,7 @@ func (s *Server) Start() error {
 	return nil
 }
 
-// SetToken replaces the token. There must have been one before.
+// SetToken replaces the tokens, and ends the requests of those that are gone or have other rights. There must have been one before.
 func (s *Server) SetToken(token string) error {
 	o := s.options
 	if (token == "") != (o.Token == "") {
@@ -135,7 +148,7 @@ func (s *Server) SetToken(token string) error {
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	s.guard.Store(newGuard(o))
+	s.replaceGuard(newGuard(o))
 	return nil
 }
 

@@ -397,7 +397,7 @@ func TestMoreRequestsThanSlotsAreOverload(t *testing.T) {
 
 // Callers may wait long for a group without a quorum. Operators must be able to find out why, and to help.
 func TestWaitingCallersLeaveRoomForOperators(t *testing.T) {
-	n, _, c := start(t, admin.Options{MaxConcurrent: 4})
+	n, _, c := start(t, admin.Options{MaxConcurrent: 4, OpenFiles: 32}) // for six calls, and four of one group
 	hold := make(chan struct{})
 	n.Do(func(n *admintest.Node) { n.Hold = hold })
 	ended := make(chan error, 4)
@@ -413,6 +413,9 @@ func TestWaitingCallersLeaveRoomForOperators(t *testing.T) {
 	n.Do(func(n *admintest.Node) { n.Hold = nil })
 	if _, err := c.Query(t.Context(), admin.Operation{Group: "orders", Name: "get"}, false, 0); admin.KindOf(err) != admin.KindOverloaded {
 		t.Errorf("one more query: %v", err)
+	}
+	if _, err := c.Query(t.Context(), admin.Operation{Group: "stock", Name: "get"}, false, 0); err != nil {
+		t.Errorf("a query of another group: %v", err)
 	}
 	if _, err := admin.Ask(t.Context(), c, question.Status, question.About{}); err != nil {
 		t.Errorf("status: %v", err)

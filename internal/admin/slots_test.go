@@ -2,10 +2,14 @@ package admin
 
 import "testing"
 
-func TestWatchesLeaveFilesForTheLog(t *testing.T) {
-	for files, want := range map[int]int{1024: 256, 4096: 2048, 65536: 10_000} {
-		if got := (Options{}).withDefaults().watchesWithin(files); got != want {
-			t.Errorf("%d watches with %d files, want %d", got, files, want)
+func TestConnectionsLeaveFilesForTheLog(t *testing.T) {
+	for files, want := range map[int]capacity{
+		512:    {connections: 256, watches: 128, calls: 96},
+		4096:   {connections: 2048, watches: 1536, calls: 384},
+		65_536: {connections: 20_240, watches: 10_000, calls: 7680},
+	} {
+		if got := (Options{}).withDefaults().capacity(files); got != want {
+			t.Errorf("with %d files: %+v, want %+v", files, got, want)
 		}
 	}
 }

@@ -13,12 +13,13 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/callstream"
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 const routeCalls = "POST " + callstream.Path
 
 const (
-	// callBytes is about the memory of a call without its request. With it, calls of all streams together may use half of maxBodies.
+	// callBytes is about the memory of a call without its request.
 	callBytes = 8 << 10
 	// streamWriteTimeout is how long a client may take to receive 32 KiB.
 	streamWriteTimeout = 10 * time.Second
@@ -26,14 +27,14 @@ const (
 	idleWorkers = 256
 )
 
-// StreamNode is a Node that serves package client. In its methods, types are the types of groups that the client may call; nil means all.
+// StreamNode is a Node that serves package client. Its methods check the rights of the client.
 type StreamNode interface {
 	// Beat returns an answer with a callstream.Beat.
 	Beat() callstream.Answer
 	// Answer answers a request other than a watch. It may change the request.
-	Answer(ctx context.Context, q *callstream.Request, types []string) callstream.Answer
+	Answer(ctx context.Context, q *callstream.Request, rights Rights) callstream.Answer
 	// Answers answers a watch. It may change the request.
-	Answers(ctx context.Context, q *callstream.Request, types []string) iter.Seq[callstream.Answer]
+	Answers(ctx context.Context, q *callstream.Request, rights Rights) iter.Seq[callstream.Answer]
 }
 
 // callStream serves one client. When it ends, the client repeats the calls that have no answer.
@@ -41,13 +42,13 @@ type callStream struct {
 	server  *Server
 	node    StreamNode
 	request *http.Request
-	types   []string
+	who     *caller
 	ctx     context.Context
 	end     context.CancelFunc
 	tasks   sync.WaitGroup
 	answers *callstream.Queue
 
-	next        chan *callstream.Request // to an idle worker
+	next        chan streamCall // to an idle worker
 	calls, idle atomic.Int32
 	watches     sync.Map // number of the request → context.CancelFunc
 }
@@ -64,19 +65,16 @@ func (s *Server) streamCalls(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, end := context.WithCancel(r.Context())
 	defer context.AfterFunc(s.life, end)()
-	t := &callStream{server: s, node: node, request: r, ctx: ctx, end: end, answers: callstream.NewQueue(ctx.Done()), next: make(chan *callstream.Request)}
-	if who := callerOf(r); !who.all {
-		t.types = who.types
-	}
+	t := &callStream{server: s, node: node, request: r, who: callerOf(r), ctx: ctx, end: end, answers: callstream.NewQueue(ctx.Done()), next: make(chan streamCall)}
 	defer t.tasks.Wait()
 	defer end()
 	w.Header().Set("Content-Type", callstream.ContentType)
 	w.Header().Set("X-Accel-Buffering", "no")
 	w.WriteHeader(http.StatusOK)
-	t.send(0, node.Beat())
+	t.send(&callstream.Request{}, node.Beat())
 	t.tasks.Go(t.beat)
 	t.tasks.Go(func() {
-		io.Copy(flushing{w, control}, t.answers) // an error means that the client has gone
+		io.Copy(flushing{r.Context(), w, control}, t.answers) // an error means that the client has gone
 		end()
 		control.SetReadDeadline(time.Now()) // ends read
 	})
@@ -88,27 +86,31 @@ func (s *Server) streamCalls(w http.ResponseWriter, r *http.Request) error {
 
 // flushing sends each write at once.
 type flushing struct {
+	ctx     context.Context // of the request
 	w       io.Writer
 	control *http.ResponseController
 }
 
 func (f flushing) Write(b []byte) (int, error) {
 	f.control.SetWriteDeadline(time.Now().Add(streamWriteTimeout))
+	if err := f.ctx.Err(); err != nil { // see eventStream.write
+		f.control.SetWriteDeadline(time.Now().Add(farewellTime))
+		return 0, err
+	}
 	if _, err := f.w.Write(b); err != nil {
 		return 0, err
 	}
 	return len(b), f.control.Flush()
 }
 
-// beat sends beats, and ends the stream if its token is taken away.
+// beat sends beats until the stream ends.
 func (t *callStream) beat() {
-	defer t.end()
 	ticks := time.NewTicker(callstream.BeatEvery)
 	defer ticks.Stop()
-	for t.server.guard.Load().allowsStill(t.request) {
+	for {
 		select {
 		case <-ticks.C:
-			t.send(0, t.node.Beat())
+			t.send(&callstream.Request{}, t.node.Beat())
 		case <-t.ctx.Done():
 			return
 		}
@@ -117,10 +119,9 @@ func (t *callStream) beat() {
 
 // read starts the requests of the client, until the stream ends.
 func (t *callStream) read() error {
-	body := &arrivingRequest{from: t.request.Body, all: &t.server.bodies, end: t.end}
+	body := &arrivingRequest{from: t.request.Body, claim: t.server.memory.For(t.user(routeCalls)), end: t.end}
 	defer body.done()
 	in := callstream.NewReader(body)
-	var checked *guard
 	for {
 		q, err := in.Request()
 		if err == nil {
@@ -129,10 +130,8 @@ func (t *callStream) read() error {
 		if body.done(); err != nil {
 			return err
 		}
-		if g := t.server.guard.Load(); g != checked {
-			if checked = g; !g.allowsStill(t.request) {
-				return callstream.ErrForbidden
-			}
+		if t.ctx.Err() != nil { // its token may have been taken away
+			return t.ctx.Err()
 		}
 		switch q.Verb {
 		case callstream.Cancel:
@@ -147,41 +146,56 @@ func (t *callStream) read() error {
 	}
 }
 
-// reserve counts the memory of a request, or refuses the request. If it returns true, subtract the bytes later.
-func (t *callStream) reserve(q *callstream.Request, bytes int64) bool {
-	all := &t.server.bodies
-	if all.bytes.Add(bytes) <= all.limit/2 {
-		return true
-	}
-	all.bytes.Add(-bytes)
-	t.refuse(q, "the node holds too many calls of clients")
-	return false
+// streamCall is a request with its memory.
+type streamCall struct {
+	*callstream.Request
+	bytes share.Claim
 }
 
-func (t *callStream) refuse(q *callstream.Request, why string) {
+func (t *callStream) user(group string) share.User {
+	return share.User{Group: group, Token: t.who.sharer}
+}
+
+// admit returns the memory of a request. If there is none, or the token has used up its rate, it refuses the request and returns false.
+func (t *callStream) admit(q *callstream.Request) (bytes share.Claim, ok bool) {
+	if err := t.server.pace(t.who, q.Name, q.Verb == callstream.Open); err != nil {
+		t.refuse(q, err.Error(), q.Proposed) // the caller must slow down, but only another attempt tells the outcome of an earlier one
+		return bytes, false
+	}
+	if bytes = t.server.memory.For(t.user(q.Name)); !bytes.Take(int64(q.Size() + callBytes)) {
+		t.server.options.Refusals.Add(time.Now(), t.user(q.Name), share.Memory)
+		t.refuse(q, "the node's memory for requests has no room for this caller now", true)
+		return bytes, false
+	}
+	return bytes, true
+}
+
+// refuse answers a request that was not begun. With retry, the client asks another node.
+func (t *callStream) refuse(q *callstream.Request, why string, retry bool) {
 	f := callstream.Refusal(group.NotProposed, fmt.Errorf("%s: %w", why, group.ErrOverloaded))
-	f.Retry = true // another node may have room
-	t.send(q.Number, callstream.Answer{Failure: f})
+	f.Retry = retry
+	t.send(q, callstream.Answer{Failure: f})
 }
 
 func (t *callStream) startCall(q *callstream.Request) {
 	if t.calls.Load() >= callstream.MaxCalls {
-		t.refuse(q, fmt.Sprintf("the client has %d calls under way at this node", callstream.MaxCalls))
+		t.refuse(q, fmt.Sprintf("the client has %d calls under way at this node", callstream.MaxCalls), true)
 		return
 	}
-	if !t.reserve(q, int64(q.Size()+callBytes)) {
+	bytes, ok := t.admit(q)
+	if !ok {
 		return
 	}
 	t.calls.Add(1)
 	select {
-	case t.next <- q:
+	case t.next <- streamCall{q, bytes}:
 	default:
-		t.tasks.Go(func() { t.work(q) })
+		t.tasks.Go(func() { t.work(streamCall{q, bytes}) })
 	}
 }
 
 // work answers a request, and then others.
-func (t *callStream) work(q *callstream.Request) {
+func (t *callStream) work(q streamCall) {
 	defer t.endAfterPanic()
 	for {
 		t.call(q)
@@ -198,20 +212,32 @@ func (t *callStream) work(q *callstream.Request) {
 	}
 }
 
-func (t *callStream) call(q *callstream.Request) {
-	defer t.server.bodies.bytes.Add(-int64(q.Size() + callBytes))
+func (t *callStream) call(c streamCall) {
+	defer c.bytes.Release()
+	q := c.Request
 	timeout := min(q.Timeout, changeTimeout)
 	if q.Options.Transaction {
 		timeout += callstream.DecisionTime
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
-	a := t.node.Answer(ctx, q, t.types)
+	a := t.answer(ctx, q)
 	if size := a.Size(); size > callstream.MaxAnswerBytes && q.Verb != callstream.Query {
 		a = callstream.Answer{Failure: callstream.Refusal(group.Unknown, fmt.Errorf("a client takes %d bytes, and this result has %d: %w", callstream.MaxAnswerBytes, size, group.ErrResultLost))}
 	}
 	t.calls.Add(-1) // before the client can send the next one
-	t.send(q.Number, a)
+	t.send(q, a)
+}
+
+func (t *callStream) answer(ctx context.Context, q *callstream.Request) callstream.Answer {
+	done, err := t.server.large.await(ctx, t.user(q.Name), len(q.Body))
+	if err != nil {
+		f := callstream.Refusal(group.NotProposed, err)
+		f.Retry = true
+		return callstream.Answer{Failure: f}
+	}
+	defer done()
+	return t.node.Answer(ctx, q, t.who.Rights)
 }
 
 func (t *callStream) startWatch(q *callstream.Request) {
@@ -222,24 +248,23 @@ func (t *callStream) startWatch(q *callstream.Request) {
 		return
 	}
 	forget := func() { t.watches.Delete(q.Number); cancel() }
-	select {
-	case t.server.watches <- struct{}{}:
-	default:
+	bytes, ok := t.admit(q)
+	if !ok {
 		forget()
-		t.refuse(q, fmt.Sprintf("the admin API serves %d watches already", cap(t.server.watches)))
 		return
 	}
-	bytes := int64(q.Size())
-	if !t.reserve(q, bytes) {
+	place, err := t.server.takePlace(t.server.watches, t.user(q.Name))
+	if err != nil {
 		forget()
-		<-t.server.watches
+		bytes.Release()
+		t.refuse(q, err.Error(), true)
 		return
 	}
 	t.tasks.Go(func() {
 		defer t.endAfterPanic()
-		defer func() { forget(); <-t.server.watches; t.server.bodies.bytes.Add(-bytes) }()
-		for a := range t.node.Answers(ctx, q, t.types) {
-			if ctx.Err() != nil || !t.send(q.Number, a) {
+		defer func() { forget(); place.Release(); bytes.Release() }()
+		for a := range t.node.Answers(ctx, q, t.who.Rights) {
+			if ctx.Err() != nil || !t.send(q, a) {
 				return
 			}
 		}
@@ -254,18 +279,18 @@ func (t *callStream) endAfterPanic() {
 }
 
 // send waits while the client is slow. It reports whether more answers to a watch may follow.
-func (t *callStream) send(number uint64, a callstream.Answer) bool {
+func (t *callStream) send(q *callstream.Request, a callstream.Answer) bool {
 	if size := a.Size(); size > callstream.MaxAnswerBytes {
 		a = callstream.Answer{Failure: callstream.Refusal(group.Final, fmt.Errorf("the call was carried out, but its result has %d bytes, and a client takes %d: return less", size, callstream.MaxAnswerBytes))}
-	} else if all := &t.server.bodies; size > callBytes {
-		if all.bytes.Add(int64(size)) <= all.limit {
-			defer all.bytes.Add(-int64(size))
-		} else {
-			all.bytes.Add(-int64(size))
+	} else if size > callBytes {
+		bytes := t.server.memory.For(t.user(q.Name))
+		defer bytes.Release()
+		if !bytes.Take(int64(size)) {
+			t.server.options.Refusals.Add(time.Now(), t.user(q.Name), share.Memory)
 			a = callstream.Answer{Failure: callstream.Refusal(group.Unknown, fmt.Errorf("too many large results wait for clients of the node: %w", group.ErrOverloaded))}
 			a.Failure.Retry = true
 		}
 	}
-	a.Number = number
+	a.Number = q.Number
 	return t.answers.Put(t.ctx, a.Append) == nil && !a.EndsWatch()
 }

@@ -1,9 +1,10 @@
 package admin
 
 import (
-	"errors"
 	"io"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 const (
@@ -13,16 +14,13 @@ const (
 	arrivalTimeout = time.Minute
 )
 
-var errTooManyBodies = errors.New("the node holds too many large requests")
-
 // arrivingRequest counts the memory of a large request of a stream while that is read.
 type arrivingRequest struct {
-	from    io.Reader
-	all     *bodies
-	end     func() // ends the stream
-	read    int64
-	counted int64
-	late    *time.Timer
+	from  io.Reader
+	claim share.Claim // of the memory
+	end   func()      // ends the stream
+	read  int64
+	late  *time.Timer
 }
 
 func (a *arrivingRequest) Read(p []byte) (int, error) {
@@ -33,8 +31,8 @@ func (a *arrivingRequest) Read(p []byte) (int, error) {
 	if a.late == nil {
 		a.late = time.AfterFunc(arrivalTimeout, a.end)
 	}
-	if a.counted += int64(n); a.all.bytes.Add(int64(n)) > a.all.limit {
-		return 0, errTooManyBodies
+	if !a.claim.Take(int64(n)) {
+		return 0, errNoMemory
 	}
 	return n, err
 }
@@ -43,7 +41,7 @@ func (a *arrivingRequest) Read(p []byte) (int, error) {
 func (a *arrivingRequest) done() {
 	if a.read = 0; a.late != nil {
 		a.late.Stop()
-		a.all.bytes.Add(-a.counted)
-		a.counted, a.late = 0, nil
+		a.claim.Release()
+		a.late = nil
 	}
 }

@@ -8,13 +8,14 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/callstream"
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 func TestRequestsOfStreamsCountWhileTheyArrive(t *testing.T) {
-	all := &bodies{limit: 1 << 20}
+	all := share.New(1 << 20)
 	frame := (&callstream.Request{Number: 1, Verb: callstream.Query, Body: make([]byte, 700<<10)}).Append(nil)
 	read := func(b []byte) (*arrivingRequest, error) {
-		a := &arrivingRequest{from: bytes.NewReader(b), all: all, end: func() {}}
+		a := &arrivingRequest{from: bytes.NewReader(b), claim: all.For(share.User{}), end: func() {}}
 		_, err := callstream.NewReader(a).Request()
 		return a, err
 	}
@@ -23,7 +24,7 @@ func TestRequestsOfStreamsCountWhileTheyArrive(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused, err := read(frame)
-	if err != errTooManyBodies {
+	if err != errNoMemory {
 		t.Errorf("a second large request: %v", err)
 	}
 	small, err := read((&callstream.Request{Number: 1, Verb: callstream.Query}).Append(nil))
@@ -33,24 +34,26 @@ func TestRequestsOfStreamsCountWhileTheyArrive(t *testing.T) {
 	for _, a := range []*arrivingRequest{stalled, refused, small} {
 		a.done()
 	}
-	if left := all.bytes.Load(); left != 0 {
+	if left := all.Used(); left != 0 {
 		t.Errorf("%d bytes still count", left)
 	}
 }
 
 func TestAnswersThatFindNoMemoryAreAskedForAgain(t *testing.T) {
-	s := &Server{bodies: bodies{limit: 1 << 20}}
-	stream := &callStream{server: s, ctx: t.Context(), answers: callstream.NewQueue(t.Context().Done())}
+	s := &Server{memory: share.New(1 << 20), options: Options{}.withDefaults()}
+	stream := &callStream{server: s, who: new(caller), ctx: t.Context(), answers: callstream.NewQueue(t.Context().Done())}
 	in := callstream.NewReader(stream.answers)
 	for _, others := range []int64{500 << 10, 0} {
-		s.bodies.bytes.Store(others)
-		stream.send(1, callstream.Answer{Body: make([]byte, 700<<10)})
+		held := s.memory.For(share.User{})
+		held.Take(others)
+		stream.send(&callstream.Request{Number: 1}, callstream.Answer{Body: make([]byte, 700<<10)})
 		a, err := in.Answer()
-		if err != nil || s.bodies.bytes.Load() != others {
-			t.Fatalf("%v; %d bytes count, and %d did before", err, s.bodies.bytes.Load(), others)
+		if err != nil || s.memory.Used() != others {
+			t.Fatalf("%v; %d bytes count, and %d did before", err, s.memory.Used(), others)
 		}
 		if f := a.Failure; others == 0 && f != nil || others > 0 && (f == nil || !f.Retry || f.Outcome != group.Unknown || !errors.Is(f.Err(), group.ErrOverloaded)) {
 			t.Errorf("beside %d bytes: %+v", others, f)
 		}
+		held.Release()
 	}
 }

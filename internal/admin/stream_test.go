@@ -29,6 +29,7 @@ type streamNode struct {
 	release chan struct{} // lets calls of the group "slow" go on
 	watches chan bool     // true when one begins, false when it ends
 	addr    string
+	slow    atomic.Int64 // calls of that group so far
 }
 
 func startStreamNode(t *testing.T, id ident.NodeID) *streamNode {
@@ -49,9 +50,10 @@ func (n *streamNode) Beat() callstream.Answer {
 	return callstream.Answer{Beat: &callstream.Beat{Node: n.id, Fleet: ident.FleetID(n.fleet.Load()), Ready: !n.unready.Load()}}
 }
 
-func (n *streamNode) Answer(ctx context.Context, q *callstream.Request, _ []string) callstream.Answer {
+func (n *streamNode) Answer(ctx context.Context, q *callstream.Request, _ admin.Rights) callstream.Answer {
 	switch q.Name {
 	case "slow":
+		n.slow.Add(1)
 		select {
 		case <-n.release:
 		case <-ctx.Done():
@@ -62,7 +64,7 @@ func (n *streamNode) Answer(ctx context.Context, q *callstream.Request, _ []stri
 	return callstream.Answer{Body: []byte{byte(n.id)}, Leader: ident.NodeID(n.leader.Load())}
 }
 
-func (n *streamNode) Answers(ctx context.Context, _ *callstream.Request, _ []string) iter.Seq[callstream.Answer] {
+func (n *streamNode) Answers(ctx context.Context, _ *callstream.Request, _ admin.Rights) iter.Seq[callstream.Answer] {
 	return func(yield func(callstream.Answer) bool) {
 		n.watches <- true
 		yield(callstream.Answer{Body: []byte{byte(n.id)}})
@@ -222,4 +224,21 @@ func TestAClientWaitsForRoomInItsStream(t *testing.T) {
 	}
 	time.AfterFunc(200*time.Millisecond, func() { close(n.release) })
 	callers.Wait()
+}
+
+func TestAClientKeepsRoomInItsStreamForOtherGroups(t *testing.T) {
+	n := startStreamNode(t, 1)
+	c := clientOf(t, n)
+	var callers sync.WaitGroup
+	defer callers.Wait()
+	defer close(n.release)
+	for range callstream.MaxCalls + 100 {
+		callers.Go(func() { _, _ = c.Query(t.Context(), "slow", nil) })
+	}
+	for n.slow.Load() < callstream.MaxCalls*3/4 {
+		time.Sleep(time.Millisecond)
+	}
+	if _, err := c.Query(t.Context(), "fast", nil); err != nil || n.slow.Load() != callstream.MaxCalls*3/4 {
+		t.Errorf("beside %d calls of a slow group: %v", n.slow.Load(), err)
+	}
 }

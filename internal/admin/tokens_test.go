@@ -47,20 +47,6 @@ func TestRolesOfTokens(t *testing.T) {
 	})
 }
 
-func TestOperationsKnowTheTypesOfTheirCaller(t *testing.T) {
-	o := admin.Operation{Group: "orders"}
-	if err := o.CheckType("kv"); err != nil {
-		t.Errorf("a caller without limits: %v", err)
-	}
-	o.Types = []string{"kv", "lock"}
-	if err := o.CheckType("lock"); err != nil {
-		t.Error(err)
-	}
-	if err := o.CheckType("counter"); admin.KindOf(err) != admin.KindForbidden {
-		t.Errorf("another type: %v", err)
-	}
-}
-
 func TestTokensThatAreWrong(t *testing.T) {
 	for _, text := range []string{"eve a-token-for-eve all", "a-token-for-eve all eve"} {
 		if err := (admin.Options{Token: text}).Validate(); err == nil || strings.Contains(err.Error(), "a-token") {
@@ -71,6 +57,10 @@ func TestTokensThatAreWrong(t *testing.T) {
 		"# eve\n\neve all":                                "line 3 of the tokens has 2 words",
 		"eve write a-token-for-eve":                       "read, call:TYPE,TYPE or all",
 		"eve call: a-token-for-eve":                       "read, call:TYPE,TYPE or all",
+		"eve all a-token-for-eve-1 prefix=a/":             "use the role call",
+		"eve state a-token-for-eve-1 prefix=":             "word 4 is wrong",
+		"eve state a-token-for-eve-1 rate=1 rate=2":       "word 5 is wrong",
+		"eve state a-token-for-eve-1 rate=0":              "as in rate=100",
 		"eve all short":                                   "can be guessed",
 		"eve,read,a-token-for-eve":                        "with spaces or tabs",
 		`"eve";"call:kv,lock";"a-token-for-eve"`:          "with spaces or tabs",

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 )
 
 const routeTransact = "POST /v1/transactions"
@@ -42,8 +44,17 @@ func (s *Server) transact(w http.ResponseWriter, r *http.Request) error {
 			return InStep(i, err)
 		}
 	}
+	if len(steps) > 0 {
+		first := slices.MinFunc(steps, func(a, b Operation) int { return strings.Compare(a.Group, b.Group) })
+		if err := stayOf(r).countFor(first.Group); err != nil {
+			return err
+		}
+		if err := stayOf(r).awaitTurn(r.Context()); err != nil {
+			return err
+		}
+	}
 	results, err := s.node.TransactJSON(r.Context(), steps, key)
-	if err != nil {
+	if stayOf(r).leaveTurn(); err != nil {
 		return withKey(err, key)
 	}
 	answer := transactionAnswer{make([]json.RawMessage, len(results))}
@@ -54,16 +65,13 @@ func (s *Server) transact(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s transactionStep) operation(who *caller) (Operation, error) {
-	o := Operation{Group: s.Group, Name: s.Operation, Type: s.Type, Argument: s.Argument}
-	if !who.all {
-		o.Types = who.types
-	}
+	o := Operation{Group: s.Group, Name: s.Operation, Type: s.Type, Argument: s.Argument, Rights: who.Rights}
 	for _, field := range [][2]string{{"group", s.Group}, {"type", s.Type}, {"operation", s.Operation}} {
 		if err := checkName(field[0], field[1]); err != nil {
 			return o, err
 		}
 	}
-	return o, o.CheckType(s.Type)
+	return o, who.Allow(s.Group, s.Type)
 }
 
 // InStep adds to an error which step of a transaction has caused it. Steps count from 0.

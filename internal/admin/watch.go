@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -28,12 +28,6 @@ const (
 	eventRetry    = "retry"    // the node cannot answer now, and the caller should connect again
 )
 
-// news is an answer to a watched query, or an error.
-type news struct {
-	answer []byte
-	err    error
-}
-
 // watch sends the answers to a query as server-sent events.
 func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 	q := readQuery(r, "type", "arg")
@@ -45,41 +39,26 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
-	answers := make(chan news) // without a buffer: a slow caller gets the newest answer next
-	defer func() {
-		cancel()
-		for range answers { // until the goroutine has ended
+	var events *eventStream
+	for answer, err := range s.node.WatchJSON(ctx, o) { // a slow caller gets the newest answer next
+		switch {
+		case events == nil && err != nil && KindOf(err) != KindRejected:
+			return err
+		case events == nil:
+			events = s.beginEvents(w, r)
+			defer events.beat(cancel)()
+		case ctx.Err() != nil:
+			return nil // if the node stops, the stream ends without a last event: the caller can ask another node
 		}
-	}()
-	go func() {
-		defer close(answers)
-		for answer, err := range s.node.WatchJSON(ctx, o) {
-			select {
-			case answers <- news{answer, err}:
-			case <-ctx.Done():
-				return
-			}
+		more := events.tell(answer, err)
+		if stayOf(r).sent(); !more {
+			break
 		}
-	}()
-	first, more := <-answers
-	switch {
-	case !more:
-		return ctx.Err()
-	case first.err != nil && KindOf(first.err) != KindRejected:
-		return first.err
 	}
-	events := s.beginEvents(w, r)
-	beats := time.NewTicker(heartbeat)
-	defer beats.Stop()
-	for more = events.tell(first); more; {
-		select {
-		case next, open := <-answers:
-			// If the node stops, the stream ends without a last event: the caller can ask another node.
-			more = open && ctx.Err() == nil && events.tell(next)
-		case <-beats.C:
-			more = events.send(":\n\n")
-		}
+	if events == nil {
+		return ctx.Err()
 	}
 	return nil
 }
@@ -89,8 +68,9 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 type eventStream struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
-	last    string      // id of the last event
-	allowed func() bool // false when the token of the caller was taken away
+	request *http.Request
+	last    string     // id of the last event
+	mu      sync.Mutex // is held while an event is sent
 }
 
 func (s *Server) beginEvents(w http.ResponseWriter, r *http.Request) *eventStream {
@@ -99,10 +79,7 @@ func (s *Server) beginEvents(w http.ResponseWriter, r *http.Request) *eventStrea
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Accel-Buffering", "no") // proxies must not wait for more
 	w.WriteHeader(http.StatusOK)
-	e := &eventStream{
-		w: w, control: http.NewResponseController(w), last: r.Header.Get(lastEventID),
-		allowed: func() bool { return s.guard.Load().allowsStill(r) },
-	}
+	e := &eventStream{w: w, control: http.NewResponseController(w), request: r, last: r.Header.Get(lastEventID)}
 	e.control.Flush()
 	return e
 }
@@ -117,28 +94,71 @@ func reconnects(r *http.Request, e *Error) bool {
 func (s *Server) askToReconnect(w http.ResponseWriter, r *http.Request, e *Error) {
 	data, _ := json.Marshal(e) // it has only strings
 	s.beginEvents(w, r)
-	fmt.Fprintf(w, "retry: %d\nevent: %s\ndata: %s\n\n", 1000+rand.IntN(2000), eventRetry, data)
+	w.Write(retryEvent(data))
+}
+
+func retryEvent(data []byte) []byte {
+	return fmt.Appendf(nil, "retry: %d\nevent: %s\ndata: %s\n\n", 1000+rand.IntN(2000), eventRetry, data)
+}
+
+// beat sends empty events until stop is called. It calls lost when the caller has gone.
+func (s *eventStream) beat(lost func()) (stop func()) {
+	var next *time.Timer
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next = time.AfterFunc(heartbeat, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		switch {
+		case next == nil:
+		case s.write([]byte(":\n\n")):
+			next.Reset(heartbeat)
+		default:
+			lost()
+		}
+	})
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		next.Stop()
+		next = nil
+	}
 }
 
 // send returns false if the caller has gone, or may not know more.
-func (s *eventStream) send(text string) bool {
-	if !s.allowed() {
-		return false
-	}
-	s.control.SetWriteDeadline(time.Now().Add(sendTimeout))
-	_, err := io.WriteString(s.w, text)
-	return err == nil && s.control.Flush() == nil
+func (s *eventStream) send(parts ...[]byte) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.write(parts...)
 }
 
-// tell sends an event. It returns false after the last one.
-func (s *eventStream) tell(n news) bool {
-	name, data := "", orNull(n.answer)
-	if n.err != nil {
-		name = eventEnd
-		if KindOf(n.err) == KindRejected {
-			name = eventRejected
+func (s *eventStream) write(parts ...[]byte) bool {
+	s.control.SetWriteDeadline(time.Now().Add(sendTimeout))
+	if s.request.Context().Err() != nil { // only now, or the deadline could replace that of a token which is taken away
+		s.control.SetWriteDeadline(time.Now().Add(farewellTime))
+		return false
+	}
+	for _, b := range parts {
+		if _, err := s.w.Write(b); err != nil {
+			return false
 		}
-		data, _ = json.Marshal(asError(n.err, false)) // it has only strings
+	}
+	return s.control.Flush() == nil
+}
+
+// tell sends an answer or an error. It returns false after the last event.
+func (s *eventStream) tell(answer []byte, err error) bool {
+	name, data := "", orNull(answer)
+	if err != nil {
+		e := asError(err, false)
+		data, _ = json.Marshal(e) // it has only strings
+		switch name = eventEnd; {
+		case e.Kind == KindRejected:
+			name = eventRejected
+		case e.Kind == KindOverloaded && reconnects(s.request, e):
+			s.send(retryEvent(data))
+			return false
+		}
 	}
 	sum := fnv.New64a()
 	fmt.Fprint(sum, name, "\n")
@@ -151,5 +171,5 @@ func (s *eventStream) tell(n news) bool {
 		return name != eventEnd
 	}
 	s.last = id
-	return s.send(fmt.Sprintf("id: %s\n%sdata: %s\n\n", id, text, data)) && name != eventEnd
+	return s.send(fmt.Appendf(nil, "id: %s\n%sdata: ", id, text), data, []byte("\n\n")) && name != eventEnd
 }

@@ -32,9 +32,9 @@ func open(t *testing.T, s *admin.Server, path string) int {
 }
 
 func TestWatchersLeaveRoomForEverybodyElse(t *testing.T) {
-	const watches = 40 // more than there may be other connections
+	const watches = 40
 	_, s, c := start(t, admin.Options{MaxConcurrent: 4, MaxWatches: watches})
-	for i := range watches {
+	for i := range watches * 3 / 4 { // the share of one group
 		if status := open(t, s, watchPath); status != 200 {
 			t.Fatalf("watcher %d: %d", i+1, status)
 		}
@@ -44,6 +44,9 @@ func TestWatchersLeaveRoomForEverybodyElse(t *testing.T) {
 	}
 	if status, body, _ := ask(t, s, "GET", watchPath, "", "Accept", "text/event-stream"); status != 200 || !strings.Contains(body, `"kind":"overloaded"`) {
 		t.Errorf("one more EventSource: %d %s", status, body)
+	}
+	if status := open(t, s, "/v1/groups/stock/watch/get"); status != 200 {
+		t.Errorf("a watcher of another group: %d", status)
 	}
 	if status := open(t, s, "/v1/follow?ask=/v1/status"); status != 200 {
 		t.Errorf("the console: %d", status)

@@ -24,8 +24,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/loglimit"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
+	"github.com/raftfleet/raftfleet/internal/share"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
+	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
 // Transport sends to the members on other nodes. Package wire has one.
@@ -118,6 +120,7 @@ type Host struct {
 	startsAtOnce  int // see turnOf
 	startInterval time.Duration
 	memberMemory  int64
+	watchedBytes  *share.Bound
 	onChange      func(Info)
 	onElected     func(Info)
 	onErrands     func(g ident.GroupID, name, typeName string)
@@ -214,6 +217,7 @@ func NewHost(c HostConfig) (*Host, error) {
 		onChange: c.OnChange, onElected: c.OnElected, onErrands: c.OnErrands, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
 		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), members: make(map[ident.GroupID]*member),
 		loading: make(map[ident.GroupID][]loadWaiter), loadWorkers: newWorkerPool(),
+		watchedBytes: share.New(watch.MaxBytes),
 		applyWorkers: newWorkerPool(), snapshotWorkers: newWorkerPool(), sending: newSemaphore(2), receiving: newSemaphore(2),
 		liveness: liveness{peers: make(map[ident.NodeID]*peerState)}, roster: roster{active: make(map[ident.GroupID]*member)},
 	}

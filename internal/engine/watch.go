@@ -57,7 +57,7 @@ func (m *member) startPoll(query []byte, known watch.Known, done func(watch.Answ
 	m.noteUse()
 	t := m.applyState.watched.Load()
 	if t == nil { // few groups are watched
-		t = watch.New(watch.Config{Name: m.spec.Name, Exec: m.host.exec, Go: m.host.background, Query: m.queryWatched})
+		t = watch.New(watch.Config{Name: m.spec.Name, Exec: m.host.exec, Memory: m.host.watchedBytes, Go: m.host.background, Query: m.queryWatched})
 		m.applyState.watched.Store(t)
 	}
 	t.Poll(query, known, done)

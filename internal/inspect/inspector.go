@@ -26,6 +26,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/reconcile"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/share"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -56,6 +57,8 @@ type Inspector struct {
 	Elections  *events.Log // apart, since a lost node causes many of them
 	// NodeProblems are further problems that only this node knows of.
 	NodeProblems func() []view.Problem
+	// Refusals counts the calls that this node has refused.
+	Refusals *share.Refusals
 	// Planning is held by a question that computes where all groups should be.
 	Planning exec.Lock
 

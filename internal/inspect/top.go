@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -29,20 +30,34 @@ type Busiest struct {
 	Limit int
 }
 
-// BusiestHere answers rpc.OpBusiest: the groups that this node leads.
-func (in *Inspector) BusiestHere(r Busiest) engine.Busiest {
-	return in.Host.Busiest(r.Order, listLimit(r.Limit))
+// Busy is the load of one node.
+type Busy struct {
+	Total   engine.Load
+	Groups  []engine.GroupLoad
+	Refused []view.Refused
+}
+
+// BusiestHere answers rpc.OpBusiest: the groups that this node leads, and the calls that it has refused.
+func (in *Inspector) BusiestHere(r Busiest) Busy {
+	led := in.Host.Busiest(r.Order, listLimit(r.Limit))
+	b := Busy{Total: led.Total, Groups: led.Groups}
+	for _, c := range in.Refusals.Most(in.Exec.Now(), listLimit(r.Limit)) {
+		b.Refused = append(b.Refused, view.Refused{Group: c.Group, Token: c.Token, Node: in.name(), Reason: string(c.Reason), Calls: c.Count})
+	}
+	return b
 }
 
 func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about question.About) (view.Top, error) {
 	r := Busiest{engine.LoadOrder(about.By), listLimit(about.Limit)}
 	leaders := make(map[ident.GroupID]ident.NodeID)
 	var all engine.Busiest
-	askAll(ctx, in, rpc.EncodeRequest(rpc.OpBusiest, r), func() engine.Busiest { return in.BusiestHere(r) }, func(node ident.NodeID, b engine.Busiest, err error) {
+	var refused []view.Refused
+	askAll(ctx, in, rpc.EncodeRequest(rpc.OpBusiest, r), func() Busy { return in.BusiestHere(r) }, func(node ident.NodeID, b Busy, err error) {
 		if err != nil {
 			return // the status says which nodes do not answer
 		}
 		all.Total.Add(b.Total)
+		refused = append(refused, b.Refused...)
 		for _, g := range b.Groups {
 			if _, twice := leaders[g.Group]; !twice { // a former leader may not know yet that it is one
 				leaders[g.Group] = node
@@ -51,7 +66,8 @@ func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about question
 		}
 	})
 	ns := catalog.NamesOf(c.Nodes())
-	v := view.Top{Total: view.Load(all.Total), Groups: []view.BusyGroup{}}
+	slices.SortStableFunc(refused, func(a, b view.Refused) int { return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Node, b.Node)) })
+	v := view.Top{Total: view.Load(all.Total), Groups: []view.BusyGroup{}, Refused: refused[:min(len(refused), r.Limit)]}
 	for _, b := range all.Groups {
 		if g, ok := c.GroupByID(b.Group); ok {
 			v.Groups = append(v.Groups, view.BusyGroup{Group: g.Name, Type: g.Type, Leader: ns.Of(leaders[b.Group]), Load: view.Load(b.Load)})

@@ -70,6 +70,9 @@ func Values(b []byte) int {
 // ManyValues is the number of values beyond which decoding needs megabytes of memory, however short the values are.
 const ManyValues = 25_000
 
+// smallBytes is the size up to which JSON does not wait for others.
+const smallBytes = 16 << 10
+
 // Slots for decoding. They belong to the process, as its memory does.
 var (
 	medium = make(chan struct{}, runtime.GOMAXPROCS(0)) // more at a time would not be faster
@@ -82,7 +85,7 @@ var (
 func Admit(ctx context.Context, b []byte) (done func(), err error) {
 	slots := medium
 	switch {
-	case len(b) <= 16<<10:
+	case len(b) <= smallBytes:
 		return func() {}, nil
 	case len(b) > 2<<20 || Values(b) > ManyValues:
 		slots = large

@@ -7,10 +7,11 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 const (
-	// alwaysAdmitted is how many calls a node may have under way, however slow they are.
+	// alwaysAdmitted is how many calls of one group a node may have under way, however slow they are.
 	alwaysAdmitted = 1024
 	// admissionPeriods is how many periods an Admission's Delay has.
 	admissionPeriods = 10
@@ -27,12 +28,13 @@ var errNotAdmitted = fmt.Errorf("the fleet answers more slowly than this node is
 // may also be under way because their group or node hangs. So the limit holds only while most answers are slow too, which means that they took more than
 // a period.
 //
+// Groups and tokens share the limit, so that the calls of a slow or busy group keep no others out.
+//
 // Its methods are safe for concurrent use.
 type Admission struct {
 	Delay time.Duration // not positive: no call is refused
 
-	underWay atomic.Int64
-	limit    atomic.Int64 // 0 if there is none
+	underWay share.Bound
 	probed   atomic.Int64 // the multiple of probeEvery at the last probe
 
 	mu             sync.Mutex
@@ -46,24 +48,24 @@ type answerCount struct {
 	within  time.Duration
 }
 
-// Enter admits a call, or returns an error that matches group.ErrOverloaded. If it returns nil, call Leave when the call has ended.
-func (a *Admission) Enter(now time.Time) error {
-	if limit := a.limit.Load(); limit > 0 && a.underWay.Load() >= limit {
+// Enter admits a call, or returns an error that matches group.ErrOverloaded. Without an error, call Leave when the call has ended.
+func (a *Admission) Enter(now time.Time, u share.User) (share.Claim, error) {
+	place := a.underWay.For(u)
+	if !place.Take(1) {
 		// Callers may come out of order, and a clock may be set back by any amount.
 		at, last := now.UnixNano()/int64(probeEvery), a.probed.Load()
 		if at <= last && at > last-100 || !a.probed.CompareAndSwap(last, at) {
-			return errNotAdmitted
+			return place, errNotAdmitted
 		}
 	}
-	a.underWay.Add(1)
-	return nil
+	return place, nil
 }
 
 // Leave ends a call that began at the given time.
-func (a *Admission) Leave(began time.Time, took time.Duration, answered bool) {
-	if a.underWay.Add(-1) < alwaysAdmitted/2 {
-		if a.limit.Load() != 0 {
-			a.limit.Store(0)
+func (a *Admission) Leave(place *share.Claim, began time.Time, took time.Duration, answered bool) {
+	if place.Release(); a.underWay.Used() < alwaysAdmitted/2 {
+		if a.underWay.Limit() != 0 {
+			a.underWay.SetLimit(0)
 		}
 		return
 	}
@@ -91,8 +93,8 @@ func (a *Admission) Leave(began time.Time, took time.Duration, answered bool) {
 		for _, c := range a.last {
 			all.answers, all.within = all.answers+c.answers, all.within+c.within
 		}
-		limit = max(alwaysAdmitted, int64(float64(all.answers)*a.Delay.Seconds()/all.within.Seconds()))
+		limit = max(alwaysAdmitted+alwaysAdmitted/3, int64(float64(all.answers)*a.Delay.Seconds()/all.within.Seconds()))
 	}
-	a.limit.Store(limit)
+	a.underWay.SetLimit(limit)
 	a.began, a.answered, a.slow = now, 0, 0
 }

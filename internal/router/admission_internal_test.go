@@ -6,16 +6,23 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 // offered is a model of a fleet that answers 20 calls each millisecond, in the order in which they came.
 type offered struct {
 	admission Admission
 	now       time.Time
-	queue     []time.Time // when each call began
+	queue     []offer
+	user      share.User
 
 	answered, refused int
 	longest           time.Duration
+}
+
+type offer struct {
+	began time.Time
+	place share.Claim
 }
 
 func newOffered() *offered {
@@ -27,16 +34,16 @@ func (o *offered) run(t *testing.T, d time.Duration, each func() int) {
 	o.answered, o.refused, o.longest = 0, 0, 0
 	for range d / time.Millisecond {
 		for range each() {
-			if err := o.admission.Enter(o.now); err == nil {
-				o.queue = append(o.queue, o.now)
+			if place, err := o.admission.Enter(o.now, o.user); err == nil {
+				o.queue = append(o.queue, offer{o.now, place})
 			} else if o.refused++; !errors.Is(err, group.ErrOverloaded) || group.OutcomeOf(err) != group.NotProposed {
 				t.Fatal(err)
 			}
 		}
 		o.now = o.now.Add(time.Millisecond)
 		for range min(20, len(o.queue)) {
-			took := o.now.Sub(o.queue[0])
-			o.admission.Leave(o.queue[0], took, true)
+			took := o.now.Sub(o.queue[0].began)
+			o.admission.Leave(&o.queue[0].place, o.queue[0].began, took, true)
 			o.queue, o.answered, o.longest = o.queue[1:], o.answered+1, max(o.longest, took)
 		}
 	}
@@ -68,9 +75,26 @@ func TestClientsThatWaitAreNotRefused(t *testing.T) {
 func TestCallsThatHangCauseNoRefusals(t *testing.T) {
 	o := newOffered()
 	o.run(t, 3*time.Second, func() int { return 40 })
-	o.admission.underWay.Add(50_000) // they hang from now on
+	limit := o.admission.underWay.Limit()
+	o.admission.underWay.SetLimit(0)
+	hanging := o.admission.underWay.For(share.User{})
+	hanging.Take(50_000)
+	o.admission.underWay.SetLimit(limit)
 	o.run(t, time.Second, func() int { return 10 })
 	if o.run(t, 2*time.Second, func() int { return 10 }); o.refused > 0 {
 		t.Errorf("%d refused", o.refused)
+	}
+}
+
+func TestABusyGroupKeepsNoOtherOut(t *testing.T) {
+	o := newOffered()
+	o.user.Group = "busy"
+	if o.run(t, 4*time.Second, func() int { return 40 }); o.refused == 0 {
+		t.Fatal("no call of the busy group was refused")
+	}
+	for i := range 100 {
+		if _, err := o.admission.Enter(o.now, share.User{Group: "quiet"}); err != nil {
+			t.Fatalf("call %d of a quiet group: %v", i, err)
+		}
 	}
 }

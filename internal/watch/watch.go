@@ -12,6 +12,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 const (
@@ -30,8 +32,8 @@ const (
 	sweepInterval = PollTime / 4
 	// maxWatched is how many different queries of one group can be watched.
 	maxWatched = 10_000
-	// maxWatchedBytes limits these queries with their newest answers, which the leader keeps.
-	maxWatchedBytes = 256 << 20
+	// MaxBytes limits the watched queries of all groups that a node leads, with their newest answers.
+	MaxBytes = 256 << 20
 	// longQuery is how long a watched query may take before the group's commands get as much time for themselves.
 	longQuery = time.Millisecond
 )
@@ -65,9 +67,10 @@ type Result struct {
 
 // Config is what a Table needs of its member.
 type Config struct {
-	Name string // of the group
-	Exec exec.Exec
-	Go   func(func(context.Context)) // starts a goroutine, whose context ends when the node closes
+	Name   string // of the group
+	Exec   exec.Exec
+	Memory *share.Bound                // of the node, see MaxBytes
+	Go     func(func(context.Context)) // starts a goroutine, whose context ends when the node closes
 	// Query runs a query. It returns the zero Result if the state is still that of index, or is between two commands of an entry. It is never
 	// called concurrently.
 	Query func(query string, index uint64) (Result, error)
@@ -83,7 +86,6 @@ type Table struct {
 	mu      sync.Mutex
 	byQuery map[string]*watchedQuery
 	all     []*watchedQuery
-	bytes   int             // of the queries in all and their newest answers
 	due     []*watchedQuery // to be computed now
 	applied bool            // entries were applied since due was filled last
 	running bool            // compute runs
@@ -95,9 +97,20 @@ type watchedQuery struct {
 	polls  []*poll // the oldest first
 	used   bool    // since the last sweep
 	newest watchedAnswer
+	memory share.Claim // of the query and that answer
 }
 
-func (w *watchedQuery) size() int { return len(w.query) + len(w.newest.body) }
+// makeRoom counts a query with an answer. After an error, the query must be forgotten.
+func (t *Table) makeRoom(w *watchedQuery, answer []byte) error {
+	size := int64(len(w.query) + len(answer))
+	if w.memory.Held() == size {
+		return nil
+	}
+	if w.memory.Release(); w.memory.Take(size) {
+		return nil
+	}
+	return fmt.Errorf("group %q: its leader's node has no room for more watched queries and their answers: %w", t.config.Name, group.ErrOverloaded)
+}
 
 // watchedAnswer is an answer, and the state that it comes from. The zero value means that there is none yet.
 type watchedAnswer struct {
@@ -138,17 +151,20 @@ func (t *Table) Poll(query []byte, known Known, done func(Answer, error)) {
 	defer t.mu.Unlock()
 	w := t.byQuery[string(query)]
 	if w == nil {
-		if len(t.all) >= maxWatched || t.bytes >= maxWatchedBytes {
-			p.done(Answer{}, fmt.Errorf("group %q: %d different queries are watched, with %d bytes: %w", t.config.Name, len(t.all), t.bytes, group.ErrOverloaded))
+		if len(t.all) >= maxWatched {
+			p.done(Answer{}, fmt.Errorf("group %q: %d different queries are watched: %w", t.config.Name, len(t.all), group.ErrOverloaded))
 			return
 		}
-		w = &watchedQuery{query: strings.Clone(string(query))}
+		w = &watchedQuery{query: strings.Clone(string(query)), memory: t.config.Memory.For(share.User{Group: t.config.Name})}
+		if err := t.makeRoom(w, nil); err != nil {
+			p.done(Answer{}, err)
+			return
+		}
 		if t.byQuery == nil {
 			t.byQuery = make(map[string]*watchedQuery)
 		}
 		t.byQuery[w.query] = w
 		t.all, t.due = append(t.all, w), append(t.due, w)
-		t.bytes += w.size()
 	}
 	w.used = true
 	if !t.applied && w.end(p) {
@@ -233,7 +249,7 @@ func (t *Table) keep(wanted func(*watchedQuery) bool) {
 			return false
 		}
 		delete(t.byQuery, w.query)
-		t.bytes -= w.size()
+		w.memory.Release()
 		return true
 	})
 	if len(t.all) == 0 {
@@ -246,10 +262,10 @@ func (t *Table) compute(ctx context.Context) {
 	for w := t.next(); w != nil; w = t.next() {
 		now, took, err := t.answer(w.query, w.newest) // only this goroutine changes w.newest
 		t.mu.Lock()
+		if err == nil && t.byQuery[w.query] == w { // it was not forgotten meanwhile
+			err = t.makeRoom(w, now.body)
+		}
 		if err == nil {
-			if t.byQuery[w.query] == w { // it was not forgotten meanwhile
-				t.bytes += len(now.body) - len(w.newest.body)
-			}
 			w.newest = now
 		}
 		w.polls = slices.DeleteFunc(w.polls, func(p *poll) bool {
@@ -259,6 +275,9 @@ func (t *Table) compute(ctx context.Context) {
 			}
 			return w.end(p)
 		})
+		if errors.Is(err, group.ErrOverloaded) { // so the next poll has it computed again
+			t.keep(func(other *watchedQuery) bool { return other != w })
+		}
 		t.mu.Unlock()
 		if took > longQuery && exec.Sleep(ctx, t.config.Exec, took) != nil {
 			return // the host is closed, and its event loops have ended the polls
@@ -315,6 +334,7 @@ func (t *Table) Fail(err error) {
 			p.done(Answer{}, err)
 		}
 		w.polls = nil
+		w.memory.Release()
 	}
-	t.all, t.bytes, t.byQuery, t.due, t.applied = nil, 0, nil, nil, false
+	t.all, t.byQuery, t.due, t.applied = nil, nil, nil, false
 }

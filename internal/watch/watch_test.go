@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 // clock has the time of package synctest.
@@ -22,6 +23,7 @@ func (c clock) Monotonic() int64 { return 1 + int64(time.Since(c.began)) }
 // unchanging returns the table of a group whose state has index 1.
 func unchanging(t *testing.T, body []byte) *Table {
 	return New(Config{
+		Name: "g", Memory: share.New(1000),
 		Exec:  clock{exec.System, time.Now()},
 		Go:    func(f func(context.Context)) { go f(t.Context()) },
 		Query: func(string, uint64) (Result, error) { return Result{Index: 1, Body: body}, nil },
@@ -52,12 +54,11 @@ func TestAPollEndsWhenItsTimeIsOver(t *testing.T) {
 // A client that watches many queries with large answers must not take the leader's memory.
 func TestWatchedAnswersAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		table := unchanging(t, []byte("answer"))
+		table := unchanging(t, make([]byte, 500))
 		_, err := await(table, "q", Known{Index: 1})
-		if synctest.Wait(); err != nil || table.bytes != len("q"+"answer") {
-			t.Fatalf("%d bytes are counted: %v", table.bytes, err)
+		if synctest.Wait(); err != nil || table.config.Memory.Used() != 501 {
+			t.Fatalf("%d bytes are counted: %v", table.config.Memory.Used(), err)
 		}
-		table.bytes += maxWatchedBytes
 		if _, err := await(table, "another", Known{Index: 1}); !errors.Is(err, group.ErrOverloaded) {
 			t.Errorf("another query: %v", err)
 		}

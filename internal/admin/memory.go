@@ -1,0 +1,116 @@
+package admin
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/jsoninput"
+	"github.com/raftfleet/raftfleet/internal/share"
+)
+
+const (
+	// maxMemory is what all requests together may hold: their bodies, commands and results, and the calls that are under way.
+	maxMemory = 256 << 20
+	// httpCallBytes is about the memory of a call over HTTP: goroutines, buffers, and data of up to smallBytes.
+	httpCallBytes = 48 << 10
+	// smallBytes is the size up to which a body, a command or a result does not count by itself. So a small command never loses its result.
+	smallBytes = 16 << 10
+)
+
+var errNoMemory = fmt.Errorf("the node's memory for requests has no room for this caller now: %w", group.ErrOverloaded)
+
+// grow counts bytes, and reports whether there is room for them.
+func (y *stay) grow(bytes int64) bool {
+	if bytes == 0 || y.bytes.Take(bytes) {
+		return true
+	}
+	y.server.options.Refusals.Add(time.Now(), y.user, share.Memory)
+	return false
+}
+
+var _ jsoninput.Meter = (*stay)(nil)
+
+// Encoded implements jsoninput.Meter.
+func (y *stay) Encoded(bytes int) error {
+	if y.encoded += bytes; y.encoded > smallBytes && !y.grow(int64(bytes)) {
+		return errNoMemory
+	}
+	return nil
+}
+
+// Convert implements jsoninput.Meter.
+func (y *stay) Convert(result []byte, toJSON func([]byte) ([]byte, error)) ([]byte, error) {
+	if !y.watch {
+		return y.convert(result, toJSON)
+	}
+	y.sent()
+	if len(result) == 0 {
+		return toJSON(result)
+	}
+	c := y.server.conversions.join(result)
+	c.once.Do(func() {
+		c.holder = stay{server: y.server, user: y.user, bytes: y.server.memory.For(y.user)}
+		c.json, c.err = c.holder.convert(result, toJSON)
+	})
+	y.shown = c
+	return c.json, c.err
+}
+
+func (y *stay) convert(result []byte, toJSON func([]byte) ([]byte, error)) ([]byte, error) {
+	if len(result) > smallBytes && !y.grow(int64(len(result))) {
+		return nil, errNoMemory
+	}
+	defer jsoninput.AdmitResult(len(result))()
+	b, err := toJSON(result)
+	if len(b) > 4*smallBytes && !y.grow(int64(cap(b))) {
+		return nil, errNoMemory
+	}
+	return b, err
+}
+
+// sent is called when a watch no longer needs its result.
+func (y *stay) sent() {
+	if y.shown != nil {
+		y.server.conversions.leave(y.shown)
+		y.shown = nil
+	}
+}
+
+// conversions has the results that watches are sending. The watchers of a query get the same bytes from the node, so they share their JSON too.
+type conversions struct {
+	mu       sync.Mutex
+	byResult map[*byte]*conversion
+}
+
+type conversion struct {
+	result  *byte // the first
+	watches int   // guarded by conversions.mu
+
+	once   sync.Once
+	holder stay
+	json   []byte
+	err    error
+}
+
+func (all *conversions) join(result []byte) *conversion {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	c := all.byResult[&result[0]]
+	if c == nil {
+		c = &conversion{result: &result[0]}
+		all.byResult[c.result] = c
+	}
+	c.watches++
+	return c
+}
+
+func (all *conversions) leave(c *conversion) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if c.watches--; c.watches == 0 {
+		delete(all.byResult, c.result)
+		c.holder.bytes.Release()
+	}
+}

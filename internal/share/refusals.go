@@ -1,0 +1,95 @@
+package share
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// refusalPeriod is half of the time for which refusals are counted.
+	refusalPeriod = 30 * time.Second
+	// maxRefused is how many different refusals a period counts by their groups.
+	maxRefused = 1000
+	// maxName is how much of a name is kept. Callers choose it, and it may not be valid.
+	maxName = 256
+)
+
+// A Reason names the bound that has refused a call.
+type Reason string
+
+// The reasons.
+const (
+	Requests Reason = "requests" // too many are under way
+	Memory   Reason = "memory"   // for requests and their results
+	Watches  Reason = "watches"
+	Rate     Reason = "rate"     // of the token
+	Overload Reason = "overload" // the fleet answers more slowly than it is called
+)
+
+// A Refusal says who was refused, and why.
+type Refusal struct {
+	User
+	Reason Reason
+}
+
+// Refused is how often a Refusal has happened.
+type Refused struct {
+	Refusal
+	Count int64
+}
+
+// Refusals counts who was refused in the last 30 to 60 seconds. The zero value is ready, and it is safe for concurrent use.
+type Refusals struct {
+	mu            sync.Mutex
+	began         time.Time
+	present, last map[Refusal]*int64
+}
+
+// Add counts a refusal. If very many groups are refused, the later ones count without their names.
+func (r *Refusals) Add(now time.Time, u User, why Reason) {
+	u.Group = u.Group[:min(len(u.Group), maxName)]
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.advance(now)
+	if len(r.present) >= maxRefused && r.present[Refusal{u, why}] == nil {
+		u.Group = ""
+	}
+	count := r.present[Refusal{u, why}]
+	if count == nil {
+		u.Group, count = strings.Clone(u.Group), new(int64) // the name may be part of a large request
+		r.present[Refusal{u, why}] = count
+	}
+	*count++
+}
+
+func (r *Refusals) advance(now time.Time) {
+	switch passed := now.Sub(r.began); {
+	case r.present == nil, passed < -refusalPeriod, passed >= 2*refusalPeriod:
+		r.began, r.present, r.last = now, make(map[Refusal]*int64), nil
+	case passed >= refusalPeriod:
+		r.began, r.present, r.last = r.began.Add(refusalPeriod), make(map[Refusal]*int64), r.present
+	}
+}
+
+// Most returns at most limit refusals, the most frequent first.
+func (r *Refusals) Most(now time.Time, limit int) (all []Refused) {
+	sums := make(map[Refusal]int64)
+	r.mu.Lock()
+	r.advance(now)
+	for _, period := range []map[Refusal]*int64{r.last, r.present} {
+		for refusal, count := range period {
+			sums[refusal] += *count
+		}
+	}
+	r.mu.Unlock()
+	for refusal, count := range sums {
+		all = append(all, Refused{refusal, count})
+	}
+	slices.SortFunc(all, func(a, b Refused) int {
+		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Token, b.Token), cmp.Compare(a.Reason, b.Reason))
+	})
+	return all[:min(len(all), limit)]
+}
