@@ -72,6 +72,15 @@ func (c *children) addresses() (all []string) {
 
 // launch starts one process and returns when its node is active.
 func (c *children) launch(ctx context.Context, name, dir string, join []string) (*process, error) {
+	p, err := c.spawn(name, dir)
+	if err == nil {
+		p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{Name: name, Dir: dir, Join: join, Memory: c.memory, Admin: c.admin})
+	}
+	return p, err
+}
+
+// spawn starts one process, without a node.
+func (c *children) spawn(name, dir string) (*process, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -92,8 +101,7 @@ func (c *children) launch(ctx context.Context, name, dir string, join []string) 
 	}
 	p.client = rpc.NewClient(stream{out, in})
 	c.all = append(c.all, p)
-	p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{Name: name, Dir: dir, Join: join, Memory: c.memory, Admin: c.admin})
-	return p, err
+	return p, nil
 }
 
 // ask calls a method of a child. A child that does not answer before ctx ends is killed.

@@ -16,7 +16,7 @@ type DriveArgs struct {
 	Load load
 	Measured
 	Groups int      // if it is not 0, the clients call so many groups, and nobody lists them: that needs much memory
-	Admins []string // the addresses for package client
+	Admins []string // the addresses for package client and HTTP
 }
 
 // mostNames is up to how many groups the clients keep all names.
@@ -35,6 +35,9 @@ func (c *child) Drive(o DriveArgs, r *Report) error {
 	}
 	d := drive{groups: o.Groups, name: groupName, load: o.Load}
 	d.call = o.Load.caller(caller, func() string { return d.name(rand.IntN(d.groups)) })
+	if o.Load.Via == "http" {
+		d.call = newWeb(o.Admins).caller(o.Load)
+	}
 	if o.Groups > 0 && o.Groups <= mostNames {
 		names := make([]string, o.Groups)
 		for i := range names {

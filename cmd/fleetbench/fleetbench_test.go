@@ -63,6 +63,7 @@ func positive(t *testing.T, r map[string]any, names ...string) {
 func TestLoad(t *testing.T) {
 	for _, args := range [][]string{
 		{"write", "--target", "local"}, {"write", "--target", "any", "--via", "client"}, {"read", "--target", "random", "--rate", "3000"}, {"write", "--processes", "1"},
+		{"write", "--type", "object", "--via", "http"},
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			r := bench(t, append(args, "--groups", "6", "--clients", "4", "--warmup", "100ms", "--duration", "300ms")...)
@@ -180,5 +181,15 @@ func TestEvenHandovers(t *testing.T) {
 	}
 	if _, _, known := evenHandovers(groups("ab "), len(members)); known {
 		t.Error("a group without a leader counts as known")
+	}
+}
+
+func TestNeighbors(t *testing.T) {
+	r := bench(t, "neighbors", "--beside", "none", "--groups", "6", "--warmup", "0s", "--duration", "300ms")
+	for _, via := range []string{"http", "client"} {
+		quiet := r["beside"].([]any)[0].(map[string]any)[via].(map[string]any)
+		if positive(t, quiet, "calls", "p99_ms"); quiet["errors"] != 0.0 {
+			t.Errorf("%s: %v", via, quiet)
+		}
 	}
 }

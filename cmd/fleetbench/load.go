@@ -24,7 +24,7 @@ type load struct {
 	Type    string  `json:"type"`                      // raw, machine or object
 	State   int     `json:"state"`                     // bytes
 	Rate    float64 `json:"offered_per_s_and_process"` // 0: closed loops
-	Via     string  `json:"via"`                       // node or client
+	Via     string  `json:"via"`                       // node, client or http
 	With    string  `json:"with"`                      // see the flag
 }
 
@@ -58,7 +58,10 @@ func newLoadCommand(kind, short string) *cobra.Command {
 			first := 0.0
 			for i := range len(kinds) * len(vias) * len(withs) {
 				l.Type, l.Via, l.With = kinds[i/len(withs)/len(vias)], vias[i/len(withs)%len(vias)], withs[i%len(withs)]
-				o.admin = l.Via == "client"
+				if _, typed := accountTypes[l.Type]; l.Via == "http" && (!typed || l.With != "nothing") {
+					return fmt.Errorf("--via http needs --type machine or object, and takes no --with")
+				}
+				o.admin = l.Via != "node"
 				ctx, cancel := o.bounded(cmd.Context(), m.Warmup+m.Duration)
 				r, err := measureLoad(ctx, &o, l, m, cmd.ErrOrStderr())
 				if cancel(); first > 0 {
@@ -80,7 +83,7 @@ func newLoadCommand(kind, short string) *cobra.Command {
 	f.IntVar(&l.Payload, "payload", 16, "bytes of a command or query")
 	f.StringVar(&l.Target, "target", "local", "local: a client calls a group that its own process leads; any: groups in turn, routed; random: each call goes to a random group; zipf: likewise, and few groups get most calls")
 	f.StringSliceVar(&kinds, "type", []string{"raw"}, "raw: a minimal Machine; machine, object: an account by Define or DefineObject; timed: an object with a timer. Several are measured one after the other")
-	f.StringSliceVar(&vias, "via", []string{"node"}, "node: the clients call the node of their process; client: they call all nodes through package fleet/client. Several are measured one after the other")
+	f.StringSliceVar(&vias, "via", []string{"node"}, "node: the clients call the node of their process; client: they call all nodes through package fleet/client; http: they call them in turn with JSON. Several are measured one after the other")
 	f.StringSliceVar(&withs, "with", []string{"nothing"}, "what each command of an account comes with: nothing; a key; a message to a random group; a transaction with a random group; hot: a transaction with the first group. Several are measured one after the other")
 	f.IntVar(&l.State, "state", 100, "about how many bytes the encoded state of an account has")
 	f.Float64Var(&rate, "rate", 0, "calls a second that all clients offer together. Latencies count from when a call was due (default: each client calls as fast as it can)")
@@ -107,8 +110,8 @@ func (l load) validate(types []string) error {
 }
 
 func checkVias(vias []string) error {
-	if len(vias) == 0 || slices.ContainsFunc(vias, func(v string) bool { return v != "node" && v != "client" }) {
-		return fmt.Errorf("--via %q: give node or client", strings.Join(vias, ","))
+	if len(vias) == 0 || slices.ContainsFunc(vias, func(v string) bool { return v != "node" && v != "client" && v != "http" }) {
+		return fmt.Errorf("--via %q: give node, client or http", strings.Join(vias, ","))
 	}
 	return nil
 }
@@ -176,6 +179,9 @@ func (r loadResult) print(w io.Writer) error {
 	rows := r.rows("operations", "latency")
 	if r.Type != "raw" {
 		title += fmt.Sprintf(", %s of %d bytes", r.Type, r.State)
+	}
+	if r.Via == "http" {
+		title += ", over HTTP"
 	}
 	if r.Via == "client" {
 		title += ", through fleet/client"

@@ -12,6 +12,7 @@
 //	fleetbench timers     timers that fire a second, and how late
 //	fleetbench watch      changes that reach watchers a second, and how late
 //	fleetbench failover   how long groups do not answer when a process is killed
+//	fleetbench neighbors  what quiet groups notice of one that is hot, slow, large or without a leader
 //	fleetbench placement  how evenly groups are placed and how much moves, without processes
 //	fleetbench churn      what clients notice while nodes join, drain, die and return, and how soon the fleet is balanced
 //
@@ -58,7 +59,7 @@ func newRoot() *cobra.Command {
 		newLoadCommand("write", "Measure commands"),
 		newLoadCommand("read", "Measure linearizable queries"),
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
-		newFailoverCommand(), newPlacementCommand(), newChurnCommand(),
+		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(),
 	)
 	return root
 }
