@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -57,6 +58,9 @@ func (h *Host) Life(ctx context.Context, g ident.GroupID) (uint64, error) {
 	return m.applyState.ledgerInfo().Life, nil
 }
 
+// errLifeEnded makes the leader repeat a poll, see pollsEnded. If the watcher's node had to ask again, the name might lead to another group by then.
+var errLifeEnded = errors.New("the group has just ended")
+
 // formerLife is what watchers need of a life that has ended.
 type formerLife struct {
 	index uint64                    // of the entry that ended it
@@ -79,7 +83,7 @@ func (m *member) endLife(last *rsm.State) {
 	lives := a.formerLives()
 	lives = append(slices.Clone(lives[max(0, len(lives)+1-maxFormerLives):]), former)
 	a.former.Store(&lives)
-	a.watched.Load().Fail(ErrTransferring)
+	a.watched.Load().Fail(errLifeEnded)
 	kept := weak.Make(former) // the member may be unloaded earlier
 	m.host.exec.AfterFunc(lastStateTime, func() {
 		if former := kept.Value(); former != nil {
@@ -94,6 +98,7 @@ func (m *member) pollsEnded(query []byte, known watch.Known, done func(watch.Ans
 	if m.readableRules() < rsm.AnswerRules {
 		return false // the watcher's node may not know that a group begins again
 	}
+	dormant := a.ledgerInfo().Dormant // before the lives, which change first
 	lives := a.formerLives()
 	own := slices.IndexFunc(lives, func(l *formerLife) bool { return known.Index <= l.index })
 	watched := own >= 0 && known.Sum != [16]byte{}
@@ -104,7 +109,7 @@ func (m *member) pollsEnded(query []byte, known watch.Known, done func(watch.Ans
 	switch {
 	case last != nil:
 		m.host.background(func(context.Context) { done(m.tellLast(last, query, known)) })
-	case watched, a.ledgerInfo().Dormant:
+	case watched, dormant:
 		done(watch.Answer{}, ErrDormant)
 	default:
 		return false

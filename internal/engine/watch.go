@@ -60,7 +60,13 @@ func (m *member) startPoll(query []byte, known watch.Known, done func(watch.Answ
 		t = watch.New(watch.Config{Name: m.spec.Name, Exec: m.host.exec, Memory: m.host.watchedBytes, Go: m.host.background, Query: m.queryWatched})
 		m.applyState.watched.Store(t)
 	}
-	t.Poll(query, known, done)
+	t.Poll(query, known, func(a watch.Answer, err error) {
+		if err != errLifeEnded {
+			done(a, err)
+		} else if !m.loop.call(func() { m.host.Watch(m.spec.Group, query, known, done) }) {
+			done(a, ErrStopped)
+		}
+	})
 }
 
 // isWatched reports whether any query is watched through this member.
@@ -85,7 +91,7 @@ func (m *member) queryWatched(query string, index uint64) (r watch.Result, err e
 		r.Closed = a.state.SealedError()
 	} else if gone := a.state.Gone(m.readableRules()); gone != nil {
 		if a.machineMu.RUnlock(); gone == ErrDormant {
-			gone = ErrTransferring // the poll comes again, see pollsEnded
+			gone = errLifeEnded
 		}
 		return r, gone
 	}

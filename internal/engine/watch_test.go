@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
@@ -197,5 +198,34 @@ func TestWatchersOfAGroupThatEndsItself(t *testing.T) {
 	}
 	if late := poll(watch.Known{}); !errors.Is(late.err, ErrRemoved) {
 		t.Errorf("whoever comes later gets %+v", late)
+	}
+}
+
+// The name may lead to the next group a moment later, so the watcher's node must not have to ask again.
+func TestAPollThatWaitsGetsTheLastStateOfAGroupThatLingers(t *testing.T) {
+	t.Parallel()
+	typ := newTower(&world{})
+	c := newCluster(t, 1, typ)
+	c.add(g1, "tower", quick, 1)
+	var query, end []byte
+	_, _ = typ.rung.Call(t.Context(), capturing{take: func(b []byte) { query = b }}, "g1")
+	_, _ = typ.end.Call(t.Context(), capturing{take: func(b []byte) { end = b }}, "g1", "last")
+	c.leader(g1)
+	ended := make(chan polled, 1)
+	poll := func(known watch.Known) {
+		c.host(1).Watch(g1, query, known, func(a watch.Answer, err error) { ended <- polled{a, err} })
+	}
+	poll(watch.Known{})
+	first := <-ended
+	poll(first.known())
+	c.eventually("the poll waits", c.watchIsIdle(1))
+	c.command(g1, Proposal{Request: true, Body: (&rsm.Request{ID: rsm.ID{1}, Body: end}).Encode()})
+	last := <-ended
+	if last.err != nil || last.Index <= first.Index {
+		t.Fatalf("after the end: %+v", last)
+	}
+	poll(last.known())
+	if again := <-ended; !errors.Is(again.err, ErrDormant) {
+		t.Errorf("whoever has the last answer gets %+v", again)
 	}
 }
