@@ -41,7 +41,10 @@ func (h *Host) StepLoop(i int) bool {
 }
 
 // StepApply lets one member apply committed entries, or loads one.
-func (h *Host) StepApply() bool { return h.applyWorkers.step() || h.loadWorkers.step() }
+func (h *Host) StepApply() bool { return h.applyWorkers.step() || h.StepLoad() }
+
+// StepLoad loads one member.
+func (h *Host) StepLoad() bool { return h.loadWorkers.step() }
 
 // StepSnapshots saves or installs one snapshot.
 func (h *Host) StepSnapshots() bool { return h.snapshotWorkers.step() }

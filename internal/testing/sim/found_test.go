@@ -21,6 +21,8 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 743009198}, // two leaders failed during a move, and only learners had the entries of the second
 		{Groups, 744001435}, // the end of a partition from before the healing ended a later one
 		{Groups, 760008802}, // a later leader replaced an entry by an older one, and the node crashed before the next came
+		{Groups, 820002080}, // the check asked a learner to campaign
+		{Groups, 821000396}, // the simulator let a load wait for a member that applied slowly
 		{Groups, 562},       // a node went on after its log had failed to delete an orphan
 	} {
 		hold(t, NewPlan(found.level, found.seed, AllFaults, Sound))

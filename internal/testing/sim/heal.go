@@ -140,7 +140,7 @@ func (w *world) allLed() bool {
 	return true
 }
 
-// callUnloaded has a member elect a leader if the group is unloaded: without a call, nobody would notice that it has none.
+// callUnloaded has a voter elect a leader if the group is unloaded: without a call, nobody would notice that it has none.
 func (g *groupModel) callUnloaded() {
 	if g.w.now < g.called+int64(time.Second) {
 		return
@@ -150,7 +150,7 @@ func (g *groupModel) callUnloaded() {
 		if !n.up || n.disk.dying || n.host == nil {
 			continue
 		}
-		if info, ok := n.host.Info(g.id); ok && info.Asleep && info.Leader == 0 {
+		if info, ok := n.host.Info(g.id); ok && info.Asleep && info.Leader == 0 && !g.configs[len(g.configs)-1].config.IsLearner(consensus.MemberID(info.Member)) {
 			n.host.Campaign(g.id)
 			n.busy()
 			return

@@ -206,7 +206,8 @@ func (n *node) expectApply() {
 // apply lets one member apply entries. It returns false if none had any.
 func (n *node) apply() bool {
 	n.applyDue = false
-	if n.host == nil || !n.host.StepApply() {
+	// Loads have workers of their own. While elections are timed, they must not wait for a member that applies slowly.
+	if n.host == nil || !(n.w.degraded && n.host.StepLoad()) && !n.host.StepApply() {
 		return false
 	}
 	n.busy()
