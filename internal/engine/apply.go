@@ -42,6 +42,8 @@ type applyState struct {
 	stuck, stuckSaving atomic.Pointer[running.Call] // on the apply worker, and on a snapshot worker
 	slowQueries        slowCount
 
+	largeResults atomic.Pointer[largeResults] // nil in most groups
+
 	// What the event loop and callers need to know of the state, see publish.
 	nextTimer       atomic.Int64 // when the first timer is due, 0 if there is none
 	timerCount      atomic.Int64

@@ -239,7 +239,7 @@ func (m *member) query(ctx context.Context, q []byte) ([]byte, error) {
 	if info := m.info.Load(); info.Failed != nil {
 		return nil, info.Failed
 	}
-	result, answered, err := m.queryMachine(ctx, q)
+	result, answered, err := m.queryInTurn(ctx, q)
 	if h := m.hooks; answered && h != nil && h.OnQuery != nil {
 		m.host.calls.Run(m.spec.Group, m.spec.Name, &m.applyState.slowQueries, func(slot *running.Slot) {
 			slot.Set(running.Hook, []byte("OnQuery"), 0)
