@@ -34,7 +34,7 @@ var neighbors = []Neighbor{
 	{Name: "hot", HTTP: 1000, Client: 10_000, Payload: 16},
 	{Name: "slow", HTTP: 1000, Client: 10_000, Payload: 16},
 	{Name: "large", HTTP: 100, Client: 100, Payload: 1<<20 - 1<<10, TooLarge: 50},
-	{Name: "leaderless", HTTP: 1000, Client: 10_000, Payload: 16}, // last, since a process is killed for it
+	{Name: "leaderless", HTTP: 1000, Client: 10_000, Payload: 16},
 }
 
 // AddNeighbor adds the group of a neighbor, and returns the node that leads it.

@@ -40,9 +40,12 @@ func operationOf(r *http.Request, q *query) (o Operation, err error) {
 	return o, checkName("the operation", o.Name)
 }
 
-// withBody adds the argument, which is the body of the request.
-func (o Operation) withBody(r *http.Request) (_ Operation, err error) {
-	if err = stayOf(r).awaitTurn(r.Context()); err == nil {
+// withBody adds the argument, which is the body of the request. needsLeader is false for a query that any member may answer.
+func (o Operation) withBody(r *http.Request, needsLeader bool) (_ Operation, err error) {
+	if takesTurn(needsLeader, len(bodyOf(r))) {
+		err = stayOf(r).awaitTurn(r.Context())
+	}
+	if err == nil {
 		o.Argument, err = argumentOf(bodyOf(r))
 	}
 	return o, err
@@ -52,7 +55,7 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request) error {
 	q := readQuery(r, "type", "command_id")
 	o, err := operationOf(r, q)
 	if err == nil {
-		o, err = o.withBody(r)
+		o, err = o.withBody(r, true)
 	}
 	if err == nil {
 		o.Key, err = keyOf(r)
@@ -79,7 +82,7 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request) error {
 	}
 	o, err := operationOf(r, q)
 	if err == nil {
-		o, err = o.withBody(r)
+		o, err = o.withBody(r, !local && stale == 0)
 	}
 	if err != nil {
 		return err

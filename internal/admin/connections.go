@@ -19,9 +19,9 @@ const (
 	greetingTime = time.Second
 )
 
-// connections limits the number of connections, so that they do not use up the file descriptors of the process. If there are too many, it closes
-// one without an accepted request: that of a stranger, who has never had one, or else the one that has been idle longest. What a stranger does with a
-// connection never protects it.
+// connections limits the number of connections, so that they do not use up the file descriptors of the process. At the limit it closes the oldest
+// connection of a stranger, which has never carried an accepted request, or else the one that has been idle longest. A connection is safe only while
+// an accepted request is under way on it.
 type connections struct {
 	limit int
 	body  time.Duration // bodyTimeout

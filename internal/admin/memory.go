@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"net/http"
 	"sync"
 	"time"
 
@@ -15,7 +16,7 @@ const (
 	maxMemory = 256 << 20
 	// httpCallBytes is about the memory of a call over HTTP: goroutines, buffers, and data of up to smallBytes.
 	httpCallBytes = 48 << 10
-	// smallBytes is the size up to which a body, a command or a result does not count by itself. So a small command never loses its result.
+	// smallBytes is the size up to which a head, a body, a command or a result does not count by itself.
 	smallBytes = 16 << 10
 )
 
@@ -28,6 +29,18 @@ func (y *stay) grow(bytes int64) bool {
 	}
 	y.server.options.Refusals.Add(time.Now(), y.user, share.Memory)
 	return false
+}
+
+// headBytes returns about the memory of the URL and the header of a request.
+func headBytes(r *http.Request) int64 {
+	const fieldBytes = 128
+	size := 3 * len(r.RequestURI) // as it came, parsed, and as an argument
+	for name, values := range r.Header {
+		for _, v := range values {
+			size += fieldBytes + len(name) + len(v)
+		}
+	}
+	return int64(size)
 }
 
 var _ jsoninput.Meter = (*stay)(nil)

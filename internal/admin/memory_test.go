@@ -1,10 +1,8 @@
 package admin
 
 import (
-	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/share"
@@ -54,34 +52,5 @@ func TestLargeResultsAndCommandsOfOneGroupLeaveRoom(t *testing.T) {
 		if err := errors.Join(use(s.stayFor("busy", false), 100), use(s.stayFor("quiet", false), 128<<10)); err != nil {
 			t.Errorf("%s: a small one, and one of another group: %v", what, err)
 		}
-	}
-}
-
-func TestLargeCallsWaitOnlyForThoseOfTheirGroup(t *testing.T) {
-	l := largeCalls{byUser: make(map[share.User]*window)}
-	begin := func(name string, size int, patience time.Duration) (func(), error) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		defer cancel()
-		return l.await(ctx, share.User{Group: name}, size)
-	}
-	var ends []func()
-	for _, c := range []struct {
-		name string
-		size int
-	}{{"busy", MaxBodyBytes}, {"busy", smallBytes}, {"quiet", MaxBodyBytes}} {
-		done, err := begin(c.name, c.size, time.Hour)
-		if err != nil {
-			t.Fatal(err)
-		}
-		ends = append(ends, done)
-	}
-	if _, err := begin("busy", smallBytes+1, time.Millisecond); !errors.Is(err, group.ErrOverloaded) {
-		t.Errorf("a second large call: %v", err)
-	}
-	for _, done := range ends {
-		done()
-	}
-	if len(l.byUser) > 0 {
-		t.Errorf("%d groups are left", len(l.byUser))
 	}
 }

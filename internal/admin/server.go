@@ -32,7 +32,7 @@ type Server struct {
 	handler http.Handler
 	memory  *share.Bound
 	slots   *room // for requests without a room of their own
-	calls   *room // for commands and queries. It is the memory: a call that waits holds nothing else
+	calls   *room // for commands and queries. It is a part of the memory
 	waits   *room // for waits for events
 	watches *room // for watches, and commands that wait
 	follows *room // for open consoles: watchers must not lock operators out
@@ -40,7 +40,7 @@ type Server struct {
 
 	connections *connections
 	conversions conversions
-	large       largeCalls
+	turns       turns
 	underWay    underWay
 	pages       *live
 
@@ -71,7 +71,7 @@ func NewServer(node Node, o Options) (*Server, error) {
 		node: node, options: o, log: o.Logger, metrics: m,
 		memory: share.New(maxMemory), slots: newRoom(o.MaxConcurrent, "requests"), backups: newRoom(maxBackups, "backups and restores"),
 		waits: newRoom(o.MaxConcurrent/4, "waits for events"), follows: newRoom(2*o.MaxConcurrent, "consoles"),
-		large:       largeCalls{byUser: make(map[share.User]*window)},
+		turns:       turns{byUser: make(map[share.User]*window)},
 		conversions: conversions{byResult: make(map[*byte]*conversion)}, underWay: underWay{all: make(map[*accepted]struct{})},
 	}
 	fits := o.capacity(o.OpenFiles)

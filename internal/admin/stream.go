@@ -230,13 +230,15 @@ func (t *callStream) call(c streamCall) {
 }
 
 func (t *callStream) answer(ctx context.Context, q *callstream.Request) callstream.Answer {
-	done, err := t.server.large.await(ctx, t.user(q.Name), len(q.Body))
-	if err != nil {
-		f := callstream.Refusal(group.NotProposed, err)
-		f.Retry = true
-		return callstream.Answer{Failure: f}
+	if takesTurn(q.NeedsLeader(), len(q.Body)) {
+		turn, err := t.server.turns.await(ctx, t.user(q.Name), len(q.Body))
+		if err != nil {
+			f := callstream.Refusal(group.NotProposed, err)
+			f.Retry = true
+			return callstream.Answer{Failure: f}
+		}
+		defer turn.end()
 	}
-	defer done()
 	return t.node.Answer(ctx, q, t.who.Rights)
 }
 

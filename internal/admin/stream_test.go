@@ -233,12 +233,34 @@ func TestAClientKeepsRoomInItsStreamForOtherGroups(t *testing.T) {
 	defer callers.Wait()
 	defer close(n.release)
 	for range callstream.MaxCalls + 100 {
-		callers.Go(func() { _, _ = c.Query(t.Context(), "slow", nil) })
+		callers.Go(func() { _, _ = c.Query(t.Context(), "slow", nil, group.Local()) }) // the node lets these take no turns
 	}
 	for n.slow.Load() < callstream.MaxCalls*3/4 {
 		time.Sleep(time.Millisecond)
 	}
 	if _, err := c.Query(t.Context(), "fast", nil); err != nil || n.slow.Load() != callstream.MaxCalls*3/4 {
 		t.Errorf("beside %d calls of a slow group: %v", n.slow.Load(), err)
+	}
+}
+
+func TestTheCallsOfAGroupTakeTurnsUnlessTheyNeedNoLeader(t *testing.T) {
+	const window = 256
+	n := startStreamNode(t, 1)
+	c := clientOf(t, n)
+	var callers sync.WaitGroup
+	defer callers.Wait()
+	defer close(n.release)
+	for range 2 * window {
+		callers.Go(func() { _, _ = c.Query(t.Context(), "slow", nil) })
+	}
+	for n.slow.Load() < window {
+		time.Sleep(time.Millisecond)
+	}
+	if _, err := c.Query(t.Context(), "fast", nil); err != nil || n.slow.Load() != window {
+		t.Fatalf("beside %d calls of a slow group: %v", n.slow.Load(), err)
+	}
+	callers.Go(func() { _, _ = c.Query(t.Context(), "slow", nil, group.Local()) })
+	for n.slow.Load() == window {
+		time.Sleep(time.Millisecond)
 	}
 }

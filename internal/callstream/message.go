@@ -87,6 +87,11 @@ type Request struct {
 	Limit  uint16
 }
 
+// NeedsLeader reports whether the request is a call that only the leader of its group answers.
+func (q *Request) NeedsLeader() bool {
+	return q.Verb == Command || q.Verb == SessionCommand || q.Verb == Query && q.Options.Read != calloption.Stale && q.Options.Read != calloption.Local
+}
+
 // Size returns what counts for MaxRequestBytes.
 func (r *Request) Size() int {
 	return len(r.Name) + len(r.Options.Type) + len(r.Options.Key) + len(r.Body) + len(r.Filter.Prefix) + len(r.Filter.After)

@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 )
 
-// A User is whom something counts for. A field that is empty does not count. A group counts apart for each token, so that no token can use up the
-// share of a group that others call.
+// A User is the group and the token that a claim is charged to. An empty field is not charged. A group has a separate share for each token, so
+// that one token cannot use up the share of a group that others call too.
 type User struct {
 	Group string
 	Token string // its name
@@ -217,7 +217,7 @@ func WithToken(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, tokenKey{}, name)
 }
 
-// UserOf returns whom a call of a group counts for.
+// UserOf returns the user of a call to a group, with the token of its context.
 func UserOf(ctx context.Context, group string) User {
 	token, _ := ctx.Value(tokenKey{}).(string)
 	return User{group, token}

@@ -1,0 +1,50 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/share"
+)
+
+func TestCallsWaitOnlyForThoseOfTheirGroup(t *testing.T) {
+	for name, c := range map[string]struct{ size, fit int }{
+		"small": {0, windowCalls}, "a quarter of the window": {windowBytes / 4, 4}, "more than the window": {MaxBodyBytes, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ts := turns{byUser: make(map[share.User]*window)}
+			var held []turn
+			begin := func(u share.User) error {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+				defer cancel()
+				turn, err := ts.await(ctx, u, c.size)
+				held = append(held, turn)
+				return err
+			}
+			busy := share.User{Group: "busy"}
+			for i := range c.fit {
+				if err := begin(busy); err != nil {
+					t.Fatalf("call %d: %v", i, err)
+				}
+			}
+			if err := begin(busy); !errors.Is(err, group.ErrOverloaded) {
+				t.Errorf("one call too many: %v", err)
+			}
+			held[0].end()
+			for _, u := range []share.User{busy, {Group: "quiet"}, {Group: "busy", Token: "other"}} {
+				if err := begin(u); err != nil {
+					t.Errorf("%+v: %v", u, err)
+				}
+			}
+			for i := range held {
+				held[i].end()
+			}
+			if len(ts.byUser) > 0 {
+				t.Errorf("%d groups are left", len(ts.byUser))
+			}
+		})
+	}
+}
