@@ -156,7 +156,7 @@ func (n *Node) openAdmin() error {
 		return nil
 	}
 	server, err := admin.NewServer(adminNode{n}, admin.Options{
-		Addr: n.cfg.Admin, Token: n.cfg.AdminToken, TLS: n.adminTLS(), Logger: n.log, MaxWatches: n.cfg.AdminMaxWatches, Refusals: &n.refusals,
+		Addr: n.cfg.Admin, Token: n.cfg.AdminToken, AllowedHosts: n.cfg.AdminHosts, TLS: n.adminTLS(), Logger: n.log, MaxWatches: n.cfg.AdminMaxWatches, Refusals: &n.refusals,
 		Registerer: n.cfg.Registerer, Collectors: n.metrics.collectors(), GroupMetrics: n.cfg.GroupMetrics, Profiles: n.cfg.AdminProfiles,
 	})
 	if err != nil {

@@ -83,6 +83,9 @@ type Config struct {
 	AdminToken    string
 	AdminTLS      *tls.Config
 	AdminTLSFiles TLSFiles
+	// AdminHosts are host names or IP addresses, without ports, that requests to the admin API may name beside localhost, such as that of a proxy.
+	// Others get the status 421. It only matters without AdminToken and client certificates, so everybody who reaches the proxy may do everything.
+	AdminHosts []string
 	// AdminMaxWatches is how many watches and waiting commands the admin API holds at a time. It refuses more as overloaded; the console
 	// does not count. One group, or one of several tokens, gets three quarters of them. Each takes a connection, so the node lowers the number to
 	// what the process's limit of open files allows, and logs that. Default 10 000.
@@ -265,6 +268,11 @@ func (c Config) Validate() error {
 	}
 	if c.Weight < 0 || c.Weight > 1000 {
 		return bad("Weight", c.Weight, "give 1 to 1000")
+	}
+	for _, host := range c.AdminHosts {
+		if err := admin.CheckHost(host); err != nil {
+			return fmt.Errorf("fleet: Config.AdminHosts: %w", err)
+		}
 	}
 	if c.AdminMaxWatches < 0 {
 		return bad("AdminMaxWatches", c.AdminMaxWatches, "give 1 or more, or 0 for the default")

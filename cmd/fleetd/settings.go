@@ -35,6 +35,7 @@ type settings struct {
 	AdvertiseListen     string    `toml:"advertise-listen"`
 	AdminTokenFile      string    `toml:"admin-token-file"`
 	AdminTLS            bool      `toml:"admin-tls"`
+	AdminHosts          addresses `toml:"admin-hosts"`
 	AdminMaxWatches     int       `toml:"admin-max-watches"`
 	TLSCert             string    `toml:"tls-cert"`
 	TLSKey              string    `toml:"tls-key"`
@@ -83,6 +84,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.StringVar(&s.AdvertiseListen, "advertise-listen", s.AdvertiseListen, "listen address that other nodes use, if it differs")
 	f.StringVar(&s.AdminTokenFile, "admin-token-file", s.AdminTokenFile, "file with the token for the admin API, or with lines NAME ROLE TOKEN (role: read, state, state:TYPE,TYPE, call:TYPE,TYPE or all; then perhaps prefix=TEXT and rate=N); needed beyond loopback")
 	f.BoolVar(&s.AdminTLS, "admin-tls", s.AdminTLS, "serve the admin API over HTTPS, with --tls-cert; fleetctl then needs --ca")
+	f.Var(&s.AdminHosts, "admin-hosts", "host `names` beside localhost that the admin API answers to without a token, such as that of a proxy, separated by commas")
 	f.IntVar(&s.AdminMaxWatches, "admin-max-watches", s.AdminMaxWatches, "how many watches and waiting commands the admin API holds at a time")
 	f.StringVar(&s.TLSCert, "tls-cert", s.TLSCert, "certificate of the node, PEM: for its --name and its listen address, as server and as client")
 	f.StringVar(&s.TLSKey, "tls-key", s.TLSKey, "private key of --tls-cert, PEM")
@@ -208,7 +210,7 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		SharedCertificate: s.TLSShared, Insecure: s.Insecure, Admin: s.Admin, Weight: s.Weight, Labels: s.Label, MemberMemory: int64(s.MemberMemory), PurgeAfter: time.Duration(s.PurgeAfter), StabilizationWindow: time.Duration(s.StabilizationWindow),
 		Backups:    fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep},
 		ScrubEvery: cmp.Or(time.Duration(s.ScrubEvery), -1),
-		Local:      s.Local, AdminMaxWatches: s.AdminMaxWatches, Logger: log,
+		Local:      s.Local, AdminHosts: s.AdminHosts, AdminMaxWatches: s.AdminMaxWatches, Logger: log,
 	}
 	switch {
 	case s.Data == "" && !s.InMemory:

@@ -44,6 +44,7 @@ var (
 // Config has the settings of a client. Only Addresses is required.
 type Config struct {
 	// Addresses are those of the admin API of nodes of one fleet: host, host:port, or a URL with http or https. The default port is 7900.
+	// The URL of a proxy can have a path prefix, and then the default port is that of its scheme. The proxy must pass HTTP/2 or TCP through.
 	// The client keeps a connection to each, and to no others. Give at least two, so that it can fail over. A call takes one hop less if the
 	// group's leader is among them.
 	Addresses []string

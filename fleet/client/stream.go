@@ -92,6 +92,8 @@ func (c *Client) post(s *stream) (io.ReadCloser, error) {
 	why := response.Status
 	if json.NewDecoder(io.LimitReader(response.Body, 8<<10)).Decode(&refusal) == nil && refusal.Error != "" {
 		why = refusal.Error
+	} else if err := proxyError(response); err != nil {
+		return nil, err
 	}
 	switch status := response.StatusCode; {
 	case status == http.StatusUnauthorized:
@@ -102,6 +104,17 @@ func (c *Client) post(s *stream) (io.ReadCloser, error) {
 		return nil, errors.New(why)
 	}
 	return nil, fmt.Errorf("%s: %w", why, errNoStreams)
+}
+
+// proxyError explains an answer that no node wrote, if proxies give its status. Otherwise it returns nil.
+func proxyError(response *http.Response) error {
+	switch response.StatusCode {
+	case http.StatusRequestEntityTooLarge:
+		return fmt.Errorf("a proxy answered %s: it must not limit the size of %s", response.Status, callstream.Path)
+	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return fmt.Errorf("a proxy answered %s: check that the nodes run, and see the proxy's log", response.Status)
+	}
+	return nil
 }
 
 // awaitSilence returns when the node has sent nothing for too long. It counts ticks, so a pause of this process does not count. Until the
@@ -118,6 +131,9 @@ func (s *stream) awaitSilence() error {
 		case <-s.ctx.Done():
 			return nil
 		}
+	}
+	if s.beat.Load() == nil {
+		return fmt.Errorf("%w, or a proxy holds back the stream: it needs HTTPS with HTTP/2, and in nginx grpc_pass", errSilent)
 	}
 	return errSilent
 }

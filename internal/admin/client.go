@@ -46,7 +46,7 @@ type Client struct {
 }
 
 // NewClient returns a client for the node at addr: host, host:port, or a URL with
-// http or https. A missing port is that of DefaultAddr. It does not connect yet.
+// http or https, and perhaps the path prefix of a proxy. See [adminurl.Parse]. It does not connect yet.
 func NewClient(addr string, o ClientOptions) (*Client, error) {
 	base, err := adminurl.Parse(addr, o.TLS != nil)
 	if err != nil {
@@ -169,7 +169,7 @@ func (c *Client) do(ctx context.Context, o request) ([]byte, error) {
 		return nil, c.transportError(fmt.Errorf("the answer could not be read: %w", err), true, o.changes)
 	}
 	if answer.StatusCode != http.StatusOK {
-		return nil, c.answerError(answer, b, o.changes)
+		return nil, c.answerError(answer, b, o)
 	}
 	if !json.Valid(b) {
 		return nil, c.foreign(answer)
@@ -208,12 +208,11 @@ func (c *Client) transportError(err error, sent, changes bool) error {
 }
 
 // answerError reads the error in an answer.
-func (c *Client) answerError(answer *http.Response, b []byte, changes bool) error {
+func (c *Client) answerError(answer *http.Response, b []byte, o request) error {
 	var e Error
 	if err := json.Unmarshal(b, &e); err != nil || e.Kind == "" || e.Message == "" {
-		if changes && answer.StatusCode >= http.StatusInternalServerError {
-			// A proxy may have lost the answer of the node.
-			return c.transportError(fmt.Errorf("the answer was %s", answer.Status), true, true)
+		if e := c.proxyError(answer, o); e != nil {
+			return e.withStatus(answer.StatusCode)
 		}
 		if bytes.Contains(b, []byte("HTTP request to an HTTPS server")) { // from net/http
 			return newError(KindUnreachable, "give an address that begins with https://, and the authority with --ca", fmt.Sprintf("the node at %s speaks HTTPS", c.base)).withStatus(answer.StatusCode)
@@ -225,7 +224,7 @@ func (c *Client) answerError(answer *http.Response, b []byte, changes bool) erro
 }
 
 func (c *Client) foreign(answer *http.Response) error {
-	return newError(KindUnreachable, "check the address: something else may be listening there", fmt.Sprintf("what answers at %s is not the admin API of a node (%s)", c.base, answer.Status)).withStatus(answer.StatusCode)
+	return newError(KindUnreachable, "check the address, and the path prefix if it is a proxy: something else may be listening there", fmt.Sprintf("what answers at %s is not the admin API of a node (%s)", c.base, answer.Status)).withStatus(answer.StatusCode)
 }
 
 // decode reads an answer into the value that to points at.

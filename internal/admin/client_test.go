@@ -284,6 +284,9 @@ func TestAddresses(t *testing.T) {
 		"node-1:70000":           "",
 		"ftp://node-1":           "",
 		"http://node-1/v1":       "",
+		"http://proxy/fleet/":    "http://proxy:80/fleet",
+		"https://proxy/a%20b/v1": "https://proxy:443/a%20b/v1",
+		"proxy:8080/fleet":       "http://proxy:8080/fleet",
 		"http://me:pw@node-1:80": "",
 		"http://node-1?x=1":      "",
 	} {

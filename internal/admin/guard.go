@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"unicode"
 )
 
 // AdminHeader, with any value, replaces the content type application/json on a request that changes something. Browsers do not send it
@@ -44,7 +45,7 @@ func (g *guard) check(r *http.Request) (*caller, error) {
 		return nil, newError(KindForbidden, "send the header Authorization: Bearer TOKEN with the token of this node; fleetctl takes it from --token-file or $FLEET_TOKEN", "the token is missing or wrong").withStatus(http.StatusUnauthorized)
 	}
 	if g.hosts != nil && !g.knowsHost(r.Host) {
-		return nil, newError(KindForbidden, "ask by a loopback address or localhost, or allow the name in the configuration", fmt.Sprintf("this node does not answer to the host name %q", r.Host)).withStatus(http.StatusMisdirectedRequest)
+		return nil, newError(KindForbidden, "give the node a token with --admin-token-file (Config.AdminToken), or allow the name with --admin-hosts (Config.AdminHosts), or ask for localhost", fmt.Sprintf("this node does not answer to the host name %q", r.Host)).withStatus(http.StatusMisdirectedRequest)
 	}
 	if !changesState(r.Method) {
 		if site := r.Header.Get("Sec-Fetch-Site"); (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document" { // a link is allowed, a frame is not
@@ -78,4 +79,15 @@ func (g *guard) knowsHost(host string) bool {
 	}
 	ip, err := netip.ParseAddr(host)
 	return err == nil && ip.Unmap().IsLoopback()
+}
+
+// CheckHost returns an error for a name in Options.AllowedHosts that no request can have.
+func CheckHost(host string) error {
+	odd := func(r rune) bool {
+		return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-._", r)
+	}
+	if _, err := netip.ParseAddr(host); err != nil && (host == "" || strings.ContainsFunc(host, odd)) {
+		return fmt.Errorf("%q is no host name or IP address: give one such as fleet.example.com, without scheme, port or wildcard", host)
+	}
+	return nil
 }

@@ -98,6 +98,11 @@ func (o Options) Validate() error {
 	if o.MaxWatches < 0 {
 		return fmt.Errorf("admin: MaxWatches is %d: set 1 or more, or 0 for the default", o.MaxWatches)
 	}
+	for _, host := range o.AllowedHosts {
+		if err := CheckHost(host); err != nil {
+			return fmt.Errorf("admin: AllowedHosts: %w", err)
+		}
+	}
 	if tokens, err := parseTokens(o.Token); err != nil {
 		return fmt.Errorf("admin: Token: %w", err)
 	} else if o.Token != "" && len(tokens) == 0 {

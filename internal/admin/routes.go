@@ -167,7 +167,7 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 		}
 	}
 	if p.methods == nil {
-		return newError(KindNotFound, "the paths begin with /v1/; health is at /livez and /readyz", fmt.Sprintf("there is no path %s here", r.URL.Path))
+		return newError(KindNotFound, "the paths begin with /v1/; health is at /livez and /readyz. A proxy must remove its prefix, and leave %2F in names as it is", fmt.Sprintf("there is no path %s here", r.URL.Path))
 	}
 	method := r.Method
 	if method == http.MethodHead {

@@ -128,6 +128,10 @@ func (s *Server) Start() error {
 		ConnContext:       named,
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
+	s.http.Protocols = new(http.Protocols)
+	s.http.Protocols.SetHTTP1(true)
+	s.http.Protocols.SetHTTP2(true)
+	s.http.Protocols.SetUnencryptedHTTP2(true) // proxies stream in both directions only over HTTP/2
 	s.served = make(chan struct{})
 	go func() {
 		defer close(s.served)

@@ -15,7 +15,7 @@ const links = [['', 'Fleet'], ['groups', 'Groups'], ['moves', 'Moves'], ['events
 
 const main = document.getElementById('main');
 const search = document.getElementById('search');
-const stored = 'raftfleet-token'; // in this tab only, and never a cookie, which other sites could use
+const stored = `raftfleet-token ${location.pathname}`; // for this fleet and tab only, and never a cookie, which other sites could use
 
 // pageOf reads an address such as #/groups?prefix=order or #/group/NAME.
 function pageOf(hash) {

@@ -47,10 +47,17 @@ export const allowActs = (allowed) => {
   acts = allowed;
 };
 
+// address is this page as fleetctl takes it. It has the port, since that of fleetctl is 7900, and the path prefix of a proxy.
+function address() {
+  const secure = location.protocol === 'https:';
+  const prefix = location.pathname.replace(/\/$/, '');
+  return `${secure || prefix ? `${location.protocol}//` : ''}${location.hostname}:${location.port || (secure ? 443 : 80)}${prefix}`;
+}
+
 // command shows a command with a button that copies it. The copy names this node, so that it works in a shell on this machine. If the
 // token allows it, another button runs the command: run has its text, the path of the request, and the question to ask before.
 export function command(text, run) {
-  const here = location.protocol === 'https:' ? location.origin : location.host;
+  const here = address();
   const whole = ['127.0.0.1:7900', 'localhost:7900'].includes(here) ? text : text.replace(/^fleetctl /, `fleetctl --addr ${here} `);
   const done = copied === whole;
   return h('span', { class: 'command' }, h('code', {}, text),

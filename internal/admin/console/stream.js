@@ -55,7 +55,7 @@ export class Stream {
       const headers = this.token() ? { Authorization: `Bearer ${this.token()}` } : {};
       const response = await fetch(new URL(`../v1/follow?${this.#questions}`, import.meta.url), { headers, signal: abort.signal });
       if (!response.ok) {
-        const reason = await response.json().catch(() => ({ error: response.statusText }));
+        const reason = await response.json().catch(() => ({ error: `a proxy answers with the status ${response.status}` }));
         throw Object.assign(new Error(reason.error), { remedy: reason.remedy, status: response.status });
       }
       this.role = response.headers.get('Raftfleet-Role');
