@@ -141,6 +141,9 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	}
 	n.questions, n.metrics = n.inspector.Questions(), newMetrics(n)
 	n.fillDeprecated()
+	if cfg.MemberMemory < 1<<20 { // earlier releases took it, so it is no error
+		n.log.Warn("Config.MemberMemory (--member-memory) is in bytes, and so small that groups are unloaded and refused all the time: give a size such as 512MiB", "bytes", cfg.MemberMemory)
+	}
 	n.setStage("reads its data")
 	hasFolder := parts == nil && !cfg.InMemory
 	if own := machineParts(cfg, n.readingLog(ctx)); parts == nil {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
 	"strings"
 	"time"
 	"unicode"
@@ -52,6 +54,8 @@ type settings struct {
 	BackupEvery         duration  `toml:"backup-every"`
 	BackupKeep          int       `toml:"backup-keep"`
 	ScrubEvery          duration  `toml:"scrub-every"`
+	OverloadDelay       duration  `toml:"overload-delay"`
+	SnapshotOnClose     duration  `toml:"snapshot-on-close"`
 	Local               bool      `toml:"local"`
 	DrainTimeout        duration  `toml:"drain-timeout"`
 	LogLevel            logLevel  `toml:"log-level"`
@@ -65,6 +69,7 @@ func defaultSettings() settings {
 		Zone: "default", Gossip: "127.0.0.1:7946", Listen: "127.0.0.1:7947", Admin: admin.DefaultAddr, AdminMaxWatches: admin.DefaultMaxWatches, Weight: 1,
 		BackupEvery: duration(time.Hour), BackupKeep: 24, ScrubEvery: duration(24 * time.Hour),
 		PurgeAfter: duration(10 * time.Minute), DrainTimeout: duration(30 * time.Second),
+		OverloadDelay: duration(250 * time.Millisecond), SnapshotOnClose: duration(5 * time.Second),
 		LogLevel: logLevel(slog.LevelInfo), LogFormat: "console",
 	}
 }
@@ -103,6 +108,8 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.Var(&s.BackupEvery, "backup-every", "time between two backups")
 	f.IntVar(&s.BackupKeep, "backup-keep", s.BackupKeep, "how many backups of this node to keep")
 	f.Var(&s.ScrubEvery, "scrub-every", "time between two reads of all data of this node, to find damage; 0s: never")
+	f.Var(&s.OverloadDelay, "overload-delay", "about how long calls take while the fleet is overloaded; more calls are refused at once. 0s: none are, and they wait")
+	f.Var(&s.SnapshotOnClose, "snapshot-on-close", "how long a node that stops may take snapshots, so that it need not run commands again; 0s: it takes none")
 	f.BoolVar(&s.Local, "local", s.Local, "short timeouts, for nodes on one machine")
 	f.Var(&s.DrainTimeout, "drain-timeout", "how long a node that stops may wait until its members have moved; 0s: they stay")
 	f.Var(&s.LogLevel, "log-level", "debug, info, warn or error")
@@ -118,6 +125,7 @@ func environmentName(flag string) string {
 // loadSettings reads the file, then the environment, then the flags that were given.
 func loadSettings(given *pflag.FlagSet, environment func(string) (string, bool), file string) (settings, error) {
 	s := defaultSettings()
+	environment = withoutLineEnds(environment)
 	if file == "" {
 		file, _ = environment("FLEET_CONFIG")
 	}
@@ -146,6 +154,21 @@ func loadSettings(given *pflag.FlagSet, environment func(string) (string, bool),
 		return s, usageError{err}
 	}
 	return s, nil
+}
+
+// withoutLineEnds removes what a shell leaves at the end of variables that it has read from a file with CRLF. A data folder that was
+// created with such a name keeps it: the node would otherwise start empty.
+func withoutLineEnds(environment func(string) (string, bool)) func(string) (string, bool) {
+	return func(name string) (string, bool) {
+		value, ok := environment(name)
+		trimmed := strings.TrimRight(value, "\r\n")
+		if name == environmentName("data") && trimmed != value {
+			if _, err := os.Stat(value); !errors.Is(err, fs.ErrNotExist) {
+				return value, ok
+			}
+		}
+		return trimmed, ok
+	}
 }
 
 // replace sets a flag. It replaces a list, instead of adding to it.
@@ -208,9 +231,10 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		DataDir: s.Data, InMemory: s.InMemory, Restored: s.Restored, Name: s.Name, Types: builtin.Types(), Join: s.Join,
 		Gossip: s.Gossip, Listen: s.Listen, AdvertiseGossip: s.AdvertiseGossip, AdvertiseListen: s.AdvertiseListen,
 		SharedCertificate: s.TLSShared, Insecure: s.Insecure, Admin: s.Admin, Weight: s.Weight, Labels: s.Label, MemberMemory: int64(s.MemberMemory), PurgeAfter: time.Duration(s.PurgeAfter), StabilizationWindow: time.Duration(s.StabilizationWindow),
-		Backups:    fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep},
-		ScrubEvery: cmp.Or(time.Duration(s.ScrubEvery), -1),
-		Local:      s.Local, AdminHosts: s.AdminHosts, AdminMaxWatches: s.AdminMaxWatches, Logger: log,
+		Backups:       fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep},
+		ScrubEvery:    cmp.Or(time.Duration(s.ScrubEvery), -1),
+		OverloadDelay: cmp.Or(time.Duration(s.OverloadDelay), -1), SnapshotOnClose: cmp.Or(time.Duration(s.SnapshotOnClose), -1),
+		Local: s.Local, AdminHosts: s.AdminHosts, AdminMaxWatches: s.AdminMaxWatches, Logger: log,
 	}
 	switch {
 	case s.Data == "" && !s.InMemory:
