@@ -212,6 +212,11 @@ func decodeJSON[A any](body []byte, v *A) error {
 		offset, problem = int64(len(body)), "it ends too early"
 	default:
 		problem = quote.Short(strings.TrimPrefix(err.Error(), "json: "), 2*maxQuoted)
+		if r := jsoninput.FindRefusal(body, reflect.TypeFor[A]()); r != nil {
+			if offset, problem = r.Offset, quote.Short(r.Error(), 2*maxQuoted); r.Field != "" {
+				problem = fmt.Sprintf("field %q: %s", quote.Short(r.Field, maxQuoted), problem)
+			}
+		}
 	}
 	before := body[:max(0, min(offset, int64(len(body))))]
 	line := 1 + bytes.Count(before, []byte("\n"))

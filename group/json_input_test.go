@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/grouptest"
@@ -33,5 +34,15 @@ func TestJSONIsReadAsItWasSavedAndNamesStayApart(t *testing.T) {
 		if _, err := acquire(body); !errors.Is(err, group.ErrInvalidArgument) || !strings.Contains(err.Error(), want) || len(err.Error()) > 500 {
 			t.Errorf("%.30s: %.600v, want %s", body, err, want)
 		}
+	}
+}
+
+func TestATimeThatCannotBeReadIsNamedWithItsField(t *testing.T) {
+	type booking struct{ Stops []struct{ At time.Time } }
+	trips := group.Define("trip", func() *int { return new(int) })
+	group.Command(trips, "book", func(*int, booking) (int, error) { return 0, nil })
+	_, err := group.CallJSON(t.Context(), nil, trips, "t", "book", []byte("{\"Stops\":[\n{\"At\":\"2026-01-31 09:30:00Z\"}]}"), false)
+	if want := `line 2, column 28: field "Stops[0].At": "2026-01-31 09:30:00Z" is not a time such as`; !errors.Is(err, group.ErrInvalidArgument) || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
 	}
 }
