@@ -19,6 +19,7 @@ func newNodeWait(a *app) *cobra.Command {
 		Use:   "wait NODE",
 		Short: "Wait until a node is active, its groups serve and its members have caught up",
 		Long: "wait returns when a node is active, each of its groups has a leader or elects one when it is called, and its members have caught up.\n" +
+			"Members whose data was damaged must be rebuilt first.\n" +
 			"It also waits for a node that the fleet does not know yet. To restart a fleet node by node, use\n" +
 			"\n" +
 			"  fleetctl node check N && restart N && fleetctl node wait N",

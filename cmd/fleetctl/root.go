@@ -84,7 +84,7 @@ func newRoot(a *app) *cobra.Command {
 		return usagef(remedy, "%v", err)
 	})
 	f := root.PersistentFlags()
-	f.StringVar(&a.addr, "addr", "", "admin address of a node (default $FLEET_ADDR or "+admin.DefaultAddr+")")
+	f.StringVar(&a.addr, "addr", "", "admin address of a node, or the URL of a proxy (default $FLEET_ADDR or "+admin.DefaultAddr+")")
 	f.StringVarP(&a.output, "output", "o", outputTable, "table or json")
 	f.BoolVar(&a.noHeaders, "no-headers", false, "do not print the headings")
 	f.DurationVar(&a.timeout, "timeout", 30*time.Second, "time limit for each request")

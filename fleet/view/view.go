@@ -111,7 +111,7 @@ type NodeType struct {
 type NodeDetail struct {
 	Node
 	WithoutLeader int    `json:"without_leader"` // its groups that have no leader, and do not elect one when they are called
-	Late          int    `json:"late"`           // its members that lack so many entries that their groups cannot rely on them yet
+	Late          int    `json:"late"`           // its members that wait to be rebuilt, or lack so many entries that their groups cannot rely on them yet
 	MaxLag        uint64 `json:"max_lag"`        // the most entries that one of them lacks, as far as it is known
 	// NotReady has the first hundred of these groups, by name.
 	NotReady []NotReady `json:"not_ready"`

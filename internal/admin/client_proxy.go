@@ -14,7 +14,7 @@ func (c *Client) proxyError(answer *http.Response, o request) *Error {
 	said := fmt.Sprintf("a proxy at %s answered %s", c.base, answer.Status)
 	switch status := answer.StatusCode; {
 	case status == http.StatusRequestEntityTooLarge && o.changes && o.stream != nil: // its size is not known beforehand
-		return newError(KindUnknownOutcome, raiseSize+"; "+kinds[KindUnknownOutcome].remedy, said+", so at most a part was done, if it passed on the beginning")
+		return newError(KindUnknownOutcome, kinds[KindUnknownOutcome].remedy, said+": "+raiseSize+". If it passed on the beginning, a part may be done")
 	case status == http.StatusRequestEntityTooLarge:
 		return newError(KindInvalid, raiseSize, said+", and nothing was done")
 	case status == http.StatusTooManyRequests:

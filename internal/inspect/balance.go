@@ -96,11 +96,11 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report) view.Bal
 	v.State, v.Why = balanceState(&v, r, helpless)
 	var gone []string
 	for _, node := range c.Nodes() {
-		if node.State == placement.Suspect {
+		if node.State == placement.Suspect && !slices.Contains(r.Returned, node.ID) {
 			gone = append(gone, ns.Of(node.ID))
 		}
 	}
-	if v.State == view.BalanceDone && len(gone) > 0 {
+	if (v.State == view.BalanceDone || v.State == view.BalanceWaiting) && len(gone) > 0 {
 		v.Why += fmt.Sprintf("; gone for less than purge_after (%s), and not replaced yet: %s", span(r.Limits.PurgeAfter), first(gone, maxReturned))
 	}
 	return v

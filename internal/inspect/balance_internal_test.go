@@ -66,6 +66,11 @@ func TestABalancedFleetNamesItsLostNodes(t *testing.T) {
 	if v := (&Inspector{}).viewBalance(c, r); v.State != view.BalanceDone || !strings.HasSuffix(v.Why, "; gone for less than purge_after (10m), and not replaced yet: n2") {
 		t.Errorf("%s: %s", v.State, v.Why)
 	}
+	applyTo(t, c, &catalog.SetNodeState{ID: 3, To: placement.Suspect})
+	r.Returned = []ident.NodeID{3}
+	if v := (&Inspector{}).viewBalance(c, r); v.State != view.BalanceWaiting || !strings.Contains(v.Why, "trust_after") || !strings.HasSuffix(v.Why, "not replaced yet: n2") {
+		t.Errorf("while it waits for another node: %s: %s", v.State, v.Why)
+	}
 }
 
 func TestNoEndIsForetoldWhileNothingMayMove(t *testing.T) {
@@ -185,5 +190,11 @@ func TestQuestionsAboutAllGroupsWaitForEachOther(t *testing.T) {
 	inside <- struct{}{}
 	if err := <-first; err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAMoveUnderWayHasAStep(t *testing.T) {
+	if idle, busy := moveStep("nothing to do"), moveStep("change members: add"); !strings.HasPrefix(idle, "wait: ") || busy != "change members: add" {
+		t.Errorf("%q, %q", idle, busy)
 	}
 }

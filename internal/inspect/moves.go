@@ -46,7 +46,7 @@ func (in *Inspector) viewMove(g *catalog.Group, r members.Report, leads bool, ns
 		v.Blocked = "no node says that it leads the group"
 		return v
 	}
-	v.Leader, v.Step = ns.Of(r.Leader), r.Step
+	v.Leader, v.Step = ns.Of(r.Leader), moveStep(r.Step)
 	if r.Waits {
 		v.Blocked = v.Step
 	}
@@ -59,6 +59,14 @@ func (in *Inspector) viewMove(g *catalog.Group, r members.Report, leads bool, ns
 		}
 	}
 	return v
+}
+
+// moveStep returns what the leader of a moving group does next. Leaders of all releases send the same text if they have no step.
+func moveStep(next string) string {
+	if next == "nothing to do" {
+		return "wait: the leader and the catalog tell each other the target and the members"
+	}
+	return next
 }
 
 // difference returns which nodes leave and which are new.

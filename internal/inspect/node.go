@@ -55,8 +55,13 @@ func (in *Inspector) nodeDetail(ctx context.Context, c *catalog.Machine, about q
 		d.WithoutLeader++
 		d.NotReady = append(d.NotReady, view.NotReady{Group: g.Name, Reason: "it has no leader"})
 	}
+	rebuilding := awaitingRebuild(c, table, found.ID)
+	for name, reason := range rebuilding {
+		d.Late++
+		d.NotReady = append(d.NotReady, view.NotReady{Group: name, Reason: reason})
+	}
 	for id, voters := range late {
-		if g, ok := c.GroupByID(id); ok && voters.has(found.ID) {
+		if g, ok := c.GroupByID(id); ok && voters.has(found.ID) && rebuilding[g.Name] == "" {
 			d.Late++
 			d.MaxLag = max(d.MaxLag, voters[found.ID])
 			d.NotReady = append(d.NotReady, view.NotReady{Group: g.Name, Reason: "its member " + voters.describe(found.ID)})

@@ -207,7 +207,6 @@ func dividedProblem(name, where string) view.Problem {
 // failedRemedy never says to delete a data folder: other groups may need the members in it.
 func failedRemedy(node, reason string) string {
 	names := func(err error) bool { return strings.Contains(reason, err.Error()) } // a reason from another node is only text
-	const rebuilt = "the member is rebuilt by itself while most members of its group are intact and moves are not paused"
 	switch {
 	case names(engine.ErrDiffers):
 		return "fix the type: a test with package grouptest finds the fault; " + rebuilt

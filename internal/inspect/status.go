@@ -79,5 +79,6 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ quest
 		}
 	}
 	s.Problems = append(s.Problems, in.problems(c, nodes, ns, table, leaderless, voters)...)
+	s.Problems = append(s.Problems, failedMajorities(c, table, leaderless)...)
 	return s, nil
 }
