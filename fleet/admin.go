@@ -114,14 +114,18 @@ func (n adminNode) Backup(ctx context.Context, w io.Writer, o view.BackupOptions
 	return v, apiError(err)
 }
 
-// Ready returns an error if the node should get no new work: it has not joined a fleet, the catalog has no leader, or the node is
-// draining. A node that only calls groups, and so was never activated, is ready while it hears an active node.
+// Ready returns an error if the node should get no new work: it has not joined a fleet, the catalog has no leader, its disk has hung
+// for a second, or the node is draining. A node whose disk is full, or that is slow, stays ready: it passes calls on.
+// A node that only calls groups, and so was never activated, is ready while it hears an active node.
 func (n *Node) Ready() error {
 	if err := n.Live(); err != nil {
 		return err
 	}
 	if err := n.Opening(); err != nil {
 		return err
+	}
+	if n.host.DiskHangs() {
+		return fmt.Errorf("fleet: the disk of node %s hangs: a write to its log has been running for more than a second", n.cfg.Name)
 	}
 	c := n.catalog.Load()
 	if c == nil {

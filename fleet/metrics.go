@@ -92,7 +92,7 @@ func (m *metrics) collectors() []prometheus.Collector {
 // Describe and Collect show what is read only when somebody asks.
 func (m *metrics) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{m.version, m.syncs, m.written, m.free, m.hosted, m.loads, m.memory, m.limit, m.backup.last, m.backup.duration, m.backup.size, scrubEnded, scrubDamaged,
-		effectsPending, effectsRunning, effectsAge, effectFailures, timerFailures} {
+		effectsPending, effectsRunning, effectsAge, effectFailures, timerFailures, nodeSlow} {
 		to <- d
 	}
 }
@@ -107,6 +107,7 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	m.backup.collect(m.node.backups, to)
 	collectPending(m.node.host, to)
 	collectScrub(m.node.scrubber, to)
+	collectSlow(m.node.host, to)
 	s := m.node.wal.Stats()
 	to <- prometheus.MustNewConstSummary(m.syncs, s.Rounds, s.Busy.Seconds(), nil)
 	to <- prometheus.MustNewConstMetric(m.written, prometheus.CounterValue, float64(s.Bytes))

@@ -65,6 +65,14 @@ groups:
           summary: "{{ $labels.instance }} needs {{ $value | humanizeDuration }} to write its log."
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetdiskslow
 
+      - alert: RaftfleetNodeSlow
+        expr: raftfleet_node_slow == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is much slower than its peers ({{ $labels.cause }}), and has handed over its leaderships."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetnodeslow
+
       - alert: RaftfleetNodeGone
         expr: min by (job) (sum by (job, instance) (raftfleet_nodes{state=~"suspect|dead"})) > 0
         for: 5m
@@ -101,7 +109,7 @@ groups:
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetbackup
 
       - alert: RaftfleetProblem
-        expr: max by (job, kind) (raftfleet_problems{kind!~"starting|disk_full|certificate|backup_.+"}) > 0
+        expr: max by (job, kind) (raftfleet_problems{kind!~"starting|disk_full|node_slow|certificate|backup_.+"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

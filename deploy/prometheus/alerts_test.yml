@@ -57,6 +57,8 @@ tests:
       - {series: 'raftfleet_nodes{job="shop",instance="a",state="suspect"}', values: "1x420"}
       - {series: 'raftfleet_problems{job="shop",instance="a",kind="node_dead"}', values: "1x420"}
       - {series: 'raftfleet_problems{job="shop",instance="a",kind="disk_full"}', values: "1x420"}
+      - {series: 'raftfleet_node_slow{job="shop",instance="a",cause="disk"}', values: "1x420"}
+      - {series: 'raftfleet_node_slow{job="shop",instance="a",cause="cpu"}', values: "0x420"}
       - {series: 'raftfleet_problems{job="shop",instance="a",kind="certificate"}', values: "2x420"}
       - {series: 'raftfleet_problems{job="shop",instance="a",kind="backup_failed"}', values: "1x420"}
       - {series: 'raftfleet_disk_free_bytes{job="shop",instance="a"}', values: "200e9-400e6x420"}
@@ -80,6 +82,7 @@ tests:
           - {labels: '{alertname="RaftfleetGroupsWithoutLeader"}', value: 1}
           - {labels: '{alertname="RaftfleetNodeGone"}', value: 1}
           - {labels: '{alertname="RaftfleetNodeNotJoined"}', value: 1}
+          - {labels: '{alertname="RaftfleetNodeSlow"}', value: 1}
           - {labels: '{alertname="RaftfleetProblem"}', value: 1}
           - {labels: '{alertname="RaftfleetTwoVersions"}', value: 1}
     alert_rule_test:

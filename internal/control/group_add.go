@@ -178,6 +178,7 @@ func (ctl *Control) chooseMembers(c *catalog.Machine, name, typeName string, rep
 type placer struct {
 	nodes    []placement.Node // all that are registered
 	hears    func(ident.NodeID) bool
+	slow     func(ident.NodeID) bool
 	census   placement.Census
 	policy   placement.Policy
 	names    catalog.Names
@@ -186,7 +187,7 @@ type placer struct {
 
 func (ctl *Control) newPlacer(c *catalog.Machine) *placer {
 	return &placer{
-		nodes: planner.Nodes(c, ctl.Limits, ctl.Host.Now()), hears: ctl.Peers.Hears, census: c.Census(), policy: planner.Policy(c, ctl.Limits), names: catalog.NamesOf(c.Nodes()),
+		nodes: planner.Nodes(c, ctl.Limits, ctl.Host.Now()), hears: ctl.Peers.Hears, slow: ctl.Host.Slow, census: c.Census(), policy: planner.Policy(c, ctl.Limits), names: catalog.NamesOf(c.Nodes()),
 	}
 }
 
@@ -215,9 +216,22 @@ func (p *placer) place(name, typeName string, replicas int, l catalog.Labels) ([
 		p.census.Members[node]++
 	}
 	if t.Leader != 0 {
+		t.Leader = p.firstLeader(t)
 		p.census.Leaders[t.Leader]++
 	}
 	return t.Members, t.Leader, nil
+}
+
+// firstLeader returns the leader of a target. If that node is slow, it returns the member that leads least among those that are not.
+func (p *placer) firstLeader(t placement.Target) ident.NodeID {
+	if !p.slow(t.Leader) {
+		return t.Leader
+	}
+	well := slices.DeleteFunc(slices.Clone(t.Members), p.slow)
+	if len(well) == 0 {
+		return t.Leader
+	}
+	return slices.MinFunc(well, func(a, b ident.NodeID) int { return cmp.Compare(p.census.Leaders[a], p.census.Leaders[b]) })
 }
 
 // knowing returns those of the nodes whose programs have a type. They must be a majority of the members that the group would get if all

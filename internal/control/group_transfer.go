@@ -31,6 +31,9 @@ func (ctl *Control) TransferLeader(ctx context.Context, name string, to ident.No
 func (ctl *Control) serveTransfer(ctx context.Context, r transferRequest) error {
 	c := ctl.Catalog.Load()
 	if c != nil {
+		if ctl.Host.Slow(r.To) {
+			return fmt.Errorf("node %s is much slower than its peers, and would hand the leadership on (see fleetctl doctor): %w", catalog.NamesOf(c.Nodes()).Of(r.To), catalog.ErrRefused)
+		}
 		if g, ok := c.GroupByID(r.Group); ok && g.Preferred != r.To {
 			if err := ctl.prefer(ctx, g, r.To); err != nil {
 				return err

@@ -3,24 +3,18 @@ package engine
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
-	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
-// relieveDisk shrinks the log before the disk is full. When the disk is full, it transfers the leaderships to other
-// nodes.
+// relieveDisk shrinks the log before the disk is full.
 func (h *Host) relieveDisk() {
 	if h.wal.Tight() {
 		h.shrinkLog()
 	} else {
 		h.freeing.clear()
-	}
-	if h.wal.Full() {
-		h.leaveFullDisk()
 	}
 }
 
@@ -66,59 +60,6 @@ func (m *member) worthShrinking() bool {
 	}
 	s, found, err := m.host.store.SnapshotInfo(m.key())
 	return err == nil && (!found || s.Index < a.state.Index)
-}
-
-// maxTransfers is how many leaderships are transferred at a time. Each transfer costs an election.
-const maxTransfers = 100
-
-// leaveFullDisk transfers the leaderships of this node to voters on nodes whose disks are not full.
-func (h *Host) leaveFullDisk() {
-	able := make(map[ident.NodeID]bool)
-	h.liveness.mu.Lock()
-	for n, p := range h.liveness.peers {
-		if !p.down && !p.full {
-			able[n] = true
-		}
-	}
-	h.liveness.mu.Unlock()
-	if len(able) == 0 {
-		return
-	}
-	var transfers atomic.Int32
-	h.eachMember(func(m *member) {
-		if transfers.Load() < maxTransfers && m.fenced == 0 && m.core.Role() == consensus.Leader && m.transferAway(able) {
-			transfers.Add(1)
-		}
-	})
-}
-
-// transferAway transfers leadership to the voter on an able node that has most of the log. It returns false if there is
-// none.
-func (m *member) transferAway(able map[ident.NodeID]bool) bool {
-	if m.core.TransferTarget() != 0 {
-		return true
-	}
-	s := m.core.Status()
-	var to consensus.MemberStatus
-	for _, v := range s.Config.Voters {
-		if !able[ident.NodeID(v.Node)] {
-			continue
-		}
-		next := consensus.MemberStatus{ID: v.ID, RecentlyActive: s.Asleep} // then nobody lacks much of the log
-		for _, known := range s.Members {
-			if known.ID == v.ID {
-				next = known
-			}
-		}
-		if next.RecentlyActive && (to.ID == 0 || next.Match > to.Match) {
-			to = next
-		}
-	}
-	if to.ID == 0 || m.core.TransferLeader(to.ID) != nil {
-		return false
-	}
-	m.loop.touch(m)
-	return true
 }
 
 // DiskFull reports whether the disk of a node is full, as far as this node knows.

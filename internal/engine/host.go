@@ -167,6 +167,7 @@ type Host struct {
 	lastConfig atomic.Pointer[decodedConfig] // see decodeConfig
 
 	liveness     liveness
+	speed        speed
 	gone         func(node uint64) bool // isGone, bound once for all members
 	behind       behindGroups
 	roster       roster

@@ -35,6 +35,10 @@ type peerState struct {
 	clockAt int64 // monotonic time of the heartbeat that showed the clock
 	full    bool  // its disk is full
 	rules   uint8 // the newest rules that its program knows, 0 if unknown
+
+	hasVitals bool // its heartbeats have them; those of release 3 do not
+	slow      bool
+	vitals    vitals
 }
 
 const (
@@ -46,6 +50,9 @@ const (
 )
 
 func (h *Host) diskStalled() bool { return h.wal.SyncAge() > diskStall }
+
+// DiskHangs reports whether a write to the log has been running for more than a second. A full disk does not hang.
+func (h *Host) DiskHangs() bool { return h.diskStalled() }
 
 // mayBeHeard returns false if others must take this node for dead, so that its leaders are replaced.
 func (h *Host) mayBeHeard() bool { return !h.diskStalled() && !h.failed.Load() }
@@ -105,9 +112,9 @@ func (h *Host) heard(node ident.NodeID, boot uint64) {
 // A heartbeat contains the node's clock in ns since 1970, how far its log is synced, whether its disk is full, and the newest
 // rules that its program knows:
 //
-//	clock(8) synced(8) full(1) rules(1) [cut(8)]
+//	clock(8) synced(8) full(1) rules(1) [cut(8) [vitals]]
 //
-// cut is there once the node has heard of a backup, see Host.Cut. Release 2 ignores it.
+// cut is the newest backup that the node has heard of, see Host.Cut. Release 2 ignores it, and release 3 the vitals, see vitalsBytes.
 const heartbeatBytes = 18
 
 func appendHeartbeat(b []byte, wall int64, full bool, synced uint64, rules uint8) []byte {
@@ -135,6 +142,7 @@ func (h *Host) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 		p.last, p.down = h.exec.Monotonic(), false
 		if p.boot != boot {
 			p.rules = 0 // it may run another program now
+			p.hasVitals, p.slow = false, false
 		}
 		if len(payload) >= heartbeatBytes {
 			p.clock, p.clockAt = int64(binary.LittleEndian.Uint64(payload))-p.last, p.last
@@ -142,6 +150,9 @@ func (h *Host) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 				l.heardFull.Store(p.last)
 			}
 			p.rules = payload[17]
+			var cause SlowCause
+			cause, p.vitals, p.hasVitals = readVitals(payload[min(len(payload), heartbeatBytes+8):])
+			p.slow = cause != NotSlow
 		}
 		restarted = p.boot != 0 && p.boot != boot
 		p.boot = boot
@@ -190,6 +201,7 @@ func (h *Host) SendHeartbeats() {
 	silent := make(map[ident.NodeID]bool)
 	var clocks []int64
 	var down []ident.NodeID
+	var others []vitals
 	// While this process was paused, it heard nobody, and what the others have sent still waits to be read. So that time does not count.
 	paused := max(0, now-l.checked-2*int64(heartbeatInterval))
 	l.checked = now
@@ -199,6 +211,9 @@ func (h *Host) SendHeartbeats() {
 		if !p.down && now-p.last > int64(nodeTimeout) {
 			p.down = true
 			silent[n] = true
+		}
+		if !p.down && p.hasVitals {
+			others = append(others, p.vitals)
 		}
 		switch {
 		case p.down:
@@ -222,16 +237,16 @@ func (h *Host) SendHeartbeats() {
 	h.clock.follow(now, wall, clocks, len(to))
 	slices.Sort(to)
 	l.stalled.Store(h.diskStalled())
+	cause, own := h.judgeSpeed(now, others)
 	if h.mayBeHeard() {
 		heartbeat := appendHeartbeat(nil, wall, h.wal.Full(), h.wal.Synced(), h.rules)
-		if cut := h.Cut(); cut != 0 {
-			heartbeat = binary.LittleEndian.AppendUint64(heartbeat, cut)
-		}
+		heartbeat = appendVitals(binary.LittleEndian.AppendUint64(heartbeat, h.Cut()), cause, own)
 		for _, n := range to {
 			h.transport.SendHeartbeat(n, heartbeat)
 		}
 	}
 	h.relieveDisk()
+	h.stepBack()
 	if len(silent) > 0 {
 		h.behind.lookAgain()
 	}

@@ -22,7 +22,10 @@ func (h *Host) Loops() int { return len(h.loops) }
 
 // Tick advances the groups' timeouts by HostConfig.Tick. An event loop that is late loses ticks.
 func (h *Host) Tick() {
-	h.clock.atTick.Store(h.exec.Monotonic())
+	now := h.exec.Monotonic()
+	if last := h.clock.atTick.Swap(now); last != 0 {
+		h.speed.pause.Store(max(h.speed.pause.Load(), now-last-int64(h.tick)))
+	}
 	for _, l := range h.loops {
 		l.tick()
 	}

@@ -166,6 +166,7 @@ func (in *Inspector) OwnProblems() []view.Problem {
 	out = append(out, in.troubleProblems()...)
 	out = append(out, in.bugProblems()...)
 	out = append(out, in.diskProblems()...)
+	out = append(out, slowProblems(in.name(), in.Folder, in.Host.Slowness())...)
 	if ahead := in.Host.ClockAhead(); ahead != 0 {
 		out = append(out, clockProblem(in.name(), ahead))
 	}

@@ -364,7 +364,13 @@ func (r *Reconciler) led(ctx context.Context, id ident.GroupID) (*ledGroup, bool
 }
 
 // suited drops the preferred leader of a target while its build serves less than that of this node. See followCatalog for when that ends.
+// A node that drains does not wait for a preferred leader that is slow, if another voter can lead.
 func (r *Reconciler) suited(t target, g *catalog.Group, s *consensus.Status) target {
+	if r.drainWaitsFor(t.preferred) {
+		if other, ok := successor(s, 0, r.ID, r.mayLead); ok {
+			t.preferred = other
+		}
+	}
 	if t.preferred != 0 && t.preferred != r.ID && !r.Host.Suits(t.preferred, g.Type, &s.Config) {
 		t.preferred = 0
 		r.unsuited.Store(true)
@@ -466,7 +472,7 @@ func (r *Reconciler) reportEnded(ctx context.Context, l *ledGroup) time.Duration
 
 // mayLead reports whether a node can be given leadership.
 func (r *Reconciler) mayLead(id ident.NodeID) bool {
-	if !r.Peers.Stays(id) || r.Host.DiskFull(id) {
+	if !r.Peers.Stays(id) || r.Host.DiskFull(id) || r.Host.Slow(id) {
 		return false
 	}
 	c := r.Catalog.Load()

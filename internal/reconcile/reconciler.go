@@ -74,6 +74,7 @@ func New(c Config) *Reconciler { return &Reconciler{Config: c, queue: newQueue()
 
 // Start begins all work. It ends with the scope Config.Exec.
 func (r *Reconciler) Start() {
+	r.Host.SetMayLead(r.mayLead)
 	r.Exec.Background(r.hostMembers)
 	r.Exec.Background(r.catchUpOnce)
 	r.Exec.Background(r.followCatalog)

@@ -170,10 +170,11 @@ func (r *Reconciler) awaitPreferred(id ident.NodeID) {
 		return
 	}
 	r.Exec.Background(func(ctx context.Context) {
-		for r.Exec.Sleep(ctx, preferredRetry) && active() && !r.mayLead(id) {
+		due := func() bool { return r.mayLead(id) || r.drainWaitsFor(id) }
+		for r.Exec.Sleep(ctx, preferredRetry) && active() && !due() {
 		}
 		r.awaited.Delete(id)
-		if c := r.Catalog.Current(); c != nil && ctx.Err() == nil && r.mayLead(id) {
+		if c := r.Catalog.Current(); c != nil && ctx.Err() == nil && due() {
 			for g := range c.EachGroup() {
 				if g.Preferred == id && r.Leads(g.ID) {
 					r.queue.add(g.ID, r.Exec.Now())
@@ -181,4 +182,14 @@ func (r *Reconciler) awaitPreferred(id ident.NodeID) {
 			}
 		}
 	})
+}
+
+// drainWaitsFor reports whether this node drains, and another one that should take leaderships from it is slow.
+func (r *Reconciler) drainWaitsFor(preferred ident.NodeID) bool {
+	c := r.Catalog.Load()
+	if c == nil || preferred == r.ID || !r.Host.Slow(preferred) {
+		return false
+	}
+	self, _ := c.Node(r.ID)
+	return self.State == placement.Draining
 }

@@ -120,8 +120,8 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard58_ALeaderThatKnowsNoTimeWaits$",
 	},
 	{
-		Name: "leader-stays-on-a-full-disk", Hazard: 23, File: "internal/engine/disk.go", Level: ByTest,
-		Old: "if h.wal.Full() {\n\t\th.leaveFullDisk()", New: "if false {\n\t\th.leaveFullDisk()",
+		Name: "leader-stays-on-a-full-disk", Hazard: 23, File: "internal/engine/step_back.go", Level: ByTest,
+		Old: "full := h.wal.Full()", New: "full := false",
 		Why:      "disks have room again when a run is judged",
 		CaughtBy: "./internal/engine -run ^TestLeadershipLeavesAFullDisk$",
 	},

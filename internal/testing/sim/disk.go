@@ -34,8 +34,9 @@ type disk struct {
 	refused   bool // and a start detected it
 	flipped   flippedBit
 	harm      harm
-	stallFor  int64
-	closing   bool // the process is shutting down
+	stallFor  int64 // the next sync takes so long
+	slowBy    int64 // and each one so long
+	closing   bool  // the process is shutting down
 }
 
 // unsound reports whether the members on the disk may be of no use.
@@ -94,9 +95,9 @@ func (d *disk) change(op crashfs.Op) error {
 		}
 		return err
 	}
-	if op.Kind == "sync" && d.stallFor > 0 && d.n.process.current != nil {
+	if op.Kind == "sync" && (d.stallFor > 0 || d.slowBy > 0 && d.n.inTurn) && d.n.process.current != nil {
 		w := d.n.w
-		until := w.now + d.stallFor
+		until := w.now + max(d.stallFor, d.slowBy)
 		d.stallFor = 0
 		w.at(until, d.n, func() {}) // an event, so that the wait below ends
 		if !d.n.process.wait(func() bool { return w.now >= until }) {
@@ -140,7 +141,7 @@ func (d *disk) pass(kind string) error {
 }
 
 // slow reports whether the next sync hangs.
-func (d *disk) slow() bool { return d.stallFor > 0 && !d.dying && !d.closing }
+func (d *disk) slow() bool { return d.stallFor+d.slowBy > 0 && !d.dying && !d.closing }
 
 // fall leaves on the disk what is on it when the process is gone.
 func (d *disk) crash() {

@@ -49,7 +49,7 @@ func (f *fleetRun) callRarely(n *name) {
 	f.after(f.plan.config.SleepAfter+time.Duration(f.about(time.Second)), func() {
 		switch m := f.anyServing(); {
 		case f.healing:
-		case m == nil:
+		case m == nil || f.plan.slowDisks && f.now < f.idleUntil:
 			f.callRarely(n)
 		default:
 			f.callOnce(m, n, func() { f.callRarely(n) })

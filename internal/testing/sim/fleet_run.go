@@ -106,6 +106,9 @@ func (f *fleetRun) start() {
 	if p.oneMove {
 		f.allowOneMove()
 	}
+	if p.slowDisks {
+		f.slowDisks()
+	}
 	if p.recovers {
 		f.after(time.Duration(5*time.Second)+time.Duration(f.about(5*time.Second)), f.loseCatalog)
 	}

@@ -103,7 +103,7 @@ func (w *world) endFaults() {
 	w.net.loss, w.net.delay, w.idleUntil = 0, 0, 0
 	for _, n := range w.nodes {
 		d := n.disk
-		d.ops, d.failIn, d.stallFor, d.powerLost = -1, -1, 0, false
+		d.ops, d.failIn, d.stallFor, d.slowBy, d.powerLost = -1, -1, 0, 0, false
 		d.hasRoom()
 		n.clock.drift(w.now, trueRate)
 		n.clock.shift += epoch + w.set + w.now - n.clock.wall(w.now)

@@ -50,6 +50,7 @@ type Plan struct {
 	callTimeout, lateJoiner time.Duration
 	rooms                   bool // there are groups that are created on first use
 	bank                    bool // there are transactions and messages
+	slowDisks               bool // see fleetRun.slowDisks; no seed draws it
 	oneMove                 bool // an operator allows one move at a time from the beginning
 	rivals                  bool // two operators recover each lost catalog, not only some
 	recovers                bool // the catalog loses the majority of its voters, and is recovered: every eighth seed

@@ -46,6 +46,7 @@ const (
 	Undone       Invariant = "a command that fails or is not committed leaves nothing"
 	Carried      Invariant = "a build keeps the fields that it does not know"
 	Serial       Invariant = "transactions are strictly serializable, and messages arrive once"
+	StepsBack    Invariant = "only a node that is slower than its peers leads nothing, until it is well"
 	Replays      Invariant = "a plan gives one run"
 )
 

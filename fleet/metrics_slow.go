@@ -1,0 +1,21 @@
+package fleet
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftfleet/raftfleet/internal/engine"
+)
+
+var nodeSlow = prometheus.NewDesc("raftfleet_node_slow",
+	"1 while the node hands over its leaderships and gets none, because it is much slower than its peers. The cause is disk or cpu.", []string{"cause"}, nil)
+
+func collectSlow(h *engine.Host, to chan<- prometheus.Metric) {
+	is := h.Slowness().Cause
+	for _, cause := range []engine.SlowCause{engine.SlowDisk, engine.SlowCPU} {
+		value := 0.0
+		if cause == is {
+			value = 1
+		}
+		to <- prometheus.MustNewConstMetric(nodeSlow, prometheus.GaugeValue, value, cause.String())
+	}
+}

@@ -1,0 +1,34 @@
+package inspect
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/engine"
+)
+
+// slowProblems says why a node has stepped back, if it is much slower than its peers.
+func slowProblems(node, folder string, s engine.Slowness) []view.Problem {
+	var cause, remedy string
+	switch s.Cause {
+	case engine.SlowDisk:
+		cause, remedy = "a sync of its log takes", "look for other users of the volume of "+folder+", for a limit on its I/O, and for errors in the kernel's log"
+	case engine.SlowCPU:
+		cause, remedy = "its process keeps waiting for a CPU for", "raise its CPU quota, or move other work off its machine"
+	default:
+		return nil
+	}
+	const unit = 100 * time.Microsecond
+	reason := fmt.Sprintf("it is much slower than its peers, so it hands over its leaderships and gets none: %s %s", cause, s.Own.Round(unit))
+	if s.Peers > 0 {
+		reason += fmt.Sprintf(" (peers: %s)", max(unit, s.Peers.Round(unit)))
+	}
+	if s.WellIn > 0 {
+		reason = fmt.Sprintf("it was much slower than its peers (%s, delays of %s), and gets no leaderships yet", s.Cause, s.Own.Round(unit))
+		remedy = fmt.Sprintf("wait: it leads again if it stays fast for another %s. If it is slow whenever it leads, %s", max(time.Second, s.WellIn.Round(time.Second)), remedy)
+	} else {
+		remedy += "; it leads again by itself when it is well. If it stays slow, drain and replace it"
+	}
+	return []view.Problem{{Kind: "node_slow", Thing: node, Reason: reason, Remedy: remedy}}
+}
