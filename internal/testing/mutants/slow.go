@@ -1,7 +1,7 @@
 package mutants
 
 const (
-	slowDiskStory = "./internal/testing/sim -run ^TestHazard250_"
+	slowDiskStory = "./internal/testing/sim -run ^TestHazard250_ -fleetseeds=20"
 	noSlowDisks   = "the disks of ordinary seeds are never slow for long"
 )
 
