@@ -75,7 +75,7 @@ func (y *stay) countFor(group string) error {
 
 // awaitTurn lets a call wait for earlier ones of its group.
 func (y *stay) awaitTurn(ctx context.Context) (err error) {
-	if y.turn, err = y.server.turns.await(ctx, y.user, len(y.body)); err != nil {
+	if y.turn, err = y.server.awaitTurn(ctx, y.user, len(y.body)); err != nil {
 		return NewError(KindOverloaded, "", err)
 	}
 	return nil

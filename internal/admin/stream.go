@@ -231,7 +231,7 @@ func (t *callStream) call(c streamCall) {
 
 func (t *callStream) answer(ctx context.Context, q *callstream.Request) callstream.Answer {
 	if takesTurn(q.NeedsLeader(), len(q.Body)) {
-		turn, err := t.server.turns.await(ctx, t.user(q.Name), len(q.Body))
+		turn, err := t.server.awaitTurn(ctx, t.user(q.Name), len(q.Body))
 		if err != nil {
 			f := callstream.Refusal(group.NotProposed, err)
 			f.Retry = true

@@ -2,8 +2,10 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -41,6 +43,15 @@ type turn struct {
 
 // takesTurn reports whether a call must wait for its turn. Small queries that need no leader pass those that wait for one.
 func takesTurn(needsLeader bool, size int) bool { return needsLeader || size > smallBytes }
+
+// awaitTurn is turns.await, and counts a refusal unless the caller has left.
+func (s *Server) awaitTurn(ctx context.Context, u share.User, size int) (turn, error) {
+	t, err := s.turns.await(ctx, u, size)
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		s.options.Refusals.Add(time.Now(), u, share.Requests)
+	}
+	return t, err
+}
 
 // await waits until a call of a size may begin.
 func (ts *turns) await(ctx context.Context, u share.User, size int) (turn, error) {
