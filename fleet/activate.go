@@ -15,7 +15,8 @@ import (
 //
 // On an active node Activate changes nothing, but returns an error if the zone is another one. A node that restarts
 // continues with its members, also in another zone. It gets new ones only after it has stayed for a while (the limit
-// trust_after).
+// trust_after). A node that was drained by [Node.Drain] stays drained: Activate returns nil when it has entered the fleet, and the node
+// gets no members until [Node.Undrain].
 func (n *Node) Activate(ctx context.Context, zone string) error {
 	if err := CheckZone(zone); err != nil {
 		return err

@@ -117,6 +117,7 @@ func (n adminNode) Backup(ctx context.Context, w io.Writer, o view.BackupOptions
 // Ready returns an error if the node should get no new work: it has not joined a fleet, the catalog has no leader, its disk has hung
 // for a second, or the node is draining. A node whose disk is full, or that is slow, stays ready: it passes calls on.
 // A node that only calls groups, and so was never activated, is ready while it hears an active node.
+// A node that an operator has drained is ready again once Activate has returned, as after a restart, so that rolling updates go on.
 func (n *Node) Ready() error {
 	if err := n.Live(); err != nil {
 		return err
@@ -138,7 +139,7 @@ func (n *Node) Ready() error {
 	if info, ok := n.host.Info(n.catalog.Group()); !ok || info.Leader == 0 {
 		return errors.New("fleet: the catalog has no leader")
 	}
-	if me, ok := c.Node(n.id); !ok || (me.State != placement.Active && me.State != placement.Suspect) {
+	if me, ok := c.Node(n.id); !ok || (me.State != placement.Active && me.State != placement.Suspect && !n.bootstrap.ActivatedDrained(&me)) {
 		return fmt.Errorf("fleet: node %s is %s", n.cfg.Name, me.State)
 	}
 	return nil

@@ -9,12 +9,14 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/control"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
 // Deactivate drains the node: it gets no new members, and its leaderships and members move to other nodes. It returns
 // when the node has no members left and is inactive. If ctx ends first, the drain continues, and Deactivate can be
-// called again. progress may be nil; it is called whenever the progress changes.
+// called again. progress may be nil; it is called whenever the progress changes. The next Activate ends this drain,
+// but not one of [Node.Drain].
 func (n *Node) Deactivate(ctx context.Context, progress func(view.DrainProgress)) error {
 	return n.drainWhile(ctx, func(p view.DrainProgress, changed bool) error {
 		if changed && progress != nil {
@@ -30,6 +32,7 @@ func (n *Node) drainWhile(ctx context.Context, look func(p view.DrainProgress, c
 	if _, hosted := n.host.Info(n.catalog.Group()); !hosted {
 		return nil // the node was never active
 	}
+	n.bootstrap.Leaving()
 	listed, drained, err := n.listedState(ctx)
 	switch {
 	case err != nil:
@@ -37,7 +40,7 @@ func (n *Node) drainWhile(ctx context.Context, look func(p view.DrainProgress, c
 	case !listed:
 		return n.bootstrap.Left(ctx)
 	case !drained:
-		if err := n.Drain(ctx, n.id.String()); err != nil {
+		if err := n.setState(ctx, control.StateRequest{Node: n.id.String(), To: placement.Draining}); err != nil {
 			return err
 		}
 		if err := n.peers.Gossip.UpdateMeta(func(m *gossip.Meta) { m.State = gossip.StateDraining }); err != nil {

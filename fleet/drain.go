@@ -10,21 +10,34 @@ import (
 )
 
 // Drain starts the drain of a node, by name or id: its leaderships and members move to other nodes. DrainProgress
-// returns how far it is. A program drains its own node with Deactivate or Shutdown.
+// returns how far it is. The drain holds until Undrain, also if the node restarts, is declared dead or leaves the list of nodes. While a node
+// of the fleet runs release 3, it ends with the next start of the drained node; [view.Node.Drained] tells which it is. The error is ErrRefused for a dead node.
+//
+// A program drains its own node with Deactivate or Shutdown. That drain ends with the next Activate.
 func (n *Node) Drain(ctx context.Context, node string) error {
-	return n.setState(ctx, node, placement.Draining)
+	return n.setState(ctx, control.StateRequest{Node: node, To: placement.Draining, Lasts: true})
 }
 
-// Undrain makes a drained or draining node active again.
+// Undrain makes a drained or draining node active again. The error is ErrRefused if the node does not run.
 func (n *Node) Undrain(ctx context.Context, node string) error {
-	return n.setState(ctx, node, placement.Active)
+	return n.setState(ctx, control.StateRequest{Node: node, To: placement.Active})
 }
 
-func (n *Node) setState(ctx context.Context, node string, to placement.State) error {
+// Drained reports whether a drain of [Node.Drain] holds for this node, by its own copy of the catalog.
+func (n *Node) Drained() bool {
+	c := n.catalog.Load()
+	if c == nil {
+		return false
+	}
+	me, _ := c.Node(n.id)
+	return me.Drained()
+}
+
+func (n *Node) setState(ctx context.Context, r control.StateRequest) error {
 	ctx, cancel := n.router.WithTimeout(ctx)
 	defer cancel()
-	if err := n.control.Do(ctx, control.Request{State: &control.StateRequest{Node: node, To: to}}); err != nil {
-		return fmt.Errorf("fleet: make node %q %s: %w", node, to, err)
+	if err := n.control.Do(ctx, control.Request{State: &r}); err != nil {
+		return fmt.Errorf("fleet: make node %q %s: %w", r.Node, r.To, err)
 	}
 	return nil
 }

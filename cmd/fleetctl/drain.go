@@ -23,7 +23,7 @@ func newNodeDrain(a *app) *cobra.Command {
 		Use:   "drain NODE",
 		Short: "Move all leaders and members away from a node",
 		Long: "drain moves all leaders and members away from a node, and gives it no new ones. It waits until they\n" +
-			"have left. If you interrupt it, the drain continues. undrain cancels it.\n" +
+			"have left. If you interrupt it, the drain continues. It holds until undrain, also if the node restarts.\n" +
 			"With --dry-run it only shows what would move, what could not, and which groups would be in fewer\n" +
 			"zones.",
 		Args:              arguments("NODE"),
@@ -46,6 +46,7 @@ func newNodeDrain(a *app) *cobra.Command {
 				return err
 			}
 			a.notePause(ctx)
+			a.noteShortDrain(ctx, node)
 			if noWait {
 				return a.say(map[string]any{"done": "drain", "node": node, "waited": false}, "node %s is draining", node)
 			}
@@ -71,6 +72,13 @@ func newNodeDrain(a *app) *cobra.Command {
 func (a *app) notePause(ctx context.Context) {
 	if b, err := a.balance(ctx); err == nil && b.Pause != nil {
 		fmt.Fprintln(a.errs, quote.Line("note: moves are "+pausedBy(b.Pause)+"; its members stay until fleetctl balance resume"))
+	}
+}
+
+// noteShortDrain warns if the fleet cannot record that the drain lasts.
+func (a *app) noteShortDrain(ctx context.Context, node string) {
+	if d, err := ask(ctx, a, question.NodeDetail, question.About{Node: node}); err == nil && !d.Drained && d.State != view.StateActive {
+		fmt.Fprintln(a.errs, "note: until all nodes are upgraded from release 3, a restart of the node ends its drain; repeat it then")
 	}
 }
 

@@ -20,6 +20,7 @@ func newNodeWait(a *app) *cobra.Command {
 		Short: "Wait until a node is active, its groups serve and its members have caught up",
 		Long: "wait returns when a node is active, each of its groups has a leader or elects one when it is called, and its members have caught up.\n" +
 			"Members whose data was damaged must be rebuilt first.\n" +
+			"A node that an operator has drained counts as active.\n" +
 			"It also waits for a node that the fleet does not know yet. To restart a fleet node by node, use\n" +
 			"\n" +
 			"  fleetctl node check N && restart N && fleetctl node wait N",
@@ -39,7 +40,7 @@ func newNodeWait(a *app) *cobra.Command {
 			if a.json() {
 				return a.printJSON(d)
 			}
-			return a.say(nil, "node %s is active, with %s", d.Name, plural(d.Members, "member"))
+			return a.say(nil, "node %s is %s, with %s", d.Name, d.State, plural(d.Members, "member"))
 		},
 	}
 	cmd.Flags().DurationVar(&limit, "wait-timeout", 5*time.Minute, "time limit for waiting; then the exit code is 5 (0 = no limit). --timeout alone sets it too")
@@ -74,7 +75,7 @@ func lacks(d *view.NodeDetail) string {
 	switch {
 	case !d.Alive:
 		return "it is not heard"
-	case d.State != "active":
+	case d.State != view.StateActive && (!d.Drained || d.State == view.StateDead):
 		return "it is " + d.State
 	}
 	switch {

@@ -157,6 +157,11 @@ func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) 
 			}
 			active = true
 			ticker.Stop()
+			if node.Drained() {
+				log.Info("node has joined, and stays drained until fleetctl node undrain", "zone", s.Zone)
+				notify("READY=1\nSTATUS=started drained in zone " + s.Zone)
+				break
+			}
 			log.Info("node is active", "zone", s.Zone)
 			notify("READY=1\nSTATUS=active in zone " + s.Zone)
 		case <-ticker.C:

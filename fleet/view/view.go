@@ -92,6 +92,8 @@ type Node struct {
 	Reason  string    `json:"reason,omitempty"` // why it is in State, if known
 	Addr    string    `json:"addr"`             // where other nodes reach it
 	Admin   string    `json:"admin,omitempty"`  // its admin API
+	// Drained says that an operator has drained the node, which holds through restarts until it is undrained.
+	Drained bool `json:"drained,omitempty"`
 	// Labels are those of fleet.Config.Labels.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Build identifies the program that the node has published last. It is empty until then, and while a node of the fleet runs release 2.

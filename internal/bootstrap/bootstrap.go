@@ -78,6 +78,8 @@ type Bootstrap struct {
 	zone     string
 	renewed  time.Time // see renewPause
 
+	drainedAt atomic.Int64 // of the operator's drain under which Activate returned last, see ActivatedDrained
+
 	lastRestored string // the last Config.Restored of this folder
 
 	following  sync.Mutex // held to follow another catalog, and to start or delete copies; guards replaced
@@ -107,6 +109,12 @@ func (b *Bootstrap) Activate(ctx context.Context, zone string) error {
 	}
 	if err := b.takePart(ctx, zone); err != nil {
 		return fmt.Errorf("fleet: activate node %s in fleet %s: %w", b.Name, b.Fleet, b.ExplainUnreached(err))
+	}
+	if me := b.listed(); me.Drained() {
+		b.zone = zone
+		b.drainedAt.Store(me.DrainedAt)
+		b.tellState()
+		return nil
 	}
 	if b.zone != zone {
 		b.zone = zone
@@ -143,18 +151,31 @@ func (b *Bootstrap) takePart(ctx context.Context, zone string) error {
 	return b.enter(ctx, zone)
 }
 
-// isListed reports whether this node's copy of the catalog lists it as active in a zone.
-func (b *Bootstrap) isListed(zone string) bool {
-	c := b.Catalog.Current()
-	if c == nil {
-		return false
+// listed returns this node as its copy of the catalog has it, or the zero value.
+func (b *Bootstrap) listed() (me catalog.Node) {
+	if c := b.Catalog.Current(); c != nil {
+		me, _ = c.Node(b.ID)
 	}
-	node, ok := c.Node(b.ID)
-	return ok && node.State == placement.Active && node.Zone == zone
+	return me
 }
 
+// isListed reports whether this node's copy of the catalog lists it in a zone, as active or as drained by an operator.
+func (b *Bootstrap) isListed(zone string) bool {
+	me := b.listed()
+	return me.Zone == zone && (me.State == placement.Active || me.Drained() && me.State != placement.Dead && me.Member != 0)
+}
+
+// ActivatedDrained reports whether Activate has returned under the operator's drain that the node has now, and the node has not begun to
+// leave since.
+func (b *Bootstrap) ActivatedDrained(me *catalog.Node) bool {
+	return me.Drained() && me.State != placement.Dead && b.drainedAt.Load() == me.DrainedAt
+}
+
+// Leaving records that the node has begun to drain itself.
+func (b *Bootstrap) Leaving() { b.drainedAt.Store(0) }
+
 // enter registers the node, gives it its copy of the catalog, and waits until
-// the catalog lists it as active. If the catalog is recovered meanwhile, it begins again with the new one. It also does so if
+// the catalog lists it as active, unless an operator has drained it. If the catalog is recovered meanwhile, it begins again with the new one. It also does so if
 // its member turns out to be damaged, unless that is a new one already.
 func (b *Bootstrap) enter(ctx context.Context, zone string) error {
 	for {
@@ -210,7 +231,8 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 		}
 		if c := b.Catalog.Current(); c != nil {
 			if node, ok := c.Node(b.ID); ok && node.Member == me.Member && node.Zone == zone && !b.mustPublish(c) {
-				if me.State == placement.Active && node.State == placement.Active {
+				drained := me.State == placement.Draining || me.State == placement.Inactive // only an operator's drain outlasts a registration
+				if drained || me.State == placement.Active && (node.State == placement.Active || node.Drained()) {
 					return errors.Join(b.Router.AwaitCopy(ctx), b.dropReplaced())
 				}
 				if me.State != placement.Active {

@@ -55,6 +55,7 @@ const (
 	kindFinishAdoption
 	kindSetBuild
 	kindSetLife
+	kindSetDrain
 )
 
 func newCommand(k kind) Command {
@@ -107,6 +108,8 @@ func newCommand(k kind) Command {
 		return new(SetBuild)
 	case kindSetLife:
 		return new(SetLife)
+	case kindSetDrain:
+		return new(SetDrain)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 // member, with two exceptions: a node that was dead, inactive or draining is joining again, and
 // a node that lost its member because it was dead or forgotten gets the one that it still Has,
 // or a new one. A node that registers again was away or has restarted; Returned has that time.
+// A node that an operator has drained does not join: it is draining or inactive, see SetDrain.
 //
 // Start is changed by compare-and-set. If the registered start is neither Start nor After,
 // nothing changes, and the result is the node as it is. If the registered start is an earlier
@@ -67,7 +68,7 @@ func (r *RegisterNode) check() error {
 
 func (r *RegisterNode) apply(m *Machine, at moment) (func(*coder), error) {
 	m.forgetStarts(r.Restored)
-	next := Node{ID: r.ID, State: placement.Joining, Since: at.time}
+	next := Node{ID: r.ID, State: placement.Joining, Since: at.time, DrainedAt: m.drainedAt(r.ID)}
 	if known, ok := m.nodes[r.ID]; ok {
 		if s := known.Start; s.Number != 0 && s != r.Start && (s != r.After || s.Number > r.Start.Number) {
 			return nodeResult(known), nil
@@ -82,8 +83,12 @@ func (r *RegisterNode) apply(m *Machine, at moment) (func(*coder), error) {
 	case next.State != placement.Joining || next.Returned != 0:
 		next.Returned = at.time
 	}
-	switch next.State {
-	case placement.Dead, placement.Inactive, placement.Draining:
+	switch leaves := next.State == placement.Inactive || next.State == placement.Draining; {
+	case next.Drained():
+		if !leaves {
+			next.State, next.Since, next.Reason, next.Forgotten = placement.Draining, at.time, ReasonDrained, false
+		}
+	case leaves, next.State == placement.Dead:
 		// The node registers, so it is alive and wants to take part.
 		next.State, next.Since, next.Reason, next.Forgotten = placement.Joining, at.time, "", false
 	}
@@ -172,6 +177,9 @@ func (s *SetNodeState) apply(m *Machine, at moment) (func(*coder), error) {
 	}
 	if len(s.IfState) > 0 && !slices.Contains(s.IfState, known.State) {
 		return nil, refuse(ErrStateMoved, "node %s is %s since then: look again", s.ID, known.State)
+	}
+	if known.Drained() && s.To != placement.Draining && s.To != placement.Inactive && s.To != placement.Dead {
+		return nil, refuse(ErrStateMoved, "an operator has drained node %s: undrain it", s.ID)
 	}
 	m.time = max(at.time, s.Now)
 	next := *known

@@ -39,9 +39,10 @@ type tables struct {
 	unused     *btree.BTreeG[unusedGroup] // by name
 	settings   map[string]string          // replaced, never changed
 	nextGroup  uint64
-	nextMember uint64 // of the catalog's own group
-	origin     origin // zero in the first catalog of the fleet
-	hasLives   bool   // a SetLife was applied, so all nodes can read lives
+	nextMember uint64  // of the catalog's own group
+	origin     origin  // zero in the first catalog of the fleet
+	hasLives   bool    // a SetLife or SetDrain was applied, so all nodes can read lives and drains
+	drains     []drain // the oldest first
 
 	// Derived from the state.
 	archives  map[string]*Group
@@ -79,7 +80,7 @@ func (m *Machine) clear() {
 	m.apart = btree.NewG(degree, func(a, b *Group) bool { return a.ID < b.ID })
 	m.ended, m.endedByID, m.ofType = newEnded(), make(map[ident.GroupID]*Ended), make(map[string]int)
 	m.archives, m.lingering, m.hasLives = make(map[string]*Group), make(map[string]int), false
-	m.unused = newUnused()
+	m.unused, m.drains = newUnused(), nil
 	m.settings = make(map[string]string)
 	m.hosted, m.members, m.census = make(map[ident.NodeID]int), make(map[ident.NodeID]int), newCensus()
 	m.unsettled, m.shared = btree.NewG(degree, func(a, b *Group) bool { return compareNames(a, b) < 0 }), shared{}

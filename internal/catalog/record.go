@@ -40,6 +40,9 @@ type Node struct {
 	BuildSince int64 // log time, in ns since 1970, since when some node has had this build
 	Boot       uint64
 	Types      placement.KnownTypes
+
+	// DrainedAt is the log time, in ns since 1970, of an operator's drain that has not ended, else 0. The results of commands lack it.
+	DrainedAt int64
 }
 
 // Has reports whether the node has all of the given labels.

@@ -17,7 +17,7 @@ import (
 
 const (
 	snapshotVersion = 15
-	// versionWithoutLives is the format of release 3. It is written until a group has lingered, see SetLife.
+	// versionWithoutLives is the format of release 3. It is written until a group has lingered or a node was drained, see SetLife and SetDrain.
 	versionWithoutLives = 14
 	// versionWithoutBuilds is the format of release 2. It is written until a node has published its build, see SetBuild.
 	versionWithoutBuilds = 13
@@ -38,7 +38,8 @@ type image struct {
 	endedTree                    *btree.BTreeG[*Ended] // the ended groups of an image that will be written
 	unused                       *btree.BTreeG[unusedGroup]
 	settings                     []setting // by key
-	shared                       shared    // of an image that was read: the parts that its groups share
+	drains                       []drain
+	shared                       shared // of an image that was read: the parts that its groups share
 }
 
 // Snapshot copies the current state. The returned function writes the copy. It may be called
@@ -51,7 +52,7 @@ func (m *Machine) image() *image {
 	m.mu.Lock() // cloning a tree marks both sides as shared, which is a write
 	defer m.mu.Unlock()
 	img := &image{index: m.index, time: m.time, nextGroup: m.nextGroup, nextMember: m.nextMember, origin: m.origin, groups: m.groups.clone(), apartTree: m.apart.Clone(),
-		endedTree: m.ended.Clone(), unused: m.unused.Clone(), settings: sortedSettings(m.settings)}
+		endedTree: m.ended.Clone(), unused: m.unused.Clone(), settings: sortedSettings(m.settings), drains: slices.Clone(m.drains)}
 	img.nodes = slices.SortedFunc(maps.Values(m.nodes), func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
 	if img.version = versionWithoutBuilds; m.hasLives {
 		img.version = snapshotVersion
@@ -123,6 +124,9 @@ func (img *image) tail(c *coder) {
 	if c.err == nil && img.version > versionWithoutBuilds {
 		img.builds(c)
 	}
+	if img.version > versionWithoutLives {
+		list(c, &img.drains, maxDrains, drainFields)
+	}
 }
 
 // record visits the record that *p points to. When reading, it first creates the record.
@@ -180,6 +184,12 @@ func (m *Machine) take(img *image) {
 	m.index, m.seen, m.time, m.nextGroup, m.nextMember, m.origin = img.index, img.index, img.time, img.nextGroup, img.nextMember, img.origin
 	for _, n := range img.nodes {
 		m.nodes[n.ID] = n
+	}
+	m.drains = img.drains
+	for _, d := range m.drains {
+		if n := m.nodes[d.node]; n != nil {
+			n.DrainedAt = d.at
+		}
 	}
 	m.buildsChanged()
 	m.enterTable(img.table)

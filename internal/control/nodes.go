@@ -17,6 +17,8 @@ import (
 type StateRequest struct {
 	Node string // name or id
 	To   placement.State
+	// Lasts makes it an operator's drain, which a restart does not end. It has no effect while a node runs release 3.
+	Lasts bool `msgpack:",omitempty"`
 }
 
 func (ctl *Control) setNodeState(ctx context.Context, c *catalog.Machine, r *StateRequest) error {
@@ -25,19 +27,35 @@ func (ctl *Control) setNodeState(ctx context.Context, c *catalog.Machine, r *Sta
 	if err != nil {
 		return err
 	}
-	from := []placement.State{placement.Active, placement.Suspect, placement.Joining}
-	reason := "drained by an operator, or its process is stopping"
-	if r.To == placement.Active {
-		from, reason = []placement.State{placement.Draining, placement.Inactive}, "undrained by an operator"
-		if !ctl.Peers.Hears(node.ID) {
-			return fmt.Errorf("node %s is not heard: start it first: %w", node.Name, catalog.ErrRefused)
+	drains := r.To == placement.Draining
+	from, reason := []placement.State{placement.Active, placement.Suspect, placement.Joining}, "its process is stopping, or has deactivated it"
+	switch {
+	case !drains && !ctl.Peers.Hears(node.ID):
+		return fmt.Errorf("node %s is not heard: start it first: %w", node.Name, catalog.ErrRefused)
+	case !drains:
+		from, reason = []placement.State{placement.Draining, placement.Inactive}, catalog.ReasonUndrained
+	case r.Lasts:
+		reason = catalog.ReasonDrained
+	}
+	reached := func(n catalog.Node) bool { return n.State == r.To || drains && n.State == placement.Inactive }
+	switch {
+	case node.Drained() && (r.Lasts || !drains), r.Lasts && ctl.Host.KnowsLives():
+		if _, err := ctl.Router.Propose(ctx, &catalog.SetDrain{ID: node.ID, Drained: drains}); err != nil || node.Drained() == drains {
+			return err
 		}
-	}
-	if node.State == r.To || (r.To == placement.Draining && node.State == placement.Inactive) {
+	case reached(node):
 		return nil
-	}
-	if _, err = ctl.Router.Propose(ctx, &catalog.SetNodeState{ID: node.ID, To: r.To, Reason: reason, IfState: from}); err != nil {
-		return err
+	default:
+		_, err = ctl.Router.Propose(ctx, &catalog.SetNodeState{ID: node.ID, To: r.To, Reason: reason, IfState: from})
+		if errors.Is(err, catalog.ErrStateMoved) { // perhaps somebody else has done the same
+			ctl.Router.CatchUpBriefly(ctx)
+			if now, ok := c.Node(node.ID); ok && reached(now) {
+				return nil
+			}
+		}
+		if err != nil {
+			return err
+		}
 	}
 	ctl.Events.Add(view.Event{Kind: "node_" + r.To.String(), Node: node.Name, Detail: reason})
 	return nil

@@ -16,7 +16,7 @@ func (in *Inspector) viewNode(node catalog.Node, ns catalog.Names, members int, 
 	v := view.Node{
 		ID: node.ID, Name: ns.Of(node.ID), Zone: node.Zone, State: node.State.String(), Alive: in.Peers.Hears(node.ID) || in.Peers.Starting(&node),
 		Members: members, Leaders: table.each[node.ID], Weight: node.Weight, Since: time.Unix(0, node.Since).UTC(), Reason: node.Reason,
-		Addr: node.Wire, Admin: node.Admin, Labels: node.Labels.Map(),
+		Addr: node.Wire, Admin: node.Admin, Labels: node.Labels.Map(), Drained: node.Drained(),
 	}
 	if node.Build != nil {
 		v.Build = node.Build.ID()

@@ -188,7 +188,7 @@ func (n *Node) setState(ctx context.Context, method, node, state string) error {
 	defer n.mu.Unlock()
 	i, err := n.node(node)
 	if err == nil {
-		n.Fleet.Nodes[i].State = state
+		n.Fleet.Nodes[i].State, n.Fleet.Nodes[i].Drained = state, method == "Drain"
 	}
 	return err
 }
