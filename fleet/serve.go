@@ -191,10 +191,8 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 			return encode(n.router.LocateAll(r.Names))
 		case r.Session != 0:
 			return encode(n.router.LocateEnded(ctx, r.Name, group.CommandID{Session: r.Session, Sequence: r.Sequence}))
-		case r.Now:
-			return encode(n.router.LocateNow(ctx, r.Name))
 		}
-		return encode(n.router.LocateHere(ctx, r.Name))
+		return encode(n.router.ServeLocate(ctx, r))
 	case rpc.OpObserve, rpc.OpDamaged, rpc.OpTransferNext, rpc.OpSizes, rpc.OpCalls:
 		return n.reconciler.Serve(ctx, b)
 	case rpc.OpGivenUp:

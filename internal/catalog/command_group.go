@@ -91,9 +91,14 @@ func (m *Machine) mayCreate(names []string, typeName string, maxOfType int) erro
 // nameOpen refuses a name that has an archive.
 func (m *Machine) nameOpen(name string) error {
 	if _, kept := m.archives[name]; kept {
-		return refuse(ErrArchived, "the state of group %q is archived: restore the group, or drop the archive", name)
+		return ArchivedError(name)
 	}
 	return nil
+}
+
+// ArchivedError returns the ErrArchived for a name.
+func ArchivedError(name string) error {
+	return refuse(ErrArchived, "the state of group %q is archived: restore the group, or drop the archive", name)
 }
 
 // roomFor refuses new groups if the fleet would have more than MaxGroups, or more than maxOfType of their type. 0 is no limit.

@@ -60,11 +60,15 @@ func (r *Router) LocateEnded(ctx context.Context, name string, id group.CommandI
 // locateAway asks the active nodes one after another, until one answers.
 func (r *Router) locateAway(ctx context.Context, request LocateRequest) (LocateReply, error) {
 	last := rpc.ErrNobodyToAsk
+	request.Archives = true
 	for _, id := range r.Peers.Active() {
 		body, err := r.Client.Ask(ctx, id, rpc.EncodeRequest(rpc.OpLocate, request))
 		if err == nil {
 			var reply LocateReply
 			err = rpc.DecodeBody(body, &reply)
+			if err == nil && reply.Type == "" && reply.Archived {
+				return LocateReply{}, archivedError{request.Name}
+			}
 			if err == nil {
 				return reply, nil
 			}
@@ -116,6 +120,7 @@ func (r *Router) LocateHere(ctx context.Context, name string) (LocateReply, erro
 	}
 	reply, err := r.reply(name, g.ID, g.Type, nodes)
 	reply.Recovered, reply.Lingers = g.Recovered != "", g.Lingers()
+	reply.Archived = hasArchive(r.Catalog.Load(), name)
 	return reply, err
 }
 
@@ -172,7 +177,11 @@ func (r *Router) GroupNow(ctx context.Context, name string) (*catalog.Group, err
 	if c == nil {
 		return nil, rpc.ErrNobodyToAsk // the copy is being replaced
 	}
+	archived := hasArchive(c, name) // also before, since it may be restored between two looks
 	g, ok := c.Find(name)
+	if !ok && (archived || hasArchive(c, name)) {
+		return nil, archivedError{name}
+	}
 	if !ok {
 		return nil, fmt.Errorf("group %q: %w", name, group.ErrNoGroup)
 	}
@@ -187,6 +196,8 @@ type LocateRequest struct {
 	Sequence uint64 `msgpack:",omitempty"`
 	// Names, if not empty, asks only which groups have these names, see LocateAll.
 	Names []string
+	// Archives asks for a reply with only Archived, in place of an error, if the name has an archive and no group.
+	Archives bool `msgpack:",omitempty"`
 }
 
 type LocateReply struct {
@@ -198,6 +209,7 @@ type LocateReply struct {
 	// Recovered says that the group has the state of a former one, which lost its quorum.
 	Recovered bool
 	Lingers   bool `msgpack:",omitempty"` // see catalog.Rare.Lingers
+	Archived  bool `msgpack:",omitempty"` // the name has an archive
 	// Groups has a group for each of the request's Names, 0 for none.
 	Groups []ident.GroupID
 }

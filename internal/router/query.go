@@ -59,7 +59,9 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 		}
 		if errors.Is(err, group.ErrNoGroup) && o.OnDemand != nil {
 			// The catalog's leader has confirmed it during this query, see groupNamed.
-			return r.Host.QueryNew(name, o.OnDemand.Query, query)
+			if err = r.mayReadNew(ctx, name, err); err == nil {
+				return r.Host.QueryNew(name, o.OnDemand.Query, query)
+			}
 		}
 		if o.Read != calloption.Local {
 			err = r.unlessHalted(ctx, name, err)

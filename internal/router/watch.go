@@ -67,7 +67,7 @@ func (w *watcher) run(ctx context.Context) error {
 		case errors.Is(err, group.ErrNoGroup) && w.options.OnDemand != nil:
 			// The catalog's leader has confirmed it during this attempt, see groupNamed.
 			lingers := errors.Is(err, engine.ErrDormant)
-			if err = w.tellNew(); err == nil && lingers { // the catalog may not know that yet, and then awaitGroup does not wait
+			if err = w.tellNew(ctx, err); err == nil && lingers { // the catalog may not know that yet, and then awaitGroup does not wait
 				err, dormant = w.pauseFollowing(ctx, dormant, engine.ErrDormant), dormant+1
 			}
 			if err == nil {
@@ -97,8 +97,11 @@ func (w *watcher) tell(body []byte, sum [16]byte) error {
 	return nil
 }
 
-// tellNew yields the answer from the state of a new group.
-func (w *watcher) tellNew() error {
+// tellNew yields the answer from the state of a new group, after gone has said that the name has none.
+func (w *watcher) tellNew(ctx context.Context, gone error) error {
+	if _, err := w.Retry(ctx, func(ctx context.Context) ([]byte, error) { return nil, w.mayReadNew(ctx, w.name, gone) }); err != nil {
+		return err
+	}
 	result, err := w.Host.QueryNew(w.name, w.options.OnDemand.Query, w.query)
 	body, err := engine.EncodeQueryResult(result, err)
 	if err != nil {
