@@ -211,14 +211,14 @@ func (n *Node) addWith(ctx context.Context, r *groupOptions) error {
 }
 
 // UpdateGroup replaces a group's configuration. It returns when the group has committed the new one. All members apply
-// it at the same position of the log.
+// it at the same position of the log. To change some fields and keep the others, use [Node.ChangeGroupConfig].
 func (n *Node) UpdateGroup(ctx context.Context, name string, c group.Config) error {
 	if err := c.Validate(); err != nil {
 		return fmt.Errorf("fleet: update group %q: %w", name, err)
 	}
 	ctx, cancel := n.router.WithTimeout(ctx)
 	defer cancel()
-	if err := n.control.Do(ctx, control.Request{Update: &control.UpdateRequest{Name: name, Config: engine.EncodeConfig(c)}}); err != nil {
+	if err := n.control.ChangeConfig(ctx, name, func(now *group.Config) error { *now = c; return nil }); err != nil {
 		return fmt.Errorf("fleet: update group %q: %w", name, err)
 	}
 	return nil

@@ -73,7 +73,7 @@ func (n *Node) readMachine(ctx context.Context, name string, allow func(typeName
 
 var errOwnState = fmt.Errorf("the name stands for the fleet's own state, which fleetctl status shows: %w", group.ErrInvalidArgument)
 
-// GroupConfig returns the configuration that a group was added with, or that the last successful [Node.UpdateGroup] gave it. Fields that
+// GroupConfig returns the configuration that a group was added with, or that the last change gave it. Fields that
 // are 0 mean their defaults, see [group.Config.WithDefaults]. It asks the catalog, so it does not load or begin the group. The error is
 // [ErrNoGroup] if there is none.
 func (n *Node) GroupConfig(ctx context.Context, name string) (c group.Config, err error) {
@@ -88,6 +88,26 @@ func (n *Node) GroupConfig(ctx context.Context, name string) (c group.Config, er
 		return c, fmt.Errorf("fleet: configuration of group %q: %w", name, err)
 	}
 	return c, nil
+}
+
+// ChangeGroupConfig lets change edit the configuration of a group, as [Node.GroupConfig] returns it, and stores the result like
+// [Node.UpdateGroup]. If another change comes between, change is called again with the new configuration, so neither is lost. That can also
+// happen after the result was stored and the answer was lost: change should set values, not add to them. If it returns an error, nothing
+// is stored, and ChangeGroupConfig returns that error.
+//
+// After a timeout, GroupConfig may show a change that the members do not use yet: repeat the call. While a node of the fleet runs
+// release 3, two changes at the same moment can overwrite each other.
+func (n *Node) ChangeGroupConfig(ctx context.Context, name string, change func(*group.Config) error) error {
+	ctx, cancel := n.router.WithTimeout(ctx)
+	defer cancel()
+	err := errOwnState
+	if name != catalog.GroupName {
+		err = n.control.ChangeConfig(ctx, name, change)
+	}
+	if err != nil {
+		return fmt.Errorf("fleet: update group %q: %w", name, err)
+	}
+	return nil
 }
 
 func (n adminNode) GroupState(ctx context.Context, name string, allow func(typeName string) error) (view.GroupState, error) {

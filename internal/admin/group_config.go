@@ -96,18 +96,16 @@ func withSettingNames(text string) string {
 }
 
 func (s *Server) setConfig(ctx context.Context, name string, b configBody) error {
-	c, err := s.node.GroupConfig(ctx, name)
-	if err == nil {
-		err = b.applyTo(&c)
-	}
-	if err != nil {
-		return err
-	}
-	if err := c.Validate(); err != nil {
-		what, remedy, _ := strings.Cut(withSettingNames(err.Error()), ": ")
-		return newError(KindInvalid, remedy, what)
-	}
-	return s.node.UpdateGroup(ctx, name, c)
+	return s.node.ChangeGroupConfig(ctx, name, func(c *group.Config) error {
+		if err := b.applyTo(c); err != nil {
+			return err
+		}
+		if err := c.Validate(); err != nil {
+			what, remedy, _ := strings.Cut(withSettingNames(err.Error()), ": ")
+			return newError(KindInvalid, remedy, what)
+		}
+		return nil
+	})
 }
 
 func (s *Server) groupConfig(w http.ResponseWriter, r *http.Request) error {

@@ -30,8 +30,8 @@ type Inside interface {
 	GroupState(ctx context.Context, name string, allow func(typeName string) error) (view.GroupState, error)
 	// GroupConfig returns the configuration of a group, without defaults.
 	GroupConfig(ctx context.Context, name string) (group.Config, error)
-	// UpdateGroup replaces it.
-	UpdateGroup(ctx context.Context, name string, c group.Config) error
+	// ChangeGroupConfig edits it, and calls change again if another change comes between.
+	ChangeGroupConfig(ctx context.Context, name string, change func(*group.Config) error) error
 }
 
 // addInside adds the routes.

@@ -56,6 +56,7 @@ const (
 	kindSetBuild
 	kindSetLife
 	kindSetDrain
+	kindSwapConfig
 )
 
 func newCommand(k kind) Command {
@@ -110,6 +111,8 @@ func newCommand(k kind) Command {
 		return new(SetLife)
 	case kindSetDrain:
 		return new(SetDrain)
+	case kindSwapConfig:
+		return new(SwapConfig)
 	}
 	return nil
 }

@@ -26,6 +26,8 @@ var (
 	ErrStateMoved = fmt.Errorf("the node's state has changed: %w", ErrRefused)
 	// ErrPhaseMoved is returned when the removal or recovery that a command belongs to was canceled, or another one has begun.
 	ErrPhaseMoved = fmt.Errorf("the removal or recovery was canceled: %w", ErrRefused)
+	// ErrConfigMoved is returned when a group's configuration changed since it was read.
+	ErrConfigMoved = fmt.Errorf("the group's configuration has changed: %w", ErrRefused)
 	// ErrEpochMoved is returned when a target changed since it was planned.
 	ErrEpochMoved = fmt.Errorf("the group's target has changed: %w", ErrRefused)
 )
@@ -45,7 +47,7 @@ var (
 var codes = map[uint64]error{
 	1: ErrBadCommand, 2: group.ErrInvalidArgument, 3: ErrLimit, 4: ErrNoNode, 6: ErrStateMoved,
 	7: ErrGroupExists, 8: group.ErrNoGroup, 9: ErrNoArchive, 10: ErrEpochMoved, 11: ErrPhaseMoved,
-	12: group.ErrTooManyGroups, 13: ErrArchived, 14: ErrRefused,
+	12: group.ErrTooManyGroups, 13: ErrArchived, 14: ErrRefused, 15: ErrConfigMoved,
 }
 
 // Refusal is the error of a command that was not carried out. Sentinel is one of the errors above. Detail says what is

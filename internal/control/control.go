@@ -13,6 +13,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -58,6 +59,8 @@ type Control struct {
 	reads      reads
 	streams    streams
 	cuts       cuts
+
+	configuring sync.Mutex // see replicateConfig
 }
 
 // Request is one task. Exactly one field is set.
@@ -114,8 +117,6 @@ func (ctl *Control) do(ctx context.Context, r Request) error {
 	switch {
 	case r.Add != nil && r.Add.Restore:
 		return ctl.restoreGroup(ctx, *r.Add)
-	case r.Update != nil:
-		return ctl.updateGroup(ctx, r.Update)
 	case r.Remove != nil:
 		return ctl.removeGroup(ctx, r.Remove)
 	case r.Recover != nil:
@@ -157,6 +158,9 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		}
 		if r.Effects != nil {
 			return encoded(ctl.changeEffects(ctx, *r.Effects))
+		}
+		if r.Update != nil {
+			return ctl.updateGroup(ctx, *r.Update)
 		}
 		if r.Config != nil {
 			return ctl.serveConfig(ctx, r.Config)

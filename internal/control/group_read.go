@@ -68,11 +68,15 @@ type ConfigRequest struct{ Name string }
 
 // GroupConfig returns the configuration that the catalog has recorded for a group, with all updates that have returned.
 func (ctl *Control) GroupConfig(ctx context.Context, name string) (group.Config, error) {
-	b, err := ctl.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpForward, Request{Config: &ConfigRequest{name}}), true, rpc.ServeTimeout)
+	b, err := ctl.encodedConfig(ctx, name)
 	if err != nil {
 		return group.Config{}, err
 	}
 	return engine.DecodeConfig(b)
+}
+
+func (ctl *Control) encodedConfig(ctx context.Context, name string) ([]byte, error) {
+	return ctl.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpForward, Request{Config: &ConfigRequest{name}}), true, rpc.ServeTimeout)
 }
 
 func (ctl *Control) serveConfig(ctx context.Context, r *ConfigRequest) ([]byte, error) {

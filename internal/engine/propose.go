@@ -83,6 +83,15 @@ func (h *Host) Register(g ident.GroupID, done func(session uint64, err error)) {
 	})
 }
 
+// CheckChange returns an error if a group cannot go from one configuration to another. Both have their defaults.
+func CheckChange(name string, now, next group.Config) error {
+	if (now.LeaseDrift != 0 || next.LeaseDrift != 0) && (now.LeaseDrift != next.LeaseDrift || now.ElectionTimeout != next.ElectionTimeout || now.HeartbeatInterval != next.HeartbeatInterval) {
+		// Members adopt settings one after another, but a lease is safe only if all members have the same.
+		return fmt.Errorf("group %q: LeaseDrift, and with it the timeouts, cannot be changed after the group was added: %w", name, group.ErrInvalidArgument)
+	}
+	return nil
+}
+
 // Configure replicates new settings for a group. done is called when they are in force.
 func (h *Host) Configure(g ident.GroupID, c group.Config, done func(error)) {
 	if err := c.Validate(); err != nil {
@@ -94,10 +103,8 @@ func (h *Host) Configure(g ident.GroupID, c group.Config, done func(error)) {
 		h.afterLoad(g, 0, err, func() { h.Configure(g, c, done) }, done)
 		return
 	}
-	now, next := m.applyState.config.Load(), c.WithDefaults()
-	if (now.LeaseDrift != 0 || next.LeaseDrift != 0) && (now.LeaseDrift != next.LeaseDrift || now.ElectionTimeout != next.ElectionTimeout || now.HeartbeatInterval != next.HeartbeatInterval) {
-		// Members adopt settings one after another, but a lease is safe only if all members have the same.
-		done(fmt.Errorf("group %q: LeaseDrift, and with it the timeouts, cannot be changed after the group was added: %w", m.spec.Name, group.ErrInvalidArgument))
+	if err := CheckChange(m.spec.Name, *m.applyState.config.Load(), c.WithDefaults()); err != nil {
+		done(err)
 		return
 	}
 	h.propose(g, rsm.Item{Kind: rsm.ItemConfigure, Body: EncodeConfig(c)}, func(_ []byte, err error) { done(err) })

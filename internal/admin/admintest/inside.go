@@ -42,9 +42,16 @@ func (n *Node) GroupConfig(ctx context.Context, name string) (group.Config, erro
 	return group.Config{}, err
 }
 
-// UpdateGroup implements admin.Node.
-func (n *Node) UpdateGroup(ctx context.Context, name string, c group.Config) error {
-	return n.begin(ctx, "UpdateGroup", name, c)
+// ChangeGroupConfig implements admin.Node.
+func (n *Node) ChangeGroupConfig(ctx context.Context, name string, change func(*group.Config) error) error {
+	c, err := n.GroupConfig(ctx, name)
+	if err == nil {
+		err = change(&c)
+	}
+	if err != nil {
+		return err
+	}
+	return n.begin(ctx, "ChangeGroupConfig", name, c)
 }
 
 func (n *Node) beginWithGroup(ctx context.Context, method, name string) (view.GroupStatus, error) {
