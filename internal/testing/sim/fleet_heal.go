@@ -43,6 +43,9 @@ func (f *fleetRun) heal() {
 	if f.failure == nil {
 		f.checkWell()
 	}
+	if f.failure == nil {
+		f.operate(limit)
+	}
 }
 
 // keepActive activates every node that is not active, as its program or an operator would.

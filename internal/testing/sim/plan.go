@@ -52,6 +52,7 @@ type Plan struct {
 	bank                    bool // there are transactions and messages
 	slowDisks               bool // see fleetRun.slowDisks; no seed draws it
 	oneMove                 bool // an operator allows one move at a time from the beginning
+	operates                bool // it ends with fleetRun.operate, whatever its seed
 	rivals                  bool // two operators recover each lost catalog, not only some
 	recovers                bool // the catalog loses the majority of its voters, and is recovered: every eighth seed
 }

@@ -47,6 +47,7 @@ const (
 	Carried      Invariant = "a build keeps the fields that it does not know"
 	Serial       Invariant = "transactions are strictly serializable, and messages arrive once"
 	StepsBack    Invariant = "only a node that is slower than its peers leads nothing, until it is well"
+	Operated     Invariant = "what an operator has done holds"
 	Replays      Invariant = "a plan gives one run"
 )
 
