@@ -28,8 +28,9 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 // Restore adds the groups of a backup with their states, timers and effects. If the backup was made with [view.BackupOptions.Since],
 // r must go on with the earlier backup, see [io.MultiReader].
 //
-// A whole backup can only be restored into a fleet without groups, and a single group only under a name that no group has. The error is
-// otherwise ErrRefused or ErrGroupExists. If Restore fails halfway, it can be repeated: it continues with the groups that are missing.
+// A backup of the whole fleet needs a fleet without groups, else the error is ErrRefused. Groups that are selected, by o or when the backup was
+// made, can be restored into any fleet. No group is ever overwritten: if the fleet has one of the names, the error is ErrGroupExists, see
+// [view.RestoreOptions.KeepExisting]. If Restore fails halfway, it can be repeated: it continues with the groups that are missing.
 //
 // Until a restore is complete, its groups take no calls and run no timers, effects or hooks, and no group is created that it may still
 // add. Such calls wait. That lasts after a failure too, until the restore is repeated or [Node.AcceptRestore] is called. Then timers whose

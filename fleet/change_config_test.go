@@ -29,7 +29,7 @@ func TestChangesOfAConfigurationDoNotOverwriteEachOther(t *testing.T) {
 		c.UnloadAfter = 2 * time.Hour
 		return nil
 	}))
-	if _, err := n.Command(ctx, "g", make([]byte, 5)); !errors.Is(err, group.ErrTooLarge) {
+	if _, err := n.Command(ctx, "g", make([]byte, 5)); !errors.Is(err, group.ErrCommandTooLarge) {
 		t.Errorf("the group has lost its limit: %v", err)
 	}
 

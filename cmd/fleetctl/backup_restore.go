@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -73,7 +74,7 @@ func newBackupVerify(a *app) *cobra.Command {
 			"groups whose states are damaged. The others can still be restored.",
 		Args: someArguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			files, found, err := verify(cmd.Context(), args, view.Selection{})
+			files, found, err := verify(cmd.Context(), args, view.Selection{}, func(string) {})
 			if err != nil {
 				return err
 			}
@@ -89,8 +90,8 @@ func newBackupVerify(a *app) *cobra.Command {
 	}
 }
 
-// verify reads all states of a backup, and finds its files.
-func verify(ctx context.Context, given []string, selected view.Selection) (files []string, found view.Restored, err error) {
+// verify reads all states of a backup, and finds its files. It calls each with the name of each selected group, one at a time.
+func verify(ctx context.Context, given []string, selected view.Selection, each func(name string)) (files []string, found view.Restored, err error) {
 	files, err = backup.Files(given...)
 	if err != nil {
 		return nil, found, backupError(err)
@@ -100,9 +101,16 @@ func verify(ctx context.Context, given []string, selected view.Selection) (files
 		return nil, found, err
 	}
 	defer all.Close()
+	var mu sync.Mutex
 	chain, err := backup.NewChain(all)
 	if err == nil {
-		found, err = backup.Restore(ctx, exec.NewScope(exec.System), chain, true, selected, func(_ context.Context, _ *backup.Group, state io.Reader) error {
+		found, err = backup.Restore(ctx, exec.NewScope(exec.System), chain, true, selected, func(_ context.Context, g *backup.Group, state io.Reader) error {
+			mu.Lock()
+			each(g.Name)
+			for _, name := range g.Unused {
+				each(name)
+			}
+			mu.Unlock()
 			_, err := io.Copy(io.Discard, state)
 			return err
 		})
@@ -132,20 +140,23 @@ func newBackupRestore(a *app) *cobra.Command {
 	var o view.RestoreOptions
 	cmd := &cobra.Command{
 		Use:   "restore FILE...",
-		Short: "Add the groups of a backup to a fleet without groups, or single groups to any fleet",
+		Short: "Add the groups of a backup to a fleet without groups, or selected groups to any fleet",
 		Long: "restore reads the whole backup first, and refuses one that is damaged or incomplete. It never replaces a\n" +
 			"group. If it fails halfway, repeat it: it continues with the groups that are missing. Until it is complete,\n" +
 			"its groups take no calls and run no timers or effects, and their names are not given to new groups.\n\n" +
+			"A fleet that is in use takes the groups that --prefix, --type or --group select, here or when the backup was made.\n\n" +
 			"A backup that was made with --since needs the one that it is based on. It is found in the same folder, or\n" +
 			"give both files in any order.",
 		Example: "  fleetctl backup restore monday.backup\n" +
+			"  fleetctl backup restore monday.backup --prefix acme/\n" +
 			"  fleetctl backup restore monday.backup --group orders --as orders-of-monday",
 		Args: someArguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.As != "" && len(o.Names) != 1 {
 				return usagef("give --group once", "--as is the new name of one group, and --group is given %s", times(len(o.Names)))
 			}
-			files, found, err := verify(cmd.Context(), args, o.Selection)
+			names := make(map[string]bool)
+			files, found, err := verify(cmd.Context(), args, o.Selection, func(name string) { names[name] = true })
 			if err != nil {
 				return err
 			}
@@ -163,9 +174,12 @@ func newBackupRestore(a *app) *cobra.Command {
 			if _, err := a.client(); err != nil { // both functions below use it
 				return err
 			}
+			if err := a.refuseTakenNames(cmd.Context(), files[0], o, names); err != nil {
+				return err
+			}
 			line := func() string {
 				s, err := ask(cmd.Context(), a, question.Status, question.About{})
-				if err != nil || !o.All() {
+				if err != nil || !o.All() || s.Groups > found.Groups {
 					return "restoring"
 				}
 				return fmt.Sprintf("%d of %d groups are restored", s.Groups, found.Groups)
@@ -189,6 +203,9 @@ func newBackupRestore(a *app) *cobra.Command {
 			if done.Already > 0 {
 				text += fmt.Sprintf(", and %d before", done.Already)
 			}
+			if len(done.Existing) > 0 {
+				text += fmt.Sprintf("; %s left as the fleet has them: %s", plural(len(done.Existing), "group"), quote.Line(firstOf(done.Existing, 20)))
+			}
 			if o.PauseEffects {
 				text += "; their effects are paused until fleetctl backup resume-effects"
 			}
@@ -196,7 +213,8 @@ func newBackupRestore(a *app) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringArrayVar(&o.Names, "group", nil, "only this group; repeat the flag for more")
+	selectionFlags(cmd, &o.Selection)
+	cmd.Flags().BoolVar(&o.KeepExisting, "keep-existing", false, "leave a group out if the fleet has one of its name, and restore the others")
 	cmd.Flags().StringVar(&o.As, "as", "", "new name of the group, with one --group")
 	cmd.Flags().BoolVar(&o.Partial, "partial", false, "restore what is intact, although groups are damaged or missing")
 	cmd.Flags().BoolVar(&o.PauseEffects, "pause-effects", false, "run no effects of the restored groups until backup resume-effects, for rehearsals")

@@ -32,13 +32,16 @@ type BackupOptions struct {
 	Since io.Reader
 }
 
-// RestoreOptions say what to restore. The zero value is everything, which needs a fleet without groups.
+// RestoreOptions say what to restore. The zero value is everything. That needs a fleet without groups, unless the backup has only
+// selected groups.
 type RestoreOptions struct {
 	Selection
 	// As is a new name for the group, if Names has only one.
 	As string
 	// Partial restores what is intact, if the backup is damaged or lacks groups.
 	Partial bool
+	// KeepExisting leaves a group out if the fleet has one of its name, and lists it in [Restored.Existing]. Otherwise the restore fails there.
+	KeepExisting bool
 	// PauseEffects keeps the effects of the restored groups from running until they are resumed, for example to rehearse a restore. If all
 	// groups are selected, that includes groups that are added later. Calls, timers and hooks work as usual.
 	PauseEffects bool
@@ -72,6 +75,8 @@ type Restored struct {
 	Already int      `json:"already"` // that an earlier attempt to restore the same backup had added
 	Damaged []string `json:"damaged"` // groups whose states are damaged
 	Missing []string `json:"missing"` // groups whose states are not in the backup
+	// Existing are the groups that were left out because of [RestoreOptions.KeepExisting], sorted.
+	Existing []string `json:"existing,omitempty"`
 	// Unlisted says that the list at the end of the backup is damaged or missing. It may have had other groups, which nobody can name.
 	Unlisted bool `json:"unlisted"`
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -45,8 +46,11 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) error {
-	q := readQuery(r, "group", "as", "partial", "pause_effects")
-	o := view.RestoreOptions{Selection: view.Selection{Names: q.values["group"]}, As: q.text("as"), Partial: q.flag("partial"), PauseEffects: q.flag("pause_effects")}
+	q := readQuery(r, "group", "prefix", "type", "as", "partial", "keep_existing", "pause_effects")
+	o := view.RestoreOptions{
+		Selection: view.Selection{Names: q.values["group"], Prefix: q.text("prefix"), Type: q.text("type")},
+		As:        q.text("as"), Partial: q.flag("partial"), KeepExisting: q.flag("keep_existing"), PauseEffects: q.flag("pause_effects"),
+	}
 	if o.As != "" && len(o.Names) != 1 {
 		q.fail("give one group with it", "as is the new name of one group, and %d are given", len(o.Names))
 	}
@@ -65,38 +69,54 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request) error {
 	}
 	who := callerOf(r).name
 	s.node.Note(view.Event{Kind: view.EventOperator + "restore", Detail: fmt.Sprintf("%d groups, by %s", done.Groups, who)})
-	s.log.Info("restored through the admin API", "by", who, "groups", done.Groups, "selected", o.Names, "as", o.As, "from", r.RemoteAddr)
+	s.log.Info("restored through the admin API", "by", who, "groups", done.Groups, "selected", o.Names, "prefix", o.Prefix, "type", o.Type, "as", o.As, "from", r.RemoteAddr)
 	return writeJSON(w, withoutNull(done))
 }
 
 // stream is a long body or answer. It has no time limit, but each part of it has one.
 type stream struct {
 	http.ResponseWriter
+	ctx     context.Context // of the request
 	body    io.Reader
 	control *http.ResponseController
 	begun   bool // the answer
 }
 
 func newStream(w http.ResponseWriter, r *http.Request) *stream {
-	s := &stream{ResponseWriter: w, body: r.Body, control: http.NewResponseController(w)}
+	s := &stream{ResponseWriter: w, ctx: r.Context(), body: r.Body, control: http.NewResponseController(w)}
 	s.control.SetWriteDeadline(time.Time{}) // the server has set one for short answers
 	return s
 }
 
+// limit sets a deadline, unless the request was canceled, as when its token is removed. Then it returns that error. It looks afterward,
+// since it may have overwritten the deadline of Server.replaceGuard.
+func (s *stream) limit(set func(time.Time) error, deadline time.Time) error {
+	set(deadline)
+	if err := s.ctx.Err(); errors.Is(err, context.Canceled) {
+		set(time.Now().Add(farewellTime))
+		return err
+	}
+	return nil
+}
+
 func (s *stream) Read(p []byte) (int, error) {
-	s.control.SetReadDeadline(time.Now().Add(bodyTimeout))
-	defer s.control.SetReadDeadline(time.Time{})
+	if err := s.limit(s.control.SetReadDeadline, time.Now().Add(bodyTimeout)); err != nil {
+		return 0, err
+	}
+	defer s.limit(s.control.SetReadDeadline, time.Time{})
 	return s.body.Read(p)
 }
 
 func (s *stream) Write(p []byte) (int, error) {
+	if err := s.limit(s.control.SetWriteDeadline, time.Now().Add(sendTimeout)); err != nil {
+		return 0, err
+	}
 	if !s.begun {
 		s.begun = true
 		s.Header().Set("Content-Type", "application/octet-stream")
 		s.Header().Set("X-Content-Type-Options", "nosniff")
 	}
-	s.control.SetWriteDeadline(time.Now().Add(sendTimeout))
-	defer s.control.SetWriteDeadline(time.Time{})
+	defer s.limit(s.control.SetWriteDeadline, time.Time{})
 	n, err := s.ResponseWriter.Write(p)
 	if err == nil {
 		err = s.control.Flush()

@@ -7,8 +7,8 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 )
 
-// Backup asks for a backup, and passes it to receive as it arrives. since is nil or an earlier backup.
-func (c *Client) Backup(ctx context.Context, selected view.Selection, since io.Reader, receive func(io.Reader) error) error {
+// selecting returns the parameters of a selection.
+func selecting(selected view.Selection) map[string][]string {
 	q := make(map[string][]string)
 	set := func(name string, values ...string) {
 		if len(values) > 0 && values[0] != "" {
@@ -18,13 +18,22 @@ func (c *Client) Backup(ctx context.Context, selected view.Selection, since io.R
 	set("group", selected.Names...)
 	set("prefix", selected.Prefix)
 	set("type", selected.Type)
-	_, err := c.do(ctx, request{route: routeBackup, query: q, stream: since, receive: receive})
+	return q
+}
+
+// Backup asks for a backup, and passes it to receive as it arrives. since is nil or an earlier backup.
+func (c *Client) Backup(ctx context.Context, selected view.Selection, since io.Reader, receive func(io.Reader) error) error {
+	_, err := c.do(ctx, request{route: routeBackup, query: selecting(selected), stream: since, receive: receive})
 	return err
 }
 
 // Restore sends a backup, followed by those that it is based on.
 func (c *Client) Restore(ctx context.Context, files io.Reader, o view.RestoreOptions) (view.Restored, error) {
-	q := map[string][]string{"group": o.Names}
+	q := selecting(o.Selection)
+	q["group"] = o.Names // also an empty name, which must not select all
+	if o.KeepExisting {
+		q["keep_existing"] = []string{"true"}
+	}
 	if o.As != "" {
 		q["as"] = []string{o.As}
 	}

@@ -25,6 +25,8 @@ type Head struct {
 	Restored string `json:"restored,omitempty"`
 	// Partial says that only some groups were asked for.
 	Partial bool `json:"partial,omitempty"`
+	// Selected says which. It is nil if they were too many names, and in backups of release 3.
+	Selected *Selected `json:"selected,omitempty"`
 	// NextGroup is the GroupID that the fleet would have given next.
 	NextGroup ident.GroupID `json:"next_group"`
 	// Groups counts the groups of each type. A few may have ended before their state was read.
@@ -33,6 +35,24 @@ type Head struct {
 	Limits map[string]string `json:"limits,omitempty"`
 	// Processes identifies the processes of the nodes that said how far their logs go.
 	Processes map[ident.NodeID]uint64 `json:"processes,omitempty"`
+}
+
+// Selected is a view.Selection.
+type Selected struct {
+	Names  []string `json:"names,omitempty"`
+	Prefix string   `json:"prefix,omitempty"`
+	Type   string   `json:"type,omitempty"`
+}
+
+// maxSelected is how many names Head.Selected can have, so that the head fits into a record.
+const maxSelected = 1000
+
+// SelectedBy returns Head.Selected for a selection.
+func SelectedBy(s view.Selection) *Selected {
+	if s.All() || len(s.Names) > maxSelected {
+		return nil
+	}
+	return new(Selected(s))
 }
 
 // Base names the backup that another one is based on.

@@ -26,7 +26,8 @@ func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.B
 		return view.Backup{}, err
 	}
 	head := backup.Head{
-		ID: id, Created: ctl.Host.Now().UTC(), Fleet: ctl.Peers.Gossip.Self().Fleet, Node: ctl.Name, Partial: !o.All(), Restored: c.Restored(),
+		ID: id, Created: ctl.Host.Now().UTC(), Fleet: ctl.Peers.Gossip.Self().Fleet, Node: ctl.Name, Partial: !o.All(), Selected: backup.SelectedBy(o.Selection),
+		Restored:  c.Restored(),
 		NextGroup: c.NextGroup(), Groups: make(map[string]int), Limits: planner.Changed(c.Settings()),
 	}
 	var on backup.Head

@@ -151,6 +151,11 @@ func (ctl *Control) claimName(ctx context.Context, r *ReuseRequest) (*catalog.Gr
 	if err != nil {
 		return nil, err
 	}
+	if c := ctl.Catalog.Load(); c != nil && r.Recovered == "" {
+		if err := awaitRestore(c, r.Name, r.Type); err != nil {
+			return nil, err
+		}
+	}
 	wakes := r.Wake && g.Type == r.Type && g.Replicas == r.Replicas && g.Labels == r.Labels && g.Config == string(r.Config)
 	set := &catalog.SetLife{Group: g.ID, Life: life, MaxOfType: r.MaxOfType, Replace: !wakes}
 	if wakes {

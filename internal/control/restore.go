@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -63,7 +64,10 @@ func (ctl *Control) Restore(ctx context.Context, from io.Reader, o view.RestoreO
 		return none, err
 	}
 	if o.All() {
-		if err := checkFleet(c, head, knows); err != nil {
+		if o.Selection, err = selectFor(c, head); err == nil {
+			err = checkTypes(head, knows)
+		}
+		if err != nil {
 			return none, err
 		}
 	}
@@ -85,6 +89,9 @@ func (ctl *Control) Restore(ctx context.Context, from io.Reader, o view.RestoreO
 		if ctl.changeRestores(ending, held, complete) == nil {
 			return done, err
 		}
+	}
+	if errors.Is(err, catalog.ErrGroupExists) && !o.All() {
+		return done, fmt.Errorf("%w; the restored groups wait: remove that group and repeat the restore, or repeat it so that it keeps existing groups", err)
 	}
 	return done, fmt.Errorf("%w; the groups wait until the restore is repeated, or accepted as it is", err)
 }
@@ -108,7 +115,8 @@ func (ctl *Control) addAll(ctx context.Context, chain *backup.Chain, o view.Rest
 			return view.Restored{}, err
 		}
 	}
-	return backup.Restore(ctx, ctl.Exec, chain, o.Partial, o.Selection, func(ctx context.Context, g *backup.Group, state io.Reader) error {
+	var left leftOut
+	done, err := backup.Restore(ctx, ctl.Exec, chain, o.Partial, o.Selection, func(ctx context.Context, g *backup.Group, state io.Reader) error {
 		name := g.Name
 		if o.As != "" {
 			name = o.As
@@ -117,19 +125,60 @@ func (ctl *Control) addAll(ctx context.Context, chain *backup.Chain, o view.Rest
 			if o.As != "" {
 				g.Unused = []string{o.As}
 			}
-			return ctl.addUnused(ctx, head, g)
+			taken, err := ctl.addUnused(ctx, head, g)
+			if len(taken) > 0 && !o.KeepExisting {
+				return fmt.Errorf("group %q is in use or of another type, and nobody had used it in the backup: %w", taken[0], catalog.ErrGroupExists)
+			}
+			return left.add(err, taken...)
 		}
-		return ctl.addFrom(ctx, head, g, name, state)
+		err := ctl.addFrom(ctx, head, g, name, state)
+		if o.KeepExisting && (errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit)) {
+			return left.add(backup.ErrAlready, name)
+		}
+		return err
 	})
+	done.Groups, done.Already, done.Existing = done.Groups-left.asAdded, done.Already-left.asAlready, slices.Sorted(slices.Values(left.names))
+	return done, err
 }
 
-// checkFleet refuses to restore a whole backup into a fleet that is in use.
-func checkFleet(c *catalog.Machine, head *backup.Head, knows func(string) bool) error {
-	for _, g := range append(c.Archives(), c.Groups("", 0)...) {
-		if !strings.HasPrefix(g.Recovered, restoredFrom(head)) {
-			return fmt.Errorf("the fleet is in use, and has group %q: remove its groups, or restore the backup into an empty fleet, or single groups: %w", g.Name, catalog.ErrRefused)
+// leftOut has the groups that a restore leaves out, because others have their names.
+type leftOut struct {
+	mu                 sync.Mutex
+	names              []string
+	asAdded, asAlready int // how backup.Restore has counted them
+}
+
+// add records groups for which a backup.Target returns outcome, and returns that.
+func (l *leftOut) add(outcome error, names ...string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.names = append(l.names, names...); outcome == nil {
+		l.asAdded += len(names)
+	} else {
+		l.asAlready += len(names)
+	}
+	return outcome
+}
+
+// selectFor returns the selection with which a fleet restores all groups of a backup. A fleet that is in use can only take a backup of some
+// groups, so that all other names stay in service.
+func selectFor(c *catalog.Machine, head *backup.Head) (view.Selection, error) {
+	for g := range c.EachGroup() {
+		switch {
+		case strings.HasPrefix(g.Recovered, restoredFrom(head)), g.Phase == catalog.Loading && head.Selected == nil:
+		case head.Selected != nil:
+			return view.Selection(*head.Selected), nil
+		case head.Partial:
+			return view.Selection{}, fmt.Errorf("the fleet is in use, and the backup does not say how its groups were selected: give their prefix, type or names: %w", catalog.ErrRefused)
+		default:
+			return view.Selection{}, fmt.Errorf("the fleet is in use, and has group %q: select groups by prefix, type or name, or restore the backup into a fleet without groups: %w", g.Name, catalog.ErrRefused)
 		}
 	}
+	return view.Selection{}, nil
+}
+
+// checkTypes refuses a backup with groups that the nodes cannot host.
+func checkTypes(head *backup.Head, knows func(string) bool) error {
 	for _, t := range slices.Sorted(maps.Keys(head.Groups)) {
 		if !knows(t) {
 			return fmt.Errorf("the backup has %d groups of type %q: restore it on nodes whose program has this type: %w", head.Groups[t], t, group.ErrUnknownType)
@@ -155,36 +204,32 @@ func (ctl *Control) restoreLimits(ctx context.Context, head *backup.Head) error 
 // restoredFrom begins Recovered of the groups that were restored from a backup.
 func restoredFrom(head *backup.Head) string { return catalog.RestoredFrom(head.ID) }
 
-// addUnused adds the groups of a backup that nobody had used. If an earlier attempt has added them, the error is backup.ErrAlready.
-func (ctl *Control) addUnused(ctx context.Context, head *backup.Head, g *backup.Group) error {
+// addUnused adds the groups of a backup that nobody had used, and returns the names that other groups have. If it adds none, the error is
+// backup.ErrAlready.
+func (ctl *Control) addUnused(ctx context.Context, head *backup.Head, g *backup.Group) (taken []string, err error) {
 	add := &catalog.AddGroups{Names: g.Unused, Type: g.Type, Replicas: g.Replicas, Config: g.Config,
 		Labels: catalog.Labels{Require: placement.LabelsOf(g.Require), PreferLeader: placement.LabelsOf(g.PreferLeader)}}
 	result, err := ctl.Router.Propose(ctx, add)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	added, others, err := add.Result(result)
-	switch {
-	case err != nil:
-		return err
-	case len(others) > 0:
-		return fmt.Errorf("group %q is of another type: %w", others[0], catalog.ErrGroupExists)
-	case added == len(g.Unused):
-		return nil
+	added, _, err := add.Result(result)
+	if err != nil || added == len(g.Unused) {
+		return nil, err
 	}
 	c, err := ctl.currentCatalog(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, name := range g.Unused {
-		if there, ok := c.Group(name); ok && !strings.HasPrefix(there.Recovered, restoredFrom(head)) {
-			return fmt.Errorf("group %q is in use, and nobody had used it in the backup: %w", name, catalog.ErrGroupExists)
+		if there, ok := c.Find(name); ok && (there.Type != g.Type || !there.Unused() && !strings.HasPrefix(there.Recovered, restoredFrom(head))) {
+			taken = append(taken, name)
 		}
 	}
 	if added == 0 {
-		return backup.ErrAlready
+		return taken, backup.ErrAlready
 	}
-	return nil
+	return taken, nil
 }
 
 // addFrom adds a group of a backup. If an earlier attempt has added it, the error is backup.ErrAlready.
@@ -201,8 +246,12 @@ func (ctl *Control) addFrom(ctx context.Context, head *backup.Head, g *backup.Gr
 	labels := catalog.Labels{Require: placement.LabelsOf(g.Require), PreferLeader: placement.LabelsOf(g.PreferLeader)}
 	err := ctl.AddWithState(ctx, AddRequest{Name: name, Type: g.Type, Replicas: g.Replicas, Labels: labels, Config: g.Config, Recovered: how, Keep: g.Kept}, state)
 	if errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit) {
-		if there, e := ctl.Router.GroupNow(ctx, name); e == nil && there.Recovered == how && !there.MayLackState {
+		there, e := ctl.Router.GroupNow(ctx, name)
+		if e == nil && there.Recovered == how && !there.MayLackState {
 			return backup.ErrAlready
+		}
+		if e == nil && errors.Is(err, rsm.ErrEndedToo) && there.ID == g.ID && head.Fleet == ctl.Peers.Gossip.Self().Fleet {
+			return backup.ErrAlready // it had ended before the backup, and still lingers with all that it owes
 		}
 	}
 	return err

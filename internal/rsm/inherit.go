@@ -16,6 +16,9 @@ var ErrAwake = errors.New("the group has not ended")
 // ErrCannotInherit is returned by Inherit for a snapshot that has ended too, or that has open work of its own while the remains do.
 var ErrCannotInherit = errors.New("a group of this name has ended and lingers, and the state has ended too, or both have open messages or transactions: remove that group first")
 
+// ErrEndedToo is the ErrCannotInherit for a snapshot that has ended.
+var ErrEndedToo = fmt.Errorf("%w", ErrCannotInherit)
+
 // Remains are what a dormant group owes. The group that replaces it inherits them.
 type Remains struct{ state State }
 
@@ -47,7 +50,10 @@ func (r *Remains) Inherit(snapshot io.Reader, sameType bool) (io.Reader, error) 
 	if err != nil {
 		return nil, err
 	}
-	if s.Dormant() || s.ledger.awaitsOthers() && old.ledger.awaitsOthers() {
+	if s.Dormant() {
+		return nil, ErrEndedToo
+	}
+	if s.ledger.awaitsOthers() && old.ledger.awaitsOthers() {
 		return nil, ErrCannotInherit
 	}
 	s.joinLedger(old)

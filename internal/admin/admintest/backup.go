@@ -20,7 +20,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.Backups++
-	head := backup.Head{ID: fmt.Sprintf("%016x", n.Backups), Created: Began, Fleet: n.Fleet.FleetID, Node: "a", Groups: make(map[string]int)}
+	head := backup.Head{ID: fmt.Sprintf("%016x", n.Backups), Created: Began, Fleet: n.Fleet.FleetID, Node: "a", Selected: backup.SelectedBy(o.Selection), Groups: make(map[string]int)}
 	var base []backup.Entry
 	if o.Since != nil {
 		var on backup.Head

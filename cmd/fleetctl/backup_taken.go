@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/backup"
+	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/question"
+)
+
+// maxTakenChecks is how many groups are asked where their state came from. In a restore that is repeated, there may be very many.
+const maxTakenChecks = 100
+
+// refuseTakenNames returns an error if the fleet has groups with some of the names that a restore of selected groups would add. The node
+// finds such a group only when its turn comes, and by then others are restored and wait. So what cannot be found out here is left to the node.
+func (a *app) refuseTakenNames(ctx context.Context, file string, o view.RestoreOptions, names map[string]bool) error {
+	if o.KeepExisting || len(names) < 2 {
+		return nil
+	}
+	head, err := headOf(file)
+	if err != nil {
+		return backupError(err)
+	}
+	if o.All() && head.Selected != nil {
+		o.Selection = view.Selection(*head.Selected)
+	}
+	if o.All() {
+		return nil
+	}
+	var taken []string
+	const page = 500
+	for after, checks := "", 0; checks < maxTakenChecks; {
+		groups, err := ask(ctx, a, question.ListGroups, question.About{Prefix: o.Prefix, Used: true, After: after, Limit: page})
+		for _, g := range groups {
+			if after = g.Name; !names[g.Name] || checks == maxTakenChecks {
+				continue
+			}
+			checks++
+			if s, err := ask(ctx, a, question.GroupStatus, question.About{Group: g.Name}); err == nil && !strings.Contains(s.Recovered, catalog.RestoredFrom(head.ID)) {
+				taken = append(taken, g.Name)
+			}
+		}
+		if err != nil || len(groups) < page || o.Prefix == "" { // without a prefix, it would list the whole fleet
+			break
+		}
+	}
+	if len(taken) == 0 {
+		return nil
+	}
+	return failure(fmt.Sprintf("nothing was restored: the fleet has groups with names of the backup, such as %s", firstOf(taken, 20)),
+		"remove them with fleetctl group rm --keep and repeat the command, or restore only the others with --keep-existing", admin.KindExists)
+}
+
+func headOf(file string) (backup.Head, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return backup.Head{}, err
+	}
+	defer f.Close()
+	chain, err := backup.NewChain(f)
+	if err != nil {
+		return backup.Head{}, err
+	}
+	return chain.Head, nil
+}

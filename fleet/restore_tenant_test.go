@@ -1,0 +1,145 @@
+package fleet_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin"
+)
+
+// tenant is a node with the jars acme/0 to acme/3, of 10 coins each, and one of somebody else.
+type tenant struct {
+	*jars
+	t   *testing.T
+	ctx context.Context
+	n   *fleet.Node
+}
+
+var acme = view.Selection{Prefix: "acme/"}
+
+func newTenant(t *testing.T) *tenant {
+	j, cfg := newJars(group.DefineObject, "jar", 1), testConfig(t, "n1")
+	cfg.Types = []group.Type{j}
+	a := &tenant{j, t, patiently(t), activate(t, "z", cfg)}
+	for _, name := range []string{"acme/0", "acme/1", "acme/2", "acme/3", "other"} {
+		a.adds(name, 10, 10, group.WithKey("first"))
+	}
+	return a
+}
+
+func (a *tenant) adds(name string, coins, want int, opts ...group.CallOption) {
+	a.t.Helper()
+	if got, err := a.add.Call(a.ctx, a.n, name, coins, opts...); got != want || err != nil {
+		a.t.Fatalf("%s has %d coins, %v; want %d", name, got, err, want)
+	}
+}
+
+func (a *tenant) remove(numbers ...int) {
+	a.t.Helper()
+	for _, i := range numbers {
+		noErrors(a.t, a.n.RemoveConsensusGroup(a.ctx, fmt.Sprint("acme/", i)))
+	}
+}
+
+func TestATenantIsRestoredIntoALivingFleet(t *testing.T) {
+	t.Parallel()
+	a := newTenant(t)
+	move := func() error {
+		return group.TransactWithKey(a.ctx, a.n, "move", a.add.On("acme/0", -3), a.add.On("acme/1", 3))
+	}
+	noErrors(t, move())
+	a.closeWithKey(a.ctx, t, a.n, "acme/ended", "last")
+	_, err := a.write.Call(a.ctx, a.n, "acme/2", "acme/3") // the message may be on its way
+	noErrors(t, err)
+	own, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
+	whole, _ := backUp(t, a.n, view.BackupOptions{})
+	a.adds("other", 1, 11)
+
+	for file, selected := range map[*[]byte]view.Selection{&own: {}, &whole: acme} {
+		a.remove(0, 1, 2)
+		a.closeWithKey(a.ctx, t, a.n, "acme/3", fmt.Sprint(selected)) // the restored group takes the place of one that lingers
+		done, err := clientOf(t, a.n).Restore(a.ctx, bytes.NewReader(*file), view.RestoreOptions{Selection: selected})
+		if err != nil || done.Groups != 4 || done.Already != 1 {
+			t.Fatalf("%+v: %+v, %v", selected, done, err)
+		}
+		noErrors(t, move()) // the keys are back
+		a.adds("acme/2", 10, 10, group.WithKey("first"))
+		a.adds("acme/ended", 5, 5, group.WithKey("last"))
+		a.adds("acme/0", 0, 7)
+		a.adds("acme/1", 0, 13)
+		a.adds("other", 0, 11)
+		_, err = a.write.Call(a.ctx, a.n, "acme/2", "acme/3")
+		noErrors(t, err)
+		eventually(t, "each message has arrived once", func() bool {
+			got, err := a.get.Call(a.ctx, a.n, "acme/3")
+			return err == nil && got == jar{Coins: 10, Letters: 2}
+		})
+	}
+}
+
+func TestARestoreOverwritesNoGroupOfATenant(t *testing.T) {
+	t.Parallel()
+	a := newTenant(t)
+	_, err := a.n.AddConsensusGroups(a.ctx, slices.Values([]string{"acme/4", "acme/5"}), 1, a.jars)
+	noErrors(t, err)
+	file, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
+	a.remove(0, 1, 2, 3, 4)
+	a.adds("acme/2", 1, 1) // a caller is faster than the operator
+	a.adds("acme/5", 1, 1)
+	web := clientOf(t, a.n)
+	if _, err := web.Restore(a.ctx, bytes.NewReader(file), view.RestoreOptions{}); admin.KindOf(err) != admin.KindExists {
+		t.Fatalf("with names that are taken: %v", err)
+	}
+	a.adds("acme/2", 0, 1)
+	done, err := web.Restore(a.ctx, bytes.NewReader(file), view.RestoreOptions{KeepExisting: true})
+	if err != nil || done.Groups+done.Already != 4 || !slices.Equal(done.Existing, []string{"acme/2", "acme/5"}) {
+		t.Fatalf("keeping them: %+v, %v", done, err)
+	}
+	for name, coins := range map[string]int{"acme/0": 10, "acme/2": 1, "acme/3": 10, "acme/5": 1} {
+		a.adds(name, 0, coins)
+	}
+	a.remove(2, 5)
+	if done := restored(t, a.n, view.RestoreOptions{}, file); done.Groups+done.Already != 6 {
+		t.Errorf("after they were removed: %+v", done)
+	}
+	a.adds("acme/2", 0, 10)
+}
+
+func TestAnInterruptedRestoreHoldsOnlyItsTenant(t *testing.T) {
+	t.Parallel()
+	a := newTenant(t)
+	var file bytes.Buffer
+	a.closeWithKey(a.ctx, t, a.n, "acme/ended", "last")
+	_, err := a.n.AddConsensusGroups(a.ctx, slices.Values([]string{"acme/unused"}), 1, a.jars)
+	noErrors(t, err)
+	_, err = a.n.Backup(a.ctx, &file, view.BackupOptions{Selection: acme})
+	noErrors(t, err)
+	a.remove(0, 1, 2, 3)
+	broken := errors.New("the connection broke")
+	if _, err := a.n.Restore(a.ctx, io.MultiReader(bytes.NewReader(file.Bytes()[:file.Len()-1]), iotest.ErrReader(broken)), view.RestoreOptions{}); err == nil {
+		t.Fatal("a restore without the end of the backup succeeds")
+	}
+	a.adds("somebody/new", 1, 1)
+	for _, name := range []string{"acme/0", "acme/new", "acme/ended"} {
+		brief, cancel := context.WithTimeout(a.ctx, 100*time.Millisecond)
+		if got, err := a.add.Call(brief, a.n, name, 0); err == nil {
+			t.Errorf("%s answers %d before the restore is complete", name, got)
+		}
+		cancel()
+	}
+	restored(t, a.n, view.RestoreOptions{}, file.Bytes())
+	for i := range 4 {
+		a.adds(fmt.Sprint("acme/", i), 0, 10)
+	}
+	a.adds("acme/new", 1, 1)
+}
