@@ -289,11 +289,7 @@ var faults = []fault{
 				return err
 			}
 			pause(ctx, d)
-			if n.Client().Undrain(ctx, id) == nil {
-				return nil
-			}
-			n.Kill() // it was drained and is inactive. A restart makes it active
-			return restart(ctx, []*localfleet.Node{n})
+			return insist(ctx, func() error { return n.Client().Undrain(ctx, id) })
 		}
 	}},
 	{name: "remove", plan: func(s *step) (string, func(context.Context) error) {

@@ -80,7 +80,7 @@ var machines = map[string][]page{
 	},
 	"backup": {{
 		path:  "docs/backup.md",
-		start: "export FLEET_ADDR=127.0.0.1:7910; join=; nodes b; fleetctl group add orders --type counter --replicas 1 -y",
+		start: "export FLEET_ADDR=127.0.0.1:7910; join=; nodes b; for g in orders acme/stock; do fleetctl group add $g --type counter --replicas 1 -y; done",
 		before: map[string]string{
 			"fleetctl backup restore tuesday.backup$": "unset FLEET_ADDR; until fleetctl doctor; do sleep 0.2; done", // the fleet of the new node is empty
 		},

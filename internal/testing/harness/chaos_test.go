@@ -46,15 +46,13 @@ func TestHazard47_RandomFaultsWhileMembersMove(t *testing.T) {
 		{"drain and undrain", func(n *localfleet.Node) {
 			must(t, client().Client().Drain(ctx, n.Name))
 			localfleet.Sleep(ctx, time.Duration(random.IntN(2000))*time.Millisecond)
-			if err := n.Client().Undrain(ctx, n.Name); err != nil {
-				// The node was already drained and is inactive. A restart makes it active again.
-				must(t, n.Restart(ctx))
-			}
+			undrain(t, ctx, n)
 		}},
 		{"drain and kill on the way", func(n *localfleet.Node) {
 			must(t, client().Client().Drain(ctx, n.Name))
 			localfleet.Sleep(ctx, time.Duration(random.IntN(500))*time.Millisecond)
 			must(t, n.Restart(ctx))
+			undrain(t, ctx, n)
 		}},
 		{"kill another while one is drained", func(n *localfleet.Node) {
 			must(t, client().Client().Drain(ctx, n.Name))
@@ -64,6 +62,7 @@ func TestHazard47_RandomFaultsWhileMembersMove(t *testing.T) {
 			}
 			must(t, other.Restart(ctx))
 			must(t, n.Restart(ctx))
+			undrain(t, ctx, n)
 		}},
 	}
 	for i := range steps {

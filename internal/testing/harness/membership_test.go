@@ -50,8 +50,9 @@ func TestADrainLeavesNothingBehind(t *testing.T) {
 	progress(t, ctx, l)
 	must(t, leaving.Stop(ctx))
 	progress(t, ctx, l)
-	// Started again it takes part again.
 	must(t, leaving.Restart(ctx))
+	await(t, ctx, f, "the node to stay drained", localfleet.NodeIs(leaving.Name, "drained", func(n view.Node) bool { return n.Alive && n.Drained && n.State == "inactive" }))
+	undrain(t, ctx, leaving)
 	await(t, ctx, f, "the node to take part again", localfleet.NodeIs(leaving.Name, "active with members", func(n view.Node) bool {
 		return n.State == "active" && n.Members > 0
 	}))
@@ -191,4 +192,15 @@ func TestHazard36_ANameIsRemovedAndAddedAgainWhileANodeIsAway(t *testing.T) {
 	if got := add("1"); got != 2 {
 		t.Fatalf("with the node that was away as a part of the quorum it counts %d, not 2", got)
 	}
+}
+
+// undrain ends the drain of a node, also while the catalog elects a leader, and waits until the node is ready.
+func undrain(t *testing.T, ctx context.Context, n *localfleet.Node) {
+	t.Helper()
+	for err := n.Client().Undrain(ctx, n.Name); err != nil; err = n.Client().Undrain(ctx, n.Name) {
+		if localfleet.Sleep(ctx, localfleet.Poll); ctx.Err() != nil {
+			t.Fatal(err)
+		}
+	}
+	must(t, n.AwaitActive(ctx))
 }

@@ -59,11 +59,8 @@ func TestKillOfTheCatalogsLeaderAtEachStepOfAMove(t *testing.T) {
 			})
 			progress(t, ctx, l)
 			must(t, victim.Restart(ctx))
-			settled := []func(view.Status) error{localfleet.Quiet, localfleet.Members(3 * groups)}
-			if !step.own { // a restart cancels the drain of a node
-				settled = append(settled, localfleet.NodeIs(leaving.Name, "drained", func(n view.Node) bool { return n.State == view.StateInactive && n.Members == 0 }))
-			}
-			await(t, ctx, f, "the moves to end", settled...)
+			await(t, ctx, f, "the moves to end", localfleet.Quiet, localfleet.Members(3*groups),
+				localfleet.NodeIs(leaving.Name, "drained", func(n view.Node) bool { return n.State == view.StateInactive && n.Members == 0 }))
 			watch.end(t)
 			v, err := admin.Ask(ctx, f.Running()[0].Client(), question.GroupStatus, question.About{Group: group})
 			must(t, err)
