@@ -2,6 +2,7 @@
 package deploy
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/builtin"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
@@ -62,8 +64,19 @@ func expressions(t *testing.T) (dashboard, alerts []string) {
 // scrape returns the metrics of a node that has seen some work and a problem.
 func scrape(t *testing.T) string {
 	t.Helper()
-	f := fleettest.StartWith(t, fleet.Config{DataDir: t.TempDir(), Backups: fleet.Backups{Dir: t.TempDir()}, Admin: "127.0.0.1:0", Types: builtin.Types()})
+	mails, began := group.DefineObject("mail", func() *int { return new(int) }).OnDemand(group.OnDemand{Replicas: 1}), make(chan struct{}, 1)
+	deliver := group.Effect(mails, "deliver", func(ctx context.Context, _ group.Caller, _ string, _ int) error {
+		began <- struct{}{}
+		<-ctx.Done()
+		return nil
+	})
+	send := group.Command0WithMeta(mails, "send", func(m group.Meta, _ *int) (int, error) { return 0, deliver.Do(m, "", 0) })
+	f := fleettest.StartWith(t, fleet.Config{DataDir: t.TempDir(), Backups: fleet.Backups{Dir: t.TempDir()}, Admin: "127.0.0.1:0", Types: append(builtin.Types(), mails)})
 	n := f.Node(0)
+	if _, err := send.Call(t.Context(), n, "mail"); err != nil {
+		t.Fatal(err)
+	}
+	<-began // so that there is an effect
 	if err := n.Pause(t.Context(), "test", "so that there is a problem"); err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,9 @@ func (n adminNode) Answer(ctx context.Context, q *callstream.Request, rights adm
 	case callstream.Query:
 		a.Body, err = n.Query(ctx, q.Name, q.Body, optionsOf(q))
 	case callstream.Open:
+		began := n.exec.Now()
 		if a.Session, a.Count, err = n.router.OpenSession(ctx, q); err != nil {
+			n.count(q.Name, began, err)
 			err = notSent(err)
 		}
 	case callstream.SessionCommand:
@@ -55,6 +57,9 @@ func (n adminNode) Answer(ctx context.Context, q *callstream.Request, rights adm
 		if place, err = n.admit(ctx, began, "command", q.Name, nil, &n.metrics.command); err == nil {
 			a.Body, renew, err = n.router.SessionCommand(ctx, began, q)
 			n.metrics.command.observe(n.leave(&place, began, err), err)
+			if !renew { // else the client sends it again at once
+				n.count(q.Name, began, err)
+			}
 		}
 	default:
 		err = fmt.Errorf("node %s does not know request %d of the client: upgrade the node: %w", n.cfg.Name, q.Verb, group.ErrInvalidArgument)
@@ -79,6 +84,7 @@ func (n adminNode) transact(ctx context.Context, q *callstream.Request) ([]byte,
 	}
 	result, err := courier.Transact(ctx, beginsWithin{poster{n.Node}, q.Timeout}, q.Options.Key, q.Body)
 	n.metrics.command.observe(n.leave(&place, began, err), err)
+	n.countTransaction(q.Name, began, result, err)
 	return result, err
 }
 

@@ -46,6 +46,7 @@ func (n *Node) Commands(ctx context.Context, name string, commands [][]byte, opt
 	took := n.leave(&place, began, results[0].Err)
 	for i := range results {
 		n.metrics.command.observe(took, results[i].Err)
+		n.count(name, began, results[i].Err)
 	}
 	return results
 }
@@ -61,6 +62,7 @@ func (n *Node) Query(ctx context.Context, name string, query []byte, opts ...gro
 	}
 	result, err := n.router.Query(ctx, began, name, query, opts...)
 	n.metrics.query.observe(n.leave(&place, began, err), err)
+	n.count(name, began, err)
 	return result, err
 }
 
@@ -93,7 +95,18 @@ func (n *Node) leave(place *share.Claim, began time.Time, err error) time.Durati
 // be changed. Without an answer within Config.CallTimeout, the first error ends the watch. After the first answer, it waits for as
 // long as it takes.
 func (n *Node) Watch(ctx context.Context, name string, query []byte, opts ...group.CallOption) iter.Seq2[[]byte, error] {
-	return n.router.Watch(ctx, name, query, opts...)
+	answers := n.router.Watch(ctx, name, query, opts...)
+	return func(yield func([]byte, error) bool) {
+		began, first := n.exec.Now(), true
+		for answer, err := range answers {
+			if first || err != nil && ctx.Err() == nil { // a watch is one call, and should end with its context
+				n.count(name, began, err)
+			}
+			if first = false; !yield(answer, err) {
+				return
+			}
+		}
+	}
 }
 
 // hookCaller is what hooks and effects call groups with. The first of them begin before the node is open. Their calls wait

@@ -115,9 +115,13 @@ func (n *Node) newCourier() *courier.Courier {
 func (n *Node) command(ctx context.Context, began time.Time, name string, command []byte, opts []group.CallOption) ([]byte, error) {
 	o := calloption.Resolve(opts)
 	if !o.Transaction {
-		return n.router.Command(ctx, began, name, command, opts...)
+		result, err := n.router.Command(ctx, began, name, command, opts...)
+		n.count(name, began, err)
+		return result, err
 	}
 	ctx, cancel := n.router.WithTimeout(ctx)
 	defer cancel()
-	return courier.Transact(ctx, poster{n}, o.Key, command)
+	result, err := courier.Transact(ctx, poster{n}, o.Key, command)
+	n.countTransaction(name, began, result, err)
+	return result, err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/outcomes"
 	"github.com/raftfleet/raftfleet/internal/reconcile"
 	"github.com/raftfleet/raftfleet/internal/version"
 )
@@ -20,10 +21,12 @@ type metrics struct {
 	times          reconcile.CallTimes // of both; moves slow down when they grow
 	durations      *prometheus.HistogramVec
 	failures       *prometheus.CounterVec
+	causes         *prometheus.CounterVec
 	elections      prometheus.Counter
 
 	version, syncs, written, free *prometheus.Desc
 	hosted, loads, memory, limit  *prometheus.Desc
+	early                         *prometheus.Desc
 	backup                        backupMetrics
 }
 
@@ -46,6 +49,11 @@ func newMetrics(n *Node) *metrics {
 			Name: "raftfleet_call_failures_total",
 			Help: "Those of the calls that got no answer. An error that the group's own code returned is an answer, and so is a mistake of the caller, such as the name of no group.",
 		}, []string{"call"}),
+		causes: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "raftfleet_calls_not_served_total",
+			Help: "Calls of groups that were refused or got no answer at this node, by cause. It includes the refusals of the admin API, and those of groups that are full.",
+		}, []string{"cause"}),
+		early:     prometheus.NewDesc("raftfleet_member_early_unloads_total", "Members that were unloaded before their time, to make room for others.", nil, nil),
 		elections: prometheus.NewCounter(prometheus.CounterOpts{Name: "raftfleet_elections_won_total", Help: "Elections that members on this node have won, also for a transfer of leadership."}),
 		version:   prometheus.NewDesc("raftfleet_build_info", "1, with the version of raftfleet that the node runs.", []string{"version"}, nil),
 		syncs:     prometheus.NewDesc("raftfleet_log_sync_duration_seconds", "How long the node's log took to write and sync, for all groups together.", nil, nil),
@@ -56,6 +64,9 @@ func newMetrics(n *Node) *metrics {
 		memory:    prometheus.NewDesc("raftfleet_member_memory_bytes", "About how much memory the members use that are not unloaded, without the catalog. Beyond the limit, members are unloaded early.", nil, nil),
 		limit:     prometheus.NewDesc("raftfleet_member_memory_limit_bytes", "The node's limit for raftfleet_member_memory_bytes.", nil, nil),
 		backup:    newBackupMetrics(),
+	}
+	for _, cause := range outcomes.Causes {
+		m.causes.WithLabelValues(string(cause)) // so that a rate shows the first failure
 	}
 	m.command = callMetrics{m.durations.WithLabelValues("command"), m.failures.WithLabelValues("command"), &m.times}
 	m.query = callMetrics{m.durations.WithLabelValues("query"), m.failures.WithLabelValues("query"), &m.times}
@@ -86,13 +97,14 @@ func isAnswer(err error) bool {
 }
 
 func (m *metrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.durations, m.failures, m.elections, m}
+	return []prometheus.Collector{m.durations, m.failures, m.causes, m.elections, m}
 }
 
 // Describe and Collect show what is read only when somebody asks.
 func (m *metrics) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{m.version, m.syncs, m.written, m.free, m.hosted, m.loads, m.memory, m.limit, m.backup.last, m.backup.duration, m.backup.size, scrubEnded, scrubDamaged,
-		effectsPending, effectsRunning, effectsAge, effectFailures, timerFailures, nodeSlow} {
+		effectsPending, effectsRunning, effectsAge, effectFailures, timerFailures, nodeSlow,
+		m.early, keysKept, keysFullest, messagesPending, messagesFailing, locksHeld, locksAge} {
 		to <- d
 	}
 }
@@ -106,6 +118,8 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	m.backup.collect(m.node.backups, to)
 	collectPending(m.node.host, to)
+	m.node.collectLedgers(to)
+	to <- prometheus.MustNewConstMetric(m.early, prometheus.CounterValue, float64(m.node.host.UnloadedEarly()))
 	collectScrub(m.node.scrubber, to)
 	collectSlow(m.node.host, to)
 	s := m.node.wal.Stats()

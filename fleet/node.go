@@ -29,6 +29,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/inspect"
 	"github.com/raftfleet/raftfleet/internal/members"
+	"github.com/raftfleet/raftfleet/internal/outcomes"
 	"github.com/raftfleet/raftfleet/internal/peers"
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/reconcile"
@@ -85,6 +86,7 @@ type Node struct {
 	reloadFailed atomic.Pointer[error] // of the last reload
 	admission    router.Admission
 	refusals     share.Refusals
+	outcomes     outcomes.Tally
 	types        map[string]group.Type
 	admin        *admin.Server
 	metrics      *metrics
@@ -156,6 +158,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		parts = own
 	}
 	n.exec, n.rand = exec.NewScope(parts.Exec), parts.Rand
+	n.outcomes.Now, n.refusals.Observe = n.exec.Monotonic, n.countRefusal
 	n.events, n.elections = events.New(parts.Exec.Now), events.New(parts.Exec.Now)
 	defer func() {
 		if err != nil {
@@ -278,7 +281,7 @@ func (n *Node) openHost(parts *deps.Node) error {
 		Members: n.members, Courier: n.courier, Reconciler: n.reconciler, Bootstrap: n.bootstrap, Events: n.events, Elections: n.elections,
 		NodeProblems: func() []view.Problem {
 			return slices.Concat(n.certificateProblems(), n.reloadProblems(), n.backupProblems())
-		}, Planning: exec.NewLock(), Refusals: &n.refusals,
+		}, Planning: exec.NewLock(), Refusals: &n.refusals, Outcomes: &n.outcomes,
 	}
 	if err := n.markSetBack(); err != nil {
 		return err

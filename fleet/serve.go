@@ -222,7 +222,7 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 		}
 		return encode(n.inspector.MessagesHere(r), nil)
 	case rpc.OpReport:
-		return encode(n.inspector.Report(), nil)
+		return encode(n.inspector.Report(string(body)), nil)
 	case rpc.OpLeaders:
 		var groups []ident.GroupID
 		if err := rpc.DecodeBody(body, &groups); err != nil {

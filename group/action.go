@@ -89,6 +89,8 @@ func (a *Action[S, A]) Cancel(meta Meta, key string) {
 	meta.outbox.CancelEffect(a.name, key)
 }
 
+func (a *Action[S, A]) attemptLimit() time.Duration { return a.timeout }
+
 func (a *Action[S, A]) act(ctx context.Context, c Caller, id string, arg []byte) error {
 	v, err := a.readArgument(arg)
 	if err != nil {
@@ -115,6 +117,7 @@ func (a *Action[S, A]) argumentToJSON(arg []byte) ([]byte, error) {
 
 // action is an Action of any type.
 type action interface {
+	attemptLimit() time.Duration
 	check(arg []byte) error
 	argumentToJSON(arg []byte) ([]byte, error)
 	act(ctx context.Context, c Caller, id string, arg []byte) error

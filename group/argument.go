@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/typed"
@@ -93,6 +94,13 @@ func (t *typedDefinition[S]) CheckEffect(action string, arg []byte) error {
 		return err
 	}
 	return a.check(arg)
+}
+
+func (t *typedDefinition[S]) EffectTimeout(action string) time.Duration {
+	if a := t.actions[action]; a != nil {
+		return a.attemptLimit()
+	}
+	return 0
 }
 
 func (t *typedDefinition[S]) ArgumentFields(command []byte) []string {

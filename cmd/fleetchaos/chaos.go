@@ -54,6 +54,7 @@ type chaos struct {
 	watched  []*availability // the groups that are always there and busy
 	types    map[string]string
 	clients  int
+	failures failures
 
 	ended     chan *round
 	leftovers chan leftover
@@ -152,7 +153,7 @@ func (r *chaos) addGroups(ctx context.Context) error {
 		add(i, name, typ)
 	}
 	wait.Wait()
-	return errors.Join(errors.Join(errs...), r.addCrowd(ctx))
+	return errors.Join(errors.Join(errs...), r.addFull(ctx), r.addCrowd(ctx))
 }
 
 // test runs clients and faults.
@@ -202,6 +203,11 @@ func (r *chaos) test(ctx context.Context) {
 		clients.Go(func() { c.visit(g) })
 		number++
 	}
+	for _, n := range r.nodes {
+		clients.Go(r.newClient(n, number).callFull)
+		number++
+	}
+	clients.Go(r.checkStatuses)
 	clients.Go(r.runBank)
 	checks.Go(r.check)
 	for range cleaners {

@@ -105,10 +105,10 @@ func (c *client) lost(began time.Time) linearizable.Outcome {
 	return linearizable.Outcome{Began: began}
 }
 
-func (c *client) send(node *localfleet.Node, request admin.Operation, query bool, id string) ([]byte, error) {
+func (c *client) send(node *localfleet.Node, request admin.Operation, query bool, id string) (_ []byte, err error) {
+	defer func() { c.run.failures.note(time.Now(), called{node.Name, request.Group}, err) }()
 	to := c.to[node]
 	if to == nil {
-		var err error
 		if to, err = node.NewClient(); err != nil {
 			return nil, err
 		}

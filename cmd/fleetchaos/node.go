@@ -47,7 +47,7 @@ func runNode(args []string) error {
 	if c.Name == "n2" || c.Name == "n5" { // with very many groups, their members leave early, and before their snapshots are durable
 		c.MemberMemory = 2 << 20
 	}
-	c.Types = append(c.Types, installedBuild(c.DataDir), bank.Type)
+	c.Types = append(c.Types, installedBuild(c.DataDir), bank.Type, fullType())
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	d := new(disturbed)

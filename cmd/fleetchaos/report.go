@@ -27,6 +27,7 @@ type report struct {
 	Checked    int64   `json:"checked"`    // operations for which porcupine looked for an order
 	Loads      int64   `json:"loads"`      // calls of groups that were seen to be unloaded
 	Letters    int     `json:"letters"`    // messages between the accounts of the bank
+	Diagnoses  int     `json:"diagnoses"`  // how often a status had to report a group whose calls fail
 	// SlowestCheck is the longest time that porcupine took for the calls of one round.
 	SlowestCheck float64        `json:"slowest_check_seconds"`
 	Faults       map[string]int `json:"faults"` // how many of each kind
@@ -127,6 +128,7 @@ func (r *report) print(w io.Writer) {
 		r.Seed, r.Operations, r.Seconds, float64(r.Operations)/max(r.Seconds, 1), r.Unknown, faults)
 	fmt.Fprintf(w, "%d calls loaded a group\n", r.Loads)
 	fmt.Fprintf(w, "%d messages of the bank arrived\n", r.Letters)
+	fmt.Fprintf(w, "%d times a status had to report a group whose calls fail\n", r.Diagnoses)
 	fmt.Fprintf(w, "%d operations were checked for one order; the slowest check took %.1f s\n\n", r.Checked, r.SlowestCheck)
 	fmt.Fprintln(w, "Outages: how long groups with a living majority acknowledged no write, in seconds")
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)

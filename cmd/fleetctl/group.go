@@ -170,7 +170,7 @@ func (a *app) printMembers(members []view.Member) error {
 const electedWhenCalled = "elected when called"
 
 func newGroupShow(a *app) *cobra.Command {
-	return show(a, &cobra.Command{Use: "show GROUP", Short: "Show a group and its members"}, question.GroupStatus, a.printGroup)
+	return show(a, &cobra.Command{Use: "show GROUP", Short: "Show a group, its members and its problems"}, question.GroupStatus, a.printGroup)
 }
 
 func (a *app) printGroup(s view.GroupStatus) error {
@@ -207,6 +207,7 @@ func (a *app) printGroup(s view.GroupStatus) error {
 	if s.Pending != nil {
 		facts.add("timers", s.Pending.Timers)
 		facts.add("effects", s.Pending.Effects)
+		addLedger(facts, s.Pending.Ledger)
 	}
 	if s.Recovered != "" {
 		facts.add("recovered", s.Recovered)
@@ -228,7 +229,22 @@ func addPlacement(facts *grid, require, preferLeader map[string]string) {
 	}
 }
 
-// printPending lists the first timers and effects, if there are any.
+// addLedger adds the keys, messages and transactions of a group, if its leader has told them.
+func addLedger(facts *grid, l *view.Ledger) {
+	if l == nil {
+		return
+	}
+	facts.add("keys", fmt.Sprintf("%d of %d", l.Keys, l.MaxKeys))
+	facts.add("messages", l.Messages)
+	if l.Decisions > 0 {
+		facts.add("decisions kept", l.Decisions)
+	}
+	if l.Lock != nil {
+		facts.add("locked by", fmt.Sprintf("transaction %s since %s; group %s decides", l.Lock.Transaction, moment(l.Lock.Since), l.Lock.Coordinator))
+	}
+}
+
+// printPending lists the first timers, effects and receivers of messages, if there are any.
 func (a *app) printPending(p *view.Pending) {
 	if p == nil {
 		return
@@ -249,6 +265,14 @@ func (a *app) printPending(p *view.Pending) {
 		g := &grid{header: []string{"EFFECT", "KEY", "FAILURES", "LAST ERROR"}}
 		for _, e := range p.OldestEffects {
 			g.add(e.Action, e.Key, e.Failures, e.Error)
+		}
+		fmt.Fprintln(a.out)
+		a.printGrid(g)
+	}
+	if p.Ledger != nil && len(p.Ledger.Receivers) > 0 {
+		g := &grid{header: []string{"RECEIVER", "MESSAGES", "FIRST"}}
+		for _, r := range p.Ledger.Receivers {
+			g.add(r.Group, r.Messages, r.Operation)
 		}
 		fmt.Fprintln(a.out)
 		a.printGrid(g)

@@ -173,9 +173,11 @@ var scenarios = map[string]scenario{
 
 // followedElsewhere has the tests of package fleet that follow a remedy, because the problem cannot be caused from outside.
 var followedElsewhere = map[string]string{
-	"awaitedProblem: node forget":   "TestHazard111_AHungNodeKeepsGroupsFromBeginningOnlyIfItMayHaveThem",
-	"failedProblem: group release":  "TestAGroupThatKillsTheProcessIsSetAside",
-	"removalProblem: group recover": "TestAGroupThatCannotBeArchivedIsRecovered",
+	"stuckEffectProblems: effect cancel": "TestAGroupThatIsFullOfHangingEffectsIsReportedUntilTheyAreCanceled",
+	"timerProblems: timer cancel":        "TestATimerThatIsRefusedIsReportedUntilItIsCanceled",
+	"awaitedProblem: node forget":        "TestHazard111_AHungNodeKeepsGroupsFromBeginningOnlyIfItMayHaveThem",
+	"failedProblem: group release":       "TestAGroupThatKillsTheProcessIsSetAside",
+	"removalProblem: group recover":      "TestAGroupThatCannotBeArchivedIsRecovered",
 }
 
 // onlyShows has the commands that change nothing.

@@ -40,6 +40,46 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the calls in {{ $labels.job }} get no answer."
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetcallsfail
 
+      - alert: RaftfleetGroupFails
+        expr: max by (job) (raftfleet_problems{kind="calls_failing"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Groups of {{ $labels.job }} refuse or fail most of their calls."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetgroupfails
+
+      - alert: RaftfleetWorkStuck
+        expr: max by (job, kind) (raftfleet_problems{kind=~"effect_stuck|timers_late|message_waiting|transaction_waiting"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Groups of {{ $labels.job }} cannot finish their work: {{ $labels.kind }}."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetworkstuck
+
+      - alert: RaftfleetLockHeld
+        expr: max by (job) (raftfleet_transaction_locks_oldest_age_seconds) > 60
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A transaction has held an object of {{ $labels.job }} for {{ $value | humanizeDuration }}."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetlockheld
+
+      - alert: RaftfleetKeysFillUp
+        expr: max by (job) (raftfleet_keys_fullest_ratio) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A group of {{ $labels.job }} has used {{ $value | humanizePercentage }} of its keys."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetkeysfillup
+
+      - alert: RaftfleetMemoryShort
+        expr: max by (job) (raftfleet_problems{kind="memory_short"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes of {{ $labels.job }} are short of memory for their groups."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetmemoryshort
+
       - alert: RaftfleetDiskFull
         expr: max by (job) (raftfleet_problems{kind="disk_full"}) > 0
         labels: {severity: critical}
@@ -109,7 +149,7 @@ groups:
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetbackup
 
       - alert: RaftfleetProblem
-        expr: max by (job, kind) (raftfleet_problems{kind!~"starting|disk_full|node_slow|certificate|backup_.+"}) > 0
+        expr: max by (job, kind) (raftfleet_problems{kind!~"starting|calls_failing|effect_stuck|timers_late|message_waiting|transaction_waiting|memory_short|disk_full|node_slow|certificate|backup_.+"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

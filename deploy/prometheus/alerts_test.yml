@@ -15,6 +15,8 @@ tests:
       - {series: 'raftfleet_nodes{job="shop",instance="a",state="dead"}', values: "0x60"}
       - {series: 'raftfleet_nodes{job="shop",instance="a",state="suspect"}', values: "0 0 1x3 0x60"}
       - {series: 'raftfleet_problems{job="shop",instance="a",kind="node_unreachable"}', values: "1x10 _x50"}
+      - {series: 'raftfleet_transaction_locks_oldest_age_seconds{job="shop",instance="a"}', values: "0.2x60"}
+      - {series: 'raftfleet_keys_fullest_ratio{job="shop",instance="a"}', values: "0.5x60"}
       - {series: 'raftfleet_backup_last_timestamp_seconds{job="shop",instance="a"}', values: "0+60x60"}
       - {series: 'raftfleet_disk_free_bytes{job="shop",instance="a"}', values: "50e9-1e6x60"}
       - {series: 'raftfleet_log_sync_duration_seconds_sum{job="shop",instance="a"}', values: "0+6x60"}
@@ -45,6 +47,29 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 400m
         exp_samples: [{labels: '{alertname="RaftfleetBackup"}', value: 1}]
+
+  - name: single groups are in trouble, each with its own alert and no other
+    interval: 1m
+    input_series:
+      - {series: 'raftfleet_up{job="shop",instance="a"}', values: "1x60"}
+      - {series: 'raftfleet_problems{job="shop",instance="a",kind="calls_failing"}', values: "1x60"}
+      - {series: 'raftfleet_problems{job="shop",instance="a",kind="effect_stuck"}', values: "1x60"}
+      - {series: 'raftfleet_problems{job="shop",instance="a",kind="timers_late"}', values: "1x60"}
+      - {series: 'raftfleet_problems{job="shop",instance="a",kind="message_waiting"}', values: "1x60"}
+      - {series: 'raftfleet_problems{job="shop",instance="a",kind="transaction_waiting"}', values: "1x60"}
+      - {series: 'raftfleet_problems{job="shop",instance="a",kind="memory_short"}', values: "1x60"}
+      - {series: 'raftfleet_transaction_locks_oldest_age_seconds{job="shop",instance="a"}', values: "0+60x60"}
+      - {series: 'raftfleet_keys_fullest_ratio{job="shop",instance="a"}', values: "0.95x60"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="RaftfleetGroupFails"}', value: 1}
+          - {labels: '{alertname="RaftfleetKeysFillUp"}', value: 1}
+          - {labels: '{alertname="RaftfleetLockHeld"}', value: 1}
+          - {labels: '{alertname="RaftfleetMemoryShort"}', value: 1}
+          - {labels: '{alertname="RaftfleetWorkStuck"}', value: 4}
 
   - name: everything is wrong
     interval: 1m

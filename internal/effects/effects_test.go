@@ -35,6 +35,14 @@ func (g *fakeGroup) Names() Names    { return Names{g.id, fmt.Sprint("g", uint64
 func (g *fakeGroup) Leading() uint64 { return g.leading.Load() }
 func (g *fakeGroup) Paused() bool    { return false }
 
+// Timeout is an hour for the action "slow".
+func (g *fakeGroup) Timeout(action string) time.Duration {
+	if action == "slow" {
+		return time.Hour
+	}
+	return 0
+}
+
 // Check cannot read the effects with the key "old".
 func (g *fakeGroup) Check(e *pending.Effect) error {
 	if e.Key == "old" {

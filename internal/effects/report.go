@@ -63,7 +63,7 @@ func (t *Table) Oldest(g Group, limit int) (oldest []Status) {
 }
 
 // each calls visit for the pending effects that run here and match, by group and then the oldest first. It holds the table's lock meanwhile.
-func (r *Runner) each(f Filter, visit func(Group, *run)) {
+func (r *Runner) each(f Filter, visit func(Group, *Table, *run)) {
 	r.tables(func(t *Table, g Group) {
 		if !f.matchesGroup(g.Names()) {
 			return
@@ -75,7 +75,7 @@ func (r *Runner) each(f Filter, visit func(Group, *run)) {
 		}
 		for _, e := range t.pending.Ordered() {
 			if run := t.runs[e.Number]; run != nil && f.matches(e) {
-				visit(g, run)
+				visit(g, t, run)
 			}
 		}
 	})
@@ -94,7 +94,7 @@ func (r *Runner) List(f Filter, limit int) (l List) {
 		l.Oldest = l.Oldest[:min(len(l.Oldest), limit)]
 	}
 	now := r.config.Exec.Monotonic()
-	r.each(f, func(g Group, run *run) {
+	r.each(f, func(g Group, _ *Table, run *run) {
 		s := status(g, run.effect, run)
 		s.Age = time.Duration(max(now-run.began, 0)) // at the same time for all
 		if l.Total, l.Oldest = l.Total+1, append(l.Oldest, s); len(l.Oldest) > 2*limit {
@@ -117,7 +117,7 @@ type Backlog struct {
 func (r *Runner) Backlogs() (all []Backlog) {
 	byAction := make(map[Action]Backlog)
 	now := r.config.Exec.Monotonic()
-	r.each(Filter{}, func(g Group, run *run) {
+	r.each(Filter{}, func(g Group, _ *Table, run *run) {
 		name := Action{g.Names().Type, run.effect.Action}
 		b := byAction[name]
 		if b.Pending++; run.state == Running {
@@ -144,6 +144,8 @@ func (r *Runner) Backlogs() (all []Backlog) {
 const (
 	// reportedFailures is how many attempts of an effect fail before operators hear of it. They take about a minute.
 	reportedFailures = 10
+	// reportedAge is the age from which on two failures are enough. Attempts that end by their timeout are slow.
+	reportedAge = 2 * time.Minute
 	// maxCauses is how many causes an action can have. The last one also counts all further ones, since errors may name their keys.
 	maxCauses = 3
 )
@@ -174,10 +176,18 @@ func (all *Causes) Add(c Cause) {
 	*all = append(*all, c)
 }
 
+func (r *run) keepsFailing(now int64) bool {
+	return r.state != Succeeded && (r.failures >= reportedFailures || r.failures >= 2 && now-r.began >= int64(reportedAge))
+}
+
 // Failing returns why effects keep failing or are unreadable in the groups that are led here, also in those that have ended.
-func (r *Runner) Failing() (all Causes) {
-	r.each(Filter{}, func(g Group, run *run) {
-		if run.failures >= reportedFailures && run.state != Succeeded || run.state == Unreadable {
+func (r *Runner) Failing() Causes { return r.FailingIn(Filter{}) }
+
+// FailingIn is Failing for the effects that match.
+func (r *Runner) FailingIn(f Filter) (all Causes) {
+	now := r.config.Exec.Monotonic()
+	r.each(f, func(g Group, _ *Table, run *run) {
+		if run.keepsFailing(now) || run.state == Unreadable {
 			all.Add(Cause{status(g, run.effect, run), 1})
 		}
 	})

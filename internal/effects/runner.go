@@ -13,6 +13,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -30,6 +31,8 @@ type Group interface {
 	Paused() bool
 	// Check returns an error if this node's build lacks the action of an effect, or cannot read its argument whole.
 	Check(*pending.Effect) error
+	// Timeout returns the limit of an attempt of an action, 0 if it has none.
+	Timeout(action string) time.Duration
 	// Act calls the action of an effect once.
 	Act(context.Context, *pending.Effect) error
 	// Remove proposes the entry that removes an effect, and calls done once it is applied or has failed. done does not block.

@@ -31,6 +31,8 @@ type Table struct {
 	term    uint64          // of the leadership for which effects were started
 	runs    map[uint64]*run // by number, also canceled ones that have not returned yet
 	acting  atomic.Int32    // calls of actions
+	// succeeded has the monotonic time of the last success of each action, while there are runs.
+	succeeded map[string]int64
 }
 
 // run is the work on one effect during one leadership. The table's lock guards what changes.
@@ -41,6 +43,7 @@ type run struct {
 	began  int64 // monotonic time
 
 	state    State
+	since    int64 // monotonic time at which it got the state
 	failures int
 	failure  error  // of the last attempt
 	wake     func() // ends the backoff, if the state is Backoff
@@ -121,7 +124,8 @@ func (t *Table) start(g Group, e *pending.Effect) {
 		return
 	}
 	runner := g.Runner()
-	r := &run{effect: e, began: runner.config.Exec.Monotonic(), state: Waiting}
+	now := runner.config.Exec.Monotonic()
+	r := &run{effect: e, began: now, state: Waiting, since: now}
 	r.ctx, r.cancel = context.WithCancel(runner.ctx)
 	if t.runs == nil {
 		t.runs = make(map[uint64]*run)
@@ -136,7 +140,7 @@ func (t *Table) start(g Group, e *pending.Effect) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if delete(t.runs, e.Number); len(t.runs) == 0 {
-			t.runs = nil
+			t.runs, t.succeeded = nil, nil
 			runner.setActive(t, g, false)
 		}
 		if e := t.pending.Get(e.Number); e != nil && runner.ctx.Err() == nil {
@@ -145,10 +149,16 @@ func (t *Table) start(g Group, e *pending.Effect) {
 	})
 }
 
-func (t *Table) setState(r *run, s State) {
+func (t *Table) setState(g Group, r *run, s State) {
+	now := g.Runner().config.Exec.Monotonic()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r.state = s
+	if r.state, r.since = s, now; s == Succeeded && len(t.runs) > 1 {
+		if t.succeeded == nil {
+			t.succeeded = make(map[string]int64)
+		}
+		t.succeeded[r.effect.Action] = now
+	}
 }
 
 // succeed calls the action until it succeeds. It returns false if the run was canceled before.
@@ -165,11 +175,11 @@ func (t *Table) succeed(g Group, r *run) bool {
 	}
 	for backoff := firstBackoff; ; backoff = min(2*backoff, lastBackoff) {
 		for pause := firstBackoff; g.Paused(); pause = min(2*pause, longestPause) {
-			if t.setState(r, Paused); exec.Sleep(r.ctx, c.Exec, pause) != nil {
+			if t.setState(g, r, Paused); exec.Sleep(r.ctx, c.Exec, pause) != nil {
 				return false
 			}
 		}
-		if t.setState(r, Waiting); action.acquire(r.ctx, c.Exec, names.ID) != nil {
+		if t.setState(g, r, Waiting); action.acquire(r.ctx, c.Exec, names.ID) != nil {
 			return false
 		}
 		err := t.attempt(g, r)
@@ -192,7 +202,7 @@ func (t *Table) succeed(g Group, r *run) bool {
 // attempt calls the action on a goroutine of its own, which the action may end.
 func (t *Table) attempt(g Group, r *run) error {
 	runner, done := g.Runner(), make(chan error, 1)
-	t.setState(r, Running)
+	t.setState(g, r, Running)
 	runner.config.Go(func() {
 		t.acting.Add(1)
 		err := errExited
@@ -225,7 +235,7 @@ func (t *Table) backOff(x exec.Exec, r *run, failure error, d time.Duration) err
 
 // remove has the group remove an effect that has succeeded.
 func (t *Table) remove(g Group, r *run) {
-	t.setState(r, Succeeded)
+	t.setState(g, r, Succeeded)
 	for r.ctx.Err() == nil {
 		_, err := removeAll(r.ctx, g, []uint64{r.effect.Number})
 		if err == nil || exec.Sleep(r.ctx, g.Runner().config.Exec, firstBackoff) != nil {

@@ -110,6 +110,7 @@ func (m *member) commandRan(t *applyTask, out *rsm.Output) {
 	} else if run, ran := t.runs[out.Item]; ran {
 		if run.Timer != nil && run.Err != nil {
 			m.timerFailed(run.Timer.Operation, run.Err)
+			m.noteRefused(&run)
 		}
 		m.noteUnheard(&run)
 		m.tellCommand(t.entry.Index, &run)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/effects"
@@ -35,6 +36,13 @@ func (a *actor) Check(e *pending.Effect) error {
 		return k.definition.CheckEffect(e.Action, e.Arg)
 	}
 	return nil
+}
+
+func (a *actor) Timeout(action string) time.Duration {
+	if k := a.applyState.kind.Load(); k != nil && k.definition != nil {
+		return k.definition.EffectTimeout(action)
+	}
+	return 0
 }
 
 func (a *actor) Act(ctx context.Context, e *pending.Effect) error {

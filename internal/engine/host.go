@@ -179,6 +179,8 @@ type Host struct {
 	loads        atomic.Int64
 	troubles     troubles
 	failedTimers atomic.Int64
+	refused      refusedTimers
+	shortage     shortage
 	saving       atomic.Int64 // shares of the members that wait for a snapshot, see maxSaving
 	loadTime     atomic.Int64 // ns
 	// unloadedBytes is about how much memory the members needed that were unloaded since returnMemory has returned memory, less those

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -14,7 +15,10 @@ import (
 // ledgerInfo is what is published of a group's keys, messages and transactions.
 type ledgerInfo struct {
 	rsm.Summary
-	since uint64 // index from which on the holder is the same
+	since    uint64 // index from which on the holder is the same
+	lockedAt int64  // the group's time then
+	// These change in place, so that a command with a key allocates no new ledgerInfo.
+	keys, messages atomic.Int32
 }
 
 // noLedger is that of a group that uses none of them.
@@ -30,11 +34,16 @@ func (a *applyState) ledgerInfo() *ledgerInfo {
 // publishLedger is the part of publish for the ledger.
 func (a *applyState) publishLedger() {
 	if now, was := a.state.Summary(), a.ledgerInfo(); now != was.Summary {
-		next := &ledgerInfo{Summary: now, since: was.since}
+		next := &ledgerInfo{Summary: now, since: was.since, lockedAt: was.lockedAt}
 		if now.Holder != was.Holder {
-			next.since = a.state.Index
+			next.since, next.lockedAt = a.state.Index, a.state.Time
 		}
 		a.ledger.Store(next)
+	}
+	if l := a.ledger.Load(); l != nil {
+		counts := a.state.Counts()
+		l.keys.Store(int32(counts.Keys))
+		l.messages.Store(int32(counts.Messages))
 	}
 }
 

@@ -252,6 +252,7 @@ func (h *Host) SendHeartbeats() {
 	}
 	h.wakeBehind()
 	h.keepAppointments()
+	h.noteShortage()
 	h.writeBackSome()
 	if !h.manual {
 		h.watchHeap()

@@ -292,6 +292,7 @@ type Pending struct {
 	Timers, Effects int // how many there are
 	FirstTimers     []PendingTimer
 	OldestEffects   []PendingEffect
+	Ledger          *PendingLedger `msgpack:",omitempty"` // nil if the member is unloaded
 }
 
 // PendingTimer is a timer that has not fired yet.
@@ -329,7 +330,7 @@ func (h *Host) Pending(g ident.GroupID, limit int) (Pending, error) {
 	if !a.state.Ready() {
 		return Pending{}, m.endedError()
 	}
-	p := Pending{Timers: a.state.Timers.Len()}
+	p := Pending{Timers: a.state.Timers.Len(), Ledger: m.pendingLedger(limit)}
 	for i, timers := range [...]iter.Seq[*pending.Timer]{a.state.Timers.Waiting(), a.state.Timers.All()} { // operators look for those that wait
 		for t := range timers {
 			waits := a.state.Timers.Waits(t)

@@ -57,7 +57,7 @@ func (in *Inspector) groupStatus(ctx context.Context, c *catalog.Machine, about 
 	in.fillStatus(&v, c, ns, r)
 	in.addFailed(ctx, g.ID, &v, r)
 	if leads && hasMajority(g, in.Peers.Hears) {
-		v.Pending = in.pending(ctx, g.ID, r.Leader)
+		v.Pending = in.pending(ctx, g, r.Leader)
 	} else if v.Leader = ""; len(in.ledByNobody(ctx, []*catalog.Group{g})) == 0 {
 		v.ElectsWhenCalled = true
 	} else {
@@ -66,20 +66,21 @@ func (in *Inspector) groupStatus(ctx context.Context, c *catalog.Machine, about 
 	if g.Lingers() && len(v.Problems) == 0 { // else an operator needs its members
 		return view.GroupStatus{}, fmt.Errorf("fleet: group %q has ended, and only keeps keys, messages or effects: %w", name, group.ErrNoGroup)
 	}
+	in.addReported(ctx, &v, ns)
 	return v, nil
 }
 
-// pending asks the leader of a group for its timers and effects. It returns nil if the leader does not answer, for example because
+// pending asks the leader of a group for its timers, effects and ledger. It returns nil if the leader does not answer, for example because
 // a command takes long.
-func (in *Inspector) pending(ctx context.Context, g ident.GroupID, leader ident.NodeID) *view.Pending {
+func (in *Inspector) pending(ctx context.Context, g *catalog.Group, leader ident.NodeID) *view.Pending {
 	ctx, cancel := in.Exec.WithTimeout(ctx, members.Timeout)
 	defer cancel()
-	b, err := in.Client.Ask(ctx, leader, rpc.AppendGroup(nil, rpc.OpPending, g, nil))
+	b, err := in.Client.Ask(ctx, leader, rpc.AppendGroup(nil, rpc.OpPending, g.ID, nil))
 	var p engine.Pending
 	if err != nil || rpc.DecodeBody(b, &p) != nil {
 		return nil
 	}
-	v := &view.Pending{Timers: p.Timers, FirstTimers: []view.Timer{}, Effects: p.Effects, OldestEffects: []view.Effect{}}
+	v := &view.Pending{Timers: p.Timers, FirstTimers: []view.Timer{}, Effects: p.Effects, OldestEffects: []view.Effect{}, Ledger: viewLedger(p.Ledger, g.Name)}
 	for _, t := range p.FirstTimers {
 		v.FirstTimers = append(v.FirstTimers, view.Timer{At: t.At.UTC(), Operation: t.Operation, Key: t.Key, Waits: t.Waits})
 	}

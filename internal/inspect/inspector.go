@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/members"
+	"github.com/raftfleet/raftfleet/internal/outcomes"
 	"github.com/raftfleet/raftfleet/internal/peers"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/question"
@@ -59,6 +60,8 @@ type Inspector struct {
 	NodeProblems func() []view.Problem
 	// Refusals counts the calls that this node has refused.
 	Refusals *share.Refusals
+	// Outcomes knows the groups whose calls fail at this node.
+	Outcomes *outcomes.Tally
 	// Planning is held by a question that computes where all groups should be.
 	Planning exec.Lock
 

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/members"
+	"github.com/raftfleet/raftfleet/internal/outcomes"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 )
 
@@ -24,11 +25,17 @@ type report struct {
 	Failed     []ident.GroupID // groups whose member there has failed. Problems names only some
 	Problems   []view.Problem
 	Placement  []view.Problem
-	Failing    effects.Causes `msgpack:",omitempty"` // why effects keep failing, so that one problem can stand for all nodes
+	Failing    effects.Causes     `msgpack:",omitempty"` // why effects keep failing, so that one problem can stand for all nodes
+	Calls      []outcomes.Failing `msgpack:",omitempty"` // the groups whose calls fail there
 }
 
-// Report answers rpc.OpReport.
-func (in *Inspector) Report() any { return in.report() }
+// Report answers rpc.OpReport, for one group or, if the name is empty, for the whole node.
+func (in *Inspector) Report(group string) any {
+	if group != "" {
+		return in.groupReport(group)
+	}
+	return in.report()
+}
 
 func (in *Inspector) report() report {
 	r := report{Leaders: in.Host.MemberCounts().Leaders, Problems: in.OwnProblems(), Placement: in.unsolved(), Leaderless: in.Reconciler.Unhosted(), Failing: in.Host.Effects().Failing()}
@@ -41,6 +48,7 @@ func (in *Inspector) report() report {
 		}
 	}
 	slices.Sort(r.Leaderless)
+	r.Calls = in.Outcomes.Failing()
 	return r
 }
 
@@ -52,6 +60,7 @@ type leaderTable struct {
 	problems     map[ident.NodeID][]view.Problem
 	failedOn     map[ident.GroupID][]ident.NodeID // see report.Failed
 	failing      map[ident.NodeID]effects.Causes
+	calls        map[ident.NodeID][]outcomes.Failing
 	placement    []view.Problem // what no move can solve
 }
 
@@ -93,7 +102,7 @@ func (t *leaderTable) failures() map[string]bool {
 // leaders asks all nodes at once for their reports.
 func (in *Inspector) leaders(ctx context.Context) leaderTable {
 	t := leaderTable{each: make(map[ident.NodeID]int), problems: make(map[ident.NodeID][]view.Problem), failedOn: make(map[ident.GroupID][]ident.NodeID)}
-	t.failing = make(map[ident.NodeID]effects.Causes)
+	t.failing, t.calls = make(map[ident.NodeID]effects.Causes), make(map[ident.NodeID][]outcomes.Failing)
 	askAll(ctx, in, []byte{byte(rpc.OpReport)}, in.report, func(node ident.NodeID, r report, err error) {
 		if err != nil {
 			t.unresponsive = append(t.unresponsive, node)
@@ -102,7 +111,7 @@ func (in *Inspector) leaders(ctx context.Context) leaderTable {
 		for _, g := range r.Failed {
 			t.failedOn[g] = append(t.failedOn[g], node)
 		}
-		t.problems[node], t.each[node], t.failing[node] = r.Problems, r.Leaders, r.Failing
+		t.problems[node], t.each[node], t.failing[node], t.calls[node] = r.Problems, r.Leaders, r.Failing, r.Calls
 		t.placement, t.leaderless = append(t.placement, r.Placement...), append(t.leaderless, r.Leaderless...)
 	})
 	return t

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/quote"
@@ -69,12 +70,12 @@ func (in *Inspector) messages(ctx context.Context, c *catalog.Machine, about que
 const errandPatience = 15 * time.Second
 
 // errandProblems returns one problem for each group that others wait for.
-func (in *Inspector) errandProblems() (out []view.Problem) {
+func (in *Inspector) errandProblems(only string) (out []view.Problem) {
 	if in.Courier == nil {
 		return nil
 	}
 	named := make(map[string]bool)
-	for _, t := range in.Courier.Troubles() {
+	for _, t := range about(only, in.Courier.Troubles(), func(t courier.Trouble) string { return t.Group }) {
 		if t.Since < errandPatience || len(out) == maxProblems {
 			break
 		}
@@ -83,14 +84,14 @@ func (in *Inspector) errandProblems() (out []view.Problem) {
 		}
 		named[t.Other] = true
 		p := view.Problem{
-			Kind: "transaction_waiting", Thing: t.Group, Command: "fleetctl group show " + quote.Shell(t.Other),
+			Kind: "transaction_waiting", Thing: t.Group, Since: in.ago(t.Since), Command: "fleetctl group show " + quote.Shell(t.Other),
 			Reason: fmt.Sprintf("a transaction waits for group %q: %s", t.Other, firstLine(t.Error)),
 			Remedy: "get that group back to work, and the transaction ends by itself. Removing it may leave the transaction half done",
 		}
 		if t.Waiting > 0 {
 			p.Kind, p.Command = "message_waiting", "fleetctl message ls "+quote.Shell(t.Other)
 			p.Reason = fmt.Sprintf("its message %s to group %q cannot be delivered, and %d wait in all: %s", t.Operation, t.Other, t.Waiting, firstLine(t.Error))
-			p.Remedy = "add the receiver, or fix the cause: messages are tried again every 5 s. The help of the command that lists them says how to give them up"
+			p.Remedy = "add the receiver, or fix the cause: messages are tried again every 5 s. List them, or see in its help how to give them up: " + p.Command
 		}
 		out = append(out, p)
 	}

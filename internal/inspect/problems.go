@@ -139,12 +139,11 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 	return append(out, table.placement...)
 }
 
-// OwnProblems returns the problems that only this node can know. It reports them to the other nodes, so that the status
-// of every node shows them.
-func (in *Inspector) OwnProblems() []view.Problem {
-	var out []view.Problem
+// memberStateProblems describes members that have failed, differ from the others, or cannot save their state.
+func (in *Inspector) memberStateProblems(only string) (out []view.Problem) {
+	wanted := func(info *engine.Info) bool { return only == "" || info.Name == only }
 	failed, divided := 0, 0
-	for _, info := range in.Host.ActiveIf(func(info *engine.Info) bool { return info.Failed != nil || info.Divided != "" }) {
+	for _, info := range in.Host.ActiveIf(func(info *engine.Info) bool { return wanted(info) && (info.Failed != nil || info.Divided != "") }) {
 		if info.Failed != nil && failed < maxProblems {
 			failed++
 			out = append(out, in.failedProblem(&info))
@@ -154,17 +153,22 @@ func (in *Inspector) OwnProblems() []view.Problem {
 			out = append(out, dividedProblem(info.Name, info.Divided))
 		}
 	}
-	unsaved := in.Host.ActiveIf(func(info *engine.Info) bool { return info.Unsaved != "" && info.Role == consensus.Leader })
+	unsaved := in.Host.ActiveIf(func(info *engine.Info) bool {
+		return wanted(info) && info.Unsaved != "" && info.Role == consensus.Leader
+	})
 	for _, info := range unsaved[:min(len(unsaved), maxProblems)] {
 		out = append(out, view.Problem{
 			Kind: "state_not_saved", Thing: info.Name, Reason: "it has no new snapshot, so its log grows and backups lack it: " + firstLine(info.Unsaved),
 			Remedy: "change the state with a command, or fix the type: a test with package grouptest finds the fault. Its log keeps all commands meanwhile",
 		})
 	}
-	out = append(out, effectProblems(in.Host.Effects().Failing())...)
-	out = append(out, in.errandProblems()...)
-	out = append(out, in.troubleProblems()...)
-	out = append(out, in.bugProblems()...)
+	return out
+}
+
+// OwnProblems returns the problems that only this node can know. It reports them to the other nodes, so that the status
+// of every node shows them.
+func (in *Inspector) OwnProblems() []view.Problem {
+	out := append(in.groupProblems(""), in.memoryProblems()...)
 	out = append(out, in.diskProblems()...)
 	out = append(out, slowProblems(in.name(), in.Folder, in.Host.Slowness())...)
 	if ahead := in.Host.ClockAhead(); ahead != 0 {

@@ -16,8 +16,9 @@ import (
 const shownFrames = 4
 
 // bugProblems describes the calls of the program that do not return on this node, and those that have killed its process.
-func (in *Inspector) bugProblems() (out []view.Problem) {
+func (in *Inspector) bugProblems(only string) (out []view.Problem) {
 	stuck := slices.CompactFunc(in.Host.StuckCalls(), func(a, b running.Report) bool { return a.Call == b.Call })
+	stuck = about(only, stuck, func(r running.Report) string { return r.Name })
 	for i, r := range stuck {
 		if i == maxProblems {
 			out = append(out, view.Problem{
@@ -44,7 +45,7 @@ func (in *Inspector) bugProblems() (out []view.Problem) {
 		out = append(out, p)
 	}
 	for _, d := range in.Host.Deaths() {
-		if !d.Aside && len(out) < 2*maxProblems {
+		if !d.Aside && (only == "" || d.Name == only) && len(out) < 2*maxProblems {
 			out = append(out, view.Problem{
 				Kind: "process_killed", Thing: d.Name, Stack: d.Stack,
 				Reason: fmt.Sprintf("%s has killed the process of node %s by %s%s", d.Call, in.name(), d.Cause, where(d.Stack)),

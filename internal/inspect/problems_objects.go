@@ -10,10 +10,10 @@ import (
 )
 
 // troubleProblems returns what this node's build cannot do with its groups: one problem for each type and cause.
-func (in *Inspector) troubleProblems() (out []view.Problem) {
+func (in *Inspector) troubleProblems(only string) (out []view.Problem) {
 	var causes []engine.Trouble
 	groups := make(map[engine.Trouble][]string)
-	for _, t := range in.Host.Troubles() {
+	for _, t := range about(only, in.Host.Troubles(), func(t engine.Trouble) string { return t.Group }) {
 		cause := t
 		cause.Group = ""
 		if groups[cause] = append(groups[cause], t.Group); len(groups[cause]) == 1 && len(causes) < maxProblems {

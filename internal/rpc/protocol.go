@@ -38,7 +38,7 @@ const (
 	OpObserve                             // nodes: which of them does gossip hear there
 	OpEnter                               // the engine.Spec of the catalog, which a new member of it needs to know
 	OpReadState                           // control.readRequest: send the state of the member there to the sender
-	OpReport                              // no body: how many groups this node leads, and what is wrong with it
+	OpReport                              // no body: how many groups this node leads, and what is wrong with it; a name: only what is wrong with that group
 	OpSeal                                // group(8) epoch(8) of the removal
 	OpConfigure                           // group(8) encoded group.Config
 	OpCreateVote                          // bootstrap.VoteRequest: fresh nodes choose who creates the fleet

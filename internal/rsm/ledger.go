@@ -253,6 +253,14 @@ func (s *State) Summary() Summary {
 	return sum
 }
 
+// Counts says how many records of some kinds a ledger has.
+type Counts struct{ Keys, Messages, Decisions int }
+
+// Counts returns those of the group.
+func (s *State) Counts() Counts {
+	return Counts{Keys: s.ledger.count(recordKey), Messages: s.ledger.count(recordMessage), Decisions: s.ledger.count(recordDecision)}
+}
+
 func (l *ledger) hasErrands() bool {
 	return l.count(recordPair)+l.count(recordClosing)+l.count(recordLock)+l.count(recordDecision) > 0
 }

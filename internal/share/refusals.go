@@ -43,6 +43,9 @@ type Refused struct {
 
 // Refusals counts who was refused in the last 30 to 60 seconds. The zero value is ready, and it is safe for concurrent use.
 type Refusals struct {
+	// Observe, if it is set before the first call, gets each refusal too.
+	Observe func(Refusal)
+
 	mu            sync.Mutex
 	began         time.Time
 	present, last map[Refusal]*int64
@@ -51,6 +54,9 @@ type Refusals struct {
 // Add counts a refusal. If very many groups are refused, the later ones count without their names.
 func (r *Refusals) Add(now time.Time, u User, why Reason) {
 	u.Group = u.Group[:min(len(u.Group), maxName)]
+	if r.Observe != nil {
+		r.Observe(Refusal{u, why})
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.advance(now)

@@ -17,6 +17,8 @@ type Definition interface {
 	Check(command []byte, rules int, strict bool) error
 	// CheckEffect returns an *Unreadable if this build lacks an action, or cannot read its argument whole.
 	CheckEffect(action string, arg []byte) error
+	// EffectTimeout returns the limit of an attempt of an action, 0 if it has none.
+	EffectTimeout(action string) time.Duration
 	// ArgumentFields returns the paths of the fields in the argument of a command, as they are named there.
 	ArgumentFields(command []byte) []string
 	// Published returns what other nodes must know of the states and arguments that this build reads.

@@ -85,7 +85,7 @@ export async function copy(button, changed) {
 }
 
 // urgent are the kinds of problems that stop commands or endanger data.
-const urgent = new Set(['no_quorum', 'no_leader', 'catalog_no_leader', 'member_failed', 'members_differ', 'disk_full', 'data_removed', 'identity', 'not_joined']);
+const urgent = new Set(['no_quorum', 'no_leader', 'catalog_no_leader', 'member_failed', 'members_differ', 'disk_full', 'data_removed', 'identity', 'not_joined', 'calls_failing']);
 
 export const isUrgent = (problem) => urgent.has(problem.kind);
 
@@ -137,3 +137,9 @@ export const fewMoves = (list) => h('ol', { class: 'events' }, list.map((m) => h
 export const busiest = (top) => top.groups.length === 0 ? quiet('None now. Groups that are on disk only are left out.') : table(['Group', 'Leader', '#Commands/s', '#Queries/s', '#Size', '#Timers'], top.groups.map((g) => ({
   key: g.group, cells: [groupLink(g.group), nodeLink(g.leader), rate(g.commands_per_second), rate(g.queries_per_second), bytes(g.bytes), number(g.timers)],
 })));
+
+// refused shows whose calls the nodes have refused, from the answer to /v1/top.
+export const refused = (top) => table(['Group', 'Token', 'Node', 'No room in', '#Calls'], top.refused.map((r) => ({
+  key: JSON.stringify([r.group, r.token, r.node, r.reason]),
+  cells: [!r.group ? '–' : r.group.startsWith('/v1/') ? r.group : groupLink(r.group), r.token || '–', nodeLink(r.node), r.reason, number(r.calls)],
+})), true);

@@ -4,7 +4,7 @@ import { h } from './dom.js';
 import { nodeState } from './fleet.js';
 import { inside } from './inside.js';
 import { groupTable } from './lists.js';
-import { command, dot, events, facts, leader, nodeLink, panel, problems, quiet, segment, table, tag } from './parts.js';
+import { command, dot, events, facts, groupLink, isUrgent, leader, nodeLink, panel, problems, quiet, segment, table, tag } from './parts.js';
 import { bytes, clock, count, number, operand, rate, since } from './words.js';
 
 const time = (at) => h('time', { datetime: at, title: at }, clock(at));
@@ -20,21 +20,24 @@ export const group = {
       return [h('section', { class: 'summary', 'data-key': 'summary' }, title('off', ' ', tag(g.type)),
         facts([['State', 'not used yet: it gets its members with its first command'], ['Replicas', number(g.replicas)]])), inside(g)];
     }
+    const ledger = g.pending?.ledger;
     return [
       h('section', { class: 'summary', 'data-key': 'summary' },
-        title(!g.leader && !g.elects_when_called ? 'bad' : g.problems.length ? 'warn' : 'ok', ' ', tag(g.type)),
+        title((!g.leader && !g.elects_when_called) || g.problems.some(isUrgent) ? 'bad' : g.problems.length ? 'warn' : 'ok', ' ', tag(g.type)),
         facts([
           ['Leader', [leader(g), g.leader && g.preferred && g.preferred !== g.leader && h('span', { class: 'quiet' }, ` should be ${g.preferred}`)]],
           ['Term', number(g.term)], ['Commit index', number(g.commit)],
           ['Calls', `${rate(g.load.commands_per_second)} commands/s, ${rate(g.load.queries_per_second)} queries/s`],
           ['Size', `${bytes(g.snapshot_size)} snapshot, ${bytes(g.log_bytes)} log`],
           ['State', g.unloaded ? 'asleep, on disk only' : g.asleep ? 'asleep' : 'awake'], ['Recovered', g.recovered],
+          ['Keys', ledger?.keys > 0 && `${number(ledger.keys)} of ${number(ledger.max_keys)}`],
+          ['Decisions kept', ledger?.decisions > 0 && number(ledger.decisions)],
         ])),
       g.problems.length > 0 && problems(g.problems),
       panel('Members', status, () => members(g)),
       inside(g),
       h('div', { class: 'columns' },
-        h('div', {}, pending(g.pending), panel('Why here', explanation, why, command(`fleetctl balance explain ${operand(g.name)}`))),
+        h('div', {}, ledger && owed(ledger, g.name), pending(g.pending), panel('Why here', explanation, why, command(`fleetctl balance explain ${operand(g.name)}`))),
         panel('History', history, (list) => events(list, g.name))),
     ];
   },
@@ -59,6 +62,17 @@ function pending(p) {
     p.effects > 0 && panel('Effects', { answer: p }, () => table(['Action', 'Key', '#Failures', 'Last error'], p.oldest_effects.map((e) => ({ key: e.id, cells: [e.action, e.key, number(e.failures), e.error ?? ''] })), true), h('span', { class: 'quiet' }, number(p.effects))),
   ];
 }
+
+// owed shows the transaction that holds a group, and the messages that it has sent.
+const owed = (l, name) => [
+  l.lock && panel('Lock', { answer: l.lock }, (lock) => [
+    h('p', { class: 'why' }, `A transaction has held the group for ${since(lock.since)}. `, lock.coordinator === name ? 'This group decides.' : ['It waits for the decision of ', groupLink(lock.coordinator), '.']),
+    quiet(`Transaction ${lock.transaction}`),
+  ]),
+  l.messages > 0 && panel('Messages', { answer: l }, () => table(['To', 'First command', '#Not acknowledged'], l.receivers.map((r) => ({
+    key: r.group, cells: [groupLink(r.group), r.operation, number(r.messages)],
+  }))), h('span', { class: 'quiet' }, number(l.messages))),
+];
 
 const why = (e) => [
   h('p', { class: 'why' }, e.reason || `Placed on ${e.target.join(', ')} when the group was added`, ` (${since(e.since)} ago).`),

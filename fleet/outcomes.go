@@ -1,0 +1,133 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/outcomes"
+	"github.com/raftfleet/raftfleet/internal/refusal"
+	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/share"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// gaveUpAfter is how long a caller must have waited for its canceled call to count as failed. The timeout of an HTTP client arrives as a cancellation.
+const gaveUpAfter = time.Second
+
+// count notes the outcome of a call of the program or the admin API, for the problem calls_failing.
+func (n *Node) count(name string, began time.Time, err error) {
+	if err == nil {
+		n.outcomes.Succeeded(name)
+		return
+	}
+	_, own := errors.AsType[*group.MachineError](err)
+	switch {
+	case own && !refusal.Is(err):
+		n.outcomes.Succeeded(name)
+	case !own && isMistake(err), len(name) > catalog.MaxName, errors.Is(err, rpc.ErrClosed):
+	case errors.Is(err, context.Canceled) && exec.Since(n.exec, began) < gaveUpAfter:
+	default:
+		n.countFailure(name, causeOf(err), err)
+	}
+}
+
+// countTransaction counts a transaction for the group that the call names. The error of a step is in its result.
+func (n *Node) countTransaction(name string, began time.Time, result []byte, err error) {
+	const longestFailure = 16 << 10
+	if err == nil && len(result) <= longestFailure {
+		if o, malformed := typed.OutcomeFormat.Decode(result); malformed == nil && o.Failed {
+			err = &group.MachineError{Text: string(o.Failure)}
+		}
+	}
+	n.count(name, began, err)
+}
+
+// countRefusal counts a call that the node had no room for. Such a call may name anything, so only groups that exist count.
+func (n *Node) countRefusal(r share.Refusal) {
+	c := n.catalog.Load()
+	if c == nil {
+		return
+	}
+	if _, exists := c.Find(r.Group); !exists {
+		return
+	}
+	cause := outcomes.Share
+	switch r.Reason {
+	case share.Rate:
+		cause = outcomes.Rate
+	case share.Overload:
+		cause = outcomes.Overload
+	}
+	n.countFailure(r.Group, cause, refusedError(r))
+}
+
+func (n *Node) countFailure(name string, cause outcomes.Cause, err error) {
+	if cause == outcomes.Groups {
+		name = "" // each call may name another group
+	}
+	n.metrics.causes.WithLabelValues(string(cause)).Inc()
+	n.outcomes.Failed(name, cause, err)
+}
+
+type refusedError share.Refusal
+
+func (r refusedError) Error() string {
+	switch r.Reason {
+	case share.Rate:
+		return fmt.Sprintf("the token of %s has used up its rate", r.Token)
+	case share.Overload:
+		return "the fleet answers more slowly than the node is called"
+	}
+	return fmt.Sprintf("the group or token has used up its share of the node's %s", r.Reason)
+}
+
+// isMistake reports whether a healthy fleet would give the same error. A call that is right, but too new for some nodes, is no mistake.
+func isMistake(err error) bool {
+	return (isAnswer(err) || errors.Is(err, group.ErrKeyReused) || errors.Is(err, group.ErrNoJSON)) && causeOf(err) != outcomes.Build
+}
+
+// causes has the cause of each error. The first match counts: a call that ran out of time also has the error of its last attempt.
+var causes = []struct {
+	err   error
+	cause outcomes.Cause
+}{
+	{group.ErrTooManyPending, outcomes.Pending}, {group.ErrTooManyMessages, outcomes.Messages}, {group.ErrTooManyKeys, outcomes.Keys},
+	{group.ErrTooManyGroups, outcomes.Groups}, {group.ErrTooManySessions, outcomes.Sessions}, {group.ErrStateTooLarge, outcomes.StateSize},
+	{group.ErrPanicked, outcomes.Bug}, {group.ErrCannotEncode, outcomes.Bug},
+	{group.ErrStateMismatch, outcomes.Build}, {engine.ErrCommandNotDeployed, outcomes.Build}, {engine.ErrTypeNotDeployed, outcomes.Build}, {engine.ErrOlderNode, outcomes.Build},
+	{group.ErrAborted, outcomes.Transaction}, {group.ErrOverloaded, outcomes.Overload},
+	{context.DeadlineExceeded, outcomes.NoAnswer}, {context.Canceled, outcomes.NoAnswer}, {group.ErrMemberFailed, outcomes.NoAnswer},
+}
+
+func causeOf(err error) outcomes.Cause {
+	for _, c := range causes {
+		switch {
+		case !errors.Is(err, c.err):
+		case c.cause == outcomes.Overload:
+			return overloadIn(err.Error())
+		default:
+			return c.cause
+		}
+	}
+	return outcomes.Other
+}
+
+// overloadIn tells the kinds of ErrOverloaded apart. Only their text arrives from other nodes.
+func overloadIn(text string) outcomes.Cause {
+	switch {
+	case strings.Contains(text, "free some space"):
+		return outcomes.Disk
+	case strings.Contains(text, "has no memory to load it"):
+		return outcomes.Memory
+	case strings.Contains(text, "transactions have held it"), strings.Contains(text, "decision of a transaction"):
+		return outcomes.Transaction
+	}
+	return outcomes.Overload
+}

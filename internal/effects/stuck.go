@@ -1,0 +1,58 @@
+package effects
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// stuckAfter is how long an effect may wait for its turn while no other one of its group and action succeeds, and how long an attempt may
+	// outlast its timeout.
+	stuckAfter = 30 * time.Second
+	// hangsAfter is how long an attempt without a timeout may take.
+	hangsAfter = time.Minute
+)
+
+// Stuck stands for the effects of one action that neither succeed nor fail.
+type Stuck struct {
+	Example          Status        // one that hangs, if there is one
+	For              time.Duration // in its state
+	Hanging, Waiting int           // attempts that do not return, and effects that get no turn
+}
+
+// Stuck returns the actions with such effects, among those that match in the groups that are led here.
+func (r *Runner) Stuck(f Filter) (all []Stuck) {
+	now := r.config.Exec.Monotonic()
+	r.each(f, func(g Group, t *Table, run *run) {
+		took, action := time.Duration(now-run.since), run.effect.Action
+		if took < stuckAfter || run.keepsFailing(now) {
+			return
+		}
+		hangs := run.state == Running && took >= allowed(g.Timeout(action))
+		if !hangs && (run.state != Waiting || now-max(t.succeeded[action], run.since) < int64(stuckAfter)) {
+			return
+		}
+		i := slices.IndexFunc(all, func(s Stuck) bool { return s.Example.Action == action && s.Example.Of.Type == g.Names().Type })
+		if i < 0 {
+			i, all = len(all), append(all, Stuck{})
+		}
+		s := &all[i]
+		if s.Hanging == 0 && (hangs || s.Waiting == 0) {
+			s.Example, s.For = status(g, run.effect, run), took
+		}
+		if hangs {
+			s.Hanging++
+		} else {
+			s.Waiting++
+		}
+	})
+	return all
+}
+
+// allowed returns how long an attempt may take before it counts as hanging.
+func allowed(timeout time.Duration) time.Duration {
+	if timeout == 0 {
+		return hangsAfter
+	}
+	return max(timeout, timeout+stuckAfter) // the sum may overflow
+}
