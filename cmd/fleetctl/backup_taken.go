@@ -9,7 +9,6 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/backup"
-	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/question"
 )
 
@@ -41,7 +40,7 @@ func (a *app) refuseTakenNames(ctx context.Context, file string, o view.RestoreO
 				continue
 			}
 			checks++
-			if s, err := ask(ctx, a, question.GroupStatus, question.About{Group: g.Name}); err == nil && !strings.Contains(s.Recovered, catalog.RestoredFrom(head.ID)) {
+			if s, err := ask(ctx, a, question.GroupStatus, question.About{Group: g.Name}); err == nil && !strings.Contains(s.Recovered, head.ID) {
 				taken = append(taken, g.Name)
 			}
 		}
