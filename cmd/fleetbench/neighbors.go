@@ -79,6 +79,7 @@ func newNeighborsCommand() *cobra.Command {
 	}
 	r.flags(c, 100)
 	f := c.Flags()
+	r.Profiles.flags(f)
 	f.StringSliceVar(&names, "beside", names, "the neighbors; each gets a new fleet")
 	f.Float64Var(&r.Rate, "rate", 100, "commands a second to all quiet groups over HTTP, and as many through the client")
 	f.DurationVar(&r.Warmup, "warmup", 3*time.Second, "how long the neighbor runs before the measurement")
@@ -129,6 +130,9 @@ func (r *neighborsResult) measure(ctx context.Context, n Neighbor, progress io.W
 		return err
 	}
 	c.say("beside the neighbor %s", n.Name)
+	if _, err := ask[Usage](ctx, c.first(), "Begin", r.Profiles.also(n.Name)); err != nil {
+		return err
+	}
 	result := besideResult{Neighbor: n.Name}
 	var quiet sync.WaitGroup
 	quiet.Go(func() { result.HTTP = r.offer(ctx, overHTTP) })
@@ -137,6 +141,9 @@ func (r *neighborsResult) measure(ctx context.Context, n Neighbor, progress io.W
 	quiet.Wait()
 	result.NeighborAnswered, result.NeighborFailed = d.Answered, d.Failed
 	r.Beside = append(r.Beside, result)
+	if err == nil {
+		_, err = ask[Usage](ctx, c.first(), "End", true)
+	}
 	return err
 }
 

@@ -22,16 +22,16 @@ func (a *arriving) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readBody reads a body of at most limit bytes. If it refuses a body, it reads and drops a part of the rest, since closing the connection while
-// the caller still sends would reset it, and the caller would not get the error.
+// readBody reads a body of at most limit bytes. After an error, see dropBody.
 func (y *stay) readBody(r *http.Request, limit int) ([]byte, error) {
 	if r.ContentLength > int64(limit) {
-		if r.Header.Get("Expect") == "" { // otherwise the caller waits, and reading would tell it to send
-			io.CopyN(io.Discard, r.Body, 2*MaxBodyBytes)
-		}
 		return nil, tooLarge(limit)
 	}
-	body, err := io.ReadAll(io.LimitReader(&arriving{Reader: r.Body, stay: y}, int64(limit)+1))
+	var body []byte
+	err := errNoMemory
+	if r.ContentLength <= smallBytes || y.hasRoom(r.ContentLength) { // else it would be collected only to be dropped
+		body, err = io.ReadAll(io.LimitReader(&arriving{Reader: r.Body, stay: y}, int64(limit)+1))
+	}
 	switch {
 	case errors.Is(err, errNoMemory):
 		err = NewError(KindOverloaded, "", err)
@@ -42,9 +42,16 @@ func (y *stay) readBody(r *http.Request, limit int) ([]byte, error) {
 	default:
 		return body, nil
 	}
-	y.bytes.Release()
-	io.CopyN(io.Discard, r.Body, MaxBodyBytes)
 	return nil, err
+}
+
+// dropBody sends a refusal that was written, and then reads a part of what is left of a large body. Most callers stop sending when they see the
+// refusal. Others read it only after they have sent all, and closing their connection would reset it.
+func dropBody(w http.ResponseWriter, r *http.Request, status int) {
+	if r.ProtoMajor == 1 && (status == http.StatusRequestEntityTooLarge || status == http.StatusTooManyRequests) && (r.ContentLength < 0 || r.ContentLength > smallBytes) {
+		http.NewResponseController(w).Flush() // an error means that the caller has gone
+		io.CopyN(io.Discard, r.Body, 2*MaxBodyBytes)
+	}
 }
 
 // bodyOf returns the body of an accepted request.

@@ -31,6 +31,13 @@ func (y *stay) grow(bytes int64) bool {
 	return false
 }
 
+// hasRoom reports whether grow would succeed now. It counts nothing, so a caller that only announces bytes takes none.
+func (y *stay) hasRoom(bytes int64) bool {
+	probe := stay{server: y.server, user: y.user, bytes: y.bytes.Empty()}
+	defer probe.bytes.Release()
+	return probe.grow(bytes)
+}
+
 // headBytes returns about the memory of the URL and the header of a request.
 func headBytes(r *http.Request) int64 {
 	const fieldBytes = 128

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -140,7 +141,9 @@ func (s *Server) serve(p *path) http.Handler {
 			s.askToReconnect(answer, r, e)
 			return
 		}
-		writeError(answer, e)
+		if writeError(answer, e); !p.streams {
+			dropBody(answer, r, answer.status)
+		}
 	})
 }
 
@@ -272,6 +275,9 @@ func writeError(w http.ResponseWriter, e *Error) {
 	if status == 0 {
 		status = http.StatusInternalServerError
 	}
+	var b bytes.Buffer
+	json.NewEncoder(&b).Encode(e)
+	w.Header().Set("Content-Length", strconv.Itoa(b.Len())) // so it is complete before the request is
 	w.WriteHeader(status)
-	json.NewEncoder(w).Encode(e)
+	w.Write(b.Bytes())
 }

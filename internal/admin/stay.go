@@ -4,21 +4,23 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 // A stay is what an accepted request holds. Only the goroutine of the request uses it.
 type stay struct {
-	server  *Server
-	user    share.User
-	place   share.Claim
-	bytes   share.Claim // of the memory: head and body, and what is made of them
-	body    []byte
-	encoded int         // bytes of its arguments
-	shown   *conversion // the result that a watch is sending
-	turn    turn
-	watch   bool
+	server    *Server
+	user      share.User
+	place     share.Claim
+	bytes     share.Claim // of the memory: head and body, and what is made of them
+	body      []byte
+	encoded   int         // bytes of its arguments
+	shown     *conversion // the result that a watch is sending
+	turn      turn
+	turnBegan time.Time // of a call with a large body
+	watch     bool
 }
 
 type stayKey struct{}
@@ -78,11 +80,23 @@ func (y *stay) awaitTurn(ctx context.Context) (err error) {
 	if y.turn, err = y.server.awaitTurn(ctx, y.user, len(y.body)); err != nil {
 		return NewError(KindOverloaded, "", err)
 	}
+	if len(y.body) > windowBytes {
+		y.turnBegan = time.Now()
+	}
 	return nil
 }
 
-// leaveTurn comes before a call waits for something other than its group, such as a caller that reads slowly.
-func (y *stay) leaveTurn() { y.turn.end() }
+// leaveTurn comes before a call waits for something other than its group, such as a caller that reads slowly. Megabytes of JSON keep a CPU busy for
+// most of their turn. So the group's next call waits for as long again, which leaves half of that CPU to other groups.
+func (y *stay) leaveTurn() {
+	if y.turnBegan.IsZero() {
+		y.turn.end()
+		return
+	}
+	resting := y.turn
+	time.AfterFunc(min(time.Since(y.turnBegan), longestRest), resting.end)
+	y.turn, y.turnBegan = turn{}, time.Time{}
+}
 
 func (y *stay) end() {
 	y.leaveTurn()

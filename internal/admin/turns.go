@@ -20,6 +20,8 @@ const (
 	// windowCalls is how many of these calls are in work at a time. Their goroutines become runnable together, after each commit and for each retry,
 	// and the calls of other groups wait for the CPU behind them.
 	windowCalls = 256
+	// longestRest limits the pause after a call whose JSON is larger than the window, see stay.leaveTurn.
+	longestRest = 500 * time.Millisecond
 )
 
 // turns lets the calls of each group take turns. One that waits for its turn costs no CPU.

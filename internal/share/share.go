@@ -87,6 +87,9 @@ func (c *Claim) hold(common, rest int64) {
 	c.bound.tokens.add(c.token, common+rest)
 }
 
+// Empty returns a claim of the same user that holds nothing.
+func (c *Claim) Empty() Claim { return Claim{bound: c.bound, group: c.group, token: c.token} }
+
 // Held returns the size of the claim.
 func (c *Claim) Held() int64 { return c.common + c.rest }
 
