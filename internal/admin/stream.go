@@ -231,7 +231,7 @@ func (t *callStream) call(c streamCall) {
 
 func (t *callStream) answer(ctx context.Context, q *callstream.Request) callstream.Answer {
 	if takesTurn(q.NeedsLeader(), len(q.Body)) {
-		turn, err := t.server.awaitTurn(ctx, t.user(q.Name), len(q.Body))
+		turn, err := t.awaitTurn(ctx, q)
 		if err != nil {
 			f := callstream.Refusal(group.NotProposed, err)
 			f.Retry = true
@@ -240,6 +240,17 @@ func (t *callStream) answer(ctx context.Context, q *callstream.Request) callstre
 		defer turn.end()
 	}
 	return t.node.Answer(ctx, q, t.who.Rights)
+}
+
+// awaitTurn takes the wait from the time within which a transaction must begin. The rest of its context is for the decision.
+func (t *callStream) awaitTurn(ctx context.Context, q *callstream.Request) (turn, error) {
+	if q.Options.Transaction {
+		latest := time.Now().Add(min(q.Timeout, changeTimeout))
+		limited, cancel := context.WithDeadline(ctx, latest)
+		defer func() { cancel(); q.Timeout = time.Until(latest) }()
+		ctx = limited
+	}
+	return t.server.awaitTurn(ctx, t.user(q.Name), len(q.Body))
 }
 
 func (t *callStream) startWatch(q *callstream.Request) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/callstream"
 	"github.com/raftfleet/raftfleet/internal/share"
 )
 
@@ -46,5 +47,23 @@ func TestCallsWaitOnlyForThoseOfTheirGroup(t *testing.T) {
 				t.Errorf("%d groups are left", len(ts.byUser))
 			}
 		})
+	}
+}
+
+func TestATransactionOfAClientWaitsOnlyUntilItMustBegin(t *testing.T) {
+	s := &Server{turns: turns{byUser: make(map[share.User]*window)}, options: Options{Refusals: new(share.Refusals)}}
+	stream := &callStream{server: s, who: new(caller)}
+	q := &callstream.Request{Verb: callstream.Command, Name: "g", Timeout: time.Second, Body: make([]byte, windowBytes)}
+	q.Options.Transaction = true
+	first, err := stream.awaitTurn(t.Context(), q)
+	if err != nil || q.Timeout > time.Second {
+		t.Fatal(q.Timeout, err)
+	}
+	defer first.end()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	q.Timeout = time.Millisecond
+	if _, err := stream.awaitTurn(ctx, q); !errors.Is(err, group.ErrOverloaded) || ctx.Err() != nil || q.Timeout > 0 {
+		t.Errorf("with %s left to begin: %v; the time for its decision: %v", q.Timeout, err, ctx.Err())
 	}
 }
