@@ -53,3 +53,21 @@ func failedMajorities(c *catalog.Machine, table leaderTable, leaderless []*catal
 	}
 	return out
 }
+
+// withoutFutileWaits takes the promise of a rebuild from the failed members of groups that lack a majority: only a leader rebuilds a member.
+func withoutFutileWaits(problems []view.Problem) []view.Problem {
+	lost := make(map[string]string)
+	for _, p := range problems {
+		if p.Kind == "no_quorum" || p.Kind == "no_leader" && strings.Contains(p.Remedy, fixFailed) {
+			lost[p.Thing] = p.Kind
+		}
+	}
+	for i := range problems {
+		p := &problems[i]
+		if first, _, waits := strings.Cut(p.Remedy, rebuilt); waits && p.Kind == "member_failed" && lost[p.Thing] != "" {
+			p.Remedy = strings.TrimPrefix(first, "wait: ") + "the member cannot be rebuilt while its group lacks a majority: see its problem " + lost[p.Thing] +
+				"; if no member is intact, restore the group from a backup"
+		}
+	}
+	return problems
+}

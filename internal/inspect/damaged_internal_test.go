@@ -68,3 +68,13 @@ func TestAFailedMajorityIsAProblemAlsoWhileItsLeaderSleeps(t *testing.T) {
 		t.Errorf("a group that is reported already: %+v", p)
 	}
 }
+
+func TestNobodyIsToldToWaitForARebuildWithoutAMajority(t *testing.T) {
+	failed := func(group string) view.Problem {
+		return view.Problem{Kind: "member_failed", Thing: group, Remedy: failedRemedy("n3", engine.ErrSetBack.Error())}
+	}
+	p := withoutFutileWaits([]view.Problem{failed("lost"), failed("well"), withFailedMembers("lost", 3, []string{"n2", "n3"}, nil)})
+	if strings.Contains(p[0].Remedy, "wait") || !strings.HasPrefix(p[0].Remedy, "the member cannot be rebuilt") || p[1] != failed("well") {
+		t.Errorf("%+v", p)
+	}
+}

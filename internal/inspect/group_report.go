@@ -48,7 +48,7 @@ func (in *Inspector) addReported(ctx context.Context, v *view.GroupStatus, ns ca
 			}
 		}
 	}
-	v.Problems = withoutExplainedTimers(v.Problems)
+	v.Problems = withoutFutileWaits(withoutExplainedTimers(v.Problems))
 	v.Problems = append(v.Problems, callProblems(calls, ns, in.Exec.Now(), v.Problems, nil)...)
 }
 

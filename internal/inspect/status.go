@@ -79,7 +79,7 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ quest
 		}
 	}
 	s.Problems = append(s.Problems, in.problems(c, nodes, ns, table, leaderless, voters)...)
-	s.Problems = withoutExplainedTimers(append(s.Problems, failedMajorities(c, table, leaderless)...))
+	s.Problems = withoutFutileWaits(withoutExplainedTimers(append(s.Problems, failedMajorities(c, table, leaderless)...)))
 	s.Problems = append(s.Problems, callProblems(table.calls, ns, in.Exec.Now(), s.Problems, leaderless)...)
 	return s, nil
 }
