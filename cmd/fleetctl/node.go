@@ -146,6 +146,9 @@ func (a *app) printNode(d view.NodeDetail) error {
 	facts.add("id", d.ID)
 	facts.add("zone", d.Zone)
 	facts.add("state", d.State)
+	if d.Drained {
+		facts.add("drained", "by an operator, until fleetctl node undrain")
+	}
 	facts.add("since", moment(d.Since))
 	facts.add("reason", d.Reason)
 	facts.add("alive", yesNo(d.Alive))

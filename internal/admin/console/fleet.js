@@ -93,5 +93,5 @@ export function nodeState(node) {
   if (node.state === 'dead') return ['bad', 'dead'];
   if (!node.alive && node.state !== 'inactive') return ['bad', `not heard for ${since(node.since)}`];
   if (node.state === 'suspect') return ['warn', 'back again'];
-  return [{ active: 'ok', inactive: 'off' }[node.state] ?? 'warn', node.state];
+  return [{ active: 'ok', inactive: 'off' }[node.state] ?? 'warn', node.drained ? `${node.state} until undrained` : node.state];
 }
