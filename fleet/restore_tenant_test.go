@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -142,4 +143,43 @@ func TestAnInterruptedRestoreHoldsOnlyItsTenant(t *testing.T) {
 		a.adds(fmt.Sprint("acme/", i), 0, 10)
 	}
 	a.adds("acme/new", 1, 1)
+}
+
+func TestATenantIsWholeAfterARestoreWithAnUndecidedTransaction(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		coordinator   string
+		moved, atLast int // within the tenant, and the coins of the last group, which is somebody else's
+	}{
+		{"acme/0", 3, 12}, // it runs again, also at the other group
+		{"a", 0, 11},      // its coordinator has finished it long ago, so the tenant lacks it like all else after the backup
+	} {
+		t.Run(c.coordinator, func(t *testing.T) {
+			t.Parallel()
+			a := newTenant(t)
+			leave := sync.OnceFunc(func() { close(a.leave) })
+			defer leave()
+			outcome := make(chan error, 1)
+			go func() {
+				outcome <- group.Transact(a.ctx, a.n, a.add.On(c.coordinator, 0), a.add.On("acme/1", -3), a.add.On("acme/2", 3), a.add.On("other", 1), a.hold.On("other"))
+			}()
+			<-a.entered
+			file, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
+			leave()
+			if err := <-outcome; errors.Is(err, group.ErrAborted) {
+				t.Skip("the machine is too busy:", err)
+			} else {
+				noErrors(t, err)
+			}
+			eventually(t, "the coordinator has finished", func() bool {
+				s, err := a.n.GroupStatus(a.ctx, c.coordinator)
+				return errors.Is(err, fleet.ErrNoGroup) || err == nil && s.Pending != nil && s.Pending.Ledger != nil && s.Pending.Ledger.Decisions == 0
+			})
+			a.remove(0, 1, 2, 3)
+			restored(t, a.n, view.RestoreOptions{}, file)
+			a.adds("acme/1", 0, 10-c.moved)
+			a.adds("acme/2", 0, 10+c.moved)
+			a.adds("other", 0, c.atLast)
+		})
+	}
 }
