@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/outcomes"
 	"github.com/raftfleet/raftfleet/internal/reconcile"
 	"github.com/raftfleet/raftfleet/internal/version"
@@ -93,7 +95,12 @@ var mistakes = []error{
 func isAnswer(err error) bool {
 	var own *group.MachineError
 	return errors.As(err, &own) ||
-		!errors.Is(err, context.DeadlineExceeded) && slices.ContainsFunc(mistakes, func(mistake error) bool { return errors.Is(err, mistake) })
+		!errors.Is(err, context.DeadlineExceeded) && (isArchived(err) || slices.ContainsFunc(mistakes, func(mistake error) bool { return errors.Is(err, mistake) }))
+}
+
+// isArchived reports whether a call has named an archive. Of catalog.ErrArchived, only ErrRefused and the text arrive from other nodes.
+func isArchived(err error) bool {
+	return errors.Is(err, catalog.ErrRefused) && strings.Contains(err.Error(), "is archived: ")
 }
 
 func (m *metrics) collectors() []prometheus.Collector {

@@ -49,8 +49,13 @@ func (n *Node) countTransaction(name string, began time.Time, result []byte, err
 	n.count(name, began, err)
 }
 
-// countRefusal counts a call that the node had no room for. Such a call may name anything, so only groups that exist count.
+// countRefusal counts a call that the node had no room for. Such a call may name anything, so only groups that exist count. A token that
+// exceeds its rate is no problem of a group: the limit does what the operator has set it for.
 func (n *Node) countRefusal(r share.Refusal) {
+	if r.Reason == share.Rate {
+		n.metrics.causes.WithLabelValues(string(outcomes.Rate)).Inc()
+		return
+	}
 	c := n.catalog.Load()
 	if c == nil {
 		return
@@ -59,10 +64,7 @@ func (n *Node) countRefusal(r share.Refusal) {
 		return
 	}
 	cause := outcomes.Share
-	switch r.Reason {
-	case share.Rate:
-		cause = outcomes.Rate
-	case share.Overload:
+	if r.Reason == share.Overload {
 		cause = outcomes.Overload
 	}
 	n.countFailure(r.Group, cause, refusedError(r))
@@ -79,10 +81,7 @@ func (n *Node) countFailure(name string, cause outcomes.Cause, err error) {
 type refusedError share.Refusal
 
 func (r refusedError) Error() string {
-	switch r.Reason {
-	case share.Rate:
-		return fmt.Sprintf("the token of %s has used up its rate", r.Token)
-	case share.Overload:
+	if r.Reason == share.Overload {
 		return "the fleet answers more slowly than the node is called"
 	}
 	return fmt.Sprintf("the group or token has used up its share of the node's %s", r.Reason)

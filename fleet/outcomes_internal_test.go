@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/outcomes"
+	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 // hurried is a fleet of one node whose clocks the test sets forward.
@@ -150,25 +151,66 @@ func TestATimerThatIsRefusedIsReportedUntilItIsCanceled(t *testing.T) {
 	h.until("timers_late", "g", false, func() {})
 }
 
-func TestRefusalsOfTheAdminAPIAreReported(t *testing.T) {
+func TestTimersAreOverdueOnlyInAGroupThatServes(t *testing.T) {
+	d := defineNumber("alarm")
+	ring := group.Command0(d, "ring", func(*int) (int, error) { return 0, nil })
+	wind := group.Command0WithMeta(d, "wind", func(m group.Meta, _ *int) (int, error) { return 0, ring.Schedule(m, "k", m.Time.Add(time.Minute)) })
+	entered, release := make(chan struct{}), make(chan struct{})
+	hang := group.Command0(d, "hang", func(*int) (int, error) { close(entered); <-release; return 0, nil })
+	h := startHurried(t, Config{}, d)
+	free := sync.OnceFunc(func() { close(release) })
+	defer free()
+	for _, name := range []string{"archived", "g"} {
+		h.must(h.AddConsensusGroup(t.Context(), name, 1, d, WithConfig(group.Config{SleepAfter: -1})))
+		_, err := wind.Call(t.Context(), h, name)
+		h.must(err)
+	}
+	h.must(h.RemoveConsensusGroup(t.Context(), "archived", Keep()))
+	go hang.Call(t.Context(), h, "g")
+	<-entered
+	await := func(want ...string) {
+		t.Helper()
+		var late []string
+		for range 600 {
+			late = nil
+			for _, p := range h.inspector.OwnProblems() {
+				if p.Kind == "timers_late" && strings.Contains(p.Reason, "does not fire them") && !p.Since.IsZero() {
+					late = append(late, p.Thing)
+				}
+			}
+			if slices.Equal(late, want) {
+				return
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+		t.Fatalf("the timers of %q are late, want %q", late, want)
+	}
+	await()
+	h.ahead.Add(int64(2 * time.Minute))
+	await("g")
+	free()
+	await()
+}
+
+func TestOnlyRefusalsForLackOfRoomAreProblemsOfAGroup(t *testing.T) {
 	d := defineNumber("number")
 	poke := group.Command0(d, "poke", func(n *int) (int, error) { *n++; return *n, nil })
-	const token = "a-token-for-ann-only"
-	h := startHurried(t, Config{Admin: "127.0.0.1:0", AdminToken: "ann all " + token + " rate=1"}, d)
-	_, err := poke.Call(t.Context(), h, "g")
-	h.must(err)
-	p := h.until("calls_failing", "g", true, func() {
-		for _, name := range []string{"g", "g", "g", "missing"} {
-			r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+h.AdminAddr()+"/v1/groups/"+name+"/call/poke", nil)
-			h.must(err)
-			r.Header.Set("Authorization", "Bearer "+token)
-			r.Header.Set("Content-Type", "application/json")
-			answer, err := http.DefaultClient.Do(r)
-			h.must(err)
-			answer.Body.Close()
+	get := group.Query0(d, "get", func(n *int) (int, error) { return *n, nil })
+	h := startHurried(t, Config{}, d)
+	for _, name := range []string{"crowded", "paced", "archived"} {
+		_, err := poke.Call(t.Context(), h, name)
+		h.must(err)
+	}
+	h.must(h.RemoveConsensusGroup(t.Context(), "archived", Keep()))
+	p := h.until("calls_failing", "crowded", true, func() {
+		_, _ = poke.Call(t.Context(), h, "archived")
+		_, _ = get.Call(t.Context(), h, "archived")
+		h.refusals.Add(time.Now(), share.User{Group: "paced", Token: "ann"}, share.Rate)
+		for _, name := range []string{"missing", "crowded"} {
+			h.refusals.Add(time.Now(), share.User{Group: name, Token: "ann"}, share.Memory)
 		}
 	})
-	if !strings.Contains(p.Reason, "ann") || !strings.Contains(p.Remedy, "rate") || len(h.outcomes.Failing()) != 1 {
+	if !strings.Contains(p.Reason, "share") || len(h.outcomes.Failing()) != 1 {
 		t.Errorf("%+v of %+v", p, h.outcomes.Failing())
 	}
 }

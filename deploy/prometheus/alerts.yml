@@ -48,6 +48,14 @@ groups:
           summary: "Groups of {{ $labels.job }} refuse or fail most of their calls."
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetgroupfails
 
+      - alert: RaftfleetTokenOverRate
+        expr: sum by (job) (rate(raftfleet_calls_not_served_total{cause="rate"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Tokens of {{ $labels.job }} keep calling faster than their rate allows."
+          runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleettokenoverrate
+
       - alert: RaftfleetWorkStuck
         expr: max by (job, kind) (raftfleet_problems{kind=~"effect_stuck|timers_late|message_waiting|transaction_waiting"}) > 0
         for: 5m

@@ -60,6 +60,7 @@ tests:
       - {series: 'raftfleet_problems{job="shop",instance="a",kind="memory_short"}', values: "1x60"}
       - {series: 'raftfleet_transaction_locks_oldest_age_seconds{job="shop",instance="a"}', values: "0+60x60"}
       - {series: 'raftfleet_keys_fullest_ratio{job="shop",instance="a"}', values: "0.95x60"}
+      - {series: 'raftfleet_calls_not_served_total{job="shop",instance="a",cause="rate"}', values: "0+600x60"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -69,6 +70,7 @@ tests:
           - {labels: '{alertname="RaftfleetKeysFillUp"}', value: 1}
           - {labels: '{alertname="RaftfleetLockHeld"}', value: 1}
           - {labels: '{alertname="RaftfleetMemoryShort"}', value: 1}
+          - {labels: '{alertname="RaftfleetTokenOverRate"}', value: 1}
           - {labels: '{alertname="RaftfleetWorkStuck"}', value: 4}
 
   - name: everything is wrong

@@ -61,7 +61,8 @@ func (r *refusedTimers) expire(now int64) {
 	maps.DeleteFunc(r.byGroup, func(_ ident.GroupID, t LateTimer) bool { return now-t.at > int64(refusalLasts) })
 }
 
-// LateTimers returns those of the groups that are led here, by group. Timers that wait for a build are Troubles instead.
+// LateTimers returns those of the groups that are led here, by group. Timers that wait for a build are Troubles instead, and those of
+// archives and of groups that wait for a restore are not due.
 func (h *Host) LateTimers() (all []LateTimer) {
 	r := &h.refused
 	r.mu.Lock()
@@ -74,7 +75,7 @@ func (h *Host) LateTimers() (all []LateTimer) {
 		}
 	}
 	now := h.Now().UnixNano()
-	for _, info := range h.ActiveIf(func(info *Info) bool { return info.Role == consensus.Leader && !info.Ended() }) {
+	for _, info := range h.ActiveIf(func(info *Info) bool { return info.Role == consensus.Leader && info.Sealed == 0 }) {
 		m := h.member(info.Group)
 		if m == nil || m.applyState.ledgerInfo().Dormant {
 			continue

@@ -127,8 +127,6 @@ func remedyOfCalls(cause outcomes.Cause, group string) (remedy, command string) 
 		return "call it less often, make its commands faster, or spread its work over more groups or nodes; see the load, and who is refused: " + top, top
 	case outcomes.Share:
 		return "send it fewer or smaller requests at a time, or spread them over more nodes; see who is refused: " + top, top
-	case outcomes.Rate:
-		return "let the caller slow down, or raise the rate of its token; see who is refused: " + top, top
 	case outcomes.NoAnswer:
 		return "check that its members work and that these nodes reach its leader, then its load and the callers' timeouts: " + show, show
 	}

@@ -19,7 +19,7 @@ const (
 	Memory      Cause = "memory" // for groups
 	Overload    Cause = "overload"
 	Share       Cause = "share" // of the admin API's requests, watches or memory
-	Rate        Cause = "rate"  // of a token
+	Rate        Cause = "rate"  // of a token; only a label of the metric
 	Other       Cause = "other"
 )
 
