@@ -83,7 +83,7 @@ func (in *Inspector) drainOf(c *catalog.Machine, node catalog.Node) view.DrainPr
 		}
 		blocked[why] = append(blocked[why], g.Name)
 	}
-	others := activeBut(c, node.ID)
+	others, returned, waiting := activeBut(c, node.ID), in.returned(c), 0
 	hasMembers := c.Members()[node.ID] > 0
 	for g := range c.EachGroup() {
 		if !hasMembers { // then there is no need to go through all groups
@@ -103,16 +103,21 @@ func (in *Inspector) drainOf(c *catalog.Machine, node catalog.Node) view.DrainPr
 		case 2*len(gone) >= len(g.Configured()):
 			stuck(g, fmt.Sprintf("%d of %d members are on nodes that are gone: %s", len(gone), len(g.Configured()), strings.Join(ns.AllOf(gone), ", ")))
 		case !stays: // it is moving
-		case !canReplace(g, others):
+		case !canReplace(g, others) && !canReplace(g, returned):
 			stuck(g, "no other active node can take a member")
 		case hold == planner.HeldForSafety:
 			stuck(g, holder.SafetyHold)
 		case hold == planner.HeldPaused:
 			p.Stuck++
 			paused++
+		case !canReplace(g, others):
+			waiting++
 		case hold == planner.HeldCooldown && len(p.Later) < maxProblems:
 			p.Later = append(p.Later, fmt.Sprintf("%s: its move failed (%s so far); it is tried again at %s", g.Name, count(g.Failures, "time"), until.UTC().Format(time.DateTime)))
 		}
+	}
+	if waiting > 0 {
+		p.Later = append(p.Later, count(waiting, "group")+": nodes that came back a short while ago get no members yet (trust_after)")
 	}
 	if node.State != placement.Dead {
 		if ended := c.EffectsOn(node.ID); len(ended) > 0 {
@@ -228,7 +233,17 @@ func activeBut(c *catalog.Machine, leaving ident.NodeID) (active []catalog.Node)
 	return active
 }
 
-// canReplace reports whether one of the other active nodes could hold a group's member.
+// returned returns the suspect nodes that are heard again. They will soon be active.
+func (in *Inspector) returned(c *catalog.Machine) (back []catalog.Node) {
+	for _, node := range c.Nodes() {
+		if node.State == placement.Suspect && in.Peers.Hears(node.ID) {
+			back = append(back, node)
+		}
+	}
+	return back
+}
+
+// canReplace reports whether one of the other nodes could hold a group's member.
 func canReplace(g *catalog.Group, others []catalog.Node) bool {
 	return slices.ContainsFunc(others, func(node catalog.Node) bool {
 		_, has := catalog.MemberOn(g.Target, node.ID)

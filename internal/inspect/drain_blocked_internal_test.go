@@ -3,6 +3,7 @@ package inspect
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -81,6 +82,9 @@ func TestADrainSaysWhatCannotLeaveAndWhy(t *testing.T) {
 		{"nothing is in the way", with(4, groupOn("g", 1, 2, 3)), []ident.NodeID{2}, 1, 0, nil, nil},
 		{"a group without a quorum", with(6, groupOn("g", 1, 2, 3), groupOn("h", 1, 4, 5)), []ident.NodeID{2, 3}, 2, 1, []string{"g: 2 of 3 members are on nodes that are gone: n2, n3"}, nil},
 		{"no other node", with(3, groupOn("g", 1, 2, 3)), nil, 1, 1, []string{"g: no other active node can take a member"}, nil},
+		{"the only other node is gone", with(4, groupOn("g", 1, 2, 3), &catalog.SetNodeState{ID: 4, To: placement.Suspect}), []ident.NodeID{4}, 1, 1, []string{"g: no other active node can take a member"}, nil},
+		{"the only other node has just returned", with(4, groupOn("g", 1, 2, 3), &catalog.SetNodeState{ID: 4, To: placement.Suspect}), nil, 1, 0, nil,
+			[]string{"1 group: nodes that came back a short while ago get no members yet (trust_after)"}},
 		{"a pause", with(4, groupOn("g", 1, 2, 3), groupOn("h", 1, 2), &catalog.SetSettings{Settings: map[string]string{key: text}}), nil, 2, 2,
 			[]string{"2 groups: moves are paused by ana: new disks"}, nil},
 		{"the safety hold stops no drain", with(5, groupOn("g", 1, 2, 3), &catalog.SetNodeState{ID: 4, To: placement.Suspect}, &catalog.SetNodeState{ID: 3, To: placement.Suspect}), []ident.NodeID{3, 4}, 1, 0, nil, nil},
@@ -91,6 +95,16 @@ func TestADrainSaysWhatCannotLeaveAndWhy(t *testing.T) {
 		members, stuck, blocked, later := drainOf(t, watcher(t, c.gone...), catalogOf(t, c.commands...), 1)
 		if members != c.members || stuck != c.stuck || !slices.Equal(blocked, c.blocked) || !slices.Equal(later, c.later) {
 			t.Errorf("%s: %d members, %d stuck, blocked %q, later %q", c.what, members, stuck, blocked, later)
+		}
+	}
+}
+
+func TestTooFewActiveNodesNameTheSuspectOnes(t *testing.T) {
+	c := catalogOf(t, append(nodesIn(4), &catalog.SetNodeState{ID: 4, To: placement.Suspect})...)
+	for _, kind := range []placement.ProblemKind{placement.TooFewNodes, placement.Stranded} {
+		p, _ := placementProblem(&placement.Problem{Kind: kind, Node: 1, Groups: 1, Load: placement.Load{Have: 2, Quota: 3}}, c, c.Names())
+		if !strings.HasSuffix(p.Reason, "trust_after: n4") || !strings.HasPrefix(p.Remedy, "bring back") {
+			t.Errorf("%s: %s", p.Reason, p.Remedy)
 		}
 	}
 }

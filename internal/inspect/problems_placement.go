@@ -55,6 +55,20 @@ func placementProblems(problems []placement.Problem, c *catalog.Machine, ns cata
 	return out
 }
 
+// nameSuspects adds the suspect nodes to a problem of too few active ones. When they are active again, no new node may be needed.
+func nameSuspects(v *view.Problem, c *catalog.Machine, ns catalog.Names) {
+	var names []string
+	for _, node := range c.Nodes() {
+		if node.State == placement.Suspect {
+			names = append(names, ns.Of(node.ID))
+		}
+	}
+	if len(names) > 0 {
+		v.Reason += "; gone, or back for less than trust_after: " + first(names, maxReturned)
+		v.Remedy = "bring back the nodes that are gone, and wait; or " + v.Remedy
+	}
+}
+
 // placementProblem describes one problem. It returns false if the group was removed meanwhile.
 func placementProblem(p *placement.Problem, c *catalog.Machine, ns catalog.Names) (view.Problem, bool) {
 	v := view.Problem{Kind: "infeasible", Thing: wholePlacement}
@@ -97,11 +111,13 @@ func placementProblem(p *placement.Problem, c *catalog.Machine, ns catalog.Names
 		}
 		v.Reason = fmt.Sprintf("%s, and the fleet has %s", members, count(p.Have, "active node"))
 		v.Remedy = "start more nodes"
+		nameSuspects(&v, c, ns)
 	case placement.Stranded:
 		v.Thing = node
 		v.Reason = fmt.Sprintf("node %s is being drained, but no active node can take its members of %s", node, count(p.Groups, "group"))
 		v.Command = "fleetctl node undrain " + quote.Operand(node)
 		v.Remedy = "start another node; or take the drain back: " + v.Command
+		nameSuspects(&v, c, ns)
 	case placement.ZoneLimit:
 		v.Reason = fmt.Sprintf("%s have more than %.0f members in a zone: too few zones have an active node", count(p.Groups, "group"), p.Quota)
 		v.Remedy = "start nodes in more zones"
