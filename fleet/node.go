@@ -355,7 +355,8 @@ const commitTimeout = 500 * time.Millisecond
 // Close stops the node. Everything that was acknowledged is on disk, and the members continue at the next Open. It takes
 // snapshots of state machines, so that another build does not run their commands again, see Config.SnapshotOnClose. Close
 // may be called more than once. It waits some seconds for hooks, commands and queries that still run. If they do not return,
-// the error names them. That also happens if a WhileLeading hook calls Close.
+// the error names them. That also happens if a WhileLeading hook calls Close. It waits for the disk without a limit. A program
+// may exit without that: nothing that was acknowledged is lost.
 func (n *Node) Close() error {
 	if n.closing.TryLock() { // it is never unlocked, so this happens once
 		n.closeErr = n.close()

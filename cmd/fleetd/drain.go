@@ -4,30 +4,22 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
 )
 
-// shutDown stops the node. Members that other nodes can take move there first, until the timeout or another signal. With
+// shutDown stops the node. Members that other nodes can take move there first, until the timeout or the end of ctx. With
 // a timeout of 0 no member moves.
-func shutDown(node *fleet.Node, timeout time.Duration, signals <-chan os.Signal, log *slog.Logger) error {
+func shutDown(ctx context.Context, node *fleet.Node, timeout time.Duration, log *slog.Logger) error {
 	if timeout == 0 {
 		return node.Close()
 	}
-	ctx, giveUp := context.WithCancelCause(context.Background())
+	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	late := time.AfterFunc(timeout, func() { giveUp(fmt.Errorf("it took longer than %s", timeout)) })
 	defer late.Stop()
-	go func() {
-		select {
-		case got := <-signals:
-			giveUp(fmt.Errorf("signal %s came again", got))
-		case <-ctx.Done():
-		}
-	}()
 	var left []any
 	err := node.Shutdown(ctx, func(p view.DrainProgress) {
 		left = []any{"members", p.Members, "leaders", p.Leaders}

@@ -32,8 +32,8 @@ a key of the TOML file that --config names (purge-after = "10m"). A flag overrid
 variable, and a variable overrides the file.
 
 SIGTERM or SIGINT stops the node. Its members first move to other nodes, for at most
---drain-timeout. A second signal stops it at once. The data stays, and the node
-continues when it is started again.
+--drain-timeout. A second signal ends that at once, and the process within 5 s. The
+data stays, and the node continues when it is started again.
 
 On SIGHUP the node reads its settings again. A new admin token, gossip keys, log level
 and drain timeout apply at once, and the log names the settings that need a restart.
@@ -144,6 +144,9 @@ func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	log.Info("node started", "node", node.Name(), "id", node.ID(), "zone", s.Zone, "gossip", node.GossipAddr(), "listen", node.ListenAddr(), "admin", node.AdminAddr())
+	stop := func(drain time.Duration) error {
+		return stopWithin(s.stopLimit(), signals, log, func(ctx context.Context) error { return shutDown(ctx, node, drain, log) })
+	}
 	activated := make(chan error, 1)
 	go func() { activated <- node.Activate(ctx, s.Zone) }()
 	ticker := time.NewTicker(reportInterval)
@@ -153,7 +156,7 @@ func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) 
 		select {
 		case err := <-activated:
 			if err != nil {
-				return errors.Join(err, node.Close())
+				return errors.Join(err, stop(0))
 			}
 			active = true
 			ticker.Stop()
@@ -172,7 +175,7 @@ func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) 
 				notify("STATUS=not active yet: " + why)
 			}
 		case <-node.Done():
-			return errors.Join(node.Err(), node.Close())
+			return errors.Join(node.Err(), stop(0))
 		case <-again.when:
 			if err := s.reload(again.settings, node, log); err != nil {
 				log.Error("the settings could not all be read again", "error", oneLine(err))
@@ -187,7 +190,7 @@ func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) 
 			if !active {
 				drain = 0
 			}
-			if err := shutDown(node, drain, signals, log); err != nil {
+			if err := stop(drain); err != nil {
 				return fmt.Errorf("stop: %w", err)
 			}
 			log.Info("stopped")
