@@ -3,6 +3,7 @@ package gossip
 import (
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"testing"
 	"time"
@@ -360,5 +361,26 @@ func TestTwoProcessesOfOneNode(t *testing.T) {
 	w.await("the first one says so", func() bool { return log.count("another process runs as this node") == 1 })
 	if m, ok := member(first, ident.NodeID(1)); !ok || m.Addr != first.Addr() {
 		t.Errorf("the first one takes the second for itself: %+v", m)
+	}
+}
+
+func TestAnAttemptUnderWayDoesNotDelayTheNextRound(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	w := newWorld(t)
+	c := w.config(1)
+	c.Local = false
+	g := w.start(c)
+	g.Seek([]string{silent.Addr().String()})
+	attempt, err := silent.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer attempt.Close()
+	if _, _, pause := g.absent(); pause != time.Second {
+		t.Errorf("the next round is in %s", pause)
 	}
 }

@@ -38,8 +38,8 @@ func (g *Gossip) rejoin() {
 			return
 		case <-g.lost:
 			// All nodes hear this at the same time. Each chooses another moment within the pause that applies now.
-			addrs, living := g.absent()
-			if wait := rand.N(rejoinPause(living, len(addrs), g.config.Local)); wait < time.Until(due) {
+			_, _, pause := g.absent()
+			if wait := rand.N(pause); wait < time.Until(due) {
 				due = time.Now().Add(wait)
 				timer.Reset(wait)
 			}
@@ -92,7 +92,7 @@ func (g *Gossip) rejoinRound() time.Duration {
 	if !g.running() {
 		return localRejoinPause // without memberlist, no address can be tried
 	}
-	addrs, living := g.absent()
+	addrs, living, pause := g.absent()
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	limit := rejoinAtOnce
 	var alone time.Duration
@@ -118,7 +118,7 @@ func (g *Gossip) rejoinRound() time.Duration {
 			}
 		}()
 	}
-	return rejoinPause(living, len(addrs), g.config.Local)
+	return pause
 }
 
 // rejoinPause returns the pause between two rounds. All living nodes together try each missing
@@ -174,8 +174,9 @@ func (g *Gossip) lookAgain() {
 
 // absent returns the addresses that have no living node. It checks those of Config.Join, those of
 // Seek, and the last addresses of dead nodes, including nodes that left, because they may have been
-// started again. living is the number of living nodes, including this one.
-func (g *Gossip) absent() (addrs []string, living int) {
+// started again. living is the number of living nodes, including this one. Addresses that are being
+// tried are left out, but count for the pause until the next round: the attempts may fail.
+func (g *Gossip) absent() (addrs []string, living int, pause time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	alive := g.livingAddrs()
@@ -201,7 +202,7 @@ func (g *Gossip) absent() (addrs []string, living int) {
 			add(m.Addr)
 		}
 	}
-	return addrs, len(alive)
+	return addrs, len(alive), rejoinPause(len(alive), len(addrs)+len(g.joining), g.config.Local)
 }
 
 // livingAddrs returns the addresses of living nodes, including this one. g.mu is held.

@@ -125,6 +125,9 @@ func newBackupCreate(a *app) *cobra.Command {
 					fmt.Fprintln(a.errs, "warning: "+quote.Line(e.Detail))
 				}
 			}
+			if made.Groups == 0 && !selected.All() {
+				fmt.Fprintln(a.errs, "warning: the backup is empty, since no group is selected: compare the flags with fleetctl group ls")
+			}
 			return a.reportBackup(told, args[0], &made)
 		},
 	}

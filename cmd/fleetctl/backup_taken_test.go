@@ -29,3 +29,10 @@ func TestARestoreOfATenantBeginsOnlyIfItsNamesAreFree(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+func TestABackupThatSelectsNothingWarns(t *testing.T) {
+	code, _, errs := newStand(t).run("backup", "create", filepath.Join(t.TempDir(), "typo"), "--prefix", "acmee/")
+	if code != 0 || !strings.Contains(errs, "the backup is empty") {
+		t.Errorf("%d %s", code, errs)
+	}
+}

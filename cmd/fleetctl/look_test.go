@@ -347,8 +347,12 @@ func TestTop(t *testing.T) {
 	if got := s.ok("top", "--by", "size"); got != want {
 		t.Errorf("%s", got)
 	}
+	s.node.Do(func(n *admintest.Node) { n.Refused = []view.Refused{{Group: "orders", Token: "shop", Calls: 9}} })
+	if _, got, warning := s.run("top"); got != want || !strings.Contains(warning, `token "shop"`) {
+		t.Errorf("%s%s", got, warning)
+	}
 	s.terminal = true
-	if got := s.ok("top"); !strings.Contains(got, "5 MiB") || !strings.Contains(got, "all groups: 12 commands/s") {
+	if got := s.ok("top"); !strings.Contains(got, "5 MiB") || !strings.Contains(got, "shop") || !strings.Contains(got, "all groups: 12 commands/s") {
 		t.Errorf("%s", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 func newTop(a *app) *cobra.Command {
@@ -58,8 +59,13 @@ func (a *app) printTop(v view.Top) error {
 		}
 		g.add(b.Group, b.Type, b.Leader, perSecond(b.Commands), perSecond(b.Queries), bytes, b.Timers)
 	}
-	if err := a.printGrid(g); err != nil || len(v.Refused) == 0 || !a.outTerminal { // a script expects one table, and has --output json
+	if err := a.printGrid(g); err != nil || len(v.Refused) == 0 {
 		return err
+	}
+	if !a.outTerminal { // a script expects one table
+		r := v.Refused[0]
+		fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("warning: calls are refused, most often those of group %q and token %q; --output json lists all", r.Group, r.Token)))
+		return nil
 	}
 	fmt.Fprint(a.out, "\nrefused in the last minute:\n")
 	g = &grid{header: []string{"GROUP", "TOKEN", "NODE", "REASON", "CALLS"}}

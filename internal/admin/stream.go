@@ -170,9 +170,15 @@ func (t *callStream) admit(q *callstream.Request) (bytes share.Claim, ok bool) {
 	return bytes, true
 }
 
+// overloaded matches group.ErrOverloaded, whose text would name another cause.
+type overloaded string
+
+func (e overloaded) Error() string { return string(e) }
+func (overloaded) Unwrap() error   { return group.ErrOverloaded }
+
 // refuse answers a request that was not begun. With retry, the client asks another node.
 func (t *callStream) refuse(q *callstream.Request, why string, retry bool) {
-	f := callstream.Refusal(group.NotProposed, fmt.Errorf("%s: %w", why, group.ErrOverloaded))
+	f := callstream.Refusal(group.NotProposed, overloaded(why))
 	f.Retry = retry
 	t.send(q, callstream.Answer{Failure: f})
 }

@@ -59,7 +59,7 @@ const (
 
 // compare says whether a node is much slower than its peers now. already relaxes the test for a node that counts as slow.
 func compare(own vitals, peers []vitals, already bool) Slowness {
-	for _, cause := range [...]SlowCause{SlowCPU, SlowDisk} {
+	for _, cause := range [...]SlowCause{SlowDisk, SlowCPU} { // the disk first: its test allows for a wait for a CPU
 		delay, least, factor := own.pause, slowPause, time.Duration(slowFactor)
 		if cause == SlowDisk {
 			delay, least = own.sync, max(slowSync, slowFactor*own.pause) // a sync also seems long if the process waits for a CPU

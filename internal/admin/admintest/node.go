@@ -29,6 +29,7 @@ type Node struct {
 
 	Fleet    view.Status
 	Groups   []view.GroupStatus
+	Refused  []view.Refused
 	EventLog []view.Event
 	Counter  int64
 	// Balancing is balanced at the beginning.

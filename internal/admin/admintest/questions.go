@@ -68,7 +68,7 @@ func (n *Node) Questions() question.Answers {
 		return view.Messages{Total: 3, Oldest: []view.WaitingMessage{{From: "orders", To: "stock", Operation: "take", ID: "17", Waiting: 2, Error: "no such group"}}}, nil
 	})
 	answer(n, a, "Top", question.Top, func(about question.About) (view.Top, error) {
-		v := view.Top{}
+		v := view.Top{Refused: n.Refused}
 		for _, g := range n.Groups {
 			v.Groups = append(v.Groups, view.BusyGroup{Group: g.Name, Type: g.Type, Leader: g.Leader, Load: g.Load})
 			v.Total.Commands += g.Load.Commands
