@@ -147,21 +147,15 @@ func TestAnInterruptedRestoreHoldsOnlyItsTenant(t *testing.T) {
 
 func TestATenantIsWholeAfterARestoreWithAnUndecidedTransaction(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		coordinator   string
-		moved, atLast int // within the tenant, and the coins of the last group, which is somebody else's
-	}{
-		{"acme/0", 3, 12}, // it runs again, also at the other group
-		{"a", 0, 11},      // its coordinator has finished it long ago, so the tenant lacks it like all else after the backup
-	} {
-		t.Run(c.coordinator, func(t *testing.T) {
+	for _, coordinator := range []string{"acme/0", "a"} { // the tenant's own, and somebody else's
+		t.Run(coordinator, func(t *testing.T) {
 			t.Parallel()
 			a := newTenant(t)
 			leave := sync.OnceFunc(func() { close(a.leave) })
 			defer leave()
 			outcome := make(chan error, 1)
 			go func() {
-				outcome <- group.Transact(a.ctx, a.n, a.add.On(c.coordinator, 0), a.add.On("acme/1", -3), a.add.On("acme/2", 3), a.add.On("other", 1), a.hold.On("other"))
+				outcome <- group.Transact(a.ctx, a.n, a.add.On(coordinator, 0), a.add.On("acme/1", -3), a.add.On("acme/2", 3), a.add.On("other", 1), a.hold.On("other"))
 			}()
 			<-a.entered
 			file, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
@@ -172,14 +166,14 @@ func TestATenantIsWholeAfterARestoreWithAnUndecidedTransaction(t *testing.T) {
 				noErrors(t, err)
 			}
 			eventually(t, "the coordinator has finished", func() bool {
-				s, err := a.n.GroupStatus(a.ctx, c.coordinator)
+				s, err := a.n.GroupStatus(a.ctx, coordinator)
 				return errors.Is(err, fleet.ErrNoGroup) || err == nil && s.Pending != nil && s.Pending.Ledger != nil && s.Pending.Ledger.Decisions == 0
 			})
 			a.remove(0, 1, 2, 3)
 			restored(t, a.n, view.RestoreOptions{}, file)
-			a.adds("acme/1", 0, 10-c.moved)
-			a.adds("acme/2", 0, 10+c.moved)
-			a.adds("other", 0, c.atLast)
+			a.adds("acme/1", 0, 10) // it lacks the transaction, like all else after the backup
+			a.adds("acme/2", 0, 10)
+			a.adds("other", 0, 11) // once
 		})
 	}
 }

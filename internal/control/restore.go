@@ -131,7 +131,13 @@ func (ctl *Control) addAll(ctx context.Context, chain *backup.Chain, o view.Rest
 			}
 			return left.add(err, taken...)
 		}
-		err := ctl.addFrom(ctx, head, g, name, state)
+		var err error
+		if !o.All() && o.As == "" { // a copy loses all its locks
+			if state, err = rsm.AbortUndecided(state, name); err != nil {
+				return err
+			}
+		}
+		err = ctl.addFrom(ctx, head, g, name, state)
 		if o.KeepExisting && (errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit)) {
 			return left.add(backup.ErrAlready, name)
 		}
