@@ -42,6 +42,7 @@ func newNodeDrain(a *app) *cobra.Command {
 			if err := a.proceed(ctx, yes, false, fmt.Sprintf("All leaders and members will leave node %s.", node)); err != nil {
 				return err
 			}
+			nodes, _ := ask(ctx, a, question.Nodes, question.About{}) // only to count members that leave at once
 			if err := a.request(ctx, func(ctx context.Context, c *admin.Client) error { return c.Drain(ctx, node) }); err != nil {
 				return err
 			}
@@ -50,7 +51,11 @@ func newNodeDrain(a *app) *cobra.Command {
 			if noWait {
 				return a.say(map[string]any{"done": "drain", "node": node, "waited": false}, "node %s is draining", node)
 			}
-			p, err := a.awaitDrain(ctx, node, limit)
+			members := 0
+			if i := slices.IndexFunc(nodes, func(n view.Node) bool { return n.Name == node || n.ID.String() == node }); i >= 0 {
+				members = nodes[i].Members
+			}
+			p, err := a.awaitDrain(ctx, node, members, limit)
 			if err != nil {
 				return err
 			}
@@ -86,15 +91,15 @@ func (a *app) noteShortDrain(ctx context.Context, node string) {
 // members may be about to join.
 const blockedChecks = 10
 
-// drainProgress adds how many members have left since fleetctl began to wait.
+// drainProgress adds how many members have left since fleetctl asked for the drain.
 type drainProgress struct {
 	view.DrainProgress
 	Moved int `json:"moved"`
 }
 
-// awaitDrain waits until the drain is done, and returns its progress.
-func (a *app) awaitDrain(ctx context.Context, node string, limit time.Duration) (p drainProgress, err error) {
-	failed, blocked, canceled, maxMembers := 0, 0, 0, 0
+// awaitDrain waits until the drain is done, and returns its progress. The node had maxMembers before.
+func (a *app) awaitDrain(ctx context.Context, node string, maxMembers int, limit time.Duration) (p drainProgress, err error) {
+	failed, blocked, canceled := 0, 0, 0
 	err = a.wait(ctx, limit, func() (bool, error) {
 		now, err := ask(ctx, a, question.DrainProgress, question.About{Node: node})
 		if admin.KindOf(err) == admin.KindNotFound {

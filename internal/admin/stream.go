@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -153,12 +154,15 @@ type streamCall struct {
 }
 
 func (t *callStream) user(group string) share.User {
+	if !strings.HasPrefix(group, t.who.Prefix) { // its refusals must not count as failures of another tenant's group
+		group = routeCalls
+	}
 	return share.User{Group: group, Token: t.who.sharer}
 }
 
 // admit returns the memory of a request. If there is none, or the token has used up its rate, it refuses the request and returns false.
 func (t *callStream) admit(q *callstream.Request) (bytes share.Claim, ok bool) {
-	if err := t.server.pace(t.who, q.Name, q.Verb == callstream.Open); err != nil {
+	if err := t.server.pace(t.who, t.user(q.Name).Group, q.Verb == callstream.Open); err != nil {
 		t.refuse(q, err.Error(), q.Proposed) // the caller must slow down, but only another attempt tells the outcome of an earlier one
 		return bytes, false
 	}

@@ -33,7 +33,9 @@ func (m *member) queryInTurn(ctx context.Context, q []byte) (result []byte, answ
 	if l := large.Load(); l != nil && x.Monotonic() < l.until.Load() {
 		limited, cancel := exec.WithTimeout(ctx, x, largeResultWait)
 		err := l.turn.Lock(limited, x)
-		if cancel(); err != nil {
+		if cancel(); err != nil && ctx.Err() != nil {
+			return nil, false, ctx.Err()
+		} else if err != nil {
 			return nil, false, fmt.Errorf("group %q: too many queries with large results wait: %w", m.spec.Name, group.ErrOverloaded)
 		}
 		defer l.turn.Unlock()
