@@ -351,7 +351,7 @@ func TestOnChangeMayCallBack(t *testing.T) {
 
 func TestTwoProcessesOfOneNode(t *testing.T) {
 	w := newWorld(t)
-	var log lineLog
+	log := w.log()
 	c := w.config(1)
 	c.Logger = log.logger()
 	first := w.start(c)

@@ -259,14 +259,21 @@ func allMiss(observers []*Gossip, nodes ...*Gossip) bool {
 
 // lineLog collects log lines.
 type lineLog struct {
-	mu    sync.Mutex
-	lines []string
+	mu      sync.Mutex
+	lines   []string
+	written func() // called after each line, if set
 }
+
+// log returns a lineLog whose lines can be awaited: a node may write them after its last change.
+func (w *world) log() *lineLog { return &lineLog{written: w.notify} }
 
 func (l *lineLog) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lines = append(l.lines, string(b))
+	if l.written != nil {
+		l.written()
+	}
 	return len(b), nil
 }
 

@@ -11,7 +11,7 @@ import (
 
 func TestSeedsTellWhoIsThereOrWhyNobodyIs(t *testing.T) {
 	w := newWorld(t)
-	var log lineLog
+	log := w.log()
 	c := w.config(1)
 	c.Bind = ports.ForTest(t)
 	c.Join = []string{"127.0.0.1:1", "nowhere.invalid:7946", c.Bind}
