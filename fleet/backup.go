@@ -16,7 +16,8 @@ import (
 // those that sleep stay asleep if possible. The backup has the groups that exist when it begins. If the state of a group cannot be read,
 // for example because it has no quorum, the group is listed in [view.Backup.Missing], and that is no error.
 //
-// The error is ErrRefused while the whole fleet is being restored. The node must be active. There is no time limit but that of ctx.
+// The error is ErrRefused while the whole fleet is being restored, and if a node ran without knowing of the backup, so that a message or
+// transaction may be in it only in part: then try again. The node must be active. There is no time limit but that of ctx.
 func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (view.Backup, error) {
 	v, err := n.control.Backup(ctx, w, ident.FleetID(n.bootstrap.NewID()).String(), o)
 	if err != nil {

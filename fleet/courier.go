@@ -42,7 +42,7 @@ func (p poster) Post(ctx context.Context, to courier.Address, requests ...rsm.Re
 			}
 			r.Stamp = uint64(n.host.Now().Add(left).UnixNano())
 		}
-		r.Cut = n.host.Cut()
+		n.control.Stamp(&r)
 		bodies[i] = r.Encode()
 	}
 	o := calloption.Options{Request: true, Type: to.Type}

@@ -201,7 +201,7 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 	case rpc.OpEnter:
 		return encode(n.bootstrap.ServeEnter())
 	case rpc.OpLogEnds:
-		return encode(n.control.LogEnds(ctx, n.boot))
+		return encode(n.control.LogEnds(ctx))
 	case rpc.OpCut:
 		var number uint64
 		err := rpc.DecodeBody(body, &number)

@@ -74,7 +74,10 @@ func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.B
 	if err != nil {
 		return view.Backup{}, err
 	}
-	if err := backup.Create(ctx, ctl.Exec, out, groups, base, source.atCut(cut)); err != nil {
+	if err = backup.Create(ctx, ctl.Exec, out, groups, base, source.atCut(cut.number)); err == nil {
+		err = ctl.checkCut(ctx, cut, source.ends)
+	}
+	if err != nil {
 		out.Fail(err)
 		return view.Backup{}, err
 	}
@@ -136,11 +139,11 @@ func (ctl *Control) logEnds(ctx context.Context) logEnds {
 	return ends
 }
 
-// LogEnds answers OpLogEnds. boot identifies this node's process.
-func (ctl *Control) LogEnds(ctx context.Context, boot uint64) (map[ident.GroupID]engine.LogEnd, error) {
+// LogEnds answers OpLogEnds.
+func (ctl *Control) LogEnds(ctx context.Context) (map[ident.GroupID]engine.LogEnd, error) {
 	ends, err := ctl.Host.LogEnds(ctx)
 	if err == nil {
-		ends[noGroup] = engine.LogEnd{Boot: boot}
+		ends[noGroup] = engine.LogEnd{Boot: ctl.Boot}
 	}
 	return ends, err
 }

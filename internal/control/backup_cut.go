@@ -3,6 +3,8 @@ package control
 import (
 	"context"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -14,8 +16,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
-// cutTimeout is how long a node gets to hear of a cut. One that does not answer hears of it with the next heartbeat of any node that knows, and it leads
-// no group without such heartbeats.
+// cutTimeout is how long a node gets to hear of a cut. One that does not answer hears of it with the next heartbeat of any node that knows.
+// See checkCut for the time until then.
 const cutTimeout = 2 * time.Second
 
 // A backup counts as interrupted if no node runs one at so many checks in a row.
@@ -27,21 +29,35 @@ const (
 type cuts struct {
 	backups atomic.Int32 // that run here
 	watched atomic.Bool  // see WatchCut
+	stamps  stamps
+}
+
+// A cut is the start of a backup.
+type cut struct {
+	number  uint64
+	told    map[ident.NodeID]bool // the nodes that have confirmed it
+	reports cutReports            // of these nodes, unless they run release 3
+	began   int64                 // monotonic time, before anything was read
 }
 
 // beginCut gives the nodes the number of a new backup, see rsm.AtCut. The backup must look at the catalog and at the groups only after that. It calls
 // end when it has read them.
-func (ctl *Control) beginCut(ctx context.Context, id string) (number uint64, end func()) {
+func (ctl *Control) beginCut(ctx context.Context, id string) (_ cut, end func()) {
 	ctl.cuts.backups.Add(1)
+	var number uint64
 	var told map[ident.NodeID]bool
 	for round := 0; round == 0 || round == 1 && ctl.Host.Cut() > number; round++ { // another node may know a higher one
 		number = max(uint64(ctl.Host.Now().UnixNano()), ctl.Host.Cut()+1) | 1
 		told = ctl.tellCut(ctx, number)
 	}
+	reports := ctl.surveyCut(ctx, number, slices.Sorted(maps.Keys(told)))
+	for node := range reports {
+		told[node] = true
+	}
 	if ctx.Err() == nil {
 		ctl.reportUntold(id, told)
 	}
-	return number, func() {
+	return cut{number, told, reports, ctl.Exec.Monotonic()}, func() {
 		ctl.Host.RaiseCut(number + 1)
 		ctl.cuts.backups.Add(-1)
 	}
@@ -53,21 +69,19 @@ func (ctl *Control) tellCut(ctx context.Context, number uint64) map[ident.NodeID
 	told := map[ident.NodeID]bool{ctl.ID: true}
 	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), rpc.EncodeRequest(rpc.OpCut, number), cutTimeout, func(node ident.NodeID, known uint64, err error) {
 		ctl.Host.RaiseCut(known)
-		told[node] = err == nil || isUnknownOperation(err) // beside a release without cuts, groups send no messages
+		if err == nil || isUnknownOperation(err) { // beside a release without cuts, groups send no messages
+			told[node] = true
+		}
 	})
 	return told
 }
 
-// reportUntold names the nodes with members that may not know of a cut. The backup goes on, since they are usually down. But if one runs, its groups can
-// exchange messages across the cut until the first heartbeat reaches it, and no state shows that.
+// reportUntold names the nodes with members that may not know of a cut. The backup goes on, since they are usually down.
+// checkCut cannot tell that from a node that runs for a moment, and answers nobody.
 func (ctl *Control) reportUntold(id string, told map[ident.NodeID]bool) {
-	c := ctl.Catalog.Load()
-	if c == nil {
-		return
-	}
 	var names []string
-	for _, node := range c.Nodes() {
-		if !told[node.ID] && c.NumHosted(node.ID) > 0 {
+	for _, node := range ctl.hostingNodes() {
+		if !told[node.ID] {
 			names = append(names, node.Name)
 		}
 	}

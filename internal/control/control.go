@@ -37,6 +37,7 @@ import (
 // Control has the parts of a node that the tasks work with. All are required.
 type Control struct {
 	ID      ident.NodeID
+	Boot    uint64 // identifies this process
 	Name    string
 	Limits  planner.Limits // where the catalog's settings have none
 	Log     *slog.Logger
@@ -78,6 +79,7 @@ type Request struct {
 	Effects  *effects.Change  `msgpack:"t,omitempty"`
 	Config   *ConfigRequest   `msgpack:"c,omitempty"`
 	Reuse    *ReuseRequest    `msgpack:"n,omitempty"`
+	Cut      *CutRequest      `msgpack:"p,omitempty"`
 
 	// Within is how long the caller waits if the state of a group moves, 0 if it does not say.
 	Within time.Duration `msgpack:"w,omitempty"`
@@ -161,6 +163,9 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		}
 		if r.Update != nil {
 			return ctl.updateGroup(ctx, *r.Update)
+		}
+		if r.Cut != nil {
+			return encoded(ctl.serveCut(ctx, *r.Cut), nil)
 		}
 		if r.Config != nil {
 			return ctl.serveConfig(ctx, r.Config)

@@ -1,0 +1,19 @@
+package fleet
+
+import (
+	"context"
+
+	"github.com/raftfleet/raftfleet/internal/deps"
+	"github.com/raftfleet/raftfleet/internal/wire"
+)
+
+// OpenBehind opens a node that receives everything through a wrapper.
+func OpenBehind(ctx context.Context, cfg Config, wrap func(wire.Handler) wire.Handler) (*Node, error) {
+	parts := machineParts(cfg.withDefaults(), func(int, int) error { return nil })
+	listen := parts.Wire
+	parts.Wire = func(c wire.Config) (deps.Wire, error) {
+		c.Handler = wrap(c.Handler)
+		return listen(c)
+	}
+	return OpenWith(ctx, cfg, *parts)
+}
