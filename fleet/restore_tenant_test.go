@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
@@ -174,6 +175,11 @@ func TestATenantIsWholeAfterARestoreWithAnUndecidedTransaction(t *testing.T) {
 			a.adds("acme/1", 0, 10) // it lacks the transaction, like all else after the backup
 			a.adds("acme/2", 0, 10)
 			a.adds("other", 0, 11) // once
+
+			a.n = fleettest.Start(t, 1, a.jars).Node(0) // the same holds in a fleet without groups
+			restored(t, a.n, view.RestoreOptions{}, file)
+			a.adds("acme/1", 0, 10)
+			a.adds("other", 0, 0)
 		})
 	}
 }

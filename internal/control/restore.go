@@ -132,7 +132,7 @@ func (ctl *Control) addAll(ctx context.Context, chain *backup.Chain, o view.Rest
 			return left.add(err, taken...)
 		}
 		var err error
-		if !o.All() && o.As == "" { // a copy loses all its locks
+		if (head.Partial || !o.All()) && o.As == "" { // a copy loses all its locks
 			if state, err = rsm.AbortUndecided(state, name); err != nil {
 				return err
 			}
