@@ -123,10 +123,13 @@ func (s *Server) Start() error {
 		IdleTimeout:       2 * time.Minute,
 		WriteTimeout:      maxProfile + time.Minute, // longer than any request; it ends callers that do not read the answer
 		MaxHeaderBytes:    64 << 10,
-		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: 32}, // the pages of one browser share a connection
-		ConnState:         s.connections.changed,
-		ConnContext:       named,
-		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: 32,       // the pages of one browser share a connection
+			MaxReadFrameSize:     16 << 10, // each connection, also a stranger's, keeps a buffer for its largest frame, which no budget counts
+		},
+		ConnState:   s.connections.changed,
+		ConnContext: named,
+		ErrorLog:    slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
 	s.http.Protocols = new(http.Protocols)
 	s.http.Protocols.SetHTTP1(true)
