@@ -1,13 +1,33 @@
 package fleet_test
 
 import (
+	"encoding/binary"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/internal/buffer"
+	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/wire"
 )
+
+// onlyCatalog loses the consensus messages of all other groups, so that no move to its node can finish.
+type onlyCatalog struct {
+	wire.Handler
+	lost *atomic.Bool
+}
+
+func (h onlyCatalog) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory *buffer.Buffer) {
+	lost := func(b []byte) bool { return !ident.GroupID(binary.LittleEndian.Uint64(b)).IsCatalog() }
+	if slices.ContainsFunc(bodies, lost) {
+		h.lost.Store(true)
+	}
+	h.Handler.Messages(from, boot, slices.DeleteFunc(slices.Clone(bodies), lost), memory)
+}
 
 // If a node dies while members move to it, the moves go to other nodes once it is declared dead. They do not delay
 // other moves forever.
@@ -28,10 +48,14 @@ func TestMovesToANodeThatDiesAreGivenUp(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	late := activate(t, "zone-0", config("n4", first.GossipAddr()))
+	var held atomic.Bool
+	late, err := fleet.OpenBehind(t.Context(), config("n4", first.GossipAddr()), func(h wire.Handler) wire.Handler { return onlyCatalog{h, &held} })
+	noErrors(t, err)
+	defer late.Close()
+	noErrors(t, late.Activate(patiently(t), "zone-0"))
 	eventually(t, "members move to the new node", func() bool {
 		s, err := first.Status(t.Context())
-		return err == nil && (s.MovesInFlight > 0 || membersOf(t, first, "n4") > 0) // all moves can fit between two looks
+		return err == nil && s.MovesInFlight > 0 && held.Load()
 	})
 	if err := late.Close(); err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
 package admin_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -111,10 +110,8 @@ func TestWhatARemovedTokenHasOpenEnds(t *testing.T) {
 			a.Body.Close()
 			ended <- a.StatusCode
 		}()
-		for !slices.ContainsFunc(n.Called(), func(call string) bool { return strings.HasPrefix(call, asked) }) {
-			if err := pause(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+		if err := n.AwaitCall(t.Context(), asked); err != nil {
+			t.Fatal(err)
 		}
 		return ended
 	}
@@ -135,11 +132,6 @@ func TestWhatARemovedTokenHasOpenEnds(t *testing.T) {
 	if close(hold); <-stays != http.StatusOK {
 		t.Error("a request of the other token has failed")
 	}
-}
-
-func pause(ctx context.Context) error {
-	time.Sleep(time.Millisecond)
-	return ctx.Err()
 }
 
 func TestTheRateOfATokenLimitsOnlyItsCalls(t *testing.T) {
