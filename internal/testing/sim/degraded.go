@@ -42,6 +42,9 @@ func (w *world) runDegraded() {
 	leads := make(map[*groupModel]leadership)
 	for _, g := range w.groups {
 		if n := g.leader(); n != nil && !g.removed && !g.sleepsWithoutLeader() {
+			if n.host.Slowness().WellIn > 0 {
+				continue // earlier faults have made it slow, so it hands over as soon as a node that is well is back
+			}
 			info, _ := n.host.Info(g.id)
 			leads[g] = leadership{n, info.Member, n.boot, info.Term}
 		}

@@ -9,21 +9,22 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		level Level
 		seed  uint64
 	}{
-		{Fleets, 3108},      // a late handshake of a process that had ended was reported as a copy of its node
-		{Fleets, 204},       // a node whose database was set back by two starts was refused
-		{Fleets, 732},       // the replacement of a damaged member was taken back, and never tried again
-		{Fleets, 1156},      // an object that was restored before its first command reported the fields of another build
-		{Fleets, 50202},     // a set-back took the record of a member of the catalog, and the check waited for its deletion
-		{Fleets, 732000092}, // a member that had written nothing began again after a set-back, and the check looked at its former log
-		{Fleets, 741000281}, // after a load that was refused, a leader forgot which member lacked entries
-		{Groups, 731005541}, // late heartbeats of a former process made a third member forget its leader
-		{Fleets, 742000116}, // a new leader of the catalog planned a move before it had applied the start of a safety hold
-		{Groups, 743009198}, // two leaders failed during a move, and only learners had the entries of the second
-		{Groups, 744001435}, // the end of a partition from before the healing ended a later one
-		{Groups, 760008802}, // a later leader replaced an entry by an older one, and the node crashed before the next came
-		{Groups, 820002080}, // the check asked a learner to campaign
-		{Groups, 821000396}, // the simulator let a load wait for a member that applied slowly
-		{Groups, 562},       // a node went on after its log had failed to delete an orphan
+		{Fleets, 3108},       // a late handshake of a process that had ended was reported as a copy of its node
+		{Fleets, 204},        // a node whose database was set back by two starts was refused
+		{Fleets, 732},        // the replacement of a damaged member was taken back, and never tried again
+		{Fleets, 1156},       // an object that was restored before its first command reported the fields of another build
+		{Fleets, 50202},      // a set-back took the record of a member of the catalog, and the check waited for its deletion
+		{Fleets, 732000092},  // a member that had written nothing began again after a set-back, and the check looked at its former log
+		{Fleets, 741000281},  // after a load that was refused, a leader forgot which member lacked entries
+		{Groups, 731005541},  // late heartbeats of a former process made a third member forget its leader
+		{Fleets, 742000116},  // a new leader of the catalog planned a move before it had applied the start of a safety hold
+		{Groups, 743009198},  // two leaders failed during a move, and only learners had the entries of the second
+		{Groups, 744001435},  // the end of a partition from before the healing ended a later one
+		{Groups, 760008802},  // a later leader replaced an entry by an older one, and the node crashed before the next came
+		{Groups, 820002080},  // the check asked a learner to campaign
+		{Groups, 821000396},  // the simulator let a load wait for a member that applied slowly
+		{Groups, 1182362687}, // a slow leader handed over to a node that came back, and the check took that for a disturbance
+		{Groups, 562},        // a node went on after its log had failed to delete an orphan
 	} {
 		hold(t, NewPlan(found.level, found.seed, AllFaults, Sound))
 	}
