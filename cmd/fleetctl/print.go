@@ -22,8 +22,8 @@ func (a *app) progress(line string) {
 	}
 }
 
-// output remembers the first error of writing, and returns it for all further writes. So only the last write of a command
-// needs to be checked.
+// output remembers the first error of writing, and returns it for all further writes. execute reports it, so only a command
+// that repeats needs to check its writes.
 type output struct {
 	io.Writer
 	err error

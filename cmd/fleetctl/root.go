@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -15,13 +16,15 @@ import (
 // execute runs one command line and returns the exit code.
 func execute(ctx context.Context, a *app, args []string) int {
 	defer a.close()
-	a.out = &output{Writer: a.out}
+	out := &output{Writer: a.out}
+	a.out = out
 	root := newRoot(a)
 	root.SetArgs(negativeLast(root, args))
 	root.SetIn(a.in)
 	root.SetOut(a.out)
 	root.SetErr(a.errs)
-	return a.report(ctx, root.ExecuteContext(ctx))
+	err := root.ExecuteContext(ctx)
+	return a.report(ctx, cmp.Or(err, out.err))
 }
 
 // negativeLast makes `call orders add -1` work. It moves a negative number and the arguments after it behind --, in their order, so that the

@@ -79,11 +79,15 @@ func (w *watching) run(ctx context.Context, a *app, show func(context.Context) e
 	next := time.NewTicker(w.interval)
 	defer next.Stop()
 	for first := true; ; first = false {
+		var err error
 		switch {
 		case a.outTerminal && !a.json():
-			fmt.Fprint(a.out, "\x1b[H\x1b[2J")
+			_, err = fmt.Fprint(a.out, "\x1b[H\x1b[2J")
 		case !first && !a.json():
-			fmt.Fprintln(a.out)
+			_, err = fmt.Fprintln(a.out)
+		}
+		if err != nil {
+			return err
 		}
 		if err := show(ctx); err != nil {
 			return err
