@@ -79,6 +79,8 @@ func newBalanceResume(a *app) *cobra.Command {
 			was := ""
 			if b.Pause != nil {
 				was = "; they were " + pausedBy(b.Pause)
+			} else if b.State != view.BalanceUnknown {
+				fmt.Fprintln(a.errs, "note: moves were not paused; if none starts, see fleetctl balance status")
 			}
 			return a.say(map[string]any{"done": "resume", "by": by, "paused": b.Pause}, "moves are resumed%s", was)
 		},

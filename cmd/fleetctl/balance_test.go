@@ -333,7 +333,7 @@ func TestPauseAndResume(t *testing.T) {
 		t.Errorf("%q", out)
 	}
 	s.asked("Resume bob")
-	if out := s.ok("balance", "resume", "--by", "bob"); out != "moves are resumed\n" {
+	if code, out, errs := s.run("balance", "resume", "--by", "bob"); code != 0 || out != "moves are resumed\n" || !strings.Contains(errs, "were not paused") {
 		t.Errorf("%q", out)
 	}
 	s.asked("Resume bob")

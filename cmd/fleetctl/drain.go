@@ -52,7 +52,7 @@ func newNodeDrain(a *app) *cobra.Command {
 				return a.say(map[string]any{"done": "drain", "node": node, "waited": false}, "node %s is draining", node)
 			}
 			members := 0
-			if i := slices.IndexFunc(nodes, func(n view.Node) bool { return n.Name == node || n.ID.String() == node }); i >= 0 {
+			if i := indexOfNode(nodes, node); i >= 0 {
 				members = nodes[i].Members
 			}
 			p, err := a.awaitDrain(ctx, node, members, limit)
@@ -85,6 +85,29 @@ func (a *app) noteShortDrain(ctx context.Context, node string) {
 	if d, err := ask(ctx, a, question.NodeDetail, question.About{Node: node}); err == nil && !d.Drained && d.State != view.StateActive {
 		fmt.Fprintln(a.errs, "note: until all nodes are upgraded from release 3, a restart of the node ends its drain; repeat it then")
 	}
+}
+
+// noteNotDrained warns if an undrain named a node that was active already, since the operator probably meant another one.
+func (a *app) noteNotDrained(before []view.Node, node string) {
+	if i := indexOfNode(before, node); i < 0 || before[i].State != view.StateActive || before[i].Drained {
+		return
+	}
+	var drained []string
+	for _, n := range before {
+		if n.Drained || n.State == view.StateDraining {
+			drained = append(drained, n.Name)
+		}
+	}
+	note := fmt.Sprintf("note: node %s was not drained", node)
+	if len(drained) > 0 {
+		note += "; still drained: " + strings.Join(drained, ", ")
+	}
+	fmt.Fprintln(a.errs, quote.Line(note))
+}
+
+// indexOfNode finds a node by its name or id, or returns -1.
+func indexOfNode(nodes []view.Node, node string) int {
+	return slices.IndexFunc(nodes, func(n view.Node) bool { return n.Name == node || n.ID.String() == node })
 }
 
 // blockedChecks is how many times in a row everything must be blocked before the wait ends: a node that can take the

@@ -213,8 +213,12 @@ func newNodeUndrain(a *app) *cobra.Command {
 			if err := a.proceed(ctx, yes, false, fmt.Sprintf("Node %s will get leaders and members again.", node)); err != nil {
 				return err
 			}
-			return a.change(ctx, func(ctx context.Context, c *admin.Client) error { return c.Undrain(ctx, node) },
-				map[string]any{"done": "undrain", "node": node}, "node %s is active", node)
+			before, _ := ask(ctx, a, question.Nodes, question.About{}) // only for the note
+			if err := a.request(ctx, func(ctx context.Context, c *admin.Client) error { return c.Undrain(ctx, node) }); err != nil {
+				return err
+			}
+			a.noteNotDrained(before, node)
+			return a.say(map[string]any{"done": "undrain", "node": node}, "node %s is active", node)
 		},
 	}
 	yesFlag(cmd, &yes)
