@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -52,7 +53,11 @@ func (d *Definition[S]) OnDemand(o OnDemand) *Definition[S] {
 		Replicas: o.Replicas, MaxGroups: o.MaxGroups, MaxLingering: o.MaxLingering, Require: o.Placement.Require, PreferLeader: o.Placement.PreferLeader,
 		Object: d.object,
 		Query: func(name string, now time.Time, query []byte) ([]byte, error) {
-			return d.NewMachine().(*stateMachine[S]).QueryWith(Meta{Name: name, Time: now, Behavior: d.behavior}, query)
+			result, err := d.NewMachine().(*stateMachine[S]).QueryWith(Meta{Name: name, Time: now, Behavior: d.behavior}, query)
+			if err != nil { // if a method of the error panics, that must count as a panic of the query
+				_, _ = err.Error(), errors.Is(err, ErrPanicked)
+			}
+			return result, err
 		},
 	}
 	d.typed = []CallOption{func(c calloption.Options) calloption.Options {

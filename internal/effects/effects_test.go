@@ -258,3 +258,20 @@ func TestAnEffectThatEndsItsGoroutineIsTriedAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestAnEffectWhoseErrorPanicsIsTriedAgain(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		var attempts atomic.Int32
+		g := n.group(func(context.Context, *pending.Effect) error {
+			if attempts.Add(1) == 1 {
+				return (*time.ParseError)(nil)
+			}
+			return nil
+		})
+		g.do("mail", 1)
+		time.Sleep(time.Second)
+		if synctest.Wait(); attempts.Load() != 2 || g.Len() != 0 {
+			t.Errorf("%d effects are pending after %d attempts", g.Len(), attempts.Load())
+		}
+	})
+}

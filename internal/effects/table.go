@@ -213,7 +213,9 @@ func (t *Table) attempt(g Group, r *run) error {
 			t.acting.Add(-1)
 			done <- err
 		}()
-		err = g.Act(r.ctx, r.effect)
+		if err = g.Act(r.ctx, r.effect); err != nil {
+			err = errors.New(err.Error()) // Error is code of the program too, and may panic on a nil pointer
+		}
 	})
 	err, stopped := exec.Await(runner.ctx, runner.config.Exec, done)
 	return cmp.Or(stopped, err)

@@ -2,6 +2,7 @@ package rsm
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"reflect"
@@ -119,11 +120,17 @@ func (in *instance) apply(meta *group.Meta, command []byte, o outbox.Outbox) ([]
 	return in.Apply(*meta, command)
 }
 
-func (in *instance) query(meta group.Meta, query []byte) ([]byte, error) {
+func (in *instance) query(meta group.Meta, query []byte) (result []byte, err error) {
 	if in.withMeta != nil {
-		return in.withMeta.QueryWith(meta, query)
+		result, err = in.withMeta.QueryWith(meta, query)
+	} else {
+		result, err = in.Query(query)
 	}
-	return in.Query(query)
+	if err != nil {
+		// The methods of an error may panic, as on a nil pointer. Run them here, where that counts as a panic of the query.
+		_, _ = err.Error(), errors.Is(err, group.ErrPanicked)
+	}
+	return result, err
 }
 
 // at is called whenever the Meta of queries changes.
