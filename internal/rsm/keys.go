@@ -28,7 +28,7 @@ func Keyed(kind RequestKind, key string, body []byte) (Request, error) {
 		return r, fmt.Errorf("%w: a key of %d bytes, the limit is %d", group.ErrInvalidArgument, len(key), typed.MaxKeyBytes)
 	}
 	if key == typed.EmptyKey {
-		return r, fmt.Errorf("%w: the key is empty", group.ErrInvalidArgument)
+		return r, fmt.Errorf("%w: the key is empty or begins with a zero byte: give text, such as a hash in hex", group.ErrInvalidArgument)
 	}
 	if key != "" {
 		r.ID, r.Brief = hashOf([]byte(key)), key[0] == typed.BriefKey[0]
