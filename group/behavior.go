@@ -65,7 +65,7 @@ func (m *stateMachine[S]) KeepFields(keep func(path string) bool) error {
 		return nil
 	}
 	state := new(S)
-	lacks, err := d.codec.CopyFields(state, m.state, keep)
+	lacks, err := d.codec.CopyFields(state, m.current(), keep)
 	if lacks && err == nil {
 		m.state, err = state, rebuild(state)
 	}

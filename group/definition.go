@@ -145,7 +145,21 @@ func (d *Definition[S]) TypeName() string { return d.name }
 // NewMachine implements [Type].
 func (d *Definition[S]) NewMachine() Machine {
 	d.closed.Store(true)
+	if d.object {
+		state, _ := d.tryNewState() // a panic must not stop a member, so it is left to the calls that need this state
+		return &stateMachine[S]{definition: d, state: state}
+	}
 	return &stateMachine[S]{definition: d, state: d.newState()}
+}
+
+// tryNewState calls the constructor, and turns its panic into an error.
+func (d *Definition[S]) tryNewState() (state *S, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the constructor: %v: %w", p, ErrPanicked)
+		}
+	}()
+	return d.newState(), nil
 }
 
 // mustBeOpen panics once there is a machine: it may be reading the operations, and all replicas must have the same.

@@ -132,7 +132,7 @@ func (m *stateMachine[S]) Renew() (ok bool) {
 func (m *stateMachine[S]) appendObject(dst []byte) ([]byte, error) {
 	d := m.definition
 	if d.codec != nil {
-		return d.codec.AppendWhole(d.appendStateHead(dst, formatFields), m.state, m.drift)
+		return d.codec.AppendWhole(d.appendStateHead(dst, formatFields), m.current(), m.drift)
 	}
 	write, _, err := m.SnapshotInPlace()
 	if err != nil {

@@ -26,12 +26,20 @@ var errFormat = errors.New("unknown format: run the release that wrote it")
 // stateMachine is the Machine of a Definition.
 type stateMachine[S any] struct {
 	definition *Definition[S]
-	state      *S
+	state      *S           // nil if the constructor of an object has panicked, see current
 	ran        uint64       // the bits of the commands that ran; with more than 64 operations, some share a bit
 	rules      int          // by which snapshots are written, see codec.Codec.Under
 	at         *Meta        // see QueriesAt
 	drift      *codec.Drift // of an object
 	dropped    *codec.Drift // of the last snapshot of a state machine, if that had unknown fields
+}
+
+// current returns the state, and calls the constructor again if there is none. It does not change m, since queries run concurrently.
+func (m *stateMachine[S]) current() *S {
+	if m.state == nil {
+		return m.definition.newState()
+	}
+	return m.state
 }
 
 func (m *stateMachine[S]) Apply(meta Meta, command []byte) ([]byte, error) {
@@ -75,7 +83,7 @@ func (m *stateMachine[S]) EffectToJSON(action string, arg []byte) ([]byte, error
 func (m *stateMachine[S]) SnapshotUnder(rules int) { m.rules = rules }
 
 // State returns the state itself, for package grouptest.
-func (m *stateMachine[S]) State() any { return m.state }
+func (m *stateMachine[S]) State() any { return m.current() }
 
 // EqualBytes tells the engine whether equal states have equal snapshots, so that replicas can be compared.
 func (m *stateMachine[S]) EqualBytes() bool {
@@ -116,8 +124,11 @@ func (m *stateMachine[S]) run(meta Meta, b []byte, query bool) ([]byte, error) {
 	}
 	if !query {
 		m.ran |= o.mark()
+		if m.state == nil {
+			m.state = m.current()
+		}
 	}
-	return o.run(meta, m.state, payload)
+	return o.run(meta, m.current(), payload)
 }
 
 // find returns the operation of a command or query, and its encoded argument.
@@ -149,8 +160,13 @@ func (m *stateMachine[S]) Snapshot() (func(io.Writer) error, error) {
 // has returned. This saves a copy of the state.
 func (m *stateMachine[S]) SnapshotInPlace() (write func(io.Writer) error, inPlace bool, err error) {
 	format, state, rules := byte(formatFields), m.state, m.rules
+	if state == nil && m.definition.object {
+		if state, err = m.definition.tryNewState(); err != nil {
+			return nil, false, m.failed("snapshot", err)
+		}
+	}
 	var own func(io.Writer) error
-	switch s := any(m.state).(type) {
+	switch s := any(state).(type) {
 	case Snapshotter:
 		format = formatSnapshotter
 		if own, err = s.Snapshot(); err != nil {
