@@ -106,7 +106,7 @@ func (o Options) Validate() error {
 	if tokens, err := parseTokens(o.Token); err != nil {
 		return fmt.Errorf("admin: Token: %w", err)
 	} else if o.Token != "" && len(tokens) == 0 {
-		return fmt.Errorf("admin: Token has only comments: write a token, or leave it empty")
+		return fmt.Errorf("admin: Token has only comments: write a token")
 	}
 	if o.TLS != nil && len(o.TLS.Certificates) == 0 && o.TLS.GetCertificate == nil && o.TLS.GetConfigForClient == nil {
 		return fmt.Errorf("admin: TLS has no certificate: set Certificates or GetCertificate")

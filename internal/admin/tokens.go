@@ -79,6 +79,10 @@ func parseTokens(text string) (all []*caller, err error) {
 			return nil, fmt.Errorf("line %d of the tokens has 2 words: write NAME ROLE TOKEN, or a token alone", number)
 		}
 		name, role, token := fields[0], fields[1], fields[2]
+		if strings.HasPrefix(token, "prefix=") || strings.HasPrefix(token, "rate=") {
+			// A template gave an empty token, or one with a line end. The limit must not become a token that anybody can guess.
+			return nil, fmt.Errorf("line %d of the tokens has a limit in place of its token: write NAME ROLE TOKEN and the limits on one line", number)
+		}
 		c := &caller{name: quote.Line(name), sum: sha256.Sum256([]byte(token)), token: true, all: role == roleAll}
 		if types, ok := strings.CutPrefix(role, roleCall); ok && types != "" {
 			c.Types, c.role = strings.Split(types, ","), roleCall
