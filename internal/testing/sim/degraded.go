@@ -41,10 +41,7 @@ func (w *world) runDegraded() {
 	w.runUntil(w.now+rest, never)
 	leads := make(map[*groupModel]leadership)
 	for _, g := range w.groups {
-		if n := g.leader(); n != nil && !g.removed && !g.sleepsWithoutLeader() {
-			if n.host.Slowness().WellIn > 0 {
-				continue // earlier faults have made it slow, so it hands over as soon as a node that is well is back
-			}
+		if n := g.leader(); n != nil && !g.removed && !g.sleepsWithoutLeader() && !w.stepsBack(n) {
 			info, _ := n.host.Info(g.id)
 			leads[g] = leadership{n, info.Member, n.boot, info.Term}
 		}
@@ -92,6 +89,10 @@ func (g *groupModel) sleepsWithoutLeader() bool {
 	})
 }
 
+// stepsBack reports whether pauses or stalls have made a node slow, so that it hands over its leaderships by itself. Its verdict comes some seconds
+// after these faults, and lasts for longer. Without them, no node has that excuse.
+func (w *world) stepsBack(n *node) bool { return w.plan.Faults&(Pause|Stall) != 0 && n.host.Slow(n.id) }
+
 func never() bool { return false }
 
 // noteTerms records the terms on the disk of a node that comes back.
@@ -110,9 +111,9 @@ type leadership struct {
 }
 
 // goesOn reports whether the leader stayed, or had a good reason not to: its process
-// restarted, a returning node had a newer term, or a configuration change removed its vote.
+// restarted or is slow, a returning node had a newer term, or a configuration change removed its vote.
 func (r leadership) goesOn(g *groupModel, back []*node) bool {
-	if !r.by.up || r.by.boot != r.boot {
+	if !r.by.up || r.by.boot != r.boot || g.w.stepsBack(r.by) {
 		return true
 	}
 	for _, n := range back {
