@@ -16,6 +16,7 @@ import (
 
 // Backup writes a backup with the given ID. After an error, the readers of w learn that it was not finished.
 func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.BackupOptions) (view.Backup, error) {
+	open := ctl.finishCommits(ctx, o.Selection)
 	cut, endCut := ctl.beginCut(ctx, id)
 	defer endCut()
 	c, err := ctl.completeCatalog(ctx)
@@ -25,6 +26,7 @@ func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.B
 	if err := refuseWhileRestored(c); err != nil {
 		return view.Backup{}, err
 	}
+	ctl.reportCommits(id, open, cut)
 	head := backup.Head{
 		ID: id, Created: ctl.Host.Now().UTC(), Fleet: ctl.Peers.Gossip.Self().Fleet, Node: ctl.Name, Partial: !o.All(), Selected: backup.SelectedBy(o.Selection),
 		Restored:  c.Restored(),

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/cache"
@@ -80,6 +81,7 @@ type Request struct {
 	Config   *ConfigRequest   `msgpack:"c,omitempty"`
 	Reuse    *ReuseRequest    `msgpack:"n,omitempty"`
 	Cut      *CutRequest      `msgpack:"p,omitempty"`
+	Commits  *view.Selection  `msgpack:"o,omitempty"`
 
 	// Within is how long the caller waits if the state of a group moves, 0 if it does not say.
 	Within time.Duration `msgpack:"w,omitempty"`
@@ -163,6 +165,9 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		}
 		if r.Update != nil {
 			return ctl.updateGroup(ctx, *r.Update)
+		}
+		if r.Commits != nil {
+			return encoded(ctl.serveCommits(ctx, *r.Commits), nil)
 		}
 		if r.Cut != nil {
 			return encoded(ctl.serveCut(ctx, *r.Cut), nil)

@@ -5,6 +5,7 @@
 //	courier.go    which groups have errands
 //	errands.go    when each errand of a group runs
 //	debts.go      what a group must do before it is removed
+//	commits.go    what participants must hear before a backup
 //	once.go       all errands of a group in turn, without a clock
 package courier
 

@@ -1,0 +1,76 @@
+package fleet_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+func TestABackupOfATenantHasEachAcknowledgedTransactionOrWarns(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ resolves, inquires bool }{
+		"the decision is late":      {resolves: true, inquires: true},
+		"only the coordinator acts": {resolves: true},
+		"the decision is lost":      {inquires: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
+			n := fleettest.Start(t, 1, j).Node(0)
+			var mended atomic.Bool
+			n.LoseErrands(func(r rsm.Request) bool {
+				return r.Kind == rsm.RequestResolve && !(c.resolves && mended.Load()) || r.Kind == rsm.RequestInquire && !(c.inquires && mended.Load())
+			})
+			noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("acme/1", 3)))
+			backUp(t, n, view.BackupOptions{Selection: view.Selection{Prefix: "other/"}}) // it has no reason to warn
+			defer time.AfterFunc(300*time.Millisecond, func() { mended.Store(true) }).Stop()
+			file, _ := backUp(t, n, view.BackupOptions{Selection: acme})
+
+			warnings := eventsOf(t, []*fleet.Node{n}, view.EventBackupUnconfirmed)
+			if !c.resolves {
+				if len(warnings) != 1 || !strings.Contains(warnings[0].Detail, `"acme/1"`) {
+					t.Errorf("the warnings are %+v", warnings)
+				}
+				return
+			}
+			next := fleettest.Start(t, 1, j).Node(0)
+			restored(t, next, view.RestoreOptions{}, file)
+			if got, err := j.add.Call(ctx, next, "acme/1", 0); got != 3 || err != nil {
+				t.Errorf("the participant has %d coins, %v; want 3. The warnings are %+v", got, err, warnings)
+			}
+		})
+	}
+}
+
+func TestABackupNamesAParticipantThatIsCutOffFromItsDecision(t *testing.T) {
+	t.Parallel()
+	for name, away := range map[string]int{"the coordinator is away": 1, "the participant is away": 2} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j, ctx := newJars(group.DefineObject, "jar", 0), patiently(t)
+			f := startApart(t, j, 3, map[string]int{"a": 1, "b": 2})
+			for _, n := range f.Nodes() {
+				n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestResolve })
+			}
+			n := f.Node(0)
+			noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("b", 3)))
+			f.Stop(away)
+			begun, cancel := context.WithCancel(ctx)
+			defer cancel()
+			_, _ = n.Backup(begun, &hookedFile{before: cancel}, view.BackupOptions{}) // it would wait for the group that is away
+			warnings := eventsOf(t, []*fleet.Node{n}, view.EventBackupUnconfirmed)
+			if !slices.ContainsFunc(warnings, func(e view.Event) bool { return strings.Contains(e.Detail, `"b"`) }) {
+				t.Errorf("the warnings are %+v", warnings)
+			}
+		})
+	}
+}

@@ -1,0 +1,28 @@
+package fleet
+
+import (
+	"context"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/courier"
+	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+// LoseErrands makes some requests of the courier fail. Call it before the first message or transaction.
+func (n *Node) LoseErrands(loses func(rsm.Request) bool) {
+	n.control.Courier.Poster = lossyPoster{poster{n}, loses}
+}
+
+type lossyPoster struct {
+	poster
+	loses func(rsm.Request) bool
+}
+
+func (p lossyPoster) Post(ctx context.Context, to courier.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+	if slices.ContainsFunc(requests, p.loses) {
+		return slices.Repeat([]group.Result[rsm.Answer]{{Err: rpc.ErrNoAnswer}}, len(requests))
+	}
+	return p.poster.Post(ctx, to, requests...)
+}
