@@ -84,7 +84,7 @@ func (n adminNode) transact(ctx context.Context, q *callstream.Request) ([]byte,
 	}
 	result, err := courier.Transact(ctx, beginsWithin{poster{n.Node}, q.Timeout}, q.Options.Key, q.Body)
 	n.metrics.command.observe(n.leave(&place, began, err), err)
-	n.countTransaction(q.Name, began, result, err)
+	n.countTransaction(q.Name, began, q.Body, result, err)
 	return result, err
 }
 

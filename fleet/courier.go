@@ -122,6 +122,6 @@ func (n *Node) command(ctx context.Context, began time.Time, name string, comman
 	ctx, cancel := n.router.WithTimeout(ctx)
 	defer cancel()
 	result, err := courier.Transact(ctx, poster{n}, o.Key, command)
-	n.countTransaction(name, began, result, err)
+	n.countTransaction(name, began, command, result, err)
 	return result, err
 }

@@ -38,15 +38,32 @@ func (n *Node) count(name string, began time.Time, err error) {
 	}
 }
 
-// countTransaction counts a transaction for the group that the call names. The error of a step is in its result.
-func (n *Node) countTransaction(name string, began time.Time, result []byte, err error) {
-	const longestFailure = 16 << 10
-	if err == nil && len(result) <= longestFailure {
-		if o, malformed := typed.OutcomeFormat.Decode(result); malformed == nil && o.Failed {
-			err = &group.MachineError{Text: string(o.Failure)}
+// countTransaction counts a failed transaction for the group that has failed, and one that has succeeded for all its groups. The error of a step is in
+// the result.
+func (n *Node) countTransaction(name string, began time.Time, body, result []byte, err error) {
+	if err != nil {
+		if call, ok := errors.AsType[*group.CallError](err); ok && call.Group != "" {
+			name = call.Group
 		}
+		n.count(name, began, err)
+		return
 	}
-	n.count(name, began, err)
+	const longestFailure = 16 << 10
+	var o typed.Outcome
+	if len(result) <= longestFailure {
+		o, _ = typed.OutcomeFormat.Decode(result) // courier.Transact has checked the outcome and the steps
+	}
+	if !o.Failed && n.outcomes.Empty() {
+		return
+	}
+	steps, _ := typed.StepsFormat.Decode(body)
+	if o.Failed {
+		n.count(steps[o.Step].Group, began, &group.MachineError{Text: string(o.Failure)})
+		return
+	}
+	for _, name := range steps.Groups() {
+		n.outcomes.Succeeded(name)
+	}
 }
 
 // countRefusal counts a call that the node had no room for. Such a call may name anything, so only groups that exist count. A token that

@@ -75,9 +75,12 @@ func (t *Tally) shardOf(group string) *shard {
 	return &t.shards[(h^h>>16)%shards]
 }
 
+// Empty reports whether no group has failures on record. Successes need not be counted then.
+func (t *Tally) Empty() bool { return t.records.Load() == 0 }
+
 // Succeeded counts a call that the group has answered.
 func (t *Tally) Succeeded(group string) {
-	if t.records.Load() == 0 {
+	if t.Empty() {
 		return
 	}
 	s := t.shardOf(group)

@@ -1,0 +1,39 @@
+package fleet
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+func TestAFailedTransactionCountsForTheGroupThatHasFailed(t *testing.T) {
+	for name, unreachable := range map[string]bool{"its step panics": false, "it does not answer": true} {
+		t.Run(name, func(t *testing.T) {
+			d := defineNumber("number")
+			divide := group.Command(d, "divide", func(n *int, by int) (int, error) { *n++; return *n / by, nil })
+			h := startHurried(t, Config{}, d)
+			var lost atomic.Bool
+			lost.Store(unreachable)
+			h.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestPrepare && lost.Load() })
+			_, err := divide.Call(t.Context(), h, "sick", 1)
+			h.must(err)
+			transact := func(by int) error {
+				return group.Transact(t.Context(), h, divide.On("healthy", 1), divide.On("sick", by))
+			}
+			h.until("calls_failing", "sick", true, func() {
+				if _ = transact(0); h.problem("calls_failing", "healthy").Kind != "" {
+					t.Fatal("the coordinator is blamed")
+				}
+			})
+			lost.Store(false)
+			for range 100 {
+				h.must(transact(1))
+			}
+			if failing := h.outcomes.Failing(); len(failing) > 0 {
+				t.Errorf("after many transactions have succeeded: %+v", failing)
+			}
+		})
+	}
+}
