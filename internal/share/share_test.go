@@ -24,7 +24,7 @@ func fill(b *Bound, user func(i int) User) (claims []Claim) {
 
 func only(u User) func(int) User { return func(int) User { return u } }
 
-func TestBusyUsersLeaveRoomForOthers(t *testing.T) {
+func TestHazard260_BusyUsersLeaveRoomForOthers(t *testing.T) {
 	for what, user := range map[string]func(name string, i int) User{
 		"groups": func(name string, _ int) User { return User{Group: name} },
 		"tokens": func(name string, i int) User { return User{Group: fmt.Sprint(name, i), Token: name} },
