@@ -6,6 +6,8 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -100,6 +102,15 @@ func TestAllBodiesTogetherAreLimited(t *testing.T) {
 	}
 	if err := call("g", 1000); err != nil {
 		t.Errorf("a small body: %v", err)
+	}
+	for _, route := range []string{routeAddGroups, routeChangeGroups} { // they are no calls
+		method, path, _ := strings.Cut(route, " ")
+		w, r := httptest.NewRecorder(), httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(text(100_000)))
+		r.Header.Set("Content-Type", "application/json")
+		r.ContentLength = -1
+		if s.Handler().ServeHTTP(w, r); w.Code != http.StatusTooManyRequests {
+			t.Errorf("%s with a body that needs half of the room: %d %.200s", route, w.Code, w.Body)
+		}
 	}
 	stuck.Close()
 	for s.memory.Used() > 0 {

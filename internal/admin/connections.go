@@ -54,6 +54,7 @@ func newConnections(limit int, log *slog.Logger) *connections {
 
 // changed is http.Server.ConnState.
 func (c *connections) changed(conn net.Conn, state http.ConnState) {
+	meterOf(conn).changed(state)
 	if state == http.StateNew {
 		if surplus := c.add(conn); surplus != nil {
 			c.log.Log(slog.LevelWarn, "connections", "the admin API closes idle connections, since it has too many: keep fewer open, or raise the limit of open files", "limit", c.limit)

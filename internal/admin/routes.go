@@ -51,6 +51,7 @@ func (s *Server) routes() http.Handler {
 		mux.Handle(pattern, s.serve(p))
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		meterFor(r).parsed(r)
 		s.connections.limitBody(w, r) // also for what the mux answers by itself
 		mux.ServeHTTP(w, r)
 	})
@@ -193,6 +194,7 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 		y := &stay{server: s, user: share.UserOf(r.Context(), r.PathValue("name")), watch: p.events}
 		defer y.end()
 		if err := y.begin(p, method, r); err != nil {
+			meterFor(r).refused(r)
 			return err
 		}
 		r = r.WithContext(jsoninput.WithMeter(context.WithValue(r.Context(), stayKey{}, y), y))

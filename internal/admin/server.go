@@ -110,6 +110,7 @@ func (s *Server) Start() error {
 	if s.watches.Limit() < int64(s.options.MaxWatches) {
 		s.log.Warn("the limit of open files allows fewer watches than configured: raise it, for example with LimitNOFILE", "watches", s.watches.Limit(), "configured", s.options.MaxWatches, "open_files", s.options.OpenFiles)
 	}
+	l = meteredListener{l, &heads{log: s.connections.log}, s.options.TLS != nil}
 	if c := s.options.TLS; c != nil {
 		c = c.Clone()
 		if len(c.NextProtos) == 0 {
@@ -122,7 +123,7 @@ func (s *Server) Start() error {
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		WriteTimeout:      maxProfile + time.Minute, // longer than any request; it ends callers that do not read the answer
-		MaxHeaderBytes:    64 << 10,
+		MaxHeaderBytes:    maxHeadBytes,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: 32,       // the pages of one browser share a connection
 			MaxReadFrameSize:     16 << 10, // each connection, also a stranger's, keeps a buffer for its largest frame, which no budget counts

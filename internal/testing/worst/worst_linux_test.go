@@ -9,8 +9,10 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -35,7 +37,9 @@ func shapes(size int) map[string]string {
 	}
 }
 
-// routes returns all routes that the node describes, with names that nothing has.
+const existing = "somebody"
+
+// routes returns all routes that the node describes, with names that nothing has. Those of groups come again with an existing group.
 func (n *node) routes() (all [][2]string) {
 	a, err := http.Get("http://" + n.addr + "/v1/openapi.json")
 	if err != nil {
@@ -50,7 +54,15 @@ func (n *node) routes() (all [][2]string) {
 	}
 	for path, methods := range document.Paths {
 		for method := range methods {
-			all = append(all, [2]string{strings.ToUpper(method), regexp.MustCompile(`{\w+}`).ReplaceAllString(path, "nobody")})
+			paths := []string{path}
+			if strings.Contains(path, "/groups/{name}") {
+				for _, op := range []string{"lines", "fields", "text"} {
+					paths = append(paths, strings.NewReplacer("{name}", existing, "{type}", "document", "{op}", op).Replace(path))
+				}
+			}
+			for _, path := range slices.Compact(paths) {
+				all = append(all, [2]string{strings.ToUpper(method), regexp.MustCompile(`{\w+}`).ReplaceAllString(path, "nobody")})
+			}
 		}
 	}
 	return all
@@ -63,13 +75,20 @@ func TestEveryRouteAnswersTheWorstInput(t *testing.T) {
 		bodies[2<<20], bodies[8<<20] = shapes(2<<20), shapes(8<<20)
 	}
 	long := strings.Repeat("x", 60<<10)
-	for _, route := range n.routes() {
-		method, path := route[0], route[1]
+	var decoded atomic.Bool
+	for i, route := range n.routes() {
+		name := fmt.Sprint(existing, i) // a route may remove its group
+		method, path := route[0], strings.Replace(route[1], existing, name, 1)
+		if path != route[1] {
+			n.must(operation(name, "call", "fill"), "1")
+		}
 		var all sync.WaitGroup
 		try := func(what, path, body string) {
 			all.Go(func() {
 				if status, answer := n.ask(method, path, body); status == 0 || status >= 500 {
 					t.Errorf("%s %s with %s: %d %s", method, route[1], what, status, answer)
+				} else if status == http.StatusOK && body != "" && path == "/v1/groups/"+name+"/query/fields" {
+					decoded.Store(true)
 				}
 			})
 		}
@@ -84,6 +103,9 @@ func TestEveryRouteAnswersTheWorstInput(t *testing.T) {
 			}
 		}
 		all.Wait()
+	}
+	if !decoded.Load() {
+		t.Error("no argument has reached an existing group")
 	}
 	n.servesOthers()
 }
@@ -147,16 +169,44 @@ func TestBodiesThatNeverEnd(t *testing.T) {
 	n.servesOthers()
 }
 
-func TestWatchesWithLongHeaders(t *testing.T) {
-	onlyHeavy(t)
+// manyFields returns header lines that take twenty times their size in memory.
+func manyFields() string {
 	var fields strings.Builder
 	for i := 0; fields.Len() < 60<<10; i++ {
 		fmt.Fprintf(&fields, "%x:\r\n", i)
 	}
-	n := start(t)
+	return fields.String()
+}
+
+func TestLongHeadsOfRequestsThatNeverEnd(t *testing.T) {
+	for what, request := range map[string]string{
+		"half a head":       head("GET", "/livez", 0) + manyFields(),
+		"no body, no route": head("POST", "/nowhere", 9) + manyFields() + "\r\n",
+		"no body, refused":  head("POST", operation("loud", "call", "text"), 1<<30) + manyFields() + "\r\n",
+	} {
+		t.Run(what, func(t *testing.T) {
+			if what != "half a head" {
+				onlyHeavy(t)
+			}
+			n := start(t)
+			for i := range 1500 {
+				if io.WriteString(n.dial(), request); i%20 == 0 {
+					n.servesOthers()
+				}
+			}
+			if n.servesOthers(); n.peak() > container/2 { // on a slow machine, the timeout for heads keeps it within the whole
+				t.Error("the heads take half of the node's container")
+			}
+		})
+	}
+}
+
+func TestWatchesWithLongHeaders(t *testing.T) {
+	onlyHeavy(t)
+	n, fields := start(t), manyFields()
 	for i := range 1000 {
 		c := n.dial()
-		io.WriteString(c, head("GET", operation("loud", "watch", "read"), 0)+fields.String()+"\r\n")
+		io.WriteString(c, head("GET", operation("loud", "watch", "read"), 0)+fields+"\r\n")
 		if status(c) == 0 {
 			t.Fatalf("watch %d has no answer", i)
 		}
