@@ -44,7 +44,7 @@ func TestLargeResultsAndCommandsOfOneGroupLeaveRoom(t *testing.T) {
 		"commands": func(y *stay, bytes int) error { return y.Encoded(2 * bytes) },
 	} {
 		s, served := serverWithMemory(4<<20), 0
-		for ; use(s.stayFor("busy", false), 128<<10) == nil; served++ {
+		for ; served < 100 && use(s.stayFor("busy", false), 128<<10) == nil; served++ {
 		}
 		if err := use(s.stayFor("busy", false), 128<<10); served != 12 || !errors.Is(err, group.ErrOverloaded) {
 			t.Errorf("%s: %d are served, and then: %v", what, served, err)

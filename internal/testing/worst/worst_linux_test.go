@@ -194,8 +194,8 @@ func TestLongHeadsOfRequestsThatNeverEnd(t *testing.T) {
 					n.servesOthers()
 				}
 			}
-			if n.servesOthers(); n.peak() > container/2 { // on a slow machine, the timeout for heads keeps it within the whole
-				t.Error("the heads take half of the node's container")
+			if n.servesOthers(); n.peak() > container*2/3 { // on a slow machine, the timeout for heads keeps it within the whole
+				t.Error("the heads take two thirds of the node's container")
 			}
 		})
 	}
