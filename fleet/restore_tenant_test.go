@@ -70,8 +70,8 @@ func TestATenantIsRestoredIntoALivingFleet(t *testing.T) {
 	for file, selected := range map[*[]byte]view.Selection{&own: {}, &whole: acme} {
 		a.remove(0, 1, 2)
 		a.closeWithKey(a.ctx, t, a.n, "acme/3", fmt.Sprint(selected)) // the restored group takes the place of one that lingers
-		done, err := clientOf(t, a.n).Restore(a.ctx, bytes.NewReader(*file), view.RestoreOptions{Selection: selected})
-		if err != nil || done.Groups != 4 || done.Already != 1 {
+		done, err := clientOf(t, a.n).Restore(a.ctx, bytes.NewReader(*file), view.RestoreOptions{Selection: selected, DropLingering: true})
+		if err != nil || done.Groups != 5 || done.Already != 0 {
 			t.Fatalf("%+v: %+v, %v", selected, done, err)
 		}
 		noErrors(t, move()) // the keys are back
@@ -86,6 +86,35 @@ func TestATenantIsRestoredIntoALivingFleet(t *testing.T) {
 			got, err := a.get.Call(a.ctx, a.n, "acme/3")
 			return err == nil && got == jar{Coins: 10, Letters: 2}
 		})
+	}
+}
+
+func TestLingeringGroupsGoBackWithTheirTenant(t *testing.T) {
+	t.Parallel()
+	a := newTenant(t)
+	file, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
+	drop := view.RestoreOptions{DropLingering: true}
+	a.closeWithKey(a.ctx, t, a.n, "acme/0", "later")
+	a.closeWithKey(a.ctx, t, a.n, "acme/new", "later")
+	if done := restored(t, a.n, view.RestoreOptions{KeepExisting: true}, file); done.Groups != 0 {
+		t.Fatalf("keeping existing groups revives one: %+v", done)
+	}
+	if _, err := a.n.Restore(a.ctx, bytes.NewReader(file), drop); !errors.Is(err, fleet.ErrGroupExists) {
+		t.Fatalf("while the tenant is in use: %v", err)
+	}
+	a.remove(1, 2, 3)
+	awaitListed(a.ctx, t, a.n, 2, "other")
+	if done, err := a.n.Restore(a.ctx, bytes.NewReader(file), view.RestoreOptions{}); !errors.Is(err, fleet.ErrRefused) || done.Groups != 0 {
+		t.Fatalf("while groups linger: %+v, %v", done, err)
+	}
+	restored(t, a.n, drop, file)
+	for name, want := range map[string]int{"acme/0": 15, "acme/new": 5} {
+		a.adds(name, 5, want, group.WithKey("later"))
+		a.adds(name, 0, want)
+	}
+	a.closeWithKey(a.ctx, t, a.n, "acme/1", "last")
+	if done := restored(t, a.n, view.RestoreOptions{}, file); done.Groups != 0 {
+		t.Errorf("a repetition revives a group: %+v", done)
 	}
 }
 
@@ -128,7 +157,7 @@ func TestAnInterruptedRestoreHoldsOnlyItsTenant(t *testing.T) {
 	noErrors(t, err)
 	a.remove(0, 1, 2, 3)
 	broken := errors.New("the connection broke")
-	if _, err := a.n.Restore(a.ctx, io.MultiReader(bytes.NewReader(file.Bytes()[:file.Len()-1]), iotest.ErrReader(broken)), view.RestoreOptions{}); err == nil {
+	if _, err := a.n.Restore(a.ctx, io.MultiReader(bytes.NewReader(file.Bytes()[:file.Len()-1]), iotest.ErrReader(broken)), view.RestoreOptions{DropLingering: true}); err == nil {
 		t.Fatal("a restore without the end of the backup succeeds")
 	}
 	a.adds("somebody/new", 1, 1)

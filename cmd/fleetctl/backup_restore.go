@@ -215,6 +215,7 @@ func newBackupRestore(a *app) *cobra.Command {
 	}
 	selectionFlags(cmd, &o.Selection)
 	cmd.Flags().BoolVar(&o.KeepExisting, "keep-existing", false, "leave a group out if the fleet has one of its name, and restore the others")
+	cmd.Flags().BoolVar(&o.DropLingering, "drop-lingering", false, "first remove the selected groups that have ended, with their keys and effects")
 	cmd.Flags().StringVar(&o.As, "as", "", "new name of the group, with one --group")
 	cmd.Flags().BoolVar(&o.Partial, "partial", false, "restore what is intact, although groups are damaged or missing")
 	cmd.Flags().BoolVar(&o.PauseEffects, "pause-effects", false, "run no effects of the restored groups until backup resume-effects, for rehearsals")

@@ -41,7 +41,11 @@ type RestoreOptions struct {
 	// Partial restores what is intact, if the backup is damaged or lacks groups.
 	Partial bool
 	// KeepExisting leaves a group out if the fleet has one of its name, and lists it in [Restored.Existing]. Otherwise the restore fails there.
+	// A group that has ended and lingers is kept too.
 	KeepExisting bool
+	// DropLingering first removes the selected groups that have ended and linger, with their keys and pending effects. No selected group may be
+	// in use. Without it or KeepExisting, a restore of several groups is refused while such groups linger.
+	DropLingering bool
 	// PauseEffects keeps the effects of the restored groups from running until they are resumed, for example to rehearse a restore. If all
 	// groups are selected, that includes groups that are added later. Calls, timers and hooks work as usual.
 	PauseEffects bool

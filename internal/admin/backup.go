@@ -46,10 +46,11 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) restore(w http.ResponseWriter, r *http.Request) error {
-	q := readQuery(r, "group", "prefix", "type", "as", "partial", "keep_existing", "pause_effects")
+	q := readQuery(r, "group", "prefix", "type", "as", "partial", "keep_existing", "drop_lingering", "pause_effects")
 	o := view.RestoreOptions{
 		Selection: view.Selection{Names: q.values["group"], Prefix: q.text("prefix"), Type: q.text("type")},
 		As:        q.text("as"), Partial: q.flag("partial"), KeepExisting: q.flag("keep_existing"), PauseEffects: q.flag("pause_effects"),
+		DropLingering: q.flag("drop_lingering"),
 	}
 	if o.As != "" && len(o.Names) != 1 {
 		q.fail("give one group with it", "as is the new name of one group, and %d are given", len(o.Names))

@@ -34,6 +34,9 @@ func (c *Client) Restore(ctx context.Context, files io.Reader, o view.RestoreOpt
 	if o.KeepExisting {
 		q["keep_existing"] = []string{"true"}
 	}
+	if o.DropLingering {
+		q["drop_lingering"] = []string{"true"}
+	}
 	if o.As != "" {
 		q["as"] = []string{o.As}
 	}

@@ -110,7 +110,7 @@ var descriptions = []description{
 	{routeCalls, nil, "the calls of the Go package fleet/client, as a binary stream in both directions", bytesType, bytesType},
 	{routeFollow, []string{"ask"}, "the answers to questions, and new ones when they change, as server-sent events", nil, nil},
 	{routeBackup, []string{"group", "prefix", "type"}, "a backup of groups. The body can be an earlier backup: what has not changed since is left out", bytesType, bytesType},
-	{routeRestore, []string{"group", "prefix", "type", "as", "partial", "keep_existing", "pause_effects"}, "add the groups of the backup in the body. It is followed by those that it is based on", bytesType, reflect.TypeFor[view.Restored]()},
+	{routeRestore, []string{"group", "prefix", "type", "as", "partial", "keep_existing", "drop_lingering", "pause_effects"}, "add the groups of the backup in the body. It is followed by those that it is based on", bytesType, reflect.TypeFor[view.Restored]()},
 	changes[nothingBody](routeAcceptRestore, "end restores that are not complete: their groups serve without the missing ones"),
 	changes[nothingBody](routeResumeEffects, "let the effects run that a restore has paused"),
 	{"GET /v1/events", []string{"after", "wait"}, "what happened, as this node saw it", nil, reflect.TypeFor[[]view.Event]()},
@@ -134,8 +134,11 @@ var parameters = map[string]string{
 	"group": "name of a group; repeat it for more", "as": "new name of the only group",
 	"pause_effects": "true keeps the effects of the restored groups from running until they are resumed",
 	"keep_existing": "true leaves a group out if the fleet has one of its name",
-	"partial":       "true leaves out what is damaged or missing",
-	"keep":          "true keeps the last state as an archive", "wait": "true waits for the next event",
+
+	"drop_lingering": "true first removes the selected groups that have ended and linger",
+
+	"partial": "true leaves out what is damaged or missing",
+	"keep":    "true keeps the last state as an archive", "wait": "true waits for the next event",
 	"force":      "true removes the group although its undelivered messages are lost, and transactions that it has decided stay half done",
 	"command_id": "of a command whose outcome is unknown: it is applied at most once",
 	"local":      "true answers from the member on this node, however old it is", "stale": "how old the answer may be, for example 2s",

@@ -56,7 +56,7 @@ func (ctl *Control) removeGroup(ctx context.Context, r *RemoveRequest) error {
 	if g, err = ctl.SetPhase(ctx, g, to); err != nil {
 		return err
 	}
-	return ctl.finishRemoval(ctx, g, r.Force)
+	return ctl.finishRemoval(ctx, g, r.Force, ctl.inBackground)
 }
 
 // removeUnused removes a group that nobody has used yet. The error is ErrPhaseMoved if there is none of the name.
@@ -71,11 +71,13 @@ func (ctl *Control) removeUnused(ctx context.Context, name string) error {
 
 // FinishRemoval takes the remaining steps of a removal that the catalog has recorded. Two nodes may do so at the same time.
 func (ctl *Control) FinishRemoval(ctx context.Context, g *catalog.Group) error {
-	return ctl.finishRemoval(ctx, g, false)
+	return ctl.finishRemoval(ctx, g, false, ctl.inBackground)
 }
 
-func (ctl *Control) finishRemoval(ctx context.Context, g *catalog.Group, force bool) error {
-	err := ctl.sealAndRemove(ctx, g, force)
+func (ctl *Control) inBackground(f func(context.Context)) { ctl.Exec.Background(f) }
+
+func (ctl *Control) finishRemoval(ctx context.Context, g *catalog.Group, force bool, run func(func(context.Context))) error {
+	err := ctl.sealAndRemove(ctx, g, force, run)
 	var refused *catalog.Refusal
 	switch {
 	case err == nil:
@@ -103,8 +105,8 @@ func (ctl *Control) isArchived(ctx context.Context, g *catalog.Group) bool {
 }
 
 // sealAndRemove seals a group and removes it. After the seal the group acknowledges nothing that the removal could lose or
-// the archive could lack.
-func (ctl *Control) sealAndRemove(ctx context.Context, g *catalog.Group, force bool) error {
+// the archive could lack. run runs the last step, which closes its streams.
+func (ctl *Control) sealAndRemove(ctx context.Context, g *catalog.Group, force bool, run func(func(context.Context))) error {
 	keep := g.Phase == catalog.Archiving
 	err := ctl.Seal(ctx, g)
 	if err != nil && keep {
@@ -124,7 +126,7 @@ func (ctl *Control) sealAndRemove(ctx context.Context, g *catalog.Group, force b
 		ctl.Log.Warn("a group was removed by force: messages are lost, or a transaction may be half done", "group", g.Name, "lost", settled.Debt)
 	}
 	if len(settled.Streams) > 0 {
-		ctl.Exec.Background(func(ctx context.Context) { ctl.Courier.CloseStreams(ctx, settled.Streams) })
+		run(func(ctx context.Context) { ctl.Courier.CloseStreams(ctx, settled.Streams) })
 	}
 	return nil
 }

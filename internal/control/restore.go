@@ -71,6 +71,14 @@ func (ctl *Control) Restore(ctx context.Context, from io.Reader, o view.RestoreO
 			return none, err
 		}
 	}
+	if err := ctl.clearLingering(ctx, c, head, o); err != nil {
+		return none, err
+	}
+	if o.DropLingering {
+		if c, err = ctl.currentCatalog(ctx); err != nil {
+			return none, err
+		}
+	}
 	held, err := ctl.holdRestore(ctx, c, head.ID, o)
 	if err != nil {
 		return none, err
@@ -137,7 +145,7 @@ func (ctl *Control) addAll(ctx context.Context, chain *backup.Chain, o view.Rest
 				return err
 			}
 		}
-		err = ctl.addFrom(ctx, head, g, name, state)
+		err = ctl.addFrom(ctx, head, g, name, state, len(o.Names) == 1 && !o.KeepExisting)
 		if o.KeepExisting && (errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit)) {
 			return left.add(backup.ErrAlready, name)
 		}
@@ -238,12 +246,22 @@ func (ctl *Control) addUnused(ctx context.Context, head *backup.Head, g *backup.
 	return taken, nil
 }
 
-// addFrom adds a group of a backup. If an earlier attempt has added it, the error is backup.ErrAlready.
-func (ctl *Control) addFrom(ctx context.Context, head *backup.Head, g *backup.Group, name string, state io.Reader) error {
+// addFrom adds a group of a backup. If an earlier attempt has added it, the error is backup.ErrAlready, also if it has ended since.
+// inherit lets it take the place of another group that lingers.
+func (ctl *Control) addFrom(ctx context.Context, head *backup.Head, g *backup.Group, name string, state io.Reader, inherit bool) error {
 	how := fmt.Sprintf("%sof %s: it was group %s at index %d", restoredFrom(head), head.Created.Format(backup.TimeFormat), g.ID, g.Index)
 	if c := ctl.Catalog.Load(); g.Kept && c != nil {
 		if there, ok := c.Archive(name); ok && there.Recovered == how {
 			return backup.ErrAlready
+		}
+	}
+	if c := ctl.Catalog.Load(); !g.Kept && c != nil {
+		switch there, ok := c.Group(name); {
+		case !ok || there.Phase != catalog.Serving || there.MayLackState:
+		case there.Recovered == how:
+			return backup.ErrAlready
+		case !inherit:
+			return fmt.Errorf("group %q: %w", name, catalog.ErrGroupExists)
 		}
 	}
 	if err := ctl.makeRoom(ctx, name); err != nil {
@@ -255,9 +273,6 @@ func (ctl *Control) addFrom(ctx context.Context, head *backup.Head, g *backup.Gr
 		there, e := ctl.Router.GroupNow(ctx, name)
 		if e == nil && there.Recovered == how && !there.MayLackState {
 			return backup.ErrAlready
-		}
-		if e == nil && errors.Is(err, rsm.ErrEndedToo) && there.ID == g.ID && head.Fleet == ctl.Peers.Gossip.Self().Fleet {
-			return backup.ErrAlready // it had ended before the backup, and still lingers with all that it owes
 		}
 	}
 	return err

@@ -16,9 +16,6 @@ var ErrAwake = errors.New("the group has not ended")
 // ErrCannotInherit is returned by Inherit for a snapshot that has ended too, or that has open work of its own while the remains do.
 var ErrCannotInherit = errors.New("a group of this name has ended and lingers, and the state has ended too, or both have open messages or transactions: remove that group first")
 
-// ErrEndedToo is the ErrCannotInherit for a snapshot that has ended.
-var ErrEndedToo = fmt.Errorf("%w", ErrCannotInherit)
-
 // Remains are what a dormant group owes. The group that replaces it inherits them.
 type Remains struct{ state State }
 
@@ -51,7 +48,7 @@ func (r *Remains) Inherit(snapshot io.Reader, sameType bool) (io.Reader, error) 
 		return nil, err
 	}
 	if s.Dormant() {
-		return nil, ErrEndedToo
+		return nil, ErrCannotInherit
 	}
 	if s.ledger.awaitsOthers() && old.ledger.awaitsOthers() {
 		return nil, ErrCannotInherit
