@@ -69,7 +69,7 @@ func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about question
 	slices.SortStableFunc(refused, func(a, b view.Refused) int { return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Node, b.Node)) })
 	v := view.Top{Total: view.Load(all.Total), Groups: []view.BusyGroup{}, Refused: refused[:min(len(refused), r.Limit)]}
 	for _, b := range all.Groups {
-		if g, ok := c.GroupByID(b.Group); ok {
+		if g, ok := c.GroupByID(b.Group); ok && !g.Lingers() {
 			v.Groups = append(v.Groups, view.BusyGroup{Group: g.Name, Type: g.Type, Leader: ns.Of(leaders[b.Group]), Load: view.Load(b.Load)})
 		}
 	}
