@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -200,7 +201,11 @@ func (c *client) target() *node {
 	if n := w.byID[c.leader]; n != nil && !w.chance(5) {
 		return n
 	}
-	if replicas := c.g.replicas; len(replicas) > 0 && !w.chance(5) {
+	replicas := c.g.replicas
+	if w.healing { // like a router that follows the catalog. Each guess of a lost node costs seconds
+		replicas = slices.DeleteFunc(slices.Clone(replicas), func(s *replica) bool { return s.node.gone })
+	}
+	if len(replicas) > 0 && !w.chance(5) {
 		return replicas[w.random.IntN(len(replicas))].node
 	}
 	return w.nodes[w.random.IntN(len(w.nodes))]
