@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // tenant is a node with the jars acme/0 to acme/3, of 10 coins each, and one of somebody else.
@@ -116,6 +118,39 @@ func TestLingeringGroupsGoBackWithTheirTenant(t *testing.T) {
 	if done := restored(t, a.n, view.RestoreOptions{}, file); done.Groups != 0 {
 		t.Errorf("a repetition revives a group: %+v", done)
 	}
+}
+
+// The sender has ended at the cut, and delivers its message only afterwards.
+func TestATenantGetsBackTheMessageOfAGroupThatHadEnded(t *testing.T) {
+	t.Parallel()
+	j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
+	n := fleettest.Start(t, 1, j).Node(0)
+	var delivers atomic.Bool
+	n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestDeliver && !delivers.Load() })
+	a := &tenant{j, t, ctx, n}
+	a.adds("acme/1", 1, 1)
+	_, err := j.write.Call(ctx, n, "acme/0", "acme/1")
+	noErrors(t, err)
+	a.closeWithKey(ctx, t, n, "acme/0", "last")
+	awaitListed(ctx, t, n, 1, "acme/1")
+	file, _ := backUp(t, n, view.BackupOptions{Selection: acme})
+	delivers.Store(true)
+	arrives := func() {
+		t.Helper()
+		for s, err := range j.get.Watch(ctx, n, "acme/1") {
+			if noErrors(t, err); s.Letters == 1 {
+				return
+			}
+		}
+		t.Fatal("the message does not arrive once")
+	}
+	arrives()
+	a.remove(1)
+	if _, err := n.Restore(ctx, bytes.NewReader(file), view.RestoreOptions{}); !errors.Is(err, fleet.ErrRefused) {
+		t.Fatalf("beside the sender that has delivered it: %v", err)
+	}
+	restored(t, n, view.RestoreOptions{DropLingering: true}, file)
+	arrives()
 }
 
 func TestARestoreOverwritesNoGroupOfATenant(t *testing.T) {

@@ -74,9 +74,14 @@ func (ctl *Control) FinishRemoval(ctx context.Context, g *catalog.Group) error {
 	return ctl.finishRemoval(ctx, g, false, ctl.inBackground)
 }
 
-func (ctl *Control) inBackground(f func(context.Context)) { ctl.Exec.Background(f) }
+// inBackground waits a moment for f. So a removal has usually closed its streams when it returns, and no close reaches a receiver that is restored next.
+func (ctl *Control) inBackground(ctx context.Context, f func(context.Context)) {
+	done := make(chan struct{})
+	ctl.Exec.Background(func(ctx context.Context) { f(ctx); close(done) })
+	_ = ctl.Exec.Await(ctx, settleTimeout, done)
+}
 
-func (ctl *Control) finishRemoval(ctx context.Context, g *catalog.Group, force bool, run func(func(context.Context))) error {
+func (ctl *Control) finishRemoval(ctx context.Context, g *catalog.Group, force bool, run func(context.Context, func(context.Context))) error {
 	err := ctl.sealAndRemove(ctx, g, force, run)
 	var refused *catalog.Refusal
 	switch {
@@ -106,7 +111,7 @@ func (ctl *Control) isArchived(ctx context.Context, g *catalog.Group) bool {
 
 // sealAndRemove seals a group and removes it. After the seal the group acknowledges nothing that the removal could lose or
 // the archive could lack. run runs the last step, which closes its streams.
-func (ctl *Control) sealAndRemove(ctx context.Context, g *catalog.Group, force bool, run func(func(context.Context))) error {
+func (ctl *Control) sealAndRemove(ctx context.Context, g *catalog.Group, force bool, run func(context.Context, func(context.Context))) error {
 	keep := g.Phase == catalog.Archiving
 	err := ctl.Seal(ctx, g)
 	if err != nil && keep {
@@ -126,7 +131,7 @@ func (ctl *Control) sealAndRemove(ctx context.Context, g *catalog.Group, force b
 		ctl.Log.Warn("a group was removed by force: messages are lost, or a transaction may be half done", "group", g.Name, "lost", settled.Debt)
 	}
 	if len(settled.Streams) > 0 {
-		run(func(ctx context.Context) { ctl.Courier.CloseStreams(ctx, settled.Streams) })
+		run(ctx, func(ctx context.Context) { ctl.Courier.CloseStreams(ctx, settled.Streams) })
 	}
 	return nil
 }

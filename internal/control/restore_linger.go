@@ -80,5 +80,5 @@ func (ctl *Control) dropLingering(ctx context.Context, name string) error {
 	if g, err = ctl.SetPhase(ctx, g, catalog.Removing); err != nil {
 		return err
 	}
-	return ctl.finishRemoval(ctx, g, false, func(closeStreams func(context.Context)) { closeStreams(ctx) })
+	return ctl.finishRemoval(ctx, g, false, func(ctx context.Context, closeStreams func(context.Context)) { closeStreams(ctx) })
 }
