@@ -196,7 +196,7 @@ func (a *app) printGroup(s view.GroupStatus) error {
 	facts.add("preferred leader", s.Preferred)
 	facts.add("term", s.Term)
 	facts.add("commit", s.Commit)
-	facts.add("log bytes", s.LogBytes)
+	facts.add("log bytes in memory", s.LogBytes)
 	facts.add("snapshot bytes", s.SnapshotSize)
 	asleep := yesNo(s.Asleep)
 	if s.Unloaded {
