@@ -77,7 +77,7 @@ type Request struct {
 	Session Session
 	// Token is the random part of the client's implicit sessions, for Open.
 	Token uint64
-	// Sequence and Slots belong to a SessionCommand, see engine.SessionClient.Begin. Proposed says that an earlier attempt may have been.
+	// Sequence and Slots belong to a SessionCommand, see sessionclient.Client.Begin. Proposed says that an earlier attempt may have been.
 	Sequence uint64
 	Slots    uint16
 	Proposed bool

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/duequeue"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -14,9 +16,9 @@ import (
 //
 // It goes by the time of the groups, not by the monotonic clock, so that a leap of the clocks moves nothing.
 type agenda struct {
-	queue    dueQueue[ident.GroupID] // guarded by Host.mu, like the next two
-	resuming bool                    // not all members are listed yet
-	at       int64                   // monotonic time at which time was set
+	queue    duequeue.Queue[ident.GroupID] // guarded by Host.mu, like the next two
+	resuming bool                          // not all members are listed yet
+	at       int64                         // monotonic time at which time was set
 	// time follows Host.Now, but like the time of a group it never goes back.
 	time     atomic.Int64
 	underWay atomic.Int32 // loads and elections that were begun here
@@ -54,13 +56,13 @@ func (m *member) mayLeaveUntilDue() bool {
 	if m.role == consensus.Leader {
 		groupTime = m.stamp() // what it has counted since the last entry is only in its memory
 	}
-	return !a.timersWait() && groupTime <= now+int64(clockTolerance) && m.nextDue() > max(now, m.host.agenda.time.Load())+int64(leastAbsence)
+	return !a.timersWait() && groupTime <= now+int64(liveness.ClockTolerance) && m.nextDue() > max(now, m.host.agenda.time.Load())+int64(leastAbsence)
 }
 
 // keepAppointments loads the members that have something to do soon. It runs with each heartbeat.
 func (h *Host) keepAppointments() {
 	a := &h.agenda
-	if h.clock.ahead.Load() == 0 {
+	if h.clock.Ahead() == 0 {
 		return // this node's own clock may be wrong
 	}
 	h.mu.Lock()
@@ -79,7 +81,7 @@ func (h *Host) keepAppointments() {
 	}
 	var load []ident.GroupID
 	for looks := agendaLooks; looks > 0 && len(load) < room; looks-- {
-		g, due := a.queue.first(now)
+		g, due := a.queue.First(now)
 		if !due {
 			break
 		}
@@ -87,14 +89,14 @@ func (h *Host) keepAppointments() {
 		u := new(h.unloaded.member(next))
 		again := min(max(agendaRetry, time.Duration(now-u.due)/2), longestNap) // also if the load fails
 		switch info := h.infoOf(next.group, u); {
-		case info.Leader != 0 && info.Leader != h.node, !h.quorumRuns(u):
+		case info.Leader != 0 && info.Leader != h.node, !h.tally(u).Quorum():
 		case full && (info.Leader == 0 || !h.othersHaveRoom(u)):
 		case info.Leader == 0 && !next.waited && h.turnIn(next.group, u) > 0:
 			next.waited, again = true, time.Duration(h.turnIn(next.group, u))*agendaRetry
 		default:
 			load = append(load, next.group)
 		}
-		a.queue.move(next.ticket, now+int64(again))
+		a.queue.Move(next.ticket, now+int64(again))
 	}
 	h.mu.Unlock()
 	for _, g := range load {
@@ -109,37 +111,16 @@ func (h *Host) keepAppointments() {
 
 // othersHaveRoom reports whether a majority of a group's voters is on other nodes that are alive, and whose disks are not full.
 func (h *Host) othersHaveRoom(u *unloadedMember) bool {
-	h.liveness.mu.Lock()
-	defer h.liveness.mu.Unlock()
-	voters, able := 0, 0
-	for node, votes := range u.allNodes() {
-		if !votes {
-			continue
-		}
-		voters++
-		if p := h.liveness.peers[node]; p != nil && !p.down && !p.full {
-			able++
-		}
-	}
-	return 2*able > voters
+	t := h.tally(u)
+	return 2*(t.Up-t.Here-t.Full) > t.All
 }
 
 // turnIn returns how many other members of a group without a leader campaign before this one. Each voter whose node is alive is the first in
 // about as many groups, and learners come last.
 func (h *Host) turnIn(g ident.GroupID, u *unloadedMember) int {
-	h.liveness.mu.Lock()
-	defer h.liveness.mu.Unlock()
-	voters, own := 0, -1
-	for node, votes := range u.allNodes() {
-		if votes && h.liveness.up(h.node, node) {
-			if node == h.node {
-				own = voters
-			}
-			voters++
-		}
+	t := h.tally(u)
+	if t.Here == 0 {
+		return t.Up
 	}
-	if own < 0 {
-		return voters
-	}
-	return (own + int(uint64(g)%uint64(voters))) % voters
+	return (t.Before + int(uint64(g)%uint64(t.Up))) % t.Up
 }

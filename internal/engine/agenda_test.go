@@ -193,7 +193,8 @@ func TestHazard210_ALeaderAheadOfTheClocksStaysLoaded(t *testing.T) {
 		if m.stamp(); !m.mayLeaveUntilDue() {
 			t.Error("it must stay although its time is that of the clocks")
 		}
-		if m.stamper.last += int64(time.Hour); m.mayLeaveUntilDue() { // as if the clocks had been an hour ahead, without an entry
+		m.stamper.Stamp(&m.host.clock, m.core, m.stamp()+int64(time.Hour), m.loop.now(), time.Now)
+		if m.mayLeaveUntilDue() { // as if the clocks had been an hour ahead, without an entry
 			t.Error("it may be unloaded an hour ahead of the clocks")
 		}
 	})

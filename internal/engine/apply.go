@@ -151,7 +151,7 @@ func (m *member) scheduleLocked() {
 	a.scheduled = true
 	a.mu.Unlock()
 	if schedule {
-		m.host.applyWorkers.push(a.run)
+		m.host.applyWorkers.Push(a.run)
 	}
 }
 

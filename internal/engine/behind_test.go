@@ -103,34 +103,6 @@ func TestHazard131_ARestartLoadsNoGroupThatHasNothingToDo(t *testing.T) {
 	}
 }
 
-// Hazard 133: while a node is lost, groups fall asleep without it all the time. There may be very many already, and all event loops would wait
-// while the node looks at each of them again.
-func TestHazard133_AGroupThatFallsAsleepCostsNoLookAtAllOthers(t *testing.T) {
-	var b behindGroups
-	lost, asked := true, 0
-	gone := func(uint64) bool { asked++; return lost }
-	const groups = 1000
-	for g := range ident.GroupID(groups) {
-		b.set(g1+g, []uint64{3}, gone)
-		if next := b.next(groups, gone); len(next) != 0 {
-			t.Fatalf("%v wake up, and the node is lost", next)
-		}
-	}
-	if asked > 2*groups {
-		t.Errorf("%d groups fell asleep, and %d times one was looked at", groups, asked)
-	}
-	lost = false
-	b.lookAgain()
-	if next := b.next(groups+1, gone); len(next) != groups {
-		t.Errorf("%d groups wake up when the node is back", len(next))
-	}
-	b.set(g1, nil, gone)
-	b.set(g1, []uint64{3}, gone) // the node came back in the moment in which the group fell asleep
-	if next := b.next(1, gone); len(next) != 1 {
-		t.Error("a group sleeps on without a node that is back")
-	}
-}
-
 func TestADestroyedMemberRemembersNoLostNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, sumType)
@@ -139,11 +111,11 @@ func TestADestroyedMemberRemembersNoLostNode(t *testing.T) {
 	c.stop(leader%3 + 1)
 	c.command(g1, Proposal{Body: number(5)})
 	h := c.host(c.leader(g1))
-	c.eventually("the group sleeps without the lost node", func() bool { return h.behind.of(g1) != nil })
+	c.eventually("the group sleeps without the lost node", func() bool { return h.behind.Of(g1) != nil })
 	if err := h.Destroy(g1); err != nil {
 		t.Fatal(err)
 	}
-	if nodes := h.behind.of(g1); nodes != nil {
+	if nodes := h.behind.Of(g1); nodes != nil {
 		t.Errorf("it remembers %v", nodes)
 	}
 }
@@ -155,7 +127,7 @@ func TestHazard119_TheLeaderIsLostWhenTheOtherNodeIsBack(t *testing.T) {
 	leader, lost, _, last := c.useWithoutANode(drowsy(), func(lost ident.NodeID) {
 		c.stop(lost)
 		c.eventually("the other nodes know that one is lost", func() bool {
-			return c.host(lost%3+1).isGone(uint64(lost)) && c.host((lost+1)%3+1).isGone(uint64(lost))
+			return c.host(lost%3+1).peers.Gone(uint64(lost)) && c.host((lost+1)%3+1).peers.Gone(uint64(lost))
 		})
 	})
 	c.stop(leader)
@@ -174,8 +146,8 @@ func TestHazard119_ALoadThatIsRefusedForgetsNoMemberThatIsBehind(t *testing.T) {
 	h.mu.Unlock()
 	c.start(lost)
 	c.eventually("the node is back", func() bool { return !h.gone(uint64(lost)) })
-	h.behind.lookAgain()
-	if h.wakeBehind(); h.behind.of(g1) == nil {
+	h.behind.LookAgain()
+	if h.wakeBehind(); h.behind.Of(g1) == nil {
 		t.Error("the leader's node has forgotten who is behind")
 	}
 	h.mu.Lock()

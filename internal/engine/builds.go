@@ -183,7 +183,7 @@ func (m *member) nextBehavior() int {
 		return 0
 	}
 	for _, node := range m.peers {
-		if p, _ := builds.Of(node); !m.isNew(k) && !h.runs(node, p.Boot) {
+		if p, _ := builds.Of(node); !m.isNew(k) && !h.peers.Runs(node, p.Boot) {
 			return 0
 		}
 	}

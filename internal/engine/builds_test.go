@@ -85,13 +85,13 @@ func TestHazard170_ANodeThatMayBeRolledBackHoldsTheSwitch(t *testing.T) {
 		t.Fatalf("another process has published the newer build, and the sum is %d", n)
 	}
 	p.cutOff(3, true)
-	p.eventually("node 3 is down", func() bool { return p.host(1).isGone(3) })
+	p.eventually("node 3 is down", func() bool { return p.host(1).peers.Gone(3) })
 	p.publish(behavingBuild(2), 1)
 	if n := p.call("step"); n != 3 {
 		t.Fatalf("the node is down, and the sum is %d", n)
 	}
 	p.cutOff(3, false)
-	p.eventually("node 3 is back", func() bool { return !p.host(1).isGone(3) })
+	p.eventually("node 3 is back", func() bool { return !p.host(1).peers.Gone(3) })
 	if n := p.call("step"); n != 5 {
 		t.Fatalf("all have the newer build, and the sum is %d", n)
 	}

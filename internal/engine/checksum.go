@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
@@ -20,7 +21,7 @@ import (
 // checksum. Each member sends the leader the checksum of its state at that entry. If most voters have the same checksum, every
 // member with another one is stopped.
 //
-// A group that sleeps early, see manyAwake, is checked when it is used the next time.
+// A group that sleeps early, see liveness.ManyAwake, is checked when it is used the next time.
 //
 // A member must never be stopped although its state is right. So only machines are compared that write equal states as equal
 // bytes, and only members whose nodes run the same program: another one may have more fields in its state. Answers and messages
@@ -117,8 +118,8 @@ func (m *member) proposeChecksum() {
 	if u == nil {
 		return
 	}
-	if m.pace == quiet {
-		u.applied, u.since = m.appliedAt, m.usedAt
+	if m.pace() == liveness.Quiet {
+		u.applied, u.since = m.appliedAt, m.place.UsedAt()
 	} else if u.applied != m.appliedAt {
 		u.applied, u.since = m.appliedAt, now
 	}
@@ -190,7 +191,7 @@ func (m *member) takeChecksum(index, equal uint64) {
 		send()
 		a.machineMu.Lock()
 	} else {
-		m.host.snapshotWorkers.push(send)
+		m.host.snapshotWorkers.Push(send)
 	}
 }
 

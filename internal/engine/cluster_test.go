@@ -19,6 +19,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/buffer"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -40,8 +42,8 @@ type cluster struct {
 	cut          map[[2]ident.NodeID]bool
 	logged       syncBuffer // the log lines of all hosts
 	beforeResume func(*Host)
-	created      int64                            // Spec.Created of new groups
-	sessions     map[ident.GroupID]*SessionClient // see command
+	created      int64                                   // Spec.Created of new groups
+	sessions     map[ident.GroupID]*sessionclient.Client // see command
 }
 
 type testNode struct {
@@ -66,7 +68,7 @@ type setClock struct {
 func (c setClock) Now() time.Time { return c.Exec.Now().Add(time.Duration(c.ahead.Load())) }
 
 func newCluster(t *testing.T, nodes int, types ...group.Type) *cluster {
-	c := &cluster{t: t, types: types, nodes: make(map[ident.NodeID]*testNode), cut: make(map[[2]ident.NodeID]bool), sessions: make(map[ident.GroupID]*SessionClient)}
+	c := &cluster{t: t, types: types, nodes: make(map[ident.NodeID]*testNode), cut: make(map[[2]ident.NodeID]bool), sessions: make(map[ident.GroupID]*sessionclient.Client)}
 	for i := range nodes {
 		id := ident.NodeID(i + 1)
 		c.nodes[id] = &testNode{c: c, id: id, fs: crashfs.New(), store: store.OpenMemory(fmt.Sprint(id))}
@@ -331,11 +333,11 @@ func (c *cluster) commandTo(next func(last error) ident.NodeID, g ident.GroupID,
 }
 
 // session returns the client for the commands of a group. It begins with the first session, which needs no entry of its own.
-func (c *cluster) session(g ident.GroupID) *SessionClient {
+func (c *cluster) session(g ident.GroupID) *sessionclient.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.sessions[g] == nil {
-		c.sessions[g] = new(SessionClient)
+		c.sessions[g] = new(sessionclient.Client)
 		c.sessions[g].SetSession(FirstSession(g))
 	}
 	return c.sessions[g]
@@ -442,3 +444,6 @@ func (c *cluster) query(g ident.GroupID) uint64 {
 	})
 	return n
 }
+
+// command returns the sequence of the nth command of a session in a slot.
+func command(n, slot uint64) uint64 { return n<<rsm.SlotBits | slot }

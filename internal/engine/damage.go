@@ -40,7 +40,7 @@ func markedError(why string) error {
 func (m *member) failForGood(why string) {
 	m.differs.Store(&why)
 	m.fail(markedError(why))
-	m.host.snapshotWorkers.push(func() bool {
+	m.host.snapshotWorkers.Push(func() bool {
 		if err := m.saveRecord(); err != nil && !errors.Is(err, errDestroyed) {
 			m.host.log.Error("it was not saved that a member is damaged: it will start again with the node", "group", m.spec.Name, "error", err)
 		}

@@ -64,7 +64,7 @@ func TestMemberDestroyedWhileItLoadsNeverRuns(t *testing.T) {
 	}
 	m.loop.callWait(m.stop)
 	m.loop.callWait(func() { m.begin(fresh, nil) })
-	if m.running() || m.loop.members.len() > 0 {
+	if m.running() || m.loop.members.Len() > 0 {
 		t.Error("it runs")
 	}
 }

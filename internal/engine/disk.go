@@ -67,10 +67,7 @@ func (h *Host) DiskFull(node ident.NodeID) bool {
 	if node == h.node {
 		return h.wal.Full()
 	}
-	h.liveness.mu.Lock()
-	defer h.liveness.mu.Unlock()
-	p := h.liveness.peers[node]
-	return p != nil && p.full
+	return h.peers.Of(node).Full
 }
 
 // storeRetried is within which time a write to the store that is still needed was tried again.

@@ -20,8 +20,6 @@ var (
 	ErrEnded = rsm.ErrEnded
 	// ErrDormant is returned by a group that has ended and lingers. It matches group.ErrNoGroup.
 	ErrDormant = rsm.ErrDormant
-	// ErrNoSession is returned by SessionClient.Begin before a session is registered.
-	ErrNoSession error = rsm.NotProposed("no session is registered yet: call Establish first")
 	// ErrCommandNotDeployed and ErrTypeNotDeployed refuse what only some nodes know. They match group.ErrUnknownOperation and
 	// group.ErrUnknownType, but the same call can succeed after a deploy.
 	ErrCommandNotDeployed error = &notDeployedError{group.ErrUnknownOperation}

@@ -130,7 +130,7 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, err error) {
 	for _, run := range done.Runs {
 		m.logPanic(run.Err)
 	}
-	m.traffic.add(m.loop.now(), done.Items, 0)
+	m.traffic.Add(m.loop.now(), done.Items, 0)
 	n := done.Items
 	if err := m.proposeEntry(done.Entry, nil, done.Timers, m.waiting[:n], done.Runs); err != nil {
 		for ; n < len(m.waiting); n++ { // they must not overtake

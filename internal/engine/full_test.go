@@ -204,7 +204,7 @@ func TestTimersLeaveAFullDiskAlone(t *testing.T) {
 		m := c.host(1).member(g)
 		m.loop.callWait(func() {
 			m.applyState.nextTimer.Store(1) // long ago
-			m.loop.visitAt(m, 0)
+			m.loop.members.VisitAt(&m.place, 0)
 			m.loop.visitDue()
 			if !m.core.Asleep() {
 				m.proposeDue()

@@ -19,6 +19,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/deaths"
 	"github.com/raftfleet/raftfleet/internal/effects"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/engine/streams"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/loglimit"
@@ -137,15 +140,12 @@ type Host struct {
 	deaths       *deaths.Folder
 	stopWatching func()
 
-	loops                 []*eventLoop
-	applyWorkers          *workerPool
-	snapshotWorkers       *workerPool // save and install snapshots
-	loadWorkers           *workerPool // load members that were unloaded
-	sending               *semaphore  // limits the snapshots that are sent at a time
-	receiving             *semaphore  // and received
-	effects               *effects.Runner
-	receivers             sync.Map    // receiver to *semaphore: how many snapshots go to each node at a time
-	sendsAll, receivesAll atomic.Bool // see SnapshotLimit.All
+	loops           []*eventLoop
+	applyWorkers    *workers.Pool
+	snapshotWorkers *workers.Pool // save and install snapshots
+	loadWorkers     *workers.Pool // load members that were unloaded
+	streams         *streams.Limiter
+	effects         *effects.Runner
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -166,15 +166,17 @@ type Host struct {
 
 	lastConfig atomic.Pointer[decodedConfig] // see decodeConfig
 
-	liveness     liveness
-	speed        speed
-	gone         func(node uint64) bool // isGone, bound once for all members
-	behind       behindGroups
+	peers        *liveness.Peers
+	stalled      atomic.Bool // diskStalled at the last heartbeat, so that calls need not read the clock
+	speed        liveness.Speed
+	mayLead      atomic.Pointer[func(ident.NodeID) bool] // see SetMayLead
+	gone         func(node uint64) bool                  // peers.Gone, bound once for all members
+	behind       liveness.Behind
 	roster       roster
 	agenda       agenda
 	pressure     memoryPressure
 	committing   atomic.Int64 // see maxCommitting
-	clock        fleetClock
+	clock        liveness.Clock
 	failed       atomic.Bool // the disk failed
 	loads        atomic.Int64
 	troubles     troubles
@@ -219,10 +221,10 @@ func NewHost(c HostConfig) (*Host, error) {
 		manual: c.Manual, tune: c.Tune, rules: c.Rules, program: c.Program, build: c.Build, builds: c.Builds, saveOnClose: c.SaveOnClose, tick: c.Tick, memberMemory: c.MemberMemory,
 		onChange: c.OnChange, onElected: c.OnElected, onErrands: c.OnErrands, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
 		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), members: make(map[ident.GroupID]*member),
-		loading: make(map[ident.GroupID][]loadWaiter), loadWorkers: newWorkerPool(),
+		loading: make(map[ident.GroupID][]loadWaiter), loadWorkers: workers.NewPool(),
 		watchedBytes: share.New(watch.MaxBytes),
-		applyWorkers: newWorkerPool(), snapshotWorkers: newWorkerPool(), sending: newSemaphore(2), receiving: newSemaphore(2),
-		liveness: liveness{peers: make(map[ident.NodeID]*peerState)}, roster: roster{active: make(map[ident.GroupID]*member)},
+		applyWorkers: workers.NewPool(), snapshotWorkers: workers.NewPool(), streams: streams.NewLimiter(c.Exec),
+		peers: liveness.NewPeers(c.Node), roster: roster{active: make(map[ident.GroupID]*member)},
 	}
 	for _, t := range c.Types {
 		if h.types[t.TypeName()] != nil {
@@ -234,7 +236,7 @@ func NewHost(c HostConfig) (*Host, error) {
 		}
 	}
 	h.writeBack.waiting = newWriteBackTree()
-	h.gone, h.startsAtOnce, h.startInterval = h.isGone, startsAtOnce, startInterval
+	h.gone, h.startsAtOnce, h.startInterval = h.peers.Gone, startsAtOnce, startInterval
 	h.deaths, h.stuckAfter, h.stuckLoads = c.Deaths, cmp.Or(c.StuckAfter, defaultStuckAfter), make(map[ident.GroupID]*loadRun)
 	h.calls = running.New(running.Limits{Every: h.stuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
@@ -245,14 +247,14 @@ func NewHost(c HostConfig) (*Host, error) {
 	if c.Manual {
 		return h, nil
 	}
-	h.applyWorkers.start(c.ApplyWorkers)
-	h.snapshotWorkers.start(2)
-	h.loadWorkers.start(parallelLoads)
+	h.applyWorkers.Start(c.ApplyWorkers)
+	h.snapshotWorkers.Start(2)
+	h.loadWorkers.Start(parallelLoads)
 	for _, l := range h.loops {
 		go l.run()
 	}
 	h.every(h.tick, h.Tick)
-	h.every(heartbeatInterval, h.SendHeartbeats)
+	h.every(liveness.HeartbeatInterval, h.SendHeartbeats)
 	h.every(returnInterval, h.returnMemory)
 	closed := make(chan struct{})
 	var watching sync.WaitGroup
@@ -332,9 +334,9 @@ func (h *Host) Close() {
 		}
 		return
 	}
-	h.applyWorkers.close()
-	h.snapshotWorkers.close()
-	h.loadWorkers.close()
+	h.applyWorkers.Close()
+	h.snapshotWorkers.Close()
+	h.loadWorkers.Close()
 	h.writeBack.commits.Wait()
 	h.wg.Wait()
 	h.stopWatching()

@@ -170,10 +170,7 @@ func TestSleepingLeaderNoticesThatItsQuorumIsGone(t *testing.T) {
 	}
 	c.stop(others[0])
 	c.eventually("one node is gone", func() bool {
-		l := &c.host(leader).liveness
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return l.peers[others[0]].down
+		return c.host(leader).IsGone(others[0])
 	})
 	c.stop(others[1])
 	c.eventually("the leader steps down", func() bool {

@@ -87,11 +87,11 @@ func TestHazard137_OnlyALeadersMessageRevivesANode(t *testing.T) {
 	c.command(g1, Proposal{Body: number(5)})
 	c.stop(2)
 	h := c.host(1)
-	c.eventually("the other node is silent", func() bool { return h.isGone(2) })
+	c.eventually("the other node is silent", func() bool { return h.peers.Gone(2) })
 	for _, kind := range []consensus.MessageKind{consensus.MsgAppendReply, consensus.MsgHeartbeatReply, consensus.MsgPreVote, consensus.MsgHeartbeat} {
 		message := consensus.AppendMessage(appendUint64(nil, uint64(g1+1)), &consensus.Message{Kind: kind, From: 2, To: 1, Term: 1})
 		h.Messages(2, 1, [][]byte{message}, nil)
-		if alive := !h.isGone(2); alive != (kind == consensus.MsgHeartbeat) {
+		if alive := !h.peers.Gone(2); alive != (kind == consensus.MsgHeartbeat) {
 			t.Fatalf("after %v the node is alive: %t", kind, alive)
 		}
 	}
@@ -129,7 +129,7 @@ func TestHazard155_AHungNodeRefusesCallsOfSleepingGroups(t *testing.T) {
 				for id := range c.nodes {
 					c.host(id).Propose(busy, Proposal{Body: number(1)}, func([]byte, error) {})
 				}
-				return h.liveness.stalled.Load()
+				return h.stalled.Load()
 			})
 			answer := make(chan error, 2)
 			slept := sleeps()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -159,9 +160,8 @@ func TestHazard71_TheOthersHearOfAFailedLeaderLater(t *testing.T) {
 		m.loop.callWait(func() { waits = len(m.successors) > 0 })
 		return !waits
 	})
-	h.liveness.mu.Lock()
-	defer h.liveness.mu.Unlock()
-	if n := len(h.liveness.peers); n > 0 {
+	n := 0
+	if h.peers.Each(func(ident.NodeID, liveness.Peer) { n++ }); n > 0 {
 		t.Errorf("a node with one member, which has failed, sends heartbeats to %d others", n)
 	}
 }
@@ -221,7 +221,7 @@ func TestHazard89_GroupsThatNeedALeaderWakeAFewAtATime(t *testing.T) {
 			l.updatePace(m)
 		}
 		if n := woken(l); n > 0 {
-			t.Errorf("%d of %d groups wake at once", n, l.members.len())
+			t.Errorf("%d of %d groups wake at once", n, l.members.Len())
 		}
 		l.visitDue()
 		if n := woken(l); n != wakesPerTick {
@@ -232,7 +232,7 @@ func TestHazard89_GroupsThatNeedALeaderWakeAFewAtATime(t *testing.T) {
 		waiting := 0
 		l.callWait(func() {
 			for _, m := range l.inOrder() {
-				if m.pace != asleep {
+				if m.pace() != liveness.Asleep {
 					waiting++
 				}
 			}

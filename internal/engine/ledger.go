@@ -103,7 +103,7 @@ func (m *member) leaveCut() bool {
 }
 
 // IsGone reports whether the heartbeats of a node have stopped. Only nodes that share groups exchange them.
-func (h *Host) IsGone(node ident.NodeID) bool { return h.isGone(uint64(node)) }
+func (h *Host) IsGone(node ident.NodeID) bool { return h.peers.Gone(uint64(node)) }
 
 // ErrOlderNode refuses keys and transactions during an upgrade.
 var ErrOlderNode = fmt.Errorf("%w: keys, messages and transactions need a newer release than some nodes run: finish the upgrade", group.ErrInvalidArgument)

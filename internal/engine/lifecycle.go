@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -273,11 +274,11 @@ func (h *Host) Destroy(g ident.GroupID) error {
 // stop removes the member from its event loop. It cannot start again. Its data stays.
 func (m *member) stop() {
 	m.failWaiting(m.endedError())
-	m.loop.setPace(m, destroyed)
+	m.loop.setPace(m, liveness.Destroyed)
 	m.leading.Store(0)
 	m.applyState.effects.Stop()
 	m.countPeers()
-	m.host.behind.set(m.spec.Group, nil, nil)
+	m.host.behind.Set(m.spec.Group, nil, nil)
 	info := *m.info.Load()
 	info.Role, info.Leader, info.Asleep = consensus.Follower, 0, false
 	m.setInfo(&info)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -22,15 +23,11 @@ func TestHazard44_AMessageOfALeaderEndsTheSilenceOfANode(t *testing.T) {
 	c.add(g1, "sum", quick, 1, 2, 3)
 	c.leader(g1)
 	h := c.host(1)
-	node := func() peerState {
-		h.liveness.mu.Lock()
-		defer h.liveness.mu.Unlock()
-		return *h.liveness.peers[2]
-	}
+	node := func() liveness.Peer { return h.peers.Of(2) }
 	c.cutOff(2, true)
-	c.eventually("node 2 is missed", func() bool { return node().down })
+	c.eventually("node 2 is missed", func() bool { return node().Down })
 	h.hearLeader(2, 1)
-	if p := node(); p.down && h.exec.Monotonic()-p.last < int64(nodeTimeout) {
+	if p := node(); p.Down && h.exec.Monotonic()-p.Heard < int64(liveness.NodeTimeout) {
 		t.Error("a node that was just heard is still missed")
 	}
 }
@@ -42,9 +39,9 @@ func TestHazard121_TheFirstHeartbeatEndsNoLeadership(t *testing.T) {
 	h := newCluster(t, 1, sumType).host(1)
 	h.countPeers([]ident.NodeID{2}, nil)
 	h.hearLeader(2, 7)
-	leader := h.bootOf(2)
+	leader := h.peers.Of(2).Boot
 	h.Heartbeat(2, 7, nil)
-	if !h.runs(2, leader) {
+	if !h.peers.Runs(2, leader) {
 		t.Error("the process that led the group counts as gone")
 	}
 }
@@ -58,15 +55,15 @@ func TestHazard121_APausedNodeMissesNobody(t *testing.T) {
 		h.time.now += d
 		h.SendHeartbeats()
 	}
-	pass(heartbeatInterval)
+	pass(liveness.HeartbeatInterval)
 	pass(time.Minute)
-	if !h.runs(2, 7) {
+	if !h.peers.Runs(2, 7) {
 		t.Error("another node counts as gone because this one was paused")
 	}
-	for range nodeTimeout/heartbeatInterval + 1 {
-		pass(heartbeatInterval)
+	for range liveness.NodeTimeout/liveness.HeartbeatInterval + 1 {
+		pass(liveness.HeartbeatInterval)
 	}
-	if h.runs(2, 7) {
+	if h.peers.Runs(2, 7) {
 		t.Error("a silent node is not missed")
 	}
 }
@@ -77,5 +74,5 @@ func TestHazard119_ANodeAnswersOthersThatItDoesNotKnow(t *testing.T) {
 	c := newCluster(t, 2, sumType)
 	h := c.host(1)
 	h.countPeers([]ident.NodeID{2}, nil)
-	c.eventually("node 1 hears node 2", func() bool { return h.bootOf(2) != 0 })
+	c.eventually("node 1 hears node 2", func() bool { return h.peers.Of(2).Boot != 0 })
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -121,7 +122,7 @@ func (m *member) coreConfig(c group.Config) consensus.Config {
 
 // begin puts a loaded member, or one that could not be loaded, on its event loop.
 func (m *member) begin(fresh bool, err error) {
-	if m.pace == destroyed {
+	if m.pace() == liveness.Destroyed {
 		return
 	}
 	l := m.loop
@@ -135,9 +136,9 @@ func (m *member) begin(fresh bool, err error) {
 		return
 	}
 	if m.core.Asleep() {
-		l.setPace(m, asleep)
+		l.setPace(m, liveness.Asleep)
 	} else {
-		l.setPace(m, ticking)
+		l.setPace(m, liveness.Ticking)
 	}
 	if m.core.LogDiscarded() { // after a crash between the installation of a snapshot and the reset of the log
 		l.beginLog(m)

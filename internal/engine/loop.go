@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/buffer"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -33,10 +34,8 @@ type eventLoop struct {
 	queued int // bytes of proposals, reads and messages in the inbox
 
 	// The rest belongs to the loop's goroutine.
-	taken      inbox             // the other half of the double buffer
-	members    dueQueue[*member] // all, by when they must be visited
-	quiet      int               // how many are quiet
-	awake      []*member         // members that need ticks
+	taken      inbox // the other half of the double buffer
+	members    liveness.Schedule[*member]
 	touched    []*member         // members that may have output
 	gathering  []*member         // members whose commands gather, see mustGather
 	hasty      bool              // other goroutines did not go first, see run
@@ -57,7 +56,7 @@ type eventLoop struct {
 	drawn          int            // bytes of this iteration's commands, while the disk is full
 	nextWarning    int64          // monotonic time before which no warning about a blocked log is repeated
 	down           []ident.NodeID // the nodes that are silent
-	wakes, unloads turns          // see visit
+	wakes, unloads liveness.Turns // see visit
 	hand           int            // position in members, see makeRoom
 
 	bytes atomic.Int64 // memory of the members, see weigh
@@ -256,15 +255,15 @@ func (l *eventLoop) shutdown() {
 	for _, m := range l.inOrder() {
 		m.failWaiting(ErrStopped)
 		l.writeCommit(m)
-		l.setPace(m, halted)
+		l.setPace(m, liveness.Halted)
 	}
 }
 
 // inOrder returns the loop's members in a list that stays as it is while they change. In a simulated run the order is always the same.
 func (l *eventLoop) inOrder() []*member {
-	all := make([]*member, l.members.len())
+	all := make([]*member, l.members.Len())
 	for i := range all {
-		all[i] = l.members.item(i)
+		all[i] = l.members.At(i)
 	}
 	return all
 }
@@ -426,23 +425,13 @@ func (l *eventLoop) hold(size int) bool {
 	return true
 }
 
-// While more than manyAwake members of an event loop are awake, a group sleeps for the first time when it has been idle for earlySleep.
-// Otherwise the heartbeats of many groups that are called once would cost more than the calls. Groups that are called again and again
-// stay awake as usual, because it costs more to wake them each time.
-const (
-	manyAwake  = 256
-	earlySleep = 250 * time.Millisecond
-)
-
-func (m *member) sleepsEarly() bool {
-	return !m.slept && max(len(m.loop.awake), m.loop.quiet) > manyAwake
-}
+func (m *member) sleepsEarly() bool { return m.loop.members.SleepsEarly(&m.place) }
 
 func (l *eventLoop) tickAwake() {
 	now := l.host.exec.Monotonic()
 	l.stalled = l.host.diskStalled()
-	early := int(earlySleep / l.host.tick)
-	for _, m := range l.awake {
+	early := int(liveness.EarlySleep / l.host.tick)
+	for _, m := range l.members.Ticking() {
 		if m.fenced != 0 {
 			continue
 		}
@@ -501,7 +490,7 @@ func (l *eventLoop) step(in *inMessage) {
 	}
 	m.takeTurn()
 	if m.role != consensus.Leader {
-		m.work = 0 // only messages tell it of the leader's reads
+		m.place.Use() // only messages tell it of the leader's reads
 	}
 	if len(msg.Entries) > 0 {
 		// Without its entries the message still serves as a heartbeat, and the leader sends them again.
@@ -554,7 +543,7 @@ func (l *eventLoop) flush() {
 		}
 	}
 	if len(l.applies) > 0 {
-		l.host.applyWorkers.push(l.applies...)
+		l.host.applyWorkers.Push(l.applies...)
 		clear(l.applies)
 		l.applies = l.applies[:0]
 	}

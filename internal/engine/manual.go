@@ -23,8 +23,8 @@ func (h *Host) Loops() int { return len(h.loops) }
 // Tick advances the groups' timeouts by HostConfig.Tick. An event loop that is late loses ticks.
 func (h *Host) Tick() {
 	now := h.exec.Monotonic()
-	if last := h.clock.atTick.Swap(now); last != 0 {
-		h.speed.pause.Store(max(h.speed.pause.Load(), now-last-int64(h.tick)))
+	if last := h.clock.Tick(now); last != 0 {
+		h.speed.Paused(now - last - int64(h.tick))
 	}
 	for _, l := range h.loops {
 		l.tick()
@@ -44,13 +44,13 @@ func (h *Host) StepLoop(i int) bool {
 }
 
 // StepApply lets one member apply committed entries, or loads one.
-func (h *Host) StepApply() bool { return h.applyWorkers.step() || h.StepLoad() }
+func (h *Host) StepApply() bool { return h.applyWorkers.Step() || h.StepLoad() }
 
 // StepLoad loads one member.
-func (h *Host) StepLoad() bool { return h.loadWorkers.step() }
+func (h *Host) StepLoad() bool { return h.loadWorkers.Step() }
 
 // StepSnapshots saves or installs one snapshot.
-func (h *Host) StepSnapshots() bool { return h.snapshotWorkers.step() }
+func (h *Host) StepSnapshots() bool { return h.snapshotWorkers.Step() }
 
 // Core returns the core of a group's running member for inspection, or nil.
 func (h *Host) Core(g ident.GroupID) *consensus.Core {
@@ -75,9 +75,9 @@ func (h *Host) CheckQueues() error {
 			return fmt.Errorf("group: %d bytes wait for event loop %d, which counted %d; the bound is %d", bytes, l.index, queued, maxQueuedBytes)
 		}
 		var members int64
-		for i, e := range l.members.heap {
-			m := l.members.item(i)
-			if members += m.bytes; m.ticket != e.ticket || int(l.members.slots[e.ticket].position) != i || m.dueAt != e.at || e.at < l.members.heap[(i-1)/4].at || !m.onLoop() {
+		for i := range l.members.Len() {
+			m := l.members.At(i)
+			if members += m.bytes; !l.members.Holds(i, &m.place) {
 				return fmt.Errorf("group %q: its member is out of place in the queue of event loop %d", m.spec.Name, l.index)
 			}
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -30,20 +32,14 @@ type member struct {
 	// a member never changes its node.
 	near [3]consensus.Member
 
-	pace      pace
-	slept     bool      // since it was loaded
-	passing   bool      // it leaves the memory when its calls end, see churns
-	touched   bool      // it is in eventLoop.touched
-	gathering bool      // it is in eventLoop.gathering
-	awakeAt   int32     // position in eventLoop.awake while it is ticking
-	ticket    dueTicket // in eventLoop.members
-	dueAt     int64     // its time there: no later than due
-	usedAt    int64     // monotonic time at which it last became quiet after some work
-	work      uint64    // changes with each entry and read, and with each message to a follower
-	bytes     int64     // counted in eventLoop.bytes
-	turnAt    int64     // monotonic time until which it is quiet after the start of its node, see awaitsTurn
-	unloadAt  int64     // monotonic time at which it is unloaded if it sleeps on
-	failed    error     // why it failed
+	place     liveness.Place // in eventLoop.members
+	passing   bool           // it leaves the memory when its calls end, see churns
+	touched   bool           // it is in eventLoop.touched
+	gathering bool           // it is in eventLoop.gathering
+	bytes     int64          // counted in eventLoop.bytes
+	turnAt    int64          // monotonic time until which it is quiet after the start of its node, see awaitsTurn
+	unloadAt  int64          // monotonic time at which it is unloaded if it sleeps on
+	failed    error          // why it failed
 
 	// Calls that wait.
 	waiting      []proposal               // to be proposed in this iteration
@@ -75,7 +71,7 @@ type member struct {
 	review       *review                   // nil unless timers have waited in this leadership
 	handovers    atomic.Pointer[handovers] // nil in most groups
 	borrowed     borrowed
-	stamper      stamper
+	stamper      liveness.Stamper
 	firing       atomic.Bool        // an entry that moves the group's time is under way
 	leading      atomic.Uint64      // the term that it leads and has applied an entry of, or 0; hooks and effects follow it
 	outsiders    []consensus.Member // senders that are not in the configuration
@@ -108,7 +104,7 @@ type member struct {
 	info         atomic.Pointer[Info]
 	whileLeading atomic.Pointer[leadingRun]
 	differs      atomic.Pointer[string] // why it was stopped for good: its state differs from that of the others
-	traffic      traffic
+	traffic      traffic.Counter
 	used         atomic.Bool                // by local queries, which do not wake the group
 	early        atomic.Bool                // memory is short, so it does not wait for UnloadAfter
 	unloaded     atomic.Bool                // another member may be loaded in its place
@@ -250,7 +246,7 @@ func (m *member) changed() {
 	if m.peersOf != m.core.Configuration() {
 		m.countPeers()
 	}
-	m.host.behind.set(m.spec.Group, m.core.Behind(), m.host.gone)
+	m.host.behind.Set(m.spec.Group, m.core.Behind(), m.host.gone)
 	m.publish() // before the callers get their errors and look for the new leader
 	if lost {
 		// The next leader may keep these entries or not: the outcome is unknown, and the session makes a retry safe.
@@ -330,7 +326,7 @@ func (m *member) fail(reason error) {
 
 func (m *member) setFailed(reason error) {
 	m.failed = fmt.Errorf("group %q: %w: %w", m.spec.Name, group.ErrMemberFailed, reason)
-	m.loop.setPace(m, halted)
+	m.loop.setPace(m, liveness.Halted)
 	m.host.log.Error("a member failed and was stopped", "group", m.spec.Name, "group_id", m.spec.Group, "member", m.spec.Member, "reason", reason)
 }
 

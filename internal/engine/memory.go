@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 )
 
 // If the members in memory need more than they may use, those that sleep are unloaded early, and then those that are quiet. If that does not keep up,
@@ -39,7 +40,7 @@ const (
 // Neither does the catalog: that of a million groups would leave no room for any of them.
 func (l *eventLoop) weigh(m *member) {
 	bytes := int64(0)
-	if a := &m.applyState; m.running() && m.pace != leaving && !m.spec.Group.IsCatalog() {
+	if a := &m.applyState; m.running() && m.pace() != liveness.Leaving && !m.spec.Group.IsCatalog() {
 		state := m.measure.bytes.Load()
 		if state == 0 {
 			state = 2 * a.snapshotSize.Load()
@@ -149,17 +150,17 @@ func (l *eventLoop) makeRoom() {
 	const sample, patience, stride = 8, 32, 1_000_003 // a prime, so that the hand reaches all members
 	h, tired := l.host, int64(0)                      // bytes of those that can be unloaded at the next tick
 	inVain := 0                                       // looks since the last one that found a member. After a start, none may be able to leave for a long time
-	for looks := min(l.members.len(), 2*unloadsPerTick); looks > 0 && inVain < patience && h.excess() > tired*int64(len(h.loops)); looks-- {
+	for looks := min(l.members.Len(), 2*unloadsPerTick); looks > 0 && inVain < patience && h.excess() > tired*int64(len(h.loops)); looks-- {
 		var first *member
-		for range min(sample, l.members.len()) {
-			l.hand = (l.hand + stride) % l.members.len()
-			if m := l.members.item(l.hand); (first == nil || m.leavesBefore(first)) && m.mayLeaveEarly() {
+		for range min(sample, l.members.Len()) {
+			l.hand = (l.hand + stride) % l.members.Len()
+			if m := l.members.At(l.hand); (first == nil || m.leavesBefore(first)) && m.mayLeaveEarly() {
 				first = m
 			}
 		}
 		switch inVain++; {
 		case first == nil:
-		case first.pace != asleep:
+		case first.pace() != liveness.Asleep:
 			if first.tire() {
 				tired, inVain = tired+first.bytes, 0
 				l.touch(first)
@@ -177,28 +178,28 @@ func (l *eventLoop) makeRoom() {
 
 func (m *member) leavesBefore(other *member) bool {
 	switch {
-	case m.pace != other.pace:
-		return m.pace == asleep || m.pace == quiet && other.pace == ticking
-	case m.pace == asleep:
+	case m.pace() != other.pace():
+		return m.pace() == liveness.Asleep || m.pace() == liveness.Quiet && other.pace() == liveness.Ticking
+	case m.pace() == liveness.Asleep:
 		return m.unloadAt < other.unloadAt
 	}
-	return m.usedAt < other.usedAt
+	return m.place.UsedAt() < other.place.UsedAt()
 }
 
 func (m *member) mayLeaveEarly() bool {
-	awake := m.pace == quiet || m.pace == ticking && m.role == consensus.Leader
-	return (m.pace == asleep || awake && !m.touched) && m.unloadAfter() > 0 && m.idle()
+	awake := m.pace() == liveness.Quiet || m.pace() == liveness.Ticking && m.role == consensus.Leader
+	return (m.pace() == liveness.Asleep || awake && !m.touched) && m.unloadAfter() > 0 && m.idle()
 }
 
 // tire puts a member to sleep that was not called for a moment, and reports whether it sleeps now.
 func (m *member) tire() bool {
-	l, pause := m.loop, earlySleep
-	if m.pace == ticking { // it must ask the others
+	l, pause := m.loop, liveness.EarlySleep
+	if m.pace() == liveness.Ticking { // it must ask the others
 		m.core.SleepEarly(int(pause / l.host.tick))
 		return false
 	}
 	if l.host.exceeds(1) {
 		pause = l.host.tick
 	}
-	return l.now()-m.usedAt >= int64(pause) && m.core.SleepAlone()
+	return l.now()-m.place.UsedAt() >= int64(pause) && m.core.SleepAlone()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/effects"
+	"github.com/raftfleet/raftfleet/internal/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -220,7 +221,10 @@ func TestASleepingGroupWakesForItsTimer(t *testing.T) {
 	})
 	c.eventually("the group sleeps again", asleep)
 	m, wakes := c.host(c.leader(1)).member(1), false
-	if m.loop.callWait(func() { wakes = m.wakes() && m.dueAt != never }); !wakes {
+	if m.loop.callWait(func() {
+		first, _ := m.loop.members.First(duequeue.Never - 1)
+		wakes = m.wakes() && first == m
+	}); !wakes {
 		t.Error("the group will not be woken for its last timer")
 	}
 }

@@ -5,83 +5,34 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/duequeue"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
-// pace is the state of a member's life in memory. Only setPace changes it.
-//
-//	loading → ticking ⇄ quiet
-//	    ↘        ⇅     ↙
-//	           asleep → leaving → onDisk
-//	             ↓
-//	         leaderless → ticking
-//
-// Work wakes each of the sleeping ones. Any member can be halted or destroyed. One that is loaded again is a new member.
-type pace uint8
-
-const (
-	loading   pace = iota // it is not on its event loop yet
-	onDisk                // it was unloaded, see unload.go
-	destroyed             // see Host.Destroy
-
-	// From here on it is in eventLoop.members.
-	halted // it has failed, or the host is closed
-
-	// From here on it runs.
-	ticking // it is in eventLoop.awake
-	quiet   // it needs no ticks, see consensus.Core.Settle
-
-	// From here on its core sleeps.
-	asleep
-	leaderless // its group has something to do and no leader, so it waits for its turn to wake up
-	leaving    // it waits for the snapshot that it needs to be unloaded
-)
-
-func (m *member) onLoop() bool  { return m.pace >= halted }
-func (m *member) running() bool { return m.pace >= ticking }
+func (m *member) pace() liveness.Pace { return m.place.Pace() }
+func (m *member) onLoop() bool        { return m.pace() >= liveness.Halted }
+func (m *member) running() bool       { return m.pace() >= liveness.Ticking }
 
 // setPace is the only transition of a member's life.
-func (l *eventLoop) setPace(m *member, next pace) {
-	was := m.pace
+func (l *eventLoop) setPace(m *member, next liveness.Pace) {
+	was := m.pace()
 	if was == next {
 		return
 	}
-	m.pace = next
-	switch {
-	case was < halted && next >= halted:
-		m.dueAt, m.ticket = never, l.members.add(m, never)
-	case was >= halted && next < halted:
-		l.members.remove(m.ticket)
-	}
-	switch {
-	case next == ticking:
-		m.awakeAt, l.awake = int32(len(l.awake)), append(l.awake, m)
-	case was == ticking:
-		last := len(l.awake) - 1
-		l.awake[m.awakeAt] = l.awake[last]
-		l.awake[m.awakeAt].awakeAt = m.awakeAt
-		l.awake[last] = nil
-		l.awake = l.awake[:last]
-	}
-	if was == quiet {
-		l.quiet--
-	} else if next == quiet {
-		l.quiet++
-	}
-	if (was == ticking || was == quiet) && next != ticking && next != quiet {
-		m.slept = true
+	if l.members.Set(m, &m.place, next) {
 		l.writeCommit(m)
 		m.releaseMemory()
 	}
-	if next == asleep {
-		after, passed := m.unloadAfter(), m.passing && m.slept && m.core.LastIndex() > 1 && l.host.churns()
+	if next == liveness.Asleep {
+		after, passed := m.unloadAfter(), m.passing && m.place.HasSlept() && m.core.LastIndex() > 1 && l.host.churns()
 		if m.early.Store(passed); passed {
 			after = min(after, 1)
 		}
 		m.unloadIn(after)
 	}
-	if min(was, next) < ticking || max(was, next) > quiet {
+	if min(was, next) < liveness.Ticking || max(was, next) > liveness.Quiet {
 		l.weigh(m)
 	}
 }
@@ -92,16 +43,14 @@ func (l *eventLoop) updatePace(m *member) {
 	case !m.running():
 		return
 	case m.turnAt != 0 && m.awaitsTurn():
-		l.setPace(m, quiet)
+		l.setPace(m, liveness.Quiet)
 	case m.core.Asleep():
-		l.setPace(m, max(m.pace, asleep))
+		l.setPace(m, max(m.pace(), liveness.Asleep))
 	case m.core.Settle() && !m.needsTicks():
-		l.setPace(m, quiet)
-		if work := m.core.LastIndex() + m.lastRead; work != m.work || m.usedAt == 0 {
-			m.work, m.usedAt = work, l.now()
-		}
+		l.setPace(m, liveness.Quiet)
+		m.place.Settle(m.core.LastIndex()+m.lastRead, l.now)
 	default:
-		l.setPace(m, ticking)
+		l.setPace(m, liveness.Ticking)
 	}
 	l.hasten(m)
 	l.weigh(m)
@@ -110,39 +59,30 @@ func (l *eventLoop) updatePace(m *member) {
 // due returns the monotonic time at which a member has something to do, apart from ticks.
 func (m *member) due() int64 {
 	switch {
-	case m.pace == quiet && m.fenced == 0:
+	case m.pace() == liveness.Quiet && m.fenced == 0:
 		return m.quietUntil()
-	case m.pace < asleep:
-		return never
+	case m.pace() < liveness.Asleep:
+		return duequeue.Never
 	case m.wakes():
 		return min(m.unloadAt, m.loop.now()+m.nap())
 	}
 	return m.unloadAt
 }
 
-// hasten makes sure that a member is visited no later than it is due. Most calls only put that time off. Then the member keeps its place in the queue,
-// and gets a later one at the visit.
-func (l *eventLoop) hasten(m *member) {
-	if at := m.due(); at < m.dueAt {
-		l.visitAt(m, at)
-	}
-}
-
-func (l *eventLoop) visitAt(m *member, at int64) {
-	m.dueAt = at
-	l.members.move(m.ticket, at)
-}
+// hasten makes sure that a member is visited no later than it is due.
+func (l *eventLoop) hasten(m *member) { l.members.VisitBy(&m.place, m.due()) }
 
 // visitDue does for all members what is due. It runs at each tick.
 func (l *eventLoop) visitDue() {
-	l.wakes.left, l.unloads.left = wakesPerTick, unloadsPerTick
+	l.wakes.Refill(wakesPerTick)
+	l.unloads.Refill(unloadsPerTick)
 	for {
-		m, due := l.members.first(l.now())
+		m, due := l.members.First(l.now())
 		if !due {
 			break
 		}
 		if at := l.visit(m); m.onLoop() {
-			l.visitAt(m, max(at, l.now()+1))
+			l.members.VisitAt(&m.place, max(at, l.now()+1))
 		}
 	}
 	l.makeRoom()
@@ -154,35 +94,35 @@ func (l *eventLoop) visit(m *member) int64 {
 	switch at := m.due(); {
 	case at > now:
 		return at
-	case m.pace == quiet && m.role == consensus.Leader:
+	case m.pace() == liveness.Quiet && m.role == consensus.Leader:
 		m.proposeDue()
 		if m.proposeChecksum(); len(m.waiting) == 0 && now >= m.sleepAt() {
 			m.core.SleepAlone()
 		}
-	case m.pace == quiet:
+	case m.pace() == liveness.Quiet:
 		m.core.SleepAlone() // or later, if it still applies
 	case !m.wakes() || m.nap() > 0:
 		if !l.mayUnload() {
-			return l.unloads.later(now, l.host.tick/unloadsPerTick)
+			return l.unloads.Later(now, l.host.tick/unloadsPerTick)
 		}
 		l.unload(m)
 		return m.due()
 	case l.host.wal.Full(): // timers need entries of the log
 		return now + int64(time.Second)
-	case !l.wakes.take():
-		return l.wakes.later(now, l.host.tick/wakesPerTick)
+	case !l.wakes.Take():
+		return l.wakes.Later(now, l.host.tick/wakesPerTick)
 	default:
 		m.core.Wake()
 		m.proposeDue()
 	}
 	l.touch(m)
-	return never // updatePace follows
+	return duequeue.Never // updatePace follows
 }
 
 // allowQuiet tells the core whether heartbeats between nodes can take the place of the group's own.
 func (m *member) allowQuiet() {
 	c := m.applyState.config.Load()
-	m.core.AllowQuiet(m.applyState.rules.Load() >= rsm.DeployRules && c.SleepAfter > 0 && c.ElectionTimeout >= nodeTimeout && !m.spec.Group.IsCatalog())
+	m.core.AllowQuiet(m.applyState.rules.Load() >= rsm.DeployRules && c.SleepAfter > 0 && c.ElectionTimeout >= liveness.NodeTimeout && !m.spec.Group.IsCatalog())
 }
 
 // needsTicks reports whether a member needs ticks although its core does not.
@@ -219,7 +159,7 @@ func (m *member) quietUntil() int64 {
 		return until
 	}
 	if m.wantsChecksum(true) {
-		until = min(until, m.usedAt+int64(m.idleBeforeChecksum()))
+		until = min(until, m.place.UsedAt()+int64(m.idleBeforeChecksum()))
 	}
 	if m.hasDue() {
 		until = min(until, m.loop.now()+m.nap())
@@ -231,9 +171,9 @@ func (m *member) quietUntil() int64 {
 func (m *member) sleepAt() int64 {
 	after := m.applyState.config.Load().SleepAfter
 	if m.sleepsEarly() {
-		after = min(after, earlySleep)
+		after = min(after, liveness.EarlySleep)
 	}
-	return m.usedAt + int64(after)
+	return m.place.UsedAt() + int64(after)
 }
 
 // suspect reacts to nodes that were silent for some time, or have restarted if that is 0. A few quiet members go on as if they had been ticking. If there
@@ -248,7 +188,7 @@ func (h *Host) suspect(silence time.Duration, concerned func(*member) bool) {
 			}
 			return
 		}
-		switch few, lost := l.quiet <= manyAwake, concerned(m); {
+		switch few, lost := l.members.Quiet() <= liveness.ManyAwake, concerned(m); {
 		case lost && !few && m.fenced == 0 && m.core.SleepAlone():
 			m.loseLeader()
 		case lost && silence == 0:

@@ -17,7 +17,7 @@ import (
 // Proposal is a command for a group's log.
 type Proposal struct {
 	ID group.CommandID // if it is zero, a command that is proposed twice is applied twice
-	// Slots is how many slots of the session were in use when the command began, as SessionClient.Begin returned it. 0 means
+	// Slots is how many slots of the session were in use when the command began, as sessionclient.Client.Begin returned it. 0 means
 	// unknown.
 	Slots int
 	Body  []byte // must not change afterwards
@@ -162,7 +162,7 @@ func (h *Host) leading(g ident.GroupID) (*member, error) {
 		return nil, errUnloaded // as if it were: load elects a leader
 	case info.Role != consensus.Leader:
 		return nil, &NotLeaderError{Group: m.spec.Name, Leader: info.Leader, Term: info.Term}
-	case !info.OnlyVoter && !h.clock.certain() && m.timeIsOld():
+	case !info.OnlyVoter && !h.clock.Certain() && m.timeIsOld():
 		return nil, &NotLeaderError{Group: m.spec.Name, Term: info.Term} // within a heartbeat this node hears other clocks
 	}
 	return m, nil
@@ -236,7 +236,7 @@ func (m *member) proposeGathered() {
 		m.checkWaiting()
 	}
 	rest := m.waiting
-	m.traffic.add(m.loop.now(), len(rest), 0)
+	m.traffic.Add(m.loop.now(), len(rest), 0)
 	for now := m.stamp(); len(rest) > 0; {
 		rest = rest[m.proposeBatch(rest, now):]
 	}

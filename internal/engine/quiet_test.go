@@ -7,15 +7,16 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
 // neverDue keeps sleep, and with it the followers' own doubts, out of a test for longestTrust.
 var neverDue = group.Config{SleepAfter: time.Hour, ElectionTimeout: time.Second}
 
-func (c *cluster) paceOf(node ident.NodeID, g ident.GroupID) (p pace) {
+func (c *cluster) paceOf(node ident.NodeID, g ident.GroupID) (p liveness.Pace) {
 	if m := c.host(node).member(g); m != nil {
-		m.loop.callWait(func() { p = m.pace })
+		m.loop.callWait(func() { p = m.pace() })
 	}
 	return p
 }
@@ -31,10 +32,10 @@ func quietGroup(t *testing.T, config group.Config) (c *cluster, leader ident.Nod
 	c.command(g1, Proposal{Body: number(7)})
 	c.eventually("all members have the command, and are quiet", func() bool {
 		for id := range c.nodes {
-			if c.paceOf(id, g1) >= asleep { // the test has missed the time before SleepAfter
+			if c.paceOf(id, g1) >= liveness.Asleep { // the test has missed the time before SleepAfter
 				c.command(g1, Proposal{Body: number(0)})
 			}
-			if c.local(id, g1) != 7 || c.paceOf(id, g1) != quiet {
+			if c.local(id, g1) != 7 || c.paceOf(id, g1) != liveness.Quiet {
 				return false
 			}
 		}
@@ -43,12 +44,15 @@ func quietGroup(t *testing.T, config group.Config) (c *cluster, leader ident.Nod
 	return c, c.leader(g1)
 }
 
-// distrusts waits until the followers have a reason to doubt their leader. That it is not their own patience shows in usedAt, which the test moves.
+// distrusts waits until the followers have a reason to doubt their leader. That it is not their own patience shows in UsedAt, which the test moves.
 func (c *cluster) distrusts(leader ident.NodeID, cause func()) {
 	c.t.Helper()
 	for id := range c.nodes {
 		m := c.host(id).member(g1)
-		m.loop.callWait(func() { m.usedAt += int64(time.Hour) })
+		m.loop.callWait(func() {
+			m.place.Use()
+			m.place.Settle(m.core.LastIndex()+m.lastRead, func() int64 { return m.place.UsedAt() + int64(time.Hour) })
+		})
 	}
 	cause()
 	c.eventually("a follower becomes the leader without a call", func() bool {
@@ -91,7 +95,7 @@ func TestAQuietGroupFallsAsleep(t *testing.T) {
 	t.Parallel()
 	c, _ := quietGroup(t, group.Config{SleepAfter: 2 * time.Second})
 	for id := range c.nodes {
-		c.eventually("each member sleeps", func() bool { return c.paceOf(id, g1) == asleep })
+		c.eventually("each member sleeps", func() bool { return c.paceOf(id, g1) == liveness.Asleep })
 	}
 }
 
@@ -103,7 +107,7 @@ func TestHazard97_UpkeepKeepsNoQuietMemberAwake(t *testing.T) {
 		all := true
 		for id := range c.nodes {
 			c.host(id).member(g1).shrinkLog()
-			all = all && c.paceOf(id, g1) == asleep
+			all = all && c.paceOf(id, g1) == liveness.Asleep
 		}
 		return all
 	})
@@ -116,9 +120,9 @@ func TestSomeGroupsAreNeverQuiet(t *testing.T) {
 		c.add(ident.GroupID(i+1), "sum", config, 1)
 		c.command(ident.GroupID(i+1), Proposal{Body: number(1)})
 	}
-	c.eventually("the last group is quiet", func() bool { return c.paceOf(1, 4) == quiet })
+	c.eventually("the last group is quiet", func() bool { return c.paceOf(1, 4) == liveness.Quiet })
 	for g := range ident.GroupID(3) {
-		if p := c.paceOf(1, g+1); p != ticking {
+		if p := c.paceOf(1, g+1); p != liveness.Ticking {
 			t.Errorf("group %d has pace %d", g+1, p)
 		}
 	}

@@ -164,7 +164,7 @@ func (m *member) startReads() {
 	}
 	waiters := m.newReads
 	m.newReads = nil
-	m.traffic.add(m.loop.now(), 0, len(waiters))
+	m.traffic.Add(m.loop.now(), 0, len(waiters))
 	m.noteUse()
 	if until := m.core.LeaseUntil(); until > m.loop.now() {
 		if index := m.core.LeaseIndex(); index > 0 && index <= m.appliedAt && !m.applyState.ledgerInfo().ReadsWait {

@@ -1,14 +1,11 @@
 package engine
 
 import (
-	"bytes"
 	"context"
 	"io"
-	"slices"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
@@ -70,26 +67,6 @@ func TestReceiverThatHangsLeavesPermitsToOthers(t *testing.T) {
 	for range 3 {
 		if to := <-network.began; to != 9 {
 			t.Fatalf("another snapshot went to node %d, which hangs", to)
-		}
-	}
-}
-
-// Small snapshots need no permit of the node, unless an operator has set the limit.
-func TestHazard200_OnlySmallSnapshotsPassTheLimits(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // what would wait fails
-	h := &Host{ctx: ctx, exec: exec.System, sending: newSemaphore(1), receiving: newSemaphore(1)}
-	if err := h.receiving.acquire(ctx, h.exec); err != nil {
-		t.Fatal(err)
-	}
-	for _, all := range []bool{false, true} {
-		h.LimitSnapshots(SnapshotLimit{1, all}, SnapshotLimit{1, all})
-		for _, size := range []int64{0, longSnapshot, longSnapshot + 1} {
-			counts := all || size > longSnapshot
-			got, err := h.receive(io.Discard, bytes.NewReader(make([]byte, size)))
-			if (err != nil) != counts || err == nil && got != size || slices.Contains(h.permitsFor(2, size), h.sending) != counts {
-				t.Errorf("all count: %t; %d of %d bytes are received, with the error %v; sending needs %d permits", all, got, size, err, len(h.permitsFor(2, size)))
-			}
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -73,7 +74,7 @@ func (h *Host) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
 		begins := waiters == nil && h.writeBack.cancel(g)
 		h.mu.Unlock()
 		if begins {
-			h.loadWorkers.push(func() bool { h.reload(g, u); return false })
+			h.loadWorkers.Push(func() bool { h.reload(g, u); return false })
 		}
 		return
 	}
@@ -126,7 +127,7 @@ func (h *Host) onMember(g ident.GroupID, f func(*member)) (*member, error) {
 		loaded := make(chan error, 1)
 		h.load(g, false, 0, func(err error) { loaded <- err })
 		for h.manual && len(loaded) == 0 {
-			h.loadWorkers.step()
+			h.loadWorkers.Step()
 			h.loopOf(g).iterate()
 		}
 		if err := <-loaded; errors.Is(err, ErrBusy) {
@@ -231,7 +232,7 @@ func (h *Host) reopen(g ident.GroupID, u *unloadedMember) (*member, *Info, error
 			m.opened = m.openSmall()
 		}
 		rested := u.rested()
-		rested.Behind = h.behind.of(g)
+		rested.Behind = h.behind.Of(g)
 		if info.Leader == 0 {
 			rested = consensus.Rested{} // its leader is gone. Go on as after a restart
 		}
@@ -283,7 +284,7 @@ func (m *member) wakeOthers() {
 
 // awaitSuccessor wakes the others now and after each pause until hearSuccessor ends it: the messages can be lost. It runs on the event loop.
 func (m *member) awaitSuccessor(pause time.Duration) {
-	if len(m.successors) == 0 || m.pace == destroyed {
+	if len(m.successors) == 0 || m.pace() == liveness.Destroyed {
 		return
 	}
 	m.wakeOthers()

@@ -34,13 +34,7 @@ func (h *Host) takesEntries(g ident.GroupID) bool {
 }
 
 // anyDiskFull reports whether the disk of this node or of a peer is full.
-func (h *Host) anyDiskFull() bool {
-	at := h.liveness.heardFull.Load()
-	if at != 0 && h.exec.Monotonic()-at > int64(nodeTimeout) && h.liveness.heardFull.CompareAndSwap(at, 0) {
-		at = 0
-	}
-	return at != 0 || h.wal.Full()
-}
+func (h *Host) anyDiskFull() bool { return h.peers.AnyFull(h.exec.Monotonic) || h.wal.Full() }
 
 // needsReserve reports whether the group has no majority without voters whose disks are full.
 func (m *member) needsReserve() bool {
@@ -49,21 +43,12 @@ func (m *member) needsReserve() bool {
 		return false
 	}
 	ownFull := h.wal.Full()
-	h.liveness.mu.Lock()
-	defer h.liveness.mu.Unlock()
 	for _, voters := range [...][]consensus.Member{config.Voters, config.Outgoing} {
-		able, full := 0, 0
-		for _, v := range voters {
-			node := ident.NodeID(v.Node)
-			switch p := h.liveness.peers[node]; {
-			case !h.liveness.up(h.node, node):
-			case node == h.node && ownFull, p != nil && p.full:
-				full++
-			default:
-				able++
-			}
+		t := h.peers.Tally(voters)
+		if ownFull {
+			t.Full += t.Here
 		}
-		if full > 0 && 2*able <= len(voters) {
+		if t.Full > 0 && 2*(t.Up-t.Full) <= t.All {
 			return true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -35,7 +36,7 @@ func (m *member) markAt(index uint64) idleMark {
 		return idleMark{index, store.Due{Time: a.time.Load(), Timer: a.ledgerInfo().EndsAt, Timers: 1}}
 	case timers == 0 && a.removeAfter.Load() == 0:
 		return idleMark{index: index}
-	case m.readableRules() >= rsm.DeployRules && !a.timersWait() && a.time.Load() != 0 && a.time.Load() <= m.host.Now().Add(clockTolerance).UnixNano():
+	case m.readableRules() >= rsm.DeployRules && !a.timersWait() && a.time.Load() != 0 && a.time.Load() <= m.host.Now().Add(liveness.ClockTolerance).UnixNano():
 		return idleMark{index, store.Due{Time: a.time.Load(), Timer: a.nextTimer.Load(), Timers: uint32(timers)}}
 	}
 	return idleMark{}
@@ -77,7 +78,7 @@ func (h *Host) leaveOnDisk(logged *ident.GroupIndex, seen func(store.Key), start
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.agenda.time.Store(max(h.agenda.time.Load(), w.latest-int64(clockTolerance)))
+	h.agenda.time.Store(max(h.agenda.time.Load(), w.latest-int64(liveness.ClockTolerance)))
 	h.agenda.resuming = false
 	return others, nil
 }
@@ -95,7 +96,7 @@ func (h *Host) listResting(members []resting) {
 	for i := range members {
 		r, names, q := &members[i], &h.unloaded.names, &h.agenda.queue
 		if names.bytes = doubled(names.bytes, len(r.name)+cellBytes); r.due != 0 {
-			q.heap, q.slots = doubled(q.heap, 1), doubled(q.slots, 1)
+			q.Grow()
 		}
 		r.common = &r.unloadedCommon
 		h.setUnloaded(r.group, &r.unloadedMember)

@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // Each group has a version of its rules, see package rsm. The leader raises it once the catalog follows the newer rules. The catalog does so
@@ -24,21 +26,13 @@ func (m *member) nextRules() uint8 {
 			return 0
 		}
 	}
-	l := &m.host.liveness
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	for _, p := range m.core.Configuration().All() {
 		if node := ident.NodeID(p.Node); node != m.host.node {
-			if l.peers[node] == nil {
-				return 0
-			}
-			known = min(known, l.peers[node].rules)
+			known = min(known, m.host.peers.Of(node).Rules)
 		}
 	}
 	if m.spec.Group.IsCatalog() { // all nodes will follow it, and a catalog that was recovered has only one member at first
-		for _, p := range l.peers {
-			known = min(known, p.rules)
-		}
+		m.host.peers.Each(func(_ ident.NodeID, p liveness.Peer) { known = min(known, p.Rules) })
 	}
 	if known <= now {
 		return 0
@@ -77,12 +71,13 @@ func (h *Host) catalog() *member {
 
 // knowsOlderNode reports whether a node has said that its program does not know the given rules.
 func (h *Host) knowsOlderNode(rules uint8) bool {
-	h.liveness.mu.Lock()
-	defer h.liveness.mu.Unlock()
-	for _, p := range h.liveness.peers {
-		if p.rules != 0 && p.rules < rules {
-			return true
-		}
-	}
-	return h.rules < rules
+	older := h.rules < rules
+	h.peers.Each(func(_ ident.NodeID, p liveness.Peer) { older = older || p.Rules != 0 && p.Rules < rules })
+	return older
+}
+
+// KnowsImplicitSessions reports whether all nodes know implicit sessions, and whether Now is good enough to count their commands.
+func (h *Host) KnowsImplicitSessions() bool {
+	catalog := h.catalog()
+	return catalog != nil && catalog.applyState.rules.Load() >= rsm.DeployRules && (h.clock.Certain() || catalog.info.Load().OnlyVoter)
 }

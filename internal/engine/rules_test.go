@@ -23,11 +23,8 @@ func TestHazard67_GroupsWaitForTheLastNode(t *testing.T) {
 	c.add(g1, "sum", quick, 1, 2, 3)
 	c.eventually("the leader knows what the other nodes know", func() bool {
 		leader := c.leader(g1)
-		l := &c.host(leader).liveness
-		l.mu.Lock()
-		defer l.mu.Unlock()
 		for id := range c.nodes {
-			if id != leader && id != 4 && l.peers[id].rules != rsm.NewestRules {
+			if id != leader && id != 4 && c.host(leader).peers.Of(id).Rules != rsm.NewestRules {
 				return false
 			}
 		}
@@ -61,11 +58,7 @@ func TestHazard67_ARecoveredCatalogWaitsForTheLastNode(t *testing.T) {
 	c.start(3)
 	c.add(ident.Catalog, "sum", quick, 1, 2, 3)
 	c.eventually("node 1 knows that node 3 runs an older program now", func() bool {
-		l := &c.host(1).liveness
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		p := l.peers[3]
-		return p != nil && p.rules == rsm.FirstRules
+		return c.host(1).peers.Of(3).Rules == rsm.FirstRules
 	})
 	c.add(recovered, "sum", quick, 1)
 	for range 3 {

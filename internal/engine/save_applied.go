@@ -36,7 +36,7 @@ func (h *Host) ApplyStored(ctx context.Context) {
 					}
 					if leader := m.core.Leader(); m.role == consensus.Leader && len(m.peers) > 0 {
 						_ = l.read(readRequest{member: m, done: func(ReadGrant, error) {}})
-					} else if leader != 0 && m.core.Commit() < m.core.LastIndex() && !h.isGone(uint64(m.nodeOf(leader))) {
+					} else if leader != 0 && m.core.Commit() < m.core.LastIndex() && !h.peers.Gone(uint64(m.nodeOf(leader))) {
 						all = append(all, behind{m, m.core.LastIndex()})
 					}
 				}
@@ -91,7 +91,7 @@ func (h *Host) saveApplied(members []*member) {
 	s.saveDeferred()
 	for _, g := range h.unloadedWithLog() {
 		if s.begin(2) { // their states are large
-			h.loadWorkers.push(func() bool {
+			h.loadWorkers.Push(func() bool {
 				h.saveUnloaded(g, func(err error) { s.done <- err })
 				return false
 			})
@@ -191,7 +191,7 @@ func (h *Host) saveUnloaded(g ident.GroupID, done func(error)) {
 		done(err)
 		return
 	}
-	h.calls.Run(g, u.name, Substitute(h.loadWorkers.replace), func(slot *running.Slot) {
+	h.calls.Run(g, u.name, Substitute(h.loadWorkers.Replace), func(slot *running.Slot) {
 		m.applyState.guard.slot = slot
 		if err = m.applyTasks([]applyTask{{restore: true}}); err == nil && !m.applyState.state.IsObject() {
 			err = m.replay(u.index)

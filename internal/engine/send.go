@@ -67,8 +67,8 @@ var sortedMessages = sync.Pool{New: func() any { return new([][]inMessage) }}
 // Messages receives consensus messages from another node. It does not block. The bodies are in memory, which may be reused as soon as
 // Messages and the users that it adds have released it.
 func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory *buffer.Buffer) {
-	if slices.ContainsFunc(bodies, fromLeader) {
-		h.heard(from, boot)
+	if slices.ContainsFunc(bodies, fromLeader) && h.peers.HeardLeader(from, boot, h.exec.Monotonic()) {
+		h.behind.LookAgain()
 	}
 	sorted := sortedMessages.Get().(*[][]inMessage)
 	defer sortedMessages.Put(sorted)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -12,7 +13,7 @@ import (
 func TestManyNewGroupsSleepEarly(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	h := c.host(1)
-	few := manyAwake * len(h.loops)
+	few := liveness.ManyAwake * len(h.loops)
 	for g := range few + 200 {
 		c.add(ident.GroupID(g+1), "sum", group.Config{SleepAfter: time.Hour}, 1)
 	}

@@ -1,156 +1,22 @@
 package engine
 
 import (
-	"sync/atomic"
-	"time"
-
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
-// Each node compares its vitals with those of its peers, and says in its heartbeats whether it is slow. A slow node hands over its
-// leaderships, see stepBack, and the others give it none. It keeps its members and its votes.
-
-// SlowCause says why a node is much slower than its peers. The values are sent to other nodes.
-type SlowCause uint8
-
-const (
-	NotSlow  SlowCause = iota
-	SlowDisk           // the syncs of its log take long
-	SlowCPU            // its process often has to wait for a CPU
-)
-
-func (c SlowCause) String() string {
-	switch c {
-	case SlowDisk:
-		return "disk"
-	case SlowCPU:
-		return "cpu"
-	}
-	return "none"
-}
-
-// Slowness is what a node knows of its own speed. The zero value means that it is not slow.
-type Slowness struct {
-	Cause SlowCause
-	// Own and Peers are the delay of this node and the median of its peers, when it was last seen to be slow.
-	Own, Peers time.Duration
-	// WellIn is how much longer the node must stay fast until it leads again. It is 0 while the cause lasts.
-	WellIn time.Duration
-}
-
-const (
-	// A node is slow if its delay is at least slowSync or slowPause, and slowFactor times that of most peers. It stays slow down to
-	// half of these.
-	slowSync   = 50 * time.Millisecond
-	slowPause  = 25 * time.Millisecond
-	slowFactor = 4
-	// Less work per second than this explains no delay.
-	lightWrites = 1 << 20
-	lightCPU    = 50 * time.Millisecond
-
-	// slowAfter is longer than vitalsWindow. So a single delay has left the vitals by then, and one that hit all nodes is in those of all.
-	slowAfter = vitalsWindow + time.Second
-	// wellAfter is how long a slow node must be fast. A node may be fast only because it leads nothing. So if it is slow again
-	// within relapseWithin, it waits four times as long, up to maxWellAfter.
-	wellAfter     = 30 * time.Second
-	maxWellAfter  = 32 * time.Minute
-	relapseWithin = 10 * time.Minute
-)
-
-// compare says whether a node is much slower than its peers now. already relaxes the test for a node that counts as slow.
-func compare(own vitals, peers []vitals, already bool) Slowness {
-	for _, cause := range [...]SlowCause{SlowDisk, SlowCPU} { // the disk first: its test allows for a wait for a CPU
-		delay, least, factor := own.pause, slowPause, time.Duration(slowFactor)
-		if cause == SlowDisk {
-			delay, least = own.sync, max(slowSync, slowFactor*own.pause) // a sync also seems long if the process waits for a CPU
-		}
-		if already {
-			least, factor = least/2, factor/2
-		}
-		if delay < least {
-			continue
-		}
-		var delays []time.Duration
-		faster, couldDoBetter := 0, false
-		for _, p := range peers {
-			theirs, asBusy := p.pause, own.cpu < lightCPU || 3*p.cpu >= 2*own.cpu
-			if cause == SlowDisk {
-				if p.sync == 0 {
-					continue
-				}
-				theirs, asBusy = p.sync, own.written < lightWrites || 3*p.written >= 2*own.written
-			}
-			if delays = append(delays, theirs); factor*theirs <= delay {
-				faster++
-				// Without a faster peer that does about as much work, the load may be the cause, and would follow the leadership.
-				couldDoBetter = couldDoBetter || asBusy
-			}
-		}
-		if most := 2*faster > len(delays); most && couldDoBetter || already && (most || len(delays) == 0) {
-			return Slowness{Cause: cause, Own: delay, Peers: median(delays)}
-		}
-	}
-	return Slowness{}
-}
-
-// A verdict follows the results of compare once they have lasted. Times are monotonic.
-type verdict struct {
-	Slowness
-	differs int64         // since when compare has said the opposite, 0 if it agrees
-	wait    time.Duration // see wellAfter
-	wellAt  int64         // when the node last became well, 0 if it was never slow
-}
-
-// after returns the verdict after another result of compare.
-func (v verdict) after(now int64, seen Slowness) verdict {
-	slow := v.Cause != NotSlow
-	if slow == (seen.Cause != NotSlow) {
-		v.Slowness, v.differs = seen, 0
-		return v
-	}
-	if v.differs == 0 {
-		v.differs = now
-	}
-	switch lasted := time.Duration(now - v.differs); {
-	case slow && lasted < v.wait:
-		v.WellIn = v.wait - lasted
-	case slow:
-		return verdict{wait: v.wait, wellAt: now}
-	case lasted < slowAfter:
-	case v.wellAt != 0 && now-v.wellAt < int64(relapseWithin):
-		return verdict{Slowness: seen, wait: min(4*v.wait, maxWellAfter)}
-	default:
-		return verdict{Slowness: seen, wait: wellAfter}
-	}
-	return v
-}
-
-// speed is what a host keeps to judge its own speed.
-type speed struct {
-	pause    atomic.Int64 // the longest delay of a tick since the last heartbeat
-	slowness atomic.Pointer[Slowness]
-	mayLead  atomic.Pointer[func(ident.NodeID) bool] // see SetMayLead
-
-	// Only SendHeartbeats uses these.
-	meter   meter
-	verdict verdict
-}
-
 // judgeSpeed measures this node, compares it with the peers that are up, and returns what the heartbeat says of that.
-func (h *Host) judgeSpeed(now int64, peers []vitals) (SlowCause, vitals) {
-	s, log := &h.speed, h.wal.Stats()
-	sums := totals{at: now, syncs: log.Rounds, written: log.Bytes, syncing: log.Busy}
+func (h *Host) judgeSpeed(now int64, peers []liveness.Vitals) (SlowCause, liveness.Vitals) {
+	log := h.wal.Stats()
+	sums := liveness.Totals{At: now, Syncs: log.Rounds, Written: log.Bytes, Syncing: log.Busy}
 	if !h.manual {
-		sums.cpu = processCPU()
+		sums.CPU = processCPU()
 	}
-	pause := s.pause.Swap(0)
-	if at := h.clock.atTick.Load(); at != 0 {
-		pause = max(pause, now-at-int64(h.tick)) // after a pause, the heartbeat may run before the tick
+	if at := h.clock.LastTick(); at != 0 {
+		h.speed.Paused(now - at - int64(h.tick)) // after a pause, the heartbeat may run before the tick
 	}
-	own, was := s.meter.add(sums, time.Duration(pause)), s.verdict.Cause
-	s.verdict = s.verdict.after(now, compare(own, peers, was != NotSlow))
-	is := s.verdict.Slowness
-	s.slowness.Store(&is)
+	was := h.Slowness().Cause
+	is, own := h.speed.Judge(sums, peers)
 	switch {
 	case was == NotSlow && is.Cause != NotSlow:
 		h.log.Warn("this node is much slower than its peers, and hands over its leaderships", "cause", is.Cause.String(), "delay", is.Own, "peers", is.Peers)
@@ -178,20 +44,12 @@ func (h *Host) probeDisk() {
 }
 
 // Slowness says whether this node is much slower than its peers, and why.
-func (h *Host) Slowness() Slowness {
-	if s := h.speed.slowness.Load(); s != nil {
-		return *s
-	}
-	return Slowness{}
-}
+func (h *Host) Slowness() Slowness { return h.speed.Slowness() }
 
 // Slow reports whether a node is much slower than its peers, as far as this node knows.
 func (h *Host) Slow(node ident.NodeID) bool {
 	if node == h.node {
 		return h.Slowness().Cause != NotSlow
 	}
-	h.liveness.mu.Lock()
-	defer h.liveness.mu.Unlock()
-	p := h.liveness.peers[node]
-	return p != nil && p.slow
+	return h.peers.Of(node).Slow
 }

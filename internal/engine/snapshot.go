@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -84,9 +85,9 @@ func (m *member) restoreState() (s store.Snapshot, found bool, err error) {
 	return small.Snapshot, true, nil
 }
 
-// readSnapshot gives a state the member's newest snapshot, or else the machine of a new group. The caller runs on one of workers, if that
+// readSnapshot gives a state the member's newest snapshot, or else the machine of a new group. The caller runs on a worker of pool, if that
 // is not nil.
-func (m *member) readSnapshot(state *rsm.State, slot *running.Slot, workers *workerPool) (s store.Snapshot, found bool, err error) {
+func (m *member) readSnapshot(state *rsm.State, slot *running.Slot, pool *workers.Pool) (s store.Snapshot, found bool, err error) {
 	s, body, err := m.host.store.OpenSnapshot(m.key())
 	if errors.Is(err, store.ErrNotFound) && m.spec.Loaded && state.Index == 0 {
 		return s, false, nil
@@ -109,8 +110,8 @@ func (m *member) readSnapshot(state *rsm.State, slot *running.Slot, workers *wor
 			err = explainByDamage(err, body)
 		}
 	}()
-	if s.Size > longSnapshot && workers != nil {
-		defer workers.standIn()()
+	if s.Size > longSnapshot && pool != nil {
+		defer pool.StandIn()()
 	}
 	if err := state.Restore(&snapshotReader{Reader: bufio.NewReaderSize(body, int(min(s.Size, 64<<10))), left: s.Size, slot: slot, ours: m.spec.Group.IsCatalog()}, s.Index); err != nil {
 		return s, false, fmt.Errorf("snapshot at %d: %w", s.Index, err)

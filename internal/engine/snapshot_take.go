@@ -122,7 +122,7 @@ func (m *member) takeSnapshot(done func(error)) bool {
 		s := save()
 		save = func() writtenSnapshot { return s }
 	}
-	m.host.snapshotWorkers.push(func() bool {
+	m.host.snapshotWorkers.Push(func() bool {
 		s, voted := save(), *m.voted.Load()
 		s.mark, s.patient, s.logBytes = mark, patient, logBytes
 		commit := func() (again bool) {
@@ -133,7 +133,7 @@ func (m *member) takeSnapshot(done func(error)) bool {
 			if m.leaveBefore(s, meta, voted) {
 				done(nil)
 			} else {
-				m.host.snapshotWorkers.push(commit)
+				m.host.snapshotWorkers.Push(commit)
 			}
 		}) {
 			commit()
@@ -299,7 +299,7 @@ func (m *member) commitSnapshot(s writtenSnapshot, meta consensus.SnapshotMeta, 
 	if m.host.manual {
 		m.storeMu.Lock()
 	} else if !m.storeMu.TryLock() { // another snapshot of the member may wait for the store
-		m.host.snapshotWorkers.wg.Go(func() {
+		m.host.snapshotWorkers.Go(func() {
 			m.storeMu.Lock()
 			m.commitLocked(s, meta, voted, done)
 		})
@@ -336,15 +336,15 @@ func (m *member) commitLocked(s writtenSnapshot, meta consensus.SnapshotMeta, vo
 		return
 	}
 	h.committing.Add(share)
-	h.snapshotWorkers.wg.Add(1)
+	h.snapshotWorkers.Hold()
 	w.CommitThen(header, func(err error) {
 		if err == nil {
 			committed(nil)
 		} else { // it is logged, and the program's logger may block
-			h.snapshotWorkers.wg.Go(func() { committed(err) })
+			h.snapshotWorkers.Go(func() { committed(err) })
 		}
 		h.committing.Add(-share)
-		h.snapshotWorkers.wg.Done()
+		h.snapshotWorkers.Release()
 	})
 }
 
@@ -386,7 +386,7 @@ func (s *snapshotWriter) Write(b []byte) (int, error) {
 	if s.size-s.yielded >= longSnapshot {
 		s.yielded = s.size
 		if s.applying && s.back == nil {
-			s.back = s.host.applyWorkers.standIn()
+			s.back = s.host.applyWorkers.StandIn()
 		}
 		runtime.Gosched()
 	}

@@ -14,45 +14,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
-// SnapshotLimit is how many snapshots a node sends or receives at a time.
-type SnapshotLimit struct {
-	Count int  // 2 at first, and at most 1000
-	All   bool // also those of at most longSnapshot bytes count. Otherwise smallStreams of them may go from one node to another
-}
-
-// smallStreams is how many small snapshots go to one node at a time, beside a large one.
-const smallStreams = 6
-
 // LimitSnapshots changes how many snapshots this node sends at a time, and how many it receives.
-func (h *Host) LimitSnapshots(out, in SnapshotLimit) {
-	h.sending.set(out.Count)
-	h.sendsAll.Store(out.All)
-	h.receiving.set(in.Count)
-	h.receivesAll.Store(in.All)
-}
-
-// receiver is a node that gets small snapshots, or others.
-type receiver struct {
-	node  ident.NodeID
-	small bool
-}
-
-// permitsFor returns the semaphores that sending a snapshot needs. The limit of the receiver comes first. So a receiver that hangs takes only
-// one permit of the sender.
-func (h *Host) permitsFor(node ident.NodeID, size int64) []*semaphore {
-	to, streams := receiver{node, size <= longSnapshot && !h.sendsAll.Load()}, 1
-	if to.small {
-		streams = smallStreams
-	}
-	own, ok := h.receivers.Load(to)
-	if !ok {
-		own, _ = h.receivers.LoadOrStore(to, newSemaphore(streams))
-	}
-	if to.small {
-		return []*semaphore{own.(*semaphore)}
-	}
-	return []*semaphore{own.(*semaphore), h.sending}
-}
+func (h *Host) LimitSnapshots(out, in SnapshotLimit) { h.streams.Set(out, in) }
 
 // longLog is how many entries take longer to read than a small snapshot takes to write and send. Among those of many other groups, each needs a read
 // of its own.
@@ -86,14 +49,8 @@ func (h *Host) PrepareForLearners(ctx context.Context, g ident.GroupID) {
 // and works in the background.
 func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {
 	node, msg := m.nodeOf(to), m.core.SnapshotMessage(to)
-	h.background(func(ctx context.Context) {
-		for _, s := range h.permitsFor(node, m.applyState.snapshotSize.Load()) {
-			if s.acquire(ctx, h.exec) != nil {
-				return
-			}
-			defer s.release()
-		}
-		index, err := m.streamSnapshot(ctx, node, msg)
+	send := func() {
+		index, err := m.streamSnapshot(h.ctx, node, msg)
 		if err != nil {
 			h.log.Debug("a snapshot did not arrive", "group", m.spec.Name, "peer", node, "error", err)
 		}
@@ -103,7 +60,8 @@ func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {
 				m.loop.touch(m)
 			}
 		})
-	})
+	}
+	h.spawn(func() { h.streams.Send(h.ctx, node, m.applyState.snapshotSize.Load(), send) })
 }
 
 func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg consensus.Message) (index uint64, err error) {
@@ -146,7 +104,10 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 	if err != nil {
 		return err
 	}
-	size, err := h.receive(w, body)
+	size, err := h.streams.Receive(h.ctx, w, body)
+	if err != nil && err == h.ctx.Err() {
+		err = ErrStopped
+	}
 	if err != nil {
 		w.Abort()
 		return fmt.Errorf("receive the snapshot: %w", err)
@@ -156,21 +117,6 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 		return ErrStopped
 	}
 	return nil
-}
-
-// receive copies the body of a snapshot. Unless all snapshots count, it takes a permit only when the body turns out to be large.
-func (h *Host) receive(w io.Writer, body io.Reader) (size int64, err error) {
-	if !h.receivesAll.Load() {
-		if size, err = io.CopyBuffer(w, io.LimitReader(body, longSnapshot+1), make([]byte, 1024)); err != nil || size <= longSnapshot {
-			return size, err
-		}
-	}
-	if h.receiving.acquire(h.ctx, h.exec) != nil {
-		return 0, ErrStopped
-	}
-	defer h.receiving.release()
-	rest, err := io.Copy(w, body)
-	return size + rest, err
 }
 
 // snapshotReceived installs a received snapshot if the core accepts it. It runs on the event loop.
@@ -206,7 +152,7 @@ const installRetry = time.Second
 // install makes durable a snapshot that the core has accepted. Until Persisted is called, the core returns no other
 // writes and no entries to apply.
 func (m *member) install(s writtenSnapshot, w consensus.Write) {
-	m.host.snapshotWorkers.push(func() bool {
+	m.host.snapshotWorkers.Push(func() bool {
 		m.commitSnapshot(s, *w.Install, voteOf(w.State), func(err error) {
 			if errors.Is(err, store.ErrFull) {
 				m.host.exec.AfterFunc(installRetry, func() { m.install(s, w) })

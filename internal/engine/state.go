@@ -208,7 +208,7 @@ func (h *Host) mendSnapshot(k store.Key) {
 		h.writeBackNow(k.Group) // that one is intact
 		h.load(k.Group, false, 0, func(error) {
 			if m := h.member(k.Group); m != nil { // a load that was under way may have succeeded without a damaged record
-				h.snapshotWorkers.push(func() bool { _ = m.saveRecord(); return false })
+				h.snapshotWorkers.Push(func() bool { _ = m.saveRecord(); return false })
 			}
 		})
 	}

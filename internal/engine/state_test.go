@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -83,12 +84,12 @@ func TestAMemberThatHasNotStartedReadsNoState(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.addLoaded(g1, 1)
 	m := c.host(1).member(g1)
-	m.loop.callWait(func() { m.loop.setPace(m, halted) })
+	m.loop.callWait(func() { m.loop.setPace(m, liveness.Halted) })
 	state := NewState(bytes.NewReader(number(7)))
 	if err := c.host(1).LoadState(t.Context(), g1, 1, state); !errors.Is(err, group.ErrNoMember) {
 		t.Errorf("before the member has started: %v", err)
 	}
-	m.loop.callWait(func() { m.loop.setPace(m, ticking) })
+	m.loop.callWait(func() { m.loop.setPace(m, liveness.Ticking) })
 	if err := c.host(1).LoadState(t.Context(), g1, 1, state); err != nil {
 		t.Error(err)
 	}

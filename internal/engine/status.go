@@ -66,10 +66,10 @@ func (h *Host) infoOf(g ident.GroupID, u *unloadedMember) Info {
 		Asleep: true, Unloaded: true, OnlyVoter: u.onlyVoter(), Sealed: c.sealed,
 	}
 	if c.leads() {
-		if h.quorumRuns(u) {
+		if h.tally(u).Quorum() {
 			info.Role, info.Leader = consensus.Leader, h.node
 		}
-	} else if c.leaderNode != 0 && h.runs(c.leaderNode, c.leaderBoot) {
+	} else if c.leaderNode != 0 && h.peers.Runs(c.leaderNode, c.leaderBoot) {
 		info.Leader = c.leaderNode
 	}
 	return info
@@ -252,7 +252,7 @@ func (h *Host) unloadedStatus(g ident.GroupID, u *unloadedMember) (Status, error
 		Info: info, Config: settings, SnapshotSize: s.Size, Load: Load{Bytes: s.Size, Timers: int64(u.timers)},
 		Core: consensus.Status{
 			ID: consensus.MemberID(info.Member), Role: info.Role, Term: info.Term, Leader: u.rested().Leader, Commit: last, Applied: last, LastTerm: lastTerm,
-			First: s.Index + 1, Last: last, Durable: last, DurableTerm: lastTerm, Snapshot: s.Index, Config: config, ConfigIndex: u.configIndex, Asleep: true, Behind: h.behind.of(g),
+			First: s.Index + 1, Last: last, Durable: last, DurableTerm: lastTerm, Snapshot: s.Index, Config: config, ConfigIndex: u.configIndex, Asleep: true, Behind: h.behind.Of(g),
 		},
 	}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -20,7 +21,7 @@ const (
 )
 
 // SetMayLead tells the host which nodes the fleet lets lead. A slow node hands its leaderships only to those. f must not block.
-func (h *Host) SetMayLead(f func(ident.NodeID) bool) { h.speed.mayLead.Store(&f) }
+func (h *Host) SetMayLead(f func(ident.NodeID) bool) { h.mayLead.Store(&f) }
 
 // stepBack transfers leaderships to other nodes while this one has a full disk or is slow.
 func (h *Host) stepBack() {
@@ -47,15 +48,13 @@ func (h *Host) stepBack() {
 // successors returns the nodes that may take leaderships from this one. If its disk is full, any node with room is better.
 func (h *Host) successors(full bool) map[ident.NodeID]bool {
 	able := make(map[ident.NodeID]bool)
-	h.liveness.mu.Lock()
-	for n, p := range h.liveness.peers {
+	h.peers.Each(func(n ident.NodeID, p liveness.Peer) {
 		// A node of release 3 does not know that this one is slow, and would hand the leadership back.
-		if !p.down && !p.full && (full || p.hasVitals && !p.slow) {
+		if !p.Down && !p.Full && (full || p.HasVitals && !p.Slow) {
 			able[n] = true
 		}
-	}
-	h.liveness.mu.Unlock()
-	if mayLead := h.speed.mayLead.Load(); !full && mayLead != nil {
+	})
+	if mayLead := h.mayLead.Load(); !full && mayLead != nil {
 		maps.DeleteFunc(able, func(n ident.NodeID, _ bool) bool { return !(*mayLead)(n) })
 	}
 	return able

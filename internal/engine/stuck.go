@@ -72,7 +72,7 @@ func (h *Host) StuckCalls() []running.Report { return h.calls.Stuck() }
 // applyOwner is a member as the owner of its apply worker's slot.
 type applyOwner member
 
-func (o *applyOwner) Slow() func() { return o.host.applyWorkers.replace() }
+func (o *applyOwner) Slow() func() { return o.host.applyWorkers.Replace() }
 
 func (o *applyOwner) Stuck(c running.Call) func() {
 	if c.Kind == running.Hook {
@@ -85,7 +85,7 @@ func (o *applyOwner) Stuck(c running.Call) func() {
 // savingOwner is a member as the owner of a snapshot worker's slot.
 type savingOwner member
 
-func (o *savingOwner) Slow() func() { return o.host.snapshotWorkers.replace() }
+func (o *savingOwner) Slow() func() { return o.host.snapshotWorkers.Replace() }
 
 func (o *savingOwner) Stuck(c running.Call) func() {
 	if c.Kind == running.Waiting {
@@ -219,7 +219,7 @@ type loadRun struct {
 	settled atomic.Bool  // the load has ended, or was abandoned
 }
 
-func (l *loadRun) Slow() func() { return l.host.loadWorkers.replace() }
+func (l *loadRun) Slow() func() { return l.host.loadWorkers.Replace() }
 
 func (l *loadRun) Stuck(c running.Call) func() {
 	if c.Kind == running.Waiting || l.settled.Load() { // it waits for the disk, or was abandoned

@@ -110,11 +110,8 @@ func TestHazard180_ManyCommandsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
 		t.Errorf("the sum is %d after the command has returned", n)
 	}
 	c.eventually("the substitutes have ended", func() bool {
-		h.applyWorkers.push(func() bool { return false }) // an idle worker notices at its next task
-		p := h.applyWorkers
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return p.active == p.workers && len(h.StuckCalls()) == 0
+		h.applyWorkers.Push(func() bool { return false }) // an idle worker notices at its next task
+		return h.applyWorkers.Surplus() == 0 && len(h.StuckCalls()) == 0
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
@@ -132,7 +133,7 @@ const (
 // nap returns how long a member can sleep until something is due, 0 if that is now. It is by the group's time, which may be
 // ahead of this node's. Without a leader, the group needs some time to elect one.
 func (m *member) nap() int64 {
-	if _, holds := m.nextHold(); m.pace == leaderless || holds || m.reviewDue() {
+	if _, holds := m.nextHold(); m.pace() == liveness.Leaderless || holds || m.reviewDue() {
 		return 0
 	}
 	if m.nextDue() == 0 { // only timers that wait. Builds may change, and another leader may know them
@@ -147,5 +148,5 @@ func (m *member) nap() int64 {
 
 // wakes reports whether a sleeping member must wake up when something is due. If another node leads its group, that node wakes it.
 func (m *member) wakes() bool {
-	return m.pace == leaderless || (m.role == consensus.Leader || m.core.Leader() == 0) && m.hasDue()
+	return m.pace() == liveness.Leaderless || (m.role == consensus.Leader || m.core.Leader() == 0) && m.hasDue()
 }

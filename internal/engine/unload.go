@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/duequeue"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
@@ -77,7 +79,7 @@ func (h *Host) setUnloaded(g ident.GroupID, u *unloadedMember) {
 			h.resting--
 		}
 		if was.due != 0 {
-			h.agenda.queue.remove(was.ticket)
+			h.agenda.queue.Remove(was.ticket)
 		}
 		h.unloaded.remove(was)
 	}
@@ -85,7 +87,7 @@ func (h *Host) setUnloaded(g ident.GroupID, u *unloadedMember) {
 		return
 	}
 	if row := h.unloaded.add(g, u); u.due != 0 {
-		row.ticket = h.agenda.queue.add(g, u.due-int64(agendaLead))
+		row.ticket = h.agenda.queue.Add(g, u.due-int64(agendaLead))
 	}
 	if u.common.serves() {
 		h.resting++
@@ -129,26 +131,20 @@ func (u *unloadedMember) allNodes() iter.Seq2[ident.NodeID, bool] {
 func (h *Host) MayElect(g ident.GroupID) bool {
 	m, u := h.find(g)
 	if u != nil {
-		return h.quorumRuns(u)
+		return h.tally(u).Quorum()
 	}
-	return m == nil || m.info.Load().config == nil || !h.lacksQuorum(m.info.Load().config)
+	return m == nil || m.info.Load().config == nil || !h.peers.LacksQuorum(m.info.Load().config)
 }
 
-// quorumRuns reports whether most of the voters' nodes are alive, as far as this node knows.
-func (h *Host) quorumRuns(u *unloadedMember) bool {
-	h.liveness.mu.Lock()
-	defer h.liveness.mu.Unlock()
-	voters, up := 0, 0
+// tally counts the voters of an unloaded member's group.
+func (h *Host) tally(u *unloadedMember) liveness.Tally {
+	voters := make([]consensus.Member, 0, 9)
 	for node, votes := range u.allNodes() {
-		if !votes {
-			continue
-		}
-		voters++
-		if h.liveness.up(h.node, node) {
-			up++
+		if votes {
+			voters = append(voters, consensus.Member{Node: uint64(node)})
 		}
 	}
-	return 2*up > voters
+	return h.peers.Tally(voters)
 }
 
 const (
@@ -205,14 +201,14 @@ func (m *member) stopIdle(saving bool) bool {
 
 // unloadIn sets when a sleeping member is unloaded. 0 means never.
 func (m *member) unloadIn(d time.Duration) {
-	if m.unloadAt = never; d > 0 {
+	if m.unloadAt = duequeue.Never; d > 0 {
 		m.unloadAt = m.loop.now() + int64(d)
 	}
 }
 
 // putOff lets a sleeping member wait before the next attempt to unload it.
-func (l *eventLoop) putOff(m *member, as pace, d time.Duration) {
-	if m.pace != leaderless {
+func (l *eventLoop) putOff(m *member, as liveness.Pace, d time.Duration) {
+	if m.pace() != liveness.Leaderless {
 		l.setPace(m, as)
 	}
 	m.unloadIn(d)
@@ -221,7 +217,7 @@ func (l *eventLoop) putOff(m *member, as pace, d time.Duration) {
 
 // mayUnload takes a turn to unload a member, if there is one.
 func (l *eventLoop) mayUnload() bool {
-	return l.host.saving.Load() < maxSaving*savingShares && l.unloads.take()
+	return l.host.saving.Load() < maxSaving*savingShares && l.unloads.Take()
 }
 
 // hasShortLog reports whether a sleeping member can be unloaded without another snapshot: the state is large, and the log behind its
@@ -260,11 +256,11 @@ func (m *member) saveIdle(mark idleMark) {
 		h.saving.Add(-1)
 		m.loop.call(m.leaveSoon)
 	}
-	h.snapshotWorkers.push(func() bool {
+	h.snapshotWorkers.Push(func() bool {
 		if h.manual {
 			save()
 		} else {
-			h.snapshotWorkers.wg.Go(save) // so that many share a transaction
+			h.snapshotWorkers.Go(save) // so that many share a transaction
 		}
 		return false
 	})
@@ -285,11 +281,11 @@ func (m *member) saveLast() {
 // leaveSoon is called when a member may no longer have to wait before it is unloaded.
 func (m *member) leaveSoon() {
 	switch l := m.loop; {
-	case m.pace != leaving:
+	case m.pace() != liveness.Leaving:
 	case l.mayUnload(): // while it is in the cache
 		l.unload(m)
 	default:
-		l.putOff(m, leaving, 1)
+		l.putOff(m, liveness.Leaving, 1)
 	}
 }
 
@@ -297,7 +293,7 @@ func (m *member) leaveSoon() {
 func (l *eventLoop) unload(m *member) bool {
 	h, a, after := l.host, &m.applyState, m.unloadAfter()
 	if after == 0 || m.used.Swap(false) || !m.idle() {
-		l.putOff(m, asleep, after)
+		l.putOff(m, liveness.Asleep, after)
 		return false
 	}
 	// A member that has applied nothing needs a snapshot too. The disk must also say that the member has nothing to do, so that the next start
@@ -310,7 +306,7 @@ func (l *eventLoop) unload(m *member) bool {
 	if (full || h.StoreFull()) && m.replaysQuickly() {
 		stored, startLoads = true, true // nothing is written, so that queries cannot fill the memory
 	} else if full {
-		l.putOff(m, asleep, after) // see shrinkLog
+		l.putOff(m, liveness.Asleep, after) // see shrinkLog
 		return false
 	}
 	if !stored || !startLoads && m.mark.Load().idleMark != mark {
@@ -322,12 +318,12 @@ func (l *eventLoop) unload(m *member) bool {
 		default:
 			m.saveLast()
 		}
-		l.putOff(m, leaving, min(after, unloadRetry))
+		l.putOff(m, liveness.Leaving, min(after, unloadRetry))
 		return false
 	}
 	rested, ok := m.core.Rest()
 	if !ok || !m.stopIdle(false) {
-		l.putOff(m, leaving, min(after, unloadRetry/4))
+		l.putOff(m, liveness.Leaving, min(after, unloadRetry/4))
 		return false
 	}
 	if !full && !m.unlogged && saved == rested.Index && *m.savedVote.Load() == voteOf(m.core.HardState()) {
@@ -352,7 +348,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *deferred
 		},
 		name: m.spec.Name, nodes: nodesOf(m.core.Configuration()),
 		common: &unloadedCommon{
-			typ: m.spec.Type, member: m.spec.Member, term: rested.Term, leader: rested.Leader, leaderNode: info.Leader, leaderBoot: h.bootOf(info.Leader),
+			typ: m.spec.Type, member: m.spec.Member, term: rested.Term, leader: rested.Leader, leaderNode: info.Leader, leaderBoot: h.peers.Of(info.Leader).Boot,
 			sealed: info.Sealed, leaseOver: rested.LeaseOver, unlogged: m.unlogged,
 		},
 	}
@@ -367,7 +363,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *deferred
 		h.writeBack.add(deferred)
 	}
 	h.mu.Unlock()
-	l.setPace(m, onDisk)
+	l.setPace(m, liveness.OnDisk)
 	m.leading.Store(0)
 	h.unloadedBytes.Add(memberOverhead + u.size)
 	if h.onChange != nil {

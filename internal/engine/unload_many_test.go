@@ -164,10 +164,10 @@ func TestManyMembersAreUnloadedTogether(t *testing.T) {
 	timed := h.member(2)
 	timed.loop.callWait(func() {
 		for _, m := range timed.loop.inOrder() {
-			m.loop.visitAt(m, 1)
+			m.loop.members.VisitAt(&m.place, 1)
 		}
 		timed.applyState.nextTimer.Store(1)
-		timed.loop.visitAt(timed, 2) // after all others
+		timed.loop.members.VisitAt(&timed.place, 2) // after all others
 		timed.loop.visitDue()
 		if timed.core.Asleep() {
 			t.Error("a timer waits until others are unloaded")
@@ -281,7 +281,7 @@ func TestCloseLoadsNoMembers(t *testing.T) {
 	h := c.host(1)
 	c.eventually("all are unloaded", func() bool { return h.MemberCounts().Unloaded == many })
 	for range parallelLoads { // so that all loads wait for a worker
-		h.loadWorkers.push(func() bool { <-h.ctx.Done(); return false })
+		h.loadWorkers.Push(func() bool { <-h.ctx.Done(); return false })
 	}
 	before := s.read.Load()
 	var calls sync.WaitGroup

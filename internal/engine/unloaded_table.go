@@ -3,6 +3,7 @@ package engine
 import (
 	"iter"
 
+	"github.com/raftfleet/raftfleet/internal/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -27,9 +28,9 @@ type unloadedRow struct {
 	group         ident.GroupID
 	name          nameRef
 	common, nodes uint32
-	ticket        dueTicket // in the agenda, if something is due
-	origin        uint16    // one more than its number, 0 for none
-	waited        bool      // for another member to campaign
+	ticket        duequeue.Ticket // in the agenda, if something is due
+	origin        uint16          // one more than its number, 0 for none
+	waited        bool            // for another member to campaign
 }
 
 func (t *unloadedTable) len() int { return t.count }

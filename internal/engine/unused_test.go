@@ -61,7 +61,7 @@ func TestAnUnusedGroupEnds(t *testing.T) {
 		info, _ := c.host(1).Info(4)
 		return info.Asleep
 	})
-	c.eventually("the leader's node knows the clocks of the others", func() bool { return c.host(c.leader(2)).clock.certain() })
+	c.eventually("the leader's node knows the clocks of the others", func() bool { return c.host(c.leader(2)).clock.Certain() })
 
 	setClocks(40 * time.Minute)
 	c.eventually("all know that the second group was read", func() bool {

@@ -28,12 +28,10 @@ func (h *Host) typeOn(node ident.NodeID, name string) (t *build.Type, up bool) {
 	b, up := h.build, true
 	if node != h.node {
 		published, _ := h.builds().Of(node)
-		h.liveness.mu.Lock()
-		p := h.liveness.peers[node]
-		if b, up = published.Build, p != nil && !p.down; up && p.boot != 0 && p.boot != published.Boot {
+		p := h.peers.Of(node)
+		if b, up = published.Build, p.Up(); up && p.Boot != 0 && p.Boot != published.Boot {
 			b = nil
 		}
-		h.liveness.mu.Unlock()
 	}
 	if b == nil {
 		return nil, up

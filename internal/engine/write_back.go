@@ -9,6 +9,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -104,7 +105,7 @@ func (h *Host) mostDeferred() int { return int(min(max(h.capacity()/2, leastWrit
 // leaveBefore unloads a member that waits for a snapshot which is written and not durable yet, and defers that snapshot. It returns false, and does nothing, if
 // the member must stay. It runs on the event loop.
 func (m *member) leaveBefore(s writtenSnapshot, meta consensus.SnapshotMeta, voted vote) bool {
-	if m.pace != leaving {
+	if m.pace() != liveness.Leaving {
 		return false
 	}
 	h := m.host
@@ -130,7 +131,7 @@ func (h *Host) writeBackSome() {
 	if h.writeBack.bytes.Load() == 0 {
 		return
 	}
-	h.snapshotWorkers.push(func() bool {
+	h.snapshotWorkers.Push(func() bool {
 		var batch []*deferredSnapshot
 		h.mu.Lock()
 		if w := &h.writeBack; w.writing == 0 && !h.closed {
@@ -149,7 +150,7 @@ func (h *Host) writeBackNow(g ident.GroupID) {
 	if d, found := h.writeBack.waiting.Get(deferredEntry{group: g}); found && !d.writing && !h.closed {
 		d.writing = true
 		h.writeBack.writing++
-		h.loadWorkers.push(func() bool { h.writeBackAll([]*deferredSnapshot{d.deferredSnapshot}); return false })
+		h.loadWorkers.Push(func() bool { h.writeBackAll([]*deferredSnapshot{d.deferredSnapshot}); return false })
 	}
 }
 
@@ -224,7 +225,7 @@ func (h *Host) wroteBack(d *deferredSnapshot, err error) {
 	}
 	if h.loading[g] != nil {
 		u := h.unloaded.get(g)
-		h.loadWorkers.push(func() bool { h.reload(g, u); return false })
+		h.loadWorkers.Push(func() bool { h.reload(g, u); return false })
 	}
 	h.mu.Unlock()
 	if needless {

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
@@ -213,7 +214,7 @@ func (c *commandCall) prepare(ctx context.Context, route cache.Route) error {
 		return nil
 	}
 	id, slots, err := c.router.NewID(route.Group, !c.registers)
-	if errors.Is(err, engine.ErrNoSession) {
+	if errors.Is(err, sessionclient.ErrNoSession) {
 		c.backoff.waits()
 		s := c.router.Registered(route.Group)
 		if err := c.establish(ctx, s, route.Group); err != nil {
@@ -229,7 +230,7 @@ func (c *commandCall) prepare(ctx context.Context, route cache.Route) error {
 }
 
 // establish registers a session. If another call is doing that already, it waits for that call.
-func (c *commandCall) establish(ctx context.Context, s *engine.SessionClient, g ident.GroupID) error {
+func (c *commandCall) establish(ctx context.Context, s *sessionclient.Client, g ident.GroupID) error {
 	return s.Establish(ctx, c.router.Exec, func(ctx context.Context) (uint64, error) {
 		for {
 			route, err := c.router.routeAvoiding(ctx, c.name, &c.backoff)

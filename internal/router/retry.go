@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/wire"
 )
 
@@ -143,7 +144,7 @@ func Retriable(err error) bool {
 		return false
 	case errors.Is(err, engine.ErrNotLeader), errors.Is(err, engine.ErrTransferring), errors.Is(err, engine.ErrLeadershipLost),
 		errors.Is(err, group.ErrNoMember), errors.Is(err, engine.ErrStopped), errors.Is(err, group.ErrMemberFailed),
-		errors.Is(err, group.ErrOverloaded), errors.Is(err, engine.ErrNoSession), errors.Is(err, engine.ErrRemoved), errors.Is(err, rpc.ErrNobodyToAsk),
+		errors.Is(err, group.ErrOverloaded), errors.Is(err, sessionclient.ErrNoSession), errors.Is(err, engine.ErrRemoved), errors.Is(err, rpc.ErrNobodyToAsk),
 		errors.Is(err, wire.ErrNotSent), errors.Is(err, wire.ErrLost), errors.Is(err, rpc.ErrNoAnswer):
 		return true
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/sessionclient"
 )
 
 // A command normally belongs to this process's implicit session with its group. That needs no registration, and the router keeps nothing
@@ -42,8 +43,8 @@ type sessionShard struct {
 
 // groupCalls is what the router keeps for a group.
 type groupCalls struct {
-	implicit   engine.SessionClient
-	registered *engine.SessionClient // nil if none was needed
+	implicit   sessionclient.Client
+	registered *sessionclient.Client // nil if none was needed
 	since      int64                 // when ForgetUnused first saw it after its last command (monotonic), or 0
 }
 
@@ -72,7 +73,7 @@ func (s *sessionShard) callsOf(g ident.GroupID) *groupCalls {
 }
 
 // clientOf returns the client that may have given a command its id, or nil. c may be nil.
-func (c *groupCalls) clientOf(id group.CommandID) *engine.SessionClient {
+func (c *groupCalls) clientOf(id group.CommandID) *sessionclient.Client {
 	switch {
 	case c == nil:
 		return nil
@@ -93,7 +94,7 @@ func (r *Router) countsImplicitly(g ident.GroupID) bool {
 }
 
 // NewID returns the id of a new command for a group, and the number of slots in use. It uses the registered session if there is one, and
-// else the implicit one, if that is allowed and possible. Otherwise the error is engine.ErrNoSession.
+// else the implicit one, if that is allowed and possible. Otherwise the error is sessionclient.ErrNoSession.
 func (r *Router) NewID(g ident.GroupID, implicit bool) (id group.CommandID, slots int, err error) {
 	var clock uint64
 	if implicit && r.countsImplicitly(g) {
@@ -109,18 +110,18 @@ func (s *sessions) begin(g ident.GroupID, clock uint64) (id group.CommandID, slo
 	c := shard.callsOf(g)
 	c.since = 0
 	if c.registered != nil {
-		if id, slots, err = c.registered.Begin(); err != engine.ErrNoSession {
+		if id, slots, err = c.registered.Begin(); err != sessionclient.ErrNoSession {
 			return id, slots, err
 		}
 	}
 	if clock == 0 || shard.count > clock+maxLead {
-		return id, 0, engine.ErrNoSession
+		return id, 0, sessionclient.ErrNoSession
 	}
 	shard.count = max(shard.count+1, clock)
 	return c.implicit.BeginImplicit(engine.ImplicitSession(s.token.Load(), g), shard.count)
 }
 
-// resume is engine.SessionClient.Resume.
+// resume is sessionclient.Client.Resume.
 func (r *Router) resume(g ident.GroupID, id group.CommandID) bool {
 	shard := r.sessions.lock(g)
 	defer shard.mu.Unlock()
@@ -149,12 +150,12 @@ func (r *Router) release(g ident.GroupID, id group.CommandID, unknown bool) {
 }
 
 // Registered returns the client of the session that this node has registered with a group, or will.
-func (r *Router) Registered(g ident.GroupID) *engine.SessionClient {
+func (r *Router) Registered(g ident.GroupID) *sessionclient.Client {
 	shard := r.sessions.lock(g)
 	defer shard.mu.Unlock()
 	c := shard.callsOf(g)
 	if c.registered == nil {
-		c.registered = new(engine.SessionClient)
+		c.registered = new(sessionclient.Client)
 	}
 	return c.registered
 }

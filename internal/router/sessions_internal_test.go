@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/sessionclient"
 )
 
 var someCount = engine.CountAt(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano())
@@ -33,7 +34,7 @@ func TestHazard222_IDsRiseWhileTheClockGoesBack(t *testing.T) {
 		}
 		last = id
 	}
-	if id, _, err := r.sessions.begin(5, someCount-maxLead); !errors.Is(err, engine.ErrNoSession) {
+	if id, _, err := r.sessions.begin(5, someCount-maxLead); !errors.Is(err, sessionclient.ErrNoSession) {
 		t.Errorf("far ahead of the clock: %s, %v", id, err)
 	}
 }

@@ -19,7 +19,7 @@ func sessionID(g ident.GroupID, index uint64, i int) uint64 {
 }
 
 // FirstSession returns the id of the session with which a group begins. It needs no registration: its first command opens it. Only one
-// process may use it, and give it to one SessionClient: the process that got the catalog's answer that its command began the group. If
+// process may use it, and give it to one sessionclient.Client: the process that got the catalog's answer that its command began the group. If
 // that process ends, nobody uses the session any longer. Only nodes of release 2 use it.
 func FirstSession(g ident.GroupID) uint64 { return sessionID(g, 0, 0) }
 

@@ -6,7 +6,7 @@ const noProgramBugs = "the commands of the simulator's state machines always ret
 var bugMutants = []Mutant{
 	{
 		Name: "few-workers-get-a-substitute", Hazard: 180, File: "internal/engine/stuck.go", Level: ByTest,
-		Old: "return o.host.applyWorkers.replace()", New: "return o.host.applyWorkers.standIn()",
+		Old: "return o.host.applyWorkers.Replace()", New: "return o.host.applyWorkers.standIn()",
 		Why: noProgramBugs, CaughtBy: "./internal/engine -run ^TestHazard180_",
 	},
 	{

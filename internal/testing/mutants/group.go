@@ -70,8 +70,8 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard23_HungLeaderIsReplaced$",
 	},
 	{
-		Name: "node-that-speaks-again-stays-missed", Hazard: 44, File: "internal/engine/liveness.go", Level: ByTest,
-		Old: "p.last, p.down = h.exec.Monotonic(), false\n\t}\n\tl.mu", New: "p.last = h.exec.Monotonic()\n\t}\n\tl.mu",
+		Name: "node-that-speaks-again-stays-missed", Hazard: 44, File: "internal/engine/liveness/peers.go", Level: ByTest,
+		Old: "p.Heard, p.Down = max(p.Heard, now), false", New: "p.Heard = max(p.Heard, now)",
 		Why:      "the node must fall between its group's sleep and its next heartbeat: one seed in thousands",
 		CaughtBy: "./internal/engine -run ^TestHazard44_AMessageOfALeaderEndsTheSilenceOfANode$",
 	},
@@ -82,8 +82,8 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard137_OnlyALeader",
 	},
 	{
-		Name: "paused-node-misses-all-others", Hazard: 121, File: "internal/engine/liveness.go", Level: ByTest,
-		Old: "p.last = min(now, p.last+paused)", New: "_ = paused",
+		Name: "paused-node-misses-all-others", Hazard: 121, File: "internal/engine/liveness/peers.go", Level: ByTest,
+		Old: "p.Heard = min(now, p.Heard+paused)", New: "_ = paused",
 		Why:      "it costs elections, and no result is wrong",
 		CaughtBy: "./internal/engine -run ^TestHazard121_APausedNodeMissesNobody$",
 	},
@@ -103,19 +103,19 @@ var groupMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "time-follows-the-leaders-clock", Hazard: 42, File: "internal/engine/clock.go",
+		Name: "time-follows-the-leaders-clock", Hazard: 42, File: "internal/engine/liveness/clock.go",
 		Old: "median := clocks[middle]", New: "median := own",
 		CaughtBy: "./internal/engine -run ^TestOneWrongClockMovesNoTime$",
 	},
 	{
-		Name: "corrected-clock-still-counts", Hazard: 42, File: "internal/engine/liveness.go", Level: ByTest,
-		Old: "case now-p.clockAt <= int64(nodeTimeout):", New: "case true:",
+		Name: "corrected-clock-still-counts", Hazard: 42, File: "internal/engine/liveness/peers.go", Level: ByTest,
+		Old: "case now-p.clockAt <= int64(NodeTimeout):", New: "case true:",
 		Why:      "a node must fall silent while its clock is wrong, and return while another one is",
 		CaughtBy: "./internal/engine -run ^TestHazard42_AClockThatWasWrongMakesNoMajority$",
 	},
 	{
 		Name: "leader-that-knows-no-clock-serves", Hazard: 58, File: "internal/engine/propose.go",
-		Old: "case !info.OnlyVoter && !h.clock.certain() && m.timeIsOld()", New: "case false", Level: ByTest,
+		Old: "case !info.OnlyVoter && !h.clock.Certain() && m.timeIsOld()", New: "case false", Level: ByTest,
 		Why:      "a group must be idle for long, and called within a heartbeat after a restart: one seed in thousands",
 		CaughtBy: "./internal/engine -run ^TestHazard58_ALeaderThatKnowsNoTimeWaits$",
 	},
@@ -142,7 +142,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "log-given-up-before-the-snapshot-is-durable", Hazard: 28, File: "internal/engine/snapshot_take.go",
-		Old: "\tm.host.snapshotWorkers.push(func() bool {\n\t\ts, voted := save()", New: "\tm.loop.call(func() { m.snapshotSaved(meta) })\n\tm.host.snapshotWorkers.push(func() bool {\n\t\ts, voted := save()",
+		Old: "m.host.snapshotWorkers.Push(func() bool {\n\t\ts, voted := save()", New: "m.loop.call(func() { m.snapshotSaved(meta) })\n\tm.host.snapshotWorkers.Push(func() bool {\n\t\ts, voted := save()",
 		CaughtBy: simulated,
 	},
 	{
@@ -262,7 +262,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "rules-raised-for-members-that-do-not-know-them", Hazard: 55, File: "internal/engine/rules.go", Level: ByTest,
-		Old: "known = min(known, l.peers[node].rules)", New: "_ = known",
+		Old: "known = min(known, m.host.peers.Of(node).Rules)", New: "_ = known",
 		Why:      "all nodes of other seeds run the same program",
 		CaughtBy: twoVersions,
 	},
@@ -274,7 +274,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "recovered-catalog-raises-its-rules-alone", Hazard: 67, File: "internal/engine/rules.go", Level: ByTest,
-		Old: "known = min(known, p.rules)", New: "_ = p",
+		Old: "known = min(known, p.Rules)", New: "_ = p",
 		Why:      "all nodes of simulated fleets run the same program",
 		CaughtBy: "./internal/engine -run ^TestHazard67_ARecoveredCatalogWaitsForTheLastNode$",
 	},
@@ -285,8 +285,8 @@ var groupMutants = []Mutant{
 		CaughtBy: twoVersions,
 	},
 	{
-		Name: "silent-node-wakes-nobody", Hazard: 44, File: "internal/engine/liveness.go",
-		Old: "silent[n] = true", New: "silent[0] = true",
+		Name: "silent-node-wakes-nobody", Hazard: 44, File: "internal/engine/liveness/peers.go",
+		Old: "Silent[n] = true", New: "Silent[0] = true",
 		CaughtBy: simulated,
 	},
 	{

@@ -42,7 +42,7 @@ var quietMutants = []Mutant{
 	},
 	{
 		Name: "upkeep-keeps-a-quiet-follower-awake", Hazard: 97, File: "internal/engine/pace.go", Level: ByTest,
-		Old: "; work != m.work ||", New: "; m.role != consensus.Leader || work != m.work ||",
+		Old: "m.place.Settle(", New: "if m.role != consensus.Leader {\nm.place.Use()\n}\nm.place.Settle(",
 		Why: "one seed in a thousand ends with a log that counts as tight", CaughtBy: "./internal/engine -run ^TestHazard97_Upkeep",
 	},
 }

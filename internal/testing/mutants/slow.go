@@ -28,7 +28,7 @@ var slowMutants = []Mutant{
 		Why: noSlowDisks, CaughtBy: slowDiskStory,
 	},
 	{
-		Name: "slow-among-equally-slow-peers", Hazard: 250, File: "internal/engine/slow.go", Level: ByTest,
+		Name: "slow-among-equally-slow-peers", Hazard: 250, File: "internal/engine/liveness/slow.go", Level: ByTest,
 		Old: "factor*theirs <= delay {", New: "factor*theirs <= 4*delay {",
 		Why: noSlowDisks, CaughtBy: slowDiskStory,
 	},

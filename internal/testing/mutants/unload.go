@@ -44,7 +44,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "unloaded-members-use-memory-for-ever", Hazard: 77, File: "internal/engine/memory.go",
-		Old: "m.running() && m.pace != leaving ", New: "m.pace != leaving ",
+		Old: "m.running() && m.pace() != liveness.Leaving", New: "m.pace() != liveness.Leaving",
 		CaughtBy: "./internal/engine -run ^TestHazard77_",
 	},
 	{
@@ -55,7 +55,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "unloaded-leader-needs-no-quorum", Hazard: 71, File: "internal/engine/status.go", Level: ByTest,
-		Old: "if h.quorumRuns(u) {", New: "if true || h.quorumRuns(u) {",
+		Old: "if h.tally(u).Quorum() {", New: "if true || h.tally(u).Quorum() {",
 		Why:      "only an operator who recovers groups looks at it before somebody calls the group",
 		CaughtBy: "./internal/engine -run ^TestHazard71_AnUnloadedLeader",
 	},
@@ -97,13 +97,13 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "groups-that-need-a-leader-wake-at-once", Hazard: 89, File: "internal/engine/liveness.go", Level: ByTest,
-		Old: "\t\tm.loop.setPace(m, leaderless)\n", New: "\t\tm.core.Wake()\n",
+		Old: "m.loop.setPace(m, liveness.Leaderless)", New: "m.core.Wake()",
 		Why:      "it costs much time only if there are very many groups",
 		CaughtBy: "./internal/engine -run ^TestHazard89_GroupsThatNeed",
 	},
 	{
 		Name: "group-without-a-quorum-holds-up-elections", Hazard: 109, File: "internal/engine/unload.go", Level: ByTest,
-		Old: "return m == nil || m.info.Load().config == nil || !h.lacksQuorum(m.info.Load().config)", New: "return m == nil || true",
+		Old: "return m == nil || m.info.Load().config == nil || !h.peers.LacksQuorum(m.info.Load().config)", New: "return m == nil || true",
 		Why:      "the simulator has few groups",
 		CaughtBy: "./internal/engine -run ^TestHazard109_",
 	},
@@ -131,8 +131,8 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard58_ATimerElects",
 	},
 	{
-		Name: "returned-node-wakes-no-group", Hazard: 119, File: "internal/engine/behind.go",
-		Old: "\tb.look = true\n\tb.mu.Unlock()", New: "\tb.mu.Unlock()",
+		Name: "returned-node-wakes-no-group", Hazard: 119, File: "internal/engine/liveness/behind.go",
+		Old: "b.look = true\n\tb.mu.Unlock()", New: "b.mu.Unlock()",
 		CaughtBy: "./internal/engine -run ^TestHazard119_AGroupSleeps",
 	},
 	{
@@ -159,10 +159,10 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard131_",
 	},
 	{
-		Name: "each-group-that-falls-asleep-costs-a-look-at-all", Hazard: 133, File: "internal/engine/behind.go", Level: ByTest,
+		Name: "each-group-that-falls-asleep-costs-a-look-at-all", Hazard: 133, File: "internal/engine/liveness/behind.go", Level: ByTest,
 		Old: "return !gone(node) }) { // it is", New: "return !gone(node) }) || true { // it is",
 		Why:      "it only costs time, and only if there are very many such groups",
-		CaughtBy: "./internal/engine -run ^TestHazard133_",
+		CaughtBy: "./internal/engine/liveness -run ^TestHazard133_",
 	},
 	{
 		Name: "deletions-use-up-the-reserve", Hazard: 135, File: "internal/engine/reserve.go", Level: ByTest,

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/sessionclient"
 )
 
 // client calls one group through the engines of nodes. Like a node's router, it has several
@@ -18,7 +19,7 @@ type client struct {
 	w       *world
 	name    string // of its group
 	g       *groupModel
-	session *engine.SessionClient
+	session *sessionclient.Client
 	leader  ident.NodeID // that it knows of
 
 	// An implicit client registers a session only when the group has refused its implicit one.
@@ -64,7 +65,7 @@ func (w *world) named(name string) *groupModel {
 
 // turnTo switches the client to another group.
 func (c *client) turnTo(g *groupModel) {
-	c.g, c.session, c.leader, c.held, c.registering = g, new(engine.SessionClient), 0, nil, false
+	c.g, c.session, c.leader, c.held, c.registering = g, new(sessionclient.Client), 0, nil, false
 	if c.refused = false; !g.begun && !c.implicit { // like a node of release 2 whose command begins a group
 		g.begun = true
 		c.session.SetSession(engine.FirstSession(g.id))
@@ -129,7 +130,7 @@ func (c *client) newID() (group.CommandID, int, error) {
 	if c.implicit && !c.refused {
 		n := c.target() // its clock may be wrong
 		if !n.up {
-			return group.CommandID{}, 0, engine.ErrNoSession
+			return group.CommandID{}, 0, sessionclient.ErrNoSession
 		}
 		c.count = max(c.count+1, engine.CountAt(n.host.Now().UnixNano()))
 		c.w.result.Counts["implicit"]++

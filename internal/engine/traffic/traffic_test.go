@@ -1,4 +1,4 @@
-package engine
+package traffic
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 
 func TestTraffic(t *testing.T) {
 	second := int64(time.Second)
-	var m traffic
+	var m Counter
 	for _, step := range []struct {
 		at                int64
 		commands, queries int // that come in
@@ -25,8 +25,8 @@ func TestTraffic(t *testing.T) {
 		{20, 0, 0, [2]float64{2, 0}},
 		{45, 0, 0, [2]float64{0, 0}},
 	} {
-		m.add(step.at*second, step.commands, step.queries)
-		commands, queries := m.rates(step.at * second)
+		m.Add(step.at*second, step.commands, step.queries)
+		commands, queries := m.Rates(step.at * second)
 		if got := fmt.Sprintf("%.2f %.2f", commands, queries); got != fmt.Sprintf("%.2f %.2f", step.rates[0], step.rates[1]) {
 			t.Errorf("after %d s: %s, want %v", step.at, got, step.rates)
 		}

@@ -1,4 +1,6 @@
-package engine
+// Package sessionclient gives the commands of a caller the ids with which they can be repeated safely. Package rsm has the group's side of a session.
+// Any goroutine may use it.
+package sessionclient
 
 import (
 	"context"
@@ -11,25 +13,22 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
+// ErrNoSession is returned by Client.Begin before a session is registered.
+var ErrNoSession error = rsm.NotProposed("no session is registered yet: call Establish first")
+
 // maxRetained is how many commands of a session can still be repeated after their callers gave up without knowing the
 // outcome.
 const maxRetained = 1024
 
-// KnowsImplicitSessions reports whether all nodes know implicit sessions, and whether Now is good enough to count their commands.
-func (h *Host) KnowsImplicitSessions() bool {
-	catalog := h.catalog()
-	return catalog != nil && catalog.applyState.rules.Load() >= rsm.DeployRules && (h.clock.certain() || catalog.info.Load().OnlyVoter)
-}
-
-// SessionClient is the client side of a session. It gives each command a slot, which no other command gets while this
-// one may still be repeated. Many callers share a SessionClient.
+// Client is the client side of a session. It gives each command a slot, which no other command gets while this
+// one may still be repeated. Many callers share a Client.
 //
 // For a new command, call Begin, or BeginImplicit. To repeat a command whose id the application gives, call Resume. Send the command with
 // its id and its number of slots, as often as necessary. Then call Done if its outcome is known, and Retain if it is
 // not.
 //
 // The zero value is ready for use. All methods are safe for concurrent use. Only Establish blocks.
-type SessionClient struct {
+type Client struct {
 	mu      sync.Mutex
 	session uint64 // 0 if none is registered
 	begun   uint64 // the count of the last command
@@ -49,7 +48,7 @@ type SessionClient struct {
 // Establish returns when a session is registered. One caller at a time runs register, which registers a session in the
 // group and returns its id. The other callers wait for it. Establish returns the error of the caller's own register, or
 // of ctx.
-func (c *SessionClient) Establish(ctx context.Context, x exec.Exec, register func(context.Context) (session uint64, err error)) error {
+func (c *Client) Establish(ctx context.Context, x exec.Exec, register func(context.Context) (session uint64, err error)) error {
 	for {
 		c.mu.Lock()
 		if c.session != 0 {
@@ -71,7 +70,7 @@ func (c *SessionClient) Establish(ctx context.Context, x exec.Exec, register fun
 	}
 }
 
-func (c *SessionClient) register(ctx context.Context, ended chan struct{}, register func(context.Context) (uint64, error)) error {
+func (c *Client) register(ctx context.Context, ended chan struct{}, register func(context.Context) (uint64, error)) error {
 	var session uint64
 	var err error
 	defer func() { // also if register panics: otherwise the other callers would wait forever
@@ -91,19 +90,19 @@ func (c *SessionClient) register(ctx context.Context, ended chan struct{}, regis
 }
 
 // SetSession replaces the session by one that the caller has registered.
-func (c *SessionClient) SetSession(session uint64) {
+func (c *Client) SetSession(session uint64) {
 	c.mu.Lock()
 	c.set(session)
 	c.mu.Unlock()
 }
 
-func (c *SessionClient) set(session uint64) {
+func (c *Client) set(session uint64) {
 	c.session, c.begun = session, 0
 	c.slots, c.taken, c.retained = nil, nil, nil
 }
 
 // Session returns the id of the session, 0 if none is registered.
-func (c *SessionClient) Session() uint64 {
+func (c *Client) Session() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.session
@@ -111,7 +110,7 @@ func (c *SessionClient) Session() uint64 {
 
 // Reset forgets a session that has expired. Many callers may learn that, but only the first one must reset. So Reset
 // does nothing if there is another session already.
-func (c *SessionClient) Reset(session uint64) {
+func (c *Client) Reset(session uint64) {
 	c.mu.Lock()
 	if c.session == session {
 		c.set(0)
@@ -120,8 +119,8 @@ func (c *SessionClient) Reset(session uint64) {
 }
 
 // Begin returns the id of a new command, and the number of slots in use. Send both with every attempt. Begin fails with
-// ErrNoSession if no session is registered, and with group.ErrOverloaded if SessionSlots commands are pending.
-func (c *SessionClient) Begin() (id group.CommandID, slots int, err error) {
+// ErrNoSession if no session is registered, and with group.ErrOverloaded if rsm.SessionSlots commands are pending.
+func (c *Client) Begin() (id group.CommandID, slots int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.session == 0 {
@@ -130,18 +129,18 @@ func (c *SessionClient) Begin() (id group.CommandID, slots int, err error) {
 	return c.begin()
 }
 
-// BeginImplicit is Begin for a command of an implicit session, see ImplicitSession. Its count must be higher than that of all earlier commands
+// BeginImplicit is Begin for a command of an implicit session, see rsm.ImplicitSession. Its count must be higher than that of all earlier commands
 // of the session. The client needs to know nothing else about those: when it is idle, it can be dropped, or used for another session.
-func (c *SessionClient) BeginImplicit(session, count uint64) (id group.CommandID, slots int, err error) {
+func (c *Client) BeginImplicit(session, count uint64) (id group.CommandID, slots int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.session, c.begun = session, count-1
 	return c.begin()
 }
 
-func (c *SessionClient) begin() (id group.CommandID, slots int, err error) {
+func (c *Client) begin() (id group.CommandID, slots int, err error) {
 	at := c.lowestFree()
-	for ; at == SessionSlots; at = c.lowestFree() {
+	for ; at == rsm.SessionSlots; at = c.lowestFree() {
 		if !c.forgetOldestRetained() {
 			return group.CommandID{}, 0, group.ErrOverloaded
 		}
@@ -159,9 +158,9 @@ func (c *SessionClient) begin() (id group.CommandID, slots int, err error) {
 	return id, len(c.slots), nil
 }
 
-// lowestFree returns the number of the lowest free slot, which may be len(c.slots). It returns SessionSlots if no slot
+// lowestFree returns the number of the lowest free slot, which may be len(c.slots). It returns rsm.SessionSlots if no slot
 // is free.
-func (c *SessionClient) lowestFree() int {
+func (c *Client) lowestFree() int {
 	for i, word := range c.taken {
 		if free := bits.TrailingZeros64(^word); free < 64 {
 			return i*64 + free
@@ -172,7 +171,7 @@ func (c *SessionClient) lowestFree() int {
 
 // Call Resume before you repeat a command that was passed to Retain. It returns false if the command has lost its slot,
 // or if another caller is repeating it now. Then do not call Done or Retain; the group may no longer have the answer.
-func (c *SessionClient) Resume(id group.CommandID) bool {
+func (c *Client) Resume(id group.CommandID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i := slices.Index(c.retained, id.Sequence)
@@ -185,7 +184,7 @@ func (c *SessionClient) Resume(id group.CommandID) bool {
 
 // Done frees the slot of a command whose answer has arrived, or which was never proposed and never will be.
 // idle says that no other command is under way or may still be repeated.
-func (c *SessionClient) Done(id group.CommandID) (idle bool) {
+func (c *Client) Done(id group.CommandID) (idle bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.holds(id) {
@@ -197,7 +196,7 @@ func (c *SessionClient) Done(id group.CommandID) (idle bool) {
 // Call Retain when nobody waits for a command any longer and its outcome is unknown. The command keeps its slot, and
 // can be repeated after Resume. It loses the slot if it is the oldest such command, and there are more than maxRetained
 // of them or no slot is free.
-func (c *SessionClient) Retain(id group.CommandID) {
+func (c *Client) Retain(id group.CommandID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.holds(id) {
@@ -210,12 +209,12 @@ func (c *SessionClient) Retain(id group.CommandID) {
 }
 
 // holds reports whether the command still has its slot. A command of an earlier session has none.
-func (c *SessionClient) holds(id group.CommandID) bool {
+func (c *Client) holds(id group.CommandID) bool {
 	at := rsm.SlotOf(id.Sequence)
 	return id.Session == c.session && at < len(c.slots) && c.slots[at] == id.Sequence
 }
 
-func (c *SessionClient) free(sequence uint64) {
+func (c *Client) free(sequence uint64) {
 	at := rsm.SlotOf(sequence)
 	c.slots[at] = 0
 	c.taken[at/64] &^= 1 << (at % 64)
@@ -224,7 +223,7 @@ func (c *SessionClient) free(sequence uint64) {
 	}
 }
 
-func (c *SessionClient) forgetOldestRetained() bool {
+func (c *Client) forgetOldestRetained() bool {
 	if len(c.retained) == 0 {
 		return false
 	}

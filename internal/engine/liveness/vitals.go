@@ -1,4 +1,4 @@
-package engine
+package liveness
 
 import (
 	"encoding/binary"
@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// vitals say how long a node has lately waited for its disk and its CPUs, and how much it has asked of them. Heartbeats carry them.
-type vitals struct {
+// Vitals say how long a node has lately waited for its disk and its CPUs, and how much it has asked of them. Heartbeats carry them.
+type Vitals struct {
 	sync  time.Duration // median of a write and sync of the log, 0 if there was none
 	pause time.Duration // median of the longest delay of a tick between two heartbeats
 	// What it has used per second.
@@ -21,7 +21,7 @@ type vitals struct {
 //	cause(1) sync(4) pause(4) written(4) cpu(4)
 const vitalsBytes = 17
 
-func appendVitals(b []byte, cause SlowCause, v vitals) []byte {
+func appendVitals(b []byte, cause SlowCause, v Vitals) []byte {
 	b = append(b, byte(cause))
 	for _, n := range [...]int64{v.sync.Microseconds(), v.pause.Microseconds(), v.written >> 10, v.cpu.Microseconds()} {
 		b = binary.LittleEndian.AppendUint32(b, uint32(min(n, math.MaxUint32)))
@@ -30,43 +30,43 @@ func appendVitals(b []byte, cause SlowCause, v vitals) []byte {
 }
 
 // readVitals returns false if b is too short.
-func readVitals(b []byte) (SlowCause, vitals, bool) {
+func readVitals(b []byte) (SlowCause, Vitals, bool) {
 	if len(b) < vitalsBytes {
-		return NotSlow, vitals{}, false
+		return NotSlow, Vitals{}, false
 	}
 	number := func(i int) int64 { return int64(binary.LittleEndian.Uint32(b[1+4*i:])) }
 	micros := func(i int) time.Duration { return time.Duration(number(i)) * time.Microsecond }
-	return SlowCause(b[0]), vitals{sync: micros(0), pause: micros(1), written: number(2) << 10, cpu: micros(3)}, true
+	return SlowCause(b[0]), Vitals{sync: micros(0), pause: micros(1), written: number(2) << 10, cpu: micros(3)}, true
 }
 
 // vitalsWindow is the time that vitals cover.
 const vitalsWindow = 5 * time.Second
 
-// totals are a node's counts since its start.
-type totals struct {
-	at             int64 // monotonic time
-	syncs, written uint64
-	syncing, cpu   time.Duration
+// Totals are a node's counts since its start.
+type Totals struct {
+	At             int64 // monotonic time
+	Syncs, Written uint64
+	Syncing, CPU   time.Duration
 }
 
 // A meter turns the totals at each heartbeat into vitals.
 type meter struct {
-	last  totals
-	slots [vitalsWindow / heartbeatInterval]vitals // a ring. written and cpu are those of one slot
+	last  Totals
+	slots [vitalsWindow / HeartbeatInterval]Vitals // a ring. written and cpu are those of one slot
 	next  int
 }
 
 // add takes the totals, and the longest delay of a tick since the last call. A late heartbeat fills as many slots as it stands for, so the
 // medians are those over time.
-func (m *meter) add(now totals, pause time.Duration) vitals {
+func (m *meter) add(now Totals, pause time.Duration) Vitals {
 	last := m.last
-	if m.last = now; last.at == 0 {
-		return vitals{}
+	if m.last = now; last.At == 0 {
+		return Vitals{}
 	}
-	count := max(1, (now.at-last.at+int64(heartbeatInterval/2))/int64(heartbeatInterval))
-	slot := vitals{pause: pause, written: int64(now.written-last.written) / count, cpu: (now.cpu - last.cpu) / time.Duration(count)}
-	if syncs := now.syncs - last.syncs; syncs > 0 {
-		slot.sync = max(time.Microsecond, (now.syncing-last.syncing)/time.Duration(syncs))
+	count := max(1, (now.At-last.At+int64(HeartbeatInterval/2))/int64(HeartbeatInterval))
+	slot := Vitals{pause: pause, written: int64(now.Written-last.Written) / count, cpu: (now.CPU - last.CPU) / time.Duration(count)}
+	if syncs := now.Syncs - last.Syncs; syncs > 0 {
+		slot.sync = max(time.Microsecond, (now.Syncing-last.Syncing)/time.Duration(syncs))
 	}
 	for range min(count, int64(len(m.slots))) {
 		m.slots[m.next], m.next = slot, (m.next+1)%len(m.slots)
@@ -74,7 +74,7 @@ func (m *meter) add(now totals, pause time.Duration) vitals {
 	return m.read()
 }
 
-func (m *meter) read() (v vitals) {
+func (m *meter) read() (v Vitals) {
 	syncs, pauses := make([]time.Duration, 0, len(m.slots)), make([]time.Duration, 0, len(m.slots))
 	for _, s := range &m.slots {
 		if s.sync > 0 {
@@ -85,7 +85,7 @@ func (m *meter) read() (v vitals) {
 		v.cpu += s.cpu
 	}
 	const seconds = int64(vitalsWindow / time.Second)
-	return vitals{sync: median(syncs), pause: median(pauses), written: v.written / seconds, cpu: v.cpu / time.Duration(seconds)}
+	return Vitals{sync: median(syncs), pause: median(pauses), written: v.written / seconds, cpu: v.cpu / time.Duration(seconds)}
 }
 
 // median sorts the values, and returns the lower one of two in the middle, or 0 if there is none.

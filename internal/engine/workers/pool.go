@@ -1,9 +1,10 @@
-package engine
+// Package workers runs the tasks of many members on a few goroutines, and replaces a goroutine that one task keeps for long. Any goroutine may use it.
+package workers
 
 import "sync"
 
-// workerPool runs tasks on a few goroutines, in the order in which they come.
-type workerPool struct {
+// Pool runs tasks on a few goroutines, in the order in which they come.
+type Pool struct {
 	mu    sync.Mutex
 	ready sync.Cond
 	queue []func() (again bool) // a task that returns true goes to the end of the queue
@@ -11,22 +12,24 @@ type workerPool struct {
 	ended bool
 	wg    sync.WaitGroup
 
-	workers int // how many should take tasks, 0 for a Manual host
+	workers int // how many should take tasks, 0 before Start
 	active  int // how many do. Those beyond workers and extra end before their next task
 	extra   int // more that take tasks until the queue is empty
-	absent  int // workers for which standIn has started a substitute
+	absent  int // workers for which StandIn has started a substitute
 }
 
-// maxAbsent is how many workers may have a substitute by standIn.
+// maxAbsent is how many workers may have a substitute by StandIn.
 const maxAbsent = 16
 
-func newWorkerPool() *workerPool {
-	p := &workerPool{}
+// NewPool returns a pool without workers. Until Start, only Step runs its tasks.
+func NewPool() *Pool {
+	p := &Pool{}
 	p.ready.L = &p.mu
 	return p
 }
 
-func (p *workerPool) start(workers int) {
+// Start starts the workers.
+func (p *Pool) Start(workers int) {
 	p.workers, p.active = workers, workers
 	p.wg.Add(workers)
 	for range workers {
@@ -34,7 +37,8 @@ func (p *workerPool) start(workers int) {
 	}
 }
 
-func (p *workerPool) push(tasks ...func() (again bool)) {
+// Push adds tasks. It never blocks.
+func (p *Pool) Push(tasks ...func() (again bool)) {
 	p.mu.Lock()
 	if 2*p.head >= len(p.queue) {
 		left := copy(p.queue, p.queue[p.head:])
@@ -48,7 +52,7 @@ func (p *workerPool) push(tasks ...func() (again bool)) {
 	}
 }
 
-func (p *workerPool) work() {
+func (p *Pool) work() {
 	defer p.wg.Done()
 	for {
 		p.mu.Lock()
@@ -71,18 +75,18 @@ func (p *workerPool) work() {
 }
 
 // runNext runs the first task of the queue. The caller has locked p.mu, and runNext unlocks it.
-func (p *workerPool) runNext() {
+func (p *Pool) runNext() {
 	task := p.queue[p.head]
 	p.queue[p.head] = nil
 	p.head++
 	p.mu.Unlock()
 	if task() {
-		p.push(task)
+		p.Push(task)
 	}
 }
 
-// step runs one task on the caller's goroutine. It returns false if there is none.
-func (p *workerPool) step() bool {
+// Step runs one task on the caller's goroutine. It returns false if there is none.
+func (p *Pool) Step() bool {
 	p.mu.Lock()
 	if p.head == len(p.queue) {
 		p.mu.Unlock()
@@ -92,9 +96,9 @@ func (p *workerPool) step() bool {
 	return true
 }
 
-// standIn starts a substitute for the calling worker, which will be busy with one task for long. The caller must call
+// StandIn starts a substitute for the calling worker, which will be busy with one task for long. The caller must call
 // back when that task is done.
-func (p *workerPool) standIn() (back func()) {
+func (p *Pool) StandIn() (back func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.workers == 0 || p.ended || p.absent == maxAbsent {
@@ -111,9 +115,9 @@ func (p *workerPool) standIn() (back func()) {
 	}
 }
 
-// replace is like standIn for a worker that may never come back, so it has no limit. The tasks that wait may hang too. So it starts
+// Replace is like StandIn for a worker that may never come back, so it has no limit. The tasks that wait may hang too. So it starts
 // a second worker for them, and a thousand such tasks take ten rounds.
-func (p *workerPool) replace() (back func()) {
+func (p *Pool) Replace() (back func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.wg.Add(1)
@@ -130,11 +134,27 @@ func (p *workerPool) replace() (back func()) {
 	}
 }
 
-// close runs the tasks that are left and waits for the workers.
-func (p *workerPool) close() {
+// Close runs the tasks that are left and waits for the workers.
+func (p *Pool) Close() {
 	p.mu.Lock()
 	p.ended = true
 	p.mu.Unlock()
 	p.ready.Broadcast()
 	p.wg.Wait()
+}
+
+// Go runs f beside the workers. Only a task may call it, and Close waits for f.
+func (p *Pool) Go(f func()) { p.wg.Go(f) }
+
+// Hold makes Close wait for a call of Release. Only a task may call it.
+func (p *Pool) Hold() { p.wg.Add(1) }
+
+// Release ends a Hold.
+func (p *Pool) Release() { p.wg.Done() }
+
+// Surplus returns how many more workers take tasks than were started.
+func (p *Pool) Surplus() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.active - p.workers
 }

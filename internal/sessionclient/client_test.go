@@ -1,4 +1,4 @@
-package engine
+package sessionclient
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
-func begin(t rapid.TB, c *SessionClient) (group.CommandID, int) {
+func begin(t rapid.TB, c *Client) (group.CommandID, int) {
 	t.Helper()
 	id, slots, err := c.Begin()
 	if err != nil {
@@ -29,7 +29,7 @@ func begin(t rapid.TB, c *SessionClient) (group.CommandID, int) {
 }
 
 func TestSessionClientGivesEachCommandASlot(t *testing.T) {
-	var c SessionClient
+	var c Client
 	if _, _, err := c.Begin(); !errors.Is(err, ErrNoSession) {
 		t.Fatalf("before a registration: %v", err)
 	}
@@ -59,7 +59,7 @@ func TestSessionClientGivesEachCommandASlot(t *testing.T) {
 // TestAnAbandonedCallHoldsNothingBack: a command with an unknown outcome keeps its slot, and other commands are not
 // limited by it.
 func TestAnAbandonedCallHoldsNothingBack(t *testing.T) {
-	var c SessionClient
+	var c Client
 	c.SetSession(1)
 	table := rsm.NewSessions(time.Hour, 1)
 	table.Register(1, 0)
@@ -75,7 +75,7 @@ func TestAnAbandonedCallHoldsNothingBack(t *testing.T) {
 	call(abandoned, slots)
 	c.Retain(abandoned)
 	hangs, _ := begin(t, &c)
-	for range 2 * SessionSlots {
+	for range 2 * rsm.SessionSlots {
 		id, slots := begin(t, &c)
 		call(id, slots)
 		c.Done(id)
@@ -92,7 +92,7 @@ func TestAnAbandonedCallHoldsNothingBack(t *testing.T) {
 }
 
 func TestSessionClientHoldsUnknownOutcomesBack(t *testing.T) {
-	var c SessionClient
+	var c Client
 	c.SetSession(1)
 	unknown, _ := begin(t, &c)
 	c.Retain(unknown)
@@ -118,7 +118,7 @@ func TestSessionClientHoldsUnknownOutcomesBack(t *testing.T) {
 }
 
 func TestSessionClientGivesUpTheOldestUnknown(t *testing.T) {
-	var c SessionClient
+	var c Client
 	c.SetSession(1)
 	var ids []group.CommandID
 	for range maxRetained + 1 {
@@ -135,23 +135,23 @@ func TestSessionClientGivesUpTheOldestUnknown(t *testing.T) {
 }
 
 func TestSessionClientNeverOutrunsItsSlots(t *testing.T) {
-	var c SessionClient
+	var c Client
 	c.SetSession(1)
 	first, _ := begin(t, &c)
-	for range SessionSlots - 1 {
+	for range rsm.SessionSlots - 1 {
 		begin(t, &c)
 	}
 	if _, _, err := c.Begin(); !errors.Is(err, group.ErrOverloaded) {
 		t.Fatalf("beyond all slots: %v", err)
 	}
 	c.Retain(first) // it may lose its slot to a new command
-	if id, slots := begin(t, &c); id.Sequence != command(SessionSlots+1, 0) || slots != SessionSlots {
+	if id, slots := begin(t, &c); id.Sequence != command(rsm.SessionSlots+1, 0) || slots != rsm.SessionSlots {
 		t.Fatal(id, slots)
 	}
 }
 
 func TestSessionClientForgetsAnExpiredSession(t *testing.T) {
-	var c SessionClient
+	var c Client
 	c.SetSession(1)
 	old, _ := begin(t, &c)
 	c.Reset(1)
@@ -174,7 +174,7 @@ func TestSessionClientForgetsAnExpiredSession(t *testing.T) {
 
 // TestEstablishRegistersOnce: there is one registration for many callers. If it fails, another caller tries again.
 func TestEstablishRegistersOnce(t *testing.T) {
-	var c SessionClient
+	var c Client
 	var calls atomic.Int32
 	broken := errors.New("broken")
 	entered, release := make(chan struct{}), make(chan struct{})
@@ -228,7 +228,7 @@ func TestEstablishRegistersOnce(t *testing.T) {
 }
 
 func TestSessionClientIsSharedByManyCallers(t *testing.T) {
-	var c SessionClient
+	var c Client
 	c.SetSession(1)
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -273,7 +273,7 @@ func TestClientAndTableApplyOnce(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		table := rsm.NewSessions(time.Hour, 10)
-		var c SessionClient
+		var c Client
 		session, err := table.Register(1, 0)
 		if err != nil {
 			t.Fatalf("%v", err)
@@ -382,9 +382,9 @@ func TestClientAndTableApplyOnce(t *testing.T) {
 }
 
 func BenchmarkSessionClient(b *testing.B) {
-	for _, open := range []int{0, 100, SessionSlots - 1} {
+	for _, open := range []int{0, 100, rsm.SessionSlots - 1} {
 		b.Run(fmt.Sprint(open), func(b *testing.B) {
-			var c SessionClient
+			var c Client
 			c.SetSession(1)
 			for range open {
 				c.Begin()

@@ -1,4 +1,4 @@
-package engine
+package duequeue
 
 import (
 	"testing"
@@ -8,39 +8,39 @@ import (
 
 type queuedNumber struct {
 	at     int64
-	ticket dueTicket
+	ticket Ticket
 }
 
 func TestDueQueueReturnsTheEarliest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var q dueQueue[*queuedNumber]
+		var q Queue[*queuedNumber]
 		var all []*queuedNumber
 		for _, at := range rapid.SliceOfN(rapid.Int64Range(-1, 50), 1, 200).Draw(t, "times") {
 			if at >= 0 && (at%3 != 0 || len(all) == 0) {
 				all = append(all, &queuedNumber{at: at})
-				all[len(all)-1].ticket = q.add(all[len(all)-1], at)
+				all[len(all)-1].ticket = q.Add(all[len(all)-1], at)
 			} else if len(all) > 0 {
 				i := rapid.IntRange(0, len(all)-1).Draw(t, "item")
 				if n := all[i]; at%2 == 0 {
 					n.at = at
-					q.move(n.ticket, at)
+					q.Move(n.ticket, at)
 				} else {
-					q.remove(n.ticket)
+					q.Remove(n.ticket)
 					all = append(all[:i], all[i+1:]...)
 				}
 			}
 		}
 		last := int64(0)
 		for range all {
-			n, due := q.first(never)
-			if _, early := q.first(n.at - 1); !due || early || n.at < last {
+			n, due := q.First(Never)
+			if _, early := q.First(n.at - 1); !due || early || n.at < last {
 				t.Fatalf("%+v follows %d", n, last)
 			}
 			last = n.at
-			q.remove(n.ticket)
+			q.Remove(n.ticket)
 		}
-		if q.len() > 0 {
-			t.Fatalf("%d are left", q.len())
+		if q.Len() > 0 {
+			t.Fatalf("%d are left", q.Len())
 		}
 	})
 }

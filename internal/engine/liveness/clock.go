@@ -1,0 +1,112 @@
+package liveness
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftfleet/raftfleet/consensus"
+)
+
+// Clock is the time of the groups on this node. It follows the median of the clocks of this node and of the nodes
+// that it hears. So no single clock can change it, and it hardly changes when another node leads. Between heartbeats it
+// follows the monotonic clock.
+type Clock struct {
+	ahead  atomic.Int64 // how far this time is ahead of the monotonic clock, 0 until it is known
+	alone  atomic.Bool  // no other clock was heard since the start
+	wrong  atomic.Int64 // by how much this node's own clock is ahead of the median, 0 if it is right
+	atTick atomic.Int64 // the monotonic time of the last tick, 0 before the first
+
+	mu         sync.Mutex // guards these monotonic times, which may be 0
+	wrongSince int64      // since when this node's own clock is wrong
+	leapSince  int64      // since when the other clocks are far ahead, but too few to be trusted
+}
+
+const (
+	// ClockTolerance is how far a clock may be from the median and still count as right. What is known of other clocks
+	// is as old as their heartbeats.
+	ClockTolerance = 2 * time.Second
+	// leapDelay is how long a few clocks must agree on a leap forward before the groups' time follows: it can never go back.
+	leapDelay = 30 * time.Second
+	// wrongClockDelay is how long this node's clock must be wrong before it is reported: heartbeats may have been late.
+	wrongClockDelay = 5 * time.Second
+)
+
+// Follow updates the clock at the monotonic time now. others are the clocks of other nodes, relative to the monotonic one here,
+// and known is how many other nodes there are. It sorts others.
+func (c *Clock) Follow(now, wall int64, others []int64, known int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	have := c.ahead.Load()
+	if len(others) == 0 && known > 0 && have != 0 && !c.alone.Load() {
+		return // this node is cut off, and the time that most clocks gave continues
+	}
+	own := wall - now
+	clocks := append(others, own)
+	slices.Sort(clocks)
+	middle := (len(clocks) - 1) / 2
+	median := clocks[middle] // the earlier one of two, since a leap forward cannot be undone
+	if d := own - median; d >= -int64(ClockTolerance) && d <= int64(ClockTolerance) {
+		median, c.wrongSince = own, 0
+		c.wrong.Store(0)
+	} else if c.wrongSince == 0 {
+		c.wrongSince = now
+	} else if now-c.wrongSince >= int64(wrongClockDelay) {
+		c.wrong.Store(d)
+	}
+	if have == 0 || median > have+int64(ClockTolerance) {
+		// A node that has just started and is alone has only its own clock.
+		certain := 2*len(clocks) > known+1 && (len(clocks) > 1 || have == 0) ||
+			have == 0 && len(clocks) > 1 && clocks[middle+1]-median <= int64(ClockTolerance)
+		if !certain && c.leapSince == 0 {
+			c.leapSince = now
+		}
+		if !certain && now-c.leapSince < int64(leapDelay) {
+			return
+		}
+	}
+	c.leapSince = 0
+	c.ahead.Store(median)
+	c.alone.Store(len(clocks) == 1)
+}
+
+// Certain reports whether the time comes from several clocks. That stays so while the node is cut off from the others.
+func (c *Clock) Certain() bool { return c.ahead.Load() != 0 && !c.alone.Load() }
+
+// Ahead returns how far the time of the groups is ahead of the monotonic clock, 0 until that is known.
+func (c *Clock) Ahead() int64 { return c.ahead.Load() }
+
+// Wrong returns by how much this node's own clock is ahead of the median, 0 if it is right.
+func (c *Clock) Wrong() time.Duration { return time.Duration(c.wrong.Load()) }
+
+// Tick notes the monotonic time of a tick, and returns that of the one before.
+func (c *Clock) Tick(now int64) (last int64) { return c.atTick.Swap(now) }
+
+// LastTick returns the monotonic time of the last tick, 0 before the first.
+func (c *Clock) LastTick() int64 { return c.atTick.Load() }
+
+// A Stamper computes the time of the batches that a leader proposes. It belongs to the member's event loop.
+type Stamper struct {
+	term     uint64
+	last, at int64 // the time of the last batch, and the monotonic time then
+}
+
+// Stamp returns the time for the batches that are proposed at the monotonic time now. It never goes back, nor behind applied, the time of the
+// group's state. If that is ahead of real time, it goes on more slowly, by an eighth, until they meet.
+func (s *Stamper) Stamp(c *Clock, leader *consensus.Core, applied, now int64, wall func() time.Time) int64 {
+	if term := leader.Term(); s.term != term {
+		*s = Stamper{term: term, at: now}
+	}
+	last := max(s.last, applied)
+	var t int64
+	// The leader of a group with several voters will soon know other clocks.
+	certain := !c.alone.Load() || len(leader.Configuration().Voters) == 1
+	if ahead := c.ahead.Load(); ahead != 0 && (certain || last == 0) {
+		t = now + ahead
+	} else if last == 0 {
+		t = wall().UnixNano()
+	}
+	s.last, s.at = max(t, last+(now-s.at)/8*7), now
+	return s.last
+}

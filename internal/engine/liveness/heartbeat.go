@@ -1,0 +1,45 @@
+package liveness
+
+import "encoding/binary"
+
+// A Heartbeat is what a node tells each peer, however many quiet and sleeping groups they share:
+//
+//	clock(8) synced(8) full(1) rules(1) [cut(8) [vitals]]
+//
+// Release 2 ignores the cut, and release 3 the vitals, see vitalsBytes.
+type Heartbeat struct {
+	Clock  int64  // ns since 1970
+	Synced uint64 // how far the node's log is synced
+	Full   bool   // its disk is full
+	Rules  uint8  // the newest rules that its program knows
+	Cut    uint64 // the newest backup that it has heard of
+	Cause  SlowCause
+	Vitals Vitals
+
+	hasVitals bool
+}
+
+const heartbeatBytes = 18
+
+// Encode returns the bytes of a heartbeat.
+func (h Heartbeat) Encode() []byte {
+	b := binary.LittleEndian.AppendUint64(nil, uint64(h.Clock))
+	b = append(binary.LittleEndian.AppendUint64(b, h.Synced), 0, h.Rules)
+	if h.Full {
+		b[16] = 1
+	}
+	return appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals)
+}
+
+// ReadHeartbeat returns false for a heartbeat that only says that its node is there.
+func ReadHeartbeat(b []byte) (h Heartbeat, whole bool) {
+	if len(b) < heartbeatBytes {
+		return h, false
+	}
+	h = Heartbeat{Clock: int64(binary.LittleEndian.Uint64(b)), Synced: binary.LittleEndian.Uint64(b[8:]), Full: b[16] != 0, Rules: b[17]}
+	if len(b) >= heartbeatBytes+8 {
+		h.Cut = binary.LittleEndian.Uint64(b[heartbeatBytes:])
+		h.Cause, h.Vitals, h.hasVitals = readVitals(b[heartbeatBytes+8:])
+	}
+	return h, true
+}
