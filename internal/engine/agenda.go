@@ -51,12 +51,12 @@ func (m *member) mayLeaveUntilDue() bool {
 		return true
 	}
 	// Timers that wait need a leader that watches the builds. A group whose time is ahead of the clocks counts it by itself, see stamp.
-	a, now := &m.applyState, m.host.Now().UnixNano()
-	groupTime := a.time.Load()
+	a, now := &m.applier, m.host.Now().UnixNano()
+	groupTime := a.Time()
 	if m.role == consensus.Leader {
 		groupTime = m.stamp() // what it has counted since the last entry is only in its memory
 	}
-	return !a.timersWait() && groupTime <= now+int64(liveness.ClockTolerance) && m.nextDue() > max(now, m.host.agenda.time.Load())+int64(leastAbsence)
+	return !a.TimersWait() && groupTime <= now+int64(liveness.ClockTolerance) && m.nextDue() > max(now, m.host.agenda.time.Load())+int64(leastAbsence)
 }
 
 // keepAppointments loads the members that have something to do soon. It runs with each heartbeat.

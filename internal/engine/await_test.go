@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 )
 
 // fragile is a machine that panics at an empty command.
@@ -53,7 +54,7 @@ func TestWaitersHearOfTheMembersEnd(t *testing.T) {
 			go func() { done <- h.AwaitApplied(ctx, g1, 1000) }()
 			c.eventually("the waiter is known", func() bool {
 				got := make(chan int, 1)
-				m.enqueueTask(applyTask{do: func() { got <- len(m.applyState.awaited) }})
+				m.applier.Do(func(w *applier.Worker) { got <- w.Awaited() })
 				return <-got == 1
 			})
 			end(c)

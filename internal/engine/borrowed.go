@@ -5,49 +5,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/buffer"
 )
 
-// borrowed has the memory of the entries that the core and the apply worker of a member may still read. It is released in order.
-type borrowed struct {
-	items []borrowedMemory
-	head  int
-}
-
-type borrowedMemory struct {
-	last   uint64 // index of the last entry in it
-	memory *buffer.Buffer
-}
-
-// borrow takes over one use of the memory in which the core got entries up to last.
-func (m *member) borrow(last uint64, memory *buffer.Buffer) {
-	q := &m.borrowed
-	n := len(q.items)
-	switch {
-	case memory == nil:
-	case n > q.head && q.items[n-1].memory == memory && last <= m.core.LastIndex():
-		q.items[n-1].last = max(q.items[n-1].last, last)
-		memory.Release()
-	case n > q.head && q.items[n-1].last >= last || last > m.core.LastIndex():
-		// The core has refused the entries, or they have replaced others. This is rare, so the garbage collector frees the memory.
-	default:
-		q.items = append(q.items, borrowedMemory{last, memory})
-	}
-}
-
-// releaseApplied releases the memory of the entries that were applied and that the core has forgotten.
-func (m *member) releaseApplied() {
-	q := &m.borrowed
-	needed := min(m.core.FirstInMemory(), m.appliedAt+1)
-	for q.head < len(q.items) && q.items[q.head].last < needed {
-		q.items[q.head].memory.Release()
-		q.items[q.head].memory = nil
-		q.head++
-	}
-	if q.head*2 >= len(q.items) {
-		n := copy(q.items, q.items[q.head:])
-		clear(q.items[n:])
-		q.items, q.head = q.items[:n], 0
-	}
-}
-
 // reusedBytes is the size from which memory for an entry is reused. Smaller entries would need half as much again for that.
 const reusedBytes = 4 << 10
 

@@ -60,11 +60,7 @@ func TestHazard95_SmallEntriesKeepNoLargeMemory(t *testing.T) {
 		t.Errorf("the sum is %d", n)
 	}
 	kept, m := 0, f.h.member(g1)
-	m.loop.callWait(func() {
-		for _, b := range m.borrowed.items {
-			kept += cap(b.memory.Bytes)
-		}
-	})
+	m.loop.callWait(func() { kept = m.borrowed.Bytes() })
 	if kept > chunk {
 		t.Errorf("%d bytes of memory are kept for 97 small entries", kept)
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"log/slog"
 	"math"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/build"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/typed"
@@ -21,7 +21,7 @@ import (
 // meets it in the log has to stop.
 
 // check returns why a command of a state machine must not be proposed.
-func (m *member) check(k *groupKind, it *rsm.Item) error {
+func (m *member) check(k *applier.Kind, it *rsm.Item) error {
 	command, runs, message := it.Body, it.Kind == rsm.ItemCommand, false
 	if it.Kind == rsm.ItemRequest { // only on the event loop
 		if err := m.checkRules(); err != nil {
@@ -33,10 +33,10 @@ func (m *member) check(k *groupKind, it *rsm.Item) error {
 		}
 		command, runs, message = r.Body, r.RunsCommand(), r.Kind == rsm.RequestDeliver
 	}
-	if k.definition == nil || !runs || m.applyState.sealed.Load() == rsm.EndedSeal { // that group runs nothing, and has a better reason
+	if k.Definition == nil || !runs || m.applier.Sealed() == rsm.EndedSeal { // that group runs nothing, and has a better reason
 		return nil
 	}
-	err := k.definition.Check(command, m.readableRules(), message)
+	err := k.Definition.Check(command, m.applier.ReadableRules(), message)
 	if builds := m.host.mixedBuilds(); builds != nil && (err == nil || errors.Is(err, group.ErrUnknownOperation)) {
 		operation := typed.Operation(command)
 		if err == nil {
@@ -49,7 +49,7 @@ func (m *member) check(k *groupKind, it *rsm.Item) error {
 			err = notDeployed(here.Name, m.host.build, m.spec.Type, operation)
 		}
 	}
-	if _, unreadable := errors.AsType[*typed.Unreadable](err); err == nil || unreadable && k.translates {
+	if _, unreadable := errors.AsType[*typed.Unreadable](err); err == nil || unreadable && k.Translates {
 		return nil
 	}
 	return fmt.Errorf("group %q: %w", m.spec.Name, err)
@@ -78,15 +78,15 @@ func (m *member) argumentsOf(builds *build.Fleet, operation string) iter.Seq2[st
 
 // checkArgument refuses a message that a member would not read whole. So it does with a command, if a build declares former fields of its argument.
 // Other commands may have fields that older builds ignore.
-func (m *member) checkArgument(builds *build.Fleet, k *groupKind, command []byte, whole bool) error {
+func (m *member) checkArgument(builds *build.Fleet, k *applier.Kind, command []byte, whole bool) error {
 	operation := typed.Operation(command)
 	for _, argument := range m.argumentsOf(builds, operation) {
 		whole = whole || len(argument.Former) > 0
 	}
-	if !whole || k.translates {
+	if !whole || k.Translates {
 		return nil
 	}
-	fields := k.definition.ArgumentFields(command)
+	fields := k.Definition.ArgumentFields(command)
 	for node, argument := range m.argumentsOf(builds, operation) {
 		if !argument.Knows(fields) {
 			return fmt.Errorf("node %s has a member, and in its build the argument of command %q lacks one of the fields %s: %w", node, operation, strings.Join(fields, ", "), ErrCommandNotDeployed)
@@ -126,7 +126,7 @@ func (m *member) lacking(builds *build.Fleet, operation string) (build.Published
 
 // checkWaiting refuses the waiting commands that fail the check, unless they have had it.
 func (m *member) checkWaiting() {
-	k := m.applyState.kind.Load()
+	k := m.applier.Kind()
 	m.waiting = slices.DeleteFunc(m.waiting, func(p proposal) bool {
 		if p.checked {
 			return false
@@ -143,7 +143,7 @@ func (m *member) checkWaiting() {
 // It runs on the event loop.
 func (m *member) allKnow(operation string) bool {
 	builds := m.host.mixedBuilds()
-	if k := m.applyState.kind.Load(); builds == nil || k != nil && k.object {
+	if k := m.applier.Kind(); builds == nil || k != nil && k.Object {
 		return true
 	}
 	if own := m.host.ownType(m.spec.Type); own != nil {
@@ -158,8 +158,8 @@ func (m *member) allKnow(operation string) bool {
 }
 
 // isNew reports whether the group has applied no entry with a batch yet, or only under older rules and without a command.
-func (m *member) isNew(k *groupKind) bool {
-	return k.pristine && m.applyState.rules.Load() < rsm.DeployRules
+func (m *member) isNew(k *applier.Kind) bool {
+	return k.Pristine && m.applier.Rules() < rsm.DeployRules
 }
 
 // nextBehavior returns the version of the type's behavior to which the leader can switch the group, 0 if there is none. It runs on the event loop.
@@ -167,8 +167,8 @@ func (m *member) isNew(k *groupKind) bool {
 // A node that is down, or has started again since it published its build, may have been rolled back. So the group waits for it. A new group does not:
 // its members were just chosen among the nodes that run.
 func (m *member) nextBehavior() int {
-	h, k := m.host, m.applyState.kind.Load()
-	if k == nil || k.definition == nil || k.definition.Behavior() <= k.behavior || h.build == nil || m.applyState.sealed.Load() != 0 {
+	h, k := m.host, m.applier.Kind()
+	if k == nil || k.Definition == nil || k.Definition.Behavior() <= k.Behavior || h.build == nil || m.applier.Sealed() != 0 {
 		return 0
 	}
 	common, builds := h.build.Behavior(m.spec.Type), h.builds()
@@ -179,7 +179,7 @@ func (m *member) nextBehavior() int {
 		}
 		common = min(common, p.Behavior(m.spec.Type))
 	}
-	if common <= k.behavior || !m.reachesRules(rsm.DeployRules) {
+	if common <= k.Behavior || !m.reachesRules(rsm.DeployRules) {
 		return 0
 	}
 	for _, node := range m.peers {
@@ -208,45 +208,29 @@ func (m *member) firstFields() []string {
 
 // addBuildItem puts an rsm.ItemBuild ahead of the proposals that wait, if the group is new or can switch its behavior.
 func (m *member) addBuildItem() {
-	k := m.applyState.kind.Load()
-	if k.definition == nil || m.host.build == nil || m.applyState.switching.Load() {
+	k := m.applier.Kind()
+	if k.Definition == nil || m.host.build == nil || m.switching.Load() {
 		return
 	}
 	var fields []string
-	if m.isNew(k) && !k.evaluates() && m.reachesRules(rsm.DeployRules) {
+	if m.isNew(k) && !k.Evaluates() && m.reachesRules(rsm.DeployRules) {
 		fields = m.firstFields()
 	}
 	behavior := m.nextBehavior()
 	if behavior == 0 && len(fields) == 0 || len(m.waiting) == 0 || m.waiting[0].item.Kind == rsm.ItemEndUnused { // that counts only as the first item
 		return
 	}
-	m.applyState.switching.Store(true)
-	m.waiting = slices.Insert(m.waiting, 0, proposal{member: m, item: rsm.BuildItem(behavior, fields), done: func([]byte, error) { m.applyState.switching.Store(false) }})
+	m.switching.Store(true)
+	m.waiting = slices.Insert(m.waiting, 0, proposal{member: m, item: rsm.BuildItem(behavior, fields), done: func([]byte, error) { m.switching.Store(false) }})
 }
 
 // checkLearners returns an error if a new member could not follow the group's behavior. It would stop, perhaps just after it got its vote.
 func (m *member) checkLearners(added []consensus.Member) error {
-	builds, k := m.host.mixedBuilds(), m.applyState.kind.Load()
+	builds, k := m.host.mixedBuilds(), m.applier.Kind()
 	for _, l := range added {
-		if p, ok := builds.Of(ident.NodeID(l.Node)); ok && k != nil && p.Behavior(m.spec.Type) < k.behavior {
-			return fmt.Errorf("group %q has switched to behavior %d, which the build %s of node %s lacks: it gets a member when it runs a newer one", m.spec.Name, k.behavior, p.ID(), p.Name)
+		if p, ok := builds.Of(ident.NodeID(l.Node)); ok && k != nil && p.Behavior(m.spec.Type) < k.Behavior {
+			return fmt.Errorf("group %q has switched to behavior %d, which the build %s of node %s lacks: it gets a member when it runs a newer one", m.spec.Name, k.Behavior, p.ID(), p.Name)
 		}
 	}
 	return nil
-}
-
-// reportUnknownFields reports the fields that a state machine has lost with its restore. That stays reported when a later snapshot lacks them.
-func (m *member) reportUnknownFields() {
-	s := &m.applyState.state
-	unknown, missing := s.UnknownFields()
-	// Before its first batch, a group has only what the constructor gave it. The time alone does not tell: it stays while the leader's clock is behind.
-	if len(unknown) == 0 || s.Time == m.spec.Created && s.Rules < rsm.DeployRules && !m.spec.Loaded {
-		return
-	}
-	detail := strings.Join(unknown, ", ")
-	if len(missing) > 0 {
-		detail += " (and not " + strings.Join(missing, ", ") + ")"
-	}
-	m.host.troubles.set(m, FieldsDropped, detail)
-	m.host.limited.Log(slog.LevelWarn, "fields "+m.spec.Type, "a snapshot has fields that this build lacks; the next snapshot drops them", "group", m.spec.Name, "type", m.spec.Type, "fields", detail)
 }

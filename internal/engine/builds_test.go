@@ -132,7 +132,7 @@ func TestHazard173_CommandsAndTimersWaitForTheBuildsOfAllMembers(t *testing.T) {
 		t.Fatalf("the timer has fired: the sum is %d", n)
 	}
 	p.publish(behavingBuild(2, "ring"), 1)
-	p.eventually("the timer fires", func() bool { return p.host(1).member(g1).applyState.timerCount.Load() == 0 })
+	p.eventually("the timer fires", func() bool { return p.host(1).member(g1).applier.TimerCount() == 0 })
 	if n := p.call("ring"); n != 6 {
 		t.Fatalf("the sum is %d", n)
 	}

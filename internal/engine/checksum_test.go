@@ -8,62 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
-
-// A member is stopped only if the others are a majority that agrees.
-func TestHazard57_OnlyAMajorityIsRight(t *testing.T) {
-	three := consensus.Configuration{Voters: []consensus.Member{{ID: 1}, {ID: 2}, {ID: 3}}, Learners: []consensus.Member{{ID: 4}}}
-	two := consensus.Configuration{Voters: three.Voters[:2]}
-	a := func(member consensus.MemberID, program, sum uint64) checksum {
-		return checksum{member: member, index: 5, program: program, sum: sum}
-	}
-	for name, c := range map[string]struct {
-		config  consensus.Configuration
-		answers []checksum
-		want    finding
-		common  uint64
-	}{
-		"all equal":                      {three, []checksum{a(1, 1, 7), a(2, 1, 7), a(3, 1, 7)}, majority, 7},
-		"one differs":                    {three, []checksum{a(1, 1, 8), a(2, 1, 7), a(3, 1, 7)}, majority, 7},
-		"one is missing":                 {three, []checksum{a(1, 1, 7), a(2, 1, 7)}, majority, 7},
-		"the missing one decides":        {three, []checksum{a(1, 1, 7), a(2, 1, 8)}, undecided, 7},
-		"all differ":                     {three, []checksum{a(1, 1, 7), a(2, 1, 8), a(3, 1, 9)}, divided, 7},
-		"two of two differ":              {two, []checksum{a(1, 1, 7), a(2, 1, 8)}, divided, 7},
-		"a learner is no voter":          {three, []checksum{a(1, 1, 7), a(4, 1, 7)}, undecided, 7},
-		"other programs":                 {three, []checksum{a(1, 1, 7), a(2, 2, 8), a(3, 3, 9)}, undecided, 7},
-		"another program and the same":   {three, []checksum{a(1, 1, 7), a(2, 2, 7), a(3, 3, 7)}, undecided, 7},
-		"a difference within a program":  {three, []checksum{a(1, 1, 7), a(2, 1, 8), a(3, 2, 7)}, divided, 7},
-		"a majority within one program":  {three, []checksum{a(1, 2, 8), a(2, 1, 7), a(3, 1, 7)}, majority, 7},
-		"a removed member says anything": {two, []checksum{a(3, 1, 9), a(1, 1, 7), a(2, 1, 7)}, majority, 7},
-	} {
-		if common, f := judge(&c.config, c.answers); f != c.want || common.sum != c.common {
-			t.Errorf("%s: %d with %d, want %d with %d", name, f, common.sum, c.want, c.common)
-		}
-	}
-}
-
-func TestCommandsSinceStatesWereEqual(t *testing.T) {
-	c := commandsRun{after: 1}
-	for _, step := range []struct {
-		names        []string
-		index, equal uint64
-		want         string
-	}{
-		{[]string{"b", "a"}, 10, 0, "{1 10 [a b]}"},
-		{[]string{"a", "c"}, 20, 0, "{1 20 [a b c]}"},
-		{[]string{"d"}, 30, 20, "{20 30 [d]}"},
-		{nil, 40, 20, "{20 40 [d]}"}, // at 30 they were not equal, or a message was lost
-		{nil, 50, 40, "{40 50 []}"},
-	} {
-		if c.add(step.names, step.index, step.equal); fmt.Sprint(c) != step.want {
-			t.Fatalf("at %d: %v, want %s", step.index, c, step.want)
-		}
-	}
-}
 
 // slip is a state that a faulty command gives other values on other members.
 type slip struct{ Values map[string]int64 }
@@ -96,7 +45,7 @@ func (c *cluster) addSlips(s slips) {
 	c.add(g1, "slip", config, 1, 2, 3)
 	c.eventually("the group follows the rules for checksums", func() bool {
 		must[group.None](c.t)(s.set.Call(c.t.Context(), caller{c}, "g7"))
-		return c.host(1).member(g1).applyState.rules.Load() >= rsm.ChecksumRules
+		return c.host(1).member(g1).applier.Rules() >= rsm.ChecksumRules
 	})
 }
 
@@ -104,8 +53,9 @@ func (c *cluster) addSlips(s slips) {
 func (c *cluster) checkSoon() {
 	if m := c.host(c.leader(g1)).member(g1); m != nil {
 		m.loop.callWait(func() {
-			if m.running() && m.audit != nil {
-				m.audit.asked, m.audit.checked = false, 0
+			if m.running() && m.audit != nil && m.audit.IdleFor(m.appliedAt, m.loop.now()) >= m.idleBeforeChecksum() { // so the last check has had time
+				m.audit.Audit = audit.New(m.term, 0, 0)
+				m.audit.IdleSince(m.appliedAt, 0)
 				if m.core.Asleep() {
 					m.core.Wake()
 					m.loop.touch(m)
@@ -207,10 +157,9 @@ func TestQueriesDoNotWaitForAChecksum(t *testing.T) {
 	done := make(chan error, 1)
 	c.host(1).propose(g1, rsm.Item{Kind: rsm.ItemChecksum, Body: number(0)}, func(_ []byte, err error) { done <- err })
 	<-writing
-	if mu := &c.host(1).member(g1).applyState.machineMu; !mu.TryRLock() {
+	read := false
+	if c.host(1).member(g1).applier.TryRead(func(*rsm.State) { read = true }); !read {
 		t.Error("the state cannot be read")
-	} else {
-		mu.RUnlock()
 	}
 	written <- true
 	if err := <-done; err != nil {

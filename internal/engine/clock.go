@@ -28,12 +28,12 @@ func (h *Host) ClockAhead() time.Duration { return h.clock.Wrong() }
 
 // stamp returns the time for the batches that the leader proposes now.
 func (m *member) stamp() int64 {
-	return m.stamper.Stamp(&m.host.clock, m.core, m.applyState.time.Load(), m.loop.now(), m.host.exec.Now)
+	return m.stamper.Stamp(&m.host.clock, m.core, m.applier.Time(), m.loop.now(), m.host.exec.Now)
 }
 
 // timeIsOld reports whether the group's last time is long ago. A leader that cannot set it yet must not serve: what a command
 // begins by such a time, for example a lease, would be over as soon as the leader hears other clocks.
 func (m *member) timeIsOld() bool {
-	last := m.applyState.time.Load()
+	last := m.applier.Time()
 	return last != 0 && m.host.Now().UnixNano()-last > int64(liveness.ClockTolerance)
 }

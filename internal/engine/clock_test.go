@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 const year = int64(365 * 24 * time.Hour)
@@ -159,7 +160,7 @@ func TestHazard58_ALeaderThatKnowsNoTimeWaits(t *testing.T) {
 	c.logTime(g1)
 	h := c.host(c.leader(g1))
 	for range 100 { // a heartbeat may come between the steps
-		h.member(g1).applyState.time.Store(time.Now().Add(-time.Hour).UnixNano())
+		h.member(g1).changeState(func(s *rsm.State) { s.Time = time.Now().Add(-time.Hour).UnixNano() })
 		h.clock.Follow(h.exec.Monotonic(), time.Now().UnixNano(), nil, 0)
 		if _, err := h.leading(g1); errors.Is(err, ErrNotLeader) {
 			c.logTime(g1) // it serves after the next heartbeat

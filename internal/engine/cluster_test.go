@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/buffer"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -275,7 +277,7 @@ func (c *cluster) leader(g ident.GroupID) ident.NodeID {
 				}
 			}
 		}
-		return leader != 0 && (m == nil || m.applyState.kind.Load() != nil)
+		return leader != 0 && (m == nil || m.applier.Kind() != nil)
 	})
 	return leader
 }
@@ -447,3 +449,25 @@ func (c *cluster) query(g ident.GroupID) uint64 {
 
 // command returns the sequence of the nth command of a session in a slot.
 func command(n, slot uint64) uint64 { return n<<rsm.SlotBits | slot }
+
+// changeState changes the state of only this member, and waits until that is published.
+func (m *member) changeState(change func(*rsm.State)) {
+	done := make(chan struct{})
+	m.applier.Do(func(w *applier.Worker) { change(w.State()); w.Publish(); close(done) })
+	<-done
+}
+
+// overdue moves the first timer far into the past.
+func overdue(s *rsm.State) {
+	first := *slices.Collect(s.Timers.All())[0]
+	first.At = 1
+	if err := s.Timers.Set(&first); err != nil {
+		panic(err)
+	}
+}
+
+// applierHas reports whether the apply worker has got the entry at an index.
+func (m *member) applierHas(index uint64) (has bool) {
+	m.loop.callWait(func() { has = m.handedOver >= index })
+	return has
+}

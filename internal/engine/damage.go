@@ -3,12 +3,9 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"io"
-	"sync/atomic"
-
-	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -38,10 +35,10 @@ func markedError(why string) error {
 
 // failForGood stops a member, also for later starts of the node. It runs on the event loop.
 func (m *member) failForGood(why string) {
-	m.differs.Store(&why)
+	m.disk.SetDiffers(why)
 	m.fail(markedError(why))
 	m.host.snapshotWorkers.Push(func() bool {
-		if err := m.saveRecord(); err != nil && !errors.Is(err, errDestroyed) {
+		if err := m.saveRecord(); err != nil && !errors.Is(err, durable.ErrDestroyed) {
 			m.host.log.Error("it was not saved that a member is damaged: it will start again with the node", "group", m.spec.Name, "error", err)
 		}
 		return false
@@ -102,7 +99,7 @@ func (h *Host) trustIn(spec *Spec) Trust {
 // MarkSetBack marks members as set back, durably, and returns how many. Unless all is true, it spares those that have a log. Call it
 // before Resume.
 func (h *Host) MarkSetBack(x *exec.Scope, all bool) (int, error) {
-	return h.rewriteRecords(x, func(r *record) bool {
+	return h.disk.RewriteRecords(x, func(r *durable.Record) bool {
 		if _, logged := h.wal.Load(wal.Member{Group: uint64(r.Group), ID: uint64(r.Member)}); r.Differs != nil || logged && !all {
 			return false
 		}
@@ -113,62 +110,9 @@ func (h *Host) MarkSetBack(x *exec.Scope, all bool) (int, error) {
 
 // AcceptSetBack removes those marks, and returns how many. The members go on with what they have. Call it before Resume.
 func (h *Host) AcceptSetBack(x *exec.Scope) (int, error) {
-	return h.rewriteRecords(x, func(r *record) bool {
+	return h.disk.RewriteRecords(x, func(r *durable.Record) bool {
 		marked := r.Differs != nil && *r.Differs == setBackMark
 		r.Differs = nil
 		return marked
 	})
-}
-
-// parallelRewrites is how many records share a transaction of the store.
-const parallelRewrites = 512
-
-// rewriteRecords saves the records for which change returns true. It skips damaged ones: Start writes those again.
-func (h *Host) rewriteRecords(x *exec.Scope, change func(*record) bool) (int, error) {
-	stored, err := store.Members(h.store)
-	if err != nil {
-		return 0, err
-	}
-	var changed []record
-	for i := range stored {
-		var r record
-		if stored[i].Err == nil && msgpack.Unmarshal(stored[i].Record, &r) == nil && change(&r) {
-			changed = append(changed, r)
-		}
-	}
-	return len(changed), x.Each(len(changed), parallelRewrites, func(i int) error { return h.save(&changed[i]) })
-}
-
-// explainByDamage replaces the error of a reader that did not understand a snapshot, if the rest of the body shows that it is damaged. Only
-// its last bytes fail the checksum.
-func explainByDamage(err error, body io.Reader) error {
-	if _, damage := io.Copy(io.Discard, body); errors.Is(damage, store.ErrCorrupt) {
-		return damage
-	}
-	return err
-}
-
-// damageNoter remembers whether a snapshot was found damaged while somebody else read it.
-type damageNoter struct {
-	io.Reader
-	damage atomic.Bool
-}
-
-func (r *damageNoter) Read(b []byte) (int, error) {
-	n, err := r.Reader.Read(b)
-	if errors.Is(err, store.ErrCorrupt) {
-		r.damage.Store(true)
-	}
-	return n, err
-}
-
-// replaceSnapshot is called when the snapshot of a member in memory is damaged. Its state is intact, so it writes another one.
-func (m *member) replaceSnapshot() {
-	if m.snapshotDamaged.Swap(true) {
-		return
-	}
-	m.host.log.Error("a member's snapshot is damaged; it is written again from memory", "group", m.spec.Name)
-	m.enqueueTask(applyTask{do: func() {
-		m.applyState.wanted = append(m.applyState.wanted, func(error) { m.snapshotDamaged.Store(false) })
-	}})
 }

@@ -148,7 +148,7 @@ func TestHazard140_ALeaderWritesADamagedSnapshotAgain(t *testing.T) {
 		m := h.member(g1)
 		applied, _, _ := h.Applied(g1)
 		c.eventually("the log is compacted", func() bool {
-			m.enqueueTask(applyTask{do: func() { m.applyState.wanted = append(m.applyState.wanted, func(error) {}) }})
+			m.applier.WantSnapshot(func(error) {})
 			logged, _ := h.wal.Load(m.walKey())
 			return logged.Base >= applied
 		})

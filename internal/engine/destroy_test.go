@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -56,9 +57,9 @@ func TestDestroyIsTriedAgain(t *testing.T) {
 // A member may be destroyed before its event loop has it. Then it never runs.
 func TestMemberDestroyedWhileItLoadsNeverRuns(t *testing.T) {
 	h := newByHand(t)
-	m := h.newMember(record{Spec: oneOfThree})
+	m := h.newMember(durable.Record{Spec: oneOfThree})
 	m.info.Store(&Info{Group: g1})
-	fresh, err := m.load(consensus.Start{}, false)
+	fresh, err := m.load(consensus.Start{}, nil, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,8 +11,6 @@ import (
 var (
 	// ErrNotLeader is returned when the member that was asked does not lead its group.
 	ErrNotLeader error = rsm.NotProposed("this member does not lead the group: ask the leader")
-	// ErrTransferring is returned while the leadership is being transferred.
-	ErrTransferring error = rsm.NotProposed("the group is changing its leader: try again")
 	// ErrRemoved is returned by a group that is being removed, or does not serve yet.
 	ErrRemoved = rsm.ErrRemoved
 	// ErrEnded is returned by a group that has ended itself. The command was not applied in it, and never will be. It
@@ -25,13 +23,8 @@ var (
 	ErrCommandNotDeployed error = &notDeployedError{group.ErrUnknownOperation}
 	ErrTypeNotDeployed    error = &notDeployedError{group.ErrUnknownType}
 
-	// ErrLeadershipLost is returned for a command whose leader was deposed, or whose member stopped, before the command
-	// was committed. The next leader may still commit it.
-	ErrLeadershipLost = errors.New("the leadership was lost before the command was committed: repeat it with its command id")
 	// ErrTransferAborted is returned when a transfer of leadership did not finish in time, or another member was elected.
 	ErrTransferAborted = errors.New("the leadership was not transferred: the new leader has not caught up or does not answer")
-	// ErrStopped is returned by a member or host that is shutting down.
-	ErrStopped = errors.New("stopped: ask another node")
 	// ErrGroupExists is returned when the host already has a member of the group.
 	ErrGroupExists = errors.New("this node already hosts a member of the group")
 	// ErrMalformed is returned for bytes that do not follow their format.

@@ -3,13 +3,12 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/rsm"
-	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // The leader of an object has one entry under way at a time. When its whole log is committed, the apply worker evaluates the commands
@@ -19,29 +18,12 @@ import (
 // So no result is computed from a state that is not committed, and nothing must be taken back if an entry is refused or lost. Callers get their
 // answers, errors too, only when the entry is applied. An entry that is not the next one after its evaluation is void, see rsm.State.Apply.
 
-// groupKind says how a group's commands run.
-type groupKind struct {
-	definition       typed.Definition // nil for raw machines
-	translates       bool             // see rsm.State.MayTranslate
-	object, pristine bool             // as in rsm.State
-	behavior         int              // likewise
-}
-
-// evaluates reports whether the group is an object, or should become one.
-func (k *groupKind) evaluates() bool {
-	if k.object || k.definition == nil {
-		return k.object
-	}
-	wanted, _ := k.definition.Object()
-	return wanted
-}
-
 // evaluation stands for one that the apply worker was asked for.
 type evaluation struct{ items []rsm.Item }
 
 // reachesRules reports whether the group follows a version of the rules, or will with its next entry.
 func (m *member) reachesRules(version uint8) bool {
-	return m.applyState.rules.Load() >= uint32(version) || m.nextRules() >= version
+	return m.applier.Rules() >= uint32(version) || m.nextRules() >= version
 }
 
 // awaitsState reports whether a leader's commands must wait for the apply worker or for a commit. Either touches the member again.
@@ -49,21 +31,21 @@ func (m *member) awaitsState() bool {
 	if m.core.Role() != consensus.Leader {
 		return false // they are refused
 	}
-	k := m.applyState.kind.Load()
+	k := m.applier.Kind()
 	if k == nil || m.evaluation != nil || m.awaitsRelease() {
 		return true
 	}
-	return k.evaluates() && (k.object || !m.tooLarge && m.reachesRules(rsm.DeployRules)) && max(m.handedOver, m.appliedAt) < m.core.LastIndex()
+	return k.Evaluates() && (k.Object || !m.tooLarge && m.reachesRules(rsm.DeployRules)) && max(m.handedOver, m.appliedAt) < m.core.LastIndex()
 }
 
 // evaluate takes care of the waiting commands, unless the group must run them as a state machine.
 func (m *member) evaluate() bool {
-	k := m.applyState.kind.Load()
-	if !k.object && (!k.evaluates() || m.tooLarge) {
+	k := m.applier.Kind()
+	if !k.Object && (!k.Evaluates() || m.tooLarge) {
 		return false
 	}
-	if !k.object && !m.reachesRules(rsm.DeployRules) {
-		if !k.pristine || m.host.knowsOlderNode(rsm.DeployRules) {
+	if !k.Object && !m.reachesRules(rsm.DeployRules) {
+		if !k.Pristine || m.host.knowsOlderNode(rsm.DeployRules) {
 			return false // it switches once all nodes can
 		}
 		// The fleet is new and has not heard all its nodes yet. Commands that were written for an object must not run on all members meanwhile.
@@ -85,18 +67,15 @@ func (m *member) evaluate() bool {
 		e.items[i] = m.waiting[i].item
 	}
 	m.evaluation = e
-	m.enqueueTask(applyTask{do: func() {
-		a := &m.applyState
-		m.guardShape()
-		done, err := a.state.EvaluateUnder(rules, now, e.items, m.hooks != nil && m.hooks.OnCommand != nil)
-		a.publish()
-		m.reportDrift()
-		if offers := m.offersFor(e.items, done, err); offers != nil {
+	m.applier.Do(func(w *applier.Worker) {
+		m.guardShape(w.State())
+		done, err := w.Evaluate(rules, now, e.items)
+		if offers := m.offersFor(w.State(), e.items, done, err); offers != nil {
 			m.loop.call(func() { m.passOn(e, offers) })
 			return
 		}
 		m.loop.call(func() { m.evaluated(e, done, err) })
-	}})
+	})
 	return true
 }
 
@@ -117,7 +96,7 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, err error) {
 	}
 	if err != nil {
 		m.tooLarge = true
-		m.host.troubles.set(m, NotAnObject, err.Error())
+		m.host.troubles.Set(&m.spec, NotAnObject, err.Error())
 		return
 	}
 	if m.fenced != 0 || done.Entry == nil {
@@ -128,7 +107,7 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, err error) {
 		return
 	}
 	for _, run := range done.Runs {
-		m.logPanic(run.Err)
+		m.applier.LogPanic(run.Err)
 	}
 	m.traffic.Add(m.loop.now(), done.Items, 0)
 	n := done.Items
@@ -148,21 +127,4 @@ func (m *member) refuseWaiting(err error) {
 		m.waiting[i].done(nil, err)
 	}
 	m.waiting = nil
-}
-
-// becameObject runs on the apply worker after the entry that made the group an object.
-func (m *member) becameObject() {
-	a := &m.applyState
-	a.comparable.Store(false) // each change has a checksum
-	m.host.troubles.set(m, NotAnObject, "")
-	if !a.state.Pristine() {
-		a.wanted = append(a.wanted, func(error) {}) // so that no later build runs the commands in the log again
-	}
-}
-
-// logPanic logs the stack if a command or query of an object has panicked.
-func (m *member) logPanic(err error) {
-	if p, ok := err.(*rsm.Panic); ok {
-		m.host.limited.Log(slog.LevelError, "panic "+m.spec.Type+" "+p.Operation, "an operation panicked; only its call fails", "group", m.spec.Name, "operation", p.Operation, "panic", p.Value, "stack", string(p.Stack))
-	}
 }

@@ -20,6 +20,6 @@ func TestTheEntryThatMakesAnObjectMayAskForAChecksum(t *testing.T) {
 	if err := <-answer; err != nil {
 		t.Fatal(err)
 	}
-	c.eventually("the group is an object", func() bool { return c.host(1).member(g1).applyState.kind.Load().object })
+	c.eventually("the group is an object", func() bool { return c.host(1).member(g1).applier.Kind().Object })
 	c.command(g1, behavingCommand("step"))
 }

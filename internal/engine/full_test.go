@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
@@ -177,7 +178,7 @@ func TestASmallDiskCostsFewSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n, most := snapshots.Load()-before, 2+int64(time.Since(began)/snapshotRetry); n > most {
+	if n, most := snapshots.Load()-before, 2+int64(time.Since(began)/applier.SnapshotRetry); n > most {
 		t.Errorf("%d snapshots for 50 small commands, want %d at most", n, most)
 	}
 }
@@ -203,7 +204,7 @@ func TestTimersLeaveAFullDiskAlone(t *testing.T) {
 	due := func(g ident.GroupID) (acts bool) {
 		m := c.host(1).member(g)
 		m.loop.callWait(func() {
-			m.applyState.nextTimer.Store(1) // long ago
+			m.changeState(overdue)
 			m.loop.members.VisitAt(&m.place, 0)
 			m.loop.visitDue()
 			if !m.core.Asleep() {

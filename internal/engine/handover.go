@@ -13,7 +13,6 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
-	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // A leader whose build cannot serve a call hands the group over to a voter whose build can, and the caller's node tries again there. The leader first
@@ -54,9 +53,9 @@ func (m *member) ownHandovers() *handovers {
 }
 
 // offerFor returns who else may run operations that have failed here. It returns nil if the build is not the cause, or if no other one would help. If
-// cause is not 0, the offer is a guess with that cause. The caller holds machineMu.
-func (m *member) offerFor(operations []string, cause uint64) *offer {
-	h, s := m.host, &m.applyState.state
+// cause is not 0, the offer is a guess with that cause.
+func (m *member) offerFor(s *rsm.State, operations []string, cause uint64) *offer {
+	h := m.host
 	own, info := h.ownType(m.spec.Type), m.info.Load()
 	if own == nil || info.config == nil || len(operations) == 0 || s.Withheld() == nil && h.builds().Empty() {
 		return nil
@@ -132,7 +131,7 @@ func (m *member) handingOver() error {
 }
 
 // offersFor returns the offers for the items of an evaluation, by their positions. It runs on the apply worker.
-func (m *member) offersFor(items []rsm.Item, done *rsm.Evaluation, failure error) (offers map[int]*offer) {
+func (m *member) offersFor(s *rsm.State, items []rsm.Item, done *rsm.Evaluation, failure error) (offers map[int]*offer) {
 	if failure != nil {
 		done = &rsm.Evaluation{Items: len(items)}
 	} else if len(done.Runs) == 0 {
@@ -147,7 +146,7 @@ func (m *member) offersFor(items []rsm.Item, done *rsm.Evaluation, failure error
 		key := fmt.Sprintf("%q", operations)
 		o, seen := found[key]
 		if !seen {
-			o = m.offerFor(operations, 0)
+			o = m.offerFor(s, operations, 0)
 			found[key] = o
 		}
 		if o != nil {
@@ -196,16 +195,6 @@ func AnsweredElsewhere(err error) bool {
 	return is
 }
 
-// explainQuery marks the error of a query if another voter may answer it. The caller holds machineMu.
-func (m *member) explainQuery(q []byte, err error) error {
-	if err != nil {
-		if o := m.offerFor([]string{typed.Operation(q)}, 0); o != nil {
-			return &elsewhereError{err, m, o}
-		}
-	}
-	return err
-}
-
 // handOverFor takes the error of a query that was asked at the leader. It hands the group over if that may help.
 func handOverFor(err error) error {
 	e, is := errors.AsType[*elsewhereError](err)
@@ -213,7 +202,7 @@ func handOverFor(err error) error {
 		return err
 	}
 	e.member.loop.call(func() {
-		if !e.member.unloaded.Load() {
+		if !e.member.applier.Unloaded() {
 			e.member.handOver(e.offer)
 		}
 	})

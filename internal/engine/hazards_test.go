@@ -26,13 +26,13 @@ func TestHazard27_SnapshotForADestroyedMember(t *testing.T) {
 	if err := h.Start(spec); err != nil {
 		t.Fatal(err)
 	}
-	meta := spec.initialMeta()
+	meta := spec.InitialMeta()
 	meta.Index, meta.Term = 10, 5
 	header := binary.LittleEndian.AppendUint64(nil, uint64(g1))
 	header = consensus.AppendMessage(header, &consensus.Message{Kind: consensus.MsgSnapshot, From: 2, To: 1, Term: 5, Snapshot: &meta})
-	var a applyState
-	a.init(rsm.Identity{}, quick, consensus.SnapshotMeta{Index: 10}, 0)
-	body := append(a.state.Head(), number(100)...)
+	var state rsm.State
+	state.Init(rsm.Identity{}, quick, 10, 0)
+	body := append(state.Head(), number(100)...)
 
 	r, w := io.Pipe()
 	received := make(chan error, 1)

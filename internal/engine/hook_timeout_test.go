@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
@@ -57,7 +59,9 @@ func TestALocalQueryWaitsNoLongerThanItMay(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", quick, 1)
 	m := c.host(c.leader(g1)).member(g1)
-	m.applyState.machineMu.Lock()
+	held, goOn := make(chan struct{}), make(chan struct{})
+	m.applier.Do(func(*applier.Worker) { close(held); <-goOn })
+	<-held
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { _, err := c.host(1).QueryLocal(ctx, g1, nil); ended <- err }()
@@ -70,13 +74,14 @@ func TestALocalQueryWaitsNoLongerThanItMay(t *testing.T) {
 	}
 	// Abandoned queries leave a limited number of goroutines, even if the command never ends.
 	var err error
-	for range 2 * maxReaders {
+	for range 2 * applier.MaxReaders {
 		_, err = c.host(1).QueryLocal(ctx, g1, nil)
 	}
 	if !errors.Is(err, group.ErrOverloaded) {
-		t.Errorf("after %d queries: %v", 2*maxReaders, err)
+		t.Errorf("after %d queries: %v", 2*applier.MaxReaders, err)
 	}
-	m.applyState.machineMu.Unlock()
+	close(goOn)
+	c.eventually("the worker has gone on", func() bool { return m.applier.Read(func(*rsm.State) error { return nil }) == nil })
 	if _, err := c.host(1).QueryLocal(t.Context(), g1, nil); err != nil {
 		t.Error(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
@@ -110,7 +111,7 @@ func (c *cluster) awaitElected(g ident.GroupID) {
 	c.t.Helper()
 	c.eventually("the leader has called OnElected", func() bool {
 		m := c.host(c.leader(g)).member(g)
-		told, _ := betweenEntries(c.t.Context(), m, func() (bool, error) { return m.applyState.leading, nil })
+		told, _ := applier.Between(c.t.Context(), &m.applier, func(w *applier.Worker) (bool, error) { return w.Leads(), nil })
 		return told
 	})
 }

@@ -19,8 +19,11 @@ import (
 	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/deaths"
 	"github.com/raftfleet/raftfleet/internal/effects"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/engine/streams"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -106,7 +109,6 @@ type Host struct {
 	transport     Transport
 	types         map[string]group.Type
 	hooks         map[string]*group.Hooks
-	caller        group.Caller
 	log           *slog.Logger
 	limited       *loglimit.Log // for what thousands of groups may log at the same time
 	exec          exec.Exec
@@ -123,10 +125,8 @@ type Host struct {
 	startsAtOnce  int // see turnOf
 	startInterval time.Duration
 	memberMemory  int64
-	watchedBytes  *share.Bound
 	onChange      func(Info)
 	onElected     func(Info)
-	onErrands     func(g ident.GroupID, name, typeName string)
 	cut           atomic.Uint64
 	onDiskFailure func(error)
 	onSynced      func(ident.NodeID, uint64, uint64)
@@ -166,31 +166,28 @@ type Host struct {
 
 	lastConfig atomic.Pointer[decodedConfig] // see decodeConfig
 
-	peers        *liveness.Peers
-	stalled      atomic.Bool // diskStalled at the last heartbeat, so that calls need not read the clock
-	speed        liveness.Speed
-	mayLead      atomic.Pointer[func(ident.NodeID) bool] // see SetMayLead
-	gone         func(node uint64) bool                  // peers.Gone, bound once for all members
-	behind       liveness.Behind
-	roster       roster
-	agenda       agenda
-	pressure     memoryPressure
-	committing   atomic.Int64 // see maxCommitting
-	clock        liveness.Clock
-	failed       atomic.Bool // the disk failed
-	loads        atomic.Int64
-	troubles     troubles
-	failedTimers atomic.Int64
-	refused      refusedTimers
-	shortage     shortage
-	saving       atomic.Int64 // shares of the members that wait for a snapshot, see maxSaving
-	loadTime     atomic.Int64 // ns
+	peers    *liveness.Peers
+	stalled  atomic.Bool // diskStalled at the last heartbeat, so that calls need not read the clock
+	speed    liveness.Speed
+	mayLead  atomic.Pointer[func(ident.NodeID) bool] // see SetMayLead
+	gone     func(node uint64) bool                  // peers.Gone, bound once for all members
+	behind   liveness.Behind
+	roster   roster
+	agenda   agenda
+	pressure memoryPressure
+	disk     durable.Disk
+	appliers applier.Node
+	clock    liveness.Clock
+	failed   atomic.Bool // the disk failed
+	loads    atomic.Int64
+	troubles trouble.Table
+	shortage shortage
+	saving   atomic.Int64 // shares of the members that wait for a snapshot, see maxSaving
+	loadTime atomic.Int64 // ns
 	// unloadedBytes is about how much memory the members needed that were unloaded since returnMemory has returned memory, less those
 	// that came since.
 	unloadedBytes atomic.Int64
-	// storeFull is when the last write to the store found a full disk (monotonic), 0 if it did not.
-	storeFull atomic.Int64
-	freeing   freeingMembers
+	freeing       freeingMembers
 }
 
 // NewHost returns a host without members. Resume starts those in the store.
@@ -217,12 +214,11 @@ func NewHost(c HostConfig) (*Host, error) {
 		c.Rand = rand.IntN
 	}
 	h := &Host{
-		node: c.Node, wal: c.Log, store: c.Store, transport: c.Transport, log: c.Logger, limited: loglimit.New(c.Logger), caller: c.Caller, exec: c.Exec, rand: c.Rand,
+		node: c.Node, wal: c.Log, store: c.Store, transport: c.Transport, log: c.Logger, limited: loglimit.New(c.Logger), exec: c.Exec, rand: c.Rand,
 		manual: c.Manual, tune: c.Tune, rules: c.Rules, program: c.Program, build: c.Build, builds: c.Builds, saveOnClose: c.SaveOnClose, tick: c.Tick, memberMemory: c.MemberMemory,
-		onChange: c.OnChange, onElected: c.OnElected, onErrands: c.OnErrands, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
+		onChange: c.OnChange, onElected: c.OnElected, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
 		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), members: make(map[ident.GroupID]*member),
 		loading: make(map[ident.GroupID][]loadWaiter), loadWorkers: workers.NewPool(),
-		watchedBytes: share.New(watch.MaxBytes),
 		applyWorkers: workers.NewPool(), snapshotWorkers: workers.NewPool(), streams: streams.NewLimiter(c.Exec),
 		peers: liveness.NewPeers(c.Node), roster: roster{active: make(map[ident.GroupID]*member)},
 	}
@@ -241,6 +237,13 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.calls = running.New(running.Limits{Every: h.stuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: h.spawn, Rand: h.rand, Log: h.limited})
+	h.disk = durable.Disk{Store: h.store, Log: h.wal, Exec: h.exec, Workers: h.snapshotWorkers, Manual: h.manual, OnFailure: h.diskFailed}
+	h.appliers = applier.Node{
+		Exec: h.exec, Manual: h.manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
+		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: h.stuckAfter, HookPatience: 100 * h.tick,
+		Disk: &h.disk, Troubles: &h.troubles, Effects: h.effects, Caller: c.Caller, Watched: share.New(watch.MaxBytes),
+		Rules: h.rules, FleetRules: h.fleetRules, SavesAtClose: h.closeSaves.Load, OnErrands: c.OnErrands, HandOver: handOverFor,
+	}
 	for i := range c.Loops {
 		h.loops = append(h.loops, newLoop(h, i))
 	}
@@ -323,11 +326,11 @@ func (h *Host) Close() {
 		h.failLoad(g, ErrStopped)
 	}
 	for _, m := range members {
-		m.stopLeading()
+		m.applier.StopLeading()
 	}
 	h.saveApplied(members)
 	for _, m := range members {
-		m.stopApplying()
+		m.applier.Stop()
 	}
 	if h.manual {
 		for h.StepApply() || h.StepSnapshots() {

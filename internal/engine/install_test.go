@@ -17,13 +17,13 @@ import (
 // sendSum sends a host the snapshot of a sum, as from member 2 on node 8.
 func sendSum(t *testing.T, h *Host, spec Spec, index, n uint64) {
 	t.Helper()
-	var a applyState
-	a.init(rsm.Identity{}, quick, consensus.SnapshotMeta{Index: index}, 0)
-	meta := spec.initialMeta()
+	var state rsm.State
+	state.Init(rsm.Identity{}, quick, index, 0)
+	meta := spec.InitialMeta()
 	meta.Index, meta.Term = index, 5
 	header := binary.LittleEndian.AppendUint64(nil, uint64(spec.Group))
 	header = consensus.AppendMessage(header, &consensus.Message{Kind: consensus.MsgSnapshot, From: 2, To: 1, Term: 5, Snapshot: &meta})
-	if err := h.Snapshot(8, header, bytes.NewReader(append(a.state.Head(), number(n)...))); err != nil {
+	if err := h.Snapshot(8, header, bytes.NewReader(append(state.Head(), number(n)...))); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -76,13 +76,14 @@ func (f *frugal) Restore(r io.Reader) error {
 
 // There may be too little memory for a large state and its replacement together.
 func TestInstallLetsGoOfTheOldStateFirst(t *testing.T) {
-	var h *Host
-	old := func() group.Machine { return h.member(g1).applyState.state.Machine() } // asked by the member's own apply worker
+	var state *rsm.State
+	old := func() group.Machine { return state.Machine() } // asked by the member's own apply worker
 	c := newCluster(t, 1, group.RawType("sum", func() group.Machine { return &frugal{old: old} }))
-	h = c.host(1)
+	h := c.host(1)
 	if err := h.Start(oneOfThree); err != nil {
 		t.Fatal(err)
 	}
+	h.member(g1).changeState(func(s *rsm.State) { state = s })
 	sendSum(t, h, oneOfThree, 10, 100)
 	c.eventually("the snapshot is installed", func() bool {
 		info, _ := h.Info(g1)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 )
 
 // wordy is a sum whose queries have large results. It counts those that run beside another.
@@ -21,7 +22,7 @@ func (w *wordy) Query([]byte) ([]byte, error) {
 	}
 	defer w.running.Add(-1)
 	runtime.Gosched()
-	return make([]byte, largeResult+1), nil
+	return make([]byte, applier.LargeResult+1), nil
 }
 
 func TestQueriesWithLargeResultsRunOneAtATime(t *testing.T) {
@@ -31,7 +32,7 @@ func TestQueriesWithLargeResultsRunOneAtATime(t *testing.T) {
 	c.add(g1, "wordy", quick, 1)
 	h := c.host(c.leader(g1))
 	query := func() {
-		if result, err := h.QueryLocal(t.Context(), g1, nil); err != nil || len(result) <= largeResult {
+		if result, err := h.QueryLocal(t.Context(), g1, nil); err != nil || len(result) <= applier.LargeResult {
 			t.Errorf("%d bytes: %v", len(result), err)
 		}
 	}

@@ -17,7 +17,7 @@ func TestLeaseEndsBeforeMembersMayVote(t *testing.T) {
 	config := group.Config{LeaseDrift: time.Millisecond, SleepAfter: -1}
 	var start consensus.Start
 	spec := Spec{InitialVoters: []Peer{{1, 1}, {2, 2}, {3, 3}}}
-	start.Snapshot, start.LastIndex = spec.initialMeta(), 1
+	start.Snapshot, start.LastIndex = spec.InitialMeta(), 1
 	start.State, start.Leader = consensus.HardState{Term: 1, Commit: 1}, leader
 	cores := map[consensus.MemberID]*consensus.Core{}
 	for id := consensus.MemberID(1); id <= 3; id++ {

@@ -2,62 +2,19 @@ package engine
 
 import (
 	"fmt"
-	"log/slog"
 	"slices"
-	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
-// ledgerInfo is what is published of a group's keys, messages and transactions.
-type ledgerInfo struct {
-	rsm.Summary
-	since    uint64 // index from which on the holder is the same
-	lockedAt int64  // the group's time then
-	// These change in place, so that a command with a key allocates no new ledgerInfo.
-	keys, messages atomic.Int32
-}
-
-// noLedger is that of a group that uses none of them.
-var noLedger ledgerInfo
-
-func (a *applyState) ledgerInfo() *ledgerInfo {
-	if l := a.ledger.Load(); l != nil {
-		return l
-	}
-	return &noLedger
-}
-
-// publishLedger is the part of publish for the ledger.
-func (a *applyState) publishLedger() {
-	if now, was := a.state.Summary(), a.ledgerInfo(); now != was.Summary {
-		next := &ledgerInfo{Summary: now, since: was.since, lockedAt: was.lockedAt}
-		if now.Holder != was.Holder {
-			next.since, next.lockedAt = a.state.Index, a.state.Time
-		}
-		a.ledger.Store(next)
-	}
-	if l := a.ledger.Load(); l != nil {
-		counts := a.state.Counts()
-		l.keys.Store(int32(counts.Keys))
-		l.messages.Store(int32(counts.Messages))
-	}
-}
-
-// tellErrands runs on the apply worker, after entries or the beginning of a leadership. The machine's lock is free then.
-func (m *member) tellErrands() {
-	if a := &m.applyState; a.leading && a.ledgerInfo().Errands && m.host.onErrands != nil {
-		m.host.onErrands(m.spec.Group, m.spec.Name, m.spec.Type)
-	}
-}
-
 // ReadLedger calls read with the state of a group between two entries. read must not wait, or keep anything that the state may change. The error is
 // ErrNotLeader if the group is not led here, or is closed or unloaded, and ErrBusy if a command runs for long.
 func (h *Host) ReadLedger(g ident.GroupID, read func(*rsm.State)) error {
-	if m := h.member(g); m == nil || m.leading.Load() == 0 {
+	if m := h.member(g); m == nil || m.applier.Leading() == 0 {
 		return ErrNotLeader
 	}
 	return h.ReadAnyLedger(g, read)
@@ -69,16 +26,14 @@ func (h *Host) ReadAnyLedger(g ident.GroupID, read func(*rsm.State)) error {
 	if m == nil {
 		return ErrNotLeader
 	}
-	if err := m.lockBriefly(); err != nil {
-		return err
-	}
-	defer m.applyState.machineMu.RUnlock()
-	if s := &m.applyState.state; !s.Ready() || !s.BetweenEntries() {
-		return ErrBusy
-	}
-	h.RaiseCut(m.applyState.state.Cut())
-	read(&m.applyState.state)
-	return nil
+	return m.applier.Read(func(s *rsm.State) error {
+		if !s.Ready() || !s.BetweenEntries() {
+			return ErrBusy
+		}
+		h.RaiseCut(s.Cut())
+		read(s)
+		return nil
+	})
 }
 
 // Cut returns the newest number of a backup that this node knows, see rsm.AtCut. Heartbeats and requests spread it. It is not stored: a backup does not
@@ -93,12 +48,12 @@ func (h *Host) RaiseCut(number uint64) {
 
 // leaveCut tells a dormant group that the backup is over for which it lingers, since no other group may ever send it a request. It reports whether it did.
 func (m *member) leaveCut() bool {
-	cut := m.applyState.ledgerInfo().Cut
+	cut := m.applier.Ledger().Cut
 	if m.host.RaiseCut(cut); cut == 0 || m.host.Cut() == cut {
 		return false
 	}
 	nothing := rsm.Chores(nil)
-	m.proposeTime(rsm.Item{Kind: rsm.ItemRequest, Body: rsm.TermsOf(typed.Of(m.typ), m.host.Cut(), m.spec.Created).Item(nothing.Encode())})
+	m.proposeTime(rsm.Item{Kind: rsm.ItemRequest, Body: rsm.TermsOf(typed.Of(m.applier.Type()), m.host.Cut(), m.spec.Created).Item(nothing.Encode())})
 	return true
 }
 
@@ -113,7 +68,7 @@ func (h *Host) KnowsRequests() bool { return !h.knowsOlderNode(rsm.DeployRules) 
 
 // admit checks a command or request of a caller. It adds the leader's terms to a request, and makes one of a command for a dormant group.
 func (m *member) admit(p *proposal) error {
-	item, a := &p.item, &m.applyState
+	item, a := &p.item, &m.applier
 	command, settles := item.Body, false
 	switch {
 	case item.Kind == rsm.ItemRequest && !p.hasTerms:
@@ -131,19 +86,19 @@ func (m *member) admit(p *proposal) error {
 	case item.Kind != rsm.ItemCommand:
 		return nil
 	}
-	if limit := a.config.Load().MaxCommandBytes; len(command) > limit {
+	if limit := a.Config().MaxCommandBytes; len(command) > limit {
 		return fmt.Errorf("group %q: a command of %d bytes, the limit is %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)
 	}
 	if err := m.checkSpace(command, settles); err != nil {
 		return err
 	}
 	if item.Kind == rsm.ItemCommand {
-		if !a.ledgerInfo().Dormant {
+		if !a.Ledger().Dormant {
 			return nil
 		}
 		item.Kind, item.Body = rsm.ItemRequest, (&rsm.Request{Body: command}).Encode()
 	}
-	terms := rsm.TermsOf(typed.Of(m.typ), m.host.Cut(), m.spec.Created)
+	terms := rsm.TermsOf(typed.Of(m.applier.Type()), m.host.Cut(), m.spec.Created)
 	if m.host.catalog() != nil && m.host.KnowsLives() {
 		terms.OnDemand = false // the catalog decides that
 	}
@@ -164,7 +119,7 @@ func (m *member) checkRules() error {
 
 // awaitsRelease reports whether all proposals wait for the transaction that holds the object.
 func (m *member) awaitsRelease() bool {
-	l := m.applyState.ledgerInfo()
+	l := m.applier.Ledger()
 	if l.Holder == (rsm.ID{}) || m.appliedAt != m.core.LastIndex() {
 		return false
 	}
@@ -179,7 +134,7 @@ func (m *member) awaitsRelease() bool {
 // overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, but see preferPrepare. It
 // refuses those that would lock the object for somebody who has given up: with each retry of their callers there would be more of them.
 func (m *member) overtake() {
-	holder := m.applyState.ledgerInfo().Holder
+	holder := m.applier.Ledger().Holder
 	if holder == (rsm.ID{}) {
 		return
 	}
@@ -227,26 +182,18 @@ func preferPrepare(waiting []proposal) {
 
 // waitsForDecision reports whether a round of queries must wait for the transaction that holds the object: its caller may have heard already that it is
 // committed. The round does not wait for later ones, which had not locked the object when the queries began.
-func (r *readRound) waitsForDecision(l *ledgerInfo) bool {
-	if l.ReadsWait && !r.confirms && (r.lockedAt == 0 || r.lockedAt == l.since) {
-		r.lockedAt = l.since
+func (r *readRound) waitsForDecision(l *applier.Ledger) bool {
+	if l.ReadsWait && !r.confirms && (r.lockedAt == 0 || r.lockedAt == l.Since) {
+		r.lockedAt = l.Since
 		return true
 	}
-	r.index = max(r.index, l.since) // so that other members answer after the release too
+	r.index = max(r.index, l.Since) // so that other members answer after the release too
 	return false
-}
-
-// noteUnheard logs the error of a message that nobody else learns of. Only the leader does.
-func (m *member) noteUnheard(run *rsm.Run) {
-	if run.Unheard && run.Err != nil && m.applyState.leading {
-		operation := typed.Operation(run.Command)
-		m.host.limited.Log(slog.LevelWarn, "message "+m.spec.Type+" "+operation, "the command of a message failed; send it with group.Ask to hear of that", "group", m.spec.Name, "operation", operation, "error", run.Err)
-	}
 }
 
 // releases reports whether an item may be what all others wait for.
 func (m *member) releases(it *rsm.Item) bool {
-	holder := m.applyState.ledgerInfo().Holder
+	holder := m.applier.Ledger().Holder
 	return holder != rsm.ID{} && it.Kind == rsm.ItemRequest && rsm.Passes(it, holder)
 }
 
@@ -258,5 +205,5 @@ func (m *member) mayRelease(it *rsm.Item, size int) bool {
 
 // mayBeLocked reports whether queries may have to wait for a decision. That is not known before the member has applied its log.
 func (m *member) mayBeLocked() bool {
-	return m.applyState.ledgerInfo().ReadsWait || m.spec.Loaded && m.appliedAt < m.core.LastIndex()
+	return m.applier.Ledger().ReadsWait || m.spec.Loaded && m.appliedAt < m.core.LastIndex()
 }

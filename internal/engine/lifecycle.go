@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,42 +9,12 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
-
-// Spec describes a member that a node hosts. The node's store keeps it, so that a restart needs nothing else.
-type Spec struct {
-	Group  ident.GroupID  `msgpack:"g"`
-	Member ident.MemberID `msgpack:"m"`
-	Name   string         `msgpack:"n"`
-	Type   string         `msgpack:"t"`
-	Config []byte         `msgpack:"c,omitempty"` // the group's first group.Config, encoded
-	// InitialVoters are the voters with which the group began. All members start from this configuration at index 1 of
-	// term 1, even those that are added later. The one with the lowest MemberID leads that term, see firstLeader.
-	InitialVoters []Peer `msgpack:"f"`
-	// Created is the time with which the group begins, in ns since 1970.
-	Created int64 `msgpack:"a,omitempty"`
-	// Loaded says that the group begins with a state that one of its members gets by LoadState.
-	Loaded bool `msgpack:"l,omitempty"`
-}
-
-// Peer is a member and its node.
-type Peer struct {
-	Member ident.MemberID `msgpack:"m"`
-	Node   ident.NodeID   `msgpack:"n"`
-}
-
-// record is what the node's store has about a member.
-type record struct {
-	Spec
-	Fenced  uint64     `msgpack:"fenced,omitempty"`  // see Info.Fenced
-	Differs *string    `msgpack:"differs,omitempty"` // see member.differs
-	Idle    uint64     `msgpack:"idle,omitempty"`    // see idleMark
-	Due     *store.Due `msgpack:"due,omitempty"`
-}
 
 // Resume starts every member that the store knows, and removes all others from the log. A member that cannot start is
 // shown as failed. Members that have nothing to do stay on disk until they are needed.
@@ -90,7 +59,7 @@ func (h *Host) resume(r *store.MemberRecord, turnAt int64) error {
 		h.log.Error("a member's record is damaged; the member is not started", "group_id", r.Key.Group, "member", r.Key.Member, "error", r.Err)
 		return nil
 	}
-	var member record
+	var member durable.Record
 	if err := msgpack.Unmarshal(r.Record, &member); err != nil {
 		return fmt.Errorf("group: read the record of member %s of group %s: %w", r.Key.Member, r.Key.Group, err)
 	}
@@ -139,18 +108,18 @@ func (h *Host) Start(spec Spec) error {
 		return fmt.Errorf("group %q: type %q: %w", spec.Name, spec.Type, group.ErrUnknownType)
 	}
 	h.tellWitness(spec.Group)
-	r, trust := record{Spec: spec}, h.trustIn(&spec)
+	r, trust := durable.Record{Spec: spec}, h.trustIn(&spec)
 	if trust == TrustNone && !spec.Group.IsCatalog() {
 		r.Differs = &setBackMark
 	}
 	_, err := h.store.Member(store.Key{Group: r.Group, Member: r.Member})
-	if err := h.save(&r); err != nil {
+	if err := h.disk.Save(&r); err != nil {
 		return err
 	}
-	if !errors.Is(err, store.ErrNotFound) || trust != TrustNew && r.firstLeader() == consensus.MemberID(r.Member) { // it may have led the first term already
+	if !errors.Is(err, store.ErrNotFound) || trust != TrustNew && r.FirstLeader() == consensus.MemberID(r.Member) { // it may have led the first term already
 		return h.start(r, 0, 0)
 	}
-	return h.start(r, r.firstLeader(), 0) // it is durable now that the member exists, so another start is not the first one
+	return h.start(r, r.FirstLeader(), 0) // it is durable now that the member exists, so another start is not the first one
 }
 
 func sameMember(spec *Spec, hosted ident.MemberID) error {
@@ -160,34 +129,17 @@ func sameMember(spec *Spec, hosted ident.MemberID) error {
 	return fmt.Errorf("group %q: member %s is hosted, not %s: %w", spec.Name, hosted, spec.Member, ErrGroupExists)
 }
 
-func (h *Host) save(r *record) error {
-	b, err := msgpack.Marshal(r)
-	if err != nil {
-		return fmt.Errorf("group %q: encode the member's record: %w", r.Name, err)
-	}
-	if err := h.noteStore(h.store.PutMember(store.Key{Group: r.Group, Member: r.Member}, b)); err != nil {
-		return fmt.Errorf("group %q: record the member: %w", r.Name, err)
-	}
-	return nil
-}
-
-func (h *Host) newMember(r record) *member {
+func (h *Host) newMember(r durable.Record) *member {
 	m := &member{host: h, loop: h.loopOf(r.Group), spec: r.Spec, fenced: r.Fenced}
-	m.applyState.run = m.applySome
+	m.disk.Init(&h.disk, &m.spec, &r)
+	m.applier.Init(&h.appliers, (*applyEvents)(m), &m.spec, &m.disk, h.types[r.Type], h.hooks[r.Type])
 	m.releaseMemory()
-	m.differs.Store(r.Differs)
-	m.voted.Store(&noVote)
-	m.savedVote.Store(&noVote)
-	m.mark.Store(&noMark)
-	if r.Idle != 0 {
-		m.mark.Store(&storedMark{idleMark{r.Idle, *cmp.Or(r.Due, new(store.Due))}, true})
-	}
 	return m
 }
 
 // start runs a member that the store knows. If only this member has a problem, it is shown as failed, and start returns
 // nil. leader is for load, and turnAt for awaitsTurn.
-func (h *Host) start(r record, leader consensus.MemberID, turnAt int64) error {
+func (h *Host) start(r durable.Record, leader consensus.MemberID, turnAt int64) error {
 	m := h.newMember(r)
 	if m.passing = h.churns(); r.Fenced == 0 {
 		m.turnAt = turnAt
@@ -213,13 +165,13 @@ func (h *Host) start(r record, leader consensus.MemberID, turnAt int64) error {
 	}
 	for _, before := range h.removed {
 		if before.spec.Group == r.Group {
-			m.whileLeading.Store(before.whileLeading.Load()) // the next call of the hook waits for this one
+			m.applier.Succeed(&before.applier)
 		}
 	}
 	h.mu.Unlock()
 
 	h.reuse(memberOverhead)
-	fresh, err := m.load(consensus.Start{Leader: leader}, false)
+	fresh, err := m.load(consensus.Start{Leader: leader}, nil, false)
 	if !m.loop.call(func() { m.begin(fresh, err) }) {
 		return ErrStopped
 	}
@@ -236,15 +188,12 @@ func (h *Host) Destroy(g ident.GroupID) error {
 	if err != nil {
 		return err
 	}
-	m.stopApplying()
-	m.stopLeading()
-	h.troubles.forget(g)
-	m.storeMu.Lock()
-	m.destroyed = true
-	m.storeMu.Unlock()
+	m.applier.Stop()
+	m.applier.StopLeading()
+	h.troubles.Forget(g)
 	// The record goes first: after a crash the next start deletes what is left in the log. If the log went first, the
 	// member would start again without the votes that it gave.
-	if err := h.noteStore(h.store.DeleteMember(m.key())); err != nil {
+	if err := m.disk.Destroy(); err != nil {
 		return fmt.Errorf("group %q: delete the member: %w", m.spec.Name, err)
 	}
 	h.deaths.Forget(g)
@@ -262,7 +211,7 @@ func (h *Host) Destroy(g ident.GroupID) error {
 			h.newestCatalog.Store(uint64(newest))
 		}
 	}
-	h.removed = slices.DeleteFunc(append(h.removed, m), func(m *member) bool { return len(m.runningHooks()) == 0 })
+	h.removed = slices.DeleteFunc(append(h.removed, m), func(m *member) bool { return len(m.applier.RunningHooks()) == 0 })
 	h.mu.Unlock()
 	m.loop.call(func() {
 		m.loop.openBatch()
@@ -273,10 +222,9 @@ func (h *Host) Destroy(g ident.GroupID) error {
 
 // stop removes the member from its event loop. It cannot start again. Its data stays.
 func (m *member) stop() {
-	m.failWaiting(m.endedError())
+	m.failWaiting(m.applier.Ended())
 	m.loop.setPace(m, liveness.Destroyed)
-	m.leading.Store(0)
-	m.applyState.effects.Stop()
+	m.applier.Resign()
 	m.countPeers()
 	m.host.behind.Set(m.spec.Group, nil, nil)
 	info := *m.info.Load()

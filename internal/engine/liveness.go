@@ -103,7 +103,7 @@ func (m *member) loseLeader() {
 	switch {
 	case m.spec.Group.IsCatalog():
 		m.core.Wake()
-	case m.hooks != nil || m.applyState.sealed.Load() != 0 || !m.idleUntilDue():
+	case m.applier.HasHooks() || m.applier.Sealed() != 0 || !m.idleUntilDue():
 		m.loop.setPace(m, liveness.Leaderless)
 	default:
 		m.core.ForgetLeader()

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -24,7 +25,7 @@ type LogEnd struct {
 func (h *Host) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, error) {
 	all := make(map[ident.GroupID]LogEnd)
 	for _, l := range h.loops {
-		_, err := await(ctx, h.exec, func(done func(struct{}, error)) {
+		_, err := workers.Await(ctx, h.exec, func(done func(struct{}, error)) {
 			if !l.call(func() {
 				for _, m := range l.inOrder() {
 					if m.running() {

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/buffer"
+	"github.com/raftfleet/raftfleet/internal/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -349,10 +350,10 @@ func (l *eventLoop) handle(in *inbox) {
 		size := len(p.item.Body) + rsm.ItemOverhead
 		queued += size
 		if !p.member.running() {
-			if p.member.unloaded.Load() {
+			if p.member.applier.Unloaded() {
 				l.host.offer(p.member.spec.Group, p)
 			} else {
-				p.done(nil, p.member.endedError())
+				p.done(nil, p.member.applier.Ended())
 			}
 			continue
 		}
@@ -367,10 +368,10 @@ func (l *eventLoop) handle(in *inbox) {
 		r := &in.reads[i]
 		queued += rsm.ItemOverhead
 		if !r.member.running() {
-			if r.member.unloaded.Load() {
+			if r.member.applier.Unloaded() {
 				l.host.grant(r.member.spec.Group, r.confirms, r.done)
 			} else {
-				r.done(ReadGrant{}, r.member.endedError())
+				r.done(ReadGrant{}, r.member.applier.Ended())
 			}
 			continue
 		}
@@ -459,7 +460,7 @@ func (l *eventLoop) touch(m *member) {
 func (l *eventLoop) step(in *inMessage) {
 	m, memory := in.member, in.memory
 	defer func() { memory.Release() }()
-	if m.unloaded.Load() {
+	if m.applier.Unloaded() {
 		l.host.deliver(in.from, m.spec.Group, bytes.Clone(in.body))
 		return
 	}
@@ -470,7 +471,7 @@ func (l *eventLoop) step(in *inMessage) {
 	if m.fenced != 0 {
 		return
 	}
-	if len(in.body) > 0 && in.body[0] == checksumMessage {
+	if len(in.body) > 0 && in.body[0] == audit.Message {
 		m.hearChecksum(in.from, in.body)
 		return
 	}
@@ -501,7 +502,7 @@ func (l *eventLoop) step(in *inMessage) {
 		m.noteProgress()
 	}
 	if n := len(msg.Entries); n > 0 {
-		m.borrow(msg.Entries[n-1].Index, memory)
+		m.borrowed.Add(msg.Entries[n-1].Index, m.core.LastIndex(), memory)
 		memory = nil
 	}
 	if errors.Is(err, consensus.ErrDiverged) {

@@ -80,30 +80,12 @@ func (l *eventLoop) write(m *member, w *consensus.Write) {
 		e := &w.Entries[i]
 		l.entries = append(l.entries, wal.Entry{Index: e.Index, Term: e.Term, Kind: uint8(e.Kind), Data: e.Data})
 	}
-	m.noteVote(w.State)
+	m.disk.NoteVote(w.State)
 	state := walState(w.State)
 	m.commitMoved = false
 	l.batch.Append(m.walKey(), &state, l.entries)
 	clear(l.entries)
 	l.writes.add(m, w.Ticket)
-}
-
-// A vote is what a member must not forget of its elections: its newest term, and the member that it voted for there, 0 for none.
-type vote struct {
-	term   uint64
-	member consensus.MemberID
-}
-
-var noVote vote
-
-func voteOf(s consensus.HardState) vote { return vote{s.Term, s.Vote} }
-
-// noteVote keeps the vote that goes to the log, for the next snapshot.
-func (m *member) noteVote(s consensus.HardState) {
-	if v := voteOf(s); v != m.lastVote {
-		m.lastVote = v
-		m.voted.Store(sharedVotes.of(v))
-	}
 }
 
 // writeCommit writes a commit index that has moved since the last write. Nothing waits for it.

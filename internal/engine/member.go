@@ -4,14 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/engine/traffic"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -19,15 +22,12 @@ import (
 
 // member is this node's replica of one group. Unless a comment says otherwise, only its event loop uses a field.
 type member struct {
-	snapshotDamaged atomic.Bool // another one is wanted, see replaceSnapshot
-	unsaved         string      // see Info.Unsaved
+	unsaved string // see Info.Unsaved
 
-	host  *Host
-	loop  *eventLoop
-	spec  Spec
-	typ   group.Type
-	hooks *group.Hooks
-	core  *consensus.Core
+	host *Host
+	loop *eventLoop
+	spec Spec
+	core *consensus.Core
 	// near has the first voters once more. With many groups, each pointer on the way to the configuration is a cache miss. It may be outdated, since
 	// a member never changes its node.
 	near [3]consensus.Member
@@ -46,12 +46,12 @@ type member struct {
 	newReads     []func(ReadGrant, error) // to be asked in this iteration
 	waitingBytes int                      // at least those of waiting
 	evaluation   *evaluation              // of the first ones in waiting, see evaluate.go
-	inflight     proposalQueue
+	inflight     inflight.Queue
 	reads        []readRound
 	lastRead     uint64
 	transfer     *transferWait
 	progress     *progressWait
-	audit        *audit // of a leader
+	audit        *leaderAudit // of a leader
 
 	// What the core said last.
 	role    consensus.Role
@@ -70,10 +70,10 @@ type member struct {
 	holding      atomic.Bool               // an entry that changes which timers wait is under way
 	review       *review                   // nil unless timers have waited in this leadership
 	handovers    atomic.Pointer[handovers] // nil in most groups
-	borrowed     borrowed
+	borrowed     inflight.Borrowed
 	stamper      liveness.Stamper
 	firing       atomic.Bool        // an entry that moves the group's time is under way
-	leading      atomic.Uint64      // the term that it leads and has applied an entry of, or 0; hooks and effects follow it
+	switching    atomic.Bool        // the leader's rsm.ItemBuild is not applied or refused yet
 	outsiders    []consensus.Member // senders that are not in the configuration
 	campaigns    bool               // as soon as the group's first state is durable, see LoadState
 	electing     []func(error)      // calls that wait for the election which they caused
@@ -82,64 +82,33 @@ type member struct {
 	led          uint64             // the term that it may have led when it failed
 	successors   []consensus.Member // who is to elect another leader since then, see wakeOthers
 
-	lastVote     vote  // as in voted
 	proposedAt   int64 // monotonic time of the last entry with proposals
 	rarelyCalled bool  // the one before was at least a tick earlier, so the next one will hardly take the commit index along
 
 	// inline is where the core is, and where the slices of a group with one call at a time begin. Among many groups, each allocation of its own that
 	// a call reaches is a cache miss. A whole member fits into a page.
 	inline struct {
-		core     consensus.Core
-		waiting  [1]proposal
-		inflight [1]proposed
-		peers    [2]ident.NodeID
+		core    consensus.Core
+		waiting [1]proposal
+		peers   [2]ident.NodeID
 	}
 
-	applyState applyState
-	opened     *smallSnapshot // from reopen until the state is restored
-	measure    stateMeasure
-	patient    bool // the first of applyState.wanted can wait, see wantSnapshot. Only the apply worker uses it
+	applier applier.Applier
+	disk    durable.Member
 
 	// Any goroutine may use these.
-	info         atomic.Pointer[Info]
-	whileLeading atomic.Pointer[leadingRun]
-	differs      atomic.Pointer[string] // why it was stopped for good: its state differs from that of the others
-	traffic      traffic.Counter
-	used         atomic.Bool                // by local queries, which do not wake the group
-	early        atomic.Bool                // memory is short, so it does not wait for UnloadAfter
-	unloaded     atomic.Bool                // another member may be loaded in its place
-	mark         atomic.Pointer[storedMark] // the newest one
-
-	// voted is the newest vote that went to the log, and savedVote that of the newest snapshot. The log can be deleted while they are equal.
-	voted, savedVote atomic.Pointer[vote]
+	info    atomic.Pointer[Info]
+	traffic traffic.Counter
+	used    atomic.Bool // by local queries, which do not wake the group
+	early   atomic.Bool // memory is short, so it does not wait for UnloadAfter
 
 	listed, counted bool // in Host.members; in roster.leaders. Guarded by roster.mu
 
-	storeMu    sync.Mutex // held while the store is written for this member
-	destroyed  bool       // guarded by storeMu: nothing may be written any more
-	storedUpTo uint64     // guarded by storeMu once the member is loaded: the store has no newer snapshot
 }
 
-func (m *member) key() store.Key {
-	return store.Key{Group: m.spec.Group, Member: m.spec.Member}
-}
+func (m *member) key() store.Key { return m.spec.Key() }
 
-func (m *member) walKey() wal.Member {
-	return wal.Member{Group: uint64(m.spec.Group), ID: uint64(m.spec.Member)}
-}
-
-// Entries implements consensus.Storage.
-func (m *member) Entries(lo, hi, maxBytes uint64) ([]consensus.Entry, error) {
-	es, err := m.host.wal.Entries(m.walKey(), lo, hi, maxBytes)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]consensus.Entry, len(es))
-	for i, e := range es {
-		out[i] = consensus.Entry{Index: e.Index, Term: e.Term, Kind: consensus.EntryKind(e.Kind), Data: e.Data}
-	}
-	return out, nil
-}
+func (m *member) walKey() wal.Member { return durable.LogKey(m.key()) }
 
 // unreadableTimeout is how long reads of a member's log may fail before the member is stopped. They are repeated each tick.
 const unreadableTimeout = 10 * time.Second
@@ -224,12 +193,12 @@ func (m *member) appliedTo(index uint64) {
 	}
 	m.appliedAt = index
 	m.core.Applied(index)
-	m.releaseApplied()
+	m.borrowed.Release(min(m.core.FirstInMemory(), m.appliedAt+1))
 	if len(m.reads) > 0 {
 		m.answerReads()
 	}
 	m.compactWhenFollowed()
-	if m.role == consensus.Leader && m.leading.Load() != m.term {
+	if m.role == consensus.Leader && m.applier.Leading() != m.term {
 		m.leadingChanged()
 	}
 }
@@ -250,13 +219,13 @@ func (m *member) changed() {
 	m.publish() // before the callers get their errors and look for the new leader
 	if lost {
 		// The next leader may keep these entries or not: the outcome is unknown, and the session makes a retry safe.
-		m.inflight.failAll(fmt.Errorf("group %q: %w", m.spec.Name, ErrLeadershipLost))
+		m.inflight.FailAll(fmt.Errorf("group %q: %w", m.spec.Name, ErrLeadershipLost))
 		m.failReads(m.notLeader())
 		m.failPolls(m.notLeader())
-		for _, kind := range [...]TroubleKind{TimersWait, StateMismatch, FieldsCarried, NotAnObject} { // the next leader reports them
-			m.host.troubles.set(m, kind, "")
+		for _, kind := range [...]trouble.Kind{TimersWait, StateMismatch, FieldsCarried, NotAnObject} { // the next leader reports them
+			m.host.troubles.Set(&m.spec, kind, "")
 		}
-		m.applyState.drift.Store(nil)
+		m.applier.ForgetDrift()
 		m.tooLarge = false
 		m.forgetWithheld()
 	}
@@ -296,7 +265,7 @@ func (m *member) failWaiting(err error) {
 		m.waiting[i].done(nil, err)
 	}
 	m.waiting, m.evaluation = nil, nil
-	m.inflight.failAll(fmt.Errorf("group %q: %w: %w", m.spec.Name, ErrLeadershipLost, err))
+	m.inflight.FailAll(fmt.Errorf("group %q: %w: %w", m.spec.Name, ErrLeadershipLost, err))
 	m.failReads(err)
 	m.failPolls(err)
 	m.endElecting(err)
@@ -321,7 +290,7 @@ func (m *member) fail(reason error) {
 	m.countPeers()
 	m.publish()
 	m.leadingChanged()
-	m.enqueueTask(applyTask{do: func() { m.drop(nil) }})
+	m.applier.Abandon()
 }
 
 func (m *member) setFailed(reason error) {
@@ -332,7 +301,7 @@ func (m *member) setFailed(reason error) {
 
 // releaseMemory frees what a sleeping member does not need.
 func (m *member) releaseMemory() {
-	m.newReads, m.outsiders, m.borrowed = nil, nil, borrowed{}
+	m.newReads, m.outsiders, m.borrowed = nil, nil, inflight.Borrowed{}
 	if len(m.waiting) == 0 {
 		m.inline.waiting = [1]proposal{}
 		m.waiting = m.inline.waiting[:0]
@@ -340,9 +309,6 @@ func (m *member) releaseMemory() {
 	if len(m.reads) == 0 {
 		m.reads = nil
 	}
-	if m.inflight.len() == 0 {
-		m.inline.inflight = [1]proposed{}
-		m.inflight = proposalQueue{items: m.inline.inflight[:0]}
-	}
-	m.applyState.releaseBuffers()
+	m.inflight.Shrink()
+	m.applier.Shrink()
 }

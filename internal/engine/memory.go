@@ -40,40 +40,16 @@ const (
 // Neither does the catalog: that of a million groups would leave no room for any of them.
 func (l *eventLoop) weigh(m *member) {
 	bytes := int64(0)
-	if a := &m.applyState; m.running() && m.pace() != liveness.Leaving && !m.spec.Group.IsCatalog() {
-		state := m.measure.bytes.Load()
+	if a := &m.applier; m.running() && m.pace() != liveness.Leaving && !m.spec.Group.IsCatalog() {
+		state := m.applier.StateBytes()
 		if state == 0 {
-			state = 2 * a.snapshotSize.Load()
+			state = 2 * a.SnapshotSize()
 		}
-		bytes = memberOverhead + state + a.logBytes.Load() + timerOverhead*a.timerCount.Load() + a.ledgerInfo().Bytes
+		bytes = memberOverhead + state + a.LogBytes() + timerOverhead*a.TimerCount() + a.Ledger().Bytes
 	}
 	if bytes != m.bytes {
 		l.bytes.Add(bytes - m.bytes)
 		m.bytes = bytes
-	}
-}
-
-// stateMeasure is what measureState has found.
-type stateMeasure struct {
-	bytes atomic.Int64 // 0 if only the program knows
-	log   int64        // applyState.logBytes at that time
-	calls uint32
-}
-
-// measureState finds out how much memory the state needs: often while the member is new, and then now and then. It runs on the apply worker.
-func (m *member) measureState() {
-	a := &m.applyState
-	log := a.logBytes.Load()
-	if m.measure.calls++; m.measure.calls > 4 && m.measure.calls%64 != 0 && log-m.measure.log <= max(m.measure.bytes.Load()/8, 16<<10) {
-		return
-	}
-	sample := 8
-	if m.host.manual {
-		sample = 1 << 20 // a sample of a map is random
-	}
-	m.measure.log = log
-	if bytes := a.state.Footprint(sample); bytes > 0 {
-		m.measure.bytes.Store(max(bytes, a.snapshotSize.Load())) // that has the sessions too
 	}
 }
 

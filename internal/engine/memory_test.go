@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -98,7 +99,7 @@ func TestMembersLoadSideBySide(t *testing.T) {
 	config := drowsy()
 	config.UnloadAfter = 100 * time.Millisecond
 	c.add(g1, "text", config, 1, 2, 3)
-	must[group.None](t)(fill.Call(t.Context(), caller{c}, "g7", 2*longSnapshot))
+	must[group.None](t)(fill.Call(t.Context(), caller{c}, "g7", 2*durable.LongSnapshot))
 	c.awaitUnloaded(g1, 1, 2, 3)
 	leader := c.leader(g1)
 	before := map[ident.NodeID]int64{}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/effects"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
@@ -252,7 +253,7 @@ func TestAnEffectRunsUntilItSucceeds(t *testing.T) {
 		n := 0
 		for id := range c.nodes {
 			m := c.host(id).member(1)
-			e := &m.applyState.effects
+			e := m.applier.Effects()
 			n += e.Len() + e.Runs()
 		}
 		return n
@@ -312,22 +313,18 @@ func TestHazard59_ANewLeaderRepeatsNoEffect(t *testing.T) {
 	from := c.leader(1)
 	to := from%3 + 1
 	m, held, slow := c.host(to).member(1), make(chan struct{}), make(chan struct{})
-	m.enqueueTask(applyTask{do: func() { close(held); <-slow }})
+	m.applier.Do(func(*applier.Worker) { close(held); <-slow })
 	<-held // later tasks stay in the queue
 	must[group.None](t)(typ.letter.Call(t.Context(), caller{c}, "g1", ring{Key: "dora"}))
 	index, _, err := c.host(from).Applied(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.eventually("the next leader has the letter's entry", func() bool {
-		m.applyState.mu.Lock()
-		defer m.applyState.mu.Unlock()
-		return slices.ContainsFunc(m.applyState.queue, func(t applyTask) bool { return t.entry.Index == index })
-	})
+	c.eventually("the next leader has the letter's entry", func() bool { return m.applierHas(index) })
 	running := make(chan int, 1)
-	m.enqueueTask(applyTask{do: func() {
-		running <- m.applyState.effects.Runs()
-	}})
+	m.applier.Do(func(*applier.Worker) {
+		running <- m.applier.Effects().Runs()
+	})
 	close(w.block)
 	c.eventually("the letter is written", func() bool { return must[Pending](t)(c.host(from).Pending(1, 0)).Effects == 0 })
 	c.handOver(1, to)
@@ -455,7 +452,7 @@ func TestEffectsThatHangHoldUpOnlyTheirType(t *testing.T) {
 	c.add(1, "tower", quick, 1)
 	c.add(2, "stuck", quick, 1)
 	must[group.None](t)(start.Call(t.Context(), caller{c}, "g2"))
-	c.eventually("all of them hang", func() bool { return c.host(1).member(2).applyState.effects.Acting() == 256 })
+	c.eventually("all of them hang", func() bool { return c.host(1).member(2).applier.Effects().Acting() == 256 })
 	must[group.None](t)(typ.letter.Call(t.Context(), caller{c}, "g1", ring{Key: "ana"}))
 	c.eventually("the letter is written", func() bool { return len(w.all()) == 1 })
 }

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -21,10 +22,10 @@ func TestHazard25_OlderSnapshotDoesNotReplaceANewerOne(t *testing.T) {
 	}
 	sendSum(t, h.Host, oneOfThree, 20, 200)
 	h.settle()
-	meta := oneOfThree.initialMeta()
+	meta := oneOfThree.InitialMeta()
 	meta.Index = 10
 	committed := make(chan error, 1)
-	m.commitSnapshot(writtenSnapshot{writer: older}, meta, noVote, func(err error) { committed <- err })
+	m.disk.Commit(durable.Written{Writer: older}, meta, durable.Vote{}, func(err error) { committed <- err })
 	if err := <-committed; err != nil {
 		t.Fatal(err)
 	}
@@ -119,10 +120,7 @@ func TestHazard38_LateUnfenceUndoesNothing(t *testing.T) {
 	unfence(3, 0)
 	fence(3)
 	m := h.member(g1)
-	m.storeMu.Lock()
-	m.destroyed = true
-	m.storeMu.Unlock()
-	if err := h.kept.DeleteMember(m.key()); err != nil {
+	if err := m.disk.Destroy(); err != nil {
 		t.Fatal(err)
 	}
 	if err := h.Unfence(g1, 3); err != nil {

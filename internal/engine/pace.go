@@ -121,8 +121,8 @@ func (l *eventLoop) visit(m *member) int64 {
 
 // allowQuiet tells the core whether heartbeats between nodes can take the place of the group's own.
 func (m *member) allowQuiet() {
-	c := m.applyState.config.Load()
-	m.core.AllowQuiet(m.applyState.rules.Load() >= rsm.DeployRules && c.SleepAfter > 0 && c.ElectionTimeout >= liveness.NodeTimeout && !m.spec.Group.IsCatalog())
+	c := m.applier.Config()
+	m.core.AllowQuiet(m.applier.Rules() >= rsm.DeployRules && c.SleepAfter > 0 && c.ElectionTimeout >= liveness.NodeTimeout && !m.spec.Group.IsCatalog())
 }
 
 // needsTicks reports whether a member needs ticks although its core does not.
@@ -169,7 +169,7 @@ func (m *member) quietUntil() int64 {
 
 // sleepAt returns the monotonic time at which a quiet member falls asleep.
 func (m *member) sleepAt() int64 {
-	after := m.applyState.config.Load().SleepAfter
+	after := m.applier.Config().SleepAfter
 	if m.sleepsEarly() {
 		after = min(after, liveness.EarlySleep)
 	}
@@ -211,5 +211,5 @@ func (h *Host) tellDown(down []ident.NodeID) {
 
 // hasDue reports whether the group has something to do at a later time, or timers that wait.
 func (m *member) hasDue() bool {
-	return m.nextDue() != 0 || m.applyState.timerCount.Load() != 0 && m.applyState.sealed.Load() == 0
+	return m.nextDue() != 0 || m.applier.TimerCount() != 0 && m.applier.Sealed() == 0
 }

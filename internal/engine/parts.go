@@ -1,14 +1,30 @@
 package engine
 
 import (
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/engine/streams"
 	"github.com/raftfleet/raftfleet/internal/engine/traffic"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 )
 
 // What the callers of a host need of its parts. Each is described in its own package.
 type (
+	Spec          = durable.Spec
+	Peer          = durable.Peer
+	Timeline      = inflight.Timeline
 	SnapshotLimit = streams.Limit
+	Trouble       = trouble.Trouble
+	LateTimer     = trouble.LateTimer
+
+	StateInfo      = applier.StateInfo
+	HaltedError    = applier.HaltedError
+	DetachableType = applier.DetachableType
+	Pending        = applier.Pending
+	PendingEffect  = applier.PendingEffect
+	PendingLedger  = applier.PendingLedger
 
 	Load      = traffic.Load
 	LoadOrder = traffic.LoadOrder
@@ -24,4 +40,20 @@ const (
 	NotSlow  = liveness.NotSlow
 	SlowDisk = liveness.SlowDisk
 	SlowCPU  = liveness.SlowCPU
+
+	StateMismatch = trouble.StateMismatch
+	FieldsCarried = trouble.FieldsCarried
+	NotAnObject   = trouble.NotAnObject
+	TimersWait    = trouble.TimersWait
+	FieldsDropped = trouble.FieldsDropped
+)
+
+// These are the errors of package applier with the same names.
+var (
+	ErrTransferring   = applier.ErrTransferring
+	ErrLeadershipLost = applier.ErrLeadershipLost
+	ErrStopped        = applier.ErrStopped
+	ErrEntryPanicked  = applier.ErrEntryPanicked
+	ErrBusy           = applier.ErrBusy
+	ErrExportRefused  = applier.ErrExportRefused
 )

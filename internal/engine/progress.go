@@ -54,5 +54,5 @@ func (h *Host) Size(g ident.GroupID) (int64, bool) {
 	case m == nil || m.info.Load().Failed != nil:
 		return 0, false
 	}
-	return m.applyState.snapshotSize.Load() + m.applyState.logBytes.Load(), true
+	return m.applier.SnapshotSize() + m.applier.LogBytes(), true
 }

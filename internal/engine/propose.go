@@ -4,12 +4,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/buffer"
-	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
@@ -25,13 +25,6 @@ type Proposal struct {
 	Request bool
 	// Timeline gets the times at which the command passed its steps. It is complete when done is called. nil: nobody needs them.
 	Timeline *Timeline
-}
-
-// Timeline has the times at which the leader's member handled a command. Steps that did not happen are zero.
-type Timeline struct {
-	Appended  time.Time // to the log
-	Committed time.Time
-	Applying  time.Time // the machine got the command
 }
 
 // NotLeaderError is returned by a member that does not lead. It matches ErrNotLeader and names the leader if the member
@@ -103,7 +96,7 @@ func (h *Host) Configure(g ident.GroupID, c group.Config, done func(error)) {
 		h.afterLoad(g, 0, err, func() { h.Configure(g, c, done) }, done)
 		return
 	}
-	if err := CheckChange(m.spec.Name, *m.applyState.config.Load(), c.WithDefaults()); err != nil {
+	if err := CheckChange(m.spec.Name, *m.applier.Config(), c.WithDefaults()); err != nil {
 		done(err)
 		return
 	}
@@ -135,9 +128,9 @@ func (h *Host) offer(g ident.GroupID, p *proposal) {
 		return
 	}
 	if err = m.admit(p); err == nil {
-		err = m.busy()
+		err = m.applier.Busy()
 	}
-	if k := m.applyState.kind.Load(); err == nil && k != nil && !k.evaluates() && item.Kind != rsm.ItemRequest {
+	if k := m.applier.Kind(); err == nil && k != nil && !k.Evaluates() && item.Kind != rsm.ItemRequest {
 		err, p.checked = m.check(k, item), true
 	}
 	if p.member = m; err == nil {
@@ -159,7 +152,7 @@ func (h *Host) leading(g ident.GroupID) (*member, error) {
 	case info.Failed != nil:
 		return nil, info.Failed
 	case info.Asleep && info.Leader == 0:
-		return nil, errUnloaded // as if it were: load elects a leader
+		return nil, applier.ErrUnloaded // as if it were: load elects a leader
 	case info.Role != consensus.Leader:
 		return nil, &NotLeaderError{Group: m.spec.Name, Leader: info.Leader, Term: info.Term}
 	case !info.OnlyVoter && !h.clock.Certain() && m.timeIsOld():
@@ -168,19 +161,19 @@ func (h *Host) leading(g ident.GroupID) (*member, error) {
 	return m, nil
 }
 
-// refusalOf returns errUnloaded if a member that is unloaded must serve a call, or else why it cannot.
+// refusalOf returns applier.ErrUnloaded if a member that is unloaded must serve a call, or else why it cannot.
 func (h *Host) refusalOf(g ident.GroupID) error {
 	m, u := h.find(g)
 	switch {
 	case m != nil:
-		return errUnloaded // it was just loaded
+		return applier.ErrUnloaded // it was just loaded
 	case u == nil:
 		return noMember(g)
 	}
 	if info := h.infoOf(g, u); info.Role != consensus.Leader && info.Leader != 0 {
 		return &NotLeaderError{Group: u.name, Leader: info.Leader, Term: info.Term}
 	}
-	return errUnloaded
+	return applier.ErrUnloaded
 }
 
 // gatheredCommands is how many small commands gather while one entry of their group is not committed yet, see mustGather.
@@ -197,7 +190,7 @@ func (m *member) mustGather() bool {
 		return false // they are refused
 	}
 	last := &m.waiting[len(m.waiting)-1].item
-	return m.loop.blocked || len(m.waiting) < gatheredCommands*m.inflight.len() && len(last.Body) < 4<<10
+	return m.loop.blocked || len(m.waiting) < gatheredCommands*m.inflight.Len() && len(last.Body) < 4<<10
 }
 
 // wait lets a proposal wait for the next entry. It refuses it if too many wait, as they may while a command of an object runs.
@@ -284,20 +277,20 @@ func (m *member) proposeEntry(entry []byte, memory *buffer.Buffer, first int, pr
 		}
 		return err
 	}
-	m.borrow(index, memory)
+	m.borrowed.Add(index, m.core.LastIndex(), memory)
 	m.rarelyCalled, m.proposedAt = m.loop.now()-m.proposedAt >= int64(m.host.tick), m.loop.now()
-	p := proposed{index: index, term: term, waiters: make([]func([]byte, error), first+len(proposals)), runs: runs}
+	p := inflight.Batch{Index: index, Term: term, Waiters: make([]func([]byte, error), first+len(proposals)), Runs: runs}
 	for i := range first {
-		p.waiters[i] = func([]byte, error) {}
+		p.Waiters[i] = func([]byte, error) {}
 	}
 	for i := range proposals {
-		p.waiters[first+i] = proposals[i].done
+		p.Waiters[first+i] = proposals[i].done
 		if t := proposals[i].timeline; t != nil {
 			t.Appended = m.host.exec.Now()
-			p.follow(first+i, t)
+			p.Follow(first+i, t)
 		}
 	}
-	m.inflight.push(p)
+	m.inflight.Push(p)
 	return nil
 }
 
@@ -320,79 +313,4 @@ func (m *member) notLeader() error {
 		e.Leader = m.nodeOf(id)
 	}
 	return e
-}
-
-// proposed is a batch that this leader appended to its log.
-type proposed struct {
-	index, term uint64
-	waiters     []func([]byte, error)
-	timelines   timelines
-	runs        map[int]rsm.Run
-}
-
-// timelines are those of the commands of a batch, by their position. It is nil if there are none, as almost always.
-type timelines map[int]*Timeline
-
-// applying notes that the machine gets the command at a position now.
-func (t timelines) applying(i int, x exec.Exec) {
-	if t != nil && t[i] != nil {
-		t[i].Applying = x.Now()
-	}
-}
-
-func (p *proposed) follow(i int, t *Timeline) {
-	if p.timelines == nil {
-		p.timelines = make(timelines)
-	}
-	p.timelines[i] = t
-}
-
-// proposalQueue holds the batches that are not committed yet, by index.
-type proposalQueue struct {
-	items []proposed
-	head  int
-}
-
-func (q *proposalQueue) len() int { return len(q.items) - q.head }
-
-func (q *proposalQueue) push(p proposed) {
-	if q.head > 0 && q.head == len(q.items) {
-		q.items, q.head = q.items[:0], 0
-	}
-	q.items = append(q.items, p)
-}
-
-// take returns the batch of the committed entry at (index, term), if it has one. Batches before it, or at its index with another term,
-// were replaced in the log and will never be applied: their waiters get the error replaced.
-func (q *proposalQueue) take(index, term uint64, replaced error) proposed {
-	for q.head < len(q.items) {
-		p := &q.items[q.head]
-		if p.index > index {
-			return proposed{}
-		}
-		taken, match := *p, p.index == index && p.term == term
-		*p = proposed{}
-		q.head++
-		if match {
-			if q.head > 64 && q.head*2 > len(q.items) {
-				n := copy(q.items, q.items[q.head:])
-				clear(q.items[n:])
-				q.items, q.head = q.items[:n], 0
-			}
-			return taken
-		}
-		for _, done := range taken.waiters {
-			done(nil, replaced)
-		}
-	}
-	return proposed{}
-}
-
-func (q *proposalQueue) failAll(err error) {
-	for _, p := range q.items[q.head:] {
-		for _, done := range p.waiters {
-			done(nil, err)
-		}
-	}
-	*q = proposalQueue{}
 }

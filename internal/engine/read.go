@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"runtime/debug"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
@@ -44,12 +44,12 @@ func (h *Host) grant(g ident.GroupID, confirms bool, done func(ReadGrant, error)
 
 // Committed returns an index that includes all that the group has committed before the call, see Confirm.
 func (h *Host) Committed(ctx context.Context, g ident.GroupID) (uint64, error) {
-	grant, err := await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Confirm(g, done) })
+	grant, err := workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Confirm(g, done) })
 	return grant.Index, err
 }
 
 func (h *Host) awaitGrant(ctx context.Context, g ident.GroupID) (ReadGrant, error) {
-	return await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Grant(g, done) })
+	return workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Grant(g, done) })
 }
 
 // Expired reports whether an answer that was computed under a grant must be thrown away, because the lease has ended or
@@ -91,10 +91,10 @@ func (h *Host) QueryLocal(ctx context.Context, g ident.GroupID, q []byte) ([]byt
 		if !m.used.Load() {
 			m.used.Store(true)
 		}
-		if err := m.awaitMachine(ctx); err != nil && !errors.Is(err, errUnloaded) {
+		if err := m.awaitMachine(ctx); err != nil && !errors.Is(err, applier.ErrUnloaded) {
 			return nil, err
 		}
-		if result, err := m.query(ctx, q); err == nil || !errors.Is(err, errUnloaded) {
+		if result, err := m.applier.Query(ctx, q); err == nil || !errors.Is(err, applier.ErrUnloaded) {
 			return result, err
 		}
 	}
@@ -102,17 +102,17 @@ func (h *Host) QueryLocal(ctx context.Context, g ident.GroupID, q []byte) ([]byt
 
 // awaitMachine waits for a member that has just started. Its event loop begins it, and then its first task gives it the machine.
 func (m *member) awaitMachine(ctx context.Context) error {
-	if m.applyState.kind.Load() != nil {
+	if m.applier.Kind() != nil {
 		return nil
 	}
-	if _, err := await(ctx, m.host.exec, func(done func(struct{}, error)) {
+	if _, err := workers.Await(ctx, m.host.exec, func(done func(struct{}, error)) {
 		if !m.loop.call(func() { done(struct{}{}, nil) }) {
 			done(struct{}{}, ErrStopped)
 		}
 	}); err != nil {
 		return err
 	}
-	return m.awaitApplied(ctx, 0)
+	return m.applier.AwaitApplied(ctx, 0)
 }
 
 // QueryAt answers from this node's member once it has applied index.
@@ -124,10 +124,10 @@ func (h *Host) QueryAt(ctx context.Context, g ident.GroupID, index uint64, q []b
 		}
 		m.used.Store(true)
 		var result []byte
-		if err = m.awaitApplied(ctx, index); err == nil {
-			result, err = m.query(ctx, q) // not QueryLocal: m may have been replaced by another member that is behind
+		if err = m.applier.AwaitApplied(ctx, index); err == nil {
+			result, err = m.applier.Query(ctx, q) // not QueryLocal: m may have been replaced by another member that is behind
 		}
-		if err == nil || !errors.Is(err, errUnloaded) {
+		if err == nil || !errors.Is(err, applier.ErrUnloaded) {
 			return result, err
 		}
 	}
@@ -140,7 +140,7 @@ func (h *Host) AwaitApplied(ctx context.Context, g ident.GroupID, index uint64) 
 		if err != nil {
 			return err
 		}
-		if err := m.awaitApplied(ctx, index); !errors.Is(err, errUnloaded) {
+		if err := m.applier.AwaitApplied(ctx, index); !errors.Is(err, applier.ErrUnloaded) {
 			return err
 		}
 	}
@@ -167,9 +167,9 @@ func (m *member) startReads() {
 	m.traffic.Add(m.loop.now(), 0, len(waiters))
 	m.noteUse()
 	if until := m.core.LeaseUntil(); until > m.loop.now() {
-		if index := m.core.LeaseIndex(); index > 0 && index <= m.appliedAt && !m.applyState.ledgerInfo().ReadsWait {
+		if index := m.core.LeaseIndex(); index > 0 && index <= m.appliedAt && !m.applier.Ledger().ReadsWait {
 			for _, done := range waiters {
-				done(ReadGrant{Index: max(index, m.applyState.ledgerInfo().since), LeaseUntil: until, member: m}, nil)
+				done(ReadGrant{Index: max(index, m.applier.Ledger().Since), LeaseUntil: until, member: m}, nil)
 			}
 			return
 		}
@@ -179,8 +179,8 @@ func (m *member) startReads() {
 
 func (m *member) startRound(waiters []func(ReadGrant, error), confirms bool) {
 	m.lastRead++
-	err := m.busy()
-	if len(m.reads) >= maxAwaited && !confirms && m.applyState.ledgerInfo().ReadsWait {
+	err := m.applier.Busy()
+	if len(m.reads) >= applier.MaxAwaited && !confirms && m.applier.Ledger().ReadsWait {
 		err = fmt.Errorf("group %q waits for the decision of a transaction: %w", m.spec.Name, group.ErrOverloaded)
 	}
 	if err != nil && len(m.reads) > 0 { // they would wait without end, as those before them
@@ -213,7 +213,7 @@ func (m *member) readReady(r consensus.ReadReady) {
 func (m *member) answerReads() {
 	kept := m.reads[:0]
 	for _, b := range m.reads {
-		if !b.allowed || b.index > m.appliedAt || b.waitsForDecision(m.applyState.ledgerInfo()) {
+		if !b.allowed || b.index > m.appliedAt || b.waitsForDecision(m.applier.Ledger()) {
 			kept = append(kept, b)
 			continue
 		}
@@ -234,72 +234,11 @@ func (m *member) failReads(err error) {
 	m.reads, m.newReads = nil, nil
 }
 
-// query answers from the local state, and calls the hook.
-func (m *member) query(ctx context.Context, q []byte) ([]byte, error) {
-	if info := m.info.Load(); info.Failed != nil {
-		return nil, info.Failed
-	}
-	result, answered, err := m.queryInTurn(ctx, q)
-	if h := m.hooks; answered && h != nil && h.OnQuery != nil {
-		m.host.calls.Run(m.spec.Group, m.spec.Name, &m.applyState.slowQueries, func(slot *running.Slot) {
-			slot.Set(running.Hook, []byte("OnQuery"), 0)
-			defer m.catchPanic("OnQuery") // the answer still counts
-			h.OnQuery(m.spec.Name, q, result, err)
-		})
-	}
-	return result, err
-}
-
-func (m *member) queryMachine(ctx context.Context, q []byte) (result []byte, answered bool, err error) {
-	a := &m.applyState
-	if err := a.slowQueries.admit(m.spec.Name); err != nil {
-		return nil, false, err
-	}
-	if err := m.lockForReading(ctx, m.host.stuckAfter); err != nil {
-		return nil, false, err
-	}
-	defer a.machineMu.RUnlock()
-	if a.state.Ready() && a.sealed.Load() != 0 {
-		return nil, false, fmt.Errorf("group %q: %w", m.spec.Name, a.state.SealedError())
-	}
-	if err := a.state.Gone(m.readableRules()); err != nil {
-		return nil, false, fmt.Errorf("group %q: %w", m.spec.Name, err)
-	}
-	return m.queryLocked(q)
-}
-
-// queryLocked returns what callers get from the machine for a query. The caller holds machineMu.
-func (m *member) queryLocked(q []byte) (result []byte, answered bool, err error) {
-	a := &m.applyState
-	if !a.state.Ready() {
-		return nil, false, m.endedError()
-	}
-	m.host.calls.Run(m.spec.Group, m.spec.Name, &a.slowQueries, func(slot *running.Slot) {
-		slot.Set(running.Query, a.state.Operation(q), 0)
-		result, err = m.host.answerQuery(m.spec.Name, m.answer, q)
-	})
-	return result, true, m.explainQuery(q, err)
-}
-
-// answerQuery makes a panic the answer of the query: it would repeat on every member.
-func (h *Host) answerQuery(name string, query func([]byte) ([]byte, error), q []byte) (result []byte, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = &rsm.Panic{Value: fmt.Sprint(p)}
-			h.limited.Log(slog.LevelError, "query panic "+name, "a query panicked; only its call fails", "group", name, "panic", p, "stack", string(debug.Stack()))
-		}
-		if err != nil { // callers get the same error as from a command, whose result went through the log
-			_, err = DecodeResult(rsm.EncodeResult(nil, nil, err))
-		}
-	}()
-	return query(q)
-}
-
 // QueryNew answers a query from the state of a new machine, for a group that does not exist.
 func (h *Host) QueryNew(name string, query func(name string, now time.Time, q []byte) ([]byte, error), q []byte) (result []byte, err error) {
-	h.calls.Run(0, name, onStuck(nil), func(slot *running.Slot) {
+	h.calls.Run(0, name, applier.OnStuck(nil), func(slot *running.Slot) {
 		slot.Set(running.Query, []byte(typed.Operation(q)), 0)
-		result, err = h.answerQuery(name, func(q []byte) ([]byte, error) { return query(name, h.Now().UTC(), q) }, q)
+		result, err = h.appliers.AnswerQuery(name, func(q []byte) ([]byte, error) { return query(name, h.Now().UTC(), q) }, q)
 	})
 	return result, err
 }
@@ -314,14 +253,4 @@ func (h *Host) QueryUnused(name, typeName string, q []byte) (result []byte, know
 		return rsm.QueryNew(t, name, now, q)
 	}, q)
 	return result, true, err
-}
-
-// answer asks the state. The caller holds machineMu.
-func (m *member) answer(q []byte) ([]byte, error) {
-	result, err := m.applyState.state.Query(q, m.readableRules())
-	if m.applyState.state.IsObject() {
-		m.reportDrift()
-		m.logPanic(err)
-	}
-	return result, err
 }

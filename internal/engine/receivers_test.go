@@ -46,7 +46,7 @@ func TestReceiverThatHangsLeavesPermitsToOthers(t *testing.T) {
 	}
 	m := h.member(g1)
 	m.loop.callWait(func() {}) // it has begun
-	m.enqueueTask(applyTask{do: func() { m.takeSnapshot(func(error) {}) }})
+	m.applier.WantSnapshot(func(error) {})
 	network.c.eventually("the snapshot is saved", func() bool {
 		_, saved, err := kept.SnapshotInfo(m.key())
 		return saved && err == nil

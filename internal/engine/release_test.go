@@ -22,7 +22,7 @@ func TestALargeDecisionPassesAFullDisk(t *testing.T) {
 		return err == nil
 	}
 	steps := typed.Steps{{Group: m.spec.Name, Type: "cell", Body: []byte("\x03add\x80")}, {Group: "~ the last one"}}
-	holder := func() rsm.ID { return m.applyState.ledgerInfo().Holder }
+	holder := func() rsm.ID { return m.applier.Ledger().Holder }
 	c.eventually("the object is locked", func() bool {
 		return holder() != rsm.ID{} || send(rsm.Request{Kind: rsm.RequestBegin, Body: typed.StepsFormat.Append(nil, steps)}) && holder() != rsm.ID{}
 	})

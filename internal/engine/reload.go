@@ -12,14 +12,13 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
-	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
-
-// errUnloaded is returned by a member that was unloaded. The methods of Host load it again, and repeat what they did.
-var errUnloaded = fmt.Errorf("its member was unloaded: try again: %w", ErrStopped)
 
 // parallelLoads is how many members are loaded at a time. They wait for the disk most of the time.
 const parallelLoads = 8
@@ -63,7 +62,7 @@ func (h *Host) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
 	case u == nil:
 		err = noMember(g)
 	case h.stuckLoads[g] != nil:
-		err = busyWith(u.name, new(h.stuckLoads[g].call))
+		err = applier.BusyWith(u.name, new(h.stuckLoads[g].call))
 	case bytes > 0 && waiters == nil && (serve && h.refusesLoads(1) || h.refusesLoads(3)): // calls are refused long before messages are lost
 		err = h.noMemoryFor(u)
 	case bytes > 0 && h.loadingBytes+bytes > maxQueuedBytes:
@@ -85,7 +84,7 @@ func (h *Host) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
 // afterLoad repeats a call that found the member of a group unloaded, when the member is loaded. It refuses the call after any other
 // error. See load for bytes.
 func (h *Host) afterLoad(g ident.GroupID, bytes int, err error, again func(), refuse func(error)) {
-	if !errors.Is(err, errUnloaded) {
+	if !errors.Is(err, applier.ErrUnloaded) {
 		refuse(err)
 		return
 	}
@@ -112,7 +111,7 @@ func (h *Host) loaded(ctx context.Context, g ident.GroupID) (*member, error) {
 		if m := h.member(g); m != nil {
 			return m, nil
 		}
-		if _, err := await(ctx, h.exec, func(done func(struct{}, error)) {
+		if _, err := workers.Await(ctx, h.exec, func(done func(struct{}, error)) {
 			h.load(g, false, 0, func(err error) { done(struct{}{}, err) })
 		}); err != nil {
 			return nil, err
@@ -141,7 +140,7 @@ func (h *Host) onMember(g ident.GroupID, f func(*member)) (*member, error) {
 			continue // it is unloaded already, or was removed
 		}
 		if !m.loop.callWait(func() {
-			if done = !m.unloaded.Load(); done {
+			if done = !m.applier.Unloaded(); done {
 				f(m)
 			}
 		}) {
@@ -160,26 +159,20 @@ func (h *Host) reload(g ident.GroupID, u *unloadedMember) {
 		return
 	}
 	began := h.exec.Monotonic()
-	m, info, err := h.reopen(g, u)
+	m, small, err := h.reopen(g, u)
+	info := m.info.Load()
 	if err == nil {
-		if info.Role == consensus.Leader && u.size > longSnapshot && h.isCalled(g) {
+		if info.Role == consensus.Leader && u.size > durable.LongSnapshot && h.isCalled(g) {
 			m.loadOthers(u)
 		}
 		run := &loadRun{host: h, group: g, stays: u}
-		h.calls.Run(g, u.name, run, func(slot *running.Slot) {
-			m.applyState.guard.slot = slot
-			err = m.applyTasks([]applyTask{{restore: true}})
-			if err == nil {
-				err = m.replay(u.index)
-			}
-			m.applyState.guard.slot = nil
-		})
+		err = m.applier.Load(run, small, u.index, false)
 		if run.settled.Swap(true) {
 			return // see abandonLoad
 		}
 	}
 	if err != nil && (info.Role == consensus.Leader || info.Leader == 0) {
-		config := m.savedConfig()
+		config := m.disk.SavedConfig()
 		m.led, m.successors = info.Term, config.All()
 	}
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) { // too many open files: that passes
@@ -221,52 +214,24 @@ func (m *member) tellAll(members []consensus.Member, msg consensus.Message) {
 }
 
 // reopen makes the member that was unloaded, without its state.
-func (h *Host) reopen(g ident.GroupID, u *unloadedMember) (*member, *Info, error) {
+func (h *Host) reopen(g ident.GroupID, u *unloadedMember) (m *member, small *durable.SmallSnapshot, err error) {
 	r, err := h.recordOf(g, u)
-	m := h.newMember(r)
+	m = h.newMember(r)
 	info := h.infoOf(g, u)
 	info.Unloaded = false
 	m.info.Store(&info)
 	if err == nil {
-		if u.size <= longSnapshot {
-			m.opened = m.openSmall()
+		if u.size <= durable.LongSnapshot {
+			small = m.disk.OpenSmall()
 		}
 		rested := u.rested()
 		rested.Behind = h.behind.Of(g)
 		if info.Leader == 0 {
 			rested = consensus.Rested{} // its leader is gone. Go on as after a restart
 		}
-		_, err = m.load(consensus.Start{Rested: rested, Applied: u.index}, u.common.unlogged)
+		_, err = m.load(consensus.Start{Rested: rested, Applied: u.index}, small, u.common.unlogged)
 	}
-	return m, &info, err
-}
-
-// replay applies the log behind the snapshot again, up to an index that was applied before the member was unloaded.
-func (m *member) replay(last uint64) error {
-	for a := &m.applyState; a.state.Index < last; {
-		entries, err := m.Entries(a.state.Index+1, last+1, submitBytes)
-		if err != nil {
-			return err
-		}
-		tasks := make([]applyTask, len(entries))
-		for i, e := range entries {
-			tasks[i].entry = e
-		}
-		if err := m.applyTasks(tasks); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// savedConfig returns the newest configuration on disk that can be read.
-func (m *member) savedConfig() consensus.Configuration {
-	if s, found, err := m.host.store.SnapshotInfo(m.key()); err == nil && found {
-		if newest, err := consensus.DecodeConfiguration(s.Config); err == nil {
-			return newest
-		}
-	}
-	return m.spec.initialMeta().Config
+	return m, small, err
 }
 
 // A member that has failed wakes the others until they have another leader. The pause between two times doubles from firstWakePause to
@@ -305,14 +270,14 @@ func (m *member) hearSuccessor(body []byte) {
 }
 
 // recordOf returns the record of an unloaded member. If it is read and is damaged, the member fails and keeps what is known of it.
-func (h *Host) recordOf(g ident.GroupID, u *unloadedMember) (record, error) {
-	known := record{Spec: Spec{Group: g, Member: u.member(), Name: u.name, Type: u.common.typ}}
+func (h *Host) recordOf(g ident.GroupID, u *unloadedMember) (durable.Record, error) {
+	known := durable.Record{Spec: Spec{Group: g, Member: u.member(), Name: u.name, Type: u.common.typ}}
 	if u.origin != nil {
 		known.Created = u.created
 		u.origin.complete(&known.Spec)
 		return known, nil
 	}
-	var r record
+	var r durable.Record
 	b, err := h.store.Member(store.Key{Group: g, Member: u.member()})
 	if err == nil {
 		err = msgpack.Unmarshal(b, &r)
@@ -326,7 +291,6 @@ func (h *Host) recordOf(g ident.GroupID, u *unloadedMember) (record, error) {
 // reloaded puts a member on its event loop that was unloaded, and answers those who wait for it.
 func (m *member) reloaded(err error) {
 	h, g := m.host, m.spec.Group
-	m.opened = nil // if the load has failed
 	h.mu.Lock()
 	waiters, u := h.loadEnded(g), h.unloaded.get(g)
 	if err == nil && h.infoOf(g, u).Leader == 0 {
@@ -382,7 +346,7 @@ func (m *member) elects() bool {
 		return false // it may not lead, or a lease may depend on it
 	}
 	if len(m.electing) == 0 { // without a quorum there is no result
-		m.host.exec.AfterFunc(m.applyState.config.Load().ElectionTimeout, func() { m.loop.call(func() { m.endElecting(nil) }) })
+		m.host.exec.AfterFunc(m.applier.Config().ElectionTimeout, func() { m.loop.call(func() { m.endElecting(nil) }) })
 	}
 	return true
 }

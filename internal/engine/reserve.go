@@ -62,7 +62,7 @@ func (m *member) checkSpace(command []byte, settles bool) error {
 	if h.takesEntries(g) && (g.IsCatalog() || !m.needsReserve()) {
 		return nil
 	}
-	if typ, ok := m.typ.(interface{ FreesSpace([]byte) bool }); settles || ok && len(command) <= maxFreeingBytes && typ.FreesSpace(command) {
+	if typ, ok := m.applier.Type().(interface{ FreesSpace([]byte) bool }); settles || ok && len(command) <= maxFreeingBytes && typ.FreesSpace(command) {
 		if !h.wal.Full() || h.wal.Reserve() > groupReserve {
 			h.freeing.add(m.walKey())
 			return nil

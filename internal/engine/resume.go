@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -11,43 +12,20 @@ import (
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
 
-// An idleMark on disk says that a member had nothing to do when its log ended at an index, at least until something was due. If the log still ends
-// there, a start leaves the member on disk. The mark is part of a snapshot, or else of the member's record.
-type idleMark struct {
-	index uint64 // 0: there is none
-	due   store.Due
-}
-
-// storedMark is an idleMark on disk.
-type storedMark struct {
-	idleMark
-	recorded bool // it is in the record, and not in the snapshot
-}
-
-var noMark storedMark
-
 // markAt returns the mark for the state as it was published last. Release 2 would leave a member with timers on disk for good, so such a member gets
 // none while a node may go back to that release.
-func (m *member) markAt(index uint64) idleMark {
-	a := &m.applyState
-	switch timers := a.timerCount.Load(); {
-	case a.sealed.Load() != 0:
-	case a.ledgerInfo().EndsAt != 0: // to a start, the end of a dormant group is like a timer
-		return idleMark{index, store.Due{Time: a.time.Load(), Timer: a.ledgerInfo().EndsAt, Timers: 1}}
-	case timers == 0 && a.removeAfter.Load() == 0:
-		return idleMark{index: index}
-	case m.readableRules() >= rsm.DeployRules && !a.timersWait() && a.time.Load() != 0 && a.time.Load() <= m.host.Now().Add(liveness.ClockTolerance).UnixNano():
-		return idleMark{index, store.Due{Time: a.time.Load(), Timer: a.nextTimer.Load(), Timers: uint32(timers)}}
+func (m *member) markAt(index uint64) durable.IdleMark {
+	a := &m.applier
+	switch timers := a.TimerCount(); {
+	case a.Sealed() != 0:
+	case a.Ledger().EndsAt != 0: // to a start, the end of a dormant group is like a timer
+		return durable.IdleMark{Index: index, Due: store.Due{Time: a.Time(), Timer: a.Ledger().EndsAt, Timers: 1}}
+	case timers == 0 && a.RemoveAfter() == 0:
+		return durable.IdleMark{Index: index}
+	case m.applier.ReadableRules() >= rsm.DeployRules && !a.TimersWait() && a.Time() != 0 && a.Time() <= m.host.Now().Add(liveness.ClockTolerance).UnixNano():
+		return durable.IdleMark{Index: index, Due: store.Due{Time: a.Time(), Timer: a.NextTimer(), Timers: uint32(timers)}}
 	}
-	return idleMark{}
-}
-
-// newerMark returns the mark of a member's snapshot if that is newer than the one in its record.
-func newerMark(recorded idleMark, s *store.Snapshot) storedMark {
-	if s.Idle && s.Index > recorded.index {
-		return storedMark{idleMark: idleMark{s.Index, s.Due}}
-	}
-	return storedMark{recorded, recorded.index != 0}
+	return durable.IdleMark{}
 }
 
 // leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others, and tells seen of all. There may be a million of
@@ -131,7 +109,7 @@ func (m *member) takeTurn() { m.turnAt = min(m.turnAt, 1) }
 
 // awaitsTurn reports whether a member that has a turn still waits for it.
 func (m *member) awaitsTurn() bool {
-	idle := m.unloadAfter() > 0 && !m.hasEffects() && (!m.hasDue() || m.nap() > 0)
+	idle := m.unloadAfter() > 0 && !m.applier.HasEffects() && (!m.hasDue() || m.nap() > 0)
 	if idle && m.loop.now() < m.turnAt && m.core.Role() == consensus.Follower && m.core.Leader() == 0 {
 		return true
 	}
@@ -166,7 +144,7 @@ func (w *resumer) unloaded(stored *store.MemberRecord) (resting, bool) {
 	if s.Index == 0 {
 		return resting{}, false
 	}
-	r, err := readSummary(stored.Record)
+	r, err := durable.ReadSummary(stored.Record)
 	if err != nil || r.Group != stored.Key.Group || r.Member != stored.Key.Member {
 		return resting{}, false // Resume says what is wrong
 	}
@@ -180,8 +158,8 @@ func (w *resumer) unloaded(stored *store.MemberRecord) (resting, bool) {
 		}
 		w.types[r.Type] = typ
 	}
-	mark := newerMark(idleMark{r.Idle, r.Due}, s)
-	if !typ.mayRest || typ.removeAfter != 0 && mark.due.Time == 0 { // the build that wrote the mark had no RemoveAfter
+	mark := durable.NewerMark(durable.IdleMark{Index: r.Idle, Due: r.Due}, s)
+	if !typ.mayRest || typ.removeAfter != 0 && mark.Due.Time == 0 { // the build that wrote the mark had no RemoveAfter
 		return resting{}, false
 	}
 	logged, ok := wal.Recovered{}, w.logged.Get(r.Group) != 0
@@ -191,7 +169,7 @@ func (w *resumer) unloaded(stored *store.MemberRecord) (resting, bool) {
 	if !ok {
 		logged.State.Term, logged.Last = s.VoteTerm, s.Index
 	}
-	if logged.Last != mark.index || mark.index < s.Index {
+	if logged.Last != mark.Index || mark.Index < s.Index {
 		return resting{}, false
 	}
 	if logged.Last > s.Index && logged.State.Commit < logged.Last {
@@ -207,9 +185,9 @@ func (w *resumer) unloaded(stored *store.MemberRecord) (resting, bool) {
 		w.configs[string(s.Config)] = config
 	}
 	h.countPeers(config.others, nil)
-	w.latest = max(w.latest, mark.due.Time)
+	w.latest = max(w.latest, mark.Due.Time)
 	numbers := unloadedNumbers{
-		index: logged.Last, configIndex: s.ConfigIndex, size: s.Size, due: dueAfterStart(mark.due, typ.removeAfter), timers: countTimers(int64(mark.due.Timers)),
+		index: logged.Last, configIndex: s.ConfigIndex, size: s.Size, due: dueAfterStart(mark.Due, typ.removeAfter), timers: countTimers(int64(mark.Due.Timers)),
 	}
 	return resting{
 		r.Group, unloadedMember{unloadedNumbers: numbers, name: r.Name, nodes: config.nodes},

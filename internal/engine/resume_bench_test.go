@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -38,7 +39,7 @@ func BenchmarkResume(b *testing.B) {
 	for c := range callers {
 		all.Go(func() {
 			for i := c; i < members; i += callers {
-				r := record{Spec: Spec{Group: ident.GroupID(100 + i), Member: 1, Name: "bench-000000", Type: "sum", Created: 1, InitialVoters: []Peer{{1, 1}, {2, 2}, {3, 3}}}}
+				r := durable.Record{Spec: Spec{Group: ident.GroupID(100 + i), Member: 1, Name: "bench-000000", Type: "sum", Created: 1, InitialVoters: []Peer{{1, 1}, {2, 2}, {3, 3}}}}
 				k := store.Key{Group: r.Group, Member: 1}
 				record, err := msgpack.Marshal(&r)
 				if err == nil {

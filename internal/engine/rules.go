@@ -12,7 +12,7 @@ import (
 
 // nextRules returns the version to which the leader can raise the group's rules, 0 if there is none.
 func (m *member) nextRules() uint8 {
-	now := uint8(m.applyState.rules.Load())
+	now := uint8(m.applier.Rules())
 	if now >= m.host.rules {
 		return 0
 	}
@@ -20,7 +20,7 @@ func (m *member) nextRules() uint8 {
 	if !m.spec.Group.IsCatalog() {
 		if catalog := m.host.catalog(); catalog != nil {
 			// All nodes have said that they know its rules, also those that are not heard now.
-			if known = min(known, uint8(catalog.applyState.rules.Load())); known > now {
+			if known = min(known, uint8(catalog.applier.Rules())); known > now {
 				return known
 			}
 			return 0
@@ -40,22 +40,10 @@ func (m *member) nextRules() uint8 {
 	return known
 }
 
-// readableRules returns the newest version of the rules that all nodes know. It may be ahead of the group's, and differ between members. So it
-// only chooses the form of what does not become part of the replicated state.
-func (m *member) readableRules() int {
-	rules := m.applyState.rules.Load()
-	if rules < uint32(m.host.rules) {
-		if catalog := m.host.catalog(); catalog != nil {
-			rules = max(rules, catalog.applyState.rules.Load())
-		}
-	}
-	return int(rules)
-}
-
 // RulesOf returns the version of the rules that this node's member of a group follows, 0 if it is not in memory.
 func (h *Host) RulesOf(g ident.GroupID) int {
 	if m := h.member(g); m != nil {
-		return int(m.applyState.rules.Load())
+		return int(m.applier.Rules())
 	}
 	return 0
 }
@@ -79,5 +67,8 @@ func (h *Host) knowsOlderNode(rules uint8) bool {
 // KnowsImplicitSessions reports whether all nodes know implicit sessions, and whether Now is good enough to count their commands.
 func (h *Host) KnowsImplicitSessions() bool {
 	catalog := h.catalog()
-	return catalog != nil && catalog.applyState.rules.Load() >= rsm.DeployRules && (h.clock.Certain() || catalog.info.Load().OnlyVoter)
+	return catalog != nil && catalog.applier.Rules() >= rsm.DeployRules && (h.clock.Certain() || catalog.info.Load().OnlyVoter)
 }
+
+// fleetRules returns the rules of the catalog, 0 if it has no member here.
+func (h *Host) fleetRules() uint32 { return uint32(h.RulesOf(ident.GroupID(h.newestCatalog.Load()))) }

@@ -8,7 +8,7 @@ import (
 )
 
 func (c *cluster) rulesOf(g ident.GroupID) uint8 {
-	return uint8(c.host(c.leader(g)).member(g).applyState.rules.Load())
+	return uint8(c.host(c.leader(g)).member(g).applier.Rules())
 }
 
 // A group whose own nodes are all upgraded follows the older rules until the other nodes of the fleet are upgraded too: its members

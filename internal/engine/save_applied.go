@@ -8,8 +8,9 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
-	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -26,12 +27,12 @@ func (h *Host) ApplyStored(ctx context.Context) {
 		last uint64
 	}
 	for _, l := range h.loops {
-		all, _ := await(ctx, h.exec, func(done func([]behind, error)) {
+		all, _ := workers.Await(ctx, h.exec, func(done func([]behind, error)) {
 			if !l.call(func() {
 				var all []behind
 				for _, m := range l.inOrder() {
-					k := m.applyState.kind.Load()
-					if !m.running() || m.core.Asleep() || m.spec.Group.IsCatalog() || k == nil || k.object {
+					k := m.applier.Kind()
+					if !m.running() || m.core.Asleep() || m.spec.Group.IsCatalog() || k == nil || k.Object {
 						continue
 					}
 					if leader := m.core.Leader(); m.role == consensus.Leader && len(m.peers) > 0 {
@@ -46,13 +47,10 @@ func (h *Host) ApplyStored(ctx context.Context) {
 			}
 		})
 		for _, b := range all {
-			_ = b.m.awaitApplied(ctx, b.last) // what it lacks is like an entry that comes while the node is down
+			_ = b.m.applier.AwaitApplied(ctx, b.last) // what it lacks is like an entry that comes while the node is down
 		}
 	}
 }
-
-// errNothingNew says that a member needs no snapshot.
-var errNothingNew = errors.New("no command has run since the last snapshot")
 
 // lastSnapshots counts the snapshots of a host that is being closed.
 type lastSnapshots struct {
@@ -77,15 +75,15 @@ func (h *Host) saveApplied(members []*member) {
 		s.ended = "the disk is full or has failed"
 	}
 	slices.SortFunc(members, func(a, b *member) int {
-		return cmp.Or(cmp.Compare(a.applyState.snapshotSize.Load(), b.applyState.snapshotSize.Load()), cmp.Compare(a.spec.Group, b.spec.Group))
+		return cmp.Or(cmp.Compare(a.applier.SnapshotSize(), b.applier.SnapshotSize()), cmp.Compare(a.spec.Group, b.spec.Group))
 	})
 	for _, m := range members {
-		switch a := &m.applyState; {
-		case m.spec.Group.IsCatalog() || m.failed != nil || !a.mayHaveRun():
-		case m.busy() != nil || a.stuckSaving.Load() != nil:
+		switch a := &m.applier; {
+		case m.spec.Group.IsCatalog() || m.failed != nil || !a.MayHaveRun():
+		case m.applier.Busy() != nil || a.StuckSaving():
 			s.unsaved++
 		case s.begin(maxSaving):
-			m.saveApplied(func(err error) { s.done <- err })
+			m.applier.SaveApplied(func(err error) { s.done <- err })
 		}
 	}
 	s.saveDeferred()
@@ -131,7 +129,7 @@ func (s *lastSnapshots) wait(most int) {
 		case <-over:
 			s.ended = "the time is over, see Config.SnapshotOnClose"
 		case err := <-s.done:
-			if s.running--; err != nil && err != errNothingNew {
+			if s.running--; err != nil && err != applier.ErrNothingNew {
 				s.unsaved++
 			}
 			if errors.Is(err, store.ErrFull) || errors.Is(err, store.ErrFailed) {
@@ -139,29 +137,6 @@ func (s *lastSnapshots) wait(most int) {
 			}
 		}
 	}
-}
-
-// mayHaveRun reports whether a command of a state machine has run since the last snapshot, or may still run.
-func (a *applyState) mayHaveRun() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.scheduled || a.lastRun > a.savedAt.Load() // without a worker, nobody changes lastRun
-}
-
-// saveApplied takes a snapshot after all committed entries, if a command has run since the last one. It calls done once.
-func (m *member) saveApplied(done func(error)) {
-	a, ran := &m.applyState, false
-	m.enqueueTask(applyTask{do: func() {
-		if ran = true; a.state.Ready() && a.lastRun > a.savedAt.Load() {
-			a.wanted = append(a.wanted, done)
-		} else {
-			done(errNothingNew)
-		}
-	}, dropped: func() {
-		if !ran {
-			done(m.endedError())
-		}
-	}})
 }
 
 // unloadedWithLog returns the groups whose members were unloaded with entries behind their snapshots, and have no deferred one.
@@ -186,33 +161,13 @@ func (h *Host) unloadedWithLog() (groups []ident.GroupID) {
 // saveUnloaded is saveApplied for such a member. It reads the state only for that.
 func (h *Host) saveUnloaded(g ident.GroupID, done func(error)) {
 	_, u := h.find(g)
-	m, _, err := h.reopen(g, u)
+	m, small, err := h.reopen(g, u)
+	if err == nil {
+		err = m.applier.Load(Substitute(h.loadWorkers.Replace), small, u.index, true)
+	}
 	if err != nil {
 		done(err)
 		return
 	}
-	h.calls.Run(g, u.name, Substitute(h.loadWorkers.Replace), func(slot *running.Slot) {
-		m.applyState.guard.slot = slot
-		if err = m.applyTasks([]applyTask{{restore: true}}); err == nil && !m.applyState.state.IsObject() {
-			err = m.replay(u.index)
-		}
-		m.applyState.guard.slot = nil
-	})
-	if err != nil {
-		done(err)
-		return
-	}
-	m.saveApplied(done)
-}
-
-// compactToSnapshot removes the log that the newest snapshot has made needless, as Close leaves it. It runs on the event loop.
-func (m *member) compactToSnapshot() {
-	if m.unlogged {
-		return
-	}
-	index, term := m.core.SnapshotIndex()
-	if logged, ok := m.host.wal.Load(m.walKey()); ok && logged.Base < index && index <= logged.Last {
-		m.loop.openBatch()
-		m.loop.batch.Compact(m.walKey(), index, term)
-	}
+	m.applier.SaveApplied(done)
 }

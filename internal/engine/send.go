@@ -8,11 +8,12 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/buffer"
+	"github.com/raftfleet/raftfleet/internal/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
 // A consensus message between nodes begins with the group's id in eight bytes. The receiver needs it to find the event
-// loop. Then comes the message as the core encodes it, or a checksumMessage.
+// loop. Then comes the message as the core encodes it, or a audit.Message.
 const messageHeader = 8
 
 // messageSender encodes a message into the outgoing buffer of the transport. Each event loop has one, so that sending does
@@ -119,7 +120,7 @@ func (h *Host) deliver(from ident.NodeID, g ident.GroupID, body []byte) {
 
 // needs reports whether an unloaded member must be loaded for a message. Checksums are lost: the next ones will tell the same.
 func (u *unloadedMember) needs(body []byte) bool {
-	if len(body) > 0 && body[0] == checksumMessage {
+	if len(body) > 0 && body[0] == audit.Message {
 		return false
 	}
 	msg, err := consensus.DecodeMessage(body)

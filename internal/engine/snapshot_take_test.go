@@ -3,13 +3,13 @@ package engine
 import (
 	"io"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -36,7 +36,7 @@ func (s *slow) SnapshotInPlace() (func(io.Writer) error, bool, error) {
 		_, err := w.Write(number(s.n))
 		for range 2 {
 			if err == nil {
-				_, err = w.Write(make([]byte, longSnapshot))
+				_, err = w.Write(make([]byte, durable.LongSnapshot))
 			}
 		}
 		s.began <- struct{}{}
@@ -64,14 +64,9 @@ func TestLongSnapshotsHoldUpNoOtherGroup(t *testing.T) {
 	c.add(g1, "sum", quick, 1)
 	c.command(g1, Proposal{Body: number(1)})
 
-	waits := make(chan error, 1)
+	waits, last := make(chan error, 1), must[Status](t)(c.host(1).Status(t.Context(), 100)).Core.Last
 	c.host(1).Propose(100, Proposal{Body: number(1)}, func(_ []byte, err error) { waits <- err })
-	a := &c.host(1).member(100).applyState
-	c.eventually("the command is committed", func() bool {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		return len(waits) > 0 || slices.ContainsFunc(a.queue, func(t applyTask) bool { return len(t.entry.Data) > 0 })
-	})
+	c.eventually("the command is committed", func() bool { return len(waits) > 0 || c.host(1).member(100).applierHas(last+1) })
 	for range 3 { // workers take their tasks in order
 		c.command(g1, Proposal{Body: number(1)})
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -28,16 +30,16 @@ func (h *Host) PrepareForLearners(ctx context.Context, g ident.GroupID) {
 	if m == nil || g.IsCatalog() {
 		return
 	}
-	_, _ = await(ctx, h.exec, func(answer func(struct{}, error)) {
+	_, _ = workers.Await(ctx, h.exec, func(answer func(struct{}, error)) {
 		done := func(err error) { answer(struct{}{}, err) }
 		if !m.loop.call(func() {
-			a := &m.applyState
-			if !m.running() || a.snapshotSize.Load() > longSnapshot || m.busy() != nil || h.wal.Full() || h.StoreFull() {
+			a := &m.applier
+			if !m.running() || a.SnapshotSize() > durable.LongSnapshot || m.applier.Busy() != nil || h.wal.Full() || h.StoreFull() {
 				done(nil)
 			} else if saved, _ := m.core.SnapshotIndex(); m.appliedAt < saved+longLog {
 				done(nil)
 			} else {
-				m.wantSnapshot(done)
+				m.applier.WantSnapshot(done)
 			}
 		}) {
 			done(ErrStopped)
@@ -61,23 +63,22 @@ func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {
 			}
 		})
 	}
-	h.spawn(func() { h.streams.Send(h.ctx, node, m.applyState.snapshotSize.Load(), send) })
+	h.spawn(func() { h.streams.Send(h.ctx, node, m.applier.SnapshotSize(), send) })
 }
 
 func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg consensus.Message) (index uint64, err error) {
-	var read damageNoter
+	var read durable.DamageNoter
 	defer func() {
-		if read.damage.Load() {
-			m.replaceSnapshot()
+		if read.Damaged() || errors.Is(err, store.ErrCorrupt) && read.Reader == nil {
+			m.applier.ReplaceSnapshot()
 		}
 	}()
 	s, body, err := m.host.store.OpenSnapshot(m.key())
-	read.Reader = body
-	read.damage.Store(errors.Is(err, store.ErrCorrupt))
 	if err != nil {
 		return 0, err
 	}
 	defer body.Close()
+	read.Reader = body
 	config, err := consensus.DecodeConfiguration(s.Config)
 	if err != nil {
 		return 0, err
@@ -112,7 +113,7 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 		w.Abort()
 		return fmt.Errorf("receive the snapshot: %w", err)
 	}
-	if !m.loop.call(func() { m.snapshotReceived(from, msg, writtenSnapshot{writer: w, size: size}) }) {
+	if !m.loop.call(func() { m.snapshotReceived(from, msg, durable.Written{Writer: w, Size: size}) }) {
 		w.Abort()
 		return ErrStopped
 	}
@@ -120,14 +121,14 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 }
 
 // snapshotReceived installs a received snapshot if the core accepts it. It runs on the event loop.
-func (m *member) snapshotReceived(from ident.NodeID, msg consensus.Message, s writtenSnapshot) {
+func (m *member) snapshotReceived(from ident.NodeID, msg consensus.Message, s durable.Written) {
 	if !m.running() || m.fenced != 0 || m.core.Installing() {
-		s.writer.Abort() // the leader notices, and sends one again
+		s.Writer.Abort() // the leader notices, and sends one again
 		return
 	}
 	if !m.speaksFor(from, msg.From) {
 		m.host.log.Debug("a snapshot of a member came from another node and was dropped", "group", m.spec.Name, "peer", from, "member", msg.From)
-		s.writer.Abort()
+		s.Writer.Abort()
 		return
 	}
 	if err := m.core.Step(msg); err != nil {
@@ -137,10 +138,10 @@ func (m *member) snapshotReceived(from ident.NodeID, msg consensus.Message, s wr
 	m.core.Output(out)
 	if out.Write.Install != nil {
 		m.compactAt, m.commitMoved = nil, false
-		s.patient = !m.core.Configuration().IsVoter(m.core.ID()) // no commit waits for a learner
+		s.Patient = !m.core.Configuration().IsVoter(m.core.ID()) // no commit waits for a learner
 		m.install(s, out.Write)
 	} else {
-		s.writer.Abort() // the member has all of it already
+		s.Writer.Abort() // the member has all of it already
 	}
 	m.loop.dispatch(m)
 	m.loop.touch(m)
@@ -151,9 +152,9 @@ const installRetry = time.Second
 
 // install makes durable a snapshot that the core has accepted. Until Persisted is called, the core returns no other
 // writes and no entries to apply.
-func (m *member) install(s writtenSnapshot, w consensus.Write) {
+func (m *member) install(s durable.Written, w consensus.Write) {
 	m.host.snapshotWorkers.Push(func() bool {
-		m.commitSnapshot(s, *w.Install, voteOf(w.State), func(err error) {
+		m.disk.Commit(s, *w.Install, durable.VoteOf(w.State), func(err error) {
 			if errors.Is(err, store.ErrFull) {
 				m.host.exec.AfterFunc(installRetry, func() { m.install(s, w) })
 				return
@@ -169,16 +170,16 @@ func (m *member) installed(w consensus.Write, err error) {
 	if !m.running() {
 		return
 	}
-	if m.host.noteStore(err) != nil {
+	if m.host.disk.Note(err) != nil {
 		m.fail(fmt.Errorf("install a snapshot at %d: %w", w.Install.Index, err))
 		return
 	}
 	l := m.loop
 	l.openBatch()
-	m.noteVote(w.State)
+	m.disk.NoteVote(w.State)
 	l.batch.Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))
 	m.unlogged = false
 	l.writes.add(m, w.Ticket)
-	m.enqueueTask(applyTask{restore: true})
+	m.applier.Restore()
 	l.touch(m)
 }

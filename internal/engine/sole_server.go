@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/build"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -80,8 +81,8 @@ func (h *Host) servesAlone(ctx context.Context, g ident.GroupID, own *build.Type
 	if err != nil {
 		return "", false, err
 	}
-	stored, err := betweenEntries(ctx, m, func() (build.Stored, error) {
-		if s := &m.applyState.state; s.Sealed == 0 {
+	stored, err := applier.Between(ctx, &m.applier, func(w *applier.Worker) (build.Stored, error) {
+		if s := w.State(); s.Sealed == 0 {
 			return s.Stored(), nil
 		}
 		return build.Stored{}, nil

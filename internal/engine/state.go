@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +12,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -26,24 +27,6 @@ import (
 // All members of a loaded group begin with nothing, not even a configuration, so none of them can campaign. One gets the state by
 // LoadState, as a snapshot of index 1. It campaigns, and sends the snapshot to the others like any leader. So only members with the state
 // can lead, and once the group has committed an entry, a majority has the state on its disks.
-
-// StateInfo describes the state of a group in a stream.
-type StateInfo struct {
-	Index, Term uint64 // of the last entry in it
-	Time        int64  // of the group then, in ns since 1970
-	Sealed      uint64 // as Info.Sealed
-	Size        int64  // of the stream, in bytes; 0 if it is not known
-}
-
-// describe reads what the head of a stream says, without consuming it.
-func (s *StateInfo) describe(stream *bufio.Reader) error {
-	head, err := stream.Peek(1 + 3*8)
-	if err != nil {
-		return fmt.Errorf("read the head of a state: %w", err)
-	}
-	s.Time, s.Sealed = int64(binary.LittleEndian.Uint64(head[9:])), binary.LittleEndian.Uint64(head[17:])
-	return nil
-}
 
 // OpenState returns the state of this node's member with everything that the member had applied before the call, at one index. It
 // takes a snapshot, unless the newest one is as new. The caller reads the stream from there at its own pace: that uses no memory,
@@ -69,7 +52,7 @@ func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.Re
 	if m == nil {
 		return StateInfo{}, nil, noMember(g)
 	}
-	ctx, cancel := m.untilStuck(ctx)
+	ctx, cancel := m.applier.UntilStuck(ctx)
 	defer cancel()
 	if ctx.Err() != nil {
 		return StateInfo{}, nil, context.Cause(ctx)
@@ -81,89 +64,21 @@ func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.Re
 	return info, state, err
 }
 
-func (h *Host) openLoaded(ctx context.Context, m *member) (StateInfo, io.ReadCloser, error) {
-	g := m.spec.Group
-	if h.wal.Tight() || h.StoreFull() || m.snapshotDamaged.Load() {
-		return h.openMemory(ctx, m)
+func (h *Host) openLoaded(ctx context.Context, m *member) (info StateInfo, state io.ReadCloser, err error) {
+	saved := false
+	if !h.wal.Tight() && !h.StoreFull() && !m.disk.Damaged() {
+		saved, err = m.applier.Save(ctx)
 	}
-	a := &m.applyState
-	saved := make(chan error, 1)
-	_, err := betweenEntries(ctx, m, func() (none struct{}, err error) {
-		if a.sealed.Load() == rsm.EndedSeal {
-			return none, fmt.Errorf("group %q: %w", m.spec.Name, ErrEnded)
-		}
-		if !a.state.Ready() {
-			return none, m.endedError()
-		}
-		if have, ok, err := h.store.SnapshotInfo(m.key()); err != nil || ok && have.Index == a.state.Index {
-			saved <- err
-		} else {
-			a.wanted = append(a.wanted, func(err error) { saved <- err })
-		}
-		return none, nil
-	})
+	if saved {
+		return h.openSnapshot(m.key())
+	}
 	if err == nil {
-		var failed error
-		if failed, err = exec.Await(ctx, h.exec, saved); err == nil && failed != nil {
-			return h.openMemory(ctx, m)
-		}
+		info, state, err = m.applier.OpenMemory(ctx)
 	}
-	if errors.Is(err, errUnloaded) {
-		return h.OpenState(ctx, g)
-	}
-	if err != nil {
-		return StateInfo{}, nil, err
-	}
-	return h.openSnapshot(m.key())
-}
-
-// openMemory returns the state of a member without its disk. A machine that cannot copy its state cheaply encodes it first, and the
-// stream holds these bytes.
-func (h *Host) openMemory(ctx context.Context, m *member) (StateInfo, io.ReadCloser, error) {
-	type captured struct {
-		info  StateInfo
-		head  []byte
-		write func(io.Writer) error
-	}
-	a := &m.applyState
-	c, err := betweenEntries(ctx, m, func() (c captured, err error) {
-		if a.sealed.Load() == rsm.EndedSeal {
-			return c, fmt.Errorf("group %q: %w", m.spec.Name, ErrEnded)
-		}
-		if !a.state.Ready() {
-			return c, m.endedError()
-		}
-		write, inPlace, err := m.capture()
-		if err == nil && inPlace {
-			write, err = m.encodeNow(write)
-		}
-		return captured{StateInfo{Index: a.state.Index, Term: a.term, Time: a.time.Load(), Sealed: a.sealed.Load()}, a.state.Head(), write}, err
-	})
-	if errors.Is(err, errUnloaded) {
+	if errors.Is(err, applier.ErrUnloaded) {
 		return h.OpenState(ctx, m.spec.Group)
 	}
-	if err != nil {
-		return StateInfo{}, nil, err
-	}
-	return c.info, piped(c.head, c.write), nil
-}
-
-// encodeNow calls write, and returns a function that writes the same bytes. It runs on the apply worker.
-func (m *member) encodeNow(write func(io.Writer) error) (again func(io.Writer) error, err error) {
-	var encoded bytes.Buffer
-	out := &snapshotWriter{w: &encoded, host: m.host, slot: m.applyState.guard.slot, applying: true}
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("the machine panicked while its state was written: %v", p)
-		}
-		if out.back != nil {
-			out.back()
-		}
-	}()
-	return func(w io.Writer) error {
-		_, err := encoded.WriteTo(w)
-		return err
-	}, write(out)
+	return info, state, err
 }
 
 func (h *Host) openSnapshot(k store.Key) (StateInfo, io.ReadCloser, error) {
@@ -174,9 +89,9 @@ func (h *Host) openSnapshot(k store.Key) (StateInfo, io.ReadCloser, error) {
 	if err != nil {
 		return StateInfo{}, nil, err
 	}
-	body := &mendedOnClose{damageNoter: damageNoter{Reader: stored}, stored: stored, mend: func() { h.mendSnapshot(k) }}
+	body := &mendedOnClose{DamageNoter: durable.DamageNoter{Reader: stored}, stored: stored, mend: func() { h.mendSnapshot(k) }}
 	info, stream := StateInfo{Index: s.Index, Term: s.Term, Size: s.Size}, bufio.NewReaderSize(body, 64<<10)
-	if err := info.describe(stream); err != nil {
+	if err := info.Describe(stream); err != nil {
 		return StateInfo{}, nil, errors.Join(err, body.Close())
 	}
 	return info, struct {
@@ -187,13 +102,13 @@ func (h *Host) openSnapshot(k store.Key) (StateInfo, io.ReadCloser, error) {
 
 // mendedOnClose is a snapshot whose damage does not go unnoticed.
 type mendedOnClose struct {
-	damageNoter
+	durable.DamageNoter
 	stored io.Closer
 	mend   func()
 }
 
 func (s *mendedOnClose) Close() error {
-	if s.damage.Load() {
+	if s.Damaged() {
 		s.mend()
 	}
 	return s.stored.Close()
@@ -202,7 +117,7 @@ func (s *mendedOnClose) Close() error {
 // mendSnapshot has a damaged snapshot written again from memory. An unloaded member is loaded instead: it fails, and is rebuilt.
 func (h *Host) mendSnapshot(k store.Key) {
 	if m, u := h.find(k.Group); m != nil && m.key() == k {
-		m.replaceSnapshot()
+		m.applier.ReplaceSnapshot()
 	} else if u != nil {
 		h.forgetOrigin(k.Group)
 		h.writeBackNow(k.Group) // that one is intact
@@ -243,7 +158,7 @@ func (h *Host) LoadState(ctx context.Context, g ident.GroupID, number uint64, st
 		return err
 	}
 	// The stream can be read only once, so see first whether the member has started.
-	if _, err := await(ctx, h.exec, func(done func(struct{}, error)) {
+	if _, err := workers.Await(ctx, h.exec, func(done func(struct{}, error)) {
 		h.onLoop(g, func(err error) { done(struct{}{}, err) }, func(*member) { done(struct{}{}, nil) })
 	}); errors.Is(err, ErrStopped) {
 		return fmt.Errorf("group %q: its member has not started yet: %w", m.spec.Name, group.ErrNoMember)
@@ -254,30 +169,17 @@ func (h *Host) LoadState(ctx context.Context, g ident.GroupID, number uint64, st
 	if err != nil {
 		return err
 	}
-	var first rsm.State
-	first.Init(m.identity(), config, m.spec.initialMeta().Index, m.spec.Created)
-	in := bufio.NewReaderSize(state, 64<<10)
-	head, err := first.Transplant(in, number)
+	body, err := m.applier.WriteFirstState(config, number, state)
 	if err != nil {
-		return fmt.Errorf("group %q: read its first state: %w", m.spec.Name, err)
-	}
-	body := m.writeSnapshot(false, func(w io.Writer) error {
-		if _, err := w.Write(head); err != nil {
-			return err
-		}
-		_, err := io.Copy(w, in)
 		return err
-	})
-	if body.err != nil {
-		return fmt.Errorf("group %q: store its first state: %w", m.spec.Name, body.err)
 	}
-	if _, err := await(ctx, h.exec, func(done func(struct{}, error)) {
+	if _, err := workers.Await(ctx, h.exec, func(done func(struct{}, error)) {
 		refuse := func(err error) {
-			body.writer.Abort()
+			body.Writer.Abort()
 			done(struct{}{}, err)
 		}
 		h.onLoop(g, refuse, func(m *member) {
-			if m.fenced != 0 || !m.core.Begin(m.spec.initialMeta()) {
+			if m.fenced != 0 || !m.core.Begin(m.spec.InitialMeta()) {
 				refuse(fmt.Errorf("group %q: %w", m.spec.Name, ErrHasState))
 				return
 			}
@@ -294,7 +196,7 @@ func (h *Host) LoadState(ctx context.Context, g ident.GroupID, number uint64, st
 	}); err != nil {
 		return err
 	}
-	return m.awaitApplied(ctx, 1)
+	return m.applier.AwaitApplied(ctx, 1)
 }
 
 // campaignRetry is how long the member with a group's first state waits for votes at most.
@@ -305,7 +207,7 @@ const campaignRetry = 2 * time.Second
 func (m *member) repeatCampaign() {
 	m.host.exec.AfterFunc(campaignRetry, func() {
 		m.loop.call(func() {
-			if m.unloaded.Load() || !m.running() || m.core.Leader() != 0 {
+			if m.applier.Unloaded() || !m.running() || m.core.Leader() != 0 {
 				return
 			}
 			if m.fenced == 0 && m.core.Role() == consensus.PreCandidate {

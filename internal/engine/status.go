@@ -3,16 +3,14 @@ package engine
 import (
 	"context"
 	"errors"
-	"fmt"
-	"iter"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
-	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -140,7 +138,7 @@ func (m *member) publish() {
 	info := &Info{
 		Group: m.spec.Group, Name: m.spec.Name, Type: m.spec.Type, Member: m.spec.Member,
 		Role: m.core.Role(), Term: m.core.Term(), ConfigIndex: m.core.ConfigIndex(),
-		Asleep: m.core.Asleep() || m.turnAt != 0, awaitsTurn: m.turnAt != 0, OnlyVoter: len(m.core.Configuration().Voters) == 1, Sealed: m.applyState.sealed.Load(), Fenced: m.fenced, Failed: m.failed,
+		Asleep: m.core.Asleep() || m.turnAt != 0, awaitsTurn: m.turnAt != 0, OnlyVoter: len(m.core.Configuration().Voters) == 1, Sealed: m.applier.Sealed(), Fenced: m.fenced, Failed: m.failed,
 		config: m.core.Configuration(),
 	}
 	if id := m.core.Leader(); id == m.core.ID() && id != 0 {
@@ -168,17 +166,6 @@ func (m *member) publish() {
 	}
 }
 
-// endedError returns the reason why the member applies nothing more.
-func (m *member) endedError() error {
-	if err := m.info.Load().Failed; err != nil {
-		return err
-	}
-	if m.unloaded.Load() {
-		return errUnloaded
-	}
-	return fmt.Errorf("group %q: %w", m.spec.Name, ErrStopped)
-}
-
 // Status is everything about a member.
 type Status struct {
 	Info         Info
@@ -201,17 +188,17 @@ func (h *Host) Status(ctx context.Context, g ident.GroupID) (Status, error) {
 	case m == nil:
 		return Status{}, noMember(g)
 	}
-	s, err := await(ctx, h.exec, func(done func(Status, error)) {
+	s, err := workers.Await(ctx, h.exec, func(done func(Status, error)) {
 		if !m.loop.call(func() {
-			if m.unloaded.Load() {
-				done(Status{}, errUnloaded)
+			if m.applier.Unloaded() {
+				done(Status{}, applier.ErrUnloaded)
 				return
 			}
-			s := Status{Info: *m.info.Load(), SnapshotSize: m.applyState.snapshotSize.Load(), Load: m.measured(m.host.exec.Monotonic())}
+			s := Status{Info: *m.info.Load(), SnapshotSize: m.applier.SnapshotSize(), Load: m.measured(m.host.exec.Monotonic())}
 			if m.onLoop() && m.core != nil { // else it is still being loaded
 				s.Core = m.core.Status()
 			}
-			if c := m.applyState.config.Load(); c != nil {
+			if c := m.applier.Config(); c != nil {
 				s.Config = *c
 			}
 			done(s, nil)
@@ -219,7 +206,7 @@ func (h *Host) Status(ctx context.Context, g ident.GroupID) (Status, error) {
 			done(Status{}, ErrStopped)
 		}
 	})
-	if errors.Is(err, errUnloaded) {
+	if errors.Is(err, applier.ErrUnloaded) {
 		return h.Status(ctx, g)
 	}
 	return s, err
@@ -279,34 +266,8 @@ func (h *Host) Applied(g ident.GroupID) (index uint64, time int64, err error) {
 	case m == nil:
 		return 0, 0, noMember(g)
 	}
-	a := &m.applyState
-	if err := m.lockBriefly(); err != nil {
-		return 0, 0, err
-	}
-	defer a.machineMu.RUnlock()
-	return a.state.Index, a.time.Load(), nil
-}
-
-// Pending is what a group still has to do.
-type Pending struct {
-	Timers, Effects int // how many there are
-	FirstTimers     []PendingTimer
-	OldestEffects   []PendingEffect
-	Ledger          *PendingLedger `msgpack:",omitempty"` // nil if the member is unloaded
-}
-
-// PendingTimer is a timer that has not fired yet.
-type PendingTimer struct {
-	At             time.Time
-	Operation, Key string
-	Waits          bool // for a build
-}
-
-// PendingEffect is an effect that has not succeeded yet, as far as the member knows.
-type PendingEffect struct {
-	Action, Key, ID string
-	Failures        int    // on this node, since it leads the group
-	Error           string // the last of them
+	err = m.applier.Read(func(s *rsm.State) error { index, time = s.Index, m.applier.Time(); return nil })
+	return index, time, err
 }
 
 // Pending returns how many timers and effects this node's member of a group has, and at most limit of each. If a command is
@@ -319,32 +280,7 @@ func (h *Host) Pending(g ident.GroupID, limit int) (Pending, error) {
 	case m == nil:
 		return Pending{}, noMember(g)
 	}
-	a := &m.applyState
-	if err := m.lockBriefly(); err != nil {
-		return Pending{}, err
-	}
-	defer a.machineMu.RUnlock()
-	if m.unloaded.Load() {
-		return Pending{Timers: int(a.timerCount.Load())}, nil
-	}
-	if !a.state.Ready() {
-		return Pending{}, m.endedError()
-	}
-	p := Pending{Timers: a.state.Timers.Len(), Ledger: m.pendingLedger(limit)}
-	for i, timers := range [...]iter.Seq[*pending.Timer]{a.state.Timers.Waiting(), a.state.Timers.All()} { // operators look for those that wait
-		for t := range timers {
-			waits := a.state.Timers.Waits(t)
-			if len(p.FirstTimers) == limit || waits && i > 0 {
-				break
-			}
-			p.FirstTimers = append(p.FirstTimers, PendingTimer{At: time.Unix(0, t.At).UTC(), Operation: t.Operation, Key: t.Key, Waits: waits})
-		}
-	}
-	p.Effects = a.effects.Len()
-	for _, e := range a.effects.Oldest((*actor)(m), limit) {
-		p.OldestEffects = append(p.OldestEffects, PendingEffect{e.Action, e.Key, e.ID, e.Failures, e.Error})
-	}
-	return p, nil
+	return m.applier.Pending(limit)
 }
 
 // LoadPending is Pending, after it has loaded a member that has timers.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/running"
 )
@@ -123,18 +124,18 @@ func TestQueriesThatHangAreLimited(t *testing.T) {
 		c.command(g, Proposal{Body: number(1)})
 	}
 	ended := make(chan error)
-	for range maxSlowQueries {
+	for range applier.MaxSlowQueries {
 		go func() { _, err := h.QueryLocal(t.Context(), g1, number(hangs)); ended <- err }()
 	}
-	c.awaitStuck(maxSlowQueries)
-	if _, err := h.QueryLocal(t.Context(), g1, number(hangs)); !errors.Is(err, ErrBusy) || b.hanging.Load() != maxSlowQueries {
+	c.awaitStuck(applier.MaxSlowQueries)
+	if _, err := h.QueryLocal(t.Context(), g1, number(hangs)); !errors.Is(err, ErrBusy) || b.hanging.Load() != applier.MaxSlowQueries {
 		t.Errorf("one more: %v", err)
 	}
 	h.Propose(g1, Proposal{Body: number(1)}, func([]byte, error) {})
-	c.eventually("its commands are refused", func() bool { return h.member(g1).busy() != nil })
+	c.eventually("its commands are refused", func() bool { return h.member(g1).applier.Busy() != nil })
 	c.command(g1+1, Proposal{Body: number(1)})
 	free()
-	for range maxSlowQueries {
+	for range applier.MaxSlowQueries {
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}

@@ -2,9 +2,7 @@ package engine
 
 import (
 	"cmp"
-	"log/slog"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -12,58 +10,18 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
-// timerOperations are the operations that have timers.
-type timerOperations struct {
-	all, unrunnable, held []string // see rsm.State.Unrunnable and rsm.HoldItem
-	waiting               []string // with a timer that is held, also by itself
-}
-
-func (t *timerOperations) equal(o *timerOperations) bool {
-	return o != nil && slices.Equal(t.all, o.all) && slices.Equal(t.unrunnable, o.unrunnable) && slices.Equal(t.held, o.held) && slices.Equal(t.waiting, o.waiting)
-}
-
-// lastTimerOperations lets members share theirs, see shared.
-var lastTimerOperations atomic.Pointer[timerOperations]
-
-// publishTimers is the part of publish for the timers.
-func (a *applyState) publishTimers() {
-	timers, was := &a.state.Timers, a.timerOperations.Load()
-	if timers.Len()+len(timers.Held()) == 0 && was == nil {
-		return // nothing to publish, as in most groups
-	}
-	switch now := (timerOperations{timers.Operations(), a.state.Unrunnable(), timers.Held(), timers.WaitingOperations()}); {
-	case len(now.all)+len(now.held) == 0:
-		a.timerOperations.Store(nil)
-	case !now.equal(was):
-		last := lastTimerOperations.Load()
-		if !now.equal(last) {
-			last = new(now)
-			lastTimerOperations.Store(last)
-		}
-		a.timerOperations.Store(last)
-	}
-	a.nextTimer.Store(timers.Next())
-	a.timerCount.Store(int64(timers.Len()))
-}
-
-// timersWait reports whether some timers are held, or should be.
-func (a *applyState) timersWait() bool {
-	t := a.timerOperations.Load()
-	return t != nil && len(t.held)+len(t.unrunnable)+len(t.waiting) > 0
-}
-
 // nextHold returns the operations whose timers must wait, because a build that would run them cannot. changed says that the group holds others now.
 func (m *member) nextHold() (operations []string, changed bool) {
-	t := m.applyState.timerOperations.Load()
-	if t == nil || m.role != consensus.Leader || m.applyState.sealed.Load() != 0 {
+	t := m.applier.TimerOperations()
+	if t == nil || m.role != consensus.Leader || m.applier.Sealed() != 0 {
 		return nil, false
 	}
-	for _, operation := range t.all {
-		if slices.Contains(t.unrunnable, operation) || !m.allKnow(operation) {
+	for _, operation := range t.All {
+		if slices.Contains(t.Unrunnable, operation) || !m.allKnow(operation) {
 			operations = append(operations, operation)
 		}
 	}
-	return operations, !slices.Equal(operations, t.held) && m.reachesRules(rsm.DeployRules)
+	return operations, !slices.Equal(operations, t.Held) && m.reachesRules(rsm.DeployRules)
 }
 
 // proposeHold proposes an entry that changes which timers wait, if that is necessary. It comes before any entry that could fire them.
@@ -75,23 +33,15 @@ func (m *member) proposeHold() {
 	m.proposeBatch([]proposal{{member: m, item: rsm.HoldItem(operations), done: func([]byte, error) { m.holding.Store(false) }}}, m.stamp())
 }
 
-// timerFailed logs and counts a timer whose command has failed. Only the leader does.
-func (m *member) timerFailed(operation string, err error) {
-	if m.applyState.leading {
-		m.host.failedTimers.Add(1)
-		m.host.limited.Log(slog.LevelWarn, "timer "+m.spec.Type+" "+operation, "the command of a timer failed", "group", m.spec.Name, "operation", operation, "error", err)
-	}
-}
-
 // FailedTimers returns how often the command of a timer has failed in groups that were led here.
-func (h *Host) FailedTimers() int64 { return h.failedTimers.Load() }
+func (h *Host) FailedTimers() int64 { return h.troubles.FailedTimers() }
 
 // nextDue returns when the group's first timer fires or, if it has none, when it ends unused. It returns 0 for never.
 func (m *member) nextDue() int64 {
-	if m.applyState.sealed.Load() != 0 {
+	if m.applier.Sealed() != 0 {
 		return 0
 	}
-	return cmp.Or(m.applyState.nextTimer.Load(), m.unusedAt())
+	return cmp.Or(m.applier.NextTimer(), m.unusedAt())
 }
 
 // proposeDue proposes an entry if a timer of a group that is led here is due, if nobody uses the group, or if it can follow
@@ -103,10 +53,10 @@ func (m *member) proposeDue() {
 	_, holds := m.nextHold()
 	m.reportHeld()
 	switch next := m.nextDue(); {
-	case holds, m.nextBehavior() > 0 && !m.applyState.switching.Load(), m.spec.Group.IsCatalog() && m.nextRules() > 0: // all other groups wait for the catalog
+	case holds, m.nextBehavior() > 0 && !m.switching.Load(), m.spec.Group.IsCatalog() && m.nextRules() > 0: // all other groups wait for the catalog
 		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 	case next == 0 || m.stamp() < next:
-	case m.applyState.nextTimer.Load() != 0:
+	case m.applier.NextTimer() != 0:
 		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 	default:
 		m.endUnused()
@@ -141,7 +91,7 @@ func (m *member) nap() int64 {
 	}
 	left := m.nextDue() - m.stamp()
 	if m.core.Leader() == 0 {
-		left -= 2 * int64(m.applyState.config.Load().ElectionTimeout)
+		left -= 2 * int64(m.applier.Config().ElectionTimeout)
 	}
 	return max(0, min(left, int64(longestNap)))
 }

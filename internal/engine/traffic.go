@@ -35,8 +35,8 @@ func (h *Host) Busiest(order LoadOrder, limit int) Busiest {
 }
 
 func (m *member) measured(now int64) Load {
-	a := &m.applyState
-	l := Load{Bytes: a.snapshotSize.Load() + a.logBytes.Load(), Timers: a.timerCount.Load()}
+	a := &m.applier
+	l := Load{Bytes: a.SnapshotSize() + a.LogBytes(), Timers: a.TimerCount()}
 	l.Commands, l.Queries = m.traffic.Rates(now)
 	return l
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -28,7 +30,7 @@ func (h *Host) Change(g ident.GroupID, c consensus.Change, expect uint64, done f
 
 // ProposeEmpty appends an empty entry through this node's member, which must lead, and returns its index. It does not wait for the commit.
 func (h *Host) ProposeEmpty(ctx context.Context, g ident.GroupID) (uint64, error) {
-	return await(ctx, h.exec, func(done func(uint64, error)) {
+	return workers.Await(ctx, h.exec, func(done func(uint64, error)) {
 		h.onLoop(g, func(err error) { done(0, err) }, func(m *member) { done(m.core.ProposeEmpty()) })
 	})
 }
@@ -78,16 +80,16 @@ func (h *Host) onLoop(g ident.GroupID, refuse func(error), f func(*member)) {
 	again := func() { h.onLoop(g, refuse, f) }
 	m := h.member(g)
 	if m == nil {
-		h.afterLoad(g, 0, errUnloaded, again, refuse)
+		h.afterLoad(g, 0, applier.ErrUnloaded, again, refuse)
 		return
 	}
 	if !m.loop.call(func() {
-		if m.unloaded.Load() {
+		if m.applier.Unloaded() {
 			again()
 			return
 		}
 		if !m.running() {
-			refuse(m.endedError())
+			refuse(m.applier.Ended())
 			return
 		}
 		m.takeTurn()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine/duequeue"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -160,10 +161,10 @@ const (
 
 // unloadAfter returns how long the member sleeps before it is unloaded, 0 for always.
 func (m *member) unloadAfter() time.Duration {
-	if m.spec.Group.IsCatalog() || m.hooks != nil {
+	if m.spec.Group.IsCatalog() || m.applier.HasHooks() {
 		return 0
 	}
-	c := m.applyState.config.Load()
+	c := m.applier.Config()
 	if c.SleepAfter < 0 { // always awake, also after a restart
 		return 0
 	}
@@ -176,27 +177,8 @@ func (m *member) idle() bool { return m.idleUntilDue() && m.mayLeaveUntilDue() }
 // idleUntilDue is like idle for a member that may have something to do at a later time, see nextDue.
 func (m *member) idleUntilDue() bool {
 	return m.fenced == 0 && m.transfer == nil && !m.campaigns && len(m.electing) == 0 &&
-		len(m.waiting)+len(m.newReads)+len(m.reads) == 0 && m.inflight.len() == 0 &&
-		!m.busyWithEffects() && !m.isWatched() && len(m.runningHooks()) == 0
-}
-
-// stopIdle gives up the machine and takes no more tasks. It returns false, and does nothing, if somebody uses the machine. saving says that
-// the caller has the snapshot that is being taken.
-func (m *member) stopIdle(saving bool) bool {
-	a := &m.applyState
-	if !a.machineMu.TryLock() {
-		return false
-	}
-	defer a.machineMu.Unlock()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.scheduled || len(a.queue)+len(a.awaited)+len(a.wanted) > 0 || a.snapshotting.Load() && !saving {
-		return false
-	}
-	m.unloaded.Store(true) // first, so that everybody learns why the machine is gone
-	a.stopped = true
-	a.state.Drop()
-	return true
+		len(m.waiting)+len(m.newReads)+len(m.reads) == 0 && m.inflight.Len() == 0 &&
+		!m.busyWithEffects() && !m.isWatched() && len(m.applier.RunningHooks()) == 0
 }
 
 // unloadIn sets when a sleeping member is unloaded. 0 means never.
@@ -223,36 +205,32 @@ func (l *eventLoop) mayUnload() bool {
 // hasShortLog reports whether a sleeping member can be unloaded without another snapshot: the state is large, and the log behind its
 // snapshot is shorter. To apply that log again takes about as long as to load the state.
 func (m *member) hasShortLog() bool {
-	a := &m.applyState
-	size := a.snapshotSize.Load()
+	a := &m.applier
+	size := a.SnapshotSize()
 	saved, _ := m.core.SnapshotIndex()
-	return size >= a.config.Load().SnapshotLeast && a.logBytes.Load() <= size && a.sealed.Load() == 0 && m.core.ConfigIndex() <= saved
+	return size >= a.Config().SnapshotLeast && a.LogBytes() <= size && a.Sealed() == 0 && m.core.ConfigIndex() <= saved
 }
 
 // replaysQuickly reports whether the snapshot and the log of a sleeping member can take the place of its memory if there is no room for
 // another snapshot.
 func (m *member) replaysQuickly() bool {
-	a := &m.applyState
-	size := a.snapshotSize.Load()
+	a := &m.applier
+	size := a.SnapshotSize()
 	saved, _ := m.core.SnapshotIndex()
-	short := a.logBytes.Load() <= max(size, a.config.Load().SnapshotLeast) && a.sealed.Load() == 0 && m.core.ConfigIndex() <= saved
+	short := a.LogBytes() <= max(size, a.Config().SnapshotLeast) && a.Sealed() == 0 && m.core.ConfigIndex() <= saved
 	return size > 0 && (saved == m.core.LastIndex() || short)
 }
 
 // saveIdle records that a sleeping member has nothing to do, if its newest snapshot does not say so, so that a restart leaves it on disk.
-func (m *member) saveIdle(mark idleMark) {
-	h, a := m.host, &m.applyState
-	if a.snapshotting.Swap(true) { // also keeps the member from being unloaded meanwhile
+func (m *member) saveIdle(mark durable.IdleMark) {
+	h, a := m.host, &m.applier
+	release := a.HoldSnapshots() // that also keeps the member from being unloaded meanwhile
+	if release == nil {
 		return
 	}
 	h.saving.Add(1)
 	save := func() {
-		before := m.mark.Swap(&storedMark{mark, true})
-		if err := m.saveRecord(); err != nil {
-			m.mark.Store(before)
-			a.snapshotAgain.Store(h.exec.Monotonic() + int64(snapshotRetry))
-		}
-		m.endSnapshotting()
+		release(m.disk.SaveIdle(mark, m.fence))
 		h.saving.Add(-1)
 		m.loop.call(m.leaveSoon)
 	}
@@ -268,14 +246,14 @@ func (m *member) saveIdle(mark idleMark) {
 
 // saveLast makes a sleeping member take the snapshot that it needs before it is unloaded.
 func (m *member) saveLast() {
-	h, a := m.host, &m.applyState
+	h, a := m.host, &m.applier
 	shares := int64(savingShares)
-	if m.measure.bytes.Load()+a.snapshotSize.Load() > 0 { // else nothing is known of the state
-		shares = min(shares, 1+(max(m.measure.bytes.Load(), a.snapshotSize.Load())+a.logBytes.Load())/(longSnapshot/8))
+	if m.applier.StateBytes()+a.SnapshotSize() > 0 { // else nothing is known of the state
+		shares = min(shares, 1+(max(m.applier.StateBytes(), a.SnapshotSize())+a.LogBytes())/(durable.LongSnapshot/8))
 	}
 	h.saving.Add(shares)
 	var once sync.Once
-	m.wantSnapshot(func(error) { once.Do(func() { h.saving.Add(-shares) }) })
+	m.applier.WantSnapshot(func(error) { once.Do(func() { h.saving.Add(-shares) }) })
 }
 
 // leaveSoon is called when a member may no longer have to wait before it is unloaded.
@@ -291,7 +269,7 @@ func (m *member) leaveSoon() {
 
 // unload unloads a sleeping member. It returns false if that must wait: for long if the member was used or has something to do.
 func (l *eventLoop) unload(m *member) bool {
-	h, a, after := l.host, &m.applyState, m.unloadAfter()
+	h, a, after := l.host, &m.applier, m.unloadAfter()
 	if after == 0 || m.used.Swap(false) || !m.idle() {
 		l.putOff(m, liveness.Asleep, after)
 		return false
@@ -299,9 +277,9 @@ func (l *eventLoop) unload(m *member) bool {
 	// A member that has applied nothing needs a snapshot too. The disk must also say that the member has nothing to do, so that the next start
 	// leaves it there, unless the start must load it.
 	saved, _ := m.core.SnapshotIndex()
-	stored := a.snapshotSize.Load() > 0 && (saved == m.core.LastIndex() || m.hasShortLog())
+	stored := a.SnapshotSize() > 0 && (saved == m.core.LastIndex() || m.hasShortLog())
 	mark := m.markAt(m.core.LastIndex())
-	startLoads := mark.index == 0 || m.recallsBehind()
+	startLoads := mark.Index == 0 || m.recallsBehind()
 	full := h.wal.Full()
 	if (full || h.StoreFull()) && m.replaysQuickly() {
 		stored, startLoads = true, true // nothing is written, so that queries cannot fill the memory
@@ -309,9 +287,9 @@ func (l *eventLoop) unload(m *member) bool {
 		l.putOff(m, liveness.Asleep, after) // see shrinkLog
 		return false
 	}
-	if !stored || !startLoads && m.mark.Load().idleMark != mark {
+	if !stored || !startLoads && m.disk.Mark().IdleMark != mark {
 		switch {
-		case a.snapshotting.Load() || l.now() < a.snapshotAgain.Load():
+		case !a.MaySnapshot(l.now()):
 		case !m.core.Asleep(): // a message of this iteration has woken it, and its last entries may never be committed
 		case stored:
 			m.saveIdle(mark)
@@ -322,11 +300,11 @@ func (l *eventLoop) unload(m *member) bool {
 		return false
 	}
 	rested, ok := m.core.Rest()
-	if !ok || !m.stopIdle(false) {
+	if !ok || !m.applier.StopIdle(false) {
 		l.putOff(m, liveness.Leaving, min(after, unloadRetry/4))
 		return false
 	}
-	if !full && !m.unlogged && saved == rested.Index && *m.savedVote.Load() == voteOf(m.core.HardState()) {
+	if !full && !m.unlogged && saved == rested.Index && m.disk.SavedVote() == durable.VoteOf(m.core.HardState()) {
 		l.openBatch()
 		l.batch.Delete(m.walKey())
 		m.unlogged = true
@@ -337,14 +315,14 @@ func (l *eventLoop) unload(m *member) bool {
 
 // leave replaces a member that has stopped by what stays of it. deferred may be nil.
 func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *deferredSnapshot) {
-	h, a, info := l.host, &m.applyState, m.info.Load()
+	h, a, info := l.host, &m.applier, m.info.Load()
 	if m.early.Load() {
 		h.leftEarly()
 	}
 	u := &unloadedMember{
 		unloadedNumbers: unloadedNumbers{
-			index: rested.Index, round: rested.Round, configIndex: info.ConfigIndex, size: a.snapshotSize.Load(), due: m.nextDue(), created: m.spec.Created,
-			leftAt: h.pressure.left.Load(), timers: countTimers(a.timerCount.Load()),
+			index: rested.Index, round: rested.Round, configIndex: info.ConfigIndex, size: a.SnapshotSize(), due: m.nextDue(), created: m.spec.Created,
+			leftAt: h.pressure.left.Load(), timers: countTimers(a.TimerCount()),
 		},
 		name: m.spec.Name, nodes: nodesOf(m.core.Configuration()),
 		common: &unloadedCommon{
@@ -352,7 +330,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *deferred
 			sealed: info.Sealed, leaseOver: rested.LeaseOver, unlogged: m.unlogged,
 		},
 	}
-	if !m.mark.Load().recorded {
+	if !m.disk.Mark().Recorded {
 		u.origin = originOf(&m.spec)
 	}
 	h.mu.Lock()
@@ -364,7 +342,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *deferred
 	}
 	h.mu.Unlock()
 	l.setPace(m, liveness.OnDisk)
-	m.leading.Store(0)
+	m.applier.Resign()
 	h.unloadedBytes.Add(memberOverhead + u.size)
 	if h.onChange != nil {
 		h.onChange(h.infoOf(m.spec.Group, u))

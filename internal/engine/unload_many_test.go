@@ -166,7 +166,7 @@ func TestManyMembersAreUnloadedTogether(t *testing.T) {
 		for _, m := range timed.loop.inOrder() {
 			m.loop.members.VisitAt(&m.place, 1)
 		}
-		timed.applyState.nextTimer.Store(1)
+		timed.changeState(overdue)
 		timed.loop.members.VisitAt(&timed.place, 2) // after all others
 		timed.loop.visitDue()
 		if timed.core.Asleep() {
@@ -193,12 +193,10 @@ func TestStatusOfAMemberThatIsBeingUnloaded(t *testing.T) {
 	m, goOn, status := h.member(g1), make(chan struct{}), make(chan Status, 1)
 	c.eventually("it can be unloaded", func() (ready bool) {
 		m.loop.callWait(func() {
-			a := &m.applyState
-			a.mu.Lock()
-			defer a.mu.Unlock()
+			a := &m.applier
 			saved, _ := m.core.SnapshotIndex()
 			_, rests := m.core.Rest()
-			ready = rests && saved == m.core.LastIndex() && !a.scheduled && !a.snapshotting.Load()
+			ready = rests && saved == m.core.LastIndex() && !a.MayHaveRun() && a.MaySnapshot(m.loop.now())
 		})
 		return ready
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 )
 
 // An entry wakes a member in the very iteration in which it is due to be unloaded. If the disk then said that it has nothing to do, the
@@ -38,11 +39,10 @@ func TestAMemberWithAnUncommittedEntryIsNotLeftOnDisk(t *testing.T) {
 				m.used.Store(false)
 				m.loop.unload(m)
 				if marked {
-					m.mark.Store(&storedMark{idleMark: idleMark{index: last}})
-					if err := m.saveRecord(); err != nil {
+					if err := m.disk.SaveIdle(durable.IdleMark{Index: last}, m.fence); err != nil {
 						t.Error(err)
 					}
-				} else if m.applyState.snapshotting.Load() || m.mark.Load().index == last {
+				} else if !m.applier.MaySnapshot(m.loop.now()) || m.disk.Mark().Index == last {
 					t.Error("it is marked as idle")
 				}
 			})

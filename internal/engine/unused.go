@@ -13,19 +13,19 @@ import (
 // unusedAt returns when the group will have been unused for so long that it ends, 0 for never. Pending timers and effects
 // keep it. While the group is watched, it returns when the time must move.
 func (m *member) unusedAt() int64 {
-	a := &m.applyState
-	l := a.ledgerInfo()
+	a := &m.applier
+	l := a.Ledger()
 	if l.Dormant {
 		return l.EndsAt
 	}
-	after := a.removeAfter.Load()
-	if after == 0 || a.timerCount.Load() != 0 || m.hasEffects() && (l.Errands || !l.Inherited) {
+	after := a.RemoveAfter()
+	if after == 0 || a.TimerCount() != 0 || m.applier.HasEffects() && (l.Errands || !l.Inherited) {
 		return 0
 	}
 	if m.isWatched() {
-		return a.time.Load() + after/4
+		return a.Time() + after/4
 	}
-	return endsUnusedAt(a.time.Load(), after)
+	return endsUnusedAt(a.Time(), after)
 }
 
 func endsUnusedAt(time, removeAfter int64) int64 { return time + removeAfter + removeAfter/4 }
@@ -38,14 +38,14 @@ func (m *member) noteUse() {
 }
 
 func (m *member) useIsOld(now int64) bool {
-	a := &m.applyState
-	after := a.removeAfter.Load()
-	return after != 0 && now-a.time.Load() > after/4 && a.sealed.Load() == 0
+	a := &m.applier
+	after := a.RemoveAfter()
+	return after != 0 && now-a.Time() > after/4 && a.Sealed() == 0
 }
 
 // endUnused proposes the end of the group. It counts only if nothing was applied since the state from which this was decided.
 func (m *member) endUnused() {
-	if m.isWatched() && !m.applyState.ledgerInfo().Dormant || m.stamp() < m.unusedAt() { // the last watcher may just have left
+	if m.isWatched() && !m.applier.Ledger().Dormant || m.stamp() < m.unusedAt() { // the last watcher may just have left
 		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 		return
 	}

@@ -68,7 +68,7 @@ func TestAnUnusedGroupEnds(t *testing.T) {
 		if got, err := read.Call(ctx, call, "g2", group.None{}); got != "x" {
 			t.Fatalf("%q, %v", got, err)
 		}
-		return c.host(1).member(2).applyState.time.Load() >= time.Now().Add(30*time.Minute).UnixNano()
+		return c.host(1).member(2).applier.Time() >= time.Now().Add(30*time.Minute).UnixNano()
 	})
 	setClocks(80 * time.Minute)
 	c.eventually("the group that nobody uses ends", func() bool { return c.ended(4) })
@@ -77,7 +77,7 @@ func TestAnUnusedGroupEnds(t *testing.T) {
 	}
 	setClocks(170 * time.Minute)
 	c.eventually("the timer fires, and the group that was read ends", func() bool {
-		return c.host(1).member(3).applyState.nextTimer.Load() == 0 && c.ended(2)
+		return c.host(1).member(3).applier.NextTimer() == 0 && c.ended(2)
 	})
 	if c.ended(3) {
 		t.Error("the group ended as soon as its timer had fired")

@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // ownType returns what this node publishes of a type, nil if that says nothing about its operations.
@@ -58,8 +59,8 @@ func (h *Host) votersOf(c *consensus.Configuration, name string) (voters build.V
 
 // guardShape keeps the commands of an object from running while they would write a shape of the state that too few members read. It runs on the
 // leader's apply worker.
-func (m *member) guardShape() {
-	s, config, own := &m.applyState.state, m.info.Load().config, m.host.ownType(m.spec.Type)
+func (m *member) guardShape(s *rsm.State) {
+	config, own := m.info.Load().config, m.host.ownType(m.spec.Type)
 	if s.Withhold(nil); own == nil || config == nil || !own.Converts() {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/build"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
@@ -12,7 +13,7 @@ const reviewPause = 2 * time.Second
 
 // A review is the leader's last look at the timers that wait. Only the event loop uses it.
 type review struct {
-	of       *timerOperations
+	of       *applier.TimerOperations
 	builds   *build.Fleet
 	term     uint64
 	unmarked bool  // single timers may have to be held or released
@@ -22,11 +23,11 @@ type review struct {
 
 // reviewDue reports whether the leader must look at the timers that wait.
 func (m *member) reviewDue() bool {
-	a, r := &m.applyState, m.review
-	if !a.timersWait() || m.leading.Load() == 0 || a.sealed.Load() != 0 {
+	a, r := &m.applier, m.review
+	if !a.TimersWait() || m.applier.Leading() == 0 || a.Sealed() != 0 {
 		return false
 	}
-	return r == nil || !r.running && (r.of != a.timerOperations.Load() || r.term != m.leading.Load() || r.again != 0 && r.again <= m.loop.now() || r.builds != m.host.mixedBuilds())
+	return r == nil || !r.running && (r.of != a.TimerOperations() || r.term != m.applier.Leading() || r.again != 0 && r.again <= m.loop.now() || r.builds != m.host.mixedBuilds())
 }
 
 // reviewTimers holds the single timers that this build cannot read and releases those that it can, see rsm.HoldItem. If the build of another voter can
@@ -35,40 +36,39 @@ func (m *member) reviewTimers() {
 	if !m.reviewDue() {
 		return
 	}
-	a, last := &m.applyState, m.review
-	r := &review{of: a.timerOperations.Load(), builds: m.host.mixedBuilds(), term: m.leading.Load(), running: true}
+	a, last := &m.applier, m.review
+	r := &review{of: a.TimerOperations(), builds: m.host.mixedBuilds(), term: m.applier.Leading(), running: true}
 	m.review = r
 	r.unmarked = last == nil || last.unmarked || last.of != r.of || last.term != r.term
 	marks := r.unmarked && m.reachesRules(rsm.AnswerRules)
-	m.enqueueTask(applyTask{do: func() {
+	m.applier.Do(func(w *applier.Worker) {
 		var item rsm.Item
 		if marks {
-			item = a.state.HoldTimersItem()
+			item = w.State().HoldTimersItem()
 		}
-		o := m.offerForTimers()
-		unsettled := a.state.Withheld() != nil || a.state.IsObject() && m.host.mixedBuilds() != nil
+		o := m.offerForTimers(w)
+		unsettled := w.State().Withheld() != nil || w.State().IsObject() && m.host.mixedBuilds() != nil
 		m.loop.call(func() {
 			if r.unmarked = r.unmarked && (!marks || len(item.Body) > 0); unsettled || r.unmarked {
 				r.again = m.loop.now() + int64(reviewPause)
 			}
 			m.reviewed(r, item, o)
 		})
-	}})
+	})
 }
 
 // offerForTimers returns who else may run a timer that waits in an object. It runs on the apply worker.
-func (m *member) offerForTimers() *offer {
-	a := &m.applyState
-	if !a.state.IsObject() {
+func (m *member) offerForTimers(w *applier.Worker) *offer {
+	if !w.State().IsObject() {
 		return nil
 	}
-	m.guardShape()
-	a.publish()
-	m.reportDrift()
-	for first := range a.state.Timers.Waiting() {
-		for _, operation := range a.state.Timers.WaitingOperations() {
+	m.guardShape(w.State())
+	w.Publish()
+	w.ReportDrift()
+	for first := range w.State().Timers.Waiting() {
+		for _, operation := range w.State().Timers.WaitingOperations() {
 			// It is a guess, since the other build may not read the argument.
-			if o := m.offerFor([]string{operation}, uint64(first.At)); o != nil && len(o.able) > 0 {
+			if o := m.offerFor(w.State(), []string{operation}, uint64(first.At)); o != nil && len(o.able) > 0 {
 				return o
 			}
 		}
@@ -78,7 +78,7 @@ func (m *member) offerForTimers() *offer {
 }
 
 func (m *member) reviewed(r *review, item rsm.Item, o *offer) {
-	if r.running = false; m.unloaded.Load() || !m.running() || m.leading.Load() != r.term {
+	if r.running = false; m.applier.Unloaded() || !m.running() || m.applier.Leading() != r.term {
 		return
 	}
 	m.loop.touch(m)
@@ -101,12 +101,12 @@ func (m *member) reviewed(r *review, item rsm.Item, o *offer) {
 
 // forgetWithheld lets a former leader forget that it could not write. Its timers would count as waiting, and keep it in memory.
 func (m *member) forgetWithheld() {
-	if m.review = nil; m.applyState.timerOperations.Load() != nil {
-		m.enqueueTask(applyTask{do: func() {
-			if a := &m.applyState; a.state.Withheld() != nil {
-				a.state.Withhold(nil)
-				a.publish()
+	if m.review = nil; m.applier.TimerOperations() != nil {
+		m.applier.Do(func(w *applier.Worker) {
+			if w.State().Withheld() != nil {
+				w.State().Withhold(nil)
+				w.Publish()
 			}
-		}})
+		})
 	}
 }

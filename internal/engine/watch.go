@@ -1,9 +1,8 @@
 package engine
 
 import (
-	"time"
-
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/watch"
@@ -29,7 +28,7 @@ func (h *Host) Watch(g ident.GroupID, query []byte, known watch.Known, done func
 	again := func() { h.Watch(g, query, known, done) }
 	m, err := h.leading(g)
 	if err == nil && !m.loop.call(func() {
-		if m.unloaded.Load() {
+		if m.applier.Unloaded() {
 			again()
 			return
 		}
@@ -46,22 +45,17 @@ func (h *Host) Watch(g ident.GroupID, query []byte, known watch.Known, done func
 func (m *member) startPoll(query []byte, known watch.Known, done func(watch.Answer, error)) {
 	switch {
 	case !m.running():
-		done(watch.Answer{}, m.endedError())
+		done(watch.Answer{}, m.applier.Ended())
 		return
 	case m.core.Role() != consensus.Leader:
 		done(watch.Answer{}, m.notLeader())
 		return
-	case m.pollsEnded(query, known, done):
+	case m.applier.PollsEnded(query, known, done):
 		return
 	}
 	m.noteUse()
-	t := m.applyState.watched.Load()
-	if t == nil { // few groups are watched
-		t = watch.New(watch.Config{Name: m.spec.Name, Exec: m.host.exec, Memory: m.host.watchedBytes, Go: m.host.background, Query: m.queryWatched})
-		m.applyState.watched.Store(t)
-	}
-	t.Poll(query, known, func(a watch.Answer, err error) {
-		if err != errLifeEnded {
+	m.applier.Poll(query, known, func(a watch.Answer, err error) {
+		if err != applier.ErrLifeEnded {
 			done(a, err)
 		} else if !m.loop.call(func() { m.host.Watch(m.spec.Group, query, known, done) }) {
 			done(a, ErrStopped)
@@ -70,33 +64,7 @@ func (m *member) startPoll(query []byte, known watch.Known, done func(watch.Answ
 }
 
 // isWatched reports whether any query is watched through this member.
-func (m *member) isWatched() bool { return m.applyState.watched.Load().InUse() }
+func (m *member) isWatched() bool { return m.applier.Watched().InUse() }
 
 // failPolls ends all polls with an error. It runs on the event loop.
-func (m *member) failPolls(err error) { m.applyState.watched.Load().Fail(err) }
-
-// queryWatched is the watch.Config.Query of a member. While a hook runs between two commands of an entry, the state has no index. The query is
-// computed again when the entry is applied.
-func (m *member) queryWatched(query string, index uint64) (r watch.Result, err error) {
-	a := &m.applyState
-	a.machineMu.RLock()
-	if a.state.Ready() && (a.state.Index == index || !a.state.BetweenEntries()) {
-		a.machineMu.RUnlock()
-		return r, nil
-	}
-	began := m.host.exec.Monotonic()
-	result, _, err := m.queryLocked([]byte(query))
-	r.Index = a.state.Index
-	if a.sealed.Load() != 0 {
-		r.Closed = a.state.SealedError()
-	} else if gone := a.state.Gone(m.readableRules()); gone != nil {
-		if a.machineMu.RUnlock(); gone == ErrDormant {
-			gone = errLifeEnded
-		}
-		return r, gone
-	}
-	r.Took = time.Duration(m.host.exec.Monotonic() - began)
-	a.machineMu.RUnlock()
-	r.Body, err = EncodeQueryResult(result, handOverFor(err))
-	return r, err
-}
+func (m *member) failPolls(err error) { m.applier.Watched().Fail(err) }

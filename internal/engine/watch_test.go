@@ -60,7 +60,7 @@ func (c *cluster) watchIsIdle(polls int) func() bool {
 	return func() bool {
 		m := c.host(c.leader(g1)).member(g1)
 		m.loop.callWait(func() {})
-		t := m.applyState.watched.Load()
+		t := m.applier.Watched()
 		waiting, computing := t.Waiting()
 		return t != nil && waiting == polls && !computing
 	}

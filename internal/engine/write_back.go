@@ -9,6 +9,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -104,14 +105,14 @@ func (h *Host) mostDeferred() int { return int(min(max(h.capacity()/2, leastWrit
 
 // leaveBefore unloads a member that waits for a snapshot which is written and not durable yet, and defers that snapshot. It returns false, and does nothing, if
 // the member must stay. It runs on the event loop.
-func (m *member) leaveBefore(s writtenSnapshot, meta consensus.SnapshotMeta, voted vote) bool {
+func (m *member) leaveBefore(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote) bool {
 	if m.pace() != liveness.Leaving {
 		return false
 	}
 	h := m.host
 	saved, _ := m.core.SnapshotIndex()
-	isLast := meta.Index == m.core.LastIndex() && voted == voteOf(m.core.HardState())
-	replays := m.replaysQuickly() && meta.Index-saved <= longLog && s.logBytes <= longSnapshot && !m.snapshotDamaged.Load() && !m.applyState.reconfigured.Load()
+	isLast := meta.Index == m.core.LastIndex() && voted == durable.VoteOf(m.core.HardState())
+	replays := m.replaysQuickly() && meta.Index-saved <= longLog && s.LogBytes <= durable.LongSnapshot && !m.disk.Damaged() && !m.applier.Reconfigured()
 	h.mu.RLock()
 	room := h.writeBack.waiting.Len() < h.mostDeferred()
 	h.mu.RUnlock()
@@ -119,10 +120,10 @@ func (m *member) leaveBefore(s writtenSnapshot, meta consensus.SnapshotMeta, vot
 		return false
 	}
 	rested, ok := m.core.Rest()
-	if !ok || !m.stopIdle(true) {
+	if !ok || !m.applier.StopIdle(true) {
 		return false
 	}
-	m.loop.leave(m, rested, &deferredSnapshot{key: m.key(), writer: s.writer, header: s.header(meta, voted)})
+	m.loop.leave(m, rested, &deferredSnapshot{key: m.key(), writer: s.Writer, header: s.Header(meta, voted)})
 	return true
 }
 
@@ -213,7 +214,7 @@ func (h *Host) wroteBack(d *deferredSnapshot, err error) {
 	g, l := d.key.Group, h.loopOf(d.key.Group)
 	if err != nil {
 		h.background(func(context.Context) { // the program's logger may block
-			h.limited.Log(slog.LevelError, "write back", "snapshots of unloaded members could not be saved; their logs are kept", "error", h.noteStore(err))
+			h.limited.Log(slog.LevelError, "write back", "snapshots of unloaded members could not be saved; their logs are kept", "error", h.disk.Note(err))
 		})
 	}
 	h.mu.Lock()

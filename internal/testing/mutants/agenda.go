@@ -14,16 +14,16 @@ var agendaMutants = []Mutant{
 	},
 	{
 		Name: "restart-forgets-the-timers-on-disk", Hazard: 210, File: "internal/engine/resume.go",
-		Old: "due: dueAfterStart(mark.due, typ.removeAfter), ", New: "", CaughtBy: unloadedTimersFire,
+		Old: "due: dueAfterStart(mark.Due, typ.removeAfter),", New: "", CaughtBy: unloadedTimersFire,
 	},
 	{
-		Name: "record-lacks-what-is-due", Hazard: 210, File: "internal/engine/export_unsafe.go", Level: ByTest,
-		Old: "\t\tr.Due = &mark.due\n", New: "",
+		Name: "record-lacks-what-is-due", Hazard: 210, File: "internal/engine/durable/member.go", Level: ByTest,
+		Old: "r.Due = &mark.Due", New: "",
 		Why: "the simulator's states are too small to be unloaded with a part of the log", CaughtBy: "./internal/engine -run ^TestHazard210_AnUnloadedGroupKeeps",
 	},
 	{
 		Name: "release-2-finds-a-member-with-timers-idle", Hazard: 211, File: "internal/engine/resume.go", Level: ByTest,
-		Old: "m.readableRules() >= rsm.DeployRules && ", New: "",
+		Old: "m.applier.ReadableRules() >= rsm.DeployRules &&", New: "",
 		Why: "the simulator's older builds have today's engine", CaughtBy: "./internal/engine -run ^TestHazard211_",
 	},
 	{

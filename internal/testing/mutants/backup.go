@@ -98,8 +98,8 @@ var backupMutants = []Mutant{
 		CaughtBy: "./fleet -run ^TestHazard63_ABackupNeedsOneGoodCopyAndAMajority$",
 	},
 	{
-		Name: "backup-needs-room-for-a-snapshot", Hazard: 63, File: "internal/engine/state.go", Level: ByTest,
-		Old: "failed != nil {\n\t\t\treturn h.openMemory(ctx, m)", New: "failed != nil {\n\t\t\terr = failed",
+		Name: "backup-needs-room-for-a-snapshot", Hazard: 63, File: "internal/engine/applier/export.go", Level: ByTest,
+		Old: "return failed == nil && err == nil, err", New: "return failed == nil && err == nil, errors.Join(err, failed)",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/engine -run ^TestHazard63_AStateIsReadWithoutFreeSpace$",
 	},

@@ -5,13 +5,13 @@ const noProgramBugs = "the commands of the simulator's state machines always ret
 // bugMutants let a bug of the program leave its group, or let a skip change history.
 var bugMutants = []Mutant{
 	{
-		Name: "few-workers-get-a-substitute", Hazard: 180, File: "internal/engine/stuck.go", Level: ByTest,
-		Old: "return o.host.applyWorkers.Replace()", New: "return o.host.applyWorkers.standIn()",
+		Name: "few-workers-get-a-substitute", Hazard: 180, File: "internal/engine/applier/stuck.go", Level: ByTest,
+		Old: "return o.node.Workers.Replace()", New: "return o.node.Workers.StandIn()",
 		Why: noProgramBugs, CaughtBy: "./internal/engine -run ^TestHazard180_",
 	},
 	{
 		Name: "skipped-command-is-answered", Hazard: 181, File: "internal/engine/halt.go", Level: ByTest,
-		Old: "a.guard.halting.Store(true)", New: "a.guard.halting.Store(false)",
+		Old: "a.SetHalting(true)", New: "a.SetHalting(false)",
 		Why: noProgramBugs, CaughtBy: "./internal/engine -run ^TestHazard181_",
 	},
 	{

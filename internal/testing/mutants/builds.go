@@ -35,8 +35,8 @@ var buildMutants = []Mutant{
 		Why: sameBuild, CaughtBy: "./internal/rsm -run ^TestHazard171_",
 	},
 	{
-		Name: "close-leaves-the-log-of-unloaded-members", Hazard: 172, File: "internal/engine/save_applied.go", Level: ByTest,
-		Old: "err == nil && !m.applyState.state.IsObject() {", New: "err == nil && m.applyState.state.IsObject() {",
+		Name: "close-leaves-the-log-of-unloaded-members", Hazard: 172, File: "internal/engine/applier/restore.go", Level: ByTest,
+		Old: "onlyMachines && a.state.IsObject()", New: "onlyMachines && !a.state.IsObject()",
 		Why: sameBuild, CaughtBy: "./internal/engine -run ^TestHazard172_AnUnloaded",
 	},
 	{
@@ -45,8 +45,8 @@ var buildMutants = []Mutant{
 		Why: sameBuild, CaughtBy: "./internal/engine -run ^TestHazard173_",
 	},
 	{
-		Name: "unused-object-reports-dropped-fields", Hazard: 169, File: "internal/engine/builds.go", Level: ByFleets,
-		Old: " || s.Time == m.spec.Created && s.Rules < rsm.DeployRules && !m.spec.Loaded {", New: " {",
+		Name: "unused-object-reports-dropped-fields", Hazard: 169, File: "internal/engine/applier/report.go", Level: ByFleets,
+		Old: "|| s.Time == a.spec.Created && s.Rules < rsm.DeployRules && !a.spec.Loaded {", New: "{",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard169_Unused -fleetseeds=100",
 	},
 }

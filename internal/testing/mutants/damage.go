@@ -50,14 +50,14 @@ var damageMutants = []Mutant{
 		CaughtBy: "./internal/codec -run ^TestHazard141_",
 	},
 	{
-		Name: "snapshot-that-makes-no-sense-is-no-damage", Hazard: 140, File: "internal/engine/snapshot.go", Level: ByTest,
-		Old: "} else if err != nil {\n\t\t\terr = explainByDamage(err, body)", New: "} else if false {\n\t\t\terr = explainByDamage(err, body)",
+		Name: "snapshot-that-makes-no-sense-is-no-damage", Hazard: 140, File: "internal/engine/applier/restore.go", Level: ByTest,
+		Old: "} else if err != nil {\n\t\t\terr = durable.ExplainByDamage(err, body)", New: "} else if false {\n\t\t\terr = durable.ExplainByDamage(err, body)",
 		Why:      "a damaged snapshot of the simulator has the right bytes, and only fails its checksum",
 		CaughtBy: "./internal/engine -run ^TestHazard140_",
 	},
 	{
 		Name: "leader-keeps-its-damaged-snapshot", Hazard: 140, File: "internal/engine/snapshot_transfer.go", Level: ByTest,
-		Old: "if read.damage.Load() {", New: "if false {",
+		Old: "if read.Damaged() || errors.Is(err, store.ErrCorrupt) && read.Reader == nil {", New: "if false {",
 		Why:      "a scrub finds the damage when the simulator's faults end",
 		CaughtBy: "./internal/engine -run ^TestHazard140_",
 	},

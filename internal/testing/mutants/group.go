@@ -46,9 +46,9 @@ var groupMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "recovery-forgets-the-first-session", Hazard: 93, File: "internal/engine/snapshot.go", Level: ByTest,
-		Old:      "\t\tstate.Begin()\n",
-		New:      "\t\tif workers == nil {\n\t\t\tstate.Group++\n\t\t}\n\t\tstate.Begin()\n",
+		Name: "recovery-forgets-the-first-session", Hazard: 93, File: "internal/engine/applier/restore.go", Level: ByTest,
+		Old:      "state.Begin()",
+		New:      "if workers == nil {\n\t\t\tstate.Group++\n\t\t}\n\t\tstate.Begin()",
 		Why:      "a group must lose its quorum before its first snapshot, and be recovered",
 		CaughtBy: "./internal/engine -run ^TestHazard93_",
 	},
@@ -88,7 +88,7 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard121_APausedNodeMissesNobody$",
 	},
 	{
-		Name: "entry-reused-while-followers-need-it", Hazard: 105, File: "internal/engine/borrowed.go",
+		Name: "entry-reused-while-followers-need-it", Hazard: 105, File: "internal/engine/member.go",
 		Old: "min(m.core.FirstInMemory(), m.appliedAt+1)", New: "m.appliedAt + 1",
 		CaughtBy: "./internal/engine -run ^TestHazard105_",
 	},
@@ -98,8 +98,8 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard105_",
 	},
 	{
-		Name: "sessions-expire-by-the-members-clock", Hazard: 42, File: "internal/engine/apply_entry.go",
-		Old: "\ta.task = t\n", New: "\ta.task, a.state.Time = t, max(a.state.Time, m.host.exec.Now().UnixNano())\n",
+		Name: "sessions-expire-by-the-members-clock", Hazard: 42, File: "internal/engine/applier/entry.go",
+		Old: "a.current = t", New: "a.current, a.state.Time = t, max(a.state.Time, a.node.Exec.Now().UnixNano())",
 		CaughtBy: simulated,
 	},
 	{
@@ -136,13 +136,13 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/rsm -run ^FuzzSnapshotHead$",
 	},
 	{
-		Name: "snapshot-names-a-later-index", Hazard: 15, File: "internal/engine/snapshot_take.go",
+		Name: "snapshot-names-a-later-index", Hazard: 15, File: "internal/engine/applier/snapshot.go",
 		Old: "meta := consensus.SnapshotMeta{Index: a.state.Index, Term: a.term,", New: "a.state.Index++\n\tmeta := consensus.SnapshotMeta{Index: a.state.Index, Term: a.term,",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "log-given-up-before-the-snapshot-is-durable", Hazard: 28, File: "internal/engine/snapshot_take.go",
-		Old: "m.host.snapshotWorkers.Push(func() bool {\n\t\ts, voted := save()", New: "m.loop.call(func() { m.snapshotSaved(meta) })\n\tm.host.snapshotWorkers.Push(func() bool {\n\t\ts, voted := save()",
+		Name: "log-given-up-before-the-snapshot-is-durable", Hazard: 28, File: "internal/engine/applier/snapshot.go",
+		Old: "a.node.SnapshotWorkers.Push(func() bool {\n\t\ts, voted := save()", New: "a.events.Saved(meta)\n\ta.node.SnapshotWorkers.Push(func() bool {\n\t\ts, voted := save()",
 		CaughtBy: simulated,
 	},
 	{
@@ -152,13 +152,13 @@ var groupMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "state-changes-while-it-is-written", Hazard: 15, File: "internal/engine/snapshot_take.go", Level: ByTest,
-		Old: "if inPlace { // now", New: "if false { // now",
+		Name: "state-changes-while-it-is-written", Hazard: 15, File: "internal/engine/applier/snapshot.go", Level: ByTest,
+		Old: "if inPlace { // now, before the next command changes the state\n\t\ts := save()", New: "if false {\n\t\ts := save()",
 		Why:      "in the simulator a snapshot is written in one turn",
 		CaughtBy: "./internal/engine -run ^TestLongSnapshotsHoldUpNoOtherGroup$",
 	},
 	{
-		Name: "long-snapshots-hold-up-other-groups", Hazard: 49, File: "internal/engine/snapshot_take.go", Level: ByTest,
+		Name: "long-snapshots-hold-up-other-groups", Hazard: 49, File: "internal/engine/applier/encode.go", Level: ByTest,
 		Old: "if s.applying && s.back == nil {", New: "if false {",
 		Why:      "the simulator has no workers",
 		CaughtBy: "./internal/engine -run ^TestLongSnapshotsHoldUpNoOtherGroup$",
@@ -177,12 +177,12 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "installed-and-not-restored", Hazard: 25, File: "internal/engine/snapshot_transfer.go",
-		Old: "\tm.enqueueTask(applyTask{restore: true})\n\tl.touch(m)", New: "\tl.touch(m)",
+		Old: "m.applier.Restore()\n\tl.touch(m)", New: "l.touch(m)",
 		CaughtBy: simulated,
 	},
 	{
 		Name: "lost-leadership-taken-for-a-refusal", Hazard: 41, File: "internal/engine/member.go",
-		Old: "m.inflight.failAll(fmt.Errorf(\"group %q: %w\", m.spec.Name, ErrLeadershipLost))", New: "m.inflight.failAll(m.notLeader())",
+		Old: "m.inflight.FailAll(fmt.Errorf(\"group %q: %w\", m.spec.Name, ErrLeadershipLost))", New: "m.inflight.FailAll(m.notLeader())",
 		CaughtBy: simulated,
 	},
 	{
@@ -208,22 +208,22 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard75_",
 	},
 	{
-		Name: "vote-goes-with-the-log", Hazard: 79, File: "internal/engine/load.go",
+		Name: "vote-goes-with-the-log", Hazard: 79, File: "internal/engine/durable/member.go",
 		Old: "consensus.HardState{Term: s.VoteTerm, Vote: consensus.MemberID(s.Vote), Commit: s.Index}", New: "consensus.HardState{Term: 1, Commit: s.Index}",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "snapshot-without-the-vote", Hazard: 79, File: "internal/engine/snapshot_take.go",
-		Old: "Vote: uint64(voted.member), ", New: "",
+		Name: "snapshot-without-the-vote", Hazard: 79, File: "internal/engine/durable/snapshot.go",
+		Old: "Vote: uint64(voted.member),", New: "",
 		CaughtBy: simulated,
 	},
 	{
 		Name: "log-deleted-before-the-snapshot-has-it", Hazard: 79, File: "internal/engine/unload.go",
-		Old: "saved == rested.Index && *m.savedVote", New: "saved > 0 && *m.savedVote",
+		Old: "saved == rested.Index && m.disk", New: "saved > 0 && m.disk",
 		CaughtBy: "./internal/engine -run ^TestHazard70_AShortLog",
 	},
 	{
-		Name: "deleted-log-goes-on", Hazard: 79, File: "internal/engine/load.go",
+		Name: "deleted-log-goes-on", Hazard: 79, File: "internal/engine/durable/member.go",
 		Old: "ok = ok && !unlogged; ok", New: "ok",
 		CaughtBy: simulated,
 	},
@@ -268,7 +268,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "rules-raised-before-the-last-node-is-upgraded", Hazard: 67, File: "internal/engine/rules.go", Level: ByTest,
-		Old: "known = min(known, uint8(catalog.applyState.rules.Load()))", New: "_ = catalog",
+		Old: "known = min(known, uint8(catalog.applier.Rules()))", New: "_ = catalog",
 		Why:      "all nodes of simulated fleets run the same program",
 		CaughtBy: "./internal/engine -run ^TestHazard67_GroupsWaitForTheLastNode$",
 	},
@@ -308,15 +308,15 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard56_PollsEndWithTheLeadership$",
 	},
 	{
-		Name: "a-restored-state-is-called-different", Hazard: 57, File: "internal/engine/checksum.go",
+		Name: "a-restored-state-is-called-different", Hazard: 57, File: "internal/engine/applier/checksum.go",
 		Old: "head := a.state.ChecksumHead()", New: "head := appendUint64(a.state.ChecksumHead(), a.restored)",
 		CaughtBy: simulated,
 	},
 	{
-		Name: "half-of-the-members-are-a-majority", Hazard: 57, File: "internal/engine/checksum.go",
+		Name: "half-of-the-members-are-a-majority", Hazard: 57, File: "internal/engine/audit/audit.go",
 		Level: ByTest, Why: "states never differ in the simulator",
 		Old: "case 2*most > voters:", New: "case 2*most >= voters:",
-		CaughtBy: "./internal/engine -run ^TestHazard57_OnlyAMajorityIsRight$",
+		CaughtBy: "./internal/engine/audit -run ^TestHazard57_OnlyAMajorityIsRight$",
 	},
 	{
 		Name: "log-survives-an-installed-snapshot", Hazard: 5, File: "internal/engine/snapshot_transfer.go",

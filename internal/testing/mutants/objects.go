@@ -71,8 +71,8 @@ var objectMutants = []Mutant{
 		Old: "run.Result = nil\n\t\te.rollBack(before)\n", New: "run.Result = nil\n", CaughtBy: "./internal/rsm -run ^TestHazard168_",
 	},
 	{
-		Name: "object-is-asked-for-the-checksum-of-its-machine", Hazard: 57, File: "internal/engine/checksum.go", Level: ByTest,
-		Old: "if a.state.IsObject() {", New: "if a.state.IsObject() && index == 0 {",
+		Name: "object-is-asked-for-the-checksum-of-its-machine", Hazard: 57, File: "internal/engine/applier/checksum.go", Level: ByTest,
+		Old: "if a.state.IsObject() {\n\t\treturn // since", New: "if a.state.IsObject() && index == 0 {\n\t\treturn // since",
 		Why: "few seeds ask for a checksum in the entry that makes a group an object", CaughtBy: "./internal/engine -run ^TestTheEntryThatMakesAnObject",
 	},
 	{

@@ -18,8 +18,8 @@ var pendingMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "timers-by-the-clock-of-each-member", Hazard: 58, File: "internal/engine/apply_entry.go",
-		Old: "\twasObject := a.state.IsObject()\n", New: "\tif a.state.Timers.Len() > 0 {\n\t\ta.state.Time = max(a.state.Time, m.host.Now().UnixNano())\n\t}\n\twasObject := a.state.IsObject()\n",
+		Name: "timers-by-the-clock-of-each-member", Hazard: 58, File: "internal/engine/applier/entry.go",
+		Old: "wasObject := a.state.IsObject()", New: "if a.state.Timers.Len() > 0 {\n\t\ta.state.Time = max(a.state.Time, m.host.Now().UnixNano())\n\t}\n\twasObject := a.state.IsObject()",
 		CaughtBy: simulated,
 	},
 	{
@@ -48,7 +48,7 @@ var pendingMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "effects-before-the-state-is-complete", Hazard: 59, File: "internal/engine/while_leading.go",
+		Name: "effects-before-the-state-is-complete", Hazard: 59, File: "internal/engine/hooks.go",
 		Old: "ok && applied == m.core.Term() {\n\t\t\tterm = applied", New: "ok && applied > 0 {\n\t\t\tterm = m.core.Term()",
 		CaughtBy: simulated,
 	},

@@ -47,6 +47,6 @@ var togetherMutants = []Mutant{
 	{
 		Name: "query-does-not-wait-for-the-decision", Hazard: 231, File: "internal/engine/ledger.go",
 		Level: ByModel, Scope: inModel("Simulator", "transactions,faults"),
-		Old: "(r.lockedAt == 0 || r.lockedAt == l.since)", New: "r.lockedAt == l.since", CaughtBy: "./fleet -run ^TestHazard231_",
+		Old: "(r.lockedAt == 0 || r.lockedAt == l.Since)", New: "r.lockedAt == l.Since", CaughtBy: "./fleet -run ^TestHazard231_",
 	},
 }

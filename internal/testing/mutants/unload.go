@@ -9,14 +9,14 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./consensus -run ^TestHazard70_",
 	},
 	{
-		Name: "unloaded-log-is-forgotten", Hazard: 70, File: "internal/engine/reload.go",
-		Old: "err = m.replay(u.index)", New: "m.applyState.state.Index = u.index",
+		Name: "unloaded-log-is-forgotten", Hazard: 70, File: "internal/engine/applier/restore.go",
+		Old: "err = a.replay(last)", New: "a.state.Index = last",
 		CaughtBy: "./internal/engine -run ^TestHazard70_",
 	},
 	{
-		Name: "unloaded-sessions-are-forgotten", Hazard: 70, File: "internal/engine/reload.go",
-		Old:      "err = m.applyTasks([]applyTask{{restore: true}})",
-		New:      "err = m.applyTasks([]applyTask{{restore: true}})\n\t\tif s := &m.applyState.state; s.Machine() != nil {\n\t\t\tmachine := s.Machine()\n\t\t\ts.Init(s.Identity, *s.Config, s.Index, s.Time)\n\t\t\ts.BeginWith(machine)\n\t\t}",
+		Name: "unloaded-sessions-are-forgotten", Hazard: 70, File: "internal/engine/applier/restore.go",
+		Old:      "err = a.replay(last)",
+		New:      "if s := &a.state; s.Machine() != nil {\n\t\t\tmachine := s.Machine()\n\t\t\ts.Init(s.Identity, *s.Config, s.Index, s.Time)\n\t\t\ts.BeginWith(machine)\n\t\t}\n\t\terr = a.replay(last)",
 		CaughtBy: "./internal/engine -run ^TestHazard70_",
 	},
 	{
@@ -147,14 +147,14 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard119_TheLeader",
 	},
 	{
-		Name: "restart-forgets-who-is-behind", Hazard: 119, File: "internal/engine/snapshot_take.go", Level: ByTest,
+		Name: "restart-forgets-who-is-behind", Hazard: 119, File: "internal/engine/apply.go", Level: ByTest,
 		Old: "asleep := info.Asleep &&", New: "asleep := true ||",
 		Why:      "the simulator calls all groups without a leader in the end",
 		CaughtBy: "./internal/engine -run ^TestHazard119_ARestart",
 	},
 	{
 		Name: "restart-loads-what-has-nothing-to-do", Hazard: 131, File: "internal/engine/unload.go", Level: ByTest,
-		Old: "!startLoads && m.mark", New: "saved != m.core.LastIndex() && !startLoads && m.mark",
+		Old: "!startLoads && m.disk", New: "saved != m.core.LastIndex() && !startLoads && m.disk",
 		Why:      "it only costs time, and only if there are very many such groups",
 		CaughtBy: "./internal/engine -run ^TestHazard131_",
 	},

@@ -1,4 +1,4 @@
-package engine
+package durable
 
 import (
 	"reflect"
@@ -20,7 +20,7 @@ func FuzzRecordSummary(f *testing.F) {
 	f.Add(uint64(3), strings.Repeat("n", 32), "", uint8(0))
 	f.Add(uint64(1), "\xa4idle", "due", uint8(0))
 	f.Fuzz(func(t *testing.T, id uint64, name, typ string, rare uint8) {
-		r := record{Spec: Spec{Group: ident.GroupID(id), Member: ident.MemberID(^id), Name: name, Type: typ, Config: []byte(name), InitialVoters: []Peer{{1, 2}}}}
+		r := Record{Spec: Spec{Group: ident.GroupID(id), Member: ident.MemberID(^id), Name: name, Type: typ, Config: []byte(name), InitialVoters: []Peer{{1, 2}}}}
 		r.Fenced, r.Idle = uint64(rare&1), uint64(rare&2)
 		if rare&4 != 0 {
 			r.Differs = &name
@@ -29,13 +29,13 @@ func FuzzRecordSummary(f *testing.F) {
 			r.Due = &store.Due{Time: 1, Timer: 2, Timers: 3}
 		}
 		b, err := msgpack.Marshal(&r)
-		var want recordSummary
+		var want Summary
 		if err != nil || msgpack.Unmarshal(b, &want) != nil {
 			t.Fatal(err)
 		}
-		_, _ = readSummary([]byte(name)) // any bytes
-		_, _ = readSummary(b[:int(rare)%len(b)])
-		if got, err := readSummary(b); err != nil || !reflect.DeepEqual(got, want) {
+		_, _ = ReadSummary([]byte(name)) // any bytes
+		_, _ = ReadSummary(b[:int(rare)%len(b)])
+		if got, err := ReadSummary(b); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v, %v; want %+v", got, err, want)
 		}
 		if _, quick := readFirstFields(b); !quick && max(len(name), len(typ)) < 256 {

@@ -1,4 +1,4 @@
-package engine
+package durable
 
 import (
 	"bytes"
@@ -12,8 +12,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
-// recordSummary is the part of a record that a start needs of every member.
-type recordSummary struct {
+// Summary is the part of a record that a start needs of every member.
+type Summary struct {
 	Group   ident.GroupID  `msgpack:"g"`
 	Member  ident.MemberID `msgpack:"m"`
 	Name    string         `msgpack:"n"`
@@ -24,23 +24,23 @@ type recordSummary struct {
 	Due     store.Due      `msgpack:"due"`
 }
 
-// rareFields are the encoded names of the fields of a recordSummary that most records lack.
+// rareFields are the encoded names of the fields of a Summary that most records lack.
 var rareFields = [][]byte{[]byte("\xa6fenced"), []byte("\xa7differs"), []byte("\xa4idle"), []byte("\xa3due")}
 
-// readSummary reads only the first four fields of a record that has none of the rareFields. To decode a million records would be a third of the start.
-func readSummary(record []byte) (recordSummary, error) {
+// ReadSummary reads only the first four fields of a record that has none of the rareFields. To decode a million records would be a third of the start.
+func ReadSummary(record []byte) (Summary, error) {
 	if !slices.ContainsFunc(rareFields, func(name []byte) bool { return bytes.Contains(record, name) }) {
 		if r, ok := readFirstFields(record); ok {
 			return r, nil
 		}
 	}
-	var r recordSummary
+	var r Summary
 	err := msgpack.Unmarshal(record, &r)
 	return r, err
 }
 
-// readFirstFields knows only the forms in which Host.save writes them.
-func readFirstFields(record []byte) (r recordSummary, ok bool) {
+// readFirstFields knows only the forms in which Disk.Save writes them.
+func readFirstFields(record []byte) (r Summary, ok bool) {
 	if len(record) == 0 || !msgpcode.IsFixedMap(record[0]) {
 		return r, false
 	}

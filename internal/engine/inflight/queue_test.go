@@ -1,4 +1,4 @@
-package engine
+package inflight
 
 import (
 	"errors"
@@ -11,12 +11,12 @@ func TestCommittedEntriesFindTheirCallers(t *testing.T) {
 	type key struct{ index, term uint64 }
 	replaced, lost := errors.New("replaced"), errors.New("leadership lost")
 	r := rand.New(rand.NewPCG(1, 2))
-	var q proposalQueue
+	var q Queue
 	var waiting []key
 	answers := make(map[key]error)
 	push := func(k key) {
 		waiting = append(waiting, k)
-		q.push(proposed{index: k.index, term: k.term, waiters: []func([]byte, error){func(_ []byte, err error) {
+		q.Push(Batch{Index: k.index, Term: k.term, Waiters: []func([]byte, error){func(_ []byte, err error) {
 			if _, twice := answers[k]; twice {
 				t.Fatalf("%+v is answered twice", k)
 			}
@@ -48,7 +48,7 @@ func TestCommittedEntriesFindTheirCallers(t *testing.T) {
 			if r.IntN(50) == 0 {
 				at.term++ // it was replaced by another leader's entry
 			}
-			found := q.take(at.index, at.term, replaced).waiters
+			found := q.Take(at.index, at.term, replaced).Waiters
 			if len(waiting) == 0 || waiting[0].index != at.index {
 				if found != nil {
 					t.Fatalf("%+v has a caller, and %v wait", at, waiting)
@@ -68,14 +68,14 @@ func TestCommittedEntriesFindTheirCallers(t *testing.T) {
 			expect(at, nil)
 		}
 		if r.IntN(2) == 0 {
-			q.failAll(lost)
+			q.FailAll(lost)
 			for _, k := range waiting {
 				expect(k, lost)
 			}
 		} else { // what the next leader commits beyond replaces all
 			last += 1
 			committed = last
-			if found := q.take(last, term+1, replaced).waiters; found != nil {
+			if found := q.Take(last, term+1, replaced).Waiters; found != nil {
 				t.Fatal("an entry of another term has callers")
 			}
 			for _, k := range waiting {

@@ -1,0 +1,176 @@
+// Package applier owns a member's copy of the replicated state, and all that runs the program's code on it: applying entries, queries, watches, hooks,
+// effects, checksums, and taking and restoring snapshots. It notices calls of the program that hang or panic.
+//
+// One apply worker at a time changes the state. Others reach it in three ways:
+//
+//   - Applier.Do runs a function on that worker, between two entries. Only such a function gets a Worker.
+//   - Applier.Read and Applier.Query read it under a lock. They may wait, so an event loop does not call them.
+//   - The methods in published.go return what the worker has published. They never wait.
+//
+// The applier knows neither the Raft core nor the event loop. It reports to them through Events.
+package applier
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/effects"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/loglimit"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
+	"github.com/raftfleet/raftfleet/internal/share"
+	"github.com/raftfleet/raftfleet/internal/typed"
+	"github.com/raftfleet/raftfleet/internal/watch"
+)
+
+// Node has what the appliers of a node share. It does not change once it is used.
+type Node struct {
+	Exec    exec.Exec
+	Manual  bool                        // no goroutines are started
+	Ctx     context.Context             // ends when the node closes
+	Go      func(func(context.Context)) // starts a goroutine for which the node waits
+	Log     *slog.Logger
+	Limited *loglimit.Log
+
+	Workers, SnapshotWorkers *workers.Pool
+	Calls                    *running.Table
+	StuckAfter               time.Duration // of a call
+	HookPatience             time.Duration // how long WhileLeading may outlive its context without a warning
+	Disk                     *durable.Disk
+	Troubles                 *trouble.Table
+	Effects                  *effects.Runner
+	Caller                   group.Caller
+	Watched                  *share.Bound // bytes of the answers to watched queries
+
+	Rules        uint8                                        // the newest ones that this node knows
+	FleetRules   func() uint32                                // those of the catalog, or 0
+	SavesAtClose func() bool                                  // whether snapshots go on although Ctx has ended
+	OnErrands    func(g ident.GroupID, name, typeName string) // nil outside of a fleet
+	HandOver     func(error) error                            // takes the error of a watched query, see Events.ExplainQuery
+}
+
+// Events is what an applier tells and asks the rest of its member. Any goroutine may call the methods, and they do not block.
+type Events interface {
+	Applied(index uint64)
+	Failed(reason error)
+	SettingsChanged()
+	LifeChanged()
+	Summed(index, checksum uint64)
+	Saved(consensus.SnapshotMeta)
+	// Encoded says why the machine could not write its state, or that it could.
+	Encoded(error)
+	// EffectDone proposes that an effect is removed.
+	EffectDone(number uint64, done func(error))
+
+	// Failure returns why the member was stopped, or nil.
+	Failure() error
+	// ExplainQuery may wrap the error of a query. It may read the state.
+	ExplainQuery(s *rsm.State, query []byte, err error) error
+	// Resting returns the mark for a snapshot at an index, and whether the member is unloaded early.
+	Resting(index uint64) (mark durable.IdleMark, early bool)
+	// Defer offers the last snapshot of such a member. If it returns true, it calls then with whether it has taken the snapshot over.
+	Defer(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote, then func(taken bool)) bool
+}
+
+// Applier is the half of a member that applies committed entries. The event loop fills the queue, and one apply worker at a time empties it.
+// Only that worker uses the fields that are neither atomic nor set by Init.
+type Applier struct {
+	node   *Node
+	events Events
+	spec   *durable.Spec
+	disk   *durable.Member
+	typ    group.Type
+	hooks  *group.Hooks
+
+	mu        sync.Mutex // guards the queue
+	queue     []task
+	spare     []task  // the other half of the double buffer
+	inline    [2]task // where both begin: an allocation of their own would be a cache miss
+	scheduled bool
+	stopped   bool
+	run       func() (again bool) // applySome, bound once
+
+	machineMu   sync.RWMutex // held for writing while commands are applied, for reading by queries
+	readers     atomic.Int32 // goroutines that wait to read
+	state       rsm.State    // changed while machineMu is held
+	term        uint64       // of the last applied entry
+	restored    uint64       // index of the snapshot that the machine was last restored from
+	membership  consensus.Configuration
+	memberIndex uint64 // index of the entry with that membership
+	current     *task  // whose entry is being applied
+	effects     effects.Table
+	guard       guard
+
+	// See stuck.go.
+	stuck, stuckSaving atomic.Pointer[running.Call] // on the apply worker, and on a snapshot worker
+	slowQueries        slowCount
+
+	largeResults atomic.Pointer[largeResults] // nil in most groups
+
+	// What the event loop and callers need to know of the state, see publish.
+	nextTimer       atomic.Int64 // when the first timer is due, 0 if there is none
+	timerCount      atomic.Int64
+	timerOperations atomic.Pointer[TimerOperations]
+	removeAfter     atomic.Int64
+	config          atomic.Pointer[group.Config]
+	reconfigured    atomic.Bool // since the state was restored
+	rules           atomic.Uint32
+	time            atomic.Int64
+	sealed          atomic.Uint64
+	kind            atomic.Pointer[Kind]        // nil until there is a state
+	drift           atomic.Pointer[typed.Drift] // as it was reported last
+	ledger          atomic.Pointer[Ledger]      // nil in most groups
+
+	comparable atomic.Bool // the machine can be compared with others, see checksum.go
+	commands   commandsRun
+
+	lastRun         uint64        // index of the last entry in which a command of a state machine ran
+	savedAt         atomic.Uint64 // index of the newest snapshot that this member has taken or restored
+	logBytes        atomic.Int64  // log applied since the last snapshot
+	snapshotAt      int64         // monotonic time at which the last snapshot began
+	snapshotSize    atomic.Int64  // of the last one
+	snapshotAgain   atomic.Int64  // monotonic time before which no snapshot is taken, because the last one failed
+	snapshotting    atomic.Bool
+	snapshotRefused atomic.Bool   // because of snapshotting
+	wanted          []func(error) // callers of OpenState that wait for a snapshot
+	shrink          atomic.Bool   // take a snapshot soon, to shrink the log
+	awaited         []awaited
+	leading         bool                   // as the hooks were told
+	opened          *durable.SmallSnapshot // during Load, until the state is restored
+	measure         stateMeasure
+	patient         bool // the first of wanted can wait, see WantSnapshot
+
+	leads        atomic.Uint64 // see Leading
+	whileLeading atomic.Pointer[leadingRun]
+	unloaded     atomic.Bool
+
+	watched atomic.Pointer[watch.Table]   // nil until a query is watched
+	former  atomic.Pointer[[]*formerLife] // nil until the group has lingered
+}
+
+// Init must be the first call. typ is nil if the node lacks the type, and hooks if the type has none.
+func (a *Applier) Init(n *Node, events Events, spec *durable.Spec, disk *durable.Member, typ group.Type, hooks *group.Hooks) {
+	a.node, a.events, a.spec, a.disk, a.typ, a.hooks, a.run = n, events, spec, disk, typ, hooks, a.applySome
+}
+
+// Begin starts at a snapshot, or at the beginning of the group. Restore or Load follows.
+func (a *Applier) Begin(c group.Config, at consensus.SnapshotMeta) {
+	a.state.Init(a.identity(), c, at.Index, a.spec.Created)
+	a.term, a.membership, a.memberIndex = at.Term, at.Config.Clone(), at.ConfigIndex
+	a.publishSettings()
+}
+
+// identity returns whose state the member has.
+func (a *Applier) identity() rsm.Identity {
+	return rsm.Identity{Group: a.spec.Group, Name: a.spec.Name, Type: a.typ, Guard: &a.guard, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil}
+}

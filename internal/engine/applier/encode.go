@@ -1,0 +1,124 @@
+package applier
+
+import (
+	"fmt"
+	"io"
+	"runtime"
+
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
+)
+
+// errorNoter remembers the last error of a writer.
+type errorNoter struct {
+	io.Writer
+	err error
+}
+
+func (w *errorNoter) Write(b []byte) (n int, err error) {
+	if n, err = w.Writer.Write(b); err != nil {
+		w.err = err
+	}
+	return n, err
+}
+
+// capture asks the machine for its state. If inPlace is true, write must be called before the next command is applied.
+// A panic becomes an error, since the machine can still be used.
+func (a *Applier) capture() (write func(io.Writer) error, inPlace bool, err error) {
+	a.guard.slot.Set(running.Snapshot, nil, 0)
+	defer a.guard.slot.Wait()
+	return capture(&a.state, a.ReadableRules())
+}
+
+func capture(s *rsm.State, rules int) (write func(io.Writer) error, inPlace bool, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the machine panicked while its state was captured: %v", p)
+		}
+	}()
+	return s.Capture(rules)
+}
+
+// writeSnapshot writes the body of a snapshot to the store. applying is true on an apply worker.
+func (a *Applier) writeSnapshot(applying bool, body func(io.Writer) error) (s durable.Written) {
+	a.encoding(applying, func(slot *running.Slot) {
+		if s.Writer, s.Err = a.node.Disk.Store.CreateSnapshot(a.spec.Key()); s.Err != nil {
+			return
+		}
+		if s.Size, s.Err = a.encode(slot, applying, s.Writer, body); s.Err != nil {
+			s.Writer.Abort()
+		}
+	})
+	return s
+}
+
+// encoding calls f, which lets the machine write its state, with the slot of the apply worker or of a snapshot worker.
+func (a *Applier) encoding(applying bool, f func(*running.Slot)) {
+	if !applying {
+		a.node.Calls.Run(a.spec.Group, a.spec.Name, (*savingOwner)(a), f)
+		return
+	}
+	slot := a.guard.slot
+	defer slot.Wait()
+	f(slot)
+}
+
+// snapshotWriter writes a long snapshot without delaying other groups. It yields the processor from time to time. If it
+// runs on an apply worker, that worker gets a substitute.
+type snapshotWriter struct {
+	w        io.Writer
+	node     *Node
+	slot     *running.Slot // a machine that writes on is not stuck
+	applying bool
+	written  int64
+	yielded  int64  // the size when the processor was yielded last
+	back     func() // ends the work of the substitute
+}
+
+func (s *snapshotWriter) Write(b []byte) (int, error) {
+	if s.node.Ctx.Err() != nil && !s.node.SavesAtClose() {
+		return 0, ErrStopped
+	}
+	s.slot.Wait()
+	n, err := s.w.Write(b)
+	s.slot.Set(running.Snapshot, nil, 0)
+	s.written += int64(n)
+	if s.written-s.yielded >= durable.LongSnapshot {
+		s.yielded = s.written
+		if s.applying && s.back == nil {
+			s.back = s.node.Workers.StandIn()
+		}
+		runtime.Gosched()
+	}
+	return n, err
+}
+
+// encode lets body write a state to w, and returns its size.
+func (a *Applier) encode(slot *running.Slot, applying bool, w io.Writer, body func(io.Writer) error) (size int64, err error) {
+	out := &snapshotWriter{w: w, node: a.node, slot: slot, applying: applying}
+	if err = writeSafely(out, body); out.back != nil {
+		out.back()
+	}
+	return out.written, err
+}
+
+// writeSafely turns a panic of body into an error.
+func writeSafely(w io.Writer, body func(io.Writer) error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the machine panicked while its state was written: %v", p)
+		}
+	}()
+	return body(w)
+}
+
+// withHead returns a function that writes head, and then what write writes.
+func withHead(head []byte, write func(io.Writer) error) func(io.Writer) error {
+	return func(w io.Writer) error {
+		if _, err := w.Write(head); err != nil {
+			return err
+		}
+		return write(w)
+	}
+}

@@ -1,0 +1,46 @@
+package applier
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+var (
+	// ErrTransferring is returned while the leadership is being transferred.
+	ErrTransferring error = rsm.NotProposed("the group is changing its leader: try again")
+	// ErrLeadershipLost is returned for a command whose leader was deposed, or whose member stopped, before the command
+	// was committed. The next leader may still commit it.
+	ErrLeadershipLost = errors.New("the leadership was lost before the command was committed: repeat it with its command id")
+	// ErrStopped is returned by a member or host that is shutting down.
+	ErrStopped = errors.New("stopped: ask another node")
+	// ErrEntryPanicked is returned for the commands of an entry at which the leader's machine panicked. It matches ErrLeadershipLost.
+	ErrEntryPanicked error = entryPanicked{}
+
+	errSkipped = errors.New("an operator has skipped the command")
+)
+
+type entryPanicked struct{}
+
+func (entryPanicked) Error() string {
+	return "the command is committed, and the leader has stopped at its entry"
+}
+
+func (entryPanicked) Unwrap() error { return ErrLeadershipLost }
+
+// ErrUnloaded is returned by a member that was unloaded. The caller loads it again, and repeats the call.
+var ErrUnloaded = fmt.Errorf("its member was unloaded: try again: %w", ErrStopped)
+
+// ErrExportRefused is returned for a member whose log must not be exported, for example because it leads.
+var ErrExportRefused = errors.New("the group may not need a recovery: look at it again")
+
+// ErrBusy refuses a call because the member is kept by another one. It matches group.ErrOverloaded.
+var ErrBusy error = busyError{}
+
+type busyError struct{}
+
+func (busyError) Error() string { return "the member is busy: try again, and see fleetctl doctor" }
+
+func (busyError) Unwrap() error { return group.ErrOverloaded }

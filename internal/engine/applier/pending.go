@@ -1,0 +1,102 @@
+package applier
+
+import (
+	"encoding/hex"
+	"iter"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// Pending is what a group still has to do.
+type Pending struct {
+	Timers, Effects int // how many there are
+	FirstTimers     []PendingTimer
+	OldestEffects   []PendingEffect
+	Ledger          *PendingLedger `msgpack:",omitempty"` // nil if the member is unloaded
+}
+
+// PendingTimer is a timer that has not fired yet.
+type PendingTimer struct {
+	At             time.Time
+	Operation, Key string
+	Waits          bool // for a build
+}
+
+// PendingEffect is an effect that has not succeeded yet, as far as the member knows.
+type PendingEffect struct {
+	Action, Key, ID string
+	Failures        int    // on this node, since it leads the group
+	Error           string // the last of them
+}
+
+// Pending lists at most limit of each kind. It waits like Read.
+func (a *Applier) Pending(limit int) (p Pending, err error) {
+	err = a.Read(func(*rsm.State) error { p, err = a.pending(limit); return err })
+	return p, err
+}
+
+func (a *Applier) pending(limit int) (Pending, error) {
+	if a.unloaded.Load() {
+		return Pending{Timers: int(a.timerCount.Load())}, nil
+	}
+	if !a.state.Ready() {
+		return Pending{}, a.Ended()
+	}
+	p := Pending{Timers: a.state.Timers.Len(), Ledger: a.pendingLedger(limit)}
+	for i, timers := range [...]iter.Seq[*pending.Timer]{a.state.Timers.Waiting(), a.state.Timers.All()} { // operators look for those that wait
+		for t := range timers {
+			waits := a.state.Timers.Waits(t)
+			if len(p.FirstTimers) == limit || waits && i > 0 {
+				break
+			}
+			p.FirstTimers = append(p.FirstTimers, PendingTimer{At: time.Unix(0, t.At).UTC(), Operation: t.Operation, Key: t.Key, Waits: waits})
+		}
+	}
+	p.Effects = a.effects.Len()
+	for _, e := range a.effects.Oldest((*actor)(a), limit) {
+		p.OldestEffects = append(p.OldestEffects, PendingEffect{e.Action, e.Key, e.ID, e.Failures, e.Error})
+	}
+	return p, nil
+}
+
+// PendingLedger describes the keys, messages and transactions of a group.
+type PendingLedger struct {
+	Keys, MaxKeys, Messages int
+	Receivers               []PendingReceiver // the first ones by name
+	Decisions               int
+	// Of the transaction that holds the object, if there is one.
+	Lock, Coordinator string
+	LockedAt          time.Time
+}
+
+// PendingReceiver has the messages to one group that are not acknowledged.
+type PendingReceiver struct {
+	To, Operation string // the operation is that of the first message
+	Messages      int
+}
+
+// pendingLedger lists at most limit receivers. The caller holds machineMu.
+func (a *Applier) pendingLedger(limit int) *PendingLedger {
+	s := &a.state
+	counts := s.Counts()
+	p := &PendingLedger{Keys: counts.Keys, MaxKeys: a.MaxKeys(), Messages: counts.Messages, Decisions: counts.Decisions}
+	for pair := range s.Pairs() {
+		if len(p.Receivers) == limit {
+			break
+		}
+		for first := range s.Messages(pair.To, 0) {
+			p.Receivers = append(p.Receivers, PendingReceiver{To: pair.To, Operation: typed.Operation(first.Command), Messages: pair.Count})
+			break
+		}
+	}
+	if l, locked := s.Lock(s.Holder()); locked {
+		p.Lock, p.Coordinator, p.LockedAt = hex.EncodeToString(l.ID[:]), l.Coordinator, time.Unix(0, a.Ledger().LockedAt).UTC()
+	}
+	return p
+}
+
+// MaxKeys returns how many keys the group may have.
+func (a *Applier) MaxKeys() int { return rsm.TermsOf(typed.Of(a.typ), 0, 0).MaxKeys }

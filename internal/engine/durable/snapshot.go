@@ -1,0 +1,170 @@
+package durable
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"sync/atomic"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+// LongSnapshot is the size in bytes above which writing or loading a snapshot takes noticeable time.
+const LongSnapshot = 64 << 10
+
+// ErrDestroyed refuses a write after Member.Destroy.
+var ErrDestroyed = errors.New("the member was removed meanwhile")
+
+// Written is a snapshot whose body is complete, but not durable yet. If Err is set, the body could not be
+// written.
+type Written struct {
+	Writer store.SnapshotWriter
+	Size   int64
+	Err    error
+
+	Mark     IdleMark
+	Patient  bool  // see store.Snapshot
+	LogBytes int64 // since the last snapshot
+}
+
+// Header returns what the store keeps beside the body.
+func (s *Written) Header(meta consensus.SnapshotMeta, voted Vote) store.Snapshot {
+	config, mark := meta.Config.AppendBinary(nil), s.Mark
+	if len(config) > store.MaxConfigBytes-store.DueBytes {
+		mark = IdleMark{} // it goes into the record
+	}
+	return store.Snapshot{
+		Index: meta.Index, Term: meta.Term, Config: config, ConfigIndex: meta.ConfigIndex,
+		VoteTerm: voted.term, Vote: uint64(voted.member), Idle: mark.Index != 0, Due: mark.Due, Size: s.Size, Patient: s.Patient,
+	}
+}
+
+// maxCommitting is how many bytes of small snapshots may wait for the store beside the snapshot workers. Each counts 2 KiB more.
+const maxCommitting = 8 << 20
+
+// Commit makes a written snapshot durable, unless the member is gone or has a newer one. It runs on a snapshot worker. If the snapshot is small,
+// the worker goes on meanwhile, so that many share a transaction. So done must not block.
+func (m *Member) Commit(s Written, meta consensus.SnapshotMeta, voted Vote, done func(error)) {
+	if s.Err != nil {
+		done(s.Err)
+		return
+	}
+	if m.disk.Manual {
+		m.mu.Lock()
+	} else if !m.mu.TryLock() { // another snapshot of the member may wait for the store
+		m.disk.Workers.Go(func() {
+			m.mu.Lock()
+			m.commitLocked(s, meta, voted, done)
+		})
+		return
+	}
+	m.commitLocked(s, meta, voted, done)
+}
+
+// commitLocked goes on with Commit, and unlocks mu before it calls done.
+func (m *Member) commitLocked(s Written, meta consensus.SnapshotMeta, voted Vote, done func(error)) {
+	d := m.disk
+	if stores, err := m.mayStore(meta.Index); !stores {
+		s.Writer.Abort()
+		m.mu.Unlock()
+		done(err)
+		return
+	}
+	m.storedUpTo = max(m.storedUpTo, meta.Index)
+	header := s.Header(meta, voted)
+	committed := func(err error) {
+		if err == nil {
+			m.savedVote.Store(&voted)
+			if header.Idle {
+				m.mark.Store(&StoredMark{IdleMark: s.Mark})
+			}
+		}
+		m.mu.Unlock()
+		done(err)
+	}
+	share := s.Size + 2<<10
+	w, queues := s.Writer.(store.QueuingWriter)
+	if !queues || s.Size > LongSnapshot || d.Manual || d.committing.Load()+share > maxCommitting {
+		committed(s.Writer.Commit(header))
+		return
+	}
+	d.committing.Add(share)
+	d.Workers.Hold()
+	w.CommitThen(header, func(err error) {
+		if err == nil {
+			committed(nil)
+		} else { // it is logged, and the program's logger may block
+			d.Workers.Go(func() { committed(err) })
+		}
+		d.committing.Add(-share)
+		d.Workers.Release()
+	})
+}
+
+// mayStore reports whether the store should get a snapshot of an index. The caller holds mu.
+func (m *Member) mayStore(index uint64) (bool, error) {
+	if m.destroyed {
+		return false, ErrDestroyed
+	}
+	if index > m.storedUpTo {
+		return true, nil
+	}
+	have, ok, err := m.disk.Store.SnapshotInfo(m.spec.Key())
+	return err != nil || !ok || have.Index < index || have.Index == index && m.damaged.Load(), nil
+}
+
+// A SmallSnapshot was read at once, and is intact.
+type SmallSnapshot struct {
+	store.Snapshot
+	Body bytes.Buffer
+}
+
+// OpenSmall returns the member's newest snapshot if that is small and can be read, or else nil.
+func (m *Member) OpenSmall() *SmallSnapshot {
+	s, body, err := m.disk.Store.OpenSnapshot(m.spec.Key())
+	if err != nil {
+		return nil
+	}
+	defer body.Close()
+	if s.Size > LongSnapshot {
+		return nil
+	}
+	b, err := store.ReadBody(s, body)
+	if err != nil {
+		return nil
+	}
+	return &SmallSnapshot{s, *bytes.NewBuffer(b)}
+}
+
+// ExplainByDamage replaces the error of a reader that did not understand a snapshot, if the rest of the body shows that it is damaged. Only
+// its last bytes fail the checksum.
+func ExplainByDamage(err error, body io.Reader) error {
+	if _, damage := io.Copy(io.Discard, body); errors.Is(damage, store.ErrCorrupt) {
+		return damage
+	}
+	return err
+}
+
+// DamageNoter remembers whether a snapshot was found damaged while somebody else read it.
+type DamageNoter struct {
+	io.Reader
+	damage atomic.Bool
+}
+
+func (r *DamageNoter) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	if errors.Is(err, store.ErrCorrupt) {
+		r.damage.Store(true)
+	}
+	return n, err
+}
+
+// Damaged reports whether a Read has found damage.
+func (r *DamageNoter) Damaged() bool { return r.damage.Load() }
+
+// SetDamaged says whether the snapshot is damaged, so that one of the same index replaces it. It returns what was known before.
+func (m *Member) SetDamaged(damaged bool) (was bool) { return m.damaged.Swap(damaged) }
+
+// Damaged returns what SetDamaged has set.
+func (m *Member) Damaged() bool { return m.damaged.Load() }

@@ -1,0 +1,104 @@
+// Package inflight keeps what belongs to a member's entries while they are under way: the callers that wait for them, and the memory that they are in.
+// A Queue and a Borrowed belong to the member's event loop. A Batch that was taken passes to the apply worker.
+package inflight
+
+import (
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+// Timeline has the times at which the leader's member handled a command. Steps that did not happen are zero.
+type Timeline struct {
+	Appended  time.Time // to the log
+	Committed time.Time
+	Applying  time.Time // the machine got the command
+}
+
+// Batch is a batch that this leader appended to its log.
+type Batch struct {
+	Index, Term uint64
+	Waiters     []func([]byte, error)
+	Timelines   Timelines
+	Runs        map[int]rsm.Run // see rsm.Evaluation
+}
+
+// Timelines are those of the commands of a batch, by their position. It is nil if there are none, as almost always.
+type Timelines map[int]*Timeline
+
+// Applying notes that the machine gets the command at a position now.
+func (t Timelines) Applying(i int, x exec.Exec) {
+	if t != nil && t[i] != nil {
+		t[i].Applying = x.Now()
+	}
+}
+
+// Follow adds the timeline of the command at a position.
+func (p *Batch) Follow(i int, t *Timeline) {
+	if p.Timelines == nil {
+		p.Timelines = make(Timelines)
+	}
+	p.Timelines[i] = t
+}
+
+// Queue holds the batches that are not committed yet, by index.
+type Queue struct {
+	items  []Batch
+	head   int
+	inline [1]Batch // where items begin
+}
+
+// Len returns the number of batches.
+func (q *Queue) Len() int { return len(q.items) - q.head }
+
+// Push adds the newest batch.
+func (q *Queue) Push(p Batch) {
+	if q.head > 0 && q.head == len(q.items) {
+		q.items, q.head = q.items[:0], 0
+	}
+	q.items = append(q.items, p)
+}
+
+// Take returns the batch of the committed entry at (index, term), if it has one. Batches before it, or at its index with another term,
+// were replaced in the log and will never be applied: their waiters get the error replaced.
+func (q *Queue) Take(index, term uint64, replaced error) Batch {
+	for q.head < len(q.items) {
+		p := &q.items[q.head]
+		if p.Index > index {
+			return Batch{}
+		}
+		taken, match := *p, p.Index == index && p.Term == term
+		*p = Batch{}
+		q.head++
+		if match {
+			if q.head > 64 && q.head*2 > len(q.items) {
+				n := copy(q.items, q.items[q.head:])
+				clear(q.items[n:])
+				q.items, q.head = q.items[:n], 0
+			}
+			return taken
+		}
+		for _, done := range taken.Waiters {
+			done(nil, replaced)
+		}
+	}
+	return Batch{}
+}
+
+// FailAll empties the queue, and gives all waiters an error.
+func (q *Queue) FailAll(err error) {
+	for _, p := range q.items[q.head:] {
+		for _, done := range p.Waiters {
+			done(nil, err)
+		}
+	}
+	*q = Queue{}
+}
+
+// Shrink frees the memory of an empty queue.
+func (q *Queue) Shrink() {
+	if q.Len() == 0 {
+		*q = Queue{items: q.inline[:0]}
+	}
+}
