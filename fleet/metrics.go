@@ -126,7 +126,7 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	m.backup.collect(m.node.backups, to)
 	collectPending(m.node.host, to)
 	m.node.collectLedgers(to)
-	to <- prometheus.MustNewConstMetric(m.early, prometheus.CounterValue, float64(m.node.host.UnloadedEarly()))
+	to <- prometheus.MustNewConstMetric(m.early, prometheus.CounterValue, float64(m.node.host.Memory().UnloadedEarly()))
 	collectScrub(m.node.scrubber, to)
 	collectSlow(m.node.host, to)
 	s := m.node.wal.Stats()

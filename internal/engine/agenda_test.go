@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -67,7 +68,7 @@ func TestHazard210_AnUnloadedGroupKeepsItsTimer(t *testing.T) {
 			must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g7", ring{Key: "bell", After: time.Hour}))
 			c.eventually("all are unloaded with the timer", func() bool {
 				for id := range c.nodes {
-					if _, u := c.host(id).find(g1); u == nil || u.timers != 32 {
+					if _, u := c.host(id).find(g1); u == nil || u.Timers != 32 {
 						return false
 					}
 				}
@@ -119,8 +120,8 @@ func TestHazard211_Release2WouldLoadAMemberWithATimer(t *testing.T) {
 	c.awaitUnloaded(g1, 1)
 	_, u := c.host(1).find(g1)
 	r, err := c.host(1).recordOf(g1, u)
-	s, _, _ := c.nodes[1].store.SnapshotInfo(store.Key{Group: g1, Member: u.member()})
-	if err != nil || s.Index != u.index || s.Idle || s.Due != (store.Due{}) || r.Idle >= u.index {
+	s, _, _ := c.nodes[1].store.SnapshotInfo(store.Key{Group: g1, Member: u.Member()})
+	if err != nil || s.Index != u.Index || s.Idle || s.Due != (store.Due{}) || r.Idle >= u.Index {
 		t.Errorf("snapshot %+v, record %+v, %v", s, r, err)
 	}
 	c.setClocksForward(time.Hour)
@@ -135,7 +136,7 @@ func TestHazard212_DueGroupsAreLoadedAFewAtATime(t *testing.T) {
 	c := newCluster(t, 1, typ)
 	s := withFaults(c)[1]
 	close(s.goOn)
-	const all = maxUnderWay + 50
+	const all = residency.MaxUnderWay + 50
 	for g := range ident.GroupID(all) {
 		c.add(100+g, "tower", drowsy(), 1)
 		must[group.None](t)(typ.set.Call(t.Context(), caller{c}, fmt.Sprint("g", uint64(100+g)), ring{Key: "bell", After: time.Hour}))
@@ -148,9 +149,9 @@ func TestHazard212_DueGroupsAreLoadedAFewAtATime(t *testing.T) {
 	c.setClocksForward(time.Hour)
 	c.restartAll() // a clock that leaps alone is not believed at once
 	h = c.host(1)
-	c.eventually("members are being loaded", func() bool { return h.countLoading() >= maxUnderWay })
+	c.eventually("members are being loaded", func() bool { return h.countLoading() >= residency.MaxUnderWay })
 	h.keepAppointments()
-	if n := h.countLoading(); n != maxUnderWay {
+	if n := h.countLoading(); n != residency.MaxUnderWay {
 		t.Errorf("%d members are loaded at a time", n)
 	}
 	release()
@@ -169,7 +170,7 @@ func TestHazard210_ATimerLeavesAnUnloadedLeaderWithAFullDisk(t *testing.T) {
 	must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g2", ring{Key: "bell", After: time.Hour}))
 	c.eventually("all are unloaded with the timer", func() bool {
 		for id := range c.nodes {
-			if _, u := c.host(id).find(2); u == nil || u.timers != 1 {
+			if _, u := c.host(id).find(2); u == nil || u.Timers != 1 {
 				return false
 			}
 		}

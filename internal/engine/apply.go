@@ -4,6 +4,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
@@ -78,5 +79,5 @@ func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark, early bool) 
 }
 
 func (e *applyEvents) Defer(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote, then func(taken bool)) bool {
-	return s.Size <= maxDeferredBytes && e.loop.call(func() { then((*member)(e).leaveBefore(s, meta, voted)) })
+	return s.Size <= residency.MaxDeferredBytes && e.loop.call(func() { then((*member)(e).leaveBefore(s, meta, voted)) })
 }

@@ -4,7 +4,9 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/running"
 )
 
 // useWithoutANode lets a group sleep, loses a node that does not lead it, and uses the group until it sleeps again. It returns how far the log
@@ -141,17 +143,15 @@ func TestHazard119_ALoadThatIsRefusedForgetsNoMemberThatIsBehind(t *testing.T) {
 	c := newCluster(t, 3, sumType)
 	leader, lost, _, last := c.useWithoutANode(drowsy(), c.stop)
 	h := c.host(leader)
-	h.mu.Lock()
-	h.stuckLoads = map[ident.GroupID]*loadRun{g1: {}}
-	h.mu.Unlock()
+	_, resume := h.members.LoadStuck(g1, new(residency.Load), running.Call{})
 	c.start(lost)
 	c.eventually("the node is back", func() bool { return !h.gone(uint64(lost)) })
 	h.behind.LookAgain()
 	if h.wakeBehind(); h.behind.Of(g1) == nil {
 		t.Error("the leader's node has forgotten who is behind")
 	}
-	h.mu.Lock()
-	clear(h.stuckLoads)
-	h.mu.Unlock()
+	resume()
+	_, u := h.find(g1)
+	h.reload(g1, u) // the load goes on
 	c.awaitReturned(lost, last)
 }

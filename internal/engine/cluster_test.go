@@ -146,12 +146,12 @@ func (c *cluster) stop(id ident.NodeID) {
 
 // checkRoster compares the roster with all members. So each test of this package shows that no change was missed.
 func (h *Host) checkRoster(t *testing.T) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
+	v := h.members.View()
+	defer v.Close()
 	h.roster.mu.Lock()
 	defer h.roster.mu.Unlock()
 	active, leaders := 0, 0
-	for g, m := range h.members {
+	for g, m := range v.Members() {
 		info := m.info.Load()
 		if info.Role == consensus.Leader && !info.Ended() && !g.IsCatalog() {
 			leaders++

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/consensus"
-	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
 )
 
@@ -23,7 +22,7 @@ func FuzzSnapshotHeader(f *testing.F) {
 	seeds.Add("huge-length", append(sent[:messageHeader:messageHeader], byte(consensus.MsgAppend), 0x80, 0x08, 0xff, 0xff, 0xff, 0xff, 0x0f))
 	fuzzseeds.Keep(f, seeds)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		h := &Host{members: map[ident.GroupID]*member{}}
+		h := new(Host)
 		if err := h.Snapshot(1, b, bytes.NewReader(b)); err == nil {
 			t.Fatal("a snapshot for nobody was taken")
 		}

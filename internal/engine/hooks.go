@@ -2,28 +2,11 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/running"
 )
-
-// membersWhere returns the wanted members, among them removed ones whose hooks still run. Most members sleep, so it copies no list of
-// all.
-func (h *Host) membersWhere(wanted func(*member) bool) (out []*member) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for _, m := range h.removed {
-		if wanted(m) {
-			out = append(out, m)
-		}
-	}
-	for _, m := range h.members {
-		if wanted(m) {
-			out = append(out, m)
-		}
-	}
-	return out
-}
 
 // RunningHooks names the hooks and effects that run now, and other calls of the program that have run for long. Close waits for them.
 func (h *Host) RunningHooks() []string {
@@ -35,7 +18,9 @@ func (h *Host) RunningHooks() []string {
 			out = append(out, fmt.Sprintf("%s of group %q", r.Call, r.Name))
 		}
 	}
-	for _, m := range h.membersWhere(func(m *member) bool { return len(m.applier.RunningHooks()) > 0 }) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for _, m := range slices.Concat(h.removed, h.membersIf(func(m *member) bool { return len(m.applier.RunningHooks()) > 0 })) {
 		for _, hook := range m.applier.RunningHooks() {
 			out = append(out, fmt.Sprintf("%s of group %q", hook, m.spec.Name))
 		}

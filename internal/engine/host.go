@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/engine/streams"
 	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
@@ -124,7 +123,6 @@ type Host struct {
 	tick          time.Duration
 	startsAtOnce  int // see turnOf
 	startInterval time.Duration
-	memberMemory  int64
 	onChange      func(Info)
 	onElected     func(Info)
 	cut           atomic.Uint64
@@ -151,18 +149,14 @@ type Host struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu            sync.RWMutex
-	members       map[ident.GroupID]*member      // those in memory
-	left          int                            // how many have left the map since it was allocated, see withoutSlack
-	unloaded      unloadedTable                  // the others
-	resting       int                            // how many of the others lead, see unloadedCommon.serves
-	loading       map[ident.GroupID][]loadWaiter // who waits for one of the others
-	stuckLoads    map[ident.GroupID]*loadRun     // those among them that do not go on
-	loadingBytes  int                            // of what they have
-	newestCatalog atomic.Uint64                  // the highest GroupID of a catalog that has a member here; guarded by mu for writing
-	removed       []*member                      // members that were destroyed while one of their hooks ran
-	writeBack     writeBack
-	closed        bool
+	members     residency.Table[member]
+	memory      residency.Memory
+	writingBack sync.WaitGroup // see commitDeferred
+
+	mu            sync.RWMutex  // taken before the lock of members
+	newestCatalog atomic.Uint64 // the highest GroupID of a catalog that has a member here; guarded by mu for writing
+	removed       []*member     // members that were destroyed while one of their hooks ran
+	closed        atomic.Bool   // guarded by mu for writing
 
 	lastConfig atomic.Pointer[decodedConfig] // see decodeConfig
 
@@ -173,21 +167,15 @@ type Host struct {
 	gone     func(node uint64) bool                  // peers.Gone, bound once for all members
 	behind   liveness.Behind
 	roster   roster
-	agenda   agenda
-	pressure memoryPressure
 	disk     durable.Disk
 	appliers applier.Node
 	clock    liveness.Clock
 	failed   atomic.Bool // the disk failed
 	loads    atomic.Int64
 	troubles trouble.Table
-	shortage shortage
 	saving   atomic.Int64 // shares of the members that wait for a snapshot, see maxSaving
 	loadTime atomic.Int64 // ns
-	// unloadedBytes is about how much memory the members needed that were unloaded since returnMemory has returned memory, less those
-	// that came since.
-	unloadedBytes atomic.Int64
-	freeing       freeingMembers
+	freeing  freeingMembers
 }
 
 // NewHost returns a host without members. Resume starts those in the store.
@@ -215,10 +203,9 @@ func NewHost(c HostConfig) (*Host, error) {
 	}
 	h := &Host{
 		node: c.Node, wal: c.Log, store: c.Store, transport: c.Transport, log: c.Logger, limited: loglimit.New(c.Logger), exec: c.Exec, rand: c.Rand,
-		manual: c.Manual, tune: c.Tune, rules: c.Rules, program: c.Program, build: c.Build, builds: c.Builds, saveOnClose: c.SaveOnClose, tick: c.Tick, memberMemory: c.MemberMemory,
+		manual: c.Manual, tune: c.Tune, rules: c.Rules, program: c.Program, build: c.Build, builds: c.Builds, saveOnClose: c.SaveOnClose, tick: c.Tick,
 		onChange: c.OnChange, onElected: c.OnElected, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
-		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), members: make(map[ident.GroupID]*member),
-		loading: make(map[ident.GroupID][]loadWaiter), loadWorkers: workers.NewPool(),
+		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), loadWorkers: workers.NewPool(),
 		applyWorkers: workers.NewPool(), snapshotWorkers: workers.NewPool(), streams: streams.NewLimiter(c.Exec),
 		peers: liveness.NewPeers(c.Node), roster: roster{active: make(map[ident.GroupID]*member)},
 	}
@@ -231,9 +218,10 @@ func NewHost(c HostConfig) (*Host, error) {
 			h.hooks[t.TypeName()] = with.GroupHooks()
 		}
 	}
-	h.writeBack.waiting = newWriteBackTree()
+	h.members.Init(h.closed.Load, h.roster.list)
+	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic}
 	h.gone, h.startsAtOnce, h.startInterval = h.peers.Gone, startsAtOnce, startInterval
-	h.deaths, h.stuckAfter, h.stuckLoads = c.Deaths, cmp.Or(c.StuckAfter, defaultStuckAfter), make(map[ident.GroupID]*loadRun)
+	h.deaths, h.stuckAfter = c.Deaths, cmp.Or(c.StuckAfter, defaultStuckAfter)
 	h.calls = running.New(running.Limits{Every: h.stuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: h.spawn, Rand: h.rand, Log: h.limited})
@@ -258,7 +246,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	}
 	h.every(h.tick, h.Tick)
 	h.every(liveness.HeartbeatInterval, h.SendHeartbeats)
-	h.every(returnInterval, h.returnMemory)
+	h.every(residency.ReturnInterval, h.memory.ReturnMemory)
 	closed := make(chan struct{})
 	var watching sync.WaitGroup
 	watching.Go(func() { h.watchCalls(closed) })
@@ -286,7 +274,7 @@ func (h *Host) every(interval time.Duration, f func()) {
 func (h *Host) background(f func(ctx context.Context)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.closed {
+	if h.closed.Load() {
 		return
 	}
 	h.wg.Add(1)
@@ -303,26 +291,17 @@ func (h *Host) spawn(f func()) { h.background(func(context.Context) { f() }) }
 // run, see RunningHooks. The log, the store and the transport stay open.
 func (h *Host) Close() {
 	h.mu.Lock()
-	if h.closed {
-		h.mu.Unlock()
+	closed := h.closed.Swap(true)
+	if h.mu.Unlock(); closed {
 		return
 	}
-	h.closed = true
-	h.mu.Unlock()
 	h.closeSaves.Store(h.saveOnClose > 0)
 	h.cancel()
 	for _, l := range h.loops {
 		l.close()
 	}
-	h.mu.RLock()
-	loading := slices.Collect(maps.Keys(h.loading))
-	members := make([]*member, 0, len(h.members))
-	for _, m := range h.members {
-		members = append(members, m)
-	}
-	h.mu.RUnlock()
-	slices.Sort(loading)
-	for _, g := range loading {
+	members := h.membersIf(func(*member) bool { return true })
+	for _, g := range h.members.Loading() {
 		h.failLoad(g, ErrStopped)
 	}
 	for _, m := range members {
@@ -340,7 +319,7 @@ func (h *Host) Close() {
 	h.applyWorkers.Close()
 	h.snapshotWorkers.Close()
 	h.loadWorkers.Close()
-	h.writeBack.commits.Wait()
+	h.writingBack.Wait()
 	h.wg.Wait()
 	h.stopWatching()
 }
@@ -351,8 +330,16 @@ func (h *Host) loopOf(g ident.GroupID) *eventLoop {
 }
 
 // member returns this node's member of a group if it is in memory, or nil.
-func (h *Host) member(g ident.GroupID) *member {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return h.members[g]
+func (h *Host) member(g ident.GroupID) *member { return h.members.Member(g) }
+
+// membersIf returns the wanted members in memory, in no order. wanted must not look for others.
+func (h *Host) membersIf(wanted func(*member) bool) (out []*member) {
+	v := h.members.View()
+	defer v.Close()
+	for _, m := range v.Members() {
+		if wanted(m) {
+			out = append(out, m)
+		}
+	}
+	return out
 }

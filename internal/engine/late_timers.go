@@ -41,7 +41,7 @@ func (h *Host) LateTimers() (all []LateTimer) {
 func (h *Host) stillRefuses(g ident.GroupID, t *LateTimer) bool {
 	m, u := h.find(g)
 	if m == nil {
-		return u != nil && u.timers > 0
+		return u != nil && u.Timers > 0
 	}
 	a, refuses := &m.applier, true
 	a.TryRead(func(s *rsm.State) {

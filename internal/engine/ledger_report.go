@@ -15,14 +15,9 @@ type LedgerTotals struct {
 
 // LedgerTotals returns those of the groups that are led here and are in memory.
 func (h *Host) LedgerTotals() (t LedgerTotals) {
-	var led []*member
-	h.mu.RLock()
-	for _, m := range h.members {
-		if m.applier.Leading() != 0 && m.applier.Ledger().Summary != (rsm.Summary{}) && m.applier.Sealed() == 0 {
-			led = append(led, m)
-		}
-	}
-	h.mu.RUnlock()
+	led := h.membersIf(func(m *member) bool {
+		return m.applier.Leading() != 0 && m.applier.Ledger().Summary != (rsm.Summary{}) && m.applier.Sealed() == 0
+	})
 	now := h.Now().UnixNano()
 	for _, m := range led {
 		l := m.applier.Ledger()

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -97,12 +98,8 @@ func (h *Host) DeleteOrphans() error {
 // Start records a member durably and runs it. It does nothing if the member runs already, and returns ErrGroupExists if
 // another member of the group does.
 func (h *Host) Start(spec Spec) error {
-	m, u := h.find(spec.Group)
-	switch {
-	case m != nil:
-		return sameMember(&spec, m.spec.Member)
-	case u != nil:
-		return sameMember(&spec, u.member())
+	if hosted, ok := h.Info(spec.Group); ok {
+		return sameMember(&spec, hosted.Member)
 	}
 	if h.types[spec.Type] == nil {
 		return fmt.Errorf("group %q: type %q: %w", spec.Name, spec.Type, group.ErrUnknownType)
@@ -141,25 +138,18 @@ func (h *Host) newMember(r durable.Record) *member {
 // nil. leader is for load, and turnAt for awaitsTurn.
 func (h *Host) start(r durable.Record, leader consensus.MemberID, turnAt int64) error {
 	m := h.newMember(r)
-	if m.passing = h.churns(); r.Fenced == 0 {
+	if m.passing = h.memory.Churns(); r.Fenced == 0 {
 		m.turnAt = turnAt
 	}
 	m.info.Store(&Info{Group: r.Group, Name: r.Name, Type: r.Type, Member: r.Member, Fenced: r.Fenced})
 	h.mu.Lock()
-	if h.closed {
-		h.mu.Unlock()
+	if !h.members.Add(r.Group, m) {
+		defer h.mu.Unlock()
+		if hosted, ok := h.Info(r.Group); ok && !h.closed.Load() {
+			return sameMember(&r.Spec, hosted.Member)
+		}
 		return ErrStopped
 	}
-	if old := h.members[r.Group]; old != nil {
-		h.mu.Unlock()
-		return sameMember(&r.Spec, old.spec.Member)
-	}
-	if u := h.unloaded.get(r.Group); u != nil {
-		h.mu.Unlock()
-		return sameMember(&r.Spec, u.member())
-	}
-	h.members[r.Group] = m
-	h.roster.list(m, true)
 	if r.Group.IsCatalog() {
 		h.newestCatalog.Store(max(h.newestCatalog.Load(), uint64(r.Group)))
 	}
@@ -170,7 +160,7 @@ func (h *Host) start(r durable.Record, leader consensus.MemberID, turnAt int64) 
 	}
 	h.mu.Unlock()
 
-	h.reuse(memberOverhead)
+	h.memory.Reuse(residency.MemberOverhead)
 	fresh, err := m.load(consensus.Start{Leader: leader}, nil, false)
 	if !m.loop.call(func() { m.begin(fresh, err) }) {
 		return ErrStopped
@@ -198,18 +188,12 @@ func (h *Host) Destroy(g ident.GroupID) error {
 	}
 	h.deaths.Forget(g)
 	h.mu.Lock()
-	if h.members[g] == m {
-		delete(h.members, g)
-		h.roster.list(m, false)
-		if g.IsCatalog() {
-			newest := ident.GroupID(0)
-			for id := range h.members {
-				if id.IsCatalog() {
-					newest = max(newest, id)
-				}
-			}
-			h.newestCatalog.Store(uint64(newest))
+	if h.members.Remove(g, m, nil, nil); g.IsCatalog() {
+		newest := ident.GroupID(0)
+		for _, c := range h.membersIf(func(m *member) bool { return m.spec.Group.IsCatalog() }) {
+			newest = max(newest, c.spec.Group)
 		}
+		h.newestCatalog.Store(uint64(newest))
 	}
 	h.removed = slices.DeleteFunc(append(h.removed, m), func(m *member) bool { return len(m.applier.RunningHooks()) == 0 })
 	h.mu.Unlock()

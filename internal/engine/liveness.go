@@ -84,10 +84,10 @@ func (h *Host) SendHeartbeats() {
 	}
 	h.wakeBehind()
 	h.keepAppointments()
-	h.noteShortage()
+	h.memory.NoteShortage()
 	h.writeBackSome()
 	if !h.manual {
-		h.watchHeap()
+		h.memory.WatchHeap()
 	}
 	if len(silent) > 0 {
 		h.suspect(liveness.NodeTimeout, func(m *member) bool {

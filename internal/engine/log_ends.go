@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
@@ -42,10 +43,10 @@ func (h *Host) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, error) {
 			return nil, err // the event loop may still write to the map
 		}
 	}
-	h.mu.RLock() // after the event loops: a member that has left its loop meanwhile is here
-	defer h.mu.RUnlock()
-	for row := range h.unloaded.all() {
-		all[row.group] = LogEnd{Last: row.index, Config: row.configIndex, Member: h.unloaded.commonOf(row).member}
-	}
+	v := h.members.View() // after the event loops: a member that has left its loop meanwhile is here
+	defer v.Close()
+	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
+		all[g] = LogEnd{Last: n.Index, Config: n.ConfigIndex, Member: c.Member}
+	})
 	return all, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -50,9 +51,9 @@ func TestHazard214_TheCatalogLeavesRoomForMembers(t *testing.T) {
 	c := newCluster(t, 1, blobType)
 	c.add(ident.Catalog, "blob", quick, 1)
 	c.add(g1, "blob", quick, 1)
-	c.command(ident.Catalog, Proposal{Body: make([]byte, 10*memberOverhead)})
+	c.command(ident.Catalog, Proposal{Body: make([]byte, 10*residency.MemberOverhead)})
 	c.command(g1, Proposal{Body: []byte("x")})
-	if bytes := c.host(1).MemberCounts().Bytes; bytes < memberOverhead || bytes >= 2*memberOverhead {
+	if bytes := c.host(1).MemberCounts().Bytes; bytes < residency.MemberOverhead || bytes >= 2*residency.MemberOverhead {
 		t.Errorf("one small member counts as %d bytes", bytes)
 	}
 }
@@ -62,7 +63,7 @@ func TestHazard213_AFullHeapRefusesLoads(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, sumType)
 	c.stop(1)
-	c.memory = 8 * memberOverhead
+	c.memory = 8 * residency.MemberOverhead
 	c.start(1)
 	c.add(g1, "sum", drowsy(), 1)
 	c.command(g1, Proposal{Body: number(5)})
@@ -71,7 +72,7 @@ func TestHazard213_AFullHeapRefusesLoads(t *testing.T) {
 	c.awaitUnloaded(g1, 1)
 	h := c.host(1)
 	c.eventually("a call is refused", func() bool { // a garbage collection may come between
-		h.followHeap(950<<20, 1000<<20)
+		h.memory.FollowHeap(950<<20, 1000<<20)
 		_, err := c.try(1, g1, Proposal{Body: number(0)})
 		if err == nil {
 			c.awaitUnloaded(g1, 1)
@@ -79,7 +80,7 @@ func TestHazard213_AFullHeapRefusesLoads(t *testing.T) {
 		return errors.Is(err, group.ErrOverloaded)
 	})
 	c.command(g1+1, Proposal{Body: number(1)})
-	h.followHeap(100<<20, 1000<<20)
+	h.memory.FollowHeap(100<<20, 1000<<20)
 	if n := c.query(g1); n != 5 {
 		t.Errorf("the state is %d", n)
 	}

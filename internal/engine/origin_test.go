@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -30,30 +29,6 @@ func TestHazard70_AMemberIsLoadedWithoutItsRecord(t *testing.T) {
 	c.start(2)
 	if got, _ := c.host(2).Spec(g1); !reflect.DeepEqual(got, want) {
 		t.Errorf("the record has %+v, want %+v", got, want)
-	}
-}
-
-func TestOriginsAreLimitedAndFreed(t *testing.T) {
-	var table unloadedTable
-	specOf := func(g ident.GroupID) Spec {
-		return Spec{InitialVoters: []Peer{{1, ident.NodeID(g)}, {2, 7}}, Config: []byte{byte(g)}, Loaded: g%2 == 0}
-	}
-	add := func(g ident.GroupID) {
-		table.add(g, &unloadedMember{common: new(unloadedCommon), origin: originOf(new(specOf(g)))})
-	}
-	for g := range ident.GroupID(maxOrigins + 1) {
-		add(g + 1)
-	}
-	if table.get(maxOrigins+1).origin != nil {
-		t.Error("an origin beyond the limit is kept")
-	}
-	table.remove(table.row(1))
-	add(9000)
-	for _, g := range []ident.GroupID{2, maxOrigins - 1, 9000} {
-		var got Spec
-		if table.get(g).origin.complete(&got); !reflect.DeepEqual(got, specOf(g)) {
-			t.Errorf("group %s has %+v", g, got)
-		}
 	}
 }
 

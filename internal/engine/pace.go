@@ -26,7 +26,7 @@ func (l *eventLoop) setPace(m *member, next liveness.Pace) {
 		m.releaseMemory()
 	}
 	if next == liveness.Asleep {
-		after, passed := m.unloadAfter(), m.passing && m.place.HasSlept() && m.core.LastIndex() > 1 && l.host.churns()
+		after, passed := m.unloadAfter(), m.passing && m.place.HasSlept() && m.core.LastIndex() > 1 && l.host.memory.Churns()
 		if m.early.Store(passed); passed {
 			after = min(after, 1)
 		}

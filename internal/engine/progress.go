@@ -50,7 +50,7 @@ func (h *Host) Size(g ident.GroupID) (int64, bool) {
 	m, u := h.find(g)
 	switch {
 	case u != nil:
-		return u.size, true
+		return u.Size, true
 	case m == nil || m.info.Load().Failed != nil:
 		return 0, false
 	}

@@ -171,7 +171,7 @@ func (h *Host) refusalOf(g ident.GroupID) error {
 		return noMember(g)
 	}
 	if info := h.infoOf(g, u); info.Role != consensus.Leader && info.Leader != 0 {
-		return &NotLeaderError{Group: u.name, Leader: info.Leader, Term: info.Term}
+		return &NotLeaderError{Group: u.Name, Leader: info.Leader, Term: info.Term}
 	}
 	return applier.ErrUnloaded
 }

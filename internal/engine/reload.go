@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"syscall"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -23,62 +23,41 @@ import (
 // parallelLoads is how many members are loaded at a time. They wait for the disk most of the time.
 const parallelLoads = 8
 
-// loadWaiter waits until a member is loaded.
-type loadWaiter struct {
-	serve bool // it needs a leader
-	bytes int  // of its command or message
-	then  func(error)
-}
-
 // find returns this node's member of a group, or what stays of it while it is unloaded. Both are nil if there is none.
-func (h *Host) find(g ident.GroupID) (*member, *unloadedMember) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	if m := h.members[g]; m != nil {
-		return m, nil
-	}
-	return nil, h.unloaded.get(g)
+func (h *Host) find(g ident.GroupID) (*member, *residency.Unloaded) {
+	v := h.members.View()
+	defer v.Close()
+	return v.Find(g)
 }
 
 // load calls then when this node's member of a group is loaded. If serve is true, and the process of the group's leader is gone, the
 // member first tries to get elected, see serve: nobody else in the group may have noticed. The caller keeps some bytes until then. If all callers have
 // more than maxQueuedBytes, it is refused, unless it has none. then is called from any goroutine, and must not block.
 func (h *Host) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
-	h.mu.Lock()
-	m, u, waiters, err := h.members[g], (*unloadedMember)(nil), h.loading[g], error(nil)
-	if m == nil {
-		u = h.unloaded.get(g)
-	}
-	switch {
-	case h.closed:
-		err = ErrStopped
-	case m != nil && serve:
-		h.mu.Unlock()
-		if !m.loop.call(func() { m.serve(then) }) {
-			then(ErrStopped)
+	found, begin, err := h.members.Await(g, residency.Waiter{Serve: serve, Bytes: bytes, Then: then}, func(f residency.Found[member]) error {
+		switch {
+		case h.closed.Load():
+			return ErrStopped
+		case f.Stage == residency.Absent:
+			return noMember(g)
+		case f.Stage == residency.Stuck:
+			return applier.BusyWith(f.Stays.Name, new(f.Call))
+		case f.Stage == residency.InMemory || bytes == 0:
+		case f.Stage == residency.OnDisk && (serve && h.memory.RefusesLoads(1) || h.memory.RefusesLoads(3)): // calls are refused long before messages are lost
+			return fmt.Errorf("group %q: node %s has no memory to load it now: %w", f.Stays.Name, h.node, group.ErrOverloaded)
+		case f.WaitingBytes+bytes > maxQueuedBytes:
+			return fmt.Errorf("group %q: it is being loaded: %w", f.Stays.Name, group.ErrOverloaded)
 		}
-		return
-	case m != nil:
-	case u == nil:
-		err = noMember(g)
-	case h.stuckLoads[g] != nil:
-		err = applier.BusyWith(u.name, new(h.stuckLoads[g].call))
-	case bytes > 0 && waiters == nil && (serve && h.refusesLoads(1) || h.refusesLoads(3)): // calls are refused long before messages are lost
-		err = h.noMemoryFor(u)
-	case bytes > 0 && h.loadingBytes+bytes > maxQueuedBytes:
-		err = fmt.Errorf("group %q: it is being loaded: %w", u.name, group.ErrOverloaded)
-	default:
-		h.loading[g] = append(waiters, loadWaiter{serve, bytes, then})
-		h.loadingBytes += bytes
-		begins := waiters == nil && h.writeBack.cancel(g)
-		h.mu.Unlock()
-		if begins {
-			h.loadWorkers.Push(func() bool { h.reload(g, u); return false })
-		}
-		return
+		return nil
+	})
+	switch m, u := found.Member, found.Stays; {
+	case begin:
+		h.loadWorkers.Push(func() bool { h.reload(g, u); return false })
+	case err != nil || m != nil && !serve:
+		then(err)
+	case m != nil && !m.loop.call(func() { m.serve(then) }):
+		then(ErrStopped)
 	}
-	h.mu.Unlock()
-	then(err)
 }
 
 // afterLoad repeats a call that found the member of a group unloaded, when the member is loaded. It refuses the call after any other
@@ -153,7 +132,7 @@ func (h *Host) onMember(g ident.GroupID, f func(*member)) (*member, error) {
 }
 
 // reload makes a member from its disk and from what stayed in memory, on one of the workers.
-func (h *Host) reload(g ident.GroupID, u *unloadedMember) {
+func (h *Host) reload(g ident.GroupID, u *residency.Unloaded) {
 	if h.ctx.Err() != nil { // Close waits for all loads that were asked for
 		h.failLoad(g, ErrStopped)
 		return
@@ -162,12 +141,12 @@ func (h *Host) reload(g ident.GroupID, u *unloadedMember) {
 	m, small, err := h.reopen(g, u)
 	info := m.info.Load()
 	if err == nil {
-		if info.Role == consensus.Leader && u.size > durable.LongSnapshot && h.isCalled(g) {
+		if info.Role == consensus.Leader && u.Size > durable.LongSnapshot && h.members.Called(g) {
 			m.loadOthers(u)
 		}
-		run := &loadRun{host: h, group: g, stays: u}
-		err = m.applier.Load(run, small, u.index, false)
-		if run.settled.Swap(true) {
+		run := &loadRun{host: h, group: g, name: u.Name}
+		err = m.applier.Load(run, small, u.Index, false)
+		if !run.End() {
 			return // see abandonLoad
 		}
 	}
@@ -177,7 +156,7 @@ func (h *Host) reload(g ident.GroupID, u *unloadedMember) {
 	}
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) { // too many open files: that passes
 		m.wakeOthers()
-		h.failLoad(g, fmt.Errorf("group %q: load its member: %w: %w", u.name, err, ErrStopped))
+		h.failLoad(g, fmt.Errorf("group %q: load its member: %w: %w", u.Name, err, ErrStopped))
 		return
 	}
 	if !m.loop.call(func() { m.reloaded(err) }) {
@@ -187,18 +166,11 @@ func (h *Host) reload(g ident.GroupID, u *unloadedMember) {
 	h.loadTime.Add(h.exec.Monotonic() - began)
 }
 
-// isCalled reports whether a call waits for a member that is being loaded.
-func (h *Host) isCalled(g ident.GroupID) bool {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return slices.ContainsFunc(h.loading[g], func(w loadWaiter) bool { return w.serve })
-}
-
 // loadOthers makes the followers read their states while the leader reads its own. It asks them to sleep, which a member must be
 // loaded to answer. Any other message would wake them, and they might elect another leader meanwhile.
-func (m *member) loadOthers(u *unloadedMember) {
-	term, _ := m.core.TermOf(u.index)
-	m.tellAll(m.core.Configuration().All(), consensus.Message{Kind: consensus.MsgSleep, Term: m.core.Term(), Index: u.index, LogTerm: term, Commit: u.index, Context: u.round})
+func (m *member) loadOthers(u *residency.Unloaded) {
+	term, _ := m.core.TermOf(u.Index)
+	m.tellAll(m.core.Configuration().All(), consensus.Message{Kind: consensus.MsgSleep, Term: m.core.Term(), Index: u.Index, LogTerm: term, Commit: u.Index, Context: u.Round})
 }
 
 // tellAll sends a message to the other members of a list, from any goroutine.
@@ -214,22 +186,22 @@ func (m *member) tellAll(members []consensus.Member, msg consensus.Message) {
 }
 
 // reopen makes the member that was unloaded, without its state.
-func (h *Host) reopen(g ident.GroupID, u *unloadedMember) (m *member, small *durable.SmallSnapshot, err error) {
+func (h *Host) reopen(g ident.GroupID, u *residency.Unloaded) (m *member, small *durable.SmallSnapshot, err error) {
 	r, err := h.recordOf(g, u)
 	m = h.newMember(r)
 	info := h.infoOf(g, u)
 	info.Unloaded = false
 	m.info.Store(&info)
 	if err == nil {
-		if u.size <= durable.LongSnapshot {
+		if u.Size <= durable.LongSnapshot {
 			small = m.disk.OpenSmall()
 		}
-		rested := u.rested()
+		rested := u.Rested()
 		rested.Behind = h.behind.Of(g)
 		if info.Leader == 0 {
 			rested = consensus.Rested{} // its leader is gone. Go on as after a restart
 		}
-		_, err = m.load(consensus.Start{Rested: rested, Applied: u.index}, small, u.common.unlogged)
+		_, err = m.load(consensus.Start{Rested: rested, Applied: u.Index}, small, u.Common.Unlogged)
 	}
 	return m, small, err
 }
@@ -270,15 +242,15 @@ func (m *member) hearSuccessor(body []byte) {
 }
 
 // recordOf returns the record of an unloaded member. If it is read and is damaged, the member fails and keeps what is known of it.
-func (h *Host) recordOf(g ident.GroupID, u *unloadedMember) (durable.Record, error) {
-	known := durable.Record{Spec: Spec{Group: g, Member: u.member(), Name: u.name, Type: u.common.typ}}
-	if u.origin != nil {
-		known.Created = u.created
-		u.origin.complete(&known.Spec)
+func (h *Host) recordOf(g ident.GroupID, u *residency.Unloaded) (durable.Record, error) {
+	known := durable.Record{Spec: Spec{Group: g, Member: u.Member(), Name: u.Name, Type: u.Common.Type}}
+	if u.Origin != nil {
+		known.Created = u.Created
+		u.Origin.Complete(&known.Spec)
 		return known, nil
 	}
 	var r durable.Record
-	b, err := h.store.Member(store.Key{Group: g, Member: u.member()})
+	b, err := h.store.Member(store.Key{Group: g, Member: u.Member()})
 	if err == nil {
 		err = msgpack.Unmarshal(b, &r)
 	}
@@ -291,29 +263,24 @@ func (h *Host) recordOf(g ident.GroupID, u *unloadedMember) (durable.Record, err
 // reloaded puts a member on its event loop that was unloaded, and answers those who wait for it.
 func (m *member) reloaded(err error) {
 	h, g := m.host, m.spec.Group
-	h.mu.Lock()
-	waiters, u := h.loadEnded(g), h.unloaded.get(g)
+	u, waiters := h.members.Loaded(g, m)
 	if err == nil && h.infoOf(g, u).Leader == 0 {
 		m.core.ForgetLeader() // its node was lost meanwhile, and this member was not told
 	}
 	m.peers = m.inline.peers[:0]
-	for node := range u.allNodes() { // they were counted all the time
+	for node := range u.AllNodes() { // they were counted all the time
 		if node != h.node {
 			m.peers = append(m.peers, node)
 		}
 	}
-	h.setUnloaded(g, nil)
-	h.members[g] = m
-	h.roster.list(m, true)
-	h.mu.Unlock()
-	h.reuse(memberOverhead + u.size)
-	m.passing = h.churns() && int64(h.pressure.left.Load()-u.leftAt) >= h.capacity()
+	h.memory.Reuse(residency.MemberOverhead + u.Size)
+	m.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
 	m.begin(false, err)
 	for _, w := range waiters {
-		if w.serve {
-			m.serve(w.then)
+		if w.Serve {
+			m.serve(w.Then)
 		} else {
-			w.then(nil)
+			w.Then(nil)
 		}
 	}
 }
@@ -360,37 +327,19 @@ func (m *member) endElecting(err error) {
 	}
 }
 
-// loadEnded returns those who waited for a member. The caller holds h.mu.
-func (h *Host) loadEnded(g ident.GroupID) []loadWaiter {
-	waiters := h.loading[g]
-	delete(h.loading, g)
-	for _, w := range waiters {
-		h.loadingBytes -= w.bytes
-	}
-	return waiters
-}
-
 // failLoad answers those who wait for a member that could not be loaded. The next call tries again. The member no longer leads, see
 // wakeOthers.
 func (h *Host) failLoad(g ident.GroupID, err error) {
-	h.mu.Lock()
-	waiters := h.loadEnded(g)
-	if u := h.unloaded.get(g); u != nil && u.common.leads() {
-		u.common = new(*u.common)
-		u.common.leader, u.common.leaderNode = 0, 0
-		h.setUnloaded(g, u)
-	}
-	h.mu.Unlock()
-	for _, w := range waiters {
-		w.then(err)
+	for _, w := range h.members.LoadFailed(g) {
+		w.Then(err)
 	}
 }
 
 // countLoading returns how many members are being loaded.
 func (h *Host) countLoading() int {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return len(h.loading)
+	v := h.members.View()
+	defer v.Close()
+	return v.Counts().Loading
 }
 
 func noMember(g ident.GroupID) error {
@@ -409,10 +358,11 @@ type MemberCounts struct {
 // MemberCounts counts the members of this node.
 func (h *Host) MemberCounts() MemberCounts {
 	c := MemberCounts{Bytes: h.memberBytes(), Loads: h.loads.Load(), LoadTime: time.Duration(h.loadTime.Load())}
-	h.mu.RLock()
-	defer h.mu.RUnlock()
+	v := h.members.View()
+	defer v.Close()
+	all := v.Counts()
 	c.Leaders, c.Awake = h.roster.count()
-	c.Leaders += h.resting
-	c.Asleep, c.Unloaded = len(h.members)-c.Awake, h.unloaded.len()
+	c.Leaders += all.UnloadedLeaders
+	c.Asleep, c.Unloaded = all.InMemory-c.Awake, all.Unloaded
 	return c
 }

@@ -144,11 +144,11 @@ func (f *freeingMembers) unsaved(log *wal.Log) []wal.Member {
 // checkElection returns an error instead of loading a member that has to elect a leader, if a disk is full and memory is short. An
 // election needs an entry. Without room for it the group never sleeps, so its members could not be unloaded again.
 func (h *Host) checkElection(g ident.GroupID) error {
-	if !h.exceeds(1) || !h.anyDiskFull() {
+	if !h.memory.Exceeds(1) || !h.anyDiskFull() {
 		return nil
 	}
 	if _, u := h.find(g); u != nil && h.infoOf(g, u).Leader == 0 {
-		return fmt.Errorf("group %q: a disk is full, and node %s has no memory for another election; free some space: %w", u.name, h.node, group.ErrOverloaded)
+		return fmt.Errorf("group %q: a disk is full, and node %s has no memory for another election; free some space: %w", u.Name, h.node, group.ErrOverloaded)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
@@ -179,11 +180,11 @@ func TestAFullDiskLoadsNoMemberForAnElectionWithoutMemory(t *testing.T) {
 	c.start(1)
 	c.fillDisks(1)
 	used := &c.host(1).loops[0].bytes
-	used.Add(2 * leastExcess) // as by members whose elections cannot end
+	used.Add(2 * residency.LeastExcess) // as by members whose elections cannot end
 	if _, err := c.host(1).Query(t.Context(), g, nil); !errors.Is(err, group.ErrOverloaded) {
 		t.Errorf("without memory: %v", err)
 	}
-	used.Add(-2 * leastExcess)
+	used.Add(-2 * residency.LeastExcess)
 	if _, err := c.host(1).Query(t.Context(), g, nil); err != nil {
 		t.Errorf("with memory: %v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -33,60 +34,22 @@ func (m *member) markAt(index uint64) durable.IdleMark {
 // comes first. It goes to start at once, so that its state is read meanwhile. logged has the groups that may have a log.
 func (h *Host) leaveOnDisk(logged *ident.GroupIndex, seen func(store.Key), start func(*store.MemberRecord) error) (others []store.MemberRecord, err error) {
 	w := resumer{host: h, logged: logged, types: make(map[string]restingType), configs: make(map[string]knownConfig)}
-	h.mu.Lock()
-	h.agenda.resuming = true
-	h.mu.Unlock()
-	var stays []resting
+	h.members.Listing(true, 0)
 	for page, err := range h.store.MemberPages() {
-		stays = stays[:0]
 		for i := 0; i < len(page) && err == nil; i++ {
 			r := &page[i]
 			if seen(r.Key); r.Key.Group == ident.Catalog {
 				err = start(r)
-			} else if u, ok := w.unloaded(r); ok {
-				stays = append(stays, u)
-			} else {
+			} else if !w.leave(r) {
 				others = append(others, r.Clone())
 			}
 		}
 		if err != nil {
 			return nil, err
 		}
-		h.listResting(stays)
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.agenda.time.Store(max(h.agenda.time.Load(), w.latest-int64(liveness.ClockTolerance)))
-	h.agenda.resuming = false
+	h.members.Listing(false, w.latest-int64(liveness.ClockTolerance))
 	return others, nil
-}
-
-// resting is an unloadedMember without pointers of its own.
-type resting struct {
-	group ident.GroupID
-	unloadedMember
-	unloadedCommon
-}
-
-func (h *Host) listResting(members []resting) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for i := range members {
-		r, names, q := &members[i], &h.unloaded.names, &h.agenda.queue
-		if names.bytes = doubled(names.bytes, len(r.name)+cellBytes); r.due != 0 {
-			q.Grow()
-		}
-		r.common = &r.unloadedCommon
-		h.setUnloaded(r.group, &r.unloadedMember)
-	}
-}
-
-// doubled returns a slice with room for some more. In its small steps, append would copy a long one five times over.
-func doubled[T any](s []T, more int) []T {
-	if cap(s)-len(s) < more {
-		return append(make([]T, 0, 2*len(s)+more), s...)
-	}
-	return s
 }
 
 // A start may load tens of thousands of members, which know no leader. If all of them asked for one at once, the fleet would serve nobody for a minute.
@@ -125,6 +88,9 @@ type resumer struct {
 	types   map[string]restingType
 	configs map[string]knownConfig
 	latest  int64 // time of any group: the clocks may have been set back
+
+	stays  residency.Unloaded // this and common are used again for each member
+	common residency.Common
 }
 
 type restingType struct {
@@ -137,19 +103,19 @@ type knownConfig struct {
 	others []ident.NodeID
 }
 
-// unloaded returns what stays in memory of a member that has nothing to do, or else false. The member knows no leader, so the next call makes the
+// leave lists a member that has nothing to do as unloaded, or else returns false. The member knows no leader, so the next call makes the
 // group elect one.
-func (w *resumer) unloaded(stored *store.MemberRecord) (resting, bool) {
+func (w *resumer) leave(stored *store.MemberRecord) bool {
 	h, s := w.host, &stored.Snapshot
 	if s.Index == 0 {
-		return resting{}, false
+		return false
 	}
 	r, err := durable.ReadSummary(stored.Record)
 	if err != nil || r.Group != stored.Key.Group || r.Member != stored.Key.Member {
-		return resting{}, false // Resume says what is wrong
+		return false // Resume says what is wrong
 	}
 	if _, aside := h.deaths.Aside(r.Group); aside || r.Fenced != 0 || r.Differs != nil || r.Group.IsCatalog() {
-		return resting{}, false
+		return false
 	}
 	typ, known := w.types[r.Type]
 	if !known {
@@ -160,7 +126,7 @@ func (w *resumer) unloaded(stored *store.MemberRecord) (resting, bool) {
 	}
 	mark := durable.NewerMark(durable.IdleMark{Index: r.Idle, Due: r.Due}, s)
 	if !typ.mayRest || typ.removeAfter != 0 && mark.Due.Time == 0 { // the build that wrote the mark had no RemoveAfter
-		return resting{}, false
+		return false
 	}
 	logged, ok := wal.Recovered{}, w.logged.Get(r.Group) != 0
 	if ok {
@@ -170,27 +136,27 @@ func (w *resumer) unloaded(stored *store.MemberRecord) (resting, bool) {
 		logged.State.Term, logged.Last = s.VoteTerm, s.Index
 	}
 	if logged.Last != mark.Index || mark.Index < s.Index {
-		return resting{}, false
+		return false
 	}
 	if logged.Last > s.Index && logged.State.Commit < logged.Last {
-		return resting{}, false // reload would apply them. Release 2 also recorded members as idle whose last entries were not committed
+		return false // reload would apply them. Release 2 also recorded members as idle whose last entries were not committed
 	}
 	config, known := w.configs[string(s.Config)]
 	if !known {
 		decoded, err := consensus.DecodeConfiguration(s.Config)
 		if err != nil {
-			return resting{}, false
+			return false
 		}
-		config = knownConfig{nodesOf(&decoded), h.others(&decoded)}
+		config = knownConfig{residency.NodesOf(&decoded), h.others(&decoded)}
 		w.configs[string(s.Config)] = config
 	}
 	h.countPeers(config.others, nil)
 	w.latest = max(w.latest, mark.Due.Time)
-	numbers := unloadedNumbers{
-		index: logged.Last, configIndex: s.ConfigIndex, size: s.Size, due: dueAfterStart(mark.Due, typ.removeAfter), timers: countTimers(int64(mark.Due.Timers)),
+	numbers := residency.Numbers{
+		Index: logged.Last, ConfigIndex: s.ConfigIndex, Size: s.Size, Due: dueAfterStart(mark.Due, typ.removeAfter), Timers: residency.CountTimers(int64(mark.Due.Timers)),
 	}
-	return resting{
-		r.Group, unloadedMember{unloadedNumbers: numbers, name: r.Name, nodes: config.nodes},
-		unloadedCommon{typ: r.Type, member: r.Member, term: logged.State.Term, unlogged: !ok},
-	}, true
+	w.common = residency.Common{Type: r.Type, Member: r.Member, Term: logged.State.Term, Unlogged: !ok}
+	w.stays = residency.Unloaded{Numbers: numbers, Name: r.Name, Nodes: config.nodes, Common: &w.common}
+	h.members.AddUnloaded(r.Group, &w.stays)
+	return true
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -142,13 +143,13 @@ func (s *lastSnapshots) wait(most int) {
 // unloadedWithLog returns the groups whose members were unloaded with entries behind their snapshots, and have no deferred one.
 func (h *Host) unloadedWithLog() (groups []ident.GroupID) {
 	logged := make(map[store.Key]uint64)
-	h.mu.RLock()
-	for row := range h.unloaded.all() {
-		if c := h.unloaded.commonOf(row); !c.unlogged && !h.writeBack.has(row.group) {
-			logged[store.Key{Group: row.group, Member: c.member}] = row.index
+	v := h.members.View()
+	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
+		if !c.Unlogged && !v.HasDeferred(g) {
+			logged[store.Key{Group: g, Member: c.Member}] = n.Index
 		}
-	}
-	h.mu.RUnlock()
+	})
+	v.Close()
 	for key, last := range logged {
 		if s, found, err := h.store.SnapshotInfo(key); err == nil && found && s.Index < last {
 			groups = append(groups, key.Group)
@@ -163,7 +164,7 @@ func (h *Host) saveUnloaded(g ident.GroupID, done func(error)) {
 	_, u := h.find(g)
 	m, small, err := h.reopen(g, u)
 	if err == nil {
-		err = m.applier.Load(Substitute(h.loadWorkers.Replace), small, u.index, true)
+		err = m.applier.Load(Substitute(h.loadWorkers.Replace), small, u.Index, true)
 	}
 	if err != nil {
 		done(err)

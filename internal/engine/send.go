@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/buffer"
 	"github.com/raftfleet/raftfleet/internal/engine/audit"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -78,15 +79,15 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 	}
 	perLoop := *sorted
 	var unloaded [][]byte // messages for members that are unloaded
-	h.mu.RLock()
+	v := h.members.View()
 	for _, b := range bodies {
 		if len(b) < messageHeader {
 			continue
 		}
 		g := ident.GroupID(binary.LittleEndian.Uint64(b))
-		m := h.members[g]
+		m, u := v.Find(g)
 		if m == nil {
-			if u := h.unloaded.get(g); u != nil && u.needs(b[messageHeader:]) {
+			if u != nil && needs(u, b[messageHeader:]) {
 				unloaded = append(unloaded, b)
 			}
 			continue // the member was removed; the sender learns it from the catalog
@@ -94,7 +95,7 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 		i := h.loopOf(g).index // without a look at the member, which is not in the cache
 		perLoop[i] = append(perLoop[i], inMessage{m, from, b[messageHeader:], memory})
 	}
-	h.mu.RUnlock()
+	v.Close()
 	for i, ms := range perLoop {
 		if len(ms) > 0 {
 			memory.Add(len(ms))
@@ -119,10 +120,10 @@ func (h *Host) deliver(from ident.NodeID, g ident.GroupID, body []byte) {
 }
 
 // needs reports whether an unloaded member must be loaded for a message. Checksums are lost: the next ones will tell the same.
-func (u *unloadedMember) needs(body []byte) bool {
+func needs(u *residency.Unloaded, body []byte) bool {
 	if len(body) > 0 && body[0] == audit.Message {
 		return false
 	}
 	msg, err := consensus.DecodeMessage(body)
-	return err == nil && msg.To == consensus.MemberID(u.member()) && !u.rested().Ignores(msg.To, &msg)
+	return err == nil && msg.To == consensus.MemberID(u.Member()) && !u.Rested().Ignores(msg.To, &msg)
 }

@@ -50,12 +50,12 @@ func (h *Host) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 			}
 			typeName = m.spec.Type
 		} else if u != nil {
-			for node, votes := range u.allNodes() {
+			for node, votes := range u.AllNodes() {
 				if votes {
 					voters = append(voters, node)
 				}
 			}
-			typeName = u.common.typ
+			typeName = u.Common.Type
 		}
 		own := h.ownType(typeName)
 		if own == nil || len(own.Schema().Arguments) > 0 && m == nil || len(voters) < 2 || !slices.Contains(voters, h.node) ||

@@ -36,13 +36,13 @@ import (
 func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.ReadCloser, error) {
 	m, u := h.find(g)
 	if u != nil {
-		c := u.common
-		if c.sealed == rsm.EndedSeal {
-			return StateInfo{}, nil, fmt.Errorf("group %q: %w", u.name, ErrEnded)
+		c := u.Common
+		if c.Sealed == rsm.EndedSeal {
+			return StateInfo{}, nil, fmt.Errorf("group %q: %w", u.Name, ErrEnded)
 		}
-		k := store.Key{Group: g, Member: c.member}
+		k := store.Key{Group: g, Member: c.Member}
 		have, found, err := h.store.SnapshotInfo(k)
-		if err != nil || found && have.Index == u.index {
+		if err != nil || found && have.Index == u.Index {
 			return h.openSnapshot(k)
 		}
 		if m, err = h.loaded(ctx, g); err != nil { // the log has more
@@ -119,7 +119,7 @@ func (h *Host) mendSnapshot(k store.Key) {
 	if m, u := h.find(k.Group); m != nil && m.key() == k {
 		m.applier.ReplaceSnapshot()
 	} else if u != nil {
-		h.forgetOrigin(k.Group)
+		h.members.ForgetOrigin(k.Group)
 		h.writeBackNow(k.Group) // that one is intact
 		h.load(k.Group, false, 0, func(error) {
 			if m := h.member(k.Group); m != nil { // a load that was under way may have succeeded without a damaged record

@@ -3,12 +3,12 @@ package engine
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -57,25 +57,25 @@ func (h *Host) Info(g ident.GroupID) (Info, bool) {
 }
 
 // infoOf returns the Info of an unloaded member.
-func (h *Host) infoOf(g ident.GroupID, u *unloadedMember) Info {
-	c := u.common
+func (h *Host) infoOf(g ident.GroupID, u *residency.Unloaded) Info {
+	c := u.Common
 	info := Info{
-		Group: g, Name: u.name, Type: c.typ, Member: c.member, Term: c.term, ConfigIndex: u.configIndex,
-		Asleep: true, Unloaded: true, OnlyVoter: u.onlyVoter(), Sealed: c.sealed,
+		Group: g, Name: u.Name, Type: c.Type, Member: c.Member, Term: c.Term, ConfigIndex: u.ConfigIndex,
+		Asleep: true, Unloaded: true, OnlyVoter: u.OnlyVoter(), Sealed: c.Sealed,
 	}
-	if c.leads() {
+	if c.Leads() {
 		if h.tally(u).Quorum() {
 			info.Role, info.Leader = consensus.Leader, h.node
 		}
-	} else if c.leaderNode != 0 && h.peers.Runs(c.leaderNode, c.leaderBoot) {
-		info.Leader = c.leaderNode
+	} else if c.LeaderNode != 0 && h.peers.Runs(c.LeaderNode, c.LeaderBoot) {
+		info.Leader = c.LeaderNode
 	}
 	return info
 }
 
 // Infos lists all members of this node, by GroupID. There may be a million.
 func (h *Host) Infos() []Info {
-	return h.infosIf(func(*unloadedCommon) bool { return true }, func(*Info) bool { return true })
+	return h.infosIf(func(*residency.Common) bool { return true }, func(*Info) bool { return true })
 }
 
 // LoadedIf lists the members in memory for which keep returns true, by GroupID. The others have not failed, and those of a catalog are never among them.
@@ -83,21 +83,24 @@ func (h *Host) LoadedIf(keep func(*Info) bool) []Info { return h.infosIf(nil, ke
 
 // NotableIf is like LoadedIf, but also has the unloaded members that lead, or whose groups are closed.
 func (h *Host) NotableIf(keep func(*Info) bool) []Info {
-	return h.infosIf(func(c *unloadedCommon) bool { return c.leads() || c.sealed != 0 }, keep)
+	return h.infosIf(func(c *residency.Common) bool { return c.Leads() || c.Sealed != 0 }, keep)
 }
 
 // infosIf holds no lock while keep runs. unloaded, which may be nil, chooses among the unloaded members.
-func (h *Host) infosIf(unloaded func(*unloadedCommon) bool, keep func(*Info) bool) (out []Info) {
-	h.mu.RLock()
-	groups := slices.AppendSeq(make([]ident.GroupID, 0, len(h.members)), maps.Keys(h.members))
-	if unloaded != nil {
-		for row := range h.unloaded.all() {
-			if unloaded(h.unloaded.commonOf(row)) {
-				groups = append(groups, row.group)
-			}
-		}
+func (h *Host) infosIf(unloaded func(*residency.Common) bool, keep func(*Info) bool) (out []Info) {
+	v := h.members.View()
+	groups := make([]ident.GroupID, 0, v.Counts().InMemory)
+	for g := range v.Members() {
+		groups = append(groups, g)
 	}
-	h.mu.RUnlock()
+	if unloaded != nil {
+		v.EachUnloaded(func(g ident.GroupID, _ *residency.Numbers, c *residency.Common) {
+			if unloaded(c) {
+				groups = append(groups, g)
+			}
+		})
+	}
+	v.Close()
 	slices.Sort(groups)
 	var info Info
 	for _, g := range groups {
@@ -118,13 +121,12 @@ type Hosted struct {
 
 // Hosted lists all members in no order. It is much quicker than Infos.
 func (h *Host) Hosted() []Hosted {
-	h.mu.RLock()
-	all := make([]Hosted, 0, len(h.members)+h.unloaded.len())
-	loaded := slices.AppendSeq(make([]*member, 0, len(h.members)), maps.Values(h.members))
-	for row := range h.unloaded.all() {
-		all = append(all, Hosted{Group: row.group, Member: h.unloaded.commonOf(row).member})
-	}
-	h.mu.RUnlock()
+	v := h.members.View()
+	loaded, all := v.Loaded(), make([]Hosted, 0, v.Counts().InMemory+v.Counts().Unloaded)
+	v.EachUnloaded(func(g ident.GroupID, _ *residency.Numbers, c *residency.Common) {
+		all = append(all, Hosted{Group: g, Member: c.Member})
+	})
+	v.Close()
 	for _, m := range loaded {
 		info := m.info.Load()
 		all = append(all, Hosted{info.Group, info.Member, info.Fenced != 0})
@@ -213,8 +215,8 @@ func (h *Host) Status(ctx context.Context, g ident.GroupID) (Status, error) {
 }
 
 // unloadedStatus returns everything about an unloaded member, and does not load it.
-func (h *Host) unloadedStatus(g ident.GroupID, u *unloadedMember) (Status, error) {
-	s, body, err := h.store.OpenSnapshot(store.Key{Group: g, Member: u.member()})
+func (h *Host) unloadedStatus(g ident.GroupID, u *residency.Unloaded) (Status, error) {
+	s, body, err := h.store.OpenSnapshot(store.Key{Group: g, Member: u.Member()})
 	if err != nil {
 		return Status{}, err
 	}
@@ -227,7 +229,7 @@ func (h *Host) unloadedStatus(g ident.GroupID, u *unloadedMember) (Status, error
 	if err != nil {
 		return Status{}, err
 	}
-	info, last, lastTerm := h.infoOf(g, u), u.index, s.Term
+	info, last, lastTerm := h.infoOf(g, u), u.Index, s.Term
 	if last > s.Index { // the log has more
 		entries, err := h.wal.Entries(wal.Member{Group: uint64(g), ID: uint64(info.Member)}, last, last+1, 1)
 		if err != nil {
@@ -236,10 +238,10 @@ func (h *Host) unloadedStatus(g ident.GroupID, u *unloadedMember) (Status, error
 		lastTerm = entries[0].Term
 	}
 	return Status{
-		Info: info, Config: settings, SnapshotSize: s.Size, Load: Load{Bytes: s.Size, Timers: int64(u.timers)},
+		Info: info, Config: settings, SnapshotSize: s.Size, Load: Load{Bytes: s.Size, Timers: int64(u.Timers)},
 		Core: consensus.Status{
-			ID: consensus.MemberID(info.Member), Role: info.Role, Term: info.Term, Leader: u.rested().Leader, Commit: last, Applied: last, LastTerm: lastTerm,
-			First: s.Index + 1, Last: last, Durable: last, DurableTerm: lastTerm, Snapshot: s.Index, Config: config, ConfigIndex: u.configIndex, Asleep: true, Behind: h.behind.Of(g),
+			ID: consensus.MemberID(info.Member), Role: info.Role, Term: info.Term, Leader: u.Rested().Leader, Commit: last, Applied: last, LastTerm: lastTerm,
+			First: s.Index + 1, Last: last, Durable: last, DurableTerm: lastTerm, Snapshot: s.Index, Config: config, ConfigIndex: u.ConfigIndex, Asleep: true, Behind: h.behind.Of(g),
 		},
 	}, nil
 }
@@ -262,7 +264,7 @@ func (h *Host) Applied(g ident.GroupID) (index uint64, time int64, err error) {
 	m, u := h.find(g)
 	switch {
 	case u != nil:
-		return u.index, 0, nil
+		return u.Index, 0, nil
 	case m == nil:
 		return 0, 0, noMember(g)
 	}
@@ -276,7 +278,7 @@ func (h *Host) Pending(g ident.GroupID, limit int) (Pending, error) {
 	m, u := h.find(g)
 	switch {
 	case u != nil:
-		return Pending{Timers: int(u.timers)}, nil
+		return Pending{Timers: int(u.Timers)}, nil
 	case m == nil:
 		return Pending{}, noMember(g)
 	}

@@ -2,10 +2,10 @@ package engine
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/running"
 )
@@ -65,50 +65,34 @@ func (h *Host) QueryOnWorker(g ident.GroupID, q []byte, s Substitute) (result []
 
 // A loadRun is the owner of the slot in which a member is loaded. While that is stuck, nobody waits for the member.
 type loadRun struct {
-	host    *Host
-	group   ident.GroupID
-	stays   *unloadedMember
-	call    running.Call // that is stuck
-	settled atomic.Bool  // the load has ended, or was abandoned
+	residency.Load
+	host  *Host
+	group ident.GroupID
+	name  string
 }
 
 func (l *loadRun) Slow() func() { return l.host.loadWorkers.Replace() }
 
 func (l *loadRun) Stuck(c running.Call) func() {
-	if c.Kind == running.Waiting || l.settled.Load() { // it waits for the disk, or was abandoned
+	if c.Kind == running.Waiting { // for the disk
 		return nil
 	}
-	h := l.host
-	h.mu.Lock()
-	waiters := h.loadEnded(l.group)
-	h.loading[l.group], h.stuckLoads[l.group], l.call = []loadWaiter{}, l, c
-	h.mu.Unlock()
+	waiters, resume := l.host.members.LoadStuck(l.group, &l.Load, c)
 	go func() { // they may run queries
 		for _, w := range waiters {
-			w.then(applier.BusyWith(l.stays.name, &c))
+			w.Then(applier.BusyWith(l.name, &c))
 		}
 	}()
-	return func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if h.stuckLoads[l.group] == l {
-			delete(h.stuckLoads, l.group)
-		}
-	}
+	return resume
 }
 
 // abandonLoad gives up a load that is stuck, and puts a failed member in its place, which can be removed.
 func (h *Host) abandonLoad(g ident.GroupID) {
-	h.mu.Lock()
-	l := h.stuckLoads[g]
-	if l == nil || l.settled.Swap(true) {
-		h.mu.Unlock()
+	u, call := h.members.Abandon(g)
+	if u == nil {
 		return
 	}
-	delete(h.stuckLoads, g)
-	call := l.call
-	h.mu.Unlock()
-	m, _, err := h.reopen(g, l.stays)
+	m, _, err := h.reopen(g, u)
 	if err == nil {
 		err = applier.GivenUp(call)
 	}

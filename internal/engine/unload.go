@@ -1,10 +1,6 @@
 package engine
 
 import (
-	"encoding/binary"
-	"iter"
-	"maps"
-	"math"
 	"sync"
 	"time"
 
@@ -12,121 +8,17 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
-	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A member that has slept for group.Config.UnloadAfter is unloaded: its state, sessions, core and buffers leave the memory. Before that,
-// a snapshot has everything that it applied, or everything but a short log. An unloadedMember stays, from which the member sleeps on when
+// a snapshot has everything that it applied, or everything but a short log. An residency.Unloaded stays, from which the member sleeps on when
 // it is loaded again, see reload.go. So a leader still leads, and the next call needs no election.
 //
 // If memory is short, members are unloaded earlier, see memory.go and write_back.go. Timers, and the time at which a group ends unused, pass to the agenda.
 //
 // Members with something to do or to remember stay loaded: effects, watchers, hooks. So does the catalog.
-
-// unloadedMember is what stays of a member in memory. It is a copy from the unloadedTable, with which it shares common.
-type unloadedMember struct {
-	unloadedNumbers
-	name   string
-	nodes  string // of the configuration, see nodesOf
-	common *unloadedCommon
-	origin *origin // nil if only the record has it, or if that has more
-}
-
-type unloadedNumbers struct {
-	index       uint64 // of the last entry
-	round       uint64 // see consensus.Rested
-	configIndex uint64
-	size        int64  // of the snapshot
-	due         int64  // see nextDue
-	created     int64  // as in the Spec, if there is an origin
-	leftAt      uint32 // memoryPressure.left then
-	timers      uint16 // see countTimers
-}
-
-// countTimers returns the number of timers that an unloadedMember reports.
-func countTimers(n int64) uint16 { return uint16(min(n, math.MaxUint16)) }
-
-// unloadedCommon is the part of an unloadedMember that many others have too. It is in memory once.
-type unloadedCommon struct {
-	typ        string
-	member     ident.MemberID
-	term       uint64
-	leader     consensus.MemberID // of the term, 0 if the group has to elect one
-	leaderNode ident.NodeID
-	leaderBoot uint64 // of the leader's process
-	sealed     uint64
-	leaseOver  bool // see consensus.Rested
-	unlogged   bool // see member.unlogged. The log may still be there, because its deletion is not written yet
-}
-
-func (u *unloadedMember) rested() consensus.Rested {
-	c := u.common
-	return consensus.Rested{Leader: c.leader, Term: c.term, Index: u.index, Round: u.round, LeaseOver: c.leaseOver}
-}
-
-func (u *unloadedMember) member() ident.MemberID { return u.common.member }
-
-// leads reports whether the member leads on if there is a quorum.
-func (c *unloadedCommon) leads() bool { return c.leader == consensus.MemberID(c.member) }
-
-// serves reports whether the member leads a group that has not ended.
-func (c *unloadedCommon) serves() bool { return c.leads() && c.sealed != rsm.EndedSeal }
-
-// setUnloaded changes what stays of a member in memory while it is unloaded, nil if it is loaded. The caller holds h.mu.
-func (h *Host) setUnloaded(g ident.GroupID, u *unloadedMember) {
-	if was := h.unloaded.row(g); was != nil {
-		if h.unloaded.commonOf(was).serves() {
-			h.resting--
-		}
-		if was.due != 0 {
-			h.agenda.queue.Remove(was.ticket)
-		}
-		h.unloaded.remove(was)
-	}
-	if u == nil {
-		return
-	}
-	if row := h.unloaded.add(g, u); u.due != 0 {
-		row.ticket = h.agenda.queue.Add(g, u.due-int64(agendaLead))
-	}
-	if u.common.serves() {
-		h.resting++
-	}
-}
-
-func (u *unloadedMember) onlyVoter() bool {
-	voters := 0
-	for _, votes := range u.allNodes() {
-		if votes {
-			voters++
-		}
-	}
-	return voters == 1
-}
-
-// nodesOf encodes the nodes of a configuration, nine bytes for each: the node, and 1 if its member votes. Most groups share theirs with
-// others.
-func nodesOf(c *consensus.Configuration) string {
-	b := make([]byte, 0, 64)
-	for _, m := range c.All() {
-		b = appendUint64(b, m.Node)
-		if c.IsVoter(m.ID) {
-			b = append(b, 1)
-		} else {
-			b = append(b, 0)
-		}
-	}
-	return string(b)
-}
-
-// allNodes returns the nodes of the configuration, and whether the member there votes.
-func (u *unloadedMember) allNodes() iter.Seq2[ident.NodeID, bool] {
-	return func(yield func(ident.NodeID, bool) bool) {
-		for b := u.nodes; b != "" && yield(ident.NodeID(binary.LittleEndian.Uint64([]byte(b[:8]))), b[8] == 1); b = b[9:] {
-		}
-	}
-}
 
 // MayElect returns false if most of the voters' nodes of a group are gone, as far as this node knows.
 func (h *Host) MayElect(g ident.GroupID) bool {
@@ -138,9 +30,9 @@ func (h *Host) MayElect(g ident.GroupID) bool {
 }
 
 // tally counts the voters of an unloaded member's group.
-func (h *Host) tally(u *unloadedMember) liveness.Tally {
+func (h *Host) tally(u *residency.Unloaded) liveness.Tally {
 	voters := make([]consensus.Member, 0, 9)
-	for node, votes := range u.allNodes() {
+	for node, votes := range u.AllNodes() {
 		if votes {
 			voters = append(voters, consensus.Member{Node: uint64(node)})
 		}
@@ -314,49 +206,30 @@ func (l *eventLoop) unload(m *member) bool {
 }
 
 // leave replaces a member that has stopped by what stays of it. deferred may be nil.
-func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *deferredSnapshot) {
+func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residency.Deferred) {
 	h, a, info := l.host, &m.applier, m.info.Load()
 	if m.early.Load() {
-		h.leftEarly()
+		h.memory.LeftEarly()
 	}
-	u := &unloadedMember{
-		unloadedNumbers: unloadedNumbers{
-			index: rested.Index, round: rested.Round, configIndex: info.ConfigIndex, size: a.SnapshotSize(), due: m.nextDue(), created: m.spec.Created,
-			leftAt: h.pressure.left.Load(), timers: countTimers(a.TimerCount()),
+	u := &residency.Unloaded{
+		Numbers: residency.Numbers{
+			Index: rested.Index, Round: rested.Round, ConfigIndex: info.ConfigIndex, Size: a.SnapshotSize(), Due: m.nextDue(), Created: m.spec.Created,
+			LeftAt: h.memory.UnloadedEarly(), Timers: residency.CountTimers(a.TimerCount()),
 		},
-		name: m.spec.Name, nodes: nodesOf(m.core.Configuration()),
-		common: &unloadedCommon{
-			typ: m.spec.Type, member: m.spec.Member, term: rested.Term, leader: rested.Leader, leaderNode: info.Leader, leaderBoot: h.peers.Of(info.Leader).Boot,
-			sealed: info.Sealed, leaseOver: rested.LeaseOver, unlogged: m.unlogged,
+		Name: m.spec.Name, Nodes: residency.NodesOf(m.core.Configuration()),
+		Common: &residency.Common{
+			Type: m.spec.Type, Member: m.spec.Member, Term: rested.Term, Leader: rested.Leader, LeaderNode: info.Leader, LeaderBoot: h.peers.Of(info.Leader).Boot,
+			Sealed: info.Sealed, LeaseOver: rested.LeaseOver, Unlogged: m.unlogged,
 		},
 	}
 	if !m.disk.Mark().Recorded {
-		u.origin = originOf(&m.spec)
+		u.Origin = residency.OriginOf(&m.spec)
 	}
-	h.mu.Lock()
-	delete(h.members, m.spec.Group)
-	h.roster.list(m, false)
-	h.members = withoutSlack(h.members, &h.left)
-	if h.setUnloaded(m.spec.Group, u); deferred != nil {
-		h.writeBack.add(deferred)
-	}
-	h.mu.Unlock()
+	h.members.Remove(m.spec.Group, m, u, deferred)
 	l.setPace(m, liveness.OnDisk)
 	m.applier.Resign()
-	h.unloadedBytes.Add(memberOverhead + u.size)
+	h.memory.Freed(residency.MemberOverhead + u.Size)
 	if h.onChange != nil {
 		h.onChange(h.infoOf(m.spec.Group, u))
 	}
-}
-
-// withoutSlack is called when a member has left a map. A map never gets smaller, so if few of the members are left, it returns another one
-// that is as large as necessary. left counts those that have left the map.
-func withoutSlack(members map[ident.GroupID]*member, left *int) map[ident.GroupID]*member {
-	if *left++; *left < 1000 || *left < 4*len(members) {
-		return members
-	}
-	*left = 0
-	smaller := make(map[ident.GroupID]*member, len(members))
-	maps.Copy(smaller, members)
-	return smaller
 }

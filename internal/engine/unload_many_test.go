@@ -260,10 +260,10 @@ func TestCallsThatWaitForALoadAreBounded(t *testing.T) {
 	if n := c.query(g1); n != 10_005 {
 		t.Errorf("the state is %d", n)
 	}
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	if h.loadingBytes != 0 {
-		t.Errorf("%d bytes still wait", h.loadingBytes)
+	v := h.members.View()
+	defer v.Close()
+	if v.Counts().WaitingBytes != 0 {
+		t.Errorf("%d bytes still wait", v.Counts().WaitingBytes)
 	}
 }
 

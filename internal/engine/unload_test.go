@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -272,7 +273,7 @@ func TestHazard77_ShortMemoryUnloadsSleepingMembers(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	c.stop(1)
 	const enough = 4
-	c.memory = enough * (memberOverhead + 500)
+	c.memory = enough * (residency.MemberOverhead + 500)
 	c.start(1)
 	sleepy := quick
 	sleepy.SleepAfter, sleepy.UnloadAfter = 50*time.Millisecond, time.Hour
@@ -286,7 +287,7 @@ func TestHazard77_ShortMemoryUnloadsSleepingMembers(t *testing.T) {
 		c.command(g1+g, Proposal{Body: number(5)})
 	}
 	h := c.host(1)
-	c.eventually("the others need less memory", func() bool { return h.MemberCounts().Unloaded > 0 && h.excess() <= 0 })
+	c.eventually("the others need less memory", func() bool { return h.MemberCounts().Unloaded > 0 && h.memory.Excess() <= 0 })
 	if counts := h.MemberCounts(); counts.Awake+counts.Asleep <= enough-h.Loops() { // each event loop may unload one too many
 		t.Errorf("more were unloaded than necessary: %+v", counts)
 	}
@@ -298,7 +299,7 @@ func TestHazard77_ShortMemoryUnloadsSleepingMembers(t *testing.T) {
 			t.Errorf("group %d has %d", g, n)
 		}
 	}
-	c.eventually("the others need less memory again", func() bool { return h.excess() <= 0 })
+	c.eventually("the others need less memory again", func() bool { return h.memory.Excess() <= 0 })
 	for g := range ident.GroupID(all) {
 		if err := h.Destroy(g1 + g); err != nil {
 			t.Error(err)

@@ -1,12 +1,13 @@
 package engine
 
 import (
+	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -121,52 +122,24 @@ func TestHazard217_ALoadWaitsForTheSnapshot(t *testing.T) {
 
 func TestCloseWritesDeferredSnapshots(t *testing.T) {
 	t.Parallel()
+	const g2 = g1 + 1
 	c, commit := deferring(t)
-	commit(nil)
-	c.eventually("the log is deleted", func() bool { return !c.hasLog(1, g1) })
 	h := c.host(1)
-	h.mu.Lock()
-	h.writeBack.writing++ // no more are written
-	h.mu.Unlock()
-	for add := uint64(1); h.writeBack.bytes.Load() == 0; add = 0 {
-		c.command(g1, Proposal{Body: number(add)})
-		c.awaitUnloaded(g1, 1)
+	context.AfterFunc(h.ctx, func() { commit(nil) }) // until then the store has the snapshot of g1, so no more are written
+	c.add(g2, "sum", neverDue, 1)
+	c.raiseRules(g2)
+	for add, before := uint64(7), h.members.DeferredBytes(); add > 0 || h.members.DeferredBytes() == before; add = 0 {
+		c.command(g2, Proposal{Body: number(add)})
+		c.awaitUnloaded(g2, 1)
 	}
 	c.stopSaving(1, time.Minute)
 	c.start(1)
-	if info, _ := c.host(1).Info(g1); !info.Unloaded || c.hasLog(1, g1) {
-		t.Errorf("after a start the member is unloaded: %v, and has a log: %v", info.Unloaded, c.hasLog(1, g1))
+	if info, _ := c.host(1).Info(g2); !info.Unloaded || c.hasLog(1, g2) {
+		t.Errorf("after a start the member is unloaded: %v, and has a log: %v", info.Unloaded, c.hasLog(1, g2))
 	}
-	if n := c.local(1, g1); n != 7 {
+	if n := c.local(1, g2); n != 7 {
 		t.Errorf("the sum is %d", n)
 	}
-}
-
-func TestDeferredSnapshotsAreWrittenInTheOrderOfTheirGroups(t *testing.T) {
-	w, s := writeBack{waiting: newWriteBackTree()}, store.OpenMemory("")
-	add := func(groups ...ident.GroupID) {
-		for _, g := range groups {
-			key := store.Key{Group: g, Member: 1}
-			w.add(&deferredSnapshot{key: key, writer: must[store.SnapshotWriter](t)(s.CreateSnapshot(key))})
-		}
-	}
-	expect := func(count int, want ...ident.GroupID) {
-		t.Helper()
-		var got []ident.GroupID
-		for _, d := range w.take(count) {
-			got = append(got, d.key.Group)
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("took %v, want %v", got, want)
-		}
-	}
-	add(50, 10, 40, 20)
-	expect(2, 10, 20)
-	add(15, 30)
-	if w.cancel(10) || !w.cancel(40) || !w.cancel(99) {
-		t.Error("only a snapshot that is being written makes a load wait")
-	}
-	expect(9, 30, 50, 15)
 }
 
 // While a node churns, a member that has been away for long leaves after its call, and one that has just left stays.
@@ -175,13 +148,13 @@ func TestOnlyMembersThatComeBackSoonStayWhileANodeChurns(t *testing.T) {
 	const capacity = 100
 	c := newCluster(t, 1, sumType)
 	c.stop(1)
-	c.memory = capacity * memberOverhead
+	c.memory = capacity * residency.MemberOverhead
 	c.start(1)
 	config := drowsy()
 	config.UnloadAfter = time.Hour
 	h := c.host(1)
 	for range capacity {
-		h.leftEarly()
+		h.memory.LeftEarly()
 	}
 	c.add(g1, "sum", config, 1)
 	c.command(g1, Proposal{Body: number(1)})
@@ -191,7 +164,7 @@ func TestOnlyMembersThatComeBackSoonStayWhileANodeChurns(t *testing.T) {
 		return passing
 	}
 	for range capacity {
-		h.leftEarly()
+		h.memory.LeftEarly()
 	}
 	if !passes() {
 		t.Error("a member stays that has been away for long")

@@ -58,7 +58,7 @@ const moreMemory = "add nodes or memory, raise --member-memory (Config.MemberMem
 
 // memoryProblems says if unloading does not keep this node's groups within their memory.
 func (in *Inspector) memoryProblems() []view.Problem {
-	s, short := in.Host.Shortage()
+	s, short := in.Host.Memory().Shortage()
 	if !short {
 		return nil
 	}

@@ -6,15 +6,15 @@ const unloadedTimersFire = "./internal/testing/sim -run ^TestHazard210_"
 var agendaMutants = []Mutant{
 	{
 		Name: "unloaded-member-forgets-its-timers", Hazard: 210, File: "internal/engine/unload.go",
-		Old: "due: m.nextDue(), ", New: "", CaughtBy: unloadedTimersFire,
+		Old: "Due: m.nextDue(),", New: "", CaughtBy: unloadedTimersFire,
 	},
 	{
 		Name: "unloaded-follower-leaves-timers-to-a-lost-leader", Hazard: 210, File: "internal/engine/agenda.go",
-		Old: "case info.Leader != 0 && info.Leader != h.node, ", New: "case u.common.leaderNode != 0 && info.Leader != h.node, ", CaughtBy: unloadedTimersFire,
+		Old: "case leader != 0 && leader != h.node,", New: "case u.Common.LeaderNode != 0 && leader != h.node,", CaughtBy: unloadedTimersFire,
 	},
 	{
 		Name: "restart-forgets-the-timers-on-disk", Hazard: 210, File: "internal/engine/resume.go",
-		Old: "due: dueAfterStart(mark.Due, typ.removeAfter),", New: "", CaughtBy: unloadedTimersFire,
+		Old: "Due: dueAfterStart(mark.Due, typ.removeAfter),", New: "", CaughtBy: unloadedTimersFire,
 	},
 	{
 		Name: "record-lacks-what-is-due", Hazard: 210, File: "internal/engine/durable/member.go", Level: ByTest,
@@ -27,8 +27,8 @@ var agendaMutants = []Mutant{
 		Why: "the simulator's older builds have today's engine", CaughtBy: "./internal/engine -run ^TestHazard211_",
 	},
 	{
-		Name: "all-due-groups-are-loaded-at-once", Hazard: 212, File: "internal/engine/agenda.go", Level: ByTest,
-		Old: "maxUnderWay - int(a.underWay.Load())", New: "maxUnderWay",
+		Name: "all-due-groups-are-loaded-at-once", Hazard: 212, File: "internal/engine/residency/agenda.go", Level: ByTest,
+		Old: "MaxUnderWay - int(a.underWay.Load())", New: "MaxUnderWay",
 		Why: "the simulator has few groups", CaughtBy: "./internal/engine -run ^TestHazard212_",
 	},
 	{

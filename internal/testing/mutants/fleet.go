@@ -256,7 +256,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "a-loaded-member-forgets-when-its-group-began", Hazard: 70, File: "internal/engine/reload.go", Level: ByTest,
-		Old: "\t\tknown.Created = u.created\n", New: "",
+		Old: "known.Created = u.Created", New: "",
 		Why:      "the simulator does not compare records",
 		CaughtBy: "./internal/engine -run ^TestHazard70_AMemberIsLoaded",
 	},

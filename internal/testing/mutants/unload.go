@@ -26,7 +26,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "messages-load-no-member", Hazard: 71, File: "internal/engine/send.go",
-		Old: "return err == nil && msg.To == consensus.MemberID(u.member()) && !u.rested().Ignores(msg.To, &msg)", New: "_ = msg\n\treturn false && err == nil",
+		Old: "return err == nil && msg.To == consensus.MemberID(u.Member()) && !u.Rested().Ignores(msg.To, &msg)", New: "_ = msg\n\treturn false && err == nil",
 		CaughtBy: "./internal/engine -run ^TestHazard70_",
 	},
 	{

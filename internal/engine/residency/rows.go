@@ -1,4 +1,4 @@
-package engine
+package residency
 
 import (
 	"iter"
@@ -15,16 +15,16 @@ type unloadedTable struct {
 	pages   []*[rowsInPage]unloadedRow
 	free    []uint32 // places
 	names   nameArena
-	commons interned[unloadedCommon]
+	commons interned[Common]
 	nodes   interned[string]
-	origins interned[origin]
+	origins interned[Origin]
 }
 
 const rowsInPage = 256
 
-// unloadedRow is an unloadedMember as the table keeps it.
+// unloadedRow is an Unloaded as the table keeps it.
 type unloadedRow struct {
-	unloadedNumbers
+	Numbers
 	group         ident.GroupID
 	name          nameRef
 	common, nodes uint32
@@ -59,25 +59,25 @@ func (t *unloadedTable) all() iter.Seq[*unloadedRow] {
 }
 
 // get returns a copy of the member of a group, or nil.
-func (t *unloadedTable) get(g ident.GroupID) *unloadedMember {
+func (t *unloadedTable) get(g ident.GroupID) *Unloaded {
 	if r := t.row(g); r != nil {
 		return new(t.member(r))
 	}
 	return nil
 }
 
-func (t *unloadedTable) member(r *unloadedRow) unloadedMember {
-	u := unloadedMember{unloadedNumbers: r.unloadedNumbers, name: t.names.get(r.name), nodes: *t.nodes.get(r.nodes), common: t.commonOf(r)}
+func (t *unloadedTable) member(r *unloadedRow) Unloaded {
+	u := Unloaded{Numbers: r.Numbers, Name: t.names.get(r.name), Nodes: *t.nodes.get(r.nodes), Common: t.commonOf(r)}
 	if r.origin != 0 {
-		u.origin = t.origins.get(uint32(r.origin - 1))
+		u.Origin = t.origins.get(uint32(r.origin - 1))
 	}
 	return u
 }
 
-func (t *unloadedTable) commonOf(r *unloadedRow) *unloadedCommon { return t.commons.get(r.common) }
+func (t *unloadedTable) commonOf(r *unloadedRow) *Common { return t.commons.get(r.common) }
 
 // add adds the member of a group that has none.
-func (t *unloadedTable) add(g ident.GroupID, u *unloadedMember) *unloadedRow {
+func (t *unloadedTable) add(g ident.GroupID, u *Unloaded) *unloadedRow {
 	place, reused := pop(&t.free)
 	if !reused {
 		if place = uint32(t.len()); place%rowsInPage == 0 {
@@ -87,9 +87,9 @@ func (t *unloadedTable) add(g ident.GroupID, u *unloadedMember) *unloadedRow {
 	t.places.Set(g, place+1)
 	t.count++
 	r := t.at(place)
-	*r = unloadedRow{unloadedNumbers: u.unloadedNumbers, group: g, name: t.names.add(u.name), common: t.commons.add(*u.common), nodes: t.nodes.add(u.nodes)}
-	if u.origin != nil && len(t.origins.numbers) < maxOrigins {
-		r.origin = uint16(1 + t.origins.add(*u.origin))
+	*r = unloadedRow{Numbers: u.Numbers, group: g, name: t.names.add(u.Name), common: t.commons.add(*u.Common), nodes: t.nodes.add(u.Nodes)}
+	if u.Origin != nil && len(t.origins.numbers) < maxOrigins {
+		r.origin = uint16(1 + t.origins.add(*u.Origin))
 	}
 	return r
 }
@@ -97,8 +97,8 @@ func (t *unloadedTable) add(g ident.GroupID, u *unloadedMember) *unloadedRow {
 // saved notes that the member of a row has a new snapshot, and whether its log is deleted.
 func (t *unloadedTable) saved(r *unloadedRow, size int64, unlogged bool) {
 	common, former := *t.commonOf(r), r.common
-	common.unlogged = unlogged
-	r.size, r.common = size, t.commons.add(common)
+	common.Unlogged = unlogged
+	r.Size, r.common = size, t.commons.add(common)
 	t.commons.remove(former)
 }
 

@@ -1,0 +1,169 @@
+package residency
+
+import (
+	"math"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// If the members in memory need more than they may use, those that sleep are unloaded early, and then those that are quiet. If that does not keep up,
+// the node loads no more.
+//
+// If far more groups are in use than fit, most members would be displaced before their next call, and only displace others and busy the garbage collector until
+// then. So while the node churns, a member stays only if it came back soon: fewer others have left meanwhile than fit. This is 2Q.
+
+// Memory keeps the members of a node within their bound. Its exported fields do not change once it is used.
+type Memory struct {
+	Limit int64        // bytes; 0 for none
+	Used  func() int64 // bytes
+	Now   func() int64 // monotonic
+
+	cut      atomic.Int64  // bytes of Limit that members may not use, because the heap is near the limit of the process
+	critical atomic.Bool   // it is very near
+	lagged   atomic.Int64  // monotonic time until which unloading counts as too slow
+	left     atomic.Uint32 // counts the members that were unloaded early, and wraps around
+	churning atomic.Int64  // monotonic time until which the node churns
+	cycle    uint64        // the last garbage collection that WatchHeap has seen
+	freed    atomic.Int64  // bytes of the members that were unloaded since ReturnMemory has returned some, less those that came since
+
+	mu          sync.Mutex
+	first, last int64 // monotonic times at which memory was found short
+}
+
+const (
+	// MemberOverhead is about how much memory a member needs beside its state and its timers.
+	MemberOverhead = 7 << 10
+	TimerOverhead  = 256
+	// LeastExcess is the least memory beyond the bound at which a node refuses anything.
+	LeastExcess = 8 << 20
+)
+
+// capacity returns how many members fit into the memory at most.
+func (b *Memory) capacity() int64 { return max(1, b.Limit/MemberOverhead) }
+
+// Churns is true for a minute each time that as many members have left early as fit, however long that took.
+func (b *Memory) Churns() bool {
+	until := b.churning.Load()
+	return until != 0 && b.Now() < until
+}
+
+// LeftEarly counts a member that is unloaded before its time.
+func (b *Memory) LeftEarly() {
+	if int64(b.left.Add(1))%b.capacity() == 0 {
+		b.churning.Store(b.Now() + int64(time.Minute))
+	}
+}
+
+// Excess returns how much more memory the members need than they may use. It is negative if there is room.
+func (b *Memory) Excess() int64 {
+	if b.Limit <= 0 {
+		return math.MinInt64
+	}
+	return b.Used() - (b.Limit - b.cut.Load())
+}
+
+// Exceeds reports whether the excess is more than some quarters of the bound.
+func (b *Memory) Exceeds(quarters int64) bool {
+	return b.Excess() > quarters*max((b.Limit-b.cut.Load())/4, LeastExcess)
+}
+
+// RefusesLoads reports whether memory is too short for another member. Members that cannot be unloaded are no reason, unless the process is in danger:
+// they might keep the others on disk for good.
+func (b *Memory) RefusesLoads(quarters int64) bool {
+	if b.critical.Load() && b.Excess() > 0 {
+		return true
+	}
+	return b.Exceeds(quarters) && b.Now() < b.lagged.Load()
+}
+
+// WatchHeap lowers the bound for members while the live heap is more than two thirds of the memory limit of the Go runtime. Only the program knows
+// what some machines need, and it may need more itself.
+func (b *Memory) WatchHeap() {
+	s := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	if metrics.Read(s); s[0].Value.Uint64() != b.cycle {
+		b.cycle = s[0].Value.Uint64()
+		b.FollowHeap(int64(s[1].Value.Uint64()), int64(s[2].Value.Uint64()))
+	}
+}
+
+// FollowHeap is WatchHeap for a live heap and a limit in bytes.
+func (b *Memory) FollowHeap(live, limit int64) {
+	allowed := min(b.Limit, b.Used()+(limit/3*2-live))
+	b.cut.Store(b.Limit - max(allowed, b.Limit/16))
+	b.critical.Store(live > limit/8*7)
+}
+
+// ReturnInterval is how often the host looks whether memory can be returned to the system.
+const ReturnInterval = time.Minute
+
+// ReturnMemory returns free memory to the system after so many more members were unloaded than loaded that it is a quarter of the heap. Go would keep
+// as much free memory as is in use, for a program that soon needs it again. It costs a garbage collection.
+func (b *Memory) ReturnMemory() {
+	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	if metrics.Read(heap); b.freed.Load() < int64(heap[0].Value.Uint64()/4) {
+		return
+	}
+	b.freed.Store(0)
+	debug.FreeOSMemory()
+}
+
+// Reuse notes that a member takes memory that unloaded ones may have left.
+func (b *Memory) Reuse(bytes int64) {
+	for left := b.freed.Load(); !b.freed.CompareAndSwap(left, max(0, left-bytes)); left = b.freed.Load() {
+	}
+}
+
+const (
+	// shortAfter is how long memory must be short before that is reported, and shortGap the longest pause within that time.
+	shortAfter = 30 * time.Second
+	shortGap   = 10 * time.Second
+)
+
+// A Shortage says that unloading does not keep the members within their memory. To stay at the bound by unloading is normal.
+type Shortage struct {
+	For           time.Duration
+	Used, Allowed int64 // bytes for members
+	Heap          bool  // the heap is near the limit of the process, so less than Limit is allowed
+}
+
+// NoteShortage runs with each heartbeat.
+func (b *Memory) NoteShortage() {
+	if !b.Exceeds(1) && !b.RefusesLoads(1) {
+		return
+	}
+	now := b.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.first == 0 || now-b.last > int64(shortGap) {
+		b.first = now
+	}
+	b.last = now
+}
+
+// Shortage reports whether memory has been short for 30 s.
+func (b *Memory) Shortage() (Shortage, bool) {
+	now := b.Now()
+	b.mu.Lock()
+	first, last := b.first, b.last
+	b.mu.Unlock()
+	if last-first < int64(shortAfter) || now-last > int64(shortGap) {
+		return Shortage{}, false
+	}
+	cut := b.cut.Load()
+	return Shortage{For: time.Duration(now - first), Used: b.Used(), Allowed: b.Limit - cut, Heap: cut > 0}, true
+}
+
+// UnloadedEarly counts the members that were unloaded before their time, to make room. It wraps around.
+func (b *Memory) UnloadedEarly() uint32 { return b.left.Load() }
+
+// CameBackSoon reports whether fewer members have left since this one than fit.
+func (b *Memory) CameBackSoon(u *Unloaded) bool { return int64(b.left.Load()-u.LeftAt) < b.capacity() }
+
+// Lags says that unloading does not keep up, until a monotonic time.
+func (b *Memory) Lags(until int64) { b.lagged.Store(until) }
+
+// Freed notes the bytes of a member that was unloaded.
+func (b *Memory) Freed(bytes int64) { b.freed.Add(bytes) }
