@@ -75,7 +75,7 @@ func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark, early bool) 
 	if asleep && m.unloadAfter() > 0 && !m.applier.HasEffects() {
 		mark = m.markAt(index)
 	}
-	return mark, m.early.Load()
+	return mark, m.stay.early.Load()
 }
 
 func (e *applyEvents) Defer(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote, then func(taken bool)) bool {

@@ -172,7 +172,7 @@ func (m *member) nextBehavior() int {
 		return 0
 	}
 	common, builds := h.build.Behavior(m.spec.Type), h.builds()
-	for _, node := range m.peers {
+	for _, node := range m.routes.peers {
 		p, ok := builds.Of(node)
 		if !ok {
 			return 0
@@ -182,7 +182,7 @@ func (m *member) nextBehavior() int {
 	if common <= k.Behavior || !m.reachesRules(rsm.DeployRules) {
 		return 0
 	}
-	for _, node := range m.peers {
+	for _, node := range m.routes.peers {
 		if p, _ := builds.Of(node); !m.isNew(k) && !h.peers.Runs(node, p.Boot) {
 			return 0
 		}
@@ -195,7 +195,7 @@ func (m *member) nextBehavior() int {
 func (m *member) firstFields() []string {
 	h := m.host
 	builds, oldest := h.builds(), build.Published{Build: h.build, Since: math.MaxInt64}
-	for _, node := range append([]ident.NodeID{h.node}, m.peers...) {
+	for _, node := range append([]ident.NodeID{h.node}, m.routes.peers...) {
 		if p, ok := builds.Of(node); ok && p.Since < oldest.Since && p.Type(m.spec.Type) != nil {
 			oldest = p
 		}
@@ -209,7 +209,7 @@ func (m *member) firstFields() []string {
 // addBuildItem puts an rsm.ItemBuild ahead of the proposals that wait, if the group is new or can switch its behavior.
 func (m *member) addBuildItem() {
 	k := m.applier.Kind()
-	if k.Definition == nil || m.host.build == nil || m.switching.Load() {
+	if k.Definition == nil || m.host.build == nil || m.upkeep.switching.Load() {
 		return
 	}
 	var fields []string
@@ -220,8 +220,8 @@ func (m *member) addBuildItem() {
 	if behavior == 0 && len(fields) == 0 || len(m.waiting) == 0 || m.waiting[0].item.Kind == rsm.ItemEndUnused { // that counts only as the first item
 		return
 	}
-	m.switching.Store(true)
-	m.waiting = slices.Insert(m.waiting, 0, proposal{member: m, item: rsm.BuildItem(behavior, fields), done: func([]byte, error) { m.switching.Store(false) }})
+	m.upkeep.switching.Store(true)
+	m.waiting = slices.Insert(m.waiting, 0, proposal{member: m, item: rsm.BuildItem(behavior, fields), done: func([]byte, error) { m.upkeep.switching.Store(false) }})
 }
 
 // checkLearners returns an error if a new member could not follow the group's behavior. It would stop, perhaps just after it got its vote.

@@ -28,7 +28,7 @@ func (m *member) beginAudit() {
 // wantsChecksum reports whether it is time to compare the members. idle says that the group has been idle for idleBeforeChecksum.
 func (m *member) wantsChecksum(idle bool) bool {
 	u, a := m.audit, &m.applier
-	if !a.Comparable() || u == nil || len(m.peers) == 0 || m.host.program == 0 || a.Sealed() != 0 {
+	if !a.Comparable() || u == nil || len(m.routes.peers) == 0 || m.host.program == 0 || a.Sealed() != 0 {
 		return false
 	}
 	return u.Due(idle && !m.sleepsEarly(), m.appliedAt, a.SnapshotSize(), m.loop.now) && m.host.takesEntries(m.spec.Group)

@@ -35,7 +35,7 @@ func (h *Host) shrinkLog() {
 
 func (m *member) shrinkLog() {
 	m.loop.call(func() {
-		if m.running() && m.compactAt != nil && !m.core.Installing() {
+		if m.running() && m.log.compactAt != nil && !m.core.Installing() {
 			m.compact() // followers that lag get a snapshot
 			m.loop.touch(m)
 		}

@@ -51,12 +51,10 @@ func (h *Host) ExportUnsafe(ctx context.Context, g ident.GroupID, number uint64)
 // fenced, and nothing is written. It fails if a leader replaces the end of the log meanwhile.
 func (h *Host) OpenLog(ctx context.Context, g ident.GroupID) (StateInfo, io.ReadCloser, error) {
 	var m *member
-	end, err := workers.Await(ctx, h.exec, func(done func(UnsafeExport, error)) {
-		h.onLoop(g, func(err error) { done(UnsafeExport{}, err) }, func(found *member) {
-			m = found
-			s := m.core.Status()
-			done(UnsafeExport{Index: s.Durable, Term: s.DurableTerm}, nil)
-		})
+	end, err := askMember(ctx, h, g, func(found *member) (UnsafeExport, error) {
+		m = found
+		s := m.core.Status()
+		return UnsafeExport{Index: s.Durable, Term: s.DurableTerm}, nil
 	})
 	if err != nil {
 		return StateInfo{}, nil, err

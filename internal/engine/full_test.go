@@ -209,7 +209,7 @@ func TestTimersLeaveAFullDiskAlone(t *testing.T) {
 			m.loop.visitDue()
 			if !m.core.Asleep() {
 				m.proposeDue()
-				acts = g == 3 || m.firing.Load()
+				acts = g == 3 || m.upkeep.firing.Load()
 			}
 		})
 		return acts

@@ -1,8 +1,11 @@
 package engine
 
 import (
+	"context"
 	"fmt"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
@@ -206,4 +209,63 @@ func (m *member) mayRelease(it *rsm.Item, size int) bool {
 // mayBeLocked reports whether queries may have to wait for a decision. That is not known before the member has applied its log.
 func (m *member) mayBeLocked() bool {
 	return m.applier.Ledger().ReadsWait || m.spec.Loaded && m.appliedAt < m.core.LastIndex()
+}
+
+// LedgerTotals sums up the ledgers of groups.
+type LedgerTotals struct {
+	Keys, Messages, Locks int64
+	FullestKeys           float64       // the highest share of its limit that a group has used
+	OldestLock            time.Duration // by the time of the groups
+}
+
+// LedgerTotals returns those of the groups that are led here and are in memory.
+func (h *Host) LedgerTotals() (t LedgerTotals) {
+	led := h.membersIf(func(m *member) bool {
+		return m.applier.Leading() != 0 && m.applier.Ledger().Summary != (rsm.Summary{}) && m.applier.Sealed() == 0
+	})
+	now := h.Now().UnixNano()
+	for _, m := range led {
+		l := m.applier.Ledger()
+		keys, messages := l.Counts()
+		t.Keys, t.Messages = t.Keys+keys, t.Messages+messages
+		t.FullestKeys = max(t.FullestKeys, float64(keys)/float64(m.applier.MaxKeys()))
+		if l.Holder != (rsm.ID{}) {
+			t.Locks, t.OldestLock = t.Locks+1, max(t.OldestLock, time.Duration(now-l.LockedAt))
+		}
+	}
+	return t
+}
+
+// LifeOver is the life of a group that has ended for good.
+const LifeOver = math.MaxUint64
+
+// KnowsLives reports whether all nodes know groups that the catalog wakes.
+func (h *Host) KnowsLives() bool {
+	c := h.catalog()
+	if c == nil {
+		return !h.knowsOlderNode(rsm.AnswerRules)
+	}
+	return c.applier.Rules() >= rsm.AnswerRules
+}
+
+// Life returns the life of a group that is led here. It is 0 while the group is closed, as during a restore.
+func (h *Host) Life(ctx context.Context, g ident.GroupID) (uint64, error) {
+	if info, here := h.Info(g); here && info.Ended() {
+		return LifeOver, nil
+	} else if here && info.Sealed != 0 {
+		return 0, nil
+	}
+	if _, err := h.Committed(ctx, g); err != nil {
+		return 0, err
+	}
+	m, err := h.loaded(ctx, g)
+	if err != nil {
+		return 0, err
+	}
+	_ = m.applier.Read(func(*rsm.State) error { return nil }) // the caller that has ended it may have its answer before the entry is published
+	life := m.applier.Ledger().Life
+	if m.applier.Sealed() == rsm.EndedSeal {
+		return LifeOver, nil
+	}
+	return life, nil
 }

@@ -138,7 +138,7 @@ func (h *Host) newMember(r durable.Record) *member {
 // nil. leader is for load, and turnAt for awaitsTurn.
 func (h *Host) start(r durable.Record, leader consensus.MemberID, turnAt int64) error {
 	m := h.newMember(r)
-	if m.passing = h.memory.Churns(); r.Fenced == 0 {
+	if m.stay.passing = h.memory.Churns(); r.Fenced == 0 {
 		m.turnAt = turnAt
 	}
 	m.info.Store(&Info{Group: r.Group, Name: r.Name, Type: r.Type, Member: r.Member, Fenced: r.Fenced})

@@ -36,7 +36,7 @@ func (m *member) load(start consensus.Start, small *durable.SmallSnapshot, unlog
 	m.core = &m.inline.core
 	m.applier.Begin(config, start.Snapshot)
 	m.appliedAt = m.core.AppliedIndex()
-	m.unlogged = !ok
+	m.log.unlogged = !ok
 	return !ok && !found, m.checkAside()
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
-	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -26,18 +25,14 @@ type LogEnd struct {
 func (h *Host) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, error) {
 	all := make(map[ident.GroupID]LogEnd)
 	for _, l := range h.loops {
-		_, err := workers.Await(ctx, h.exec, func(done func(struct{}, error)) {
-			if !l.call(func() {
-				for _, m := range l.inOrder() {
-					if m.running() {
-						s := m.core.Status()
-						all[m.spec.Group] = LogEnd{Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Durable: s.Durable, DurableTerm: s.DurableTerm, Member: m.spec.Member}
-					}
+		_, err := ask(ctx, l, func() (none struct{}, _ error) {
+			for _, m := range l.inOrder() {
+				if m.running() {
+					s := m.core.Status()
+					all[m.spec.Group] = LogEnd{Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Durable: s.Durable, DurableTerm: s.DurableTerm, Member: m.spec.Member}
 				}
-				done(struct{}{}, nil)
-			}) {
-				done(struct{}{}, ErrStopped)
 			}
+			return none, nil
 		})
 		if err != nil {
 			return nil, err // the event loop may still write to the map

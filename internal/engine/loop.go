@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"runtime"
@@ -14,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/buffer"
 	"github.com/raftfleet/raftfleet/internal/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -161,6 +163,15 @@ func (l *eventLoop) callWait(f func()) bool {
 	}
 	<-returned
 	return true
+}
+
+// ask runs f on an event loop, and returns its answer.
+func ask[T any](ctx context.Context, l *eventLoop, f func() (T, error)) (T, error) {
+	return workers.Await(ctx, l.host.exec, func(done func(T, error)) {
+		if !l.call(func() { done(f()) }) {
+			done(*new(T), ErrStopped)
+		}
+	})
 }
 
 func (l *eventLoop) propose(p *proposal) error {
@@ -378,7 +389,7 @@ func (l *eventLoop) handle(in *inbox) {
 		if r.confirms && r.member.mayBeLocked() {
 			r.member.startRound([]func(ReadGrant, error){r.done}, true)
 		} else {
-			r.member.newReads = append(r.member.newReads, r.done)
+			r.member.reads.arrived = append(r.member.reads.arrived, r.done)
 		}
 		l.touch(r.member)
 	}
@@ -527,7 +538,7 @@ func (l *eventLoop) flush() {
 		}
 		m.proposeWaiting()
 		m.startReads()
-		if m.rarelyCalled {
+		if m.inflight.Rare() {
 			m.core.TellCommit()
 		}
 		for m.running() && m.core.HasOutput() {
@@ -576,7 +587,7 @@ func (l *eventLoop) dispatch(m *member) {
 	case w.Ticket != 0:
 		l.write(m, w)
 	case w.StateChanged:
-		m.commitMoved = true
+		m.log.commitMoved = true
 	}
 	m.enqueueCommitted(out.Committed)
 	for _, r := range out.Reads {

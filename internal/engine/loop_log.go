@@ -11,6 +11,14 @@ import (
 // submitBytes is the size at which a batch goes to the log before the iteration has ended.
 const submitBytes = 256 << 10
 
+// memberLog is how a member's part of the log differs from what its core has.
+type memberLog struct {
+	compactAt   *consensus.SnapshotMeta // a durable snapshot whose log is kept a while for slow followers
+	unreadable  int64                   // monotonic time since which the log cannot be read, 0 if it can
+	unlogged    bool                    // the snapshot has everything, and there is no log. The next write begins one
+	commitMoved bool                    // the newest commit index is not written yet
+}
+
 // pendingWrites are the tickets that one batch of the log makes durable.
 type pendingWrites struct {
 	loop    *eventLoop
@@ -66,12 +74,12 @@ func (l *eventLoop) beginLog(m *member) {
 	state.Commit = index
 	l.openBatch()
 	l.batch.Reset(m.walKey(), index, term, state)
-	m.unlogged = false
+	m.log.unlogged = false
 }
 
 // write adds one write of a member to the batch.
 func (l *eventLoop) write(m *member, w *consensus.Write) {
-	if m.unlogged {
+	if m.log.unlogged {
 		l.beginLog(m)
 	}
 	l.openBatch()
@@ -82,7 +90,7 @@ func (l *eventLoop) write(m *member, w *consensus.Write) {
 	}
 	m.disk.NoteVote(w.State)
 	state := walState(w.State)
-	m.commitMoved = false
+	m.log.commitMoved = false
 	l.batch.Append(m.walKey(), &state, l.entries)
 	clear(l.entries)
 	l.writes.add(m, w.Ticket)
@@ -90,10 +98,10 @@ func (l *eventLoop) write(m *member, w *consensus.Write) {
 
 // writeCommit writes a commit index that has moved since the last write. Nothing waits for it.
 func (l *eventLoop) writeCommit(m *member) {
-	if !m.commitMoved || m.unlogged || m.failed != nil { // the core of a failed member may have entries that were not written
+	if !m.log.commitMoved || m.log.unlogged || m.failed != nil { // the core of a failed member may have entries that were not written
 		return
 	}
-	m.commitMoved = false
+	m.log.commitMoved = false
 	l.openBatch()
 	state := walState(m.core.HardState())
 	l.batch.Append(m.walKey(), &state, nil)
@@ -146,5 +154,76 @@ func (h *Host) logFailed(w *pendingWrites, err error) {
 		})
 	default:
 		h.diskFailed(err)
+	}
+}
+
+// unreadableTimeout is how long reads of a member's log may fail before the member is stopped. They are repeated each tick.
+const unreadableTimeout = 10 * time.Second
+
+// checkStorage stops a member whose log cannot be read.
+func (m *member) checkStorage(err error) {
+	if err == nil {
+		m.log.unreadable = 0
+		return
+	}
+	switch now := m.host.exec.Monotonic(); {
+	case errors.Is(err, wal.ErrCorrupt):
+		m.fail(err)
+	case m.log.unreadable == 0:
+		m.log.unreadable = now
+		m.host.log.Warn("a member's log cannot be read; trying again", "group", m.spec.Name, "error", err)
+	case now-m.log.unreadable > int64(unreadableTimeout):
+		m.fail(err)
+	}
+}
+
+// snapshotSaved compacts the log up to a durable snapshot. It runs on the event loop.
+func (m *member) snapshotSaved(meta consensus.SnapshotMeta) {
+	if !m.running() {
+		return
+	}
+	if m.log.compactAt != nil {
+		m.compact() // slow followers had enough time: since then another snapshot was taken
+	}
+	m.log.compactAt, m.tooLarge = &meta, false // it may have shrunk
+	m.compactWhenFollowed()
+	if m.leaveSoon(); m.running() {
+		m.loop.touch(m)
+	}
+}
+
+// compactWhenFollowed compacts the log once every active follower has the entries, so that a short lag does not cost a
+// snapshot.
+func (m *member) compactWhenFollowed() {
+	if m.log.compactAt == nil || m.core.Installing() || m.core.Role() == consensus.Leader && m.core.MinMatch() < m.log.compactAt.Index {
+		return
+	}
+	m.compact()
+}
+
+// compact removes the log up to compactAt.
+func (m *member) compact() {
+	meta := *m.log.compactAt
+	m.log.compactAt = nil
+	if err := m.core.Compact(meta); err != nil {
+		m.host.log.Debug("the log was not compacted", "group", m.spec.Name, "index", meta.Index, "error", err)
+		return
+	}
+	if m.log.unlogged {
+		return
+	}
+	m.loop.openBatch()
+	m.loop.batch.Compact(m.walKey(), meta.Index, meta.Term)
+}
+
+// compactToSnapshot removes the log that the newest snapshot has made needless, as Close leaves it. It runs on the event loop.
+func (m *member) compactToSnapshot() {
+	if m.log.unlogged {
+		return
+	}
+	index, term := m.core.SnapshotIndex()
+	if logged, ok := m.host.wal.Load(m.walKey()); ok && logged.Base < index && index <= logged.Last {
+		m.loop.openBatch()
+		m.loop.batch.Compact(m.walKey(), index, term)
 	}
 }

@@ -77,7 +77,7 @@ func (h *Host) CheckQueues() error {
 		var members int64
 		for i := range l.members.Len() {
 			m := l.members.At(i)
-			if members += m.bytes; !l.members.Holds(i, &m.place) {
+			if members += m.stay.bytes; !l.members.Holds(i, &m.place) {
 				return fmt.Errorf("group %q: its member is out of place in the queue of event loop %d", m.spec.Name, l.index)
 			}
 		}

@@ -17,9 +17,9 @@ func (l *eventLoop) weigh(m *member) {
 		}
 		bytes = residency.MemberOverhead + state + a.LogBytes() + residency.TimerOverhead*a.TimerCount() + a.Ledger().Bytes
 	}
-	if bytes != m.bytes {
-		l.bytes.Add(bytes - m.bytes)
-		m.bytes = bytes
+	if bytes != m.stay.bytes {
+		l.bytes.Add(bytes - m.stay.bytes)
+		m.stay.bytes = bytes
 	}
 }
 
@@ -50,14 +50,14 @@ func (l *eventLoop) makeRoom() {
 		case first == nil:
 		case first.pace() != liveness.Asleep:
 			if first.tire() {
-				tired, inVain = tired+first.bytes, 0
+				tired, inVain = tired+first.stay.bytes, 0
 				l.touch(first)
 			}
 		case !l.mayUnload():
 			h.memory.Lags(l.now() + 4*int64(h.tick))
 			return
 		default:
-			first.early.Store(true)
+			first.stay.early.Store(true)
 			l.unload(first)
 			inVain = 0
 		}
@@ -69,7 +69,7 @@ func (m *member) leavesBefore(other *member) bool {
 	case m.pace() != other.pace():
 		return m.pace() == liveness.Asleep || m.pace() == liveness.Quiet && other.pace() == liveness.Ticking
 	case m.pace() == liveness.Asleep:
-		return m.unloadAt < other.unloadAt
+		return m.stay.unloadAt < other.stay.unloadAt
 	}
 	return m.place.UsedAt() < other.place.UsedAt()
 }

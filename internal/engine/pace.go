@@ -26,8 +26,8 @@ func (l *eventLoop) setPace(m *member, next liveness.Pace) {
 		m.releaseMemory()
 	}
 	if next == liveness.Asleep {
-		after, passed := m.unloadAfter(), m.passing && m.place.HasSlept() && m.core.LastIndex() > 1 && l.host.memory.Churns()
-		if m.early.Store(passed); passed {
+		after, passed := m.unloadAfter(), m.stay.passing && m.place.HasSlept() && m.core.LastIndex() > 1 && l.host.memory.Churns()
+		if m.stay.early.Store(passed); passed {
 			after = min(after, 1)
 		}
 		m.unloadIn(after)
@@ -48,7 +48,7 @@ func (l *eventLoop) updatePace(m *member) {
 		l.setPace(m, max(m.pace(), liveness.Asleep))
 	case m.core.Settle() && !m.needsTicks():
 		l.setPace(m, liveness.Quiet)
-		m.place.Settle(m.core.LastIndex()+m.lastRead, l.now)
+		m.place.Settle(m.core.LastIndex()+m.reads.last, l.now)
 	default:
 		l.setPace(m, liveness.Ticking)
 	}
@@ -64,9 +64,9 @@ func (m *member) due() int64 {
 	case m.pace() < liveness.Asleep:
 		return duequeue.Never
 	case m.wakes():
-		return min(m.unloadAt, m.loop.now()+m.nap())
+		return min(m.stay.unloadAt, m.loop.now()+m.nap())
 	}
-	return m.unloadAt
+	return m.stay.unloadAt
 }
 
 // hasten makes sure that a member is visited no later than it is due.

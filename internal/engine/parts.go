@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"encoding/binary"
+
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/inflight"
@@ -8,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/streams"
 	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/engine/trouble"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // What the callers of a host need of its parts. Each is described in its own package.
@@ -57,3 +60,26 @@ var (
 	ErrBusy           = applier.ErrBusy
 	ErrExportRefused  = applier.ErrExportRefused
 )
+
+// What the callers of a host need of the formats of package rsm.
+
+// These are the constants of package rsm with the same names.
+const (
+	SessionSlots = rsm.SessionSlots
+	TokenBits    = rsm.TokenBits
+)
+
+// These are the functions of package rsm with the same names.
+var (
+	DecodeResult      = rsm.DecodeResult
+	EncodeQueryResult = rsm.EncodeQueryResult
+	EncodeConfig      = rsm.EncodeConfig
+	DecodeConfig      = rsm.DecodeConfig
+	FirstSession      = rsm.FirstSession
+	SessionOwner      = rsm.SessionOwner
+	ImplicitSession   = rsm.ImplicitSession
+	IsImplicit        = rsm.IsImplicit
+	CountAt           = rsm.CountAt
+)
+
+func appendUint64(dst []byte, v uint64) []byte { return binary.LittleEndian.AppendUint64(dst, v) }

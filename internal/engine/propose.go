@@ -278,7 +278,7 @@ func (m *member) proposeEntry(entry []byte, memory *buffer.Buffer, first int, pr
 		return err
 	}
 	m.borrowed.Add(index, m.core.LastIndex(), memory)
-	m.rarelyCalled, m.proposedAt = m.loop.now()-m.proposedAt >= int64(m.host.tick), m.loop.now()
+	m.inflight.Proposed(m.loop.now(), m.host.tick)
 	p := inflight.Batch{Index: index, Term: term, Waiters: make([]func([]byte, error), first+len(proposals)), Runs: runs}
 	for i := range first {
 		p.Waiters[i] = func([]byte, error) {}

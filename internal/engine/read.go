@@ -88,8 +88,8 @@ func (h *Host) QueryLocal(ctx context.Context, g ident.GroupID, q []byte) ([]byt
 		if err != nil {
 			return nil, err
 		}
-		if !m.used.Load() {
-			m.used.Store(true)
+		if !m.stay.used.Load() {
+			m.stay.used.Store(true)
 		}
 		if err := m.awaitMachine(ctx); err != nil && !errors.Is(err, applier.ErrUnloaded) {
 			return nil, err
@@ -105,11 +105,7 @@ func (m *member) awaitMachine(ctx context.Context) error {
 	if m.applier.Kind() != nil {
 		return nil
 	}
-	if _, err := workers.Await(ctx, m.host.exec, func(done func(struct{}, error)) {
-		if !m.loop.call(func() { done(struct{}{}, nil) }) {
-			done(struct{}{}, ErrStopped)
-		}
-	}); err != nil {
+	if _, err := ask(ctx, m.loop, func() (none struct{}, _ error) { return none, nil }); err != nil {
 		return err
 	}
 	return m.applier.AwaitApplied(ctx, 0)
@@ -122,7 +118,7 @@ func (h *Host) QueryAt(ctx context.Context, g ident.GroupID, index uint64, q []b
 		if err != nil {
 			return nil, err
 		}
-		m.used.Store(true)
+		m.stay.used.Store(true)
 		var result []byte
 		if err = m.applier.AwaitApplied(ctx, index); err == nil {
 			result, err = m.applier.Query(ctx, q) // not QueryLocal: m may have been replaced by another member that is behind
@@ -146,6 +142,13 @@ func (h *Host) AwaitApplied(ctx context.Context, g ident.GroupID, index uint64) 
 	}
 }
 
+// reads are the linearizable queries that wait at a member.
+type reads struct {
+	arrived []func(ReadGrant, error) // to be asked in this iteration
+	rounds  []readRound
+	last    uint64 // id of the newest round
+}
+
 // readRound has the queries that arrived in one iteration of the event loop. They share a read index.
 type readRound struct {
 	id      uint64
@@ -159,11 +162,11 @@ type readRound struct {
 
 // startReads asks for one read index for all queries of this iteration.
 func (m *member) startReads() {
-	if len(m.newReads) == 0 {
+	if len(m.reads.arrived) == 0 {
 		return
 	}
-	waiters := m.newReads
-	m.newReads = nil
+	waiters := m.reads.arrived
+	m.reads.arrived = nil
 	m.traffic.Add(m.loop.now(), 0, len(waiters))
 	m.noteUse()
 	if until := m.core.LeaseUntil(); until > m.loop.now() {
@@ -178,30 +181,30 @@ func (m *member) startReads() {
 }
 
 func (m *member) startRound(waiters []func(ReadGrant, error), confirms bool) {
-	m.lastRead++
+	m.reads.last++
 	err := m.applier.Busy()
-	if len(m.reads) >= applier.MaxAwaited && !confirms && m.applier.Ledger().ReadsWait {
+	if len(m.reads.rounds) >= applier.MaxAwaited && !confirms && m.applier.Ledger().ReadsWait {
 		err = fmt.Errorf("group %q waits for the decision of a transaction: %w", m.spec.Name, group.ErrOverloaded)
 	}
-	if err != nil && len(m.reads) > 0 { // they would wait without end, as those before them
+	if err != nil && len(m.reads.rounds) > 0 { // they would wait without end, as those before them
 		for _, done := range waiters {
 			done(ReadGrant{}, err)
 		}
 		return
 	}
-	if err := m.core.Read(m.lastRead); err != nil {
+	if err := m.core.Read(m.reads.last); err != nil {
 		err = m.refusal(err)
 		for _, done := range waiters {
 			done(ReadGrant{}, err)
 		}
 		return
 	}
-	m.reads = append(m.reads, readRound{id: m.lastRead, waiters: waiters, confirms: confirms})
+	m.reads.rounds = append(m.reads.rounds, readRound{id: m.reads.last, waiters: waiters, confirms: confirms})
 }
 
 func (m *member) readReady(r consensus.ReadReady) {
-	for i := range m.reads {
-		if b := &m.reads[i]; b.id == r.ID {
+	for i := range m.reads.rounds {
+		if b := &m.reads.rounds[i]; b.id == r.ID {
 			b.index, b.allowed = r.Index, true
 			m.answerReads()
 			return
@@ -211,8 +214,8 @@ func (m *member) readReady(r consensus.ReadReady) {
 
 // answerReads grants the queries whose index has been applied.
 func (m *member) answerReads() {
-	kept := m.reads[:0]
-	for _, b := range m.reads {
+	kept := m.reads.rounds[:0]
+	for _, b := range m.reads.rounds {
 		if !b.allowed || b.index > m.appliedAt || b.waitsForDecision(m.applier.Ledger()) {
 			kept = append(kept, b)
 			continue
@@ -221,17 +224,17 @@ func (m *member) answerReads() {
 			done(ReadGrant{Index: b.index, member: m}, nil)
 		}
 	}
-	clear(m.reads[len(kept):])
-	m.reads = kept
+	clear(m.reads.rounds[len(kept):])
+	m.reads.rounds = kept
 }
 
 func (m *member) failReads(err error) {
-	for _, b := range append(m.reads, readRound{waiters: m.newReads}) {
+	for _, b := range append(m.reads.rounds, readRound{waiters: m.reads.arrived}) {
 		for _, done := range b.waiters {
 			done(ReadGrant{}, err)
 		}
 	}
-	m.reads, m.newReads = nil, nil
+	m.reads.rounds, m.reads.arrived = nil, nil
 }
 
 // QueryNew answers a query from the state of a new machine, for a group that does not exist.

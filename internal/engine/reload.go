@@ -152,7 +152,7 @@ func (h *Host) reload(g ident.GroupID, u *residency.Unloaded) {
 	}
 	if err != nil && (info.Role == consensus.Leader || info.Leader == 0) {
 		config := m.disk.SavedConfig()
-		m.led, m.successors = info.Term, config.All()
+		m.succession.led, m.succession.others = info.Term, config.All()
 	}
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) { // too many open files: that passes
 		m.wakeOthers()
@@ -206,6 +206,12 @@ func (h *Host) reopen(g ident.GroupID, u *residency.Unloaded) (m *member, small 
 	return m, small, err
 }
 
+// succession is what a member that has failed knows of the others.
+type succession struct {
+	led    uint64             // the term that it may have led when it failed
+	others []consensus.Member // who is to elect another leader since then, see wakeOthers
+}
+
 // A member that has failed wakes the others until they have another leader. The pause between two times doubles from firstWakePause to
 // longestWakePause: perhaps all have failed, for example because the machine panics.
 const (
@@ -216,12 +222,12 @@ const (
 // wakeOthers wakes the other members of a group that this one may have led when it failed, so that they elect another leader. If they sleep,
 // they do not notice the failure, since its node is alive.
 func (m *member) wakeOthers() {
-	m.tellAll(m.successors, consensus.Message{Kind: consensus.MsgWakeUp, Term: m.led})
+	m.tellAll(m.succession.others, consensus.Message{Kind: consensus.MsgWakeUp, Term: m.succession.led})
 }
 
 // awaitSuccessor wakes the others now and after each pause until hearSuccessor ends it: the messages can be lost. It runs on the event loop.
 func (m *member) awaitSuccessor(pause time.Duration) {
-	if len(m.successors) == 0 || m.pace() == liveness.Destroyed {
+	if len(m.succession.others) == 0 || m.pace() == liveness.Destroyed {
 		return
 	}
 	m.wakeOthers()
@@ -232,12 +238,12 @@ func (m *member) awaitSuccessor(pause time.Duration) {
 
 // hearSuccessor looks for another leader in a message to a member that has failed.
 func (m *member) hearSuccessor(body []byte) {
-	if len(m.successors) == 0 {
+	if len(m.succession.others) == 0 {
 		return
 	}
 	msg, err := consensus.DecodeMessage(body)
-	if err == nil && msg.Term >= m.led && (msg.Kind == consensus.MsgHeartbeat || msg.Kind == consensus.MsgAppend) {
-		m.successors = nil
+	if err == nil && msg.Term >= m.succession.led && (msg.Kind == consensus.MsgHeartbeat || msg.Kind == consensus.MsgAppend) {
+		m.succession.others = nil
 	}
 }
 
@@ -267,14 +273,14 @@ func (m *member) reloaded(err error) {
 	if err == nil && h.infoOf(g, u).Leader == 0 {
 		m.core.ForgetLeader() // its node was lost meanwhile, and this member was not told
 	}
-	m.peers = m.inline.peers[:0]
+	m.routes.peers = m.routes.inline[:0]
 	for node := range u.AllNodes() { // they were counted all the time
 		if node != h.node {
-			m.peers = append(m.peers, node)
+			m.routes.peers = append(m.routes.peers, node)
 		}
 	}
 	h.memory.Reuse(residency.MemberOverhead + u.Size)
-	m.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
+	m.stay.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
 	m.begin(false, err)
 	for _, w := range waiters {
 		if w.Serve {

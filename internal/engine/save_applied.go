@@ -10,7 +10,6 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
-	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -28,24 +27,19 @@ func (h *Host) ApplyStored(ctx context.Context) {
 		last uint64
 	}
 	for _, l := range h.loops {
-		all, _ := workers.Await(ctx, h.exec, func(done func([]behind, error)) {
-			if !l.call(func() {
-				var all []behind
-				for _, m := range l.inOrder() {
-					k := m.applier.Kind()
-					if !m.running() || m.core.Asleep() || m.spec.Group.IsCatalog() || k == nil || k.Object {
-						continue
-					}
-					if leader := m.core.Leader(); m.role == consensus.Leader && len(m.peers) > 0 {
-						_ = l.read(readRequest{member: m, done: func(ReadGrant, error) {}})
-					} else if leader != 0 && m.core.Commit() < m.core.LastIndex() && !h.peers.Gone(uint64(m.nodeOf(leader))) {
-						all = append(all, behind{m, m.core.LastIndex()})
-					}
+		all, _ := ask(ctx, l, func() (all []behind, _ error) {
+			for _, m := range l.inOrder() {
+				k := m.applier.Kind()
+				if !m.running() || m.core.Asleep() || m.spec.Group.IsCatalog() || k == nil || k.Object {
+					continue
 				}
-				done(all, nil)
-			}) {
-				done(nil, ErrStopped)
+				if leader := m.core.Leader(); m.role == consensus.Leader && len(m.routes.peers) > 0 {
+					_ = l.read(readRequest{member: m, done: func(ReadGrant, error) {}})
+				} else if leader != 0 && m.core.Commit() < m.core.LastIndex() && !h.peers.Gone(uint64(m.nodeOf(leader))) {
+					all = append(all, behind{m, m.core.LastIndex()})
+				}
 			}
+			return all, nil
 		})
 		for _, b := range all {
 			_ = b.m.applier.AwaitApplied(ctx, b.last) // what it lacks is like an entry that comes while the node is down

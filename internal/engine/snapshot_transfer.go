@@ -137,7 +137,7 @@ func (m *member) snapshotReceived(from ident.NodeID, msg consensus.Message, s du
 	out := &m.loop.out
 	m.core.Output(out)
 	if out.Write.Install != nil {
-		m.compactAt, m.commitMoved = nil, false
+		m.log.compactAt, m.log.commitMoved = nil, false
 		s.Patient = !m.core.Configuration().IsVoter(m.core.ID()) // no commit waits for a learner
 		m.install(s, out.Write)
 	} else {
@@ -178,7 +178,7 @@ func (m *member) installed(w consensus.Write, err error) {
 	l.openBatch()
 	m.disk.NoteVote(w.State)
 	l.batch.Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))
-	m.unlogged = false
+	m.log.unlogged = false
 	l.writes.add(m, w.Ticket)
 	m.applier.Restore()
 	l.touch(m)

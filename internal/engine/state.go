@@ -158,9 +158,7 @@ func (h *Host) LoadState(ctx context.Context, g ident.GroupID, number uint64, st
 		return err
 	}
 	// The stream can be read only once, so see first whether the member has started.
-	if _, err := workers.Await(ctx, h.exec, func(done func(struct{}, error)) {
-		h.onLoop(g, func(err error) { done(struct{}{}, err) }, func(*member) { done(struct{}{}, nil) })
-	}); errors.Is(err, ErrStopped) {
+	if _, err := askMember(ctx, h, g, func(m *member) (*member, error) { return m, nil }); errors.Is(err, ErrStopped) {
 		return fmt.Errorf("group %q: its member has not started yet: %w", m.spec.Name, group.ErrNoMember)
 	} else if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,7 +10,6 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
-	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -190,23 +190,18 @@ func (h *Host) Status(ctx context.Context, g ident.GroupID) (Status, error) {
 	case m == nil:
 		return Status{}, noMember(g)
 	}
-	s, err := workers.Await(ctx, h.exec, func(done func(Status, error)) {
-		if !m.loop.call(func() {
-			if m.applier.Unloaded() {
-				done(Status{}, applier.ErrUnloaded)
-				return
-			}
-			s := Status{Info: *m.info.Load(), SnapshotSize: m.applier.SnapshotSize(), Load: m.measured(m.host.exec.Monotonic())}
-			if m.onLoop() && m.core != nil { // else it is still being loaded
-				s.Core = m.core.Status()
-			}
-			if c := m.applier.Config(); c != nil {
-				s.Config = *c
-			}
-			done(s, nil)
-		}) {
-			done(Status{}, ErrStopped)
+	s, err := ask(ctx, m.loop, func() (Status, error) {
+		if m.applier.Unloaded() {
+			return Status{}, applier.ErrUnloaded
 		}
+		s := Status{Info: *m.info.Load(), SnapshotSize: m.applier.SnapshotSize(), Load: m.measured(m.host.exec.Monotonic())}
+		if m.onLoop() && m.core != nil { // else it is still being loaded
+			s.Core = m.core.Status()
+		}
+		if c := m.applier.Config(); c != nil {
+			s.Config = *c
+		}
+		return s, nil
 	})
 	if errors.Is(err, applier.ErrUnloaded) {
 		return h.Status(ctx, g)
@@ -296,6 +291,42 @@ func (h *Host) LoadPending(ctx context.Context, g ident.GroupID, limit int) (Pen
 		if err != nil {
 			return Pending{}, err
 		}
-		m.used.Store(true)
+		m.stay.used.Store(true)
 	}
 }
+
+// Busiest returns the load of the groups that this node leads, without the catalog.
+func (h *Host) Busiest(order LoadOrder, limit int) Busiest {
+	var out Busiest
+	var led []GroupLoad
+	v := h.members.View()
+	loaded := v.Loaded()
+	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
+		if c.Serves() {
+			led = append(led, GroupLoad{Group: g, Load: Load{Bytes: n.Size, Timers: int64(n.Timers)}})
+		}
+	})
+	v.Close()
+	slices.SortFunc(loaded, func(a, b *member) int { return cmp.Compare(a.spec.Group, b.spec.Group) }) // the sum of the rates depends on the order
+	now := h.exec.Monotonic()
+	for _, m := range loaded {
+		if info := m.info.Load(); info.Role == consensus.Leader && !info.Ended() && !info.Group.IsCatalog() {
+			led = append(led, GroupLoad{Group: info.Group, Load: m.measured(now)})
+		}
+	}
+	for _, g := range led {
+		out.Total.Add(g.Load)
+		out.Add(g, order, limit)
+	}
+	return out
+}
+
+func (m *member) measured(now int64) Load {
+	a := &m.applier
+	l := Load{Bytes: a.SnapshotSize() + a.LogBytes(), Timers: a.TimerCount()}
+	l.Commands, l.Queries = m.traffic.Rates(now)
+	return l
+}
+
+// Troubles returns the troubles of this node's members by kind and group, at most 1000 of each kind.
+func (h *Host) Troubles() []Trouble { return h.troubles.All() }

@@ -3,12 +3,22 @@ package engine
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
+
+// upkeep is what a leader knows of the entries that it proposes by itself. The apply worker clears the atomic fields.
+type upkeep struct {
+	review       *review     // nil unless timers have waited in this leadership
+	firing       atomic.Bool // an entry that moves the group's time is under way
+	holding      atomic.Bool // an entry that changes which timers wait is under way
+	switching    atomic.Bool // the leader's rsm.ItemBuild is not applied or refused yet
+	reportedHeld bool        // see reportHeld
+}
 
 // nextHold returns the operations whose timers must wait, because a build that would run them cannot. changed says that the group holds others now.
 func (m *member) nextHold() (operations []string, changed bool) {
@@ -27,10 +37,10 @@ func (m *member) nextHold() (operations []string, changed bool) {
 // proposeHold proposes an entry that changes which timers wait, if that is necessary. It comes before any entry that could fire them.
 func (m *member) proposeHold() {
 	operations, changed := m.nextHold()
-	if !changed || m.evaluation != nil || m.holding.Swap(true) {
+	if !changed || m.evaluation != nil || m.upkeep.holding.Swap(true) {
 		return
 	}
-	m.proposeBatch([]proposal{{member: m, item: rsm.HoldItem(operations), done: func([]byte, error) { m.holding.Store(false) }}}, m.stamp())
+	m.proposeBatch([]proposal{{member: m, item: rsm.HoldItem(operations), done: func([]byte, error) { m.upkeep.holding.Store(false) }}}, m.stamp())
 }
 
 // FailedTimers returns how often the command of a timer has failed in groups that were led here.
@@ -47,13 +57,13 @@ func (m *member) nextDue() int64 {
 // proposeDue proposes an entry if a timer of a group that is led here is due, if nobody uses the group, or if it can follow
 // a newer behavior or, as the catalog, newer rules. It runs on the event loop.
 func (m *member) proposeDue() {
-	if m.reviewTimers(); m.role != consensus.Leader || m.firing.Load() {
+	if m.reviewTimers(); m.role != consensus.Leader || m.upkeep.firing.Load() {
 		return
 	}
 	_, holds := m.nextHold()
 	m.reportHeld()
 	switch next := m.nextDue(); {
-	case holds, m.nextBehavior() > 0 && !m.switching.Load(), m.spec.Group.IsCatalog() && m.nextRules() > 0: // all other groups wait for the catalog
+	case holds, m.nextBehavior() > 0 && !m.upkeep.switching.Load(), m.spec.Group.IsCatalog() && m.nextRules() > 0: // all other groups wait for the catalog
 		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 	case next == 0 || m.stamp() < next:
 	case m.applier.NextTimer() != 0:
@@ -65,8 +75,8 @@ func (m *member) proposeDue() {
 
 // proposeTime proposes an entry that moves the group's time, unless one is under way or the disk is full. Callers try again.
 func (m *member) proposeTime(item rsm.Item) {
-	if m.host.takesEntries(m.spec.Group) && !m.firing.Swap(true) {
-		m.waiting = append(m.waiting, proposal{member: m, item: item, done: func([]byte, error) { m.firing.Store(false) }})
+	if m.host.takesEntries(m.spec.Group) && !m.upkeep.firing.Swap(true) {
+		m.waiting = append(m.waiting, proposal{member: m, item: item, done: func([]byte, error) { m.upkeep.firing.Store(false) }})
 		m.loop.touch(m)
 	}
 }

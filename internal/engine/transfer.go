@@ -30,9 +30,7 @@ func (h *Host) Change(g ident.GroupID, c consensus.Change, expect uint64, done f
 
 // ProposeEmpty appends an empty entry through this node's member, which must lead, and returns its index. It does not wait for the commit.
 func (h *Host) ProposeEmpty(ctx context.Context, g ident.GroupID) (uint64, error) {
-	return workers.Await(ctx, h.exec, func(done func(uint64, error)) {
-		h.onLoop(g, func(err error) { done(0, err) }, func(m *member) { done(m.core.ProposeEmpty()) })
-	})
+	return askMember(ctx, h, g, func(m *member) (uint64, error) { return m.core.ProposeEmpty() })
 }
 
 // Transfer transfers leadership to the member on a node. done is called when that member leads, or with
@@ -98,6 +96,13 @@ func (h *Host) onLoop(g ident.GroupID, refuse func(error), f func(*member)) {
 	}) {
 		refuse(ErrStopped)
 	}
+}
+
+// askMember is onLoop for a caller that waits for the answer of f.
+func askMember[T any](ctx context.Context, h *Host, g ident.GroupID, f func(*member) (T, error)) (T, error) {
+	return workers.Await(ctx, h.exec, func(done func(T, error)) {
+		h.onLoop(g, func(err error) { done(*new(T), err) }, func(m *member) { done(f(m)) })
+	})
 }
 
 // transferWait is a caller that waits for a transfer of leadership.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -40,6 +41,15 @@ func (h *Host) tally(u *residency.Unloaded) liveness.Tally {
 	return h.peers.Tally(voters)
 }
 
+// residence decides how long a member stays in memory. Any goroutine may use its atomic fields.
+type residence struct {
+	bytes    int64       // counted in eventLoop.bytes
+	unloadAt int64       // monotonic time at which it is unloaded if it sleeps on
+	used     atomic.Bool // by local queries, which do not wake the group
+	early    atomic.Bool // memory is short, so it does not wait for UnloadAfter
+	passing  bool        // it leaves the memory when its calls end, see Memory.Churns
+}
+
 const (
 	// unloadRetry is how soon the event loop looks again at a member that waits for its snapshot.
 	unloadRetry = time.Second
@@ -69,14 +79,14 @@ func (m *member) idle() bool { return m.idleUntilDue() && m.mayLeaveUntilDue() }
 // idleUntilDue is like idle for a member that may have something to do at a later time, see nextDue.
 func (m *member) idleUntilDue() bool {
 	return m.fenced == 0 && m.transfer == nil && !m.campaigns && len(m.electing) == 0 &&
-		len(m.waiting)+len(m.newReads)+len(m.reads) == 0 && m.inflight.Len() == 0 &&
+		len(m.waiting)+len(m.reads.arrived)+len(m.reads.rounds) == 0 && m.inflight.Len() == 0 &&
 		!m.busyWithEffects() && !m.isWatched() && len(m.applier.RunningHooks()) == 0
 }
 
 // unloadIn sets when a sleeping member is unloaded. 0 means never.
 func (m *member) unloadIn(d time.Duration) {
-	if m.unloadAt = duequeue.Never; d > 0 {
-		m.unloadAt = m.loop.now() + int64(d)
+	if m.stay.unloadAt = duequeue.Never; d > 0 {
+		m.stay.unloadAt = m.loop.now() + int64(d)
 	}
 }
 
@@ -162,7 +172,7 @@ func (m *member) leaveSoon() {
 // unload unloads a sleeping member. It returns false if that must wait: for long if the member was used or has something to do.
 func (l *eventLoop) unload(m *member) bool {
 	h, a, after := l.host, &m.applier, m.unloadAfter()
-	if after == 0 || m.used.Swap(false) || !m.idle() {
+	if after == 0 || m.stay.used.Swap(false) || !m.idle() {
 		l.putOff(m, liveness.Asleep, after)
 		return false
 	}
@@ -196,10 +206,10 @@ func (l *eventLoop) unload(m *member) bool {
 		l.putOff(m, liveness.Leaving, min(after, unloadRetry/4))
 		return false
 	}
-	if !full && !m.unlogged && saved == rested.Index && m.disk.SavedVote() == durable.VoteOf(m.core.HardState()) {
+	if !full && !m.log.unlogged && saved == rested.Index && m.disk.SavedVote() == durable.VoteOf(m.core.HardState()) {
 		l.openBatch()
 		l.batch.Delete(m.walKey())
-		m.unlogged = true
+		m.log.unlogged = true
 	}
 	l.leave(m, rested, nil)
 	return true
@@ -208,7 +218,7 @@ func (l *eventLoop) unload(m *member) bool {
 // leave replaces a member that has stopped by what stays of it. deferred may be nil.
 func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residency.Deferred) {
 	h, a, info := l.host, &m.applier, m.info.Load()
-	if m.early.Load() {
+	if m.stay.early.Load() {
 		h.memory.LeftEarly()
 	}
 	u := &residency.Unloaded{
@@ -219,7 +229,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 		Name: m.spec.Name, Nodes: residency.NodesOf(m.core.Configuration()),
 		Common: &residency.Common{
 			Type: m.spec.Type, Member: m.spec.Member, Term: rested.Term, Leader: rested.Leader, LeaderNode: info.Leader, LeaderBoot: h.peers.Of(info.Leader).Boot,
-			Sealed: info.Sealed, LeaseOver: rested.LeaseOver, Unlogged: m.unlogged,
+			Sealed: info.Sealed, LeaseOver: rested.LeaseOver, Unlogged: m.log.unlogged,
 		},
 	}
 	if !m.disk.Mark().Recorded {

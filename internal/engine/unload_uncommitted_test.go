@@ -36,7 +36,7 @@ func TestAMemberWithAnUncommittedEntryIsNotLeftOnDisk(t *testing.T) {
 					t.Errorf("the entry was not taken: %v", err)
 				}
 				m.loop.touch(m)
-				m.used.Store(false)
+				m.stay.used.Store(false)
 				m.loop.unload(m)
 				if marked {
 					if err := m.disk.SaveIdle(durable.IdleMark{Index: last}, m.fence); err != nil {

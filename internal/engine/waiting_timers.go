@@ -1,10 +1,15 @@
 package engine
 
 import (
+	"cmp"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
@@ -23,7 +28,7 @@ type review struct {
 
 // reviewDue reports whether the leader must look at the timers that wait.
 func (m *member) reviewDue() bool {
-	a, r := &m.applier, m.review
+	a, r := &m.applier, m.upkeep.review
 	if !a.TimersWait() || m.applier.Leading() == 0 || a.Sealed() != 0 {
 		return false
 	}
@@ -36,9 +41,9 @@ func (m *member) reviewTimers() {
 	if !m.reviewDue() {
 		return
 	}
-	a, last := &m.applier, m.review
+	a, last := &m.applier, m.upkeep.review
 	r := &review{of: a.TimerOperations(), builds: m.host.mixedBuilds(), term: m.applier.Leading(), running: true}
-	m.review = r
+	m.upkeep.review = r
 	r.unmarked = last == nil || last.unmarked || last.of != r.of || last.term != r.term
 	marks := r.unmarked && m.reachesRules(rsm.AnswerRules)
 	m.applier.Do(func(w *applier.Worker) {
@@ -101,12 +106,67 @@ func (m *member) reviewed(r *review, item rsm.Item, o *offer) {
 
 // forgetWithheld lets a former leader forget that it could not write. Its timers would count as waiting, and keep it in memory.
 func (m *member) forgetWithheld() {
-	if m.review = nil; m.applier.TimerOperations() != nil {
+	if m.upkeep.review = nil; m.applier.TimerOperations() != nil {
 		m.applier.Do(func(w *applier.Worker) {
 			if w.State().Withheld() != nil {
 				w.State().Withhold(nil)
 				w.Publish()
 			}
 		})
+	}
+}
+
+// lateAfter is how long a timer may be overdue.
+const lateAfter = 30 * time.Second
+
+// LateTimers returns those of the groups that are led here, by group. Timers that wait for a build are Troubles instead, and those of
+// archives and of groups that wait for a restore are not due.
+func (h *Host) LateTimers() (all []LateTimer) {
+	for g, t := range h.troubles.Refused(h.exec.Monotonic()) {
+		if h.stillRefuses(g, &t) {
+			all = append(all, t)
+		}
+	}
+	now := h.Now().UnixNano()
+	for _, info := range h.ActiveIf(func(info *Info) bool { return info.Role == consensus.Leader && info.Sealed == 0 }) {
+		m := h.member(info.Group)
+		if m == nil || m.applier.Ledger().Dormant {
+			continue
+		}
+		// Each entry fires what is due, so a timer that was set for the past is late only since the last entry.
+		a := &m.applier
+		if next := a.NextTimer(); next != 0 && now-max(next, a.Time()) >= int64(lateAfter) {
+			all = append(all, LateTimer{Group: info.Name, By: time.Duration(now - next)})
+		}
+	}
+	slices.SortFunc(all, func(a, b LateTimer) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.By, b.By)) })
+	return all
+}
+
+// stillRefuses is true if it cannot look: a group may be unloaded between two tries.
+func (h *Host) stillRefuses(g ident.GroupID, t *LateTimer) bool {
+	m, u := h.find(g)
+	if m == nil {
+		return u != nil && u.Timers > 0
+	}
+	a, refuses := &m.applier, true
+	a.TryRead(func(s *rsm.State) {
+		if !a.Unloaded() {
+			timer := s.Timers.Get(t.Operation, t.Key)
+			refuses = timer != nil && timer.Refusals > 0 && a.Leading() != 0 && a.Sealed() == 0
+		}
+	})
+	return refuses
+}
+
+// reportHeld records which timers wait. It runs on the leader's event loop.
+func (m *member) reportHeld() {
+	var waiting []string
+	if t := m.applier.TimerOperations(); t != nil && m.applier.Sealed() == 0 {
+		waiting = t.Waiting
+	}
+	if len(waiting) > 0 || m.upkeep.reportedHeld {
+		m.upkeep.reportedHeld = len(waiting) > 0
+		m.host.troubles.Set(&m.spec, TimersWait, strings.Join(waiting, ", "))
 	}
 }

@@ -22,7 +22,7 @@ func (m *member) leaveBefore(s durable.Written, meta consensus.SnapshotMeta, vot
 	saved, _ := m.core.SnapshotIndex()
 	isLast := meta.Index == m.core.LastIndex() && voted == durable.VoteOf(m.core.HardState())
 	replays := m.replaysQuickly() && meta.Index-saved <= longLog && s.LogBytes <= durable.LongSnapshot && !m.disk.Damaged() && !m.applier.Reconfigured()
-	if !isLast || !replays || !m.host.members.MayDefer(&m.host.memory) || m.used.Load() || !m.idle() {
+	if !isLast || !replays || !m.host.members.MayDefer(&m.host.memory) || m.stay.used.Load() || !m.idle() {
 		return false
 	}
 	rested, ok := m.core.Rest()

@@ -160,7 +160,7 @@ func TestOnlyMembersThatComeBackSoonStayWhileANodeChurns(t *testing.T) {
 	c.command(g1, Proposal{Body: number(1)})
 	c.awaitUnloaded(g1, 1) // a new one has not come back
 	passes := func() (passing bool) {
-		must[*member](t)(h.onMember(g1, func(m *member) { passing = m.passing }))
+		must[*member](t)(h.onMember(g1, func(m *member) { passing = m.stay.passing }))
 		return passing
 	}
 	for range capacity {

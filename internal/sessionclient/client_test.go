@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 func begin(t rapid.TB, c *Client) (group.CommandID, int) {

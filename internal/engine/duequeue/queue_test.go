@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
 type queuedNumber struct {

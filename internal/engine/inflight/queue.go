@@ -44,13 +44,23 @@ func (p *Batch) Follow(i int, t *Timeline) {
 
 // Queue holds the batches that are not committed yet, by index.
 type Queue struct {
-	items  []Batch
-	head   int
-	inline [1]Batch // where items begin
+	items      []Batch
+	head       int
+	inline     [1]Batch // where items begin
+	proposedAt int64
+	rare       bool
 }
 
 // Len returns the number of batches.
 func (q *Queue) Len() int { return len(q.items) - q.head }
+
+// Proposed notes the monotonic time of an entry.
+func (q *Queue) Proposed(now int64, tick time.Duration) {
+	q.rare, q.proposedAt = now-q.proposedAt >= int64(tick), now
+}
+
+// Rare reports whether the last two entries were at least a tick apart. Then the next one will hardly take the commit index along.
+func (q *Queue) Rare() bool { return q.rare }
 
 // Push adds the newest batch.
 func (q *Queue) Push(p Batch) {
@@ -93,12 +103,12 @@ func (q *Queue) FailAll(err error) {
 			done(nil, err)
 		}
 	}
-	*q = Queue{}
+	q.items, q.head = nil, 0
 }
 
 // Shrink frees the memory of an empty queue.
 func (q *Queue) Shrink() {
 	if q.Len() == 0 {
-		*q = Queue{items: q.inline[:0]}
+		q.inline[0], q.items, q.head = Batch{}, q.inline[:0], 0
 	}
 }

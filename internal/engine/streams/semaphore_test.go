@@ -3,6 +3,7 @@ package streams
 import (
 	"testing"
 
+	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 	"pgregory.net/rapid"
 )
 

@@ -170,8 +170,8 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestHazard49_MemberThatCouldNotStartHarmsNobody$",
 	},
 	{
-		Name: "unreadable-log-tried-for-ever", Hazard: 33, File: "internal/engine/member.go", Level: ByTest,
-		Old: "case now-m.unreadable > int64(unreadableTimeout):\n\t\tm.fail(err)", New: "",
+		Name: "unreadable-log-tried-for-ever", Hazard: 33, File: "internal/engine/loop_log.go", Level: ByTest,
+		Old: "case now-m.log.unreadable > int64(unreadableTimeout):\n\t\tm.fail(err)", New: "",
 		Why:      "nothing is answered wrong: the member is only never replaced",
 		CaughtBy: "./internal/engine -run ^TestMemberWhoseLogStaysUnreadableIsStopped$",
 	},
@@ -290,7 +290,7 @@ var groupMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "a-node-speaks-for-another", Hazard: 53, File: "internal/engine/member.go",
+		Name: "a-node-speaks-for-another", Hazard: 53, File: "internal/engine/routes.go",
 		Level: ByTest, Why: "nodes of the simulator speak for themselves",
 		Old: "return ident.NodeID(known.Node) == node", New: "return known.Node != 0",
 		CaughtBy: "./internal/engine -run ^TestHazard53_",

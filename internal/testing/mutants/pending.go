@@ -29,7 +29,7 @@ var pendingMutants = []Mutant{
 	},
 	{
 		Name: "sleeping-group-forgets-its-timers", Hazard: 58, File: "internal/engine/pace.go",
-		Old: "\t\treturn min(m.unloadAt, m.loop.now()+m.nap())\n", New: "",
+		Old: "return min(m.stay.unloadAt, m.loop.now()+m.nap())", New: "",
 		CaughtBy: simulated,
 	},
 	{

@@ -33,8 +33,8 @@ var slowMutants = []Mutant{
 		Why: noSlowDisks, CaughtBy: slowDiskStory,
 	},
 	{
-		Name: "idle-disk-counts-as-well", Hazard: 250, File: "internal/engine/slow.go", Level: ByTest,
-		Old: "case is.Cause == SlowDisk && ", New: "case false && ",
+		Name: "idle-disk-counts-as-well", Hazard: 250, File: "internal/engine/step_back.go", Level: ByTest,
+		Old: "case is.Cause == SlowDisk &&", New: "case false &&",
 		Why: noSlowDisks, CaughtBy: slowDiskStory,
 	},
 }
