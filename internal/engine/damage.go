@@ -15,7 +15,7 @@ import (
 // ErrSetBack is why a member was stopped that may have forgotten a vote or an entry.
 var ErrSetBack = errors.New("its data went back in time, so it may have forgotten what it acknowledged")
 
-// setBackMark is in record.Differs for such a member. Every release refuses to run a member that has that field.
+// setBackMark is in durable.Record.Differs for such a member. Every release refuses to run a member that has that field.
 var setBackMark = "its data went back in time"
 
 // IsDamage reports whether the reason for which a member failed is its data. Such a member never serves again, and a new one can take its
@@ -25,7 +25,7 @@ func IsDamage(reason error) bool {
 		errors.Is(reason, consensus.ErrInvalidStart)
 }
 
-// markedError returns the failure that record.Differs stands for.
+// markedError returns the failure that durable.Record.Differs stands for.
 func markedError(why string) error {
 	if why == setBackMark {
 		return ErrSetBack

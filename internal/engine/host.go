@@ -96,7 +96,7 @@ type HostConfig struct {
 	SaveOnClose time.Duration
 	// Deaths knows which groups have killed earlier processes, and learns what runs in this one. It may be nil.
 	Deaths *deaths.Folder
-	// StuckAfter is how long a call of the program runs until it counts as stuck, see stuck.go. Default 5 s.
+	// StuckAfter is how long a call of the program runs until it counts as stuck, see applier/stuck.go. Default 5 s.
 	StuckAfter time.Duration
 }
 

@@ -42,7 +42,7 @@ func TestQueriesWithLargeResultsRunOneAtATime(t *testing.T) {
 	for range queries {
 		all.Go(query)
 	}
-	if all.Wait(); together.Load() > queries/10 { // a few may, if the process stands still for largeResultsFor
+	if all.Wait(); together.Load() > queries/10 { // a few may, if the process stands still for the applier's largeResultsFor
 		t.Errorf("%d queries ran beside another", together.Load())
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
-// load builds the core from what is on disk, and from what only the caller knows: the first leader, see firstLeader, or what stayed in
+// load builds the core from what is on disk, and from what only the caller knows: the first leader, see Spec.FirstLeader, or what stayed in
 // memory since the member was unloaded. The caller applies the log up to start.Applied, if that is not in the snapshot. If unlogged is
 // true, the member's log was deleted, see residency.Common. fresh says that the disk has neither a snapshot nor a log of the member.
 func (m *member) load(start consensus.Start, small *durable.SmallSnapshot, unlogged bool) (fresh bool, err error) {

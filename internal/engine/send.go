@@ -14,7 +14,7 @@ import (
 )
 
 // A consensus message between nodes begins with the group's id in eight bytes. The receiver needs it to find the event
-// loop. Then comes the message as the core encodes it, or a audit.Message.
+// loop. Then comes the message as the core encodes it, or an audit.Message.
 const messageHeader = 8
 
 // messageSender encodes a message into the outgoing buffer of the transport. Each event loop has one, so that sending does

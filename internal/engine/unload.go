@@ -14,10 +14,10 @@ import (
 )
 
 // A member that has slept for group.Config.UnloadAfter is unloaded: its state, sessions, core and buffers leave the memory. Before that,
-// a snapshot has everything that it applied, or everything but a short log. An residency.Unloaded stays, from which the member sleeps on when
+// a snapshot has everything that it applied, or everything but a short log. A residency.Unloaded stays, from which the member sleeps on when
 // it is loaded again, see reload.go. So a leader still leads, and the next call needs no election.
 //
-// If memory is short, members are unloaded earlier, see memory.go and write_back.go. Timers, and the time at which a group ends unused, pass to the agenda.
+// If memory is short, members are unloaded earlier, see memory.go and write_back.go, here and in residency. Timers, and the time at which a group ends unused, pass to the agenda.
 //
 // Members with something to do or to remember stay loaded: effects, watchers, hooks. So does the catalog.
 
@@ -47,7 +47,7 @@ type residence struct {
 	unloadAt int64       // monotonic time at which it is unloaded if it sleeps on
 	used     atomic.Bool // by local queries, which do not wake the group
 	early    atomic.Bool // memory is short, so it does not wait for UnloadAfter
-	passing  bool        // it leaves the memory when its calls end, see Memory.Churns
+	passing  bool        // it leaves the memory when its calls end, see residency.Memory.Churns
 }
 
 const (

@@ -142,7 +142,7 @@ type Applier struct {
 	snapshotAgain   atomic.Int64  // monotonic time before which no snapshot is taken, because the last one failed
 	snapshotting    atomic.Bool
 	snapshotRefused atomic.Bool   // because of snapshotting
-	wanted          []func(error) // callers of OpenState that wait for a snapshot
+	wanted          []func(error) // callers of the engine's OpenState that wait for a snapshot
 	shrink          atomic.Bool   // take a snapshot soon, to shrink the log
 	awaited         []awaited
 	leading         bool                   // as the hooks were told
