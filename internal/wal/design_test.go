@@ -30,16 +30,15 @@ func TestDesignHasTheRightNumbers(t *testing.T) {
 	}
 }
 
-func TestArchitectureHasTheRightNumbers(t *testing.T) {
-	b, err := os.ReadFile("../../ARCHITECTURE.md")
-	must(t, err)
-	text := strings.Join(strings.Fields(string(b)), " ")
-	for _, want := range []string{
-		fmt.Sprintf("in segments of %d MiB", maxSegmentBytes>>20),
-		fmt.Sprintf("an eighth of the volume, at most %d MiB, for these snapshots", maxKeptFree>>20),
+func TestOtherDesignsHaveTheRightNumbers(t *testing.T) {
+	for path, want := range map[string]string{
+		"../store/DESIGN.md":  fmt.Sprintf("in segments of %d MiB", maxSegmentBytes>>20),
+		"../engine/DESIGN.md": fmt.Sprintf("an eighth of the volume, at most %d MiB, for these snapshots", maxKeptFree>>20),
 	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("ARCHITECTURE.md does not say %q", want)
+		b, err := os.ReadFile(path)
+		must(t, err)
+		if !strings.Contains(strings.Join(strings.Fields(string(b)), " "), want) {
+			t.Errorf("%s does not say %q", path, want)
 		}
 	}
 }

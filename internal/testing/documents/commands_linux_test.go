@@ -154,7 +154,7 @@ var notRun = map[string][]string{
 		"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/documents", "RAFTFLEET_INTEGRATION=1 go test ./internal/testing/worst -heavy",
 		"go run ./cmd/fleetchaos --for 30m", "RAFTFLEET_POWERFAIL=1 go test ./internal/testing/powerfail",
 		"cd internal/testing/browser && RAFTFLEET_INTEGRATION=1 go test .", "go run ./cmd/fleetbench churn",
-		"go test -bench LargeState ./group", "RAFTFLEET_NPM=1 go test ./internal/testing/typescript",
+		"RAFTFLEET_NPM=1 go test ./internal/testing/typescript",
 	},
 }
 

@@ -66,14 +66,16 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// Flags, and exported names of packages fleet and group, that documents for users name must exist.
+// Flags, and exported names of packages fleet and group, that documents for users and design documents name must exist.
 func TestNames(t *testing.T) {
 	exists := make(map[string]bool)
 	for _, word := range regexp.MustCompile(`[\w-]+`).FindAllString(source(t), -1) {
 		exists[word] = true
 	}
 	for document, text := range Read(t, root) {
-		if dir := filepath.Dir(document); dir != root && dir != filepath.Join(root, "docs") || filepath.Base(document) == "TESTING.md" {
+		dir, name := filepath.Dir(document), filepath.Base(document)
+		design := name == "DESIGN.md" && filepath.Dir(dir) == filepath.Join(root, "internal")
+		if dir != root && dir != filepath.Join(root, "docs") && !design || name == "TESTING.md" {
 			continue
 		}
 		if strings.Contains(document, "coming-from") { // the first column names another library

@@ -11,7 +11,7 @@
 // Switch, turns one of them on. The Level of a mutant says which kind of test finds it.
 //
 // All lists the mutants. Each package has a file with its own. Hazard is the number of the row
-// in TESTING.md, and of the tests named TestHazardNN_….
+// in internal/testing/structure/HAZARDS.md, and of the tests named TestHazardNN_….
 package mutants
 
 import (

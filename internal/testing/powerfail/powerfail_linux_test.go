@@ -44,7 +44,7 @@ func duration(t *testing.T) time.Duration {
 
 func firstSeed(t *testing.T) int64 { return int64(seed.Of(t)) }
 
-// bbolt, the log and the snapshots together: see hazard 48 in TESTING.md.
+// bbolt, the log and the snapshots together: see hazard 48 in internal/testing/structure/HAZARDS.md.
 func TestHazard48_PowerFailure(t *testing.T) {
 	half := duration(t) / 2
 	p := newPlant(t, "^fast_commit")

@@ -9,17 +9,15 @@ import (
 	"testing"
 )
 
-// Every row of TESTING.md's table of hazards has a test of its number, and no test
+// Every row of HAZARDS.md has a test of its number, and no test
 // has a number that is not in the table.
 func TestEveryHazardHasItsTest(t *testing.T) {
-	text, err := os.ReadFile("../../../TESTING.md")
+	text, err := os.ReadFile("HAZARDS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, _ := strings.Cut(string(text), "\n## Hazards\n")
-	table, _, _ = strings.Cut(table, "\n## ")
 	rows := make(map[string]bool)
-	for _, m := range regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllStringSubmatch(table, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllStringSubmatch(string(text), -1) {
 		rows[strings.Repeat("0", max(0, 2-len(m[1])))+m[1]] = true
 	}
 	if len(rows) < 51 {

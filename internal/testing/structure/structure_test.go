@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -23,30 +22,24 @@ type arrow struct {
 	to   []string
 }
 
-// arrows reads the table of ARCHITECTURE.md. What is not in it may import nothing of ours but what is free; what is in it
+// arrows reads the table in imports.txt. What is not in it may import nothing of ours but what is free; what is in it
 // and not imported is a stale arrow. A package that stands below another in the table never imports it.
 func arrows(t *testing.T) []arrow {
 	t.Helper()
-	text, err := os.ReadFile("../../../ARCHITECTURE.md")
+	text, err := os.ReadFile("imports.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, _ := strings.Cut(string(text), "\n| package | imports, of ours |\n|---|---|\n")
-	table, _, _ = strings.Cut(table, "\n\n")
-	name := regexp.MustCompile("`([^`]+)`")
 	var all []arrow
-	for line := range strings.Lines(table) {
-		cells := strings.Split(line, "|")
-		if len(cells) != 4 {
-			t.Fatalf("a row of the table of packages: %q", line)
+	for line := range strings.Lines(string(text)) {
+		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
+			continue
 		}
-		var to []string
-		for _, m := range name.FindAllStringSubmatch(cells[2], -1) {
-			to = append(to, m[1])
+		from, to, ok := strings.Cut(line, ":")
+		if !ok {
+			t.Fatalf("a line of imports.txt has no colon: %q", line)
 		}
-		for _, m := range name.FindAllStringSubmatch(cells[1], -1) {
-			all = append(all, arrow{m[1], to})
-		}
+		all = append(all, arrow{from, strings.Fields(to)})
 	}
 	if len(all) < 30 {
 		t.Fatalf("the table of packages has %d", len(all))
@@ -90,11 +83,11 @@ func TestArrows(t *testing.T) {
 	for i, a := range arrows {
 		order[a.from] = i + 1
 		if _, ok := all[a.from]; !ok {
-			t.Errorf("%s is in the picture and not in the code", a.from)
+			t.Errorf("%s is in imports.txt and not in the code", a.from)
 		}
 		for _, to := range a.to {
 			if !slices.Contains(all[a.from], module+to) {
-				t.Errorf("the arrow %s → %s is in the picture and not in the code", a.from, to)
+				t.Errorf("the arrow %s → %s is in imports.txt and not in the code", a.from, to)
 			}
 		}
 	}
@@ -112,7 +105,7 @@ func TestArrows(t *testing.T) {
 				continue
 			}
 			if !slices.Contains(allowed, to) {
-				t.Errorf("%s imports %s: the picture has no such arrow", from, to)
+				t.Errorf("%s imports %s: imports.txt has no such arrow", from, to)
 			}
 			if order[to] > 0 && order[to] <= order[from] {
 				t.Errorf("%s imports %s, which stands above it", from, to)
