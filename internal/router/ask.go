@@ -34,14 +34,14 @@ func (r *Router) ask(ctx context.Context, route cache.Route, request []byte, dea
 }
 
 func (r *Router) askNode(ctx context.Context, node ident.NodeID, request []byte, deadline time.Time) attempt {
-	w := takeWaiter()
+	w := r.takeWaiter()
 	r.Wire.CallAsync(node, request, deadline, w.done)
 	// The wire ends the call at its deadline. The extra second is only a safeguard.
 	if err := w.wait(ctx, r.Exec, deadline.Add(time.Second)); err != nil {
 		return attempt{err: unanswered(ctx, node, err), sent: true}
 	}
 	a := answeredBy(node, w.result, w.err)
-	w.put()
+	r.putWaiter(w)
 	return a
 }
 

@@ -313,13 +313,13 @@ func (c *commandCall) retriable(err error) bool {
 // sendCommand sends a command to the leader of a route and waits for the result.
 func (r *Router) sendCommand(ctx context.Context, route cache.Route, c *engine.Proposal, span tracing.Context, deadline time.Time) attempt {
 	if route.Leader == r.ID {
-		w := takeWaiter()
+		w := r.takeWaiter()
 		r.ProposeHere(route.Group, *c, span, w.done)
 		if err := w.wait(ctx, r.Exec, deadline); err != nil {
 			return attempt{err: unanswered(ctx, r.ID, err), sent: true}
 		}
 		a := answeredHere(w.result, w.err)
-		w.put()
+		r.putWaiter(w)
 		return a
 	}
 	request := rpc.AppendTraced(make([]byte, 0, rpc.TracedHead+rpc.CommandHead+len(c.Body)), span)
@@ -333,7 +333,7 @@ func answeredHere(result []byte, err error) attempt {
 
 func (r *Router) register(ctx context.Context, route cache.Route, deadline time.Time) (uint64, error) {
 	if route.Leader == r.ID {
-		w := takeWaiter()
+		w := r.takeWaiter()
 		var session uint64
 		r.Host.Register(route.Group, func(id uint64, err error) {
 			session = id
@@ -343,7 +343,7 @@ func (r *Router) register(ctx context.Context, route cache.Route, deadline time.
 			return 0, unanswered(ctx, r.ID, err)
 		}
 		err := w.err
-		w.put()
+		r.putWaiter(w)
 		return session, err
 	}
 	a := r.ask(ctx, route, rpc.AppendGroup(nil, rpc.OpRegister, route.Group, nil), deadline)

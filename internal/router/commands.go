@@ -103,7 +103,7 @@ func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o callopti
 		return
 	}
 	deadline := first.backoff.attemptDeadline(first.deadline)
-	w := takeWaiter()
+	w := r.takeWaiter()
 	got := &answers{all: make([]answer, len(calls)), missing: len(calls), last: w.done}
 	sent := 0
 	for ; sent < len(calls); sent++ {
@@ -124,7 +124,7 @@ func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o callopti
 		deadline = deadline.Add(time.Second) // see askNode
 	}
 	if err = w.wait(ctx, r.Exec, deadline); err == nil {
-		w.put()
+		r.putWaiter(w)
 	}
 	for i, answer := range got.end()[:sent] {
 		a := attempt{err: unanswered(ctx, route.Leader, err), sent: true}

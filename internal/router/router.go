@@ -59,6 +59,8 @@ type Router struct {
 	subscriptions subscriptions
 	awaited       awaitedGroups
 	catchUps      catchUps
+
+	waiters sync.Pool // of *waiter. It is not global, because a channel belongs to its bubble of testing/synctest
 }
 
 // checkType refuses an operation of type want on a group of another type. The route may be that of an earlier group

@@ -30,8 +30,6 @@ type waiter struct {
 
 var epoch = time.Now()
 
-var waiters = sync.Pool{New: func() any { return newWaiter() }}
-
 func newWaiter() *waiter {
 	w := &waiter{ready: make(chan bool, 2)}
 	w.timer = time.AfterFunc(time.Hour, w.expire)
@@ -43,7 +41,12 @@ func newWaiter() *waiter {
 	return w
 }
 
-func takeWaiter() *waiter { return waiters.Get().(*waiter) }
+func (r *Router) takeWaiter() *waiter {
+	if w, ok := r.waiters.Get().(*waiter); ok {
+		return w
+	}
+	return newWaiter()
+}
 
 // wait returns nil when the answer has arrived, or an error when ctx has ended. The deadline counts only if ctx has
 // none of its own. After an error the waiter must not be used again, since a late answer still writes to it.
@@ -110,11 +113,11 @@ func (w *waiter) expire() {
 	}
 }
 
-// put returns a waiter to the pool, after its answer was read.
-func (w *waiter) put() {
+// putWaiter returns a waiter to the pool, after its answer was read.
+func (r *Router) putWaiter(w *waiter) {
 	if w.spent {
 		return
 	}
 	w.result, w.err = nil, nil
-	waiters.Put(w)
+	r.waiters.Put(w)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -95,11 +94,14 @@ type waiter struct {
 	done  func([]byte, error) // finish, bound once
 }
 
-var waiters = sync.Pool{New: func() any {
+func (t *Transport) takeWaiter() *waiter {
+	if w, ok := t.waiters.Get().(*waiter); ok {
+		return w
+	}
 	w := &waiter{ready: make(chan struct{}, 1)}
 	w.done = w.finish
 	return w
-}}
+}
 
 func (w *waiter) finish(body []byte, err error) {
 	w.body, w.err = body, err
@@ -108,17 +110,17 @@ func (w *waiter) finish(body []byte, err error) {
 
 // call queues a request and waits until it ends or ctx does.
 func (l *link) call(ctx context.Context, body []byte) ([]byte, error) {
-	w := waiters.Get().(*waiter)
+	w := l.t.takeWaiter()
 	id, err := l.start(body, 0, w.done)
 	if err != nil {
-		waiters.Put(w)
+		l.t.waiters.Put(w)
 		return nil, err
 	}
 	select {
 	case <-w.ready:
 	case <-ctx.Done():
 		if sent, ok := l.giveUp(id); ok {
-			waiters.Put(w)
+			l.t.waiters.Put(w)
 			if sent {
 				return nil, lost(l.to, ctx.Err())
 			}
@@ -128,7 +130,7 @@ func (l *link) call(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	body, err = w.body, w.err
 	w.body, w.err = nil, nil
-	waiters.Put(w)
+	l.t.waiters.Put(w)
 	return body, err
 }
 

@@ -38,6 +38,8 @@ type Transport struct {
 	conns   map[net.Conn]process    // all accepted connections
 	inbound map[inboundKey]net.Conn // the newest one of each node and class
 	shaking chan struct{}           // semaphore for handshakes of accepted connections
+
+	waiters sync.Pool // of *waiter. It is not global, because a channel belongs to its bubble of testing/synctest
 }
 
 // process identifies the process on the other side of a connection. It is zero during the
