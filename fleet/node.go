@@ -147,16 +147,8 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 		n.log.Warn("Config.MemberMemory (--member-memory) is in bytes, and so small that groups are unloaded and refused all the time: give a size such as 512MiB", "bytes", cfg.MemberMemory)
 	}
 	n.setStage("reads its data")
-	hasFolder := parts == nil && !cfg.InMemory
-	if own := machineParts(cfg, n.readingLog(ctx)); parts == nil {
-		parts = own
-	} else if parts.Wire == nil {
-		own.Storage = parts.Storage
-		if parts.Exec != nil {
-			own.Exec = parts.Exec
-		}
-		parts = own
-	}
+	hasFolder := (parts == nil || parts.Storage == nil) && !cfg.InMemory
+	parts = parts.Or(machineParts(cfg, n.readingLog(ctx)))
 	n.exec, n.rand = exec.NewScope(parts.Exec), parts.Rand
 	n.outcomes.Now, n.refusals.Observe = n.exec.Monotonic, n.countRefusal
 	n.events, n.elections = events.New(parts.Exec.Now), events.New(parts.Exec.Now)

@@ -9,6 +9,8 @@
 //
 // All nodes run in the process of the test, on loopback, and keep their data in memory. To test a type alone, without waiting for
 // anything, use package grouptest.
+//
+// [Fleet.Advance] moves the time of the groups forward. [StartOn] can connect the nodes without sockets, and [Synctest] skips all waiting.
 package fleettest
 
 import (
@@ -21,22 +23,28 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/deps"
+	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/memnet"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
 
 // A Fleet is a fleet for one test. Its methods end the test if they fail, so call them from the goroutine of the test.
 type Fleet struct {
-	t     testing.TB
-	nodes []*node
+	t       testing.TB
+	nodes   []*node
+	network *memnet.Network // nil on loopback
+	clock   exec.Shifted    // of the engines. The deadlines of calls stay on the clock of the test
 }
 
 // node is one node of the fleet, which may be stopped.
 type node struct {
 	config fleet.Config
 	zone   string
-	disk   *disk       // nil if the node has a data folder
-	now    *fleet.Node // the last one that ran
+	disk   *disk        // nil if the node has a data folder
+	now    *fleet.Node  // the last one that ran
+	host   *engine.Host // of now
 	runs   bool
 }
 
@@ -57,10 +65,25 @@ func Start(t testing.TB, nodes int, types ...group.Type) *Fleet {
 // have values for tests: the nodes are named n0, n1 and so on, and keep their data in memory.
 func StartWith(t testing.TB, configs ...fleet.Config) *Fleet {
 	t.Helper()
+	if inSynctest(t) {
+		return StartOn(t, Memory, configs...)
+	}
+	return StartOn(t, Loopback, configs...)
+}
+
+// StartOn is [StartWith] on the given network.
+func StartOn(t testing.TB, network Network, configs ...fleet.Config) *Fleet {
+	t.Helper()
+	if err := network.check(t, configs); err != nil {
+		t.Fatalf("fleettest: %v", err)
+	}
 	if len(configs) == 0 {
 		t.Fatal("fleettest: a fleet needs at least one node")
 	}
 	f, log := &Fleet{t: t}, newLog(t)
+	if network == Memory {
+		f.network = memnet.New()
+	}
 	all := make([]int, len(configs))
 	for i, c := range configs {
 		all[i] = i
@@ -115,7 +138,7 @@ func (f *Fleet) Nodes() []*fleet.Node {
 // Leader returns the number of the node that leads a group. It waits until there is one.
 func (f *Fleet) Leader(name string) int {
 	f.t.Helper()
-	for {
+	for ; ; time.Sleep(time.Millisecond) {
 		ids := make(map[fleet.NodeID]int)
 		var ask *fleet.Node
 		for i, n := range f.nodes {
@@ -167,7 +190,7 @@ func (f *Fleet) Start(numbers ...int) {
 		if n.runs {
 			f.t.Fatalf("fleettest: node %d runs already", i)
 		}
-		if err := f.open(n); err != nil {
+		if err := f.open(i); err != nil {
 			f.t.Fatalf("fleettest: start node %d: %v", i, err)
 		}
 	}
@@ -195,16 +218,24 @@ func (f *Fleet) Deploy(number int, types ...group.Type) {
 }
 
 // open starts a node, which looks for those that run.
-func (f *Fleet) open(n *node) (err error) {
+func (f *Fleet) open(number int) (err error) {
+	n := f.nodes[number]
 	c := n.config
 	for _, other := range f.Nodes() {
 		c.Join = append(c.Join, other.GossipAddr())
 	}
-	if n.disk == nil {
-		n.now, err = fleet.Open(f.t.Context(), c)
-	} else {
-		n.now, err = fleet.OpenWith(f.t.Context(), c, deps.Node{Storage: func() (store.Store, *wal.Log, error) { return n.disk.open(c.Logger) }})
+	parts := deps.Node{Host: func(c engine.HostConfig) (_ *engine.Host, err error) {
+		c.Exec = &f.clock
+		n.host, err = engine.NewHost(c)
+		return n.host, err
+	}}
+	if n.disk != nil {
+		parts.Storage = func() (store.Store, *wal.Log, error) { return n.disk.open(c.Logger) }
 	}
+	if f.network != nil {
+		parts.Wire, parts.Gossip = f.network.Wire(number), f.network.Gossip(number)
+	}
+	n.now, err = fleet.OpenWith(f.t.Context(), c, parts)
 	n.runs = err == nil
 	return err
 }
@@ -219,5 +250,8 @@ func (f *Fleet) close() {
 	if err := f.stop(running); err != nil {
 		f.t.Errorf("fleettest: %v", err)
 	}
-	f.nodes = nil // package testing keeps f until all tests have ended, but not the nodes and their disks
+	if f.network != nil {
+		f.network.Close()
+	}
+	f.nodes, f.network = nil, nil // package testing keeps f until all tests have ended, but not the nodes and their disks
 }

@@ -25,7 +25,11 @@ func mustAdd(t *testing.T, c group.Caller, want int64) {
 
 // Nodes that stop keep their data, also if all of them stop at the same time.
 func TestNodesStopAndStart(t *testing.T) {
-	f := fleettest.Start(t, 3, counters)
+	t.Parallel()
+	stopAndStart(t, fleettest.Start(t, 3, counters))
+}
+
+func stopAndStart(t *testing.T, f *fleettest.Fleet) {
 	if err := f.Node(0).AddConsensusGroup(t.Context(), "orders", 3, counters); err != nil {
 		t.Fatal(err)
 	}

@@ -18,8 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/wire"
 )
 
-// Node is what a node is made of. All fields are required, except that a node may have only Storage, or Storage and Exec: the rest
-// is then that of this machine.
+// Node is what a node is made of. For a field that is nil, the node uses the part of this machine.
 type Node struct {
 	// Exec is what the node runs on.
 	Exec exec.Exec
@@ -39,6 +38,36 @@ type Node struct {
 	Admin func(http.Handler)
 	// Poster is optional. It wraps what carries the requests between groups.
 	Poster func(courier.Poster) courier.Poster
+}
+
+// Or returns the parts of n, and the defaults for those that it lacks. n may be nil.
+func (n *Node) Or(defaults *Node) *Node {
+	if n == nil {
+		return defaults
+	}
+	all := *n
+	if all.Exec == nil {
+		all.Exec = defaults.Exec
+	}
+	if all.Rand == nil {
+		all.Rand = defaults.Rand
+	}
+	if all.ID == nil {
+		all.ID = defaults.ID
+	}
+	if all.Storage == nil {
+		all.Storage = defaults.Storage
+	}
+	if all.Wire == nil {
+		all.Wire = defaults.Wire
+	}
+	if all.Host == nil {
+		all.Host = defaults.Host
+	}
+	if all.Gossip == nil {
+		all.Gossip = defaults.Gossip
+	}
+	return &all
 }
 
 // Wire carries bytes between nodes; *wire.Transport is the real one and says what the

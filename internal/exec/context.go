@@ -8,7 +8,7 @@ import (
 
 // WithTimeout is context.WithTimeout with the clock of x.
 func WithTimeout(ctx context.Context, x Exec, d time.Duration) (context.Context, context.CancelFunc) {
-	if OnSystem(x) {
+	if onRuntime(x) {
 		return context.WithTimeout(ctx, d)
 	}
 	return WithDeadline(ctx, x, x.Now().Add(d))
@@ -18,6 +18,9 @@ func WithTimeout(ctx context.Context, x Exec, d time.Duration) (context.Context,
 func WithDeadline(ctx context.Context, x Exec, at time.Time) (context.Context, context.CancelFunc) {
 	if OnSystem(x) {
 		return context.WithDeadline(ctx, at)
+	}
+	if onRuntime(x) {
+		return context.WithTimeout(ctx, at.Sub(x.Now()))
 	}
 	c := newChild(ctx)
 	if !c.limited || at.Before(c.at) {
@@ -32,7 +35,7 @@ func WithDeadline(ctx context.Context, x Exec, at time.Time) (context.Context, c
 
 // WithCancel is context.WithCancel for code that runs in the simulator. The one of the standard library starts goroutines.
 func WithCancel(ctx context.Context, x Exec) (context.Context, context.CancelFunc) {
-	if OnSystem(x) {
+	if onRuntime(x) {
 		return context.WithCancel(ctx)
 	}
 	c := newChild(ctx)

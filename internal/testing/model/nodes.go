@@ -1,7 +1,6 @@
 package model
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,26 +8,22 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"runtime"
 	"sync"
 	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/client"
-	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/memnet"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/vfs"
 	"github.com/raftfleet/raftfleet/internal/wal"
-	"github.com/raftfleet/raftfleet/internal/wire"
 )
 
 // Client and HTTP run cases through package client and through the JSON API. Three nodes run with their own goroutines, connections and admin API, on a
@@ -38,32 +33,16 @@ var (
 	HTTP   = throughAdmin("http", true)
 )
 
-// primeDecoder decodes a record outside of any bubble. For each pointer that it embeds, package msgpack then starts a goroutine that never ends.
-var primeDecoder = sync.OnceValue(func() error {
-	var b bytes.Buffer
-	e := msgpack.NewEncoder(&b)
-	e.UseArrayEncodedStructs(true) // so that no field is left out
-	record := catalog.Group{Spec: new(catalog.Spec), Membership: &catalog.Membership{Progress: new(catalog.Progress)}, Rare: new(catalog.Rare)}
-	return errors.Join(e.Encode(&record), msgpack.Unmarshal(b.Bytes(), new(catalog.Group)))
-})
-
-// emptyPools is needed because nodes keep channels in a sync.Pool, and a channel belongs to its bubble.
-func emptyPools() {
-	runtime.GC()
-	runtime.GC()
-}
-
 func throughAdmin(name string, json bool) Target {
 	return Target{Name: name, Features: All &^ (Builds | Restores | LongWaits), Exclusive: true, Slack: 100 * time.Millisecond, Start: func(app *App, _ uint64, use func(System)) (err error) {
-		if err := primeDecoder(); err != nil {
+		enter, err := memnet.PrepareBubble()
+		if err != nil {
 			return err
 		}
-		emptyPools()
-		defer emptyPools()
-		today := time.Now()
 		inBubble(func(ctx context.Context, background *sync.WaitGroup) {
-			time.Sleep(time.Until(today) + time.Hour) // nodes count from the start of the process
-			s := &nodes{network: network{ctx: ctx, background: background, listeners: make(map[string]*listener), held: make(map[[2]int]time.Time)}, json: json}
+			enter()
+			s := &nodes{ctx: ctx, background: background, network: memnet.New(), json: json}
+			defer s.network.Close()
 			defer s.close()
 			if err = s.start(app); err == nil {
 				use(s)
@@ -74,7 +53,10 @@ func throughAdmin(name string, json bool) Target {
 }
 
 type nodes struct {
-	network
+	ctx        context.Context
+	background *sync.WaitGroup
+	network    *memnet.Network
+
 	json   bool
 	all    []*fleet.Node
 	admins []string
@@ -84,20 +66,15 @@ type nodes struct {
 	ends   []func() error
 }
 
-// Port numbers of the first node.
-const (
-	wirePort   = 7000
-	adminPort  = 7100
-	gossipPort = 7200
-)
-
 func (s *nodes) start(app *App) (err error) {
 	for i := range Nodes {
 		if err := s.startNode(i, app); err != nil {
 			return err
 		}
 	}
-	dial := func(_ context.Context, _, addr string) (net.Conn, error) { return s.dial(callers, addr) }
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return s.network.Dial(ctx, memnet.Callers, addr)
+	}
 	s.http = &http.Client{Transport: &http.Transport{DialContext: dial}}
 	if s.client, err = client.New(client.Config{Addresses: s.admins, Dial: dial}); err != nil {
 		return err
@@ -111,7 +88,7 @@ func (s *nodes) startNode(i int, app *App) error {
 	log := slog.New(slog.DiscardHandler)
 	c := fleet.Config{
 		Name: fmt.Sprint("n", i), InMemory: true, Insecure: true, Types: app.Types(true), Logger: log, Registerer: prometheus.NewRegistry(), SnapshotOnClose: -1,
-		Gossip: fmt.Sprint("127.0.0.1:", gossipPort+i), Defaults: group.Config{SleepAfter: time.Second, UnloadAfter: time.Second},
+		Defaults: group.Config{SleepAfter: time.Second, UnloadAfter: time.Second},
 	}
 	if i > 0 {
 		c.Join = []string{s.all[0].GossipAddr()}
@@ -123,17 +100,14 @@ func (s *nodes) startNode(i int, app *App) error {
 			l, err := wal.Open("wal", wal.Options{FS: vfs.NewMemory(), SegmentBytes: 4 << 20, Checkpoints: kept, Logger: log})
 			return kept, l, err
 		},
-		Wire: func(c wire.Config) (deps.Wire, error) {
-			c.Listener, c.Dial = s.listen(i, wirePort), func(_ context.Context, addr string) (net.Conn, error) { return s.dial(i, addr) }
-			return wire.New(c)
-		},
+		Wire: s.network.Wire(i),
 		Host: func(c engine.HostConfig) (*engine.Host, error) {
 			c.Loops = 1
 			return engine.NewHost(c)
 		},
-		Gossip: func(c gossip.Config) (deps.Gossip, error) { return s.join(c), nil },
+		Gossip: s.network.Gossip(i),
 		Admin: func(h http.Handler) {
-			l, server := s.listen(i, adminPort), &http.Server{Handler: h}
+			l, server := s.network.ListenAdmin(i), &http.Server{Handler: h}
 			s.admins, s.ends = append(s.admins, l.Addr().String()), append(s.ends, server.Close)
 			s.background.Go(func() { _ = server.Serve(l) }) // it ends with an error when it is closed
 		},
@@ -232,15 +206,15 @@ func (s *nodes) fault(r *rand.Rand) {
 	node, long := r.IntN(Nodes), pick(r, time.Second, 5*time.Second, 15*time.Second, 30*time.Second)
 	switch r.IntN(4) {
 	case 0:
-		s.hold(callers, node, long)
+		s.network.Hold(memnet.Callers, node, long)
 	case 1:
-		s.hold(node, callers, long)
+		s.network.Hold(node, memnet.Callers, long)
 	case 2:
 		for other := range Nodes {
-			s.hold(node, other, long)
-			s.hold(other, node, long)
+			s.network.Hold(node, other, long)
+			s.network.Hold(other, node, long)
 		}
 	default:
-		time.AfterFunc(time.Duration(r.IntN(3000))*time.Microsecond, s.cutCallers)
+		time.AfterFunc(time.Duration(r.IntN(3000))*time.Microsecond, s.network.CutCallers)
 	}
 }
