@@ -16,61 +16,63 @@ import (
 
 func TestOnlyTheLeaderRunsACommandOfAnObject(t *testing.T) {
 	t.Parallel()
-	var runs, told atomic.Int64
-	dice := group.DefineObject("dice", func() *[]int64 { return new([]int64) }).OnDemand(group.OnDemand{})
-	roll := group.Command(dice, "roll", func(all *[]int64, sides int64) (int64, error) {
-		runs.Add(1)
-		*all = append(*all, 0)
-		(*all)[len(*all)-1] = rand.Int64N(sides) // panics for 0
-		return (*all)[len(*all)-1], nil
-	})
-	sum := group.Query0(dice, "sum", func(all *[]int64) (sum int64, _ error) {
-		for _, n := range *all {
-			sum += n + 1
-		}
-		return sum, nil
-	})
-	f := fleettest.Start(t, 3, group.WithHooks(dice, group.Hooks{OnCommand: func(string, group.Meta, []byte, []byte, error) { told.Add(1) }}))
-	if _, err := roll.Call(t.Context(), f.Node(0), "never", 0); !errors.Is(err, group.ErrPanicked) || group.OutcomeOf(err) != group.Final {
-		t.Fatal(err)
-	}
-	if all := roll.CallAll(t.Context(), f.Node(0), "neither", []int64{0, 0}); !errors.Is(all[1].Err, group.ErrPanicked) {
-		t.Fatal(all)
-	}
-	for _, name := range []string{"never", "neither"} {
-		eventually(t, "a failed first command leaves no group", func() bool {
-			_, err := f.Node(0).GroupStatus(t.Context(), name)
-			return errors.Is(err, group.ErrNoGroup)
+	fleettest.Synctest(t, func(t *testing.T) {
+		var runs, told atomic.Int64
+		dice := group.DefineObject("dice", func() *[]int64 { return new([]int64) }).OnDemand(group.OnDemand{})
+		roll := group.Command(dice, "roll", func(all *[]int64, sides int64) (int64, error) {
+			runs.Add(1)
+			*all = append(*all, 0)
+			(*all)[len(*all)-1] = rand.Int64N(sides) // panics for 0
+			return (*all)[len(*all)-1], nil
 		})
-	}
-	var want atomic.Int64
-	var all sync.WaitGroup
-	for i := range 90 {
-		all.Go(func() {
-			n, err := roll.Call(withTime(t), f.Node(i%3), "d", int64(i%10)*1e9)
-			if err == nil {
-				want.Add(n + 1)
-			} else if i%10 != 0 || !errors.Is(err, group.ErrPanicked) {
-				t.Error(err)
+		sum := group.Query0(dice, "sum", func(all *[]int64) (sum int64, _ error) {
+			for _, n := range *all {
+				sum += n + 1
 			}
+			return sum, nil
 		})
-	}
-	all.Wait()
-	before := runs.Load()
-	if told.Load() < 81 {
-		t.Errorf("OnCommand was called %d times", told.Load())
-	}
-	f.Stop(0, 1, 2)
-	f.Start(0, 1, 2)
-	for _, n := range f.Nodes() {
-		eventually(t, "each member has what was acknowledged", func() bool {
-			got, _ := sum.Call(t.Context(), n, "d", group.Local())
-			return got == want.Load()
-		})
-	}
-	if runs.Load() != before {
-		t.Errorf("the restart ran %d commands", runs.Load()-before)
-	}
+		f := fleettest.Start(t, 3, group.WithHooks(dice, group.Hooks{OnCommand: func(string, group.Meta, []byte, []byte, error) { told.Add(1) }}))
+		if _, err := roll.Call(t.Context(), f.Node(0), "never", 0); !errors.Is(err, group.ErrPanicked) || group.OutcomeOf(err) != group.Final {
+			t.Fatal(err)
+		}
+		if all := roll.CallAll(t.Context(), f.Node(0), "neither", []int64{0, 0}); !errors.Is(all[1].Err, group.ErrPanicked) {
+			t.Fatal(all)
+		}
+		for _, name := range []string{"never", "neither"} {
+			eventually(t, "a failed first command leaves no group", func() bool {
+				_, err := f.Node(0).GroupStatus(t.Context(), name)
+				return errors.Is(err, group.ErrNoGroup)
+			})
+		}
+		var want atomic.Int64
+		var all sync.WaitGroup
+		for i := range 90 {
+			all.Go(func() {
+				n, err := roll.Call(withTime(t), f.Node(i%3), "d", int64(i%10)*1e9)
+				if err == nil {
+					want.Add(n + 1)
+				} else if i%10 != 0 || !errors.Is(err, group.ErrPanicked) {
+					t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+		before := runs.Load()
+		if told.Load() < 81 {
+			t.Errorf("OnCommand was called %d times", told.Load())
+		}
+		f.Stop(0, 1, 2)
+		f.Start(0, 1, 2)
+		for _, n := range f.Nodes() {
+			eventually(t, "each member has what was acknowledged", func() bool {
+				got, _ := sum.Call(t.Context(), n, "d", group.Local())
+				return got == want.Load()
+			})
+		}
+		if runs.Load() != before {
+			t.Errorf("the restart ran %d commands", runs.Load()-before)
+		}
+	})
 }
 
 // deployed is a type whose build a test replaces while the nodes are stopped.

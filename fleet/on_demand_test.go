@@ -97,32 +97,34 @@ func TestRoomsEndWhileNodesRestart(t *testing.T) {
 // An ended group answers a repeated command also after all nodes were stopped.
 func TestAnEndedGroupAnswersAfterARestart(t *testing.T) {
 	t.Parallel()
-	room := newRoomType(group.OnDemand{})
-	f := fleettest.Start(t, 3, room)
-	ctx := withTime(t)
-	if _, err := room.enter.Call(ctx, f.Node(0), "room", "ana"); err != nil {
-		t.Fatal(err)
-	}
-	id, err := f.Node(0).NewCommandID(ctx, "room")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 2 { // the second time, the group has ended
-		if got, err := room.leave.Call(ctx, f.Node(0), "room", "ana", group.WithCommandID(id)); err != nil || got != 0 {
-			t.Errorf("%d, %v", got, err)
+	fleettest.Synctest(t, func(t *testing.T) {
+		room := newRoomType(group.OnDemand{})
+		f := fleettest.Start(t, 3, room)
+		ctx := withTime(t)
+		if _, err := room.enter.Call(ctx, f.Node(0), "room", "ana"); err != nil {
+			t.Fatal(err)
 		}
-	}
-	f.Stop(0, 1, 2)
-	f.Start(0, 1, 2)
-	if got, err := room.enter.Call(ctx, f.Node(1), "room", "ana"); err != nil || got != 1 {
-		t.Errorf("the next group: %d, %v", got, err)
-	}
-	if got, err := room.leave.Call(ctx, f.Node(2), "room", "ana", group.WithCommandID(id)); err != nil || got != 0 {
-		t.Errorf("after the restart: %d, %v", got, err)
-	}
-	if got, err := room.visit.Call(ctx, f.Node(0), "room", "ana"); err != nil || got != 1 {
-		t.Errorf("the command ran in the next group too: %d, %v", got, err)
-	}
+		id, err := f.Node(0).NewCommandID(ctx, "room")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the second time, the group has ended
+			if got, err := room.leave.Call(ctx, f.Node(0), "room", "ana", group.WithCommandID(id)); err != nil || got != 0 {
+				t.Errorf("%d, %v", got, err)
+			}
+		}
+		f.Stop(0, 1, 2)
+		f.Start(0, 1, 2)
+		if got, err := room.enter.Call(ctx, f.Node(1), "room", "ana"); err != nil || got != 1 {
+			t.Errorf("the next group: %d, %v", got, err)
+		}
+		if got, err := room.leave.Call(ctx, f.Node(2), "room", "ana", group.WithCommandID(id)); err != nil || got != 0 {
+			t.Errorf("after the restart: %d, %v", got, err)
+		}
+		if got, err := room.visit.Call(ctx, f.Node(0), "room", "ana"); err != nil || got != 1 {
+			t.Errorf("the command ran in the next group too: %d, %v", got, err)
+		}
+	})
 }
 
 // Groups of other types exist only after they were added.
@@ -201,28 +203,30 @@ func TestAWatchGoesOnInTheNextGroup(t *testing.T) {
 // waits.
 func TestWatchesWhileTheCatalogHasNoQuorum(t *testing.T) {
 	t.Parallel()
-	room := newRoomType(group.OnDemand{})
-	config := fleet.Config{Types: []group.Type{room}, CallTimeout: time.Second}
-	f := fleettest.StartWith(t, config, config, config)
-	ctx, answers := t.Context(), 0 // without a deadline
-	for here, err := range room.visit.Watch(ctx, f.Node(0), "room", "ana") {
-		if err != nil || here != answers {
-			t.Fatalf("ana is there %d times, %v", here, err)
-		}
-		if answers++; answers == 2 {
-			return
-		}
-		f.Stop(1, 2)
-		for here, err := range room.visit.Watch(ctx, f.Node(0), "another", "ana") {
-			if !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("a new watch: %d, %v", here, err)
+	fleettest.Synctest(t, func(t *testing.T) {
+		room := newRoomType(group.OnDemand{})
+		config := fleet.Config{Types: []group.Type{room}, CallTimeout: time.Second}
+		f := fleettest.StartWith(t, config, config, config)
+		ctx, answers := t.Context(), 0 // without a deadline
+		for here, err := range room.visit.Watch(ctx, f.Node(0), "room", "ana") {
+			if err != nil || here != answers {
+				t.Fatalf("ana is there %d times, %v", here, err)
+			}
+			if answers++; answers == 2 {
+				return
+			}
+			f.Stop(1, 2)
+			for here, err := range room.visit.Watch(ctx, f.Node(0), "another", "ana") {
+				if !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("a new watch: %d, %v", here, err)
+				}
+			}
+			f.Start(1, 2)
+			if _, err := room.enter.Call(withTime(t), f.Node(0), "room", "ana"); err != nil {
+				t.Fatal(err)
 			}
 		}
-		f.Start(1, 2)
-		if _, err := room.enter.Call(withTime(t), f.Node(0), "room", "ana"); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }
 
 // A caller that does not give the type looks it up. If the group is removed after that, the call must not create another one: an

@@ -90,111 +90,119 @@ func TestATransactionEndsWhenCallersHaveTakenAllSessions(t *testing.T) {
 
 func TestRemovingASenderDeliversItsMessagesOrIsRefused(t *testing.T) {
 	t.Parallel()
-	j, ctx := newJars(group.DefineObject[jar], "jar", 1), patiently(t)
-	manual := newJars(group.DefineObject[jar], "manual", 0)
-	n := fleettest.Start(t, 1, j, manual).Node(0)
-	_, err := j.write.Call(ctx, n, "a", "b")
-	for err == nil {
-		if err = n.RemoveConsensusGroup(ctx, "a"); err == nil {
-			break
-		} else if errors.Is(err, fleet.ErrRefused) { // on a very busy machine
-			err = nil
-		}
-	}
-	if got, failed := j.get.Call(ctx, n, "b"); got.Letters != 1 || err != nil || failed != nil {
-		t.Fatalf("the receiver has %+v, %v, %v", got, err, failed)
-	}
-
-	if err := n.AddConsensusGroup(ctx, "c", 1, manual); err != nil {
-		t.Fatal(err)
-	}
-	for _, ends := range []bool{false, true} {
-		if _, err := manual.write.Call(ctx, n, "c", "nobody"); err != nil {
-			t.Fatal(err)
-		}
-		if ends {
-			if _, err := manual.close.Call(ctx, n, "c"); err != nil {
-				t.Fatal(err)
+	fleettest.Synctest(t, func(t *testing.T) {
+		j, ctx := newJars(group.DefineObject[jar], "jar", 1), patiently(t)
+		manual := newJars(group.DefineObject[jar], "manual", 0)
+		n := fleettest.Start(t, 1, j, manual).Node(0)
+		_, err := j.write.Call(ctx, n, "a", "b")
+		for err == nil {
+			if err = n.RemoveConsensusGroup(ctx, "a"); err == nil {
+				break
+			} else if errors.Is(err, fleet.ErrRefused) { // on a very busy machine
+				err = nil
 			}
 		}
-		if err := n.RemoveConsensusGroup(ctx, "c"); !errors.Is(err, fleet.ErrRefused) || !strings.Contains(err.Error(), "nobody") {
-			t.Fatalf("lingers %t: %v", ends, err)
+		if got, failed := j.get.Call(ctx, n, "b"); got.Letters != 1 || err != nil || failed != nil {
+			t.Fatalf("the receiver has %+v, %v, %v", got, err, failed)
 		}
-	}
-	if err := n.RemoveConsensusGroup(ctx, "c", fleet.ForceRemoval()); err != nil {
-		t.Error(err)
-	}
-	_, err = j.close.Call(ctx, n, "b")
-	for ; err == nil && !n.EndsByItself("b"); err = ctx.Err() {
-		time.Sleep(10 * time.Millisecond)
-	}
-	if err != nil {
-		t.Errorf("the receiver waits for the sender that was removed: %v", err)
-	}
+
+		if err := n.AddConsensusGroup(ctx, "c", 1, manual); err != nil {
+			t.Fatal(err)
+		}
+		for _, ends := range []bool{false, true} {
+			if _, err := manual.write.Call(ctx, n, "c", "nobody"); err != nil {
+				t.Fatal(err)
+			}
+			if ends {
+				if _, err := manual.close.Call(ctx, n, "c"); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := n.RemoveConsensusGroup(ctx, "c"); !errors.Is(err, fleet.ErrRefused) || !strings.Contains(err.Error(), "nobody") {
+				t.Fatalf("lingers %t: %v", ends, err)
+			}
+		}
+		if err := n.RemoveConsensusGroup(ctx, "c", fleet.ForceRemoval()); err != nil {
+			t.Error(err)
+		}
+		_, err = j.close.Call(ctx, n, "b")
+		for ; err == nil && !n.EndsByItself("b"); err = ctx.Err() {
+			time.Sleep(10 * time.Millisecond)
+		}
+		if err != nil {
+			t.Errorf("the receiver waits for the sender that was removed: %v", err)
+		}
+	})
 }
 
 func TestRemovingACoordinatorLeavesNoTransactionHalfDone(t *testing.T) {
 	t.Parallel()
-	j, ctx := newJars(group.DefineObject[jar], "jar", 0), patiently(t)
-	f := startApart(t, j, 3, map[string]int{"a": 1, "b": 2, "c": 0})
-	n, outcome := f.Node(0), make(chan error, 1)
-	go func() { outcome <- group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c")) }()
-	<-j.entered
-	f.Stop(2)
-	close(j.leave)
-	if err := <-outcome; errors.Is(err, group.ErrAborted) {
-		t.Skip("the machine is too busy:", err)
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.RemoveConsensusGroup(ctx, "a"); !errors.Is(err, fleet.ErrRefused) {
-		t.Fatalf("while a participant is away: %v", err)
-	}
-	f.Start(2)
-	if got, err := j.get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
-		t.Errorf("the participant has %+v, %v", got, err)
-	}
-	if err := n.RemoveConsensusGroup(ctx, "a"); err != nil {
-		t.Errorf("when it is back: %v", err)
-	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		j, ctx := newJars(group.DefineObject[jar], "jar", 0), patiently(t)
+		f := startApart(t, j, 3, map[string]int{"a": 1, "b": 2, "c": 0})
+		n, outcome := f.Node(0), make(chan error, 1)
+		go func() { outcome <- group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c")) }()
+		<-j.entered
+		f.Stop(2)
+		close(j.leave)
+		if err := <-outcome; errors.Is(err, group.ErrAborted) {
+			t.Skip("the machine is too busy:", err)
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.RemoveConsensusGroup(ctx, "a"); !errors.Is(err, fleet.ErrRefused) {
+			t.Fatalf("while a participant is away: %v", err)
+		}
+		f.Start(2)
+		if got, err := j.get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
+			t.Errorf("the participant has %+v, %v", got, err)
+		}
+		if err := n.RemoveConsensusGroup(ctx, "a"); err != nil {
+			t.Errorf("when it is back: %v", err)
+		}
+	})
 }
 
 func TestRemovingACoordinatorWithoutALeaderNeedsForceWhileOthersWait(t *testing.T) {
 	t.Parallel()
-	j, ctx := newJars(group.DefineObject[jar], "jar", 0), patiently(t)
-	f := startApart(t, j, 3, map[string]int{"a": 2, "b": 1, "c": 0})
-	n := f.Node(0)
-	calling, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go group.Transact(calling, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c"))
-	<-j.entered
-	f.Stop(2)
-	close(j.leave)
-	if err := n.RemoveConsensusGroup(ctx, "a"); !errors.Is(err, fleet.ErrRefused) {
-		t.Fatalf("without force: %v", err)
-	}
-	if err := n.RemoveConsensusGroup(ctx, "a", fleet.ForceRemoval()); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := j.get.Call(ctx, n, "b"); got.Coins != 0 || err != nil {
-		t.Errorf("the participant has %+v, %v", got, err)
-	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		j, ctx := newJars(group.DefineObject[jar], "jar", 0), patiently(t)
+		f := startApart(t, j, 3, map[string]int{"a": 2, "b": 1, "c": 0})
+		n := f.Node(0)
+		calling, cancel := context.WithCancel(ctx)
+		defer cancel()
+		go group.Transact(calling, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c"))
+		<-j.entered
+		f.Stop(2)
+		close(j.leave)
+		if err := n.RemoveConsensusGroup(ctx, "a"); !errors.Is(err, fleet.ErrRefused) {
+			t.Fatalf("without force: %v", err)
+		}
+		if err := n.RemoveConsensusGroup(ctx, "a", fleet.ForceRemoval()); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := j.get.Call(ctx, n, "b"); got.Coins != 0 || err != nil {
+			t.Errorf("the participant has %+v, %v", got, err)
+		}
+	})
 }
 
 func TestAnArchiveLacksNoPartOfATransaction(t *testing.T) {
 	t.Parallel()
-	ctx := patiently(t)
-	j, n, leave, outcome := startHeld(ctx, t)
-	refusal := n.RemoveConsensusGroup(ctx, "b", fleet.Keep())
-	leave()
-	if err := <-outcome; errors.Is(err, group.ErrAborted) {
-		t.Skip("the machine is too busy:", err)
-	} else if err != nil || !errors.Is(refusal, fleet.ErrRefused) {
-		t.Fatalf("the transaction: %v; the removal: %v", err, refusal)
-	}
-	if got, err := j.get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
-		t.Errorf("the participant has %+v, %v", got, err)
-	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		ctx := patiently(t)
+		j, n, leave, outcome := startHeld(ctx, t)
+		refusal := n.RemoveConsensusGroup(ctx, "b", fleet.Keep())
+		leave()
+		if err := <-outcome; errors.Is(err, group.ErrAborted) {
+			t.Skip("the machine is too busy:", err)
+		} else if err != nil || !errors.Is(refusal, fleet.ErrRefused) {
+			t.Fatalf("the transaction: %v; the removal: %v", err, refusal)
+		}
+		if got, err := j.get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
+			t.Errorf("the participant has %+v, %v", got, err)
+		}
+	})
 }
 
 func TestAnInterruptedBackupKeepsNoGroupForLong(t *testing.T) {

@@ -42,27 +42,29 @@ func TestHazard141_AnEmbeddedTimeHidesNoField(t *testing.T) {
 
 func TestAStateThatCannotBeSavedIsAProblem(t *testing.T) {
 	t.Parallel()
-	type Ring struct{ Next *Ring }
-	rings := group.Define("ring", func() *Ring { return &Ring{} }).OnDemand(group.OnDemand{})
-	closed := group.Command(rings, "closed", func(r *Ring, closed bool) (group.None, error) {
-		if r.Next = nil; closed {
-			r.Next = r
+	fleettest.Synctest(t, func(t *testing.T) {
+		type Ring struct{ Next *Ring }
+		rings := group.Define("ring", func() *Ring { return &Ring{} }).OnDemand(group.OnDemand{})
+		closed := group.Command(rings, "closed", func(r *Ring, closed bool) (group.None, error) {
+			if r.Next = nil; closed {
+				r.Next = r
+			}
+			return group.None{}, nil
+		})
+		n := unloadingSoon(t, rings)
+		if _, err := closed.Call(t.Context(), n, "r", true); err != nil {
+			t.Fatal(err)
 		}
-		return group.None{}, nil
-	})
-	n := unloadingSoon(t, rings)
-	if _, err := closed.Call(t.Context(), n, "r", true); err != nil {
-		t.Fatal(err)
-	}
-	if p := awaitProblem(t, n, "state_not_saved"); p.Thing != "r" || !strings.Contains(p.Reason, "Next.Next") {
-		t.Errorf("%+v", p)
-	}
-	if _, err := closed.Call(t.Context(), n, "r", false); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the problem ends", func() bool {
-		s, err := n.Status(t.Context())
-		_, shown := problemOf(s, "state_not_saved")
-		return err == nil && !shown
+		if p := awaitProblem(t, n, "state_not_saved"); p.Thing != "r" || !strings.Contains(p.Reason, "Next.Next") {
+			t.Errorf("%+v", p)
+		}
+		if _, err := closed.Call(t.Context(), n, "r", false); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the problem ends", func() bool {
+			s, err := n.Status(t.Context())
+			_, shown := problemOf(s, "state_not_saved")
+			return err == nil && !shown
+		})
 	})
 }

@@ -148,20 +148,22 @@ func TestTheLastAnswerArrivesAfterTheLeadersNodeEnded(t *testing.T) {
 // The only member of a group is away for a while. Its watchers wait, and go on.
 func TestAWatchSurvivesARestartOfTheNodeThatServesIt(t *testing.T) {
 	t.Parallel()
-	f := fleettest.Start(t, 3, counterType)
-	if err := f.Node(0).AddConsensusGroup(t.Context(), "g", 1, counterType); err != nil {
-		t.Fatal(err)
-	}
-	leader := f.Leader("g")
-	other := f.Node((leader + 1) % 3)
-	mustAdd(t, other, "g", 1, 1)
-	watcher := watchCounter(t, other, "g", 2)
-	f.Stop(leader)
-	f.Start(leader)
-	mustAdd(t, other, "g", 1, 2)
-	if err := <-watcher; err != nil {
-		t.Error(err)
-	}
+	fleettest.Synctest(t, func(t *testing.T) {
+		f := fleettest.Start(t, 3, counterType)
+		if err := f.Node(0).AddConsensusGroup(t.Context(), "g", 1, counterType); err != nil {
+			t.Fatal(err)
+		}
+		leader := f.Leader("g")
+		other := f.Node((leader + 1) % 3)
+		mustAdd(t, other, "g", 1, 1)
+		watcher := watchCounter(t, other, "g", 2)
+		f.Stop(leader)
+		f.Start(leader)
+		mustAdd(t, other, "g", 1, 2)
+		if err := <-watcher; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // All watchers of a query share its answers. Package engine tests that it is computed once for each change.

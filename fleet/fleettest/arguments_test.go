@@ -71,8 +71,14 @@ func (p *payouts[A]) awaits(t *testing.T, c group.Caller, name string, want ...s
 
 func bothKinds(t *testing.T, test func(*testing.T, define)) {
 	t.Parallel()
-	t.Run("object", func(t *testing.T) { t.Parallel(); test(t, group.DefineObject[journal]) })
-	t.Run("state machine", func(t *testing.T) { t.Parallel(); test(t, group.Define[journal]) })
+	t.Run("object", func(t *testing.T) {
+		t.Parallel()
+		fleettest.Synctest(t, func(t *testing.T) { test(t, group.DefineObject[journal]) })
+	})
+	t.Run("state machine", func(t *testing.T) {
+		t.Parallel()
+		fleettest.Synctest(t, func(t *testing.T) { test(t, group.Define[journal]) })
+	})
 }
 
 func deployAll(f *fleettest.Fleet, typ group.Type) {
@@ -188,17 +194,19 @@ func TestUnreadableMessagesAndRepliesWait(t *testing.T) {
 
 func TestAStateMachineTakesARenamedArgumentOnceAllMembersReadIt(t *testing.T) {
 	t.Parallel()
-	old, next := newPayouts(group.Define[journal], oldPayment{}, nil), newPayouts(group.Define[journal], newPayment{}, nil)
-	next.book.Renamed("Cents", "Amount")
-	f := fleettest.Start(t, 3, old.Definition)
-	_, err := old.book.Call(t.Context(), f.Node(1), "a", oldPayment{1})
-	succeeds(t, err)
-	f.Deploy(0, next.Definition)
-	ledBy(t, f, "a", 0)
-	if _, err := next.book.Call(t.Context(), f.Node(0), "a", newPayment{2}); !errors.Is(err, group.ErrUnknownOperation) {
-		t.Errorf("two members would book zero: %v", err)
-	}
-	_, err = old.book.Call(t.Context(), f.Node(1), "a", oldPayment{3})
-	succeeds(t, err)
-	old.awaits(t, f.Node(1), "a", "{1}", "{3}")
+	fleettest.Synctest(t, func(t *testing.T) {
+		old, next := newPayouts(group.Define[journal], oldPayment{}, nil), newPayouts(group.Define[journal], newPayment{}, nil)
+		next.book.Renamed("Cents", "Amount")
+		f := fleettest.Start(t, 3, old.Definition)
+		_, err := old.book.Call(t.Context(), f.Node(1), "a", oldPayment{1})
+		succeeds(t, err)
+		f.Deploy(0, next.Definition)
+		ledBy(t, f, "a", 0)
+		if _, err := next.book.Call(t.Context(), f.Node(0), "a", newPayment{2}); !errors.Is(err, group.ErrUnknownOperation) {
+			t.Errorf("two members would book zero: %v", err)
+		}
+		_, err = old.book.Call(t.Context(), f.Node(1), "a", oldPayment{3})
+		succeeds(t, err)
+		old.awaits(t, f.Node(1), "a", "{1}", "{3}")
+	})
 }
