@@ -124,7 +124,8 @@ func listed(t *testing.T, root string) (map[string]listedPackage, map[string]str
 	}
 }
 
-// TestMutantsCompile: a mutant that the compiler finds is not caught by a test.
+// TestMutantsCompile: a mutant that the compiler finds is not caught by a test. It checks the bodies of functions only in the mutant's
+// file. The others cannot break: TestSchemataOfAllMutantsCompile shows that no mutant changes a declaration.
 func TestMutantsCompile(t *testing.T) {
 	root := moduleRoot(t)
 	packages, exports := listed(t, root)
@@ -135,19 +136,26 @@ func TestMutantsCompile(t *testing.T) {
 		}
 		return os.Open(exports[path])
 	})
+	declarations := map[string]*ast.File{}
 	for _, m := range allParts() {
 		p := packages[filepath.Dir(m.File)]
+		changed := filepath.Join(p.Dir, filepath.Base(m.File))
 		var parsed []*ast.File
 		for _, name := range p.GoFiles {
 			path := filepath.Join(p.Dir, name)
+			if path != changed {
+				if declarations[path] == nil {
+					declarations[path] = parseDeclarations(t, files, path)
+				}
+				parsed = append(parsed, declarations[path])
+				continue
+			}
 			source, err := os.ReadFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if name == filepath.Base(m.File) {
-				if source, err = m.Apply(source); err != nil {
-					t.Fatal(err)
-				}
+			if source, err = m.Apply(source); err != nil {
+				t.Fatal(err)
 			}
 			file, err := parser.ParseFile(files, path, source, parser.SkipObjectResolution)
 			if err != nil {
@@ -155,11 +163,28 @@ func TestMutantsCompile(t *testing.T) {
 			}
 			parsed = append(parsed, file)
 		}
-		check := types.Config{Importer: imports}
-		if _, err := check.Check(p.ImportPath, files, parsed, nil); err != nil {
-			t.Errorf("mutant %s does not compile: %v", m.Name, err)
+		check := types.Config{Importer: imports, Error: func(err error) {
+			// Files without bodies have unused imports, which are soft errors.
+			if e, ok := errors.AsType[types.Error](err); !ok || !e.Soft || files.Position(e.Pos).Filename == changed {
+				t.Errorf("mutant %s does not compile: %v", m.Name, err)
+			}
+		}}
+		_, _ = check.Check(p.ImportPath, files, parsed, nil) // Error has got all errors
+	}
+}
+
+// parseDeclarations parses a file, and replaces the body of each function with an endless loop, which fits any signature.
+func parseDeclarations(t *testing.T, files *token.FileSet, path string) *ast.File {
+	file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range file.Decls {
+		if f, ok := d.(*ast.FuncDecl); ok && f.Body != nil {
+			f.Body.List = []ast.Stmt{&ast.ForStmt{Body: new(ast.BlockStmt)}}
 		}
 	}
+	return file
 }
 
 // TestMutantsAreCaught turns on one mutant at a time and expects the test that it names
