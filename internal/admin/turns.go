@@ -20,6 +20,9 @@ const (
 	// windowCalls is how many of these calls are in work at a time. Their goroutines become runnable together, after each commit and for each retry,
 	// and the calls of other groups wait for the CPU behind them.
 	windowCalls = 256
+	// sharedCalls takes the place of windowCalls for sharedFor after a call of another group or token.
+	sharedCalls = 64
+	sharedFor   = time.Second
 	// longestRest limits the pause after a call whose JSON is larger than the window, see stay.leaveTurn.
 	longestRest = 500 * time.Millisecond
 )
@@ -28,6 +31,8 @@ const (
 type turns struct {
 	mu     sync.Mutex
 	byUser map[share.User]*window
+	last   share.User // of the newest call
+	shared time.Time  // when that last changed
 }
 
 type window struct {
@@ -57,7 +62,14 @@ func (s *Server) awaitTurn(ctx context.Context, u share.User, size int) (turn, e
 
 // await waits until a call of a size may begin.
 func (ts *turns) await(ctx context.Context, u share.User, size int) (turn, error) {
+	now, calls := time.Now(), windowCalls
 	ts.mu.Lock()
+	if ts.last != u && ts.last != (share.User{}) {
+		ts.shared = now
+	}
+	if ts.last = u; now.Sub(ts.shared) < sharedFor {
+		calls = sharedCalls
+	}
 	w := ts.byUser[u]
 	if w == nil {
 		w = &window{Weighted: semaphore.NewWeighted(windowBytes)}
@@ -65,7 +77,7 @@ func (ts *turns) await(ctx context.Context, u share.User, size int) (turn, error
 	}
 	w.calls++
 	ts.mu.Unlock()
-	t := turn{ts, u, w, int64(min(max(size, windowBytes/windowCalls), windowBytes))}
+	t := turn{ts, u, w, int64(min(max(size, windowBytes/calls), windowBytes))}
 	if !w.TryAcquire(t.weight) && w.Acquire(ctx, t.weight) != nil {
 		t.weight = 0
 		t.end()

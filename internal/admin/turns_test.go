@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -48,6 +49,29 @@ func TestCallsWaitOnlyForThoseOfTheirGroup(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAGroupHasFewerCallsInWorkWhileOthersAreCalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ts := turns{byUser: make(map[share.User]*window)}
+		over, cancel := context.WithCancel(t.Context())
+		cancel()
+		fit := func(name string) (calls int) {
+			for ; ; calls++ {
+				turn, err := ts.await(over, share.User{Group: name}, 0)
+				if err != nil {
+					return calls
+				}
+				defer turn.end()
+			}
+		}
+		fit("quiet")
+		beside := fit("busy")
+		time.Sleep(sharedFor)
+		if alone := fit("busy"); beside != sharedCalls || alone != windowCalls {
+			t.Errorf("%d calls beside another group, and %d alone", beside, alone)
+		}
+	})
 }
 
 func TestATransactionOfAClientWaitsOnlyUntilItMustBegin(t *testing.T) {
