@@ -160,7 +160,7 @@ type Host struct {
 
 	lastConfig atomic.Pointer[decodedConfig] // see decodeConfig
 
-	peers    *liveness.Peers
+	peers    liveness.Peers
 	stalled  atomic.Bool // diskStalled at the last heartbeat, so that calls need not read the clock
 	speed    liveness.Speed
 	mayLead  atomic.Pointer[func(ident.NodeID) bool] // see SetMayLead
@@ -207,7 +207,7 @@ func NewHost(c HostConfig) (*Host, error) {
 		onChange: c.OnChange, onElected: c.OnElected, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
 		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), loadWorkers: workers.NewPool(),
 		applyWorkers: workers.NewPool(), snapshotWorkers: workers.NewPool(), streams: streams.NewLimiter(c.Exec),
-		peers: liveness.NewPeers(c.Node), roster: roster{active: make(map[ident.GroupID]*member)},
+		roster: roster{active: make(map[ident.GroupID]*member)},
 	}
 	for _, t := range c.Types {
 		if h.types[t.TypeName()] != nil {
@@ -218,6 +218,7 @@ func NewHost(c HostConfig) (*Host, error) {
 			h.hooks[t.TypeName()] = with.GroupHooks()
 		}
 	}
+	h.peers.Init(c.Node)
 	h.members.Init(h.closed.Load, h.roster.list)
 	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic}
 	h.gone, h.startsAtOnce, h.startInterval = h.peers.Gone, startsAtOnce, startInterval

@@ -51,10 +51,8 @@ type Peer struct {
 // Up reports whether the node is known and alive.
 func (p Peer) Up() bool { return p.members > 0 && !p.Down }
 
-// NewPeers returns the empty table of a node.
-func NewPeers(here ident.NodeID) *Peers {
-	return &Peers{here: here, peers: make(map[ident.NodeID]*Peer)}
-}
+// Init names this node. It must precede Count.
+func (l *Peers) Init(here ident.NodeID) { l.here, l.peers = here, make(map[ident.NodeID]*Peer) }
 
 // Of returns what is known of a node.
 func (l *Peers) Of(node ident.NodeID) Peer {

@@ -10,7 +10,8 @@ import (
 )
 
 func TestPeersCountVotersByTheirHeartbeats(t *testing.T) {
-	now, clock, peers := int64(time.Hour), new(Clock), NewPeers(2)
+	now, clock, peers := int64(time.Hour), new(Clock), new(Peers)
+	peers.Init(2)
 	peers.Count([]ident.NodeID{1, 3, 4}, nil, func() int64 { return now })
 	silent := 0
 	for range 2 * NodeTimeout / HeartbeatInterval {
