@@ -63,7 +63,7 @@ var agendaMutants = []Mutant{
 	},
 	{
 		Name: "leader-ahead-of-the-clocks-is-unloaded", Hazard: 210, File: "internal/engine/agenda.go", Level: ByTest,
-		Old: "groupTime = m.stamp()", New: "groupTime = a.time.Load()",
+		Old: "groupTime = m.stamp()", New: "groupTime = a.Time()",
 		Why: "one seed in a thousand sets the clocks back so far", CaughtBy: "./internal/engine -run ^TestHazard210_ALeaderAhead",
 	},
 }

@@ -48,7 +48,7 @@ var groupMutants = []Mutant{
 	{
 		Name: "recovery-forgets-the-first-session", Hazard: 93, File: "internal/engine/applier/restore.go", Level: ByTest,
 		Old:      "state.Begin()",
-		New:      "if workers == nil {\n\t\t\tstate.Group++\n\t\t}\n\t\tstate.Begin()",
+		New:      "if pool == nil {\n\t\t\tstate.Group++\n\t\t}\n\t\tstate.Begin()",
 		Why:      "a group must lose its quorum before its first snapshot, and be recovered",
 		CaughtBy: "./internal/engine -run ^TestHazard93_",
 	},
@@ -148,7 +148,7 @@ var groupMutants = []Mutant{
 	{
 		Name: "log-reset-before-the-snapshot-is-installed", Hazard: 25, File: "internal/engine/snapshot_transfer.go",
 		Old:      "\t\tm.install(s, out.Write)\n",
-		New:      "\t\tw := out.Write\n\t\tm.loop.call(func() { m.installed(w, nil) })\n\t\tm.host.snapshotWorkers.push(func() bool { m.commitSnapshot(s, *w.Install, noVote, func(error) {}); return false })\n",
+		New:      "\t\tw := out.Write\n\t\tm.loop.call(func() { m.installed(w, nil) })\n\t\tm.host.snapshotWorkers.Push(func() bool { m.disk.Commit(s, *w.Install, durable.Vote{}, func(error) {}); return false })\n",
 		CaughtBy: simulated,
 	},
 	{
@@ -204,7 +204,7 @@ var groupMutants = []Mutant{
 	{
 		Name: "first-leader-leads-its-term-again", Hazard: 75, File: "internal/engine/load.go",
 		Old:      "\tif err := m.inline.core.Init(",
-		New:      "\tif start.LastIndex == 1 && start.State.Term == 1 && start.Rested.Leader == 0 {\n\t\tstart.Leader = spec.firstLeader()\n\t}\n\tif err := m.inline.core.Init(",
+		New:      "\tif start.LastIndex == 1 && start.State.Term == 1 && start.Rested.Leader == 0 {\n\t\tstart.Leader = spec.FirstLeader()\n\t}\n\tif err := m.inline.core.Init(",
 		CaughtBy: "./internal/engine -run ^TestHazard75_",
 	},
 	{
@@ -309,7 +309,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "a-restored-state-is-called-different", Hazard: 57, File: "internal/engine/applier/checksum.go",
-		Old: "head := a.state.ChecksumHead()", New: "head := appendUint64(a.state.ChecksumHead(), a.restored)",
+		Old: "head := a.state.ChecksumHead()", New: "head := fmt.Append(a.state.ChecksumHead(), a.restored)",
 		CaughtBy: simulated,
 	},
 	{
@@ -321,7 +321,7 @@ var groupMutants = []Mutant{
 	{
 		Name: "log-survives-an-installed-snapshot", Hazard: 5, File: "internal/engine/snapshot_transfer.go",
 		Old: "\tl.batch.Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))\n",
-		New: "\tif r, ok := m.host.wal.Load(m.walKey()); ok && !m.unlogged && r.Last >= w.Install.Index {\n\t\tl.batch.Compact(m.walKey(), w.Install.Index, w.Install.Term)\n\t} else {\n" +
+		New: "\tif r, ok := m.host.wal.Load(m.walKey()); ok && !m.log.unlogged && r.Last >= w.Install.Index {\n\t\tl.batch.Compact(m.walKey(), w.Install.Index, w.Install.Term)\n\t} else {\n" +
 			"\t\tl.batch.Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))\n\t}\n",
 		CaughtBy: simulated,
 	},

@@ -16,7 +16,7 @@ const (
 var objectMutants = []Mutant{
 	{
 		Name: "object-evaluated-before-the-log-is-applied", Hazard: 160, File: "internal/engine/evaluate.go", With: anyBase,
-		Old: awaitsLog, New: awaitsLog + " && m.inflight.len() > 0", CaughtBy: objectsHold,
+		Old: awaitsLog, New: awaitsLog + " && m.inflight.Len() > 0", CaughtBy: objectsHold,
 	},
 	{
 		Name: "object-result-counts-on-another-base", Hazard: 161, File: "internal/engine/evaluate.go", With: anyBase,

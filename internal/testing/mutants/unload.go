@@ -173,7 +173,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "each-load-begins-a-log", Hazard: 135, File: "internal/engine/load.go", Level: ByTest,
-		Old: "if m.core.LogDiscarded() {", New: "if m.unlogged || m.core.LogDiscarded() {",
+		Old: "if m.core.LogDiscarded() {", New: "if m.log.unlogged || m.core.LogDiscarded() {",
 		Why:      "the disk must be full for long, and thousands of groups must be called meanwhile",
 		CaughtBy: "./internal/engine -run ^TestHazard135_",
 	},
