@@ -132,6 +132,7 @@ var notRun = map[string][]string{
 		"go mod edit -replace github.com/raftfleet/raftfleet=PATH/TO/CLONE", "go mod tidy", "go test -v",
 		"fleetd migrate --to FILE DIR...", "fleetctl group rm", "fleetctl group rm --force", "fleetctl node check",
 		"fleetctl timer cancel GROUP OPERATION", "fleetctl effect cancel", "fleetctl message cancel",
+		"fleetctl --addr https://HOST/fleet --token-file secrets/admin.token doctor",
 	},
 	"is a step of .ci/run": {"go run ./cmd/fleetd demo", "go run ./cmd/fleetd demo --for 10m"},
 	"calls a type that the reader has written": {
