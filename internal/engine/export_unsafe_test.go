@@ -21,7 +21,7 @@ func newFollower(t *testing.T) *follower {
 	c := newCluster(t, 1, sumType)
 	config := quick
 	config.ElectionTimeout = time.Minute // its leader sends no heartbeats
-	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(config), InitialVoters: []Peer{{1, 1}, {2, 8}, {3, 9}}}
+	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(config), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	f := &follower{c, c.host(ident.NodeID(1))}
 	if err := f.h.Start(spec); err != nil {
 		t.Fatal(err)

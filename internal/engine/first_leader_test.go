@@ -13,7 +13,7 @@ func TestHazard75_TheFirstLeaderLeadsItsTermOnce(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	config := quick
 	config.ElectionTimeout = time.Minute
-	spec := Spec{Group: g1, Member: 1, Name: "g1", Type: "sum", Config: EncodeConfig(config), InitialVoters: []Peer{{1, 1}, {2, 2}, {3, 3}}}
+	spec := Spec{Group: g1, Member: 1, Name: "g1", Type: "sum", Config: EncodeConfig(config), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}, {Member: 3, Node: 3}}}
 	leads := func() bool {
 		c.host(1).loopOf(g1).callWait(func() {})
 		info, _ := c.host(1).Info(g1)

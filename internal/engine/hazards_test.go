@@ -22,7 +22,7 @@ import (
 func TestHazard27_SnapshotForADestroyedMember(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	h := c.host(1)
-	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(quick), InitialVoters: []Peer{{1, 1}, {2, 8}, {3, 9}}}
+	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	if err := h.Start(spec); err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func TestHazard27_SnapshotForADestroyedMember(t *testing.T) {
 		t.Fatalf("one that comes after: %v", err)
 	}
 	spec.Member = 4 // the group's next member on this node
-	spec.InitialVoters = append(spec.InitialVoters, Peer{4, 1})
+	spec.InitialVoters = append(spec.InitialVoters, Peer{Member: 4, Node: 1})
 	if err := h.Start(spec); err != nil {
 		t.Fatal(err)
 	}

@@ -99,7 +99,7 @@ func TestWhileLeadingWaitsForThatOfAnEarlierMember(t *testing.T) {
 	if err := h.Destroy(g1); err != nil {
 		t.Fatal(err)
 	}
-	spec.Member, spec.InitialVoters = 2, []Peer{{2, 1}}
+	spec.Member, spec.InitialVoters = 2, []Peer{{Member: 2, Node: 1}}
 	if err := h.Start(spec); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ func TestLeaseEndsBeforeMembersMayVote(t *testing.T) {
 	const leader, follower = 1, 2
 	config := group.Config{LeaseDrift: time.Millisecond, SleepAfter: -1}
 	var start consensus.Start
-	spec := Spec{InitialVoters: []Peer{{1, 1}, {2, 2}, {3, 3}}}
+	spec := Spec{InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}, {Member: 3, Node: 3}}}
 	start.Snapshot, start.LastIndex = spec.InitialMeta(), 1
 	start.State, start.Leader = consensus.HardState{Term: 1, Commit: 1}, leader
 	cores := map[consensus.MemberID]*consensus.Core{}

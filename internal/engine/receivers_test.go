@@ -41,7 +41,7 @@ func TestReceiverThatHangsLeavesPermitsToOthers(t *testing.T) {
 	}
 	defer h.Close()
 	h.LimitSnapshots(SnapshotLimit{Count: 2, All: true}, SnapshotLimit{Count: 2})
-	if err := h.Start(Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(quick), InitialVoters: []Peer{{1, 1}, {2, 8}, {3, 9}}}); err != nil {
+	if err := h.Start(Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}); err != nil {
 		t.Fatal(err)
 	}
 	m := h.member(g1)

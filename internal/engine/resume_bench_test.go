@@ -39,7 +39,7 @@ func BenchmarkResume(b *testing.B) {
 	for c := range callers {
 		all.Go(func() {
 			for i := c; i < members; i += callers {
-				r := durable.Record{Spec: Spec{Group: ident.GroupID(100 + i), Member: 1, Name: "bench-000000", Type: "sum", Created: 1, InitialVoters: []Peer{{1, 1}, {2, 2}, {3, 3}}}}
+				r := durable.Record{Spec: Spec{Group: ident.GroupID(100 + i), Member: 1, Name: "bench-000000", Type: "sum", Created: 1, InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}, {Member: 3, Node: 3}}}}
 				k := store.Key{Group: r.Group, Member: 1}
 				record, err := msgpack.Marshal(&r)
 				if err == nil {

@@ -230,7 +230,7 @@ func TestHazard181_AnExportNamesEachCommandThatMustBeSkipped(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer state.Close()
-	if err := h.Start(Spec{Group: g1 + 1, Member: 1, Name: "next", Type: "buggy", Config: EncodeConfig(quick), InitialVoters: []Peer{{1, 1}}, Loaded: true}); err != nil {
+	if err := h.Start(Spec{Group: g1 + 1, Member: 1, Name: "next", Type: "buggy", Config: EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}}, Loaded: true}); err != nil {
 		t.Fatal(err)
 	}
 	c.eventually("the state is loaded", func() bool { return !errors.Is(h.LoadState(t.Context(), g1+1, 0, state), group.ErrNoMember) })

@@ -58,7 +58,7 @@ func TestTheUnloadedTableIsLikeAMapAndUsesItsMemoryAgain(t *testing.T) {
 func TestOriginsAreLimitedAndFreed(t *testing.T) {
 	var table unloadedTable
 	specOf := func(g ident.GroupID) durable.Spec {
-		return durable.Spec{InitialVoters: []durable.Peer{{1, ident.NodeID(g)}, {2, 7}}, Config: []byte{byte(g)}, Loaded: g%2 == 0}
+		return durable.Spec{InitialVoters: []durable.Peer{{Member: 1, Node: ident.NodeID(g)}, {Member: 2, Node: 7}}, Config: []byte{byte(g)}, Loaded: g%2 == 0}
 	}
 	add := func(g ident.GroupID) {
 		table.add(g, &Unloaded{Common: new(Common), Origin: OriginOf(new(specOf(g)))})
