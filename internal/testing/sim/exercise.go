@@ -197,7 +197,15 @@ func (g *groupModel) tryWake() {
 		info := without(s)
 		return info != nil && s.node != leader && info.Role == consensus.Follower && info.Term == before.Term
 	}
-	known := !slices.ContainsFunc(g.replicas, func(s *replica) bool { return without(s) != nil })
+	// A message from before the healing may have woken a third member. It hears nothing of its sleeping leader, and asks for votes by itself.
+	woken := func(s *replica) bool {
+		if s.removed || s.node == n {
+			return false
+		}
+		info, _ := s.node.host.Info(g.id)
+		return before.Asleep && !info.Asleep
+	}
+	known := !slices.ContainsFunc(g.replicas, func(s *replica) bool { return without(s) != nil || woken(s) })
 	if !noticed && w.failure == nil {
 		w.unhealed("group %d: node %d did not hear node %d for a while, and did not notice: %s", g.id, n.id, leader.id, w.describeGroups())
 	}
