@@ -28,6 +28,7 @@ type memberLog struct {
 	snapshot       uint64 // index of the newest snapshot in the store
 	lost           bool   // the disk is lost
 	unlogged       bool   // a snapshot has everything: the log was deleted while the member rested, or has not begun
+	deleted        uint64 // the last index of that log
 	came           uint64 // the term on the disk when the node last came back, see runDegraded
 }
 
@@ -131,6 +132,7 @@ func (d *disk) rests(m wal.Member, l *memberLog) bool {
 	if s.VoteTerm < l.state.Term || s.VoteTerm == l.state.Term && l.state.Vote != 0 && s.Vote != l.state.Vote {
 		l.g.w.violate(OneVote, "member %d of group %d: the log is deleted with the vote for %d in term %d, and the snapshot has one for %d in term %d", l.id, l.g.id, l.state.Vote, l.state.Term, s.Vote, s.VoteTerm)
 	}
+	l.deleted = l.last()
 	l.rebase(s.Index, s.Term, true)
 	l.unlogged = true
 	return true
@@ -309,6 +311,10 @@ func (d *disk) recoveredMember(m wal.Member, r *wal.Recovered, entries []wal.Ent
 	bad := func(what string, args ...any) {
 		w.violate(Recovers, "node %d, member %d of group %d, log (%d,%d] state %+v, it was (%d,%d] state %+v: "+what,
 			append([]any{d.n.id, m.ID, m.Group, r.Base, r.Last, r.State, old.base, old.last(), old.state}, args...)...)
+	}
+	// A slow disk reports a deletion when the member is back and has a newer snapshot. Its next log begins where the deleted one ended.
+	if old.unlogged && old.deleted != 0 && old.deleted <= r.Base && r.Base < old.base {
+		old.rebase(r.Base, r.BaseTerm, true)
 	}
 	if r.Base < old.base || r.State.Term < old.state.Term {
 		bad("it went back")
