@@ -75,7 +75,9 @@ func (g *plantedBuild) alone(m *mutants.Mutant) bool {
 }
 
 // on returns the environment that turns a bug on.
-func on(m *mutants.Mutant) []string { return append(os.Environ(), mutants.Switch+"="+m.Name) }
+func on(m *mutants.Mutant) []string {
+	return append(os.Environ(), mutants.Switch+"="+m.Name, "RAFTFLEET_MORE=1")
+}
 
 // program returns the binary with the mutant, and its environment.
 func (g *plantedBuild) program(ctx context.Context, m *mutants.Mutant) (binary string, environment []string, err error) {

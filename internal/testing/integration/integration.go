@@ -13,6 +13,20 @@ import (
 // Enabled reports whether the slow tests were asked for.
 func Enabled() bool { return os.Getenv("RAFTFLEET_INTEGRATION") != "" }
 
+// More reports whether RAFTFLEET_MORE asks for more runs of a kind: further seeds, rounds or sizes. .ci/search sets it.
+func More() bool { return os.Getenv("RAFTFLEET_MORE") != "" }
+
+// OnlyMore skips t, a test that repeats the checks of another one, unless More.
+func OnlyMore(t interface {
+	Helper()
+	Skip(args ...any)
+}) {
+	t.Helper()
+	if !More() {
+		t.Skip("one more run of its kind: run with RAFTFLEET_MORE=1")
+	}
+}
+
 // folder is that of the package under test, also after a test has left it.
 var folder, _ = os.Getwd()
 

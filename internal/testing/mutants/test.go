@@ -25,7 +25,7 @@ type Outcome struct {
 // compile is ErrNotBuilt, not caught. Test may be called concurrently.
 func (s *Schemata) Test(ctx context.Context, root, dir string, m *Mutant) (Outcome, error) {
 	args := strings.Fields(m.CaughtBy)
-	overlay, environment := s.Overlay, append(os.Environ(), "RAFTFLEET_INTEGRATION=1") // some of the named tests are slow
+	overlay, environment := s.Overlay, append(os.Environ(), "RAFTFLEET_INTEGRATION=1", "RAFTFLEET_MORE=1") // some of the named tests are slow
 	if slices.ContainsFunc(s.Alone, func(alone Mutant) bool { return alone.Name == m.Name }) {
 		var err error
 		if overlay, err = m.Overlay(root, dir); err != nil {
