@@ -24,6 +24,7 @@ func (s queueState) equal(other any) bool {
 // queued is a message of the queue.
 type queued struct {
 	id, receipt string
+	number      uint64
 	tries       int
 	state       messageState
 }
@@ -58,7 +59,7 @@ func (m queued) is(id string) bool {
 // received returns the state after a message was received.
 func (s queueState) received(i int, id, receipt string, visibility int64) queueState {
 	all := slices.Clone(s.messages)
-	all[i] = queued{id: id, receipt: receipt, tries: all[i].tries + 1, state: hiddenFor(visibility)}
+	all[i] = queued{id: id, number: all[i].number, receipt: receipt, tries: all[i].tries + 1, state: hiddenFor(visibility)}
 	return queueState{all, s.last}
 }
 
@@ -85,9 +86,10 @@ type lostReceive struct {
 // String is for pictures of the calls.
 func (r lostReceive) String() string { return fmt.Sprintf("%+v", r.ReceiveArgument) }
 
+// try names its message by number: an ID can be added again after its message was acknowledged.
 type try struct {
-	id     string
-	number int
+	message uint64
+	number  int
 }
 
 // withLostReceives replaces the arguments of receives without a known result.
@@ -97,7 +99,7 @@ func withLostReceives(calls []porcupine.Operation) [][]porcupine.Operation {
 	for i, c := range calls {
 		if r, known := c.Output.(queue.ReceiveResult); known {
 			for _, m := range r.Messages {
-				others[try{m.ID, m.Tries}] = true
+				others[try{m.Number, m.Tries}] = true
 			}
 		} else if a, ok := c.Input.(queue.ReceiveArgument); ok {
 			calls[i].Input = lostReceive{a, others}
@@ -151,7 +153,7 @@ var queueModel = Model{
 			if !known {
 				id = cmp.Or(a.ID, number)
 			}
-			s.messages = append(slices.Clip(s.messages), queued{id: id, state: hiddenFor(a.DelayMillis)})
+			s.messages = append(slices.Clip(s.messages), queued{id: id, number: s.last, state: hiddenFor(a.DelayMillis)})
 			// The ID ends with the number. Without it, the search for the order of the calls would take too long.
 			return allowed(s, !known || r.Added && (r.ID == a.ID || strings.HasSuffix(r.ID, number)))
 		case lostReceive:
@@ -161,7 +163,7 @@ var queueModel = Model{
 				states = append(states, s)
 			}
 			for _, i := range places {
-				if m := s.messages[i]; !a.others[try{m.id, m.tries + 1}] {
+				if m := s.messages[i]; !a.others[try{m.number, m.tries + 1}] {
 					states = append(states, s.received(i, m.id, "unknown", a.VisibilityMillis))
 				}
 			}

@@ -35,7 +35,8 @@ func TestACommandOfUnknownOutcomeIsAppliedOnceOrNever(t *testing.T) {
 	taken := lock.AcquireResult{Token: "1", Owner: "a"}
 
 	push, receive := queue.PushArgument{ID: "m", MaxTries: maxTries}, queue.ReceiveArgument{VisibilityMillis: hour}
-	message := queue.ReceiveResult{Messages: []queue.Message{{ID: "m", Tries: 1, Receipt: "r"}}}
+	message := queue.ReceiveResult{Messages: []queue.Message{{Number: 1, ID: "m", Tries: 1, Receipt: "r"}}}
+	added := queue.PushResult{ID: "m", Added: true}
 
 	for _, c := range []struct {
 		name  string
@@ -55,6 +56,10 @@ func TestACommandOfUnknownOutcomeIsAppliedOnceOrNever(t *testing.T) {
 		{"a message that was added", queueModel, []any{push, nil, receive, message}, porcupine.Ok},
 		{"a message that was added twice", queueModel, []any{push, nil, receive, message, receive, message}, porcupine.Illegal},
 		{"a message that was received", queueModel, []any{push, queue.PushResult{ID: "m", Added: true}, receive, nil, receive, queue.ReceiveResult{}}, porcupine.Ok},
+		{"a second message of an ID that was received", queueModel, []any{
+			push, added, receive, message, queue.AckArgument{Receipt: "r"}, queue.ReceiptResult{Valid: true},
+			push, added, receive, nil, receive, queue.ReceiveResult{},
+		}, porcupine.Ok},
 		{"a message that is lost", queueModel, []any{push, queue.PushResult{ID: "m", Added: true}, receive, queue.ReceiveResult{}}, porcupine.Illegal},
 	} {
 		if c.model.Type == kv.Type {
