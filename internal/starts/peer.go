@@ -16,6 +16,8 @@ type peer struct {
 	// About its present process. This is not durable.
 	boot  uint64 // 0 if there was no contact since this node started
 	count uint64 // its handshakes
+	// change is Tracker.changes when its start was accepted.
+	change uint64
 	// former are the last starts that were accepted before. Their messages may still arrive.
 	former []ident.Start
 }

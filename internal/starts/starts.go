@@ -231,8 +231,12 @@ func (t *Tracker) judge(ctx context.Context, c *wire.Claim) error {
 	if r := t.refusals[c.Node]; r.start.Number < c.Start.Number {
 		delete(t.refusals, c.Node)
 	}
-	t.mu.Unlock()
 	if newer {
+		p.change = t.changes
+	}
+	unsaved := t.saved < p.change // also if another connection of the process came first
+	t.mu.Unlock()
+	if unsaved {
 		if err := t.Save(); err != nil {
 			// Save is called again later. Other nodes must not wait for this disk.
 			t.c.Logger.Warn("cannot save the start of another node yet", "peer", c.Node, "error", err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
@@ -339,4 +340,34 @@ func TestALateHandshakeOfAnEndedProcessIsNoCopy(t *testing.T) {
 	if len(observer.Refusals()) != 1 {
 		t.Fatal("a process that runs beside a newer one is not reported")
 	}
+}
+
+// slowStore holds up the first write.
+type slowStore struct {
+	store.Store
+	writing, release chan struct{}
+	first            sync.Once
+}
+
+func (s *slowStore) Put(key string, value []byte) error {
+	s.first.Do(func() { close(s.writing); <-s.release })
+	return s.Store.Put(key, value)
+}
+
+// A process opens several connections at once. None is accepted before its start is durable.
+func TestHazard54_ASecondConnectionWaitsForTheSave(t *testing.T) {
+	observer, p := newFolder(t).start(1, nil), newFolder(t).start(2, nil)
+	disk := &slowStore{Store: observer.c.Store, writing: make(chan struct{}), release: make(chan struct{})}
+	observer.c.Store = disk
+	accepted := make(chan error, 2)
+	go func() { accepted <- observer.meets(p) }()
+	<-disk.writing
+	go func() { accepted <- observer.meets(p) }()
+	select {
+	case err := <-accepted:
+		t.Fatalf("a connection was judged before the start was saved: %v", err)
+	case <-time.After(50 * time.Millisecond):
+	}
+	close(disk.release)
+	taken(t, errors.Join(<-accepted, <-accepted))
 }
