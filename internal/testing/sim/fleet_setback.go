@@ -35,12 +35,13 @@ func (f *fleetRun) setBack() {
 	n, d := m.node, m.node.disk
 	var putBack func() bool
 	if f.chance(65) {
-		old, boot := store.CopyMemory(d.store.Store), n.boot
+		old, boot, later := store.CopyMemory(d.store.Store), n.boot, maps.Clone(m.later)
 		putBack = func() bool {
 			if n.boot-boot > setback.KeptStarts {
 				return false // other nodes may refuse the node
 			}
 			d.store.Store = old
+			m.later = later // only the database has the starts of other nodes
 			f.result.Counts["database set back"]++
 			return true
 		}

@@ -28,6 +28,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 1182366692}, // a client kept guessing a lost node, and set its timer too late for the check
 		{Groups, 1014105694}, // a late pre-vote woke a third member, which the one that had forgotten its leader elected
 		{Groups, 2421363901}, // the deletion of a log was reported after a later snapshot, and the next log not at all
+		{Fleets, 1787432972}, // the check expected a node whose database was set back to remember a later start of another
 		{Groups, 562},        // a node went on after its log had failed to delete an orphan
 	} {
 		hold(t, NewPlan(found.level, found.seed, AllFaults, Sound))
