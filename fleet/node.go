@@ -239,6 +239,12 @@ func (n *Node) openHost(parts *deps.Node) error {
 	if n.courier = n.newCourier(); parts.Poster != nil {
 		n.courier.Poster = parts.Poster(n.courier.Poster)
 	}
+	if delay := parts.AsksItself; delay != nil {
+		n.client.Serve = func(ctx context.Context, from NodeID, request []byte) ([]byte, error) {
+			delay(ctx, request)
+			return n.serveRare(ctx, from, request)
+		}
+	}
 	n.host, err = parts.Host(engine.HostConfig{
 		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
 		OnChange: func(i engine.Info) { n.reconciler.MemberChanged(i) }, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,

@@ -38,6 +38,8 @@ type Node struct {
 	Admin func(http.Handler)
 	// Poster is optional. It wraps what carries the requests between groups.
 	Poster func(courier.Poster) courier.Poster
+	// AsksItself is optional. It is called before the node serves a request of its own, which passes no network, and may delay it.
+	AsksItself func(ctx context.Context, request []byte)
 }
 
 // Or returns the parts of n, and the defaults for those that it lacks. n may be nil.

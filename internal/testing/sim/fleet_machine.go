@@ -145,7 +145,8 @@ func (m *machine) parts(p *process) deps.Node {
 	f, n := m.f, m.node
 	return deps.Node{
 		Exec: p, Rand: f.random.IntN, ID: f.draw,
-		Poster: func(real courier.Poster) courier.Poster { return f.poster(p, real) },
+		Poster:     func(real courier.Poster) courier.Poster { return f.poster(p, real) },
+		AsksItself: func(ctx context.Context, request []byte) { f.delayRead(ctx, p, request) },
 		Storage: func() (store.Store, *wal.Log, error) {
 			kept := &fleetStorage{n.disk.store, m}
 			log, err := n.openLog(kept)

@@ -12,6 +12,7 @@ import (
 	fleetview "github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -119,7 +120,10 @@ func (s *modeled) anywhere(do func(ctx context.Context, p *process, api *fleet.N
 }
 
 // operate does several things at about the same time, and waits for them.
-func (s *modeled) operate(all ...func(context.Context, *fleet.Node)) {
+func (s *modeled) operate(all ...func(context.Context, *fleet.Node)) { s.launch(all...)() }
+
+// launch begins what operate does.
+func (s *modeled) launch(all ...func(context.Context, *fleet.Node)) (wait func()) {
 	left := len(all)
 	for _, do := range all {
 		s.after(time.Duration(s.about(time.Duration(len(all)-1)*(s.plan.latency+s.plan.sync+3*s.net.delay))), func() {
@@ -130,8 +134,10 @@ func (s *modeled) operate(all ...func(context.Context, *fleet.Node)) {
 			}, func() { left-- })
 		})
 	}
-	if left > 0 && !s.runUntil(s.now+int64(2*time.Minute), func() bool { return left == 0 }) {
-		s.unhealed("%d calls do not return", left)
+	return func() {
+		if left > 0 && !s.runUntil(s.now+int64(2*time.Minute), func() bool { return left == 0 }) {
+			s.unhealed("%d calls do not return", left)
+		}
 	}
 }
 
@@ -220,12 +226,21 @@ func (s *modeled) Deploy(upgraded int) {
 func (s *modeled) Restore(jobs []model.Job, lost func()) {
 	var file bytes.Buffer
 	whole := false
-	s.net.delay = pick(s.random, 0, 20*time.Millisecond, 20*time.Millisecond) // so that the groups are read at different times
-	defer func() { s.net.delay = 0 }()
-	s.operate(append(throughPorts(jobs), func(ctx context.Context, api *fleet.Node) {
+	s.net.delay = pick(s.random, 0, 20*time.Millisecond, 20*time.Millisecond)
+	s.readDelay = pick(s.random, 0, time.Second, time.Second, time.Second)
+	defer func() { s.net.delay, s.readDelay = 0, 0 }()
+	backUp := func(ctx context.Context, api *fleet.Node) {
 		made, err := api.Backup(ctx, &file, fleetview.BackupOptions{})
 		whole = err == nil && len(made.Missing) == 0
-	})...)
+	}
+	if s.chance(40) {
+		s.operate(append(throughPorts(jobs), backUp)...)
+	} else { // the calls come between the reads, which begin when the head of the file is written
+		wait := s.launch(backUp)
+		s.runUntil(s.now+int64(5*time.Second), func() bool { return file.Len() > 0 })
+		s.Do(jobs...)
+		wait()
+	}
 	if !whole || s.failure != nil {
 		return
 	}
@@ -243,5 +258,12 @@ func (s *modeled) Restore(jobs []model.Job, lost func()) {
 	s.background = background
 	for i := range background {
 		s.keepRunning(i)
+	}
+}
+
+// delayRead lets a backup read half of the groups late, as if they had to wait for many others.
+func (f *fleetRun) delayRead(ctx context.Context, p *process, request []byte) {
+	if f.readDelay > 0 && request[0] == byte(rpc.OpReadState) && f.chance(50) {
+		_ = exec.Sleep(ctx, p, f.readDelay) // if ctx ends, the read says so
 	}
 }

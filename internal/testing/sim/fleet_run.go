@@ -33,7 +33,8 @@ type fleetRun struct {
 
 	program   func(*node) []group.Type // in place of the run's own types, see Model
 	couriers  couriers
-	twoBuilds bool // of that program have run
+	readDelay time.Duration // see delayRead
+	twoBuilds bool          // of that program have run
 }
 
 // name is a name of groups.
