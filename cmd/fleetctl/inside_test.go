@@ -158,6 +158,7 @@ func TestGroupStateInAFleet(t *testing.T) {
 	f.must(err)
 	f.expect("group state bob --addr "+stranger, exitNotFound, "", "no such group")
 	f.expect("group state bob", exitNotFound, "", "no such group")
+	f.expect("help group stat", exitUsage, "", "do you mean state")
 	f.expect("group state catalog", exitUsage, "", "fleetctl status")
 
 	f.must(f.host.AddConsensusGroup(ctx, "raw", 1, blobs, fleet.WithInitialState([]byte{1, 2, 3})))

@@ -112,6 +112,14 @@ func newRoot(a *app) *cobra.Command {
 		parent("gossip", "Gossip, as the asked node sees it", newGossipMembers(a)),
 		parent("log", "Read the log in the data folder of a stopped node", newLogInspect(a), newLogVerify(a)),
 	)
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"})
+	help.Args = func(_ *cobra.Command, topic []string) error {
+		if cmd, rest, _ := root.Find(topic); cmd.HasSubCommands() {
+			return noSuchCommand(cmd, rest)
+		}
+		return nil
+	}
 	return root
 }
 
