@@ -22,7 +22,7 @@ type coldResult struct {
 	Active int `json:"active"` // groups in use when a process is killed
 	totals
 	Rounds    int     `json:"rounds"`                       // totals are of the median one
-	Baseline  float64 `json:"baseline_ops_per_s,omitempty"` // of write with 48 groups, right after that round
+	Baseline  float64 `json:"baseline_ops_per_s,omitempty"` // of write with 48 groups, when the fleet is quiet after that round
 	BegunPerS float64 `json:"begun_per_s"`
 	Heap      []int64 `json:"heap_mb"`      // live, of each process after the commands
 	Peak      []int64 `json:"peak_anon_mb"` // of each process, without mapped files
@@ -54,7 +54,7 @@ func newColdCommand() *cobra.Command {
 			if r.Rounds < 1 || r.Rounds > 99 {
 				return fmt.Errorf("--rounds %d: give 1 to 99", r.Rounds)
 			}
-			ctx, cancel := r.bounded(cmd.Context(), time.Duration(r.Rounds)*(m.Warmup+m.Duration+time.Minute))
+			ctx, cancel := r.bounded(cmd.Context(), time.Duration(r.Rounds)*(m.Warmup+m.Duration+2*time.Minute))
 			defer cancel()
 			if err := r.measure(ctx, m, baseline, cmd.ErrOrStderr()); err != nil {
 				return err
@@ -70,7 +70,7 @@ func newColdCommand() *cobra.Command {
 	f.IntVar(&r.Active, "active", 1000, "how many groups are in use when a process is killed")
 	f.Int64Var(&r.ProcessMB, "memory", 1024, "MiB that each process may use")
 	f.Int64Var(&r.MembersMB, "member-memory", 0, "MiB of that for members (default: a quarter)")
-	f.BoolVar(&baseline, "baseline", true, "after each round, measure commands to 48 groups in another fleet, for comparison")
+	f.BoolVar(&baseline, "baseline", true, "when the fleet is quiet after a round, measure commands to 48 groups in another fleet, for comparison")
 	f.IntVar(&r.Rounds, "rounds", 1, "how often commands are measured; the median is shown")
 	return c
 }
@@ -135,6 +135,9 @@ func (r *coldResult) drive(ctx context.Context, c *children, m Measured, baselin
 		}
 		if !baseline {
 			continue
+		}
+		if err := c.awaitQuiet(ctx, time.Minute); err != nil { // it still writes snapshots back
+			return err
 		}
 		o := options{Processes: r.Processes, Groups: 48, Used: 48, Dir: r.Dir}
 		few, err := measureLoad(ctx, &o, load{Kind: "write", Clients: 256, Payload: 16, Target: "random", Type: "raw"}, Measured{Warmup: 3 * time.Second, Duration: 5 * time.Second}, io.Discard)

@@ -69,17 +69,11 @@ func measureIdle(ctx context.Context, o *options, length, settle time.Duration, 
 	if r.AddedPerS, r.UsedPerS, err = c.addGroups(ctx, o, tallyType); err != nil {
 		return r, err
 	}
-	for began := time.Now(); ; {
-		cores, _, err := c.cores(ctx, 2*time.Second, Profiles{})
-		if err != nil {
-			return r, err
-		}
-		used := total(cores)
-		c.say("%.2f cores after %s", used, time.Since(began).Round(time.Second))
-		if r.QuietAfterS = time.Since(began).Seconds(); used < quietCores || time.Since(began) > settle {
-			break
-		}
+	began := time.Now()
+	if err := c.awaitQuiet(ctx, settle); err != nil {
+		return r, err
 	}
+	r.QuietAfterS = time.Since(began).Seconds()
 	var last []Usage
 	if r.CoresEach, last, err = c.cores(ctx, length, o.Profiles); err != nil {
 		return r, err
@@ -91,6 +85,20 @@ func measureIdle(ctx context.Context, o *options, length, settle time.Duration, 
 	r.BytesAMember = r.RSS << 20 / int64(o.Groups*min(3, o.Processes))
 	r.Disk = diskUse(c.dir) >> 20
 	return r, nil
+}
+
+// awaitQuiet returns when the processes use next to no CPU, or after the limit.
+func (c *children) awaitQuiet(ctx context.Context, limit time.Duration) error {
+	for began := time.Now(); ; {
+		cores, _, err := c.cores(ctx, 2*time.Second, Profiles{})
+		if err != nil {
+			return err
+		}
+		c.say("%.2f cores after %s", total(cores), time.Since(began).Round(time.Second))
+		if total(cores) < quietCores || time.Since(began) > limit {
+			return nil
+		}
+	}
 }
 
 // cores measures how many cores each process uses. It also returns the total usage of each process.

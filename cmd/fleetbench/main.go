@@ -15,6 +15,8 @@
 //	fleetbench neighbors  what quiet groups notice of one that is hot, slow, large or without a leader
 //	fleetbench placement  how evenly groups are placed and how much moves, without processes
 //	fleetbench churn      what clients notice while nodes join, drain, die and return, and how soon the fleet is balanced
+//	fleetbench postgres   the rates of three PostgreSQL processes on the same machine
+//	fleetbench report     runs the commands of docs/performance.md, and writes their figures into it
 //
 // It measures what users get: commands go through sessions, so that each is applied
 // exactly once, reads are linearizable, and settings are the defaults.
@@ -59,7 +61,7 @@ func newRoot() *cobra.Command {
 		newLoadCommand("write", "Measure commands"),
 		newLoadCommand("read", "Measure linearizable queries"),
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
-		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(),
+		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newPostgresCommand(), newReportCommand(),
 	)
 	return root
 }

@@ -52,7 +52,7 @@ func newNeighborsCommand() *cobra.Command {
 		Long: "neighbors offers commands at a fixed rate to quiet groups, over HTTP and through package client. Their latency counts from when they were due.\n" +
 			"Beside them, another process calls one group as fast as it can: 1000 callers over HTTP and 10000 through a client. The commands of the\n" +
 			"slow neighbor take 50 ms. The large one has 100 and 100 callers with commands of 1 MiB, and 50 whose bodies of 8 MiB are refused.\n" +
-			"For the leaderless one, the process with its only member is killed.",
+			"For the leaderless one, the process with its only member is killed. Profiles get the name of the neighbor behind theirs.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := r.validate(3); err != nil {
 				return err

@@ -30,8 +30,12 @@ func (o *options) flags(c *cobra.Command, groups int) {
 }
 
 func (o *options) fleetFlags(c *cobra.Command) {
+	c.Flags().IntVar(&o.Processes, "processes", 3, "processes, each in a zone of its own")
+	o.runFlags(c)
+}
+
+func (o *options) runFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.IntVar(&o.Processes, "processes", 3, "processes, each in a zone of its own")
 	f.StringVar(&o.Dir, "dir", "", "where the processes' data folders are made (default: the system's place for temporary files)")
 	f.DurationVar(&o.Deadline, "deadline", 0, "give up after this time (default: two minutes more than the work should take)")
 	f.BoolVar(&o.JSON, "json", false, "print one JSON object")
