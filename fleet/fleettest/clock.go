@@ -38,6 +38,9 @@ func (f *Fleet) Advance(d time.Duration) {
 			}
 			time.Sleep(5 * time.Millisecond)
 		}
+		if n.runs {
+			n.host.ClockJumped()
+		}
 	}
 }
 

@@ -90,6 +90,9 @@ const (
 	longestNap = 10 * time.Second
 )
 
+// ClockJumped has all members look at their timers now, instead of after longestNap.
+func (h *Host) ClockJumped() { h.eachMember(func(m *member) { m.loop.hasten(m) }) }
+
 // nap returns how long a member can sleep until something is due, 0 if that is now. It is by the group's time, which may be
 // ahead of this node's. Without a leader, the group needs some time to elect one.
 func (m *member) nap() int64 {
