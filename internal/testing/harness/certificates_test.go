@@ -22,6 +22,7 @@ import (
 // Certificates that are valid for only a few seconds are renewed in time, and the fleet continues without a restart.
 // Then they are renewed too late, and the nodes connect again by themselves.
 func TestAFleetOutlivesItsCertificates(t *testing.T) {
+	t.Parallel()
 	const valid = 10 * time.Second
 	ctx := within(t, 3*time.Minute)
 	ca := authority{certificates.NewAuthority(time.Now().AddDate(1, 0, 0))}

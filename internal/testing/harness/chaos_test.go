@@ -15,9 +15,8 @@ import (
 // TestHazard47_RandomFaultsWhileMembersMove kills, freezes, stops, wipes and drains nodes in random order, while
 // members move and clients write. RAFTFLEET_SEED chooses the order, and RAFTFLEET_STEPS sets the number of steps.
 func TestHazard47_RandomFaultsWhileMembersMove(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 9*time.Minute)
-	steps := number(t, "RAFTFLEET_STEPS", 25)
-	t.Logf("RAFTFLEET_STEPS=%d", steps)
 	random := seed.Rand(t)
 	f, l := loaded(t, localfleet.Config{Nodes: 5, Zones: 3, PurgeAfter: 3 * time.Second, Flags: []string{"--log-level", "debug"}}, 20)
 	client := func() *localfleet.Node { nodes := f.Running(); return nodes[random.IntN(len(nodes))] }
@@ -65,9 +64,13 @@ func TestHazard47_RandomFaultsWhileMembersMove(t *testing.T) {
 			undrain(t, ctx, n)
 		}},
 	}
+	steps := number(t, "RAFTFLEET_STEPS", int64(orMore(len(faults), 25)))
+	t.Logf("RAFTFLEET_STEPS=%d", steps)
+	order := random.Perm(len(faults)) // the first steps have each fault once
 	for i := range steps {
+		order = append(order, random.IntN(len(faults)))
 		nodes := f.Nodes()
-		n, fault := nodes[random.IntN(len(nodes))], faults[random.IntN(len(faults))]
+		n, fault := nodes[random.IntN(len(nodes))], faults[order[i]]
 		what := fmt.Sprintf("step %d, %s: %s", i+1, n.Name, fault.name)
 		t.Log(time.Now().Format("15:04:05.000"), what)
 		fault.do(n)

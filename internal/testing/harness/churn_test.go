@@ -12,9 +12,11 @@ import (
 
 // Nodes join, are drained, are killed and return, one after the other: see Churn.
 func TestNodesComeAndGoWhileClientsWrite(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 5*time.Minute)
 	f := New(t, localfleet.Config{Nodes: 6, Zones: 3, PurgeAfter: 2 * time.Second, Flags: []string{"--stabilization-window", "200ms"}})
-	r, err := Churn(ctx, f, ChurnConfig{Groups: 30, Every: 200 * time.Millisecond, Seed: 1, Pause: 200 * time.Millisecond, Progress: func(line string) { t.Log(line) }})
+	every := orMore(400*time.Millisecond, 200*time.Millisecond)
+	r, err := Churn(ctx, f, ChurnConfig{Groups: 30, Every: every, Seed: 1, Pause: 200 * time.Millisecond, Progress: func(line string) { t.Log(line) }})
 	for _, p := range r.Phases {
 		t.Logf("%-10s %5.1f s, %.0f writes/s, longest gap %.2f s (%s), %d members moved of at least %d, members %.2f, leaders %.2f of the average; %d retried, %d unknown",
 			p.Name, p.Seconds, p.Goodput, p.Gap, p.GapGroup, p.Moved, p.Least, p.MembersMax, p.LeadersMax, p.Retried, p.Unknown)

@@ -12,6 +12,7 @@ import (
 // A node is frozen for so long that the fleet declares it dead and replaces its members. When it continues, it becomes
 // active again by itself, and it does not answer with old data.
 func TestANodeThatWasGivenUpWhileFrozenComesBack(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f, l := loaded(t, localfleet.Config{Nodes: 4, PurgeAfter: 2 * time.Second}, 8)
 	victim := f.Nodes()[3]

@@ -30,6 +30,7 @@ func met(nodes int) func(view.Status) error {
 // All nodes restart with new addresses, one after the other, and the others must find them. In the end no node has an
 // address from the join list any more.
 func TestNodesWithNewAddressesAreFoundAgain(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f, l := loaded(t, localfleet.Config{Nodes: 3}, 6)
 	for _, n := range f.Nodes() {
@@ -50,6 +51,7 @@ func TestNodesWithNewAddressesAreFoundAgain(t *testing.T) {
 // The first node has no join list. After a restart with new addresses it finds the others by the addresses in its
 // folder.
 func TestAFounderAtNewAddressesFindsItsFleet(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f := New(t, localfleet.Config{Nodes: 3, OneSeed: true})
 	await(t, ctx, f, "all", met(3))
@@ -63,6 +65,7 @@ func TestAFounderAtNewAddressesFindsItsFleet(t *testing.T) {
 // The only node in the join lists is lost. The two others must still find each other after a restart, and new groups
 // get members on both.
 func TestALostSeedKeepsNobodyApart(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f := New(t, localfleet.Config{Nodes: 3, OneSeed: true})
 	nodes := f.Nodes()
@@ -93,6 +96,7 @@ func TestALostSeedKeepsNobodyApart(t *testing.T) {
 // The first node of a fleet loses its data and starts again with the same command, which has no join list. The others
 // try to reach it, so it joins them and does not found a second fleet.
 func TestAWipedFounderFoundsNoSecondFleet(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f := New(t, localfleet.Config{Nodes: 3, OneSeed: true})
 	before := await(t, ctx, f, "all, and a catalog that can do without its founder", met(3), func(s view.Status) error {
@@ -122,6 +126,7 @@ func TestAWipedFounderFoundsNoSecondFleet(t *testing.T) {
 
 // While a fleet restarts, no node may recommend to forget nodes or to recover groups, because that would lose data.
 func TestARestartRaisesNoFalseAlarm(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 6, 3))

@@ -10,24 +10,44 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
-// loaded starts a fleet with groups of three members, and a load on all groups.
+// heavy is a load under which nearly every kill interrupts calls. It takes a whole processor.
+func heavy(groups []string) localfleet.LoadConfig {
+	return localfleet.LoadConfig{Groups: groups, Clients: min(len(groups), 16), Interval: 5 * time.Millisecond}
+}
+
+// paced is a load of at most 100 calls a second, so that several fleets can run at once. With RAFTFLEET_MORE it is heavy.
+func paced(groups []string) localfleet.LoadConfig {
+	if integration.More() {
+		return heavy(groups)
+	}
+	return localfleet.LoadConfig{Groups: groups, Interval: time.Duration(len(groups)) * 10 * time.Millisecond}
+}
+
+// loaded starts a fleet with groups of three members, and a paced load on all groups.
 func loaded(t *testing.T, c localfleet.Config, groups int) (*localfleet.Fleet, *localfleet.Load) {
+	t.Helper()
+	return loadedWith(t, c, groups, paced)
+}
+
+func loadedWith(t *testing.T, c localfleet.Config, groups int, load func([]string) localfleet.LoadConfig) (*localfleet.Fleet, *localfleet.Load) {
 	t.Helper()
 	ctx := within(t, time.Minute)
 	f := New(t, c)
 	must(t, f.AddGroups(ctx, "g", groups, min(3, max(c.Nodes, 1))))
 	await(t, ctx, f, "all groups to be led and at rest", localfleet.Quiet)
-	l := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups(), Clients: min(groups, 16), Interval: 5 * time.Millisecond})
+	l := f.StartLoad(load(f.Groups()))
 	t.Cleanup(l.Halt)
 	progress(t, ctx, l)
 	return f, l
 }
 
 func TestThreeNodesInOneZoneServeAndRestart(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, time.Minute)
-	f, l := loaded(t, localfleet.Config{Nodes: 3}, 9)
+	f, l := loadedWith(t, localfleet.Config{Nodes: 3}, 9, heavy)
 	victim := leaderOf(t, ctx, f, f.Groups()[0])
 	victim.Kill()
 	progress(t, ctx, l)
@@ -38,6 +58,7 @@ func TestThreeNodesInOneZoneServeAndRestart(t *testing.T) {
 }
 
 func TestSixNodesInThreeZonesKeepMembersApart(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, time.Minute)
 	f := New(t, localfleet.Config{Nodes: 6, Zones: 3})
 	must(t, f.AddGroups(ctx, "g", 24, 3))
@@ -63,6 +84,7 @@ func TestSixNodesInThreeZonesKeepMembersApart(t *testing.T) {
 }
 
 func TestTheCatalogsLeaderIsKilled(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, time.Minute)
 	f, l := loaded(t, localfleet.Config{Nodes: 3}, 6)
 	s := await(t, ctx, f, "a leader of the catalog", localfleet.Led)
@@ -76,6 +98,7 @@ func TestTheCatalogsLeaderIsKilled(t *testing.T) {
 }
 
 func TestAZoneIsKilled(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f, l := loaded(t, localfleet.Config{Nodes: 6, Zones: 3}, 24)
 	for _, n := range f.Zone("z2") {
@@ -91,8 +114,9 @@ func TestAZoneIsKilled(t *testing.T) {
 }
 
 func TestAllAreKilledAtOnceAndComeBack(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 90*time.Second)
-	f, l := loaded(t, localfleet.Config{Nodes: 3}, 9)
+	f, l := loadedWith(t, localfleet.Config{Nodes: 3}, 9, heavy)
 	for range 2 {
 		f.KillAll()
 		startTogether(t, f.Nodes())
@@ -113,6 +137,7 @@ func startTogether(t *testing.T, nodes []*localfleet.Node) {
 }
 
 func TestHazard24_ALeaderThatWasFrozenDoesNotLie(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f, l := loaded(t, localfleet.Config{Nodes: 3}, 6)
 	for range 3 {
@@ -135,6 +160,7 @@ func TestHazard24_ALeaderThatWasFrozenDoesNotLie(t *testing.T) {
 }
 
 func TestAWipedNodeComesBackAsAnother(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f, l := loaded(t, localfleet.Config{Nodes: 4, PurgeAfter: 2 * time.Second}, 12)
 	victim := f.Nodes()[1]
@@ -175,6 +201,7 @@ func byID(s view.Status) view.Status {
 }
 
 func TestEveryFaultInTurnAndEachAdditionOnce(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 5*time.Minute)
 	f, l := loaded(t, localfleet.Config{Nodes: 5, Zones: 3}, 20)
 	nodes := f.Nodes()
@@ -185,7 +212,7 @@ func TestEveryFaultInTurnAndEachAdditionOnce(t *testing.T) {
 		await(t, ctx, f, "all groups to be led after: "+what, localfleet.Led)
 		progress(t, ctx, l)
 	}
-	for i, n := range nodes {
+	for i, n := range orMore(nodes[:2], nodes) {
 		step("kill "+n.Name, n.Kill)
 		step("restart "+n.Name, func() { must(t, n.Restart(ctx)) })
 		other := nodes[(i+1)%len(nodes)]
@@ -222,7 +249,7 @@ func TestAnyNodeKilledAtAnyMomentIsMadeUpForSoon(t *testing.T) {
 	must(t, f.AddGroups(ctx, "g", 50, 3))
 	await(t, ctx, f, "all groups at rest", localfleet.Quiet, localfleet.Members(150))
 	// There is one client for each group, so that every group has calls all the time.
-	l := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups(), Interval: 20 * time.Millisecond})
+	l := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups(), Interval: orMore(200*time.Millisecond, 20*time.Millisecond)})
 	t.Cleanup(l.Halt)
 	progress(t, ctx, l)
 	for _, n := range f.Nodes() {
@@ -279,8 +306,9 @@ func TestAFrozenNodeIsMadeUpForSoon(t *testing.T) {
 }
 
 func TestANodeIsKilledWhileAllStart(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
-	f, l := loaded(t, localfleet.Config{Nodes: 3}, 9)
+	f, l := loadedWith(t, localfleet.Config{Nodes: 3}, 9, heavy)
 	f.KillAll()
 	var wg sync.WaitGroup
 	for i, n := range f.Nodes() {

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"flag"
 	"os"
 	"testing"
 	"time"
@@ -13,7 +14,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
+// Three fleets run at a time, or one under heavy load, unless -parallel is given. Tests that bound an outage or forbid an election
+// are not parallel.
 func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", orMore("3", "1")); err != nil {
+		panic(err)
+	}
 	code := m.Run()
 	RemoveBuilt()
 	os.Exit(code)
@@ -27,6 +33,14 @@ func within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
 	return ctx
+}
+
+// orMore returns usual, or more if RAFTFLEET_MORE is set.
+func orMore[T any](usual, more T) T {
+	if integration.More() {
+		return more
+	}
+	return usual
 }
 
 func must(t *testing.T, err error) {

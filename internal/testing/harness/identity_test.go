@@ -78,6 +78,7 @@ func everywhere(t *testing.T, ctx context.Context, nodes []*localfleet.Node, gro
 // Two processes start with copies of the same folder. One of them must be refused and end. No acknowledged write may be
 // lost, even when other nodes are killed afterwards.
 func TestTwoCopiesOfAFolderNeverTakePartTogether(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 1, 3))
@@ -120,6 +121,7 @@ func TestTwoCopiesOfAFolderNeverTakePartTogether(t *testing.T) {
 
 // A node with an old backup of its folder is refused at every start, until its folder is wiped.
 func TestAFolderThatIsSetBackIsRefused(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 1, 3))
@@ -145,6 +147,7 @@ func TestAFolderThatIsSetBackIsRefused(t *testing.T) {
 // After a disaster, the folders of all nodes are restored from backups of different times. The nodes would refuse each
 // other, but they accept the backups with the flag --restored.
 func TestFoldersOfAllNodesAreSetBackTogether(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 3*time.Minute)
 	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 1, 3))

@@ -46,7 +46,7 @@ func TestLargeState(t *testing.T) {
 	for i := range int(l.bytes >> 20) {
 		l.call("fill", fmt.Sprintf(`{"From":%d,"Count":%d,"Size":%d}`, i*rowsInMegabyte, rowsInMegabyte, 1<<20/rowsInMegabyte))
 	}
-	l.load = f.StartLoad(localfleet.LoadConfig{Groups: f.Groups(), Interval: 5 * time.Millisecond})
+	l.load = f.StartLoad(paced(f.Groups()))
 
 	terms := l.terms()
 	l.phase("taking", func() bool {

@@ -16,6 +16,7 @@ import (
 // TestLargeStateIsKeptRestoredAndRecovered moves a state of 50 MB between processes in all the ways that there are: a group is removed and
 // kept, restored, and recovered after two of its three nodes were killed.
 func TestLargeStateIsKeptRestoredAndRecovered(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 4*time.Minute)
 	const size = 50 << 20
 	f := New(t, localfleet.Config{Binary: buildWithTable(t), Nodes: 5})

@@ -23,6 +23,7 @@ func parse(t *testing.T, b []byte) int64 {
 }
 
 func TestANodeThatJoinsGetsItsShare(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f, l := loaded(t, localfleet.Config{Nodes: 3}, 16)
 	_, err := f.Add(ctx, "n4", "z1")
@@ -35,6 +36,7 @@ func TestANodeThatJoinsGetsItsShare(t *testing.T) {
 }
 
 func TestADrainLeavesNothingBehind(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 90*time.Second)
 	f, l := loaded(t, localfleet.Config{Nodes: 4}, 12)
 	leaving := f.Nodes()[3]
@@ -60,6 +62,7 @@ func TestADrainLeavesNothingBehind(t *testing.T) {
 }
 
 func TestSigtermDrainsBeforeTheProcessEnds(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	f, l := loaded(t, localfleet.Config{Nodes: 4, DrainTimeout: 30 * time.Second}, 12)
 	leaving := f.Nodes()[0]
@@ -72,6 +75,7 @@ func TestSigtermDrainsBeforeTheProcessEnds(t *testing.T) {
 }
 
 func TestAWholeFleetIsStoppedTogetherAndStartsAgain(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 90*time.Second)
 	f := New(t, localfleet.Config{Nodes: 3, DrainTimeout: 30 * time.Second})
 	must(t, f.AddGroups(ctx, "g", 6, 3))
@@ -102,6 +106,7 @@ func TestAWholeFleetIsStoppedTogetherAndStartsAgain(t *testing.T) {
 }
 
 func TestTwoFleetsThatMeetStayApart(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	one := New(t, localfleet.Config{Nodes: 2})
 	two := New(t, localfleet.Config{Nodes: 2})
@@ -140,6 +145,7 @@ func TestTwoFleetsThatMeetStayApart(t *testing.T) {
 }
 
 func TestHazard36_ANameIsRemovedAndAddedAgainWhileANodeIsAway(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 90*time.Second)
 	f := New(t, localfleet.Config{Nodes: 3})
 	must(t, f.AddGroups(ctx, "g", 3, 3))

@@ -17,6 +17,7 @@ import (
 // The catalog's leader is killed with SIGKILL at each step of a move. The move must still be finished or canceled.
 // Until then the group always has at least three voters and at most five members. No acknowledged write is lost.
 func TestKillOfTheCatalogsLeaderAtEachStepOfAMove(t *testing.T) {
+	t.Parallel()
 	for _, step := range []struct {
 		name       string
 		kind, text string // of the event at which it is killed

@@ -15,6 +15,7 @@ import (
 // Three of five nodes are lost for good, and with them the majority of the catalog's voters. An operator does what docs/lost-nodes.md
 // says. Later one of the lost nodes returns with its data.
 func TestThreeOfFiveNodesAreLostForGood(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 3*time.Minute)
 	f := New(t, localfleet.Config{Nodes: 5})
 	must(t, f.AddGroups(ctx, "g", 12, 3))

@@ -5,15 +5,21 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/localfleet"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/releases"
 )
 
 // A fleet under load is upgraded node by node from the real program of each release to today's. Before the last node is upgraded,
 // one goes back. Every acknowledged command is applied once.
 func TestUpgradeFromEachRelease(t *testing.T) {
+	t.Parallel()
 	today := Binary(t)
-	for _, r := range releases.All(t) {
+	all := releases.All(t)
+	for i, r := range all {
 		t.Run(r.Name, func(t *testing.T) {
+			if i < len(all)-1 {
+				integration.OnlyMore(t) // a running fleet must work only with the last release
+			}
 			old := r.Build(t, "./cmd/fleetd")
 			ctx := within(t, 5*time.Minute)
 			f, l := loaded(t, localfleet.Config{Binary: old, Nodes: 4}, 6)
@@ -37,7 +43,7 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 
 			// Both programs add groups, and host those that the other one has added.
 			must(t, f.AddGroups(ctx, "mixed", len(nodes), 3))
-			mixed := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups()[6:], Interval: 5 * time.Millisecond})
+			mixed := f.StartLoad(paced(f.Groups()[6:]))
 			t.Cleanup(mixed.Halt)
 			loads = append(loads, mixed)
 

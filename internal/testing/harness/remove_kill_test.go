@@ -12,6 +12,7 @@ import (
 // The node that removes a group is killed during the removal, a little later each time. Either another node finishes
 // the removal, or the group continues. No group may remain that accepts no commands.
 func TestKillOfTheNodeThatRemovesAGroup(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 5*time.Minute)
 	f := New(t, localfleet.Config{Nodes: 4, Zones: 4})
 	const groups = 12

@@ -31,10 +31,11 @@ func smallVolume(t *testing.T, dir string, bytes int) {
 	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 }
 
-// put writes values of 1 KiB to the given number of keys of a kv group, in turn, until the given number of bytes is
-// acknowledged. It returns an error if a write is refused.
-func put(ctx context.Context, n *localfleet.Node, group string, keys, bytes int) error {
-	const clients, size = 16, 1 << 10
+// put writes values to the keys of a kv group, in turn, until the given number of bytes is acknowledged. The state grows to
+// stateKiB. It returns an error if a write is refused.
+func put(ctx context.Context, n *localfleet.Node, group string, stateKiB, bytes int) error {
+	clients, size := orMore(8, 16), orMore(8<<10, 1<<10)
+	keys := stateKiB << 10 / size
 	value := strings.Repeat("v", size)
 	errs := make(chan error, clients)
 	var wg sync.WaitGroup
@@ -43,7 +44,7 @@ func put(ctx context.Context, n *localfleet.Node, group string, keys, bytes int)
 			for i := c; i < bytes/size; i += clients {
 				argument := fmt.Sprintf(`{"key":"%d","value":%q}`, i%keys, value)
 				if _, err := n.Client().Call(ctx, admin.Operation{Group: group, Name: "put", Argument: []byte(argument)}, ""); err != nil {
-					errs <- fmt.Errorf("after %d KiB: %w", i, err)
+					errs <- fmt.Errorf("after %d KiB: %w", i*size>>10, err)
 					return
 				}
 			}
@@ -57,6 +58,7 @@ func put(ctx context.Context, n *localfleet.Node, group string, keys, bytes int)
 // A single node on a volume of 64 MB can write without end if its state is small enough. It must take snapshots and
 // shrink its log before the volume is full.
 func TestSmallDiskIsEnoughForASmallState(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 4*time.Minute)
 	dir := t.TempDir()
 	smallVolume(t, dir, 64<<20)
@@ -74,6 +76,7 @@ func TestSmallDiskIsEnoughForASmallState(t *testing.T) {
 // Only the leader's disk is full. The two other nodes take over, and every node reports which disk is full. When there
 // is space again, the fleet recovers.
 func TestLeadershipLeavesAFullDisk(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 3*time.Minute)
 	dir := t.TempDir()
 	full := filepath.Join(dir, "n1")
@@ -81,7 +84,7 @@ func TestLeadershipLeavesAFullDisk(t *testing.T) {
 	f := New(t, localfleet.Config{Nodes: 3, Dir: dir})
 	must(t, f.AddGroups(ctx, "g", 6, 3))
 	await(t, ctx, f, "all groups to be led and at rest", localfleet.Quiet)
-	l := f.StartLoad(localfleet.LoadConfig{Groups: f.Groups(), Clients: 6, Interval: 5 * time.Millisecond})
+	l := f.StartLoad(paced(f.Groups()))
 	t.Cleanup(l.Halt)
 	progress(t, ctx, l)
 

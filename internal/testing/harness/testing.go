@@ -35,8 +35,11 @@ var built struct {
 
 // Build builds fleetd, once per process, and returns its path. RemoveBuilt removes it. If
 // RAFTFLEET_RACE is set, the binary has the race detector, which stops a node that has a
-// data race.
+// data race. Otherwise Build takes the one in the folder RAFTFLEET_PROGRAMS, if that is set.
 func Build() (string, error) {
+	if dir := os.Getenv("RAFTFLEET_PROGRAMS"); dir != "" && os.Getenv("RAFTFLEET_RACE") == "" {
+		return filepath.Join(dir, "fleetd"), nil
+	}
 	built.Lock()
 	defer built.Unlock()
 	if built.dir != "" || built.err != nil {

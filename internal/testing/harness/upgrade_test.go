@@ -68,7 +68,10 @@ func buildNext(t *testing.T) string {
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
 	binary := filepath.Join(dir, "fleetd")
-	out, err := exec.Command("go", "build", "-overlay", filepath.Join(dir, "overlay.json"), "-o", binary, "github.com/raftfleet/raftfleet/cmd/fleetd").CombinedOutput()
+	const module = "github.com/raftfleet/raftfleet"
+	// Most packages are compiled again, which is faster without inlining.
+	out, err := exec.Command("go", "build", "-gcflags="+module+"/...=-l -dwarf=false",
+		"-overlay", filepath.Join(dir, "overlay.json"), "-o", binary, module+"/cmd/fleetd").CombinedOutput()
 	if err != nil {
 		t.Fatalf("build the next release: %v\n%s", err, out)
 	}
@@ -78,6 +81,7 @@ func buildNext(t *testing.T) string {
 // A fleet under load is upgraded node by node to a release with another protocol and other rules. Until the last node is upgraded,
 // any node can go back, also those whose groups have no member on an old node. After that, the old program refuses to run.
 func TestHazard67_AnUpgradeCanBeTakenBack(t *testing.T) {
+	t.Parallel()
 	old := Binary(t)
 	release := buildNext(t)
 	ctx := within(t, 2*time.Minute)
