@@ -3,6 +3,7 @@ package browser
 import (
 	"fmt"
 	"net/url"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -19,6 +20,9 @@ import (
 // fleetd builds the program of the nodes, which belongs to another module.
 func fleetd(t *testing.T) string {
 	t.Helper()
+	if dir := os.Getenv("RAFTFLEET_PROGRAMS"); dir != "" {
+		return filepath.Join(dir, "fleetd")
+	}
 	binary := filepath.Join(t.TempDir(), "fleetd")
 	if out, err := exec.Command("go", "build", "-C", "../../..", "-o", binary, "./cmd/fleetd").CombinedOutput(); err != nil {
 		t.Fatalf("build fleetd: %v\n%s", err, out)

@@ -2,9 +2,14 @@ package documents
 
 import (
 	"fmt"
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -56,8 +61,11 @@ var (
 	module   = map[string]string{"fleet": "", "group": "", "kv": "group/", "lock": "group/", "grouptest": "group/", "fleettest": "fleet/", "migrate": "fleet/", "client": "fleet/"}
 )
 
-// The Go code of the documents compiles.
+// The Go code of the documents compiles. The type checker shows that in far less time than the compiler.
 func TestGoCode(t *testing.T) {
+	t.Parallel()
+	files := token.NewFileSet()
+	checker := types.Config{Importer: compiled(files)}
 	for path, text := range Read(t, root) {
 		name := strings.TrimPrefix(path, root+"/")
 		blocks := goCode.FindAllStringSubmatch(text, -1)
@@ -65,7 +73,6 @@ func TestGoCode(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			rest, known := leftOut[name]
 			if !known {
 				t.Fatal("add the document to leftOut")
@@ -94,15 +101,26 @@ func TestGoCode(t *testing.T) {
 					head += line
 				}
 			}
-			file := filepath.Join(t.TempDir(), "code.go")
-			if err := os.WriteFile(file, []byte(head+code), 0o600); err != nil {
+			file, err := parser.ParseFile(files, "code.go", head+code, 0)
+			if err != nil {
 				t.Fatal(err)
 			}
-			cmd := exec.Command("go", "build", "-o", os.DevNull, file)
-			cmd.Dir = root
-			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Errorf("%v:\n%s", err, out)
+			if _, err := checker.Check("code", files, []*ast.File{file}, nil); err != nil {
+				t.Error(err)
 			}
 		})
 	}
+}
+
+// compiled returns an importer that reads packages from the build cache.
+func compiled(files *token.FileSet) types.Importer {
+	return importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) {
+		cmd := exec.Command("go", "list", "-export", "-f", "{{.Export}}", path)
+		cmd.Stderr = os.Stderr
+		out, err := cmd.Output()
+		if err != nil {
+			return nil, err
+		}
+		return os.Open(strings.TrimSpace(string(out)))
+	})
 }

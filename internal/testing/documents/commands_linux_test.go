@@ -201,9 +201,12 @@ func TestEveryCommand(t *testing.T) {
 			skipped[c] = false
 		}
 	}
-	bin := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", bin, root+"/cmd/fleetd", root+"/cmd/fleetctl").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	bin := os.Getenv("RAFTFLEET_PROGRAMS")
+	if bin == "" {
+		bin = t.TempDir()
+		if out, err := exec.Command("go", "build", "-o", bin, root+"/cmd/fleetd", root+"/cmd/fleetctl").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
 	}
 	for name, pages := range machines {
 		script := "export PATH=" + bin + ":$PATH HOME=/root\n" + functions
