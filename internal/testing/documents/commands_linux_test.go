@@ -231,7 +231,7 @@ func TestEveryCommand(t *testing.T) {
 					continue
 				}
 				at := fmt.Sprintf("%s:%d", p.path, line.Number)
-				script += fmt.Sprintf("cat <<'END'\n\n%s: %s\nEND\n", at, command)
+				script += fmt.Sprintf("printf '\\n%%d s: ' $SECONDS; cat <<'END'\n%s: %s\nEND\n", at, command)
 				if endless.MatchString(command) {
 					script += fmt.Sprintf("out=$(mktemp); %s > $out 2>&1 &\nuntil [ -s $out ] || ! kill -0 $!; do sleep 0.05; done; cat $out; kill -0 $!\n", command)
 				} else {
@@ -245,6 +245,8 @@ func TestEveryCommand(t *testing.T) {
 			t.Parallel()
 			if out := onMachine(t, script); strings.Contains(out, "FAILED ") || strings.Contains(out, `{"error":`) {
 				t.Errorf("%s", out)
+			} else {
+				t.Log(out)
 			}
 		})
 	}
