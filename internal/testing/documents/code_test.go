@@ -65,7 +65,7 @@ var (
 func TestGoCode(t *testing.T) {
 	t.Parallel()
 	files := token.NewFileSet()
-	checker := types.Config{Importer: compiled(files)}
+	checker := types.Config{Importer: compiled(t, files)}
 	for path, text := range Read(t, root) {
 		name := strings.TrimPrefix(path, root+"/")
 		blocks := goCode.FindAllStringSubmatch(text, -1)
@@ -112,15 +112,22 @@ func TestGoCode(t *testing.T) {
 	}
 }
 
-// compiled returns an importer that reads packages from the build cache.
-func compiled(files *token.FileSet) types.Importer {
-	return importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) {
-		cmd := exec.Command("go", "list", "-export", "-f", "{{.Export}}", path)
-		cmd.Stderr = os.Stderr
-		out, err := cmd.Output()
-		if err != nil {
-			return nil, err
-		}
-		return os.Open(strings.TrimSpace(string(out)))
-	})
+// compiled returns an importer that reads the packages of module, and all that they import, from the build cache.
+func compiled(t *testing.T, files *token.FileSet) types.Importer {
+	t.Helper()
+	cmd := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "testing")
+	for name, folder := range module {
+		cmd.Args = append(cmd.Args, "./"+folder+name)
+	}
+	cmd.Dir, cmd.Stderr = root, t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	exports := make(map[string]string)
+	for line := range strings.Lines(string(out)) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		exports[path] = file
+	}
+	return importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
 }
