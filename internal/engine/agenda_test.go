@@ -120,7 +120,7 @@ func TestHazard211_Release2WouldLoadAMemberWithATimer(t *testing.T) {
 	c.awaitUnloaded(g1, 1)
 	_, u := c.host(1).find(g1)
 	r, err := c.host(1).recordOf(g1, u)
-	s, _, _ := c.nodes[1].store.SnapshotInfo(store.Key{Group: g1, Member: u.Member()})
+	s, _, _ := c.nodes[1].store.SnapshotInfo(store.Key{Group: g1, Member: u.Common.Member})
 	if err != nil || s.Index != u.Index || s.Idle || s.Due != (store.Due{}) || r.Idle >= u.Index {
 		t.Errorf("snapshot %+v, record %+v, %v", s, r, err)
 	}

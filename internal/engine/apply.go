@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
@@ -23,22 +24,25 @@ func (m *member) enqueueCommitted(entries []consensus.Entry) {
 // applyEvents is a member as the applier.Events of its applier. Its methods do not run on the event loop, so they pass their news to it.
 type applyEvents member
 
-func (e *applyEvents) Applied(index uint64) { e.loop.applied((*member)(e), index) }
-func (e *applyEvents) Failed(reason error)  { e.loop.call(func() { (*member)(e).fail(reason) }) }
-func (e *applyEvents) SettingsChanged()     { e.loop.call((*member)(e).adoptSettings) }
-func (e *applyEvents) Failure() error       { return e.info.Load().Failed }
+func (e *applyEvents) Applied(index uint64) {
+	_ = e.loop.post(0, func(in *inbox) { in.applied = append(in.applied, reached{(*member)(e), index}) })
+}
+
+func (e *applyEvents) Failed(reason error) { e.loop.call(func() { (*member)(e).fail(reason) }) }
+func (e *applyEvents) SettingsChanged()    { e.loop.call((*member)(e).adoptSettings) }
+func (e *applyEvents) Failure() error      { return e.info.Load().Failed }
 
 func (e *applyEvents) LifeChanged() {
 	e.loop.call(func() { e.applier.AdoptLife((*member)(e).running()) })
 }
 
 func (e *applyEvents) Summed(index, sum uint64) {
-	c := audit.Checksum{Member: consensus.MemberID(e.spec.Member), Index: index, Program: e.host.program, Sum: sum}
+	c := audit.Checksum{Member: consensus.MemberID(e.spec.Member), Index: index, Program: e.host.config.Program, Sum: sum}
 	e.loop.call(func() { (*member)(e).sendChecksum(c) })
 }
 
 func (e *applyEvents) Saved(meta consensus.SnapshotMeta) {
-	e.loop.call(func() { (*member)(e).snapshotSaved(meta) })
+	(*member)(e).whileRunning(func() { (*member)(e).snapshotSaved(meta) })
 }
 
 func (e *applyEvents) Encoded(err error) {
@@ -48,16 +52,12 @@ func (e *applyEvents) Encoded(err error) {
 	} else if m.info.Load().Unsaved == "" {
 		return
 	}
-	m.loop.call(func() {
-		if m.running() && m.unsaved != why {
+	m.whileRunning(func() {
+		if m.unsaved != why {
 			m.unsaved = why
 			m.publish()
 		}
 	})
-}
-
-func (e *applyEvents) EffectDone(number uint64, done func(error)) {
-	e.host.propose(e.spec.Group, rsm.Item{Kind: rsm.ItemEffectDone, Body: appendUint64(nil, number)}, func(_ []byte, err error) { done(err) })
 }
 
 // ExplainQuery marks the error if another voter may answer the query.
@@ -68,16 +68,17 @@ func (e *applyEvents) ExplainQuery(s *rsm.State, q []byte, err error) error {
 	return err
 }
 
-func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark, early bool) {
+func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark, offer applier.Deferrer) {
 	m, info := (*member)(e), e.info.Load()
 	asleep := info.Asleep && !info.awaitsTurn && !m.recallsBehind() // else the next start must look whether all members have everything
 	asleep = asleep && m.host.ctx.Err() == nil                      // a member that is in memory at Close is loaded by the next start, as without this snapshot
 	if asleep && m.unloadAfter() > 0 && !m.applier.HasEffects() {
 		mark = m.markAt(index)
 	}
-	return mark, m.stay.early.Load()
-}
-
-func (e *applyEvents) Defer(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote, then func(taken bool)) bool {
-	return s.Size <= residency.MaxDeferredBytes && e.loop.call(func() { then((*member)(e).leaveBefore(s, meta, voted)) })
+	if !m.stay.early.Load() {
+		return mark, nil
+	}
+	return mark, func(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote, then func(taken bool)) bool {
+		return s.Size <= residency.MaxDeferredBytes && m.loop.call(func() { then(m.leaveBefore(s, meta, voted)) })
+	}
 }

@@ -10,7 +10,7 @@ const reusedBytes = 4 << 10
 
 // newEntry returns memory for an entry of a leader.
 func (h *Host) newEntry(size int) ([]byte, *buffer.Buffer) {
-	if size < reusedBytes && !h.manual { // the simulator has only small entries
+	if size < reusedBytes && !h.config.Manual { // the simulator has only small entries
 		return make([]byte, 0, size), nil
 	}
 	memory := buffer.New(size)

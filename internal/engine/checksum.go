@@ -28,7 +28,7 @@ func (m *member) beginAudit() {
 // wantsChecksum reports whether it is time to compare the members. idle says that the group has been idle for idleBeforeChecksum.
 func (m *member) wantsChecksum(idle bool) bool {
 	u, a := m.audit, &m.applier
-	if !a.Comparable() || u == nil || len(m.routes.peers) == 0 || m.host.program == 0 || a.Sealed() != 0 {
+	if !a.Comparable() || u == nil || len(m.routes.peers) == 0 || m.host.config.Program == 0 || a.Sealed() != 0 {
 		return false
 	}
 	return u.Due(idle && !m.sleepsEarly(), m.appliedAt, a.SnapshotSize(), m.loop.now) && m.host.takesEntries(m.spec.Group)
@@ -71,7 +71,7 @@ func (m *member) sendChecksumMessage(to consensus.MemberID, stop bool, c audit.C
 	if node == 0 {
 		return
 	}
-	_ = m.host.transport.Send(node, func(b []byte) []byte {
+	_ = m.host.config.Transport.Send(node, func(b []byte) []byte {
 		return audit.AppendMessage(appendUint64(b, uint64(m.spec.Group)), to, stop, c)
 	})
 }

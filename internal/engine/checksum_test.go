@@ -155,7 +155,7 @@ func TestQueriesDoNotWaitForAChecksum(t *testing.T) {
 	c.add(g1, "slow", quick, 1)
 	c.leader(g1)
 	done := make(chan error, 1)
-	c.host(1).propose(g1, rsm.Item{Kind: rsm.ItemChecksum, Body: number(0)}, func(_ []byte, err error) { done <- err })
+	c.host(1).propose(g1, rsm.Item{Kind: rsm.ItemChecksum, Body: number(0)}, func(err error) { done <- err })
 	<-writing
 	read := false
 	if c.host(1).member(g1).applier.TryRead(func(*rsm.State) { read = true }); !read {

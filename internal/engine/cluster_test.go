@@ -151,8 +151,8 @@ func (h *Host) checkRoster(t *testing.T) {
 	h.roster.mu.Lock()
 	defer h.roster.mu.Unlock()
 	active, leaders := 0, 0
-	for g, m := range v.Members() {
-		info := m.info.Load()
+	for _, m := range v.Loaded() {
+		g, info := m.spec.Group, m.info.Load()
 		if info.Role == consensus.Leader && !info.Ended() && !g.IsCatalog() {
 			leaders++
 		}

@@ -37,11 +37,10 @@ func markedError(why string) error {
 func (m *member) failForGood(why string) {
 	m.disk.SetDiffers(why)
 	m.fail(markedError(why))
-	m.host.snapshotWorkers.Push(func() bool {
+	m.host.snapshotWorkers.Push(func() {
 		if err := m.saveRecord(); err != nil && !errors.Is(err, durable.ErrDestroyed) {
 			m.host.log.Error("it was not saved that a member is damaged: it will start again with the node", "group", m.spec.Name, "error", err)
 		}
-		return false
 	})
 }
 
@@ -100,7 +99,7 @@ func (h *Host) trustIn(spec *Spec) Trust {
 // before Resume.
 func (h *Host) MarkSetBack(x *exec.Scope, all bool) (int, error) {
 	return h.disk.RewriteRecords(x, func(r *durable.Record) bool {
-		if _, logged := h.wal.Load(wal.Member{Group: uint64(r.Group), ID: uint64(r.Member)}); r.Differs != nil || logged && !all {
+		if _, logged := h.wal.Load(durable.LogKey(r.Key())); r.Differs != nil || logged && !all {
 			return false
 		}
 		r.Differs = &setBackMark

@@ -11,14 +11,14 @@ func (h *Host) relieveDisk() {
 	if h.wal.Tight() {
 		h.shrinkLog()
 	} else {
-		h.freeing.clear()
+		h.freeing.Clear()
 	}
 }
 
 // shrinkLog makes the members with the most log, and those that freed space, compact it long before their next snapshot would be due. Those that
 // were unloaded with a part of their log are loaded for it, a few at a time.
 func (h *Host) shrinkLog() {
-	for _, k := range append(h.wal.Heaviest(), h.freeing.unsaved(h.wal)...) {
+	for _, k := range append(h.wal.Heaviest(), h.freeingMembers()...) {
 		g := ident.GroupID(k.Group)
 		m, u := h.find(g)
 		if m != nil && m.walKey() == k {
@@ -59,8 +59,8 @@ func (h *Host) diskFailed(err error) {
 	h.log.Error("the disk failed: this node stops answering", "error", err)
 	h.background(func(context.Context) {
 		h.eachMember(func(m *member) { m.fail(err) })
-		if h.onDiskFailure != nil {
-			h.onDiskFailure(err)
+		if h.config.OnDiskFailure != nil {
+			h.config.OnDiskFailure(err)
 		}
 	})
 }

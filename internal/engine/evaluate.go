@@ -70,22 +70,23 @@ func (m *member) evaluate() bool {
 	m.applier.Do(func(w *applier.Worker) {
 		m.guardShape(w.State())
 		done, err := w.Evaluate(rules, now, e.items)
-		if offers := m.offersFor(w.State(), e.items, done, err); offers != nil {
-			m.loop.call(func() { m.passOn(e, offers) })
-			return
-		}
-		m.loop.call(func() { m.evaluated(e, done, err) })
+		offers := m.offersFor(w.State(), e.items, done, err)
+		m.loop.call(func() { m.evaluated(e, done, offers, err) })
 	})
 	return true
 }
 
 // evaluated proposes the results of an evaluation.
-func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, err error) {
+func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, offers map[int]*offer, err error) {
 	if m.evaluation != e {
 		return // its commands were refused meanwhile
 	}
 	m.evaluation = nil
 	m.loop.touch(m)
+	if offers != nil {
+		m.passOn(offers)
+		return
+	}
 	if errors.Is(err, rsm.ErrDiffers) {
 		m.fail(err)
 		return
@@ -112,9 +113,8 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, err error) {
 	m.traffic.Add(m.loop.now(), done.Items, 0)
 	n := done.Items
 	if err := m.proposeEntry(done.Entry, nil, done.Timers, m.waiting[:n], done.Runs); err != nil {
-		for ; n < len(m.waiting); n++ { // they must not overtake
-			m.waiting[n].done(nil, err)
-		}
+		refuseAll(m.waiting[n:], err) // they must not overtake
+		n = len(m.waiting)
 	}
 	m.waiting, m.waitingBytes = slices.Delete(m.waiting, 0, n), 0
 	for i := range m.waiting {
@@ -123,8 +123,6 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, err error) {
 }
 
 func (m *member) refuseWaiting(err error) {
-	for i := range m.waiting {
-		m.waiting[i].done(nil, err)
-	}
+	refuseAll(m.waiting, err)
 	m.waiting = nil
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/running"
 )
@@ -75,13 +74,7 @@ func (h *Host) Fence(g ident.GroupID, number uint64) error {
 			m.changed()
 			m.failWaiting(m.notLeader())
 		}
-		if m.fenced = max(m.fenced, number); m.running() {
-			m.publish()
-			return
-		}
-		info := *m.info.Load()
-		info.Fenced = m.fenced
-		m.setInfo(&info)
+		m.setFence(max(m.fenced, number))
 	})
 	if err != nil {
 		return err
@@ -94,25 +87,31 @@ func (h *Host) fence(ctx context.Context, g ident.GroupID, number uint64) (fence
 	if _, err := h.loaded(ctx, g); err != nil {
 		return nil, s, err
 	}
-	s, err = workers.Await(ctx, h.exec, func(done func(UnsafeExport, error)) {
-		refuse := func(err error) { done(UnsafeExport{}, err) }
-		h.onLoop(g, refuse, func(m *member) {
-			switch {
-			case m.core.Role() == consensus.Leader:
-				refuse(fmt.Errorf("group %q is led from here: %w", m.spec.Name, ErrExportRefused))
-			case m.fenced > number:
-				refuse(fmt.Errorf("group %q: another recovery began later: %w", m.spec.Name, ErrExportRefused))
-			case m.core.Installing():
-				refuse(fmt.Errorf("group %q: the member is installing a snapshot: %w", m.spec.Name, ErrExportRefused))
-			default:
-				m.fenced = number
-				m.publish()
-				fenced = m
-				done(UnsafeExport{Leader: m.info.Load().Leader, Index: m.core.Status().Durable}, nil)
-			}
-		})
+	s, err = askMember(ctx, h, g, func(m *member) (none UnsafeExport, _ error) {
+		switch {
+		case m.core.Role() == consensus.Leader:
+			return none, fmt.Errorf("group %q is led from here: %w", m.spec.Name, ErrExportRefused)
+		case m.fenced > number:
+			return none, fmt.Errorf("group %q: another recovery began later: %w", m.spec.Name, ErrExportRefused)
+		case m.core.Installing():
+			return none, fmt.Errorf("group %q: the member is installing a snapshot: %w", m.spec.Name, ErrExportRefused)
+		}
+		m.setFence(number)
+		fenced = m
+		return UnsafeExport{Leader: m.info.Load().Leader, Index: m.core.Status().Durable}, nil
 	})
 	return fenced, s, err
+}
+
+// setFence changes and publishes the fence, also of a member that has stopped.
+func (m *member) setFence(number uint64) {
+	if m.fenced = number; m.running() {
+		m.publish()
+		return
+	}
+	info := *m.info.Load()
+	info.Fenced = number
+	m.setInfo(&info)
 }
 
 // Unfence ends the fence of a recovery with at most the given number.
@@ -129,14 +128,10 @@ func (h *Host) Unfence(g ident.GroupID, number uint64) error {
 		ended = true
 		m.applier.SetHalting(false)
 		unreported := m.unreported
-		m.fenced, m.unreported = 0, nil
-		if !m.running() {
-			info := *m.info.Load()
-			info.Fenced = 0
-			m.setInfo(&info)
+		m.unreported = nil
+		if m.setFence(0); !m.running() {
 			return
 		}
-		m.publish()
 		for _, ticket := range unreported {
 			m.persisted(ticket)
 		}

@@ -26,7 +26,7 @@ var ErrSetAside = errors.New("the group is set aside")
 
 // checkAside returns an error if the member must not run.
 func (m *member) checkAside() error {
-	s, aside := m.host.deaths.Aside(m.spec.Group)
+	s, aside := m.host.config.Deaths.Aside(m.spec.Group)
 	if !aside {
 		return nil
 	}
@@ -41,7 +41,7 @@ type Death struct {
 
 // Deaths returns those groups, by GroupID.
 func (h *Host) Deaths() (out []Death) {
-	blamed := h.deaths.Blamed()
+	blamed := h.config.Deaths.Blamed()
 	for _, g := range slices.Sorted(maps.Keys(blamed)) {
 		if info, hosted := h.Info(g); hosted {
 			out = append(out, Death{info.Name, blamed[g]})
@@ -70,7 +70,7 @@ type Halt struct {
 // Halt describes this node's member of a group, also if it has halted. It fails for a member that has failed for another reason.
 func (h *Host) Halt(_ context.Context, g ident.GroupID, r HaltRequest) (out Halt, failed error) {
 	if r.Release {
-		h.deaths.Release(g)
+		h.config.Deaths.Release(g)
 	}
 	if r.Fence != 0 {
 		if err := h.Fence(g, r.Fence); err != nil {

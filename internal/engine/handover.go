@@ -160,12 +160,7 @@ func (m *member) offersFor(s *rsm.State, items []rsm.Item, done *rsm.Evaluation,
 }
 
 // passOn drops an evaluation, and refuses those of its proposals that another leader may serve. The others are evaluated again.
-func (m *member) passOn(e *evaluation, offers map[int]*offer) {
-	if m.evaluation != e {
-		return
-	}
-	m.evaluation = nil
-	m.loop.touch(m)
+func (m *member) passOn(offers map[int]*offer) {
 	m.handOver(offers[slices.Min(slices.Collect(maps.Keys(offers)))])
 	kept := m.waiting[:0]
 	for i, p := range m.waiting {
@@ -201,10 +196,6 @@ func handOverFor(err error) error {
 	if !is {
 		return err
 	}
-	e.member.loop.call(func() {
-		if !e.member.applier.Unloaded() {
-			e.member.handOver(e.offer)
-		}
-	})
+	e.member.whileRunning(func() { e.member.handOver(e.offer) })
 	return e.member.handingOver()
 }

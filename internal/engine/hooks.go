@@ -18,7 +18,7 @@ func (h *Host) RunningHooks() []string {
 	for _, r := range h.calls.Running() {
 		if r.Kind == running.Hook {
 			out = append(out, fmt.Sprintf("%s of group %q", r.Operation, r.Name))
-		} else if r.For >= h.stuckAfter/2 {
+		} else if r.For >= h.config.StuckAfter/2 {
 			out = append(out, fmt.Sprintf("%s of group %q", r.Call, r.Name))
 		}
 	}
@@ -36,7 +36,7 @@ func (h *Host) RunningHooks() []string {
 // entries of the log. In a closed group, nobody leads in this sense. It runs on the event loop.
 func (m *member) leadingChanged() {
 	term := uint64(0)
-	if m.running() && m.core.Role() == consensus.Leader && !m.applier.Closed() {
+	if sealed := m.applier.Sealed(); m.running() && m.core.Role() == consensus.Leader && (sealed == 0 || sealed == rsm.EndedSeal) { // the effects of an ended group go on
 		// Once an entry of its term is applied, the state has everything that was committed before.
 		if applied, ok := m.core.TermOf(m.appliedAt); ok && applied == m.core.Term() {
 			term = applied
@@ -70,9 +70,4 @@ func (h *Host) HasEffects(g ident.GroupID) bool {
 	has := true
 	_ = m.applier.Read(func(*rsm.State) error { has = m.applier.HasEffects(); return nil })
 	return has
-}
-
-// busyWithEffects reports whether effects are pending or run.
-func (m *member) busyWithEffects() bool {
-	return m.applier.HasEffects() || m.applier.Effects().Runs() > 0
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
@@ -111,8 +110,9 @@ func (c *cluster) awaitElected(g ident.GroupID) {
 	c.t.Helper()
 	c.eventually("the leader has called OnElected", func() bool {
 		m := c.host(c.leader(g)).member(g)
-		told, _ := applier.Between(c.t.Context(), &m.applier, func(w *applier.Worker) (bool, error) { return w.Leads(), nil })
-		return told
+		told := false
+		m.loop.callWait(func() { told = m.applier.Leading() != 0 })
+		return told && m.applier.AwaitApplied(c.t.Context(), 0) == nil
 	})
 }
 

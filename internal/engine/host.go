@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -102,40 +103,27 @@ type HostConfig struct {
 
 // Host runs the members of one node. Its methods are safe for concurrent use.
 type Host struct {
+	config        HostConfig // with its defaults
 	node          ident.NodeID
 	wal           *wal.Log
 	store         store.Store
-	transport     Transport
 	types         map[string]group.Type
 	hooks         map[string]*group.Hooks
 	log           *slog.Logger
 	limited       *loglimit.Log // for what thousands of groups may log at the same time
 	exec          exec.Exec
-	rand          func(int) int
-	manual        bool
-	tune          func(*consensus.Config)
-	rules         uint8
-	program       uint64
 	build         *build.Build
 	builds        func() *build.Fleet
-	saveOnClose   time.Duration
 	closeSaves    atomic.Bool // Close is taking snapshots, or is about to
 	tick          time.Duration
 	startsAtOnce  int // see turnOf
 	startInterval time.Duration
-	onChange      func(Info)
-	onElected     func(Info)
 	cut           atomic.Uint64
-	onDiskFailure func(error)
-	onSynced      func(ident.NodeID, uint64, uint64)
-	beforeSubmit  func() error
 	trust         atomic.Int32 // a Trust
 	witness       Witness      // may be nil
 	orphans       []wal.Member // see DeleteOrphans
 
 	calls        *running.Table
-	stuckAfter   time.Duration
-	deaths       *deaths.Folder
 	stopWatching func()
 
 	loops           []*eventLoop
@@ -161,7 +149,7 @@ type Host struct {
 	lastConfig atomic.Pointer[decodedConfig] // see decodeConfig
 
 	peers    liveness.Peers
-	stalled  atomic.Bool // diskStalled at the last heartbeat, so that calls need not read the clock
+	stalled  atomic.Bool // DiskHangs at the last heartbeat, so that calls need not read the clock
 	speed    liveness.Speed
 	mayLead  atomic.Pointer[func(ident.NodeID) bool] // see SetMayLead
 	gone     func(node uint64) bool                  // peers.Gone, bound once for all members
@@ -175,36 +163,24 @@ type Host struct {
 	troubles trouble.Table
 	saving   atomic.Int64 // shares of the members that wait for a snapshot, see maxSaving
 	loadTime atomic.Int64 // ns
-	freeing  freeingMembers
+	freeing  sync.Map     // of wal.Member, see freeingMembers
 }
 
 // NewHost returns a host without members. Resume starts those in the store.
 func NewHost(c HostConfig) (*Host, error) {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
-	if c.Tick == 0 {
-		c.Tick = 50 * time.Millisecond
-	}
-	if c.Loops <= 0 {
-		c.Loops = runtime.GOMAXPROCS(0)
-	}
-	if c.ApplyWorkers <= 0 {
-		c.ApplyWorkers = runtime.GOMAXPROCS(0)
-	}
-	if c.Exec == nil {
-		c.Exec = exec.System
-	}
-	if c.Rules == 0 {
-		c.Rules = rsm.NewestRules
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Tick = cmp.Or(c.Tick, 50*time.Millisecond)
+	c.Loops = cmp.Or(max(c.Loops, 0), runtime.GOMAXPROCS(0))
+	c.ApplyWorkers = cmp.Or(max(c.ApplyWorkers, 0), runtime.GOMAXPROCS(0))
+	c.Exec = cmp.Or(c.Exec, exec.System)
+	c.StuckAfter = cmp.Or(c.StuckAfter, defaultStuckAfter)
+	c.Rules = cmp.Or(c.Rules, rsm.NewestRules)
 	if c.Rand == nil {
 		c.Rand = rand.IntN
 	}
 	h := &Host{
-		node: c.Node, wal: c.Log, store: c.Store, transport: c.Transport, log: c.Logger, limited: loglimit.New(c.Logger), exec: c.Exec, rand: c.Rand,
-		manual: c.Manual, tune: c.Tune, rules: c.Rules, program: c.Program, build: c.Build, builds: c.Builds, saveOnClose: c.SaveOnClose, tick: c.Tick,
-		onChange: c.OnChange, onElected: c.OnElected, onDiskFailure: c.OnDiskFailure, onSynced: c.OnSynced, beforeSubmit: c.BeforeSubmit,
+		config: c, node: c.Node, wal: c.Log, store: c.Store, log: c.Logger, limited: loglimit.New(c.Logger), exec: c.Exec,
+		build: c.Build, builds: c.Builds, tick: c.Tick,
 		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), loadWorkers: workers.NewPool(),
 		applyWorkers: workers.NewPool(), snapshotWorkers: workers.NewPool(), streams: streams.NewLimiter(c.Exec),
 		roster: roster{active: make(map[ident.GroupID]*member)},
@@ -222,16 +198,15 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.members.Init(h.closed.Load, h.roster.list)
 	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic}
 	h.gone, h.startsAtOnce, h.startInterval = h.peers.Gone, startsAtOnce, startInterval
-	h.deaths, h.stuckAfter = c.Deaths, cmp.Or(c.StuckAfter, defaultStuckAfter)
-	h.calls = running.New(running.Limits{Every: h.stuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
+	h.calls = running.New(running.Limits{Every: c.StuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
-	h.effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: h.spawn, Rand: h.rand, Log: h.limited})
-	h.disk = durable.Disk{Store: h.store, Log: h.wal, Exec: h.exec, Workers: h.snapshotWorkers, Manual: h.manual, OnFailure: h.diskFailed}
+	h.effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: h.spawn, Rand: c.Rand, Log: h.limited})
+	h.disk = durable.Disk{Store: h.store, Log: h.wal, Exec: h.exec, Workers: h.snapshotWorkers, Manual: c.Manual, OnFailure: h.diskFailed}
 	h.appliers = applier.Node{
-		Exec: h.exec, Manual: h.manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
-		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: h.stuckAfter, HookPatience: 100 * h.tick,
+		Exec: h.exec, Manual: c.Manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
+		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: c.StuckAfter, HookPatience: 100 * h.tick,
 		Disk: &h.disk, Troubles: &h.troubles, Effects: h.effects, Caller: c.Caller, Watched: share.New(watch.MaxBytes),
-		Rules: h.rules, FleetRules: h.fleetRules, SavesAtClose: h.closeSaves.Load, OnErrands: c.OnErrands, HandOver: handOverFor,
+		Rules: c.Rules, FleetRules: h.fleetRules, SavesAtClose: h.closeSaves.Load, OnErrands: c.OnErrands, HandOver: handOverFor, Propose: h.propose,
 	}
 	for i := range c.Loops {
 		h.loops = append(h.loops, newLoop(h, i))
@@ -258,13 +233,11 @@ func NewHost(c HostConfig) (*Host, error) {
 // every calls f periodically until the host is closed.
 func (h *Host) every(interval time.Duration, f func()) {
 	h.background(func(ctx context.Context) {
-		t := time.NewTicker(interval)
-		defer t.Stop()
-		for {
+		for ticks := time.Tick(interval); ; {
 			select {
 			case <-ctx.Done():
 				return
-			case <-t.C:
+			case <-ticks:
 				f()
 			}
 		}
@@ -296,7 +269,7 @@ func (h *Host) Close() {
 	if h.mu.Unlock(); closed {
 		return
 	}
-	h.closeSaves.Store(h.saveOnClose > 0)
+	h.closeSaves.Store(h.config.SaveOnClose > 0)
 	h.cancel()
 	for _, l := range h.loops {
 		l.close()
@@ -312,7 +285,7 @@ func (h *Host) Close() {
 	for _, m := range members {
 		m.applier.Stop()
 	}
-	if h.manual {
+	if h.config.Manual {
 		for h.StepApply() || h.StepSnapshots() {
 		}
 		return
@@ -334,13 +307,8 @@ func (h *Host) loopOf(g ident.GroupID) *eventLoop {
 func (h *Host) member(g ident.GroupID) *member { return h.members.Member(g) }
 
 // membersIf returns the wanted members in memory, in no order. wanted must not look for others.
-func (h *Host) membersIf(wanted func(*member) bool) (out []*member) {
+func (h *Host) membersIf(wanted func(*member) bool) []*member {
 	v := h.members.View()
 	defer v.Close()
-	for _, m := range v.Members() {
-		if wanted(m) {
-			out = append(out, m)
-		}
-	}
-	return out
+	return slices.DeleteFunc(v.Loaded(), func(m *member) bool { return !wanted(m) })
 }

@@ -46,7 +46,7 @@ func TestSnapshotDuringInstallIsRefused(t *testing.T) {
 	})
 	sendSum(t, h, spec, 10, 100)
 	c.eventually("the log's new beginning is on its way to the disk", func() bool {
-		info, _, _ := h.store.SnapshotInfo(m.key())
+		info, _, _ := h.store.SnapshotInfo(m.spec.Key())
 		written := false
 		m.loop.callWait(func() { written = info.Index == 10 && m.core.Installing() })
 		return written

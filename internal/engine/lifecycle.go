@@ -11,7 +11,6 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
-	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -20,25 +19,14 @@ import (
 // Resume starts every member that the store knows, and removes all others from the log. A member that cannot start is
 // shown as failed. Members that have nothing to do stay on disk until they are needed.
 func (h *Host) Resume() error {
-	var newest ident.GroupID
 	orphans := make(map[wal.Member]bool)
-	var logged ident.GroupIndex
 	for _, k := range h.wal.Members() {
 		orphans[k] = k.Group != 0 // group 0 is the node's own
-		logged.Set(ident.GroupID(k.Group), 1)
 	}
-	records, err := h.leaveOnDisk(&logged, func(k store.Key) {
-		if !k.Group.IsCatalog() {
-			newest = max(newest, k.Group)
-		}
-		if logged.Get(k.Group) != 0 {
-			delete(orphans, wal.Member{Group: uint64(k.Group), ID: uint64(k.Member)})
-		}
-	}, func(r *store.MemberRecord) error { return h.resume(r, 0) })
+	records, err := h.leaveOnDisk(orphans)
 	if err != nil {
 		return err
 	}
-	h.tellWitness(newest)
 	for i := range records {
 		if err := h.resume(&records[i], h.turnOf(i)); err != nil {
 			return err
@@ -109,7 +97,7 @@ func (h *Host) Start(spec Spec) error {
 	if trust == TrustNone && !spec.Group.IsCatalog() {
 		r.Differs = &setBackMark
 	}
-	_, err := h.store.Member(store.Key{Group: r.Group, Member: r.Member})
+	_, err := h.store.Member(r.Key())
 	if err := h.disk.Save(&r); err != nil {
 		return err
 	}
@@ -160,7 +148,6 @@ func (h *Host) start(r durable.Record, leader consensus.MemberID, turnAt int64) 
 	}
 	h.mu.Unlock()
 
-	h.memory.Reuse(residency.MemberOverhead)
 	fresh, err := m.load(consensus.Start{Leader: leader}, nil, false)
 	if !m.loop.call(func() { m.begin(fresh, err) }) {
 		return ErrStopped
@@ -186,7 +173,7 @@ func (h *Host) Destroy(g ident.GroupID) error {
 	if err := m.disk.Destroy(); err != nil {
 		return fmt.Errorf("group %q: delete the member: %w", m.spec.Name, err)
 	}
-	h.deaths.Forget(g)
+	h.config.Deaths.Forget(g)
 	h.mu.Lock()
 	if h.members.Remove(g, m, nil, nil); g.IsCatalog() {
 		newest := ident.GroupID(0)
@@ -197,10 +184,7 @@ func (h *Host) Destroy(g ident.GroupID) error {
 	}
 	h.removed = slices.DeleteFunc(append(h.removed, m), func(m *member) bool { return len(m.applier.RunningHooks()) == 0 })
 	h.mu.Unlock()
-	m.loop.call(func() {
-		m.loop.openBatch()
-		m.loop.batch.Delete(m.walKey())
-	})
+	m.loop.call(func() { m.loop.openBatch().Delete(m.walKey()) })
 	return nil
 }
 

@@ -15,18 +15,16 @@ import (
 // diskStall is how long one sync may take before this node stops its heartbeats, so that its leaders are replaced.
 const diskStall = time.Second
 
-func (h *Host) diskStalled() bool { return h.wal.SyncAge() > diskStall }
-
 // DiskHangs reports whether a write to the log has been running for more than a second. A full disk does not hang.
-func (h *Host) DiskHangs() bool { return h.diskStalled() }
+func (h *Host) DiskHangs() bool { return h.wal.SyncAge() > diskStall }
 
 // mayBeHeard returns false if others must take this node for dead, so that its leaders are replaced.
-func (h *Host) mayBeHeard() bool { return !h.diskStalled() && !h.failed.Load() }
+func (h *Host) mayBeHeard() bool { return !h.DiskHangs() && !h.failed.Load() }
 
 // LeavesToOthers reports whether this node refuses the calls of a group because its disk hangs. That concerns sleeping members that lead or
 // know no leader. They could not answer, and the callers would wait for their timeout before they ask members that can elect another leader.
 func (h *Host) LeavesToOthers(g ident.GroupID) bool {
-	if !h.stalled.Load() || !h.diskStalled() {
+	if !h.stalled.Load() || !h.DiskHangs() {
 		return false
 	}
 	info, _ := h.Info(g)
@@ -39,14 +37,14 @@ func (h *Host) countPeers(now, before []ident.NodeID) { h.peers.Count(now, befor
 // Heartbeat receives another node's heartbeat.
 func (h *Host) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	beat, whole := liveness.ReadHeartbeat(payload)
-	if whole && h.onSynced != nil {
-		h.onSynced(from, boot, beat.Synced)
+	if whole && h.config.OnSynced != nil {
+		h.config.OnSynced(from, boot, beat.Synced)
 	}
 	h.RaiseCut(beat.Cut)
 	known, returned, restarted := h.peers.Receive(from, boot, &beat, whole, h.exec.Monotonic())
 	if !known && len(payload) > 0 && h.mayBeHeard() {
 		// A member there knows this node, but none here knows that one: it was just added, for example. An empty heartbeat is not answered.
-		h.transport.SendHeartbeat(from, nil)
+		h.config.Transport.SendHeartbeat(from, nil)
 	}
 	if returned || restarted {
 		h.behind.LookAgain()
@@ -66,16 +64,18 @@ func (h *Host) SendHeartbeats() {
 	round := h.peers.Check(now, &h.clock)
 	silent := round.Silent
 	if round.DownChanged {
-		h.tellDown(round.Down)
+		for _, l := range h.loops {
+			l.call(func() { l.down = round.Down })
+		}
 	}
 	wall := h.exec.Now().UnixNano()
 	h.clock.Follow(now, wall, round.Clocks, len(round.All))
-	h.stalled.Store(h.diskStalled())
+	h.stalled.Store(h.DiskHangs())
 	cause, own := h.judgeSpeed(now, round.Vitals)
 	if h.mayBeHeard() {
-		heartbeat := liveness.Heartbeat{Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Rules: h.rules, Cut: h.Cut(), Cause: cause, Vitals: own}.Encode()
+		heartbeat := liveness.Heartbeat{Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Rules: h.config.Rules, Cut: h.Cut(), Cause: cause, Vitals: own}.Encode()
 		for _, n := range round.All {
-			h.transport.SendHeartbeat(n, heartbeat)
+			h.config.Transport.SendHeartbeat(n, heartbeat)
 		}
 	}
 	h.relieveDisk()
@@ -87,7 +87,7 @@ func (h *Host) SendHeartbeats() {
 	h.keepAppointments()
 	h.memory.NoteShortage()
 	h.writeBackSome()
-	if !h.manual {
+	if !h.config.Manual {
 		h.memory.WatchHeap()
 	}
 	if len(silent) > 0 {

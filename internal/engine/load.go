@@ -49,7 +49,7 @@ func (m *member) coreConfig(c group.Config) consensus.Config {
 		ElectionTicks:  ticks(c.ElectionTimeout),
 		HeartbeatTicks: ticks(c.HeartbeatInterval),
 		CacheBytes:     uint64(min(256<<10, c.SnapshotLeast)),
-		Rand:           h.rand,
+		Rand:           h.config.Rand,
 		Gone:           h.gone,
 	}
 	if c.SleepAfter > 0 {
@@ -60,9 +60,9 @@ func (m *member) coreConfig(c group.Config) consensus.Config {
 		// heartbeat, and two ticks may have been late when the heartbeat came.
 		cc.LeaseNanos = max(1, int64(c.ElectionTimeout-c.LeaseDrift-3*h.tick))
 	}
-	if h.tune != nil {
+	if h.config.Tune != nil {
 		tuned := cc // only this copy is allocated
-		h.tune(&tuned)
+		h.config.Tune(&tuned)
 		return tuned
 	}
 	return cc

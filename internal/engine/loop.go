@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,7 +43,7 @@ type eventLoop struct {
 	touched    []*member         // members that may have output
 	gathering  []*member         // members whose commands gather, see mustGather
 	hasty      bool              // other goroutines did not go first, see run
-	applies    []func() bool     // for the apply workers, see enqueueCommitted
+	applies    []func()          // for the apply workers, see enqueueCommitted
 	message    consensus.Message // that is being stepped
 	out        consensus.Output
 	batch      *wal.Batch
@@ -76,8 +77,9 @@ type inbox struct {
 	reads     []readRequest
 	messages  []inMessage
 	persisted []*pendingWrites
-	applied   []appliedEvent
+	applied   []reached
 	tick      bool
+	bytes     int // its part of eventLoop.queued
 }
 
 type proposal struct {
@@ -106,9 +108,10 @@ type inMessage struct {
 	memory *buffer.Buffer // that body is in, with a user for this message, or nil
 }
 
-type appliedEvent struct {
+// reached says how far a member has come: an index that is applied, or the ticket of a write.
+type reached struct {
 	member *member
-	index  uint64
+	number uint64
 }
 
 func newLoop(h *Host, index int) *eventLoop {
@@ -118,7 +121,7 @@ func newLoop(h *Host, index int) *eventLoop {
 		wake:  make(chan struct{}, 1),
 		done:  make(chan struct{}),
 	}
-	l.sender.encode = l.sender.append
+	l.sender.encode = func(dst []byte) []byte { return appendMessage(dst, l.sender.group, l.sender.message) }
 	return l
 }
 
@@ -134,6 +137,7 @@ func (l *eventLoop) post(bytes int, add func(*inbox)) error {
 		return ErrStopped
 	}
 	l.queued += bytes
+	l.inbox.bytes += bytes
 	add(&l.inbox)
 	l.mu.Unlock()
 	l.signal()
@@ -152,13 +156,22 @@ func (l *eventLoop) call(f func()) bool {
 	return l.post(0, func(in *inbox) { in.calls = append(in.calls, f) }) == nil
 }
 
+// whileRunning runs f on the member's event loop, unless the member has stopped by then.
+func (m *member) whileRunning(f func()) {
+	m.loop.call(func() {
+		if m.running() {
+			f()
+		}
+	})
+}
+
 // callWait is like call, but waits until f has returned.
 func (l *eventLoop) callWait(f func()) bool {
 	returned := make(chan struct{})
 	if !l.call(func() { f(); close(returned) }) {
 		return false
 	}
-	if l.host.manual {
+	if l.host.config.Manual {
 		l.iterate()
 	}
 	<-returned
@@ -195,13 +208,6 @@ func (l *eventLoop) deliver(ms []inMessage) {
 	}
 	_ = l.post(size, func(in *inbox) { in.messages = append(in.messages, ms...) })
 }
-
-func (l *eventLoop) applied(m *member, index uint64) {
-	_ = l.post(0, func(in *inbox) { in.applied = append(in.applied, appliedEvent{m, index}) })
-}
-
-// tick adds at most one tick: an election timeout must never pass faster than real time.
-func (l *eventLoop) tick() { _ = l.post(0, func(in *inbox) { in.tick = true }) }
 
 // run iterates whenever there are events.
 //
@@ -254,7 +260,7 @@ func (l *eventLoop) close() {
 	l.inbox.calls = append(l.inbox.calls, l.shutdown)
 	l.closed = true
 	l.mu.Unlock()
-	if l.host.manual {
+	if l.host.config.Manual {
 		l.iterate()
 		return
 	}
@@ -304,14 +310,11 @@ func (in *inbox) reset() {
 		*in = inbox{}
 		return
 	}
-	clear(in.calls)
-	clear(in.proposals)
-	clear(in.reads)
-	clear(in.messages)
-	clear(in.persisted)
-	clear(in.applied)
-	*in = inbox{in.calls[:0], in.proposals[:0], in.reads[:0], in.messages[:0], in.persisted[:0], in.applied[:0], false}
+	*in = inbox{emptied(in.calls), emptied(in.proposals), emptied(in.reads), emptied(in.messages), emptied(in.persisted), emptied(in.applied), false, 0}
 }
+
+// emptied returns the memory of a slice for reuse.
+func emptied[T any](s []T) []T { return slices.Delete(s, 0, len(s)) }
 
 // now returns the monotonic time, which it reads once in each iteration.
 func (l *eventLoop) now() int64 {
@@ -338,46 +341,39 @@ func (l *eventLoop) handle(in *inbox) {
 		f()
 	}
 	for _, w := range in.persisted {
-		for i, t := range w.tickets {
-			if m := w.members[i]; m.running() {
-				m.persisted(t)
+		for _, t := range w.tickets {
+			if t.member.running() {
+				t.member.persisted(t.number)
 			}
 		}
 		w.release()
 	}
-	queued := 0
 	for i := range in.messages {
-		queued += len(in.messages[i].body)
 		l.step(&in.messages[i])
 	}
 	for _, a := range in.applied {
 		if a.member.running() {
-			a.member.appliedTo(a.index)
+			a.member.appliedTo(a.number)
 			l.touch(a.member)
 		}
 	}
 	for i := range in.proposals {
 		p := &in.proposals[i]
 		size := len(p.item.Body) + rsm.ItemOverhead
-		queued += size
-		if !p.member.running() {
-			if p.member.applier.Unloaded() {
-				l.host.offer(p.member.spec.Group, p)
-			} else {
-				p.done(nil, p.member.applier.Ended())
-			}
-			continue
+		switch m := p.member; {
+		case !m.running() && m.applier.Unloaded():
+			l.host.offer(m.spec.Group, p)
+		case !m.running():
+			p.done(nil, m.applier.Ended())
+		case l.blocked && !l.hold(size) || l.overdraws(p, size):
+			p.done(nil, fmt.Errorf("group %q: the log of node %s is behind: %w", m.spec.Name, l.host.node, group.ErrOverloaded))
+		default:
+			m.wait(p, size)
+			l.touch(m)
 		}
-		if l.blocked && !l.hold(size) || l.overdraws(p, size) {
-			p.done(nil, fmt.Errorf("group %q: the log of node %s is behind: %w", p.member.spec.Name, l.host.node, group.ErrOverloaded))
-			continue
-		}
-		p.member.wait(p, size)
-		l.touch(p.member)
 	}
 	for i := range in.reads {
 		r := &in.reads[i]
-		queued += rsm.ItemOverhead
 		if !r.member.running() {
 			if r.member.applier.Unloaded() {
 				l.host.grant(r.member.spec.Group, r.confirms, r.done)
@@ -394,7 +390,7 @@ func (l *eventLoop) handle(in *inbox) {
 		l.touch(r.member)
 	}
 	l.mu.Lock()
-	l.queued -= queued
+	l.queued -= in.bytes
 	l.mu.Unlock()
 	if in.tick {
 		l.tickAwake()
@@ -422,8 +418,7 @@ func (l *eventLoop) proposeGathered() {
 		}
 		l.touch(m)
 	}
-	clear(l.gathering)
-	l.gathering = l.gathering[:0]
+	l.gathering = emptied(l.gathering)
 }
 
 // hold lets a proposal wait until the log accepts batches again, and returns false if it must be refused. Only a few
@@ -441,7 +436,7 @@ func (m *member) sleepsEarly() bool { return m.loop.members.SleepsEarly(&m.place
 
 func (l *eventLoop) tickAwake() {
 	now := l.host.exec.Monotonic()
-	l.stalled = l.host.diskStalled()
+	l.stalled = l.host.DiskHangs()
 	early := int(liveness.EarlySleep / l.host.tick)
 	for _, m := range l.members.Ticking() {
 		if m.fenced != 0 {
@@ -556,8 +551,7 @@ func (l *eventLoop) flush() {
 	}
 	if len(l.applies) > 0 {
 		l.host.applyWorkers.Push(l.applies...)
-		clear(l.applies)
-		l.applies = l.applies[:0]
+		l.applies = emptied(l.applies)
 	}
 	waiting := 0 // members whose proposals wait for the log
 	if l.blocked || l.held > 0 {
@@ -569,8 +563,7 @@ func (l *eventLoop) flush() {
 			}
 		}
 	}
-	clear(l.touched[waiting:])
-	l.touched = l.touched[:waiting]
+	l.touched = slices.Delete(l.touched, waiting, len(l.touched))
 	if l.batch != nil {
 		l.submit()
 	}

@@ -22,19 +22,12 @@ type memberLog struct {
 // pendingWrites are the tickets that one batch of the log makes durable.
 type pendingWrites struct {
 	loop    *eventLoop
-	members []*member
-	tickets []uint64
+	tickets []reached
 	done    func(error) // complete, bound once
 }
 
-func (w *pendingWrites) add(m *member, ticket uint64) {
-	w.members = append(w.members, m)
-	w.tickets = append(w.tickets, ticket)
-}
-
 func (w *pendingWrites) release() {
-	clear(w.members)
-	w.members, w.tickets = w.members[:0], w.tickets[:0]
+	w.tickets = emptied(w.tickets)
 	w.loop.freeWrites.Put(w)
 }
 
@@ -52,10 +45,10 @@ func (w *pendingWrites) complete(err error) {
 	_ = l.post(0, func(in *inbox) { in.persisted = append(in.persisted, w) })
 }
 
-// openBatch makes sure that there is a batch to add to.
-func (l *eventLoop) openBatch() {
+// openBatch returns the batch to add to.
+func (l *eventLoop) openBatch() *wal.Batch {
 	if l.batch != nil {
-		return
+		return l.batch
 	}
 	l.batch = l.host.wal.NewBatch()
 	w, ok := l.freeWrites.Get().(*pendingWrites)
@@ -64,6 +57,7 @@ func (l *eventLoop) openBatch() {
 		w.done = w.complete
 	}
 	l.writes = w
+	return l.batch
 }
 
 // beginLog resets a member's log, so that it begins after the snapshot. Nothing waits for this write: every later promise comes after it in
@@ -72,8 +66,7 @@ func (l *eventLoop) beginLog(m *member) {
 	index, term := m.core.SnapshotIndex()
 	state := walState(m.core.HardState())
 	state.Commit = index
-	l.openBatch()
-	l.batch.Reset(m.walKey(), index, term, state)
+	l.openBatch().Reset(m.walKey(), index, term, state)
 	m.log.unlogged = false
 }
 
@@ -82,8 +75,6 @@ func (l *eventLoop) write(m *member, w *consensus.Write) {
 	if m.log.unlogged {
 		l.beginLog(m)
 	}
-	l.openBatch()
-	l.entries = l.entries[:0]
 	for i := range w.Entries {
 		e := &w.Entries[i]
 		l.entries = append(l.entries, wal.Entry{Index: e.Index, Term: e.Term, Kind: uint8(e.Kind), Data: e.Data})
@@ -91,9 +82,9 @@ func (l *eventLoop) write(m *member, w *consensus.Write) {
 	m.disk.NoteVote(w.State)
 	state := walState(w.State)
 	m.log.commitMoved = false
-	l.batch.Append(m.walKey(), &state, l.entries)
-	clear(l.entries)
-	l.writes.add(m, w.Ticket)
+	l.openBatch().Append(m.walKey(), &state, l.entries)
+	l.entries = emptied(l.entries)
+	l.writes.tickets = append(l.writes.tickets, reached{m, w.Ticket})
 }
 
 // writeCommit writes a commit index that has moved since the last write. Nothing waits for it.
@@ -102,9 +93,8 @@ func (l *eventLoop) writeCommit(m *member) {
 		return
 	}
 	m.log.commitMoved = false
-	l.openBatch()
 	state := walState(m.core.HardState())
-	l.batch.Append(m.walKey(), &state, nil)
+	l.openBatch().Append(m.walKey(), &state, nil)
 }
 
 // submit passes the batch to the log. If the log is full or overloaded, the batch is kept and offered again in the next
@@ -129,8 +119,8 @@ func (l *eventLoop) submit() {
 
 // submit is the only way by which a host writes to the log.
 func (h *Host) submit(b *wal.Batch, sync bool, done func(error)) error {
-	if h.beforeSubmit != nil {
-		if err := h.beforeSubmit(); err != nil {
+	if h.config.BeforeSubmit != nil {
+		if err := h.config.BeforeSubmit(); err != nil {
 			return err
 		}
 	}
@@ -148,8 +138,8 @@ func (h *Host) logFailed(w *pendingWrites, err error) {
 	case errors.Is(err, wal.ErrClosed):
 	case errors.Is(err, wal.ErrInvalid):
 		w.loop.call(func() {
-			for _, m := range w.members {
-				m.fail(err)
+			for _, t := range w.tickets {
+				t.member.fail(err)
 			}
 		})
 	default:
@@ -179,9 +169,6 @@ func (m *member) checkStorage(err error) {
 
 // snapshotSaved compacts the log up to a durable snapshot. It runs on the event loop.
 func (m *member) snapshotSaved(meta consensus.SnapshotMeta) {
-	if !m.running() {
-		return
-	}
 	if m.log.compactAt != nil {
 		m.compact() // slow followers had enough time: since then another snapshot was taken
 	}
@@ -212,8 +199,7 @@ func (m *member) compact() {
 	if m.log.unlogged {
 		return
 	}
-	m.loop.openBatch()
-	m.loop.batch.Compact(m.walKey(), meta.Index, meta.Term)
+	m.loop.openBatch().Compact(m.walKey(), meta.Index, meta.Term)
 }
 
 // compactToSnapshot removes the log that the newest snapshot has made needless, as Close leaves it. It runs on the event loop.
@@ -223,7 +209,6 @@ func (m *member) compactToSnapshot() {
 	}
 	index, term := m.core.SnapshotIndex()
 	if logged, ok := m.host.wal.Load(m.walKey()); ok && logged.Base < index && index <= logged.Last {
-		m.loop.openBatch()
-		m.loop.batch.Compact(m.walKey(), index, term)
+		m.loop.openBatch().Compact(m.walKey(), index, term)
 	}
 }

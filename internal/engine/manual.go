@@ -27,7 +27,7 @@ func (h *Host) Tick() {
 		h.speed.Paused(now - last - int64(h.tick))
 	}
 	for _, l := range h.loops {
-		l.tick()
+		_ = l.post(0, func(in *inbox) { in.tick = true }) // at most one: an election timeout must never pass faster than real time
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/engine/trouble"
-	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
 
@@ -76,9 +75,7 @@ type member struct {
 	listed, counted bool // in Host.members; in roster.leaders. Guarded by roster.mu
 }
 
-func (m *member) key() store.Key { return m.spec.Key() }
-
-func (m *member) walKey() wal.Member { return durable.LogKey(m.key()) }
+func (m *member) walKey() wal.Member { return durable.LogKey(m.spec.Key()) }
 
 // persisted tells the core that a write is durable. While the member is fenced, it only keeps the ticket: the core
 // would acknowledge the write.
@@ -131,7 +128,7 @@ func (m *member) changed() {
 		// The next leader may keep these entries or not: the outcome is unknown, and the session makes a retry safe.
 		m.inflight.FailAll(fmt.Errorf("group %q: %w", m.spec.Name, ErrLeadershipLost))
 		m.failReads(m.notLeader())
-		m.failPolls(m.notLeader())
+		m.applier.Watched().Fail(m.notLeader())
 		for _, kind := range [...]trouble.Kind{TimersWait, StateMismatch, FieldsCarried, NotAnObject} { // the next leader reports them
 			m.host.troubles.Set(&m.spec, kind, "")
 		}
@@ -148,13 +145,11 @@ func (m *member) changed() {
 
 // failWaiting ends every call that waits for this member.
 func (m *member) failWaiting(err error) {
-	for i := range m.waiting {
-		m.waiting[i].done(nil, err)
-	}
-	m.waiting, m.evaluation = nil, nil
+	m.refuseWaiting(err)
+	m.evaluation = nil
 	m.inflight.FailAll(fmt.Errorf("group %q: %w: %w", m.spec.Name, ErrLeadershipLost, err))
 	m.failReads(err)
-	m.failPolls(err)
+	m.applier.Watched().Fail(err)
 	m.endElecting(err)
 	if m.transfer != nil {
 		m.transfer.done(err)

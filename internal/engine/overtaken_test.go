@@ -16,7 +16,7 @@ func TestHazard25_OlderSnapshotDoesNotReplaceANewerOne(t *testing.T) {
 	}
 	h.settle()
 	m := h.member(g1)
-	older, err := h.kept.CreateSnapshot(m.key())
+	older, err := h.kept.CreateSnapshot(m.spec.Key())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func TestHazard25_OlderSnapshotDoesNotReplaceANewerOne(t *testing.T) {
 	if err := <-committed; err != nil {
 		t.Fatal(err)
 	}
-	if have, _, err := h.kept.SnapshotInfo(m.key()); err != nil || have.Index != 20 {
+	if have, _, err := h.kept.SnapshotInfo(m.spec.Key()); err != nil || have.Index != 20 {
 		t.Fatalf("snapshot of %d, %v", have.Index, err)
 	}
 }

@@ -202,13 +202,6 @@ func (h *Host) suspect(silence time.Duration, concerned func(*member) bool) {
 	})
 }
 
-// tellDown tells the event loops which nodes are down.
-func (h *Host) tellDown(down []ident.NodeID) {
-	for _, l := range h.loops {
-		l.call(func() { l.down = down })
-	}
-}
-
 // hasDue reports whether the group has something to do at a later time, or timers that wait.
 func (m *member) hasDue() bool {
 	return m.nextDue() != 0 || m.applier.TimerCount() != 0 && m.applier.Sealed() == 0

@@ -61,7 +61,7 @@ func (h *Host) Propose(g ident.GroupID, c Proposal, done func(result []byte, err
 
 // Register opens a session in a group and passes its id to done.
 func (h *Host) Register(g ident.GroupID, done func(session uint64, err error)) {
-	h.propose(g, rsm.Item{Kind: rsm.ItemRegister}, func(result []byte, err error) {
+	h.offer(g, &proposal{item: rsm.Item{Kind: rsm.ItemRegister}, done: func(result []byte, err error) {
 		if err == nil {
 			result, err = DecodeResult(result)
 		}
@@ -73,7 +73,7 @@ func (h *Host) Register(g ident.GroupID, done func(session uint64, err error)) {
 			return
 		}
 		done(binary.LittleEndian.Uint64(result), nil)
-	})
+	}})
 }
 
 // CheckChange returns an error if a group cannot go from one configuration to another. Both have their defaults.
@@ -100,22 +100,22 @@ func (h *Host) Configure(g ident.GroupID, c group.Config, done func(error)) {
 		done(err)
 		return
 	}
-	h.propose(g, rsm.Item{Kind: rsm.ItemConfigure, Body: EncodeConfig(c)}, func(_ []byte, err error) { done(err) })
+	h.propose(g, rsm.Item{Kind: rsm.ItemConfigure, Body: EncodeConfig(c)}, done)
 }
 
 // Seal closes a group for a removal: from then on commands and queries are refused with ErrRemoved. done is called when
 // the seal is in force. The removals of a group are numbered from 1.
 func (h *Host) Seal(g ident.GroupID, number uint64, done func(error)) {
-	h.propose(g, rsm.Item{Kind: rsm.ItemSeal, Body: appendUint64(nil, number)}, func(_ []byte, err error) { done(err) })
+	h.propose(g, rsm.Item{Kind: rsm.ItemSeal, Body: appendUint64(nil, number)}, done)
 }
 
 // Unseal opens a group that was closed for a removal with at most the given number.
 func (h *Host) Unseal(g ident.GroupID, number uint64, done func(error)) {
-	h.propose(g, rsm.Item{Kind: rsm.ItemUnseal, Body: appendUint64(nil, number)}, func(_ []byte, err error) { done(err) })
+	h.propose(g, rsm.Item{Kind: rsm.ItemUnseal, Body: appendUint64(nil, number)}, done)
 }
 
-func (h *Host) propose(g ident.GroupID, item rsm.Item, done func([]byte, error)) {
-	h.offer(g, &proposal{item: item, done: done})
+func (h *Host) propose(g ident.GroupID, item rsm.Item, done func(error)) {
+	h.offer(g, &proposal{item: item, done: func(_ []byte, err error) { done(err) }})
 }
 
 // offer passes a proposal to this node's member of a group.
@@ -233,8 +233,7 @@ func (m *member) proposeGathered() {
 	for now := m.stamp(); len(rest) > 0; {
 		rest = rest[m.proposeBatch(rest, now):]
 	}
-	clear(m.waiting)
-	m.waiting, m.evaluation = m.waiting[:0], nil
+	m.waiting, m.evaluation = emptied(m.waiting), nil
 }
 
 // fitting returns how many proposals, at least one, fit into a batch, and about how large it is.
@@ -272,9 +271,7 @@ func (m *member) proposeEntry(entry []byte, memory *buffer.Buffer, first int, pr
 	if err != nil {
 		memory.Release()
 		err = m.refusal(err)
-		for i := range proposals {
-			proposals[i].done(nil, err)
-		}
+		refuseAll(proposals, err)
 		return err
 	}
 	m.borrowed.Add(index, m.core.LastIndex(), memory)
@@ -287,7 +284,10 @@ func (m *member) proposeEntry(entry []byte, memory *buffer.Buffer, first int, pr
 		p.Waiters[first+i] = proposals[i].done
 		if t := proposals[i].timeline; t != nil {
 			t.Appended = m.host.exec.Now()
-			p.Follow(first+i, t)
+			if p.Timelines == nil {
+				p.Timelines = make(inflight.Timelines)
+			}
+			p.Timelines[first+i] = t
 		}
 	}
 	m.inflight.Push(p)
@@ -313,4 +313,10 @@ func (m *member) notLeader() error {
 		e.Leader = m.nodeOf(id)
 	}
 	return e
+}
+
+func refuseAll(proposals []proposal, err error) {
+	for i := range proposals {
+		proposals[i].done(nil, err)
+	}
 }

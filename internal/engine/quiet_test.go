@@ -27,7 +27,7 @@ func quietGroup(t *testing.T, config group.Config) (c *cluster, leader ident.Nod
 	c.add(g1, "sum", config, 1, 2, 3)
 	c.eventually("the group follows the newest rules", func() bool {
 		c.command(g1, Proposal{Body: number(0)})
-		return c.rulesOf(g1) == c.host(1).rules
+		return c.rulesOf(g1) == c.host(1).config.Rules
 	})
 	c.command(g1, Proposal{Body: number(7)})
 	c.eventually("all members have the command, and are quiet", func() bool {

@@ -83,18 +83,25 @@ func (h *Host) ReadIndex(ctx context.Context, g ident.GroupID) (uint64, error) {
 // QueryLocal answers from what this node's member has applied. If a command is being applied, it waits for its end, or
 // until ctx ends.
 func (h *Host) QueryLocal(ctx context.Context, g ident.GroupID, q []byte) ([]byte, error) {
+	return withLoaded(ctx, h, g, func(m *member) ([]byte, error) {
+		if !m.stay.used.Load() {
+			m.stay.used.Store(true)
+		}
+		if err := m.awaitMachine(ctx); err != nil {
+			return nil, err
+		}
+		return m.applier.Query(ctx, q)
+	})
+}
+
+// withLoaded calls f with this node's member of a group, and again if that was unloaded meanwhile.
+func withLoaded(ctx context.Context, h *Host, g ident.GroupID, f func(*member) ([]byte, error)) ([]byte, error) {
 	for {
 		m, err := h.loaded(ctx, g)
 		if err != nil {
 			return nil, err
 		}
-		if !m.stay.used.Load() {
-			m.stay.used.Store(true)
-		}
-		if err := m.awaitMachine(ctx); err != nil && !errors.Is(err, applier.ErrUnloaded) {
-			return nil, err
-		}
-		if result, err := m.applier.Query(ctx, q); err == nil || !errors.Is(err, applier.ErrUnloaded) {
+		if result, err := f(m); !errors.Is(err, applier.ErrUnloaded) {
 			return result, err
 		}
 	}
@@ -113,33 +120,19 @@ func (m *member) awaitMachine(ctx context.Context) error {
 
 // QueryAt answers from this node's member once it has applied index.
 func (h *Host) QueryAt(ctx context.Context, g ident.GroupID, index uint64, q []byte) ([]byte, error) {
-	for {
-		m, err := h.loaded(ctx, g)
-		if err != nil {
+	return withLoaded(ctx, h, g, func(m *member) ([]byte, error) {
+		m.stay.used.Store(true)
+		if err := m.applier.AwaitApplied(ctx, index); err != nil {
 			return nil, err
 		}
-		m.stay.used.Store(true)
-		var result []byte
-		if err = m.applier.AwaitApplied(ctx, index); err == nil {
-			result, err = m.applier.Query(ctx, q) // not QueryLocal: m may have been replaced by another member that is behind
-		}
-		if err == nil || !errors.Is(err, applier.ErrUnloaded) {
-			return result, err
-		}
-	}
+		return m.applier.Query(ctx, q) // not QueryLocal: m may have been replaced by another member that is behind
+	})
 }
 
 // AwaitApplied returns once this node's member has applied index.
 func (h *Host) AwaitApplied(ctx context.Context, g ident.GroupID, index uint64) error {
-	for {
-		m, err := h.loaded(ctx, g)
-		if err != nil {
-			return err
-		}
-		if err := m.applier.AwaitApplied(ctx, index); !errors.Is(err, applier.ErrUnloaded) {
-			return err
-		}
-	}
+	_, err := withLoaded(ctx, h, g, func(m *member) ([]byte, error) { return nil, m.applier.AwaitApplied(ctx, index) })
+	return err
 }
 
 // reads are the linearizable queries that wait at a member.
@@ -171,9 +164,7 @@ func (m *member) startReads() {
 	m.noteUse()
 	if until := m.core.LeaseUntil(); until > m.loop.now() {
 		if index := m.core.LeaseIndex(); index > 0 && index <= m.appliedAt && !m.applier.Ledger().ReadsWait {
-			for _, done := range waiters {
-				done(ReadGrant{Index: max(index, m.applier.Ledger().Since), LeaseUntil: until, member: m}, nil)
-			}
+			answerAll(waiters, ReadGrant{Index: max(index, m.applier.Ledger().Since), LeaseUntil: until, member: m}, nil)
 			return
 		}
 	}
@@ -187,16 +178,11 @@ func (m *member) startRound(waiters []func(ReadGrant, error), confirms bool) {
 		err = fmt.Errorf("group %q waits for the decision of a transaction: %w", m.spec.Name, group.ErrOverloaded)
 	}
 	if err != nil && len(m.reads.rounds) > 0 { // they would wait without end, as those before them
-		for _, done := range waiters {
-			done(ReadGrant{}, err)
-		}
+		answerAll(waiters, ReadGrant{}, err)
 		return
 	}
 	if err := m.core.Read(m.reads.last); err != nil {
-		err = m.refusal(err)
-		for _, done := range waiters {
-			done(ReadGrant{}, err)
-		}
+		answerAll(waiters, ReadGrant{}, m.refusal(err))
 		return
 	}
 	m.reads.rounds = append(m.reads.rounds, readRound{id: m.reads.last, waiters: waiters, confirms: confirms})
@@ -220,19 +206,21 @@ func (m *member) answerReads() {
 			kept = append(kept, b)
 			continue
 		}
-		for _, done := range b.waiters {
-			done(ReadGrant{Index: b.index, member: m}, nil)
-		}
+		answerAll(b.waiters, ReadGrant{Index: b.index, member: m}, nil)
 	}
 	clear(m.reads.rounds[len(kept):])
 	m.reads.rounds = kept
 }
 
+func answerAll(waiters []func(ReadGrant, error), grant ReadGrant, err error) {
+	for _, done := range waiters {
+		done(grant, err)
+	}
+}
+
 func (m *member) failReads(err error) {
 	for _, b := range append(m.reads.rounds, readRound{waiters: m.reads.arrived}) {
-		for _, done := range b.waiters {
-			done(ReadGrant{}, err)
-		}
+		answerAll(b.waiters, ReadGrant{}, err)
 	}
 	m.reads.rounds, m.reads.arrived = nil, nil
 }

@@ -48,7 +48,7 @@ func TestReceiverThatHangsLeavesPermitsToOthers(t *testing.T) {
 	m.loop.callWait(func() {}) // it has begun
 	m.applier.WantSnapshot(func(error) {})
 	network.c.eventually("the snapshot is saved", func() bool {
-		_, saved, err := kept.SnapshotInfo(m.key())
+		_, saved, err := kept.SnapshotInfo(m.spec.Key())
 		return saved && err == nil
 	})
 	m.loop.callWait(func() {

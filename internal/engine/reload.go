@@ -52,7 +52,7 @@ func (h *Host) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
 	})
 	switch m, u := found.Member, found.Stays; {
 	case begin:
-		h.loadWorkers.Push(func() bool { h.reload(g, u); return false })
+		h.loadWorkers.Push(func() { h.reload(g, u) })
 	case err != nil || m != nil && !serve:
 		then(err)
 	case m != nil && !m.loop.call(func() { m.serve(then) }):
@@ -104,7 +104,7 @@ func (h *Host) onMember(g ident.GroupID, f func(*member)) (*member, error) {
 	for {
 		loaded := make(chan error, 1)
 		h.load(g, false, 0, func(err error) { loaded <- err })
-		for h.manual && len(loaded) == 0 {
+		for h.config.Manual && len(loaded) == 0 {
 			h.loadWorkers.Step()
 			h.loopOf(g).iterate()
 		}
@@ -178,9 +178,7 @@ func (m *member) tellAll(members []consensus.Member, msg consensus.Message) {
 	for _, p := range members {
 		if node := ident.NodeID(p.Node); node != m.host.node {
 			msg.From, msg.To = consensus.MemberID(m.spec.Member), p.ID
-			_ = m.host.transport.Send(node, func(b []byte) []byte {
-				return consensus.AppendMessage(appendUint64(b, uint64(m.spec.Group)), &msg)
-			})
+			_ = m.host.config.Transport.Send(node, func(b []byte) []byte { return appendMessage(b, m.spec.Group, &msg) })
 		}
 	}
 }
@@ -249,14 +247,14 @@ func (m *member) hearSuccessor(body []byte) {
 
 // recordOf returns the record of an unloaded member. If it is read and is damaged, the member fails and keeps what is known of it.
 func (h *Host) recordOf(g ident.GroupID, u *residency.Unloaded) (durable.Record, error) {
-	known := durable.Record{Spec: Spec{Group: g, Member: u.Member(), Name: u.Name, Type: u.Common.Type}}
+	known := durable.Record{Spec: Spec{Group: g, Member: u.Common.Member, Name: u.Name, Type: u.Common.Type}}
 	if u.Origin != nil {
 		known.Created = u.Created
 		u.Origin.Complete(&known.Spec)
 		return known, nil
 	}
 	var r durable.Record
-	b, err := h.store.Member(store.Key{Group: g, Member: u.Member()})
+	b, err := h.store.Member(store.Key{Group: g, Member: u.Common.Member})
 	if err == nil {
 		err = msgpack.Unmarshal(b, &r)
 	}
@@ -279,7 +277,6 @@ func (m *member) reloaded(err error) {
 			m.routes.peers = append(m.routes.peers, node)
 		}
 	}
-	h.memory.Reuse(residency.MemberOverhead + u.Size)
 	m.stay.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
 	m.begin(false, err)
 	for _, w := range waiters {

@@ -3,9 +3,7 @@ package engine
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
-	"sync"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
@@ -64,7 +62,7 @@ func (m *member) checkSpace(command []byte, settles bool) error {
 	}
 	if typ, ok := m.applier.Type().(interface{ FreesSpace([]byte) bool }); settles || ok && len(command) <= maxFreeingBytes && typ.FreesSpace(command) {
 		if !h.wal.Full() || h.wal.Reserve() > groupReserve {
-			h.freeing.add(m.walKey())
+			h.freeing.Store(m.walKey(), nil)
 			return nil
 		}
 	}
@@ -99,7 +97,7 @@ func (m *member) storable(entries []consensus.Entry) []consensus.Entry {
 	if l.batch != nil {
 		room -= int64(l.batch.Size())
 	}
-	h.freeing.add(m.walKey())
+	h.freeing.Store(m.walKey(), nil)
 	for i := range entries {
 		if room -= int64(len(entries[i].Data) + rsm.ItemOverhead); room < 0 {
 			return entries[:i]
@@ -108,37 +106,16 @@ func (m *member) storable(entries []consensus.Entry) []consensus.Entry {
 	return entries
 }
 
-// freeingMembers are the members that have used the reserve since the disk became short of space. Their states may have become smaller,
-// so a snapshot can free much more than their logs.
-type freeingMembers struct {
-	mu  sync.Mutex
-	set map[wal.Member]struct{}
-}
-
-func (f *freeingMembers) add(k wal.Member) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.set == nil {
-		f.set = make(map[wal.Member]struct{})
+// freeingMembers returns those with entries in the log that have used the reserve since the disk became short of space, in a fixed order. Their
+// states may have become smaller, so a snapshot can free much more than their logs.
+func (h *Host) freeingMembers() (all []wal.Member) {
+	for k := range h.freeing.Range {
+		if logged, _ := h.wal.Load(k.(wal.Member)); logged.Last != logged.Base {
+			all = append(all, k.(wal.Member))
+		}
 	}
-	f.set[k] = struct{}{}
-}
-
-func (f *freeingMembers) clear() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.set = nil
-}
-
-// unsaved returns those that have entries in the log, in a fixed order.
-func (f *freeingMembers) unsaved(log *wal.Log) []wal.Member {
-	f.mu.Lock()
-	all := slices.SortedFunc(maps.Keys(f.set), func(a, b wal.Member) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.ID, b.ID)) })
-	f.mu.Unlock()
-	return slices.DeleteFunc(all, func(k wal.Member) bool {
-		logged, _ := log.Load(k)
-		return logged.Last == logged.Base
-	})
+	slices.SortFunc(all, func(a, b wal.Member) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.ID, b.ID)) })
+	return all
 }
 
 // checkElection returns an error instead of loading a member that has to elect a leader, if a disk is full and memory is short. An

@@ -29,18 +29,24 @@ func (m *member) markAt(index uint64) durable.IdleMark {
 	return durable.IdleMark{}
 }
 
-// leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others, and tells seen of all. There may be a million of
+// leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others. There may be a million of
 // them, and the node answers nobody before that. So it allocates little: fresh memory costs a new process more than the work. The catalog's record usually
-// comes first. It goes to start at once, so that its state is read meanwhile. logged has the groups that may have a log.
-func (h *Host) leaveOnDisk(logged *ident.GroupIndex, seen func(store.Key), start func(*store.MemberRecord) error) (others []store.MemberRecord, err error) {
-	w := resumer{host: h, logged: logged, types: make(map[string]restingType), configs: make(map[string]knownConfig)}
+// comes first. Its member starts at once, so that its state is read meanwhile. It removes from logs those that have a record.
+func (h *Host) leaveOnDisk(logs map[wal.Member]bool) (others []store.MemberRecord, err error) {
+	var newest ident.GroupID
+	w := resumer{host: h, types: make(map[string]restingType), configs: make(map[string]knownConfig)}
 	h.members.Listing(true, 0)
 	for page, err := range h.store.MemberPages() {
 		for i := 0; i < len(page) && err == nil; i++ {
 			r := &page[i]
-			if seen(r.Key); r.Key.Group == ident.Catalog {
-				err = start(r)
-			} else if !w.leave(r) {
+			hasLog := logs[durable.LogKey(r.Key)]
+			delete(logs, durable.LogKey(r.Key))
+			if !r.Key.Group.IsCatalog() {
+				newest = max(newest, r.Key.Group)
+			}
+			if r.Key.Group == ident.Catalog {
+				err = h.resume(r, 0)
+			} else if !w.leave(r, hasLog) {
 				others = append(others, r.Clone())
 			}
 		}
@@ -49,6 +55,7 @@ func (h *Host) leaveOnDisk(logged *ident.GroupIndex, seen func(store.Key), start
 		}
 	}
 	h.members.Listing(false, w.latest-int64(liveness.ClockTolerance))
+	h.tellWitness(newest)
 	return others, nil
 }
 
@@ -84,7 +91,6 @@ func (m *member) awaitsTurn() bool {
 // A resumer keeps what most groups share with others.
 type resumer struct {
 	host    *Host
-	logged  *ident.GroupIndex
 	types   map[string]restingType
 	configs map[string]knownConfig
 	latest  int64 // time of any group: the clocks may have been set back
@@ -105,7 +111,7 @@ type knownConfig struct {
 
 // leave lists a member that has nothing to do as unloaded, or else returns false. The member knows no leader, so the next call makes the
 // group elect one.
-func (w *resumer) leave(stored *store.MemberRecord) bool {
+func (w *resumer) leave(stored *store.MemberRecord, hasLog bool) bool {
 	h, s := w.host, &stored.Snapshot
 	if s.Index == 0 {
 		return false
@@ -114,7 +120,7 @@ func (w *resumer) leave(stored *store.MemberRecord) bool {
 	if err != nil || r.Group != stored.Key.Group || r.Member != stored.Key.Member {
 		return false // Resume says what is wrong
 	}
-	if _, aside := h.deaths.Aside(r.Group); aside || r.Fenced != 0 || r.Differs != nil || r.Group.IsCatalog() {
+	if _, aside := h.config.Deaths.Aside(r.Group); aside || r.Fenced != 0 || r.Differs != nil || r.Group.IsCatalog() {
 		return false
 	}
 	typ, known := w.types[r.Type]
@@ -128,9 +134,9 @@ func (w *resumer) leave(stored *store.MemberRecord) bool {
 	if !typ.mayRest || typ.removeAfter != 0 && mark.Due.Time == 0 { // the build that wrote the mark had no RemoveAfter
 		return false
 	}
-	logged, ok := wal.Recovered{}, w.logged.Get(r.Group) != 0
+	logged, ok := wal.Recovered{}, hasLog
 	if ok {
-		logged, ok = h.wal.Load(wal.Member{Group: uint64(r.Group), ID: uint64(r.Member)})
+		logged, ok = h.wal.Load(durable.LogKey(stored.Key))
 	}
 	if !ok {
 		logged.State.Term, logged.Last = s.VoteTerm, s.Index

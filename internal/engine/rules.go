@@ -12,23 +12,15 @@ import (
 
 // nextRules returns the version to which the leader can raise the group's rules, 0 if there is none.
 func (m *member) nextRules() uint8 {
-	now := uint8(m.applier.Rules())
-	if now >= m.host.rules {
+	h, now, known := m.host, uint8(m.applier.Rules()), m.host.config.Rules
+	if now >= known {
 		return 0
 	}
-	known := m.host.rules
-	if !m.spec.Group.IsCatalog() {
-		if catalog := m.host.catalog(); catalog != nil {
-			// All nodes have said that they know its rules, also those that are not heard now.
-			if known = min(known, uint8(catalog.applier.Rules())); known > now {
-				return known
-			}
-			return 0
-		}
-	}
-	for _, p := range m.core.Configuration().All() {
-		if node := ident.NodeID(p.Node); node != m.host.node {
-			known = min(known, m.host.peers.Of(node).Rules)
+	if catalog := h.catalog(); catalog != nil && !m.spec.Group.IsCatalog() {
+		known = min(known, uint8(catalog.applier.Rules())) // all nodes have said that they know its rules, also those that are not heard now
+	} else {
+		for _, node := range h.others(m.core.Configuration()) {
+			known = min(known, h.peers.Of(node).Rules)
 		}
 	}
 	if m.spec.Group.IsCatalog() { // all nodes will follow it, and a catalog that was recovered has only one member at first
@@ -49,17 +41,11 @@ func (h *Host) RulesOf(g ident.GroupID) int {
 }
 
 // catalog returns this node's member of the newest catalog, or nil.
-func (h *Host) catalog() *member {
-	id := ident.GroupID(h.newestCatalog.Load())
-	if id == 0 {
-		return nil
-	}
-	return h.member(id)
-}
+func (h *Host) catalog() *member { return h.member(ident.GroupID(h.newestCatalog.Load())) }
 
 // knowsOlderNode reports whether a node has said that its program does not know the given rules.
 func (h *Host) knowsOlderNode(rules uint8) bool {
-	older := h.rules < rules
+	older := h.config.Rules < rules
 	h.peers.Each(func(_ ident.NodeID, p liveness.Peer) { older = older || p.Rules != 0 && p.Rules < rules })
 	return older
 }

@@ -63,9 +63,10 @@ func (h *Host) saveApplied(members []*member) {
 		return
 	}
 	defer h.closeSaves.Store(false)
-	limit := time.NewTimer(h.saveOnClose)
-	defer limit.Stop()
-	s := &lastSnapshots{host: h, over: limit.C, done: make(chan error, maxSaving*savingShares)}
+	s := &lastSnapshots{host: h, done: make(chan error, maxSaving*savingShares)}
+	if !h.config.Manual { // a simulated run does not depend on the real clock
+		s.over = time.After(h.config.SaveOnClose)
+	}
 	if h.failed.Load() || h.wal.Full() {
 		s.ended = "the disk is full or has failed"
 	}
@@ -84,9 +85,8 @@ func (h *Host) saveApplied(members []*member) {
 	s.saveDeferred()
 	for _, g := range h.unloadedWithLog() {
 		if s.begin(2) { // their states are large
-			h.loadWorkers.Push(func() bool {
+			h.loadWorkers.Push(func() {
 				h.saveUnloaded(g, func(err error) { s.done <- err })
-				return false
 			})
 		}
 	}
@@ -110,18 +110,14 @@ func (s *lastSnapshots) begin(most int) bool {
 // wait returns when at most so many snapshots are under way, or no more are taken.
 func (s *lastSnapshots) wait(most int) {
 	for h := s.host; s.running > most && s.ended == ""; {
-		for h.manual && len(s.done) == 0 {
+		for h.config.Manual && len(s.done) == 0 {
 			if !h.StepApply() && !h.StepSnapshots() {
 				s.ended = "they do not end"
 				return
 			}
 		}
-		over := s.over
-		if h.manual {
-			over = nil // a simulated run does not depend on the real clock
-		}
 		select {
-		case <-over:
+		case <-s.over:
 			s.ended = "the time is over, see Config.SnapshotOnClose"
 		case err := <-s.done:
 			if s.running--; err != nil && err != applier.ErrNothingNew {

@@ -15,7 +15,7 @@ import (
 // stopSaving stops a node that may take snapshots for some time, and returns the index of its snapshot of g1.
 func (c *cluster) stopSaving(id ident.NodeID, limit time.Duration) uint64 {
 	c.t.Helper()
-	c.host(id).saveOnClose = limit
+	c.host(id).config.SaveOnClose = limit
 	c.stop(id)
 	s, _, err := c.nodes[id].store.SnapshotInfo(store.Key{Group: g1, Member: ident.MemberID(id)})
 	if err != nil {

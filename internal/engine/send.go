@@ -22,12 +22,11 @@ const messageHeader = 8
 type messageSender struct {
 	group   ident.GroupID
 	message *consensus.Message
-	encode  func(dst []byte) []byte // append, bound once
+	encode  func(dst []byte) []byte // appends them; bound once
 }
 
-func (s *messageSender) append(dst []byte) []byte {
-	dst = binary.LittleEndian.AppendUint64(dst, uint64(s.group))
-	return consensus.AppendMessage(dst, s.message)
+func appendMessage(dst []byte, g ident.GroupID, msg *consensus.Message) []byte {
+	return consensus.AppendMessage(appendUint64(dst, uint64(g)), msg)
 }
 
 func (l *eventLoop) send(m *member, messages []consensus.Message) {
@@ -41,7 +40,7 @@ func (l *eventLoop) send(m *member, messages []consensus.Message) {
 			continue
 		}
 		l.sender.group, l.sender.message = m.spec.Group, msg
-		if err := l.host.transport.Send(node, l.sender.encode); err != nil {
+		if err := l.host.config.Transport.Send(node, l.sender.encode); err != nil {
 			m.core.Unreachable(msg.To)
 		}
 	}
@@ -51,11 +50,7 @@ func (l *eventLoop) send(m *member, messages []consensus.Message) {
 // keepsLeadership reports whether a message keeps followers from electing another leader. A leader whose disk hangs must not
 // send it.
 func keepsLeadership(k consensus.MessageKind) bool {
-	switch k {
-	case consensus.MsgAppend, consensus.MsgHeartbeat, consensus.MsgSleep:
-		return true
-	}
-	return false
+	return k == consensus.MsgAppend || k == consensus.MsgHeartbeat || k == consensus.MsgSleep
 }
 
 // fromLeader reports whether an encoded message keeps a leadership.
@@ -100,8 +95,7 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 		if len(ms) > 0 {
 			memory.Add(len(ms))
 			h.loops[i].deliver(ms)
-			clear(ms)
-			perLoop[i] = ms[:0]
+			perLoop[i] = emptied(ms)
 		}
 	}
 	for _, b := range unloaded {
@@ -125,5 +119,5 @@ func needs(u *residency.Unloaded, body []byte) bool {
 		return false
 	}
 	msg, err := consensus.DecodeMessage(body)
-	return err == nil && msg.To == consensus.MemberID(u.Member()) && !u.Rested().Ignores(msg.To, &msg)
+	return err == nil && msg.To == consensus.MemberID(u.Common.Member) && !u.Rested().Ignores(msg.To, &msg)
 }

@@ -56,36 +56,26 @@ func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {
 		if err != nil {
 			h.log.Debug("a snapshot did not arrive", "group", m.spec.Name, "peer", node, "error", err)
 		}
-		m.loop.call(func() {
-			if m.running() {
-				m.core.SnapshotSent(to, index, err == nil)
-				m.loop.touch(m)
-			}
+		m.whileRunning(func() {
+			m.core.SnapshotSent(to, index, err == nil)
+			m.loop.touch(m)
 		})
 	}
 	h.spawn(func() { h.streams.Send(h.ctx, node, m.applier.SnapshotSize(), send) })
 }
 
 func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg consensus.Message) (index uint64, err error) {
-	var read durable.DamageNoter
-	defer func() {
-		if read.Damaged() || errors.Is(err, store.ErrCorrupt) && read.Reader == nil {
-			m.applier.ReplaceSnapshot()
-		}
-	}()
-	s, body, err := m.host.store.OpenSnapshot(m.key())
+	s, body, err := m.host.disk.OpenSnapshot(m.spec.Key(), m.applier.ReplaceSnapshot)
 	if err != nil {
 		return 0, err
 	}
 	defer body.Close()
-	read.Reader = body
 	config, err := consensus.DecodeConfiguration(s.Config)
 	if err != nil {
 		return 0, err
 	}
 	msg.Snapshot = &consensus.SnapshotMeta{Index: s.Index, Term: s.Term, Config: config, ConfigIndex: s.ConfigIndex}
-	header := consensus.AppendMessage(appendUint64(nil, uint64(m.spec.Group)), &msg)
-	return s.Index, m.host.transport.SendSnapshot(ctx, node, header, &read)
+	return s.Index, m.host.config.Transport.SendSnapshot(ctx, node, appendMessage(nil, m.spec.Group, &msg), body)
 }
 
 // Snapshot receives a snapshot from another node's member. It returns when the body is in the store.
@@ -101,7 +91,7 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 	if err != nil || consensus.MemberID(m.spec.Member) != msg.To {
 		return fmt.Errorf("snapshot for a member that is not here: %w", group.ErrNoMember)
 	}
-	w, err := h.store.CreateSnapshot(m.key())
+	w, err := h.store.CreateSnapshot(m.spec.Key())
 	if err != nil {
 		return err
 	}
@@ -153,33 +143,28 @@ const installRetry = time.Second
 // install makes durable a snapshot that the core has accepted. Until Persisted is called, the core returns no other
 // writes and no entries to apply.
 func (m *member) install(s durable.Written, w consensus.Write) {
-	m.host.snapshotWorkers.Push(func() bool {
+	m.host.snapshotWorkers.Push(func() {
 		m.disk.Commit(s, *w.Install, durable.VoteOf(w.State), func(err error) {
 			if errors.Is(err, store.ErrFull) {
 				m.host.exec.AfterFunc(installRetry, func() { m.install(s, w) })
 				return
 			}
-			m.loop.call(func() { m.installed(w, err) })
+			m.whileRunning(func() { m.installed(w, err) })
 		})
-		return false
 	})
 }
 
 // installed resets the log to begin after the snapshot, and restores the machine. It runs on the event loop.
 func (m *member) installed(w consensus.Write, err error) {
-	if !m.running() {
-		return
-	}
 	if m.host.disk.Note(err) != nil {
 		m.fail(fmt.Errorf("install a snapshot at %d: %w", w.Install.Index, err))
 		return
 	}
 	l := m.loop
-	l.openBatch()
 	m.disk.NoteVote(w.State)
-	l.batch.Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))
+	l.openBatch().Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))
 	m.log.unlogged = false
-	l.writes.add(m, w.Ticket)
+	l.writes.tickets = append(l.writes.tickets, reached{m, w.Ticket})
 	m.applier.Restore()
 	l.touch(m)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -43,23 +44,15 @@ func (h *Host) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 	for _, hosted := range h.Hosted() {
 		m, u := h.find(hosted.Group)
 		var typeName string
-		var voters []ident.NodeID
+		var voters []consensus.Member
 		if m != nil && m.info.Load().config != nil {
-			for _, v := range m.info.Load().config.Voters {
-				voters = append(voters, ident.NodeID(v.Node))
-			}
-			typeName = m.spec.Type
+			typeName, voters = m.spec.Type, m.info.Load().config.Voters
 		} else if u != nil {
-			for node, votes := range u.AllNodes() {
-				if votes {
-					voters = append(voters, node)
-				}
-			}
-			typeName = u.Common.Type
+			typeName, voters = u.Common.Type, u.AppendVoters(nil)
 		}
 		own := h.ownType(typeName)
-		if own == nil || len(own.Schema().Arguments) > 0 && m == nil || len(voters) < 2 || !slices.Contains(voters, h.node) ||
-			slices.ContainsFunc(voters, func(node ident.NodeID) bool { return covered(node, own) }) {
+		if own == nil || len(own.Schema().Arguments) > 0 && m == nil || len(voters) < 2 || h.peers.Tally(voters).Here == 0 ||
+			slices.ContainsFunc(voters, func(v consensus.Member) bool { return covered(ident.NodeID(v.Node), own) }) {
 			continue // a state machine has arguments in its schema, and each of its members has a state of its own
 		}
 		if m == nil {
@@ -76,7 +69,7 @@ func (h *Host) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 	return only
 }
 
-func (h *Host) servesAlone(ctx context.Context, g ident.GroupID, own *build.Type, voters []ident.NodeID) (name string, alone bool, err error) {
+func (h *Host) servesAlone(ctx context.Context, g ident.GroupID, own *build.Type, voters []consensus.Member) (name string, alone bool, err error) {
 	m, err := h.loaded(ctx, g)
 	if err != nil {
 		return "", false, err
@@ -90,9 +83,9 @@ func (h *Host) servesAlone(ctx context.Context, g ident.GroupID, own *build.Type
 	if reads, _ := own.Reads(stored); err != nil || !reads || stored.Version == 0 {
 		return "", false, err
 	}
-	return m.spec.Name, !slices.ContainsFunc(voters, func(node ident.NodeID) bool {
-		t, up := h.typeOn(node, own.Name)
-		if node == h.node || !up || t == nil {
+	return m.spec.Name, !slices.ContainsFunc(voters, func(v consensus.Member) bool {
+		t, up := h.typeOn(ident.NodeID(v.Node), own.Name)
+		if ident.NodeID(v.Node) == h.node || !up || t == nil {
 			return false
 		}
 		reads, _ := t.Reads(stored)

@@ -13,7 +13,6 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -70,7 +69,7 @@ func (h *Host) openLoaded(ctx context.Context, m *member) (info StateInfo, state
 		saved, err = m.applier.Save(ctx)
 	}
 	if saved {
-		return h.openSnapshot(m.key())
+		return h.openSnapshot(m.spec.Key())
 	}
 	if err == nil {
 		info, state, err = m.applier.OpenMemory(ctx)
@@ -82,14 +81,10 @@ func (h *Host) openLoaded(ctx context.Context, m *member) (info StateInfo, state
 }
 
 func (h *Host) openSnapshot(k store.Key) (StateInfo, io.ReadCloser, error) {
-	s, stored, err := h.store.OpenSnapshot(k)
-	if errors.Is(err, store.ErrCorrupt) {
-		h.mendSnapshot(k)
-	}
+	s, body, err := h.disk.OpenSnapshot(k, func() { h.mendSnapshot(k) })
 	if err != nil {
 		return StateInfo{}, nil, err
 	}
-	body := &mendedOnClose{DamageNoter: durable.DamageNoter{Reader: stored}, stored: stored, mend: func() { h.mendSnapshot(k) }}
 	info, stream := StateInfo{Index: s.Index, Term: s.Term, Size: s.Size}, bufio.NewReaderSize(body, 64<<10)
 	if err := info.Describe(stream); err != nil {
 		return StateInfo{}, nil, errors.Join(err, body.Close())
@@ -100,30 +95,16 @@ func (h *Host) openSnapshot(k store.Key) (StateInfo, io.ReadCloser, error) {
 	}{stream, body}, nil
 }
 
-// mendedOnClose is a snapshot whose damage does not go unnoticed.
-type mendedOnClose struct {
-	durable.DamageNoter
-	stored io.Closer
-	mend   func()
-}
-
-func (s *mendedOnClose) Close() error {
-	if s.Damaged() {
-		s.mend()
-	}
-	return s.stored.Close()
-}
-
 // mendSnapshot has a damaged snapshot written again from memory. An unloaded member is loaded instead: it fails, and is rebuilt.
 func (h *Host) mendSnapshot(k store.Key) {
-	if m, u := h.find(k.Group); m != nil && m.key() == k {
+	if m, u := h.find(k.Group); m != nil && m.spec.Key() == k {
 		m.applier.ReplaceSnapshot()
 	} else if u != nil {
 		h.members.ForgetOrigin(k.Group)
 		h.writeBackNow(k.Group) // that one is intact
 		h.load(k.Group, false, 0, func(error) {
 			if m := h.member(k.Group); m != nil { // a load that was under way may have succeeded without a damaged record
-				h.snapshotWorkers.Push(func() bool { _ = m.saveRecord(); return false })
+				h.snapshotWorkers.Push(func() { _ = m.saveRecord() })
 			}
 		})
 	}
@@ -204,8 +185,8 @@ const campaignRetry = 2 * time.Second
 // the caller of LoadState does not wait as long as the longest election timeout.
 func (m *member) repeatCampaign() {
 	m.host.exec.AfterFunc(campaignRetry, func() {
-		m.loop.call(func() {
-			if m.applier.Unloaded() || !m.running() || m.core.Leader() != 0 {
+		m.whileRunning(func() {
+			if m.core.Leader() != 0 {
 				return
 			}
 			if m.fenced == 0 && m.core.Role() == consensus.PreCandidate {

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -58,13 +59,13 @@ func (h *Host) Info(g ident.GroupID) (Info, bool) {
 
 // infoOf returns the Info of an unloaded member.
 func (h *Host) infoOf(g ident.GroupID, u *residency.Unloaded) Info {
-	c := u.Common
+	c, voters := u.Common, u.AppendVoters(make([]consensus.Member, 0, 9))
 	info := Info{
 		Group: g, Name: u.Name, Type: c.Type, Member: c.Member, Term: c.Term, ConfigIndex: u.ConfigIndex,
-		Asleep: true, Unloaded: true, OnlyVoter: u.OnlyVoter(), Sealed: c.Sealed,
+		Asleep: true, Unloaded: true, OnlyVoter: len(voters) == 1, Sealed: c.Sealed,
 	}
 	if c.Leads() {
-		if h.tally(u).Quorum() {
+		if h.peers.Tally(voters).Quorum() {
 			info.Role, info.Leader = consensus.Leader, h.node
 		}
 	} else if c.LeaderNode != 0 && h.peers.Runs(c.LeaderNode, c.LeaderBoot) {
@@ -90,8 +91,8 @@ func (h *Host) NotableIf(keep func(*Info) bool) []Info {
 func (h *Host) infosIf(unloaded func(*residency.Common) bool, keep func(*Info) bool) (out []Info) {
 	v := h.members.View()
 	groups := make([]ident.GroupID, 0, v.Counts().InMemory)
-	for g := range v.Members() {
-		groups = append(groups, g)
+	for _, m := range v.Loaded() {
+		groups = append(groups, m.spec.Group)
 	}
 	if unloaded != nil {
 		v.EachUnloaded(func(g ident.GroupID, _ *residency.Numbers, c *residency.Common) {
@@ -156,15 +157,15 @@ func (m *member) publish() {
 		info.Role, info.Leader = consensus.Follower, 0
 	}
 	before := m.setInfo(info)
-	if elected := info.Role == consensus.Leader && (before.Role != info.Role || before.Term != info.Term); elected && m.host.onElected != nil {
-		m.host.onElected(*info)
+	if elected := info.Role == consensus.Leader && (before.Role != info.Role || before.Term != info.Term); elected && m.host.config.OnElected != nil {
+		m.host.config.OnElected(*info)
 	}
 	was := *before
 	if was.Asleep = info.Asleep; was.config == nil { // it was just loaded
 		was.config = info.config
 	}
-	if dozes := was == *info && info.Leader != 0 && (info.Sealed == 0 && (info.Asleep != before.Asleep || before.config == nil) || info.Role != consensus.Leader); m.host.onChange != nil && !dozes {
-		m.host.onChange(*info)
+	if dozes := was == *info && info.Leader != 0 && (info.Sealed == 0 && (info.Asleep != before.Asleep || before.config == nil) || info.Role != consensus.Leader); m.host.config.OnChange != nil && !dozes {
+		m.host.config.OnChange(*info)
 	}
 }
 
@@ -211,7 +212,8 @@ func (h *Host) Status(ctx context.Context, g ident.GroupID) (Status, error) {
 
 // unloadedStatus returns everything about an unloaded member, and does not load it.
 func (h *Host) unloadedStatus(g ident.GroupID, u *residency.Unloaded) (Status, error) {
-	s, body, err := h.store.OpenSnapshot(store.Key{Group: g, Member: u.Member()})
+	k := store.Key{Group: g, Member: u.Common.Member}
+	s, body, err := h.store.OpenSnapshot(k)
 	if err != nil {
 		return Status{}, err
 	}
@@ -226,7 +228,7 @@ func (h *Host) unloadedStatus(g ident.GroupID, u *residency.Unloaded) (Status, e
 	}
 	info, last, lastTerm := h.infoOf(g, u), u.Index, s.Term
 	if last > s.Index { // the log has more
-		entries, err := h.wal.Entries(wal.Member{Group: uint64(g), ID: uint64(info.Member)}, last, last+1, 1)
+		entries, err := h.wal.Entries(durable.LogKey(k), last, last+1, 1)
 		if err != nil {
 			return Status{}, err
 		}

@@ -64,11 +64,7 @@ func (h *Host) successors(full bool) map[ident.NodeID]bool {
 func (h *Host) eachAwakeLeader(f func(*member)) {
 	for _, info := range h.ActiveIf(func(i *Info) bool { return i.Role == consensus.Leader && !i.Asleep && !i.OnlyVoter }) {
 		if m := h.member(info.Group); m != nil {
-			m.loop.call(func() {
-				if m.running() {
-					f(m)
-				}
-			})
+			m.whileRunning(func() { f(m) })
 		}
 	}
 }
@@ -130,7 +126,7 @@ func (m *member) transferAway(able map[ident.NodeID]bool) bool {
 func (h *Host) judgeSpeed(now int64, peers []liveness.Vitals) (SlowCause, liveness.Vitals) {
 	log := h.wal.Stats()
 	sums := liveness.Totals{At: now, Syncs: log.Rounds, Written: log.Bytes, Syncing: log.Busy}
-	if !h.manual {
+	if !h.config.Manual {
 		sums.CPU = processCPU()
 	}
 	if at := h.clock.LastTick(); at != 0 {
@@ -152,7 +148,7 @@ func (h *Host) judgeSpeed(now int64, peers []liveness.Vitals) (SlowCause, livene
 // probeDisk writes the state of the catalog's member again, so that a node that has nothing else to write learns whether its disk is still
 // slow. The log syncs such a write within a second.
 func (h *Host) probeDisk() {
-	m := h.member(ident.GroupID(h.newestCatalog.Load()))
+	m := h.catalog()
 	if m == nil {
 		return
 	}

@@ -20,7 +20,7 @@ const (
 
 // watchCalls checks the slots until the host is closed. Close needs the checks too, but may never end.
 func (h *Host) watchCalls(closed <-chan struct{}) {
-	t := time.NewTicker(h.stuckAfter / stuckChecks)
+	t := time.NewTicker(h.config.StuckAfter / stuckChecks)
 	defer t.Stop()
 	for closing := 0; closing < 4*stuckChecks; {
 		select {

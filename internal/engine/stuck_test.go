@@ -111,7 +111,7 @@ func TestHazard180_ManyCommandsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
 		t.Errorf("the sum is %d after the command has returned", n)
 	}
 	c.eventually("the substitutes have ended", func() bool {
-		h.applyWorkers.Push(func() bool { return false }) // an idle worker notices at its next task
+		h.applyWorkers.Push(func() {}) // an idle worker notices at its next task
 		return h.applyWorkers.Surplus() == 0 && len(h.StuckCalls()) == 0
 	})
 }

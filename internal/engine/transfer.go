@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -37,30 +38,23 @@ func (h *Host) ProposeEmpty(ctx context.Context, g ident.GroupID) (uint64, error
 // ErrTransferAborted when another one leads or there is no leader for 10 s.
 func (h *Host) Transfer(g ident.GroupID, to ident.NodeID, done func(error)) {
 	h.onLoop(g, done, func(m *member) {
-		if m.core.Role() != consensus.Leader {
+		voters := m.core.Configuration().Voters
+		switch i := slices.IndexFunc(voters, func(p consensus.Member) bool { return ident.NodeID(p.Node) == to }); {
+		case m.core.Role() != consensus.Leader:
 			done(m.notLeader())
-			return
-		}
-		for _, p := range m.core.Configuration().Voters {
-			if ident.NodeID(p.Node) != to {
-				continue
-			}
-			if p.ID == m.core.ID() {
-				done(nil)
-				return
-			}
-			if m.transfer != nil {
-				done(fmt.Errorf("group %q: %w", m.spec.Name, ErrTransferring))
-				return
-			}
-			if err := m.core.TransferLeader(p.ID); err != nil {
+		case i < 0:
+			done(fmt.Errorf("group %q has no voter on node %s: %w", m.spec.Name, to, ErrTransferAborted))
+		case voters[i].ID == m.core.ID():
+			done(nil)
+		case m.transfer != nil:
+			done(fmt.Errorf("group %q: %w", m.spec.Name, ErrTransferring))
+		default:
+			if err := m.core.TransferLeader(voters[i].ID); err != nil {
 				done(m.refusal(err))
 				return
 			}
-			m.transfer = &transferWait{p.ID, m.core.Term(), h.exec.Monotonic() + int64(transferTimeout), done}
-			return
+			m.transfer = &transferWait{voters[i].ID, m.core.Term(), h.exec.Monotonic() + int64(transferTimeout), done}
 		}
-		done(fmt.Errorf("group %q has no voter on node %s: %w", m.spec.Name, to, ErrTransferAborted))
 	})
 }
 

@@ -32,13 +32,7 @@ func (h *Host) MayElect(g ident.GroupID) bool {
 
 // tally counts the voters of an unloaded member's group.
 func (h *Host) tally(u *residency.Unloaded) liveness.Tally {
-	voters := make([]consensus.Member, 0, 9)
-	for node, votes := range u.AllNodes() {
-		if votes {
-			voters = append(voters, consensus.Member{Node: uint64(node)})
-		}
-	}
-	return h.peers.Tally(voters)
+	return h.peers.Tally(u.AppendVoters(make([]consensus.Member, 0, 9)))
 }
 
 // residence decides how long a member stays in memory. Any goroutine may use its atomic fields.
@@ -80,7 +74,7 @@ func (m *member) idle() bool { return m.idleUntilDue() && m.mayLeaveUntilDue() }
 func (m *member) idleUntilDue() bool {
 	return m.fenced == 0 && m.transfer == nil && !m.campaigns && len(m.electing) == 0 &&
 		len(m.waiting)+len(m.reads.arrived)+len(m.reads.rounds) == 0 && m.inflight.Len() == 0 &&
-		!m.busyWithEffects() && !m.isWatched() && len(m.applier.RunningHooks()) == 0
+		!m.applier.HasEffects() && m.applier.Effects().Runs() == 0 && !m.isWatched() && len(m.applier.RunningHooks()) == 0
 }
 
 // unloadIn sets when a sleeping member is unloaded. 0 means never.
@@ -104,17 +98,7 @@ func (l *eventLoop) mayUnload() bool {
 	return l.host.saving.Load() < maxSaving*savingShares && l.unloads.Take()
 }
 
-// hasShortLog reports whether a sleeping member can be unloaded without another snapshot: the state is large, and the log behind its
-// snapshot is shorter. To apply that log again takes about as long as to load the state.
-func (m *member) hasShortLog() bool {
-	a := &m.applier
-	size := a.SnapshotSize()
-	saved, _ := m.core.SnapshotIndex()
-	return size >= a.Config().SnapshotLeast && a.LogBytes() <= size && a.Sealed() == 0 && m.core.ConfigIndex() <= saved
-}
-
-// replaysQuickly reports whether the snapshot and the log of a sleeping member can take the place of its memory if there is no room for
-// another snapshot.
+// replaysQuickly reports whether the snapshot and the log of a sleeping member can take the place of its memory.
 func (m *member) replaysQuickly() bool {
 	a := &m.applier
 	size := a.SnapshotSize()
@@ -136,13 +120,12 @@ func (m *member) saveIdle(mark durable.IdleMark) {
 		h.saving.Add(-1)
 		m.loop.call(m.leaveSoon)
 	}
-	h.snapshotWorkers.Push(func() bool {
-		if h.manual {
+	h.snapshotWorkers.Push(func() {
+		if h.config.Manual {
 			save()
 		} else {
 			h.snapshotWorkers.Go(save) // so that many share a transaction
 		}
-		return false
 	})
 }
 
@@ -169,17 +152,18 @@ func (m *member) leaveSoon() {
 	}
 }
 
-// unload unloads a sleeping member. It returns false if that must wait: for long if the member was used or has something to do.
-func (l *eventLoop) unload(m *member) bool {
+// unload unloads a sleeping member. If that must wait, it is put off: for long if the member was used or has something to do.
+func (l *eventLoop) unload(m *member) {
 	h, a, after := l.host, &m.applier, m.unloadAfter()
 	if after == 0 || m.stay.used.Swap(false) || !m.idle() {
 		l.putOff(m, liveness.Asleep, after)
-		return false
+		return
 	}
 	// A member that has applied nothing needs a snapshot too. The disk must also say that the member has nothing to do, so that the next start
 	// leaves it there, unless the start must load it.
 	saved, _ := m.core.SnapshotIndex()
-	stored := a.SnapshotSize() > 0 && (saved == m.core.LastIndex() || m.hasShortLog())
+	// A large state needs no other snapshot if its log is short: to apply that again takes about as long as to load the state.
+	stored := m.replaysQuickly() && (saved == m.core.LastIndex() || a.SnapshotSize() >= a.Config().SnapshotLeast)
 	mark := m.markAt(m.core.LastIndex())
 	startLoads := mark.Index == 0 || m.recallsBehind()
 	full := h.wal.Full()
@@ -187,7 +171,7 @@ func (l *eventLoop) unload(m *member) bool {
 		stored, startLoads = true, true // nothing is written, so that queries cannot fill the memory
 	} else if full {
 		l.putOff(m, liveness.Asleep, after) // see shrinkLog
-		return false
+		return
 	}
 	if !stored || !startLoads && m.disk.Mark().IdleMark != mark {
 		switch {
@@ -199,20 +183,18 @@ func (l *eventLoop) unload(m *member) bool {
 			m.saveLast()
 		}
 		l.putOff(m, liveness.Leaving, min(after, unloadRetry))
-		return false
+		return
 	}
 	rested, ok := m.core.Rest()
 	if !ok || !m.applier.StopIdle(false) {
 		l.putOff(m, liveness.Leaving, min(after, unloadRetry/4))
-		return false
+		return
 	}
 	if !full && !m.log.unlogged && saved == rested.Index && m.disk.SavedVote() == durable.VoteOf(m.core.HardState()) {
-		l.openBatch()
-		l.batch.Delete(m.walKey())
+		l.openBatch().Delete(m.walKey())
 		m.log.unlogged = true
 	}
 	l.leave(m, rested, nil)
-	return true
 }
 
 // leave replaces a member that has stopped by what stays of it. deferred may be nil.
@@ -238,8 +220,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	h.members.Remove(m.spec.Group, m, u, deferred)
 	l.setPace(m, liveness.OnDisk)
 	m.applier.Resign()
-	h.memory.Freed(residency.MemberOverhead + u.Size)
-	if h.onChange != nil {
-		h.onChange(h.infoOf(m.spec.Group, u))
+	if h.config.OnChange != nil {
+		h.config.OnChange(h.infoOf(m.spec.Group, u))
 	}
 }

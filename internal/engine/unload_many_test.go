@@ -202,7 +202,7 @@ func TestStatusOfAMemberThatIsBeingUnloaded(t *testing.T) {
 	})
 	m.loop.call(func() {
 		<-goOn
-		if !m.loop.unload(m) {
+		if m.loop.unload(m); !m.applier.Unloaded() {
 			t.Error("it was not unloaded")
 		}
 	})
@@ -279,7 +279,7 @@ func TestCloseLoadsNoMembers(t *testing.T) {
 	h := c.host(1)
 	c.eventually("all are unloaded", func() bool { return h.MemberCounts().Unloaded == many })
 	for range parallelLoads { // so that all loads wait for a worker
-		h.loadWorkers.Push(func() bool { <-h.ctx.Done(); return false })
+		h.loadWorkers.Push(func() { <-h.ctx.Done() })
 	}
 	before := s.read.Load()
 	var calls sync.WaitGroup

@@ -32,15 +32,10 @@ func endsUnusedAt(time, removeAfter int64) int64 { return time + removeAfter + r
 
 // noteUse makes all members know that the group is used. It runs on the event loop.
 func (m *member) noteUse() {
-	if m.useIsOld(m.stamp()) && m.role == consensus.Leader {
+	a, now := &m.applier, m.stamp()
+	if after := a.RemoveAfter(); after != 0 && now-a.Time() > after/4 && a.Sealed() == 0 && m.role == consensus.Leader {
 		m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
 	}
-}
-
-func (m *member) useIsOld(now int64) bool {
-	a := &m.applier
-	after := a.RemoveAfter()
-	return after != 0 && now-a.Time() > after/4 && a.Sealed() == 0
 }
 
 // endUnused proposes the end of the group. It counts only if nothing was applied since the state from which this was decided.

@@ -101,7 +101,7 @@ func TestTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
 	}
 	end := func(since uint64) {
 		done := make(chan error, 1)
-		c.host(c.leader(g1)).propose(g1, rsm.Item{Kind: rsm.ItemEndUnused, Body: appendUint64(nil, since)}, func(_ []byte, err error) { done <- err })
+		c.host(c.leader(g1)).propose(g1, rsm.Item{Kind: rsm.ItemEndUnused, Body: appendUint64(nil, since)}, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}

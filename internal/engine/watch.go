@@ -65,6 +65,3 @@ func (m *member) startPoll(query []byte, known watch.Known, done func(watch.Answ
 
 // isWatched reports whether any query is watched through this member.
 func (m *member) isWatched() bool { return m.applier.Watched().InUse() }
-
-// failPolls ends all polls with an error. It runs on the event loop.
-func (m *member) failPolls(err error) { m.applier.Watched().Fail(err) }

@@ -29,7 +29,7 @@ func (m *member) leaveBefore(s durable.Written, meta consensus.SnapshotMeta, vot
 	if !ok || !m.applier.StopIdle(true) {
 		return false
 	}
-	m.loop.leave(m, rested, &residency.Deferred{Key: m.key(), Writer: s.Writer, Header: s.Header(meta, voted)})
+	m.loop.leave(m, rested, &residency.Deferred{Key: m.spec.Key(), Writer: s.Writer, Header: s.Header(meta, voted)})
 	return true
 }
 
@@ -38,16 +38,15 @@ func (h *Host) writeBackSome() {
 	if h.members.DeferredBytes() == 0 {
 		return
 	}
-	h.snapshotWorkers.Push(func() bool {
+	h.snapshotWorkers.Push(func() {
 		h.writeBackAll(h.members.TakeSome(&h.memory))
-		return false
 	})
 }
 
 // writeBackNow has the deferred snapshot of a group written before the member is loaded, if there is one.
 func (h *Host) writeBackNow(g ident.GroupID) {
 	h.members.TakeOne(g, func(d *residency.Deferred) {
-		h.loadWorkers.Push(func() bool { h.writeBackAll([]*residency.Deferred{d}); return false })
+		h.loadWorkers.Push(func() { h.writeBackAll([]*residency.Deferred{d}) })
 	})
 }
 
@@ -68,7 +67,7 @@ func (h *Host) commitDeferred(d *residency.Deferred, done func(error)) {
 		}
 		done(err)
 	}
-	if w, queues := d.Writer.(store.QueuingWriter); queues && !h.manual {
+	if w, queues := d.Writer.(store.QueuingWriter); queues && !h.config.Manual {
 		w.CommitThen(d.Header, ended)
 	} else {
 		ended(d.Writer.Commit(d.Header))
@@ -113,10 +112,9 @@ func (h *Host) wroteBack(d *residency.Deferred, err error) {
 	}
 	needless := err == nil && !h.wal.Full()
 	if u := h.members.WroteBack(d, err == nil, needless); u != nil {
-		h.loadWorkers.Push(func() bool { h.reload(g, u); return false })
+		h.loadWorkers.Push(func() { h.reload(g, u) })
 	}
 	if needless {
-		l.openBatch()
-		l.batch.Delete(durable.LogKey(d.Key))
+		l.openBatch().Delete(durable.LogKey(d.Key))
 	}
 }

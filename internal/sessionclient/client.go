@@ -49,38 +49,31 @@ type Client struct {
 // group and returns its id. The other callers wait for it. Establish returns the error of the caller's own register, or
 // of ctx.
 func (c *Client) Establish(ctx context.Context, x exec.Exec, register func(context.Context) (session uint64, err error)) error {
-	for {
-		c.mu.Lock()
-		if c.session != 0 {
-			c.mu.Unlock()
-			return nil
-		}
-		if wait := c.registering; wait != nil {
-			c.mu.Unlock()
-			if _, err := exec.Await(ctx, x, wait); err != nil {
-				return err
-			}
-			continue // if the registration failed, this caller tries it
-		}
-		ended := make(chan struct{})
-		c.registering = ended
+	c.mu.Lock()
+	for c.session == 0 && c.registering != nil { // if that registration fails, this caller tries it
+		wait := c.registering
 		c.mu.Unlock()
-
-		return c.register(ctx, ended, register)
+		if _, err := exec.Await(ctx, x, wait); err != nil {
+			return err
+		}
+		c.mu.Lock()
 	}
-}
-
-func (c *Client) register(ctx context.Context, ended chan struct{}, register func(context.Context) (uint64, error)) error {
+	if c.session != 0 {
+		c.mu.Unlock()
+		return nil
+	}
+	c.registering = make(chan struct{})
+	c.mu.Unlock()
 	var session uint64
 	var err error
 	defer func() { // also if register panics: otherwise the other callers would wait forever
 		c.mu.Lock()
+		defer c.mu.Unlock()
+		close(c.registering)
 		c.registering = nil
 		if err == nil && session != 0 && c.session == 0 {
 			c.set(session)
 		}
-		c.mu.Unlock()
-		close(ended)
 	}()
 	session, err = register(ctx)
 	if err == nil && session == 0 {

@@ -57,6 +57,7 @@ type Node struct {
 	SavesAtClose func() bool                                  // whether snapshots go on although Ctx has ended
 	OnErrands    func(g ident.GroupID, name, typeName string) // nil outside of a fleet
 	HandOver     func(error) error                            // takes the error of a watched query, see Events.ExplainQuery
+	Propose      func(ident.GroupID, rsm.Item, func(error))
 }
 
 // Events is what an applier tells and asks the rest of its member. Any goroutine may call the methods, and they do not block.
@@ -69,18 +70,17 @@ type Events interface {
 	Saved(consensus.SnapshotMeta)
 	// Encoded says why the machine could not write its state, or that it could.
 	Encoded(error)
-	// EffectDone proposes that an effect is removed.
-	EffectDone(number uint64, done func(error))
 
 	// Failure returns why the member was stopped, or nil.
 	Failure() error
 	// ExplainQuery may wrap the error of a query. It may read the state.
 	ExplainQuery(s *rsm.State, query []byte, err error) error
-	// Resting returns the mark for a snapshot at an index, and whether the member is unloaded early.
-	Resting(index uint64) (mark durable.IdleMark, early bool)
-	// Defer offers the last snapshot of such a member. If it returns true, it calls then with whether it has taken the snapshot over.
-	Defer(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote, then func(taken bool)) bool
+	// Resting returns the mark for a snapshot at an index, and a Deferrer if the member is unloaded early.
+	Resting(index uint64) (durable.IdleMark, Deferrer)
 }
+
+// A Deferrer is offered a member's last snapshot. If it returns true, it calls then with whether it has taken the snapshot over.
+type Deferrer func(s durable.Written, meta consensus.SnapshotMeta, voted durable.Vote, then func(taken bool)) bool
 
 // Applier is the half of a member that applies committed entries. The event loop fills the queue, and one apply worker at a time empties it.
 // Only that worker uses the fields that are neither atomic nor set by Init.
@@ -98,7 +98,7 @@ type Applier struct {
 	inline    [2]task // where both begin: an allocation of their own would be a cache miss
 	scheduled bool
 	stopped   bool
-	run       func() (again bool) // applySome, bound once
+	run       func() // applySome, bound once
 
 	machineMu   sync.RWMutex // held for writing while commands are applied, for reading by queries
 	readers     atomic.Int32 // goroutines that wait to read

@@ -35,13 +35,13 @@ type news struct {
 	failed         error
 }
 
-func (n *news) Applied(index uint64)                  { n.applied = index }
-func (n *news) Failed(reason error)                   { n.failed = reason }
-func (n *news) Failure() error                        { return n.failed }
-func (n *news) Saved(meta consensus.SnapshotMeta)     { n.saved = meta.Index }
-func (*news) Encoded(error)                           {}
-func (*news) SettingsChanged()                        {}
-func (*news) Resting(uint64) (durable.IdleMark, bool) { return durable.IdleMark{}, false }
+func (n *news) Applied(index uint64)                      { n.applied = index }
+func (n *news) Failed(reason error)                       { n.failed = reason }
+func (n *news) Failure() error                            { return n.failed }
+func (n *news) Saved(meta consensus.SnapshotMeta)         { n.saved = meta.Index }
+func (*news) Encoded(error)                               {}
+func (*news) SettingsChanged()                            {}
+func (*news) Resting(uint64) (durable.IdleMark, Deferrer) { return durable.IdleMark{}, nil }
 
 // text is a machine that appends its commands, and panics after "!".
 type text struct{ bytes.Buffer }

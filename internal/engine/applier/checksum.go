@@ -57,14 +57,13 @@ func (a *Applier) takeChecksum(index, equal uint64) {
 		return // the next snapshot says why
 	}
 	head := a.state.ChecksumHead()
-	send := func() bool {
+	send := func() {
 		hash := crc32.New(castagnoli)
 		a.encoding(inPlace, func(slot *running.Slot) {
-			if size, err := a.encode(slot, inPlace, hash, withHead(head, write)); err == nil {
+			if size, err := a.encode(slot, inPlace, hash, func(w *snapshotWriter) error { return withHead(w, head, write) }); err == nil {
 				a.events.Summed(index, uint64(size)<<32|uint64(hash.Sum32()))
 			}
 		})
-		return false
 	}
 	if inPlace { // now, before the next command changes the state. Queries can go on
 		a.machineMu.Unlock()

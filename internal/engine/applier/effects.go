@@ -2,6 +2,7 @@ package applier
 
 import (
 	"context"
+	"encoding/binary"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/effects"
@@ -49,7 +50,9 @@ func (a *actor) Act(ctx context.Context, e *pending.Effect) error {
 	return rsm.Act(ctx, a.typ, a.node.Caller, e)
 }
 
-func (a *actor) Remove(number uint64, done func(error)) { a.events.EffectDone(number, done) }
+func (a *actor) Remove(number uint64, done func(error)) {
+	a.node.Propose(a.spec.Group, rsm.Item{Kind: rsm.ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, number)}, done)
+}
 
 // ChangeEffects retries or cancels effects, and returns how many. The member must lead.
 func (a *Applier) ChangeEffects(ctx context.Context, c effects.Change) (int, error) {

@@ -1,6 +1,7 @@
 package applier
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"runtime"
@@ -9,19 +10,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
 )
-
-// errorNoter remembers the last error of a writer.
-type errorNoter struct {
-	io.Writer
-	err error
-}
-
-func (w *errorNoter) Write(b []byte) (n int, err error) {
-	if n, err = w.Writer.Write(b); err != nil {
-		w.err = err
-	}
-	return n, err
-}
 
 // capture asks the machine for its state. If inPlace is true, write must be called before the next command is applied.
 // A panic becomes an error, since the machine can still be used.
@@ -32,16 +20,12 @@ func (a *Applier) capture() (write func(io.Writer) error, inPlace bool, err erro
 }
 
 func capture(s *rsm.State, rules int) (write func(io.Writer) error, inPlace bool, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("the machine panicked while its state was captured: %v", p)
-		}
-	}()
-	return s.Capture(rules)
+	err = safely("captured", func() error { write, inPlace, err = s.Capture(rules); return err })
+	return write, inPlace, err
 }
 
 // writeSnapshot writes the body of a snapshot to the store. applying is true on an apply worker.
-func (a *Applier) writeSnapshot(applying bool, body func(io.Writer) error) (s durable.Written) {
+func (a *Applier) writeSnapshot(applying bool, body func(*snapshotWriter) error) (s durable.Written) {
 	a.encoding(applying, func(slot *running.Slot) {
 		if s.Writer, s.Err = a.node.Disk.Store.CreateSnapshot(a.spec.Key()); s.Err != nil {
 			return
@@ -74,16 +58,19 @@ type snapshotWriter struct {
 	written  int64
 	yielded  int64  // the size when the processor was yielded last
 	back     func() // ends the work of the substitute
+	err      error  // of a Write
 }
 
 func (s *snapshotWriter) Write(b []byte) (int, error) {
 	if s.node.Ctx.Err() != nil && !s.node.SavesAtClose() {
-		return 0, ErrStopped
+		s.err = ErrStopped
+		return 0, s.err
 	}
 	s.slot.Wait()
 	n, err := s.w.Write(b)
 	s.slot.Set(running.Snapshot, nil, 0)
 	s.written += int64(n)
+	s.err = cmp.Or(err, s.err)
 	if s.written-s.yielded >= durable.LongSnapshot {
 		s.yielded = s.written
 		if s.applying && s.back == nil {
@@ -95,30 +82,28 @@ func (s *snapshotWriter) Write(b []byte) (int, error) {
 }
 
 // encode lets body write a state to w, and returns its size.
-func (a *Applier) encode(slot *running.Slot, applying bool, w io.Writer, body func(io.Writer) error) (size int64, err error) {
+func (a *Applier) encode(slot *running.Slot, applying bool, w io.Writer, body func(*snapshotWriter) error) (size int64, err error) {
 	out := &snapshotWriter{w: w, node: a.node, slot: slot, applying: applying}
-	if err = writeSafely(out, body); out.back != nil {
+	if err = safely("written", func() error { return body(out) }); out.back != nil {
 		out.back()
 	}
 	return out.written, err
 }
 
-// writeSafely turns a panic of body into an error.
-func writeSafely(w io.Writer, body func(io.Writer) error) (err error) {
+// safely turns a panic of f into an error, which says what was done with the state.
+func safely(done string, f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("the machine panicked while its state was written: %v", p)
+			err = fmt.Errorf("the machine panicked while its state was %s: %v", done, p)
 		}
 	}()
-	return body(w)
+	return f()
 }
 
-// withHead returns a function that writes head, and then what write writes.
-func withHead(head []byte, write func(io.Writer) error) func(io.Writer) error {
-	return func(w io.Writer) error {
-		if _, err := w.Write(head); err != nil {
-			return err
-		}
-		return write(w)
+// withHead writes head, and then what write writes.
+func withHead(w io.Writer, head []byte, write func(io.Writer) error) error {
+	if _, err := w.Write(head); err != nil {
+		return err
 	}
+	return write(w)
 }

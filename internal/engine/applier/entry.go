@@ -13,9 +13,7 @@ func (a *Applier) applyEntry(t *task) error {
 	e := &t.entry
 	if e.Index <= a.restored {
 		// The machine was restored from a snapshot that contains this entry.
-		for _, done := range t.Waiters {
-			done(nil, fmt.Errorf("group %q: %w", a.spec.Name, ErrLeadershipLost))
-		}
+		t.Fail(fmt.Errorf("group %q: %w", a.spec.Name, ErrLeadershipLost))
 		return nil
 	}
 	if e.Index != a.state.Index+1 {

@@ -17,18 +17,10 @@ var (
 	// ErrStopped is returned by a member or host that is shutting down.
 	ErrStopped = errors.New("stopped: ask another node")
 	// ErrEntryPanicked is returned for the commands of an entry at which the leader's machine panicked. It matches ErrLeadershipLost.
-	ErrEntryPanicked error = entryPanicked{}
+	ErrEntryPanicked error = &specialCase{ErrLeadershipLost, "the command is committed, and the leader has stopped at its entry"}
 
 	errSkipped = errors.New("an operator has skipped the command")
 )
-
-type entryPanicked struct{}
-
-func (entryPanicked) Error() string {
-	return "the command is committed, and the leader has stopped at its entry"
-}
-
-func (entryPanicked) Unwrap() error { return ErrLeadershipLost }
 
 // ErrUnloaded is returned by a member that was unloaded. The caller loads it again, and repeats the call.
 var ErrUnloaded = fmt.Errorf("its member was unloaded: try again: %w", ErrStopped)
@@ -37,10 +29,13 @@ var ErrUnloaded = fmt.Errorf("its member was unloaded: try again: %w", ErrStoppe
 var ErrExportRefused = errors.New("the group may not need a recovery: look at it again")
 
 // ErrBusy refuses a call because the member is kept by another one. It matches group.ErrOverloaded.
-var ErrBusy error = busyError{}
+var ErrBusy error = &specialCase{group.ErrOverloaded, "the member is busy: try again, and see fleetctl doctor"}
 
-type busyError struct{}
+// A specialCase matches another error, and has its own text.
+type specialCase struct {
+	of   error
+	text string
+}
 
-func (busyError) Error() string { return "the member is busy: try again, and see fleetctl doctor" }
-
-func (busyError) Unwrap() error { return group.ErrOverloaded }
+func (e *specialCase) Error() string { return e.text }
+func (e *specialCase) Unwrap() error { return e.of }

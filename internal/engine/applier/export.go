@@ -81,7 +81,7 @@ func (a *Applier) OpenMemory(ctx context.Context) (StateInfo, io.ReadCloser, err
 		write, inPlace, err := a.capture()
 		if err == nil && inPlace {
 			var encoded bytes.Buffer
-			_, err = a.encode(a.guard.slot, true, &encoded, write)
+			_, err = a.encode(a.guard.slot, true, &encoded, func(w *snapshotWriter) error { return write(w) })
 			write = copying(&encoded)
 		}
 		return captured{StateInfo{Index: a.state.Index, Term: a.term, Time: a.time.Load(), Sealed: a.sealed.Load()}, a.state.Head(), write}, err
@@ -108,7 +108,7 @@ func (a *Applier) WriteFirstState(config group.Config, number uint64, state io.R
 	if err != nil {
 		return body, fmt.Errorf("group %q: read its first state: %w", a.spec.Name, err)
 	}
-	body = a.writeSnapshot(false, withHead(head, copying(in)))
+	body = a.writeSnapshot(false, func(w *snapshotWriter) error { return withHead(w, head, copying(in)) })
 	if body.Err != nil {
 		return body, fmt.Errorf("group %q: store its first state: %w", a.spec.Name, body.Err)
 	}
@@ -208,7 +208,7 @@ func piped(head []byte, write func(io.Writer) error) io.ReadCloser {
 	out, in := io.Pipe()
 	go func() {
 		buffer := bufio.NewWriterSize(in, 64<<10)
-		err := writeSafely(buffer, withHead(head, write))
+		err := safely("written", func() error { return withHead(buffer, head, write) })
 		if err == nil {
 			err = buffer.Flush()
 		}

@@ -10,21 +10,11 @@ import (
 
 // leadingRun is one call of the hook WhileLeading.
 type leadingRun struct {
-	stop     func() // ends the hook's context; may be called more than once
-	returned chan struct{}
+	stop func()          // ends the hook's context; may be called more than once
+	call context.Context // ends when the hook has returned
 }
 
-func (r *leadingRun) running() bool {
-	if r == nil {
-		return false
-	}
-	select {
-	case <-r.returned:
-		return false
-	default:
-		return true
-	}
-}
+func (r *leadingRun) running() bool { return r != nil && r.call.Err() == nil }
 
 // Lead says which term the member leads and has applied an entry of, or 0. Hooks and effects follow it. Only the event loop calls it.
 func (a *Applier) Lead(term uint64) {
@@ -56,7 +46,8 @@ func (a *Applier) Lead(term uint64) {
 func (a *Applier) startLeading(term uint64) {
 	n, name := a.node, a.spec.Name
 	ctx, cancel := context.WithCancel(n.Ctx)
-	run := &leadingRun{returned: make(chan struct{})}
+	call, returned := context.WithCancel(context.Background())
+	run := &leadingRun{call: call}
 	run.stop = sync.OnceFunc(func() {
 		cancel()
 		n.Exec.AfterFunc(n.HookPatience, func() {
@@ -67,10 +58,10 @@ func (a *Applier) startLeading(term uint64) {
 	})
 	last := a.whileLeading.Swap(run)
 	n.Go(func(context.Context) {
-		defer close(run.returned)
+		defer returned()
 		defer cancel()
 		if last != nil {
-			_, _ = exec.Await(context.Background(), n.Exec, last.returned)
+			_, _ = exec.Await(context.Background(), n.Exec, last.call.Done())
 		}
 		if ctx.Err() != nil {
 			return

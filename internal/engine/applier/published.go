@@ -1,6 +1,7 @@
 package applier
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -117,12 +118,7 @@ func (l *Ledger) Counts() (keys, messages int64) {
 var noLedger Ledger
 
 // Ledger returns what is published of the ledger.
-func (a *Applier) Ledger() *Ledger {
-	if l := a.ledger.Load(); l != nil {
-		return l
-	}
-	return &noLedger
-}
+func (a *Applier) Ledger() *Ledger { return cmp.Or(a.ledger.Load(), &noLedger) }
 
 // publishLedger is the part of publish for the ledger.
 func (a *Applier) publishLedger() {
@@ -138,13 +134,6 @@ func (a *Applier) publishLedger() {
 		l.keys.Store(int32(counts.Keys))
 		l.messages.Store(int32(counts.Messages))
 	}
-}
-
-// Closed reports whether the group is closed from outside: it is being removed, or does not serve yet. An ended group is not:
-// its effects go on.
-func (a *Applier) Closed() bool {
-	sealed := a.sealed.Load()
-	return sealed != 0 && sealed != rsm.EndedSeal
 }
 
 // Ended returns the reason why the member applies nothing more.

@@ -48,8 +48,8 @@ func (a *Applier) Query(ctx context.Context, q []byte) ([]byte, error) {
 }
 
 func (a *Applier) queryMachine(ctx context.Context, q []byte) (result []byte, answered bool, err error) {
-	if err := a.slowQueries.admit(a.spec.Name); err != nil {
-		return nil, false, err
+	if slow := a.slowQueries.Load(); slow >= MaxSlowQueries {
+		return nil, false, fmt.Errorf("group %q: %d queries have not returned: %w", a.spec.Name, slow, ErrBusy)
 	}
 	if err := a.lockForReading(ctx, a.node.StuckAfter); err != nil {
 		return nil, false, err

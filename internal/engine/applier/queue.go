@@ -3,6 +3,7 @@ package applier
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
@@ -25,7 +26,7 @@ const applyChunk = 256
 
 // Commit adds entries to the queue, together with the calls that wait for them. Unless it returns nil, the caller must push the result to Node.Workers.
 // So they can hear of many members at once.
-func (a *Applier) Commit(entries []consensus.Entry, proposed *inflight.Queue) (run func() bool) {
+func (a *Applier) Commit(entries []consensus.Entry, proposed *inflight.Queue) (run func()) {
 	a.mu.Lock()
 	for i := range entries {
 		t := task{entry: entries[i]}
@@ -86,11 +87,7 @@ func (a *Applier) drop(tasks []task) {
 	}
 	a.awaited, a.wanted = nil, nil
 	for i := range tasks {
-		for _, done := range tasks[i].Waiters {
-			if done != nil {
-				done(nil, fmt.Errorf("group %q: %w: %w", a.spec.Name, ErrLeadershipLost, ErrStopped))
-			}
-		}
+		tasks[i].Fail(fmt.Errorf("group %q: %w: %w", a.spec.Name, ErrLeadershipLost, ErrStopped))
 		if dropped := tasks[i].dropped; dropped != nil {
 			dropped()
 		}
@@ -107,18 +104,12 @@ func (a *Applier) Shrink() {
 	a.mu.Unlock()
 }
 
-// applySome applies what is in the queue. It returns true if more was added meanwhile.
-func (a *Applier) applySome() (again bool) {
+// applySome applies what is in the queue. If more was added meanwhile, other groups go first.
+func (a *Applier) applySome() {
 	a.mu.Lock()
 	tasks := a.queue
 	a.queue, a.spare = a.spare[:0], nil
 	stopped := a.stopped
-	if len(tasks) == 0 {
-		a.scheduled = false
-		a.spare = tasks
-		a.mu.Unlock()
-		return false
-	}
 	a.mu.Unlock()
 
 	if stopped {
@@ -134,8 +125,9 @@ func (a *Applier) applySome() (again bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.spare = tasks[:0]
-	a.scheduled = len(a.queue) > 0
-	return a.scheduled
+	if a.scheduled = len(a.queue) > 0; a.scheduled {
+		a.node.Workers.Push(a.run)
+	}
 }
 
 func (a *Applier) applyChunks(tasks []task) {
@@ -166,11 +158,7 @@ func (a *Applier) applyTasks(tasks []task) (err error) {
 			halted := a.guard.panicked(p)
 			a.node.Log.Error("a machine panicked", "group", a.spec.Name, "index", a.state.Index+1, "panic", p, "stack", halted.Stack)
 			if err = halted; a.current != nil {
-				for i, done := range a.current.Waiters {
-					if a.current.Waiters[i] = nil; done != nil {
-						done(nil, fmt.Errorf("group %q: %w: %w", a.spec.Name, ErrEntryPanicked, err))
-					}
-				}
+				a.current.Fail(fmt.Errorf("group %q: %w: %w", a.spec.Name, ErrEntryPanicked, err))
 			}
 		}
 	}()
@@ -190,13 +178,12 @@ func (a *Applier) applyTasks(tasks []task) (err error) {
 		case t.do != nil:
 			t.do((*Worker)(a))
 		case t.restore:
-			if err := a.restore(); err != nil {
-				return err
-			}
+			err = a.restore()
 		default:
-			if err := a.applyEntry(t); err != nil {
-				return a.guard.explain(err)
-			}
+			err = a.guard.explain(a.applyEntry(t))
+		}
+		if err != nil {
+			return err
 		}
 	}
 	complete = true
@@ -236,19 +223,12 @@ func (a *Applier) AwaitApplied(ctx context.Context, index uint64) error {
 }
 
 func (a *Applier) answerAwaited() {
-	if len(a.awaited) == 0 {
-		return
-	}
-	kept := a.awaited[:0]
-	for _, w := range a.awaited {
+	a.awaited = slices.DeleteFunc(a.awaited, func(w awaited) bool {
 		if w.index <= a.state.Index {
 			w.done(nil)
-		} else {
-			kept = append(kept, w)
 		}
-	}
-	clear(a.awaited[len(kept):])
-	a.awaited = kept
+		return w.index <= a.state.Index
+	})
 }
 
 // StopIdle gives up the machine and takes no more tasks. It returns false, and does nothing, if somebody uses the machine. saving says that

@@ -50,9 +50,18 @@ func (a *Applier) replay(last uint64) error {
 }
 
 // restore loads the member's newest snapshot. Before the first one, the machine is new. It runs while machineMu is held.
-func (a *Applier) restore() error {
+func (a *Applier) restore() (err error) {
 	loading := a.opened != nil // then Begin has had the same snapshot, and the caller of Load adopts the settings
-	s, found, err := a.restoreState()
+	s, found := store.Snapshot{}, true
+	if small := a.opened; loading {
+		s, a.opened = small.Snapshot, nil
+		a.guard.slot.Set(running.Restore, nil, 0)
+		if err := a.state.Restore(&small.Body, s.Index); err != nil {
+			return fmt.Errorf("snapshot at %d: %w", s.Index, err)
+		}
+	} else {
+		s, found, err = a.readSnapshot(&a.state, a.guard.slot, a.node.Workers)
+	}
 	if err != nil || !a.state.Ready() { // then the state comes later, see WriteFirstState
 		return err
 	}
@@ -80,20 +89,6 @@ func (a *Applier) restore() error {
 		a.events.SettingsChanged()
 	}
 	return nil
-}
-
-// restoreState is readSnapshot for the member's own state.
-func (a *Applier) restoreState() (s store.Snapshot, found bool, err error) {
-	small := a.opened
-	if small == nil {
-		return a.readSnapshot(&a.state, a.guard.slot, a.node.Workers)
-	}
-	a.opened = nil
-	a.guard.slot.Set(running.Restore, nil, 0)
-	if err := a.state.Restore(&small.Body, small.Index); err != nil {
-		return s, false, fmt.Errorf("snapshot at %d: %w", small.Index, err)
-	}
-	return small.Snapshot, true, nil
 }
 
 // readSnapshot gives a state the member's newest snapshot, or else the machine of a new group. The caller runs on a worker of pool, if that

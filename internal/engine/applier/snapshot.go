@@ -3,7 +3,6 @@ package applier
 import (
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -89,19 +88,15 @@ func (a *Applier) takeSnapshot(done func(error)) bool {
 	}
 	head := a.state.Head()
 	meta := consensus.SnapshotMeta{Index: a.state.Index, Term: a.term, Config: a.membership.Clone(), ConfigIndex: a.memberIndex}
-	mark, early := a.events.Resting(meta.Index)
+	mark, offer := a.events.Resting(meta.Index)
 	logBytes := a.logBytes.Swap(0)
 	save := func() durable.Written {
-		return a.writeSnapshot(inPlace, func(w io.Writer) error {
+		return a.writeSnapshot(inPlace, func(w *snapshotWriter) error {
 			if len(head) > rsm.MaxHeadBytes {
 				return fmt.Errorf("%d bytes of sessions: nobody could read them again", len(head))
 			}
-			if _, err := w.Write(head); err != nil {
-				return err
-			}
-			out := &errorNoter{Writer: w}
-			err := write(out)
-			if out.err == nil { // else the disk is at fault, not the state
+			err := withHead(w, head, write)
+			if w.err == nil { // else the disk is at fault, not the state
 				a.events.Encoded(err)
 			}
 			return err
@@ -111,14 +106,11 @@ func (a *Applier) takeSnapshot(done func(error)) bool {
 		s := save()
 		save = func() durable.Written { return s }
 	}
-	a.node.SnapshotWorkers.Push(func() bool {
+	a.node.SnapshotWorkers.Push(func() {
 		s, voted := save(), a.disk.Voted()
 		s.Mark, s.Patient, s.LogBytes = mark, patient, logBytes
-		commit := func() (again bool) {
-			a.disk.Commit(s, meta, voted, func(err error) { a.snapshotEnded(s, meta, err, done) })
-			return false
-		}
-		if !deferrable || !early || s.Err != nil || !a.events.Defer(s, meta, voted, func(taken bool) {
+		commit := func() { a.disk.Commit(s, meta, voted, func(err error) { a.snapshotEnded(s, meta, err, done) }) }
+		if !deferrable || offer == nil || s.Err != nil || !offer(s, meta, voted, func(taken bool) {
 			if taken {
 				done(nil)
 			} else {
@@ -127,7 +119,6 @@ func (a *Applier) takeSnapshot(done func(error)) bool {
 		}) {
 			commit()
 		}
-		return false
 	})
 	return true
 }

@@ -60,14 +60,6 @@ func (n *slowCount) Slow() func() {
 
 func (*slowCount) Stuck(running.Call) func() { return nil }
 
-// admit returns an error if another query must not begin.
-func (n *slowCount) admit(name string) error {
-	if slow := n.Load(); slow >= MaxSlowQueries {
-		return fmt.Errorf("group %q: %d queries have not returned: %w", name, slow, ErrBusy)
-	}
-	return nil
-}
-
 // Busy returns an error while the member's apply worker is stuck.
 func (a *Applier) Busy() error { return BusyWith(a.spec.Name, a.stuck.Load()) }
 
@@ -129,15 +121,13 @@ func (a *Applier) awaitLock(ctx context.Context, patience time.Duration) error {
 		}
 		close(locked)
 	}()
-	t := time.NewTimer(patience)
-	defer t.Stop()
 	why := ErrBusy
 	select {
 	case <-locked:
 		return nil
 	case <-ctx.Done():
 		why = ctx.Err()
-	case <-t.C:
+	case <-time.After(patience):
 	}
 	if settled.Swap(true) {
 		return nil

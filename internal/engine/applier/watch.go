@@ -1,6 +1,7 @@
 package applier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -66,12 +67,7 @@ type formerLife struct {
 }
 
 // formerLives returns the lives that have ended last, the oldest first.
-func (a *Applier) formerLives() []*formerLife {
-	if lives := a.former.Load(); lives != nil {
-		return *lives
-	}
-	return nil
-}
+func (a *Applier) formerLives() []*formerLife { return *cmp.Or(a.former.Load(), new([]*formerLife)) }
 
 // endLife runs on the apply worker. The polls that wait are repeated, and then answered by tellLast.
 func (a *Applier) endLife(last *rsm.State) {

@@ -30,9 +30,6 @@ func (w *Worker) Publish() { (*Applier)(w).publish() }
 // ReportDrift records how the stored object differs from the type.
 func (w *Worker) ReportDrift() { (*Applier)(w).reportDrift() }
 
-// Leads reports whether the hooks were told that the member leads.
-func (w *Worker) Leads() bool { return w.leading }
-
 // Awaited returns how many callers wait for later indexes.
 func (w *Worker) Awaited() int { return len(w.awaited) }
 

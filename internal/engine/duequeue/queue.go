@@ -50,10 +50,10 @@ func (q *Queue[T]) Add(item T, at int64) Ticket {
 	if last := len(q.free) - 1; last >= 0 {
 		n, q.free = q.free[last], q.free[:last]
 	} else {
-		q.slots = append(q.slots, slot[T]{})
+		q.slots = append(withRoom(q.slots), slot[T]{})
 	}
 	q.slots[n] = slot[T]{item, int32(len(q.heap))}
-	q.heap = append(q.heap, entry{})
+	q.heap = append(withRoom(q.heap), entry{})
 	q.Move(Ticket(n), at)
 	return Ticket(n)
 }
@@ -97,14 +97,12 @@ func (q *Queue[T]) Move(t Ticket, at int64) {
 	heap[i], q.slots[t].position = entry{at, t}, int32(i)
 }
 
-// Grow doubles the room of a full queue. In its small steps, Add would copy a long one five times over.
-func (q *Queue[T]) Grow() {
-	if n := len(q.heap); n == cap(q.heap) {
-		q.heap = append(make([]entry, 0, 2*n+1), q.heap...)
+// withRoom doubles the room of a full slice. In its small steps, append would copy a long one five times over.
+func withRoom[T any](s []T) []T {
+	if len(s) < cap(s) {
+		return s
 	}
-	if n := len(q.slots); n == cap(q.slots) {
-		q.slots = append(make([]slot[T], 0, 2*n+1), q.slots...)
-	}
+	return append(make([]T, 0, 2*len(s)+1), s...)
 }
 
 // Holds reports whether a ticket with a time is at a position, and in order there.

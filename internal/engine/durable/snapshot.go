@@ -146,22 +146,35 @@ func ExplainByDamage(err error, body io.Reader) error {
 	return err
 }
 
-// DamageNoter remembers whether a snapshot was found damaged while somebody else read it.
-type DamageNoter struct {
-	io.Reader
+// OpenSnapshot opens a snapshot that somebody else reads. If that turns out to be damaged, mend is called, at the latest when it is closed.
+func (d *Disk) OpenSnapshot(k store.Key, mend func()) (store.Snapshot, io.ReadCloser, error) {
+	s, body, err := d.Store.OpenSnapshot(k)
+	if errors.Is(err, store.ErrCorrupt) {
+		mend()
+	}
+	return s, &damageNoter{ReadCloser: body, mend: mend}, err
+}
+
+type damageNoter struct {
+	io.ReadCloser
+	mend   func()
 	damage atomic.Bool
 }
 
-func (r *DamageNoter) Read(b []byte) (int, error) {
-	n, err := r.Reader.Read(b)
+func (r *damageNoter) Read(b []byte) (int, error) {
+	n, err := r.ReadCloser.Read(b)
 	if errors.Is(err, store.ErrCorrupt) {
 		r.damage.Store(true)
 	}
 	return n, err
 }
 
-// Damaged reports whether a Read has found damage.
-func (r *DamageNoter) Damaged() bool { return r.damage.Load() }
+func (r *damageNoter) Close() error {
+	if r.damage.Load() {
+		r.mend()
+	}
+	return r.ReadCloser.Close()
+}
 
 // SetDamaged says whether the snapshot is damaged, so that one of the same index replaces it. It returns what was known before.
 func (m *Member) SetDamaged(damaged bool) (was bool) { return m.damaged.Swap(damaged) }

@@ -3,6 +3,7 @@
 package inflight
 
 import (
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/exec"
@@ -34,12 +35,13 @@ func (t Timelines) Applying(i int, x exec.Exec) {
 	}
 }
 
-// Follow adds the timeline of the command at a position.
-func (p *Batch) Follow(i int, t *Timeline) {
-	if p.Timelines == nil {
-		p.Timelines = make(Timelines)
+// Fail gives an error to the waiters that have no answer yet.
+func (p *Batch) Fail(err error) {
+	for i, done := range p.Waiters {
+		if p.Waiters[i] = nil; done != nil {
+			done(nil, err)
+		}
 	}
-	p.Timelines[i] = t
 }
 
 // Queue holds the batches that are not committed yet, by index.
@@ -64,8 +66,8 @@ func (q *Queue) Rare() bool { return q.rare }
 
 // Push adds the newest batch.
 func (q *Queue) Push(p Batch) {
-	if q.head > 0 && q.head == len(q.items) {
-		q.items, q.head = q.items[:0], 0
+	if 2*q.head >= len(q.items) {
+		q.items, q.head = slices.Delete(q.items, 0, q.head), 0
 	}
 	q.items = append(q.items, p)
 }
@@ -73,25 +75,14 @@ func (q *Queue) Push(p Batch) {
 // Take returns the batch of the committed entry at (index, term), if it has one. Batches before it, or at its index with another term,
 // were replaced in the log and will never be applied: their waiters get the error replaced.
 func (q *Queue) Take(index, term uint64, replaced error) Batch {
-	for q.head < len(q.items) {
-		p := &q.items[q.head]
-		if p.Index > index {
-			return Batch{}
-		}
-		taken, match := *p, p.Index == index && p.Term == term
-		*p = Batch{}
+	for q.Len() > 0 && q.items[q.head].Index <= index {
+		p := q.items[q.head]
+		q.items[q.head] = Batch{}
 		q.head++
-		if match {
-			if q.head > 64 && q.head*2 > len(q.items) {
-				n := copy(q.items, q.items[q.head:])
-				clear(q.items[n:])
-				q.items, q.head = q.items[:n], 0
-			}
-			return taken
+		if p.Index == index && p.Term == term {
+			return p
 		}
-		for _, done := range taken.Waiters {
-			done(nil, replaced)
-		}
+		p.Fail(replaced)
 	}
 	return Batch{}
 }
@@ -99,9 +90,7 @@ func (q *Queue) Take(index, term uint64, replaced error) Batch {
 // FailAll empties the queue, and gives all waiters an error.
 func (q *Queue) FailAll(err error) {
 	for _, p := range q.items[q.head:] {
-		for _, done := range p.Waiters {
-			done(nil, err)
-		}
+		p.Fail(err)
 	}
 	q.items, q.head = nil, 0
 }

@@ -1,6 +1,7 @@
 package liveness
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 )
@@ -144,9 +145,4 @@ func (s *Speed) Judge(sums Totals, peers []Vitals) (Slowness, Vitals) {
 }
 
 // Slowness returns the last verdict.
-func (s *Speed) Slowness() Slowness {
-	if last := s.slowness.Load(); last != nil {
-		return *last
-	}
-	return Slowness{}
-}
+func (s *Speed) Slowness() Slowness { return *cmp.Or(s.slowness.Load(), &Slowness{}) }

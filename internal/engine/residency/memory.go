@@ -27,7 +27,7 @@ type Memory struct {
 	left     atomic.Uint32 // counts the members that were unloaded early, and wraps around
 	churning atomic.Int64  // monotonic time until which the node churns
 	cycle    uint64        // the last garbage collection that WatchHeap has seen
-	freed    atomic.Int64  // bytes of the members that were unloaded since ReturnMemory has returned some, less those that came since
+	peak     atomic.Int64  // the most that the members have used since ReturnMemory has returned some
 
 	mu          sync.Mutex
 	first, last int64 // monotonic times at which memory was found short
@@ -82,6 +82,7 @@ func (b *Memory) RefusesLoads(quarters int64) bool {
 // WatchHeap lowers the bound for members while the live heap is more than two thirds of the memory limit of the Go runtime. Only the program knows
 // what some machines need, and it may need more itself.
 func (b *Memory) WatchHeap() {
+	b.peak.Store(max(b.peak.Load(), b.Used()))
 	s := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	if metrics.Read(s); s[0].Value.Uint64() != b.cycle {
 		b.cycle = s[0].Value.Uint64()
@@ -99,21 +100,15 @@ func (b *Memory) FollowHeap(live, limit int64) {
 // ReturnInterval is how often the host looks whether memory can be returned to the system.
 const ReturnInterval = time.Minute
 
-// ReturnMemory returns free memory to the system after so many more members were unloaded than loaded that it is a quarter of the heap. Go would keep
+// ReturnMemory returns free memory to the system after the memory of the members has fallen by a quarter of the heap. Go would keep
 // as much free memory as is in use, for a program that soon needs it again. It costs a garbage collection.
 func (b *Memory) ReturnMemory() {
 	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	if metrics.Read(heap); b.freed.Load() < int64(heap[0].Value.Uint64()/4) {
+	if metrics.Read(heap); b.peak.Load()-b.Used() < int64(heap[0].Value.Uint64()/4) {
 		return
 	}
-	b.freed.Store(0)
+	b.peak.Store(0)
 	debug.FreeOSMemory()
-}
-
-// Reuse notes that a member takes memory that unloaded ones may have left.
-func (b *Memory) Reuse(bytes int64) {
-	for left := b.freed.Load(); !b.freed.CompareAndSwap(left, max(0, left-bytes)); left = b.freed.Load() {
-	}
 }
 
 const (
@@ -164,6 +159,3 @@ func (b *Memory) CameBackSoon(u *Unloaded) bool { return int64(b.left.Load()-u.L
 
 // Lags says that unloading does not keep up, until a monotonic time.
 func (b *Memory) Lags(until int64) { b.lagged.Store(until) }
-
-// Freed notes the bytes of a member that was unloaded.
-func (b *Memory) Freed(bytes int64) { b.freed.Add(bytes) }

@@ -1,8 +1,6 @@
 package residency
 
 import (
-	"iter"
-
 	"github.com/raftfleet/raftfleet/internal/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
@@ -33,8 +31,6 @@ type unloadedRow struct {
 	waited        bool            // for another member to campaign
 }
 
-func (t *unloadedTable) len() int { return t.count }
-
 // row returns the row of a group, or nil. When it is removed, it gets another group or 0.
 func (t *unloadedTable) row(g ident.GroupID) *unloadedRow {
 	if place := t.places.Get(g); place != 0 {
@@ -45,17 +41,6 @@ func (t *unloadedTable) row(g ident.GroupID) *unloadedRow {
 
 func (t *unloadedTable) at(place uint32) *unloadedRow {
 	return &t.pages[place/rowsInPage][place%rowsInPage]
-}
-
-// all returns the rows in no order.
-func (t *unloadedTable) all() iter.Seq[*unloadedRow] {
-	return func(yield func(*unloadedRow) bool) {
-		for place := range uint32(t.len() + len(t.free)) {
-			if r := t.at(place); r.group != 0 && !yield(r) {
-				return
-			}
-		}
-	}
 }
 
 // get returns a copy of the member of a group, or nil.
@@ -80,7 +65,7 @@ func (t *unloadedTable) commonOf(r *unloadedRow) *Common { return t.commons.get(
 func (t *unloadedTable) add(g ident.GroupID, u *Unloaded) *unloadedRow {
 	place, reused := pop(&t.free)
 	if !reused {
-		if place = uint32(t.len()); place%rowsInPage == 0 {
+		if place = uint32(t.count); place%rowsInPage == 0 {
 			t.pages = append(t.pages, new([rowsInPage]unloadedRow))
 		}
 	}
@@ -112,7 +97,7 @@ func (t *unloadedTable) remove(r *unloadedRow) {
 	if r.origin != 0 {
 		t.origins.remove(uint32(r.origin - 1))
 	}
-	if *r = (unloadedRow{}); t.len() == 0 && len(t.pages) > 1 {
+	if *r = (unloadedRow{}); t.count == 0 && len(t.pages) > 1 {
 		*t = unloadedTable{}
 	}
 }
@@ -144,6 +129,9 @@ func (a *nameArena) add(name string) nameRef {
 		a.free[r.cells()] = free
 	} else {
 		r.cell = uint32(len(a.bytes) / cellBytes)
+		if size := len(a.bytes) + r.cells()*cellBytes; size > cap(a.bytes) { // append would copy a large arena five times over
+			a.bytes = append(make([]byte, 0, 2*size), a.bytes...)
+		}
 		a.bytes = append(a.bytes, make([]byte, r.cells()*cellBytes)...)
 	}
 	copy(a.bytes[int(r.cell)*cellBytes:], name)

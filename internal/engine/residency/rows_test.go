@@ -33,15 +33,15 @@ func TestTheUnloadedTableIsLikeAMapAndUsesItsMemoryAgain(t *testing.T) {
 		}
 		table.add(g, want[g])
 	}
-	if table.len() != len(want) || len(table.pages) > 3 || len(table.names.bytes) > groups*longest || len(table.commons.values) > groups {
-		t.Errorf("%d rows for %d, %d pages, %d bytes of names, %d common parts", table.len(), len(want), len(table.pages), len(table.names.bytes), len(table.commons.values))
+	if table.count != len(want) || len(table.pages) > 3 || len(table.names.bytes) > groups*longest || len(table.commons.values) > groups {
+		t.Errorf("%d rows for %d, %d pages, %d bytes of names, %d common parts", table.count, len(want), len(table.pages), len(table.names.bytes), len(table.commons.values))
 	}
-	for row := range table.all() {
-		if want[row.group] == nil {
-			t.Fatalf("group %d is listed twice, or was removed", row.group)
+	View[int]{&Table[int]{unloaded: table}}.EachUnloaded(func(g ident.GroupID, _ *Numbers, _ *Common) {
+		if want[g] == nil {
+			t.Fatalf("group %d is listed twice, or was removed", g)
 		}
-		delete(want, row.group)
-	}
+		delete(want, g)
+	})
 	if len(want) > 0 {
 		t.Errorf("%d groups are not listed", len(want))
 	}

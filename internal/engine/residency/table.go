@@ -5,7 +5,6 @@
 package residency
 
 import (
-	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -70,18 +69,18 @@ func (v View[M]) Find(g ident.GroupID) (*M, *Unloaded) {
 	return nil, v.t.unloaded.get(g)
 }
 
-// Members returns those in memory, in no order.
-func (v View[M]) Members() iter.Seq2[ident.GroupID, *M] { return maps.All(v.t.members) }
-
-// Loaded returns the same as a list, which stays valid after Close.
+// Loaded returns those in memory, in no order. The list stays valid after Close.
 func (v View[M]) Loaded() []*M {
 	return slices.AppendSeq(make([]*M, 0, len(v.t.members)), maps.Values(v.t.members))
 }
 
 // EachUnloaded calls f for the others, in no order. f must not keep or change its arguments.
 func (v View[M]) EachUnloaded(f func(ident.GroupID, *Numbers, *Common)) {
-	for row := range v.t.unloaded.all() {
-		f(row.group, &row.Numbers, v.t.unloaded.commonOf(row))
+	t := &v.t.unloaded
+	for place := range uint32(t.count + len(t.free)) {
+		if row := t.at(place); row.group != 0 {
+			f(row.group, &row.Numbers, t.commonOf(row))
+		}
 	}
 }
 
@@ -90,7 +89,7 @@ type Counts struct{ InMemory, Unloaded, UnloadedLeaders, Loading, WaitingBytes i
 
 // Counts returns them.
 func (v View[M]) Counts() Counts {
-	return Counts{len(v.t.members), v.t.unloaded.len(), v.t.leaders, len(v.t.loading), v.t.waitingBytes}
+	return Counts{len(v.t.members), v.t.unloaded.count, v.t.leaders, len(v.t.loading), v.t.waitingBytes}
 }
 
 // Member returns a member that is in memory, or nil.
@@ -116,12 +115,6 @@ func (t *Table[M]) Add(g ident.GroupID, m *M) bool {
 func (t *Table[M]) AddUnloaded(g ident.GroupID, u *Unloaded) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if names, more := &t.unloaded.names, len(u.Name)+cellBytes; cap(names.bytes)-len(names.bytes) < more { // like Queue.Grow
-		names.bytes = append(make([]byte, 0, 2*len(names.bytes)+more), names.bytes...)
-	}
-	if u.Due != 0 {
-		t.agenda.queue.Grow()
-	}
 	t.setUnloaded(g, u)
 }
 

@@ -54,22 +54,20 @@ func (u *Unloaded) Rested() consensus.Rested {
 	return consensus.Rested{Leader: c.Leader, Term: c.Term, Index: u.Index, Round: u.Round, LeaseOver: c.LeaseOver}
 }
 
-func (u *Unloaded) Member() ident.MemberID { return u.Common.Member }
-
 // Leads reports whether the member leads on if there is a quorum.
 func (c *Common) Leads() bool { return c.Leader == consensus.MemberID(c.Member) }
 
 // Serves reports whether the member leads a group that has not ended.
 func (c *Common) Serves() bool { return c.Leads() && c.Sealed != rsm.EndedSeal }
 
-func (u *Unloaded) OnlyVoter() bool {
-	voters := 0
-	for _, votes := range u.AllNodes() {
+// AppendVoters appends the voters of the configuration. Only their nodes are known.
+func (u *Unloaded) AppendVoters(voters []consensus.Member) []consensus.Member {
+	for node, votes := range u.AllNodes() {
 		if votes {
-			voters++
+			voters = append(voters, consensus.Member{Node: uint64(node)})
 		}
 	}
-	return voters == 1
+	return voters
 }
 
 // NodesOf encodes the nodes of a configuration, nine bytes for each: the node, and 1 if its member votes. Most groups share theirs with

@@ -57,10 +57,7 @@ func (l *Limiter) permitsFor(node ident.NodeID, size int64) []*semaphore {
 	if to.small {
 		streams = smallStreams
 	}
-	own, ok := l.receivers.Load(to)
-	if !ok {
-		own, _ = l.receivers.LoadOrStore(to, newSemaphore(streams))
-	}
+	own, _ := l.receivers.LoadOrStore(to, newSemaphore(streams))
 	if to.small {
 		return []*semaphore{own.(*semaphore)}
 	}

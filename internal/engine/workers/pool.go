@@ -1,13 +1,16 @@
 // Package workers runs the tasks of many members on a few goroutines, and replaces a goroutine that one task keeps for long. Any goroutine may use it.
 package workers
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // Pool runs tasks on a few goroutines, in the order in which they come.
 type Pool struct {
 	mu    sync.Mutex
 	ready sync.Cond
-	queue []func() (again bool) // a task that returns true goes to the end of the queue
+	queue []func()
 	head  int
 	ended bool
 	wg    sync.WaitGroup
@@ -31,19 +34,16 @@ func NewPool() *Pool {
 // Start starts the workers.
 func (p *Pool) Start(workers int) {
 	p.workers, p.active = workers, workers
-	p.wg.Add(workers)
 	for range workers {
-		go p.work()
+		p.wg.Go(p.work)
 	}
 }
 
 // Push adds tasks. It never blocks.
-func (p *Pool) Push(tasks ...func() (again bool)) {
+func (p *Pool) Push(tasks ...func()) {
 	p.mu.Lock()
 	if 2*p.head >= len(p.queue) {
-		left := copy(p.queue, p.queue[p.head:])
-		clear(p.queue[max(left, p.head):])
-		p.queue, p.head = p.queue[:left], 0
+		p.queue, p.head = slices.Delete(p.queue, 0, p.head), 0
 	}
 	p.queue = append(p.queue, tasks...)
 	p.mu.Unlock()
@@ -53,7 +53,6 @@ func (p *Pool) Push(tasks ...func() (again bool)) {
 }
 
 func (p *Pool) work() {
-	defer p.wg.Done()
 	for {
 		p.mu.Lock()
 		for p.head == len(p.queue) {
@@ -80,9 +79,7 @@ func (p *Pool) runNext() {
 	p.queue[p.head] = nil
 	p.head++
 	p.mu.Unlock()
-	if task() {
-		p.Push(task)
-	}
+	task()
 }
 
 // Step runs one task on the caller's goroutine. It returns false if there is none.
@@ -105,8 +102,7 @@ func (p *Pool) StandIn() (back func()) {
 		return func() {}
 	}
 	p.absent++
-	p.wg.Add(1)
-	go p.work()
+	p.wg.Go(p.work)
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -120,12 +116,10 @@ func (p *Pool) StandIn() (back func()) {
 func (p *Pool) Replace() (back func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.wg.Add(1)
-	go p.work()
+	p.wg.Go(p.work)
 	if p.head < len(p.queue) {
 		p.active, p.extra = p.active+1, p.extra+1
-		p.wg.Add(1)
-		go p.work()
+		p.wg.Go(p.work)
 	}
 	return func() {
 		p.mu.Lock()

@@ -7,7 +7,7 @@ import (
 
 func TestATaskThatGoesOnComesLast(t *testing.T) {
 	p, ran := NewPool(), ""
-	p.Push(func() bool { ran += "a"; return len(ran) == 1 }, func() bool { ran += "b"; return false })
+	p.Push(func() { ran += "a"; p.Push(func() { ran += "a" }) }, func() { ran += "b" })
 	for p.Step() {
 	}
 	if ran != "aba" {
@@ -21,7 +21,7 @@ func TestASubstituteWorksUntilItsWorkerIsBack(t *testing.T) {
 			p, second := NewPool(), make(chan struct{})
 			p.Start(1)
 			defer p.Close()
-			p.Push(func() bool { defer leave(p)(); <-second; return false }, func() bool { close(second); return false })
+			p.Push(func() { defer leave(p)(); <-second }, func() { close(second) })
 			if synctest.Wait(); p.Surplus() != 0 {
 				t.Errorf("%s leaves %d more workers", name, p.Surplus())
 			}

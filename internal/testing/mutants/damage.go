@@ -57,7 +57,7 @@ var damageMutants = []Mutant{
 	},
 	{
 		Name: "leader-keeps-its-damaged-snapshot", Hazard: 140, File: "internal/engine/snapshot_transfer.go", Level: ByTest,
-		Old: "if read.Damaged() || errors.Is(err, store.ErrCorrupt) && read.Reader == nil {", New: "if false {",
+		Old: "m.applier.ReplaceSnapshot)", New: "func() {})",
 		Why:      "a scrub finds the damage when the simulator's faults end",
 		CaughtBy: "./internal/engine -run ^TestHazard140_",
 	},

@@ -63,7 +63,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "group-acts-before-it-serves", Hazard: 59, File: "internal/engine/hooks.go", Level: ByTest,
-		Old: "&& !m.applier.Closed() {", New: "{",
+		Old: "(sealed == 0 ||", New: "(true ||",
 		Why:      "what an archive does again, it does with the same ids",
 		CaughtBy: "./internal/engine -run ^TestPendingTimersAndEffectsGoWithTheState$",
 	},

@@ -142,13 +142,13 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "log-given-up-before-the-snapshot-is-durable", Hazard: 28, File: "internal/engine/applier/snapshot.go",
-		Old: "a.node.SnapshotWorkers.Push(func() bool {\n\t\ts, voted := save()", New: "a.events.Saved(meta)\n\ta.node.SnapshotWorkers.Push(func() bool {\n\t\ts, voted := save()",
+		Old: "a.node.SnapshotWorkers.Push(func() {\n\t\ts, voted := save()", New: "a.events.Saved(meta)\n\ta.node.SnapshotWorkers.Push(func() {\n\t\ts, voted := save()",
 		CaughtBy: simulated,
 	},
 	{
 		Name: "log-reset-before-the-snapshot-is-installed", Hazard: 25, File: "internal/engine/snapshot_transfer.go",
 		Old:      "\t\tm.install(s, out.Write)\n",
-		New:      "\t\tw := out.Write\n\t\tm.loop.call(func() { m.installed(w, nil) })\n\t\tm.host.snapshotWorkers.Push(func() bool { m.disk.Commit(s, *w.Install, durable.Vote{}, func(error) {}); return false })\n",
+		New:      "\t\tw := out.Write\n\t\tm.loop.call(func() { m.installed(w, nil) })\n\t\tm.host.snapshotWorkers.Push(func() { m.disk.Commit(s, *w.Install, durable.Vote{}, func(error) {}); return false })\n",
 		CaughtBy: simulated,
 	},
 	{
@@ -262,7 +262,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "rules-raised-for-members-that-do-not-know-them", Hazard: 55, File: "internal/engine/rules.go", Level: ByTest,
-		Old: "known = min(known, m.host.peers.Of(node).Rules)", New: "_ = known",
+		Old: "known = min(known, h.peers.Of(node).Rules)", New: "_ = node",
 		Why:      "all nodes of other seeds run the same program",
 		CaughtBy: twoVersions,
 	},
@@ -303,7 +303,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "former-leader-keeps-its-watchers", Hazard: 56, File: "internal/engine/member.go", Level: ByTest,
-		Old: "\t\tm.failPolls(m.notLeader())\n", New: "",
+		Old: "\t\tm.applier.Watched().Fail(m.notLeader())\n", New: "",
 		Why:      "the time of a poll ends before a run is judged",
 		CaughtBy: "./internal/engine -run ^TestHazard56_PollsEndWithTheLeadership$",
 	},
@@ -320,9 +320,9 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "log-survives-an-installed-snapshot", Hazard: 5, File: "internal/engine/snapshot_transfer.go",
-		Old: "\tl.batch.Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))\n",
-		New: "\tif r, ok := m.host.wal.Load(m.walKey()); ok && !m.log.unlogged && r.Last >= w.Install.Index {\n\t\tl.batch.Compact(m.walKey(), w.Install.Index, w.Install.Term)\n\t} else {\n" +
-			"\t\tl.batch.Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))\n\t}\n",
+		Old: "\tl.openBatch().Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))\n",
+		New: "\tif r, ok := m.host.wal.Load(m.walKey()); ok && !m.log.unlogged && r.Last >= w.Install.Index {\n\t\tl.openBatch().Compact(m.walKey(), w.Install.Index, w.Install.Term)\n\t} else {\n" +
+			"\t\tl.openBatch().Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))\n\t}\n",
 		CaughtBy: simulated,
 	},
 }

@@ -26,7 +26,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "messages-load-no-member", Hazard: 71, File: "internal/engine/send.go",
-		Old: "return err == nil && msg.To == consensus.MemberID(u.Member()) && !u.Rested().Ignores(msg.To, &msg)", New: "_ = msg\n\treturn false && err == nil",
+		Old: "return err == nil && msg.To == consensus.MemberID(u.Common.Member) && !u.Rested().Ignores(msg.To, &msg)", New: "_ = msg\n\treturn false && err == nil",
 		CaughtBy: "./internal/engine -run ^TestHazard70_",
 	},
 	{
@@ -55,7 +55,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "unloaded-leader-needs-no-quorum", Hazard: 71, File: "internal/engine/status.go", Level: ByTest,
-		Old: "if h.tally(u).Quorum() {", New: "if true || h.tally(u).Quorum() {",
+		Old: "if h.peers.Tally(voters).Quorum() {", New: "if true || h.peers.Tally(voters).Quorum() {",
 		Why:      "only an operator who recovers groups looks at it before somebody calls the group",
 		CaughtBy: "./internal/engine -run ^TestHazard71_AnUnloadedLeader",
 	},
