@@ -10,14 +10,15 @@ import (
 // arriving is a body that is being read. It fails if there is no room for it.
 type arriving struct {
 	io.Reader
-	stay  *stay
+	free  int64 // so many bytes need no room
+	grow  func(bytes int64) bool
 	bytes int64
 }
 
 func (a *arriving) Read(p []byte) (int, error) {
 	n, err := a.Reader.Read(p)
-	if a.bytes += int64(n); a.bytes > smallBytes && !a.stay.grow(int64(n)) {
-		return n, errNoMemory
+	if a.bytes += int64(n); a.bytes > a.free && !a.grow(int64(n)) {
+		return 0, errNoMemory
 	}
 	return n, err
 }
@@ -30,7 +31,7 @@ func (y *stay) readBody(r *http.Request, limit int) ([]byte, error) {
 	var body []byte
 	err := errNoMemory
 	if r.ContentLength <= smallBytes || y.hasRoom(r.ContentLength) { // else it would be collected only to be dropped
-		body, err = io.ReadAll(io.LimitReader(&arriving{Reader: r.Body, stay: y}, int64(limit)+1))
+		body, err = io.ReadAll(io.LimitReader(&arriving{Reader: r.Body, free: smallBytes, grow: y.grow}, int64(limit)+1))
 	}
 	switch {
 	case errors.Is(err, errNoMemory):

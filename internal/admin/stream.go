@@ -120,7 +120,7 @@ func (t *callStream) beat() {
 
 // read starts the requests of the client, until the stream ends.
 func (t *callStream) read() error {
-	body := &arrivingRequest{from: t.request.Body, claim: t.server.memory.For(t.user(routeCalls)), end: t.end}
+	body := newArrivingRequest(t.request.Body, t.server.memory.For(t.user(routeCalls)), t.end)
 	defer body.done()
 	in := callstream.NewReader(body)
 	for {

@@ -16,30 +16,26 @@ const (
 
 // arrivingRequest counts the memory of a large request of a stream while that is read.
 type arrivingRequest struct {
-	from  io.Reader
+	arriving
 	claim share.Claim // of the memory
-	end   func()      // ends the stream
-	read  int64
 	late  *time.Timer
 }
 
-func (a *arrivingRequest) Read(p []byte) (int, error) {
-	n, err := a.from.Read(p)
-	if a.read += int64(n); a.read <= uncountedBytes {
-		return n, err
-	}
-	if a.late == nil {
-		a.late = time.AfterFunc(arrivalTimeout, a.end)
-	}
-	if !a.claim.Take(int64(n)) {
-		return 0, errNoMemory
-	}
-	return n, err
+// newArrivingRequest calls end if a request takes too long.
+func newArrivingRequest(from io.Reader, claim share.Claim, end func()) *arrivingRequest {
+	a := &arrivingRequest{claim: claim}
+	a.arriving = arriving{Reader: from, free: uncountedBytes, grow: func(bytes int64) bool {
+		if a.late == nil {
+			a.late = time.AfterFunc(arrivalTimeout, end)
+		}
+		return a.claim.Take(bytes)
+	}}
+	return a
 }
 
 // done is called after each request, and at the end of the stream.
 func (a *arrivingRequest) done() {
-	if a.read = 0; a.late != nil {
+	if a.bytes = 0; a.late != nil {
 		a.late.Stop()
 		a.claim.Release()
 		a.late = nil

@@ -15,7 +15,7 @@ func TestRequestsOfStreamsCountWhileTheyArrive(t *testing.T) {
 	all := share.New(1 << 20)
 	frame := (&callstream.Request{Number: 1, Verb: callstream.Query, Body: make([]byte, 700<<10)}).Append(nil)
 	read := func(b []byte) (*arrivingRequest, error) {
-		a := &arrivingRequest{from: bytes.NewReader(b), claim: all.For(share.User{}), end: func() {}}
+		a := newArrivingRequest(bytes.NewReader(b), all.For(share.User{}), func() {})
 		_, err := callstream.NewReader(a).Request()
 		return a, err
 	}
