@@ -9,7 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // AddConsensusGroups adds many groups of a type, and returns how many are new. It is safe to repeat: a name that has a group of this
@@ -141,8 +141,8 @@ func (n *Node) newGroup(replicas int, typeName string, opts []GroupOption) (*gro
 		return nil, err
 	}
 	if r.Config == nil && !r.Restore { // an archive has its own
-		r.Config = engine.EncodeConfig(n.cfg.Defaults)
+		r.Config = rsm.EncodeConfig(n.cfg.Defaults)
 	}
-	_, err := engine.DecodeConfig(r.Config)
+	_, err := rsm.DecodeConfig(r.Config)
 	return r, err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 )
 
@@ -42,7 +43,7 @@ var apiKinds = []struct {
 	{rpc.ErrNotActive, admin.KindUnavailable, ""},
 	{rpc.ErrClosed, admin.KindUnavailable, ""},
 	{engine.ErrNotLeader, admin.KindUnavailable, ""},
-	{engine.ErrTransferring, admin.KindUnavailable, ""},
+	{applier.ErrTransferring, admin.KindUnavailable, ""},
 	{engine.ErrStopped, admin.KindUnavailable, ""},
 	{group.ErrNoMember, admin.KindUnavailable, ""},
 }

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A group waits for its first state, and the catalog is recovered from a copy that does not know the group. A node must tell the catalog of
@@ -27,7 +27,7 @@ func TestHazard107_AGroupWithoutAStateKeepsNoOthersFromBeginning(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := n.catalog.Load().Seen()
-	add := &catalog.AddGroup{Name: "a", Type: sumType.TypeName(), Replicas: 1, Config: engine.EncodeConfig(n.cfg.Defaults), Members: []ident.NodeID{n.id}, Load: true}
+	add := &catalog.AddGroup{Name: "a", Type: sumType.TypeName(), Replicas: 1, Config: rsm.EncodeConfig(n.cfg.Defaults), Members: []ident.NodeID{n.id}, Load: true}
 	result, err := n.router.Propose(ctx, add)
 	if err != nil {
 		t.Fatal(err)

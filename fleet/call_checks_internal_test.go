@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/control"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 )
@@ -129,7 +130,7 @@ func TestKindsOfCallsAndTransfersThatFail(t *testing.T) {
 		t.Errorf("a damaged backup is %s", got)
 	}
 	for refusal, want := range map[error]string{
-		engine.ErrTransferAborted: admin.KindUnavailable, engine.ErrTransferring: admin.KindUnavailable, group.ErrInvalidArgument: admin.KindInvalid,
+		engine.ErrTransferAborted: admin.KindUnavailable, applier.ErrTransferring: admin.KindUnavailable, group.ErrInvalidArgument: admin.KindInvalid,
 	} {
 		_, err := rpc.ReadAnswer(1, "g", rpc.AnswerFor(fmt.Errorf("group %q: %w", "g", refusal)))
 		if got := admin.KindOf(apiError(fmt.Errorf("fleet: transfer: %w", err))); got != want {

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/members"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A GroupOption changes how a group is added.
@@ -29,7 +30,7 @@ type groupOptions struct {
 
 // WithConfig gives the group its own configuration instead of Config.Defaults.
 func WithConfig(c group.Config) GroupOption {
-	return func(o *groupOptions) { o.Config = engine.EncodeConfig(c) }
+	return func(o *groupOptions) { o.Config = rsm.EncodeConfig(c) }
 }
 
 // WithPlacement says on which nodes the members of the group may be. Default: on all.
@@ -149,7 +150,7 @@ func (n *Node) creation(name, typeName string, o *calloption.OnDemand) (r contro
 		return r, n.unknownType(typeName)
 	}
 	return control.AddRequest{
-		Name: name, Type: typeName, Replicas: o.Replicas, Config: engine.EncodeConfig(n.cfg.Defaults), MaxOfType: o.MaxGroups, MaxLingering: o.MaxLingering,
+		Name: name, Type: typeName, Replicas: o.Replicas, Config: rsm.EncodeConfig(n.cfg.Defaults), MaxOfType: o.MaxGroups, MaxLingering: o.MaxLingering,
 		Labels: labelsOf(&group.Placement{Require: o.Require, PreferLeader: o.PreferLeader}),
 	}, nil
 }

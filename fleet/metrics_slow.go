@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 )
 
 var nodeSlow = prometheus.NewDesc("raftfleet_node_slow",
@@ -11,7 +12,7 @@ var nodeSlow = prometheus.NewDesc("raftfleet_node_slow",
 
 func collectSlow(h *engine.Host, to chan<- prometheus.Metric) {
 	is := h.Slowness().Cause
-	for _, cause := range []engine.SlowCause{engine.SlowDisk, engine.SlowCPU} {
+	for _, cause := range []liveness.SlowCause{liveness.SlowDisk, liveness.SlowCPU} {
 		value := 0.0
 		if cause == is {
 			value = 1

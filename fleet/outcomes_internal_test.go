@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/outcomes"
 	"github.com/raftfleet/raftfleet/internal/share"
@@ -277,7 +278,7 @@ func TestErrorsHaveTheirCauses(t *testing.T) {
 		{group.ErrNoGroup, ""}, {group.ErrInvalidArgument, ""}, {group.ErrKeyReused, ""}, {group.ErrUnknownOperation, ""},
 		{engine.ErrOlderNode, outcomes.Build}, {engine.ErrCommandNotDeployed, outcomes.Build},
 		{fmt.Errorf("%w; last: %w", context.DeadlineExceeded, group.ErrNoMember), outcomes.NoAnswer},
-		{fmt.Errorf("%w; last: %w", context.DeadlineExceeded, engine.ErrBusy), outcomes.Overload},
+		{fmt.Errorf("%w; last: %w", context.DeadlineExceeded, applier.ErrBusy), outcomes.Overload},
 		{group.ErrTooManyKeys, outcomes.Keys}, {errors.New("new"), outcomes.Other},
 	} {
 		err := &group.CallError{Err: c.err}

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
@@ -24,7 +25,7 @@ func recoverFrom(ctx context.Context, t *testing.T, n *Node, old []byte, at cata
 	t.Helper()
 	id := at.Catalog.NextCatalog(1)
 	err := n.host.Start(engine.Spec{
-		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: engine.EncodeConfig(catalog.GroupConfig),
+		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: rsm.EncodeConfig(catalog.GroupConfig),
 		InitialVoters: []engine.Peer{{Member: catalog.FirstMember, Node: n.id}},
 	})
 	for _, c := range []catalog.Command{&catalog.LoadPart{Part: old}, &catalog.RecoverCatalog{ID: id, Size: uint64(len(old)), From: at, Node: n.id}} {

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // routedQueries answers the queries of other nodes with a few workers. The leader grants a query on an event loop,
@@ -97,7 +98,7 @@ func (q *routedQueries) ask(g ident.GroupID, query []byte, reply func([]byte)) {
 
 func (q *routedQueries) answer(j queryJob, s engine.Substitute) {
 	n := q.node
-	body, err := engine.EncodeQueryResult(n.host.QueryOnWorker(j.group, j.query, s))
+	body, err := rsm.EncodeQueryResult(n.host.QueryOnWorker(j.group, j.query, s))
 	if n.host.Expired(j.grant) {
 		// The lease expired while the answer was computed, so the leader has to ask a quorum after all.
 		n.serve(j.reply, rpc.ServeTimeout, func(ctx context.Context) ([]byte, error) { return n.queryHere(ctx, j.group, j.query) })

@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/members"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
@@ -150,7 +151,7 @@ func (n *Node) serve(reply func([]byte), timeout time.Duration, f func(context.C
 // encoded like that of a command.
 func (n *Node) queryHere(ctx context.Context, g ident.GroupID, query []byte) ([]byte, error) {
 	result, err := n.host.Query(ctx, g, query)
-	return engine.EncodeQueryResult(result, err)
+	return rsm.EncodeQueryResult(result, err)
 }
 
 // serveRare serves the requests that are rare.

@@ -33,6 +33,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/builtin"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 var (
@@ -182,7 +183,7 @@ func TestRestoredFleetAnswersLikeRelease1(t *testing.T) {
 	}
 	got := make(map[bool][]ExpectedGroup)
 	for _, e := range entries {
-		got[e.Kept] = append(got[e.Kept], ExpectedGroup{Name: e.Name, Type: e.Type, Replicas: e.Replicas, Config: must(engine.DecodeConfig(e.Config))})
+		got[e.Kept] = append(got[e.Kept], ExpectedGroup{Name: e.Name, Type: e.Type, Replicas: e.Replicas, Config: must(rsm.DecodeConfig(e.Config))})
 	}
 	for kept, groups := range map[bool][]ExpectedGroup{false: expected.Groups, true: expected.Archives} {
 		var want []ExpectedGroup

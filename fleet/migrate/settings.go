@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/migrate/internal/release1"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // limits returns the limits that operators have set, and notes the settings that a backup cannot have.
@@ -49,5 +49,5 @@ func (m *migration) config(g *release1.Group) ([]byte, error) {
 	if c != old {
 		m.note("%s: its configuration was lowered to today's limits: %+v", title(g.Name, g.Archive), c)
 	}
-	return engine.EncodeConfig(c), c.Validate()
+	return rsm.EncodeConfig(c), c.Validate()
 }

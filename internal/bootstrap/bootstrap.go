@@ -27,6 +27,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/peers"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/starts"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -243,7 +244,7 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 				}
 			}
 		}
-		if info, _ := b.Host.Info(of); engine.IsDamage(info.Failed) || errors.Is(info.Failed, engine.ErrUnknownVersion) {
+		if info, _ := b.Host.Info(of); engine.IsDamage(info.Failed) || errors.Is(info.Failed, rsm.ErrUnknownVersion) {
 			return info.Failed // the copy changes no more
 		}
 		if err := b.Exec.Await(ctx, damageCheck, changed); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -324,7 +325,7 @@ func (b *Bootstrap) create(fleet ident.FleetID) error {
 	const first ident.MemberID = 1
 	err := b.Host.Start(engine.Spec{
 		Group: ident.Catalog, Member: first, Name: catalog.GroupName, Type: catalog.TypeName,
-		Config: engine.EncodeConfig(catalog.GroupConfig), InitialVoters: []engine.Peer{{Member: first, Node: b.ID}},
+		Config: rsm.EncodeConfig(catalog.GroupConfig), InitialVoters: []engine.Peer{{Member: first, Node: b.ID}},
 	})
 	if err != nil {
 		return fmt.Errorf("fleet: create a fleet: %w", err)

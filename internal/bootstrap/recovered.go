@@ -85,10 +85,7 @@ func isCatalog(info *engine.Info) bool { return info.Group.IsCatalog() }
 // serveCatalogs answers a node that recovers the catalog: 0, the catalog that this node follows, and the highest one of which it has a
 // member. If that is higher, a recovery is under way here.
 func (b *Bootstrap) serveCatalogs() []byte {
-	var hosted ident.GroupID
-	for _, info := range b.Host.LoadedIf(isCatalog) {
-		hosted = max(hosted, info.Group)
-	}
+	hosted := b.Host.NewestCatalog(0)
 	followed := b.Catalog.Group() // after the members, one of which it may have deleted
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64([]byte{0}, uint64(followed)), uint64(hosted))
 }

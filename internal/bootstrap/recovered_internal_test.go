@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/peers"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -55,7 +56,7 @@ func TestHazard65_NoMemberOfAFormerCatalogStarts(t *testing.T) {
 	defer host.Close()
 	b := &Bootstrap{ID: 1, Store: data, Log: slog.New(slog.DiscardHandler), Exec: x, Host: host, Catalog: c, Events: events.New(time.Now), Peers: peers.New(1, c, x)}
 	other := formerVoter{answer: func() ([]byte, error) {
-		answer, err := msgpack.Marshal(&engine.Spec{Group: ident.Catalog, Member: 1, Name: catalog.GroupName, Type: catalog.TypeName, Config: engine.EncodeConfig(catalog.GroupConfig), InitialVoters: []engine.Peer{{Member: 1, Node: 2}}})
+		answer, err := msgpack.Marshal(&engine.Spec{Group: ident.Catalog, Member: 1, Name: catalog.GroupName, Type: catalog.TypeName, Config: rsm.EncodeConfig(catalog.GroupConfig), InitialVoters: []engine.Peer{{Member: 1, Node: 2}}})
 		return rpc.AnswerBody(answer), errors.Join(err, b.FollowCatalog(ident.Catalog.NextCatalog(7)))
 	}}
 	b.Peers.Start(oneOther{})

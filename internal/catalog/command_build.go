@@ -133,8 +133,9 @@ func buildFields(c *coder, b **build.Build) {
 	}
 }
 
-func (img *image) hasBuilds() bool {
-	return slices.ContainsFunc(img.nodes, func(n *Node) bool { return n.Build != nil })
+// hasBuilds reports whether a node has published its build.
+func hasBuilds(nodes []*Node) bool {
+	return slices.ContainsFunc(nodes, func(n *Node) bool { return n.Build != nil })
 }
 
 // builds visits each build once, and then for each node the position of its build, counted from 1, with Boot and BuildSince.

@@ -97,7 +97,7 @@ func (t recoveredType) NewMachine() group.Machine {
 	return &localMachine{local: t.Local, machine: NewRecovered()}
 }
 
-// Detached implements engine.DetachableType: the machines of the result do not become this node's copy.
+// Detached implements applier.DetachableType: the machines of the result do not become this node's copy.
 func (l *Local) Detached() group.Type { return new(Local) }
 
 // NewMachine implements group.Type.

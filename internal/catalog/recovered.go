@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -208,7 +209,7 @@ func (m *Machine) freeName(name string, id ident.GroupID) string {
 		if checkName("name", next) != nil {
 			next = "adopted" + suffix
 		}
-		if !m.nameTaken(next) || !m.hasBuilds() {
+		if !m.nameTaken(next) || !hasBuilds(slices.Collect(maps.Values(m.nodes))) {
 			return next
 		}
 	}
@@ -217,16 +218,6 @@ func (m *Machine) freeName(name string, id ident.GroupID) string {
 func (m *Machine) nameTaken(name string) bool {
 	_, taken := m.groupNamed(name)
 	return taken || m.unused.Has(unusedGroup{name: name})
-}
-
-// hasBuilds reports whether a node has published its build.
-func (m *Machine) hasBuilds() bool {
-	for _, n := range m.nodes {
-		if n.Build != nil {
-			return true
-		}
-	}
-	return false
 }
 
 // FirstMember is the first member of the catalog's group.

@@ -56,7 +56,7 @@ func (m *Machine) image() *image {
 	img.nodes = slices.SortedFunc(maps.Values(m.nodes), func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
 	if img.version = versionWithoutBuilds; m.hasLives {
 		img.version = snapshotVersion
-	} else if img.hasBuilds() {
+	} else if hasBuilds(img.nodes) {
 		img.version = versionWithoutLives
 	}
 	return img

@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A catalog without a quorum cannot be replaced by one of its own commands, as other groups are. So the node with the most complete
@@ -153,7 +154,7 @@ func (ctl *Control) recoverCatalogHere(ctx context.Context, of ident.GroupID, fo
 		return fmt.Errorf("the catalog was recovered %d times, which is the limit: %w", ident.MaxRecoveries, catalog.ErrRefused)
 	}
 	err := ctl.Host.Start(engine.Spec{
-		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: engine.EncodeConfig(catalog.GroupConfig),
+		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: rsm.EncodeConfig(catalog.GroupConfig),
 		InitialVoters: []engine.Peer{{Member: catalog.FirstMember, Node: ctl.ID}}, Created: ctl.Host.Now().UnixNano(),
 	})
 	if err != nil {
@@ -219,7 +220,7 @@ func (ctl *Control) proposeHere(ctx context.Context, id ident.GroupID, command c
 			})
 		})
 		if err == nil {
-			if answer, err = engine.DecodeResult(answer); err == nil {
+			if answer, err = rsm.DecodeResult(answer); err == nil {
 				_, err = catalog.DecodeAnswer(answer)
 			}
 			return err

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 )
@@ -87,10 +86,7 @@ func (ctl *Control) askForCatalogs(ctx context.Context, id ident.GroupID, found 
 		}
 		return nil
 	})
-	here := catalogsOnNode{node: ctl.ID}
-	for _, info := range ctl.Host.LoadedIf(func(info *engine.Info) bool { return info.Group.IsCatalog() && info.Group != id }) {
-		here.hosted = max(here.hosted, info.Group)
-	}
+	here := catalogsOnNode{node: ctl.ID, hosted: ctl.Host.NewestCatalog(id)}
 	here.followed = ctl.Catalog.Group() // after the members, one of which it may have deleted
 	return append(slices.DeleteFunc(all, func(c catalogsOnNode) bool { return c.node == 0 }), here)
 }

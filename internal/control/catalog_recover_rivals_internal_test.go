@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/peers"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -98,7 +99,7 @@ func TestHazard65_ARecoveryGoesOnOnlyWithoutRivals(t *testing.T) {
 				if id == 0 {
 					continue
 				}
-				err := host.Start(engine.Spec{Group: id, Member: 1, Name: catalog.GroupName, Type: catalog.TypeName, Config: engine.EncodeConfig(catalog.GroupConfig), InitialVoters: []engine.Peer{{Member: 1, Node: 1}}})
+				err := host.Start(engine.Spec{Group: id, Member: 1, Name: catalog.GroupName, Type: catalog.TypeName, Config: rsm.EncodeConfig(catalog.GroupConfig), InitialVoters: []engine.Peer{{Member: 1, Node: 1}}})
 				if err != nil {
 					t.Fatal(err)
 				}

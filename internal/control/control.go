@@ -16,10 +16,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/cache"
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/courier"
@@ -33,6 +33,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // Control has the parts of a node that the tasks work with. All are required.
@@ -209,7 +210,7 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		}
 		switch {
 		case op == rpc.OpConfigure:
-			c, err := engine.DecodeConfig(body)
+			c, err := rsm.DecodeConfig(body)
 			if err != nil {
 				return nil, err
 			}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/courier"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -85,7 +85,7 @@ func (ctl *Control) serveSettle(ctx context.Context, body []byte) (a settleAnswe
 	err = ctl.Host.ReadAnyLedger(r.Group, func(s *rsm.State) { debts, sealed = ctl.Courier.Debts(r.Group, s, r.Archived), s.Sealed != 0 })
 	if !r.Anybody {
 		if err == nil && !sealed {
-			err = engine.ErrTransferring // a new leader has not applied the seal yet
+			err = applier.ErrTransferring // a new leader has not applied the seal yet
 		}
 		if a.Streams = debts.Streams; err != nil {
 			return a, err

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // MachineState is the state of a group's machine, as it restores it.
@@ -46,7 +47,7 @@ func (ctl *Control) ReadMachine(ctx context.Context, name string, limit int64, a
 		}
 		err = ctl.read(ctx, route.Leader, readRequest{Group: route.Group}, func(h StateHead, state io.Reader) error {
 			if h.Sealed != 0 { // it may be an archive, and another group may have the name
-				return fmt.Errorf("group %q: %w", name, engine.ErrRemoved)
+				return fmt.Errorf("group %q: %w", name, rsm.ErrRemoved)
 			}
 			machine, err := engine.MachineState(state)
 			if err == nil {
@@ -56,7 +57,7 @@ func (ctl *Control) ReadMachine(ctx context.Context, name string, limit int64, a
 			return err
 		})
 		if errors.Is(err, catalog.ErrRefused) && ctx.Err() == nil { // errHasEnded
-			return fmt.Errorf("group %q: %w", name, engine.ErrEnded)
+			return fmt.Errorf("group %q: %w", name, rsm.ErrEnded)
 		}
 		return err
 	})
@@ -72,7 +73,7 @@ func (ctl *Control) GroupConfig(ctx context.Context, name string) (group.Config,
 	if err != nil {
 		return group.Config{}, err
 	}
-	return engine.DecodeConfig(b)
+	return rsm.DecodeConfig(b)
 }
 
 func (ctl *Control) encodedConfig(ctx context.Context, name string) ([]byte, error) {

@@ -11,7 +11,9 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // RecoverRequest recovers a group that has lost its quorum for good.
@@ -130,10 +132,10 @@ func (ctl *Control) fence(ctx context.Context, r readRequest) (head StateHead, s
 	} else {
 		s, state, err = ctl.Host.ExportUnsafe(ctx, r.Group, r.Recovery)
 	}
-	switch _, halted := errors.AsType[*engine.HaltedError](err); {
-	case errors.Is(err, engine.ErrEnded):
+	switch _, halted := errors.AsType[*applier.HaltedError](err); {
+	case errors.Is(err, rsm.ErrEnded):
 		return head, nil, fmt.Errorf("remove the group: %w", errHasEnded)
-	case errors.Is(err, engine.ErrExportRefused), halted && len(r.Skip) > 0:
+	case errors.Is(err, applier.ErrExportRefused), halted && len(r.Skip) > 0:
 		return head, nil, fmt.Errorf("%w: %w", catalog.ErrRefused, err)
 	case err != nil:
 		return head, nil, err
@@ -145,5 +147,5 @@ func (ctl *Control) fence(ctx context.Context, r readRequest) (head StateHead, s
 			return head, nil, errors.Join(fmt.Errorf("the recovery was canceled: %w", catalog.ErrRefused), state.Close(), ctl.Unfence(g))
 		}
 	}
-	return StateHead{StateInfo: engine.StateInfo{Index: s.Index, Term: s.Term}, Leader: s.Leader, Ticket: r.Ticket}, state, nil
+	return StateHead{StateInfo: applier.StateInfo{Index: s.Index, Term: s.Term}, Leader: s.Leader, Ticket: r.Ticket}, state, nil
 }

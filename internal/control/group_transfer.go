@@ -8,7 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/placement"
@@ -91,7 +91,7 @@ func (ctl *Control) prefer(ctx context.Context, g *catalog.Group, to ident.NodeI
 	}
 	outcomes, err := set.Result(result)
 	if err == nil && outcomes[0].Err != nil { // the planner was faster: try again with its target
-		return fmt.Errorf("group %q: its target has just changed: %w", g.Name, engine.ErrTransferring)
+		return fmt.Errorf("group %q: its target has just changed: %w", g.Name, applier.ErrTransferring)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A configuration is in the catalog and in the log of its group. The catalog orders the changes, by compare-and-set. The group's leader
@@ -36,7 +37,7 @@ func (ctl *Control) ChangeConfig(ctx context.Context, name string, change func(*
 		if err != nil {
 			return err
 		}
-		c, err := engine.DecodeConfig(was)
+		c, err := rsm.DecodeConfig(was)
 		if err == nil {
 			err = change(&c)
 		}
@@ -46,7 +47,7 @@ func (ctl *Control) ChangeConfig(ctx context.Context, name string, change func(*
 		if err != nil {
 			return err
 		}
-		r := Request{Update: &UpdateRequest{Name: name, Config: engine.EncodeConfig(c), Compares: true, Was: was}}
+		r := Request{Update: &UpdateRequest{Name: name, Config: rsm.EncodeConfig(c), Compares: true, Was: was}}
 		if moved, err := ctl.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpForward, r), true, rpc.ServeTimeout); err != nil || len(moved) == 0 {
 			return err
 		}
@@ -86,11 +87,11 @@ func (ctl *Control) updateGroup(ctx context.Context, r UpdateRequest) (moved []b
 }
 
 func (ctl *Control) updateAsLeader(ctx context.Context, r UpdateRequest) (moved []byte, err error) {
-	was, err := engine.DecodeConfig(r.Was)
+	was, err := rsm.DecodeConfig(r.Was)
 	if err != nil {
 		return nil, err
 	}
-	next, err := engine.DecodeConfig(r.Config)
+	next, err := rsm.DecodeConfig(r.Config)
 	if err == nil {
 		err = engine.CheckChange(r.Name, was.WithDefaults(), next.WithDefaults())
 	}
@@ -129,7 +130,7 @@ func (ctl *Control) replicateConfig(id ident.GroupID, term uint64, done func(err
 		done(fmt.Errorf("the group was removed during the update: %w", group.ErrNoGroup))
 		return
 	}
-	config, err := engine.DecodeConfig([]byte(g.Config))
+	config, err := rsm.DecodeConfig([]byte(g.Config))
 	if err != nil {
 		done(err)
 		return

@@ -13,11 +13,12 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/wire"
 )
@@ -28,7 +29,7 @@ import (
 
 // StateHead comes before a stream. It says where the state is from, or which group begins with it.
 type StateHead struct {
-	engine.StateInfo
+	applier.StateInfo
 	Leader ident.NodeID  // of a state that is recovered: the leader that its member followed
 	Ticket uint64        // of the request for the state, or 0
 	Group  ident.GroupID // that begins with it, in the phase that began with Epoch
@@ -191,7 +192,7 @@ func (ctl *Control) serveRead(ctx context.Context, to ident.NodeID, r readReques
 		}
 		head.StateInfo, state, err = ctl.Host.OpenState(ctx, r.Group)
 	}
-	if errors.Is(err, engine.ErrEnded) {
+	if errors.Is(err, rsm.ErrEnded) {
 		return errHasEnded
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/build"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
@@ -165,7 +166,7 @@ func TestDroppedFieldsAreReportedWhileTheTimeIsThatOfTheCreation(t *testing.T) {
 	c.types = []group.Type{group.Define("limited", func() *narrow { return new(narrow) })}
 	c.start(1)
 	c.leader(g1)
-	if all := c.host(1).Troubles(); len(all) != 1 || all[0].Kind != FieldsDropped {
+	if all := c.host(1).Troubles(); len(all) != 1 || all[0].Kind != trouble.FieldsDropped {
 		t.Errorf("after a start without the field Limit: %+v", all)
 	}
 }

@@ -100,7 +100,7 @@ func oneDiffers(t *testing.T, which int64) {
 		failed, why = c.failedMembers()
 		return len(failed) > 0
 	})
-	if len(failed) != 1 || !errors.Is(why, ErrDiffers) || !errors.Is(why, group.ErrMemberFailed) {
+	if len(failed) != 1 || !errors.Is(why, rsm.ErrDiffers) || !errors.Is(why, group.ErrMemberFailed) {
 		t.Fatalf("on nodes %v: %v", failed, why)
 	}
 	for _, want := range []string{`group "g7"`, `type "slip", index `, "these commands ran: ", "faulty"} {
@@ -113,7 +113,7 @@ func oneDiffers(t *testing.T, which int64) {
 	c.start(failed[0])
 	c.eventually("the member is stopped after a restart", func() bool {
 		info, _ := c.host(failed[0]).Info(g1)
-		return errors.Is(info.Failed, ErrDiffers)
+		return errors.Is(info.Failed, rsm.ErrDiffers)
 	})
 }
 

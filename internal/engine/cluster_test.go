@@ -238,7 +238,7 @@ var quick = group.Config{HeartbeatInterval: 50 * time.Millisecond, ElectionTimeo
 
 func (c *cluster) add(g ident.GroupID, typ string, config group.Config, on ...ident.NodeID) {
 	c.t.Helper()
-	spec := Spec{Group: g, Name: fmt.Sprintf("g%d", g), Type: typ, Config: EncodeConfig(config), Created: c.created}
+	spec := Spec{Group: g, Name: fmt.Sprintf("g%d", g), Type: typ, Config: rsm.EncodeConfig(config), Created: c.created}
 	for i, id := range on {
 		spec.InitialVoters = append(spec.InitialVoters, Peer{Member: ident.MemberID(i + 1), Node: id})
 	}
@@ -340,7 +340,7 @@ func (c *cluster) session(g ident.GroupID) *sessionclient.Client {
 	defer c.mu.Unlock()
 	if c.sessions[g] == nil {
 		c.sessions[g] = new(sessionclient.Client)
-		c.sessions[g].SetSession(FirstSession(g))
+		c.sessions[g].SetSession(rsm.FirstSession(g))
 	}
 	return c.sessions[g]
 }
@@ -375,7 +375,7 @@ func (c *cluster) try(at ident.NodeID, g ident.GroupID, p Proposal) ([]byte, err
 		if o.err != nil {
 			return nil, o.err
 		}
-		return DecodeResult(o.result)
+		return rsm.DecodeResult(o.result)
 	case <-time.After(5 * time.Second):
 		return nil, errNoAnswer
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // decodedConfig is a configuration and its encoded form.
@@ -17,7 +18,7 @@ func (h *Host) decodeConfig(b []byte) (group.Config, error) {
 	if last := h.lastConfig.Load(); last != nil && bytes.Equal(last.encoded, b) {
 		return last.config, nil
 	}
-	c, err := DecodeConfig(b)
+	c, err := rsm.DecodeConfig(b)
 	if err == nil {
 		h.lastConfig.Store(&decodedConfig{b, c})
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -21,7 +22,7 @@ var setBackMark = "its data went back in time"
 // IsDamage reports whether the reason for which a member failed is its data. Such a member never serves again, and a new one can take its
 // place. After other failures, such as a machine that panics, the new member would fail too.
 func IsDamage(reason error) bool {
-	return errors.Is(reason, store.ErrCorrupt) || errors.Is(reason, wal.ErrCorrupt) || errors.Is(reason, ErrDiffers) || errors.Is(reason, ErrSetBack) ||
+	return errors.Is(reason, store.ErrCorrupt) || errors.Is(reason, wal.ErrCorrupt) || errors.Is(reason, rsm.ErrDiffers) || errors.Is(reason, ErrSetBack) ||
 		errors.Is(reason, consensus.ErrInvalidStart)
 }
 
@@ -30,7 +31,7 @@ func markedError(why string) error {
 	if why == setBackMark {
 		return ErrSetBack
 	}
-	return fmt.Errorf("%w: %s", ErrDiffers, why)
+	return fmt.Errorf("%w: %s", rsm.ErrDiffers, why)
 }
 
 // failForGood stops a member, also for later starts of the node. It runs on the event loop.

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
@@ -52,7 +53,7 @@ func (m *member) evaluate() bool {
 		m.waiting = slices.DeleteFunc(m.waiting, func(p proposal) bool {
 			runs := p.item.Kind == rsm.ItemCommand || p.item.Kind == rsm.ItemRequest
 			if runs {
-				p.done(nil, fmt.Errorf("group %q: not all nodes have said yet that they know objects: %w", m.spec.Name, ErrTransferring))
+				p.done(nil, fmt.Errorf("group %q: not all nodes have said yet that they know objects: %w", m.spec.Name, applier.ErrTransferring))
 			}
 			return runs
 		})
@@ -92,12 +93,12 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, offers map[int]*
 		return
 	}
 	if errors.Is(err, group.ErrStateMismatch) { // the commands were written for an object, so they must not run as those of a state machine
-		m.refuseWaiting(fmt.Errorf("group %q: %v: %w", m.spec.Name, err, ErrTransferring))
+		m.refuseWaiting(fmt.Errorf("group %q: %v: %w", m.spec.Name, err, applier.ErrTransferring))
 		return
 	}
 	if err != nil {
 		m.tooLarge = true
-		m.host.troubles.Set(&m.spec, NotAnObject, err.Error())
+		m.host.troubles.Set(&m.spec, trouble.NotAnObject, err.Error())
 		return
 	}
 	if m.fenced != 0 || done.Entry == nil {

@@ -48,7 +48,7 @@ func (h *Host) ExportUnsafe(ctx context.Context, g ident.GroupID, number uint64)
 
 // OpenLog returns the state that this node's member reaches with its whole durable log, as ExportUnsafe does. But the member is not
 // fenced, and nothing is written. It fails if a leader replaces the end of the log meanwhile.
-func (h *Host) OpenLog(ctx context.Context, g ident.GroupID) (StateInfo, io.ReadCloser, error) {
+func (h *Host) OpenLog(ctx context.Context, g ident.GroupID) (applier.StateInfo, io.ReadCloser, error) {
 	var m *member
 	end, err := askMember(ctx, h, g, func(found *member) (UnsafeExport, error) {
 		m = found
@@ -56,13 +56,13 @@ func (h *Host) OpenLog(ctx context.Context, g ident.GroupID) (StateInfo, io.Read
 		return UnsafeExport{Index: s.Durable, Term: s.DurableTerm}, nil
 	})
 	if err != nil {
-		return StateInfo{}, nil, err
+		return applier.StateInfo{}, nil, err
 	}
 	s, state, err := m.export(end, nil, nil)
 	if err == nil && s.Index == end.Index && s.Term != end.Term {
-		return StateInfo{}, nil, errors.Join(fmt.Errorf("group %q: %w", m.spec.Name, ErrLeadershipLost), state.Close())
+		return applier.StateInfo{}, nil, errors.Join(fmt.Errorf("group %q: %w", m.spec.Name, applier.ErrLeadershipLost), state.Close())
 	}
-	return StateInfo{Index: s.Index, Term: s.Term}, state, err
+	return applier.StateInfo{Index: s.Index, Term: s.Term}, state, err
 }
 
 // Fence fences this node's member like ExportUnsafe does, also if it leads: it is no longer part of the group until Unfence. If it is
@@ -90,11 +90,11 @@ func (h *Host) fence(ctx context.Context, g ident.GroupID, number uint64) (fence
 	s, err = askMember(ctx, h, g, func(m *member) (none UnsafeExport, _ error) {
 		switch {
 		case m.core.Role() == consensus.Leader:
-			return none, fmt.Errorf("group %q is led from here: %w", m.spec.Name, ErrExportRefused)
+			return none, fmt.Errorf("group %q is led from here: %w", m.spec.Name, applier.ErrExportRefused)
 		case m.fenced > number:
-			return none, fmt.Errorf("group %q: another recovery began later: %w", m.spec.Name, ErrExportRefused)
+			return none, fmt.Errorf("group %q: another recovery began later: %w", m.spec.Name, applier.ErrExportRefused)
 		case m.core.Installing():
-			return none, fmt.Errorf("group %q: the member is installing a snapshot: %w", m.spec.Name, ErrExportRefused)
+			return none, fmt.Errorf("group %q: the member is installing a snapshot: %w", m.spec.Name, applier.ErrExportRefused)
 		}
 		m.setFence(number)
 		fenced = m

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
@@ -21,7 +22,7 @@ func newFollower(t *testing.T) *follower {
 	c := newCluster(t, 1, sumType)
 	config := quick
 	config.ElectionTimeout = time.Minute // its leader sends no heartbeats
-	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(config), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
+	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(config), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	f := &follower{c, c.host(ident.NodeID(1))}
 	if err := f.h.Start(spec); err != nil {
 		t.Fatal(err)
@@ -168,7 +169,7 @@ func TestFenceSurvivesARestart(t *testing.T) {
 	if info, _ := f.h.Info(g1); info.Fenced != 2 || f.status().Last != 2 {
 		t.Errorf("%+v", info)
 	}
-	if _, _, err := f.h.ExportUnsafe(t.Context(), g1, 1); !errors.Is(err, ErrExportRefused) {
+	if _, _, err := f.h.ExportUnsafe(t.Context(), g1, 1); !errors.Is(err, applier.ErrExportRefused) {
 		t.Errorf("a late export of an earlier recovery: %v", err)
 	}
 	f.unfence(2)
@@ -227,7 +228,7 @@ func TestExportUnsafeRefusesAGroupThatEnds(t *testing.T) {
 	f := newFollower(t)
 	f.sendBody(3, rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Kind: rsm.ItemEndUnused, Body: number(2)}))
 	f.eventually("the end is durable", func() bool { return f.status().Durable == 3 })
-	if _, _, err := f.h.ExportUnsafe(t.Context(), g1, 1); !errors.Is(err, ErrEnded) {
+	if _, _, err := f.h.ExportUnsafe(t.Context(), g1, 1); !errors.Is(err, rsm.ErrEnded) {
 		t.Errorf("the export: %v", err)
 	}
 	if info, _ := f.h.Info(g1); info.Fenced != 0 {
@@ -238,7 +239,7 @@ func TestExportUnsafeRefusesAGroupThatEnds(t *testing.T) {
 // Hazard 93: the commands of a group's first session are applied again when a recovery reads the log, also if there is no snapshot.
 func TestHazard93_ARecoveryKnowsTheFirstSession(t *testing.T) {
 	f := newFollower(t)
-	f.sendBody(3, rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Session: FirstSession(g1), Sequence: 1 << rsm.SlotBits, Body: number(5)}))
+	f.sendBody(3, rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Session: rsm.FirstSession(g1), Sequence: 1 << rsm.SlotBits, Body: number(5)}))
 	f.eventually("the command is durable", func() bool { return f.status().Durable == 3 })
 	if s, n := f.export(1); s.Index != 3 || n != 7+5 {
 		t.Errorf("exported %d at %d, want 12 at 3", n, s.Index)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // The first leader of a group needs no election. After a crash it may have lost entries that the others have acknowledged. If it led the
@@ -13,7 +14,7 @@ func TestHazard75_TheFirstLeaderLeadsItsTermOnce(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	config := quick
 	config.ElectionTimeout = time.Minute
-	spec := Spec{Group: g1, Member: 1, Name: "g1", Type: "sum", Config: EncodeConfig(config), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}, {Member: 3, Node: 3}}}
+	spec := Spec{Group: g1, Member: 1, Name: "g1", Type: "sum", Config: rsm.EncodeConfig(config), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}, {Member: 3, Node: 3}}}
 	leads := func() bool {
 		c.host(1).loopOf(g1).callWait(func() {})
 		info, _ := c.host(1).Info(g1)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A grant is valid for one member. If the member is replaced on this node before the query is answered, the new
@@ -30,7 +31,7 @@ func TestAGrantIsForOneMember(t *testing.T) {
 	if !h.Expired(grant) {
 		t.Fatal("still good when the member is gone")
 	}
-	spec := Spec{Group: g1, Member: 2, Name: "g", Type: "sum", Config: EncodeConfig(quick), InitialVoters: []Peer{{Member: 2, Node: ident.NodeID(1)}}}
+	spec := Spec{Group: g1, Member: 2, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 2, Node: ident.NodeID(1)}}}
 	if err := h.Start(spec); err != nil {
 		t.Fatal(err)
 	}

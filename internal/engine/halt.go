@@ -30,7 +30,7 @@ func (m *member) checkAside() error {
 	if !aside {
 		return nil
 	}
-	return &HaltedError{At: s.At, Stack: s.Stack, Err: fmt.Errorf("%w: the process has died %d times while it ran, last by %s in %s", ErrSetAside, s.Deaths, s.Cause, s.Call)}
+	return &applier.HaltedError{At: s.At, Stack: s.Stack, Err: fmt.Errorf("%w: the process has died %d times while it ran, last by %s in %s", ErrSetAside, s.Deaths, s.Cause, s.Call)}
 }
 
 // Death describes a group of this node whose code has killed the process.
@@ -99,13 +99,13 @@ func (m *member) halt(r HaltRequest, out *Halt) error {
 			m.fail(applier.GivenUp(*stuck))
 		}
 	}
-	if halted, is := errors.AsType[*HaltedError](m.failed); is {
+	if halted, is := errors.AsType[*applier.HaltedError](m.failed); is {
 		out.At = halted.At
 	} else if m.failed != nil {
 		return m.failed
 	}
 	if m.core.Installing() || m.fenced < r.Fence {
-		return fmt.Errorf("group %q: the member is installing a snapshot, or its fence has ended: %w", m.spec.Name, ErrExportRefused)
+		return fmt.Errorf("group %q: the member is installing a snapshot, or its fence has ended: %w", m.spec.Name, applier.ErrExportRefused)
 	}
 	if r.Fence != 0 {
 		a.SetHalting(true)
@@ -129,7 +129,7 @@ func (h *Host) ExportSkipping(ctx context.Context, g ident.GroupID, number uint6
 		return end, nil, err
 	}
 	if end.Index == 0 {
-		return end, nil, fmt.Errorf("group %q: its fence has ended: %w", m.spec.Name, ErrExportRefused)
+		return end, nil, fmt.Errorf("group %q: its fence has ended: %w", m.spec.Name, applier.ErrExportRefused)
 	}
 	type exported struct {
 		UnsafeExport
@@ -151,9 +151,9 @@ func (h *Host) ExportSkipping(ctx context.Context, g ident.GroupID, number uint6
 		})
 	})
 	settled.Store(true)
-	if halted, is := errors.AsType[*HaltedError](err); is && len(halted.At) > 0 {
+	if halted, is := errors.AsType[*applier.HaltedError](err); is && len(halted.At) > 0 {
 		all := strings.Trim(fmt.Sprint(slices.Sorted(slices.Values(slices.Concat(skip, halted.At)))), "[]")
-		err = &HaltedError{At: halted.At, Err: fmt.Errorf("another command fails too (%v); to discard it as well, skip %s", halted, strings.ReplaceAll(all, " ", ","))}
+		err = &applier.HaltedError{At: halted.At, Err: fmt.Errorf("another command fails too (%v); to discard it as well, skip %s", halted, strings.ReplaceAll(all, " ", ","))}
 	}
 	return e.UnsafeExport, e.state, err
 }

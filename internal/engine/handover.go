@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
@@ -127,7 +128,7 @@ func (m *member) handOver(o *offer) {
 }
 
 func (m *member) handingOver() error {
-	return fmt.Errorf("group %q: the build of its leader cannot serve this call, and another one may: %w", m.spec.Name, ErrTransferring)
+	return fmt.Errorf("group %q: the build of its leader cannot serve this call, and another one may: %w", m.spec.Name, applier.ErrTransferring)
 }
 
 // offersFor returns the offers for the items of an evaluation, by their positions. It runs on the apply worker.

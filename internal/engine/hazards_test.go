@@ -22,7 +22,7 @@ import (
 func TestHazard27_SnapshotForADestroyedMember(t *testing.T) {
 	c := newCluster(t, 1, sumType)
 	h := c.host(1)
-	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
+	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	if err := h.Start(spec); err != nil {
 		t.Fatal(err)
 	}

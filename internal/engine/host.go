@@ -200,7 +200,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.gone, h.startsAtOnce, h.startInterval = h.peers.Gone, startsAtOnce, startInterval
 	h.calls = running.New(running.Limits{Every: c.StuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
-	h.effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: h.spawn, Rand: c.Rand, Log: h.limited})
+	h.effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: func(f func()) { h.background(func(context.Context) { f() }) }, Rand: c.Rand, Log: h.limited})
 	h.disk = durable.Disk{Store: h.store, Log: h.wal, Exec: h.exec, Workers: h.snapshotWorkers, Manual: c.Manual, OnFailure: h.diskFailed}
 	h.appliers = applier.Node{
 		Exec: h.exec, Manual: c.Manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
@@ -257,9 +257,6 @@ func (h *Host) background(f func(ctx context.Context)) {
 		f(h.ctx)
 	})
 }
-
-// spawn is background for a function that has its own context.
-func (h *Host) spawn(f func()) { h.background(func(context.Context) { f() }) }
 
 // Close stops all members. Everything acknowledged is durable, and waiting calls get ErrStopped. Close waits for hooks that
 // run, see RunningHooks. The log, the store and the transport stay open.

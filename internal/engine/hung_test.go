@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
 
@@ -44,7 +45,7 @@ func TestHazard23_HungDiskGivesWayAndAnswersCallers(t *testing.T) {
 	for i := range calls {
 		select {
 		case err := <-done:
-			if err == nil || !errors.Is(err, ErrLeadershipLost) && !errors.Is(err, group.ErrOverloaded) && !errors.Is(err, ErrNotLeader) {
+			if err == nil || !errors.Is(err, applier.ErrLeadershipLost) && !errors.Is(err, group.ErrOverloaded) && !errors.Is(err, ErrNotLeader) {
 				t.Fatalf("a call on the hung leader: %v", err)
 			}
 		case <-timeout:

@@ -31,7 +31,7 @@ func sendSum(t *testing.T, h *Host, spec Spec, index, n uint64) {
 // A second snapshot may arrive before the log was reset for the first one. It is refused, and the member continues.
 func TestSnapshotDuringInstallIsRefused(t *testing.T) {
 	c := newCluster(t, 1, sumType)
-	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
+	spec := Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}
 	h := c.host(ident.NodeID(1))
 	if err := h.Start(spec); err != nil {
 		t.Fatal(err)

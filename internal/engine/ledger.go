@@ -31,7 +31,7 @@ func (h *Host) ReadAnyLedger(g ident.GroupID, read func(*rsm.State)) error {
 	}
 	return m.applier.Read(func(s *rsm.State) error {
 		if !s.Ready() || !s.BetweenEntries() {
-			return ErrBusy
+			return applier.ErrBusy
 		}
 		h.RaiseCut(s.Cut())
 		read(s)
@@ -115,7 +115,7 @@ func (m *member) checkRules() error {
 	case m.reachesRules(rsm.DeployRules):
 		return nil
 	case m.host.KnowsRequests():
-		return fmt.Errorf("group %q: not all nodes have said yet that they know keys, messages and transactions: %w", m.spec.Name, ErrTransferring)
+		return fmt.Errorf("group %q: not all nodes have said yet that they know keys, messages and transactions: %w", m.spec.Name, applier.ErrTransferring)
 	}
 	return ErrOlderNode
 }

@@ -16,6 +16,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
 
+// A Spec with its Peers describes a member for Start.
+type (
+	Spec = durable.Spec
+	Peer = durable.Peer
+)
+
 // Resume starts every member that the store knows, and removes all others from the log. A member that cannot start is
 // shown as failed. Members that have nothing to do stay on disk until they are needed.
 func (h *Host) Resume() error {
@@ -176,11 +182,7 @@ func (h *Host) Destroy(g ident.GroupID) error {
 	h.config.Deaths.Forget(g)
 	h.mu.Lock()
 	if h.members.Remove(g, m, nil, nil); g.IsCatalog() {
-		newest := ident.GroupID(0)
-		for _, c := range h.membersIf(func(m *member) bool { return m.spec.Group.IsCatalog() }) {
-			newest = max(newest, c.spec.Group)
-		}
-		h.newestCatalog.Store(uint64(newest))
+		h.newestCatalog.Store(uint64(h.NewestCatalog(0)))
 	}
 	h.removed = slices.DeleteFunc(append(h.removed, m), func(m *member) bool { return len(m.applier.RunningHooks()) == 0 })
 	h.mu.Unlock()

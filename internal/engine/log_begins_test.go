@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // In the first term, a member may have nothing on its disk but its record. If a snapshot becomes durable then, and the node crashes, the next
@@ -15,7 +16,7 @@ func TestHazard79_ASnapshotMayComeBeforeTheLog(t *testing.T) {
 	config := quick
 	config.SnapshotLeast, config.SnapshotMost = 1, 1 // a snapshot after each command
 	spec := oneOfThree
-	spec.Config = EncodeConfig(config)
+	spec.Config = rsm.EncodeConfig(config)
 	for name, snapshot := range map[string]func(*byHand){
 		"received": func(h *byHand) { sendSum(t, h.Host, spec, 20, 200) },
 		"taken": func(h *byHand) { // by the first leader, whose disk is the slowest

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/buffer"
 	"github.com/raftfleet/raftfleet/internal/engine/audit"
+	"github.com/raftfleet/raftfleet/internal/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -86,7 +87,7 @@ type proposal struct {
 	member   *member
 	item     rsm.Item
 	done     func(result []byte, err error)
-	timeline *Timeline
+	timeline *inflight.Timeline
 	checked  bool // see member.check
 	hasTerms bool // see member.admit
 	// See member.overtake.

@@ -126,10 +126,10 @@ func (m *member) changed() {
 	m.publish() // before the callers get their errors and look for the new leader
 	if lost {
 		// The next leader may keep these entries or not: the outcome is unknown, and the session makes a retry safe.
-		m.inflight.FailAll(fmt.Errorf("group %q: %w", m.spec.Name, ErrLeadershipLost))
+		m.inflight.FailAll(fmt.Errorf("group %q: %w", m.spec.Name, applier.ErrLeadershipLost))
 		m.failReads(m.notLeader())
 		m.applier.Watched().Fail(m.notLeader())
-		for _, kind := range [...]trouble.Kind{TimersWait, StateMismatch, FieldsCarried, NotAnObject} { // the next leader reports them
+		for _, kind := range [...]trouble.Kind{trouble.TimersWait, trouble.StateMismatch, trouble.FieldsCarried, trouble.NotAnObject} { // the next leader reports them
 			m.host.troubles.Set(&m.spec, kind, "")
 		}
 		m.applier.ForgetDrift()
@@ -147,7 +147,7 @@ func (m *member) changed() {
 func (m *member) failWaiting(err error) {
 	m.refuseWaiting(err)
 	m.evaluation = nil
-	m.inflight.FailAll(fmt.Errorf("group %q: %w: %w", m.spec.Name, ErrLeadershipLost, err))
+	m.inflight.FailAll(fmt.Errorf("group %q: %w: %w", m.spec.Name, applier.ErrLeadershipLost, err))
 	m.failReads(err)
 	m.applier.Watched().Fail(err)
 	m.endElecting(err)

@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // bell is a state with timers and effects.
@@ -169,7 +170,7 @@ func TestHazard58_TimersFireOnceInOrderAndNotEarly(t *testing.T) {
 	if want := []string{"soon", "moved", "later"}; !slices.Equal(rung, want) {
 		t.Errorf("they rang as %q, want %q", rung, want)
 	}
-	if left := must[Pending](t)(c.host(c.leader(1)).Pending(1, 2)); left.Timers != 0 {
+	if left := must[applier.Pending](t)(c.host(c.leader(1)).Pending(1, 2)); left.Timers != 0 {
 		t.Errorf("timers that were canceled or moved are left: %+v", left.FirstTimers)
 	}
 }
@@ -326,7 +327,7 @@ func TestHazard59_ANewLeaderRepeatsNoEffect(t *testing.T) {
 		running <- m.applier.Effects().Runs()
 	})
 	close(w.block)
-	c.eventually("the letter is written", func() bool { return must[Pending](t)(c.host(from).Pending(1, 0)).Effects == 0 })
+	c.eventually("the letter is written", func() bool { return must[applier.Pending](t)(c.host(from).Pending(1, 0)).Effects == 0 })
 	c.handOver(1, to)
 	c.eventually("it may answer reads", func() (leads bool) {
 		m.loop.callWait(func() {
@@ -351,15 +352,15 @@ func TestHazard60_AGroupEndsItself(t *testing.T) {
 	var body []byte
 	capture := capturing{take: func(b []byte) { body = b }}
 	_, _ = typ.end.Call(t.Context(), capture, "g1", "last")
-	p := Proposal{ID: group.CommandID{Session: session, Sequence: SessionSlots}, Body: body}
+	p := Proposal{ID: group.CommandID{Session: session, Sequence: rsm.SessionSlots}, Body: body}
 	first := c.command(1, p)
 	if again := c.command(1, p); string(again) != string(first) {
 		t.Errorf("repeated, it answers %q", again)
 	}
-	if _, err := c.try(c.leader(1), 1, Proposal{Body: body}); !errors.Is(err, ErrRemoved) {
+	if _, err := c.try(c.leader(1), 1, Proposal{Body: body}); !errors.Is(err, rsm.ErrRemoved) {
 		t.Errorf("a later command: %v", err)
 	}
-	if left := must[Pending](t)(c.host(c.leader(1)).Pending(1, 0)); left.Timers != 0 {
+	if left := must[applier.Pending](t)(c.host(c.leader(1)).Pending(1, 0)); left.Timers != 0 {
 		t.Errorf("it still has %d timers", left.Timers)
 	}
 	done := make(chan error, 1)
@@ -367,7 +368,7 @@ func TestHazard60_AGroupEndsItself(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.try(c.leader(1), 1, Proposal{Body: body}); !errors.Is(err, ErrRemoved) {
+	if _, err := c.try(c.leader(1), 1, Proposal{Body: body}); !errors.Is(err, rsm.ErrRemoved) {
 		t.Errorf("after a removal was taken back: %v", err)
 	}
 }
@@ -406,7 +407,7 @@ func TestPendingTimersAndEffectsGoWithTheState(t *testing.T) {
 	}
 	c.setClocksForward(time.Hour)
 	c.restartAll() // a clock that leaps alone is not believed at once
-	spec := Spec{Group: 2, Member: 1, Name: "g2", Type: "tower", Config: EncodeConfig(quick), Loaded: true, InitialVoters: []Peer{{Member: 1, Node: 1}}}
+	spec := Spec{Group: 2, Member: 1, Name: "g2", Type: "tower", Config: rsm.EncodeConfig(quick), Loaded: true, InitialVoters: []Peer{{Member: 1, Node: 1}}}
 	if err := c.host(1).Start(spec); err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ type Proposal struct {
 	// Request says that Body is an encoded rsm.Request.
 	Request bool
 	// Timeline gets the times at which the command passed its steps. It is complete when done is called. nil: nobody needs them.
-	Timeline *Timeline
+	Timeline *inflight.Timeline
 }
 
 // NotLeaderError is returned by a member that does not lead. It matches ErrNotLeader and names the leader if the member
@@ -63,10 +63,10 @@ func (h *Host) Propose(g ident.GroupID, c Proposal, done func(result []byte, err
 func (h *Host) Register(g ident.GroupID, done func(session uint64, err error)) {
 	h.offer(g, &proposal{item: rsm.Item{Kind: rsm.ItemRegister}, done: func(result []byte, err error) {
 		if err == nil {
-			result, err = DecodeResult(result)
+			result, err = rsm.DecodeResult(result)
 		}
 		if err == nil && len(result) != 8 {
-			err = fmt.Errorf("register a session: answer of %d bytes: %w", len(result), ErrMalformed)
+			err = fmt.Errorf("register a session: answer of %d bytes: %w", len(result), rsm.ErrMalformed)
 		}
 		if err != nil {
 			done(0, err)
@@ -100,7 +100,7 @@ func (h *Host) Configure(g ident.GroupID, c group.Config, done func(error)) {
 		done(err)
 		return
 	}
-	h.propose(g, rsm.Item{Kind: rsm.ItemConfigure, Body: EncodeConfig(c)}, done)
+	h.propose(g, rsm.Item{Kind: rsm.ItemConfigure, Body: rsm.EncodeConfig(c)}, done)
 }
 
 // Seal closes a group for a removal: from then on commands and queries are refused with ErrRemoved. done is called when
@@ -300,7 +300,7 @@ func (m *member) refusal(err error) error {
 	case errors.Is(err, consensus.ErrNotLeader):
 		return m.notLeader()
 	case errors.Is(err, consensus.ErrTransferring):
-		err = ErrTransferring
+		err = applier.ErrTransferring
 	case errors.Is(err, consensus.ErrOverloaded):
 		err = group.ErrOverloaded
 	}

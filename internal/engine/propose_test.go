@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // While an entry is not committed, commands come one by one. They become few entries, and all of them go to the log as soon as the event
@@ -11,7 +12,7 @@ import (
 func TestHazard81_CommandsGatherOnlyWhileOthersCome(t *testing.T) {
 	const commands = 1000
 	h := newByHand(t)
-	if err := h.Start(Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}}}); err != nil {
+	if err := h.Start(Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}}}); err != nil {
 		t.Fatal(err)
 	}
 	h.settle()

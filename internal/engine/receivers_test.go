@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/streams"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -40,8 +42,8 @@ func TestReceiverThatHangsLeavesPermitsToOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	h.LimitSnapshots(SnapshotLimit{Count: 2, All: true}, SnapshotLimit{Count: 2})
-	if err := h.Start(Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}); err != nil {
+	h.LimitSnapshots(streams.Limit{Count: 2, All: true}, streams.Limit{Count: 2})
+	if err := h.Start(Spec{Group: g1, Member: 1, Name: "g", Type: "sum", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 8}, {Member: 3, Node: 9}}}); err != nil {
 		t.Fatal(err)
 	}
 	m := h.member(g1)

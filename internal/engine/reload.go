@@ -108,7 +108,7 @@ func (h *Host) onMember(g ident.GroupID, f func(*member)) (*member, error) {
 			h.loadWorkers.Step()
 			h.loopOf(g).iterate()
 		}
-		if err := <-loaded; errors.Is(err, ErrBusy) {
+		if err := <-loaded; errors.Is(err, applier.ErrBusy) {
 			h.abandonLoad(g)
 			continue
 		} else if err != nil {

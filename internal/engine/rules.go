@@ -43,6 +43,14 @@ func (h *Host) RulesOf(g ident.GroupID) int {
 // catalog returns this node's member of the newest catalog, or nil.
 func (h *Host) catalog() *member { return h.member(ident.GroupID(h.newestCatalog.Load())) }
 
+// NewestCatalog returns the highest catalog that has a member here, or 0. It leaves out except.
+func (h *Host) NewestCatalog(except ident.GroupID) (newest ident.GroupID) {
+	for _, m := range h.membersIf(func(m *member) bool { return m.spec.Group.IsCatalog() && m.spec.Group != except }) {
+		newest = max(newest, m.spec.Group)
+	}
+	return newest
+}
+
 // knowsOlderNode reports whether a node has said that its program does not know the given rules.
 func (h *Host) knowsOlderNode(rules uint8) bool {
 	older := h.config.Rules < rules

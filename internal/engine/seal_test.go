@@ -3,6 +3,8 @@ package engine
 import (
 	"errors"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // Seal and Unseal may come late and in any order. The group must be open if its last removal was canceled, and closed
@@ -24,7 +26,7 @@ func TestASealEndsWithItsRemovalAndWithNoEarlierOne(t *testing.T) {
 	is := func(sealed uint64) {
 		t.Helper()
 		_, err := c.try(1, g1, Proposal{Body: number(1)})
-		if errors.Is(err, ErrRemoved) != (sealed != 0) {
+		if errors.Is(err, rsm.ErrRemoved) != (sealed != 0) {
 			t.Errorf("a command: %v", err)
 		}
 		c.eventually("it is told", func() bool { info, _ := h.Info(g1); return info.Sealed == sealed })

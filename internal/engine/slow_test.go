@@ -15,15 +15,15 @@ func TestWhoSucceedsASlowNode(t *testing.T) {
 	h := c.host(1)
 	h.countPeers([]ident.NodeID{2, 3, 4, 5}, nil)
 	h.SetMayLead(func(n ident.NodeID) bool { return n != 5 })
-	beat := func(cause SlowCause) []byte {
+	beat := func(cause liveness.SlowCause) []byte {
 		return liveness.Heartbeat{Clock: time.Now().UnixNano(), Synced: 1, Rules: 3, Cause: cause}.Encode()
 	}
-	release3 := beat(NotSlow)[:26]                                       // up to the cut
+	release3 := beat(liveness.NotSlow)[:26]                              // up to the cut
 	c.eventually("only the node that is well succeeds it", func() bool { // on a busy machine, they may count as silent in between
-		h.Heartbeat(2, 1, beat(NotSlow))
-		h.Heartbeat(3, 1, beat(SlowCPU))
+		h.Heartbeat(2, 1, beat(liveness.NotSlow))
+		h.Heartbeat(3, 1, beat(liveness.SlowCPU))
 		h.Heartbeat(4, 1, release3)
-		h.Heartbeat(5, 1, beat(NotSlow))
+		h.Heartbeat(5, 1, beat(liveness.NotSlow))
 		able := h.successors(false)
 		return len(able) == 1 && able[2] && len(h.successors(true)) == 4
 	})

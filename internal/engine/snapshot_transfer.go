@@ -11,13 +11,15 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/engine/streams"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
 // LimitSnapshots changes how many snapshots this node sends at a time, and how many it receives.
-func (h *Host) LimitSnapshots(out, in SnapshotLimit) { h.streams.Set(out, in) }
+func (h *Host) LimitSnapshots(out, in streams.Limit) { h.streams.Set(out, in) }
 
 // longLog is how many entries take longer to read than a small snapshot takes to write and send. Among those of many other groups, each needs a read
 // of its own.
@@ -61,7 +63,7 @@ func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {
 			m.loop.touch(m)
 		})
 	}
-	h.spawn(func() { h.streams.Send(h.ctx, node, m.applier.SnapshotSize(), send) })
+	h.background(func(ctx context.Context) { h.streams.Send(ctx, node, m.applier.SnapshotSize(), send) })
 }
 
 func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg consensus.Message) (index uint64, err error) {
@@ -81,11 +83,11 @@ func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg cons
 // Snapshot receives a snapshot from another node's member. It returns when the body is in the store.
 func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error {
 	if len(header) < messageHeader {
-		return fmt.Errorf("snapshot: header of %d bytes: %w", len(header), ErrMalformed)
+		return fmt.Errorf("snapshot: header of %d bytes: %w", len(header), rsm.ErrMalformed)
 	}
 	msg, err := consensus.DecodeMessage(header[messageHeader:])
 	if err != nil || msg.Snapshot == nil {
-		return fmt.Errorf("snapshot: %w: %v", ErrMalformed, err)
+		return fmt.Errorf("snapshot: %w: %v", rsm.ErrMalformed, err)
 	}
 	m, err := h.loaded(h.ctx, ident.GroupID(binary.LittleEndian.Uint64(header)))
 	if err != nil || consensus.MemberID(m.spec.Member) != msg.To {

@@ -32,12 +32,12 @@ import (
 // and keeps nothing else from going on. The caller closes the stream. If the group has ended itself, the error is ErrEnded.
 //
 // If the disk has no room for a snapshot, or takes none, the state comes from memory.
-func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.ReadCloser, error) {
+func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (applier.StateInfo, io.ReadCloser, error) {
 	m, u := h.find(g)
 	if u != nil {
 		c := u.Common
 		if c.Sealed == rsm.EndedSeal {
-			return StateInfo{}, nil, fmt.Errorf("group %q: %w", u.Name, ErrEnded)
+			return applier.StateInfo{}, nil, fmt.Errorf("group %q: %w", u.Name, rsm.ErrEnded)
 		}
 		k := store.Key{Group: g, Member: c.Member}
 		have, found, err := h.store.SnapshotInfo(k)
@@ -45,16 +45,16 @@ func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.Re
 			return h.openSnapshot(k)
 		}
 		if m, err = h.loaded(ctx, g); err != nil { // the log has more
-			return StateInfo{}, nil, err
+			return applier.StateInfo{}, nil, err
 		}
 	}
 	if m == nil {
-		return StateInfo{}, nil, noMember(g)
+		return applier.StateInfo{}, nil, noMember(g)
 	}
 	ctx, cancel := m.applier.UntilStuck(ctx)
 	defer cancel()
 	if ctx.Err() != nil {
-		return StateInfo{}, nil, context.Cause(ctx)
+		return applier.StateInfo{}, nil, context.Cause(ctx)
 	}
 	info, state, err := h.openLoaded(ctx, m)
 	if errors.Is(err, context.Canceled) {
@@ -63,7 +63,7 @@ func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (StateInfo, io.Re
 	return info, state, err
 }
 
-func (h *Host) openLoaded(ctx context.Context, m *member) (info StateInfo, state io.ReadCloser, err error) {
+func (h *Host) openLoaded(ctx context.Context, m *member) (info applier.StateInfo, state io.ReadCloser, err error) {
 	saved := false
 	if !h.wal.Tight() && !h.StoreFull() && !m.disk.Damaged() {
 		saved, err = m.applier.Save(ctx)
@@ -80,14 +80,14 @@ func (h *Host) openLoaded(ctx context.Context, m *member) (info StateInfo, state
 	return info, state, err
 }
 
-func (h *Host) openSnapshot(k store.Key) (StateInfo, io.ReadCloser, error) {
+func (h *Host) openSnapshot(k store.Key) (applier.StateInfo, io.ReadCloser, error) {
 	s, body, err := h.disk.OpenSnapshot(k, func() { h.mendSnapshot(k) })
 	if err != nil {
-		return StateInfo{}, nil, err
+		return applier.StateInfo{}, nil, err
 	}
-	info, stream := StateInfo{Index: s.Index, Term: s.Term, Size: s.Size}, bufio.NewReaderSize(body, 64<<10)
+	info, stream := applier.StateInfo{Index: s.Index, Term: s.Term, Size: s.Size}, bufio.NewReaderSize(body, 64<<10)
 	if err := info.Describe(stream); err != nil {
-		return StateInfo{}, nil, errors.Join(err, body.Close())
+		return applier.StateInfo{}, nil, errors.Join(err, body.Close())
 	}
 	return info, struct {
 		io.Reader
@@ -144,7 +144,7 @@ func (h *Host) LoadState(ctx context.Context, g ident.GroupID, number uint64, st
 	} else if err != nil {
 		return err
 	}
-	config, err := DecodeConfig(m.spec.Config)
+	config, err := rsm.DecodeConfig(m.spec.Config)
 	if err != nil {
 		return err
 	}

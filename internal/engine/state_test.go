@@ -12,12 +12,13 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // addLoaded starts the members of a group that begins with a state.
 func (c *cluster) addLoaded(g ident.GroupID, on ...ident.NodeID) {
 	c.t.Helper()
-	spec := Spec{Group: g, Name: "loaded", Type: "sum", Config: EncodeConfig(quick), Loaded: true}
+	spec := Spec{Group: g, Name: "loaded", Type: "sum", Config: rsm.EncodeConfig(quick), Loaded: true}
 	for i, id := range on {
 		spec.InitialVoters = append(spec.InitialVoters, Peer{Member: ident.MemberID(i + 1), Node: id})
 	}
@@ -61,7 +62,7 @@ func TestAStateBecomesTheFirstOfAnotherGroup(t *testing.T) {
 	if err := c.host(2).LoadState(t.Context(), g2, 1, state); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.try(c.leader(g2), g2, Proposal{Body: number(1)}); !errors.Is(err, ErrRemoved) {
+	if _, err := c.try(c.leader(g2), g2, Proposal{Body: number(1)}); !errors.Is(err, rsm.ErrRemoved) {
 		t.Errorf("a command before the group is open: %v", err)
 	}
 	c.unseal(g2)
@@ -152,7 +153,7 @@ func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 func TestALoadedGroupDoesNotWaitForALongElectionTimeout(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, sumType)
-	spec := Spec{Group: g1, Member: 1, Name: "loaded", Type: "sum", Config: EncodeConfig(group.Config{ElectionTimeout: time.Minute}), Loaded: true,
+	spec := Spec{Group: g1, Member: 1, Name: "loaded", Type: "sum", Config: rsm.EncodeConfig(group.Config{ElectionTimeout: time.Minute}), Loaded: true,
 		InitialVoters: []Peer{{Member: 1, Node: 1}, {Member: 2, Node: 2}}}
 	c.cutOff(1, true)
 	if err := errors.Join(c.host(1).Start(spec), c.host(1).LoadState(t.Context(), g1, 1, NewState(bytes.NewReader(number(42))))); err != nil {

@@ -11,6 +11,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/engine/traffic"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -175,7 +177,7 @@ type Status struct {
 	Core         consensus.Status
 	Config       group.Config
 	SnapshotSize int64
-	Load         Load
+	Load         traffic.Load
 }
 
 // Status returns everything about this node's member of a group.
@@ -235,7 +237,7 @@ func (h *Host) unloadedStatus(g ident.GroupID, u *residency.Unloaded) (Status, e
 		lastTerm = entries[0].Term
 	}
 	return Status{
-		Info: info, Config: settings, SnapshotSize: s.Size, Load: Load{Bytes: s.Size, Timers: int64(u.Timers)},
+		Info: info, Config: settings, SnapshotSize: s.Size, Load: traffic.Load{Bytes: s.Size, Timers: int64(u.Timers)},
 		Core: consensus.Status{
 			ID: consensus.MemberID(info.Member), Role: info.Role, Term: info.Term, Leader: u.Rested().Leader, Commit: last, Applied: last, LastTerm: lastTerm,
 			First: s.Index + 1, Last: last, Durable: last, DurableTerm: lastTerm, Snapshot: s.Index, Config: config, ConfigIndex: u.ConfigIndex, Asleep: true, Behind: h.behind.Of(g),
@@ -271,19 +273,19 @@ func (h *Host) Applied(g ident.GroupID) (index uint64, time int64, err error) {
 
 // Pending returns how many timers and effects this node's member of a group has, and at most limit of each. If a command is
 // being applied, it waits a moment for its end, and then returns ErrBusy. Of an unloaded member it lists nothing, see LoadPending.
-func (h *Host) Pending(g ident.GroupID, limit int) (Pending, error) {
+func (h *Host) Pending(g ident.GroupID, limit int) (applier.Pending, error) {
 	m, u := h.find(g)
 	switch {
 	case u != nil:
-		return Pending{Timers: int(u.Timers)}, nil
+		return applier.Pending{Timers: int(u.Timers)}, nil
 	case m == nil:
-		return Pending{}, noMember(g)
+		return applier.Pending{}, noMember(g)
 	}
 	return m.applier.Pending(limit)
 }
 
 // LoadPending is Pending, after it has loaded a member that has timers.
-func (h *Host) LoadPending(ctx context.Context, g ident.GroupID, limit int) (Pending, error) {
+func (h *Host) LoadPending(ctx context.Context, g ident.GroupID, limit int) (applier.Pending, error) {
 	for { // the member may be unloaded again before it is asked
 		p, err := h.Pending(g, limit)
 		if err != nil || p.Timers == 0 || limit == 0 || len(p.FirstTimers) > 0 {
@@ -291,21 +293,21 @@ func (h *Host) LoadPending(ctx context.Context, g ident.GroupID, limit int) (Pen
 		}
 		m, err := h.loaded(ctx, g)
 		if err != nil {
-			return Pending{}, err
+			return applier.Pending{}, err
 		}
 		m.stay.used.Store(true)
 	}
 }
 
 // Busiest returns the load of the groups that this node leads, without the catalog.
-func (h *Host) Busiest(order LoadOrder, limit int) Busiest {
-	var out Busiest
-	var led []GroupLoad
+func (h *Host) Busiest(order traffic.LoadOrder, limit int) traffic.Busiest {
+	var out traffic.Busiest
+	var led []traffic.GroupLoad
 	v := h.members.View()
 	loaded := v.Loaded()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
 		if c.Serves() {
-			led = append(led, GroupLoad{Group: g, Load: Load{Bytes: n.Size, Timers: int64(n.Timers)}})
+			led = append(led, traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: n.Size, Timers: int64(n.Timers)}})
 		}
 	})
 	v.Close()
@@ -313,7 +315,7 @@ func (h *Host) Busiest(order LoadOrder, limit int) Busiest {
 	now := h.exec.Monotonic()
 	for _, m := range loaded {
 		if info := m.info.Load(); info.Role == consensus.Leader && !info.Ended() && !info.Group.IsCatalog() {
-			led = append(led, GroupLoad{Group: info.Group, Load: m.measured(now)})
+			led = append(led, traffic.GroupLoad{Group: info.Group, Load: m.measured(now)})
 		}
 	}
 	for _, g := range led {
@@ -323,12 +325,12 @@ func (h *Host) Busiest(order LoadOrder, limit int) Busiest {
 	return out
 }
 
-func (m *member) measured(now int64) Load {
+func (m *member) measured(now int64) traffic.Load {
 	a := &m.applier
-	l := Load{Bytes: a.SnapshotSize() + a.LogBytes(), Timers: a.TimerCount()}
+	l := traffic.Load{Bytes: a.SnapshotSize() + a.LogBytes(), Timers: a.TimerCount()}
 	l.Commands, l.Queries = m.traffic.Rates(now)
 	return l
 }
 
 // Troubles returns the troubles of this node's members by kind and group, at most 1000 of each kind.
-func (h *Host) Troubles() []Trouble { return h.troubles.All() }
+func (h *Host) Troubles() []trouble.Trouble { return h.troubles.All() }

@@ -123,7 +123,7 @@ func (m *member) transferAway(able map[ident.NodeID]bool) bool {
 }
 
 // judgeSpeed measures this node, compares it with the peers that are up, and returns what the heartbeat says of that.
-func (h *Host) judgeSpeed(now int64, peers []liveness.Vitals) (SlowCause, liveness.Vitals) {
+func (h *Host) judgeSpeed(now int64, peers []liveness.Vitals) (liveness.SlowCause, liveness.Vitals) {
 	log := h.wal.Stats()
 	sums := liveness.Totals{At: now, Syncs: log.Rounds, Written: log.Bytes, Syncing: log.Busy}
 	if !h.config.Manual {
@@ -135,11 +135,11 @@ func (h *Host) judgeSpeed(now int64, peers []liveness.Vitals) (SlowCause, livene
 	was := h.Slowness().Cause
 	is, own := h.speed.Judge(sums, peers)
 	switch {
-	case was == NotSlow && is.Cause != NotSlow:
+	case was == liveness.NotSlow && is.Cause != liveness.NotSlow:
 		h.log.Warn("this node is much slower than its peers, and hands over its leaderships", "cause", is.Cause.String(), "delay", is.Own, "peers", is.Peers)
-	case was != NotSlow && is.Cause == NotSlow:
+	case was != liveness.NotSlow && is.Cause == liveness.NotSlow:
 		h.log.Info("this node is no longer slow, and takes leaderships again")
-	case is.Cause == SlowDisk && log.QueuedBytes == 0 && !h.wal.Full():
+	case is.Cause == liveness.SlowDisk && log.QueuedBytes == 0 && !h.wal.Full():
 		h.probeDisk()
 	}
 	return is.Cause, own
@@ -161,12 +161,12 @@ func (h *Host) probeDisk() {
 }
 
 // Slowness says whether this node is much slower than its peers, and why.
-func (h *Host) Slowness() Slowness { return h.speed.Slowness() }
+func (h *Host) Slowness() liveness.Slowness { return h.speed.Slowness() }
 
 // Slow reports whether a node is much slower than its peers, as far as this node knows.
 func (h *Host) Slow(node ident.NodeID) bool {
 	if node == h.node {
-		return h.Slowness().Cause != NotSlow
+		return h.Slowness().Cause != liveness.NotSlow
 	}
 	return h.peers.Of(node).Slow
 }

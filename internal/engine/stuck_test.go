@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
 )
 
@@ -99,7 +100,7 @@ func TestHazard180_ManyCommandsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
 	_, looking := h.Pending(g1, 1)
 	_, _, saving := h.OpenState(t.Context(), g1)
 	for i, err := range []error{proposing, querying, looking, saving} {
-		if !errors.Is(err, ErrBusy) || group.OutcomeOf(err) != group.NotProposed {
+		if !errors.Is(err, applier.ErrBusy) || group.OutcomeOf(err) != group.NotProposed {
 			t.Errorf("call %d: %v", i, err)
 		}
 	}
@@ -128,7 +129,7 @@ func TestQueriesThatHangAreLimited(t *testing.T) {
 		go func() { _, err := h.QueryLocal(t.Context(), g1, number(hangs)); ended <- err }()
 	}
 	c.awaitStuck(applier.MaxSlowQueries)
-	if _, err := h.QueryLocal(t.Context(), g1, number(hangs)); !errors.Is(err, ErrBusy) || b.hanging.Load() != applier.MaxSlowQueries {
+	if _, err := h.QueryLocal(t.Context(), g1, number(hangs)); !errors.Is(err, applier.ErrBusy) || b.hanging.Load() != applier.MaxSlowQueries {
 		t.Errorf("one more: %v", err)
 	}
 	h.Propose(g1, Proposal{Body: number(1)}, func([]byte, error) {})
@@ -178,7 +179,7 @@ func TestLoadsThatHangHoldUpTheirGroupsOnly(t *testing.T) {
 		go func() { _, err := h.QueryLocal(t.Context(), g, nil); ended <- err }()
 	}
 	for range groups {
-		if err := <-ended; !errors.Is(err, ErrBusy) {
+		if err := <-ended; !errors.Is(err, applier.ErrBusy) {
 			t.Errorf("a query: %v", err)
 		}
 	}
@@ -216,7 +217,7 @@ func TestHazard181_AnExportNamesEachCommandThatMustBeSkipped(t *testing.T) {
 	}
 	for range 2 {
 		_, _, err := h.ExportSkipping(t.Context(), g1, 1, skip)
-		halted, is := errors.AsType[*HaltedError](err)
+		halted, is := errors.AsType[*applier.HaltedError](err)
 		if !is || len(halted.At) != 1 {
 			t.Fatalf("without %v: %v", skip, err)
 		}
@@ -230,7 +231,7 @@ func TestHazard181_AnExportNamesEachCommandThatMustBeSkipped(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer state.Close()
-	if err := h.Start(Spec{Group: g1 + 1, Member: 1, Name: "next", Type: "buggy", Config: EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}}, Loaded: true}); err != nil {
+	if err := h.Start(Spec{Group: g1 + 1, Member: 1, Name: "next", Type: "buggy", Config: rsm.EncodeConfig(quick), InitialVoters: []Peer{{Member: 1, Node: 1}}, Loaded: true}); err != nil {
 		t.Fatal(err)
 	}
 	c.eventually("the state is loaded", func() bool { return !errors.Is(h.LoadState(t.Context(), g1+1, 0, state), group.ErrNoMember) })

@@ -47,7 +47,7 @@ func (h *Host) Transfer(g ident.GroupID, to ident.NodeID, done func(error)) {
 		case voters[i].ID == m.core.ID():
 			done(nil)
 		case m.transfer != nil:
-			done(fmt.Errorf("group %q: %w", m.spec.Name, ErrTransferring))
+			done(fmt.Errorf("group %q: %w", m.spec.Name, applier.ErrTransferring))
 		default:
 			if err := m.core.TransferLeader(voters[i].ID); err != nil {
 				done(m.refusal(err))

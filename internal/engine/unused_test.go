@@ -112,7 +112,7 @@ func TestTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
 	must[group.None](t)(write.Call(t.Context(), caller{c}, "g7", "z"))
 	end(last())
 	_, err := c.try(c.leader(g1), g1, Proposal{Body: []byte("any")})
-	if !errors.Is(err, ErrEnded) || !errors.Is(err, ErrRemoved) || group.OutcomeOf(err) != group.NotProposed {
+	if !errors.Is(err, rsm.ErrEnded) || !errors.Is(err, rsm.ErrRemoved) || group.OutcomeOf(err) != group.NotProposed {
 		t.Errorf("after the end: %v", err)
 	}
 }

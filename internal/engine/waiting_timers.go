@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
@@ -121,7 +122,7 @@ const lateAfter = 30 * time.Second
 
 // LateTimers returns those of the groups that are led here, by group. Timers that wait for a build are Troubles instead, and those of
 // archives and of groups that wait for a restore are not due.
-func (h *Host) LateTimers() (all []LateTimer) {
+func (h *Host) LateTimers() (all []trouble.LateTimer) {
 	for g, t := range h.troubles.Refused(h.exec.Monotonic()) {
 		if h.stillRefuses(g, &t) {
 			all = append(all, t)
@@ -136,15 +137,17 @@ func (h *Host) LateTimers() (all []LateTimer) {
 		// Each entry fires what is due, so a timer that was set for the past is late only since the last entry.
 		a := &m.applier
 		if next := a.NextTimer(); next != 0 && now-max(next, a.Time()) >= int64(lateAfter) {
-			all = append(all, LateTimer{Group: info.Name, By: time.Duration(now - next)})
+			all = append(all, trouble.LateTimer{Group: info.Name, By: time.Duration(now - next)})
 		}
 	}
-	slices.SortFunc(all, func(a, b LateTimer) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.By, b.By)) })
+	slices.SortFunc(all, func(a, b trouble.LateTimer) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.By, b.By))
+	})
 	return all
 }
 
 // stillRefuses is true if it cannot look: a group may be unloaded between two tries.
-func (h *Host) stillRefuses(g ident.GroupID, t *LateTimer) bool {
+func (h *Host) stillRefuses(g ident.GroupID, t *trouble.LateTimer) bool {
 	m, u := h.find(g)
 	if m == nil {
 		return u != nil && u.Timers > 0
@@ -167,6 +170,6 @@ func (m *member) reportHeld() {
 	}
 	if len(waiting) > 0 || m.upkeep.reportedHeld {
 		m.upkeep.reportedHeld = len(waiting) > 0
-		m.host.troubles.Set(&m.spec, TimersWait, strings.Join(waiting, ", "))
+		m.host.troubles.Set(&m.spec, trouble.TimersWait, strings.Join(waiting, ", "))
 	}
 }

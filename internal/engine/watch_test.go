@@ -46,7 +46,7 @@ func (p polled) value(t *testing.T) uint64 {
 	if p.err != nil {
 		t.Fatal(p.err)
 	}
-	b, err := DecodeResult(p.Body)
+	b, err := rsm.DecodeResult(p.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,10 +193,10 @@ func TestWatchersOfAGroupThatEndsItself(t *testing.T) {
 	if last.err != nil || last.Index <= first.Index {
 		t.Fatalf("after the end: %+v", last)
 	}
-	if again := poll(last.known()); !errors.Is(again.err, ErrRemoved) {
+	if again := poll(last.known()); !errors.Is(again.err, rsm.ErrRemoved) {
 		t.Errorf("whoever has the last answer gets %+v", again)
 	}
-	if late := poll(watch.Known{}); !errors.Is(late.err, ErrRemoved) {
+	if late := poll(watch.Known{}); !errors.Is(late.err, rsm.ErrRemoved) {
 		t.Errorf("whoever comes later gets %+v", late)
 	}
 }
@@ -225,7 +225,7 @@ func TestAPollThatWaitsGetsTheLastStateOfAGroupThatLingers(t *testing.T) {
 		t.Fatalf("after the end: %+v", last)
 	}
 	poll(last.known())
-	if again := <-ended; !errors.Is(again.err, ErrDormant) {
+	if again := <-ended; !errors.Is(again.err, rsm.ErrDormant) {
 		t.Errorf("whoever has the last answer gets %+v", again)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/effects"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/outcomes"
 	"github.com/raftfleet/raftfleet/internal/rpc"
@@ -61,7 +61,7 @@ func (in *Inspector) groupProblems(only string) []view.Problem {
 }
 
 // viewLedger returns nil if the leader has not said what the ledger has.
-func viewLedger(l *engine.PendingLedger, group string) *view.Ledger {
+func viewLedger(l *applier.PendingLedger, group string) *view.Ledger {
 	if l == nil {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/members"
 	"github.com/raftfleet/raftfleet/internal/question"
@@ -76,7 +76,7 @@ func (in *Inspector) pending(ctx context.Context, g *catalog.Group, leader ident
 	ctx, cancel := in.Exec.WithTimeout(ctx, members.Timeout)
 	defer cancel()
 	b, err := in.Client.Ask(ctx, leader, rpc.AppendGroup(nil, rpc.OpPending, g.ID, nil))
-	var p engine.Pending
+	var p applier.Pending
 	if err != nil || rpc.DecodeBody(b, &p) != nil {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 	"github.com/raftfleet/raftfleet/placement"
@@ -213,7 +214,7 @@ func dividedProblem(name, where string) view.Problem {
 func failedRemedy(node, reason string) string {
 	names := func(err error) bool { return strings.Contains(reason, err.Error()) } // a reason from another node is only text
 	switch {
-	case names(engine.ErrDiffers):
+	case names(rsm.ErrDiffers):
 		return "fix the type: a test with package grouptest finds the fault; " + rebuilt
 	case names(engine.ErrSetBack):
 		return "wait: " + rebuilt + "; if the group has no other members, restore it from a backup"

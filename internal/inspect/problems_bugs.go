@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/running"
 )
@@ -76,7 +77,7 @@ func skipRemedy(name string, at []running.Position) string {
 func (in *Inspector) failedProblem(info *engine.Info) view.Problem {
 	reason := failure(info.Failed)
 	p := view.Problem{Kind: "member_failed", Thing: info.Name, Reason: reason, Remedy: failedRemedy(in.name(), reason)}
-	halted, ok := errors.AsType[*engine.HaltedError](info.Failed)
+	halted, ok := errors.AsType[*applier.HaltedError](info.Failed)
 	if !ok {
 		return p
 	}

@@ -5,15 +5,15 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // troubleProblems returns what this node's build cannot do with its groups: one problem for each type and cause.
 func (in *Inspector) troubleProblems(only string) (out []view.Problem) {
-	var causes []engine.Trouble
-	groups := make(map[engine.Trouble][]string)
-	for _, t := range about(only, in.Host.Troubles(), func(t engine.Trouble) string { return t.Group }) {
+	var causes []trouble.Trouble
+	groups := make(map[trouble.Trouble][]string)
+	for _, t := range about(only, in.Host.Troubles(), func(t trouble.Trouble) string { return t.Group }) {
 		cause := t
 		cause.Group = ""
 		if groups[cause] = append(groups[cause], t.Group); len(groups[cause]) == 1 && len(causes) < maxProblems {
@@ -23,19 +23,19 @@ func (in *Inspector) troubleProblems(only string) (out []view.Problem) {
 	for _, t := range causes {
 		p := view.Problem{Thing: t.Group}
 		switch t.Kind {
-		case engine.StateMismatch:
+		case trouble.StateMismatch:
 			p.Kind, p.Reason = "state_mismatch", fmt.Sprintf("node %s refuses its calls, and nothing is lost: %s", in.name(), firstLine(t.Detail))
 			p.Remedy = "deploy a build that fits the stored state; see docs/change.md"
-		case engine.FieldsCarried:
+		case trouble.FieldsCarried:
 			p.Kind, p.Reason = "fields_unknown", fmt.Sprintf("it stores %s, which type %q lacks on node %s; the values are kept, and calls work", t.Detail, t.Type, in.name())
 			p.Remedy = "deploy a build that has these fields, or that declares them with Dropped"
-		case engine.FieldsDropped:
+		case trouble.FieldsDropped:
 			p.Kind, p.Reason = "fields_dropped", fmt.Sprintf("its snapshot had %s, which type %q lacks on node %s; the values are lost there with the next snapshot", t.Detail, t.Type, in.name())
 			p.Remedy = "deploy a build that has these fields, or that declares them with Renamed or Dropped; if a snapshot has replaced the values, a backup has them"
-		case engine.NotAnObject:
+		case trouble.NotAnObject:
 			p.Kind, p.Reason = "not_an_object", "it stays a state machine, so its commands must be deterministic: "+firstLine(t.Detail)
 			p.Remedy = "remove the cause; for a large state, raise the type's MaxStateBytes or make it smaller. It tries again after each snapshot"
-		case engine.TimersWait:
+		case trouble.TimersWait:
 			p.Kind, p.Reason = "timers_wait", fmt.Sprintf("its timers for %s wait, because a build cannot run them", t.Detail)
 			p.Remedy = "deploy a build that has these commands and can read the state and their arguments, with Renamed or Dropped for fields that are gone; fleetctl timer cancel gives them up"
 			p.Command = "fleetctl group show " + quote.Operand(t.Group)

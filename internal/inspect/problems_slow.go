@@ -5,16 +5,16 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 )
 
 // slowProblems says why a node has stepped back, if it is much slower than its peers.
-func slowProblems(node, folder string, s engine.Slowness) []view.Problem {
+func slowProblems(node, folder string, s liveness.Slowness) []view.Problem {
 	var cause, remedy string
 	switch s.Cause {
-	case engine.SlowDisk:
+	case liveness.SlowDisk:
 		cause, remedy = "a sync of its log takes", "look for other users of the volume of "+folder+", for a limit on its I/O, and for errors in the kernel's log"
-	case engine.SlowCPU:
+	case liveness.SlowCPU:
 		cause, remedy = "its process keeps waiting for a CPU for", "raise its CPU quota, or move other work off its machine"
 	default:
 		return nil

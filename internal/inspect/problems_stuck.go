@@ -6,7 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/effects"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
@@ -35,7 +35,7 @@ func (in *Inspector) stuckEffectProblems(only string) (out []view.Problem) {
 
 // timerProblems describes timers that are overdue, or whose commands are refused again and again.
 func (in *Inspector) timerProblems(only string) (out []view.Problem) {
-	all := about(only, in.Host.LateTimers(), func(t engine.LateTimer) string { return t.Group })
+	all := about(only, in.Host.LateTimers(), func(t trouble.LateTimer) string { return t.Group })
 	for i, t := range all {
 		p := view.Problem{Kind: timersLate, Thing: t.Group, Command: "fleetctl group show " + quote.Operand(t.Group)}
 		if t.Err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/rpc"
@@ -26,14 +26,14 @@ func listLimit(limit int) int {
 
 // Busiest asks for the groups with the most load.
 type Busiest struct {
-	Order engine.LoadOrder
+	Order traffic.LoadOrder
 	Limit int
 }
 
 // Busy is the load of one node.
 type Busy struct {
-	Total   engine.Load
-	Groups  []engine.GroupLoad
+	Total   traffic.Load
+	Groups  []traffic.GroupLoad
 	Refused []view.Refused
 }
 
@@ -48,9 +48,9 @@ func (in *Inspector) BusiestHere(r Busiest) Busy {
 }
 
 func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about question.About) (view.Top, error) {
-	r := Busiest{engine.LoadOrder(about.By), listLimit(about.Limit)}
+	r := Busiest{traffic.LoadOrder(about.By), listLimit(about.Limit)}
 	leaders := make(map[ident.GroupID]ident.NodeID)
-	var all engine.Busiest
+	var all traffic.Busiest
 	var refused []view.Refused
 	askAll(ctx, in, rpc.EncodeRequest(rpc.OpBusiest, r), func() Busy { return in.BusiestHere(r) }, func(node ident.NodeID, b Busy, err error) {
 		if err != nil {

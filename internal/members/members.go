@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/peers"
 	"github.com/raftfleet/raftfleet/internal/rpc"
@@ -52,7 +53,7 @@ type Report struct {
 	SnapshotSize int64
 	Asleep       bool
 	Unloaded     bool
-	Load         engine.Load
+	Load         traffic.Load
 	Step         string // from the leader only: the next step to the target
 	Waits        bool   // the step has to wait
 	Members      []Member

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/members"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A recovered catalog may lack its last commands. Then nodes host groups that it does not know, and it knows groups whose members
@@ -40,7 +41,7 @@ func (r *Reconciler) adopt(ctx context.Context, unknown []engine.Info) error {
 			return err
 		}
 		a := &catalog.AdoptGroup{
-			Group: info.Group, Name: spec.Name, Type: spec.Type, Config: engine.EncodeConfig(status.Config), FirstConfig: spec.Config, Loaded: spec.Loaded,
+			Group: info.Group, Name: spec.Name, Type: spec.Type, Config: rsm.EncodeConfig(status.Config), FirstConfig: spec.Config, Loaded: spec.Loaded,
 			Created: spec.Created, Members: membersOf(status.Core.Config.All()), Index: status.Core.ConfigIndex, Ended: info.Ended(),
 		}
 		for _, p := range spec.InitialVoters {

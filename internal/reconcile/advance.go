@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/streams"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
@@ -115,7 +116,7 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 				of, seen = c, 0
 			}
 			limits, _ := planner.FromSettings(c.Settings(), r.Limits)
-			r.Host.LimitSnapshots(engine.SnapshotLimit{Count: limits.SnapshotsOut, All: limits.FixedSnapshotsOut}, engine.SnapshotLimit{Count: limits.SnapshotsIn, All: limits.FixedSnapshotsIn})
+			r.Host.LimitSnapshots(streams.Limit{Count: limits.SnapshotsOut, All: limits.FixedSnapshotsOut}, streams.Limit{Count: limits.SnapshotsIn, All: limits.FixedSnapshotsIn})
 			groups, nodes, index, complete := c.Changes(seen)
 			if !complete || len(nodes) > 0 && r.unsuited.Swap(false) { // a node may have published another build
 				groups = append(groups, r.mayHaveToMove(c)...)

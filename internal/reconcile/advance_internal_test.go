@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -60,7 +61,7 @@ func leadAlone(t *testing.T, config group.Config, reached func(engine.Info) bool
 	}
 	t.Cleanup(host.Close)
 	c, _, apply := catalogOn(t, 2, 1)
-	apply(&catalog.AddGroup{Name: "g", Type: "t", Replicas: 1, Members: []ident.NodeID{1}, Config: engine.EncodeConfig(config)})
+	apply(&catalog.AddGroup{Name: "g", Type: "t", Replicas: 1, Members: []ident.NodeID{1}, Config: rsm.EncodeConfig(config)})
 	g, _ := c.Group("g")
 	apply(&catalog.SetTargets{Targets: []catalog.Target{{Group: g.ID, IfEpoch: g.Epoch, Members: []ident.NodeID{2}}}})
 	g, _ = c.Group("g")

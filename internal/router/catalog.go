@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
@@ -51,7 +52,7 @@ func (r *Router) Decide(ctx context.Context, of ident.GroupID, command catalog.C
 	if a.err != nil {
 		return nil, a.err
 	}
-	answer, err := engine.DecodeResult(a.result)
+	answer, err := rsm.DecodeResult(a.result)
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/callstream"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // A client that is no node holds its sessions itself, so that it can repeat a command at any node. A session belongs to one group, and
@@ -27,7 +27,7 @@ func (r *Router) Count() uint64 {
 	if !r.Host.KnowsImplicitSessions() {
 		return 0
 	}
-	return engine.CountAt(r.Host.RoughNow())
+	return rsm.CountAt(r.Host.RoughNow())
 }
 
 // OpenSession answers callstream.Open. count is not 0 if the session is implicit.
@@ -46,7 +46,7 @@ func (r *Router) OpenSession(ctx context.Context, q *callstream.Request) (s call
 			if s.Registered = count == 0 || q.Session.Registered && q.Session.Group == route.Group; s.Registered {
 				s.ID, err = r.register(ctx, route, r.deadline(ctx))
 			} else {
-				s.ID = engine.ImplicitSession(q.Token, route.Group)
+				s.ID = rsm.ImplicitSession(q.Token, route.Group)
 			}
 			return err
 		})
@@ -54,7 +54,7 @@ func (r *Router) OpenSession(ctx context.Context, q *callstream.Request) (s call
 			return s, count, err
 		}
 		create := r.Create
-		if errors.Is(err, engine.ErrDormant) {
+		if errors.Is(err, rsm.ErrDormant) {
 			create = r.Revive
 		}
 		if s.Created, err = create(ctx, q.Name, o.Type, o.OnDemand); err != nil || ctx.Err() != nil {
@@ -85,7 +85,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		r.CatchUpBriefly(ctx)
 	}
 	switch now := r.Count(); {
-	case g == 0 || id.Session == 0 || id.Sequence == 0 || q.Slots > engine.SessionSlots:
+	case g == 0 || id.Session == 0 || id.Sequence == 0 || q.Slots > rsm.SessionSlots:
 		err = fmt.Errorf("the command has no valid session: %w", group.ErrInvalidArgument)
 	case !q.Proposed && now != 0 && id.Sequence>>callstream.SlotBits > now+maxClientLead:
 		err = fmt.Errorf("the client counts ahead of the fleet's clock: %w", group.ErrSessionExpired)
@@ -99,7 +99,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		c.proposed = c.proposed || q.Proposed
 	}
 	_, answered := errors.AsType[*group.MachineError](err)
-	renew = !c.proposed && !answered && !c.dormant && (errors.Is(err, engine.ErrEnded) || errors.Is(err, group.ErrSessionExpired) ||
+	renew = !c.proposed && !answered && !c.dormant && (errors.Is(err, rsm.ErrEnded) || errors.Is(err, group.ErrSessionExpired) ||
 		errors.Is(err, group.ErrNoGroup) || errors.Is(err, rpc.ErrNobodyToAsk) && !errors.Is(err, context.DeadlineExceeded))
 	if renew {
 		r.ForgetRoute(q.Name, g)

@@ -129,7 +129,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 		if err == nil && c.former == nil {
 			err = c.router.checkType(ctx, c.name, route, o.Type)
 			if errors.Is(err, group.ErrWrongType) && o.OnDemand != nil && c.revives == 0 {
-				err = engine.ErrDormant // it may just have ended, which the catalog does not know yet
+				err = rsm.ErrDormant // it may just have ended, which the catalog does not know yet
 			}
 		}
 		if err == nil {
@@ -144,7 +144,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 				c.tries++
 				a := c.router.sendCommand(ctx, route, &c.command, c.span, c.backoff.attemptDeadline(c.deadline))
 				if err = c.settle(route, &a); err == nil {
-					return engine.DecodeResult(a.result)
+					return rsm.DecodeResult(a.result)
 				}
 			}
 		}
@@ -284,7 +284,7 @@ func (c *commandCall) retain() {
 // retriable reports whether another attempt can help. If the session has expired, it also makes sure that the next
 // attempt uses another one.
 func (c *commandCall) retriable(err error) bool {
-	if errors.Is(err, engine.ErrEnded) {
+	if errors.Is(err, rsm.ErrEnded) {
 		// The group has not applied the command and never will. Under a new id it can go to the next group of the name. But
 		// if the id came from the application, another call may be doing so.
 		c.proposed, c.former = false, nil
@@ -299,7 +299,7 @@ func (c *commandCall) retriable(err error) bool {
 		if c.repeated || c.proposed {
 			return false // it may have been applied: under another id it could be applied again
 		}
-		if c.finish(); engine.IsImplicit(c.command.ID) {
+		if c.finish(); rsm.IsImplicit(c.command.ID) {
 			c.registers = true
 		} else {
 			c.router.Registered(c.group).Reset(c.command.ID.Session)

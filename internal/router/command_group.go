@@ -53,7 +53,7 @@ func (c *commandCall) learn(asked cache.Route, err error) {
 // withoutGroup continues after err, which says that no group has the name. It returns nil if the call can go on at once.
 func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, err error) error {
 	switch {
-	case errors.Is(err, engine.ErrDormant):
+	case errors.Is(err, rsm.ErrDormant):
 		return c.revive(ctx, cmp.Or(o.OnDemand, c.creates), o.Type)
 	case c.former != nil:
 		return err
@@ -81,7 +81,7 @@ func (c *commandCall) revive(ctx context.Context, o *calloption.OnDemand, typeNa
 	ctx, cancel := exec.WithDeadline(ctx, c.router.Exec, c.deadline)
 	defer cancel()
 	if c.revives++; c.revives > 1 { // it has ended again, or was not woken
-		if err := c.pause(ctx, engine.ErrDormant); err != nil {
+		if err := c.pause(ctx, rsm.ErrDormant); err != nil {
 			return err
 		}
 	}

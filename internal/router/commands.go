@@ -8,8 +8,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
@@ -136,7 +136,7 @@ func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o callopti
 			a = answeredBy(route.Leader, answer.result, answer.err)
 		}
 		if calls[i].settle(route, &a) == nil {
-			calls[i].end(engine.DecodeResult(a.result))
+			calls[i].end(rsm.DecodeResult(a.result))
 		}
 	}
 }

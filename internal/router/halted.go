@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 )
@@ -36,7 +37,7 @@ const haltedTimeout = 500 * time.Millisecond
 // unlessHalted returns the error of an attempt. It is not retriable if the call's own entry has panicked, or if so many members have
 // stopped at a bug that the others cannot elect a leader. A minority may just run another build.
 func (r *Router) unlessHalted(ctx context.Context, name string, err error) error {
-	if errors.Is(err, engine.ErrLeadershipLost) && says(err, engine.ErrEntryPanicked) {
+	if errors.Is(err, applier.ErrLeadershipLost) && says(err, applier.ErrEntryPanicked) {
 		return haltedError{err}
 	}
 	if _, known := errors.AsType[haltedError](err); known || !isHalted(err) {

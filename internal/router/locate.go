@@ -8,9 +8,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // Locate finds the group of a name: in this node's catalog, or through another node.
@@ -51,7 +51,7 @@ func (r *Router) LocateEnded(ctx context.Context, name string, id group.CommandI
 	for _, e := range c.EndedAs(name) {
 		ids = append(ids, e.ID)
 	}
-	if e, ok := c.Ended(engine.SessionOwner(id, ids)); ok {
+	if e, ok := c.Ended(rsm.SessionOwner(id, ids)); ok {
 		return r.reply(name, e.ID, e.Type, e.Nodes)
 	}
 	return LocateReply{}, fmt.Errorf("no group %q has ended lately: %w", name, group.ErrNoGroup)

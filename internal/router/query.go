@@ -12,7 +12,9 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
@@ -66,7 +68,7 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 		if o.Read != calloption.Local {
 			err = r.unlessHalted(ctx, name, err)
 		}
-		if !Retriable(err) || o.Read == calloption.Local && !errors.Is(err, engine.ErrEnded) && !errors.Is(err, engine.ErrBusy) {
+		if !Retriable(err) || o.Read == calloption.Local && !errors.Is(err, rsm.ErrEnded) && !errors.Is(err, applier.ErrBusy) {
 			return nil, err
 		}
 		if r.Exec.Now().After(deadline) {
@@ -107,7 +109,7 @@ func (r *Router) queryOnce(ctx context.Context, name string, route cache.Route, 
 	if a.err != nil {
 		return nil, a.err
 	}
-	return engine.DecodeResult(a.result)
+	return rsm.DecodeResult(a.result)
 }
 
 // readIndex asks the leader for a read index. A member that has applied the log up to it can answer a linearizable

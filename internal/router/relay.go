@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/watch"
@@ -71,7 +71,7 @@ func (r *Router) Relay(b []byte, reply func([]byte)) {
 		case errors.Is(err, wire.ErrNotSent):
 			reply(rpc.AnswerFor(fmt.Errorf("%w; %w", err, group.ErrNoMember)))
 		default:
-			reply(rpc.AnswerFor(fmt.Errorf("%w; %w", err, engine.ErrLeadershipLost))) // it may have been proposed
+			reply(rpc.AnswerFor(fmt.Errorf("%w; %w", err, applier.ErrLeadershipLost))) // it may have been proposed
 		}
 	})
 }

@@ -9,8 +9,10 @@ import (
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/wire"
 )
@@ -124,7 +126,7 @@ func (r *Router) Backoff(ctx context.Context, tries int, err error) error {
 	if errors.As(err, &nl) && nl.Leader != 0 && tries < 4 {
 		return ctx.Err()
 	}
-	if errors.Is(err, engine.ErrEnded) {
+	if errors.Is(err, rsm.ErrEnded) {
 		tries = 0 // the catalog hears of it within milliseconds
 		if r.Catalog.Load() != nil {
 			r.CatchUpBriefly(ctx)
@@ -142,9 +144,9 @@ func Retriable(err error) bool {
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, rpc.ErrClosed):
 		return false
-	case errors.Is(err, engine.ErrNotLeader), errors.Is(err, engine.ErrTransferring), errors.Is(err, engine.ErrLeadershipLost),
+	case errors.Is(err, engine.ErrNotLeader), errors.Is(err, applier.ErrTransferring), errors.Is(err, applier.ErrLeadershipLost),
 		errors.Is(err, group.ErrNoMember), errors.Is(err, engine.ErrStopped), errors.Is(err, group.ErrMemberFailed),
-		errors.Is(err, group.ErrOverloaded), errors.Is(err, sessionclient.ErrNoSession), errors.Is(err, engine.ErrRemoved), errors.Is(err, rpc.ErrNobodyToAsk),
+		errors.Is(err, group.ErrOverloaded), errors.Is(err, sessionclient.ErrNoSession), errors.Is(err, rsm.ErrRemoved), errors.Is(err, rpc.ErrNobodyToAsk),
 		errors.Is(err, wire.ErrNotSent), errors.Is(err, wire.ErrLost), errors.Is(err, rpc.ErrNoAnswer):
 		return true
 	}

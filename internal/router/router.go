@@ -21,10 +21,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/peers"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 	"github.com/raftfleet/raftfleet/internal/wire"
 )
@@ -75,7 +77,7 @@ func (r *Router) checkType(ctx context.Context, name string, route cache.Route, 
 		return cmp.Or(err, errStaleRoute(name))
 	}
 	if now.Lingers {
-		return fmt.Errorf("group %q: %w", name, engine.ErrDormant)
+		return fmt.Errorf("group %q: %w", name, rsm.ErrDormant)
 	}
 	return fmt.Errorf("group %q is of type %q and not of type %q: %w", name, now.Type, want, group.ErrWrongType)
 }
@@ -230,8 +232,8 @@ func (r *Router) learn(name string, asked cache.Route, err error) {
 			r.Table.Put(name, cache.Route{Group: asked.Group, Type: asked.Type, Leader: nl.Leader, Term: nl.Term})
 		}
 	case errors.Is(err, rpc.ErrNoAnswer), errors.Is(err, group.ErrNoMember), errors.Is(err, engine.ErrStopped), errors.Is(err, group.ErrMemberFailed),
-		errors.Is(err, wire.ErrNotSent), errors.Is(err, wire.ErrLost), errors.Is(err, engine.ErrLeadershipLost),
-		errors.Is(err, engine.ErrRemoved):
+		errors.Is(err, wire.ErrNotSent), errors.Is(err, wire.ErrLost), errors.Is(err, applier.ErrLeadershipLost),
+		errors.Is(err, rsm.ErrRemoved):
 		r.Table.Drop(name, asked)
 	}
 }

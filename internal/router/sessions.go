@@ -7,8 +7,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/sessionclient"
 )
 
@@ -77,7 +77,7 @@ func (c *groupCalls) clientOf(id group.CommandID) *sessionclient.Client {
 	switch {
 	case c == nil:
 		return nil
-	case engine.IsImplicit(id):
+	case rsm.IsImplicit(id):
 		return &c.implicit
 	}
 	return c.registered
@@ -87,7 +87,7 @@ func (c *groupCalls) clientOf(id group.CommandID) *sessionclient.Client {
 func (r *Router) countsImplicitly(g ident.GroupID) bool {
 	token := &r.sessions.token
 	if token.Load() == 0 && r.Host.KnowsImplicitSessions() {
-		const half = engine.TokenBits / 2 // an int may have 32 bits
+		const half = rsm.TokenBits / 2 // an int may have 32 bits
 		token.CompareAndSwap(0, uint64(r.Rand(1<<half))<<half|uint64(r.Rand(1<<half)))
 	}
 	return token.Load() != 0 && !g.IsCatalog()
@@ -98,7 +98,7 @@ func (r *Router) countsImplicitly(g ident.GroupID) bool {
 func (r *Router) NewID(g ident.GroupID, implicit bool) (id group.CommandID, slots int, err error) {
 	var clock uint64
 	if implicit && r.countsImplicitly(g) {
-		clock = engine.CountAt(r.Host.RoughNow())
+		clock = rsm.CountAt(r.Host.RoughNow())
 	}
 	return r.sessions.begin(g, clock)
 }
@@ -118,7 +118,7 @@ func (s *sessions) begin(g ident.GroupID, clock uint64) (id group.CommandID, slo
 		return id, 0, sessionclient.ErrNoSession
 	}
 	shard.count = max(shard.count+1, clock)
-	return c.implicit.BeginImplicit(engine.ImplicitSession(s.token.Load(), g), shard.count)
+	return c.implicit.BeginImplicit(rsm.ImplicitSession(s.token.Load(), g), shard.count)
 }
 
 // resume is sessionclient.Client.Resume.

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/sessionclient"
 )
 
-var someCount = engine.CountAt(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano())
+var someCount = rsm.CountAt(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano())
 
 func mustBegin(t *testing.T, r *Router, g ident.GroupID, clock uint64) group.CommandID {
 	t.Helper()
@@ -58,7 +58,7 @@ func TestAnUnknownOutcomeKeepsItsSlotForAnHour(t *testing.T) {
 	r.release(5, unknown, true)
 	r.ForgetUnused(nil)
 	next := mustBegin(t, r, 5, someCount)
-	if r.release(5, next, false); next.Sequence%engine.SessionSlots == unknown.Sequence%engine.SessionSlots || !r.resume(5, unknown) {
+	if r.release(5, next, false); next.Sequence%rsm.SessionSlots == unknown.Sequence%rsm.SessionSlots || !r.resume(5, unknown) {
 		t.Fatalf("%s has lost its slot to %s", unknown, next)
 	}
 	r.release(5, unknown, true)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
@@ -47,7 +48,7 @@ func (r *Router) ProposeHere(g ident.GroupID, c engine.Proposal, caller tracing.
 		r.Host.Propose(g, c, done)
 		return
 	}
-	received, times := r.Exec.Now(), new(engine.Timeline)
+	received, times := r.Exec.Now(), new(inflight.Timeline)
 	c.Timeline = times
 	r.Host.Propose(g, c, func(result []byte, err error) {
 		answered := r.Exec.Now()
@@ -65,12 +66,12 @@ func (r *Router) TraceReply(g ident.GroupID, caller tracing.Context, reply func(
 	return func(answer []byte) {
 		answered := r.Exec.Now()
 		reply(answer)
-		r.record(caller, g, received, answered, nil, new(engine.Timeline))
+		r.record(caller, g, received, answered, nil, new(inflight.Timeline))
 	}
 }
 
 // record records the spans of a leader in a goroutine, because the program's tracer may block.
-func (r *Router) record(caller tracing.Context, g ident.GroupID, received, answered time.Time, err error, times *engine.Timeline) {
+func (r *Router) record(caller tracing.Context, g ident.GroupID, received, answered time.Time, err error, times *inflight.Timeline) {
 	r.Exec.Background(func(context.Context) {
 		info, _ := r.Host.Info(g)
 		s := tracing.Span{Name: spanLeader, Node: r.Name, Group: info.Name, Serves: true, Start: received, End: answered, Err: err}

@@ -13,10 +13,10 @@ import (
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
-	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
@@ -58,7 +58,7 @@ func (w *watcher) run(ctx context.Context) error {
 		first, err := w.firstAnswer(ctx)
 		switch {
 		case err == nil:
-			if dormant, err = 0, w.watchGroup(ctx, first); errors.Is(err, engine.ErrDormant) {
+			if dormant, err = 0, w.watchGroup(ctx, first); errors.Is(err, rsm.ErrDormant) {
 				w.group-- // it may begin again
 			}
 			if errors.Is(err, group.ErrNoGroup) {
@@ -66,9 +66,9 @@ func (w *watcher) run(ctx context.Context) error {
 			}
 		case errors.Is(err, group.ErrNoGroup) && w.options.OnDemand != nil:
 			// The catalog's leader has confirmed it during this attempt, see groupNamed.
-			lingers := errors.Is(err, engine.ErrDormant)
+			lingers := errors.Is(err, rsm.ErrDormant)
 			if err = w.tellNew(ctx, err); err == nil && lingers { // the catalog may not know that yet, and then awaitGroup does not wait
-				err, dormant = w.pauseFollowing(ctx, dormant, engine.ErrDormant), dormant+1
+				err, dormant = w.pauseFollowing(ctx, dormant, rsm.ErrDormant), dormant+1
 			}
 			if err == nil {
 				err = w.awaitGroup(ctx, w.name, w.group)
@@ -85,7 +85,7 @@ func (w *watcher) tell(body []byte, sum [16]byte) error {
 	if w.told == sum {
 		return nil
 	}
-	answer, err := engine.DecodeResult(body)
+	answer, err := rsm.DecodeResult(body)
 	var answered *group.MachineError
 	if err != nil && !errors.As(err, &answered) {
 		return err // the leader's program does not know the query
@@ -103,7 +103,7 @@ func (w *watcher) tellNew(ctx context.Context, gone error) error {
 		return err
 	}
 	result, err := w.Host.QueryNew(w.name, w.options.OnDemand.Query, w.query)
-	body, err := engine.EncodeQueryResult(result, err)
+	body, err := rsm.EncodeQueryResult(result, err)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 	"github.com/raftfleet/raftfleet/internal/watch"
 )
@@ -121,7 +123,7 @@ func DecodeCommand(b []byte) (g ident.GroupID, c engine.Proposal, err error) {
 	}
 	at := func(i int) uint64 { return binary.LittleEndian.Uint64(b[1+8*i:]) }
 	c.ID = group.CommandID{Session: at(1), Sequence: at(2)}
-	if at(3) > engine.SessionSlots {
+	if at(3) > rsm.SessionSlots {
 		return 0, c, ErrMalformedRequest
 	}
 	c.Slots, c.Body, c.Request = int(at(3)), b[CommandHead:], Operation(b[0]) == OpRequest
@@ -223,13 +225,13 @@ const (
 // is its code between nodes, so only append. The first match counts, unless a later one is a special case of it.
 var remoteErrors = [...]error{
 	nil,
-	group.ErrNoMember, group.ErrOverloaded, engine.ErrTransferring, engine.ErrLeadershipLost,
+	group.ErrNoMember, group.ErrOverloaded, applier.ErrTransferring, applier.ErrLeadershipLost,
 	group.ErrSessionExpired, group.ErrTooManySessions, group.ErrCommandTooLarge, group.ErrMemberFailed,
 	engine.ErrStopped, group.ErrNoGroup, catalog.ErrGroupExists, group.ErrUnknownType,
 	group.ErrUnknownOperation, group.ErrInvalidArgument, engine.ErrTransferAborted, catalog.ErrNoNode, ErrNotActive,
-	catalog.ErrRefused, catalog.ErrNoArchive, ErrNodeInUse, engine.ErrEnded, engine.ErrRemoved, ErrNobodyToAsk, ErrNoLeader,
+	catalog.ErrRefused, catalog.ErrNoArchive, ErrNodeInUse, rsm.ErrEnded, rsm.ErrRemoved, ErrNobodyToAsk, ErrNoLeader,
 	group.ErrTooManyGroups,
-	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed, engine.ErrDormant,
+	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed, rsm.ErrDormant,
 }
 
 // AnswerBody makes the answer of a request that succeeded.

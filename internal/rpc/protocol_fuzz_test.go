@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
 	"github.com/raftfleet/raftfleet/internal/tracing"
@@ -33,7 +34,7 @@ type sample struct {
 func bodies() []any {
 	return []any{
 		&sample{Group: 7, Name: "counter", Members: []ident.NodeID{1, 2}, Peers: []engine.Peer{{Member: 1, Node: 2}}, Inner: &sample{Name: "orders"}},
-		&engine.StateInfo{}, &view.NodeDetail{},
+		&applier.StateInfo{}, &view.NodeDetail{},
 	}
 }
 

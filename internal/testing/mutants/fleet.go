@@ -373,7 +373,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "adopted-group-displaces-another", Hazard: 64, File: "internal/catalog/recovered.go", Level: ByTest,
-		Old: "if !m.nameTaken(next) || !m.hasBuilds() {", New: "if true {",
+		Old: "if !m.nameTaken(next) || !hasBuilds(slices.Collect(maps.Values(m.nodes))) {", New: "if true || !hasBuilds(slices.Collect(maps.Values(m.nodes))) {",
 		Why:      "no simulated group has the GroupID of another in its name",
 		CaughtBy: "./internal/catalog -run ^TestHazard64_",
 	},

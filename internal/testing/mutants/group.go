@@ -148,7 +148,7 @@ var groupMutants = []Mutant{
 	{
 		Name: "log-reset-before-the-snapshot-is-installed", Hazard: 25, File: "internal/engine/snapshot_transfer.go",
 		Old:      "\t\tm.install(s, out.Write)\n",
-		New:      "\t\tw := out.Write\n\t\tm.loop.call(func() { m.installed(w, nil) })\n\t\tm.host.snapshotWorkers.Push(func() { m.disk.Commit(s, *w.Install, durable.Vote{}, func(error) {}); return false })\n",
+		New:      "\t\tw := out.Write\n\t\tm.whileRunning(func() { m.installed(w, nil) })\n\t\tm.host.snapshotWorkers.Push(func() { m.disk.Commit(s, *w.Install, durable.Vote{}, func(error) {}) })\n",
 		CaughtBy: simulated,
 	},
 	{
@@ -182,7 +182,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "lost-leadership-taken-for-a-refusal", Hazard: 41, File: "internal/engine/member.go",
-		Old: "m.inflight.FailAll(fmt.Errorf(\"group %q: %w\", m.spec.Name, ErrLeadershipLost))", New: "m.inflight.FailAll(m.notLeader())",
+		Old: "m.inflight.FailAll(fmt.Errorf(\"group %q: %w\", m.spec.Name, applier.ErrLeadershipLost))", New: "m.inflight.FailAll(m.notLeader())",
 		CaughtBy: simulated,
 	},
 	{

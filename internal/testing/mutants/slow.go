@@ -34,7 +34,7 @@ var slowMutants = []Mutant{
 	},
 	{
 		Name: "idle-disk-counts-as-well", Hazard: 250, File: "internal/engine/step_back.go", Level: ByTest,
-		Old: "case is.Cause == SlowDisk &&", New: "case false &&",
+		Old: "case is.Cause == liveness.SlowDisk &&", New: "case false &&",
 		Why: noSlowDisks, CaughtBy: slowDiskStory,
 	},
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/sessionclient"
 )
 
@@ -68,7 +69,7 @@ func (c *client) turnTo(g *groupModel) {
 	c.g, c.session, c.leader, c.held, c.registering = g, new(sessionclient.Client), 0, nil, false
 	if c.refused = false; !g.begun && !c.implicit { // like a node of release 2 whose command begins a group
 		g.begun = true
-		c.session.SetSession(engine.FirstSession(g.id))
+		c.session.SetSession(rsm.FirstSession(g.id))
 	}
 }
 
@@ -132,9 +133,9 @@ func (c *client) newID() (group.CommandID, int, error) {
 		if !n.up {
 			return group.CommandID{}, 0, sessionclient.ErrNoSession
 		}
-		c.count = max(c.count+1, engine.CountAt(n.host.Now().UnixNano()))
+		c.count = max(c.count+1, rsm.CountAt(n.host.Now().UnixNano()))
 		c.w.result.Counts["implicit"]++
-		return c.session.BeginImplicit(engine.ImplicitSession(c.token, c.g.id), c.count)
+		return c.session.BeginImplicit(rsm.ImplicitSession(c.token, c.g.id), c.count)
 	}
 	if c.session.Session() == 0 {
 		c.register()
@@ -334,7 +335,7 @@ func (c *client) answered(m *proposal, attempt int, b []byte, err error) {
 		return
 	}
 	if err == nil {
-		b, err = engine.DecodeResult(b)
+		b, err = rsm.DecodeResult(b)
 	}
 	if b, err = c.w.answerOf(m.command, b, err); err == nil {
 		c.session.Done(m.id)
@@ -349,7 +350,7 @@ func (c *client) answered(m *proposal, attempt int, b []byte, err error) {
 		return
 	}
 	switch {
-	case errors.Is(err, engine.ErrRemoved):
+	case errors.Is(err, rsm.ErrRemoved):
 		// The group has ended itself, and would have answered a command that it had applied.
 		c.session.Done(m.id)
 		c.w.endCommand(m.command, refused)
@@ -357,7 +358,7 @@ func (c *client) answered(m *proposal, attempt int, b []byte, err error) {
 	case errors.Is(err, group.ErrSessionExpired):
 		c.w.result.Counts["expired"]++
 		if m.id.Session == c.session.Session() {
-			c.refused = engine.IsImplicit(m.id)
+			c.refused = rsm.IsImplicit(m.id)
 		}
 		c.session.Reset(m.id.Session)
 		outcome := refused

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -63,8 +64,8 @@ func (t watched) NewMachine() group.Machine {
 	return &watchedMachine{Machine: t.Type.NewMachine(), f: t.f, n: t.n}
 }
 
-// Detached implements engine.DetachableType.
-func (t watched) Detached() group.Type { return t.Type.(engine.DetachableType).Detached() }
+// Detached implements applier.DetachableType.
+func (t watched) Detached() group.Type { return t.Type.(applier.DetachableType).Detached() }
 
 type watchedMachine struct {
 	group.Machine

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // noContext is for calls without a time limit. They end with the process.
@@ -89,7 +90,7 @@ func (n *node) reconcile() {
 		if want != nil && have == 0 {
 			spec := engine.Spec{
 				Group: g.id, Member: want.member, Name: g.name, Type: typeName(g.history.ordinal),
-				Config: engine.EncodeConfig(w.plan.config), InitialVoters: g.first, Created: epoch,
+				Config: rsm.EncodeConfig(w.plan.config), InitialVoters: g.first, Created: epoch,
 			}
 			if err := n.host.Start(spec); err != nil {
 				w.after(300*time.Millisecond, func() { w.notify(n) })

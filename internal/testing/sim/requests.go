@@ -12,7 +12,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/outbox"
 )
@@ -248,7 +248,7 @@ func (m *machineState) Act(ctx context.Context, _ group.Caller, action, id strin
 	now := h.leadership(n)
 	pending, err := n.host.Pending(h.group.id, math.MaxInt)
 	switch {
-	case err != nil || !slices.ContainsFunc(pending.OldestEffects, func(p engine.PendingEffect) bool { return p.ID == id }):
+	case err != nil || !slices.ContainsFunc(pending.OldestEffects, func(p applier.PendingEffect) bool { return p.ID == id }):
 		w.violate(Acted, "history %d: node %d runs effect %d (%s), which is not pending there: %+v, %v", h.ordinal, n.id, number, id, pending, err)
 	case e.group == h.group && e.index > e.group.committed:
 		w.violate(Acted, "history %d: node %d runs an effect of entry %d, and only %d is committed", h.ordinal, n.id, e.index, e.group.committed)
