@@ -19,7 +19,7 @@
 // Where to start reading:
 //
 //	lifecycle.go load.go           starting, resuming and destroying members
-//	propose.go read.go             the way of commands and queries to the event loop
+//	propose.go read.go inbox.go    the way of commands and queries to the event loop
 //	loop.go loop_log.go send.go    the event loop, its writes to the log, its messages
 //	apply.go evaluate.go           what passes between the event loop and the applier
 //	pace.go unload.go reload.go    when a member sleeps, leaves the memory and comes back

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"fmt"
 	"time"
 
@@ -124,4 +125,22 @@ func (m *member) adoptSettings() {
 			m.applier.StopLeading() // the hook could call the name, which stands for another group now
 		}
 	}
+}
+
+// decodedConfig is a configuration and its encoded form.
+type decodedConfig struct {
+	encoded []byte
+	config  group.Config
+}
+
+// decodeConfig is rsm.DecodeConfig for members that are loaded. Most have the same configuration as the one before.
+func (h *Host) decodeConfig(b []byte) (group.Config, error) {
+	if last := h.lastConfig.Load(); last != nil && bytes.Equal(last.encoded, b) {
+		return last.config, nil
+	}
+	c, err := rsm.DecodeConfig(b)
+	if err == nil {
+		h.lastConfig.Store(&decodedConfig{b, c})
+	}
+	return c, err
 }

@@ -49,7 +49,7 @@ func (e *NotLeaderError) Error() string {
 func (e *NotLeaderError) Unwrap() error { return ErrNotLeader }
 
 // Propose replicates a command through this node's member, which must lead. done is called exactly once, from any
-// goroutine, and must not block. It gets the answer in the form that DecodeResult reads, or the error that prevented one;
+// goroutine, and must not block. It gets the answer in the form that rsm.DecodeResult reads, or the error that prevented one;
 // group.OutcomeOf tells what the error means for the command.
 func (h *Host) Propose(g ident.GroupID, c Proposal, done func(result []byte, err error)) {
 	kind := rsm.ItemCommand
