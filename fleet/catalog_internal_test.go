@@ -72,7 +72,7 @@ func TestTheCatalogIsFoundFromAnOldCopy(t *testing.T) {
 	nodes := activateSome(t, 2)
 	first, second := nodes[0], nodes[1]
 	old := catalog.New()
-	applier(t, old)(&catalog.RegisterNode{ID: second.id, Name: "n2", Zone: "z", Weight: 1})
+	catalogApplier(t, old)(&catalog.RegisterNode{ID: second.id, Name: "n2", Zone: "z", Weight: 1})
 	now := second.catalog.Swap(old)
 	defer second.catalog.Swap(now)
 	if r, err := second.router.LocateCatalog(); err != nil || !slices.Contains(r.Members, first.id) {

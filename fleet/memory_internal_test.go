@@ -47,8 +47,8 @@ func activateSome(t *testing.T, count int, types ...group.Type) []*Node {
 	return nodes
 }
 
-// applier returns a function that applies commands to a catalog, each as an entry of its own.
-func applier(t *testing.T, c *catalog.Machine) func(catalog.Command) {
+// catalogApplier returns a function that applies commands to a catalog, each as an entry of its own.
+func catalogApplier(t *testing.T, c *catalog.Machine) func(catalog.Command) {
 	return func(command catalog.Command) {
 		t.Helper()
 		index := c.Index() + 1
