@@ -419,6 +419,7 @@ func TestPendingTimersAndEffectsGoWithTheState(t *testing.T) {
 		p, err := c.host(1).Pending(2, 1)
 		return err == nil && len(p.FirstTimers) == 1 && p.FirstTimers[0].At.Before(c.host(1).Now()) && c.leader(2) != 0
 	})
+	time.Sleep(300 * time.Millisecond) // a leader begins its effects a moment after its election
 	if n := len(w.all()); n != 0 {
 		t.Errorf("%d letters were written before the group serves", n)
 	}
