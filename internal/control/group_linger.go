@@ -163,12 +163,9 @@ func (ctl *Control) claimName(ctx context.Context, r *ReuseRequest) (*catalog.Gr
 	} else {
 		set.MaxOfType = 0 // it is checked when the new group is added, perhaps for another type
 	}
-	result, err := ctl.Router.Propose(ctx, set)
+	g, err = ctl.changeGroup(ctx, set)
 	if errors.Is(err, catalog.ErrPhaseMoved) {
 		return nil, fmt.Errorf("%v: %w", err, rpc.ErrNobodyToAsk)
-	}
-	if err == nil {
-		g, err = set.Result(result)
 	}
 	if err != nil || !wakes {
 		return g, err

@@ -17,7 +17,16 @@ import (
 
 // SetPhase records that a group is about to be removed or recovered, and returns its new record.
 func (ctl *Control) SetPhase(ctx context.Context, g *catalog.Group, to catalog.Phase) (*catalog.Group, error) {
-	set := &catalog.SetPhase{Name: g.Name, IfID: g.ID, To: to}
+	return ctl.changeGroup(ctx, &catalog.SetPhase{Name: g.Name, IfID: g.ID, To: to})
+}
+
+// A groupChange is a command of the catalog that returns the changed group.
+type groupChange interface {
+	catalog.Command
+	Result([]byte) (*catalog.Group, error)
+}
+
+func (ctl *Control) changeGroup(ctx context.Context, set groupChange) (*catalog.Group, error) {
 	result, err := ctl.Router.Propose(ctx, set)
 	if err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ func (ctl *Control) clearLingering(ctx context.Context, c *catalog.Machine, head
 	var lingering []string
 	restores, repeated, foreign := c.Restores(), false, false
 	for g := range c.EachGroup() {
-		if !o.Has(g.Name, g.Type) {
+		if !o.Has(g.Name, g.Type) || head.Selected != nil && !view.Selection(*head.Selected).Has(g.Name, g.Type) {
 			continue
 		}
 		if named, ok := c.Group(g.Name); !ok || named.ID != g.ID {
@@ -74,10 +74,15 @@ func (ctl *Control) dropLingering(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if _, err = ctl.endedLife(ctx, g); err != nil {
+	life, err := ctl.endedLife(ctx, g)
+	if err != nil {
 		return err
 	}
-	if g, err = ctl.SetPhase(ctx, g, catalog.Removing); err != nil {
+	// A call wakes the group under the same ID. The claim fails if one has, and keeps later ones out. The planner cancels it if no removal follows.
+	if g, err = ctl.changeGroup(ctx, &catalog.SetLife{Group: g.ID, Life: life, Replace: true}); err != nil {
+		return err
+	}
+	if g, err = ctl.changeGroup(ctx, &catalog.SetPhase{Name: g.Name, IfID: g.ID, IfPhaseEpoch: g.PhaseEpoch, To: catalog.Removing}); err != nil {
 		return err
 	}
 	return ctl.finishRemoval(ctx, g, false, func(ctx context.Context, closeStreams func(context.Context)) { closeStreams(ctx) })

@@ -1,14 +1,11 @@
 package inflight
 
-import (
-	"slices"
-
-	"github.com/raftfleet/raftfleet/internal/buffer"
-)
+import "github.com/raftfleet/raftfleet/internal/buffer"
 
 // Borrowed has the memory of the entries that the core and the apply worker of a member may still read. It is released in order.
 type Borrowed struct {
 	items []borrowedMemory
+	head  int
 }
 
 type borrowedMemory struct {
@@ -21,10 +18,10 @@ func (q *Borrowed) Add(last, logEnd uint64, memory *buffer.Buffer) {
 	n := len(q.items)
 	switch {
 	case memory == nil:
-	case n > 0 && q.items[n-1].memory == memory && last <= logEnd:
+	case n > q.head && q.items[n-1].memory == memory && last <= logEnd:
 		q.items[n-1].last = max(q.items[n-1].last, last)
 		memory.Release()
-	case n > 0 && q.items[n-1].last >= last || last > logEnd:
+	case n > q.head && q.items[n-1].last >= last || last > logEnd:
 		// The core has refused the entries, or they have replaced others. This is rare, so the garbage collector frees the memory.
 	default:
 		q.items = append(q.items, borrowedMemory{last, memory})
@@ -33,16 +30,21 @@ func (q *Borrowed) Add(last, logEnd uint64, memory *buffer.Buffer) {
 
 // Release releases the memory of the entries before an index.
 func (q *Borrowed) Release(needed uint64) {
-	n := 0
-	for ; n < len(q.items) && q.items[n].last < needed; n++ {
-		q.items[n].memory.Release()
+	for q.head < len(q.items) && q.items[q.head].last < needed {
+		q.items[q.head].memory.Release()
+		q.items[q.head].memory = nil
+		q.head++
 	}
-	q.items = slices.Delete(q.items, 0, n)
+	if q.head*2 >= len(q.items) {
+		n := copy(q.items, q.items[q.head:])
+		clear(q.items[n:])
+		q.items, q.head = q.items[:n], 0
+	}
 }
 
 // Bytes returns how much memory is borrowed.
 func (q *Borrowed) Bytes() (total int) {
-	for _, b := range q.items {
+	for _, b := range q.items[q.head:] {
 		total += cap(b.memory.Bytes)
 	}
 	return total
