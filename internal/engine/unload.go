@@ -220,6 +220,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	h.members.Remove(m.spec.Group, m, u, deferred)
 	l.setPace(m, liveness.OnDisk)
 	m.applier.Resign()
+	h.memory.Freed()
 	if h.config.OnChange != nil {
 		h.config.OnChange(h.infoOf(m.spec.Group, u))
 	}

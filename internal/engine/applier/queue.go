@@ -123,9 +123,10 @@ func (a *Applier) applySome() {
 	}
 	clear(tasks)
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.spare = tasks[:0]
-	if a.scheduled = len(a.queue) > 0; a.scheduled {
+	again := len(a.queue) > 0
+	a.spare, a.scheduled = tasks[:0], again
+	a.mu.Unlock()
+	if again {
 		a.node.Workers.Push(a.run)
 	}
 }

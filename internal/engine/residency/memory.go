@@ -28,6 +28,7 @@ type Memory struct {
 	churning atomic.Int64  // monotonic time until which the node churns
 	cycle    uint64        // the last garbage collection that WatchHeap has seen
 	peak     atomic.Int64  // the most that the members have used since ReturnMemory has returned some
+	freed    atomic.Bool   // a member was unloaded since ReturnMemory has looked
 
 	mu          sync.Mutex
 	first, last int64 // monotonic times at which memory was found short
@@ -100,11 +101,14 @@ func (b *Memory) FollowHeap(live, limit int64) {
 // ReturnInterval is how often the host looks whether memory can be returned to the system.
 const ReturnInterval = time.Minute
 
-// ReturnMemory returns free memory to the system after the memory of the members has fallen by a quarter of the heap. Go would keep
+// Freed notes that a member was unloaded.
+func (b *Memory) Freed() { b.freed.Store(true) }
+
+// ReturnMemory returns free memory to the system after members were unloaded, if the memory of all has fallen by a quarter of the heap. Go would keep
 // as much free memory as is in use, for a program that soon needs it again. It costs a garbage collection.
 func (b *Memory) ReturnMemory() {
 	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	if metrics.Read(heap); b.peak.Load()-b.Used() < int64(heap[0].Value.Uint64()/4) {
+	if metrics.Read(heap); !b.freed.Swap(false) || b.peak.Load()-b.Used() < int64(heap[0].Value.Uint64()/4) {
 		return
 	}
 	b.peak.Store(0)

@@ -14,10 +14,15 @@ func TestMemoryIsReturnedAfterManyMembersWereUnloaded(t *testing.T) {
 	}
 	before := forced()
 	b.peak.Store(1)
+	b.Freed()
 	if b.ReturnMemory(); b.peak.Load() != 1 || forced() != before {
 		t.Error("one byte was worth a garbage collection")
 	}
 	b.peak.Store(1 << 40)
+	if b.ReturnMemory(); forced() != before {
+		t.Error("memory was returned although only logs have shrunk")
+	}
+	b.Freed()
 	if b.ReturnMemory(); b.peak.Load() != 0 || forced() == before {
 		t.Error("a terabyte was not worth a garbage collection")
 	}
@@ -31,6 +36,7 @@ func TestMemoryThatIsUsedAgainIsNotReturned(t *testing.T) {
 	used = 0
 	b.WatchHeap()
 	used = 1 << 40
+	b.Freed()
 	if b.ReturnMemory(); b.peak.Load() != used {
 		t.Error("memory was returned although the members need as much as before")
 	}
