@@ -9,7 +9,8 @@ const maxAhead = 100 * 365 * 24 * time.Hour
 func (f *Fleet) Now() time.Time { return f.clock.Now().Round(0) }
 
 // Advance moves the time of the groups forward by d, in one jump. Timers that are due then fire, keys and sessions expire, and groups that were
-// unused for their RemoveAfter end. Advance returns when all running nodes have the new time. The rest happens in the background, so
+// unused for 1.25 times their RemoveAfter end; a timer that fires is a use.
+// Advance returns when all running nodes have the new time. The rest happens in the background, so
 // wait for what you expect. A timer that schedules itself again from Meta.Time fires once for the whole jump. Stopped nodes have the new time
 // when they start.
 //
