@@ -185,6 +185,7 @@ func TestASmallDiskCostsFewSnapshots(t *testing.T) {
 
 // Timers need entries of the log, which a full disk refuses. They fire once there is space again.
 func TestTimersLeaveAFullDiskAlone(t *testing.T) {
+	t.Parallel()
 	typ := newTower(&world{})
 	c := newCluster(t, 1, typ, blobType)
 	sleepy := quick

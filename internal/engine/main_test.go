@@ -9,5 +9,6 @@ import (
 
 func TestMain(m *testing.M) {
 	buffer.OverwriteReleased()
-	parallel.Main(m)
+	parallel.Allow(24)
+	m.Run()
 }

@@ -10,6 +10,7 @@ import (
 
 // Hazard 70: a member that is loaded without reading its record knows all of it, so that it can write it again.
 func TestHazard70_AMemberIsLoadedWithoutItsRecord(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, sumType)
 	c.created = 1234
 	c.add(g1, "sum", drowsy(), 1, 2, 3)

@@ -29,6 +29,7 @@ func restartedInTurns(t *testing.T, interval time.Duration, config group.Config)
 }
 
 func TestHazard215_ACallNeedNotWaitForTheTurnOfItsMember(t *testing.T) {
+	t.Parallel()
 	leased := quick
 	leased.LeaseDrift = 50 * time.Millisecond
 	t.Run("without a lease", func(t *testing.T) { callBeforeTheTurn(t, quick) })
@@ -55,6 +56,7 @@ func callBeforeTheTurn(t *testing.T, config group.Config) {
 }
 
 func TestHazard215_MembersElectALeaderWhenTheirTurnComes(t *testing.T) {
+	t.Parallel()
 	c := restartedInTurns(t, 100*time.Millisecond, quick)
 	if c.leader(11); c.query(11) != 5 {
 		t.Errorf("the sum is %d, want 5", c.query(11))

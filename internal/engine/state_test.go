@@ -42,6 +42,7 @@ func (c *cluster) unseal(g ident.GroupID) {
 
 // The state of one group becomes the first state of another, which serves only when it is opened.
 func TestAStateBecomesTheFirstOfAnotherGroup(t *testing.T) {
+	t.Parallel()
 	const g2 = g1 + 1
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", quick, 1, 2, 3)

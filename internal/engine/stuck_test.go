@@ -201,6 +201,7 @@ func (c *cluster) haltAt(g ident.GroupID) running.Position {
 }
 
 func TestHazard181_AnExportNamesEachCommandThatMustBeSkipped(t *testing.T) {
+	t.Parallel()
 	c, _, free := newBuggyHost(t)
 	h := c.host(1)
 	c.add(g1, "buggy", quick, 1)

@@ -163,6 +163,7 @@ func TestAQueryOfAnUnloadedMemberWritesNothing(t *testing.T) {
 
 // Hazard 71: if the leader's node is gone, nobody notices as long as the group is unloaded. The next call elects another leader.
 func TestHazard71_ACallElectsALeaderForAnUnloadedGroup(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	c.command(g1, Proposal{Body: number(5)})
@@ -210,6 +211,7 @@ func TestHazard71_AnUnloadedLeaderNeedsAQuorum(t *testing.T) {
 
 // Hazard 71: after a restart of all nodes, members with nothing to do stay on disk, and know no leader. The first call elects one.
 func TestHazard71_ARestartLoadsOnlyWhatHasWork(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, sumType)
 	c.add(g1, "sum", drowsy(), 1, 2, 3)
 	awake := drowsy()
@@ -243,6 +245,7 @@ func TestHazard71_ARestartLoadsOnlyWhatHasWork(t *testing.T) {
 
 // A group that never sleeps has a leader also after a restart of all nodes, without a call.
 func TestARestartLoadsWhatNeverSleeps(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, sumType)
 	config := quick
 	config.SnapshotLeast, config.SnapshotMost = 1, 1
@@ -361,6 +364,7 @@ func TestHazard135_AQueryOfAnUnloadedGroupWritesNothingToTheLog(t *testing.T) {
 
 // Hazard 127: a member that is unloaded while the ends of all logs are read is among them. Otherwise a backup would wake its group.
 func TestHazard127_AMemberThatIsUnloadedHasALog(t *testing.T) {
+	t.Parallel()
 	const groups, rounds = 30, 5
 	c := newCluster(t, 1, sumType)
 	for g := range ident.GroupID(groups) {

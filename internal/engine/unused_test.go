@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -41,6 +42,14 @@ func (c *cluster) addNow(g ident.GroupID, typ string, config group.Config) {
 // Queries count as use, and pending timers keep a group. A group that nobody uses ends, although it sleeps.
 func TestAnUnusedGroupEnds(t *testing.T) {
 	t.Parallel()
+	start := time.Now().Add(time.Hour)
+	synctest.Test(t, func(t *testing.T) { // skips the longestNap of the sleeping group
+		time.Sleep(time.Until(start)) // see memnet.PrepareBubble
+		endUnusedGroups(t)
+	})
+}
+
+func endUnusedGroups(t *testing.T) {
 	typ, write, later, read := noteType(time.Hour)
 	c := newCluster(t, 3, typ)
 	setClocks := func(d time.Duration) { // after the start of the test

@@ -398,6 +398,7 @@ func populated(t testing.TB) (dir string, history []string) {
 // wrong data, and never ends the process. The one exception is the newest meta page: if it is
 // damaged, the database looks as if the process had crashed before it wrote that page.
 func TestHazard48_DamagedPages(t *testing.T) {
+	t.Parallel()
 	dir, history := populated(t)
 	path := filepath.Join(dir, databaseName)
 	sound, err := os.ReadFile(path)
@@ -443,6 +444,7 @@ func TestHazard48_DamagedPages(t *testing.T) {
 }
 
 func TestTruncatedDatabase(t *testing.T) {
+	t.Parallel()
 	dir, history := populated(t)
 	path := filepath.Join(dir, databaseName)
 	sound, err := os.ReadFile(path)
@@ -474,6 +476,7 @@ func openAndRead(dir string) (string, error) {
 // A power failure during a transaction may leave any of its pages written, complete or torn, but
 // not its meta page. The store then has the state before the transaction.
 func TestHazard48_PowerFailureInTransaction(t *testing.T) {
+	t.Parallel()
 	dir, _ := populated(t)
 	d := openTest(t, dir)
 	random := rand.New(rand.NewPCG(3, 4))

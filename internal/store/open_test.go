@@ -265,6 +265,7 @@ func TestBusyFolderNamesTheHolder(t *testing.T) {
 }
 
 func TestDatabaseHeldByAnotherProgram(t *testing.T) {
+	t.Parallel()
 	d := openTest(t, t.TempDir())
 	must(t, d.Close())
 	db, err := bbolt.Open(filepath.Join(d.dir, databaseName), 0o600, nil)

@@ -82,14 +82,20 @@ func save(t testing.TB, s Store, k Key, at Snapshot, body []byte) error {
 // expectSnapshot reads the member's snapshot to its end and compares all of it.
 func expectSnapshot(t testing.TB, s Store, k Key, at Snapshot, body []byte) {
 	t.Helper()
+	listed, err := Members(s)
+	must(t, err)
+	expectListedSnapshot(t, s, listed, k, at, body)
+}
+
+// expectListedSnapshot is expectSnapshot for a caller that has listed the members already.
+func expectListedSnapshot(t testing.TB, s Store, members []MemberRecord, k Key, at Snapshot, body []byte) {
+	t.Helper()
 	at.Size, at.CRC = int64(len(body)), crc32.Checksum(body, castagnoli)
 	info, found, err := s.SnapshotInfo(k)
 	must(t, err)
 	if !found || !reflect.DeepEqual(info, at) {
 		t.Fatalf("SnapshotInfo %+v, %v; want %+v", info, found, at)
 	}
-	members, err := Members(s)
-	must(t, err)
 	if !slices.ContainsFunc(members, func(m MemberRecord) bool { return m.Key == k && reflect.DeepEqual(m.Snapshot, at) }) {
 		t.Fatalf("Members %+v; want %s with %+v", members, k, at)
 	}
@@ -411,7 +417,7 @@ func TestConcurrentWritersShareTransactions(t *testing.T) {
 		if r.Key != key(2+i, 1) || string(r.Record) != fmt.Sprint(i) {
 			t.Fatalf("%+v", r)
 		}
-		expectSnapshot(t, d, r.Key, snapshotAt(1), fmt.Append(nil, "state ", i))
+		expectListedSnapshot(t, d, got, r.Key, snapshotAt(1), fmt.Append(nil, "state ", i))
 	}
 }
 

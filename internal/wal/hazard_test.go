@@ -375,6 +375,7 @@ func TestHazard31_FailedSyncIsNeverTriedAgain(t *testing.T) {
 }
 
 func TestHazard32_FullDiskLosesNothing(t *testing.T) {
+	t.Parallel()
 	fs := crashfs.New()
 	fs.SetCapacity(5 * small)
 	l := open(t, "wal", Options{FS: fs})
@@ -434,6 +435,7 @@ func TestHazard32_FullDiskLosesNothing(t *testing.T) {
 // If a full disk breaks, Full returns false. Callers that waited for space then submit, and
 // get the error.
 func TestHazard31_AFullDiskThatBreaksIsNotFullForEver(t *testing.T) {
+	t.Parallel()
 	fs := crashfs.New()
 	fs.SetCapacity(5 * small)
 	l := open(t, "wal", Options{FS: fs})
@@ -518,6 +520,7 @@ func TestHazard31_ABrokenDiskDoesNotHoldUpClose(t *testing.T) {
 }
 
 func TestFullDiskHoldsBackABatchLongerThanASegment(t *testing.T) {
+	t.Parallel()
 	fs := crashfs.New()
 	l := open(t, "wal", Options{FS: fs})
 	eventually(t, "a spare", func() bool { return l.Stats().Spares == 1 })

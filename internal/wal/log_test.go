@@ -10,9 +10,13 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
+	"github.com/raftfleet/raftfleet/internal/testing/parallel"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	parallel.Allow(8)
+	goleak.VerifyTestMain(m)
+}
 
 // small makes segments roll often.
 const small = 64 << 10

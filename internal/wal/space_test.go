@@ -11,6 +11,7 @@ import (
 // A copy-on-write file system may have no space even to overwrite a file. The log then waits for
 // space, as it does for a new segment, and loses nothing.
 func TestNoSpaceForAWriteIsAFullDisk(t *testing.T) {
+	t.Parallel()
 	for _, seal := range []bool{false, true} {
 		fs := crashfs.New()
 		l := open(t, "wal", Options{FS: fs})

@@ -125,6 +125,7 @@ func TestSnapshotCutOffByItsContext(t *testing.T) {
 }
 
 func TestSnapshotReceiverThatStopsReadingIsWaitedFor(t *testing.T) {
+	t.Parallel()
 	var b book
 	r := newRecorder()
 	var sent atomic.Int64
@@ -159,6 +160,7 @@ func TestSnapshotReceiverThatStopsReadingIsWaitedFor(t *testing.T) {
 
 // Both ends are alive and send pings, but the stream makes no progress.
 func TestSnapshotWithoutProgressEnds(t *testing.T) {
+	t.Parallel()
 	quick := func(c *Config) { c.keepAlive, c.stall = time.Second, 200*time.Millisecond }
 	t.Run("receiver", func(t *testing.T) {
 		hold := make(chan struct{})
@@ -198,6 +200,7 @@ type counter struct{ n *atomic.Int64 }
 func (c counter) Write(p []byte) (int, error) { c.n.Add(int64(len(p))); return len(p), nil }
 
 func TestSnapshotSenderThatIsSlowIsWaitedFor(t *testing.T) {
+	t.Parallel()
 	var b book
 	quick := func(c *Config) { c.keepAlive = 200 * time.Millisecond }
 	one := open(t, &b, 1, newRecorder(), quick)

@@ -16,9 +16,13 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/buffer"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/testing/parallel"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	parallel.Allow(8)
+	goleak.VerifyTestMain(m)
+}
 
 // patience is how long a test waits for something that should happen soon.
 const patience = 20 * time.Second

@@ -127,6 +127,7 @@ func listed(t *testing.T, root string) (map[string]listedPackage, map[string]str
 // TestMutantsCompile: a mutant that the compiler finds is not caught by a test. It checks the bodies of functions only in the mutant's
 // file. The others cannot break: TestSchemataOfAllMutantsCompile shows that no mutant changes a declaration.
 func TestMutantsCompile(t *testing.T) {
+	t.Parallel()
 	root := moduleRoot(t)
 	packages, exports := listed(t, root)
 	files := token.NewFileSet()
@@ -137,13 +138,13 @@ func TestMutantsCompile(t *testing.T) {
 		return os.Open(exports[path])
 	})
 	declarations := map[string]*ast.File{}
-	for _, m := range allParts() {
-		p := packages[filepath.Dir(m.File)]
-		changed := filepath.Join(p.Dir, filepath.Base(m.File))
+	for key, batch := range batches() {
+		p := packages[key.folder]
 		var parsed []*ast.File
 		for _, name := range p.GoFiles {
 			path := filepath.Join(p.Dir, name)
-			if path != changed {
+			m, changed := batch[name]
+			if !changed {
 				if declarations[path] == nil {
 					declarations[path] = parseDeclarations(t, files, path)
 				}
@@ -165,12 +166,32 @@ func TestMutantsCompile(t *testing.T) {
 		}
 		check := types.Config{Importer: imports, Error: func(err error) {
 			// Files without bodies have unused imports, which are soft errors.
-			if e, ok := errors.AsType[types.Error](err); !ok || !e.Soft || files.Position(e.Pos).Filename == changed {
+			e, _ := errors.AsType[types.Error](err)
+			if m, changed := batch[filepath.Base(files.Position(e.Pos).Filename)]; changed || !e.Soft {
 				t.Errorf("mutant %s does not compile: %v", m.Name, err)
 			}
 		}}
 		_, _ = check.Check(p.ImportPath, files, parsed, nil) // Error has got all errors
 	}
+}
+
+type batchKey struct {
+	folder string
+	number int
+}
+
+// batches returns the mutants that one pass over a package can check together: one for each file, by the file's name.
+func batches() map[batchKey]map[string]Mutant {
+	all, count := map[batchKey]map[string]Mutant{}, map[string]int{}
+	for _, m := range allParts() {
+		key := batchKey{filepath.Dir(m.File), count[m.File]}
+		count[m.File]++
+		if all[key] == nil {
+			all[key] = map[string]Mutant{}
+		}
+		all[key][filepath.Base(m.File)] = m
+	}
+	return all
 }
 
 // parseDeclarations parses a file, and replaces the body of each function with an endless loop, which fits any signature.

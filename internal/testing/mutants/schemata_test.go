@@ -131,6 +131,7 @@ var sampleMutants = []struct {
 // TestSchemata: in one build each bug alone does what it does in a build of its
 // own, and without any the program is as it was.
 func TestSchemata(t *testing.T) {
+	t.Parallel()
 	root, dir := t.TempDir(), t.TempDir()
 	for file, text := range sample {
 		path := filepath.Join(root, file)
@@ -226,6 +227,7 @@ func TestSchemataNamesTheMutant(t *testing.T) {
 
 // TestNothingOfSchemataInTheTree: no package of the module asks which bug is on.
 func TestNothingOfSchemataInTheTree(t *testing.T) {
+	t.Parallel()
 	cmd := exec.Command("go", "list", "-deps", "./...")
 	cmd.Dir = moduleRoot(t)
 	out, err := cmd.Output()
@@ -239,6 +241,7 @@ func TestNothingOfSchemataInTheTree(t *testing.T) {
 
 // TestSchemataOfAllMutantsCompile: all mutants go into one build.
 func TestSchemataOfAllMutantsCompile(t *testing.T) {
+	t.Parallel()
 	root := moduleRoot(t)
 	s, err := NewSchemata(root, t.TempDir(), All(), nil)
 	if err != nil {

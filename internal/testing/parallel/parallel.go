@@ -5,15 +5,21 @@ package parallel
 import (
 	"flag"
 	"os"
+	"strconv"
 )
 
 // Main runs the tests of a package, eight parallel ones at a time unless -parallel is given. Call it in TestMain.
 func Main(m interface{ Run() int }) {
+	Allow(8)
+	os.Exit(m.Run())
+}
+
+// Allow lets n parallel tests run at a time, unless -parallel is given. Call it in TestMain.
+func Allow(n int) {
 	flag.Parse()
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
-		if err := p.Value.Set("8"); err != nil {
+		if err := p.Value.Set(strconv.Itoa(n)); err != nil {
 			panic(err)
 		}
 	}
-	os.Exit(m.Run())
 }
