@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 // found has seeds that once failed, by target.
@@ -24,9 +25,9 @@ var (
 
 func init() { flag.Var(&focus, "features", "give each case just these features") }
 
-func runSeeds(t *testing.T, target model.Target, count uint64) {
+func runSeeds(t *testing.T, target model.Target, few, many uint64) {
 	var seeds []uint64
-	for i, first := uint64(0), seed.Of(t); i < cmp.Or(*seedCount, count); i++ {
+	for i, first := uint64(0), seed.Of(t); i < cmp.Or(*seedCount, tuning.Runs(few, many)); i++ {
 		seeds = append(seeds, first+i)
 	}
 	seeds, undecided := append(seeds, found[target.Name]...), uint64(0)
@@ -47,10 +48,10 @@ func runSeeds(t *testing.T, target model.Target, count uint64) {
 	}
 }
 
-func TestHazard234_Grouptest(t *testing.T) { runSeeds(t, model.Grouptest, 200) }
-func TestHazard234_Simulator(t *testing.T) { runSeeds(t, sim.Model(nil), 8) }
-func TestHazard234_Client(t *testing.T)    { runSeeds(t, model.Client, 4) }
-func TestHazard234_HTTP(t *testing.T)      { runSeeds(t, model.HTTP, 4) }
+func TestHazard234_Grouptest(t *testing.T) { runSeeds(t, model.Grouptest, 50, 200) }
+func TestHazard234_Simulator(t *testing.T) { runSeeds(t, sim.Model(nil), 1, 8) }
+func TestHazard234_Client(t *testing.T)    { runSeeds(t, model.Client, 2, 4) }
+func TestHazard234_HTTP(t *testing.T)      { runSeeds(t, model.HTTP, 2, 4) }
 
 // keyless is a system whose commands lose their keys.
 type keyless struct{ model.System }

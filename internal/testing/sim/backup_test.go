@@ -3,12 +3,14 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 // Backups are made during faults, and another fleet restores the last one, also during faults.
 func TestHazard63_BackupsDuringFaultsRestoreWhole(t *testing.T) {
 	t.Parallel()
-	holdUntil(t, 3, []string{"unchanged in backups", "fleets restored", "groups from backups", "restores cut off"}, func(seed uint64) Plan {
+	holdUntil(t, tuning.Runs[uint64](2, 3), []string{"unchanged in backups", "fleets restored", "groups from backups", "restores cut off"}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed+8*(seed%2), AllFaults, Sound) // every other one has rooms, none loses its catalog
 		p.Faults, p.pace, p.Duration, p.think = Backup|Crash|Delay|Partition|Archive|Rot|Sleep, 2*time.Second, 25*time.Second, 100*time.Millisecond
 		p.config.SleepAfter, p.config.UnloadAfter = time.Second, time.Millisecond

@@ -14,9 +14,11 @@ func operatorPlan(seed uint64) Plan {
 }
 
 func TestHazard240_ADrainOutlastsRestarts(t *testing.T) {
+	t.Parallel()
 	holdUntil(t, 2, []string{"drained nodes restarted"}, operatorPlan)
 }
 
 func TestHazard241_ChangesOfAConfigurationAtOnceAllHold(t *testing.T) {
+	t.Parallel()
 	holdUntil(t, 3, []string{"configurations changed at once"}, func(seed uint64) Plan { return operatorPlan(seed + 100) })
 }

@@ -3,11 +3,14 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 // While all disks are slow, no leadership moves. When one is, its node leads nothing until it has been well for a while.
 func TestHazard250_ASlowNodeStepsBack(t *testing.T) {
-	holdUntil(t, 2, []string{"leaderships back"}, func(seed uint64) Plan {
+	t.Parallel()
+	holdUntil(t, tuning.Runs[uint64](1, 2), []string{"leaderships back"}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, Sleep|Compact, Sound) // neither rooms nor lost catalogs
 		p.slowDisks, p.Duration, p.think, p.settle = true, slowDisksTake, 100*time.Millisecond, time.Second
 		p.Size, p.founders, p.zones, p.lateJoiner = Size{Nodes: 3 + int(seed%2), Groups: 6, Clients: 2}, 0, 1, 0
@@ -17,6 +20,7 @@ func TestHazard250_ASlowNodeStepsBack(t *testing.T) {
 }
 
 func TestFleetsWithASlowDiskHold(t *testing.T) {
+	t.Parallel()
 	for seed := range max(1, *fleetSeeds) {
 		p := NewPlan(Fleets, seed+1, AllFaults, Sound)
 		p.slowDisks = p.Faults&^(Sleep|Compact) != 0

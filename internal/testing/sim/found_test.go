@@ -1,6 +1,11 @@
 package sim
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
+)
 
 // Seeds that a search once found to fail stay in the tests. A seed gives another run when the code changes, so each bug also has a
 // test of its own.
@@ -31,6 +36,12 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Fleets, 1787432972}, // the check expected a node whose database was set back to remember a later start of another
 		{Groups, 562},        // a node went on after its log had failed to delete an orphan
 	} {
-		hold(t, NewPlan(found.level, found.seed, AllFaults, Sound))
+		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
+			if found.level == Fleets {
+				integration.Only(t)
+			}
+			t.Parallel()
+			hold(t, NewPlan(found.level, found.seed, AllFaults, Sound))
+		})
 	}
 }

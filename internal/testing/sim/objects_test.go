@@ -3,13 +3,15 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 // Objects whose commands are random, fail and panic, while builds are deployed and rolled back during all other faults.
 func TestHazard160_162_164_166_167_ObjectsHold(t *testing.T) {
 	t.Parallel()
 	wanted := []string{"deploys", "rollbacks", "became objects", "errors of objects", "panics of objects", "timers of objects", "effects of objects"}
-	holdUntil(t, 20, wanted, func(seed uint64) Plan { return shortPlan(5*seed + 1) })
+	holdUntil(t, tuning.Runs[uint64](8, 20), wanted, func(seed uint64) Plan { return shortPlan(5*seed + 1) })
 }
 
 // The leadership of an object often changes between builds with different fields.

@@ -82,6 +82,7 @@ func TestClockThatIsSet(t *testing.T) {
 }
 
 func TestFaultsAreNamed(t *testing.T) {
+	t.Parallel()
 	for _, f := range []Faults{0, Drop, Burst, Drop | Power | Copy, Groups.Faults(), AllFaults} {
 		if got, err := ParseFaults(f.String()); err != nil || got != f {
 			t.Errorf("%v is read as %v, %v", f, got, err)

@@ -11,6 +11,7 @@ import (
 // what its seed gives when it is drawn with no more than that.
 func TestShrink(t *testing.T) {
 	integration.Only(t)
+	t.Parallel()
 	for seed := range uint64(40) {
 		p := NewPlan(Fleets, seed, AllFaults, NoSync)
 		r := Run(p)

@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 var (
-	groupSeeds = flag.Uint64("groupseeds", 80, "how many seeds of groups to run")
+	groupSeeds = flag.Uint64("groupseeds", tuning.Runs[uint64](40, 80), "how many seeds of groups to run")
 	fleetSeeds = flag.Uint64("fleetseeds", 0, "how many seeds of fleets to run, if more than a few")
 )
 
@@ -54,6 +55,7 @@ func holdUntil(t *testing.T, least uint64, wanted []string, plan func(seed uint6
 }
 
 func TestGroupsHold(t *testing.T) {
+	t.Parallel()
 	for shard := range uint64(4) {
 		t.Run(fmt.Sprint(shard), func(t *testing.T) {
 			t.Parallel()
@@ -65,6 +67,7 @@ func TestGroupsHold(t *testing.T) {
 }
 
 func TestFleetsHold(t *testing.T) {
+	t.Parallel()
 	for seed := range max(3, *fleetSeeds) {
 		hold(t, NewPlan(Fleets, seed, AllFaults, Sound))
 	}
@@ -72,8 +75,9 @@ func TestFleetsHold(t *testing.T) {
 
 // The same plan leaves the same trace, down to every message, and the same result.
 func TestAPlanGivesOneRun(t *testing.T) {
+	t.Parallel()
 	plans := []Plan{NewPlan(Fleets, 3, AllFaults, Sound)}
-	for seed := range uint64(10) {
+	for seed := range tuning.Runs[uint64](4, 10) {
 		plans = append(plans, shortPlan(seed))
 	}
 	for _, p := range plans {
@@ -85,6 +89,7 @@ func TestAPlanGivesOneRun(t *testing.T) {
 
 // The checks must detect every world that breaks an assumption of the code.
 func TestBrokenWorldsAreDetected(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		level  Level
 		broken Broken
@@ -114,6 +119,7 @@ func TestBrokenWorldsAreDetected(t *testing.T) {
 // Every kind of fault has an effect, in some seeds.
 func TestFaultsTakeEffect(t *testing.T) {
 	integration.Only(t)
+	t.Parallel()
 	for name, c := range map[string]struct {
 		seeds  uint64
 		plan   func(seed uint64) Plan
@@ -123,7 +129,10 @@ func TestFaultsTakeEffect(t *testing.T) {
 			"log full", "no space for a snapshot", "flip", "failing read", "failing write", "failing sync", "failing store",
 			"power lost unsynced", "power lost mixed", "to a former member", "huge number", "timers fired", "effects run", "ended",
 		}},
-		"an operator who pauses and limits moves": {150, func(seed uint64) Plan { // moves are at the limit in one seed of fifteen
+		"an operator who pauses and limits moves": {150, func(seed uint64) Plan {
+			if seed%2 == 1 && !integration.More() { // by chance, moves are at the limit in only one seed of fifteen
+				return oneMovePlan(seed / 2)
+			}
 			p := NewPlan(Fleets, seed, AllFaults, Sound)
 			p.Faults |= Balance
 			p.pace = 2 * time.Second
@@ -144,6 +153,7 @@ func TestFaultsTakeEffect(t *testing.T) {
 		}, []string{"copies met", "copies taken"}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			counts := make(map[string]int64)
 			missing := func(name string) bool { return counts[name] == 0 }
 			for seed := uint64(0); seed < c.seeds && slices.ContainsFunc(c.wanted, missing); seed++ {
@@ -164,8 +174,9 @@ func TestFaultsTakeEffect(t *testing.T) {
 // old and the new program never differ, and in the end the group follows the new rules.
 // Moves and lost disks are left out, as they would bring members to nodes that are not upgraded.
 func TestHazard55_MembersOfTwoVersionsAgree(t *testing.T) {
+	t.Parallel()
 	raised := int64(0)
-	for seed := range uint64(40) {
+	for seed := range tuning.Runs[uint64](10, 40) {
 		p := NewPlan(Groups, seed, AllFaults&^(Change|Wipe|Flip|Recreate), Sound)
 		p.Faults |= Crash
 		p.Steps, p.upgrade = shortRun, true
@@ -179,7 +190,8 @@ func TestHazard55_MembersOfTwoVersionsAgree(t *testing.T) {
 // The catalog loses the majority of its voters, again and again. Operators recover it from copies that lack the last decisions, also two
 // of them at the same time, and the former voters return. Every group keeps what it acknowledged, and one catalog is left.
 func TestHazard64_65_CatalogsAreRecovered(t *testing.T) {
-	holdUntil(t, 3, []string{"catalogs lost", "catalogs recovered", "groups confirmed"}, func(seed uint64) Plan {
+	t.Parallel()
+	holdUntil(t, tuning.Runs[uint64](1, 3), []string{"catalogs lost", "catalogs recovered", "groups confirmed"}, func(seed uint64) Plan {
 		return NewPlan(Fleets, 8*seed+7, AllFaults, Sound)
 	})
 }
