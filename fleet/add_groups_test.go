@@ -25,53 +25,55 @@ func numbered(prefix string, count int) []string {
 // Many groups cost no members until somebody uses one.
 func TestAddManyGroups(t *testing.T) {
 	t.Parallel()
-	nodes := startFleet(t, 3, 3)
-	ctx := withTime(t)
-	names := numbered("g", 9000) // more than one command of the catalog takes
-	for _, want := range []int{9000, 0} {
-		if added, err := nodes[0].AddConsensusGroups(ctx, slices.Values(names), 3, counterType); err != nil || added != want {
-			t.Fatalf("%d are added, %v", added, err)
-		}
-	}
-	for _, n := range nodes {
-		if got, err := get.Call(ctx, n, "g00007"); err != nil || got != 0 {
-			t.Errorf("nobody has used it: %d, %v", got, err)
-		}
-	}
-	if s, err := nodes[1].Status(ctx); err != nil || s.Groups != 9000 || s.GroupsUnused != 9000 || s.Members != 0 || s.GroupsWithoutLeader != 0 {
-		t.Errorf("%+v, %v", s, err)
-	}
-	var callers sync.WaitGroup
-	for i := range 30 { // several use the same group for the first time
-		callers.Go(func() {
-			if _, err := add.Call(ctx, nodes[i%3], names[i/6], 1); err != nil {
-				t.Error(err)
+	skipWaits(t, func(t *testing.T) {
+		nodes := startFleet(t, 3, 3)
+		ctx := withTime(t)
+		names := numbered("g", 9000) // more than one command of the catalog takes
+		for _, want := range []int{9000, 0} {
+			if added, err := nodes[0].AddConsensusGroups(ctx, slices.Values(names), 3, counterType); err != nil || added != want {
+				t.Fatalf("%d are added, %v", added, err)
 			}
-		})
-	}
-	callers.Wait()
-	for i, name := range names[:6] {
-		want := int64(6)
-		if i == 5 {
-			want = 0
 		}
-		if got, err := get.Call(ctx, nodes[i%3], name); err != nil || got != want {
-			t.Errorf("group %s: %d, %v", name, got, err)
+		for _, n := range nodes {
+			if got, err := get.Call(ctx, n, "g00007"); err != nil || got != 0 {
+				t.Errorf("nobody has used it: %d, %v", got, err)
+			}
 		}
-	}
-	if s, err := nodes[2].Status(ctx); err != nil || s.GroupsUnused != 8995 || s.Members != 15 {
-		t.Errorf("%+v, %v", s, err)
-	}
-	page, err := nodes[0].ListGroups(ctx, fleet.GroupFilter{}, "g00003", 2)
-	if err != nil || len(page) != 2 || page[0].Unused || page[0].Leader == "" || !page[1].Unused || page[1].Name != "g00005" {
-		t.Errorf("%+v, %v", page, err)
-	}
-	if _, err := nodes[0].AddConsensusGroups(ctx, slices.Values([]string{"ok", "catalog"}), 3, counterType); !errors.Is(err, group.ErrInvalidArgument) {
-		t.Errorf("%v", err)
-	}
-	if _, err := nodes[0].AddConsensusGroups(ctx, slices.Values(names), 3, counterType, fleet.Restore()); !errors.Is(err, group.ErrInvalidArgument) {
-		t.Errorf("%v", err)
-	}
+		if s, err := nodes[1].Status(ctx); err != nil || s.Groups != 9000 || s.GroupsUnused != 9000 || s.Members != 0 || s.GroupsWithoutLeader != 0 {
+			t.Errorf("%+v, %v", s, err)
+		}
+		var callers sync.WaitGroup
+		for i := range 30 { // several use the same group for the first time
+			callers.Go(func() {
+				if _, err := add.Call(ctx, nodes[i%3], names[i/6], 1); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		callers.Wait()
+		for i, name := range names[:6] {
+			want := int64(6)
+			if i == 5 {
+				want = 0
+			}
+			if got, err := get.Call(ctx, nodes[i%3], name); err != nil || got != want {
+				t.Errorf("group %s: %d, %v", name, got, err)
+			}
+		}
+		if s, err := nodes[2].Status(ctx); err != nil || s.GroupsUnused != 8995 || s.Members != 15 {
+			t.Errorf("%+v, %v", s, err)
+		}
+		page, err := nodes[0].ListGroups(ctx, fleet.GroupFilter{}, "g00003", 2)
+		if err != nil || len(page) != 2 || page[0].Unused || page[0].Leader == "" || !page[1].Unused || page[1].Name != "g00005" {
+			t.Errorf("%+v, %v", page, err)
+		}
+		if _, err := nodes[0].AddConsensusGroups(ctx, slices.Values([]string{"ok", "catalog"}), 3, counterType); !errors.Is(err, group.ErrInvalidArgument) {
+			t.Errorf("%v", err)
+		}
+		if _, err := nodes[0].AddConsensusGroups(ctx, slices.Values(names), 3, counterType, fleet.Restore()); !errors.Is(err, group.ErrInvalidArgument) {
+			t.Errorf("%v", err)
+		}
+	})
 }
 
 // Whatever an operator does with one group works for one that nobody has used.

@@ -56,21 +56,23 @@ func TestABackupNamesAParticipantThatIsCutOffFromItsDecision(t *testing.T) {
 	for name, away := range map[string]int{"the coordinator is away": 1, "the participant is away": 2} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			j, ctx := newJars(group.DefineObject, "jar", 0), patiently(t)
-			f := startApart(t, j, 3, map[string]int{"a": 1, "b": 2})
-			for _, n := range f.Nodes() {
-				n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestResolve })
-			}
-			n := f.Node(0)
-			noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("b", 3)))
-			f.Stop(away)
-			begun, cancel := context.WithCancel(ctx)
-			defer cancel()
-			_, _ = n.Backup(begun, &hookedFile{before: cancel}, view.BackupOptions{}) // it would wait for the group that is away
-			warnings := eventsOf(t, []*fleet.Node{n}, view.EventBackupUnconfirmed)
-			if !slices.ContainsFunc(warnings, func(e view.Event) bool { return strings.Contains(e.Detail, `"b"`) }) {
-				t.Errorf("the warnings are %+v", warnings)
-			}
+			skipWaits(t, func(t *testing.T) {
+				j, ctx := newJars(group.DefineObject, "jar", 0), patiently(t)
+				f := startApart(t, j, 3, map[string]int{"a": 1, "b": 2})
+				for _, n := range f.Nodes() {
+					n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestResolve })
+				}
+				n := f.Node(0)
+				noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("b", 3)))
+				f.Stop(away)
+				begun, cancel := context.WithCancel(ctx)
+				defer cancel()
+				_, _ = n.Backup(begun, &hookedFile{before: cancel}, view.BackupOptions{}) // it would wait for the group that is away
+				warnings := eventsOf(t, []*fleet.Node{n}, view.EventBackupUnconfirmed)
+				if !slices.ContainsFunc(warnings, func(e view.Event) bool { return strings.Contains(e.Detail, `"b"`) }) {
+					t.Errorf("the warnings are %+v", warnings)
+				}
+			})
 		})
 	}
 }

@@ -9,18 +9,21 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 // While nodes stop and start, each backup has everything that was acknowledged before it began, and nothing that began after its end.
 func TestHazard63_ABackupMissesNothingWhileNodesFail(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	const groups, rounds = 12, 8
+	const groups = 12
+	rounds := tuning.Runs(4, 8)
 	f := fleettest.Start(t, 3, counterType)
 	name := func(i int) string { return fmt.Sprintf("g%d", i) }
 	for i := range groups {
@@ -35,7 +38,7 @@ func TestHazard63_ABackupMissesNothingWhileNodesFail(t *testing.T) {
 		var work sync.WaitGroup
 		for k := range 4 {
 			work.Go(func() {
-				for r := rand.New(rand.NewPCG(1, uint64(k))); ctx.Err() == nil; {
+				for r := rand.New(rand.NewPCG(1, uint64(k))); ctx.Err() == nil; time.Sleep(time.Millisecond) { // without a pause, other tests starve
 					i := r.IntN(groups / 2) // the others change between the rounds only
 					began[i].Add(1)
 					if _, err := add.Call(t.Context(), nodes[k%len(nodes)], name(i), 1); err == nil {

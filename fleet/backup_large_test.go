@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 // each calls f for 0 to n-1, many at a time.
@@ -33,10 +34,10 @@ func each(t *testing.T, n int, f func(i int) error) {
 	work.Wait()
 }
 
-// It takes 10 s on a quiet machine.
+// The search restores 10 000 groups, which takes 10 s on a quiet machine.
 func TestTenThousandGroupsAreRestored(t *testing.T) {
 	integration.Only(t)
-	const groups = 10_000
+	groups := tuning.Runs(2500, 10_000)
 	ctx := t.Context()
 	name := func(i int) string { return fmt.Sprintf("g%d", i) }
 	began := time.Now()

@@ -143,43 +143,45 @@ func TestABackupEndsWithItsContext(t *testing.T) {
 // A state that does not fit into a buffer is copied from node to node as it is read. Groups that sleep stay asleep.
 func TestALargeStateAndASleepingGroupAreBackedUp(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	f := fleettest.Start(t, 3, counterType, kv.Type)
-	n, value := f.Node(0), strings.Repeat("v", 900_000)
-	if err := n.AddConsensusGroup(ctx, "asleep", 3, counterType, fleet.WithConfig(group.Config{SleepAfter: time.Second, UnloadAfter: time.Millisecond})); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 3 {
-		if _, err := kv.Put.Call(ctx, n, "large", kv.PutArgument{Key: fmt.Sprint(i), Value: value}); err != nil {
+	skipWaits(t, func(t *testing.T) {
+		ctx := t.Context()
+		f := fleettest.Start(t, 3, counterType, kv.Type)
+		n, value := f.Node(0), strings.Repeat("v", 900_000)
+		if err := n.AddConsensusGroup(ctx, "asleep", 3, counterType, fleet.WithConfig(group.Config{SleepAfter: time.Second, UnloadAfter: time.Millisecond})); err != nil {
 			t.Fatal(err)
 		}
-	}
-	asleep := func() bool {
-		s, err := n.GroupStatus(ctx, "asleep")
-		return err == nil && s.Asleep
-	}
-	eventually(t, "the group sleeps", asleep)
-	file, made := backUp(t, n, view.BackupOptions{})
-	if made.Groups != 2 || made.Bytes < 3*900_000 {
-		t.Errorf("%+v", made)
-	}
-	if s, err := n.GroupStatus(ctx, "asleep"); err != nil || !s.Asleep {
-		t.Errorf("the backup has woken the group: %+v, %v", s, err)
-	}
-	restored(t, n, view.RestoreOptions{Selection: view.Selection{Names: []string{"large"}}, As: "copy"}, file)
-	for i := range 3 {
-		if got, err := kv.Get.Call(ctx, f.Node(i), "copy", kv.KeyArgument{Key: fmt.Sprint(i)}); err != nil || got.Value != value {
-			t.Errorf("key %d has %d bytes: %v", i, len(got.Value), err)
+		for i := range 3 {
+			if _, err := kv.Put.Call(ctx, n, "large", kv.PutArgument{Key: fmt.Sprint(i), Value: value}); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	// If the leader of an unloaded group is gone, the backup makes the others elect one, as a call does.
-	leader := f.Leader("asleep")
-	eventually(t, "the group is unloaded", func() bool {
-		s, err := f.Node(leader).GroupStatus(ctx, "asleep")
-		return err == nil && s.Unloaded
+		asleep := func() bool {
+			s, err := n.GroupStatus(ctx, "asleep")
+			return err == nil && s.Asleep
+		}
+		eventually(t, "the group sleeps", asleep)
+		file, made := backUp(t, n, view.BackupOptions{})
+		if made.Groups != 2 || made.Bytes < 3*900_000 {
+			t.Errorf("%+v", made)
+		}
+		if s, err := n.GroupStatus(ctx, "asleep"); err != nil || !s.Asleep {
+			t.Errorf("the backup has woken the group: %+v, %v", s, err)
+		}
+		restored(t, n, view.RestoreOptions{Selection: view.Selection{Names: []string{"large"}}, As: "copy"}, file)
+		for i := range 3 {
+			if got, err := kv.Get.Call(ctx, f.Node(i), "copy", kv.KeyArgument{Key: fmt.Sprint(i)}); err != nil || got.Value != value {
+				t.Errorf("key %d has %d bytes: %v", i, len(got.Value), err)
+			}
+		}
+		// If the leader of an unloaded group is gone, the backup makes the others elect one, as a call does.
+		leader := f.Leader("asleep")
+		eventually(t, "the group is unloaded", func() bool {
+			s, err := f.Node(leader).GroupStatus(ctx, "asleep")
+			return err == nil && s.Unloaded
+		})
+		f.Stop(leader)
+		if _, made = backUp(t, f.Node((leader+1)%3), view.BackupOptions{}); len(made.Missing) > 0 {
+			t.Errorf("%+v", made.Missing)
+		}
 	})
-	f.Stop(leader)
-	if _, made = backUp(t, f.Node((leader+1)%3), view.BackupOptions{}); len(made.Missing) > 0 {
-		t.Errorf("%+v", made.Missing)
-	}
 }

@@ -31,22 +31,24 @@ func noErrors(t *testing.T, errs ...error) {
 // The folder goes back, and the group reaches the index of the base again with another state.
 func TestHazard63_ABackupSinceTheFolderWentBack(t *testing.T) {
 	t.Parallel()
-	dir, copied := t.TempDir(), t.TempDir()
-	f := fleettest.StartWith(t, fleet.Config{DataDir: dir, Types: []group.Type{counterType}})
-	noErrors(t, f.Node(0).AddConsensusGroup(t.Context(), "g", 1, counterType))
-	mustAdd(t, f.Node(0), "g", 1, 1)
-	f.Stop(0)
-	noErrors(t, os.CopyFS(copied, os.DirFS(dir)))
-	f.Start(0)
-	mustAdd(t, f.Node(0), "g", 10, 11)
-	full, _ := backUp(t, f.Node(0), view.BackupOptions{})
-	f.Stop(0)
-	noErrors(t, os.RemoveAll(dir), os.Rename(copied, dir))
-	f.Start(0)
-	mustAdd(t, f.Node(0), "g", 20, 21)
-	changed, _ := backUp(t, f.Node(0), view.BackupOptions{Since: bytes.NewReader(full)})
-	restored(t, f.Node(0), view.RestoreOptions{Selection: view.Selection{Names: []string{"g"}}, As: "copy"}, changed, full)
-	counts(t, f.Node(0), map[string]int64{"copy": 21})
+	skipWaits(t, func(t *testing.T) {
+		dir, copied := t.TempDir(), t.TempDir()
+		f := fleettest.StartWith(t, fleet.Config{DataDir: dir, Types: []group.Type{counterType}})
+		noErrors(t, f.Node(0).AddConsensusGroup(t.Context(), "g", 1, counterType))
+		mustAdd(t, f.Node(0), "g", 1, 1)
+		f.Stop(0)
+		noErrors(t, os.CopyFS(copied, os.DirFS(dir)))
+		f.Start(0)
+		mustAdd(t, f.Node(0), "g", 10, 11)
+		full, _ := backUp(t, f.Node(0), view.BackupOptions{})
+		f.Stop(0)
+		noErrors(t, os.RemoveAll(dir), os.Rename(copied, dir))
+		f.Start(0)
+		mustAdd(t, f.Node(0), "g", 20, 21)
+		changed, _ := backUp(t, f.Node(0), view.BackupOptions{Since: bytes.NewReader(full)})
+		restored(t, f.Node(0), view.RestoreOptions{Selection: view.Selection{Names: []string{"g"}}, As: "copy"}, changed, full)
+		counts(t, f.Node(0), map[string]int64{"copy": 21})
+	})
 }
 
 // afterHead calls a function when a backup has listed its groups, and has read none.
@@ -86,50 +88,52 @@ func TestHazard63_ABackupFollowsGroupsThatAreReplaced(t *testing.T) {
 // Two of three copies are damaged, among them the leader's. Later a node is down, and the other group is still known to be unchanged.
 func TestHazard63_ABackupNeedsOneGoodCopyAndAMajority(t *testing.T) {
 	t.Parallel()
-	ctx, value := t.Context(), strings.Repeat("v", 100_000)
-	configs, registries := make([]fleet.Config, 3), make([]*prometheus.Registry, 3)
-	for i := range configs {
-		registries[i] = prometheus.NewRegistry()
-		configs[i] = fleet.Config{DataDir: t.TempDir(), Types: []group.Type{kv.Type, counterType}, Registerer: registries[i],
-			Defaults: group.Config{SleepAfter: 200 * time.Millisecond, UnloadAfter: time.Millisecond}}
-	}
-	f := fleettest.StartWith(t, configs...)
-	_, err := kv.Put.Call(ctx, f.Node(0), "g", kv.PutArgument{Key: "k", Value: value})
-	noErrors(t, err, f.Node(0).AddConsensusGroup(ctx, "quiet", 3, counterType))
-	leader := f.Leader("g")
-	for _, r := range registries { // a member with its state in memory would not notice the damage, and could give the group a majority
-		eventually(t, "both members of the node are unloaded", func() bool { return unloadedMembers(t, r) == 2 })
-	}
-	snapshotOf := func(node int) (file string) {
-		eventually(t, "the member has a snapshot", func() bool {
-			files, _ := filepath.Glob(filepath.Join(configs[node].DataDir, "snapshots", "*.snap"))
-			file = strings.Join(files, "")
-			return len(files) == 1
-		})
-		return file
-	}
-	for _, file := range []string{snapshotOf(leader), snapshotOf((leader + 1) % 3)} {
-		b, err := os.ReadFile(file)
-		noErrors(t, err)
-		b[len(b)/2] ^= 1
-		noErrors(t, os.WriteFile(file, b, 0o600))
-	}
-	file, made := backUp(t, f.Node(leader), view.BackupOptions{})
-	if len(made.Missing) > 0 {
-		t.Fatalf("%+v", made.Missing)
-	}
-	restored(t, f.Node(0), view.RestoreOptions{Selection: view.Selection{Names: []string{"g"}}, As: "copy"}, file)
-	if got, err := kv.Get.Call(ctx, f.Node(0), "copy", kv.KeyArgument{Key: "k"}); err != nil || got.Value != value {
-		t.Errorf("%d bytes, %v", len(got.Value), err)
-	}
+	skipWaits(t, func(t *testing.T) {
+		ctx, value := t.Context(), strings.Repeat("v", 100_000)
+		configs, registries := make([]fleet.Config, 3), make([]*prometheus.Registry, 3)
+		for i := range configs {
+			registries[i] = prometheus.NewRegistry()
+			configs[i] = fleet.Config{DataDir: t.TempDir(), Types: []group.Type{kv.Type, counterType}, Registerer: registries[i],
+				Defaults: group.Config{SleepAfter: 200 * time.Millisecond, UnloadAfter: time.Millisecond}}
+		}
+		f := fleettest.StartWith(t, configs...)
+		_, err := kv.Put.Call(ctx, f.Node(0), "g", kv.PutArgument{Key: "k", Value: value})
+		noErrors(t, err, f.Node(0).AddConsensusGroup(ctx, "quiet", 3, counterType))
+		leader := f.Leader("g")
+		for _, r := range registries { // a member with its state in memory would not notice the damage, and could give the group a majority
+			eventually(t, "both members of the node are unloaded", func() bool { return unloadedMembers(t, r) == 2 })
+		}
+		snapshotOf := func(node int) (file string) {
+			eventually(t, "the member has a snapshot", func() bool {
+				files, _ := filepath.Glob(filepath.Join(configs[node].DataDir, "snapshots", "*.snap"))
+				file = strings.Join(files, "")
+				return len(files) == 1
+			})
+			return file
+		}
+		for _, file := range []string{snapshotOf(leader), snapshotOf((leader + 1) % 3)} {
+			b, err := os.ReadFile(file)
+			noErrors(t, err)
+			b[len(b)/2] ^= 1
+			noErrors(t, os.WriteFile(file, b, 0o600))
+		}
+		file, made := backUp(t, f.Node(leader), view.BackupOptions{})
+		if len(made.Missing) > 0 {
+			t.Fatalf("%+v", made.Missing)
+		}
+		restored(t, f.Node(0), view.RestoreOptions{Selection: view.Selection{Names: []string{"g"}}, As: "copy"}, file)
+		if got, err := kv.Get.Call(ctx, f.Node(0), "copy", kv.KeyArgument{Key: "k"}); err != nil || got.Value != value {
+			t.Errorf("%d bytes, %v", len(got.Value), err)
+		}
 
-	down, quiet := (f.Leader("quiet")+1)%3, view.Selection{Names: []string{"quiet"}}
-	n := f.Node((down + 1) % 3)
-	f.Stop(down)
-	eventually(t, "the group is unchanged", func() bool { // an election changes it
-		full, _ := backUp(t, n, view.BackupOptions{Selection: quiet})
-		_, made := backUp(t, n, view.BackupOptions{Selection: quiet, Since: bytes.NewReader(full)})
-		return made.Unchanged == 1
+		down, quiet := (f.Leader("quiet")+1)%3, view.Selection{Names: []string{"quiet"}}
+		n := f.Node((down + 1) % 3)
+		f.Stop(down)
+		eventually(t, "the group is unchanged", func() bool { // an election changes it
+			full, _ := backUp(t, n, view.BackupOptions{Selection: quiet})
+			_, made := backUp(t, n, view.BackupOptions{Selection: quiet, Since: bytes.NewReader(full)})
+			return made.Unchanged == 1
+		})
 	})
 }
 

@@ -76,85 +76,91 @@ func divideByZero() { panic("division by zero") }
 func TestAnOperatorSkipsACommandThatPanics(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	f, builds := startBuggy(t, group.Define, divideByZero)
-	b, n, ctx := builds[0], f.Node(0), t.Context()
-	b.expect(t, n, "g", 5, 5)
-	f.Stop(2)
-	if _, err := b.bad.Call(ctx, n, "g", 100); !errors.Is(err, group.ErrPanicked) || group.OutcomeOf(err) != group.Unknown {
-		t.Fatal(err)
-	}
-	if _, err := b.get.Call(ctx, f.Node(1), "g"); !errors.Is(err, group.ErrPanicked) {
-		t.Fatal(err)
-	}
-	p := awaitProblem(t, n, "member_failed")
-	if !strings.Contains(p.Reason, `the command "bad"`) || !strings.Contains(p.Reason, "divideByZero") {
-		t.Errorf("%+v", p)
-	}
-	at := positionIn(t, p)
-	for _, wrong := range [][2]string{{"g", "999.0"}, {"g", "2.0"}, {"other", at}} {
-		if err := n.SkipCommands(ctx, "g", wrong[0], wrong[1]); !errors.Is(err, fleet.ErrRefused) {
-			t.Errorf("skip %v: %v", wrong, err)
+	skipWaits(t, func(t *testing.T) {
+		f, builds := startBuggy(t, group.Define, divideByZero)
+		b, n, ctx := builds[0], f.Node(0), t.Context()
+		b.expect(t, n, "g", 5, 5)
+		f.Stop(2)
+		if _, err := b.bad.Call(ctx, n, "g", 100); !errors.Is(err, group.ErrPanicked) || group.OutcomeOf(err) != group.Unknown {
+			t.Fatal(err)
 		}
-	}
-	if err := n.SkipCommands(ctx, "g", "g", at); err != nil {
-		t.Fatal(err)
-	}
-	b.expect(t, n, "g", 1, 6)
-	builds[2].fixed.Store(true) // it could run the command
-	f.Start(2)
-	eventually(t, "the node that was away has the same state", func() bool {
-		sum, _ := b.get.Call(ctx, f.Node(2), "g", group.Local())
-		if sum > 6 {
-			t.Fatalf("it has %d", sum)
+		if _, err := b.get.Call(ctx, f.Node(1), "g"); !errors.Is(err, group.ErrPanicked) {
+			t.Fatal(err)
 		}
-		return sum == 6
+		p := awaitProblem(t, n, "member_failed")
+		if !strings.Contains(p.Reason, `the command "bad"`) || !strings.Contains(p.Reason, "divideByZero") {
+			t.Errorf("%+v", p)
+		}
+		at := positionIn(t, p)
+		for _, wrong := range [][2]string{{"g", "999.0"}, {"g", "2.0"}, {"other", at}} {
+			if err := n.SkipCommands(ctx, "g", wrong[0], wrong[1]); !errors.Is(err, fleet.ErrRefused) {
+				t.Errorf("skip %v: %v", wrong, err)
+			}
+		}
+		if err := n.SkipCommands(ctx, "g", "g", at); err != nil {
+			t.Fatal(err)
+		}
+		b.expect(t, n, "g", 1, 6)
+		builds[2].fixed.Store(true) // it could run the command
+		f.Start(2)
+		eventually(t, "the node that was away has the same state", func() bool {
+			sum, _ := b.get.Call(ctx, f.Node(2), "g", group.Local())
+			if sum > 6 {
+				t.Fatalf("it has %d", sum)
+			}
+			return sum == 6
+		})
 	})
 }
 
 func TestAMinorityThatPanicsStopsNobodyAndCannotSkip(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	f, builds := startBuggy(t, group.Define, divideByZero)
-	b, ctx := builds[0], t.Context()
-	b.expect(t, f.Node(0), "g", 5, 5)
-	leader := f.Leader("g")
-	old := (leader + 1) % 3
-	for i := range builds {
-		builds[i].fixed.Store(i != old)
-	}
-	if _, err := b.bad.Call(ctx, f.Node(old), "g", 100); err != nil {
-		t.Fatal(err)
-	}
-	at := positionIn(t, awaitProblem(t, f.Node(old), "member_failed"))
-	if err := f.Node(old).SkipCommands(ctx, "g", "g", at); !errors.Is(err, fleet.ErrRefused) || !strings.Contains(err.Error(), "has applied") {
-		t.Error(err)
-	}
-	b.expect(t, f.Node(old), "g", 1, 106)
+	skipWaits(t, func(t *testing.T) {
+		f, builds := startBuggy(t, group.Define, divideByZero)
+		b, ctx := builds[0], t.Context()
+		b.expect(t, f.Node(0), "g", 5, 5)
+		leader := f.Leader("g")
+		old := (leader + 1) % 3
+		for i := range builds {
+			builds[i].fixed.Store(i != old)
+		}
+		if _, err := b.bad.Call(ctx, f.Node(old), "g", 100); err != nil {
+			t.Fatal(err)
+		}
+		at := positionIn(t, awaitProblem(t, f.Node(old), "member_failed"))
+		if err := f.Node(old).SkipCommands(ctx, "g", "g", at); !errors.Is(err, fleet.ErrRefused) || !strings.Contains(err.Error(), "has applied") {
+			t.Error(err)
+		}
+		b.expect(t, f.Node(old), "g", 1, 106)
+	})
 }
 
 func TestTheFixOfAPanicIsDeployedNodeByNode(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	const groups = 24 // more than a node names in its problems
-	f, builds := startBuggy(t, group.Define, divideByZero)
-	b, ctx := builds[0], t.Context()
-	for i := range groups {
-		b.expect(t, f.Node(0), fmt.Sprint(i), 5, 5)
-		if _, err := b.bad.Call(ctx, f.Node(0), fmt.Sprint(i), 100); !errors.Is(err, group.ErrPanicked) {
-			t.Fatal(err)
+	skipWaits(t, func(t *testing.T) {
+		const groups = 24 // more than a node names in its problems
+		f, builds := startBuggy(t, group.Define, divideByZero)
+		b, ctx := builds[0], t.Context()
+		for i := range groups {
+			b.expect(t, f.Node(0), fmt.Sprint(i), 5, 5)
+			if _, err := b.bad.Call(ctx, f.Node(0), fmt.Sprint(i), 100); !errors.Is(err, group.ErrPanicked) {
+				t.Fatal(err)
+			}
 		}
-	}
-	for i := range builds {
-		name := f.Node(i).Name()
-		eventually(t, "node check allows the restart", func() bool { c, err := f.Node(i).Check(ctx, name); return err == nil && !c.Critical })
-		f.Stop(i)
-		builds[i].fixed.Store(true)
-		f.Start(i)
-		eventually(t, "node wait returns", func() bool { d, err := f.Node(i).NodeDetail(ctx, name); return err == nil && len(d.NotReady) == 0 })
-	}
-	for i := range groups {
-		b.expect(t, f.Node(0), fmt.Sprint(i), 0, 105)
-	}
+		for i := range builds {
+			name := f.Node(i).Name()
+			eventually(t, "node check allows the restart", func() bool { c, err := f.Node(i).Check(ctx, name); return err == nil && !c.Critical })
+			f.Stop(i)
+			builds[i].fixed.Store(true)
+			f.Start(i)
+			eventually(t, "node wait returns", func() bool { d, err := f.Node(i).NodeDetail(ctx, name); return err == nil && len(d.NotReady) == 0 })
+		}
+		for i := range groups {
+			b.expect(t, f.Node(0), fmt.Sprint(i), 0, 105)
+		}
+	})
 }
 
 func TestCallsThatHangStayInTheirGroups(t *testing.T) {

@@ -69,6 +69,7 @@ func TestALaggingCopyOfTheCatalogIsWaitedFor(t *testing.T) {
 // A node that was declared dead while it was away has an old copy of the catalog. Perhaps none of the nodes in it has
 // the catalog any more. The node still finds the present ones.
 func TestTheCatalogIsFoundFromAnOldCopy(t *testing.T) {
+	t.Parallel()
 	nodes := activateSome(t, 2)
 	first, second := nodes[0], nodes[1]
 	old := catalog.New()
@@ -83,6 +84,7 @@ func TestTheCatalogIsFoundFromAnOldCopy(t *testing.T) {
 // A decision of the planner is committed only by the node on which the planner ran. If another node leads by then, the
 // planner there has made its own decisions.
 func TestAPlannerDecidesOnlyWhereItLeads(t *testing.T) {
+	t.Parallel()
 	nodes := activateSome(t, 2)
 	set := func(key string) *catalog.SetSettings {
 		return &catalog.SetSettings{Settings: map[string]string{key: "set"}}

@@ -153,27 +153,29 @@ func TestANodeThatNeverBecomesActiveIsAProblem(t *testing.T) {
 		t.Skip("it takes as long as a node may take to join")
 	}
 	t.Parallel()
-	ca := newAuthority(t)
-	cfg := testConfig(t, "n1")
-	cfg.TLS = ca.node("n1")
-	n1 := activate(t, "zone-0", cfg)
-	cfg = testConfig(t, "n2", n1.GossipAddr())
-	cfg.TLSFiles = tlsFiles(t)
-	ca.filesFor("n2", net.IPv4(10, 9, 8, 7), cfg.TLSFiles)
-	n2, err := fleet.Open(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n2.Close()
-	go n2.Activate(t.Context(), "zone-0") // until n2 is closed
-	for {
-		s, err := n1.Status(t.Context())
-		if p, ok := problemOf(s, "node_joining"); ok && p.Thing == "n2" && strings.Contains(p.Reason, "certificate") {
-			return
-		}
+	skipWaits(t, func(t *testing.T) {
+		ca := newAuthority(t)
+		cfg := testConfig(t, "n1")
+		cfg.TLS = ca.node("n1")
+		n1 := activate(t, "zone-0", cfg)
+		cfg = testConfig(t, "n2", n1.GossipAddr())
+		cfg.TLSFiles = tlsFiles(t)
+		ca.filesFor("n2", net.IPv4(10, 9, 8, 7), cfg.TLSFiles)
+		n2, err := openNode(t, cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(100 * time.Millisecond) // there is no event for it
-	}
+		defer n2.Close()
+		go n2.Activate(t.Context(), "zone-0") // until n2 is closed
+		for {
+			s, err := n1.Status(t.Context())
+			if p, ok := problemOf(s, "node_joining"); ok && p.Thing == "n2" && strings.Contains(p.Reason, "certificate") {
+				return
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(100 * time.Millisecond) // there is no event for it
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 
 // Every node sends many commands at once, and creates the group if it is the first.
 func TestManyCommandsWithOneCall(t *testing.T) {
+	t.Parallel()
 	odd := errors.New("odd")
 	totals := group.Define("total", func() *int { return new(int) }).OnDemand(group.OnDemand{}).Errors(odd)
 	add := group.Command(totals, "add", func(sum *int, n int) (int, error) {

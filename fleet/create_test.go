@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ports"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 func freeAddrs(t *testing.T, count int) []string {
@@ -69,7 +70,7 @@ func foundTogether(t *testing.T, count, size int) []*fleet.Node {
 func TestHazard39_FreshNodesWithOneListFoundOneFleet(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	rounds := 10
+	rounds := tuning.Runs(5, 10)
 	if testing.Short() {
 		rounds = 3
 	}
@@ -181,7 +182,7 @@ func TestAFounderThatLostItsDataJoinsItsFleet(t *testing.T) {
 				if list == nil && i > 0 {
 					join = addrs[:1]
 				}
-				n, err := fleet.Open(ctx, listed(t, fmt.Sprintf("n%d", i+1), addr, join))
+				n, err := openNode(t, listed(t, fmt.Sprintf("n%d", i+1), addr, join))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -206,7 +207,7 @@ func TestAFounderThatLostItsDataJoinsItsFleet(t *testing.T) {
 			if err := nodes[0].Close(); err != nil {
 				t.Fatal(err)
 			}
-			again, err := fleet.Open(ctx, listed(t, "n1", addrs[0], list)) // in another folder
+			again, err := openNode(t, listed(t, "n1", addrs[0], list)) // in another folder
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -29,7 +29,12 @@ func TestADamagedMemberIsReplaced(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	for _, count := range []int{4, 3} {
-		t.Run(fmt.Sprint(count, " nodes"), func(t *testing.T) { damageOneOf(t, count) })
+		t.Run(fmt.Sprint(count, " nodes"), func(t *testing.T) {
+			t.Parallel()
+			skipWaits(t, func(t *testing.T) {
+				damageOneOf(t, count)
+			})
+		})
 	}
 }
 

@@ -70,29 +70,31 @@ func TestACommandThatReadsTheClockIsFound(t *testing.T) {
 func TestAMemberThatDiffersIsReplaced(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	var calls atomic.Int64
-	watches := group.Define("watch", func() *watch { return new(watch) })
-	wind := group.Command0(watches, "wind", func(w *watch) (group.None, error) {
-		if calls.Add(1) == 2 {
-			w.At = time.Unix(1, 0)
+	skipWaits(t, func(t *testing.T) {
+		var calls atomic.Int64
+		watches := group.Define("watch", func() *watch { return new(watch) })
+		wind := group.Command0(watches, "wind", func(w *watch) (group.None, error) {
+			if calls.Add(1) == 2 {
+				w.At = time.Unix(1, 0)
+			}
+			return group.None{}, nil
+		})
+		f := fleettest.Start(t, 4, watches)
+		if err := f.Node(0).AddConsensusGroup(t.Context(), "g", 3, watches); err != nil {
+			t.Fatal(err)
 		}
-		return group.None{}, nil
-	})
-	f := fleettest.Start(t, 4, watches)
-	if err := f.Node(0).AddConsensusGroup(t.Context(), "g", 3, watches); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := wind.Call(t.Context(), f.Node(0), "g"); err != nil {
-		t.Fatal(err)
-	}
-	p := awaitProblem(t, f.Node(0), "member_failed")
-	if p.Thing != "g" || !strings.Contains(p.Reason, "its state differs") || !strings.Contains(p.Remedy, "grouptest") {
-		t.Errorf("%+v", p)
-	}
-	awaitStatus(t.Context(), t, f.Node(0), "another member in its place", func(s view.GroupStatus) bool {
-		added := slices.ContainsFunc(s.Members, func(m view.Member) bool { return m.MemberID > 3 })
-		return added && len(s.Members) == 3 && !slices.ContainsFunc(s.Members, func(m view.Member) bool {
-			return m.Failed != "" || m.Unresponsive || m.Role == "learner"
+		if _, err := wind.Call(t.Context(), f.Node(0), "g"); err != nil {
+			t.Fatal(err)
+		}
+		p := awaitProblem(t, f.Node(0), "member_failed")
+		if p.Thing != "g" || !strings.Contains(p.Reason, "its state differs") || !strings.Contains(p.Remedy, "grouptest") {
+			t.Errorf("%+v", p)
+		}
+		awaitStatus(t.Context(), t, f.Node(0), "another member in its place", func(s view.GroupStatus) bool {
+			added := slices.ContainsFunc(s.Members, func(m view.Member) bool { return m.MemberID > 3 })
+			return added && len(s.Members) == 3 && !slices.ContainsFunc(s.Members, func(m view.Member) bool {
+				return m.Failed != "" || m.Unresponsive || m.Role == "learner"
+			})
 		})
 	})
 }

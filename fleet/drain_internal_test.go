@@ -12,6 +12,7 @@ import (
 
 // A node whose copy of the catalog still lists another as drained, although that was taken back, drains it when asked to.
 func TestADrainThroughAnOldCopyIsNotSkipped(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	nodes := activateSome(t, 3)
@@ -50,6 +51,7 @@ func TestADrainThroughAnOldCopyIsNotSkipped(t *testing.T) {
 // A node that drains says that the catalog needs its vote while it still has members too: a shutdown whose moves are slow
 // must not end for that.
 func TestADrainingNodeWithMembersTellsThatItsVoteIsNeeded(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	type nothing struct{}

@@ -32,64 +32,66 @@ func eventsOf(t *testing.T, nodes []*fleet.Node, kind string) []view.Event {
 // both happen.
 func TestATransferThatIsHeldIsNotToldAsAStep(t *testing.T) {
 	t.Parallel()
-	nodes := startFleet(t, 3, 3)
-	if err := nodes[0].AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {
-		t.Fatal(err)
-	}
-	mustAdd(t, nodes[0], "g", 1, 1)
-	status := func() view.GroupStatus {
-		s, err := nodes[0].GroupStatus(t.Context(), "g")
-		if err != nil {
+	skipWaits(t, func(t *testing.T) {
+		nodes := startFleet(t, 3, 3)
+		if err := nodes[0].AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {
 			t.Fatal(err)
 		}
-		return s
-	}
-	named := func(name string) *fleet.Node {
-		for _, n := range nodes {
-			if n.Name() == name {
-				return n
+		mustAdd(t, nodes[0], "g", 1, 1)
+		status := func() view.GroupStatus {
+			s, err := nodes[0].GroupStatus(t.Context(), "g")
+			if err != nil {
+				t.Fatal(err)
 			}
+			return s
 		}
-		t.Fatalf("no node %q", name)
-		return nil
-	}
-	preferred := func() (steps int) {
-		for _, e := range eventsOf(t, nodes, "move_step") {
-			if e.Group == "g" && strings.Contains(e.Detail, "preferred leader") {
-				steps++
-				if strings.Count(e.Detail, "node "+status().Preferred+":") != 1 {
-					t.Errorf("a step names no node: %s", e.Detail)
+		named := func(name string) *fleet.Node {
+			for _, n := range nodes {
+				if n.Name() == name {
+					return n
 				}
 			}
+			t.Fatalf("no node %q", name)
+			return nil
 		}
-		return steps
-	}
-	eventually(t, "the preferred leader to lead", func() bool { s := status(); return s.Leader == s.Preferred })
-	before := preferred()
-	if err := nodes[0].Pause(t.Context(), "ana", ""); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range nodes {
-		eventually(t, "the pause to be known", func() bool { return balance(t, n).State == view.BalancePaused })
-	}
-	named(status().Preferred).TransferAll()
-	eventually(t, "another leader, whose next step is told as one that waits", func() bool {
-		s := status()
-		if s.Leader == "" || s.Leader == s.Preferred {
-			return false
+		preferred := func() (steps int) {
+			for _, e := range eventsOf(t, nodes, "move_step") {
+				if e.Group == "g" && strings.Contains(e.Detail, "preferred leader") {
+					steps++
+					if strings.Count(e.Detail, "node "+status().Preferred+":") != 1 {
+						t.Errorf("a step names no node: %s", e.Detail)
+					}
+				}
+			}
+			return steps
 		}
-		named(s.Leader).Advance(t.Context(), "g")
-		step, err := named(s.Leader).StepOf(t.Context(), "g")
-		return err == nil && strings.HasPrefix(step, "wait until the planner starts this: ")
+		eventually(t, "the preferred leader to lead", func() bool { s := status(); return s.Leader == s.Preferred })
+		before := preferred()
+		if err := nodes[0].Pause(t.Context(), "ana", ""); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range nodes {
+			eventually(t, "the pause to be known", func() bool { return balance(t, n).State == view.BalancePaused })
+		}
+		named(status().Preferred).TransferAll()
+		eventually(t, "another leader, whose next step is told as one that waits", func() bool {
+			s := status()
+			if s.Leader == "" || s.Leader == s.Preferred {
+				return false
+			}
+			named(s.Leader).Advance(t.Context(), "g")
+			step, err := named(s.Leader).StepOf(t.Context(), "g")
+			return err == nil && strings.HasPrefix(step, "wait until the planner starts this: ")
+		})
+		if told := preferred() - before; told != 0 {
+			t.Errorf("%d events tell of a transfer while moves are paused", told)
+		}
+		if err := nodes[0].Resume(t.Context(), "ana"); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the preferred leader to lead", func() bool { s := status(); return s.Leader == s.Preferred })
+		eventually(t, "an event that tells of the transfer", func() bool { return preferred() != before })
 	})
-	if told := preferred() - before; told != 0 {
-		t.Errorf("%d events tell of a transfer while moves are paused", told)
-	}
-	if err := nodes[0].Resume(t.Context(), "ana"); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the preferred leader to lead", func() bool { s := status(); return s.Leader == s.Preferred })
-	eventually(t, "an event that tells of the transfer", func() bool { return preferred() != before })
 }
 
 // A node that stops hands its leaderships over. The others must not give them back while it closes, even to the preferred leader.

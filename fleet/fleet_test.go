@@ -36,7 +36,7 @@ func activate(t *testing.T, zone string, cfg fleet.Config) *fleet.Node {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // a busy machine may delay it; after a hang, the error says what is missing
 	defer cancel()
-	n, err := fleet.Activate(ctx, zone, cfg)
+	n, err := openNode(t, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,6 +45,9 @@ func activate(t *testing.T, zone string, cfg fleet.Config) *fleet.Node {
 			t.Error(err)
 		}
 	})
+	if err := n.Activate(ctx, zone); err != nil {
+		t.Fatal(err)
+	}
 	return n
 }
 

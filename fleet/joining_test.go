@@ -22,7 +22,7 @@ import (
 // open starts a node and activates it in the background, until the test ends.
 func open(t *testing.T, cfg fleet.Config, zone string) *fleet.Node {
 	t.Helper()
-	n, err := fleet.Open(t.Context(), cfg)
+	n, err := openNode(t, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,6 +61,7 @@ func problemOf(s view.Status, kind string) (view.Problem, bool) {
 }
 
 func TestANodeThatHasNotJoinedTellsWhatItLooksFor(t *testing.T) {
+	t.Parallel()
 	list := append(freeAddrs(t, 2), "127.0.0.1:1", "127.0.0.1:2", "nowhere.invalid:7946")
 	n := open(t, listed(t, "n1", list[0], list), "zone-0")
 	open(t, listed(t, "n2", list[1], list), "zone-1")
@@ -103,6 +104,7 @@ func TestANodeThatHasNotJoinedTellsWhatItLooksFor(t *testing.T) {
 }
 
 func TestANodeThatWasNotActivatedSaysSo(t *testing.T) {
+	t.Parallel()
 	s, err := open(t, testConfig(t, "n1"), "").Status(t.Context())
 	if err != nil || s.Joining == nil || s.Joining.State != view.JoiningNotActivated {
 		t.Fatalf("%+v, %v", s, err)
@@ -114,6 +116,7 @@ func TestANodeThatWasNotActivatedSaysSo(t *testing.T) {
 
 // A fleet refuses a node that belongs to another fleet, and both report why.
 func TestANodeOfAnotherFleetIsAProblemWithBothFleets(t *testing.T) {
+	t.Parallel()
 	cfg := testConfig(t, "stray")
 	stray, err := fleet.Activate(t.Context(), "zone-0", cfg)
 	if err != nil {
@@ -143,6 +146,7 @@ func TestANodeOfAnotherFleetIsAProblemWithBothFleets(t *testing.T) {
 }
 
 func TestWhatIsNotThereIsAnsweredWithWhatIs(t *testing.T) {
+	t.Parallel()
 	n := startFleet(t, 1, 1)[0]
 	c := clientOf(t, n)
 	if err := c.AddGroup(t.Context(), "g", "conter", 1, false); admin.KindOf(err) != admin.KindNotFound || !strings.Contains(err.Error(), "only these: counter") {

@@ -17,7 +17,7 @@ import (
 // eventually polls for a state for which there is no event.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(30 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	for !ok() {
 		if time.Now().After(deadline) {
 			t.Fatalf("never: %s", what)
@@ -49,49 +49,53 @@ func membersOf(t *testing.T, n *fleet.Node, node string) int {
 
 func TestNodeThatJoinsGetsMembers(t *testing.T) {
 	t.Parallel()
-	nodes := startFleet(t, 3, 3)
-	for i := range 12 {
-		name := fmt.Sprintf("g%d", i)
-		if err := nodes[0].AddConsensusGroup(t.Context(), name, 3, counterType); err != nil {
-			t.Fatal(err)
+	skipWaits(t, func(t *testing.T) {
+		nodes := startFleet(t, 3, 3)
+		for i := range 12 {
+			name := fmt.Sprintf("g%d", i)
+			if err := nodes[0].AddConsensusGroup(t.Context(), name, 3, counterType); err != nil {
+				t.Fatal(err)
+			}
+			mustAdd(t, nodes[0], name, 1, 1)
 		}
-		mustAdd(t, nodes[0], name, 1, 1)
-	}
-	late := activate(t, "zone-0", testConfig(t, "n4", nodes[0].GossipAddr()))
-	eventually(t, "the new node has members and no move is left", func() bool {
-		s, err := late.Status(t.Context())
-		return err == nil && membersOf(t, late, "n4") >= 4 && s.MovesInFlight == 0
+		late := activate(t, "zone-0", testConfig(t, "n4", nodes[0].GossipAddr()))
+		eventually(t, "the new node has members and no move is left", func() bool {
+			s, err := late.Status(t.Context())
+			return err == nil && membersOf(t, late, "n4") >= 4 && s.MovesInFlight == 0
+		})
+		for i := range 12 {
+			mustAdd(t, late, fmt.Sprintf("g%d", i), 1, 2)
+		}
 	})
-	for i := range 12 {
-		mustAdd(t, late, fmt.Sprintf("g%d", i), 1, 2)
-	}
 }
 
 func TestDrainedNodeEndsWithNothing(t *testing.T) {
 	integration.Only(t)
-	nodes := startFleet(t, 4, 2)
-	for i := range 8 {
-		name := fmt.Sprintf("g%d", i)
-		if err := nodes[0].AddConsensusGroup(t.Context(), name, 3, counterType); err != nil {
+	t.Parallel()
+	skipWaits(t, func(t *testing.T) {
+		nodes := startFleet(t, 4, 2)
+		for i := range 8 {
+			name := fmt.Sprintf("g%d", i)
+			if err := nodes[0].AddConsensusGroup(t.Context(), name, 3, counterType); err != nil {
+				t.Fatal(err)
+			}
+			mustAdd(t, nodes[1], name, 1, 1)
+		}
+		var last view.DrainProgress
+		ctx := withTime(t)
+		if err := nodes[3].Deactivate(ctx, func(p view.DrainProgress) { last = p }); err != nil {
 			t.Fatal(err)
 		}
-		mustAdd(t, nodes[1], name, 1, 1)
-	}
-	var last view.DrainProgress
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	if err := nodes[3].Deactivate(ctx, func(p view.DrainProgress) { last = p }); err != nil {
-		t.Fatal(err)
-	}
-	if !last.Done || membersOf(t, nodes[0], "n4") != 0 {
-		t.Fatalf("progress ended with %+v, the node has %d members", last, membersOf(t, nodes[0], "n4"))
-	}
-	for i := range 8 {
-		mustAdd(t, nodes[3], fmt.Sprintf("g%d", i), 1, 2)
-	}
-	if err := nodes[3].Activate(ctx, "zone-1"); err != nil {
-		t.Fatalf("activate again: %v", err)
-	}
+		if !last.Done || membersOf(t, nodes[0], "n4") != 0 {
+			t.Fatalf("progress ended with %+v, the node has %d members", last, membersOf(t, nodes[0], "n4"))
+		}
+		for i := range 8 {
+			mustAdd(t, nodes[3], fmt.Sprintf("g%d", i), 1, 2)
+		}
+		if err := nodes[3].Activate(ctx, "zone-1"); err != nil {
+			t.Fatalf("activate again: %v", err)
+		}
+	})
 }
 
 func TestDrainOfTheCatalogsLeader(t *testing.T) {
@@ -116,31 +120,33 @@ func TestDrainOfTheCatalogsLeader(t *testing.T) {
 func TestShutdownLeavesWhatNobodyCanTake(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	var nodes []*fleet.Node
-	var last fleet.Config
-	for _, name := range []string{"n1", "n2", "n3"} {
-		last = testConfig(t, name)
-		if len(nodes) > 0 {
-			last.Join = []string{nodes[0].GossipAddr()}
+	skipWaits(t, func(t *testing.T) {
+		var nodes []*fleet.Node
+		var last fleet.Config
+		for _, name := range []string{"n1", "n2", "n3"} {
+			last = testConfig(t, name)
+			if len(nodes) > 0 {
+				last.Join = []string{nodes[0].GossipAddr()}
+			}
+			nodes = append(nodes, activate(t, "z", last))
 		}
-		nodes = append(nodes, activate(t, "z", last))
-	}
-	eventually(t, "a group has a member on each node", func() bool {
-		s, err := nodes[0].GroupStatus(t.Context(), "g")
-		if errors.Is(err, fleet.ErrNoGroup) {
-			err = nodes[0].AddConsensusGroup(t.Context(), "g", 3, counterType)
+		eventually(t, "a group has a member on each node", func() bool {
+			s, err := nodes[0].GroupStatus(t.Context(), "g")
+			if errors.Is(err, fleet.ErrNoGroup) {
+				err = nodes[0].AddConsensusGroup(t.Context(), "g", 3, counterType)
+			}
+			return err == nil && len(s.Members) == 3
+		})
+		mustAdd(t, nodes[0], "g", 1, 1)
+		for i, n := range []*fleet.Node{nodes[2], nodes[1], nodes[0]} {
+			if err := n.Shutdown(context.Background(), nil); err != nil { // it would wait forever
+				t.Errorf("shutdown %d: %v", i+1, err)
+			}
+			if i == 0 {
+				mustAdd(t, nodes[0], "g", 1, 2)
+			}
 		}
-		return err == nil && len(s.Members) == 3
 	})
-	mustAdd(t, nodes[0], "g", 1, 1)
-	for i, n := range []*fleet.Node{nodes[2], nodes[1], nodes[0]} {
-		if err := n.Shutdown(context.Background(), nil); err != nil { // it would wait forever
-			t.Errorf("shutdown %d: %v", i+1, err)
-		}
-		if i == 0 {
-			mustAdd(t, nodes[0], "g", 1, 2)
-		}
-	}
 }
 
 func TestRemovedNameIsAnotherGroup(t *testing.T) {
@@ -172,6 +178,7 @@ func TestRemovedNameIsAnotherGroup(t *testing.T) {
 }
 
 func TestKeptGroupIsRestored(t *testing.T) {
+	t.Parallel()
 	n := startFleet(t, 1, 1)[0]
 	if err := n.AddConsensusGroup(t.Context(), "g", 1, counterType); err != nil {
 		t.Fatal(err)
@@ -252,53 +259,56 @@ func TestClientOnlyNode(t *testing.T) {
 func TestRecoverAfterTheQuorumIsLost(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	nodes := startFleet(t, 5, 1)
-	if err := nodes[0].AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {
-		t.Fatal(err)
-	}
-	mustAdd(t, nodes[0], "g", 4, 4)
-	if err := nodes[0].Recover(t.Context(), "g", "g"); !errors.Is(err, fleet.ErrRefused) {
-		t.Fatalf("recovering a group that serves: %v", err)
-	}
-	s, err := nodes[0].GroupStatus(t.Context(), "g")
-	if err != nil {
-		t.Fatal(err)
-	}
-	gone := map[string]bool{s.Members[0].Node: true, s.Members[1].Node: true}
-	var left []*fleet.Node
-	for _, n := range nodes {
-		if gone[n.Name()] {
-			if err := n.Close(); err != nil {
-				t.Fatal(err)
-			}
-		} else {
-			left = append(left, n)
+	skipWaits(t, func(t *testing.T) {
+		nodes := startFleet(t, 5, 1)
+		if err := nodes[0].AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {
+			t.Fatal(err)
 		}
-	}
-	eventually(t, "the loss of the quorum is reported", func() bool {
-		s, err := left[0].Status(t.Context())
+		mustAdd(t, nodes[0], "g", 4, 4)
+		if err := nodes[0].Recover(t.Context(), "g", "g"); !errors.Is(err, fleet.ErrRefused) {
+			t.Fatalf("recovering a group that serves: %v", err)
+		}
+		s, err := nodes[0].GroupStatus(t.Context(), "g")
 		if err != nil {
-			return false
+			t.Fatal(err)
 		}
-		for _, p := range s.Problems {
-			if p.Kind == "no_quorum" && p.Thing == "g" {
-				return true
+		gone := map[string]bool{s.Members[0].Node: true, s.Members[1].Node: true}
+		var left []*fleet.Node
+		for _, n := range nodes {
+			if gone[n.Name()] {
+				if err := n.Close(); err != nil {
+					t.Fatal(err)
+				}
+			} else {
+				left = append(left, n)
 			}
 		}
-		return false
+		eventually(t, "the loss of the quorum is reported", func() bool {
+			s, err := left[0].Status(t.Context())
+			if err != nil {
+				return false
+			}
+			for _, p := range s.Problems {
+				if p.Kind == "no_quorum" && p.Thing == "g" {
+					return true
+				}
+			}
+			return false
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		if err := left[0].Recover(ctx, "g", "no"); !errors.Is(err, fleet.ErrRefused) {
+			t.Fatalf("recovering without the name: %v", err)
+		}
+		if err := left[0].Recover(ctx, "g", "g"); err != nil {
+			t.Fatal(err)
+		}
+		mustAdd(t, left[1], "g", 1, 5)
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	if err := left[0].Recover(ctx, "g", "no"); !errors.Is(err, fleet.ErrRefused) {
-		t.Fatalf("recovering without the name: %v", err)
-	}
-	if err := left[0].Recover(ctx, "g", "g"); err != nil {
-		t.Fatal(err)
-	}
-	mustAdd(t, left[1], "g", 1, 5)
 }
 
 func TestRestartKeepsEverything(t *testing.T) {
+	t.Parallel()
 	cfg := testConfig(t, "n1")
 	for round := int64(1); round <= 3; round++ {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

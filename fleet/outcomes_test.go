@@ -208,19 +208,21 @@ func TestAnArchiveLacksNoPartOfATransaction(t *testing.T) {
 func TestAnInterruptedBackupKeepsNoGroupForLong(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	j, ctx := newJars(group.DefineObject[jar], "jar", 3), patiently(t)
-	n := fleettest.Start(t, 3, j).Node(0)
-	n.HearOfBackup()
-	if err := group.Transact(ctx, n, j.add.On("a", 1), j.close.On("a")); err != nil {
-		t.Fatal(err)
-	}
-	for lingered := false; ; time.Sleep(50 * time.Millisecond) {
-		g, found := n.GroupRecord("a")
-		if lingered = lingered || found && g.Lingers(); lingered && !found {
-			return
+	skipWaits(t, func(t *testing.T) {
+		j, ctx := newJars(group.DefineObject[jar], "jar", 3), patiently(t)
+		n := fleettest.Start(t, 3, j).Node(0)
+		n.HearOfBackup()
+		if err := group.Transact(ctx, n, j.add.On("a", 1), j.close.On("a")); err != nil {
+			t.Fatal(err)
 		}
-		if ctx.Err() != nil {
-			t.Fatalf("it has lingered: %t; it is still there: %t", lingered, found)
+		for lingered := false; ; time.Sleep(50 * time.Millisecond) {
+			g, found := n.GroupRecord("a")
+			if lingered = lingered || found && g.Lingers(); lingered && !found {
+				return
+			}
+			if ctx.Err() != nil {
+				t.Fatalf("it has lingered: %t; it is still there: %t", lingered, found)
+			}
 		}
-	}
+	})
 }

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -15,8 +14,7 @@ import (
 // it finds the others by the addresses in its data folder.
 func TestANodeWithoutACatalogRemembersTheOthers(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
+	ctx := unhurried(t)
 	nodes := activateSome(t, 3)
 	cfg := inMemory(nodes[:1])
 	cfg.InMemory, cfg.DataDir = false, t.TempDir()

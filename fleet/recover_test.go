@@ -107,39 +107,43 @@ func recovers(t *testing.T, n *fleet.Node) {
 func TestRecoverTakesAMemberThatIsNotReportedYetAndNotOneThatLeft(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	m := movedUnreported(t)
-	m.end(t, m.stay[:]...)
-	n := m.nodes[m.comes]
-	old, _ := n.GroupRecord("g")
-	if _, _, err := m.nodes[m.leaves].StatusOfMember(t.Context(), old.ID); err != nil {
-		t.Fatalf("the member that left must be there to be taken by mistake: %v", err)
-	}
-	recovers(t, n)
-	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
-	defer cancel()
-	if v, err := add.Call(ctx, n, "g", 0); err != nil || v != 104 {
-		t.Errorf("104 was acknowledged and node %s has it; after the recovery the value is %d, %v", n.Name(), v, err)
-	}
+	skipWaits(t, func(t *testing.T) {
+		m := movedUnreported(t)
+		m.end(t, m.stay[:]...)
+		n := m.nodes[m.comes]
+		old, _ := n.GroupRecord("g")
+		if _, _, err := m.nodes[m.leaves].StatusOfMember(t.Context(), old.ID); err != nil {
+			t.Fatalf("the member that left must be there to be taken by mistake: %v", err)
+		}
+		recovers(t, n)
+		ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+		defer cancel()
+		if v, err := add.Call(ctx, n, "g", 0); err != nil || v != 104 {
+			t.Errorf("104 was acknowledged and node %s has it; after the recovery the value is %d, %v", n.Name(), v, err)
+		}
+	})
 }
 
 func TestRecoverIsRefusedWhileAMajorityOfTheTrueVotersIsThere(t *testing.T) {
 	t.Parallel()
-	m := movedUnreported(t)
-	m.end(t, m.stay[0], m.leaves) // two of the three that were reported; one of the three that vote
-	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
-	defer cancel()
-	n := m.nodes[m.comes]
-	if v, err := add.Call(ctx, n, "g", 1); err != nil || v != 105 {
-		t.Fatalf("the group does not serve: %d, %v", v, err)
-	}
-	for _, id := range []ident.NodeID{m.stay[1], m.comes} {
-		if err := m.nodes[id].Recover(ctx, "g", "g"); !errors.Is(err, fleet.ErrRefused) {
-			t.Errorf("a group that serves is recovered: %v", err)
+	skipWaits(t, func(t *testing.T) {
+		m := movedUnreported(t)
+		m.end(t, m.stay[0], m.leaves) // two of the three that were reported; one of the three that vote
+		ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+		defer cancel()
+		n := m.nodes[m.comes]
+		if v, err := add.Call(ctx, n, "g", 1); err != nil || v != 105 {
+			t.Fatalf("the group does not serve: %d, %v", v, err)
 		}
-	}
-	if v, err := add.Call(ctx, n, "g", 1); err != nil || v != 106 {
-		t.Errorf("after the refusal: %d, %v", v, err)
-	}
+		for _, id := range []ident.NodeID{m.stay[1], m.comes} {
+			if err := m.nodes[id].Recover(ctx, "g", "g"); !errors.Is(err, fleet.ErrRefused) {
+				t.Errorf("a group that serves is recovered: %v", err)
+			}
+		}
+		if v, err := add.Call(ctx, n, "g", 1); err != nil || v != 106 {
+			t.Errorf("after the refusal: %d, %v", v, err)
+		}
+	})
 }
 
 // heap is a state of any size.
@@ -233,32 +237,36 @@ func refusedFor(t *testing.T, n *fleet.Node, why string) {
 func TestRecoverThatFailsAtItsLastStepStopsNothing(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	left, other, gone := quorumLost(t, 10, nil)
-	eventually(t, "recovery fails at its last step", func() bool {
-		err := other.RecoverBadly(t.Context(), "g")
-		if err == nil {
-			t.Fatal("it did not fail")
+	skipWaits(t, func(t *testing.T) {
+		left, other, gone := quorumLost(t, 10, nil)
+		eventually(t, "recovery fails at its last step", func() bool {
+			err := other.RecoverBadly(t.Context(), "g")
+			if err == nil {
+				t.Fatal("it did not fail")
+			}
+			return errors.Is(err, group.ErrInvalidArgument)
+		})
+		activate(t, "zone-0", gone)
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		if v, err := grow.Call(ctx, left, "g", 1); err != nil || v != 11 {
+			t.Errorf("the missing node is back: %d, %v", v, err)
 		}
-		return errors.Is(err, group.ErrInvalidArgument)
 	})
-	activate(t, "zone-0", gone)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	if v, err := grow.Call(ctx, left, "g", 1); err != nil || v != 11 {
-		t.Errorf("the missing node is back: %d, %v", v, err)
-	}
 }
 
 // The group still exists, so a second call of Recover finds it and completes the recovery.
 func TestRecoverThatIsKilledHalfWayIsRepeated(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	left, other, _ := quorumLost(t, 10, nil)
-	eventually(t, "the survivor is fenced", func() bool { return other.RecoverHalfWay(t.Context(), "g") == nil })
-	recovers(t, left) // while the member is still fenced
-	if v, err := grow.Call(t.Context(), left, "g", 1); err != nil || v != 11 {
-		t.Errorf("after the second try: %d, %v", v, err)
-	}
+	skipWaits(t, func(t *testing.T) {
+		left, other, _ := quorumLost(t, 10, nil)
+		eventually(t, "the survivor is fenced", func() bool { return other.RecoverHalfWay(t.Context(), "g") == nil })
+		recovers(t, left) // while the member is still fenced
+		if v, err := grow.Call(t.Context(), left, "g", 1); err != nil || v != 11 {
+			t.Errorf("after the second try: %d, %v", v, err)
+		}
+	})
 }
 
 // The command that replaces the group may commit long after Recover has returned, for example if the catalog had no
@@ -266,26 +274,28 @@ func TestRecoverThatIsKilledHalfWayIsRepeated(t *testing.T) {
 func TestRecoverThatCommitsLateReplacesNothing(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	left, other, gone := quorumLost(t, 10, nil)
-	eventually(t, "the survivor is fenced", func() bool { return other.RecoverHalfWay(t.Context(), "g") == nil })
-	var g *catalog.Group
-	eventually(t, "it is recorded", func() bool { g, _ = other.GroupRecord("g"); return g.Phase == catalog.Recovering })
-	// The recovery is canceled, and the missing node returns.
-	if err := other.ProposeToCatalog(t.Context(), &catalog.SetPhase{Name: "g", IfPhaseEpoch: g.PhaseEpoch}); err != nil {
-		t.Fatal(err)
-	}
-	activate(t, "zone-0", gone)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	if v, err := grow.Call(ctx, left, "g", 1); err != nil || v != 11 {
-		t.Fatalf("the missing node is back: %d, %v", v, err)
-	}
-	if err := other.ReplaceLate(ctx, g); !errors.Is(err, fleet.ErrRefused) {
-		t.Errorf("the late command: %v", err)
-	}
-	if v, err := grow.Call(ctx, left, "g", 1); err != nil || v != 12 {
-		t.Errorf("after the late command: %d, %v", v, err)
-	}
+	skipWaits(t, func(t *testing.T) {
+		left, other, gone := quorumLost(t, 10, nil)
+		eventually(t, "the survivor is fenced", func() bool { return other.RecoverHalfWay(t.Context(), "g") == nil })
+		var g *catalog.Group
+		eventually(t, "it is recorded", func() bool { g, _ = other.GroupRecord("g"); return g.Phase == catalog.Recovering })
+		// The recovery is canceled, and the missing node returns.
+		if err := other.ProposeToCatalog(t.Context(), &catalog.SetPhase{Name: "g", IfPhaseEpoch: g.PhaseEpoch}); err != nil {
+			t.Fatal(err)
+		}
+		activate(t, "zone-0", gone)
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		if v, err := grow.Call(ctx, left, "g", 1); err != nil || v != 11 {
+			t.Fatalf("the missing node is back: %d, %v", v, err)
+		}
+		if err := other.ReplaceLate(ctx, g); !errors.Is(err, fleet.ErrRefused) {
+			t.Errorf("the late command: %v", err)
+		}
+		if v, err := grow.Call(ctx, left, "g", 1); err != nil || v != 12 {
+			t.Errorf("after the late command: %d, %v", v, err)
+		}
+	})
 }
 
 // A state may be larger than any message between nodes.
@@ -322,77 +332,83 @@ func TestALargeStateIsKeptAndRestored(t *testing.T) {
 func TestAnArchiveIsRestoredFromOneMember(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	keep := func(n *fleet.Node) {
-		if err := n.RemoveConsensusGroup(t.Context(), "g", fleet.Keep()); err != nil {
+	skipWaits(t, func(t *testing.T) {
+		keep := func(n *fleet.Node) {
+			if err := n.RemoveConsensusGroup(t.Context(), "g", fleet.Keep()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		left, other, _ := quorumLostAfter(t, 10, nil, keep)
+		eventually(t, "the status says what to do", func() bool {
+			s, err := left.Status(t.Context())
+			return err == nil && slices.ContainsFunc(s.Problems, func(p view.Problem) bool {
+				return p.Kind == "archive_at_risk" && p.Command == "fleetctl group add --restore g" && strings.HasPrefix(p.Reason, "2 of the 3 nodes")
+			})
+		})
+		if err := left.AddConsensusGroup(t.Context(), "g", 1, heapType, fleet.Restore()); err != nil {
 			t.Fatal(err)
 		}
-	}
-	left, other, _ := quorumLostAfter(t, 10, nil, keep)
-	eventually(t, "the status says what to do", func() bool {
-		s, err := left.Status(t.Context())
-		return err == nil && slices.ContainsFunc(s.Problems, func(p view.Problem) bool {
-			return p.Kind == "archive_at_risk" && p.Command == "fleetctl group add --restore g" && strings.HasPrefix(p.Reason, "2 of the 3 nodes")
-		})
+		if v, err := grow.Call(t.Context(), other, "g", 1); err != nil || v != 11 {
+			t.Errorf("%d, %v", v, err)
+		}
 	})
-	if err := left.AddConsensusGroup(t.Context(), "g", 1, heapType, fleet.Restore()); err != nil {
-		t.Fatal(err)
-	}
-	if v, err := grow.Call(t.Context(), other, "g", 1); err != nil || v != 11 {
-		t.Errorf("%d, %v", v, err)
-	}
 }
 
 func TestRecoverLeavesWhatWasKeptUnderTheName(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
-	var kept []view.Archive
-	left, other, _ := quorumLost(t, 10, func(n *fleet.Node) {
-		if err := n.AddConsensusGroup(t.Context(), "g", 1, heapType); err != nil {
-			t.Fatal(err)
+	skipWaits(t, func(t *testing.T) {
+		var kept []view.Archive
+		left, other, _ := quorumLost(t, 10, func(n *fleet.Node) {
+			if err := n.AddConsensusGroup(t.Context(), "g", 1, heapType); err != nil {
+				t.Fatal(err)
+			}
+			if err := n.RemoveConsensusGroup(t.Context(), "g", fleet.Keep()); err != nil {
+				t.Fatal(err)
+			}
+			var err error
+			if kept, err = n.Archives(t.Context()); err != nil || len(kept) != 1 {
+				t.Fatal(kept, err)
+			}
+		})
+		recovers(t, left)
+		if v, err := grow.Call(t.Context(), other, "g", 1); err != nil || v != 11 {
+			t.Errorf("%d, %v", v, err)
 		}
-		if err := n.RemoveConsensusGroup(t.Context(), "g", fleet.Keep()); err != nil {
-			t.Fatal(err)
-		}
-		var err error
-		if kept, err = n.Archives(t.Context()); err != nil || len(kept) != 1 {
-			t.Fatal(kept, err)
+		if now, err := left.Archives(t.Context()); err != nil || !slices.Equal(now, kept) {
+			t.Errorf("the archive was %+v and is %+v, %v", kept, now, err)
 		}
 	})
-	recovers(t, left)
-	if v, err := grow.Call(t.Context(), other, "g", 1); err != nil || v != 11 {
-		t.Errorf("%d, %v", v, err)
-	}
-	if now, err := left.Archives(t.Context()); err != nil || !slices.Equal(now, kept) {
-		t.Errorf("the archive was %+v and is %+v, %v", kept, now, err)
-	}
 }
 
 func TestRecoveryCanBeTracedAndRepeated(t *testing.T) {
 	t.Parallel()
-	left, other, _ := quorumLost(t, 10, nil)
-	recovers(t, other)
-	var told string
-	events, err := other.Events(t.Context(), 0, false)
-	for _, e := range events {
-		if e.Kind == "group_recovered" && e.Group == "g" {
-			told = e.Detail
+	skipWaits(t, func(t *testing.T) {
+		left, other, _ := quorumLost(t, 10, nil)
+		recovers(t, other)
+		var told string
+		events, err := other.Events(t.Context(), 0, false)
+		for _, e := range events {
+			if e.Kind == "group_recovered" && e.Group == "g" {
+				told = e.Detail
+			}
 		}
-	}
-	for _, part := range []string{"by an operator through node " + other.Name(), "from the member on node " + left.Name(), "not reached: n", " at index "} {
-		if err != nil || !strings.Contains(told, part) {
-			t.Errorf("the event says %q, not %q; %v", told, part, err)
+		for _, part := range []string{"by an operator through node " + other.Name(), "from the member on node " + left.Name(), "not reached: n", " at index "} {
+			if err != nil || !strings.Contains(told, part) {
+				t.Errorf("the event says %q, not %q; %v", told, part, err)
+			}
 		}
-	}
-	// On every node, and when the one that did it is gone.
-	eventually(t, "the group says so of itself", func() bool {
-		x, err := left.Explain(t.Context(), "g")
-		return err == nil && x.Reason == told && !x.Since.IsZero()
+		// On every node, and when the one that did it is gone.
+		eventually(t, "the group says so of itself", func() bool {
+			x, err := left.Explain(t.Context(), "g")
+			return err == nil && x.Reason == told && !x.Since.IsZero()
+		})
+		if s, err := left.GroupStatus(t.Context(), "g"); err != nil || !strings.HasSuffix(s.Recovered, ": "+told) {
+			t.Errorf("its status says %q, want %q; %v", s.Recovered, told, err)
+		}
+		refusedFor(t, left, "needs no recovery")
+		if v, err := grow.Call(t.Context(), left, "g", 1); err != nil || v != 11 {
+			t.Errorf("after a second recovery: %d, %v", v, err)
+		}
 	})
-	if s, err := left.GroupStatus(t.Context(), "g"); err != nil || !strings.HasSuffix(s.Recovered, ": "+told) {
-		t.Errorf("its status says %q, want %q; %v", s.Recovered, told, err)
-	}
-	refusedFor(t, left, "needs no recovery")
-	if v, err := grow.Call(t.Context(), left, "g", 1); err != nil || v != 11 {
-		t.Errorf("after a second recovery: %d, %v", v, err)
-	}
 }

@@ -12,6 +12,7 @@ import (
 
 // If the files of a running node are removed, it reports that while its members can still move to other nodes.
 func TestRemovedFilesOfARunningNodeAreAProblem(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	n, err := Activate(t.Context(), "z", Config{DataDir: dir, Name: "n", Types: []group.Type{tallyType}, Local: true})
 	if err != nil {

@@ -24,6 +24,7 @@ func TestNameIsUsedAgainThroughAnotherNode(t *testing.T) {
 }
 
 func TestRestoredGroupHasItsConfiguration(t *testing.T) {
+	t.Parallel()
 	n := startFleet(t, 1, 1)[0]
 	tooLarge := func(step string) {
 		t.Helper()

@@ -13,25 +13,28 @@ import (
 // Nodes that are shut down at the same time first give up their votes in the catalog, so that the remaining nodes still
 // have a quorum.
 func TestNodesThatAreDrainedTogetherLeaveAQuorumBehind(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ of, drained int }{{3, 2}, {4, 3}, {5, 4}, {7, 5}} {
 		t.Run(fmt.Sprintf("%d of %d", c.drained, c.of), func(t *testing.T) {
 			t.Parallel()
-			nodes := startFleet(t, c.of, 1)
-			if err := nodes[0].AddConsensusGroup(t.Context(), "g", 1, counterType); err != nil {
-				t.Fatal(err)
-			}
-			var all sync.WaitGroup
-			for _, n := range nodes[:c.drained] {
-				all.Go(func() { shutDown(t, n) })
-			}
-			all.Wait()
-			left := nodes[c.drained:]
-			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
-			defer cancel()
-			if err := left[0].AddConsensusGroup(ctx, "h", 1, counterType); err != nil {
-				s, _ := left[0].Status(t.Context())
-				t.Errorf("%v; the catalog: %+v", err, s.Catalog)
-			}
+			skipWaits(t, func(t *testing.T) {
+				nodes := startFleet(t, c.of, 1)
+				if err := nodes[0].AddConsensusGroup(t.Context(), "g", 1, counterType); err != nil {
+					t.Fatal(err)
+				}
+				var all sync.WaitGroup
+				for _, n := range nodes[:c.drained] {
+					all.Go(func() { shutDown(t, n) })
+				}
+				all.Wait()
+				left := nodes[c.drained:]
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if err := left[0].AddConsensusGroup(ctx, "h", 1, counterType); err != nil {
+					s, _ := left[0].Status(t.Context())
+					t.Errorf("%v; the catalog: %+v", err, s.Catalog)
+				}
+			})
 		})
 	}
 }

@@ -71,86 +71,88 @@ func TestHazard139_APartOfAFolderIsSetBack(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			configs := make([]fleet.Config, 3)
-			for i := range configs {
-				configs[i] = fleet.Config{DataDir: t.TempDir(), Types: []group.Type{pageType},
-					Defaults: group.Config{SleepAfter: 200 * time.Millisecond, UnloadAfter: 200 * time.Millisecond}}
-			}
-			f, names, ctx := fleettest.StartWith(t, configs...), []string{"old 1", "old 2", "new 1", "new 2"}, t.Context()
-			content := func(name string, round int) []byte {
-				return fmt.Appendf(bytes.Repeat([]byte{byte(round)}, 100<<10), "%s %d", name, round)
-			}
-			fill := func(names []string, first, last int) {
-				for _, name := range names {
-					if err := f.Node(0).AddConsensusGroup(ctx, name, 3, pageType); err != nil && !errors.Is(err, fleet.ErrGroupExists) {
-						t.Fatal(err)
-					}
-					for round := first; round <= last; round++ {
-						if _, err := write.Call(ctx, f.Node(0), name, content(name, round)); err != nil {
+			skipWaits(t, func(t *testing.T) {
+				configs := make([]fleet.Config, 3)
+				for i := range configs {
+					configs[i] = fleet.Config{DataDir: t.TempDir(), Types: []group.Type{pageType},
+						Defaults: group.Config{SleepAfter: 200 * time.Millisecond, UnloadAfter: 200 * time.Millisecond}}
+				}
+				f, names, ctx := fleettest.StartWith(t, configs...), []string{"old 1", "old 2", "new 1", "new 2"}, t.Context()
+				content := func(name string, round int) []byte {
+					return fmt.Appendf(bytes.Repeat([]byte{byte(round)}, 100<<10), "%s %d", name, round)
+				}
+				fill := func(names []string, first, last int) {
+					for _, name := range names {
+						if err := f.Node(0).AddConsensusGroup(ctx, name, 3, pageType); err != nil && !errors.Is(err, fleet.ErrGroupExists) {
 							t.Fatal(err)
 						}
+						for round := first; round <= last; round++ {
+							if _, err := write.Call(ctx, f.Node(0), name, content(name, round)); err != nil {
+								t.Fatal(err)
+							}
+						}
 					}
+					for _, name := range names {
+						eventually(t, "a snapshot file of "+name+" on n1", func() bool {
+							_, _ = write.Call(ctx, f.Node(0), name, content(name, last)) // until the log is long enough
+							files, _ := filepath.Glob(filepath.Join(configs[1].DataDir, "snapshots", "*.snap"))
+							return slices.ContainsFunc(files, func(file string) bool {
+								b, _ := os.ReadFile(file)
+								return bytes.Contains(b, content(name, last))
+							})
+						})
+					}
+					eventually(t, "a group that is unloaded", func() bool {
+						s, _ := f.Node(0).GroupStatus(ctx, names[0])
+						return s.Unloaded
+					})
+				}
+				old := t.TempDir()
+				fill(names[:2], 0, 0)
+				f.Stop(1)
+				if c.part != "" {
+					copyPart(t, c.part, configs[1].DataDir, old)
+				}
+				f.Start(1)
+				fill(names, 1, c.writes)
+				f.Stop(1)
+				if c.part != "" {
+					copyPart(t, c.part, old, configs[1].DataDir)
+				} else {
+					damageLog(t, configs[1].DataDir, []byte("old 1 1"))
+				}
+				f.Start(1)
+
+				if said := len(eventsOf(t, f.Nodes()[1:2], "folder_set_back")) > 0; said != (c.part != "snapshots") {
+					t.Errorf("that the folder was set back is an event: %v", said)
 				}
 				for _, name := range names {
-					eventually(t, "a snapshot file of "+name+" on n1", func() bool {
-						_, _ = write.Call(ctx, f.Node(0), name, content(name, last)) // until the log is long enough
-						files, _ := filepath.Glob(filepath.Join(configs[1].DataDir, "snapshots", "*.snap"))
-						return slices.ContainsFunc(files, func(file string) bool {
-							b, _ := os.ReadFile(file)
-							return bytes.Contains(b, content(name, last))
+					eventually(t, "an intact member of "+name+" on n1", func() bool {
+						got, err := read.Call(ctx, f.Node(0), name)
+						if err == nil && !bytes.Equal(got, content(name, c.writes)) {
+							t.Fatalf("%s has lost an acknowledged command", name)
+						}
+						if _, err := write.Call(ctx, f.Node(0), name, content(name, c.writes)); err != nil { // wakes all members
+							return false
+						}
+						s, err := f.Node(0).GroupStatus(ctx, name)
+						return err == nil && len(s.Members) == 3 && !slices.ContainsFunc(s.Members, func(m view.Member) bool {
+							return m.Failed != "" || m.Unresponsive || m.Role == "learner" || m.Lag > 0
 						})
 					})
 				}
-				eventually(t, "a group that is unloaded", func() bool {
-					s, _ := f.Node(0).GroupStatus(ctx, names[0])
-					return s.Unloaded
+				eventually(t, "three voters of the catalog, and no problem", func() bool {
+					s, err := f.Node(1).Status(ctx)
+					check, unchecked := f.Node(1).Check(ctx, "n2")
+					return err == nil && len(s.Problems) == 0 && unchecked == nil && !check.Critical
 				})
-			}
-			old := t.TempDir()
-			fill(names[:2], 0, 0)
-			f.Stop(1)
-			if c.part != "" {
-				copyPart(t, c.part, configs[1].DataDir, old)
-			}
-			f.Start(1)
-			fill(names, 1, c.writes)
-			f.Stop(1)
-			if c.part != "" {
-				copyPart(t, c.part, old, configs[1].DataDir)
-			} else {
-				damageLog(t, configs[1].DataDir, []byte("old 1 1"))
-			}
-			f.Start(1)
-
-			if said := len(eventsOf(t, f.Nodes()[1:2], "folder_set_back")) > 0; said != (c.part != "snapshots") {
-				t.Errorf("that the folder was set back is an event: %v", said)
-			}
-			for _, name := range names {
-				eventually(t, "an intact member of "+name+" on n1", func() bool {
-					got, err := read.Call(ctx, f.Node(0), name)
-					if err == nil && !bytes.Equal(got, content(name, c.writes)) {
-						t.Fatalf("%s has lost an acknowledged command", name)
+				f.Stop(2)
+				for _, name := range names {
+					if got, err := read.Call(ctx, f.Node(1), name); err != nil || !bytes.Equal(got, content(name, c.writes)) {
+						t.Errorf("%s without n2: %d bytes, %v", name, len(got), err)
 					}
-					if _, err := write.Call(ctx, f.Node(0), name, content(name, c.writes)); err != nil { // wakes all members
-						return false
-					}
-					s, err := f.Node(0).GroupStatus(ctx, name)
-					return err == nil && len(s.Members) == 3 && !slices.ContainsFunc(s.Members, func(m view.Member) bool {
-						return m.Failed != "" || m.Unresponsive || m.Role == "learner" || m.Lag > 0
-					})
-				})
-			}
-			eventually(t, "three voters of the catalog, and no problem", func() bool {
-				s, err := f.Node(1).Status(ctx)
-				check, unchecked := f.Node(1).Check(ctx, "n2")
-				return err == nil && len(s.Problems) == 0 && unchecked == nil && !check.Critical
-			})
-			f.Stop(2)
-			for _, name := range names {
-				if got, err := read.Call(ctx, f.Node(1), name); err != nil || !bytes.Equal(got, content(name, c.writes)) {
-					t.Errorf("%s without n2: %d bytes, %v", name, len(got), err)
 				}
-			}
+			})
 		})
 	}
 }

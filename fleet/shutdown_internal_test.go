@@ -14,6 +14,7 @@ import (
 // Gossip may lose the only node that stays for a moment while the others shut down. They wait until that node can take
 // their votes in the catalog.
 func TestNodesThatShutDownWaitForASuspectThatStays(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	type nothing struct{}
 	typ := group.Define("nothing", func() *nothing { return new(nothing) })

@@ -11,6 +11,7 @@ import (
 
 // A reader of a state may take its time. Meanwhile the group takes commands and can be removed, and the states of others are read.
 func TestASlowReaderOfAStateDelaysNobody(t *testing.T) {
+	t.Parallel()
 	raw := group.RawType("raw", func() group.Machine { return nothing{} })
 	cfg := Config{InMemory: true, Local: true, Types: []group.Type{raw}}
 	cfg.Name = "holds"

@@ -98,59 +98,61 @@ func (j *jars) awaitLetters(ctx context.Context, t *testing.T, c group.Caller, n
 
 func TestTransactionsAndMessagesGoOnThroughRestartsAndBackups(t *testing.T) {
 	t.Parallel()
-	j, ctx := newJars(group.DefineObject[jar], "jar", 3), patiently(t)
-	f, names := fleettest.Start(t, 3, j), []string{"a", "b", "c", "d", "e"}
-	n := f.Node(0)
-	var clients sync.WaitGroup
-	var mu sync.Mutex
-	sent, stop, done := 0, make(chan struct{}), make(chan struct{}, 1)
-	for range 4 {
-		clients.Go(func() {
-			for pick := func() string { return names[rand.IntN(len(names))] }; ; {
-				if err := transact(ctx, n, j.add.On(pick(), -3), j.add.On(pick(), 3), j.write.On(pick(), pick())); err != nil {
-					t.Error(err)
-					return
+	skipWaits(t, func(t *testing.T) {
+		j, ctx := newJars(group.DefineObject[jar], "jar", 3), patiently(t)
+		f, names := fleettest.Start(t, 3, j), []string{"a", "b", "c", "d", "e"}
+		n := f.Node(0)
+		var clients sync.WaitGroup
+		var mu sync.Mutex
+		sent, stop, done := 0, make(chan struct{}), make(chan struct{}, 1)
+		for range 4 {
+			clients.Go(func() {
+				for pick := func() string { return names[rand.IntN(len(names))] }; ; {
+					if err := transact(ctx, n, j.add.On(pick(), -3), j.add.On(pick(), 3), j.write.On(pick(), pick())); err != nil {
+						t.Error(err)
+						return
+					}
+					mu.Lock()
+					sent++
+					mu.Unlock()
+					select {
+					case <-stop:
+						return
+					case done <- struct{}{}:
+					default:
+					}
 				}
-				mu.Lock()
-				sent++
-				mu.Unlock()
+			})
+		}
+		finish := sync.OnceFunc(func() { close(stop); clients.Wait() })
+		defer finish()
+		var backups [][]byte
+		for round := range 2 {
+			for range 10 {
 				select {
-				case <-stop:
-					return
-				case done <- struct{}{}:
-				default:
+				case <-done:
+				case <-ctx.Done():
+					t.Fatal("the transactions do not go on")
 				}
 			}
-		})
-	}
-	finish := sync.OnceFunc(func() { close(stop); clients.Wait() })
-	defer finish()
-	var backups [][]byte
-	for round := range 2 {
-		for range 10 {
-			select {
-			case <-done:
-			case <-ctx.Done():
-				t.Fatal("the transactions do not go on")
+			file, _ := backUp(t, n, view.BackupOptions{})
+			backups = append(backups, file)
+			f.Stop(1 + round)
+			if sum, err := j.total(ctx, n, names); err != nil || sum.Coins != 0 {
+				t.Fatalf("the jars have %+v, %v", sum, err)
 			}
+			f.Start(1 + round)
 		}
-		file, _ := backUp(t, n, view.BackupOptions{})
-		backups = append(backups, file)
-		f.Stop(1 + round)
-		if sum, err := j.total(ctx, n, names); err != nil || sum.Coins != 0 {
-			t.Fatalf("the jars have %+v, %v", sum, err)
+		finish()
+		if sum := j.awaitLetters(ctx, t, n, names); sum.Sent != sent {
+			t.Errorf("%d transactions have sent %d letters", sent, sum.Sent)
 		}
-		f.Start(1 + round)
-	}
-	finish()
-	if sum := j.awaitLetters(ctx, t, n, names); sum.Sent != sent {
-		t.Errorf("%d transactions have sent %d letters", sent, sum.Sent)
-	}
-	next := fleettest.Start(t, 3, j).Node(0)
-	restored(t, next, view.RestoreOptions{}, backups[1])
-	if sum := j.awaitLetters(ctx, t, next, names); sum.Sent < 10 {
-		t.Errorf("the backup has %+v", sum)
-	}
+		next := fleettest.Start(t, 3, j).Node(0)
+		restored(t, next, view.RestoreOptions{}, backups[1])
+		if sum := j.awaitLetters(ctx, t, next, names); sum.Sent < 10 {
+			t.Errorf("the backup has %+v", sum)
+		}
+	})
 }
 
 func TestAKeyHoldsOnAnyNodeAndAfterTheEndOfItsGroup(t *testing.T) {

@@ -44,105 +44,109 @@ func watchCounter(t *testing.T, n *fleet.Node, name string, last int64) <-chan e
 // Watchers on all nodes see a group through a change of its leader, a move, and the end of its leader's node.
 func TestWatchersOutliveLeadersAndMoves(t *testing.T) {
 	t.Parallel()
-	nodes := startFleet(t, 4, 4)
-	caller := nodes[0]
-	if err := caller.AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {
-		t.Fatal(err)
-	}
-	const changes = 4 * 25
-	leader := func() *fleet.Node {
-		var found *fleet.Node
-		eventually(t, "the group has a leader", func() bool {
-			s, err := caller.GroupStatus(t.Context(), "g")
-			for _, n := range nodes {
-				if err == nil && n.Name() == s.Leader {
-					found = n
-				}
-			}
-			return found != nil
-		})
-		return found
-	}
-	if leader() == caller { // it stays until the end
-		for _, m := range nodes[1:] {
-			if err := caller.TransferLeader(t.Context(), "g", m.Name()); err == nil {
-				break
-			}
-		}
-	}
-	victim := leader()
-	var watchers []<-chan error
-	for _, n := range nodes {
-		if n == victim {
-			continue
-		}
-		for range 3 {
-			watchers = append(watchers, watchCounter(t, n, "g", changes))
-		}
-	}
-	value := int64(0)
-	change := func() {
-		for range changes / 4 {
-			value++
-			mustAdd(t, caller, "g", 1, value)
-		}
-	}
-	change()
-	if err := caller.Drain(t.Context(), victim.Name()); err != nil {
-		t.Fatal(err)
-	}
-	change()
-	eventually(t, "the members have left the node", func() bool { return membersOf(t, caller, victim.Name()) == 0 })
-	change()
-	if next := leader(); next != caller {
-		if err := caller.TransferLeader(t.Context(), "g", caller.Name()); err != nil {
+	skipWaits(t, func(t *testing.T) {
+		nodes := startFleet(t, 4, 4)
+		caller := nodes[0]
+		if err := caller.AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if err := victim.Close(); err != nil {
-		t.Fatal(err)
-	}
-	change()
-	for _, done := range watchers {
-		if err := <-done; err != nil {
-			t.Error(err)
+		const changes = 4 * 25
+		leader := func() *fleet.Node {
+			var found *fleet.Node
+			eventually(t, "the group has a leader", func() bool {
+				s, err := caller.GroupStatus(t.Context(), "g")
+				for _, n := range nodes {
+					if err == nil && n.Name() == s.Leader {
+						found = n
+					}
+				}
+				return found != nil
+			})
+			return found
 		}
-	}
+		if leader() == caller { // it stays until the end
+			for _, m := range nodes[1:] {
+				if err := caller.TransferLeader(t.Context(), "g", m.Name()); err == nil {
+					break
+				}
+			}
+		}
+		victim := leader()
+		var watchers []<-chan error
+		for _, n := range nodes {
+			if n == victim {
+				continue
+			}
+			for range 3 {
+				watchers = append(watchers, watchCounter(t, n, "g", changes))
+			}
+		}
+		value := int64(0)
+		change := func() {
+			for range changes / 4 {
+				value++
+				mustAdd(t, caller, "g", 1, value)
+			}
+		}
+		change()
+		if err := caller.Drain(t.Context(), victim.Name()); err != nil {
+			t.Fatal(err)
+		}
+		change()
+		eventually(t, "the members have left the node", func() bool { return membersOf(t, caller, victim.Name()) == 0 })
+		change()
+		if next := leader(); next != caller {
+			if err := caller.TransferLeader(t.Context(), "g", caller.Name()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := victim.Close(); err != nil {
+			t.Fatal(err)
+		}
+		change()
+		for _, done := range watchers {
+			if err := <-done; err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }
 
 // The nodes that remain get the last value, also if nothing else happens after the end of the leader's node.
 func TestTheLastAnswerArrivesAfterTheLeadersNodeEnded(t *testing.T) {
 	t.Parallel()
-	nodes := startFleet(t, 3, 3)
-	if err := nodes[0].AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {
-		t.Fatal(err)
-	}
-	s, err := nodes[0].GroupStatus(t.Context(), "g")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var watchers []<-chan error
-	var others []*fleet.Node
-	for _, n := range nodes {
-		if n.Name() != s.Leader {
-			watchers = append(watchers, watchCounter(t, n, "g", 2))
-			others = append(others, n)
+	skipWaits(t, func(t *testing.T) {
+		nodes := startFleet(t, 3, 3)
+		if err := nodes[0].AddConsensusGroup(t.Context(), "g", 3, counterType); err != nil {
+			t.Fatal(err)
 		}
-	}
-	mustAdd(t, others[0], "g", 1, 1)
-	for _, n := range nodes {
-		if n.Name() == s.Leader {
-			if err := n.Close(); err != nil {
-				t.Fatal(err)
+		s, err := nodes[0].GroupStatus(t.Context(), "g")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var watchers []<-chan error
+		var others []*fleet.Node
+		for _, n := range nodes {
+			if n.Name() != s.Leader {
+				watchers = append(watchers, watchCounter(t, n, "g", 2))
+				others = append(others, n)
 			}
 		}
-	}
-	mustAdd(t, others[0], "g", 1, 2)
-	for _, done := range watchers {
-		if err := <-done; err != nil {
-			t.Error(err)
+		mustAdd(t, others[0], "g", 1, 1)
+		for _, n := range nodes {
+			if n.Name() == s.Leader {
+				if err := n.Close(); err != nil {
+					t.Fatal(err)
+				}
+			}
 		}
-	}
+		mustAdd(t, others[0], "g", 1, 2)
+		for _, done := range watchers {
+			if err := <-done; err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }
 
 // The only member of a group is away for a while. Its watchers wait, and go on.

@@ -1,0 +1,30 @@
+package fleet
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+
+	"github.com/raftfleet/raftfleet/internal/deps"
+	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/wal"
+)
+
+// OpenWithSmallLog is OpenWith, but the log in an empty data folder gets small segments. A log fills each segment with zeros first, which
+// costs more than most tests. Such a node does not record which group kills its process. With integration.More, the log is as usual.
+func OpenWithSmallLog(ctx context.Context, cfg Config, parts deps.Node) (*Node, error) {
+	if files, err := os.ReadDir(cfg.DataDir); err != nil || len(files) > 0 || integration.More() {
+		return OpenWith(ctx, cfg, parts)
+	}
+	parts.Storage = func() (store.Store, *wal.Log, error) {
+		c := cfg.withDefaults()
+		kept, err := store.Open(c.DataDir, store.Options{Name: c.Name, Logger: c.Logger})
+		if err != nil {
+			return nil, nil, err
+		}
+		log, err := wal.Open(filepath.Join(c.DataDir, "wal"), wal.Options{Logger: c.Logger, Checkpoints: kept, SegmentBytes: 512 << 10})
+		return kept, log, err
+	}
+	return OpenWith(ctx, cfg, parts)
+}
