@@ -35,6 +35,7 @@ func TestNodeCheck(t *testing.T) {
 }
 
 func TestNodeWait(t *testing.T) {
+	t.Parallel()
 	s := newStand(t)
 	if out := s.ok("node", "wait", "b"); out != "node b is active, with 2 members\n" {
 		t.Errorf("%q", out)

@@ -16,9 +16,11 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/admin/admintest"
 	"github.com/raftfleet/raftfleet/internal/ports"
+	"github.com/raftfleet/raftfleet/internal/testing/parallel"
 )
 
 func TestMain(m *testing.M) {
+	parallel.Allow(8)
 	// msgpack keeps a goroutine for each type that it has decoded, here in the nodes of real fleets.
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/vmihailenco/msgpack/v5.cachedValue.func1"))
 }

@@ -237,6 +237,7 @@ func TestEventsAreFollowed(t *testing.T) {
 }
 
 func TestDoctor(t *testing.T) {
+	t.Parallel()
 	s := newStand(t)
 	code, out, errs := s.run("doctor")
 	if code != 5 || !strings.Contains(out, "no_leader stock\tfailed\tno leader for 12s\tsee fleetctl group show stock\n") || !strings.Contains(errs, "2 of 11 checks failed") {

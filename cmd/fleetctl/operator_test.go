@@ -68,6 +68,7 @@ func TestProblemsThatAreAlikeAreShownOnce(t *testing.T) {
 }
 
 func TestDoctorTellsWhatTheCatalogMisses(t *testing.T) {
+	t.Parallel()
 	s := newStand(t)
 	s.node.Do(func(n *admintest.Node) {
 		n.Fleet.GroupsWithoutLeader, n.Fleet.Catalog.Leader = 0, ""

@@ -122,6 +122,7 @@ func TestTheClientDoesNotMergeNames(t *testing.T) {
 }
 
 func TestEveryNameCanBeCalledFollowedAndRemoved(t *testing.T) {
+	t.Parallel()
 	n, _, c := start(t, admin.Options{})
 	for _, name := range []string{"/", "//", "_", ".", "..", "../a", "a/", "%2F", "%", "?a#b", "{name}", "a b+c", "jürg"} {
 		o := admin.Operation{Group: name, Name: "add", Argument: []byte("1")}

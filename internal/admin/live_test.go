@@ -46,6 +46,7 @@ func follow(t *testing.T, c *admin.Client, query string) func(question string) (
 }
 
 func TestFollowedQuestionsAreAnsweredAgainWhenTheAnswerChanges(t *testing.T) {
+	t.Parallel()
 	n, _, c := start(t, admin.Options{})
 	next := follow(t, c, "ask=/v1/groups/orders&ask=/v1/groups/nothing&ask=/v1/groups?type=kv")
 	if _, answer := next("/v1/groups/orders"); !strings.Contains(answer, `"leader":"a"`) {
@@ -62,6 +63,7 @@ func TestFollowedQuestionsAreAnsweredAgainWhenTheAnswerChanges(t *testing.T) {
 }
 
 func TestFollowedQuestionsCanFail(t *testing.T) {
+	t.Parallel()
 	_, _, c := start(t, admin.Options{})
 	next := follow(t, c, "ask=/v1/groups/nothing")
 	if n, _ := next("/v1/groups/nothing"); n["/v1/groups/nothing"].Error == nil || n["/v1/groups/nothing"].Error.Kind != admin.KindNotFound {
@@ -70,6 +72,7 @@ func TestFollowedQuestionsCanFail(t *testing.T) {
 }
 
 func TestAPanicOfAFollowedQuestionDoesNotEndTheProcess(t *testing.T) {
+	t.Parallel()
 	s, err := admin.NewServer(panics{admintest.New()}, admin.Options{Addr: "127.0.0.1:0", Logger: quiet})
 	if err == nil {
 		err = s.Start()

@@ -32,6 +32,7 @@ func TestAnUnknownOutcomeTellsTheIdToRepeatItWith(t *testing.T) {
 }
 
 func TestTheNodeAnswersBeforeTheCallerGivesUp(t *testing.T) {
+	t.Parallel()
 	n, s, c := start(t, admin.Options{})
 	hold := make(chan struct{})
 	defer close(hold)
