@@ -161,6 +161,7 @@ func compareAnswers(t *testing.T, n *fleet.Node, g ExpectedGroup) {
 }
 
 func TestRestoredFleetAnswersLikeRelease1(t *testing.T) {
+	t.Parallel()
 	file, result, err := run(t, folders(allNodes...), migrate.Options{Types: allTypes})
 	if err != nil || result.Groups != len(expected.Groups) || result.Archives != len(expected.Archives) {
 		t.Fatalf("%+v, %v", result, err)
@@ -218,6 +219,7 @@ func TestRestoredFleetAnswersLikeRelease1(t *testing.T) {
 
 // n2 lacks the newest commands, and has the longest log of group "tail". n3 has an old copy of the catalog.
 func TestAnyMajorityGivesTheSameStates(t *testing.T) {
+	t.Parallel()
 	whole := states(t, folders(allNodes...), migrate.Options{Types: allTypes})
 	for _, nodes := range [][]string{{"n0", "n1"}, {"n2", "n0"}, {"n3", "n2", "n1"}} {
 		var minority []string
@@ -252,6 +254,7 @@ func copyOf(t *testing.T, node string) string {
 }
 
 func TestDamagedSnapshotsAreTakenFromAnotherMember(t *testing.T) {
+	t.Parallel()
 	damaged := func(node string) string {
 		dir := copyOf(t, node)
 		for _, path := range must(filepath.Glob(filepath.Join(dir, "snapshots", "*.snap"))) {

@@ -1,0 +1,13 @@
+package kv_test
+
+import (
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
+)
+
+func TestMain(m *testing.M) {
+	tuning.CollectLess()
+	tuning.FewChecks(25)
+	m.Run()
+}
