@@ -121,9 +121,13 @@ var scenarios = map[string]scenario{
 	}},
 	"members differ": {[]string{"dividedProblem: group rm", "dividedProblem: group add"}, 3, func(c *clinic) {
 		c.ctl("group", "add", "g", "--type", "faulty")
+		c.ctl("call", "g", "keep")
 		c.ctl("call", "g", "differ")
+		idleUntil := time.Now().Add(4 * time.Second)  // an idle group is checked sooner than a busy one
 		c.eventually("doctor finds it", func() bool { // a checksum that is lost is only asked for again after a command
-			c.ctl("call", "g", "keep")
+			if time.Now().After(idleUntil) {
+				c.ctl("call", "g", "keep")
+			}
 			return c.remedy("members_differ g", "") != ""
 		})
 		c.follow("members_differ g", "")

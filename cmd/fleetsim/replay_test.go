@@ -6,12 +6,17 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 // A failing run prints a command that repeats a smaller run. That run must violate the same invariant.
 func TestAFailureIsRepeatedByItsCommand(t *testing.T) {
 	for _, level := range []string{"group", "fleet"} {
 		t.Run(level, func(t *testing.T) {
+			if level == "fleet" {
+				integration.Only(t)
+			}
 			first := failing(t, "--level", level, "--broken", "nosync", "--count", "40", "--workers", "1")
 			command, ok := strings.CutPrefix(first.Shrunk, "go run ./cmd/fleetsim ")
 			if !ok {

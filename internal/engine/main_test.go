@@ -9,6 +9,6 @@ import (
 
 func TestMain(m *testing.M) {
 	buffer.OverwriteReleased()
-	parallel.Allow(24)
+	parallel.Allow(16)
 	m.Run()
 }

@@ -29,7 +29,6 @@ func restartedInTurns(t *testing.T, interval time.Duration, config group.Config)
 }
 
 func TestHazard215_ACallNeedNotWaitForTheTurnOfItsMember(t *testing.T) {
-	t.Parallel()
 	leased := quick
 	leased.LeaseDrift = 50 * time.Millisecond
 	t.Run("without a lease", func(t *testing.T) { callBeforeTheTurn(t, quick) })

@@ -9,6 +9,7 @@ import (
 
 // Two operators recover each lost catalog, while others set limits. In these seeds the recoveries overlap.
 func TestHazard65_OnlyOneOfTwoRecoveriesSucceeds(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	refused := int64(0)
 	for _, seed := range []uint64{15, 23, 175} {
