@@ -17,6 +17,9 @@ func restartedInTurns(t *testing.T, interval time.Duration, config group.Config)
 	for g := ident.GroupID(10); g <= 11; g++ {
 		c.add(g, "sum", config, 1, 2, 3)
 		c.command(g, Proposal{Body: number(5)})
+		for id := range c.nodes { // a member that has stored nothing waits for no turn
+			c.eventually("all members have the command", func() bool { return c.local(id, g) == 5 })
+		}
 	}
 	for id := range c.nodes {
 		c.stop(id)
