@@ -47,12 +47,12 @@ type member struct {
 
 	appliedAt  uint64                    // last index that the apply worker reported
 	handedOver uint64                    // last index that the apply worker got
-	tooLarge   bool                      // to become an object
 	handovers  atomic.Pointer[handovers] // nil in most groups
 	borrowed   inflight.Borrowed
 	stamper    liveness.Stamper
 	upkeep     upkeep
 	campaigns  bool          // as soon as the group's first state is durable, see LoadState
+	tooLarge   bool          // to become an object
 	electing   []func(error) // calls that wait for the election which they caused
 	fenced     uint64        // see Info.Fenced
 	unreported []uint64      // writes that became durable while the member was fenced

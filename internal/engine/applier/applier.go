@@ -95,7 +95,7 @@ type Applier struct {
 	mu        sync.Mutex // guards the queue
 	queue     []task
 	spare     []task  // the other half of the double buffer
-	inline    [2]task // where both begin: an allocation of their own would be a cache miss
+	inline    [1]task // where the queue begins: an allocation of its own would be a cache miss
 	scheduled bool
 	stopped   bool
 	run       func() // applySome, bound once

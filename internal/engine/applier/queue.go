@@ -98,8 +98,8 @@ func (a *Applier) drop(tasks []task) {
 func (a *Applier) Shrink() {
 	a.mu.Lock()
 	if !a.scheduled {
-		a.inline = [2]task{}
-		a.queue, a.spare = a.inline[:0:1], a.inline[1:1]
+		a.inline = [1]task{}
+		a.queue, a.spare = a.inline[:0], nil
 	}
 	a.mu.Unlock()
 }
@@ -124,7 +124,9 @@ func (a *Applier) applySome() {
 	clear(tasks)
 	a.mu.Lock()
 	again := len(a.queue) > 0
-	a.spare, a.scheduled = tasks[:0], again
+	if a.spare, a.scheduled = tasks[:0], again; !again {
+		a.queue, a.spare = a.spare, a.queue // so one call at a time needs only one half
+	}
 	a.mu.Unlock()
 	if again {
 		a.node.Workers.Push(a.run)
