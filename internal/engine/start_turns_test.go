@@ -51,6 +51,7 @@ func callBeforeTheTurn(t *testing.T, config group.Config) {
 		t.Errorf("the sum is %d, want 5", got)
 	}
 	for id := range c.nodes {
+		c.eventually("the other member is on its event loop", func() bool { info, _ := c.host(id).Info(11); return info.Term > 0 })
 		if info, _ := c.host(id).Info(11); !info.Asleep || info.Role != consensus.Follower || info.Leader != 0 {
 			t.Errorf("nobody has called the other group, and its member on node %d has begun: %+v", id, info)
 		}
