@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +15,8 @@ import (
 // it finds the others by the addresses in its data folder.
 func TestANodeWithoutACatalogRemembersTheOthers(t *testing.T) {
 	t.Parallel()
-	ctx := unhurried(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second) // a planted bug must fail it before the runner gives up
+	defer cancel()
 	nodes := activateSome(t, 3)
 	cfg := inMemory(nodes[:1])
 	cfg.InMemory, cfg.DataDir = false, t.TempDir()
