@@ -453,7 +453,7 @@ func command(n, slot uint64) uint64 { return n<<rsm.SlotBits | slot }
 // changeState changes the state of only this member, and waits until that is published.
 func (m *member) changeState(change func(*rsm.State)) {
 	done := make(chan struct{})
-	m.applier.Do(func(w *applier.Worker) { change(w.State()); w.Publish(); close(done) })
+	m.applier.Do(func(w *applier.Worker) { defer close(done); change(w.State()); w.Publish() })
 	<-done
 }
 

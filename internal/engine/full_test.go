@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
@@ -205,12 +206,16 @@ func TestTimersLeaveAFullDiskAlone(t *testing.T) {
 	due := func(g ident.GroupID) (acts bool) {
 		m := c.host(1).member(g)
 		m.loop.callWait(func() {
-			m.changeState(overdue)
+			m.changeState(func(s *rsm.State) {
+				if acts = s.Timers.Len() == 0; !acts { // with space, the event loop may have fired it already
+					overdue(s)
+				}
+			})
 			m.loop.members.VisitAt(&m.place, 0)
 			m.loop.visitDue()
 			if !m.core.Asleep() {
 				m.proposeDue()
-				acts = g == 3 || m.upkeep.firing.Load()
+				acts = acts || g == 3 || m.upkeep.firing.Load()
 			}
 		})
 		return acts
