@@ -1,0 +1,119 @@
+package rows
+
+import "encoding/binary"
+
+// Changes are encoded one after another. Each string has its length before it, as a uvarint.
+//
+//	change = opSpace name | opPut key value | opDelete key | opDrop
+//
+// opSpace names the space of the changes that follow.
+const (
+	opSpace = iota
+	opPut
+	opDelete
+	opDrop
+)
+
+// ChangeOverhead is the most that an encoded change has beside its space, key and value.
+const ChangeOverhead = 12
+
+// A Writer takes changes. A Store is one.
+type Writer interface {
+	Set(space string, key, value []byte) []byte
+	Drop(space string) (undo func())
+}
+
+func appendString[T string | []byte](dst []byte, s T) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
+}
+
+func appendSet(dst, key, value []byte) []byte {
+	if value == nil {
+		return appendString(append(dst, opDelete), key)
+	}
+	return appendString(appendString(append(dst, opPut), key), value)
+}
+
+// Apply passes encoded changes to a writer. After an error, it has had some of them.
+func Apply(changes []byte, to Writer) error {
+	var space string
+	for len(changes) > 0 {
+		op := changes[0]
+		if changes = changes[1:]; op > opDrop {
+			return ErrMalformed
+		}
+		var fields [2][]byte
+		for i := range [...]int{opSpace: 1, opPut: 2, opDelete: 1, opDrop: 0}[op] {
+			length, n := binary.Uvarint(changes)
+			if n <= 0 || length > uint64(len(changes)-n) {
+				return ErrMalformed
+			}
+			fields[i], changes = changes[n:][:length], changes[n:][length:]
+		}
+		switch {
+		case op == opDrop:
+			to.Drop(space)
+		case op != opSpace:
+			to.Set(space, fields[0], fields[1])
+		case space != string(fields[0]):
+			space = string(fields[0])
+		}
+	}
+	return nil
+}
+
+// A Journal is a store whose changes are recorded, so that they can be undone and replicated.
+type Journal struct {
+	Store
+	changes []byte
+	undo    []undoing
+}
+
+// undoing takes back the change that begins at an offset of the journal.
+type undoing struct {
+	offset     int
+	space      string
+	key, value []byte
+	dropped    func()
+}
+
+// Set implements Store. It keeps the key.
+func (j *Journal) Set(space string, key, value []byte) []byte {
+	old := j.Store.Set(space, key, value)
+	j.begin(undoing{space: space, key: key, value: old})
+	j.changes = appendSet(j.changes, key, value)
+	return old
+}
+
+// Drop implements Store.
+func (j *Journal) Drop(space string) (undo func()) {
+	before := j.Len()
+	j.begin(undoing{space: space, dropped: j.Store.Drop(space)})
+	j.changes = append(j.changes, opDrop)
+	return func() { j.RollBack(before) }
+}
+
+// begin names the space with each change, so that any part of the journal can be applied by itself.
+func (j *Journal) begin(u undoing) {
+	u.offset = j.Len()
+	j.undo, j.changes = append(j.undo, u), appendString(append(j.changes, opSpace), u.space)
+}
+
+// Len returns the size of the encoded changes.
+func (j *Journal) Len() int { return len(j.changes) }
+
+// Since returns the changes since the journal had a length. They are valid until the next change.
+func (j *Journal) Since(length int) []byte { return j.changes[length:] }
+
+// RollBack undoes the changes since the journal had a length.
+func (j *Journal) RollBack(length int) {
+	for j.Len() > length {
+		u := &j.undo[len(j.undo)-1]
+		if u.dropped != nil {
+			u.dropped()
+		} else {
+			j.Store.Set(u.space, u.key, u.value)
+		}
+		j.undo, j.changes = j.undo[:len(j.undo)-1], j.changes[:u.offset]
+	}
+}

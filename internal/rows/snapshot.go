@@ -1,0 +1,175 @@
+package rows
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+	"slices"
+)
+
+// A snapshot has the changes that lead from no rows to the present ones. It may mark an earlier version on the way, so two versions cost only their
+// difference, on disk and after they are read.
+//
+//	snapshot = (frame | frameMark(4))* frameEnd(4)
+//	frame    = length(4) change*
+//
+// Only the first mark counts. Numbers are little-endian.
+const (
+	frameEnd  = 0
+	frameMark = 1<<32 - 1
+
+	frameBytes    = 64 << 10 // a frame ends with the change that reaches this size
+	maxFrameBytes = 8 << 20
+)
+
+// Write writes a snapshot of the present rows, and of an earlier version unless that is nil.
+func Write(w io.Writer, earlier, present Reader) error {
+	f := framer{w: w}
+	f.difference(f.marked(earlier), present)
+	f.word(frameEnd)
+	return f.err
+}
+
+// WritePrefix writes what gives any snapshot that follows it an earlier version.
+func WritePrefix(w io.Writer, earlier Reader) error {
+	f := framer{w: w}
+	f.difference(f.marked(earlier), None)
+	return f.err
+}
+
+// framer writes frames. It does nothing after an error.
+type framer struct {
+	w     io.Writer
+	frame []byte
+	err   error
+}
+
+// marked writes an earlier version, if there is one, and returns the rows that a reader has then.
+func (f *framer) marked(earlier Reader) Reader {
+	if earlier == nil {
+		return None
+	}
+	f.difference(None, earlier)
+	f.word(frameMark)
+	return earlier
+}
+
+func (f *framer) difference(from, to Reader) {
+	for _, space := range from.Spaces() {
+		if to.Size(space).Rows == 0 {
+			f.frame = append(appendString(append(f.frame, opSpace), space), opDrop)
+			f.flush()
+		}
+	}
+	for _, space := range to.Spaces() {
+		for key := range from.Scan(space, Range{}) {
+			if to.Get(space, key) == nil && !f.set(space, key, nil) {
+				return
+			}
+		}
+		for key, value := range to.Scan(space, Range{}) {
+			if old := from.Get(space, key); (old == nil || !bytes.Equal(old, value)) && !f.set(space, key, value) {
+				return
+			}
+		}
+		f.flush()
+	}
+}
+
+func (f *framer) set(space string, key, value []byte) bool {
+	if len(f.frame) == 0 {
+		f.frame = appendString(append(f.frame, opSpace), space)
+	}
+	if f.frame = appendSet(f.frame, key, value); len(f.frame) >= frameBytes {
+		f.flush()
+	}
+	return f.err == nil
+}
+
+func (f *framer) flush() {
+	if len(f.frame) > 0 {
+		f.word(uint32(len(f.frame)))
+		f.write(f.frame)
+		f.frame = f.frame[:0]
+	}
+}
+
+func (f *framer) word(n uint32) { f.write(binary.LittleEndian.AppendUint32(nil, n)) }
+
+func (f *framer) write(b []byte) {
+	if f.err == nil {
+		_, f.err = f.w.Write(b)
+	}
+}
+
+// readFrame returns the next word, and what it has read, in the memory of b.
+func readFrame(r io.Reader, b []byte) (word uint32, read []byte, err error) {
+	b = slices.Grow(b[:0], 4)[:4]
+	if _, err = io.ReadFull(r, b); err == nil {
+		if word = binary.LittleEndian.Uint32(b); word <= maxFrameBytes {
+			b = slices.Grow(b, int(word))[:4+word]
+			_, err = io.ReadFull(r, b[4:])
+		} else if word != frameMark {
+			err = ErrMalformed
+		}
+	}
+	if err == io.EOF {
+		err = io.ErrUnexpectedEOF
+	}
+	return word, b, err
+}
+
+// Read reads a snapshot into an empty store, and returns its earlier version, or nil. With a nil store it only skips the snapshot.
+func Read(r io.Reader, into Store) (earlier Reader, err error) {
+	var word uint32
+	for b := []byte(nil); err == nil; {
+		switch word, b, err = readFrame(r, b); {
+		case err != nil:
+		case word == frameEnd:
+			return earlier, nil
+		case into == nil:
+		case word != frameMark:
+			err = Apply(b[4:], into)
+		case earlier == nil:
+			earlier = into.Version()
+		}
+	}
+	return nil, err
+}
+
+// Earlier returns a snapshot of only the earlier version in another one. Before it ends, it reads r to its end, where checksums are verified.
+func Earlier(r io.Reader) io.Reader { return &earlierReader{r: r} }
+
+type earlierReader struct {
+	r           io.Reader
+	frame, rest []byte
+	err         error
+}
+
+func (e *earlierReader) Read(b []byte) (int, error) {
+	if len(e.rest) == 0 && e.err == nil {
+		e.rest, e.err = e.next()
+	}
+	if len(e.rest) == 0 {
+		return 0, e.err
+	}
+	n := copy(b, e.rest)
+	e.rest = e.rest[n:]
+	return n, nil
+}
+
+func (e *earlierReader) next() (_ []byte, err error) {
+	var word uint32
+	switch word, e.frame, err = readFrame(e.r, e.frame); {
+	case err != nil:
+		return nil, err
+	case word == frameEnd:
+		return nil, ErrMalformed
+	case word != frameMark:
+		return e.frame, nil
+	}
+	if _, err := io.Copy(io.Discard, e.r); err != nil {
+		return nil, err
+	}
+	return binary.LittleEndian.AppendUint32(nil, frameEnd), io.EOF
+}
