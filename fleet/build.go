@@ -18,6 +18,9 @@ func buildOf(types []group.Type) (*build.Build, error) {
 		if d := typed.Of(t); d != nil {
 			schema := d.Published()
 			one.Behavior, one.Fields = d.Behavior(), append(d.Fields(), schema.Marks()...)
+			if s := d.Tables(); s != nil {
+				one.Fields = append(one.Fields, s.Marks()...)
+			}
 		}
 		for _, o := range operations {
 			if o.Query {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/tables"
 )
 
 // A Definition is a [Type] whose state is an S. [Command] and [Query] add operations to it. Once the program's package
@@ -34,7 +35,8 @@ type Definition[S any] struct {
 	migrations map[int]func(r io.Reader, format byte, how *stateReading) (*S, error) // by the version that they read
 	former     map[int]*codec.Codec                                                  // of the states that they read
 	sentinels  []error
-	closed     atomic.Bool // a machine reads the fields above
+	tables     *tables.Schema // nil if there are none
+	closed     atomic.Bool    // a machine reads the fields above
 
 	hooks     *Hooks      // see the method Hooks
 	hooksRead atomic.Bool // by a node

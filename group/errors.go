@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/tables"
 )
 
 // Errors of calls. They are usually wrapped in a [CallError].
@@ -48,7 +50,7 @@ var (
 	// ErrUnknownOperation means that the group's type has no such operation, or that a node runs an older release.
 	ErrUnknownOperation = errors.New("unknown operation: run the same version of the program on all nodes")
 	// ErrInvalidArgument means that an argument has the wrong form.
-	ErrInvalidArgument = errors.New("invalid argument")
+	ErrInvalidArgument = tables.ErrInvalid
 	// ErrNoJSON means that [CallJSON] was used for a [RawType].
 	ErrNoJSON = errors.New("the type has no JSON form: send bytes instead, or build the type with Define")
 )
@@ -65,7 +67,23 @@ var (
 	// ErrCannotEncode means that the state after the command, or its result, breaks the rules of [Define].
 	ErrCannotEncode = errors.New("the command made a value that cannot be encoded: see group.Define")
 	// ErrStateMismatch means that the stored state does not fit the type in the build that was asked. The text names the fields.
-	ErrStateMismatch = errors.New("the stored object does not fit this build")
+	ErrStateMismatch = tables.ErrMismatch
+	// ErrTableLimit means that a row, a key, an operation or the tables of an object would pass a limit, see [Table]. The text says which.
+	ErrTableLimit = tables.ErrLimit
+	// ErrNoMemory means that tables cannot grow, because the node of a member has passed its fleet.Config.MemberMemory. Deletes still work.
+	ErrNoMemory = tables.ErrNoMemory
+	// ErrIndexNotReady means that an [Index] is not built yet, or is unique and has met duplicates.
+	ErrIndexNotReady = tables.ErrIndexNotReady
+)
+
+// Answers of tables and streams. If an operation returns one, errors.Is finds it in the caller's [MachineError].
+var (
+	// ErrDuplicate means that another row has the key, in a unique index or for [Rows.Insert]. The text names the table and the index.
+	ErrDuplicate = tables.ErrDuplicate
+	// ErrTrimmed means that a stream no longer has the item that follows a [Position].
+	ErrTrimmed = tables.ErrTrimmed
+	// ErrStreamBroken means that a stream has no item at a [Position], or another one: its object has ended, or was set back by a restore or recovery.
+	ErrStreamBroken = tables.ErrBroken
 )
 
 // Outcome says what happened to a command whose call returned an error.
@@ -199,4 +217,5 @@ func (e *MachineError) Is(target error) bool {
 var libraryErrors = [...]error{
 	ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending,
 	ErrTooManyKeys, ErrTooManyGroups, ErrOverloaded,
+	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken,
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/outbox"
+	"github.com/raftfleet/raftfleet/internal/tables"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -32,12 +33,13 @@ type Meta struct {
 
 	outbox   outbox.Outbox // of the command that runs now
 	typeName string        // of that command
+	tables   *tables.Tx    // of that command or query
 	strict   bool          // see typed.Command
 }
 
 func init() {
 	typed.Attach = func(m Meta, c typed.Command) Meta {
-		m.outbox, m.strict = c.Outbox, c.Strict
+		m.outbox, m.strict, m.tables = c.Outbox, c.Strict, c.Tables
 		return m
 	}
 }

@@ -18,7 +18,7 @@ func (a *Action[S, A]) argumentCodec() *codec.Codec       { return a.argument }
 // Schema describes what the type stores, for package grouptest.
 func (m *stateMachine[S]) Schema() typed.Schema {
 	d := m.definition
-	s := typed.Schema{Version: d.version, States: map[int]*codec.Codec{d.version: d.codec}, Commands: map[string]*codec.Codec{}, Effects: map[string]*codec.Codec{}}
+	s := typed.Schema{Version: d.version, States: map[int]*codec.Codec{d.version: d.codec}, Commands: map[string]*codec.Codec{}, Effects: map[string]*codec.Codec{}, Tables: d.tables}
 	maps.Copy(s.States, d.former)
 	for name, o := range d.operations {
 		if !o.describe().Query {
@@ -26,7 +26,9 @@ func (m *stateMachine[S]) Schema() typed.Schema {
 		}
 	}
 	for name, a := range d.actions {
-		s.Effects[name] = a.(withArgument).argumentCodec()
+		if effect, ok := a.(withArgument); ok { // else a consumer
+			s.Effects[name] = effect.argumentCodec()
+		}
 	}
 	return s
 }

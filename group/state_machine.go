@@ -128,6 +128,10 @@ func (m *stateMachine[S]) run(meta Meta, b []byte, query bool) ([]byte, error) {
 			m.state = m.current()
 		}
 	}
+	if d := m.definition; d.tables != nil {
+		meta.tables, meta.typeName = d.beginTables(meta.tables, query), d.name
+		defer meta.tables.Close()
+	}
 	return o.run(meta, m.current(), payload)
 }
 

@@ -51,6 +51,7 @@ func (g *Group) propose(items ...rsm.Item) (answers []rsm.Output) {
 			g.fail("%s: %v", g.last, err)
 		}
 	}
+	g.keepUp()
 	for e, cancel := range g.running {
 		if !g.isPending(e) {
 			cancel()
@@ -128,7 +129,7 @@ func (g *Group) apply(entry []byte) outcome {
 func (g *Group) fire() bool {
 	due := g.live.Timers.Due(g.now.UnixNano())
 	if len(due) == 0 || g.ended() {
-		return false
+		return g.keepUp()
 	}
 	g.name("command", due[0].Command)
 	g.propose(rsm.Item{Kind: rsm.ItemTime})

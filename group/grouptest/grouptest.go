@@ -148,7 +148,7 @@ func (g *Group) Advance(d time.Duration) {
 	const most = 1000 // entries for timers at the same time
 	until := g.now.Add(max(d, 0))
 	for same := 0; !g.ended(); same++ {
-		next := g.live.Timers.Next()
+		next := g.live.NextDue()
 		if next == 0 || next > until.UnixNano() {
 			break
 		}

@@ -60,7 +60,7 @@ func (g *Group) revive(name string) {
 // endUnused ends the group if it has had no use for RemoveAfter.
 func (g *Group) endUnused() {
 	after := g.live.RemoveAfter()
-	if after == 0 || !g.lives() || g.now.Sub(g.used) < after || len(g.watchers) > 0 || g.live.Timers.Len() > 0 || g.live.Effects.Attached() > 0 {
+	if after == 0 || !g.lives() || g.now.Sub(g.used) < after || len(g.watchers) > 0 || g.live.Timers.Len() > 0 || g.live.UpkeepDue() != 0 || g.live.Effects.Attached() > 0 {
 		return
 	}
 	g.last = fmt.Sprintf("the end of an unused group of type %q", g.typ.TypeName())

@@ -20,7 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
-// Pin compares what a type stores with a file: the fields of its state, and its commands and effects with their arguments. The test fails on a
+// Pin compares what a type stores with a file: the fields of its state, its tables and streams, and its commands and effects with their arguments. The test fails on a
 // change that would lose data or stop groups, and says what to do:
 //
 //	func TestRoomsCanBeDeployed(t *testing.T) { grouptest.Pin(t, rooms, "testdata/room.pin") }
@@ -66,7 +66,7 @@ func Pin(t testing.TB, typ group.Type, file string) {
 
 // A pin is one field that a build has stored.
 type pin struct {
-	owner, name string // "state" and its version, or "command" or "effect" and its name
+	owner, name string // "state" and its version, or "command" or "effect" and its name; see also tablePins
 	path, shape string
 	line        int
 }
@@ -77,7 +77,7 @@ func (p pin) isInside(outer pin) bool {
 	return p.owner == outer.owner && p.name == outer.name && (outer.path == "" || strings.HasPrefix(p.path+".", outer.path+"."))
 }
 
-var pinLine = regexp.MustCompile(`^(state|command|effect)\s+("(?:[^"\\]|\\.)*")\s+\.(.*?)\s+=\s+(\S+)$`)
+var pinLine = regexp.MustCompile(`^(state|command|effect|table|rows|unique|consumer)\s+("(?:[^"\\]|\\.)*")\s+\.(.*?)\s+=\s+(\S+)$`)
 
 func readPins(file string) ([]pin, error) {
 	text, err := textfile.Read(file)
@@ -121,7 +121,7 @@ func pinsOf(s typed.Schema) (pins []pin) {
 	for name, c := range s.Effects {
 		add("effect", name, c)
 	}
-	return pins
+	return append(pins, tablePins(s.Tables)...)
 }
 
 const ownShape = "Snapshotter"
@@ -136,6 +136,8 @@ func (p pin) check(s typed.Schema) string {
 			return fmt.Sprintf("states of version %s cannot be read any more: keep their group.Migrate", p.name)
 		}
 		what = "the state"
+	case "table", "rows", "unique", "consumer":
+		return p.checkTable(s.Tables)
 	case "effect":
 		c = s.Effects[p.name]
 	}

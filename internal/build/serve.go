@@ -59,10 +59,14 @@ type Voters [][]*Type
 
 // Read reports whether a majority is known to read the version and the new names that a type writes.
 func (v Voters) Read(writer *Type) bool {
+	return v.most(func(t *Type) bool { return t != nil && t.readsConverted(writer) })
+}
+
+func (v Voters) most(reads func(*Type) bool) bool {
 	for _, set := range v {
 		readers := 0
 		for _, t := range set {
-			if t != nil && t.readsConverted(writer) {
+			if reads(t) {
 				readers++
 			}
 		}
@@ -112,6 +116,9 @@ func (t *Type) Has(operations []string) (all, writes bool) {
 func (v Voters) Replaces(next, now *Type) bool {
 	if next.Like(now) || next.Opaque || now.Opaque {
 		return true
+	}
+	if !next.hasTablesOf(now) {
+		return false
 	}
 	if has, _ := next.Has(slices.Concat(now.Commands, now.Queries)); !has || next.schema.Version == 0 || now.schema.Version == 0 {
 		return has && !now.Converts() && !next.Converts()

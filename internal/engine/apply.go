@@ -61,7 +61,10 @@ func (e *applyEvents) Encoded(err error) {
 }
 
 // ExplainQuery marks the error if another voter may answer the query.
-func (e *applyEvents) ExplainQuery(s *rsm.State, q []byte, err error) error {
+func (e *applyEvents) ExplainQuery(s *rsm.State, q []byte, err, cause error) error {
+	if o := (*member)(e).offerForRows(cause, []string{typed.Operation(q)}); o != nil {
+		return &elsewhereError{err, (*member)(e), o}
+	}
 	if o := (*member)(e).offerFor(s, []string{typed.Operation(q)}, 0); o != nil {
 		return &elsewhereError{err, (*member)(e), o}
 	}

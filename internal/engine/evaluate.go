@@ -70,7 +70,7 @@ func (m *member) evaluate() bool {
 	m.evaluation = e
 	m.applier.Do(func(w *applier.Worker) {
 		m.guardShape(w.State())
-		done, err := w.Evaluate(rules, now, e.items)
+		done, err := w.Evaluate(m.asLeader(w.State(), rules), now, e.items)
 		offers := m.offersFor(w.State(), e.items, done, err)
 		m.loop.call(func() { m.evaluated(e, done, offers, err) })
 	})

@@ -140,7 +140,8 @@ func (m *member) offersFor(s *rsm.State, items []rsm.Item, done *rsm.Evaluation,
 	}
 	found := make(map[string]*offer) // many items have the same operation
 	for i := range done.Items {
-		if err := cmp.Or(failure, done.Runs[done.Timers+i].Err); !errors.Is(err, group.ErrUnknownOperation) && !errors.Is(err, group.ErrStateMismatch) {
+		err := cmp.Or(failure, done.Runs[done.Timers+i].Err)
+		if !errors.Is(err, group.ErrUnknownOperation) && !errors.Is(err, group.ErrStateMismatch) && !errors.Is(err, group.ErrIndexNotReady) {
 			continue
 		}
 		operations := rsm.Operations(&items[i], m.spec.Name)
@@ -150,7 +151,7 @@ func (m *member) offersFor(s *rsm.State, items []rsm.Item, done *rsm.Evaluation,
 			o = m.offerFor(s, operations, 0)
 			found[key] = o
 		}
-		if o != nil {
+		if o = cmp.Or(o, m.offerForRows(err, operations)); o != nil {
 			if offers == nil {
 				offers = make(map[int]*offer)
 			}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
 )
@@ -15,7 +16,11 @@ func (l *eventLoop) weigh(m *member) {
 		if state == 0 {
 			state = 2 * a.SnapshotSize()
 		}
-		bytes = residency.MemberOverhead + state + a.LogBytes() + residency.TimerOverhead*a.TimerCount() + a.Ledger().Bytes
+		log := a.LogBytes()
+		if k := a.Kind(); log > durable.LongSnapshot && k != nil && k.Object { // that of tables is long, and mostly on disk
+			log = int64(m.core.LogBytes())
+		}
+		bytes = residency.MemberOverhead + state + log + residency.TimerOverhead*a.TimerCount() + a.Ledger().Bytes
 	}
 	if bytes != m.stay.bytes {
 		l.bytes.Add(bytes - m.stay.bytes)

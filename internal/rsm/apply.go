@@ -92,7 +92,10 @@ func (s *State) beginEntry(index uint64, r *batchReader, to Consumer) error {
 		s.running.books().expire(recordOutcome, expiredAtOnce)
 	}
 	if r.evaluated {
-		return s.changeObject(r.change)
+		if err := s.changeObject(r.change); err != nil {
+			return err
+		}
+		return s.changeRows(r.rows)
 	}
 	var first Item
 	if peek := *r; len(r.rest) > 0 && ItemKind(r.rest[0]) == ItemHold {

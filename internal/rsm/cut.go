@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/rows"
 )
 
 // A backup reads one group after another, while messages and transactions go on. To get a consistent cut, it first gives all nodes a new number, as in the
@@ -27,7 +29,8 @@ type cut struct {
 	number uint64
 	since  uint64 // the number before. The saved state belongs to all backups in between
 	until  int64
-	saved  []byte // a snapshot, nil if there is none. Those of state machines may differ between members
+	saved  []byte      // a snapshot, nil if there is none. Those of state machines may differ between members
+	rows   rows.Reader // of that snapshot, which leaves them out. nil if it has none
 }
 
 // Cut returns the newest number that the group has seen.
@@ -46,7 +49,9 @@ func (s *State) passesCut(t Terms, r *Request) bool {
 func (s *State) moveCut(number uint64) {
 	next := &cut{number: number, since: s.Cut(), until: s.Time + int64(savedTime)}
 	if s.cut = nil; number%2 == 1 {
-		next.saved = s.save()
+		if next.saved = s.save(); next.savesRows() {
+			next.rows = s.frozenRows()
+		}
 	}
 	s.cut = next
 }
@@ -58,7 +63,7 @@ func (s *State) save() (saved []byte) {
 			saved = nil
 		}
 	}()
-	write, _, err := s.Capture(int(s.Rules))
+	write, _, err := s.captureMachine(int(s.Rules))
 	b := bytes.NewBuffer(s.Head())
 	if err != nil || write(io.MultiWriter(&limitedWriter{maxSavedBytes}, b)) != nil {
 		return nil
@@ -98,7 +103,7 @@ func AtCut(snapshot io.Reader, number uint64) (state io.Reader, saved bool, newe
 		return nil, false, 0, err
 	}
 	var c *cut
-	if fixed[0] == taggedSnapshot {
+	if fixed[0] == taggedSnapshot || fixed[0] == rowsSnapshot {
 		sections, err := readSections(in, true, []byte{sectionConfig, sectionSessions, sectionPending, sectionLedger})
 		if err == nil {
 			c, err = readCut(sections[sectionCut])
@@ -114,6 +119,9 @@ func AtCut(snapshot io.Reader, number uint64) (state io.Reader, saved bool, newe
 		return nil, false, c.number, ErrCutOvertaken
 	case c.saved == nil:
 		return nil, false, c.number, fmt.Errorf("it exchanges messages, so it must keep a copy of its state during a backup, and that cannot be encoded in %d MiB: split it", maxSavedBytes>>20)
+	case c.savesRows():
+		state, err = c.savedWithRows(snapshot)
+		return state, true, c.number, err
 	}
 	_, err = io.Copy(io.Discard, snapshot) // at the end, the store checks the CRC
 	return bytes.NewReader(c.saved), true, c.number, err

@@ -9,6 +9,7 @@
 //
 //	state.go apply.go outbox.go     the state, entries, and what commands ask for
 //	object.go evaluate.go           objects
+//	tables.go snapshot_rows.go      their tables
 //	sessions.go                     each command is applied once
 //	ledger.go request.go linger.go  what a group owes to others, and how they ask for it
 //	inherit.go                      how the next group of a name takes that over

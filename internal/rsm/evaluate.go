@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/delta"
 	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/refusal"
+	"github.com/raftfleet/raftfleet/internal/tables"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -59,12 +60,13 @@ func (p *Panic) Unwrap() error { return group.ErrPanicked }
 // If the group is still a state machine, the entry makes it an object. Evaluate fails if that is not possible, with the error of Withheld if it
 // is not possible yet, or with ErrDiffers.
 func (s *State) Evaluate(now int64, items []Item, allRuns bool) (*Evaluation, error) {
-	return s.EvaluateUnder(0, now, items, allRuns)
+	return s.EvaluateAs(Leader{}, now, items, allRuns)
 }
 
-// EvaluateUnder is Evaluate with an entry that first raises the rules to a version, if they are lower.
-func (s *State) EvaluateUnder(rules uint8, now int64, items []Item, allRuns bool) (*Evaluation, error) {
-	e := evaluator{trial: trial{state: s, now: max(s.Time, now)}, allRuns: allRuns, closed: s.Sealed != 0}
+// EvaluateAs is Evaluate for the leader of a group with other members.
+func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Evaluation, error) {
+	rules := l.Rules
+	e := evaluator{leader: l, trial: trial{state: s, now: max(s.Time, now)}, allRuns: allRuns, closed: s.Sealed != 0}
 	var base []byte
 	if o := s.object; o != nil {
 		base, e.data, o.evaluated = o.data, o.data, true
@@ -83,9 +85,10 @@ func (s *State) EvaluateUnder(rules uint8, now int64, items []Item, allRuns bool
 		}
 	}
 	if head == nil || !s.Dormant() {
+		e.keepUp(items)
 		e.fireTimers()
 	}
-	for ; e.Items < len(items) && (e.Items == 0 || len(e.items) < BatchBytes) && e.admits(&items[e.Items]); e.Items++ {
+	for ; e.Items < len(items) && (e.Items == 0 || !e.full()) && e.admits(&items[e.Items]); e.Items++ {
 		e.evaluate(&items[e.Items])
 	}
 	if e.broken != nil {
@@ -99,15 +102,21 @@ func (s *State) EvaluateUnder(rules uint8, now int64, items []Item, allRuns bool
 	if len(items) > 0 && len(e.items) == 0 {
 		return &done, nil
 	}
-	done.Entry = append(append(appendEvaluatedHeader(make([]byte, 0, 40+len(change)+len(e.items)), e.now, s.Index, change), head...), e.items...)
+	entry := appendEvaluatedHeader(make([]byte, 0, 56+len(change)+e.mark().rows+len(e.items)), e.now, s.Index, change)
+	done.Entry = append(append(e.appendRows(entry), head...), e.items...)
 	return &done, nil
 }
+
+func (e *evaluator) full() bool { return len(e.items)+e.mark().rows >= BatchBytes }
 
 // evaluator builds one Evaluation.
 type evaluator struct {
 	Evaluation
 	trial
 	meta    group.Meta
+	leader  Leader
+	tables  *tables.Leader // nil until they are used
+	shared  *tables.Tx     // likewise
 	allRuns bool
 
 	data    []byte   // the state after the last command that succeeded
@@ -135,19 +144,30 @@ func (e *evaluator) admits(it *Item) bool {
 	if holder := s.ledger.holder(); holder != (ID{}) && !Passes(it, holder) {
 		return false
 	}
-	if it.Kind != ItemRequest {
-		return true
-	}
-	terms, r, err := ReadItem(it.Body)
-	if err != nil || !s.passesCut(terms, &r) {
+	number := e.nextCut(it)
+	if number == 0 {
 		return true
 	}
 	if len(e.items) == 0 {
-		e.moveCut(terms.Cut)
+		e.moveCut(number)
 		e.appendResult(Item{}, &Run{}, nil)
 		e.Timers++
 	}
 	return false
+}
+
+// nextCut returns the number to which the cut must move before an item, or 0. Saved rows cost more with each change, so any item gives them up.
+func (e *evaluator) nextCut(it *Item) uint64 {
+	s := e.state
+	if it.Kind == ItemRequest {
+		if terms, r, err := ReadItem(it.Body); err == nil && s.passesCut(terms, &r) {
+			return terms.Cut
+		}
+	}
+	if s.KeepsRowsForBackup() && e.leader.Cut > s.Cut() && len(e.items) == 0 {
+		return e.leader.Cut
+	}
+	return 0
 }
 
 // serve appends the result of a request.
@@ -245,7 +265,7 @@ func (e *evaluator) fireTimers() {
 		return
 	}
 	for _, t := range s.Timers.Due(e.now) {
-		if e.closed || e.ended || len(e.items) >= BatchBytes {
+		if e.closed || e.ended || e.full() {
 			return
 		}
 		if s.Timers.Get(t.Operation, t.Key) != t {
@@ -366,15 +386,20 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 		return nil, work.drift.Commands
 	}
 	e.noRoom = nil
-	meta := withCommand(e.meta, typed.Command{Outbox: &e.trial, Strict: true})
+	meta, before := withCommand(e.meta, typed.Command{Outbox: &e.trial, Strict: true, Tables: e.access()}), e.mark()
 	if result, err = work.apply(&meta, command, &e.trial); err != nil {
 		return nil, e.failure(err)
+	}
+	if e.ended {
+		if err := e.flush(); err != nil {
+			return nil, err
+		}
 	}
 	if e.resultRoom > 0 && len(result) > e.resultRoom {
 		return nil, resultTooLarge(len(result), e.resultRoom)
 	}
-	if size := len(result) + len(e.requests); size > maxResultBytes {
-		return nil, fmt.Errorf("its result, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
+	if size := len(result) + len(e.requests) + len(e.changedRows(before)); size > maxResultBytes {
+		return nil, fmt.Errorf("its result, rows, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
 	}
 	if cap(e.spare) == 0 {
 		e.spare = make([]byte, 0, len(e.data)+64)
@@ -403,6 +428,9 @@ func (e *evaluator) failure(err error) error {
 	text := quote.Shorten(whole, maxErrorBytes)
 	if e.noRoom != nil && strings.Contains(whole, e.noRoom.Error()) {
 		err = &retold{whole, errors.Join(err, e.noRoom)}
+	}
+	if l := e.tables; l != nil && l.Refused != nil && strings.Contains(whole, l.Refused.Error()) {
+		err = &retold{whole, errors.Join(err, l.Refused)}
 	}
 	if reason := refusal.Reason(err); reason != nil && !strings.Contains(text, reason.Error()) {
 		text = reason.Error() + ": " + text // at the end, callers look for a registered error

@@ -29,6 +29,9 @@ func ReadRemains(snapshot io.Reader, name string) (*Remains, error) {
 	if !r.state.Dormant() {
 		return nil, ErrAwake
 	}
+	if err := r.state.readRows(snapshot, nil); err != nil {
+		return nil, err
+	}
 	_, err := io.Copy(io.Discard, snapshot) // at the end, the store checks the CRC
 	return r, err
 }
@@ -55,7 +58,7 @@ func (r *Remains) Inherit(snapshot io.Reader, sameType bool) (io.Reader, error) 
 	}
 	s.joinLedger(old)
 	if s.cut = old.cut; s.cut != nil && !sameType { // a backup must not take the saved state for one of this type
-		s.cut.since, s.cut.saved = s.cut.number, nil
+		s.cut.since, s.cut.saved, s.cut.rows = s.cut.number, nil, nil
 	}
 	if s.Effects, err = joinEffects(&old.Effects, &s.Effects); err != nil {
 		return nil, fmt.Errorf("the group that had the name still has effects: %w", err)
@@ -64,7 +67,7 @@ func (r *Remains) Inherit(snapshot io.Reader, sameType bool) (io.Reader, error) 
 		s.sessions = old.sessions
 	}
 	s.Time, s.Rules = max(s.Time, old.Time), max(s.Rules, old.Rules, AnswerRules)
-	return io.MultiReader(bytes.NewReader(s.Head()), snapshot), nil
+	return io.MultiReader(bytes.NewReader(s.Head()), s.inheritedRows(), snapshot), nil
 }
 
 // joinLedger adds the records of a dormant group, but not its life. Where both have one, the dormant group's is the later one.

@@ -9,17 +9,19 @@ import (
 	"github.com/raftfleet/raftfleet/internal/delta"
 	"github.com/raftfleet/raftfleet/internal/outbox"
 	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/rows"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // maxObjectBytes is more than any type allows.
 const maxObjectBytes = 16 << 20
 
-// object is the state of a group whose entries hold results. Only data is replicated; machines are decoded from it when they are needed.
+// object is the state of a group whose entries hold results. Only data and rows are replicated; machines are decoded from data when they are needed.
 type object struct {
 	// data is the state as a machine's snapshot has it. It is replaced, never changed. It is empty until a command has succeeded: then the
 	// state is that of a new group.
 	data  []byte
+	rows  rows.Store                  // nil until it has had any
 	view  atomic.Pointer[decoded]     // of data, for queries
 	drift atomic.Pointer[typed.Drift] // of data, if it was decoded
 
@@ -83,7 +85,7 @@ func (s *State) view() *decoded {
 	v := s.object.view.Load()
 	if v == nil { // queries that come together may each decode one
 		v = s.decode(s.object.data)
-		v.at(s.Meta(max(s.Index, s.begun)))
+		v.at(s.queryMeta(s.Meta(max(s.Index, s.begun)), s.Rows()))
 		s.object.view.Store(v)
 	}
 	return v
@@ -99,7 +101,7 @@ func (s *State) queryObject(meta group.Meta, query []byte) (result []byte, err e
 	if v.drift != nil && v.drift.Queries != nil {
 		return nil, v.drift.Queries
 	}
-	return v.query(meta, query)
+	return v.query(s.queryMeta(meta, s.Rows()), query)
 }
 
 // Forget frees the machine of an object. The next query decodes the state again.
@@ -146,6 +148,7 @@ func (s *State) changeObject(change []byte) error {
 //	        | requestPut key value | requestDelete key, for a record of the ledger
 //	        | requestSend receiver message, only in a Lock: its number is given when it is committed
 //	        | requestCut number, only in an entry without other results
+//	        | requestRows changes, only in a Lock: an entry has them in its header
 const (
 	requestSchedule = iota
 	requestCancelTimer
@@ -156,6 +159,7 @@ const (
 	requestDelete
 	requestSend
 	requestCut
+	requestRows
 )
 
 func appendSchedule(dst []byte, t *pending.Timer) []byte {
@@ -170,6 +174,7 @@ type target interface {
 	setTimer(*pending.Timer) error
 	books() books
 	moveCut(number uint64)
+	commitRows(changes []byte) error
 }
 
 // carryOut carries out encoded requests. The error is errBadBatch if they are malformed.
@@ -202,6 +207,8 @@ func carryOut(requests []byte, to target) (err error) {
 			to.books().enqueue(new(readMessage(r.text(), r.next())))
 		case requestCut:
 			to.moveCut(r.uvarint())
+		case requestRows:
+			err = to.commitRows(r.next())
 		default:
 			r.failed = true
 		}

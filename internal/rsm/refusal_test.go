@@ -20,7 +20,7 @@ func serveRequest(t *testing.T, s *State, r Request) ([]byte, error) {
 	t.Helper()
 	terms := TermsOf(s.Definition(), 0, 0)
 	terms.OnDemand = false
-	e, err := s.EvaluateUnder(NewestRules, s.Time+1, []Item{{Kind: ItemRequest, Body: terms.Item(r.Encode())}}, false)
+	e, err := s.EvaluateAs(Leader{Rules: NewestRules}, s.Time+1, []Item{{Kind: ItemRequest, Body: terms.Item(r.Encode())}}, false)
 	if err != nil {
 		t.Fatal(err)
 	}

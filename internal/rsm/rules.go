@@ -26,6 +26,8 @@ const (
 	DeployRules = codec.WideRules
 	// AnswerRules tell refusals from answers, and end a group that lingers like any other, see linger.go.
 	AnswerRules = 4
+	// TableRules know the rows of objects, see tables.go.
+	TableRules = AnswerRules
 	// NewestRules is the newest version that this program knows.
 	NewestRules = AnswerRules
 )

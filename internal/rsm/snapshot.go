@@ -8,18 +8,20 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rows"
 )
 
 // The body of a snapshot is the whole replicated state. Numbers are little-endian.
 //
-//	snapshot = version(1) index(8) time(8) sealed(8) rules(8) sections machine(rest)
+//	snapshot = version(1) index(8) time(8) sealed(8) rules(8) sections [rows] machine(rest)
 //	sections = (tag(1) length(4) bytes)* sectionEnd(1)
 //
 // index shows to which snapshot a body belongs. Before DeployRules the version is plainSnapshot: it has exactly the first three sections,
-// without tags and without sectionEnd.
+// without tags and without sectionEnd. Only rowsSnapshot has rows, see package rows. Their earlier version is that of the cut.
 const (
 	plainSnapshot  = 4
 	taggedSnapshot = 5
+	rowsSnapshot   = 6
 )
 
 // The tags of sections. Only append to the list. A reader refuses a tag that it does not know.
@@ -46,7 +48,7 @@ const (
 	maxPendingBytes = 192 << 20
 )
 
-// Head encodes everything but the machine, which Capture writes.
+// Head encodes everything but the rows and the machine, which Capture writes.
 func (s *State) Head() []byte {
 	tagged := s.Rules >= DeployRules
 	b := append(make([]byte, 0, 384), plainSnapshot)
@@ -82,13 +84,22 @@ func (s *State) Head() []byte {
 	if s.cut != nil {
 		section(sectionCut, s.cut.appendTo)
 	}
-	b[0] = taggedSnapshot
+	if b[0] = taggedSnapshot; s.hasRows() {
+		b[0] = rowsSnapshot
+	}
 	return append(b, sectionEnd)
 }
 
-// Capture returns a function that writes the machine's part of a snapshot. If inPlace is true, it must be called before the state changes.
+// Capture returns a function that writes what follows the head of a snapshot. If inPlace is true, it must be called before the state changes.
 // rules is the newest version that all readers know.
 func (s *State) Capture(rules int) (write func(io.Writer) error, inPlace bool, err error) {
+	if write, inPlace, err = s.captureMachine(rules); err != nil || !s.hasRows() {
+		return write, inPlace, err
+	}
+	return s.afterRows(write), inPlace && s.object == nil, nil // no command changes the machine that an object has written
+}
+
+func (s *State) captureMachine(rules int) (write func(io.Writer) error, inPlace bool, err error) {
 	machine := s.Machine()
 	if o := s.object; o != nil {
 		if data := o.data; len(data) > 0 {
@@ -122,6 +133,9 @@ func (s *State) Restore(r io.Reader, index uint64) error {
 	}
 	machine := s.adopt(s.Type.NewMachine())
 	if err := s.checkBehavior(); err != nil {
+		return err
+	}
+	if err := s.readRows(r, o); err != nil {
 		return err
 	}
 	switch {
@@ -162,7 +176,7 @@ func ReadConfig(snapshot io.Reader) (group.Config, error) {
 }
 
 // Transplant reads the head of any group's snapshot, and returns it as the head of the first snapshot of another group. That group has s's
-// index and configuration, no sessions, and the given seal. Its time continues from the later one of the two. The machine's part is left in r.
+// index and configuration, no sessions, and the given seal. Its time continues from the later one of the two. The rest is left in r.
 func (s *State) Transplant(r io.Reader, seal uint64) (head []byte, err error) {
 	index, now := s.Index, s.Time
 	if err := s.readForeignHead(r); err != nil {
@@ -186,6 +200,9 @@ func (s *State) readForeignHead(r io.Reader) error {
 func SkipHead(r io.Reader) error {
 	s := State{sessions: new(Sessions)}
 	_, _, err := s.readHead(r, false)
+	if err == nil && s.rowsFollow {
+		_, err = rows.Read(r, nil)
+	}
 	return err
 }
 
@@ -196,14 +213,14 @@ func (s *State) readHead(r io.Reader, own bool) (o *object, blank bool, err erro
 	if _, err := io.ReadFull(r, fixed[:]); err != nil {
 		return nil, false, err
 	}
-	if fixed[0] != plainSnapshot && fixed[0] != taggedSnapshot {
-		return nil, false, fmt.Errorf("snapshot of version %d, this program reads %d and %d: %w", fixed[0], plainSnapshot, taggedSnapshot, ErrUnknownVersion)
+	if s.rowsFollow = fixed[0] == rowsSnapshot; fixed[0] < plainSnapshot || fixed[0] > rowsSnapshot {
+		return nil, false, fmt.Errorf("snapshot of version %d, this program reads %d to %d: %w", fixed[0], plainSnapshot, rowsSnapshot, ErrUnknownVersion)
 	}
 	var skipped []byte
 	if !own {
 		skipped = []byte{sectionConfig, sectionSessions}
 	}
-	sections, err := readSections(r, fixed[0] == taggedSnapshot, skipped)
+	sections, err := readSections(r, fixed[0] >= taggedSnapshot, skipped)
 	if err != nil {
 		return nil, false, err
 	}
@@ -224,6 +241,9 @@ func (s *State) readHead(r io.Reader, own bool) (o *object, blank bool, err erro
 	}
 	s.Index, s.Time = binary.LittleEndian.Uint64(fixed[1:]), int64(binary.LittleEndian.Uint64(fixed[9:]))
 	s.Sealed, s.Rules = binary.LittleEndian.Uint64(fixed[17:]), uint8(min(binary.LittleEndian.Uint64(fixed[25:]), 255))
+	if s.rowsFollow && s.Rules < TableRules {
+		return nil, false, fmt.Errorf("snapshot: rows under rules of version %d: %w", s.Rules, ErrMalformed)
+	}
 	s.Behavior = 0
 	if b := sections[sectionBehavior]; b != nil {
 		version, rest, ok := readBehavior(b)

@@ -47,6 +47,7 @@ type State struct {
 	removeAfter time.Duration
 	translates  bool     // see MayTranslate
 	pristine    bool     // no command has run on the machine, which is that of a new group
+	rowsFollow  bool     // the head that was read last announces rows, and they were not read
 	unreadable  []string // operations with a timer that this build cannot run
 	withheld    error    // see Withhold
 	running     command

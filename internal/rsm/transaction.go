@@ -165,6 +165,9 @@ func (e *evaluator) rehearse(l *Lock, steps typed.Steps) typed.Outcome {
 	if l.Requests = bytes.Clone(e.requests[before.requests:]); !bytes.Equal(base, e.data) {
 		l.Change = delta.Append(nil, base, e.data)
 	}
+	if changes := e.changedRows(before); len(changes) > 0 {
+		l.Requests = appendBytes(append(l.Requests, requestRows), changes)
+	}
 	if size := len(l.Change) + len(l.Requests); size > maxHeldBytes {
 		return Failure(len(steps)-1, fmt.Errorf("the steps of a group change %d bytes, and a transaction allows %d: %w", size, maxHeldBytes, group.ErrStateTooLarge))
 	}
@@ -183,8 +186,12 @@ func (e *evaluator) ask(query []byte) (result []byte, err error) {
 	if work.drift != nil && work.drift.Queries != nil {
 		return nil, work.drift.Queries
 	}
-	work.at(e.meta)
-	return work.query(e.meta, query)
+	meta := e.meta
+	if e.state.Schema() != nil {
+		meta = e.state.queryMeta(meta, e.journal())
+	}
+	work.at(meta)
+	return work.query(meta, query)
 }
 
 // release removes a lock. With commit, what it has held back takes effect.

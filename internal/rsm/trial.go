@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/outbox"
 	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/rows"
 )
 
 // trial is the outbox.Outbox of an object's commands while they are evaluated. It changes the real timers and effects, so that limits and
@@ -16,6 +17,7 @@ type trial struct {
 	state    *State
 	requests []byte // of the command that runs, see requestSchedule
 	undo     []func()
+	rows     *rows.Journal // nil until tables are used
 	ended    bool
 	now      int64
 	item     int   // counts the results of the entry
@@ -24,9 +26,9 @@ type trial struct {
 }
 
 // A mark is a point to which a trial can go back.
-type mark struct{ undo, requests int }
+type mark struct{ undo, requests, rows int }
 
-func (t *trial) mark() mark { return mark{len(t.undo), len(t.requests)} }
+func (t *trial) mark() mark { return mark{len(t.undo), len(t.requests), len(t.changedRows(mark{}))} }
 
 // rollBack undoes the changes after a mark.
 func (t *trial) rollBack(to mark) {
@@ -34,6 +36,9 @@ func (t *trial) rollBack(to mark) {
 		undo()
 	}
 	t.undo, t.requests = t.undo[:to.undo], t.requests[:to.requests]
+	if t.rows != nil {
+		t.rows.RollBack(to.rows)
+	}
 }
 
 func (t *trial) books() books {

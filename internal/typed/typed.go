@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/codec"
 	"github.com/raftfleet/raftfleet/internal/outbox"
+	"github.com/raftfleet/raftfleet/internal/tables"
 )
 
 // A Definition is the part of a type that has no state. It is safe for concurrent use.
@@ -33,6 +34,8 @@ type Definition interface {
 	Fields() []string
 	// Keys returns for how long a group keeps the keys of callers, and how many. Each is 0 for the default.
 	Keys() (keep time.Duration, most int)
+	// Tables returns the tables and streams, nil if there are none.
+	Tables() *tables.Schema
 	// OnDemand reports whether a command creates its group.
 	OnDemand() bool
 	// Options returns those of every call.
@@ -81,6 +84,7 @@ type Schema struct {
 	Version           int                  // of the state
 	States            map[int]*codec.Codec // by version; nil for a Snapshotter
 	Commands, Effects map[string]*codec.Codec
+	Tables            *tables.Schema // may be nil
 }
 
 // Drift says how a stored object differs from the type in this build.
@@ -100,7 +104,8 @@ func (e *Unreadable) Unwrap() error { return e.Err }
 // machine that wraps another.
 type Command struct {
 	Outbox outbox.Outbox
-	Strict bool // see Definition.Check
+	Strict bool       // see Definition.Check
+	Tables *tables.Tx // see tables.Tx.Begin. A query has only this
 }
 
 // Attach is a func(group.Meta, Command) group.Meta. Package group sets it, so that its Meta needs no exported method for this.

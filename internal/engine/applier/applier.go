@@ -73,8 +73,10 @@ type Events interface {
 
 	// Failure returns why the member was stopped, or nil.
 	Failure() error
-	// ExplainQuery may wrap the error of a query. It may read the state.
-	ExplainQuery(s *rsm.State, query []byte, err error) error
+	// ExplainQuery may wrap the error of a query. cause is that error as the query returned it. It may read the state.
+	ExplainQuery(s *rsm.State, query []byte, err, cause error) error
+	// Used says that the leader of an object with tables has applied entries or answered a query. It may read the state.
+	Used(s *rsm.State)
 	// Resting returns the mark for a snapshot at an index, and a Deferrer if the member is unloaded early.
 	Resting(index uint64) (durable.IdleMark, Deferrer)
 }

@@ -53,6 +53,7 @@ func (a *Applier) applyBatch(t *task) error {
 		a.becameObject()
 	}
 	life := a.Ledger().Life
+	defer a.tellUsed()
 	if a.publish(); a.hooks != nil && a.Ledger().Life != life {
 		a.events.LifeChanged()
 	}

@@ -76,7 +76,7 @@ var lastTimerOperations atomic.Pointer[TimerOperations]
 // publishTimers is the part of publish for the timers.
 func (a *Applier) publishTimers() {
 	timers, was := &a.state.Timers, a.timerOperations.Load()
-	if timers.Len()+len(timers.Held()) == 0 && was == nil {
+	if timers.Len()+len(timers.Held()) == 0 && was == nil && a.state.Schema() == nil {
 		return // nothing to publish, as in most groups
 	}
 	switch now := (TimerOperations{timers.Operations(), a.state.Unrunnable(), timers.Held(), timers.WaitingOperations()}); {
@@ -90,8 +90,9 @@ func (a *Applier) publishTimers() {
 		}
 		a.timerOperations.Store(last)
 	}
-	a.nextTimer.Store(timers.Next())
-	a.timerCount.Store(int64(timers.Len()))
+	next := a.state.NextDue()
+	a.nextTimer.Store(next)
+	a.timerCount.Store(max(int64(timers.Len()), min(next, 1))) // the upkeep of tables counts as a timer
 }
 
 // TimersWait reports whether some timers are held, or should be.

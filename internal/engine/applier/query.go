@@ -69,14 +69,25 @@ func (a *Applier) queryLocked(q []byte) (result []byte, answered bool, err error
 	if !a.state.Ready() {
 		return nil, false, a.Ended()
 	}
+	var cause error
 	a.node.Calls.Run(a.spec.Group, a.spec.Name, &a.slowQueries, func(slot *running.Slot) {
 		slot.Set(running.Query, a.state.Operation(q), 0)
-		result, err = a.node.AnswerQuery(a.spec.Name, a.answer, q)
+		result, err = a.node.AnswerQuery(a.spec.Name, func(q []byte) (result []byte, _ error) {
+			result, cause = a.answer(q)
+			return result, cause
+		}, q)
 	})
-	if err != nil {
-		err = a.events.ExplainQuery(&a.state, q, err)
+	if a.tellUsed(); err != nil {
+		err = a.events.ExplainQuery(&a.state, q, err, cause)
 	}
 	return result, true, err
+}
+
+// tellUsed runs on the apply worker, or while machineMu is held.
+func (a *Applier) tellUsed() {
+	if a.leading && a.state.Schema() != nil {
+		a.events.Used(&a.state)
+	}
 }
 
 // AnswerQuery makes a panic the answer of the query: it would repeat on every member.

@@ -155,7 +155,7 @@ type stateMeasure struct {
 // measureState finds out how much memory the state needs: often while the member is new, and then now and then. It runs on the apply worker.
 func (a *Applier) measureState() {
 	log := a.logBytes.Load()
-	if a.measure.calls++; a.measure.calls > 4 && a.measure.calls%64 != 0 && log-a.measure.log <= max(a.measure.bytes.Load()/8, 16<<10) {
+	if a.measure.calls++; a.measure.calls > 4 && a.state.Schema() == nil && a.measure.calls%64 != 0 && log-a.measure.log <= max(a.measure.bytes.Load()/8, 16<<10) {
 		return
 	}
 	sample := 8
@@ -163,7 +163,9 @@ func (a *Applier) measureState() {
 		sample = 1 << 20 // a sample of a map is random
 	}
 	a.measure.log = log
-	if bytes := a.state.Footprint(sample); bytes > 0 {
+	if bytes := a.state.Footprint(sample); a.state.Schema() != nil { // deleted rows must count at once
+		a.measure.bytes.Store(bytes + 1 + min(a.snapshotSize.Load(), durable.LongSnapshot))
+	} else if bytes > 0 {
 		a.measure.bytes.Store(max(bytes, a.snapshotSize.Load())) // that has the sessions too
 	}
 }

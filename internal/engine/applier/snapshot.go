@@ -42,8 +42,9 @@ func (a *Applier) snapshotWhenDue() {
 	if a.spec.Group.IsCatalog() {
 		limit = min(limit, longestCatalogLog)
 	}
+	rows := min(a.state.Rows().Total().Bytes, a.snapshotSize.Load()) // tables are written again only after as much log
 	shrink := a.shrink.Load() && a.shrink.Swap(false) && a.worthShrinking()
-	if a.logBytes.Load() < limit && !shrink {
+	if a.logBytes.Load() < max(limit, rows) && !shrink {
 		return
 	}
 	now := a.node.Exec.Monotonic()
@@ -162,6 +163,9 @@ const minShrinkBytes = 4 << 10
 // enough that it frees anything. It runs on the apply worker.
 func (a *Applier) worthShrinking() bool {
 	if a.logBytes.Load() < a.snapshotSize.Load()+minShrinkBytes && a.node.Exec.Monotonic()-a.snapshotAt < int64(SnapshotRetry) {
+		return false
+	}
+	if rows := a.state.Rows().Total().Bytes; rows > durable.LongSnapshot && a.logBytes.Load()+a.snapshotSize.Load()-rows < rows/8 {
 		return false
 	}
 	s, found, err := a.node.Disk.Store.SnapshotInfo(a.spec.Key())

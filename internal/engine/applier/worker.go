@@ -33,9 +33,9 @@ func (w *Worker) ReportDrift() { (*Applier)(w).reportDrift() }
 // Awaited returns how many callers wait for later indexes.
 func (w *Worker) Awaited() int { return len(w.awaited) }
 
-// Evaluate runs the items of an object's next entry, see rsm.State.EvaluateUnder.
-func (w *Worker) Evaluate(rules uint8, now int64, items []rsm.Item) (*rsm.Evaluation, error) {
-	done, err := w.state.EvaluateUnder(rules, now, items, w.hooks != nil && w.hooks.OnCommand != nil)
+// Evaluate runs the items of an object's next entry, see rsm.State.EvaluateAs.
+func (w *Worker) Evaluate(l rsm.Leader, now int64, items []rsm.Item) (*rsm.Evaluation, error) {
+	done, err := w.state.EvaluateAs(l, now, items, w.hooks != nil && w.hooks.OnCommand != nil)
 	w.Publish()
 	w.ReportDrift()
 	return done, err

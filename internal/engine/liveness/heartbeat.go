@@ -4,13 +4,14 @@ import "encoding/binary"
 
 // A Heartbeat is what a node tells each peer, however many quiet and sleeping groups they share:
 //
-//	clock(8) synced(8) full(1) rules(1) [cut(8) [vitals]]
+//	clock(8) synced(8) full(1) rules(1) [cut(8) [vitals [short(1)]]]
 //
 // Release 2 ignores the cut, and release 3 the vitals, see vitalsBytes.
 type Heartbeat struct {
 	Clock  int64  // ns since 1970
 	Synced uint64 // how far the node's log is synced
 	Full   bool   // its disk is full
+	Short  bool   // of memory. Only then does it have that byte
 	Rules  uint8  // the newest rules that its program knows
 	Cut    uint64 // the newest backup that it has heard of
 	Cause  SlowCause
@@ -28,7 +29,10 @@ func (h Heartbeat) Encode() []byte {
 	if h.Full {
 		b[16] = 1
 	}
-	return appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals)
+	if b = appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals); h.Short {
+		b = append(b, 1)
+	}
+	return b
 }
 
 // ReadHeartbeat returns false for a heartbeat that only says that its node is there.
@@ -41,5 +45,7 @@ func ReadHeartbeat(b []byte) (h Heartbeat, whole bool) {
 		h.Cut = binary.LittleEndian.Uint64(b[heartbeatBytes:])
 		h.Cause, h.Vitals, h.hasVitals = readVitals(b[heartbeatBytes+8:])
 	}
+	const shortAt = heartbeatBytes + 8 + vitalsBytes
+	h.Short = len(b) > shortAt && b[shortAt] != 0
 	return h, true
 }

@@ -23,8 +23,9 @@ const (
 
 // Peers knows the other nodes that share groups with this one.
 type Peers struct {
-	here      ident.NodeID
-	heardFull atomic.Int64 // time of the last heartbeat from a full disk
+	here       ident.NodeID
+	heardFull  atomic.Int64 // time of the last heartbeat from a full disk
+	heardShort atomic.Int64 // and from a node that is short of memory
 
 	mu      sync.Mutex
 	peers   map[ident.NodeID]*Peer
@@ -39,6 +40,7 @@ type Peer struct {
 	Down      bool
 	Clock     int64 // its clock relative to the monotonic one here, 0 if unknown
 	Full      bool  // its disk is full
+	Short     bool  // of memory
 	Rules     uint8 // the newest rules that its program knows, 0 if unknown
 	HasVitals bool  // its heartbeats have them; those of release 3 do not
 	Slow      bool
@@ -83,9 +85,14 @@ func (l *Peers) Runs(node ident.NodeID, boot uint64) bool {
 func (l *Peers) Gone(node uint64) bool { return l.Of(ident.NodeID(node)).Down }
 
 // AnyFull reports whether the disk of a peer is full. It seldom asks for the time.
-func (l *Peers) AnyFull(now func() int64) bool {
-	at := l.heardFull.Load()
-	return at != 0 && (now()-at <= int64(NodeTimeout) || !l.heardFull.CompareAndSwap(at, 0))
+func (l *Peers) AnyFull(now func() int64) bool { return heardLately(&l.heardFull, now) }
+
+// AnyShort is AnyFull for memory.
+func (l *Peers) AnyShort(now func() int64) bool { return heardLately(&l.heardShort, now) }
+
+func heardLately(last *atomic.Int64, now func() int64) bool {
+	at := last.Load()
+	return at != 0 && (now()-at <= int64(NodeTimeout) || !last.CompareAndSwap(at, 0))
 }
 
 // Count takes the nodes on which a member has peers, and those on which it had them before.
@@ -143,6 +150,9 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 		p.Clock, p.clockAt = beat.Clock-now, now
 		if p.Full = beat.Full; p.Full {
 			l.heardFull.Store(now)
+		}
+		if p.Short = beat.Short; p.Short {
+			l.heardShort.Store(now)
 		}
 		p.Rules, p.vitals, p.HasVitals, p.Slow = beat.Rules, beat.Vitals, beat.hasVitals, beat.Cause != NotSlow
 	}

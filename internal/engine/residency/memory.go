@@ -71,6 +71,9 @@ func (b *Memory) Exceeds(quarters int64) bool {
 	return b.Excess() > quarters*max((b.Limit-b.cut.Load())/4, LeastExcess)
 }
 
+// Short reports whether tables must not grow.
+func (b *Memory) Short() bool { return b.critical.Load() || b.Exceeds(1) }
+
 // RefusesLoads reports whether memory is too short for another member. Members that cannot be unloaded are no reason, unless the process is in danger:
 // they might keep the others on disk for good.
 func (b *Memory) RefusesLoads(quarters int64) bool {

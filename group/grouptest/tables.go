@@ -1,0 +1,40 @@
+package grouptest
+
+import (
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/tables"
+)
+
+// keepUp does at once what the leader of an object does in the background for its tables. It reports whether there was anything.
+func (g *Group) keepUp() (did bool) {
+	for ; g.live.Holder() == (rsm.ID{}); did = true {
+		if due := g.live.UpkeepDue(); (due == 0 || due > g.now.UnixNano()) && !g.live.TablesBehind(tables.Alone{}) {
+			break
+		}
+		g.evaluate([]rsm.Item{{Kind: rsm.ItemTime}})
+	}
+	return did
+}
+
+// Deploy restarts the group with another build of its type, from what it has stored. Use it to test [group.MigrateRows], a new index or a rollback.
+// The indexes of the new build are built when it returns. No other call may run meanwhile. The test fails if the type has another name, or cannot
+// read the state of a state machine.
+func (g *Group) Deploy(typ group.Type) {
+	g.t.Helper()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if typ.TypeName() != g.typ.TypeName() {
+		g.t.Fatalf("grouptest: the group is of type %q, and cannot become one of type %q", g.typ.TypeName(), typ.TypeName())
+	}
+	stored, err := imageOf(g.live)
+	if err == nil {
+		stored.id.Type = typ
+		g.live, err = stored.restore()
+	}
+	if err != nil {
+		g.t.Fatalf("grouptest: the new build of type %q cannot take over the group: %v", typ.TypeName(), err)
+	}
+	g.typ, g.taken, g.older, g.live.Behavior = typ, nil, 0, g.live.KnownBehavior()
+	g.keepUp()
+}

@@ -1,0 +1,75 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/internal/tables"
+)
+
+// An IndexOf finds the rows of a table by another key, of type K. It is safe for concurrent use.
+type IndexOf[K, R any] struct {
+	of    *rowType[R]
+	index *tables.Index
+	key   func(R) K
+	keys  *tables.KeyFormat[K]
+	where func(R) bool // nil for all rows
+}
+
+// Index adds an index to a table. key returns what a row is found by, and must depend on nothing but the row. K follows the rules for the key of
+// a [Table]: use a struct for several fields. Rows with equal keys are in the order of the table. An index covers one object.
+//
+// A later build may add an index. An object builds it when it is used, once the builds of all its members have it. For more than 1 000 rows or
+// 1 MiB it does so in the background, and until then reading the index returns [ErrIndexNotReady]. If a build without the index changes the
+// table, the index is built again later.
+//
+// Call Index in package variables. It panics like Table, and if the table has 16 indexes.
+func Index[K, Primary, R any](t *TableOf[Primary, R], name string, key func(R) K) *IndexOf[K, R] {
+	keys, err := tables.NewKeyFormat[K]()
+	t.must(errors.Join(err, checkDefinition(name, maxTableName, key == nil)))
+	t.must(checkFree(name, t.hasPart(name), len(t.indexes), tables.MaxIndexes))
+	x := &IndexOf[K, R]{of: &t.rowType, key: key, keys: keys, index: &tables.Index{Name: name, IndexForm: tables.IndexForm{Version: 1, KeyShape: keys.Shape}}}
+	t.table.Indexes, t.indexes = append(t.table.Indexes, x.index), append(t.indexes, x.indexed)
+	return x
+}
+
+// Unique makes [Rows.Put] return [ErrDuplicate] for a row whose key another row has. Each Put is checked by itself.
+//
+// For a table that has rows, this holds once the index can be read. If it meets duplicates, fleetctl doctor shows them, and it is not ready until they
+// are changed or deleted. From then on, a build that lacks the index refuses puts, and while it is rebuilt, no row can get a new key in it.
+//
+// Call it where the index is defined. It returns x.
+func (x *IndexOf[K, R]) Unique() *IndexOf[K, R] {
+	x.of.mustBeOpen()
+	x.index.Unique = true
+	return x
+}
+
+// Where leaves out the rows for which keep returns false, such as those without an address in a unique index. Call it where the index is defined. It returns x.
+func (x *IndexOf[K, R]) Where(keep func(R) bool) *IndexOf[K, R] {
+	x.of.mustBeOpen()
+	x.where, x.index.Partial = keep, keep != nil
+	return x
+}
+
+// Version tells the forms of an index apart. It is 1 by default. Give a new one whenever its functions return something else for any row: then each
+// object builds it again. Call it where the index is defined. It panics if n is not positive. It returns x.
+func (x *IndexOf[K, R]) Version(n int) *IndexOf[K, R] {
+	if x.of.mustBeOpen(); n < 1 {
+		x.of.must(fmt.Errorf("index %q has version %d: give a positive one", x.index.Name, n))
+	}
+	x.index.Version = n
+	return x
+}
+
+// In returns the rows in the order of the index. See [TableOf.In].
+func (x *IndexOf[K, R]) In(meta Meta) Range[K, R] {
+	return Range[K, R]{tx: x.of.access(meta), of: x.of, keys: x.keys, index: x, selection: tables.Selection{Table: x.of.table, Index: x.index}}
+}
+
+func (x *IndexOf[K, R]) indexed(row R) []byte {
+	if x.where != nil && !x.where(row) {
+		return nil
+	}
+	return x.keys.Encode(x.key(row))
+}

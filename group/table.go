@@ -1,0 +1,202 @@
+package group
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/codec"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/tables"
+)
+
+// maxTableName is in bytes. The names of a stream's queries must fit maxOperationName.
+const maxTableName = 80
+
+// A TableOf describes the rows of type R, with keys of type K, that each object of a type has. It is safe for concurrent use.
+type TableOf[K, R any] struct {
+	rowType[R]
+	keys    *tables.KeyFormat[K]
+	indexes []func(R) []byte
+}
+
+// rowType is the part of a table that does not depend on the type of its key.
+type rowType[R any] struct {
+	declaration
+	format  *tables.Format[R]
+	primary func(R) []byte
+}
+
+// Table adds a table to a type of objects. Unlike the state, it can be large: a command costs only what it touches. key returns the key of a row,
+// and must depend on nothing else. Commands and queries reach the rows with [TableOf.In].
+//
+// K is an integer, a boolean, a string, bytes, a [time.Time], or a struct of these with exported fields. Keys have their natural order: strings
+// by their bytes, times by their instant, structs field by field. R follows the rules for a state, see [Define]. Builds may differ in its fields
+// as in those of an object, see [DefineObject], but a field that a stored row lacks is zero. No build may give a stored row another key.
+//
+// An encoded row has at most 1 MiB, and a key 1 KiB. A command changes at most 6 MiB, with index entries. A command or query reads at most 100 000
+// rows and 64 MiB. Beyond these limits and [Definition.MaxTableBytes], the error is [ErrTableLimit]. Each member keeps the rows in memory.
+//
+// Call Table in package variables. It panics if d is not from [DefineObject] or is in use, if the name is taken or is not 1 to 80 bytes of printable
+// text, if K or R break these rules, or if the type has 100 tables and streams.
+func Table[S, K, R any](d *Definition[S], name string, key func(R) K) *TableOf[K, R] {
+	keys, badKey := tables.NewKeyFormat[K]()
+	format, badRow := tables.NewFormat[R](name)
+	t := &TableOf[K, R]{keys: keys}
+	t.format, t.primary = format, func(row R) []byte { return keys.Encode(key(row)) }
+	t.declaration = declare(d, &tables.Table{Name: name, KeyShape: keys.Shape, Form: &format.Form, KeysOf: t.keysOf},
+		errors.Join(checkDefinition(name, maxTableName, key == nil), badKey, badRow))
+	return t
+}
+
+func (t *TableOf[K, R]) keysOf(b []byte) (tables.Keys, error) {
+	row, extra, err := t.format.Decode(b)
+	if err != nil {
+		return tables.Keys{}, err
+	}
+	keys := tables.Keys{Primary: t.primary(row), Indexed: make([][]byte, len(t.indexes)), Extra: extra}
+	for i, indexed := range t.indexes {
+		keys.Indexed[i] = indexed(row)
+	}
+	return keys, nil
+}
+
+// decode returns a stored row.
+func (t *rowType[R]) decode(key, b []byte) (row R, err error) {
+	if row, _, err = t.format.Decode(b); err == nil && !bytes.Equal(t.primary(row), key) {
+		err = t.table.ErrOtherKey()
+	}
+	return row, err
+}
+
+// In returns the rows of the object in which a command or query runs. They can be used until it returns, by one goroutine at a time.
+//
+// Rows are copies: a change counts only after [Rows.Put]. A command reads its own changes, and if it fails, none of them stays. A query sees
+// the state and all tables at one moment.
+func (t *TableOf[K, R]) In(meta Meta) Rows[K, R] {
+	return Rows[K, R]{Range[K, R]{tx: t.access(meta), of: &t.rowType, keys: t.keys, selection: tables.Selection{Table: t.table}}}
+}
+
+// Rows is a table in one command or query. In a query, the methods that change it return [ErrInvalidArgument].
+type Rows[K, R any] struct{ Range[K, R] }
+
+// Put stores a row, in place of the one with its key. The error is [ErrDuplicate] if a unique index has its key for another row. After an
+// error, Put has changed nothing, and the command can go on.
+func (r Rows[K, R]) Put(row R) error { return r.put(&row, false) }
+
+// Insert is [Rows.Put], but returns [ErrDuplicate] if the table has a row with the key.
+func (r Rows[K, R]) Insert(row R) error { return r.put(&row, true) }
+
+func (r Rows[K, R]) put(row *R, insert bool) error {
+	return r.tx.Put(r.of.table, r.of.primary(*row), insert, func(carried *codec.Drift) ([]byte, error) { return r.of.format.Encode(row, carried) })
+}
+
+// Delete removes the row with a key, and reports whether there was one. It also works while the tables are full or memory is short.
+func (r Rows[K, R]) Delete(key K) (bool, error) { return r.tx.Delete(r.of.table, r.keys.Encode(key)) }
+
+// Get returns the row with a key, and whether there is one.
+func (r Rows[K, R]) Get(key K) (R, bool, error) {
+	var none R
+	encoded := r.keys.Encode(key)
+	b, err := r.tx.Get(r.of.table, encoded)
+	if err != nil || b == nil {
+		return none, false, err
+	}
+	row, err := r.of.decode(encoded, b)
+	if err != nil {
+		return none, false, r.tx.Note(err)
+	}
+	return row, true, nil
+}
+
+// declaration is what tables and streams have in common.
+type declaration struct {
+	table      *tables.Table
+	typeName   string
+	mustBeOpen func()
+}
+
+// declare adds a table or stream to a type. It panics if that is not possible, or if invalid is not nil.
+func declare[S any](d *Definition[S], t *tables.Table, invalid error) declaration {
+	own, s := declaration{t, d.name, d.mustBeOpen}, d.tableSchema()
+	own.must(invalid)
+	own.must(checkFree(t.Name, s.Table(t.Name) != nil || slices.Contains(s.Dropped, t.Name), len(s.Tables), tables.MaxTables))
+	s.Tables = append(s.Tables, t)
+	return own
+}
+
+func (d *Definition[S]) tableSchema() *tables.Schema {
+	if d.mustBeOpen(); !d.object {
+		panic(fmt.Sprintf("group: type %q: only objects have tables and streams: use group.DefineObject", d.name))
+	}
+	if d.tables == nil {
+		d.tables = new(tables.Schema)
+	}
+	return d.tables
+}
+
+func (t *typedDefinition[S]) Tables() *tables.Schema { return t.tables }
+
+// checkFree returns an error unless one more table, index or consumer can have a name.
+func checkFree(name string, taken bool, count, limit int) error {
+	switch {
+	case taken:
+		return fmt.Errorf("the name %q is in use, or is declared as dropped", name)
+	case count >= limit:
+		return fmt.Errorf("%q is one too many: the limit is %d", name, limit)
+	}
+	return ident.CheckName(name, maxTableName)
+}
+
+// must panics if the type is in use, or for the error of a declaration.
+func (d *declaration) must(err error) {
+	if d.mustBeOpen(); err != nil {
+		panic(fmt.Sprintf("group: table or stream %q of type %q: %v", d.table.Name, d.typeName, err))
+	}
+}
+
+// hasPart reports whether the name of an index or consumer is taken.
+func (d *declaration) hasPart(name string) bool {
+	t := d.table
+	return slices.Contains(t.Dropped, name) || slices.Contains(t.Consumers, name) || slices.ContainsFunc(t.Indexes, func(x *tables.Index) bool { return x.Name == name })
+}
+
+func (d *declaration) access(meta Meta) *tables.Tx {
+	switch {
+	case meta.typeName != d.typeName && meta.typeName != "":
+		return tables.Refusing(fmt.Errorf("table %q: %w: it belongs to type %q, and the operation to type %q", d.table.Name, ErrInvalidArgument, d.typeName, meta.typeName))
+	case meta.tables == nil:
+		return tables.Refusing(tables.ErrOutside)
+	}
+	return meta.tables
+}
+
+// What the operations of a group get that is no object yet.
+var (
+	noRows      = tables.Reading(rows.None)
+	notAnObject = tables.Refusing(fmt.Errorf("%w: only objects have tables, and this group is still a state machine: see fleetctl doctor", ErrInvalidArgument))
+)
+
+// beginTables returns the access of one operation.
+func (d *Definition[S]) beginTables(shared *tables.Tx, query bool) *tables.Tx {
+	if shared == nil && query {
+		shared = noRows
+	} else if shared == nil {
+		shared = notAnObject
+	}
+	return shared.Begin(d.tables)
+}
+
+// MaxTableBytes sets how large all tables, indexes and streams of one object may be: 1 byte to 64 GiB, and 1 GiB by default. It counts the encoded keys
+// and rows. Each row and index entry needs about 70 more bytes of memory. A change that grows beyond the limit fails with [ErrTableLimit].
+//
+// Call it in package variables. It panics for another number, or if d is not from [DefineObject]. It returns d.
+func (d *Definition[S]) MaxTableBytes(n int64) *Definition[S] {
+	if n < 1 || n > 64<<30 {
+		panic(fmt.Sprintf("group: type %q: MaxTableBytes is %d: give 1 byte to 64 GiB", d.name, n))
+	}
+	d.tableSchema().MaxBytes = n
+	return d
+}

@@ -1,0 +1,89 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/tables"
+)
+
+// tableMembers is a member as the tables.Members of its group. Any goroutine may use it.
+type tableMembers member
+
+func (t *tableMembers) others() []ident.NodeID {
+	if config := t.info.Load().config; config != nil {
+		return t.host.others(config)
+	}
+	return nil
+}
+
+// AllHave goes by what each node has published last. So a node that restarts keeps no new table from having its unique indexes.
+func (t *tableMembers) AllHave(table, mark string) bool {
+	builds := t.host.mixedBuilds()
+	return builds == nil || !slices.ContainsFunc(t.others(), func(node ident.NodeID) bool {
+		p, ok := builds.Of(node)
+		return ok && p.Type(t.spec.Type) != nil && !p.Type(t.spec.Type).Agrees(table, mark)
+	})
+}
+
+func (t *tableMembers) MostHave(table, mark string) bool {
+	config := t.info.Load().config
+	return config == nil || t.host.ownType(t.spec.Type) == nil || t.host.votersOf(config, t.spec.Type).Agree(table, mark)
+}
+
+func (t *tableMembers) ShortOfMemory() bool {
+	h := t.host
+	return h.memory.Short() || h.peers.AnyShort(h.exec.Monotonic) && slices.ContainsFunc(t.others(), func(node ident.NodeID) bool {
+		p := h.peers.Of(node)
+		return p.Short && !p.Down
+	})
+}
+
+// asLeader returns what an evaluation needs of the member.
+func (m *member) asLeader(s *rsm.State, rules uint8) rsm.Leader {
+	if s.KeepsRowsForBackup() {
+		m.host.RaiseCut(s.Cut()) // all nodes may have forgotten the backup, and nobody would end it
+	}
+	return rsm.Leader{Rules: rules, Created: m.spec.Created, Cut: m.host.Cut(), Members: (*tableMembers)(m)}
+}
+
+// Used proposes an entry if the tables need one now. What is due later counts as a timer.
+func (e *applyEvents) Used(s *rsm.State) {
+	m := (*member)(e)
+	if due := m.applier.NextTimer(); (due == 0 || due > s.Time || s.UpkeepDue() != s.Time) && !s.TablesBehind((*tableMembers)(m)) {
+		return
+	}
+	m.whileRunning(func() {
+		if m.role == consensus.Leader && len(m.waiting) == 0 { // any entry will do
+			m.proposeTime(rsm.Item{Kind: rsm.ItemTime})
+		}
+	})
+}
+
+// offerForRows is offerFor for an error of tables. It returns nil if that names no build that would help.
+func (m *member) offerForRows(err error, operations []string) *offer {
+	needs, is := errors.AsType[*tables.Elsewhere](err)
+	h, config := m.host, m.info.Load().config
+	own := h.ownType(m.spec.Type)
+	if !is || config == nil || own == nil || own.HasTableMark(needs.Table, needs.Mark) != needs.Lacks {
+		return nil
+	}
+	able, awaited := map[ident.NodeID]bool{}, false
+	for _, v := range config.Voters {
+		node := ident.NodeID(v.Node)
+		t, up := h.typeOn(node, own.Name)
+		if awaited = awaited || up && t == nil; !up || t == nil || h.DiskFull(node) {
+			continue
+		}
+		if has, _ := t.Has(operations); has && t.HasTableMark(needs.Table, "") && t.HasTableMark(needs.Table, needs.Mark) != needs.Lacks {
+			able[node] = true
+		}
+	}
+	if len(able) == 0 && !awaited {
+		return nil
+	}
+	return &offer{able: able}
+}

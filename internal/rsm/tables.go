@@ -1,0 +1,200 @@
+package rsm
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/tables"
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// An entry has all changes of an object's rows in its header, beside that of the state, so no query sees one without the other:
+//
+//	rows = sum(8) change*, see package rows
+//
+// sum is the checksum of all rows afterwards.
+
+// A Leader is what an evaluation knows beside the state. The zero value is that of a group without other members.
+type Leader struct {
+	Rules   uint8  // to which the entry first raises the rules, if they are lower
+	Created int64  // as in Terms
+	Cut     uint64 // likewise
+	Members tables.Members
+}
+
+// Rows returns the rows of the group's tables.
+func (s *State) Rows() rows.Reader {
+	if s.object == nil || s.object.rows == nil {
+		return rows.None
+	}
+	return s.object.rows
+}
+
+// Schema returns the tables of this build, nil if it declares none.
+func (s *State) Schema() *tables.Schema {
+	if s.definition == nil {
+		return nil
+	}
+	return s.definition.Tables()
+}
+
+// Tables describes the stored tables and streams, also those that this build lacks.
+func (s *State) Tables() []tables.Info {
+	schema := s.Schema()
+	if schema == nil {
+		schema = new(tables.Schema)
+	}
+	return schema.Describe(s.Rows(), s.hasEffect)
+}
+
+func (s *State) hasEffect(action string) bool { return s.Effects.Find(action, "") != nil }
+
+func (s *State) keepsUp() bool {
+	return s.object != nil && s.object.rows != nil && s.Sealed == 0 && s.Schema() != nil
+}
+
+// UpkeepDue returns when the tables need an entry, by the group's time. It is 0 for never, and depends on the build.
+func (s *State) UpkeepDue() int64 {
+	if !s.keepsUp() {
+		return 0
+	}
+	return s.Schema().Due(s.object.rows, s.Time, s.hasEffect)
+}
+
+// TablesBehind reports whether the next entry would begin something that the builds have added or dropped.
+func (s *State) TablesBehind(members tables.Members) bool {
+	return s.keepsUp() && s.Schema().Behind(s.object.rows, members)
+}
+
+// NextDue returns when the first timer fires or the tables need an entry, 0 for never.
+func (s *State) NextDue() int64 {
+	timer, upkeep := s.Timers.Next(), s.UpkeepDue()
+	if timer == 0 || upkeep == 0 {
+		return timer + upkeep
+	}
+	return min(timer, upkeep)
+}
+
+// queryMeta lets a query read rows.
+func (s *State) queryMeta(meta group.Meta, from rows.Reader) group.Meta {
+	if s.Schema() == nil {
+		return meta
+	}
+	return attach(meta, typed.Command{Tables: tables.Reading(from)})
+}
+
+// changeRows applies the changes in the header of an entry.
+func (s *State) changeRows(b []byte) error {
+	if len(b) == 0 {
+		return nil
+	}
+	o := s.object
+	if o.rows == nil {
+		o.rows = new(rows.Memory)
+	}
+	if len(b) < 8 || rows.Apply(b[8:], o.rows) != nil {
+		return errBadBatch
+	}
+	if o.rows.Total().Sum != binary.LittleEndian.Uint64(b) {
+		return fmt.Errorf("the rows have another checksum than the leader's: %w", ErrDiffers)
+	}
+	return nil
+}
+
+// journal returns the rows that a trial changes. It changes the real ones, and takes that back at its end.
+func (t *trial) journal() *rows.Journal {
+	if t.rows == nil {
+		if o := t.state.object; o != nil && o.rows != nil {
+			t.rows = &rows.Journal{Store: o.rows}
+		} else {
+			t.rows = &rows.Journal{Store: new(rows.Memory)}
+		}
+	}
+	return t.rows
+}
+
+// changedRows returns the encoded changes since a mark.
+func (t *trial) changedRows(since mark) []byte {
+	if t.rows == nil {
+		return nil
+	}
+	return t.rows.Since(since.rows)
+}
+
+// appendRows completes the header of an entry.
+func (t *trial) appendRows(header []byte) []byte {
+	changes := t.changedRows(mark{})
+	if len(changes) == 0 {
+		return header
+	}
+	header[0] = rowsVersion
+	return append(binary.LittleEndian.AppendUint64(appendNumbers(header, uint64(8+len(changes))), t.rows.Total().Sum), changes...)
+}
+
+// commitRows carries out the changes that a lock has held back.
+func (t *trial) commitRows(changes []byte) error { return rows.Apply(changes, t.journal()) }
+
+// commitRows fails, since only a Lock has such a request.
+func (*command) commitRows([]byte) error { return errBadBatch }
+
+// Pending implements tables.Effects.
+func (t *trial) Pending(action string) bool { return t.state.hasEffect(action) }
+
+var olderRelease = tables.Refusing(fmt.Errorf("tables need a release after 3 on all nodes: finish the upgrade: %w", group.ErrStateMismatch))
+
+// access returns what commands reach the tables with, nil if the build has none.
+func (e *evaluator) access() *tables.Tx {
+	switch {
+	case e.state.Schema() == nil:
+		return nil
+	case e.meta.Rules < TableRules:
+		return olderRelease
+	}
+	return e.writing()
+}
+
+func (e *evaluator) writing() *tables.Tx {
+	s := e.state
+	if e.tables == nil {
+		e.tables = &tables.Leader{Journal: e.journal(), Members: e.leader.Members, Effects: &e.trial, Group: s.Name, Now: e.now}
+		if e.shared = tables.Writing(e.tables); e.leader.Members == nil {
+			e.tables.Members = tables.Alone{}
+		}
+		// A command may run just before it wakes its group. Any later life than the last one will do for it.
+		id := hashOf(appendNumbers(nil, uint64(s.Group), uint64(e.leader.Created), (s.Life()+1)/2))
+		e.tables.Incarnation = binary.LittleEndian.Uint64(id[:]) | 1<<63
+	}
+	e.tables.Refused = nil
+	return e.shared
+}
+
+// keepUp begins an entry with a step of upkeep. A lock has changes that were computed from the rows as they are, so there is none meanwhile.
+func (e *evaluator) keepUp(items []Item) {
+	s := e.state
+	if !s.keepsUp() || s.Holder() != (ID{}) || len(items) > 0 && (items[0].Kind == ItemEndUnused || e.nextCut(&items[0]) != 0) {
+		return
+	}
+	_ = s.before(0, upkeepOperation)
+	if e.writing().Begin(s.Schema()).Upkeep(s.Index); e.rows.Len() > 0 {
+		e.appendResult(Item{}, &Run{}, nil)
+		e.Timers++
+	}
+}
+
+// upkeepOperation is what a Guard sees, since upkeep runs the functions of indexes.
+var upkeepOperation = appendStrings(nil, "upkeep of tables")
+
+// flush is called after a command that ends the object.
+func (e *evaluator) flush() error {
+	if e.rows == nil && e.state.Rows() == rows.None {
+		return nil
+	}
+	err := e.writing().Begin(nil).Flush()
+	if errors.Is(err, tables.ErrBehind) {
+		err = fmt.Errorf("%v: %w", err, group.ErrTooManyPending)
+	}
+	return err
+}

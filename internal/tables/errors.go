@@ -1,0 +1,32 @@
+package tables
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Package group exports and explains these. Their texts travel between nodes.
+var (
+	ErrDuplicate     = errors.New("another row has this key")
+	ErrIndexNotReady = errors.New("the index is not ready: try again later, and see fleetctl doctor")
+	ErrLimit         = errors.New("beyond a limit of tables: see docs/tables.md")
+	ErrNoMemory      = errors.New("a node with a member of the group is short of memory: delete rows, or add memory or nodes")
+	ErrTrimmed       = errors.New("the stream no longer has the items after this position: read the state again, and follow from there")
+	ErrBroken        = errors.New("the stream does not continue this position, since its group has ended or was set back: read the state again, and follow from there")
+	ErrMismatch      = errors.New("the stored object does not fit this build")
+	ErrInvalid       = errors.New("invalid argument")
+)
+
+// An Elsewhere is the error of an operation that a leader with another build may serve.
+type Elsewhere struct {
+	error
+	Table, Mark string
+	Lacks       bool // that build does not have the mark
+}
+
+func (e *Elsewhere) Unwrap() error { return e.error }
+
+// mismatch returns an ErrMismatch that a build with a mark would not have.
+func mismatch(table, mark, detail string) *Elsewhere {
+	return &Elsewhere{error: fmt.Errorf("table %q: %s: %w", table, detail, ErrMismatch), Table: table, Mark: mark}
+}

@@ -1,0 +1,181 @@
+package tables
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/internal/rows"
+)
+
+// The limits. Bytes are those of the encodings.
+const (
+	MaxRowBytes     = 1 << 20
+	MaxKeyBytes     = 1 << 10
+	MaxChangedBytes = 6 << 20  // by one command
+	MaxReadRows     = 100_000  // by one command or query
+	MaxReadBytes    = 64 << 20 // likewise
+	DefaultMaxBytes = 1 << 30
+	MaxTables       = 100 // and streams, of a type
+	MaxIndexes      = 16  // of a table, or consumers of a stream
+	MaxFeeds        = 4   // of a table. With more, no command could delete its largest row
+)
+
+// Effects are the pending effects of a group. The batch of a consumer is one.
+type Effects interface {
+	Pending(action string) bool
+	// Do replaces the pending effect of an action and key.
+	Do(action, key string, arg []byte) error
+	CancelEffect(action, key string)
+}
+
+// A Leader is what changes need.
+type Leader struct {
+	Journal *rows.Journal
+	Members Members
+	Effects Effects
+	Group   string
+	Now     int64 // ns since 1970
+	// Incarnation differs after the group has ended, or was restored or recovered.
+	Incarnation uint64
+	// Refused is the last error that was not the fault of a command's arguments. The command may pass on only its text.
+	Refused error
+}
+
+// A Tx is the access of one command or query to the tables. It is not safe for concurrent use.
+type Tx struct {
+	schema *Schema
+	rows   rows.Reader
+	leader *Leader // nil in a query
+	closed error
+
+	began   int // the length of the journal
+	read    rows.Size
+	scans   []*rows.Reader         // of the loops that read the store itself
+	scratch map[*Index]rows.Reader // see entriesOf
+}
+
+// Reading returns what queries begin with, see Begin.
+func Reading(from rows.Reader) *Tx { return &Tx{rows: from} }
+
+// Writing returns what commands begin with.
+func Writing(l *Leader) *Tx { return &Tx{rows: l.Journal.Store, leader: l} }
+
+// Refusing returns a Tx whose methods return an error.
+func Refusing(why error) *Tx { return &Tx{closed: why} }
+
+// Begin returns a new Tx with the access of another one, which is shared and stays as it is.
+func (tx *Tx) Begin(s *Schema) *Tx {
+	own := &Tx{schema: s, rows: tx.rows, leader: tx.leader, closed: tx.closed}
+	if tx.leader != nil {
+		own.began = tx.leader.Journal.Len()
+	}
+	return own
+}
+
+// Close ends the access.
+func (tx *Tx) Close() { tx.closed = ErrOutside }
+
+// ErrOutside is returned for a Tx that is closed.
+var ErrOutside = fmt.Errorf("%w: tables need the Meta of a command or query that runs now", ErrInvalid)
+
+// Note returns err, and remembers it if it is a refusal.
+func (tx *Tx) Note(err error) error {
+	if err == nil || tx.leader == nil || tx.closed != nil {
+		return err
+	}
+	for _, refusal := range [...]error{ErrLimit, ErrNoMemory, ErrIndexNotReady, ErrMismatch} {
+		if errors.Is(err, refusal) {
+			tx.leader.Refused = err
+		}
+	}
+	return err
+}
+
+// open checks that a table can be read, and returns its record.
+func (tx *Tx) open(t *Table) (*record, error) {
+	switch {
+	case tx.closed != nil:
+		return nil, tx.closed
+	case tx.schema == nil:
+		return nil, ErrOutside
+	}
+	r, err := t.record(tx.rows)
+	return r, tx.Note(err)
+}
+
+// openToWrite is open for a change.
+func (tx *Tx) openToWrite(t *Table) (*record, error) {
+	r, err := tx.open(t)
+	if err == nil && tx.leader == nil {
+		err = fmt.Errorf("table %q: %w: a query cannot change it", t.Name, ErrInvalid)
+	}
+	return r, err
+}
+
+// count counts a row that is read.
+func (tx *Tx) count(row []byte) error {
+	if tx.read.Rows, tx.read.Bytes = tx.read.Rows+1, tx.read.Bytes+int64(len(row)); tx.read.Rows > MaxReadRows || tx.read.Bytes > MaxReadBytes {
+		return tx.Note(fmt.Errorf("an operation reads at most %d rows and %d MiB: read a page at a time: %w", MaxReadRows, MaxReadBytes>>20, ErrLimit))
+	}
+	return nil
+}
+
+func (tx *Tx) changed() int { return tx.leader.Journal.Len() - tx.began }
+
+// change calls f with the record of a table, once that follows this build. If f fails, panics or passes a limit, nothing is left of it.
+func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) {
+	r, err := tx.openToWrite(t)
+	if err != nil {
+		return err
+	}
+	keep, size := tx.leader.Journal.Len(), tx.rows.Total().Bytes
+	defer func() { tx.leader.Journal.RollBack(keep) }()
+	if err = f(tx.adopt(t, r)); err == nil && !deletes {
+		err = tx.mayHaveGrown(size)
+	}
+	if err == nil && tx.changed() > MaxChangedBytes {
+		err = errChangesTooMuch
+	}
+	if err == nil {
+		keep = tx.leader.Journal.Len()
+	}
+	return tx.Note(err)
+}
+
+var errChangesTooMuch = fmt.Errorf("a command changes at most %d MiB of rows and index entries: split it: %w", MaxChangedBytes>>20, ErrLimit)
+
+// mayHaveGrown returns an error if the tables have more than so many bytes now, and should not.
+func (tx *Tx) mayHaveGrown(from int64) error {
+	switch size, limit := tx.rows.Total().Bytes, cmp.Or(tx.schema.MaxBytes, DefaultMaxBytes); {
+	case size <= from:
+	case size > limit:
+		return fmt.Errorf("the tables would have %d bytes, and the limit is %d: delete rows, or raise MaxTableBytes: %w", size, limit, ErrLimit)
+	case tx.leader.Members.ShortOfMemory():
+		return ErrNoMemory
+	}
+	return nil
+}
+
+func (tx *Tx) set(space string, key, value []byte) (old []byte) {
+	tx.beforeChange()
+	return tx.leader.Journal.Set(space, key, value)
+}
+
+func (tx *Tx) drop(space string) {
+	if tx.rows.Size(space).Rows > 0 {
+		tx.beforeChange()
+		tx.leader.Journal.Drop(space)
+	}
+}
+
+// beforeChange lets the loops that are open go on with the rows as they are now.
+func (tx *Tx) beforeChange() {
+	if tx.scratch = nil; len(tx.scans) > 0 {
+		version := tx.leader.Journal.Version()
+		for _, from := range tx.scans {
+			*from = version
+		}
+		tx.scans = nil
+	}
+}
