@@ -1,0 +1,260 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/group/grouptest"
+	"github.com/raftfleet/raftfleet/internal/ports"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
+)
+
+// TestMain is the program itself in the processes that the tests start. Its next build has another index, and lists the channel by it.
+func TestMain(m *testing.M) {
+	switch os.Getenv("CHAT_BUILD") {
+	case "":
+		os.Exit(m.Run())
+	case "next":
+		byText := group.Index(posts, "text", func(p Post) string { return p.Text }).Unique()
+		history = group.QueryWithMeta(channels, "byText", func(m group.Meta, _ *Channel, cursor string) (h History, err error) {
+			h.Page, err = byText.In(m).Page(cursor, 500)
+			return h, err
+		})
+	}
+	go func() { // the test has ended, however it did
+		io.Copy(io.Discard, os.Stdin)
+		os.Exit(1)
+	}()
+	main()
+}
+
+func TestTheChatIsShort(t *testing.T) {
+	chat, err := os.ReadFile("chat.go")
+	web, failed := os.ReadFile("main.go")
+	if n := len(regexp.MustCompile(`(?m)^\t*[^\s/]`).FindAll(append(chat, web...), -1)); err != nil || failed != nil || n > 250 {
+		t.Errorf("%d lines of code: %v, %v", n, err, failed)
+	}
+}
+
+func TestAUserGoesWithHerPosts(t *testing.T) {
+	f, ctx := grouptest.NewFleet(t, directories, channels), t.Context()
+	_, err := signUp.Call(ctx, f, directory, User{"eve", "eve@example.com"})
+	if _, taken := signUp.Call(ctx, f, directory, User{"al", "EVE@example.com"}); !errors.Is(taken, group.ErrDuplicate) {
+		t.Errorf("a second user with the address: %v", taken)
+	}
+	for range 600 {
+		_, failed := say.Call(ctx, f, "early", Post{Author: "eve"})
+		err = errors.Join(err, failed, f.Deliver())
+	}
+	if _, other := edit.Call(ctx, f, "early", Post{Seq: 1, Author: "al"}); !errors.Is(other, errNotFound) {
+		t.Errorf("an edit by another user: %v", other)
+	}
+	_, said := say.Call(ctx, f, "late", Post{Author: "eve"})
+	_, removed := removeUser.Call(ctx, f, directory, "eve")
+	if err := errors.Join(err, said, removed, f.Deliver()); err != nil {
+		t.Fatal(err)
+	}
+	for _, channel := range []string{"early", "late"} {
+		if h, err := history.Call(ctx, f, channel, ""); err != nil || len(h.Page.Rows) > 0 {
+			t.Errorf("%s still has %v: %v", channel, h, err)
+		}
+	}
+}
+
+// A service is three processes.
+type service struct {
+	t           *testing.T
+	dir         string
+	web, gossip [3]string
+	running     [3]*exec.Cmd
+	turn        atomic.Uint32
+}
+
+func (s *service) start(i int, build string) {
+	cmd := exec.Command(os.Args[0], "-data", filepath.Join(s.dir, fmt.Sprint(i)), "-export", s.dir, "-http", s.web[i], "-gossip", s.gossip[i], "-join", strings.Join(s.gossip[:], ","))
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "CHAT_BUILD="+build), s.t.Output(), s.t.Output()
+	_, err := cmd.StdinPipe()
+	if err = errors.Join(err, cmd.Start()); err != nil {
+		s.t.Fatal(err)
+	}
+	s.running[i] = cmd
+}
+
+func (s *service) kill(i int) {
+	s.running[i].Process.Kill()
+	s.running[i].Wait()
+}
+
+// send tries all processes until one answers, or ctx ends.
+func (s *service) send(ctx context.Context, method, path, header, value string, read func(io.Reader) error) {
+	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+		r, _ := http.NewRequestWithContext(ctx, method, "http://"+s.web[s.turn.Add(1)%3]+path, nil)
+		r.Header.Set(header, value)
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			continue
+		}
+		done := answer.StatusCode == http.StatusOK && read(answer.Body) == nil
+		if answer.Body.Close(); answer.StatusCode/100 == 4 {
+			s.t.Errorf("%s %s: %s", method, path, answer.Status)
+			return
+		} else if done {
+			return
+		}
+	}
+}
+
+func call[R any](s *service, method, path string) (result R) {
+	s.send(s.t.Context(), method, path, "Idempotency-Key", path, func(body io.Reader) error { return json.NewDecoder(body).Decode(&result) })
+	return result
+}
+
+func (s *service) await(done func() bool) {
+	for !done() && !s.t.Failed() {
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// A copyOfChannel is made of its changes.
+type copyOfChannel struct {
+	posts map[uint64]Post
+	last  atomic.Uint64
+}
+
+func (c *copyOfChannel) apply(t *testing.T, item group.Item[group.Change[Post]]) {
+	if change := item.Value; item.Position.Number != c.last.Load()+1 || change.Old != nil && c.posts[change.Old.Seq] != *change.Old {
+		t.Errorf("%+v follows item %d", item, c.last.Load())
+	} else if change.New != nil {
+		c.posts[change.New.Seq] = *change.New
+	} else {
+		delete(c.posts, change.Old.Seq)
+	}
+	c.last.Store(item.Position.Number)
+}
+
+// follow connects again like a browser.
+func (s *service) follow(ctx context.Context, into *copyOfChannel) {
+	for last := (group.Position{}); ctx.Err() == nil; {
+		s.send(ctx, "GET", "/channels/go/changes", "Last-Event-ID", last.String(), func(body io.Reader) error {
+			var item group.Item[group.Change[Post]]
+			for lines := bufio.NewScanner(body); lines.Scan(); {
+				switch field, text, _ := strings.Cut(lines.Text(), ": "); {
+				case field == "event":
+					s.t.Errorf("the event %s after %s", text, last)
+				case field == "id":
+					item.Position, _ = group.ParsePosition(text)
+				case field == "data" && json.Unmarshal([]byte(text), &item.Value) == nil:
+					into.apply(s.t, item)
+					last = item.Position
+				}
+			}
+			return nil
+		})
+	}
+}
+
+func (s *service) readExport(into *copyOfChannel) {
+	for {
+		files, _ := filepath.Glob(filepath.Join(s.dir, fmt.Sprintf("channel%%2Fgo-%d-*.json", into.last.Load()+1)))
+		if len(files) == 0 {
+			return
+		}
+		var items []group.Item[group.Change[Post]]
+		b, err := os.ReadFile(files[0])
+		if err = errors.Join(err, json.Unmarshal(b, &items)); err != nil {
+			s.t.Fatal(err)
+		}
+		for _, item := range items {
+			into.apply(s.t, item)
+		}
+	}
+}
+
+// While users post and edit, each process is killed and comes back with a build that adds an index. Then all are killed at once.
+func TestNothingIsLostOrRepeated(t *testing.T) {
+	integration.Only(t)
+	s := &service{t: t, dir: t.TempDir()}
+	for i := range 3 {
+		s.web[i], s.gossip[i] = ports.ForTest(t), ports.ForTest(t)
+	}
+	for i := range 3 {
+		s.start(i, "first")
+		t.Cleanup(func() { s.kill(i) })
+	}
+	var writers, follower sync.WaitGroup
+	var said [8][]Post
+	var total atomic.Uint64
+	var enough atomic.Bool
+	for u := range said {
+		call[User](s, "POST", fmt.Sprintf("/users?name=u%d&address=a%[1]d", u))
+		writers.Go(func() {
+			for n := 0; !enough.Load(); n++ {
+				p := call[Post](s, "POST", fmt.Sprintf("/channels/go/posts?address=a%d&text=%[1]d.%d", u, n))
+				if total.Add(1); n%8 == 0 {
+					p = call[Post](s, "POST", fmt.Sprintf("/channels/go/posts/%d?address=a%d&text=edited%s", p.Seq, u, p.Text))
+					total.Add(1)
+				}
+				said[u] = append(said[u], p)
+			}
+		})
+	}
+	live, exported := &copyOfChannel{posts: map[uint64]Post{}}, &copyOfChannel{posts: map[uint64]Post{}}
+	following, stop := context.WithCancel(t.Context())
+	follower.Go(func() { s.follow(following, live) })
+	for _, victims := range [][]int{{0}, {1}, {2}, {0, 1, 2}} {
+		before := total.Load()
+		s.await(func() bool { return total.Load() > before+600 })
+		for _, i := range victims {
+			s.kill(i)
+		}
+		for _, i := range victims {
+			s.start(i, "next")
+		}
+	}
+	enough.Store(true)
+	writers.Wait()
+	call[bool](s, "DELETE", "/users/u0")
+	total.Add(uint64(len(said[0])))
+	s.await(func() bool {
+		s.readExport(exported)
+		return min(live.last.Load(), exported.last.Load()) >= total.Load()
+	})
+	stop()
+	follower.Wait()
+
+	want, listed := map[uint64]Post{}, map[uint64]Post{}
+	for _, all := range said[1:] {
+		for _, p := range all {
+			want[p.Seq] = p
+		}
+	}
+	for cursor, more := "", true; more; more = cursor != "" {
+		page := call[History](s, "GET", "/channels/go/posts?cursor="+cursor).Page
+		for _, p := range page.Rows {
+			listed[p.Seq] = p
+		}
+		cursor = page.Next
+	}
+	for name, got := range map[string]map[uint64]Post{"new index": listed, "follower": live.posts, "export": exported.posts} {
+		if !maps.Equal(got, want) {
+			t.Errorf("the %s has %d posts that differ from the %d that were acknowledged", name, len(got), len(want))
+		}
+	}
+	t.Logf("%d changes", total.Load())
+}
