@@ -25,7 +25,7 @@ import (
 const childCommand = "child-of-fleetbench"
 
 // types are those of all measured groups.
-var types = []group.Type{tallyType, visitorsType, pageType, alarmsType, noticeType, tenantType, accountTypes["machine"].Type, accountTypes["object"].Type, accountTypes["timed"].Type}
+var types = []group.Type{bankType, tallyType, visitorsType, pageType, alarmsType, noticeType, tenantType, accountTypes["machine"].Type, accountTypes["object"].Type, accountTypes["timed"].Type}
 
 // child is one node and what it measures.
 type child struct {

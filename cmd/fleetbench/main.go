@@ -15,6 +15,7 @@
 //	fleetbench neighbors  what quiet groups notice of one that is hot, slow, large or without a leader
 //	fleetbench placement  how evenly groups are placed and how much moves, without processes
 //	fleetbench churn      what clients notice while nodes join, drain, die and return, and how soon the fleet is balanced
+//	fleetbench rows       updates, reads and inserts of rows in tables, through package client
 //	fleetbench postgres   the rates of three PostgreSQL processes on the same machine
 //	fleetbench report     runs the commands of docs/performance.md, and writes their figures into it
 //
@@ -61,7 +62,7 @@ func newRoot() *cobra.Command {
 		newLoadCommand("write", "Measure commands"),
 		newLoadCommand("read", "Measure linearizable queries"),
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
-		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newPostgresCommand(), newReportCommand(),
+		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newRowsCommand(), newPostgresCommand(), newReportCommand(),
 	)
 	return root
 }

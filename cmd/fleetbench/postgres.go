@@ -26,6 +26,8 @@ var postgresLoads = []struct{ name, statement string }{
 	{"update", "UPDATE account SET cents = cents + 1 WHERE id = :a RETURNING cents;"},
 	{"transfer", "UPDATE account SET cents = cents + CASE WHEN id = :a THEN -1 ELSE 1 END WHERE id IN (:a, :b);"},
 	{"read", "SELECT * FROM account WHERE id = :a;"},
+	{"insert", "\\set a random(1000000000, 4000000000000000000)\nINSERT INTO account VALUES (:a, 1, repeat('x', 184));"},
+	{"history", "INSERT INTO history VALUES (:a % 48, nextval('line'), repeat('x', 184));"},
 }
 
 func newPostgresCommand() *cobra.Command {
@@ -35,7 +37,7 @@ func newPostgresCommand() *cobra.Command {
 	var seconds int
 	c := &cobra.Command{
 		Use: "postgres", Short: "Measure PostgreSQL on this machine, for comparison", Args: cobra.NoArgs,
-		Long: "Starts a primary and two standbys on loopback. A commit waits for two disks. pgbench updates and reads random rows of 200 bytes with\n" +
+		Long: "Starts a primary and two standbys on loopback. A commit waits for two disks. pgbench updates, reads and inserts random rows of 200 bytes with\n" +
 			"prepared statements; the better rate of 32 and 96 clients counts. Root runs the programs as the user nobody.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if r.Rows < 1 || r.Rows > 100_000_000 || seconds < 1 || seconds > 3600 {
@@ -48,7 +50,7 @@ func newPostgresCommand() *cobra.Command {
 			}
 			var rows []row
 			for _, l := range postgresLoads {
-				rows = append(rows, row{l.name + "s a second", fmt.Sprintf("%12.0f", r.OpsPerS[l.name])})
+				rows = append(rows, row{l.name + ", a second", fmt.Sprintf("%12.0f", r.OpsPerS[l.name])})
 			}
 			return printResult(cmd.OutOrStdout(), o.JSON, r, fmt.Sprintf("PostgreSQL %s: %d rows, 3 processes", r.Version, r.Rows), rows)
 		},
@@ -71,6 +73,7 @@ func (r *postgresResult) measure(ctx context.Context, programs, dir string, seco
 	if err := pg.start(ctx,
 		"CREATE TABLE account (id bigint, cents bigint, rest text) WITH (fillfactor = 90)",
 		fmt.Sprintf("INSERT INTO account SELECT n, 0, repeat('x', 184) FROM generate_series(1, %d) n", r.Rows),
+		"CREATE SEQUENCE line", "CREATE TABLE history (owner int, line bigint, rest text, PRIMARY KEY (owner, line))",
 		"ALTER TABLE account ADD PRIMARY KEY (id)", "VACUUM ANALYZE",
 	); err != nil {
 		return err

@@ -23,7 +23,7 @@ type postgres struct {
 	servers        []*exec.Cmd
 }
 
-// nobody is the user and group for root, as whom PostgreSQL does not run.
+// PostgreSQL refuses to run as root. So root runs it with this user and group id.
 const nobody = 65534
 
 func newPostgres(programs, parent string) (pg *postgres, err error) {

@@ -1,0 +1,167 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/fleet/client"
+	"github.com/raftfleet/raftfleet/group"
+)
+
+// rowsRate is the best result of one load.
+type rowsRate struct {
+	OpsPerS float64 `json:"ops_per_s"`
+	Clients int     `json:"clients"`
+	CPU     float64 `json:"cpu_us"` // of the nodes and the callers
+	P50     float64 `json:"p50_ms"`
+	P99     float64 `json:"p99_ms"`
+	RSS     int64   `json:"rss_mb"` // of all nodes
+}
+
+// rowsBench is one run of the command.
+type rowsBench struct {
+	options
+	rows    int64
+	seconds float64
+	loads   []string
+	clients []int
+
+	rates      map[string]rowsRate
+	diskPerRow int64
+}
+
+func newRowsCommand() *cobra.Command {
+	b := rowsBench{options: options{Processes: 3, Groups: historyObjects + 1, Used: -1, admin: true}, rates: map[string]rowsRate{}}
+	c := &cobra.Command{
+		Use: "rows", Short: "Measure tables with the loads of a database", Args: cobra.NoArgs,
+		Long: "Fills one table with accounts of 200 bytes. Callers in this process make one call through package client for each operation on a\n" +
+			"random account. The load history appends to tables in 48 other objects. The best number of callers counts.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := b.check(); err != nil {
+				return err
+			}
+			if err := b.run(cmd.Context(), cmd.ErrOrStderr()); err != nil {
+				return err
+			}
+			return b.print(cmd.OutOrStdout())
+		},
+	}
+	b.runFlags(c)
+	f := c.Flags()
+	b.Profiles.flags(f)
+	f.Int64Var(&b.rows, "rows", 1_000_000, "rows of the table")
+	f.Float64Var(&b.seconds, "seconds", 8, "measured time of each load and number of callers")
+	f.StringSliceVar(&b.loads, "loads", []string{"update", "transfer", "read", "insert", "history"}, "what to measure")
+	f.IntSliceVar(&b.clients, "clients", []int{256, 1024}, "numbers of callers")
+	return c
+}
+
+func (b *rowsBench) check() error {
+	switch {
+	case b.rows < 1 || b.rows > 3_000_000 || !(b.seconds >= 0.1 && b.seconds <= 3600):
+		return errors.New("give 1 to 3000000 for --rows, and 0.1 to 3600 for --seconds")
+	case len(b.clients) == 0 || slices.Min(b.clients) < 1 || slices.Max(b.clients) > 1024:
+		return errors.New("give numbers from 1 to 1024 for --clients")
+	case slices.ContainsFunc(b.loads, func(name string) bool { return rowLoads[name] == nil }):
+		return errors.New("give update, transfer, read, insert or history for --loads")
+	}
+	return b.validate(3)
+}
+
+func (b *rowsBench) duration() time.Duration { return time.Duration(b.seconds * float64(time.Second)) }
+
+func (b *rowsBench) run(ctx context.Context, progress io.Writer) error {
+	ctx, cancel := b.bounded(ctx, 2*time.Duration(len(b.loads)*len(b.clients))*b.duration()+time.Duration(b.rows)*100*time.Microsecond)
+	defer cancel()
+	c, err := startChildren(ctx, &b.options, progress)
+	if err != nil {
+		return err
+	}
+	defer c.stop()
+	if err := c.addSpread(ctx, &b.options, bankType); err != nil {
+		return err
+	}
+	admins, err := askAll[string](ctx, c, "AdminAddr", func(int) any { return true })
+	if err != nil {
+		return err
+	}
+	remote, err := client.New(client.Config{Addresses: admins})
+	if err != nil {
+		return err
+	}
+	defer remote.Close()
+	const atOnce = 4000
+	for id := int64(0); id < b.rows; id += atOnce {
+		if _, err := bankFill.Call(ctx, remote, accountsObject, [2]int64{id, min(id+atOnce, b.rows)}); err != nil {
+			return err
+		}
+	}
+	b.diskPerRow = diskUse(c.first().dir) / b.rows
+	for _, name := range b.loads {
+		for _, clients := range b.clients {
+			rate, err := b.measure(ctx, c, remote, name, clients)
+			if err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			if c.say("%s, %d callers: %.0f a second", name, clients, rate.OpsPerS); rate.OpsPerS > b.rates[name].OpsPerS {
+				b.rates[name] = rate
+			}
+		}
+	}
+	return nil
+}
+
+func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Caller, name string, clients int) (rowsRate, error) {
+	call, m := rowLoads[name], Measured{Warmup: min(b.duration()/4, 2*time.Second), Duration: b.duration()}
+	d := drive{groups: historyObjects, name: groupName, load: load{Target: "random"}}
+	d.call = func(ctx context.Context, history string) error { return call(ctx, remote, history, b.rows) }
+	var callers, meters sync.WaitGroup
+	for i := range clients {
+		callers.Go(func() { d.client(i) })
+	}
+	var own Report
+	var ended error
+	meters.Go(func() { ended = d.measure(ctx, m, &own) })
+	nodes, err := askAll[Report](ctx, c, "Serve", func(i int) any { return Measured{m.Warmup, m.Duration, b.Profiles}.in(i) })
+	meters.Wait()
+	d.stop.Store(true)
+	if err = errors.Join(err, ended); err != nil {
+		return rowsRate{}, err
+	}
+	if callers.Wait(); own.Errors > 0 {
+		return rowsRate{}, fmt.Errorf("%d calls have failed: %s", own.Errors, own.FirstError)
+	}
+	var all histogram
+	all.addSparse(own.Latencies)
+	rate := rowsRate{OpsPerS: float64(all.total()) / own.Seconds, Clients: clients, P50: all.quantile(.5), P99: all.quantile(.99)}
+	for _, r := range nodes {
+		own.CPUSeconds, rate.RSS = own.CPUSeconds+r.CPUSeconds, rate.RSS+r.Usage.RSS>>20
+	}
+	rate.CPU = own.CPUSeconds * 1e6 / float64(max(all.total(), 1))
+	return rate, nil
+}
+
+// Serve measures what the process uses while others call it.
+func (c *child) Serve(m Measured, r *Report) error { return new(meter).measure(c.ctx, m, r) }
+
+func (b *rowsBench) print(w io.Writer) (err error) {
+	result := map[string]json.RawMessage{"rows": strconv.AppendInt(nil, b.rows, 10), "disk_bytes_per_row": strconv.AppendInt(nil, b.diskPerRow, 10)}
+	lines := []row{{"", fmt.Sprintf("%9s %8s %11s %11s", "a second", "callers", "CPU each", "p99")}}
+	for _, name := range b.loads {
+		r := b.rates[name]
+		lines = append(lines, row{name, fmt.Sprintf("%9.0f %8d %8.1f µs %8.1f ms", r.OpsPerS, r.Clients, r.CPU, r.P99)})
+		if result[name], err = json.Marshal(r); err != nil {
+			return err
+		}
+	}
+	return printResult(w, b.JSON, result, fmt.Sprintf("raftfleet: %d rows, 3 processes", b.rows), lines)
+}
