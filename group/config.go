@@ -35,7 +35,7 @@ type Config struct {
 	// MaxCommandBytes is the size limit of a command. Default 1 MiB, at most 16 MiB.
 	MaxCommandBytes int `msgpack:"mc,omitempty"`
 	// A replica takes a snapshot when its log has grown by SnapshotFactor times the size of the last snapshot, but by
-	// at least SnapshotLeast and at most SnapshotMost bytes. Defaults 10, 64 KiB and 64 MiB.
+	// at least SnapshotLeast and at most SnapshotMost bytes. Defaults 10, 64 KiB and 64 MiB. With tables, the log first grows to their size.
 	SnapshotFactor int   `msgpack:"sf,omitempty"`
 	SnapshotLeast  int64 `msgpack:"s0,omitempty"`
 	SnapshotMost   int64 `msgpack:"s1,omitempty"`

@@ -61,7 +61,7 @@ var (
 	// ErrPanicked means that the command or query panicked. If it was the command of a state machine, the error is a [CallError] with the outcome
 	// Unknown instead: the command is in the log, and all calls of the group fail like this until a build can apply it or an operator skips it.
 	ErrPanicked = errors.New("the operation panicked: find its stack in the log of the node that ran it")
-	// ErrStateTooLarge means that the command would make the object larger than [Definition.MaxStateBytes] allows, or that its result, timers
+	// ErrStateTooLarge means that the command would make the object larger than [Definition.MaxStateBytes] allows, or that its result, rows, timers
 	// and effects have more than 7 MiB.
 	ErrStateTooLarge = errors.New("too large for an object: split it, raise MaxStateBytes, or use group.Define for large states")
 	// ErrCannotEncode means that the state after the command, or its result, breaks the rules of [Define].

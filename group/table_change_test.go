@@ -1,9 +1,11 @@
 package group_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 )
@@ -108,6 +110,18 @@ func TestRowsOfOtherBuilds(t *testing.T) {
 	dropping.replace(old)
 	old.replace(dropping)
 	old.ask(nil, func(m group.Meta) error { return yields(posts.In(m).All()) })
+}
+
+func TestATimerThatMeetsAnUnreadableRowHoldsUpNoOther(t *testing.T) {
+	s, runs := script(t), 0
+	s.posts()
+	s.do(nil, func(m group.Meta) error {
+		return errors.Join(s.command.Schedule(m, "a", m.Time.Add(1), group.None{}), s.command.Schedule(m, "b", m.Time.Add(2), group.None{}))
+	})
+	s.next = func(group.Meta) error { runs++; return group.ErrStateMismatch }
+	if s.g.Advance(2 * time.Second); runs != 4 {
+		t.Errorf("%d runs, want two of each timer", runs)
+	}
 }
 
 func TestWrongDeclarationsOfTablesPanic(t *testing.T) {

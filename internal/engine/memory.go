@@ -81,7 +81,7 @@ func (m *member) leavesBefore(other *member) bool {
 
 func (m *member) mayLeaveEarly() bool {
 	awake := m.pace() == liveness.Quiet || m.pace() == liveness.Ticking && m.role == consensus.Leader
-	return (m.pace() == liveness.Asleep || awake && !m.touched) && m.unloadAfter() > 0 && m.idle()
+	return (m.pace() == liveness.Asleep || awake && !m.touched) && m.unloadAfter() > 0 && m.idle() && !m.outgrowsNode()
 }
 
 // tire puts a member to sleep that was not called for a moment, and reports whether it sleeps now.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tables"
@@ -40,6 +41,12 @@ func (t *tableMembers) ShortOfMemory() bool {
 		p := h.peers.Of(node)
 		return p.Short && !p.Down
 	})
+}
+
+// outgrowsNode reports whether tables alone make the node short of memory. If their member left early, each call would load it again, and let them grow.
+func (m *member) outgrowsNode() bool {
+	k := m.applier.Kind()
+	return m.stay.bytes > m.host.memory.Limit+residency.LeastExcess && k != nil && k.Definition != nil && k.Definition.Tables() != nil
 }
 
 // asLeader returns what an evaluation needs of the member.

@@ -281,7 +281,7 @@ func (e *evaluator) fireTimers() {
 				s.unreadable = append(slices.Clip(s.unreadable), t.Operation)
 			}
 			continue // it waits, see Unrunnable
-		case errors.Is(run.Err, group.ErrStateMismatch):
+		case errors.Is(run.Err, group.ErrStateMismatch) && (s.object == nil || s.refusesAll()): // else only some rows do not fit
 			return
 		case refusal.Is(run.Err):
 			again := *t

@@ -47,6 +47,8 @@ var leftOut = map[string]string{
 	"docs/client.md": `
 		var token string
 		var add = group.Command(group.Define("sum", func() *int { return nil }), "add", func(*int, int) (int, error) { return 0, nil })`,
+	"docs/tables.md": `
+		func upload(context.Context, string, []group.Item[group.Change[Post]]) error { return nil }`,
 	"docs/migrate.md": `
 		var orders, sessions group.Type`,
 	"docs/types.md": `
