@@ -131,7 +131,7 @@ func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Calle
 	var own Report
 	var ended error
 	meters.Go(func() { ended = d.measure(ctx, m, &own) })
-	nodes, err := askAll[Report](ctx, c, "Serve", func(i int) any { return Measured{m.Warmup, m.Duration, b.Profiles}.in(i) })
+	nodes, err := askAll[Report](ctx, c, "MeasureUse", func(i int) any { return Measured{m.Warmup, m.Duration, b.Profiles}.in(i) })
 	meters.Wait()
 	d.stop.Store(true)
 	if err = errors.Join(err, ended); err != nil {
@@ -150,8 +150,8 @@ func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Calle
 	return rate, nil
 }
 
-// Serve measures what the process uses while others call it.
-func (c *child) Serve(m Measured, r *Report) error { return new(meter).measure(c.ctx, m, r) }
+// MeasureUse measures what the process uses while others call it.
+func (c *child) MeasureUse(m Measured, r *Report) error { return new(meter).measure(c.ctx, m, r) }
 
 func (b *rowsBench) print(w io.Writer) (err error) {
 	result := map[string]json.RawMessage{"rows": strconv.AppendInt(nil, b.rows, 10), "disk_bytes_per_row": strconv.AppendInt(nil, b.diskPerRow, 10)}
