@@ -61,7 +61,7 @@ func (n adminNode) CallJSON(ctx context.Context, o admin.Operation, commandID st
 	if o.Key != "" {
 		opts = append(opts, group.WithKey(o.Key))
 	}
-	return n.operate(ctx, o, false, opts)
+	return n.operate(ctx, o, false, append(opts, calloption.WithToken(admin.TokenOf(ctx))))
 }
 
 func (n adminNode) QueryJSON(ctx context.Context, o admin.Operation, local bool, stale time.Duration) ([]byte, error) {

@@ -36,6 +36,7 @@ func (n adminNode) Answer(ctx context.Context, q *callstream.Request, rights adm
 	}
 	var err error
 	renew := false
+	q.Options.Token = admin.TokenOf(ctx)
 	switch q.Verb {
 	case callstream.Command:
 		if q.Options.Transaction {

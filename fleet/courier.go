@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/engine"
@@ -41,6 +42,9 @@ func (p poster) Post(ctx context.Context, to courier.Address, requests ...rsm.Re
 				left -= answerTime
 			}
 			r.Stamp = uint64(n.host.Now().Add(left).UnixNano())
+		}
+		if r.Kind == rsm.RequestBegin {
+			r.Name = admin.TokenOf(ctx)
 		}
 		n.control.Stamp(&r)
 		bodies[i] = r.Encode()

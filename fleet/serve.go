@@ -174,9 +174,12 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 		}
 		return encode(n.members.Status(ctx, g))
 	case rpc.OpPending:
-		g, _, err := rpc.DecodeGroup(b)
+		g, query, err := rpc.DecodeGroup(b)
 		if err != nil {
 			return nil, err
+		}
+		if len(query) > 0 {
+			return encode(n.serveTimers(ctx, g, query))
 		}
 		return encode(n.host.LoadPending(ctx, g, members.PendingShown))
 	case rpc.OpLocate:

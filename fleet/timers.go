@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
-// CancelTimers removes timers of a group for good, and returns how many. The group is not told. [Node.GroupStatus] lists its first timers, and
+// CancelTimers removes timers of a group for good, and returns how many. The group is not told. [Node.Timers] lists its timers, and
 // which of them wait for a build. The errors are those of a command, and [group.ErrInvalidArgument] if the filter lacks Group or Operation, has both
 // Key and Waiting, or if nodes of release 3 cannot do it. After an error some timers may be canceled, and it can be called again.
 func (n *Node) CancelTimers(ctx context.Context, f view.TimerFilter) (canceled int, err error) {

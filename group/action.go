@@ -27,7 +27,8 @@ type Action[S, A any] struct {
 // fn runs at least once. It is called again, after a pause that grows to about 1 min, until it returns nil or a command cancels it,
 // and also after a change of the leader or a restart. The id is the same in all these calls, and no other effect has it: pass
 // it on to whoever must not act twice. The context ends when the effect is canceled or the node stops leading; two nodes may
-// run the same effect for a short time. fn may call groups through the [Caller].
+// run the same effect for a short time. fn may call groups through the [Caller]. [AttemptOf] tells it for how long it has tried, and
+// [Operation.GiveUp] ends the effect with a command.
 //
 // A node runs 256 effects of an action at a time, and groups take turns. Beyond these, each group can run 4, up to 1024 in all. Others wait,
 // so fn should give up when nobody answers: see [Action.Timeout].

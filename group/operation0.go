@@ -62,3 +62,14 @@ func (o *Operation0[S, R]) Schedule(meta Meta, key string, at time.Time) error {
 
 // Cancel is [Operation.Cancel].
 func (o *Operation0[S, R]) Cancel(meta Meta, key string) { o.with.Cancel(meta, key) }
+
+// ScheduleEvery is [Operation.ScheduleEvery] without an argument.
+func (o *Operation0[S, R]) ScheduleEvery(meta Meta, key string, first time.Time, every time.Duration) error {
+	return o.with.ScheduleEvery(meta, key, first, every, None{})
+}
+
+// Timers is [Operation.Timers].
+func (o *Operation0[S, R]) Timers(meta Meta) ([]Timer, error) { return o.with.Timers(meta) }
+
+// GiveUp is [Operation.GiveUp] without an argument.
+func (o *Operation0[S, R]) GiveUp() error { return o.with.GiveUp(None{}) }

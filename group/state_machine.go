@@ -67,7 +67,7 @@ func (m *stateMachine[S]) Act(ctx context.Context, c Caller, action, id string, 
 	if err != nil {
 		return err
 	}
-	return a.act(ctx, c, id, arg)
+	return checkGiveUp(a.act(ctx, c, id, arg), m.definition.name)
 }
 
 // EffectToJSON returns the argument of an effect in JSON, to show it.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/outbox"
 )
 
 // Schedule has the group run this command at a later time, without a caller. Call it inside a command of the same type, with
@@ -17,17 +18,75 @@ import (
 // A group can have 100 000 timers, with 64 MiB of arguments. The error for more is [ErrTooManyPending]. A key has at most 200
 // bytes.
 func (o *Operation[S, A, R]) Schedule(meta Meta, key string, at time.Time, arg A) error {
-	if o.info.Query {
-		return fmt.Errorf("schedule %s: %w: it is a query", o.info.Name, ErrInvalidArgument)
-	}
-	if err := checkPending(meta, o.definition.name, key); err != nil {
-		return fmt.Errorf("schedule %s: %w", o.info.Name, err)
-	}
-	b, err := o.argument.Under(meta.Rules).Append(appendOperation(nil, o.info.Name), &arg)
+	b, err := o.timerCommand(meta, key, &arg)
 	if err != nil {
-		return meta.cannotEncode(fmt.Errorf("schedule %s: %w: %w", o.info.Name, ErrInvalidArgument, err))
+		return err
 	}
 	return meta.outbox.Schedule(o.info.Name, key, at, b)
+}
+
+// shortestPeriod is about the precision of timers.
+const shortestPeriod = 100 * time.Millisecond
+
+// ScheduleEvery is [Operation.Schedule] for a timer that recurs: at first, first+every, first+2*every and so on. A late run does not move the later
+// times. If several times have passed, as after an outage, the command runs once for all of them.
+//
+// The timer goes on until it is canceled or replaced, or the group ends. Its own command can do each of these. An error does not end it: an object
+// tries the command again as for any timer, but only until its next time. Like any timer, it keeps [OnDemand].RemoveAfter from ending the group.
+//
+// The error is [ErrInvalidArgument] if every is less than 100 ms, and [ErrStateMismatch] while a node runs release 3.
+func (o *Operation[S, A, R]) ScheduleEvery(meta Meta, key string, first time.Time, every time.Duration, arg A) error {
+	b, err := o.timerCommand(meta, key, &arg)
+	if err != nil {
+		return err
+	}
+	if every < shortestPeriod {
+		return fmt.Errorf("schedule %s: %w: a period of %s, the shortest is %s", o.info.Name, ErrInvalidArgument, every, shortestPeriod)
+	}
+	scheduler, ok := meta.outbox.(outbox.Scheduler)
+	if !ok || meta.Rules <= release3Rules {
+		return fmt.Errorf("schedule %s: recurring timers %w", o.info.Name, errNeedUpgrade)
+	}
+	return scheduler.ScheduleEvery(o.info.Name, key, first, every, b)
+}
+
+// timerCommand checks a new timer, and returns its command.
+func (o *Operation[S, A, R]) timerCommand(meta Meta, key string, arg *A) ([]byte, error) {
+	if o.info.Query {
+		return nil, fmt.Errorf("schedule %s: %w: it is a query", o.info.Name, ErrInvalidArgument)
+	}
+	if err := checkPending(meta, o.definition.name, key); err != nil {
+		return nil, fmt.Errorf("schedule %s: %w", o.info.Name, err)
+	}
+	b, err := o.argument.Under(meta.Rules).Append(appendOperation(nil, o.info.Name), arg)
+	if err != nil {
+		return nil, meta.cannotEncode(fmt.Errorf("schedule %s: %w: %w", o.info.Name, ErrInvalidArgument, err))
+	}
+	return b, nil
+}
+
+// A Timer is a pending timer, see [Operation.Timers].
+type Timer struct {
+	Key   string
+	At    time.Time     // when it fires next, in UTC
+	Every time.Duration // 0 unless it recurs
+}
+
+// Timers returns the pending timers of this command, by time and then by key. The list includes what the running command has changed so far. A timer that
+// fires now is in it only if it recurs, with its next time. The cost grows with the number of all timers of the group.
+//
+// Call it inside a command of the same type, with that command's Meta. Otherwise the error is [ErrInvalidArgument].
+func (o *Operation[S, A, R]) Timers(meta Meta) ([]Timer, error) {
+	if err := checkPending(meta, o.definition.name, ""); err != nil {
+		return nil, fmt.Errorf("timers of %s: %w", o.info.Name, err)
+	}
+	var all []Timer
+	if scheduler, ok := meta.outbox.(outbox.Scheduler); ok {
+		for _, t := range scheduler.TimersOf(o.info.Name) {
+			all = append(all, Timer(t))
+		}
+	}
+	return all, nil
 }
 
 // Cancel removes the pending timer of this command with the key, if there is one. Call it like Schedule.

@@ -102,7 +102,7 @@ func newRoot(a *app) *cobra.Command {
 			newNodeCheck(a), newNodeWait(a)),
 		parent("group", "Inspect and change groups", newGroupList(a), newGroupShow(a), newGroupMembers(a), newGroupState(a), newGroupConfig(a), newGroupAdd(a), newGroupScale(a), newGroupPlace(a), newGroupRemove(a), newGroupTransfer(a), newGroupRecover(a), newGroupSkip(a), newGroupRelease(a)),
 		parent("effect", "Inspect, retry and cancel pending effects", newEffectList(a), newEffectRetry(a), newEffectCancel(a)),
-		parent("timer", "Cancel timers of a group", newTimerCancel(a)),
+		parent("timer", "List and cancel timers of a group", newTimerList(a), newTimerCancel(a)),
 		parent("message", "Inspect and cancel messages between groups", newMessageList(a), newMessageCancel(a)),
 		newBalance(a),
 		parent("catalog", "Repair the catalog, which lists the nodes and groups", newCatalogRecover(a)),

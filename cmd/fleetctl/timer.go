@@ -3,12 +3,59 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
+
+func newTimerList(a *app) *cobra.Command {
+	q := view.TimerQuery{Limit: 100}
+	cmd := &cobra.Command{
+		Use:     "ls GROUP [OPERATION]",
+		Aliases: []string{"list"},
+		Short:   "List the timers of a group",
+		Long:    "ls lists pending timers by operation and key. EVERY is the period of a recurring timer.\nTo see which fire first: fleetctl group show GROUP",
+		Example: "  fleetctl timer ls orders\n  fleetctl timer ls orders expire --limit 1000",
+		Args:    arguments("GROUP", "[OPERATION]"), ValidArgsFunction: a.completeGroups,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if q.Limit <= 0 || q.Limit > 1000 {
+				return usagef("use 1 to 1000", "--limit is %d", q.Limit)
+			}
+			if q.Group = args[0]; len(args) > 1 {
+				q.Operation = args[1]
+			}
+			var v view.Timers
+			if err := a.request(cmd.Context(), func(ctx context.Context, c *admin.Client) (err error) {
+				v, err = c.Timers(ctx, q)
+				return err
+			}); err != nil {
+				return err
+			}
+			if a.json() {
+				return a.printJSON(v)
+			}
+			g := &grid{header: []string{"OPERATION", "KEY", "DUE", "EVERY"}}
+			for _, t := range v.Timers {
+				due := t.At.Format(time.RFC3339)
+				if t.Waits {
+					due += ", waits for a build"
+				}
+				g.add(t.Operation, t.Key, due, t.Every)
+			}
+			if v.Next != "" {
+				fmt.Fprintln(a.errs, quote.Line("there are more: go on with --after "+v.Next))
+			}
+			return a.printGrid(g)
+		},
+	}
+	cmd.Flags().IntVar(&q.Limit, "limit", q.Limit, "maximum number of rows")
+	cmd.Flags().StringVar(&q.After, "after", "", "where to go on, as the page before says")
+	return cmd
+}
 
 func newTimerCancel(a *app) *cobra.Command {
 	var f view.TimerFilter
@@ -16,7 +63,7 @@ func newTimerCancel(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "cancel GROUP OPERATION [KEY]",
 		Short:   "Give up timers of a group",
-		Long:    "cancel removes the timer with a key, or all timers of the operation that wait for a build. The group is not told.\nTo list timers: fleetctl group show GROUP",
+		Long:    "cancel removes the timer with a key, or all timers of the operation that wait for a build. The group is not told.\nTo list timers: fleetctl timer ls GROUP",
 		Example: "  fleetctl timer cancel orders expire order-17 -y\n  fleetctl timer cancel orders expire --waiting -y",
 		Args:    arguments("GROUP", "OPERATION", "[KEY]"), ValidArgsFunction: a.completeGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -37,7 +84,7 @@ func newTimerCancel(a *app) *cobra.Command {
 				return err
 			}
 			if n == 0 {
-				fmt.Fprintln(a.errs, "there is no such timer: check the operation and the key with fleetctl group show")
+				fmt.Fprintln(a.errs, "there is no such timer: check the operation and the key with fleetctl timer ls")
 			}
 			return a.say(map[string]any{"done": "cancel", "timers": n}, "canceled %s", plural(n, "timer"))
 		},

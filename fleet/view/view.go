@@ -260,6 +260,7 @@ type Timer struct {
 	Operation string    `json:"operation"`
 	Key       string    `json:"key"`
 	Waits     bool      `json:"waits,omitempty"` // it does not fire until a build can run it
+	Every     string    `json:"every,omitempty"` // the period of a recurring timer, such as "1m30s"
 }
 
 // TimerFilter selects timers to cancel.

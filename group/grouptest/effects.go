@@ -5,11 +5,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 // An Effect is what a command has started with [group.Action.Do].
@@ -44,10 +47,12 @@ func (g *Group) effectArgument(e *pending.Effect) string {
 }
 
 // RunEffects runs each pending effect once, the oldest first. Those that succeed are no longer pending. It returns the errors of
-// the others. Effects that are started meanwhile wait for the next call.
+// the others. Effects that are started meanwhile wait for the next call. [group.AttemptOf] counts the runs of an effect, and its age goes by
+// [Group.Now]. One that gives up runs its command at once, and has no error unless that has one.
 func (g *Group) RunEffects(ctx context.Context) error {
 	g.mu.Lock()
 	due := g.pending()
+	maps.DeleteFunc(g.attempts, func(e *pending.Effect, _ int) bool { return !g.isPending(e) })
 	g.mu.Unlock()
 	var errs []error
 	for _, e := range due {
@@ -64,13 +69,46 @@ func (g *Group) runEffect(ctx context.Context, e *pending.Effect) error {
 	if !g.startEffect(e, cancel) {
 		return nil // an effect before it has canceled it
 	}
-	err := rsm.Act(ctx, g.typ, g.Caller, e)
+	err := rsm.Act(typed.WithAttempt(ctx, g.nextAttempt(e)), g.typ, g.Caller, e)
+	if r := rsm.GiveUpRequest(e, err); r != nil && ctx.Err() == nil {
+		failure := g.giveUp(ctx, e, r)
+		if g.endEffect(e, failure == nil); failure != nil {
+			return fmt.Errorf("%v: %w", err, failure)
+		}
+		return nil
+	}
 	if errors.Is(err, group.ErrWrongType) && g.Caller == group.Caller(g) {
 		err = fmt.Errorf("%w (in this test, set Group.Caller to a group of the type that the effect calls)", err)
 	}
 	if !g.endEffect(e, err == nil) {
 		return nil // canceled meanwhile
 	}
+	return err
+}
+
+func (g *Group) nextAttempt(e *pending.Effect) typed.Attempt {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.attempts[e]++
+	return typed.Attempt{Number: g.attempts[e], Age: g.now.Sub(time.Unix(0, e.Since))}
+}
+
+// giveUp proposes the request of an effect that gives up, and returns the error of its command.
+func (g *Group) giveUp(ctx context.Context, e *pending.Effect, r *rsm.Request) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.fire(); g.ended() || g.live.Effects.Get(e.Number) != e {
+		return nil
+	}
+	if err := g.refuse(ctx, "command", g.live.Name, r.Body, nil); err != nil {
+		return err
+	}
+	g.name("command", r.Body)
+	out := g.propose(g.requestItem(r))[0]
+	if out.Refusal != nil {
+		return out.Refusal
+	}
+	_, err := rsm.DecodeResult(out.Answer)
 	return err
 }
 

@@ -61,6 +61,7 @@ type Group struct {
 	changed      chan struct{}     // closed by the next entry
 	left         []*pending.Effect // of groups that have ended
 	running      map[*pending.Effect]context.CancelFunc
+	attempts     map[*pending.Effect]int
 
 	taken     *image // of live as it is, nil if there is none
 	operation string // that runs, or ran last
@@ -104,7 +105,7 @@ func begin(t testing.TB, typ group.Type, what string, first func() (group.Machin
 	}
 	g := &Group{
 		t: t, typ: typ, now: firstTime, used: firstTime, watchers: make(map[*watcher]bool),
-		changed: make(chan struct{}), running: make(map[*pending.Effect]context.CancelFunc),
+		changed: make(chan struct{}), running: make(map[*pending.Effect]context.CancelFunc), attempts: make(map[*pending.Effect]int),
 		last:    fmt.Sprintf("%s of type %q", what, typ.TypeName()),
 		checked: make(map[string]bool), budget: copiedAtFirst, reported: make(map[string]bool),
 	}
@@ -214,7 +215,7 @@ func (g *Group) itemOf(name string, command []byte, o *calloption.Options, n int
 		return rsm.Item{}, &group.CallError{Op: "command", Group: name, Outcome: group.Final, Err: err}
 	}
 	item := rsm.Item{Body: command}
-	if o.Key != "" || g.live.Dormant() {
+	if r.Name = o.Token; o.Key != "" || o.Token != "" || g.live.Dormant() {
 		item = g.requestItem(&r)
 	}
 	item.Session, item.Sequence = o.CommandID.Session, o.CommandID.Sequence

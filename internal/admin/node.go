@@ -62,6 +62,8 @@ type Node interface {
 	CancelEffects(ctx context.Context, f view.EffectFilter) (int, error)
 	// CancelMessages removes messages that are not delivered, and returns how many.
 	CancelMessages(ctx context.Context, f view.MessageFilter) (int, error)
+	// Timers returns a page of the timers of a group.
+	Timers(ctx context.Context, q view.TimerQuery) (view.Timers, error)
 	// CancelTimers removes timers of a group, and returns how many.
 	CancelTimers(ctx context.Context, f view.TimerFilter) (int, error)
 	// RecoverCatalog replaces a catalog without a majority of its voters, which may

@@ -89,6 +89,7 @@ var descriptions = []description{
 	{route: routeTypes, summary: "the types that this node knows, with their operations", answer: reflect.TypeFor[[]view.GroupType]()},
 	asks(question.Messages, "the messages between groups that cannot be delivered"),
 	{routeCancelMessages, nil, "give up one message, or all from a sender to a receiver", reflect.TypeFor[view.MessageFilter](), reflect.TypeFor[messagesAnswer]()},
+	{routeTimers, []string{"operation", "after", "limit"}, "up to 1000 timers of a group, by operation and key; after is next of the previous answer", nil, reflect.TypeFor[view.Timers]()},
 	{routeCancelTimers, nil, "give up one timer, or all of an operation that wait for a build", reflect.TypeFor[view.TimerFilter](), reflect.TypeFor[timersAnswer]()},
 
 	asks(question.Balance, "the state of balancing"),
@@ -127,7 +128,7 @@ var bytesType = reflect.TypeFor[[]byte]()
 var parameters = map[string]string{
 	"name": "of the group", "node": "name or id of the node", "op": "name of the command or query",
 	"ask":    "the path of a question with its parameters, such as /v1/status; repeat it to follow several",
-	"action": "of the effects", "id": "of an effect",
+	"action": "of the effects", "id": "of an effect", "operation": "of the timers",
 	"by":     "load, size or timers",
 	"prefix": "of the names", "after": "the last one of the previous answer", "limit": "of the answer's length",
 	"used":  "true leaves out groups that nobody has used yet",

@@ -87,6 +87,7 @@ func (s *Server) paths() map[string]*path {
 	s.addInside(add)
 	calls := add(routeCalls, s.streamCalls)
 	calls.operates, calls.noTimeout, calls.streams, calls.slots = true, true, true, s.watches
+	add(routeTimers, s.timers).slots = s.calls // it waits if the group has no leader
 	add(routeOpenAPI, s.openAPI).narrows = true
 	follow := add(routeFollow, s.follow)
 	follow.noTimeout, follow.events, follow.slots = true, true, s.follows

@@ -5,11 +5,16 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
+	"strconv"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 )
 
-const routeCancelTimers = "POST /v1/timers/cancel"
+const (
+	routeTimers       = "GET /v1/groups/{name}/timers"
+	routeCancelTimers = "POST /v1/timers/cancel"
+)
 
 type timersAnswer struct {
 	Timers int `json:"timers"`
@@ -49,4 +54,32 @@ func (c *Client) CancelTimers(ctx context.Context, f view.TimerFilter) (int, err
 		err = c.decode(b, &answer)
 	}
 	return answer.Timers, err
+}
+
+func (s *Server) timers(w http.ResponseWriter, r *http.Request) error {
+	q := readQuery(r, "operation", "after", "limit")
+	name, err := thingOf(r)
+	which := view.TimerQuery{Group: name, Operation: q.text("operation"), After: q.text("after"), Limit: int(min(q.number("limit"), 1<<30))}
+	if err == nil && which.Operation != "" {
+		err = checkName("operation", which.Operation)
+	}
+	if err = cmp.Or(q.err, err); err != nil {
+		return err
+	}
+	v, err := s.node.Timers(r.Context(), which)
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, v)
+}
+
+// Timers returns a page of the timers of a group.
+func (c *Client) Timers(ctx context.Context, which view.TimerQuery) (view.Timers, error) {
+	q := url.Values{"limit": {strconv.Itoa(which.Limit)}}
+	for name, value := range map[string]string{"operation": which.Operation, "after": which.After} {
+		if value != "" {
+			q.Set(name, value)
+		}
+	}
+	return get[view.Timers](ctx, c, request{route: routeTimers, thing: which.Group, query: q})
 }

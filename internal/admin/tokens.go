@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
@@ -160,4 +161,12 @@ type callerKey struct{}
 func callerOf(r *http.Request) *caller {
 	c, _ := r.Context().Value(callerKey{}).(*caller)
 	return c
+}
+
+// TokenOf returns the name of the token with which the request of a context was accepted, "" if there is none.
+func TokenOf(ctx context.Context) string {
+	if c, _ := ctx.Value(callerKey{}).(*caller); c != nil && c.token {
+		return c.newest().name
+	}
+	return ""
 }

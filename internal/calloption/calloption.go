@@ -40,6 +40,8 @@ type Options struct {
 	Transaction bool
 	// Request says that the command is an encoded rsm.Request. Only a node itself sets it.
 	Request bool
+	// Token is the name of the token that the node has checked, see group.TokenName. It is never read from a client.
+	Token string
 }
 
 // OnDemand says how to create a group of a type.
@@ -67,4 +69,9 @@ func Resolve(opts []Option) Options {
 		}
 	}
 	return o
+}
+
+// WithToken sets Options.Token.
+func WithToken(name string) Option {
+	return func(o Options) Options { o.Token = name; return o }
 }

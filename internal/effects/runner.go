@@ -48,7 +48,8 @@ type Names struct {
 // Config is what a Runner needs of its node.
 type Config struct {
 	Exec exec.Exec
-	Go   func(func()) // starts a goroutine that the node waits for when it closes
+	Go   func(func())     // starts a goroutine that the node waits for when it closes
+	Now  func() time.Time // the fleet's time
 	Rand func(n int) int
 	Log  *loglimit.Log
 }

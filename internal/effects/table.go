@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 const (
@@ -203,6 +204,7 @@ func (t *Table) succeed(g Group, r *run) bool {
 func (t *Table) attempt(g Group, r *run) error {
 	runner, done := g.Runner(), make(chan error, 1)
 	t.setState(g, r, Running)
+	ctx := typed.WithAttempt(r.ctx, typed.Attempt{Number: r.failures + 1, Age: r.age(&runner.config)})
 	runner.config.Go(func() {
 		t.acting.Add(1)
 		err := errExited
@@ -213,12 +215,21 @@ func (t *Table) attempt(g Group, r *run) error {
 			t.acting.Add(-1)
 			done <- err
 		}()
-		if err = g.Act(r.ctx, r.effect); err != nil {
+		if err = g.Act(ctx, r.effect); err != nil {
 			err = errors.New(err.Error()) // Error is code of the program too, and may panic on a nil pointer
 		}
 	})
 	err, stopped := exec.Await(runner.ctx, runner.config.Exec, done)
 	return cmp.Or(stopped, err)
+}
+
+// age returns how long ago the effect began. That is at least as long as it has run here, also if the group's time is ahead of the fleet's.
+func (r *run) age(c *Config) time.Duration {
+	age := c.Exec.Monotonic() - r.began
+	if r.effect.Since != 0 {
+		age = max(age, c.Now().UnixNano()-r.effect.Since)
+	}
+	return time.Duration(age)
 }
 
 var errExited = errors.New("it has called runtime.Goexit, as t.Fatal does")

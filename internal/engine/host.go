@@ -200,13 +200,13 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.gone, h.startsAtOnce, h.startInterval = h.peers.Gone, startsAtOnce, startInterval
 	h.calls = running.New(running.Limits{Every: c.StuckAfter / stuckChecks, Slow: slowChecks, Stuck: stuckChecks}, c.Deaths.Mirror())
 	h.ctx, h.cancel = context.WithCancel(context.Background())
-	h.effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: func(f func()) { h.background(func(context.Context) { f() }) }, Rand: c.Rand, Log: h.limited})
+	h.effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: func(f func()) { h.background(func(context.Context) { f() }) }, Now: h.Now, Rand: c.Rand, Log: h.limited})
 	h.disk = durable.Disk{Store: h.store, Log: h.wal, Exec: h.exec, Workers: h.snapshotWorkers, Manual: c.Manual, OnFailure: h.diskFailed}
 	h.appliers = applier.Node{
 		Exec: h.exec, Manual: c.Manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
 		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: c.StuckAfter, HookPatience: 100 * h.tick,
 		Disk: &h.disk, Troubles: &h.troubles, Effects: h.effects, Caller: c.Caller, Watched: share.New(watch.MaxBytes),
-		Rules: c.Rules, FleetRules: h.fleetRules, SavesAtClose: h.closeSaves.Load, OnErrands: c.OnErrands, HandOver: handOverFor, Propose: h.propose,
+		Rules: c.Rules, FleetRules: h.fleetRules, SavesAtClose: h.closeSaves.Load, OnErrands: c.OnErrands, HandOver: handOverFor, Propose: h.proposeItem,
 	}
 	for i := range c.Loops {
 		h.loops = append(h.loops, newLoop(h, i))

@@ -118,6 +118,10 @@ func (h *Host) propose(g ident.GroupID, item rsm.Item, done func(error)) {
 	h.offer(g, &proposal{item: item, done: func(_ []byte, err error) { done(err) }})
 }
 
+func (h *Host) proposeItem(g ident.GroupID, item rsm.Item, done func(answer []byte, err error)) {
+	h.offer(g, &proposal{item: item, done: done})
+}
+
 // offer passes a proposal to this node's member of a group.
 func (h *Host) offer(g ident.GroupID, p *proposal) {
 	item, done := &p.item, p.done

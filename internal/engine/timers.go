@@ -2,12 +2,15 @@ package engine
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
@@ -45,6 +48,22 @@ func (m *member) proposeHold() {
 
 // FailedTimers returns how often the command of a timer has failed in groups that were led here.
 func (h *Host) FailedTimers() int64 { return h.troubles.FailedTimers() }
+
+// Timers returns a page of the timers of a group that is led here, with all that was committed before the call. It waits for no transaction.
+func (h *Host) Timers(ctx context.Context, g ident.GroupID, which applier.TimerQuery) (page applier.TimerPage, err error) {
+	index, err := h.Committed(ctx, g)
+	if err != nil {
+		return page, err
+	}
+	_, err = withLoaded(ctx, h, g, func(m *member) (_ []byte, err error) {
+		m.stay.used.Store(true)
+		if err = m.applier.AwaitApplied(ctx, index); err == nil {
+			page, err = m.applier.Timers(which)
+		}
+		return nil, err
+	})
+	return page, err
+}
 
 // nextDue returns when the group's first timer fires or, if it has none, when it ends unused. It returns 0 for never.
 func (m *member) nextDue() int64 {

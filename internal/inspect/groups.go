@@ -82,7 +82,7 @@ func (in *Inspector) pending(ctx context.Context, g *catalog.Group, leader ident
 	}
 	v := &view.Pending{Timers: p.Timers, FirstTimers: []view.Timer{}, Effects: p.Effects, OldestEffects: []view.Effect{}, Ledger: viewLedger(p.Ledger, g.Name)}
 	for _, t := range p.FirstTimers {
-		v.FirstTimers = append(v.FirstTimers, view.Timer{At: t.At.UTC(), Operation: t.Operation, Key: t.Key, Waits: t.Waits})
+		v.FirstTimers = append(v.FirstTimers, ViewTimer(t))
 	}
 	for _, e := range p.OldestEffects {
 		v.OldestEffects = append(v.OldestEffects, view.Effect(e))

@@ -25,6 +25,27 @@ type Sender interface {
 	Send(*Message) error
 }
 
+// A Scheduler is an Outbox that also has recurring timers, and lists timers.
+type Scheduler interface {
+	// ScheduleEvery is Schedule for a timer that recurs. The period is positive.
+	ScheduleEvery(operation, key string, first time.Time, every time.Duration, command []byte) error
+	// TimersOf returns the pending timers of an operation, by time and key.
+	TimersOf(operation string) []Timer
+}
+
+// A Timer is a group.Timer.
+type Timer struct {
+	Key   string
+	At    time.Time
+	Every time.Duration
+}
+
+// Authenticated is an Outbox that knows who has called its command.
+type Authenticated interface {
+	// TokenName returns the name of the caller's token, "" if there is none.
+	TokenName() string
+}
+
 // MaxMessageBytes limits the command in a message, and the result in a reply.
 const MaxMessageBytes = 256 << 10
 

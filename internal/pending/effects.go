@@ -24,6 +24,8 @@ type Effect struct {
 
 	// If Index is 0, Number counts the group's effects. Otherwise Order does, Number is a hash, and Index is that of the command's entry.
 	Index, Order uint64
+
+	Since int64 // the group's time when it began, in ns since 1970; 0 if the rules did not record that
 }
 
 // ID returns what no other effect has.

@@ -30,6 +30,8 @@ type Timer struct {
 	// The timer of an object runs again after it has failed or was refused. Refusals are those since the last failure. Each is below 16.
 	Failures, Refusals uint8
 	Held               bool // it does not fire, whether its operation is held or not
+	// A recurring timer has a period, in ns. Its times leave the remainder Phase when they are divided by that. At does not during a retry.
+	Every, Phase int64
 }
 
 // Tries returns Failures and Refusals as they are stored.

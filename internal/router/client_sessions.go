@@ -72,6 +72,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		creates: q.Options.OnDemand,
 	}
 	c.command.Body, c.command.ID, c.command.Slots = q.Body, id, int(q.Slots)
+	c.addToken(q.Options.Token)
 	if r.Tracer != nil {
 		span, end := r.Tracer.Start(ctx, spanCommand, q.Name)
 		c.span = span

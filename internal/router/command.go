@@ -50,6 +50,7 @@ type commandCall struct {
 	created     bool                 // there was no group, and this call had one created
 	unreadable  bool                 // the leader has refused the last attempt, since its build cannot read it
 	dormant     bool                 // the group lingers, and this call cannot create the next one
+	plain       bool                 // it is a request only because of its token
 	creates     *calloption.OnDemand // of a client's command, whose options create nothing
 
 	// former is set while the command asks the group that gave it its id, which has ended. It is the error of the call if
@@ -70,10 +71,21 @@ func (c *commandCall) setBody(body []byte, o *calloption.Options) error {
 		c.sessionless = rsm.NeedsNoSession(body)
 	case o.Key != "":
 		r, err := rsm.Keyed(rsm.RequestCommand, o.Key, body)
+		r.Name = o.Token
 		c.command.Body = r.Encode()
 		return err
+	default:
+		c.addToken(o.Token)
 	}
 	return nil
+}
+
+// addToken makes a request of a plain command, if it came with a token.
+func (c *commandCall) addToken(name string) {
+	if name != "" && (c.router.Host.KnowsLives() || c.router.Host.KnowsRequests()) { // the first is quicker
+		r := rsm.Request{Kind: rsm.RequestCommand, Name: name, Body: c.command.Body}
+		c.command.Body, c.command.Request, c.plain = r.Encode(), true, true
+	}
 }
 
 // answer returns what the caller gets. An error that is not from the group's machine becomes a group.CallError.
@@ -181,7 +193,7 @@ func (c *commandCall) settle(route cache.Route, a *attempt) error {
 		return nil
 	}
 	c.backoff.note(route, a.err)
-	if c.command.Request && errors.Is(a.err, rpc.ErrNoAnswer) && !c.router.Host.IsGone(route.Leader) {
+	if c.command.Request && !c.plain && errors.Is(a.err, rpc.ErrNoAnswer) && !c.router.Host.IsGone(route.Leader) {
 		c.backoff.stillAsk()
 	}
 	c.unreadable = errors.Is(a.err, group.ErrUnknownOperation) || errors.Is(a.err, group.ErrInvalidArgument)

@@ -53,7 +53,7 @@ const (
 	OpQuestion                            // a question about the fleet, for a node that has the catalog
 	OpGivenUp                             // node(8): whether the catalog lists it as dead, and which catalog the other node follows
 	OpWatch                               // group(8) index(8) sum(16) query: see engine.Host.Watch
-	OpPending                             // group(8): the timers and effects of the group
+	OpPending                             // group(8): the timers and effects of the group; with an applier.TimerQuery after it: that page of its timers
 	OpLeaders                             // groups: their leaders, as the members there know them
 	OpTraced                              // trace(24) request: a command or query that is traced
 	OpLogEnds                             // no body: see engine.Host.LogEnds

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/outbox"
 	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
@@ -122,6 +124,9 @@ func (s *State) fireTimers(index uint64, to Consumer) error {
 		c := &s.running
 		c.begin(s, index, -1)
 		c.out.Timer = t
+		if next := t.Following(s.Time); next != nil {
+			_ = s.Timers.Set(next) // it takes the room of t
+		}
 		if err := s.run(c, t.Command); err != nil {
 			return err
 		}
@@ -132,12 +137,16 @@ func (s *State) fireTimers(index uint64, to Consumer) error {
 
 // run runs a command of a state machine.
 func (s *State) run(c *command, command []byte) error {
+	return s.runWith(c, c.currentMeta(), c, command)
+}
+
+// runWith is run with an outbox that wraps c, and a Meta that has this outbox.
+func (s *State) runWith(c *command, meta *group.Meta, o outbox.Outbox, command []byte) error {
 	out := &c.out
 	s.pristine = false
 	out.Ran, out.Command = true, command
-	meta := c.currentMeta()
 	if out.Err = s.before(c.index, command); out.Err == nil {
-		out.Result, out.Err = s.machine.apply(meta, command, c)
+		out.Result, out.Err = s.machine.apply(meta, command, o)
 	}
 	if out.Err != nil && s.Rules >= DeployRules && !s.translates && isUnreadable(out.Err) { // other members may have run it
 		return fmt.Errorf("the group has committed a command that this build cannot run (%v): %w", out.Err, ErrNeedsBuild)

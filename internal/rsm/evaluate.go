@@ -126,7 +126,10 @@ type evaluator struct {
 	items   []byte
 	body    []byte // memory for the body of an item
 	closed  bool   // the group may refuse commands at this point of the entry
+	unfit   bool   // this build can run no command on the state
 	claimed map[[2]uint64]bool
+
+	removals [][]byte // the bodies of each ItemEffectDone so far. They take effect only when the entry is applied
 
 	// Of the request that is served.
 	last       Run
@@ -273,6 +276,10 @@ func (e *evaluator) fireTimers() {
 		}
 		before := e.mark()
 		e.CancelTimer(t.Operation, t.Key)
+		next := t.Following(e.now)
+		if next != nil {
+			_ = e.setTimer(next) // it takes the room of t
+		}
 		run := e.run(t.Command, before)
 		switch run.Timer = t; {
 		case run.Err == nil:
@@ -281,7 +288,7 @@ func (e *evaluator) fireTimers() {
 				s.unreadable = append(slices.Clip(s.unreadable), t.Operation)
 			}
 			continue // it waits, see Unrunnable
-		case errors.Is(run.Err, group.ErrStateMismatch) && (s.object == nil || s.refusesAll()): // else only some rows do not fit
+		case e.unfit: // all timers wait
 			return
 		case refusal.Is(run.Err):
 			again := *t
@@ -289,6 +296,8 @@ func (e *evaluator) fireTimers() {
 				again.Refusals = min(t.Refusals+1, mostRefusals)
 			}
 			_ = e.setTimer(&again) // it replaces one of the same size
+		case next != nil && (t.Failures >= TimerRetries || next.At <= e.now+int64(time.Second)<<t.Failures):
+			_ = e.setTimer(next)
 		case t.Failures < TimerRetries:
 			again := *t
 			again.At, again.Failures, again.Refusals = e.now+int64(time.Second)<<t.Failures, t.Failures+1, 0
@@ -324,6 +333,8 @@ func (e *evaluator) evaluate(it *Item) {
 		return
 	case ItemSeal, ItemUnseal, ItemEndUnused:
 		e.closed = true
+	case ItemEffectDone:
+		e.removals = append(e.removals, it.Body)
 	case ItemBuild:
 		if version, _, ok := readBehavior(it.Body); ok {
 			e.meta.Behavior = max(e.meta.Behavior, version)
@@ -379,10 +390,12 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	}()
 	s := e.state
 	if _ = s.before(0, command); s.withheld != nil {
+		e.unfit = true
 		return nil, s.withheld
 	}
 	work := e.takeMachine()
 	if work.drift != nil && work.drift.Commands != nil {
+		e.unfit = true
 		return nil, work.drift.Commands
 	}
 	e.noRoom = nil

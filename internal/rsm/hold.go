@@ -28,8 +28,10 @@ func (s *State) hold(body []byte) error {
 
 // Unrunnable returns the operations that have a timer which this build cannot run, and which is not held by itself, in order.
 func (s *State) Unrunnable() []string {
-	if s.object != nil && s.refusesAll() {
-		return s.Timers.Operations()
+	if o := s.object; o != nil {
+		if drift := o.drift.Load(); s.withheld != nil || drift != nil && drift.Commands != nil {
+			return s.Timers.Operations()
+		}
 	}
 	if len(s.unreadable) > 0 {
 		s.unreadable = s.findUnreadable(s.unreadable) // their timers may be gone

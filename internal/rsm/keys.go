@@ -101,6 +101,9 @@ func fingerprintOf(r *Request) ID {
 
 // command serves a RequestCommand.
 func (c *clerk) command(r *Request) ([]byte, error) {
+	if r.Number != 0 {
+		return c.giveUp(r), nil
+	}
 	keyed, fingerprint := r.ID != ID{}, ID{}
 	if keyed {
 		fingerprint = fingerprintOf(r)
@@ -116,7 +119,7 @@ func (c *clerk) command(r *Request) ([]byte, error) {
 	if c.staysDormant() {
 		return nil, errDormant
 	}
-	result, refused, err := c.run(r.Body)
+	result, refused, err := c.runFor(r.Name, r.Body)
 	answer := EncodeResult(make([]byte, 0, 1+len(result)), result, err)
 	if keyed && !refused {
 		c.remember(r.ID.key(recordKey), c.keyTime(r), fingerprint, answer)

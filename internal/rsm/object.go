@@ -149,6 +149,7 @@ func (s *State) changeObject(change []byte) error {
 //	        | requestSend receiver message, only in a Lock: its number is given when it is committed
 //	        | requestCut number, only in an entry without other results
 //	        | requestRows changes, only in a Lock: an entry has them in its header
+//	        | requestRecur operation key time tries command period phase
 const (
 	requestSchedule = iota
 	requestCancelTimer
@@ -160,10 +161,18 @@ const (
 	requestSend
 	requestCut
 	requestRows
+	requestRecur
 )
 
 func appendSchedule(dst []byte, t *pending.Timer) []byte {
-	dst = appendStrings(append(dst, requestSchedule), t.Operation, t.Key)
+	if t.Every != 0 {
+		return appendPeriod(appendTimer(append(dst, requestRecur), t), t)
+	}
+	return appendTimer(append(dst, requestSchedule), t)
+}
+
+func appendTimer(dst []byte, t *pending.Timer) []byte {
+	dst = appendStrings(dst, t.Operation, t.Key)
 	return appendBytes(binary.AppendUvarint(binary.AppendVarint(dst, t.At), t.Tries()), t.Command)
 }
 
@@ -182,10 +191,12 @@ func carryOut(requests []byte, to target) (err error) {
 	r := reader{rest: requests}
 	for len(r.rest) > 0 && !r.failed && err == nil {
 		switch kind := r.uvarint(); kind {
-		case requestSchedule:
+		case requestSchedule, requestRecur:
 			t := &pending.Timer{Operation: r.text(), Key: r.text(), At: r.varint()}
 			t.SetTries(r.uvarint())
-			t.Command = r.bytes()
+			if t.Command = r.bytes(); kind == requestRecur {
+				readPeriod(&r, t)
+			}
 			err = to.setTimer(t)
 		case requestCancelTimer:
 			to.CancelTimer(r.text(), r.text())

@@ -61,6 +61,9 @@ func (c *command) Do(action, key string, arg []byte) error {
 	if s.Rules >= DeployRules {
 		added.Order, added.Index, added.Number = added.Number, c.index, c.effectNumber(action, key)
 	}
+	if s.Rules >= AnswerRules {
+		added.Since = s.Time
+	}
 	replaced, err := s.Effects.Add(added)
 	if err == nil {
 		c.stopped(replaced)

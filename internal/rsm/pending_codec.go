@@ -10,19 +10,20 @@ import (
 
 // A group's pending timers and effects in a snapshot. All numbers are varints, and each string has its length before it. The parts in
 // brackets are in version 2, which comes with DeployRules. Version 3 comes with AnswerRules: it has held and detached, and counts refusals in tries.
+// Version 4 replaces it under the same rules, and adds period, phase and since. Only a timer with a period has a phase.
 //
-//	version   1 to 3
+//	version   1 to 4
 //	[count    operations whose timers are held]
-//	count     timers: time, operation, key, command, [tries], held
+//	count     timers: time, operation, key, command, [tries], held, period, phase
 //	last      position of the newest effect
 //	detached  see pending.Effects
-//	count     pending effects, the oldest first: group, number, action, key, argument, [position, index]
-const pendingVersion = 3
+//	count     pending effects, the oldest first: group, number, action, key, argument, [position, index], since
+const pendingVersion = 4
 
 // appendPending appends the pending timers and effects to dst.
 func (s *State) appendPending(dst []byte) []byte {
 	long := s.Rules >= DeployRules
-	version := 1 + byteOf(long) + byteOf(s.Rules >= AnswerRules)
+	version := 1 + byteOf(long) + 2*byteOf(s.Rules >= AnswerRules)
 	if dst = append(dst, version); long {
 		dst = appendStrings(binary.AppendUvarint(dst, uint64(len(s.Timers.Held()))), s.Timers.Held()...)
 	}
@@ -33,7 +34,7 @@ func (s *State) appendPending(dst []byte) []byte {
 			dst = binary.AppendUvarint(dst, t.Tries())
 		}
 		if version > 2 {
-			dst = append(dst, byteOf(t.Held))
+			dst = appendPeriod(append(dst, byteOf(t.Held)), t)
 		}
 	}
 	if dst = binary.AppendUvarint(dst, s.Effects.Last); version > 2 {
@@ -45,6 +46,9 @@ func (s *State) appendPending(dst []byte) []byte {
 		dst = appendBytes(appendStrings(dst, e.Action, e.Key), e.Arg)
 		if long {
 			dst = binary.AppendUvarint(binary.AppendUvarint(dst, e.Order), e.Index)
+		}
+		if version > 3 {
+			dst = binary.AppendVarint(dst, e.Since)
 		}
 	}
 	return dst
@@ -70,6 +74,9 @@ func (s *State) readPending(b []byte) error {
 			t.SetTries(r.uvarint())
 		}
 		t.Held = b[0] > 2 && r.uvarint() != 0
+		if b[0] > 3 {
+			readPeriod(&r, t)
+		}
 		r.failed = r.failed || timers.Set(t) != nil
 	}
 	var effects pending.Effects
@@ -81,6 +88,9 @@ func (s *State) readPending(b []byte) error {
 		e := &pending.Effect{Group: ident.GroupID(r.uvarint()), Number: r.uvarint(), Action: r.text(), Key: r.text(), Arg: r.bytes()}
 		if long {
 			e.Order, e.Index = r.uvarint(), r.uvarint()
+		}
+		if b[0] > 3 {
+			e.Since = r.varint()
 		}
 		_, err := effects.Add(e)
 		r.failed = r.failed || err != nil || effects.Last != last
@@ -98,6 +108,9 @@ func (s *State) ChecksumHead() []byte {
 	b := binary.AppendUvarint(binary.LittleEndian.AppendUint64(nil, s.Sealed), uint64(s.Timers.Len()))
 	for t := range s.Timers.All() {
 		b = appendStrings(binary.AppendVarint(b, t.At), t.Operation, t.Key)
+		if t.Every != 0 {
+			b = appendPeriod(b, t)
+		}
 	}
 	for _, e := range s.Effects.Ordered() {
 		b = appendStrings(binary.AppendUvarint(b, e.Number), e.Action, e.Key)

@@ -24,7 +24,8 @@ const (
 	// DeployRules know objects, snapshots with sections, timers that wait, ItemBuild, ItemRequest, implicit sessions, effect ids that do not depend on other effects, and the wide
 	// form of package codec. A member never skips a command that it cannot read.
 	DeployRules = codec.WideRules
-	// AnswerRules tell refusals from answers, and end a group that lingers like any other, see linger.go.
+	// AnswerRules tell refusals from answers, and end a group that lingers like any other, see linger.go. They know recurring timers, the age
+	// of effects, giving up, and the names of tokens.
 	AnswerRules = 4
 	// TableRules know the rows of objects, see tables.go.
 	TableRules = AnswerRules

@@ -30,12 +30,6 @@ func (s *State) Withhold(refusal error) { s.withheld = refusal }
 // Withheld returns what Withhold got last.
 func (s *State) Withheld() error { return s.withheld }
 
-// refusesAll reports whether this build runs no command of the object.
-func (s *State) refusesAll() bool {
-	drift := s.Drift()
-	return s.withheld != nil || drift != nil && drift.Commands != nil
-}
-
 // Operations returns the operations that an item runs in the group with a name.
 func Operations(it *Item, name string) (operations []string) {
 	if it.Kind == ItemCommand {

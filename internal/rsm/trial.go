@@ -20,9 +20,10 @@ type trial struct {
 	rows     *rows.Journal // nil until tables are used
 	ended    bool
 	now      int64
-	item     int   // counts the results of the entry
-	holding  bool  // the requests go into a Lock
-	noRoom   error // the last refusal that the command has met, without its context
+	item     int    // counts the results of the entry
+	holding  bool   // the requests go into a Lock
+	noRoom   error  // the last refusal that the command has met, without its context
+	token    string // see TokenName
 }
 
 // A mark is a point to which a trial can go back.

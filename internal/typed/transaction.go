@@ -20,6 +20,8 @@ type Step struct {
 	Type  string `msgpack:"t"`
 	Query bool   `msgpack:"q"`
 	Body  []byte `msgpack:"b"`
+	// Token is the name of the caller's token. The coordinator sets it, whatever the caller has sent.
+	Token string `msgpack:"k,omitempty"`
 }
 
 // Steps are those of a transaction.

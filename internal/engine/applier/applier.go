@@ -57,7 +57,7 @@ type Node struct {
 	SavesAtClose func() bool                                  // whether snapshots go on although Ctx has ended
 	OnErrands    func(g ident.GroupID, name, typeName string) // nil outside of a fleet
 	HandOver     func(error) error                            // takes the error of a watched query, see Events.ExplainQuery
-	Propose      func(ident.GroupID, rsm.Item, func(error))
+	Propose      func(ident.GroupID, rsm.Item, func(answer []byte, err error))
 }
 
 // Events is what an applier tells and asks the rest of its member. Any goroutine may call the methods, and they do not block.

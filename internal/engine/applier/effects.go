@@ -1,13 +1,19 @@
 package applier
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/effects"
+	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
@@ -47,11 +53,42 @@ func (a *actor) Timeout(action string) time.Duration {
 }
 
 func (a *actor) Act(ctx context.Context, e *pending.Effect) error {
-	return rsm.Act(ctx, a.typ, a.node.Caller, e)
+	err := rsm.Act(ctx, a.typ, a.node.Caller, e)
+	r := rsm.GiveUpRequest(e, err)
+	if r == nil || ctx.Err() != nil { // it may have given up only because the node stops leading
+		return err
+	}
+	if failure := a.giveUp(ctx, e, r); failure != nil {
+		return fmt.Errorf("%v: %w", err, failure)
+	}
+	return nil
+}
+
+var errOlderGiveUp = errors.New("that needs a release after 3 on all nodes: finish the upgrade")
+
+// giveUp proposes the request of an effect that gives up. It returns nil if the effect needs no further attempt.
+func (a *actor) giveUp(ctx context.Context, e *pending.Effect, r *rsm.Request) error {
+	if (*Applier)(a).ReadableRules() < rsm.AnswerRules {
+		return errOlderGiveUp
+	}
+	done := make(chan error, 1)
+	a.node.Propose(a.spec.Group, rsm.Item{Kind: rsm.ItemRequest, Body: r.Encode()}, func(answer []byte, err error) {
+		if errors.Is(err, rsm.ErrEnded) {
+			err = nil
+		} else if err == nil {
+			if _, err = rsm.DecodeResult(answer); err != nil { // in a state machine the effect is gone, so nothing else shows this
+				a.node.Limited.Log(slog.LevelWarn, "give up "+a.spec.Type+" "+e.Action, "an effect gave up into a command that failed",
+					"group", a.spec.Name, "effect", e.Action, "key", e.Key, "error", quote.Shorten(err.Error(), 2000))
+			}
+		}
+		done <- err
+	})
+	err, ended := exec.Await(ctx, a.node.Exec, done)
+	return cmp.Or(ended, err)
 }
 
 func (a *actor) Remove(number uint64, done func(error)) {
-	a.node.Propose(a.spec.Group, rsm.Item{Kind: rsm.ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, number)}, done)
+	a.node.Propose(a.spec.Group, rsm.Item{Kind: rsm.ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, number)}, func(_ []byte, err error) { done(err) })
 }
 
 // ChangeEffects retries or cancels effects, and returns how many. The member must lead.

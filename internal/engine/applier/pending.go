@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/typed"
@@ -22,7 +23,45 @@ type Pending struct {
 type PendingTimer struct {
 	At             time.Time
 	Operation, Key string
-	Waits          bool // for a build
+	Waits          bool          // for a build
+	Every          time.Duration `msgpack:",omitempty"`
+}
+
+func describeTimer(t *pending.Timer, waits bool) PendingTimer {
+	return PendingTimer{At: time.Unix(0, t.At).UTC(), Operation: t.Operation, Key: t.Key, Waits: waits, Every: time.Duration(t.Every)}
+}
+
+// TimerQuery selects a TimerPage.
+type TimerQuery = pending.Page
+
+// TimerPage has some timers of a group.
+type TimerPage struct {
+	Paged bool // always true. Release 3 answers with a Pending instead
+	Page  []PendingTimer
+	More  bool
+}
+
+// Timers returns a page of timers. It waits like Read.
+func (a *Applier) Timers(which TimerQuery) (TimerPage, error) {
+	p := TimerPage{Paged: true}
+	err := a.Read(func(s *rsm.State) error {
+		if a.unloaded.Load() {
+			return ErrUnloaded
+		}
+		if !s.Ready() {
+			return a.Ended()
+		}
+		if s.Sealed == rsm.EndedSeal || s.Dormant() { // the catalog may not know that yet
+			return group.ErrNoGroup
+		}
+		var page []*pending.Timer
+		page, p.More = s.Timers.Page(which)
+		for _, t := range page {
+			p.Page = append(p.Page, describeTimer(t, s.Timers.Waits(t)))
+		}
+		return nil
+	})
+	return p, err
 }
 
 // PendingEffect is an effect that has not succeeded yet, as far as the member knows.
@@ -52,7 +91,7 @@ func (a *Applier) pending(limit int) (Pending, error) {
 			if len(p.FirstTimers) == limit || waits && i > 0 {
 				break
 			}
-			p.FirstTimers = append(p.FirstTimers, PendingTimer{At: time.Unix(0, t.At).UTC(), Operation: t.Operation, Key: t.Key, Waits: waits})
+			p.FirstTimers = append(p.FirstTimers, describeTimer(t, waits))
 		}
 	}
 	p.Effects = a.effects.Len()

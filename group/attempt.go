@@ -1,0 +1,54 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/typed"
+)
+
+// An Attempt describes one call of the function of an [Effect] or a [Consumer].
+type Attempt struct {
+	// Number counts the calls from 1. It is not stored, so it begins again after a change of the leader or a restart.
+	Number int
+	// Age is the time from the command that started the effect to the beginning of this call. It goes on through changes of the leader, restarts and
+	// restores. Only for an effect that was started while a node ran release 3, it begins again like Number.
+	Age time.Duration
+}
+
+// AttemptOf returns the attempt that got ctx. For other contexts it returns zero.
+func AttemptOf(ctx context.Context) Attempt { return Attempt(typed.AttemptOf(ctx)) }
+
+// GiveUp returns an error with which the function of an [Effect] gives up. It may be wrapped. The effect's group then removes the effect and runs this
+// command, both in one step. The result of the command is dropped.
+//
+//	if err != nil && group.AttemptOf(ctx).Age > time.Hour {
+//		return undeliverable.GiveUp(address)
+//	}
+//
+// The command is applied exactly once, and not at all if the effect was canceled or replaced, or its group has ended. It may start the effect again. A
+// [Consumer] that gives up skips its batch.
+//
+// Until the command is committed, the effect is pending and can be tried again, for example by the next leader. The attempt counts as an ordinary failure if the
+// command fails in an object, if a member's build lacks it in a state machine, if it belongs to another type, or while a node runs release 3. In a state
+// machine, an error of the command is only logged.
+func (o *Operation[S, A, R]) GiveUp(arg A) error {
+	if o.info.Query {
+		return fmt.Errorf("give up into %s: %w: it is a query", o.info.Name, ErrInvalidArgument)
+	}
+	b, err := o.argument.Append(appendOperation(nil, o.info.Name), &arg)
+	if err != nil {
+		return fmt.Errorf("give up into %s: %w: %w", o.info.Name, ErrInvalidArgument, err)
+	}
+	return &typed.GiveUp{Type: o.definition.name, Command: b}
+}
+
+// checkGiveUp returns the error of an action. If that gives up into a command of another type, it becomes an ordinary failure.
+func checkGiveUp(err error, typeName string) error {
+	if g, ok := errors.AsType[*typed.GiveUp](err); ok && g.Type != typeName {
+		return fmt.Errorf("%v: %w: it belongs to type %q, and the effect to type %q", err, ErrInvalidArgument, g.Type, typeName)
+	}
+	return err
+}
