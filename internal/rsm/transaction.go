@@ -152,7 +152,7 @@ func (e *evaluator) rehearse(l *Lock, steps typed.Steps) typed.Outcome {
 		case step.Query:
 			results[i], err = e.ask(step.Body)
 		default:
-			results[i], err = e.try(step.Body)
+			results[i], err = e.tryStep(step)
 		}
 		if err != nil {
 			e.last = Run{Command: step.Body, Err: err}
@@ -225,7 +225,7 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 	if err != nil || steps.Check() != nil || steps.Groups()[0] != c.Name {
 		return Answer{}, errBadRequest
 	}
-	l := Lock{Steps: r.Body}
+	l := Lock{Steps: withToken(steps, r)}
 	if r.ID != (ID{}) {
 		fingerprint, lookUp := fingerprintOf(r), c.lookUp
 		l.Key, l.KeyTime = append(bytes.Clone(r.ID[:]), fingerprint[:]...), c.keyTime(r)
