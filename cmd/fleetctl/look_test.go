@@ -34,6 +34,7 @@ func TestTablesArePipedWithTabs(t *testing.T) {
 		"group ls --no-headers --prefix s": "stock\t0000000000000003\tkv\t3\t\ta b c\ta b c\n",
 		"group ls --no-headers --type kv":  "stock\t0000000000000003\tkv\t3\t\ta b c\ta b c\n",
 		"group ls --no-headers --limit 1":  "orders\t0000000000000002\tcounter\t3\ta\ta b c\ta b c\n",
+		"timer ls orders expire --limit 1": "OPERATION\tKEY\tDUE\tEVERY\nexpire\torder-17\t2026-01-01T00:00:00Z\t1h0m0s\n",
 		"events": "SEQ\tTIME\tKIND\tNODE\tGROUP\tDETAIL\n" +
 			"1\t" + since + "\tnode_joined\ta\t\tin zone z1\n2\t2026-01-02T03:04:06Z\tgroup_added\t\torders\tcounter, 3 replicas\n",
 		"events --after 1 --no-headers": "2\t2026-01-02T03:04:06Z\tgroup_added\t\torders\tcounter, 3 replicas\n",

@@ -131,7 +131,7 @@ var notRun = map[string][]string{
 		"go test ./PACKAGE", "go test -run '^$' -fuzz '^NAME$' -fuzztime 1000000x ./PACKAGE", "go run ./cmd/fleetsim --seed N …",
 		"go mod edit -replace github.com/raftfleet/raftfleet=PATH/TO/CLONE", "go mod tidy", "go test -v",
 		"fleetd migrate --to FILE DIR...", "fleetctl group rm", "fleetctl group rm --force", "fleetctl node check",
-		"fleetctl timer cancel GROUP OPERATION", "fleetctl effect cancel", "fleetctl message cancel",
+		"fleetctl timer ls GROUP", "fleetctl timer cancel GROUP OPERATION", "fleetctl effect cancel", "fleetctl message cancel",
 		"fleetctl --addr https://HOST/fleet --token-file secrets/admin.token doctor",
 	},
 	"is a step of .ci/run": {"go run ./cmd/fleetd demo", "go run ./cmd/fleetd demo --for 10m"},
