@@ -15,5 +15,5 @@ func (n *Node) CancelTimers(ctx context.Context, f view.TimerFilter) (int, error
 // Timers implements admin.Node.
 func (n *Node) Timers(ctx context.Context, q view.TimerQuery) (view.Timers, error) {
 	timer := view.Timer{At: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), Operation: "expire", Key: "order-17", Every: "1h0m0s"}
-	return view.Timers{Timers: []view.Timer{timer}, Next: "more"}, n.begin(ctx, "Timers", q.Group, q.Operation, q.After, q.Limit)
+	return view.Timers{Timers: []view.Timer{timer}}, n.begin(ctx, "Timers", q.Group, q.Operation, q.After, q.Limit)
 }
