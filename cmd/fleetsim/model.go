@@ -39,13 +39,15 @@ func runModel(ctx context.Context, s *settings, stdout, stderr io.Writer) int {
 	if s.trace {
 		events, s.noShrink, s.workers = stdout, true, 1
 	}
-	for _, t := range []model.Target{model.Grouptest, sim.Model(events), model.Client, model.HTTP} {
+	for _, t := range []model.Target{
+		model.Grouptest, sim.Model(events), model.Client, model.HTTP, model.Grouptest.WithTables(), sim.Model(events).WithTables(), model.Client.WithTables(),
+	} {
 		if s.target == "all" || s.target == t.Name {
 			search.tallies = append(search.tallies, &modelTally{Target: t})
 		}
 	}
 	if len(search.tallies) == 0 || s.json {
-		fmt.Fprintln(stderr, "fleetsim: --level model takes --target grouptest, sim, client, http or all, and has no --json")
+		fmt.Fprintln(stderr, "fleetsim: --level model takes --target grouptest, sim, client, http, grouptest-tables, sim-tables, client-tables or all, and has no --json")
 		return 2
 	}
 	var workers sync.WaitGroup

@@ -24,9 +24,10 @@ type App struct {
 	ops     [2]operations
 	shared  map[string]int
 
-	start  time.Time
-	outage atomic.Bool
-	acted  func(id string, arg Arg)
+	start    time.Time
+	outage   atomic.Bool
+	acted    func(id string, arg Arg)
+	consumed func(source, []Item)
 
 	mu    sync.Mutex
 	times map[int]time.Duration // of timers, since the start
@@ -97,8 +98,6 @@ type state struct {
 	*rest
 }
 
-func (s state) view() string { return viewOf(*s.log, s.Blocked, s.Limits["quota"]) }
-
 func viewOf(log string, blocked bool, quota int) string {
 	return "[" + words(" ", log, when(blocked, "blocked"), when(quota > 0, "quota=%d", quota)) + "]"
 }
@@ -135,6 +134,7 @@ type operations struct {
 	replied       *group.Operation[oldState, group.Reply[Arg, Answer], Answer]
 	look, scrawls *group.Operation0[oldState, Answer]
 	act           *group.Action[oldState, Arg]
+	tables        *tableSet
 }
 
 func (o *operations) of(s *Script) *group.Operation[oldState, Arg, Answer] {
@@ -157,7 +157,7 @@ func newApp(c *Case) *App {
 	whole, cut := func(arg Arg) Arg { return arg }, func(arg oldArg) Arg { return Arg{Script: arg.Script} }
 	for kind, t := range c.Types {
 		newest := define(a, kind, t, true, ofOld, whole)
-		a.ops[kind] = operations{newest.run, newest.novel, newest.replied, newest.look, newest.scrawls, newest.act}
+		a.ops[kind] = operations{newest.run, newest.novel, newest.replied, newest.look, newest.scrawls, newest.act, newest.tables}
 		a.builds[0][kind], a.builds[1][kind] = newest.typ(t), newest.typ(t)
 		if !t.Machine {
 			a.builds[0][kind] = define(a, kind, t, false, ofOld, cut).typ(t)
@@ -177,6 +177,7 @@ type definition[S, A any] struct {
 	replied       *group.Operation[S, group.Reply[A, Answer], Answer]
 	look, scrawls *group.Operation0[S, Answer]
 	act           *group.Action[S, A]
+	tables        *tableSet
 }
 
 func (d definition[S, A]) typ(t Type) group.Type {
@@ -206,18 +207,25 @@ func define[S, A any](a *App, kind int, t Type, upgraded bool, open func(*S) sta
 	if d.Errors(errOwn).KeepKeys(keepKeys, t.MaxKeys); !t.Added {
 		d.OnDemand(group.OnDemand{Replicas: t.replicas(), MaxGroups: t.MaxGroups, RemoveAfter: t.RemoveAfter})
 	}
+	d.tables = declareTables(a, d.Definition, t.Schema, upgraded, open)
 	run := func(m group.Meta, s *S, arg A) (Answer, error) {
-		return a.carryOut(m, kind, open(s), a.scripts[read(arg).Script], a.damage(read(arg)))
+		return a.carryOut(m, kind, d.tables, open(s), a.scripts[read(arg).Script], a.damage(read(arg)))
 	}
 	if d.run = group.CommandWithMeta(d.Definition, "run", run); upgraded {
 		d.novel = group.CommandWithMeta(d.Definition, "novel", run)
 	}
 	d.replied = group.CommandWithMeta(d.Definition, "replied", func(m group.Meta, s *S, r group.Reply[A, Answer]) (Answer, error) {
-		return a.carryOut(m, kind, open(s), a.thens[read(r.Arg).Script], noteOf(r.Result.View, r.Error != "")+a.damage(read(r.Arg)))
+		return a.carryOut(m, kind, d.tables, open(s), a.thens[read(r.Arg).Script], noteOf(r.Result.View, r.Error != "")+a.damage(read(r.Arg)))
 	})
-	d.look = group.Query0(d.Definition, "look", func(s *S) (Answer, error) { return Answer{View: open(s).view()}, nil })
-	d.scrawls = group.Query0(d.Definition, "scrawls", func(s *S) (Answer, error) {
-		view := open(s).view()
+	query := func(name string, fn func(group.Meta, *S) (Answer, error)) *group.Operation0[S, Answer] {
+		if t.Table {
+			return group.Query0WithMeta(d.Definition, name, fn)
+		}
+		return group.Query0(d.Definition, name, func(s *S) (Answer, error) { return fn(group.Meta{}, s) })
+	}
+	d.look = query("look", func(m group.Meta, s *S) (Answer, error) { return Answer{View: d.tables.view(m, open(s))}, nil })
+	d.scrawls = query("scrawls", func(m group.Meta, s *S) (Answer, error) {
+		view := d.tables.view(m, open(s)) + d.tables.scrawl(m)
 		*open(s).log += " scrawled"
 		return Answer{View: view}, nil
 	})
@@ -256,9 +264,12 @@ func (a *App) timeOf(s *Script) time.Duration {
 }
 
 // carryOut is the command. It fails only at the end, so that there is something to undo.
-func (a *App) carryOut(m group.Meta, kind int, st state, s *Script, note string) (Answer, error) {
+func (a *App) carryOut(m group.Meta, kind int, tables *tableSet, st state, s *Script, note string) (Answer, error) {
 	own, fails := &a.ops[kind], s.Fails != "" && (s.Always || st.Blocked)
-	if *st.log = entry(*st.log, s.ID, note); s.has(bump) && st.Limits != nil {
+	if err := tables.record(m, st, s, note); err != nil {
+		return Answer{}, err
+	}
+	if s.has(bump) && st.Limits != nil {
 		st.Limits["quota"]++
 	}
 	for _, act := range s.Acts {
@@ -290,7 +301,7 @@ func (a *App) carryOut(m group.Meta, kind int, st state, s *Script, note string)
 	if fails {
 		return Answer{}, own.fail(m, st, s)
 	}
-	answer := Answer{View: st.view()}
+	answer := Answer{View: tables.view(m, st)}
 	switch s.Result {
 	case large:
 		answer.Pad = make([]byte, 300<<10)

@@ -25,6 +25,7 @@ type Type struct {
 	Hooks       bool // that do nothing
 	Renames     bool // the new build has renamed a field of the state
 	Alone       bool // a group has one member
+	Schema
 }
 
 // Name is one of the names of groups. They are in the order of their texts.
@@ -41,6 +42,7 @@ func (n Name) String() string { return fmt.Sprintf("%c%d", 'a'+n.kind(), int(n)%
 // A Script is what a command does. It writes its ID into the state, does its acts, and then fails or returns the state.
 type Script struct {
 	ID     int
+	Writes []Write // before the acts
 	Acts   []Act
 	Fails  Failure // if the state was blocked before
 	Always bool    // it fails in any state
@@ -137,13 +139,14 @@ func (c *Call) key() string {
 
 // A Step is what happens next.
 type Step struct {
-	Do    Deed
-	Calls []*Call       // all at once
-	Name  Name          // of add, watch, and some disturbances
-	For   time.Duration // of wait
-	Nodes int           // that run the new build after deploy
-	Seed  uint64        // for the choices of the target
-	Extra bool          // it may not change anything
+	Do     Deed
+	Calls  []*Call       // all at once
+	Name   Name          // of add, watch, follow, and some disturbances
+	Stream int           // of follow
+	For    time.Duration // of wait
+	Nodes  int           // that run the new build after deploy
+	Seed   uint64        // for the choices of the target
+	Extra  bool          // it may not change anything
 }
 
 // Deed is the kind of a Step.
@@ -154,6 +157,7 @@ const (
 	add     Deed = "add"
 	look    Deed = "look" // at all groups
 	watch   Deed = "watch"
+	follow  Deed = "follow"
 	wait    Deed = "wait"
 	outage  Deed = "effects fail"
 	repair  Deed = "effects succeed"
@@ -226,11 +230,14 @@ func when(condition bool, format string, args ...any) string {
 func (t Type) String() string {
 	return words(", ", when(t.Machine, "state machine"), when(!t.Machine, "object"), when(t.Added, "added"), when(!t.Added, "on demand"),
 		when(t.RemoveAfter > 0, "RemoveAfter %v", t.RemoveAfter), when(t.MaxGroups > 0, "MaxGroups %d", t.MaxGroups), when(t.MaxKeys > 0, "%d keys", t.MaxKeys),
-		when(t.Hooks, "hooks"), when(t.Renames, "the new build renames a field"), when(t.Alone, "one member"))
+		when(t.Hooks, "hooks"), when(t.Renames, "the new build renames a field"), when(t.Alone, "one member"), t.Schema.String())
 }
 
 func (s *Script) String() string {
 	var all []string
+	for _, w := range s.Writes {
+		all = append(all, w.String())
+	}
 	for _, a := range s.Acts {
 		all = append(all, a.String())
 	}
@@ -266,7 +273,8 @@ func (s *Step) String() string {
 		all = append(all, c.String())
 	}
 	named := s.Do == add || s.Do == watch || s.Do == Move || s.Do == Transfer
-	return words(" ", string(s.Do), when(named, "%v", s.Name), when(s.Do == wait, "%v", s.For), when(s.Do == deploy, "the new build on %d of 3 nodes", s.Nodes), strings.Join(all, " | "))
+	return words(" ", string(s.Do), when(named, "%v", s.Name), when(s.Do == follow, "%v", source{s.Name, s.Stream}),
+		when(s.Do == wait, "%v", s.For), when(s.Do == deploy, "the new build on %d of 3 nodes", s.Nodes), strings.Join(all, " | "))
 }
 
 func (c *Case) String() string {

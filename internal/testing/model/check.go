@@ -28,6 +28,11 @@ type model struct {
 	shaken    bool                  // there was a fault, and the fleet has not had the time to settle
 	abandoned [names]bool           // a call or message may have come to the name while the fleet was shaken
 	acted     map[int]time.Duration // when the effect of a script has last succeeded
+
+	contents    map[string]*contents  // by the log that leads to them
+	firstCalled map[int]time.Duration // when the first call began that leads to a script
+	receipts    map[receipt]bool
+	sightings   [names][streams]sightings
 }
 
 // What a caller can be told after a fault, beside the outcomes of spec.go.

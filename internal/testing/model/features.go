@@ -36,11 +36,18 @@ const (
 	Alone     // groups with one member
 	LongWaits // until keys expire, unused groups end, and timers are given up
 
-	All = LongWaits<<1 - 1
+	// Only a target from WithTables has the following. Each implies Tables.
+	Tables
+	Streams
+	Consumers
+	LargeTables
+
+	All       = LongWaits<<1 - 1
+	AllTables = Tables | Streams | Consumers | LargeTables
 )
 
 var featureNames = strings.Fields(`ending removeafter keys timers effects messages asks transactions watches errors refusals limits aliasing results
-	machines added hooks together builds restores faults moves alone longwaits`)
+	machines added hooks together builds restores faults moves alone longwaits tables streams consumers largetables`)
 
 // String lists the names, separated by commas.
 func (f Features) String() string {
@@ -57,7 +64,7 @@ func (f *Features) Set(list string) error {
 	for name := range strings.SplitSeq(list, ",") {
 		i := slices.Index(featureNames, name)
 		if i < 0 {
-			return fmt.Errorf("no feature is named %q: give some of %v", name, All)
+			return fmt.Errorf("no feature is named %q: give some of %v", name, All|AllTables)
 		}
 		*f |= 1 << i
 	}

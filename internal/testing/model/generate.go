@@ -64,6 +64,9 @@ func generate(seed uint64, allowed, focus Features) *Case {
 	if !g.Compared && g.has(Errors|Refusals, 80) {
 		g.unblockAll()
 	}
+	if allowed&AllTables != 0 {
+		g.addTables(seed)
+	}
 	return &g.Case
 }
 

@@ -75,7 +75,7 @@ func (m *model) mayRefuse(w *world, c *Call) (all []Outcome) {
 		if p.Script != nil {
 			needs = p.Script.Needs
 		}
-		if m.mayNotFit(w, p.Name, needs) || c.transaction() && m.types[p.Name.kind()].Machine {
+		if m.mayNotFit(w, p.Name, needs) || m.mayRefusePuts(p.Name, p.Script) || c.transaction() && m.types[p.Name.kind()].Machine {
 			all = append(all, unfit)
 		}
 		if !known && c.creates(p.Name) && m.mayBeFull(w, p.Name) {
@@ -106,7 +106,7 @@ func (w *world) exchanges(n Name) bool {
 // settle forgets all latitude that lasts for less than the patience.
 func (m *model) settle(w *world) {
 	for n := range w.groups {
-		w.groups[n].ended, w.groups[n].visited = false, false
+		w.groups[n].ended, w.groups[n].visited = m.owesItems(Name(n), w.groups[n].former...), false
 	}
 	w.effects = slices.DeleteFunc(w.effects, func(e effect) bool { // one that is repeated after a restore can wait for a build like any other
 		needs := m.app.scripts[e.script].Needs

@@ -53,6 +53,10 @@ func TestHazard234_Simulator(t *testing.T) { runSeeds(t, sim.Model(nil), 1, 8) }
 func TestHazard234_Client(t *testing.T)    { runSeeds(t, model.Client, 2, 4) }
 func TestHazard234_HTTP(t *testing.T)      { runSeeds(t, model.HTTP, 2, 4) }
 
+func TestHazard234_GrouptestTables(t *testing.T) { runSeeds(t, model.Grouptest.WithTables(), 25, 200) }
+func TestHazard234_SimulatorTables(t *testing.T) { runSeeds(t, sim.Model(nil).WithTables(), 2, 8) }
+func TestHazard234_ClientTables(t *testing.T)    { runSeeds(t, model.Client.WithTables(), 1, 4) }
+
 // keyless is a system whose commands lose their keys.
 type keyless struct{ model.System }
 

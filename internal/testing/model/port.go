@@ -25,7 +25,7 @@ var refusals = []struct {
 	{group.ErrNoGroup, noGroup}, {group.ErrKeyReused, keyReused}, {group.ErrTooManyPending, tooManyPending}, {group.ErrTooManyMessages, tooManySent},
 	{group.ErrTooManyKeys, tooManyKeys}, {group.ErrTooManyGroups, tooManyGroups}, {group.ErrOverloaded, overloaded}, {group.ErrPanicked, panicked},
 	{group.ErrStateTooLarge, tooLarge}, {group.ErrCannotEncode, unencodable},
-	{group.ErrUnknownOperation, unfit}, {group.ErrInvalidArgument, unfit}, {group.ErrStateMismatch, unfit},
+	{group.ErrUnknownOperation, unfit}, {group.ErrInvalidArgument, unfit}, {group.ErrStateMismatch, unfit}, {group.ErrIndexNotReady, unfit},
 }
 
 // failed is an error without its wrappers, which differ between the ports.

@@ -111,7 +111,9 @@ func runOnce(t Target, c *Case, seed uint64) Report {
 	defer lock.Unlock()
 	r := &runner{app: newApp(c), began: make(map[int]int), ids: make(map[string]int)}
 	r.model = model{types: c.Types, app: r.app, slack: t.Slack, worlds: []*world{{}}, upgraded: Nodes, acted: make(map[int]time.Duration)}
-	r.app.acted = r.acted
+	r.model.contents = map[string]*contents{"": {next: make(map[int]*contents)}}
+	r.model.firstCalled, r.model.receipts = make(map[int]time.Duration), make(map[receipt]bool)
+	r.app.acted, r.app.consumed = r.acted, r.consumed
 	err := t.Start(r.app, seed, func(s System) {
 		r.System, r.app.start = s, s.Now()
 		for _, step := range c.Steps {
@@ -189,6 +191,8 @@ func (r *runner) step(s *Step) {
 		r.look()
 	case watch:
 		r.watch(s.Name)
+	case follow:
+		r.follow(source{s.Name, s.Stream})
 	case wait:
 		r.wait(s.For)
 	case outage, repair:
@@ -230,7 +234,11 @@ func (r *runner) job(c *Call, added Name) Job {
 			if number = r.model.begin(now, c, added); c != nil {
 				for _, part := range c.Parts {
 					r.app.setTimes(part.Script, now)
-					part.Script.walk(func(s *Script) { r.began[s.ID]++ })
+					part.Script.walk(func(s *Script) {
+						if r.began[s.ID]++; r.began[s.ID] == 1 {
+							r.model.firstCalled[s.ID] = now
+						}
+					})
 				}
 			}
 		})
@@ -280,7 +288,11 @@ func (r *runner) returned(number int, outcome Outcome, err error, noJSON bool) {
 
 func (r *runner) look() {
 	for n := range Name(names) {
-		r.Do(r.job(&Call{Parts: []Part{{Name: n}}}, 0))
+		if r.model.types[n.kind()].Streams {
+			r.Do(r.inspect(n, nothingDone))
+		} else {
+			r.Do(r.job(&Call{Parts: []Part{{Name: n}}}, 0))
+		}
 	}
 }
 
@@ -342,6 +354,7 @@ func (r *runner) wait(d time.Duration) {
 			r.model.listed(now, listed)
 		})
 	})
+	r.inspectAll(trimmingDone)
 }
 
 func (r *runner) deploy(nodes Replaceable, upgraded int) {
@@ -362,6 +375,7 @@ func (r *runner) restore(nodes Replaceable, jobs []Job) {
 			shake(m)
 			m.worlds, r.lost = m.saved, r.lost+len(jobs)
 			m.explore(m.calm)
+			m.setBack()
 			clear(r.ids) // what was lost may be done again, under another id
 		})
 	})
@@ -374,6 +388,10 @@ func (r *runner) finish() {
 		if r.goesOn() && (s.Do != deploy || r.model.upgraded < Nodes) {
 			r.step(s)
 		}
+	}
+	if r.goesOn() && (r.model.types[0].Large || r.model.types[1].Large) { // the look was a use, so indexes are being built
+		r.Wait(10 * time.Second)
+		r.inspectAll(indexesDone)
 	}
 	if r.goesOn() {
 		r.observe(func(time.Duration) {

@@ -37,8 +37,9 @@ func (f *Finding) Shrink(runs int) {
 		}
 		for i := range c.Types {
 			t := &c.Types[i]
-			unset(&s, &t.Machine, &t.Hooks, &t.Renames, &t.Alone)
-			unset(&s, &t.MaxGroups, &t.MaxKeys)
+			unset(&s, &t.Machine, &t.Hooks, &t.Renames, &t.Alone, &t.LogInRow, &t.Consumers, &t.AddsIndex, &t.ChangesIndex, &t.AddsUnique)
+			unset(&s, &t.MaxGroups, &t.MaxKeys, &t.KeepLast)
+			unset(&s, &t.KeepFor)
 			if unset(&s, &t.RemoveAfter); !slices.ContainsFunc(c.Steps, func(s *Step) bool { return s.Do == add }) {
 				unset(&s, &t.Added)
 			}
@@ -93,6 +94,7 @@ func (s *shrinker) call(c *Call) {
 		unset(s, &c.Parts[i].Scrawls)
 		c.Parts[i].Script.walk(func(script *Script) {
 			drop(s, &script.Acts, 0)
+			drop(s, &script.Writes, 0)
 			unset(s, &script.Fails)
 			unset(s, &script.Needs)
 			unset(s, &script.Result)

@@ -29,10 +29,13 @@ type object struct {
 	timers  []timer
 	used    time.Duration // at this time or later
 
+	contents *contents // nil until a command has succeeded
+
 	// These outlast the group.
 	keys           []key
 	watcher        watcher
-	ended, visited bool // see latitude.go
+	former         []*contents // of the groups that have ended, if the type has streams
+	ended, visited bool        // see latitude.go
 }
 
 type timer struct {
@@ -96,7 +99,7 @@ var outcomes = map[Failure]Outcome{
 func succeeded(views ...string) Outcome { return Outcome("ok " + strings.Join(views, " ")) }
 func rejectedIn(step int) Outcome       { return Outcome(fmt.Sprint(rejected, " in step ", step)) }
 
-func (o *object) view() string { return viewOf(o.log, o.blocked, o.quota) }
+func (o *object) view() string { return viewOf(o.log, o.blocked, o.quota) + o.stored().view }
 
 // obstacle returns why a command cannot even begin.
 func (m *model) obstacle(w *world, n Name, needs Need) Outcome {
@@ -127,6 +130,7 @@ func (m *model) apply(w *world, n Name, s *Script, note string, at time.Duration
 		return failure, "", false
 	}
 	o.exists, o.used, o.shape, o.log = true, max(o.used, at), m.written(n, o.shape), entry(o.log, s.ID, note)
+	m.write(o, m.types[n.kind()].Schema, s)
 	if s.has(bump) && o.quota > 0 {
 		o.quota++
 	}
@@ -161,7 +165,10 @@ func (m *model) commit(w *world, n Name, ends bool) {
 	if o.watcher.show(m.sight(w, n), ends); !ends {
 		return
 	}
-	*o = object{keys: o.keys, watcher: o.watcher, ended: true, visited: o.visited}
+	if m.types[n.kind()].Streams {
+		o.former = o.lives()
+	}
+	*o = object{keys: o.keys, former: o.former, watcher: o.watcher, ended: true, visited: o.visited}
 	o.watcher.show(m.sight(w, n), false)
 	for i := range w.effects {
 		if w.effects[i].name == n {
@@ -296,6 +303,7 @@ func (m *model) deliveries(w *world) (all []event) {
 			continue
 		}
 		s, e := m.app.scripts[g.script], event{what: "a message is not delivered", due: g.sent, optional: m.mayWait(w, g.to, g.needs)}
+		e.optional = e.optional || m.mayRefusePuts(g.to, s)
 		if g.reply != "" && !w.groups[g.to].exists { // the group that asked is gone
 			e.optional, e.happen = e.optional || m.mayBeEmpty(w, g.to), func(w *world) { w.messages = slices.Delete(w.messages, i, i+1) }
 			if all = append(all, e); !m.mayBeEmpty(w, g.to) {
@@ -337,6 +345,11 @@ func (m *model) firings(w *world, n Name) (all []event) {
 			continue
 		}
 		e := event{what: "a timer does not fire", due: t.due, optional: m.mayWait(w, n, s.Needs)}
+		if m.mayRefusePuts(n, s) {
+			if e.optional = true; !t.put {
+				all = append(all, event{due: t.due, optional: true, happen: func(w *world) { w.groups[n].timers[i].put = true }})
+			}
+		}
 		if t.failed {
 			e.delay = longestPause
 		}
@@ -370,8 +383,9 @@ func (m *model) expiries(w *world, n Name) (all []event) {
 		all = append(all, event{what: "a key is not forgotten", due: o.keys[0].until, happen: func(w *world) { w.groups[n].keys = w.groups[n].keys[1:] }})
 	}
 	owes := slices.ContainsFunc(w.effects, func(e effect) bool { return e.name == n && e.key >= 0 && m.owed(e) })
-	if after > 0 && o.exists && len(o.timers) == 0 && !owes && !o.watcher.on {
-		all = append(all, event{what: "an unused group does not end", due: o.used + after, delay: after + after/4, optional: w.exchanges(n), happen: func(w *world) { m.commit(w, n, true) }})
+	if after > 0 && o.exists && len(o.timers) == 0 && !owes && !m.owesItems(n, o.stored()) && !o.watcher.on {
+		all = append(all, event{what: "an unused group does not end", due: o.used + after, delay: after + after/4, optional: w.exchanges(n) || m.followed(n),
+			happen: func(w *world) { m.commit(w, n, true) }})
 	}
 	return all
 }

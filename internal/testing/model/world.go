@@ -34,6 +34,10 @@ func (w *world) identity() string {
 		o := &w.groups[n]
 		b = b.add(int64(o.quota), int64(o.shape), int64(o.used), int64(len(o.timers)), int64(len(o.keys)), int64(len(o.watcher.unseen)))
 		b = b.text(o.log, o.exists, o.blocked, o.ended, o.visited).text(string(o.watcher.seen), o.watcher.on, o.watcher.attached)
+		b = b.add(int64(len(o.former)))
+		for _, c := range o.former {
+			b = b.add(int64(c.sum))
+		}
 		for _, t := range o.timers {
 			b = b.add(int64(t.key), int64(t.script), int64(t.due)).text("", t.put, t.failed)
 		}
@@ -196,6 +200,9 @@ func (m *model) overdue(w *world, now time.Duration) string {
 		}
 	}
 	for n := range Name(names) {
+		if late := m.overdueItems(w, now, n); late != "" {
+			return late
+		}
 		if w.groups[n].watcher.behind() && !m.mayNotFit(w, n, "") {
 			return fmt.Sprintf("the watcher of %v does not get the newest state", n)
 		}
