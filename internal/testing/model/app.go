@@ -26,6 +26,7 @@ type App struct {
 
 	start    time.Time
 	outage   atomic.Bool
+	mixed    atomic.Bool // a node may have the old build, or may not know yet that none has
 	acted    func(id string, arg Arg)
 	consumed func(source, []Item)
 

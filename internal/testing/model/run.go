@@ -344,7 +344,7 @@ func (r *runner) wait(d time.Duration) {
 	if r.Wait(d); d < restTime {
 		return
 	}
-	r.observe(func(now time.Duration) { r.lost = 0; r.model.rested(now) })
+	r.observe(func(now time.Duration) { r.lost = 0; r.model.rested(now); r.app.mixed.Store(r.model.upgraded < Nodes) })
 	r.Do(func(ctx context.Context, p Port) {
 		listed, err := p.Caller.(group.Lister).GroupNames(ctx, "", group.Filter{}, 100)
 		r.observe(func(now time.Duration) {
@@ -359,6 +359,7 @@ func (r *runner) wait(d time.Duration) {
 
 func (r *runner) deploy(nodes Replaceable, upgraded int) {
 	r.change(func(m *model) { shake(m); m.deploying, m.upgraded = true, max(m.upgraded, upgraded) })
+	r.app.mixed.Store(true)
 	nodes.Deploy(upgraded)
 	r.change(func(m *model) { m.deploying, m.upgraded = false, upgraded })
 }

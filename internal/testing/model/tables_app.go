@@ -190,7 +190,7 @@ func (t *tableSet) put(m group.Meta, v Verb, r Row) error {
 }
 
 func (t *tableSet) isUnique(m group.Meta) bool {
-	if t.code == nil {
+	if t.code == nil || t.app.mixed.Load() {
 		return false
 	}
 	_, err := t.code.In(m).Count()
