@@ -122,7 +122,7 @@ func (g *generator) addTables(seed uint64) {
 			t.Schema = g.newSchema(t)
 		}
 	}
-	steps, seen := g.Steps, make(map[*Script]bool)
+	steps, seen, upgraded := g.Steps, make(map[*Script]bool), 0
 	g.Steps = nil
 	fills := g.has(LargeTables, 8) || g.focused && g.on&LargeTables != 0
 	for _, s := range steps {
@@ -131,7 +131,11 @@ func (g *generator) addTables(seed uint64) {
 		case fills:
 			g.fill(n)
 			fills = false
-		case g.Compared || !g.Types[n.kind()].Streams || len(g.Steps) > 0 && g.Steps[len(g.Steps)-1].Do == Fault:
+		case g.Compared, len(g.Steps) > 0 && g.Steps[len(g.Steps)-1].Do == Fault:
+		case g.has(Builds, 12): // a stale index takes a deploy, a rollback and another deploy
+			upgraded = Nodes - upgraded
+			g.add(&Step{Do: deploy, Nodes: upgraded})
+		case !g.Types[n.kind()].Streams:
 		case g.chance(12):
 			g.add(&Step{Do: follow, Name: n, Stream: g.IntN(streams)})
 		case g.chance(15):

@@ -5,7 +5,7 @@ import "fmt"
 // inModel returns the arguments of "go test" with which package model searches with some features only. It stops at the first failure.
 func inModel(target, features string) string {
 	seeds := 150
-	if target == "Grouptest" {
+	if target == "Grouptest" || target == "GrouptestTables" {
 		seeds = 2000
 	}
 	return fmt.Sprintf("./internal/testing/model -run ^TestHazard234_%s$ -features %s -seeds %d", target, features, seeds)
