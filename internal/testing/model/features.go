@@ -36,7 +36,7 @@ const (
 	Alone     // groups with one member
 	LongWaits // until keys expire, unused groups end, and timers are given up
 
-	// Only a target from WithTables has the following. Each implies Tables.
+	// Only a target from WithTables has the following. It always has Tables.
 	Tables
 	Streams
 	Consumers
