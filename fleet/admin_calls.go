@@ -94,6 +94,14 @@ func (n adminNode) WatchJSON(ctx context.Context, o admin.Operation) iter.Seq2[[
 
 // typeWith returns the type of an operation's group, which must have the operation.
 func (n adminNode) typeWith(ctx context.Context, o admin.Operation, query bool) (t group.Type, err error) {
+	if t, err = n.allowedType(ctx, o); err != nil {
+		return nil, err
+	}
+	return t, checkOperation(t, o.Group, o.Name, query)
+}
+
+// allowedType returns the type of an operation's group, if the caller may reach it.
+func (n adminNode) allowedType(ctx context.Context, o admin.Operation) (t group.Type, err error) {
 	if err := n.awaitFleet(ctx); err != nil {
 		return nil, err
 	}
@@ -118,7 +126,7 @@ func (n adminNode) typeWith(ctx context.Context, o admin.Operation, query bool) 
 	if err := o.Rights.Allow(o.Group, t.TypeName()); err != nil {
 		return nil, err
 	}
-	return t, checkOperation(t, o.Group, o.Name, query)
+	return t, nil
 }
 
 // operate runs a command or a query.

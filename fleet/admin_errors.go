@@ -66,7 +66,7 @@ func apiError(err error) error {
 	case errors.Is(err, group.ErrResultLost):
 		return admin.NewError(admin.KindInternal, "it was applied: do not send it again, and read the state", err)
 	case errors.As(err, &machine):
-		return admin.NewError(admin.KindRejected, remedy, err)
+		return withCode(admin.NewError(admin.KindRejected, remedy, err))
 	case errors.Is(err, group.ErrKeyReused):
 		e := admin.NewError(admin.KindInvalid, remedy, err)
 		e.Status = http.StatusUnprocessableEntity // as clients of the header Idempotency-Key expect it

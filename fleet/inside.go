@@ -19,7 +19,8 @@ import (
 // is stored: also fields that this build lacks or that have the tag `json:"-"`, and also if this node lacks the type. A
 // [group.Snapshotter] or a raw machine is shown by its method MarshalJSON, if it has one.
 //
-// The leader loads the group, and writes a snapshot if the state has changed since the last one. The call creates and begins no group.
+// The leader loads the group, and writes a snapshot if the state has changed since the last one. An object with tables needs no snapshot, and
+// [Node.GroupRows] shows its rows. The call creates and begins no group.
 // The error is [ErrNoGroup] if there is none, and [ErrRefused] if the state has more than 8 MiB, or more than 32 MiB as JSON.
 func (n *Node) GroupState(ctx context.Context, name string) (view.GroupState, error) {
 	return n.groupState(ctx, name, func(string) error { return nil })
@@ -45,18 +46,12 @@ func (n *Node) groupState(ctx context.Context, name string, allow func(typeName 
 
 // readMachine returns the state of a group, or one byte more of it than can be shown.
 func (n *Node) readMachine(ctx context.Context, name string, allow func(typeName string) error) (s control.MachineState, unused bool, err error) {
-	if name == catalog.GroupName {
-		return s, false, errOwnState
-	}
-	var found router.LocateReply
-	if _, err := n.router.Retry(ctx, func(ctx context.Context) (_ []byte, err error) {
-		found, err = n.router.Locate(ctx, name)
-		return nil, err
-	}); err != nil {
+	found, err := n.locateInside(ctx, name)
+	if err != nil {
 		return s, false, err
 	}
 	if found.Group != 0 {
-		s, err = n.control.ReadMachine(ctx, name, statejson.MaxBytes+1, allow)
+		s, err = n.readWithoutRows(ctx, name, allow)
 		return s, false, err
 	}
 	if err := allow(found.Type); err != nil {
@@ -69,6 +64,18 @@ func (n *Node) readMachine(ctx context.Context, name string, allow func(typeName
 	s.Type = found.Type
 	s.Bytes, err = statejson.New(t)
 	return s, true, err
+}
+
+// locateInside finds a group to look into.
+func (n *Node) locateInside(ctx context.Context, name string) (found router.LocateReply, err error) {
+	if name == catalog.GroupName {
+		return found, errOwnState
+	}
+	_, err = n.router.Retry(ctx, func(ctx context.Context) (_ []byte, err error) {
+		found, err = n.router.Locate(ctx, name)
+		return nil, err
+	})
+	return found, err
 }
 
 var errOwnState = fmt.Errorf("the name stands for the fleet's own state, which fleetctl status shows: %w", group.ErrInvalidArgument)

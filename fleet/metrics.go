@@ -111,7 +111,7 @@ func (m *metrics) collectors() []prometheus.Collector {
 func (m *metrics) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{m.version, m.syncs, m.written, m.free, m.hosted, m.loads, m.memory, m.limit, m.backup.last, m.backup.duration, m.backup.size, scrubEnded, scrubDamaged,
 		effectsPending, effectsRunning, effectsAge, effectFailures, timerFailures, nodeSlow,
-		m.early, keysKept, keysFullest, messagesPending, messagesFailing, locksHeld, locksAge} {
+		m.early, keysKept, keysFullest, messagesPending, messagesFailing, locksHeld, locksAge, tableRows, tableBytes, tablesFullest, consumerLag, consumerAge} {
 		to <- d
 	}
 }
@@ -126,6 +126,7 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	m.backup.collect(m.node.backups, to)
 	collectPending(m.node.host, to)
 	m.node.collectLedgers(to)
+	m.node.collectTables(to)
 	to <- prometheus.MustNewConstMetric(m.early, prometheus.CounterValue, float64(m.node.host.Memory().UnloadedEarly()))
 	collectScrub(m.node.scrubber, to)
 	collectSlow(m.node.host, to)

@@ -182,6 +182,12 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 			return encode(n.serveTimers(ctx, g, query))
 		}
 		return encode(n.host.LoadPending(ctx, g, members.PendingShown))
+	case rpc.OpRows:
+		var r engine.RowsRequest
+		if err := rpc.DecodeBody(body, &r); err != nil {
+			return nil, err
+		}
+		return encode(n.host.ReadRows(ctx, r))
 	case rpc.OpLocate:
 		var r router.LocateRequest
 		if err := rpc.DecodeBody(body, &r); err != nil {

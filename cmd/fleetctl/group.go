@@ -249,6 +249,10 @@ func (a *app) printPending(p *view.Pending) {
 	if p == nil {
 		return
 	}
+	if len(p.Tables) > 0 {
+		fmt.Fprintln(a.out)
+		a.printTables(p.Tables)
+	}
 	if len(p.FirstTimers) > 0 {
 		g := &grid{header: []string{"TIMER", "KEY", "DUE"}}
 		for _, t := range p.FirstTimers {

@@ -107,6 +107,8 @@ func TestJSONIsWhatTheFleetSays(t *testing.T) {
 	check("events", &[]view.Event{}, s.node.EventLog)
 	g := s.node.Groups[0]
 	g.Problems = []view.Problem{}
+	g.Pending = new(*g.Pending)
+	g.Pending.Tables = nil // JSON leaves out the empty list
 	check("group show orders", &view.GroupStatus{}, g)
 
 	var fields map[string]json.RawMessage

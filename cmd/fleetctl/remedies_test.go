@@ -185,7 +185,7 @@ var followedElsewhere = map[string]string{
 }
 
 // onlyShows has the commands that change nothing.
-var onlyShows = []string{"effect ls", "message ls", "group ls", "group show", "balance status", "balance moves", "balance limits", "node check", "node show"}
+var onlyShows = []string{"effect ls", "message ls", "group ls", "group show", "group rows", "balance status", "balance moves", "balance limits", "node check", "node show"}
 
 func TestRemediesOfDoctorCostNothing(t *testing.T) {
 	integration.Only(t)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -29,7 +30,7 @@ func operationOf(r *http.Request, q *query) (o Operation, err error) {
 	if o.Group, err = thingOf(r); err != nil {
 		return o, err
 	}
-	o.Name, o.Type = r.PathValue("op"), q.text("type")
+	o.Name, o.Type = cmp.Or(r.PathValue("op"), r.PathValue("stream")), q.text("type")
 	if inPath := r.PathValue("type"); inPath != "" {
 		if o.Type != "" && o.Type != inPath {
 			return o, newError(KindInvalid, "leave out the parameter type", fmt.Sprintf("the path has the type %q, and the parameter %q", inPath, o.Type))

@@ -39,6 +39,8 @@ type Error struct {
 	Kind    string `json:"kind"`
 	Remedy  string `json:"remedy,omitempty"`
 	Outcome string `json:"outcome"`
+	// Code names an error of tables or streams, such as duplicate. It is empty for others.
+	Code string `json:"code,omitempty"`
 	// CommandID identifies a command whose outcome is unknown. If the command is repeated with this id, it is applied
 	// only once. It may be empty.
 	CommandID string `json:"command_id,omitempty"`

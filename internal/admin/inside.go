@@ -38,6 +38,7 @@ type Inside interface {
 func (s *Server) addInside(add func(route string, e endpoint) *path) {
 	state := add(routeState, s.groupState)
 	state.secret, state.shows, state.slots = true, true, newRoom(maxStates, "states")
+	s.addTables(add, state.slots)
 	add(routeConfig, s.groupConfig)
 	add(routeSetConfig, change(s, checkConfig, s.setConfig))
 	names := add(routeNames, s.groupNames)

@@ -78,11 +78,14 @@ var descriptions = []description{
 	{routeTypedQuery, []string{"local", "stale"}, "run a query of a group of a type", nil, nil},
 	{routeTransact, nil, "run commands and queries of several objects, all or none", reflect.TypeFor[transactionBody](), reflect.TypeFor[transactionAnswer]()},
 	{routeTypedWatch, []string{"arg"}, "the result of a query of a group of a type, and each new one, as server-sent events", nil, nil},
+	{routeItems, []string{"type", "after"}, "the items of a stream after a position, and each new one, as server-sent events", nil, nil},
+	{routeTypedItems, []string{"after"}, "the items of a stream of a group of a type after a position, and each new one, as server-sent events", nil, nil},
 
 	asks(question.Effects, "the oldest pending effects, also of groups that have ended"),
 	{routeRetryEffects, nil, "try effects now that wait after a failure", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
 	{routeCancelEffects, nil, "give up pending effects; needs a group, an id, or a type and an action", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
 	{route: routeState, summary: "the state of a group as JSON, up to 8 MiB encoded; needs the role state or all", answer: reflect.TypeFor[view.GroupState]()},
+	{route: routeRows, query: []string{"table", "after", "reverse", "limit"}, summary: "the tables and streams of a group, or a page of one; needs the role state or all", answer: reflect.TypeFor[view.GroupRows]()},
 	{route: routeConfig, summary: "the configuration of a group", answer: reflect.TypeFor[[]view.GroupSetting]()},
 	changes[configBody](routeSetConfig, "change settings of a group; an empty value restores the default"),
 	{route: routeNames, query: []string{"prefix", "type", "used", "after", "limit"}, summary: "up to 1000 names of groups, sorted; unlike /v1/groups, it knows all that were added before the request", answer: reflect.TypeFor[[]string]()},
@@ -135,6 +138,8 @@ var parameters = map[string]string{
 	"group": "name of a group; repeat it for more", "as": "new name of the only group",
 	"pause_effects": "true keeps the effects of the restored groups from running until they are resumed",
 	"keep_existing": "true leaves a group out if the fleet has one of its name",
+
+	"stream": "name of the stream", "table": "name of a table or stream", "reverse": "true goes from the highest key down",
 
 	"drop_lingering": "true first removes the selected groups that have ended and linger",
 

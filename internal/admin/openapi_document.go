@@ -136,7 +136,7 @@ func (d *describer) add(route description, id string, body, answer object) objec
 	switch {
 	case route.route == "GET /metrics":
 		received, answer = "text/plain", object{"type": "string"}
-	case route.route == routeWatch, route.route == routeTypedWatch, route.route == routeFollow:
+	case route.route == routeWatch, route.route == routeTypedWatch, route.route == routeFollow, route.route == routeItems, route.route == routeTypedItems:
 		received, answer = "text/event-stream", object{"type": "string"}
 	case route.answer == bytesType:
 		received = "application/octet-stream"
@@ -187,13 +187,16 @@ func parametersFor(route description) []object {
 			schema = object{"type": "array", "items": text}
 		case name == "limit", name == "after" && route.route == "GET /v1/events":
 			schema = object{"type": "integer", "minimum": 0}
-		case slices.Contains([]string{"used", "keep", "force", "wait", "local", "partial", "keep_existing", "drop_lingering", "pause_effects"}, name):
+		case slices.Contains([]string{"used", "reverse", "keep", "force", "wait", "local", "partial", "keep_existing", "drop_lingering", "pause_effects"}, name):
 			schema = object{"type": "boolean"}
 		}
 		add("query", name, name == "ask", parameters[name], schema)
 	}
 	if route.route == routeTransact || slices.Contains(route.query, "command_id") {
 		add("header", KeyHeader, false, "1 to 255 bytes, plain or as a quoted string; a repetition with the same key gets the first answer", text)
+	}
+	if route.route == routeItems || route.route == routeTypedItems {
+		add("header", lastEventID, false, "the position of the last item that the caller has; it takes the place of after", text)
 	}
 	if method == http.MethodDelete || route.body == bytesType {
 		add("header", AdminHeader, true, "any value; it takes the place of the content type application/json, which pages of other sites cannot send", text)

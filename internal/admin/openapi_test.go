@@ -41,7 +41,7 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	_, s, _ := start(t, admin.Options{})
 	d, checked := description(t, s), 0
 	for path, methods := range d.Paths {
-		if _, ok := methods["get"]; !ok || path == "/metrics" || strings.Contains(path, "/watch/") || path == "/v1/follow" {
+		if _, ok := methods["get"]; !ok || path == "/metrics" || strings.Contains(path, "/watch/") || strings.Contains(path, "/follow/") || path == "/v1/follow" {
 			continue
 		}
 		path = strings.NewReplacer("{name}", "orders", "{node}", "a").Replace(path)

@@ -19,9 +19,9 @@ import (
 var routeKinds = map[string]*regexp.Regexp{
 	"open":    regexp.MustCompile(`^GET /(livez|readyz)$`),
 	"names":   regexp.MustCompile(`^GET /v1/(names|types|openapi.json)$`),
-	"query":   regexp.MustCompile(`/(query|watch)/\{op\}$`),
+	"query":   regexp.MustCompile(`/(query|watch)/\{op\}$|/follow/\{stream\}$`),
 	"command": regexp.MustCompile(`/call/\{op\}$|^POST /v1/(transactions|calls)$`),
-	"state":   regexp.MustCompile(`^GET /v1/groups/\{name\}/state$`),
+	"state":   regexp.MustCompile(`^GET /v1/groups/\{name\}/(state|rows)$`),
 	"change":  regexp.MustCompile(`^GET /debug/pprof/[{a-z][^$]`),
 	"fleet":   regexp.MustCompile(`^POST /v1/(balance/whatif|nodes/check)$`),
 }

@@ -159,6 +159,9 @@ func (m *member) publish() {
 		info.Role, info.Leader = consensus.Follower, 0
 	}
 	before := m.setInfo(info)
+	if info.Asleep && info.Role == consensus.Leader {
+		m.examineAsleep()
+	}
 	if elected := info.Role == consensus.Leader && (before.Role != info.Role || before.Term != info.Term); elected && m.host.config.OnElected != nil {
 		m.host.config.OnElected(*info)
 	}

@@ -56,7 +56,7 @@ func (in *Inspector) addReported(ctx context.Context, v *view.GroupStatus, ns ca
 func (in *Inspector) groupProblems(only string) []view.Problem {
 	return slices.Concat(
 		in.memberStateProblems(only), effectProblems(in.Host.Effects().FailingIn(effects.Filter{Group: only})), in.stuckEffectProblems(only),
-		in.errandProblems(only), in.timerProblems(only), in.troubleProblems(only), in.bugProblems(only),
+		in.errandProblems(only), in.timerProblems(only), in.troubleProblems(only), in.bugProblems(only), in.tableProblems(only),
 	)
 }
 

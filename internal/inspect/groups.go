@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/members"
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/statejson"
 )
 
 func (in *Inspector) archives(_ context.Context, c *catalog.Machine, _ question.About) ([]view.Archive, error) {
@@ -86,6 +87,9 @@ func (in *Inspector) pending(ctx context.Context, g *catalog.Group, leader ident
 	}
 	for _, e := range p.OldestEffects {
 		v.OldestEffects = append(v.OldestEffects, view.Effect(e))
+	}
+	if len(p.Tables) > 0 {
+		v.Tables = statejson.Tables(p.Tables, false)
 	}
 	return v
 }

@@ -113,6 +113,10 @@ func remedyOfCalls(cause outcomes.Cause, group string) (remedy, command string) 
 		return "call it from fewer processes, or raise MaxSessions or shorten SessionTTL in its configuration", ""
 	case outcomes.StateSize:
 		return "delete data in it, split it, or raise the type's MaxStateBytes", ""
+	case outcomes.TableLimit:
+		return "let each call read or change less; if its tables are full, delete rows or raise the type's MaxTableBytes; see their sizes: " + show, show
+	case outcomes.Index:
+		return "finish the deploy, wait until the index is built, or remove its duplicates; see its state: " + show, show
 	case outcomes.Bug:
 		return "deploy a fix; the log of its leader's node has the details, and a test with package grouptest finds the fault", ""
 	case outcomes.Build:

@@ -12,6 +12,8 @@ const (
 	Groups      Cause = "groups" // the type has too many
 	Sessions    Cause = "sessions"
 	StateSize   Cause = "state_size"
+	TableLimit  Cause = "table_limit"
+	Index       Cause = "index" // it is not ready
 	Bug         Cause = "bug"   // the command panics, or makes what cannot be encoded
 	Build       Cause = "build" // a build does not fit the state or the call
 	Transaction Cause = "transaction"
@@ -24,4 +26,4 @@ const (
 )
 
 // Causes has all of them.
-var Causes = [...]Cause{NoAnswer, Pending, Messages, Keys, Groups, Sessions, StateSize, Bug, Build, Transaction, Disk, Memory, Overload, Share, Rate, Other}
+var Causes = [...]Cause{NoAnswer, Pending, Messages, Keys, Groups, Sessions, StateSize, TableLimit, Index, Bug, Build, Transaction, Disk, Memory, Overload, Share, Rate, Other}

@@ -73,6 +73,7 @@ const (
 	OpOnlyHere                            // engine.OnlyHere: the objects that only the build there can serve
 	OpSettle                              // control.settleRequest: what others lose if the group is removed
 	OpBacksUp                             // no body: whether a backup runs there
+	OpRows                                // engine.RowsRequest: the tables of a group, and a page of one
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

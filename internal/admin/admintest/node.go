@@ -80,6 +80,7 @@ func New() *Node {
 	}
 	n.Groups = []view.GroupStatus{newGroup("orders", 2, "counter", "a"), newGroup("stock", 3, "kv", "")}
 	n.Groups[0].Pending = &view.Pending{
+		Tables: []view.Table{},
 		Timers: 11, FirstTimers: []view.Timer{{At: Began, Operation: "expire", Key: "eve"}},
 		Effects: 12, OldestEffects: []view.Effect{{Action: "notify", Key: "ana", ID: "0000000000000002-1", Failures: 3, Error: "no route to host"}},
 	}

@@ -1,14 +1,16 @@
-// Shows the state of a group, and runs its queries. Both wake the group and need a right of their own, so they wait for a click.
+// Shows the state and the rows of a group, and runs its queries. These wake the group and need a right of their own, so they wait for a click.
 
 import { h } from './dom.js';
-import { command, quiet, segment } from './parts.js';
-import { bytes, clock, now, number, operand } from './words.js';
+import { command, quiet, segment, table, tag } from './parts.js';
+import { bytes, clock, count, now, number, operand, since } from './words.js';
 
 const mostShown = 200_000; // characters of JSON; more would slow the page down
+const pageRows = 20;
+const mostOfRow = 2000; // characters
 const patience = 20_000; // milliseconds; the node gives up after 15 s
 
 let session = null; // {token, changed}, see connect
-let seen = {}; // of the open group: {name, types, state, query, result}
+let seen = {}; // of the open group: {name, types, state, query, result, tables, paging, rows}
 
 // connect says where the token is, and what to call when there is more to show.
 export function connect(token, changed) {
@@ -63,12 +65,36 @@ export function runQuery(form) {
   session.changed();
 }
 
+export function readTables() {
+  request('tables', `groups/${segment(seen.name)}/rows`, ({ tables }) => ({ all: tables }));
+  session.changed();
+}
+
+// readRows shows a page. trail has the key behind which it begins, after those of the pages before.
+function readRows(name, reverse, trail) {
+  seen.paging = { name, reverse, trail };
+  const query = new URLSearchParams({ table: name, reverse, limit: pageRows, ...(trail.length > 0 && { after: trail.at(-1) }) });
+  request('rows', `groups/${segment(seen.name)}/rows?${query}`, (page) => ({ ...page, rows: page.rows.map((r) => ({ ...r, value: shortened(JSON.stringify(r.value)) })) }));
+  session.changed();
+}
+
+const shortened = (text) => (text.length > mostOfRow ? `${text.slice(0, mostOfRow)} …` : text);
+
+export const openTable = (name) => readRows(name, false, []);
+
+export function turnPage(to) {
+  const { name, reverse, trail } = seen.paging;
+  if (to === 'reverse') readRows(name, !reverse, []);
+  else if (to === 'back') readRows(name, reverse, trail.slice(0, -1));
+  else if (seen.rows.next) readRows(name, reverse, [...trail, seen.rows.next]);
+}
+
 // inside returns the panels for a group.
 export function inside(g) {
   if (['catalog', '.', '..'].includes(g.name)) return false; // a browser removes . and .. from a path
   seen.name = g.name;
   if (!seen.types || seen.types.error && now() - seen.types.at > 5000) request('types', 'types', (all) => ({ all }));
-  return h('div', { class: 'columns', 'data-key': 'inside' }, statePanel(g), queryPanel(g));
+  return [h('div', { class: 'columns', 'data-key': 'inside' }, statePanel(g), queryPanel(g)), tablesPanel(g), rowsPanel()];
 }
 
 const section = (title, aside, ...body) => h('section', { class: 'panel inside', 'data-key': title, 'aria-label': title },
@@ -106,4 +132,49 @@ function queryPanel(g) {
       h('button', { type: 'submit', 'data-key': 'run' }, 'Run')),
     takes && quiet('Takes ', h('code', {}, chosen.argument)),
     outcome(seen.result, (r) => quiet(`Answered at ${clock(r.at)}.`)));
+}
+
+// tablesPanel shows the tables in the group's status. A click adds what only those may see who may see states, and loads a group that is on disk only.
+function tablesPanel(g) {
+  const all = g.pending?.tables ?? seen.tables?.all;
+  if (!all && !seen.tables && !g.unloaded) return false;
+  const read = h('button', { type: 'button', id: 'read-tables' }, all ? 'Show errors and duplicates' : 'Show');
+  const row = (t) => ({
+    key: t.name,
+    cells: [
+      h('button', { type: 'button', 'data-table': t.name }, t.name), t.stream ? 'stream' : 'table', number(t.rows), bytes(t.bytes),
+      tableParts(t, seen.tables?.all?.find((one) => one.name === t.name)),
+    ],
+  });
+  return section('Tables', [command(`fleetctl group rows ${operand(g.name)}`), read],
+    !seen.tables?.all && outcome(seen.tables),
+    all?.length > 0 ? table(['Name', 'Kind', '#Rows', '#Size', 'Indexes and consumers'], all.map(row), true) : quiet(all ? 'The group has none.' : 'The group is on disk only.'));
+}
+
+const lacking = (part) => part.unknown && [' ', tag("not in the leader's build", 'warn')];
+
+function tableParts(t, details) {
+  const index = (x) => {
+    const key = details?.indexes?.find((one) => one.name === x.name)?.duplicate;
+    return h('div', {}, `${x.unique ? 'unique ' : ''}index ${x.name} `, !x.built && tag('not built', 'warn'),
+      x.duplicates > 0 && [tag(count(x.duplicates, 'duplicate'), 'warn'), key && ` last found at ${key}`], lacking(x));
+  };
+  const consumer = (c) => h('div', {}, `consumer ${c.name}: `, c.lag > 0 ? `${count(c.lag, 'item')} behind` : 'up to date', c.since && `, for ${since(c.since)}`, lacking(c));
+  return [lacking(t), t.indexes?.map(index), t.consumers?.map(consumer), details?.failure && h('div', { class: 'failed' }, details.failure)];
+}
+
+function rowsPanel() {
+  const { paging, rows: page } = seen;
+  if (!paging) return false;
+  const turn = (to, text, possible) => h('button', { type: 'button', 'data-turn': to, disabled: !possible }, text);
+  const timed = page.rows?.some((r) => r.time);
+  const row = (r) => ({
+    key: r.key,
+    cells: [h('code', {}, r.key), ...(timed ? [h('time', { datetime: r.time, title: r.time }, clock(r.time))] : []), [h('code', {}, r.value), r.note && h('div', { class: 'note' }, `${r.note}.`)]],
+  });
+  return section('Rows', [turn('reverse', paging.reverse ? 'From the first' : 'From the last', true), turn('back', 'Back', paging.trail.length > 0), turn('next', 'Next', page.next || page.waiting)],
+    page.rows ? [
+      quiet(`Page ${paging.trail.length + 1} of ${paging.name}, at index ${number(page.index)}, read at ${clock(page.at)}.`),
+      page.rows.length > 0 ? table(timed ? ['Number', 'Time', 'Value'] : ['Key', 'Value'], page.rows.map(row), true) : quiet('There are no rows.'),
+    ] : outcome(page));
 }

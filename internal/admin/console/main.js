@@ -101,6 +101,9 @@ document.addEventListener('click', (event) => {
   if (button?.dataset.copy) copy(button, render);
   if (button?.dataset.path) act(button, sessionStorage.getItem(stored));
   if (button?.id === 'read-state') inside.readState();
+  if (button?.id === 'read-tables') inside.readTables();
+  if (button?.dataset.table) inside.openTable(button.dataset.table);
+  if (button?.dataset.turn) inside.turnPage(button.dataset.turn);
 });
 
 document.addEventListener('change', (event) => {

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/tables"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -17,6 +18,7 @@ type Pending struct {
 	FirstTimers     []PendingTimer
 	OldestEffects   []PendingEffect
 	Ledger          *PendingLedger `msgpack:",omitempty"` // nil if the member is unloaded
+	Tables          []tables.Info  `msgpack:",omitempty"` // likewise
 }
 
 // PendingTimer is a timer that has not fired yet.
@@ -84,7 +86,7 @@ func (a *Applier) pending(limit int) (Pending, error) {
 	if !a.state.Ready() {
 		return Pending{}, a.Ended()
 	}
-	p := Pending{Timers: a.state.Timers.Len(), Ledger: a.pendingLedger(limit)}
+	p := Pending{Timers: a.state.Timers.Len(), Ledger: a.pendingLedger(limit), Tables: a.state.Tables()}
 	for i, timers := range [...]iter.Seq[*pending.Timer]{a.state.Timers.Waiting(), a.state.Timers.All()} { // operators look for those that wait
 		for t := range timers {
 			waits := a.state.Timers.Waits(t)

@@ -47,6 +47,8 @@ type Table struct {
 
 	refused      map[ident.GroupID]LateTimer // the last timer of each group that was refused often
 	failedTimers atomic.Int64
+
+	findings map[ident.GroupID][]Finding
 }
 
 // Set records a member's trouble, or its end if detail is empty.
@@ -77,6 +79,7 @@ func (t *Table) Forget(g ident.GroupID) {
 	for _, some := range t.byKind {
 		delete(some, g)
 	}
+	delete(t.findings, g)
 }
 
 // All returns the troubles of this node's members by kind and group, at most 1000 of each kind.

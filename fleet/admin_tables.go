@@ -1,0 +1,102 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/quote"
+)
+
+var _ admin.Tables = adminNode{}
+
+func (n adminNode) GroupRows(ctx context.Context, name string, f view.RowFilter, allow func(typeName string) error) (view.GroupRows, error) {
+	if err := n.awaitFleet(ctx); err != nil {
+		return view.GroupRows{}, err
+	}
+	v, err := n.groupRows(ctx, name, f, allow)
+	if errors.Is(err, errNoTable) {
+		err = admin.NewError(admin.KindNotFound, "fleetctl group rows "+quote.Operand(name), err)
+	}
+	return v, callError(err, name)
+}
+
+func (n adminNode) FollowJSON(ctx context.Context, o admin.Operation, after group.Position) (iter.Seq2[group.Item[json.RawMessage], error], error) {
+	t, err := n.typeToFollow(ctx, o, after)
+	if errors.Is(err, ErrNoGroup) && after != (group.Position{}) {
+		err = fmt.Errorf("%v: %w", err, group.ErrStreamBroken)
+	}
+	if err != nil {
+		return nil, followError(err, o.Group)
+	}
+	return func(yield func(group.Item[json.RawMessage], error) bool) {
+		for item, err := range group.FollowJSON(ctx, n.Node, t, o.Group, o.Name, after) {
+			if !yield(item, followError(err, o.Group)) {
+				return
+			}
+		}
+	}, nil
+}
+
+// typeToFollow returns the type of a group that has a stream, which continues a position.
+func (n adminNode) typeToFollow(ctx context.Context, o admin.Operation, after group.Position) (group.Type, error) {
+	ctx, cancel := n.router.WithTimeout(ctx)
+	defer cancel()
+	t, err := n.allowedType(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	var streams []string
+	for _, table := range schemaOf(t).Tables {
+		if isStream(table) {
+			streams = append(streams, table.Name)
+		}
+	}
+	if !slices.Contains(streams, o.Name) {
+		return nil, admin.NewError(admin.KindNotFound, "its streams: "+orNone(streams), fmt.Errorf("group %q, type %s, has no stream %q", o.Group, t.TypeName(), o.Name))
+	}
+	_, err = group.CallJSON(ctx, n.Node, t, o.Group, o.Name+".read", fmt.Appendf(nil, `{"after":%q,"limit":1}`, after), true)
+	return t, err
+}
+
+// followError is callError for a follower, which must know whether to connect again.
+func followError(err error, name string) error {
+	switch {
+	case errors.Is(err, group.ErrTrimmed), errors.Is(err, group.ErrStreamBroken):
+		e := withCode(admin.NewError(admin.KindNotFound, "read the state again, and follow from its position", err))
+		e.Status = http.StatusGone
+		return e
+	case errors.Is(err, group.ErrStateMismatch):
+		return admin.NewError(admin.KindUnavailable, "finish the deploy or take it back", err)
+	}
+	return callError(err, name)
+}
+
+// apiCodes lets callers over HTTP match the errors of tables. Those that pass have changed nothing, and no key keeps them.
+var apiCodes = []struct {
+	err    error
+	code   string
+	passes bool
+}{
+	{group.ErrDuplicate, "duplicate", false}, {group.ErrTrimmed, "trimmed", false}, {group.ErrStreamBroken, "stream_broken", false},
+	{group.ErrTableLimit, "table_limit", false}, {group.ErrNoMemory, "no_memory", true}, {group.ErrIndexNotReady, "index_not_ready", true},
+}
+
+func withCode(e *admin.Error) *admin.Error {
+	for _, c := range apiCodes {
+		if errors.Is(e, c.err) {
+			if e.Code = c.code; c.passes {
+				e.Outcome = admin.OutcomeNotDone
+			}
+			break
+		}
+	}
+	return e
+}

@@ -1,0 +1,61 @@
+package inspect
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
+	"github.com/raftfleet/raftfleet/internal/quote"
+)
+
+// tableProblems returns one problem for each subject of the findings about the tables that are led here.
+func (in *Inspector) tableProblems(only string) (out []view.Problem) {
+	var examples []trouble.Finding
+	groups := make(map[trouble.Subject][]string)
+	for _, f := range about(only, in.Host.TableFindings(), func(f trouble.Finding) string { return f.Group }) {
+		if groups[f.Subject] = append(groups[f.Subject], f.Group); len(groups[f.Subject]) == 1 && len(examples) < maxProblems {
+			examples = append(examples, f)
+		}
+	}
+	for _, f := range examples {
+		p := tableProblem(f, in.name())
+		if others := groups[f.Subject][1:]; len(others) > 0 {
+			p.Reason += " (also " + first(others, 5) + ")"
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// tableProblem is for everybody who may see the fleet. Its command shows keys and errors to those who may see states.
+func tableProblem(f trouble.Finding, node string) view.Problem {
+	p := view.Problem{Kind: string(f.Kind), Thing: f.Group, Command: "fleetctl group rows " + quote.Operand(f.Group)}
+	lacks := fmt.Sprintf("which type %q lacks on node %s", f.Type, node)
+	switch f.Kind {
+	case trouble.IndexDuplicates:
+		p.Reason = fmt.Sprintf("the unique index %q of its table %q has met %s, so it cannot be read", f.Part, f.Table, count(int(f.Count), "duplicate"))
+		p.Remedy = "change or delete these rows with commands, and the index becomes ready; see one of their keys: "
+	case trouble.IndexUnknown:
+		p.Reason = fmt.Sprintf("its table %q refuses puts: it has the unique index %q, %s", f.Table, f.Part, lacks)
+		p.Remedy = "deploy a build that has the index, or that declares it with DroppedIndexes; see its indexes: "
+	case trouble.TableFailing:
+		p.Reason = fmt.Sprintf("node %s cannot maintain its table or stream %q, so indexes or consumers may wait", node, f.Table)
+		p.Remedy = "fix the cause, and it goes on within a minute; see the error: "
+	case trouble.TableUnknown:
+		p.Reason = fmt.Sprintf("it stores the table or stream %q with %s, %s; the rows are kept", f.Table, count(int(f.Count), "row"), lacks)
+		p.Remedy = "deploy a build that has it, or that declares it with DroppedTables; see its tables: "
+	case trouble.TablesFull:
+		p.Reason = fmt.Sprintf("its tables have used %d%% of their %d bytes, and cannot grow beyond them", 100*f.Count/f.Limit, f.Limit)
+		p.Remedy = "delete rows, trim its streams, or raise the type's MaxTableBytes; see the sizes: "
+	case trouble.ConsumerUnknown:
+		p.Reason = fmt.Sprintf("its stream %q keeps all new items for the consumer %q, %s", f.Table, f.Part, lacks)
+		p.Remedy = "deploy a build that has the consumer, or that declares it with DroppedConsumers; see its consumers: "
+	case trouble.ConsumerBehind:
+		p.Reason = fmt.Sprintf("the consumer %q of its stream %q is %s behind, and the stream cannot trim them", f.Part, f.Table, count(int(f.Count), "item"))
+		p.Remedy = "fix the consumer or make it faster. Its batch is an effect, and canceling that skips the items; see whether it fails: "
+		p.Since, p.Command = time.Unix(0, f.Since).UTC(), "fleetctl effect ls --action "+quote.Shell(f.Part)+" "+quote.Operand(f.Group)
+	}
+	p.Remedy += p.Command
+	return p
+}
