@@ -90,6 +90,13 @@ func newAccountType(d *group.Definition[account], timed bool) accountType {
 func (l load) caller(c group.Caller, other func() string) func(ctx context.Context, name string) error {
 	t, typed := accountTypes[l.Type]
 	body := make([]byte, l.Payload)
+	transact := func(ctx context.Context, b booking, first, second string) error {
+		steps := []group.Step{t.book.On(first, b), t.book.On(second, b)}
+		for len(steps) < l.Span {
+			steps = append(steps, t.book.On(other(), b))
+		}
+		return group.Transact(ctx, c, steps...)
+	}
 	return func(ctx context.Context, name string) (err error) {
 		b := booking{l.State, body}
 		switch {
@@ -98,9 +105,9 @@ func (l load) caller(c group.Caller, other func() string) func(ctx context.Conte
 		case l.With == "message":
 			_, err = t.pass.Call(ctx, c, name, passing{b, other()})
 		case l.With == "transaction":
-			err = group.Transact(ctx, c, t.book.On(name, b), t.book.On(other(), b))
+			err = transact(ctx, b, name, other())
 		case l.With == "hot":
-			err = group.Transact(ctx, c, t.book.On(name, b), t.book.On(groupName(0), b))
+			err = transact(ctx, b, name, groupName(0))
 		case typed && l.Kind == "read":
 			_, err = t.count.Call(ctx, c, name, body)
 		case typed:

@@ -98,6 +98,7 @@ type OpenArgs struct {
 	Join      []string
 	Memory    Memory
 	Admin     bool
+	RTT       time.Duration
 }
 
 // Memory limits a process. 0 means the default.
@@ -128,7 +129,7 @@ func (c *child) Open(o OpenArgs, gossip *string) (err error) {
 	if o.Admin {
 		admin = "127.0.0.1:0"
 	}
-	c.node, err = fleet.Activate(c.ctx, "zone-"+o.Name, fleet.Config{
+	c.node, err = activate(c.ctx, "zone-"+o.Name, o.RTT, fleet.Config{
 		DataDir: o.Dir, Name: o.Name, Join: o.Join, Types: types, MemberMemory: c.limitMemory(o.Memory),
 		Registerer: elections, Admin: admin,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),

@@ -26,6 +26,7 @@ type load struct {
 	Rate    float64 `json:"offered_per_s_and_process"` // 0: closed loops
 	Via     string  `json:"via"`                       // node, client or http
 	With    string  `json:"with"`                      // see the flag
+	Span    int     `json:"span,omitempty"`            // groups of a transaction
 }
 
 // loadResult is what write and read print.
@@ -85,6 +86,7 @@ func newLoadCommand(kind, short string) *cobra.Command {
 	f.StringSliceVar(&kinds, "type", []string{"raw"}, "raw: a minimal Machine; machine, object: an account by Define or DefineObject; timed: an object with a timer. Several are measured one after the other")
 	f.StringSliceVar(&vias, "via", []string{"node"}, "node: the clients call the node of their process; client: they call all nodes through package fleet/client; http: they call them in turn with JSON. Several are measured one after the other")
 	f.StringSliceVar(&withs, "with", []string{"nothing"}, "what each command of an account comes with: nothing; a key; a message to a random group; a transaction with a random group; hot: a transaction with the first group. Several are measured one after the other")
+	f.IntVar(&l.Span, "span", 2, "groups of each transaction; those beyond two are random")
 	f.IntVar(&l.State, "state", 100, "about how many bytes the encoded state of an account has")
 	f.Float64Var(&rate, "rate", 0, "calls a second that all clients offer together. Latencies count from when a call was due (default: each client calls as fast as it can)")
 	m.flags(f)
@@ -122,6 +124,8 @@ func (l load) checkWiths(withs, types []string) error {
 		case with == "nothing":
 		case !locks && with != "key" && with != "message":
 			return fmt.Errorf("--with %q: give nothing, key, message, transaction or hot", with)
+		case locks && (l.Span < 2 || l.Span > 64):
+			return fmt.Errorf("--span %d: give 2 to 64", l.Span)
 		case l.Kind != "write" || slices.Contains(types, "raw") || locks && slices.Contains(types, "machine"):
 			return fmt.Errorf("--with %s: use it with write and --type object", with)
 		}
@@ -188,6 +192,12 @@ func (r loadResult) print(w io.Writer) error {
 	}
 	if r.With != "" && r.With != "nothing" {
 		title += ", with " + r.With
+	}
+	if r.Span > 2 && (r.With == "transaction" || r.With == "hot") {
+		title += fmt.Sprintf(" of %d groups", r.Span)
+	}
+	if r.RTT > 0 {
+		title += fmt.Sprintf(", round trips of %s", r.RTT)
 	}
 	if r.Rate > 0 {
 		title += fmt.Sprintf(", %.0f offered a second", r.Rate*float64(r.Processes))

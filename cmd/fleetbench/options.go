@@ -15,6 +15,7 @@ type options struct {
 	Processes int           `json:"processes"`
 	Groups    int           `json:"groups"`
 	Used      int           `json:"used"` // of the groups; the others are only added
+	RTT       time.Duration `json:"rtt_ns,omitempty"`
 	Dir       string        `json:"-"`
 	Deadline  time.Duration `json:"-"`
 	JSON      bool          `json:"-"`
@@ -31,6 +32,7 @@ func (o *options) flags(c *cobra.Command, groups int) {
 
 func (o *options) fleetFlags(c *cobra.Command) {
 	c.Flags().IntVar(&o.Processes, "processes", 3, "processes, each in a zone of its own")
+	c.Flags().DurationVar(&o.RTT, "rtt", 0, "add at least this round-trip time between the nodes; gossip, fleet/client and HTTP are not delayed")
 	o.runFlags(c)
 }
 
@@ -54,6 +56,8 @@ func (o *options) validate(minProcesses int) error {
 		return fmt.Errorf("--groups %d: give 1 to 1000000", o.Groups)
 	case o.Used < -1 || o.Used > o.Groups:
 		return fmt.Errorf("--used %d: give 0 to the number of groups", o.Used)
+	case o.RTT < 0 || o.RTT > 200*time.Millisecond:
+		return fmt.Errorf("--rtt %s: give 0 to 200ms", o.RTT)
 	case o.Deadline < 0:
 		return fmt.Errorf("--deadline %s: give a positive duration, or 0 for the default", o.Deadline)
 	}

@@ -57,6 +57,7 @@ func (t *Transport) acceptAll() {
 			<-t.shaking
 			continue
 		}
+		conn = delayed(conn, t.cfg.Delay)
 		t.conns[conn] = process{}
 		t.wg.Go(func() { t.receive(conn) })
 		t.mu.Unlock()

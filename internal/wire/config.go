@@ -76,6 +76,10 @@ type Config struct {
 	// Dial opens a connection to an address; nil dials TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
+	// Delay holds back all that this node receives for at least so long. It is for
+	// measurements, as half of a round trip.
+	Delay time.Duration
+
 	// TLS, if set, returns the configuration for both sides of a connection. Both must
 	// show a certificate that the other one trusts; ClientCAs defaults to RootCAs. TLS
 	// is called for each connection, so renewed certificates are used.

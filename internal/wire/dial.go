@@ -30,6 +30,7 @@ func (t *Transport) dial(ctx context.Context, addr string, class Class, wanted i
 	if err != nil {
 		return nil, welcome{}, naming(addr, err)
 	}
+	raw = delayed(raw, t.cfg.Delay)
 	unhook := context.AfterFunc(ctx, func() { raw.Close() })
 	conn := raw
 	if t.cfg.TLS != nil {
