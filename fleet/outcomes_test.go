@@ -141,6 +141,7 @@ func TestRemovingACoordinatorLeavesNoTransactionHalfDone(t *testing.T) {
 		j, ctx := newJars(group.DefineObject[jar], "jar", 0), patiently(t)
 		f := startApart(t, j, 3, map[string]int{"a": 1, "b": 2, "c": 0})
 		n, outcome := f.Node(0), make(chan error, 1)
+		lockInOrder(f.Node(1))
 		go func() { outcome <- group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c")) }()
 		<-j.entered
 		f.Stop(2)
@@ -171,6 +172,7 @@ func TestRemovingACoordinatorWithoutALeaderNeedsForceWhileOthersWait(t *testing.
 		n := f.Node(0)
 		calling, cancel := context.WithCancel(ctx)
 		defer cancel()
+		lockInOrder(f.Node(2))
 		go group.Transact(calling, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c"))
 		<-j.entered
 		f.Stop(2)

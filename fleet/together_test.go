@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 type jar struct{ Coins, Letters, Sent int }
@@ -189,11 +190,17 @@ func TestAKeyHoldsOnAnyNodeAndAfterTheEndOfItsGroup(t *testing.T) {
 	}
 }
 
+// lockInOrder makes the parallel attempts of a node's coordinators fail. When a step runs, all groups of earlier names are then locked.
+func lockInOrder(n *fleet.Node) {
+	n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestPrepare && r.Brief })
+}
+
 // startHeld begins a transaction that adds a coin to a and b, and returns while c prepares. outcome gets its error.
 func startHeld(ctx context.Context, t *testing.T) (j *jars, n *fleet.Node, leave func(), outcome chan error) {
 	j = newJars(group.DefineObject[jar], "jar", 0)
 	n, outcome, leave = fleettest.Start(t, 1, j).Node(0), make(chan error, 1), sync.OnceFunc(func() { close(j.leave) })
 	t.Cleanup(leave)
+	lockInOrder(n)
 	for _, name := range []string{"a", "b", "c"} {
 		if err := n.AddConsensusGroup(ctx, name, 1, j); err != nil {
 			t.Fatal(err)

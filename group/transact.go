@@ -97,8 +97,9 @@ func (e *StepError) Unwrap() error { return e.Err }
 // [ErrInvalidArgument] for a state machine. If its outcome is [Unknown], the transaction goes on without its caller, and is still applied whole or not
 // at all; see [TransactWithKey].
 //
-// Each group is locked from its steps to the decision, which takes one commit for each group. Its commands, timers and linearizable queries wait meanwhile,
-// in the order of their arrival. Groups of [OnDemand] types are created, also for a query or if the transaction fails. The hook OnCommand is not called for steps that succeed.
+// Each group is locked from its steps to the decision, which takes three commits in a row, and after a conflict one more for each group. Its commands,
+// timers and linearizable queries wait meanwhile, in the order of their arrival. A step may run several times, and is applied at most once.
+// Groups of [OnDemand] types are created, also for a query or if the transaction fails. The hook OnCommand is not called for steps that succeed.
 //
 // A transaction has at most 1024 steps on 64 groups. All steps together count as one command for [Config.MaxCommandBytes], and their results have at most 1 MiB.
 func Transact(ctx context.Context, c Caller, steps ...Step) error {

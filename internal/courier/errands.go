@@ -188,7 +188,7 @@ func (a *agent) lookAtLock(s *rsm.State, known []rsm.ID) {
 		if l.Coordinator != "" {
 			return Inquire(ctx, a.courier.Poster, a.self.Name, l)
 		}
-		return Coordinate(ctx, a.courier.Poster, a.self.Name, l, known)
+		return Coordinate(ctx, a.courier.Poster, a.courier.Exec.Each, a.self.Name, l, known)
 	}, func(err error) {
 		// Not done: a late prepare can lock a participant again before the next look.
 		if now := a.courier.Exec.Monotonic(); err == nil || e.retryAt > now+int64(inquireAfter) {

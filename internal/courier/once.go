@@ -16,7 +16,7 @@ type Errand func(context.Context, Poster) error
 func TransactionErrands(s *rsm.State) (all []Errand) {
 	name := s.Name
 	if l, locked := s.Lock(s.Holder()); locked && l.Coordinator == "" {
-		all = append(all, func(ctx context.Context, p Poster) error { return Coordinate(ctx, p, name, l, nil) })
+		all = append(all, func(ctx context.Context, p Poster) error { return Coordinate(ctx, p, inTurn, name, l, nil) })
 	} else if locked {
 		all = append(all, func(ctx context.Context, p Poster) error { return Inquire(ctx, p, name, l) })
 	}

@@ -2,6 +2,7 @@
 // the ledger of the groups that this node leads, see package rsm. Each request can be repeated, so a new leader simply begins again.
 //
 //	protocol.go   the requests of each errand, for a node and for package grouptest
+//	coordinate.go how a transaction locks its participants
 //	courier.go    which groups have errands
 //	errands.go    when each errand of a group runs
 //	debts.go      what a group must do before it is removed
@@ -191,15 +192,27 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 
 // Coordinate prepares the participants of the transaction that holds its coordinator, and has that decide. With the same request it
 // forgets the decisions that are known to all their participants.
-func Coordinate(ctx context.Context, p Poster, coordinator string, l rsm.Lock, known []rsm.ID) error {
+func Coordinate(ctx context.Context, p Poster, each Each, coordinator string, l rsm.Lock, known []rsm.ID) error {
 	all, err := typed.StepsFormat.Decode(l.Steps)
 	if err != nil {
 		return err
 	}
-	d := prepareAll(ctx, p, coordinator, &l, all)
-	d.Forget = known
+	c := coordination{poster: p, each: each, name: coordinator, lock: l}
+	for _, name := range all.Groups()[1:] {
+		steps, positions := all.Of(name)
+		c.parts = append(c.parts, &part{name: name, steps: steps, positions: positions})
+	}
+	if undecided, err := c.prepareAll(ctx); !undecided {
+		return err
+	}
 	if err := ctx.Err(); err != nil {
 		return err
+	}
+	d := rsm.Decision{Attempt: c.lock.Attempt, Outcome: c.outcome(all), Forget: known}
+	for _, part := range c.parts {
+		if part.token != 0 {
+			d.Participants = append(d.Participants, rsm.Participant{Name: part.name, Token: part.token})
+		}
 	}
 	for i := range d.Participants {
 		if d.Outcome.Failed {
@@ -208,55 +221,6 @@ func Coordinate(ctx context.Context, p Poster, coordinator string, l rsm.Lock, k
 	}
 	_, err = post(ctx, p, Address{Name: coordinator}, d.Request(l.ID))
 	return err
-}
-
-func prepareAll(ctx context.Context, p Poster, coordinator string, l *rsm.Lock, all typed.Steps) (d rsm.Decision) {
-	results := make([][]byte, len(all))
-	for _, name := range all.Groups() {
-		steps, positions := all.Of(name)
-		outcome := typed.Outcome{Results: l.Results}
-		if name != coordinator {
-			var token uint64
-			token, outcome = prepare(ctx, p, rsm.Request{Kind: rsm.RequestPrepare, ID: l.ID, Name: coordinator}, steps)
-			if token != 0 {
-				d.Participants = append(d.Participants, rsm.Participant{Name: name, Token: token})
-			}
-		}
-		if outcome.Failed {
-			d.Outcome = outcome
-			d.Outcome.Step = positions[outcome.Step]
-			return d
-		}
-		for i, result := range outcome.Results {
-			results[positions[i]] = result
-		}
-	}
-	d.Outcome = rsm.SummarizeResults(results)
-	return d
-}
-
-// prepare returns the token of a participant's lock, 0 if it has none. One that has a lock although its answer was lost asks for the decision by itself.
-func prepare(ctx context.Context, p Poster, r rsm.Request, steps typed.Steps) (token uint64, outcome typed.Outcome) {
-	ctx, cancel := p.WithTimeout(ctx, prepareTimeout)
-	defer cancel()
-	r.Body = typed.StepsFormat.Append(nil, steps)
-	a, err := post(ctx, p, Address{Name: steps[0].Group, Type: steps[0].Type, Create: true}, r)
-	if err == nil {
-		if outcome, err = typed.OutcomeFormat.Decode(a.Body); err == nil && outcome.Step >= 0 && outcome.Step < len(steps) && (outcome.Failed || len(outcome.Results) == len(steps)) {
-			return a.Number, outcome
-		}
-		err = rsm.ErrMalformed
-	}
-	known := group.OutcomeOf(err) != group.Unknown
-	if call, ok := errors.AsType[*group.CallError](err); ok {
-		err = call.Err
-	}
-	for _, lasting := range []error{group.ErrNoGroup, group.ErrWrongType, group.ErrUnknownType, group.ErrTooManyGroups, group.ErrInvalidArgument} {
-		if known && errors.Is(err, lasting) {
-			return 0, rsm.Failure(0, err)
-		}
-	}
-	return 0, rsm.Failure(0, fmt.Errorf("%v: %w", err, group.ErrAborted))
 }
 
 // Resolve tells a participant the decision.
@@ -275,6 +239,9 @@ func Inquire(ctx context.Context, p Poster, participant string, l rsm.Lock) erro
 		return err
 	}
 	if a.Status == rsm.StatusPending {
+		if conflict := string(a.Body); l.Attempt == rsm.Parallel && conflict != "" && participant > conflict {
+			return release(ctx, p, l.ID, participant) // its release was lost, or has overtaken the prepare
+		}
 		return ErrUndecided
 	}
 	return Resolve(ctx, p, l.ID, rsm.Participant{Name: participant, Token: a.Number})

@@ -70,7 +70,7 @@ func TestADecisionForgetsOnlyTheOnesThatItNames(t *testing.T) {
 	decide := func(participant string, known ...rsm.ID) rsm.ID {
 		_ = group.Transact(ctx, w.withKey(""), objectBank.add.On("a", -1), objectBank.add.On(participant, 1)) // it does not wait
 		l, _ := w.groups["a"].Lock(w.groups["a"].Holder())
-		w.must(Coordinate(ctx, w, "a", l, known))
+		w.must(Coordinate(ctx, w, inTurn, "a", l, known))
 		return l.ID
 	}
 	first, second := decide("b"), decide("c")

@@ -158,9 +158,23 @@ func (m *member) overtake() {
 			}
 		}
 	}
-	advance(func(it *rsm.Item) bool { return rsm.Passes(it, holder) })
+	advance(func(it *rsm.Item) bool { return rsm.Passes(it, holder) && !rsm.Conflicts(it, holder) })
+	m.answerConflicts(holder, first > 0 || m.appliedAt != m.core.LastIndex())
 	advance(rsm.Collects) // so that the holder's caller gets the outcome with the entry that decides
 	preferPrepare(m.waiting[first:])
+}
+
+// answerConflicts tells the prepares that do not wait that the object is busy. An entry for that would delay the holder's release. If the next entry
+// may find the object free, the prepare whose turn it is then keeps its place.
+func (m *member) answerConflicts(holder rsm.ID, mayBeFree bool) {
+	m.waiting = slices.DeleteFunc(m.waiting, func(p proposal) bool {
+		busy := !mayBeFree && p.request == rsm.RequestPrepare && rsm.Conflicts(&p.item, holder)
+		if busy {
+			p.done(rsm.BusyResult(), nil)
+		}
+		mayBeFree = mayBeFree && p.request != rsm.RequestBegin && p.request != rsm.RequestPrepare
+		return busy
+	})
 }
 
 // mostOvertakes is how many transactions may go ahead of the next one that begins in a group. So none starves.
@@ -197,7 +211,7 @@ func (r *readRound) waitsForDecision(l *applier.Ledger) bool {
 // releases reports whether an item may be what all others wait for.
 func (m *member) releases(it *rsm.Item) bool {
 	holder := m.applier.Ledger().Holder
-	return holder != rsm.ID{} && it.Kind == rsm.ItemRequest && rsm.Passes(it, holder)
+	return holder != rsm.ID{} && it.Kind == rsm.ItemRequest && rsm.Passes(it, holder) && !rsm.Conflicts(it, holder)
 }
 
 // mayRelease reports whether a full disk has room for so many bytes that end a transaction. They may be more than maxDrawn: until then the object

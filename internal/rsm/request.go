@@ -25,8 +25,8 @@ const (
 	RequestBegin                      // ID of a key or zero, Brief, Name of a token, Stamp: see Locks, Body: the steps of a transaction
 	RequestCollect                    // ID of a transaction: its outcome
 	RequestDeliver                    // courier. ID and Stamp of a stream, Name and Type of its sender, Number, Previous, Reply, Brief, Body
-	RequestPrepare                    // courier. ID, Name of the deciding group, Stamp: see Locks, Body: the steps
-	RequestDecide                     // courier. ID, Body: a Decision
+	RequestPrepare                    // courier. ID, Name of the deciding group, Number: an Attempt, Brief, Stamp: see Locks, Body: the steps
+	RequestDecide                     // courier. ID, Number: an Attempt, Body: a Decision
 	RequestResolve                    // courier. ID, Number: the token of the lock to commit, or 0
 	RequestInquire                    // courier. ID, Name of a participant
 	RequestChores                     // courier. Body: requests of the kinds below, see Chores
@@ -41,6 +41,8 @@ const (
 	RequestWake      // Number: the life that the catalog has given to a dormant group
 
 	RequestCancelTimers // Name of an operation, and Body: a key, or Brief: those that wait. In a state machine it needs AnswerRules
+	RequestFallBack     // courier. ID, Name of the first participant that the parallel attempt has not locked
+	RequestRelease      // courier. ID, Number: the Attempt whose lock is dropped
 	requestKinds
 )
 
@@ -52,6 +54,7 @@ const (
 type Request struct {
 	Kind RequestKind
 	// Brief marks a key that only covers the retries of one call. On a message it marks a reply, which never begins a group anew.
+	// A prepare with it does not wait for the lock.
 	Brief                   bool
 	ID                      ID
 	Cut                     uint64 // the newest one that the sending node knows
@@ -98,7 +101,7 @@ func (r *Request) Locks() bool { return r.Kind == RequestBegin || r.Kind == Requ
 // session, since callers can use up those of its group and the slots of its node.
 func NeedsNoSession(request []byte) bool {
 	switch RequestKind(request[0]) {
-	case RequestDecide, RequestResolve, RequestInquire, RequestChores:
+	case RequestDecide, RequestResolve, RequestInquire, RequestChores, RequestFallBack, RequestRelease:
 		return true
 	}
 	return false
@@ -160,6 +163,7 @@ const (
 	StatusPending        // the transaction is not decided yet
 	StatusStale          // the stream's stamp is not above the horizon, which is the Number
 	StatusGap            // an earlier message has not arrived
+	StatusBusy           // the parallel attempt cannot lock the object now
 )
 
 // An Answer is the result of all requests but RequestCommand, which has that of its command.
@@ -269,7 +273,13 @@ func (c *clerk) answer(r *Request) (Answer, error) {
 		if !ok {
 			return Answer{}, errBadRequest
 		}
+		d.Attempt = Attempt(r.Number)
 		c.decide(r.ID, d)
+		return Answer{}, nil
+	case RequestFallBack:
+		return c.fallBack(r.ID, r.Name), nil
+	case RequestRelease:
+		c.releaseAttempt(r.ID, Attempt(r.Number))
 		return Answer{}, nil
 	case RequestResolve:
 		c.resolve(r.ID, r.Number)
@@ -350,7 +360,7 @@ func Passes(it *Item, holder ID) bool {
 		case RequestCollect:
 			return r.ID != holder
 		case RequestPrepare:
-			return r.ID == holder
+			return r.ID == holder || r.Brief
 		}
 	}
 	return true
@@ -361,17 +371,18 @@ func Collects(it *Item) bool {
 	return it.Kind == ItemRequest && peekItem(it.Body).Kind == RequestCollect
 }
 
-// peekItem reads only the kind and the ID of a request. A queue is searched often.
+// peekItem reads only the head of a request. A queue is searched often.
 func peekItem(body []byte) (r struct {
-	Kind RequestKind
-	ID   ID
+	Kind  RequestKind
+	Brief bool
+	ID    ID
 }) {
 	in := reader{rest: body}
 	for range termsFields {
 		in.uvarint()
 	}
 	if len(in.rest) >= requestHead {
-		r.Kind, r.ID = RequestKind(in.rest[0]), ID(in.rest[2:])
+		r.Kind, r.Brief, r.ID = RequestKind(in.rest[0]), in.rest[1] != 0, ID(in.rest[2:])
 	}
 	return r
 }

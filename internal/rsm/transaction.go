@@ -15,8 +15,9 @@ import (
 )
 
 // A transaction is a two-phase commit, whose coordinator is the first of its groups by name. Each group runs its steps, and holds the result back in a
-// lock. The coordinator does so first, and its leader then prepares the others in the order of their names, so transactions never wait for each other in
-// a circle. One entry of the coordinator decides, and applies or drops its own result. It keeps the decision until all participants have heard it.
+// lock. The coordinator does so first, and its leader then prepares the others, see Attempt. It waits for a group only while it holds none of a later
+// name, so transactions never wait for each other in a circle. One entry of the coordinator decides, and applies or drops its own result.
+// It keeps the decision until all participants have heard it.
 //
 // Each lock of a participant has a token, and a decision commits only the locks whose tokens it names. So a late copy of a prepare, which makes another
 // lock, is never committed. A participant that waits for long asks the coordinator. If that has neither the lock nor the decision, it has aborted.
@@ -33,16 +34,19 @@ type Lock struct {
 	ID          ID
 	Coordinator string // empty in the coordinator itself
 	Token       uint64
+	Attempt     Attempt  // that has the lock. In the coordinator: that may decide
 	Results     [][]byte // of the steps of this group
 	Change      []byte   // of the state, see package delta
 	Requests    []byte   // see requestSchedule
 	Steps       []byte   // all of them, in typed.StepsFormat; like the following, only in the coordinator
 	Key         []byte   // its ID and the fingerprint, if the caller gave one, and one more byte if rememberBrief takes it
 	KeyTime     time.Duration
+	Conflict    string // the participant at which the parallel attempt has ended, if it has
 }
 
 // A Decision ends a transaction.
 type Decision struct {
+	Attempt      Attempt
 	Outcome      typed.Outcome
 	Participants []Participant // that may have a lock
 	Forget       []ID          // earlier transactions, as with ChoreForget
@@ -69,7 +73,7 @@ func (l *ledger) holder() ID {
 	return ID{}
 }
 
-func (l *ledger) decidesItself() bool { return l.lock[len(ID{})] != 0 }
+func (l *ledger) decidesItself() bool { return l.lock[len(ID{})]&lockDecides != 0 }
 
 // Holder returns the transaction that has locked the object, or zero.
 func (s *State) Holder() ID { return s.ledger.holder() }
@@ -226,6 +230,9 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 		return Answer{}, errBadRequest
 	}
 	l := Lock{Steps: withToken(steps, r)}
+	if c.Rules >= AnswerRules && len(steps) > 2 && len(steps.Groups()) > 2 {
+		l.Attempt = Parallel
+	}
 	if r.ID != (ID{}) {
 		fingerprint, lookUp := fingerprintOf(r), c.lookUp
 		l.Key, l.KeyTime = append(bytes.Clone(r.ID[:]), fingerprint[:]...), c.keyTime(r)
@@ -282,8 +289,15 @@ func isAnswered(o typed.Outcome) bool {
 // prepare locks a participant. The answer has the token, and the outcome of its steps.
 func (c *clerk) prepare(r *Request) (Answer, error) {
 	l, again := c.Lock(r.ID)
-	outcome := typed.Outcome{Results: l.Results}
-	if !again {
+	outcome, attempt := typed.Outcome{Results: l.Results}, Attempt(r.Number)
+	switch {
+	case again && l.Attempt == Parallel && attempt == Ordered: // from now on, a late release must not drop it
+		l.Attempt = Ordered
+		c.set(lockKey, l.encode())
+	case again:
+	case r.Brief && c.Holder() != ID{}, attempt == Parallel && c.object != nil && c.Rules < AnswerRules:
+		return Answer{Status: StatusBusy}, nil
+	default:
 		steps, err := typed.StepsFormat.Decode(r.Body)
 		if err != nil || len(steps) == 0 || r.Name == "" || r.ID == (ID{}) {
 			return Answer{}, errBadRequest
@@ -291,7 +305,7 @@ func (c *clerk) prepare(r *Request) (Answer, error) {
 		if c.object != nil && c.staysDormant() {
 			return Answer{}, errDormant
 		}
-		l = Lock{ID: r.ID, Coordinator: r.Name}
+		l = Lock{ID: r.ID, Coordinator: r.Name, Attempt: attempt}
 		outcome = c.hold(&l, steps)
 	}
 	a := outcomeAnswer(outcome)
@@ -299,13 +313,13 @@ func (c *clerk) prepare(r *Request) (Answer, error) {
 	return a, nil
 }
 
-// decide ends a transaction in its coordinator, unless that has happened before.
+// decide ends a transaction in its coordinator, unless that has happened before, or the attempt is over.
 func (c *clerk) decide(id ID, d Decision) {
 	for _, known := range d.Forget {
 		c.remove(known.key(recordDecision))
 	}
 	l, held := c.Lock(id)
-	if !held || l.Coordinator != "" {
+	if !held || l.Coordinator != "" || l.Attempt != d.Attempt {
 		return
 	}
 	c.release(&l, !d.Outcome.Failed)
@@ -332,10 +346,11 @@ func (c *clerk) resolve(id ID, token uint64) {
 	}
 }
 
-// inquire tells a participant the token for its RequestResolve.
+// inquire tells a participant the token for its RequestResolve. Before the decision, the body is the Conflict.
 func (c *clerk) inquire(id ID, participant string) Answer {
 	if c.Holder() == id {
-		return Answer{Status: StatusPending}
+		l, _ := c.Lock(id)
+		return Answer{Status: StatusPending, Body: []byte(l.Conflict)}
 	}
 	for _, p := range c.Participants(id) {
 		if p.Name == participant {

@@ -8,16 +8,27 @@ import (
 
 // Each transaction writes and reads these several times, so they do without reflection. Numbers are uvarints, and strings have their length before them.
 //
-//	lock         = transaction(16) decidesItself(1) coordinator token change requests steps key keyTime result*
+//	lock         = transaction(16) flags(1) coordinator token change requests steps key keyTime [conflict] result*
 //	decision     = outcome forget participants
 //	participants = (name token)*
 
 const lockHead = len(ID{}) + 1
 
+// The flags of a lock. All but the first need AnswerRules.
+const (
+	lockDecides = 1 << iota
+	lockParallel
+	lockHasConflict
+)
+
 func (l *Lock) encode() []byte {
+	flags := lockDecides*byteOf(l.Coordinator == "") | lockParallel*byteOf(l.Attempt == Parallel) | lockHasConflict*byteOf(l.Conflict != "")
 	b := make([]byte, 0, 96+len(l.Coordinator)+len(l.Change)+len(l.Requests)+len(l.Steps))
-	b = appendNumbers(appendStrings(append(append(b, l.ID[:]...), byteOf(l.Coordinator == "")), l.Coordinator), l.Token)
+	b = appendNumbers(appendStrings(append(append(b, l.ID[:]...), flags), l.Coordinator), l.Token)
 	b = appendNumbers(appendBytes(appendBytes(appendBytes(appendBytes(b, l.Change), l.Requests), l.Steps), l.Key), uint64(l.KeyTime))
+	if l.Conflict != "" {
+		b = appendStrings(b, l.Conflict)
+	}
 	for _, result := range l.Results {
 		b = appendBytes(b, result)
 	}
@@ -34,6 +45,13 @@ func decodeLock(b []byte) (Lock, bool) {
 		ID: ID(b), Coordinator: in.text(), Token: in.uvarint(), Change: in.next(), Requests: in.next(), Steps: in.next(), Key: in.next(),
 		KeyTime: time.Duration(in.uvarint()),
 	}
+	flags := b[len(ID{})]
+	if flags&lockParallel != 0 {
+		l.Attempt = Parallel
+	}
+	if flags&lockHasConflict != 0 {
+		l.Conflict = in.text()
+	}
 	for len(in.rest) > 0 && !in.failed {
 		l.Results = append(l.Results, in.next())
 	}
@@ -48,7 +66,7 @@ func (d Decision) Request(id ID) Request {
 	}
 	outcome := typed.OutcomeFormat.Append(make([]byte, 0, 64), d.Outcome)
 	body := appendBytes(appendBytes(make([]byte, 0, 64+len(outcome)+len(forget)), outcome), forget)
-	return Request{Kind: RequestDecide, ID: id, Body: appendParticipants(body, d.Participants)}
+	return Request{Kind: RequestDecide, ID: id, Number: uint64(d.Attempt), Body: appendParticipants(body, d.Participants)}
 }
 
 func decodeDecision(b []byte) (d Decision, ok bool) {

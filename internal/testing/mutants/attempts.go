@@ -1,0 +1,31 @@
+package mutants
+
+// inAttempts returns a bug that a scripted schedule of package courier finds.
+func inAttempts(name, file, old, new, test string) Mutant {
+	return Mutant{
+		Name: name, Hazard: 230, File: file, Old: old, New: new, Level: ByTest, CaughtBy: "./internal/courier -run ^TestAttempts" + test,
+		Why: "it needs a conflict and one order of requests, or only leads to an abort, which the model allows",
+	}
+}
+
+// attemptMutants are bugs of transactions that ask all groups at once.
+var attemptMutants = []Mutant{
+	inAttempts("parallel-prepare-takes-a-held-lock", "internal/rsm/transaction.go",
+		"case r.Brief && c.Holder() != ID{},", "case r.Brief && c.Holder() == r.ID,", "ReleaseLaterNames"),
+	inAttempts("attempt-decides-after-its-end", "internal/rsm/transaction.go",
+		" || l.Attempt != d.Attempt {", " {", "ThatAreOver"),
+	inAttempts("ordered-prepare-leaves-the-lock-to-a-release", "internal/rsm/transaction.go",
+		"l.Attempt = Ordered", "l.Attempt = Parallel", "SurviveLate"),
+	inAttempts("parallel-attempt-under-older-rules", "internal/rsm/transaction.go",
+		"c.Rules >= AnswerRules && len(steps) > 2", "len(steps) > 2", "KeepTheOrder"),
+	inAttempts("release-drops-the-lock-of-another-attempt", "internal/rsm/transaction_attempt.go",
+		" && l.Attempt == attempt {", " {", "SurviveLate"),
+	inAttempts("late-fallback-moves-the-conflict", "internal/rsm/transaction_attempt.go",
+		" && l.Attempt == Parallel {", " {", "FallBackOnlyOnce"),
+	inAttempts("next-leader-waits-with-later-locks", "internal/courier/coordinate.go",
+		"|| p.lacksLock() })", "|| p.vote != voteLocked })", "OfTheNextLeader"),
+	inAttempts("failure-counts-while-earlier-groups-are-free", "internal/courier/coordinate.go",
+		"p.vote = voteDoubtful", "p.vote = voteFailed", "ReportTheFirstFailure"),
+	inAttempts("inquiry-releases-an-earlier-name", "internal/courier/protocol.go",
+		"participant > conflict {", "participant != conflict {", "SurviveLate"),
+}
