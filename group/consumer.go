@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -84,11 +85,14 @@ func (c *Consumer[T]) act(ctx context.Context, caller Caller, _ string, arg []by
 		return err
 	}
 	for some := range slices.Chunk(items, tables.BatchItems) { // the last batch of an object may have more
-		if err := c.call(ctx, caller, group, some); err != nil {
-			return err
+		failed := c.call(ctx, caller, group, some)
+		if _, skips := errors.AsType[*typed.GiveUp](failed); skips {
+			err = failed
+		} else if failed != nil {
+			return failed
 		}
 	}
-	return nil
+	return err
 }
 
 func (c *Consumer[T]) call(ctx context.Context, caller Caller, group string, items []Item[T]) error {

@@ -30,6 +30,11 @@
 // a crash. So a command must be deterministic: its effect and its result depend only on the state, its argument and its [Meta]. It must not use
 // the clock, random numbers or the iteration order of a map.
 //
+// # Tables and streams
+//
+// An object keeps what is too large for its state in a [Table], and finds rows by an [Index]. Callers follow a [Stream] or the [Changes] of a
+// table, and [Consume] passes them to other systems.
+//
 // # Timers, effects and watchers
 //
 // A command can run another one later with [Operation.Schedule], start an action outside of the state with [Action.Do], and end its

@@ -35,7 +35,8 @@ func Index[K, Primary, R any](t *TableOf[Primary, R], name string, key func(R) K
 
 // Unique makes [Rows.Put] return [ErrDuplicate] for a row whose key another row has. Each Put is checked by itself.
 //
-// For a table that has rows, this holds once the index can be read. If it meets duplicates, fleetctl doctor shows them, and it is not ready until they
+// If a later build adds the index, this holds once the builds of all members have it and it is built. If it meets duplicates,
+// fleetctl doctor shows them, and it is not ready until they
 // are changed or deleted. From then on, a build that lacks the index refuses puts, and while it is rebuilt, no row can get a new key in it.
 //
 // Call it where the index is defined. It returns x.

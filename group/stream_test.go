@@ -122,6 +122,20 @@ func TestAConsumerGetsAllItemsInOrder(t *testing.T) {
 	}
 }
 
+func TestAConsumerGivesUpOnlyTheItemsThatItHasSeen(t *testing.T) {
+	s, seen := script(t), 0
+	events := group.Stream[int](s.Definition, "events")
+	group.Consume(events, "export", func(_ context.Context, _ group.Caller, _ string, items []group.Item[int]) error {
+		seen += len(items)
+		return s.command.GiveUp(group.None{})
+	})
+	s.do(nil, appending(events, 1, 1000))
+	s.next = ending
+	if err := errors.Join(s.g.RunEffects(t.Context()), s.g.RunEffects(t.Context())); err != nil || seen != 1000 || len(s.g.Effects()) > 0 {
+		t.Errorf("%d items were seen: %v", seen, err)
+	}
+}
+
 func TestChangesHaveNoGapAfterARollback(t *testing.T) {
 	s, old := script(t), script(t)
 	posts, oldPosts := s.posts(), old.posts()

@@ -75,6 +75,36 @@ func TestPin(t *testing.T) {
 	}
 }
 
+func TestPinOfTables(t *testing.T) {
+	type sale struct{ Price int }
+	type renamed struct{ Cents int }
+	type till = group.Definition[int]
+	price, cents := func(s sale) int { return s.Price }, func(s renamed) int { return s.Cents }
+	file, first := filepath.Join(t.TempDir(), "till.pin"), pinned[int, int]("sell")
+	group.Index(group.Table(first, "all sales", price), "by price", price).Unique()
+	Pin(t, first, file)
+	for i, c := range []struct {
+		want    string
+		declare func(*till)
+	}{
+		{"DroppedTables", func(*till) {}},
+		{"", func(d *till) { d.DroppedTables("all sales") }},
+		{"DroppedIndexes", func(d *till) { group.Table(d, "all sales", price) }},
+		{"was (int) and is (uint)", func(d *till) { group.Table(d, "all sales", func(sale) uint { return 0 }).DroppedIndexes("by price") }},
+		{"the field Price", func(d *till) { group.Table(d, "all sales", cents).DroppedIndexes("by price") }},
+		{"", func(d *till) {
+			group.MigrateRows(group.Table(d, "all sales", cents), 1, func(sale) (renamed, error) { return renamed{}, nil }).DroppedIndexes("by price")
+		}},
+		{"version 2", func(d *till) { group.Table(d, "all sales", cents).Renamed("Price", "Cents").DroppedIndexes("by price") }},
+	} {
+		d, got := pinned[int, int]("sell"), &complaints{TB: t}
+		c.declare(d)
+		if Pin(got, d, file); len(got.all) != min(1, len(c.want)) || !strings.Contains(strings.Join(got.all, ""), c.want) {
+			t.Errorf("build %d: %q, want %q", i, got.all, c.want)
+		}
+	}
+}
+
 func FuzzPins(f *testing.F) {
 	f.Add("# a comment\nstate \"1\" .Sales.Price = int32\ncommand \"a b\" . = struct\n")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -145,6 +145,22 @@ func TestTablesWaitForTheUpgrade(t *testing.T) {
 	}
 }
 
+func TestTheDuplicatesThatAreLeftAreShown(t *testing.T) {
+	d := group.DefineObject("t", func() *int { return new(int) })
+	table := group.Table(d, "numbers", func(n int) int { return n })
+	group.Index(table, "quarter", func(n int) int { return n / 4 }).Unique()
+	group.CommandWithMeta(d, "add", func(m group.Meta, _ *int, _ int) (n int, err error) {
+		n, _, err = table.In(m).DeleteFirst(1)
+		return n, err
+	})
+	s := restored(t, withNumbers(t, addOne, addOne, addOne, addOne, addOne), d)
+	for _, want := range []string{"0", "1", "1", ""} {
+		if lead(t, s, Leader{}, deleteOne); s.Tables()[0].Indexes[0].Example != want {
+			t.Fatalf("%+v, want the key %q", s.Tables(), want)
+		}
+	}
+}
+
 type others struct {
 	tables.Alone
 	older, short bool

@@ -30,7 +30,7 @@ type IndexInfo struct {
 	Unique, Built, Declared bool
 	Enforced                bool // a build that lacks it refuses puts
 	Entries, Duplicates     int64
-	Example                 string // a key that had a duplicate
+	Example                 string // the first key that several rows have
 }
 
 // ConsumerInfo describes a consumer that has begun.
@@ -69,9 +69,13 @@ func (info *Info) describe(from rows.Reader, t *Table, r *record, pending func(a
 	for _, s := range r.Indexes {
 		size := from.Size(indexSpace(info.Name, s.Name))
 		info.Bytes += size.Bytes
+		var example []byte
+		for example = range from.Scan(duplicateSpace(indexSpace(info.Name, s.Name)), everything) {
+			break
+		}
 		info.Indexes = append(info.Indexes, IndexInfo{
 			Name: s.Name, Unique: s.Form.Unique, Built: s.Built, Declared: t != nil && t.declared(&s) >= 0, Enforced: s.Enforced,
-			Entries: size.Rows, Duplicates: s.Duplicates, Example: ShowKey(s.Form.KeyShape, s.Example),
+			Entries: size.Rows, Duplicates: s.Duplicates, Example: ShowKey(s.Form.KeyShape, example),
 		})
 	}
 	for _, c := range r.Consumers {

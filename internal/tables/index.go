@@ -90,7 +90,9 @@ func (tx *Tx) reindexOne(t *Table, s *storedIndex, key []byte, was, is *Keys) er
 			tx.reset(t, s)
 		case found && !bytes.Equal(old, now):
 			if tx.set(space, entry, nil); s.Duplicates > 0 && tx.has(space, old) {
-				s.Duplicates--
+				if s.Duplicates--; len(fetch(nil, tx.rows, space, everything.Prefix(old), 2)) == 1 {
+					tx.set(duplicateSpace(space), old, nil)
+				}
 				s.noteReady()
 			}
 		}
@@ -110,12 +112,13 @@ func (tx *Tx) reindexOne(t *Table, s *storedIndex, key []byte, was, is *Keys) er
 // reset makes an index stale. A leader whose build has it builds it again.
 func (tx *Tx) reset(t *Table, s *storedIndex) {
 	tx.drop(indexSpace(t.Name, s.Name))
-	s.Built, s.Cursor, s.Duplicates, s.Example = false, nil, 0, nil
+	tx.drop(duplicateSpace(indexSpace(t.Name, s.Name)))
+	s.Built, s.Cursor, s.Duplicates = false, nil, 0
 }
 
 func (s *storedIndex) noteReady() {
 	if s.Built && s.Duplicates == 0 {
-		s.Enforced, s.Example = s.Form.Unique, nil
+		s.Enforced = s.Form.Unique
 	}
 }
 
@@ -154,7 +157,8 @@ func (t *Table) buildStep(s *storedIndex, from rows.Reader, into rows.Store) err
 		}
 		if entry := slices.Concat(indexed, row.key); indexed != nil && into.Get(space, entry) == nil {
 			if s.Form.Unique && hasPrefix(into, space, indexed) {
-				s.Duplicates, s.Example = s.Duplicates+1, indexed
+				s.Duplicates++
+				into.Set(duplicateSpace(space), indexed, []byte{})
 			}
 			into.Set(space, entry, entryValue(indexed))
 		}

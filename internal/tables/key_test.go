@@ -75,7 +75,7 @@ func TestTypesWithoutAnOrderAreNoKeys(t *testing.T) {
 func FuzzStoredBytesAndCursors(f *testing.F) {
 	table := &Table{Name: "t", KeyShape: "bytes", Form: &Form{Version: 1}}
 	schema, some := &Schema{Tables: []*Table{table}}, Selection{Table: table, Range: rows.Range{}.From([]byte("b"))}
-	valid, _ := recordCodec.Append(nil, &record{KeyShape: "bytes", Indexes: []storedIndex{{Name: "x", Example: []byte("a")}}, Consumers: []consumer{{Name: "c"}}})
+	valid, _ := recordCodec.Append(nil, &record{KeyShape: "bytes", Indexes: []storedIndex{{Name: "x"}}, Consumers: []consumer{{Name: "c"}}})
 	f.Add(valid, []byte("a"), some.cursorAt(nil))
 	f.Fuzz(func(t *testing.T, record, key []byte, cursor string) {
 		store := new(rows.Memory)

@@ -15,6 +15,9 @@ const recordSpace = ""
 
 func indexSpace(table, index string) string { return table + "\x00" + index }
 
+// duplicateSpace has the keys that several entries of a unique index have, for operators.
+func duplicateSpace(indexSpace string) string { return indexSpace + "\x00" }
+
 // A record is what an object has stored about a table or stream. It lets every build keep what others have begun. Records are shared: change only a clone.
 type record struct {
 	KeyShape string   `msgpack:"k"`
@@ -38,9 +41,8 @@ type storedIndex struct {
 	Built      bool      `msgpack:"b,omitempty"`
 	Cursor     []byte    `msgpack:"c,omitempty"`
 	// Of a unique index.
-	Duplicates int64  `msgpack:"d,omitempty"` // entries beyond the first of their key
-	Example    []byte `msgpack:"x,omitempty"` // the key of the last one that was found
-	Enforced   bool   `msgpack:"e,omitempty"` // it was once ready, so the program relies on it
+	Duplicates int64 `msgpack:"d,omitempty"` // entries beyond the first of their key
+	Enforced   bool  `msgpack:"e,omitempty"` // it was once ready, so the program relies on it
 }
 
 // A consumer has taken the items up to Done. Those up to Sent are in its effect, unless that is over.

@@ -77,7 +77,7 @@ func (tx *Tx) adopt(t *Table, r *record) *record {
 	}
 	for _, old := range r.Indexes {
 		if s := next.index(old.Name); s == nil || s.mark() != old.mark() {
-			tx.drop(indexSpace(t.Name, old.Name))
+			tx.reset(t, &old)
 		}
 	}
 	tx.dropConsumers(r, next)
