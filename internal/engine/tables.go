@@ -45,8 +45,7 @@ func (t *tableMembers) ShortOfMemory() bool {
 
 // outgrowsNode reports whether tables alone make the node short of memory. If their member left early, each call would load it again, and let them grow.
 func (m *member) outgrowsNode() bool {
-	k := m.applier.Kind()
-	return m.stay.bytes > m.host.memory.Limit+residency.LeastExcess && k != nil && k.Definition != nil && k.Definition.Tables() != nil
+	return m.stay.bytes > m.host.memory.Limit+residency.LeastExcess && m.applier.DeclaresTables()
 }
 
 // asLeader returns what an evaluation needs of the member.
