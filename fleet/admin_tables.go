@@ -86,6 +86,7 @@ var apiCodes = []struct {
 	passes bool
 }{
 	{group.ErrDuplicate, "duplicate", false}, {group.ErrTrimmed, "trimmed", false}, {group.ErrStreamBroken, "stream_broken", false},
+	{group.ErrStateMismatch, "state_mismatch", false},
 	{group.ErrTableLimit, "table_limit", false}, {group.ErrNoMemory, "no_memory", true}, {group.ErrIndexNotReady, "index_not_ready", true},
 }
 

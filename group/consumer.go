@@ -19,7 +19,7 @@ type Consumer[T any] struct {
 	timeout time.Duration
 }
 
-// Consume has fn called with the items of each object's stream, in order, up to 256 at a time: for an export or a webhook. fn runs on the node that leads
+// Consume has fn called with the items of each object's stream, in order, up to 1 024 at a time: for an export or a webhook. fn runs on the node that leads
 // the group. The object stores how far fn has got, and never trims beyond that. A consumer that a later build adds begins with the oldest item that is
 // kept, when the object is used and the builds of all its members have it.
 //

@@ -114,9 +114,9 @@ type Page[R any] struct {
 
 // Page returns up to limit rows after a cursor, or from the beginning for "". It ends early at 512 KiB, but has at least one row if any is left.
 //
-// A cursor is text that fits into a URL. It has the keys of the last row, unencrypted, and stays valid whatever changes. So a row that keeps its
+// A cursor is text that fits into a URL. It has the keys of the last row, unencrypted, and stays valid when rows change. So a row that keeps its
 // keys is on exactly one page. A cursor never leads out of the range. The error is [ErrInvalidArgument] if limit is not positive, or if
-// the cursor is damaged, or from another table, index or direction.
+// the cursor is damaged, or from another table, index, [IndexOf.Version] or direction.
 func (r Range[K, R]) Page(cursor string, limit int) (Page[R], error) {
 	stored, next, err := r.tx.Page(r.selection, cursor, limit)
 	page := Page[R]{make([]R, len(stored)), next}

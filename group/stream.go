@@ -58,8 +58,8 @@ type Change[R any] struct {
 }
 
 // Changes adds a [Stream] that gets each change of a table, in the command that makes it. A put that leaves the stored row as it was is no change, and
-// neither is the end of the object. If a later build adds the stream, it begins in an object once the builds of all members have it. From then on it
-// has no gaps, also after a rollback. It keeps deleted rows until it is trimmed.
+// neither is the end of the object. If a later build adds the stream, it begins in an object once the builds of all members have it. Earlier followers
+// then get [ErrStreamBroken]. From then on it has no gaps, also after a rollback. It keeps deleted rows until it is trimmed.
 //
 // Call it in package variables. It panics like Stream, if the table is of another type, or if the table has 4 such streams.
 func Changes[S, K, R any](d *Definition[S], name string, t *TableOf[K, R]) *StreamOf[Change[R]] {

@@ -87,7 +87,7 @@ func TestAConsumerGetsAllItemsInOrder(t *testing.T) {
 	var got []int
 	down := errors.New("down")
 	group.Consume(events, "export", func(_ context.Context, _ group.Caller, name string, items []group.Item[int]) error {
-		if name != "g" || len(items) > 256 {
+		if name != "g" || len(items) > 1024 {
 			t.Errorf("%d items of %q", len(items), name)
 		}
 		for _, item := range items {
@@ -108,7 +108,7 @@ func TestAConsumerGetsAllItemsInOrder(t *testing.T) {
 	s.replace(without)
 	down = nil
 	_ = s.g.RunEffects(t.Context())
-	s.expectOldest(events, 257)
+	s.expectOldest(events, 1025)
 	s.do(nil, func(m group.Meta) error { return errors.Join(ending(m), appending(events, 10_101, 10_101)(m)) })
 	if err := s.g.RunEffects(t.Context()); err != nil || len(got) != 10_101 || !slices.IsSorted(got) || len(slices.Compact(got)) != 10_101 {
 		t.Fatalf("%d items: %v", len(got), err)
@@ -129,10 +129,46 @@ func TestAConsumerGivesUpOnlyTheItemsThatItHasSeen(t *testing.T) {
 		seen += len(items)
 		return s.command.GiveUp(group.None{})
 	})
-	s.do(nil, appending(events, 1, 1000))
+	s.do(nil, appending(events, 1, 4000))
 	s.next = ending
-	if err := errors.Join(s.g.RunEffects(t.Context()), s.g.RunEffects(t.Context())); err != nil || seen != 1000 || len(s.g.Effects()) > 0 {
+	if err := errors.Join(s.g.RunEffects(t.Context()), s.g.RunEffects(t.Context())); err != nil || seen != 4000 || len(s.g.Effects()) > 0 {
 		t.Errorf("%d items were seen: %v", seen, err)
+	}
+}
+
+func TestAConsumerKeepsItsOrderWhenTheObjectEnds(t *testing.T) {
+	s, without := script(t), script(t)
+	events := group.Stream[int](s.Definition, "events")
+	var tried []int
+	group.Consume(events, "export", func(_ context.Context, _ group.Caller, _ string, items []group.Item[int]) error {
+		if tried = append(tried, items[0].Value); len(tried) == 1 {
+			return errors.New("down")
+		}
+		return nil
+	})
+	s.do(nil, appending(events, 1, 1))
+	s.do(nil, ending)
+	s.do(nil, appending(events, 2, 2))
+	_, _ = s.g.RunEffects(t.Context()), s.g.RunEffects(t.Context())
+
+	unconsumed := group.Stream[int](without.OnDemand(group.OnDemand{RemoveAfter: time.Hour}), "events")
+	without.replace(s)
+	without.do(nil, appending(unconsumed, 3, 3))
+	s.g.Advance(2 * time.Hour)
+	s.replace(without)
+	if err := s.g.RunEffects(t.Context()); err != nil || !slices.Equal(tried, []int{1, 1, 2, 3}) {
+		t.Errorf("the consumer got %v: %v", tried, err)
+	}
+}
+
+func TestAPositionFromBeforeTheChangesBeganIsBroken(t *testing.T) {
+	s, old := script(t), script(t)
+	changes := group.Changes(s.Definition, "changes", s.posts())
+	early, _ := changes.Read(t.Context(), s.group(), "g", group.Position{}, 0)
+	old.do(nil, putting(old.posts(), post{}))
+	s.replace(old)
+	if _, err := changes.Read(t.Context(), s.g, "g", early.Next, 0); !errors.Is(err, group.ErrStreamBroken) {
+		t.Errorf("after %s: %v", early.Next, err)
 	}
 }
 

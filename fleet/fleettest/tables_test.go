@@ -108,6 +108,24 @@ func TestMigratedRowsWaitForAMajority(t *testing.T) {
 	})
 }
 
+func TestATableIsDroppedOnlyByAllBuilds(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		old, next := newNotebook(0), group.DefineObject("notebook", func() *int { return new(int) }).DroppedTables("notes")
+		use := group.Command(next, "add", func(*int, int) (int, error) { return 0, nil })
+		f := fleettest.Start(t, 3, old)
+		expectCall(t, f, 0, old.add, 2, nil)
+		for nodes, left := 2, 1; nodes <= 3; nodes, left = nodes+1, left-1 {
+			for n := range nodes {
+				f.Deploy(n, next)
+			}
+			expectCall(t, f, 0, use, 0, nil)
+			if f.Deploy(0, old); expectCall(t, f, 0, old.remove, 1, nil) != left {
+				t.Errorf("after %d nodes had the build, want %d rows", nodes, left)
+			}
+		}
+	})
+}
+
 func TestTablesDoNotGrowWhileAMemberIsShortOfMemory(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		b := newNotebook(1000_000)

@@ -69,7 +69,10 @@ func (g *Group) runEffect(ctx context.Context, e *pending.Effect) error {
 	if !g.startEffect(e, cancel) {
 		return nil // an effect before it has canceled it
 	}
-	err := rsm.Act(typed.WithAttempt(ctx, g.nextAttempt(e)), g.typ, g.Caller, e)
+	err := g.checkOrder(e)
+	if err == nil {
+		err = rsm.Act(typed.WithAttempt(ctx, g.nextAttempt(e)), g.typ, g.Caller, e)
+	}
 	if r := rsm.GiveUpRequest(e, err); r != nil && ctx.Err() == nil {
 		failure := g.giveUp(ctx, e, r)
 		if g.endEffect(e, failure == nil); failure != nil {

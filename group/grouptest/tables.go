@@ -2,6 +2,7 @@ package grouptest
 
 import (
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tables"
 )
@@ -15,6 +16,12 @@ func (g *Group) keepUp() (did bool) {
 		g.evaluate([]rsm.Item{{Kind: rsm.ItemTime}})
 	}
 	return did
+}
+
+func (g *Group) checkOrder(e *pending.Effect) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return rsm.CheckOrder(g.live.Definition(), e, g.pending)
 }
 
 // Deploy restarts the group with another build of its type, from what it has stored. Use it to test [group.MigrateRows], a new index or a rollback.

@@ -106,6 +106,13 @@ func (t *Table) Len() int {
 	return t.pending.Len()
 }
 
+// Ordered returns the pending effects, the oldest first.
+func (t *Table) Ordered() []*pending.Effect {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.pending.Ordered()
+}
+
 // Runs returns how many effects have a goroutine here.
 func (t *Table) Runs() int {
 	t.mu.Lock()

@@ -30,6 +30,13 @@ func (t *tableMembers) AllHave(table, mark string) bool {
 	})
 }
 
+func (t *tableMembers) AllConfirm(table, mark string) bool {
+	return t.host.build == nil || t.info.Load().config != nil && !slices.ContainsFunc(t.others(), func(node ident.NodeID) bool {
+		other, _ := t.host.typeOn(node, t.spec.Type)
+		return !other.Agrees(table, mark) || other.Opaque
+	})
+}
+
 func (t *tableMembers) MostHave(table, mark string) bool {
 	config := t.info.Load().config
 	return config == nil || t.host.ownType(t.spec.Type) == nil || t.host.votersOf(config, t.spec.Type).Agree(table, mark)
@@ -53,7 +60,12 @@ func (m *member) asLeader(s *rsm.State, rules uint8) rsm.Leader {
 	if s.KeepsRowsForBackup() {
 		m.host.RaiseCut(s.Cut()) // all nodes may have forgotten the backup, and nobody would end it
 	}
-	return rsm.Leader{Rules: rules, Created: m.spec.Created, Cut: m.host.Cut(), Members: (*tableMembers)(m)}
+	return rsm.Leader{Rules: rules, Created: m.spec.Created, Cut: m.host.Cut(), Members: (*tableMembers)(m), DiskFull: m.tablesLackDisk()}
+}
+
+// tablesLackDisk reports whether upkeep would use up the reserve that is for commands which free space.
+func (m *member) tablesLackDisk() bool {
+	return m.applier.DeclaresTables() && (m.host.wal.Full() || m.needsReserve())
 }
 
 // Used proposes an entry if the tables need one now. What is due later counts as a timer.

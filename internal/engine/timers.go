@@ -94,7 +94,7 @@ func (m *member) proposeDue() {
 
 // proposeTime proposes an entry that moves the group's time, unless one is under way or the disk is full. Callers try again.
 func (m *member) proposeTime(item rsm.Item) {
-	if m.host.takesEntries(m.spec.Group) && !m.upkeep.firing.Swap(true) {
+	if m.host.takesEntries(m.spec.Group) && !m.tablesLackDisk() && !m.upkeep.firing.Swap(true) {
 		m.waiting = append(m.waiting, proposal{member: m, item: item, done: func([]byte, error) { m.upkeep.firing.Store(false) }})
 		m.loop.touch(m)
 	}

@@ -14,9 +14,6 @@ const (
 	opDrop
 )
 
-// ChangeOverhead is the most that an encoded change has beside its space, key and value.
-const ChangeOverhead = 12
-
 // A Writer takes changes. A Store is one.
 type Writer interface {
 	Set(space string, key, value []byte) []byte

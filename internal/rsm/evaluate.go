@@ -66,6 +66,9 @@ func (s *State) Evaluate(now int64, items []Item, allRuns bool) (*Evaluation, er
 // EvaluateAs is Evaluate for the leader of a group with other members.
 func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Evaluation, error) {
 	rules := l.Rules
+	if l.Members == nil {
+		l.Members = tables.Alone{}
+	}
 	e := evaluator{leader: l, trial: trial{state: s, now: max(s.Time, now)}, allRuns: allRuns, closed: s.Sealed != 0}
 	var base []byte
 	if o := s.object; o != nil {
@@ -85,6 +88,7 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 		}
 	}
 	if head == nil || !s.Dormant() {
+		e.staysFree = e.heldUp()
 		e.keepUp(items)
 		e.fireTimers()
 	}
@@ -129,7 +133,8 @@ type evaluator struct {
 	unfit   bool   // this build can run no command on the state
 	claimed map[[2]uint64]bool
 
-	removals [][]byte // the bodies of each ItemEffectDone so far. They take effect only when the entry is applied
+	staysFree bool     // once the lock is released, no other transaction gets it in this entry
+	removals  [][]byte // the bodies of each ItemEffectDone so far. They take effect only when the entry is applied
 
 	// Of the request that is served.
 	last       Run
@@ -146,6 +151,11 @@ func (e *evaluator) admits(it *Item) bool {
 	}
 	if holder := s.ledger.holder(); holder != (ID{}) && !Passes(it, holder) {
 		return false
+	}
+	if e.staysFree && s.Holder() == (ID{}) && it.Kind == ItemRequest {
+		if kind := peekItem(it.Body).Kind; kind == RequestBegin || kind == RequestPrepare {
+			return false
+		}
 	}
 	number := e.nextCut(it)
 	if number == 0 {

@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/rows"
 	"github.com/raftfleet/raftfleet/internal/tables"
 	"github.com/raftfleet/raftfleet/internal/typed"
@@ -23,6 +25,8 @@ type Leader struct {
 	Created int64  // as in Terms
 	Cut     uint64 // likewise
 	Members tables.Members
+	// DiskFull leaves out upkeep: there is only room for the small entries that free space.
+	DiskFull bool
 }
 
 // Rows returns the rows of the group's tables.
@@ -76,6 +80,19 @@ func (s *State) NextDue() int64 {
 		return timer + upkeep
 	}
 	return min(timer, upkeep)
+}
+
+// CheckOrder returns an error if an effect is the batch of a consumer, and an older one is pending, which an ended group of the name has left.
+// all returns the pending effects, the oldest first.
+func CheckOrder(d typed.Definition, e *pending.Effect, all func() []*pending.Effect) error {
+	if d == nil || d.Tables() == nil || !slices.ContainsFunc(d.Tables().Tables, func(t *tables.Table) bool { return slices.Contains(t.Consumers, e.Action) }) {
+		return nil
+	}
+	effects := all()
+	if i := slices.IndexFunc(effects, func(o *pending.Effect) bool { return o.Action == e.Action }); i >= 0 && effects[i].Number != e.Number {
+		return errors.New("it waits for the last batch of the object that had this name before")
+	}
+	return nil
 }
 
 // queryMeta lets a query read rows.
@@ -160,9 +177,7 @@ func (e *evaluator) writing() *tables.Tx {
 	s := e.state
 	if e.tables == nil {
 		e.tables = &tables.Leader{Journal: e.journal(), Members: e.leader.Members, Effects: &e.trial, Group: s.Name, Now: e.now}
-		if e.shared = tables.Writing(e.tables); e.leader.Members == nil {
-			e.tables.Members = tables.Alone{}
-		}
+		e.shared = tables.Writing(e.tables)
 		// A command may run just before it wakes its group. Any later life than the last one will do for it.
 		id := hashOf(appendNumbers(nil, uint64(s.Group), uint64(e.leader.Created), (s.Life()+1)/2))
 		e.tables.Incarnation = binary.LittleEndian.Uint64(id[:]) | 1<<63
@@ -171,9 +186,22 @@ func (e *evaluator) writing() *tables.Tx {
 	return e.shared
 }
 
+// heldUp reports whether timers or upkeep wait for the transaction that holds the object. They need an entry that begins without a lock.
+func (e *evaluator) heldUp() bool {
+	s := e.state
+	if s.Holder() == (ID{}) {
+		return false
+	}
+	due := s.NextDue()
+	return due != 0 && due <= e.now || s.TablesBehind(e.leader.Members)
+}
+
 // keepUp begins an entry with a step of upkeep. A lock has changes that were computed from the rows as they are, so there is none meanwhile.
 func (e *evaluator) keepUp(items []Item) {
 	s := e.state
+	if e.leader.DiskFull {
+		return
+	}
 	if !s.keepsUp() || s.Holder() != (ID{}) || len(items) > 0 && (items[0].Kind == ItemEndUnused || e.nextCut(&items[0]) != 0) {
 		return
 	}

@@ -202,3 +202,23 @@ func TestALargeIndexIsBuiltInSteps(t *testing.T) {
 	}
 	expect(3999, false, nil)
 }
+
+func TestUpkeepGoesOnAfterFailuresAndBetweenTransactions(t *testing.T) {
+	s := restored(t, withNumbers(t, addMany, addMany), numbers(true))
+	s.Name = "g"
+	if entry, err := lead(t, s, Leader{DiskFull: true}, deleteOne); err != nil || len(entry) > 200 {
+		t.Fatalf("an entry of %d bytes on a full disk: %v", len(entry), err)
+	}
+	if lead(t, s, Leader{Members: others{short: true}}); s.UpkeepDue() == 0 {
+		t.Fatal("a first step that has failed is never tried again")
+	}
+	item := func(r Request) Item { return Item{Kind: ItemRequest, Body: Terms{}.Item(r.Encode())} }
+	steps := typed.StepsFormat.Append(nil, typed.Steps{{Group: "g", Type: "t", Body: addOne}})
+	for n := range byte(6) {
+		release, next := Request{Kind: RequestResolve, ID: s.Holder()}, Request{Kind: RequestPrepare, ID: ID{1 + n}, Name: "a", Body: steps}
+		apply(t, s, evaluate(t, s, s.Time+2e9, item(release), item(next)).Entry)
+	}
+	if _, err := s.Query(countAll, NewestRules); err != nil {
+		t.Errorf("while transactions follow each other: %v", err)
+	}
+}

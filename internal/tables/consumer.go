@@ -11,7 +11,7 @@ import (
 
 const (
 	// BatchItems is how many items a consumer gets at a time.
-	BatchItems = 256
+	BatchItems = 1024
 	// When their object ends, its consumers together may be behind by so many items and bytes.
 	lastItems, lastBytes = 10_000, 4 << 20
 )

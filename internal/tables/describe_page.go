@@ -21,6 +21,9 @@ func (r StoredRow) Item() Item { return readItem(r.Key, r.Value) }
 // Page returns at most limit rows after a key, as KeyText writes it, or from the beginning for "". It ends early at PageBytes. It needs no declaration.
 func (info *Info) Page(from rows.Reader, after string, reverse bool, limit int) (page []StoredRow, more bool, err error) {
 	r, size := rows.Range{Reverse: reverse}, 0
+	if number, _, position := strings.Cut(after, "-"); info.Stream && position && number != "" {
+		after = number
+	}
 	if after != "" {
 		key, ok := parseKey(info.shownShape(), after)
 		if !ok {

@@ -189,7 +189,7 @@ func (tx *Tx) entriesOf(t *Table, r *record, x *Index) (scratch rows.Reader, err
 	}
 	switch {
 	case t.declared(s) < 0:
-		if err = notReady("it is built once the builds of all members have it"); s != nil && s.Built {
+		if err = notReady("it is built at the first call after the builds of all members have it"); s != nil && s.Built {
 			err = &Elsewhere{error: err, Table: t.Name, Mark: s.mark()}
 		}
 		return nil, err

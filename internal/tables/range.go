@@ -165,7 +165,7 @@ func (tx *Tx) Page(s Selection, cursor string, limit int) (page []Row, next stri
 	if cursor != "" {
 		b, err := base64.RawURLEncoding.DecodeString(cursor)
 		if err != nil || len(b) < 4 || s.cursorAt(b[4:]) != cursor {
-			return nil, "", fmt.Errorf("table %q: %w: the cursor is not from this table, index and direction: begin with an empty one", s.Table.Name, ErrInvalid)
+			return nil, "", fmt.Errorf("table %q: %w: the cursor is not from this table, version of the index, and direction: begin with an empty one", s.Table.Name, ErrInvalid)
 		}
 		s.Range = s.Range.Rest(b[4:])
 	}

@@ -92,6 +92,8 @@ func (s *Schema) Table(name string) *Table {
 type Members interface {
 	// AllHave reports whether the builds of all members have published a mark of a table.
 	AllHave(table, mark string) bool
+	// AllConfirm is AllHave for what cannot be undone: it is false unless the builds are known.
+	AllConfirm(table, mark string) bool
 	// MostHave is AllHave for a majority of the voters.
 	MostHave(table, mark string) bool
 	ShortOfMemory() bool
@@ -100,9 +102,10 @@ type Members interface {
 // Alone is the Members of a group without others.
 type Alone struct{}
 
-func (Alone) AllHave(string, string) bool  { return true }
-func (Alone) MostHave(string, string) bool { return true }
-func (Alone) ShortOfMemory() bool          { return false }
+func (Alone) AllHave(string, string) bool    { return true }
+func (Alone) AllConfirm(string, string) bool { return true }
+func (Alone) MostHave(string, string) bool   { return true }
+func (Alone) ShortOfMemory() bool            { return false }
 
 // Marks returns what a build publishes of its tables.
 func (s *Schema) Marks() (marks []string) {

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +31,7 @@ func (t *Table) adopted(r *record, members Members) *record {
 		edit().KeyShape = t.KeyShape
 	}
 	for _, name := range t.Dropped {
-		if (r.index(name) != nil || r.hasConsumer(name)) && members.AllHave(t.Name, droppedMark(name)) {
+		if (r.index(name) != nil || r.hasConsumer(name)) && members.AllConfirm(t.Name, droppedMark(name)) {
 			edit()
 			next.Indexes = slices.DeleteFunc(next.Indexes, func(s storedIndex) bool { return s.Name == name })
 			next.Consumers = slices.DeleteFunc(next.Consumers, func(c consumer) bool { return c.Name == name })
@@ -83,7 +84,11 @@ func (tx *Tx) adopt(t *Table, r *record) *record {
 	tx.dropConsumers(r, next)
 	for _, name := range next.Feeds[len(r.Feeds):] { // so that it can be dropped before its first item
 		if tx.rows.Get(recordSpace, []byte(name)) == nil {
-			tx.save(name, &record{KeyShape: ChangesShape + t.Name})
+			feed := &record{KeyShape: ChangesShape + t.Name}
+			if r.KeyShape != "" { // who has followed it before may have missed changes
+				feed.Trimmed.Incarnation = tx.leader.Incarnation
+			}
+			tx.save(name, feed)
 		}
 	}
 	tx.save(t.Name, next)
@@ -91,7 +96,7 @@ func (tx *Tx) adopt(t *Table, r *record) *record {
 }
 
 func (s *Schema) mayDrop(name string, from rows.Reader, members Members) bool {
-	return from.Get(recordSpace, []byte(name)) != nil && members.AllHave(name, droppedMark(""))
+	return from.Get(recordSpace, []byte(name)) != nil && members.AllConfirm(name, droppedMark(""))
 }
 
 // dropTable removes a table or stream with all that belongs to it.
@@ -162,10 +167,14 @@ func (s *Schema) Due(from rows.Reader, now int64, pending func(action string) bo
 
 func (t *Table) due(from rows.Reader, r *record, pending func(action string) bool) int64 {
 	last := r.lastNumber(from, t.Name)
-	if t.unbuilt(r, nil) != nil || slices.ContainsFunc(r.Consumers, func(c consumer) bool { return t.consumerDue(c, last, pending) }) {
+	if r.Failure != "" || t.unbuilt(r, nil) != nil || slices.ContainsFunc(r.Consumers, func(c consumer) bool { return t.consumerDue(c, last, pending) }) {
 		return 1
 	}
-	return t.trimAt(from, r)
+	at := t.trimAt(from, r)
+	if at == 0 && slices.ContainsFunc(r.Consumers, func(c consumer) bool { return c.Sent < last }) {
+		return math.MaxInt64 // so the object does not end unused while this build lacks the consumer
+	}
+	return at
 }
 
 // Upkeep does one step. turn makes each table the first one in turn, since a step may not reach all.
@@ -185,7 +194,7 @@ func (tx *Tx) Upkeep(turn uint64) {
 		if r = tx.adopt(t, r); tx.stepIsOver() || l.Now < r.FailedAt+shortPause && r.Failure != "" {
 			continue
 		}
-		if at := t.due(tx.rows, r, l.Effects.Pending); at != 0 && at <= l.Now || r.Failure != "" || t.unbuilt(r, l.Members) != nil {
+		if at := t.due(tx.rows, r, l.Effects.Pending); at != 0 && at <= l.Now || t.unbuilt(r, l.Members) != nil {
 			tx.keepUp(t, r.clone())
 		}
 	}
@@ -194,16 +203,18 @@ func (tx *Tx) Upkeep(turn uint64) {
 func (tx *Tx) stepIsOver() bool { return int64(tx.changed())+tx.read.Bytes >= stepBytes/2 }
 
 func (tx *Tx) keepUp(t *Table, r *record) {
-	err := tx.serveConsumers(t, r)
+	err, at := tx.serveConsumers(t, r), tx.leader.Now
 	for i := range r.Indexes {
 		if s := &r.Indexes[i]; t.builds(s, tx.leader.Members) && !tx.stepIsOver() {
 			if failed := tx.buildWithinLimits(t, s); failed != nil {
 				err = failed
+			} else {
+				at = 0 // no pause while another index gets on
 			}
 		}
 	}
 	if r.Failure, r.FailedAt = "", 0; err != nil {
-		r.Failure, r.FailedAt = fmt.Sprintf("%.1000s", err), tx.leader.Now
+		r.Failure, r.FailedAt = fmt.Sprintf("%.1000s", err), at
 	}
 	tx.save(t.Name, r)
 	tx.trim(t, r, stepRows)

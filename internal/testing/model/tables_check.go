@@ -85,7 +85,7 @@ func (r *runner) consumed(s source, items []Item) {
 		m := &r.model
 		r.trace(now, "the consumer of %v gets %s", s, brief(items))
 		fit := func(c *contents) bool { return c.has(s.stream, items...) && m.taken(s, c, items[0].number()-1) }
-		if m.saw(s, items...); len(items) == 0 || len(items) > 256 || !m.inSomeLife(now, s.name, fit) {
+		if m.saw(s, items...); len(items) == 0 || len(items) > 1024 || !m.inSomeLife(now, s.name, fit) {
 			m.violate("a consumer gets the wrong items", "%v: %s", s, brief(items))
 		}
 		for _, it := range items {
