@@ -244,7 +244,7 @@ func TestAClientKeepsRoomInItsStreamForOtherGroups(t *testing.T) {
 }
 
 func TestTheCallsOfAGroupTakeTurnsUnlessTheyNeedNoLeader(t *testing.T) {
-	const window = 256
+	const window = 1024
 	n := startStreamNode(t, 1)
 	c := clientOf(t, n)
 	var callers sync.WaitGroup

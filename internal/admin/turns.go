@@ -19,7 +19,7 @@ const (
 	windowBytes = 1 << 20
 	// windowCalls is how many of these calls are in work at a time. Their goroutines become runnable together, after each commit and for each retry,
 	// and the calls of other groups wait for the CPU behind them.
-	windowCalls = 256
+	windowCalls = 1024
 	// sharedCalls takes the place of windowCalls for sharedFor after a call of another group or token.
 	sharedCalls = 64
 	sharedFor   = time.Second
