@@ -5,7 +5,7 @@
 //	curl localhost:8080/channels/go/posts -d address=eve@example.com -d text=hello -H 'Idempotency-Key: 1'
 //	curl localhost:8080/channels/go/posts/1 -d address=eve@example.com -d text=hi
 //	curl localhost:8080/channels/go/posts     # older pages: ?cursor=
-//	curl localhost:8080/channels/go/changes   # server-sent events; after a page: ?after=POSITION
+//	curl -N localhost:8080/channels/go/changes  # server-sent events; after a page: ?after=POSITION
 //	curl -X DELETE localhost:8080/users/eve   # also removes her posts
 //
 // For a fleet, start it three times with -data, -http, -gossip and -join, as examples/rooms shows.

@@ -58,6 +58,7 @@ func TestEveryFieldArrives(t *testing.T) {
 	request.Options.Request = false // see TestOnlyNodesSendRequestsOfGroups
 	answer.Body = bytes.Repeat([]byte("large"), readBytes)
 	in := NewReader(bytes.NewReader(answer.Append(request.Append(nil))))
+	request.Options.Token = "" // a client must not be able to claim a name
 	if got, err := in.Request(); err != nil || !reflect.DeepEqual(got, request) {
 		t.Errorf("sent %+v, got %+v, %v", request, got, err)
 	}

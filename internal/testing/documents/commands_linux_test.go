@@ -61,6 +61,7 @@ var machines = map[string][]page{
 		{path: "docs/releases.md"},
 		{path: "docs/guarantees.md"},
 		{path: "docs/objects.md"},
+		{path: "docs/tables.md"},
 		{path: "docs/together.md"},
 		{path: "docs/change.md"},
 		{path: "docs/faq.md"},
@@ -78,6 +79,7 @@ var machines = map[string][]page{
 		{path: "docs/http.md"},
 		{path: "TESTING.md"},
 	},
+	"chat": {{path: "examples/chat/main.go", before: map[string]string{"curl localhost:8080/users -d": "until curl -s localhost:8080; do sleep 0.2; done"}}},
 	"backup": {{
 		path:  "docs/backup.md",
 		start: "export FLEET_ADDR=127.0.0.1:7910; join=; nodes b; for g in orders acme/stock; do fleetctl group add $g --type counter --replicas 1 -y; done",
@@ -120,7 +122,7 @@ var machines = map[string][]page{
 }
 
 // endless matches commands that run until they are stopped. They go on in the background, as in a terminal of their own.
-var endless = regexp.MustCompile(`^(bin/)?fleetd run |^(bin/)?fleetctl (watch|top -w)|^curl -N|^go run ./examples/rooms`)
+var endless = regexp.MustCompile(`^(bin/)?fleetd run |^(bin/)?fleetctl (watch|top -w)|^curl -N|^go run ./examples/(rooms|chat)`)
 
 // notRun says why the test does not run a command, or a block that begins with it.
 var notRun = map[string][]string{
@@ -131,7 +133,7 @@ var notRun = map[string][]string{
 		"go test ./PACKAGE", "go test -run '^$' -fuzz '^NAME$' -fuzztime 1000000x ./PACKAGE", "go run ./cmd/fleetsim --seed N …",
 		"go mod edit -replace github.com/raftfleet/raftfleet=PATH/TO/CLONE", "go mod tidy", "go test -v",
 		"fleetd migrate --to FILE DIR...", "fleetctl group rm", "fleetctl group rm --force", "fleetctl node check",
-		"fleetctl timer ls GROUP", "fleetctl timer cancel GROUP OPERATION", "fleetctl effect cancel", "fleetctl message cancel",
+		"fleetctl group rows", "fleetctl timer ls GROUP", "fleetctl timer cancel GROUP OPERATION", "fleetctl effect cancel", "fleetctl message cancel",
 		"fleetctl --addr https://HOST/fleet --token-file secrets/admin.token doctor",
 	},
 	"is a step of .ci/run": {"go run ./cmd/fleetd demo", "go run ./cmd/fleetd demo --for 10m"},

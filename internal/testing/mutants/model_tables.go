@@ -27,7 +27,7 @@ var tableModelMutants = []Mutant{
 	foundByModel("trimming-passes-a-consumer", "internal/tables/stream.go",
 		"return c.Done <= r.Trimmed.Number", "return c.Sent <= r.Trimmed.Number", "GrouptestTables", "consumers"),
 	foundByModel("idle-stream-is-not-trimmed", "internal/tables/upkeep.go",
-		"return t.trimAt(from, r)", "return 0", "GrouptestTables", "streams"),
+		"at := t.trimAt(from, r)", "at := int64(0)", "GrouptestTables", "streams"),
 	foundByModel("read-ignores-the-incarnation", "internal/tables/stream.go",
 		" || after.Incarnation != 0 && after != next", "", "GrouptestTables", "streams,ending"),
 	foundByModel("consumer-loses-items-at-the-end", "internal/tables/consumer.go",
