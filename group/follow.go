@@ -105,7 +105,7 @@ func follow[T any](ends iter.Seq2[Position, error], from Position, read func(aft
 			// An end below the position is either late, or the stream was set back. One read tells.
 			for more := end != after; more && err == nil; more = after.Number < end.Number {
 				var page Items[T]
-				if page, err = read(after); err != nil {
+				if page, err = readToward(end, after, read); err != nil {
 					break
 				}
 				for _, item := range page.Items {
@@ -113,8 +113,8 @@ func follow[T any](ends iter.Seq2[Position, error], from Position, read func(aft
 						return
 					}
 				}
-				if after = page.Next; len(page.Items) == 0 && after.Number < end.Number {
-					err = fmt.Errorf("item %d is gone: %w", end.Number, ErrStreamBroken)
+				if after = page.Next; len(page.Items) == 0 {
+					break
 				}
 			}
 			if errors.Is(err, ErrNoGroup) && after != (Position{}) {
@@ -126,4 +126,15 @@ func follow[T any](ends iter.Seq2[Position, error], from Position, read func(aft
 			}
 		}
 	}
+}
+
+// readToward reads after a position. One before the first item fits every incarnation, so there the end must show whether the stream has broken.
+func readToward[T any](end, after Position, read func(after Position) (Items[T], error)) (Items[T], error) {
+	page, err := read(after)
+	if err == nil && after.Number == 0 && end.Number > 0 && page.Next.Incarnation != end.Incarnation {
+		if _, gone := read(end); gone != nil && !errors.Is(gone, ErrTrimmed) {
+			return Items[T]{}, gone
+		}
+	}
+	return page, err
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -54,6 +55,32 @@ func TestAFollowerGetsEachItemOrIsTold(t *testing.T) {
 				t.Fatalf("after the end: %+v, %v", item, err)
 			}
 		})
+	}
+}
+
+// lateReader is a caller that does something before its first query.
+type lateReader struct {
+	group.Caller
+	before func()
+}
+
+func (c lateReader) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
+	c.before()
+	return c.Caller.Query(ctx, name, query, opts...)
+}
+
+func TestAFollowerIsToldOfAnEndBeforeItGetsLaterItems(t *testing.T) {
+	s := script(t)
+	events := group.Stream[int](s.Definition, "events")
+	s.do(nil, appending(events, 1, 2))
+	c := lateReader{s.g, sync.OnceFunc(func() {
+		s.do(nil, ending)
+		s.do(nil, appending(events, 3, 3))
+	})}
+	for item, err := range events.Follow(t.Context(), c, "g", group.Position{}) {
+		if !errors.Is(err, group.ErrStreamBroken) {
+			t.Fatalf("%+v, %v", item, err)
+		}
 	}
 }
 
