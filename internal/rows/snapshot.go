@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"io"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // A snapshot has the changes that lead from no rows to the present ones. It may mark an earlier version on the way, so two versions cost only their
@@ -18,7 +20,7 @@ const (
 	frameEnd  = 0
 	frameMark = 1<<32 - 1
 
-	frameBytes    = 64 << 10 // a frame ends with the change that reaches this size
+	frameBytes    = 64 << 10 // on average. The keys say where frames end, so a change leaves the other frames as they were
 	maxFrameBytes = 8 << 20
 )
 
@@ -80,7 +82,8 @@ func (f *framer) set(space string, key, value []byte) bool {
 	if len(f.frame) == 0 {
 		f.frame = appendString(append(f.frame, opSpace), space)
 	}
-	if f.frame = appendSet(f.frame, key, value); len(f.frame) >= frameBytes {
+	f.frame = appendSet(f.frame, key, value)
+	if xxhash.Sum64(key)%frameBytes < uint64(len(key)+len(value)) || len(f.frame) >= 16*frameBytes {
 		f.flush()
 	}
 	return f.err == nil
