@@ -134,6 +134,10 @@ type Config struct {
 	// The default is a quarter of what the process may use, by GOMEMLIMIT, the limits of its cgroup and the memory of the machine. With the
 	// default, and if the program has set no GOMEMLIMIT, the node sets that to nine tenths of the limit of the cgroup.
 	MemberMemory int64
+
+	// CopyRate is how many bytes of large tables this node receives in a second at most, for all moves, repairs, recoveries and restores together.
+	// 0 means 128 MiB. A rate below 1 MiB is an error.
+	CopyRate int64
 	// Defaults is the configuration of groups that are added through this node without one.
 	Defaults group.Config
 
@@ -276,6 +280,9 @@ func (c Config) Validate() error {
 	}
 	if c.AdminMaxWatches < 0 {
 		return bad("AdminMaxWatches", c.AdminMaxWatches, "give 1 or more, or 0 for the default")
+	}
+	if c.CopyRate != 0 && c.CopyRate < 1<<20 {
+		return bad("CopyRate", c.CopyRate, "give at least 1 MiB (1048576) a second, or 0 for the default")
 	}
 	if c.MemberMemory < 0 {
 		return bad("MemberMemory", c.MemberMemory, "give a number of bytes, or 0 for the default")

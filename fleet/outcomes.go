@@ -116,7 +116,7 @@ var causes = []struct {
 }{
 	{group.ErrTooManyPending, outcomes.Pending}, {group.ErrTooManyMessages, outcomes.Messages}, {group.ErrTooManyKeys, outcomes.Keys},
 	{group.ErrTooManyGroups, outcomes.Groups}, {group.ErrTooManySessions, outcomes.Sessions}, {group.ErrStateTooLarge, outcomes.StateSize},
-	{group.ErrTableLimit, outcomes.TableLimit}, {group.ErrIndexNotReady, outcomes.Index}, {group.ErrNoMemory, outcomes.Memory},
+	{group.ErrTableLimit, outcomes.TableLimit}, {group.ErrIndexNotReady, outcomes.Index}, {group.ErrNoMemory, outcomes.Memory}, {group.ErrNoSpace, outcomes.Disk},
 	{group.ErrPanicked, outcomes.Bug}, {group.ErrCannotEncode, outcomes.Bug},
 	{group.ErrStateMismatch, outcomes.Build}, {engine.ErrCommandNotDeployed, outcomes.Build}, {engine.ErrTypeNotDeployed, outcomes.Build}, {engine.ErrOlderNode, outcomes.Build},
 	{group.ErrAborted, outcomes.Transaction}, {group.ErrOverloaded, outcomes.Overload},

@@ -72,6 +72,8 @@ var (
 	ErrTableLimit = tables.ErrLimit
 	// ErrNoMemory means that tables cannot grow, because the node of a member has passed its fleet.Config.MemberMemory. Deletes still work.
 	ErrNoMemory = tables.ErrNoMemory
+	// ErrNoSpace means that tables on disk cannot grow, because the volume of a member has less than 2 GiB free, and less than a quarter. Deletes still work.
+	ErrNoSpace = tables.ErrNoSpace
 	// ErrIndexNotReady means that an [Index] is not built yet, or is unique and has met duplicates.
 	ErrIndexNotReady = tables.ErrIndexNotReady
 )
@@ -217,5 +219,5 @@ func (e *MachineError) Is(target error) bool {
 var libraryErrors = [...]error{
 	ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending,
 	ErrTooManyKeys, ErrTooManyGroups, ErrOverloaded,
-	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken,
+	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken, ErrNoSpace,
 }

@@ -18,7 +18,7 @@ var causes = [...]error{
 	group.ErrSessionExpired, group.ErrTooManyGroups, group.ErrTooManyPending, group.ErrUnknownType, group.ErrWrongType,
 	group.ErrUnknownOperation, group.ErrInvalidArgument, group.ErrNoJSON, group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode,
 	group.ErrStateMismatch, group.ErrTooManyMessages, group.ErrKeyReused, group.ErrTooManyKeys, group.ErrAborted, group.ErrResultLost,
-	group.ErrTableLimit, group.ErrNoMemory, group.ErrIndexNotReady, group.ErrDuplicate, group.ErrTrimmed, group.ErrStreamBroken,
+	group.ErrTableLimit, group.ErrNoMemory, group.ErrIndexNotReady, group.ErrDuplicate, group.ErrTrimmed, group.ErrStreamBroken, group.ErrNoSpace,
 }
 
 // maxText limits the text of an error that is not a machine's. It may repeat what the client has sent.

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 	"github.com/raftfleet/raftfleet/internal/wire"
@@ -34,6 +35,8 @@ type Node struct {
 	Host    func(engine.HostConfig) (*engine.Host, error)
 	Gossip  func(gossip.Config) (Gossip, error)
 
+	// Rows is optional. It replaces where and from which size on tables go to the disk.
+	Rows func(defaults rowstore.Options) rowstore.Options
 	// Admin is optional. It gets the admin API of a node with a Registerer, to serve it on a network of its own.
 	Admin func(http.Handler)
 	// Poster is optional. It wraps what carries the requests between groups.

@@ -8,7 +8,7 @@ import (
 
 // relieveDisk shrinks the log before the disk is full.
 func (h *Host) relieveDisk() {
-	if h.wal.Tight() {
+	if h.disk.Rows.Measure(); h.wal.Tight() {
 		h.shrinkLog()
 	} else {
 		h.freeing.Clear()

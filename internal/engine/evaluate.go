@@ -88,7 +88,7 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, offers map[int]*
 		m.passOn(offers)
 		return
 	}
-	if errors.Is(err, rsm.ErrDiffers) {
+	if errors.Is(err, rsm.ErrDiffers) || errors.Is(err, rsm.ErrUnreadRows) {
 		m.fail(err)
 		return
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/loglimit"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/share"
@@ -74,6 +75,8 @@ type HostConfig struct {
 	// MemberMemory is how many bytes of memory the members may use before those that sleep are unloaded early. 0 means that there is
 	// no limit. See weigh for how they are counted.
 	MemberMemory int64
+	// Rows says where large tables are kept. The host opens and closes that store.
+	Rows rowstore.Options
 	// Caller is what effects and hooks call groups with, as soon as Resume has started the first member.
 	Caller group.Caller
 	// Exec provides goroutines, timers and clocks. Default exec.System.
@@ -202,7 +205,9 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.effects = effects.NewRunner(h.ctx, effects.Config{Exec: h.exec, Go: func(f func()) { h.background(func(context.Context) { f() }) }, Now: h.Now, Rand: c.Rand, Log: h.limited})
 	h.disk = durable.Disk{Store: h.store, Log: h.wal, Exec: h.exec, Workers: h.snapshotWorkers, Manual: c.Manual, OnFailure: h.diskFailed}
+	h.disk.Rows = rowstore.New(rowstore.Config{Options: c.Rows, Snapshots: h.store, Exec: h.exec, Rand: c.Rand, OnDamage: h.rowsDamaged, OnFailure: h.diskFailed})
 	h.appliers = applier.Node{
+		Cut: h.Cut, LacksMemory: func() bool { return h.memory.Excess() > 0 },
 		Exec: h.exec, Manual: c.Manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
 		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: c.StuckAfter, HookPatience: 100 * h.tick,
 		Disk: &h.disk, Troubles: &h.troubles, Effects: h.effects, Caller: c.Caller, Watched: share.New(watch.MaxBytes),
@@ -281,6 +286,9 @@ func (h *Host) Close() {
 	h.saveApplied(members)
 	for _, m := range members {
 		m.applier.Stop()
+	}
+	if err := h.disk.Rows.Close(); err != nil { // first, since workers may wait for it
+		h.log.Error("the rows on disk were not closed", "error", err)
 	}
 	if h.config.Manual {
 		for h.StepApply() || h.StepSnapshots() {

@@ -45,7 +45,12 @@ func (h *Host) Cut() uint64 { return h.cut.Load() }
 
 // RaiseCut tells the node a number.
 func (h *Host) RaiseCut(number uint64) {
-	for known := h.cut.Load(); number > known && !h.cut.CompareAndSwap(known, number); known = h.cut.Load() {
+	for known := h.cut.Load(); number > known; known = h.cut.Load() {
+		if h.cut.CompareAndSwap(known, number) {
+			for _, k := range h.disk.Rows.Members() {
+				h.lookAtRows(k)
+			}
+		}
 	}
 }
 

@@ -25,6 +25,9 @@ type (
 // Resume starts every member that the store knows, and removes all others from the log. A member that cannot start is
 // shown as failed. Members that have nothing to do stay on disk until they are needed.
 func (h *Host) Resume() error {
+	if err := h.disk.Rows.Resume(); err != nil {
+		return err
+	}
 	orphans := make(map[wal.Member]bool)
 	for _, k := range h.wal.Members() {
 		orphans[k] = k.Group != 0 // group 0 is the node's own

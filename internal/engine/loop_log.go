@@ -169,7 +169,7 @@ func (m *member) checkStorage(err error) {
 
 // snapshotSaved compacts the log up to a durable snapshot. It runs on the event loop.
 func (m *member) snapshotSaved(meta consensus.SnapshotMeta) {
-	if m.log.compactAt != nil {
+	if m.log.compactAt != nil && !m.keepsLog() {
 		m.compact() // slow followers had enough time: since then another snapshot was taken
 	}
 	m.log.compactAt, m.tooLarge = &meta, false // it may have shrunk
@@ -182,7 +182,7 @@ func (m *member) snapshotSaved(meta consensus.SnapshotMeta) {
 // compactWhenFollowed compacts the log once every active follower has the entries, so that a short lag does not cost a
 // snapshot.
 func (m *member) compactWhenFollowed() {
-	if m.log.compactAt == nil || m.core.Installing() || m.core.Role() == consensus.Leader && m.core.MinMatch() < m.log.compactAt.Index {
+	if m.log.compactAt == nil || m.core.Installing() || m.core.Role() == consensus.Leader && m.core.MinMatch() < m.log.compactAt.Index || m.keepsLog() {
 		return
 	}
 	m.compact()

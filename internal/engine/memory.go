@@ -30,7 +30,7 @@ func (l *eventLoop) weigh(m *member) {
 
 // memberBytes returns about how much memory all members but the catalog's need.
 func (h *Host) memberBytes() int64 {
-	bytes := h.members.DeferredBytes()
+	bytes := h.members.DeferredBytes() + h.disk.Rows.Memory()
 	for _, l := range h.loops {
 		bytes += l.bytes.Load()
 	}

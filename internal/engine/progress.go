@@ -50,9 +50,9 @@ func (h *Host) Size(g ident.GroupID) (int64, bool) {
 	m, u := h.find(g)
 	switch {
 	case u != nil:
-		return u.Size, true
+		return u.Size + h.rowBytes(g, u.Common.Member), true
 	case m == nil || m.info.Load().Failed != nil:
 		return 0, false
 	}
-	return m.applier.SnapshotSize() + m.applier.LogBytes(), true
+	return m.storedBytes() + m.applier.LogBytes(), true
 }

@@ -35,8 +35,7 @@ func (h *Host) PrepareForLearners(ctx context.Context, g ident.GroupID) {
 	_, _ = workers.Await(ctx, h.exec, func(answer func(struct{}, error)) {
 		done := func(err error) { answer(struct{}{}, err) }
 		if !m.loop.call(func() {
-			a := &m.applier
-			if !m.running() || a.SnapshotSize() > durable.LongSnapshot || m.applier.Busy() != nil || h.wal.Full() || h.StoreFull() {
+			if !m.running() || m.storedBytes() > durable.LongSnapshot || m.applier.Busy() != nil || h.wal.Full() || h.StoreFull() {
 				done(nil)
 			} else if saved, _ := m.core.SnapshotIndex(); m.appliedAt < saved+longLog {
 				done(nil)
@@ -63,7 +62,7 @@ func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {
 			m.loop.touch(m)
 		})
 	}
-	h.background(func(ctx context.Context) { h.streams.Send(ctx, node, m.applier.SnapshotSize(), send) })
+	h.background(func(ctx context.Context) { h.streams.Send(ctx, node, m.storedBytes(), send) })
 }
 
 func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg consensus.Message) (index uint64, err error) {
@@ -93,20 +92,19 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 	if err != nil || consensus.MemberID(m.spec.Member) != msg.To {
 		return fmt.Errorf("snapshot for a member that is not here: %w", group.ErrNoMember)
 	}
-	w, err := h.store.CreateSnapshot(m.spec.Key())
-	if err != nil {
-		return err
-	}
-	size, err := h.streams.Receive(h.ctx, w, body)
+	var s durable.Written
+	err = h.streams.Receive(h.ctx, body, func(body io.Reader) error {
+		s = h.disk.Receive(h.ctx, m.spec.Key(), body)
+		return s.Err
+	})
 	if err != nil && err == h.ctx.Err() {
 		err = ErrStopped
 	}
 	if err != nil {
-		w.Abort()
 		return fmt.Errorf("receive the snapshot: %w", err)
 	}
-	if !m.loop.call(func() { m.snapshotReceived(from, msg, durable.Written{Writer: w, Size: size}) }) {
-		w.Abort()
+	if !m.loop.call(func() { m.snapshotReceived(from, msg, s) }) {
+		s.Writer.Abort()
 		return ErrStopped
 	}
 	return nil

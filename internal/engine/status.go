@@ -200,7 +200,7 @@ func (h *Host) Status(ctx context.Context, g ident.GroupID) (Status, error) {
 		if m.applier.Unloaded() {
 			return Status{}, applier.ErrUnloaded
 		}
-		s := Status{Info: *m.info.Load(), SnapshotSize: m.applier.SnapshotSize(), Load: m.measured(m.host.exec.Monotonic())}
+		s := Status{Info: *m.info.Load(), SnapshotSize: m.storedBytes(), Load: m.measured(m.host.exec.Monotonic())}
 		if m.onLoop() && m.core != nil { // else it is still being loaded
 			s.Core = m.core.Status()
 		}
@@ -231,6 +231,7 @@ func (h *Host) unloadedStatus(g ident.GroupID, u *residency.Unloaded) (Status, e
 	if err != nil {
 		return Status{}, err
 	}
+	s.Size += h.rowBytes(g, k.Member)
 	info, last, lastTerm := h.infoOf(g, u), u.Index, s.Term
 	if last > s.Index { // the log has more
 		entries, err := h.wal.Entries(durable.LogKey(k), last, last+1, 1)
@@ -330,7 +331,7 @@ func (h *Host) Busiest(order traffic.LoadOrder, limit int) traffic.Busiest {
 
 func (m *member) measured(now int64) traffic.Load {
 	a := &m.applier
-	l := traffic.Load{Bytes: a.SnapshotSize() + a.LogBytes(), Timers: a.TimerCount()}
+	l := traffic.Load{Bytes: m.storedBytes() + a.LogBytes(), Timers: a.TimerCount()}
 	l.Commands, l.Queries = m.traffic.Rates(now)
 	return l
 }

@@ -69,7 +69,7 @@ func (m *member) readRows(s *rsm.State, r RowsRequest) (out StoredRows, err erro
 			out.Page, out.More, err = info.Page(s.Rows(), r.After, r.Reverse, r.Limit)
 		}
 	}
-	return out, err
+	return out, cmp.Or(m.applier.Unread(s), err)
 }
 
 // Commands pay nothing for the findings about tables. A leader is examined when it falls asleep, and while it is awake, whenever somebody asks.

@@ -43,11 +43,24 @@ func (t *tableMembers) MostHave(table, mark string) bool {
 }
 
 func (t *tableMembers) ShortOfMemory() bool {
-	h := t.host
-	return h.memory.Short() || h.peers.AnyShort(h.exec.Monotonic) && slices.ContainsFunc(t.others(), func(node ident.NodeID) bool {
-		p := h.peers.Of(node)
-		return p.Short && !p.Down
-	})
+	memory, _ := t.othersLack()
+	return memory || t.host.memory.Short()
+}
+
+func (t *tableMembers) ShortOfSpace() bool {
+	_, space := t.othersLack()
+	return (space || t.host.disk.Rows.Tight()) && (*member)(t).rowBytes() > 0
+}
+
+func (t *tableMembers) othersLack() (memory, space bool) {
+	if h := t.host; h.peers.AnyShort(h.exec.Monotonic) {
+		for _, node := range t.others() {
+			if p := h.peers.Of(node); !p.Down {
+				memory, space = memory || p.Short, space || p.Tight
+			}
+		}
+	}
+	return memory, space
 }
 
 // outgrowsNode reports whether tables alone make the node short of memory. If their member left early, each call would load it again, and let them grow.

@@ -155,7 +155,7 @@ func (m *member) leaveSoon() {
 // unload unloads a sleeping member. If that must wait, it is put off: for long if the member was used or has something to do.
 func (l *eventLoop) unload(m *member) {
 	h, a, after := l.host, &m.applier, m.unloadAfter()
-	if after == 0 || m.stay.used.Swap(false) || !m.idle() {
+	if after == 0 || m.stay.used.Swap(false) || !m.idle() || m.keepsLog() {
 		l.putOff(m, liveness.Asleep, after)
 		return
 	}

@@ -1,18 +1,25 @@
 package rows
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // Changes are encoded one after another. Each string has its length before it, as a uvarint.
 //
-//	change = opSpace name | opPut key value | opDelete key | opDrop
+//	change = opSpace name | opPut key value | opDelete key | opDrop | opSize size
+//	size   = rows(8) bytes(8) sum(8), little-endian
 //
-// opSpace names the space of the changes that follow.
+// opSpace names the space of the changes that follow. opSize says what it has now, so that a member need not read the rows that were replaced.
 const (
 	opSpace = iota
 	opPut
 	opDelete
 	opDrop
+	opSize
 )
+
+const sizeBytes = 3 * 8
 
 // A Writer takes changes. A Store is one.
 type Writer interface {
@@ -31,16 +38,24 @@ func appendSet(dst, key, value []byte) []byte {
 	return appendString(appendString(append(dst, opPut), key), value)
 }
 
+func appendSize(dst []byte, space string, s Size) []byte {
+	dst = append(appendString(append(dst, opSpace), space), opSize, sizeBytes)
+	for _, n := range [...]uint64{uint64(s.Rows), uint64(s.Bytes), s.Sum} {
+		dst = binary.LittleEndian.AppendUint64(dst, n)
+	}
+	return dst
+}
+
 // Apply passes encoded changes to a writer. After an error, it has had some of them.
 func Apply(changes []byte, to Writer) error {
 	var space string
 	for len(changes) > 0 {
 		op := changes[0]
-		if changes = changes[1:]; op > opDrop {
+		if changes = changes[1:]; op > opSize {
 			return ErrMalformed
 		}
 		var fields [2][]byte
-		for i := range [...]int{opSpace: 1, opPut: 2, opDelete: 1, opDrop: 0}[op] {
+		for i := range [...]int{opSpace: 1, opPut: 2, opDelete: 1, opDrop: 0, opSize: 1}[op] {
 			length, n := binary.Uvarint(changes)
 			if n <= 0 || length > uint64(len(changes)-n) {
 				return ErrMalformed
@@ -50,6 +65,13 @@ func Apply(changes []byte, to Writer) error {
 		switch {
 		case op == opDrop:
 			to.Drop(space)
+		case op == opSize && len(fields[0]) != sizeBytes:
+			return ErrMalformed
+		case op == opSize:
+			if to, ok := to.(interface{ resized(string, Size) }); ok {
+				b, le := fields[0], binary.LittleEndian
+				to.resized(space, Size{int64(le.Uint64(b)), int64(le.Uint64(b[8:])), le.Uint64(b[16:])})
+			}
 		case op != opSpace:
 			to.Set(space, fields[0], fields[1])
 		case space != string(fields[0]):
@@ -62,8 +84,9 @@ func Apply(changes []byte, to Writer) error {
 // A Journal is a store whose changes are recorded, so that they can be undone and replicated.
 type Journal struct {
 	Store
-	changes []byte
-	undo    []undoing
+	changes  []byte
+	undo     []undoing
+	replaced int
 }
 
 // undoing takes back the change that begins at an offset of the journal.
@@ -92,12 +115,26 @@ func (j *Journal) Drop(space string) (undo func()) {
 
 // begin names the space with each change, so that any part of the journal can be applied by itself.
 func (j *Journal) begin(u undoing) {
-	u.offset = j.Len()
+	u.offset, j.replaced = j.Len(), j.replaced+len(u.value)
 	j.undo, j.changes = append(j.undo, u), appendString(append(j.changes, opSpace), u.space)
 }
 
 // Len returns the size of the encoded changes.
 func (j *Journal) Len() int { return len(j.changes) }
+
+// Replaced returns the bytes of all values that were overwritten or deleted. Those from disk stay in memory, also after RollBack.
+func (j *Journal) Replaced() int { return j.replaced }
+
+// Sizes returns what must follow all changes for Memory.Replay.
+func (j *Journal) Sizes() (b []byte) {
+	seen := make([]string, 0, 8)
+	for i := range j.undo {
+		if space := j.undo[i].space; !slices.Contains(seen, space) {
+			seen, b = append(seen, space), appendSize(b, space, j.Size(space))
+		}
+	}
+	return b
+}
 
 // Since returns the changes since the journal had a length. They are valid until the next change.
 func (j *Journal) Since(length int) []byte { return j.changes[length:] }

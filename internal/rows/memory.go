@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/google/btree"
 )
@@ -13,40 +14,107 @@ import (
 // Overhead is about how many bytes of memory a row needs beside its key and value.
 const Overhead = 72
 
-// Memory is a Store of copy-on-write B-trees. The zero value is empty.
+// Memory is a Store of copy-on-write B-trees, which may lie on top of a Disk. The zero value is empty.
 type Memory struct {
-	spaces map[string]*keySpace
+	spaces map[string]*keySpace // all that have rows, in whichever layer
 	total  Size
+	below  *Frozen // nil without a disk
 }
 
 // None has no rows.
 var None Reader = new(Memory)
 
 type keySpace struct {
-	tree *btree.BTreeG[row]
-	size Size
+	tree     *btree.BTreeG[row]
+	size     Size  // of all layers
+	buffered int64 // memory of the tree
+	inherits bool  // the rows of the layers below count, so the tree also has tombstones
+	gaps     atomic.Pointer[[]Range]
 }
 
 // A row is one allocation without pointers, so the garbage collector does not look inside.
 type row struct {
-	head uint64 // the first bytes of the key. To follow the pointer of each key would miss the cache
+	head uint64 // the first 63 bits of the key, and tombstone. To follow the pointer of each key would miss the cache
 	key  []byte // its spare capacity is the value
 }
+
+const tombstone = 1
 
 func rowAt(key []byte) row {
 	var head [8]byte
 	copy(head[:], key)
-	return row{binary.BigEndian.Uint64(head[:]), key}
+	return row{binary.BigEndian.Uint64(head[:]) &^ tombstone, key}
 }
 
 func (r row) less(o row) bool {
-	return r.head < o.head || r.head == o.head && bytes.Compare(r.key, o.key) < 0
+	return r.head>>1 < o.head>>1 || r.head>>1 == o.head>>1 && bytes.Compare(r.key, o.key) < 0
 }
 
-func (r row) value() []byte { return r.key[len(r.key):cap(r.key)] }
+func (r row) value() []byte {
+	if r.head&tombstone != 0 {
+		return nil
+	}
+	return r.key[len(r.key):cap(r.key)]
+}
 
 // noFreeList saves each tree its own.
 var noFreeList = btree.NewFreeListG[row](0)
+
+func newSpace(size Size, inherits bool) *keySpace {
+	return &keySpace{tree: btree.NewWithFreeListG(32, row.less, noFreeList), size: size, inherits: inherits}
+}
+
+func (s *keySpace) clone() *keySpace {
+	c := &keySpace{tree: s.tree.Clone(), size: s.size, buffered: s.buffered, inherits: s.inherits}
+	c.gaps.Store(s.gaps.Load())
+	return c
+}
+
+func (s *keySpace) each(r Range, yield func(row) bool) {
+	low, high := rowAt(r.Low), rowAt(r.High)
+	visit := func(at row) bool {
+		if r.High != nil && !at.less(high) {
+			return r.Reverse
+		}
+		return !at.less(low) && yield(at)
+	}
+	switch {
+	case !r.Reverse:
+		s.tree.AscendGreaterOrEqual(low, visit)
+	case r.High == nil:
+		s.tree.Descend(visit)
+	default:
+		s.tree.DescendLessOrEqual(high, visit)
+	}
+}
+
+// scan yields what the tree has.
+func (s *keySpace) scan(r Range) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		s.each(r, func(at row) bool { return yield(slices.Clip(at.key), at.value()) })
+	}
+}
+
+// set changes the tree, and not the size.
+func (s *keySpace) set(key, value []byte) (old row, had bool) {
+	if value == nil && !s.inherits {
+		old, had = s.tree.Delete(rowAt(key))
+	} else {
+		both := append(append(make([]byte, 0, len(key)+len(value)), key...), value...)
+		at := rowAt(both[:len(key)])
+		if value == nil {
+			at.head |= tombstone
+		} else {
+			s.endGapsAt(at.key)
+		}
+		old, had = s.tree.ReplaceOrInsert(at)
+		s.buffered += int64(len(both)) + Overhead
+	}
+	if had {
+		s.buffered -= int64(cap(old.key)) + Overhead
+	}
+	return old, had
+}
 
 // Get implements Reader.
 func (m *Memory) Get(space string, key []byte) []byte {
@@ -54,28 +122,22 @@ func (m *Memory) Get(space string, key []byte) []byte {
 	if s == nil {
 		return nil
 	}
-	found, _ := s.tree.Get(rowAt(key))
+	found, has := s.tree.Get(rowAt(key))
+	if !has && s.inherits {
+		return m.below.source().Get(space, key)
+	}
 	return found.value()
 }
 
 // Scan implements Reader.
 func (m *Memory) Scan(space string, r Range) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		low, high := rowAt(r.Low), rowAt(r.High)
-		visit := func(at row) bool {
-			if r.High != nil && !at.less(high) {
-				return r.Reverse
-			}
-			return !at.less(low) && yield(slices.Clip(at.key), at.value())
-		}
 		switch s := m.spaces[space]; {
 		case s == nil:
-		case !r.Reverse:
-			s.tree.AscendGreaterOrEqual(low, visit)
-		case r.High == nil:
-			s.tree.Descend(visit)
+		case s.inherits:
+			s.merge(m.below.source(), space, r, yield)
 		default:
-			s.tree.DescendLessOrEqual(high, visit)
+			s.scan(r)(yield)
 		}
 	}
 }
@@ -98,23 +160,29 @@ func (m *Memory) Total() Size { return m.total }
 func (m *Memory) Set(space string, key, value []byte) []byte {
 	s := m.spaces[space]
 	if s == nil {
-		if s = (&keySpace{tree: btree.NewWithFreeListG(32, row.less, noFreeList)}); m.spaces == nil {
-			m.spaces = make(map[string]*keySpace)
-		}
-		m.spaces[space] = s
+		s = m.add(space, false)
 	}
-	var old row
-	if value == nil {
-		old, _ = s.tree.Delete(rowAt(key))
-	} else {
-		both := append(append(make([]byte, 0, len(key)+len(value)), key...), value...)
-		old, _ = s.tree.ReplaceOrInsert(rowAt(both[:len(key)]))
+	replaced, had := s.set(key, value)
+	old := replaced.value()
+	if !had && s.inherits {
+		old = m.below.source().Get(space, key)
 	}
-	change := sizeOf(space, key, value).minus(sizeOf(space, key, old.value()))
+	m.grow(space, s, sizeOf(space, key, value).minus(sizeOf(space, key, old)))
+	return old
+}
+
+func (m *Memory) add(space string, inherits bool) *keySpace {
+	if m.spaces == nil {
+		m.spaces = make(map[string]*keySpace)
+	}
+	m.spaces[space] = newSpace(Size{}, inherits)
+	return m.spaces[space]
+}
+
+func (m *Memory) grow(space string, s *keySpace, change Size) {
 	if s.size, m.total = s.size.plus(change), m.total.plus(change); s.size.Rows == 0 {
 		delete(m.spaces, space)
 	}
-	return old.value()
 }
 
 // Drop implements Store.
@@ -128,11 +196,13 @@ func (m *Memory) Drop(space string) (undo func()) {
 	return func() { m.spaces[space], m.total = s, m.total.plus(s.size) }
 }
 
-// Version implements Store.
-func (m *Memory) Version() Reader {
-	v := &Memory{spaces: make(map[string]*keySpace, len(m.spaces)), total: m.total}
+// Version implements Store. It is valid until the next Freeze.
+func (m *Memory) Version() Reader { return m.clone() }
+
+func (m *Memory) clone() *Memory {
+	v := &Memory{spaces: make(map[string]*keySpace, len(m.spaces)), total: m.total, below: m.below}
 	for name, s := range m.spaces {
-		v.spaces[name] = &keySpace{s.tree.Clone(), s.size}
+		v.spaces[name] = s.clone()
 	}
 	return v
 }

@@ -5,8 +5,10 @@
 //
 //	rows.go      the interface that a store implements
 //	memory.go    the store in memory
+//	layer.go     the same store on top of a disk; merge.go scans both
 //	change.go    changes, as the log has them
 //	snapshot.go  one or two versions, as a snapshot has them
+//	delta.go     the snapshot of a store on top of a disk
 package rows
 
 import (
@@ -22,12 +24,17 @@ import (
 // ErrMalformed is returned for bytes that do not follow their format.
 var ErrMalformed = errors.New("malformed rows")
 
-// A Reader reads a store or a version of it. The bytes that it returns never change, and callers must not change them.
-type Reader interface {
+// A Source has rows. The bytes that it returns never change, and callers must not change them.
+type Source interface {
 	// Get returns the value of a key, nil if there is none.
 	Get(space string, key []byte) []byte
 	// Scan yields keys and values in order. The store must not change meanwhile.
 	Scan(space string, r Range) iter.Seq2[[]byte, []byte]
+}
+
+// A Reader reads a store or a version of it.
+type Reader interface {
+	Source
 	// Spaces returns the names of those that are not empty, in order.
 	Spaces() []string
 	Size(space string) Size
@@ -88,6 +95,27 @@ func (r Range) Rest(key []byte) Range {
 	}
 	return r.From(append(key[:len(key):len(key)], 0))
 }
+
+// until returns what a scan yields before a key.
+func (r Range) until(key []byte) Range {
+	if r.Reverse {
+		return r.From(append(key[:len(key):len(key)], 0))
+	}
+	return r.Before(key)
+}
+
+// precedes reports whether a scan yields one key before another.
+func (r Range) precedes(a, b []byte) bool {
+	order := bytes.Compare(a, b)
+	return order != 0 && order > 0 == r.Reverse
+}
+
+func (r Range) contains(key []byte) bool {
+	return bytes.Compare(r.Low, key) <= 0 && (r.High == nil || bytes.Compare(key, r.High) < 0)
+}
+
+// Empty reports whether no key is in the range.
+func (r Range) Empty() bool { return !r.contains(r.Low) }
 
 // endOf returns the lowest key above all that begin with a prefix, nil if there is none.
 func endOf(prefix []byte) []byte {

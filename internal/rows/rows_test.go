@@ -121,9 +121,9 @@ func TestASnapshotKeepsTwoVersions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, model := new(Memory), contents{}
 		change(t, s, model)
-		first, firstModel := s.Version(), maps.Clone(model)
+		first, firstModel := s.Pinned(), maps.Clone(model)
 		change(t, s, model)
-		second, secondModel := s.Version(), maps.Clone(model)
+		second, secondModel := s.Pinned(), maps.Clone(model)
 		change(t, s, model)
 		var prefix, snapshot bytes.Buffer
 		if err := errors.Join(WritePrefix(&prefix, first), Write(&snapshot, second, s)); err != nil {
@@ -131,15 +131,15 @@ func TestASnapshotKeepsTwoVersions(t *testing.T) {
 		}
 		check := func(b []byte, earlierModel contents) {
 			present, only := new(Memory), new(Memory)
-			earlier, err := Read(bytes.NewReader(b), present)
-			none, failed := Read(Earlier(bytes.NewReader(b)), only)
+			earlier, err := present.Read(bytes.NewReader(b), nil, nil)
+			none, failed := only.Read(Earlier(bytes.NewReader(b)), nil, nil)
 			if err != nil || failed != nil || none != nil {
 				t.Fatal(err, failed, none)
 			}
 			expect(t, "present", present, model)
 			expect(t, "earlier", earlier, earlierModel)
 			expect(t, "only the earlier", only, earlierModel)
-			if _, err := Read(bytes.NewReader(b[:rapid.IntRange(0, len(b)-1).Draw(t, "length")]), nil); err != io.ErrUnexpectedEOF {
+			if err := Skip(bytes.NewReader(b[:rapid.IntRange(0, len(b)-1).Draw(t, "length")])); err != io.ErrUnexpectedEOF {
 				t.Fatalf("a part of the snapshot: %v", err)
 			}
 		}
@@ -153,7 +153,7 @@ func TestAnEarlierVersionCostsOnlyItsDifference(t *testing.T) {
 	for i := range 10_000 {
 		s.Set("a", fmt.Append(nil, i), []byte("value"))
 	}
-	earlier := s.Version()
+	earlier := s.Pinned()
 	s.Set("a", []byte("7"), []byte("other"))
 	var one, two bytes.Buffer
 	if err := errors.Join(Write(&one, nil, s), Write(&two, earlier, s)); err != nil || two.Len() > one.Len()+32 {
@@ -165,17 +165,17 @@ func FuzzRead(f *testing.F) {
 	s := new(Memory)
 	s.Set("a", []byte("key"), []byte("value"))
 	var b bytes.Buffer
-	_ = Write(&b, s, None)
+	_ = Write(&b, s, new(Memory))
 	f.Add(b.Bytes())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, again := new(Memory), new(Memory)
-		earlier, err := Read(bytes.NewReader(b), s)
+		earlier, err := s.Read(bytes.NewReader(b), nil, nil)
 		if err != nil {
 			return
 		}
 		var written bytes.Buffer
 		_ = Write(&written, earlier, s)
-		if _, err := Read(&written, again); err != nil || again.Total() != s.Total() {
+		if _, err := again.Read(&written, nil, nil); err != nil || again.Total() != s.Total() {
 			t.Fatalf("%+v became %+v: %v", s.Total(), again.Total(), err)
 		}
 	})

@@ -2,7 +2,10 @@ package rows
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"io"
 	"slices"
 
@@ -15,17 +18,20 @@ import (
 //	snapshot = (frame | frameMark(4))* frameEnd(4)
 //	frame    = length(4) change*
 //
-// Only the first mark counts. Numbers are little-endian.
+// Only the first mark counts. frameCheckedMark stands for it in a stream that comes straight from a Disk, and has no checksum at its end.
+// Numbers are little-endian.
 const (
-	frameEnd  = 0
-	frameMark = 1<<32 - 1
+	frameEnd         = 0
+	frameMark        = 1<<32 - 1
+	frameCheckedMark = frameMark - 1
+	frameDelta       = frameMark - 2 // see delta.go
 
 	frameBytes    = 64 << 10 // on average. The keys say where frames end, so a change leaves the other frames as they were
 	maxFrameBytes = 8 << 20
 )
 
 // Write writes a snapshot of the present rows, and of an earlier version unless that is nil.
-func Write(w io.Writer, earlier, present Reader) error {
+func Write(w io.Writer, earlier, present *Memory) error {
 	f := framer{w: w}
 	f.difference(f.marked(earlier), present)
 	f.word(frameEnd)
@@ -33,9 +39,9 @@ func Write(w io.Writer, earlier, present Reader) error {
 }
 
 // WritePrefix writes what gives any snapshot that follows it an earlier version.
-func WritePrefix(w io.Writer, earlier Reader) error {
+func WritePrefix(w io.Writer, earlier *Memory) error {
 	f := framer{w: w}
-	f.difference(f.marked(earlier), None)
+	f.difference(f.marked(earlier), new(Memory))
 	return f.err
 }
 
@@ -47,23 +53,49 @@ type framer struct {
 }
 
 // marked writes an earlier version, if there is one, and returns the rows that a reader has then.
-func (f *framer) marked(earlier Reader) Reader {
+func (f *framer) marked(earlier *Memory) *Memory {
 	if earlier == nil {
-		return None
+		return new(Memory)
 	}
-	f.difference(None, earlier)
-	f.word(frameMark)
+	if f.difference(new(Memory), earlier); earlier.Disk() != nil {
+		f.word(frameCheckedMark)
+	} else {
+		f.word(frameMark)
+	}
 	return earlier
 }
 
-func (f *framer) difference(from, to Reader) {
+// whole writes a space, and checks what it has read.
+func (f *framer) whole(space string, of *Memory) {
+	var read Size
+	for key, value := range of.Scan(space, Range{}) {
+		if read = read.plus(sizeOf(space, key, value)); !f.set(space, key, value) {
+			return
+		}
+	}
+	if read != of.Size(space) && of.Disk() != nil && of.Err() == nil {
+		of.Disk().Damaged(fmt.Errorf("those of %q do not match their checksum", space))
+	}
+	f.err = cmp.Or(f.err, of.Err())
+	f.flush()
+}
+
+func (f *framer) difference(from, to *Memory) {
+	onDisk := from.Disk() != nil || to.Disk() != nil // to look up each key there would take longer than to write all
 	for _, space := range from.Spaces() {
-		if to.Size(space).Rows == 0 {
+		if to.Size(space).Rows == 0 || onDisk && to.Size(space) != from.Size(space) {
 			f.frame = append(appendString(append(f.frame, opSpace), space), opDrop)
 			f.flush()
 		}
 	}
 	for _, space := range to.Spaces() {
+		if to.Size(space) == from.Size(space) {
+			continue
+		}
+		if onDisk {
+			f.whole(space, to)
+			continue
+		}
 		for key := range from.Scan(space, Range{}) {
 			if to.Get(space, key) == nil && !f.set(space, key, nil) {
 				return
@@ -112,7 +144,7 @@ func readFrame(r io.Reader, b []byte) (word uint32, read []byte, err error) {
 		if word = binary.LittleEndian.Uint32(b); word <= maxFrameBytes {
 			b = slices.Grow(b, int(word))[:4+word]
 			_, err = io.ReadFull(r, b[4:])
-		} else if word != frameMark {
+		} else if word < frameDelta {
 			err = ErrMalformed
 		}
 	}
@@ -122,23 +154,43 @@ func readFrame(r io.Reader, b []byte) (word uint32, read []byte, err error) {
 	return word, b, err
 }
 
-// Read reads a snapshot into an empty store, and returns its earlier version, or nil. With a nil store it only skips the snapshot.
-func Read(r io.Reader, into Store) (earlier Reader, err error) {
+// Read reads a snapshot into an empty store, and returns its earlier version, or nil. Without open, a delta is malformed. If afterFrame is not nil,
+// it gets the size of each frame, and may call Freeze.
+func (m *Memory) Read(r io.Reader, open Opener, afterFrame func(bytes int) error) (earlier *Memory, err error) {
 	var word uint32
-	for b := []byte(nil); err == nil; {
+	for b := []byte(nil); err == nil; open = nil {
 		switch word, b, err = readFrame(r, b); {
 		case err != nil:
 		case word == frameEnd:
 			return earlier, nil
-		case into == nil:
-		case word != frameMark:
-			err = Apply(b[4:], into)
+		case word == frameDelta && open != nil:
+			return nil, m.readDelta(r, open)
+		case word == frameDelta:
+			err = ErrMalformed
+		case word <= maxFrameBytes:
+			if err = Apply(b[4:], m); err == nil && afterFrame != nil {
+				err = afterFrame(len(b))
+			}
 		case earlier == nil:
-			earlier = into.Version()
+			earlier = m.clone()
 		}
 	}
 	return nil, err
 }
+
+// Skip reads past a snapshot.
+func Skip(r io.Reader) (err error) {
+	var b []byte
+	for word := uint32(frameMark); err == nil && word != frameEnd; {
+		if word, b, err = readFrame(r, b); word == frameDelta {
+			return ErrMalformed
+		}
+	}
+	return err
+}
+
+// ErrNoEarlier is the error of Earlier for a snapshot with only one version.
+var ErrNoEarlier = errors.New("the member was restarted or moved during the backup, and has not kept its earlier rows: try again")
 
 // Earlier returns a snapshot of only the earlier version in another one. Before it ends, it reads r to its end, where checksums are verified.
 func Earlier(r io.Reader) io.Reader { return &earlierReader{r: r} }
@@ -167,12 +219,15 @@ func (e *earlierReader) next() (_ []byte, err error) {
 	case err != nil:
 		return nil, err
 	case word == frameEnd:
+		return nil, ErrNoEarlier
+	case word == frameDelta:
 		return nil, ErrMalformed
-	case word != frameMark:
+	case word <= maxFrameBytes:
 		return e.frame, nil
-	}
-	if _, err := io.Copy(io.Discard, e.r); err != nil {
-		return nil, err
+	case word == frameMark:
+		if _, err := io.Copy(io.Discard, e.r); err != nil {
+			return nil, err
+		}
 	}
 	return binary.LittleEndian.AppendUint32(nil, frameEnd), io.EOF
 }

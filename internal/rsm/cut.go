@@ -29,8 +29,8 @@ type cut struct {
 	number uint64
 	since  uint64 // the number before. The saved state belongs to all backups in between
 	until  int64
-	saved  []byte      // a snapshot, nil if there is none. Those of state machines may differ between members
-	rows   rows.Reader // of that snapshot, which leaves them out. nil if it has none
+	saved  []byte       // a snapshot, nil if there is none. Those of state machines may differ between members
+	rows   *rows.Memory // of that snapshot, which leaves them out. nil if it has none
 }
 
 // Cut returns the newest number that the group has seen.
@@ -71,6 +71,13 @@ func (s *State) save() (saved []byte) {
 	return b.Bytes()
 }
 
+// giveUp drops the saved state, so that AtCut fails.
+func (c *cut) giveUp() {
+	if c != nil {
+		c.since, c.saved, c.rows = c.number, nil, nil
+	}
+}
+
 func (c *cut) appendTo(dst []byte) []byte {
 	return append(appendNumbers(dst, c.number, c.since, uint64(c.until)), c.saved...)
 }
@@ -92,7 +99,7 @@ func readCut(b []byte) (*cut, error) {
 }
 
 // ErrCutOvertaken is returned by AtCut if the group has seen a later backup.
-var ErrCutOvertaken = errors.New("another backup began meanwhile, or the node of this one was out of reach, so the group has not kept its state for it: try again")
+var ErrCutOvertaken = errors.New("another backup began meanwhile, the node of this one was out of reach, or a member with rows on disk was restarted or moved, so the group has not kept its state for it: try again")
 
 // AtCut returns what belongs into the backup with a number: the given snapshot, or the one that is saved in it. newest is the group's number.
 func AtCut(snapshot io.Reader, number uint64) (state io.Reader, saved bool, newest uint64, err error) {

@@ -95,6 +95,9 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 	for ; e.Items < len(items) && (e.Items == 0 || !e.full()) && e.admits(&items[e.Items]); e.Items++ {
 		e.evaluate(&items[e.Items])
 	}
+	if err := s.RowsErr(); err != nil {
+		return nil, err
+	}
 	if e.broken != nil {
 		return nil, e.broken
 	}
@@ -106,12 +109,14 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 	if len(items) > 0 && len(e.items) == 0 {
 		return &done, nil
 	}
-	entry := appendEvaluatedHeader(make([]byte, 0, 56+len(change)+e.mark().rows+len(e.items)), e.now, s.Index, change)
+	entry := appendEvaluatedHeader(make([]byte, 0, 56+len(change)+e.mark().rows+min(e.mark().rows, 256)+len(e.items)), e.now, s.Index, change)
 	done.Entry = append(append(e.appendRows(entry), head...), e.items...)
 	return &done, nil
 }
 
-func (e *evaluator) full() bool { return len(e.items)+e.mark().rows >= BatchBytes }
+func (e *evaluator) full() bool {
+	return len(e.items)+e.mark().rows >= BatchBytes || e.rows != nil && e.rows.Replaced() >= 8*BatchBytes
+}
 
 // evaluator builds one Evaluation.
 type evaluator struct {

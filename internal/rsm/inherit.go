@@ -16,6 +16,9 @@ var ErrAwake = errors.New("the group has not ended")
 // ErrCannotInherit is returned by Inherit for a snapshot that has ended too, or that has open work of its own while the remains do.
 var ErrCannotInherit = errors.New("a group of this name has ended and lingers, and the state has ended too, or both have open messages or transactions: remove that group first")
 
+// maxInheritedBytes limits the rows that a dormant group passes on for a backup, since they go through memory.
+const maxInheritedBytes = 32 << 20
+
 // Remains are what a dormant group owes. The group that replaces it inherits them.
 type Remains struct{ state State }
 
@@ -29,7 +32,10 @@ func ReadRemains(snapshot io.Reader, name string) (*Remains, error) {
 	if !r.state.Dormant() {
 		return nil, ErrAwake
 	}
-	if err := r.state.readRows(snapshot, nil); err != nil {
+	some := &io.LimitedReader{R: snapshot, N: maxInheritedBytes}
+	if err := r.state.readRows(some, nil, nil); some.N == 0 {
+		r.state.cut.giveUp()
+	} else if err != nil {
 		return nil, err
 	}
 	_, err := io.Copy(io.Discard, snapshot) // at the end, the store checks the CRC
@@ -58,7 +64,7 @@ func (r *Remains) Inherit(snapshot io.Reader, sameType bool) (io.Reader, error) 
 	}
 	s.joinLedger(old)
 	if s.cut = old.cut; s.cut != nil && !sameType { // a backup must not take the saved state for one of this type
-		s.cut.since, s.cut.saved, s.cut.rows = s.cut.number, nil, nil
+		s.cut.giveUp()
 	}
 	if s.Effects, err = joinEffects(&old.Effects, &s.Effects); err != nil {
 		return nil, fmt.Errorf("the group that had the name still has effects: %w", err)

@@ -46,6 +46,10 @@ func (s *State) linger() (last *State) {
 	if !s.Dormant() {
 		last = &State{Identity: s.Identity, Index: s.begun, Time: s.Time, Rules: s.Rules, Behavior: s.Behavior, machine: s.machine, object: s.object, definition: s.definition}
 	}
+	if s.RowsOnDisk() != nil { // the next snapshot deletes them
+		s.object.rows = s.object.rows.Pinned()
+		s.Forget()
+	}
 	s.Sealed = 0
 	s.put(counterDormant, []byte{1})
 	s.forgetLife()

@@ -21,7 +21,7 @@ type object struct {
 	// data is the state as a machine's snapshot has it. It is replaced, never changed. It is empty until a command has succeeded: then the
 	// state is that of a new group.
 	data  []byte
-	rows  rows.Store                  // nil until it has had any
+	rows  *rows.Memory                // nil until it has had any
 	view  atomic.Pointer[decoded]     // of data, for queries
 	drift atomic.Pointer[typed.Drift] // of data, if it was decoded
 

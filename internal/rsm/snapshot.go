@@ -119,7 +119,10 @@ func (s *State) captureMachine(rules int) (write func(io.Writer) error, inPlace 
 
 // Restore replaces the state by the one in the snapshot of an index. It reads r to its end. A machine that is large needs r to have a method
 // Len, which returns how many bytes are left. After an error or a panic, the state must not be used any more.
-func (s *State) Restore(r io.Reader, index uint64) error {
+func (s *State) Restore(r io.Reader, index uint64) error { return s.RestoreStored(r, index, nil) }
+
+// RestoreStored is Restore for a snapshot whose rows may be on disk.
+func (s *State) RestoreStored(r io.Reader, index uint64, open rows.Opener) error {
 	s.Drop() // there may be too little memory for the old and the new state together
 	o, blank, err := s.readHead(r, true)
 	if err != nil {
@@ -135,7 +138,7 @@ func (s *State) Restore(r io.Reader, index uint64) error {
 	if err := s.checkBehavior(); err != nil {
 		return err
 	}
-	if err := s.readRows(r, o); err != nil {
+	if err := s.readRows(r, o, open); err != nil {
 		return err
 	}
 	switch {
@@ -201,7 +204,7 @@ func SkipHead(r io.Reader) error {
 	s := State{sessions: new(Sessions)}
 	_, _, err := s.readHead(r, false)
 	if err == nil && s.rowsFollow {
-		_, err = rows.Read(r, nil)
+		err = rows.Skip(r)
 	}
 	return err
 }

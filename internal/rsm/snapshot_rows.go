@@ -17,22 +17,22 @@ func (s *State) hasRows() bool {
 func (s *State) KeepsRowsForBackup() bool { return s.cut != nil && s.cut.rows != nil }
 
 // frozenRows returns the rows as they are now, nil if there are none.
-func (s *State) frozenRows() rows.Reader {
+func (s *State) frozenRows() *rows.Memory {
 	if s.Rows().Total().Rows == 0 {
 		return nil
 	}
-	return s.object.rows.Version()
+	return s.object.rows.Pinned()
 }
 
 // afterRows returns a function that writes the rows as they are now, and then calls write.
 func (s *State) afterRows(write func(io.Writer) error) func(io.Writer) error {
-	var earlier rows.Reader
+	var earlier *rows.Memory
 	if s.cut != nil {
 		earlier = s.cut.rows
 	}
 	present := s.frozenRows()
 	if present == nil {
-		present = rows.None
+		present = new(rows.Memory)
 	}
 	return func(w io.Writer) error {
 		if err := rows.Write(w, earlier, present); err != nil {
@@ -43,12 +43,12 @@ func (s *State) afterRows(write func(io.Writer) error) func(io.Writer) error {
 }
 
 // readRows reads what follows the head, if that announces rows. o is nil for a state machine, which can only have those of an earlier life.
-func (s *State) readRows(r io.Reader, o *object) error {
+func (s *State) readRows(r io.Reader, o *object, open rows.Opener) error {
 	if !s.rowsFollow {
 		return nil
 	}
 	store := new(rows.Memory)
-	earlier, err := rows.Read(r, store)
+	earlier, err := store.Read(r, open, nil)
 	if s.rowsFollow = false; err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
@@ -56,7 +56,9 @@ func (s *State) readRows(r io.Reader, o *object) error {
 		o.rows = store
 	}
 	if s.cut.savesRows() { // else a copy of the group has dropped the cut, and left the rows as they were
-		s.cut.rows = earlier
+		if s.cut.rows = earlier; earlier == nil {
+			s.cut.giveUp()
+		}
 	}
 	return nil
 }
@@ -80,7 +82,7 @@ func (s *State) inheritedRows() io.Reader {
 	case s.rowsFollow:
 		_ = rows.WritePrefix(b, s.cut.rows)
 	default:
-		_ = rows.Write(b, s.cut.rows, rows.None)
+		_ = rows.Write(b, s.cut.rows, new(rows.Memory))
 	}
 	return b
 }

@@ -112,7 +112,7 @@ func (s *State) changeRows(b []byte) error {
 	if o.rows == nil {
 		o.rows = new(rows.Memory)
 	}
-	if len(b) < 8 || rows.Apply(b[8:], o.rows) != nil {
+	if len(b) < 8 || o.rows.Replay(b[8:]) != nil {
 		return errBadBatch
 	}
 	if o.rows.Total().Sum != binary.LittleEndian.Uint64(b) {
@@ -148,7 +148,9 @@ func (t *trial) appendRows(header []byte) []byte {
 		return header
 	}
 	header[0] = rowsVersion
-	return append(binary.LittleEndian.AppendUint64(appendNumbers(header, uint64(8+len(changes))), t.rows.Total().Sum), changes...)
+	sizes := t.rows.Sizes()
+	header = binary.LittleEndian.AppendUint64(appendNumbers(header, uint64(8+len(changes)+len(sizes))), t.rows.Total().Sum)
+	return append(append(header, changes...), sizes...)
 }
 
 // commitRows carries out the changes that a lock has held back.

@@ -167,6 +167,7 @@ type others struct {
 }
 
 func (o others) AllHave(string, string) bool { return !o.older }
+func (others) ShortOfSpace() bool            { return false }
 func (o others) ShortOfMemory() bool         { return o.short }
 
 func TestALargeIndexIsBuiltInSteps(t *testing.T) {

@@ -90,7 +90,8 @@ func (tx *Tx) reindexOne(t *Table, s *storedIndex, key []byte, was, is *Keys) er
 			tx.reset(t, s)
 		case found && !bytes.Equal(old, now):
 			if tx.set(space, entry, nil); s.Duplicates > 0 && tx.has(space, old) {
-				if s.Duplicates--; len(fetch(nil, tx.rows, space, everything.Prefix(old), 2)) == 1 {
+				s.Duplicates--
+				if left, _ := fetch(nil, tx.rows, space, everything.Prefix(old), 2); len(left) == 1 {
 					tx.set(duplicateSpace(space), old, nil)
 				}
 				s.noteReady()
@@ -143,7 +144,8 @@ func (t *Table) buildStep(s *storedIndex, from rows.Reader, into rows.Store) err
 		rest = rest.Rest(s.Cursor)
 	}
 	read := 0
-	for n, row := range fetch(nil, from, t.Name, rest, stepRows+1) {
+	next, more := fetch(nil, from, t.Name, rest, stepRows+1)
+	for n, row := range next {
 		if n == stepRows || read > stepBytes {
 			return nil
 		}
@@ -163,6 +165,9 @@ func (t *Table) buildStep(s *storedIndex, from rows.Reader, into rows.Store) err
 			into.Set(space, entry, entryValue(indexed))
 		}
 		s.Cursor, read = row.key, read+len(row.key)+len(row.value)
+	}
+	if more {
+		return nil
 	}
 	s.Built, s.Cursor = true, nil
 	s.noteReady()

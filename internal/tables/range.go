@@ -32,14 +32,15 @@ type Row struct {
 
 type pair struct{ key, value []byte }
 
-// fetch appends at most n pairs. The store may change while the caller uses them.
-func fetch(dst []pair, from rows.Reader, space string, r rows.Range, n int) []pair {
+// fetch appends at most n pairs, and fewer if they are large. It returns false if no more follow. The store may change while the caller uses them.
+func fetch(dst []pair, from rows.Reader, space string, r rows.Range, n int) (_ []pair, more bool) {
+	size := 0
 	for key, value := range from.Scan(space, r) {
-		if dst = append(dst, pair{key, value}); len(dst) >= n {
-			break
+		if dst, size = append(dst, pair{key, value}), size+len(value); len(dst) >= n || size > stepBytes+MaxRowBytes {
+			return dst, true
 		}
 	}
-	return dst
+	return dst, false
 }
 
 func (s *Selection) space() string {
@@ -91,7 +92,8 @@ func (tx *Tx) scan(s Selection, yield func(Row) bool) error {
 	defer func() { tx.scans = slices.DeleteFunc(tx.scans, func(r *rows.Reader) bool { return r == &from }) }()
 	var batch []pair
 	for n, space := 2, s.space(); ; n = min(4*n, 128) {
-		batch = fetch(batch[:0], *order, space, s.Range, n)
+		var more bool
+		batch, more = fetch(batch[:0], *order, space, s.Range, n)
 		for _, p := range batch {
 			row := Row{Key: p.key, Value: p.value, place: p.key}
 			if s.Index != nil {
@@ -104,10 +106,10 @@ func (tx *Tx) scan(s Selection, yield func(Row) bool) error {
 				return tx.closed
 			}
 		}
-		if len(batch) < n {
+		if !more {
 			return nil
 		}
-		s.Range = s.Range.Rest(batch[n-1].key)
+		s.Range = s.Range.Rest(batch[len(batch)-1].key)
 	}
 }
 
@@ -144,7 +146,7 @@ func (tx *Tx) DeleteRange(s Selection, limit int) (n int, more bool, err error) 
 		if err != nil {
 			return n, true, err
 		}
-		if n >= limit || tx.changed() > MaxChangedBytes/6*5 || tx.read.Rows > MaxReadRows/6*5 || tx.read.Bytes > MaxReadBytes/6*5 {
+		if n >= limit || tx.changed() > MaxChangedBytes/6*5 || tx.read.Rows > MaxReadRows/6*5 || max(tx.read.Bytes, int64(tx.replaced())) > MaxReadBytes/6*5 {
 			return n, true, nil
 		}
 		if _, err := tx.Delete(s.Table, row.Key); errors.Is(err, errChangesTooMuch) && n > 0 {

@@ -97,6 +97,7 @@ type Members interface {
 	// MostHave is AllHave for a majority of the voters.
 	MostHave(table, mark string) bool
 	ShortOfMemory() bool
+	ShortOfSpace() bool
 }
 
 // Alone is the Members of a group without others.
@@ -105,6 +106,7 @@ type Alone struct{}
 func (Alone) AllHave(string, string) bool    { return true }
 func (Alone) AllConfirm(string, string) bool { return true }
 func (Alone) MostHave(string, string) bool   { return true }
+func (Alone) ShortOfSpace() bool             { return false }
 func (Alone) ShortOfMemory() bool            { return false }
 
 // Marks returns what a build publishes of its tables.

@@ -119,7 +119,7 @@ func (t *Table) trimAt(from rows.Reader, r *record) int64 {
 // trim removes at most n items.
 func (tx *Tx) trim(t *Table, r *record, n int) {
 	next := *r
-	for ; n > 0; n-- {
+	for before := tx.replaced(); n > 0 && tx.replaced()-before < MaxChangedBytes; n-- {
 		if at := t.trimAt(tx.rows, &next); at == 0 || at > tx.leader.Now {
 			break
 		}

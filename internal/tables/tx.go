@@ -15,7 +15,7 @@ const (
 	MaxChangedBytes = 6 << 20  // by one command
 	MaxReadRows     = 100_000  // by one command or query
 	MaxReadBytes    = 64 << 20 // likewise
-	DefaultMaxBytes = 1 << 30
+	DefaultMaxBytes = 10 << 30
 	MaxTables       = 100 // and streams, of a type
 	MaxIndexes      = 16  // of a table, or consumers of a stream
 	MaxFeeds        = 4   // of a table. With more, no command could delete its largest row
@@ -50,6 +50,7 @@ type Tx struct {
 	closed error
 
 	began   int // the length of the journal
+	others  int // its replaced bytes
 	read    rows.Size
 	scans   []*rows.Reader         // of the loops that read the store itself
 	scratch map[*Index]rows.Reader // see entriesOf
@@ -68,7 +69,7 @@ func Refusing(why error) *Tx { return &Tx{closed: why} }
 func (tx *Tx) Begin(s *Schema) *Tx {
 	own := &Tx{schema: s, rows: tx.rows, leader: tx.leader, closed: tx.closed}
 	if tx.leader != nil {
-		own.began = tx.leader.Journal.Len()
+		own.began, own.others = tx.leader.Journal.Len(), tx.leader.Journal.Replaced()
 	}
 	return own
 }
@@ -84,7 +85,7 @@ func (tx *Tx) Note(err error) error {
 	if err == nil || tx.leader == nil || tx.closed != nil {
 		return err
 	}
-	for _, refusal := range [...]error{ErrLimit, ErrNoMemory, ErrIndexNotReady, ErrMismatch} {
+	for _, refusal := range [...]error{ErrLimit, ErrNoMemory, ErrNoSpace, ErrIndexNotReady, ErrMismatch} {
 		if errors.Is(err, refusal) {
 			tx.leader.Refused = err
 		}
@@ -123,6 +124,8 @@ func (tx *Tx) count(row []byte) error {
 
 func (tx *Tx) changed() int { return tx.leader.Journal.Len() - tx.began }
 
+func (tx *Tx) replaced() int { return tx.leader.Journal.Replaced() - tx.others }
+
 // change calls f with the record of a table, once that follows this build. If f fails, panics or passes a limit, nothing is left of it.
 func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) {
 	r, err := tx.openToWrite(t)
@@ -134,7 +137,7 @@ func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) 
 	if err = f(tx.adopt(t, r)); err == nil && !deletes {
 		err = tx.mayHaveGrown(size)
 	}
-	if err == nil && tx.changed() > MaxChangedBytes {
+	if err == nil && (tx.changed() > MaxChangedBytes || tx.replaced() > MaxReadBytes) {
 		err = errChangesTooMuch
 	}
 	if err == nil {
@@ -143,7 +146,7 @@ func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) 
 	return tx.Note(err)
 }
 
-var errChangesTooMuch = fmt.Errorf("a command changes at most %d MiB of rows and index entries: split it: %w", MaxChangedBytes>>20, ErrLimit)
+var errChangesTooMuch = fmt.Errorf("a command changes at most %d MiB of rows and index entries, in place of at most %d MiB: split it: %w", MaxChangedBytes>>20, MaxReadBytes>>20, ErrLimit)
 
 // mayHaveGrown returns an error if the tables have more than so many bytes now, and should not.
 func (tx *Tx) mayHaveGrown(from int64) error {
@@ -153,6 +156,8 @@ func (tx *Tx) mayHaveGrown(from int64) error {
 		return fmt.Errorf("the tables would have %d bytes, and the limit is %d: delete rows, or raise MaxTableBytes: %w", size, limit, ErrLimit)
 	case tx.leader.Members.ShortOfMemory():
 		return ErrNoMemory
+	case tx.leader.Members.ShortOfSpace():
+		return ErrNoSpace
 	}
 	return nil
 }

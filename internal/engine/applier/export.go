@@ -46,14 +46,17 @@ func (a *Applier) exportable() error {
 	return nil
 }
 
-// Save makes sure that the newest snapshot has all that was committed before. It returns false without an error if the snapshot has failed.
+// Save makes sure that the newest snapshot has all that was committed before. It returns false without an error if the snapshot has failed,
+// or would not have all of the state.
 func (a *Applier) Save(ctx context.Context) (bool, error) {
 	saved := make(chan error, 1)
 	_, err := Between(ctx, a, func(*Worker) (none struct{}, err error) {
 		if err := a.exportable(); err != nil {
 			return none, err
 		}
-		if have, ok, err := a.node.Disk.Store.SnapshotInfo(a.spec.Key()); err != nil || ok && have.Index == a.state.Index {
+		if a.state.RowsOnDisk() != nil || a.state.KeepsRowsForBackup() && a.node.Disk.Rows != nil { // the next snapshot may lack its cut
+			saved <- errors.ErrUnsupported
+		} else if have, ok, err := a.node.Disk.Store.SnapshotInfo(a.spec.Key()); err != nil || ok && have.Index == a.state.Index {
 			saved <- err
 		} else {
 			a.wanted = append(a.wanted, func(err error) { saved <- err })
@@ -108,7 +111,7 @@ func (a *Applier) WriteFirstState(config group.Config, number uint64, state io.R
 	if err != nil {
 		return body, fmt.Errorf("group %q: read its first state: %w", a.spec.Name, err)
 	}
-	body = a.writeSnapshot(false, func(w *snapshotWriter) error { return withHead(w, head, copying(in)) })
+	body = a.node.Disk.Receive(a.node.Ctx, a.spec.Key(), io.MultiReader(bytes.NewReader(head), in))
 	if body.Err != nil {
 		return body, fmt.Errorf("group %q: store its first state: %w", a.spec.Name, body.Err)
 	}

@@ -77,6 +77,9 @@ func (a *Applier) queryLocked(q []byte) (result []byte, answered bool, err error
 			return result, cause
 		}, q)
 	})
+	if err := a.Unread(&a.state); err != nil {
+		return nil, false, err
+	}
 	if a.tellUsed(); err != nil {
 		err = a.events.ExplainQuery(&a.state, q, err, cause)
 	}

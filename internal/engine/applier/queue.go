@@ -116,7 +116,9 @@ func (a *Applier) applySome() {
 		a.drop(tasks)
 	} else {
 		a.node.Calls.Run(a.spec.Group, a.spec.Name, (*applyOwner)(a), func(slot *running.Slot) {
-			a.guard.slot = slot
+			if a.guard.slot = slot; a.state.RowsOnDisk() != nil && !a.node.Manual {
+				defer a.node.Workers.Replace()() // no other group waits for its reads
+			}
 			a.applyChunks(tasks)
 			a.guard.slot = nil
 		})
@@ -189,6 +191,9 @@ func (a *Applier) applyTasks(tasks []task) (err error) {
 			return err
 		}
 	}
+	if err := a.state.RowsErr(); err != nil && !rowsAreGone(err) {
+		return err
+	}
 	complete = true
 	return nil
 }
@@ -244,6 +249,9 @@ func (a *Applier) StopIdle(saving bool) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.scheduled || len(a.queue)+len(a.awaited)+len(a.wanted) > 0 || a.snapshotting.Load() && !saving {
+		return false
+	}
+	if a.state.CutIsVolatile() {
 		return false
 	}
 	a.unloaded.Store(true) // first, so that everybody learns why the machine is gone

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -56,7 +57,7 @@ func (a *Applier) restore() (err error) {
 	if small := a.opened; loading {
 		s, a.opened = small.Snapshot, nil
 		a.guard.slot.Set(running.Restore, nil, 0)
-		if err := a.state.Restore(&small.Body, s.Index); err != nil {
+		if err := a.state.RestoreStored(&small.Body, s.Index, a.node.Disk.Rows.Opener(a.spec.Key(), s, false)); err != nil {
 			return fmt.Errorf("snapshot at %d: %w", s.Index, err)
 		}
 	} else {
@@ -119,7 +120,10 @@ func (a *Applier) readSnapshot(state *rsm.State, slot *running.Slot, pool *worke
 	if s.Size > durable.LongSnapshot && pool != nil {
 		defer pool.StandIn()()
 	}
-	if err := state.Restore(&snapshotReader{Reader: bufio.NewReaderSize(body, int(min(s.Size, 64<<10))), left: s.Size, slot: slot, ours: a.spec.Group.IsCatalog()}, s.Index); err != nil {
+	in := &snapshotReader{Reader: bufio.NewReaderSize(body, int(min(s.Size, 64<<10))), left: s.Size, slot: slot, ours: a.spec.Group.IsCatalog()}
+	if err := state.RestoreStored(in, s.Index, a.node.Disk.Rows.Opener(a.spec.Key(), s, state != &a.state)); errors.Is(err, rowstore.ErrReplaced) {
+		return a.readSnapshot(state, slot, nil)
+	} else if err != nil {
 		return s, false, fmt.Errorf("snapshot at %d: %w", s.Index, err)
 	}
 	return s, true, nil
@@ -155,7 +159,7 @@ type stateMeasure struct {
 // measureState finds out how much memory the state needs: often while the member is new, and then now and then. It runs on the apply worker.
 func (a *Applier) measureState() {
 	log := a.logBytes.Load()
-	if a.measure.calls++; a.measure.calls > 4 && a.state.Schema() == nil && a.measure.calls%64 != 0 && log-a.measure.log <= max(a.measure.bytes.Load()/8, 16<<10) {
+	if a.measure.calls++; a.measure.calls > 4 && a.state.Schema() == nil && a.state.RowsOnDisk() == nil && a.measure.calls%64 != 0 && log-a.measure.log <= max(a.measure.bytes.Load()/8, 16<<10) {
 		return
 	}
 	sample := 8

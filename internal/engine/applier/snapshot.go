@@ -26,6 +26,7 @@ func (a *Applier) snapshotWhenDue() {
 	if !a.state.Ready() {
 		return
 	}
+	a.endVolatileCut()
 	a.measureState()
 	if wanted := a.wanted; len(wanted) > 0 {
 		if a.takeSnapshot(func(err error) {
@@ -35,6 +36,10 @@ func (a *Applier) snapshotWhenDue() {
 		}) {
 			a.wanted, a.patient = nil, false
 		}
+		return
+	}
+	if a.rowsAreDue() {
+		a.saveRows()
 		return
 	}
 	c := a.config.Load()
@@ -78,7 +83,7 @@ func (a *Applier) takeSnapshot(done func(error)) bool {
 	if done == nil {
 		done = func(error) {}
 	}
-	write, inPlace, err := a.capture()
+	head, write, inPlace, changes, err := a.captureStored()
 	if err != nil {
 		a.snapshotting.Store(false)
 		a.logBytes.Store(0) // otherwise the next attempt would follow at the next entry
@@ -87,7 +92,6 @@ func (a *Applier) takeSnapshot(done func(error)) bool {
 		done(err)
 		return true
 	}
-	head := a.state.Head()
 	meta := consensus.SnapshotMeta{Index: a.state.Index, Term: a.term, Config: a.membership.Clone(), ConfigIndex: a.memberIndex}
 	mark, offer := a.events.Resting(meta.Index)
 	logBytes := a.logBytes.Swap(0)
@@ -109,9 +113,12 @@ func (a *Applier) takeSnapshot(done func(error)) bool {
 	}
 	a.node.SnapshotWorkers.Push(func() {
 		s, voted := save(), a.disk.Voted()
-		s.Mark, s.Patient, s.LogBytes = mark, patient, logBytes
+		s.Mark, s.Patient, s.LogBytes = mark, patient && changes == nil, logBytes
+		if s.Err == nil {
+			s.Writer = a.node.Disk.Rows.Attach(a.spec.Key(), s.Writer, changes)
+		}
 		commit := func() { a.disk.Commit(s, meta, voted, func(err error) { a.snapshotEnded(s, meta, err, done) }) }
-		if !deferrable || offer == nil || s.Err != nil || !offer(s, meta, voted, func(taken bool) {
+		if !deferrable || offer == nil || s.Err != nil || s.ChangesRows() || !offer(s, meta, voted, func(taken bool) {
 			if taken {
 				done(nil)
 			} else {
@@ -132,10 +139,13 @@ func (a *Applier) snapshotEnded(s durable.Written, meta consensus.SnapshotMeta, 
 	if err == nil {
 		a.savedAt.Store(meta.Index)
 	}
+	if s.ChangesRows() {
+		a.snapshotRefused.Store(true) // so that the freed memory is counted
+	}
 	a.endSnapshotting()
 	defer done(err)
 	switch {
-	case errors.Is(err, durable.ErrDestroyed), errors.Is(err, ErrStopped):
+	case errors.Is(err, durable.ErrDestroyed), errors.Is(err, ErrStopped), rowsAreGone(err):
 	case a.node.Disk.Note(err) != nil:
 		a.snapshotFailed("a snapshot could not be saved; the log is kept", err)
 	default:
@@ -165,7 +175,7 @@ func (a *Applier) worthShrinking() bool {
 	if a.logBytes.Load() < a.snapshotSize.Load()+minShrinkBytes && a.node.Exec.Monotonic()-a.snapshotAt < int64(SnapshotRetry) {
 		return false
 	}
-	if rows := a.state.Rows().Total().Bytes; rows > durable.LongSnapshot && a.logBytes.Load()+a.snapshotSize.Load()-rows < rows/8 {
+	if rows := a.state.Rows().Total().Bytes; rows > durable.LongSnapshot && a.state.RowsOnDisk() == nil && a.logBytes.Load()+a.snapshotSize.Load()-rows < rows/8 {
 		return false
 	}
 	s, found, err := a.node.Disk.Store.SnapshotInfo(a.spec.Key())

@@ -34,6 +34,10 @@ func (a *Applier) queryWatched(query string, index uint64) (r watch.Result, err 
 	}
 	began := a.node.Exec.Monotonic()
 	result, _, err := a.queryLocked([]byte(query))
+	if err := a.Unread(&a.state); err != nil {
+		a.machineMu.RUnlock()
+		return r, err
+	}
 	r.Index = a.state.Index
 	if a.sealed.Load() != 0 {
 		r.Closed = a.state.SealedError()
@@ -116,7 +120,7 @@ func (a *Applier) tellLast(last *rsm.State, query []byte, known watch.Known) (an
 		slot.Set(running.Query, last.Operation(query), 0)
 		result, err = a.node.AnswerQuery(a.spec.Name, func(q []byte) ([]byte, error) { return last.Query(q, a.ReadableRules()) }, query)
 	})
-	if answer.Body, err = rsm.EncodeQueryResult(result, err); err == nil && watch.SumOf(answer.Body) == known.Sum {
+	if answer.Body, err = rsm.EncodeQueryResult(result, err); last.RowsErr() != nil || err == nil && watch.SumOf(answer.Body) == known.Sum {
 		return watch.Answer{}, rsm.ErrDormant
 	}
 	answer.Index = last.Index

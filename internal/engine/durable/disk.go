@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -19,6 +20,7 @@ import (
 type Disk struct {
 	Store     store.Store
 	Log       *wal.Log
+	Rows      *rowstore.Store // may be nil
 	Exec      exec.Exec
 	Workers   *workers.Pool // that save and install snapshots
 	Manual    bool          // no goroutines are started
@@ -85,7 +87,7 @@ func (d *Disk) RewriteRecords(x *exec.Scope, change func(*Record) bool) (int, er
 // scrubBytes is how much ReadAll reads at a time.
 const scrubBytes = 256 << 10
 
-// ReadAll reads the record, the snapshot and the log of a member. It calls read with the size of each piece, and ends with its error.
+// ReadAll reads the record, the snapshot, the rows and the log of a member. It calls read with the size of each piece, and ends with its error.
 func (d *Disk) ReadAll(k store.Key, read func(bytes int) error) error {
 	record, err := d.Store.Member(k)
 	if err == nil {
@@ -104,7 +106,10 @@ func (d *Disk) ReadAll(k store.Key, read func(bytes int) error) error {
 				}
 			}
 		}
-		if err != io.EOF {
+		if err == io.EOF {
+			err = d.Rows.Verify(k, read)
+		}
+		if err != nil {
 			return err
 		}
 	} else if !errors.Is(err, store.ErrNotFound) {

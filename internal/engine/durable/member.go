@@ -163,10 +163,13 @@ func (m *Member) Differs() *string { return m.differs.Load() }
 // SetDiffers sets that reason for the next SaveRecord.
 func (m *Member) SetDiffers(why string) { m.differs.Store(&why) }
 
-// Destroy deletes the record and the snapshot. Later writes fail with ErrDestroyed, also after an error.
+// Destroy deletes the record, the snapshot and the rows. Later writes fail with ErrDestroyed, also after an error.
 func (m *Member) Destroy() error {
 	m.mu.Lock()
 	m.destroyed = true
 	m.mu.Unlock()
-	return m.disk.Note(m.disk.Store.DeleteMember(m.spec.Key()))
+	if err := m.disk.Note(m.disk.Store.DeleteMember(m.spec.Key())); err != nil {
+		return err
+	}
+	return m.disk.Rows.Delete(m.spec.Key())
 }

@@ -2,11 +2,13 @@ package durable
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -28,6 +30,12 @@ type Written struct {
 	LogBytes int64 // since the last snapshot
 }
 
+// ChangesRows reports whether the commit also writes or deletes rows on disk.
+func (s *Written) ChangesRows() bool {
+	_, does := s.Writer.(*rowstore.Writer)
+	return does
+}
+
 // Header returns what the store keeps beside the body.
 func (s *Written) Header(meta consensus.SnapshotMeta, voted Vote) store.Snapshot {
 	config, mark := meta.Config.AppendBinary(nil), s.Mark
@@ -38,6 +46,14 @@ func (s *Written) Header(meta consensus.SnapshotMeta, voted Vote) store.Snapshot
 		Index: meta.Index, Term: meta.Term, Config: config, ConfigIndex: meta.ConfigIndex,
 		VoteTerm: voted.term, Vote: uint64(voted.member), Idle: mark.Index != 0, Due: mark.Due, Size: s.Size, Patient: s.Patient,
 	}
+}
+
+// Receive writes a snapshot that comes from elsewhere.
+func (d *Disk) Receive(ctx context.Context, k store.Key, snapshot io.Reader) (s Written) {
+	if s.Writer, s.Err = d.Store.CreateSnapshot(k); s.Err == nil {
+		s.Writer, s.Size, s.Err = d.Rows.Receive(ctx, k, s.Writer, snapshot)
+	}
+	return s
 }
 
 // maxCommitting is how many bytes of small snapshots may wait for the store beside the snapshot workers. Each counts 2 KiB more.
@@ -52,7 +68,7 @@ func (m *Member) Commit(s Written, meta consensus.SnapshotMeta, voted Vote, done
 	}
 	if m.disk.Manual {
 		m.mu.Lock()
-	} else if !m.mu.TryLock() { // another snapshot of the member may wait for the store
+	} else if s.ChangesRows() || !m.mu.TryLock() { // another snapshot of the member may wait for the store
 		m.disk.Workers.Go(func() {
 			m.mu.Lock()
 			m.commitLocked(s, meta, voted, done)
@@ -146,9 +162,15 @@ func ExplainByDamage(err error, body io.Reader) error {
 	return err
 }
 
-// OpenSnapshot opens a snapshot that somebody else reads. If that turns out to be damaged, mend is called, at the latest when it is closed.
+// OpenSnapshot opens a snapshot that somebody else reads, with all its rows. If that turns out to be damaged, mend is called, at the latest when it is closed.
 func (d *Disk) OpenSnapshot(k store.Key, mend func()) (store.Snapshot, io.ReadCloser, error) {
 	s, body, err := d.Store.OpenSnapshot(k)
+	if err == nil {
+		body, err = d.Rows.Expand(k, &s, body)
+	}
+	if errors.Is(err, rowstore.ErrReplaced) {
+		return d.OpenSnapshot(k, mend)
+	}
 	if errors.Is(err, store.ErrCorrupt) {
 		mend()
 	}

@@ -11,7 +11,8 @@ type Heartbeat struct {
 	Clock  int64  // ns since 1970
 	Synced uint64 // how far the node's log is synced
 	Full   bool   // its disk is full
-	Short  bool   // of memory. Only then does it have that byte
+	Short  bool   // of memory
+	Tight  bool   // its disk has no room for more rows. Only with one of these two does it have their byte
 	Rules  uint8  // the newest rules that its program knows
 	Cut    uint64 // the newest backup that it has heard of
 	Cause  SlowCause
@@ -29,8 +30,8 @@ func (h Heartbeat) Encode() []byte {
 	if h.Full {
 		b[16] = 1
 	}
-	if b = appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals); h.Short {
-		b = append(b, 1)
+	if b = appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals); h.Short || h.Tight {
+		b = append(b, bit(h.Short)|bit(h.Tight)<<1)
 	}
 	return b
 }
@@ -46,6 +47,15 @@ func ReadHeartbeat(b []byte) (h Heartbeat, whole bool) {
 		h.Cause, h.Vitals, h.hasVitals = readVitals(b[heartbeatBytes+8:])
 	}
 	const shortAt = heartbeatBytes + 8 + vitalsBytes
-	h.Short = len(b) > shortAt && b[shortAt] != 0
+	if len(b) > shortAt {
+		h.Short, h.Tight = b[shortAt]&1 != 0, b[shortAt]&2 != 0
+	}
 	return h, true
+}
+
+func bit(set bool) byte {
+	if set {
+		return 1
+	}
+	return 0
 }

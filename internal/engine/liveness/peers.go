@@ -41,6 +41,7 @@ type Peer struct {
 	Clock     int64 // its clock relative to the monotonic one here, 0 if unknown
 	Full      bool  // its disk is full
 	Short     bool  // of memory
+	Tight     bool  // see Heartbeat
 	Rules     uint8 // the newest rules that its program knows, 0 if unknown
 	HasVitals bool  // its heartbeats have them; those of release 3 do not
 	Slow      bool
@@ -87,7 +88,7 @@ func (l *Peers) Gone(node uint64) bool { return l.Of(ident.NodeID(node)).Down }
 // AnyFull reports whether the disk of a peer is full. It seldom asks for the time.
 func (l *Peers) AnyFull(now func() int64) bool { return heardLately(&l.heardFull, now) }
 
-// AnyShort is AnyFull for memory.
+// AnyShort is AnyFull for Short and Tight.
 func (l *Peers) AnyShort(now func() int64) bool { return heardLately(&l.heardShort, now) }
 
 func heardLately(last *atomic.Int64, now func() int64) bool {
@@ -151,7 +152,7 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 		if p.Full = beat.Full; p.Full {
 			l.heardFull.Store(now)
 		}
-		if p.Short = beat.Short; p.Short {
+		if p.Short, p.Tight = beat.Short, beat.Tight; p.Short || p.Tight {
 			l.heardShort.Store(now)
 		}
 		p.Rules, p.vitals, p.HasVitals, p.Slow = beat.Rules, beat.Vitals, beat.hasVitals, beat.Cause != NotSlow

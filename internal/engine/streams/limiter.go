@@ -2,6 +2,7 @@
 package streams
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"sync"
@@ -64,19 +65,21 @@ func (l *Limiter) permitsFor(node ident.NodeID, size int64) []*semaphore {
 	return []*semaphore{own.(*semaphore), l.sending}
 }
 
-// Receive copies the body of a snapshot. Unless all snapshots count, it takes a permit only when the body turns out to be large.
-func (l *Limiter) Receive(ctx context.Context, w io.Writer, body io.Reader) (size int64, err error) {
+// Receive lets store read the body of a snapshot. Unless all snapshots count, it takes a permit only when the body turns out to be large.
+func (l *Limiter) Receive(ctx context.Context, body io.Reader, store func(io.Reader) error) error {
+	var first bytes.Buffer
 	if !l.receivesAll.Load() {
-		if size, err = io.CopyBuffer(w, io.LimitReader(body, SmallBytes+1), make([]byte, 1024)); err != nil || size <= SmallBytes {
-			return size, err
+		if size, err := first.ReadFrom(io.LimitReader(body, SmallBytes+1)); err != nil {
+			return err
+		} else if size <= SmallBytes {
+			return store(&first)
 		}
 	}
 	if err := l.receiving.acquire(ctx, l.exec); err != nil {
-		return 0, err
+		return err
 	}
 	defer l.receiving.release()
-	rest, err := io.Copy(w, body)
-	return size + rest, err
+	return store(io.MultiReader(&first, body))
 }
 
 // Send calls send when it is the turn of a snapshot, unless ctx ends before.

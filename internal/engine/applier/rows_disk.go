@@ -1,0 +1,83 @@
+package applier
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/running"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+// Rows go to the disk with snapshots, see package rowstore. All but Unread runs on the apply worker.
+
+// buffersFilled returns how many times the changed rows fill the memory that they may use.
+func (a *Applier) buffersFilled() int64 {
+	buffered, _ := a.state.BufferedRows()
+	if buffered == 0 || a.node.Disk.Rows == nil {
+		return 0
+	}
+	return buffered / max(a.node.Disk.Rows.BufferBytes(a.state.Rows().Total().Bytes, a.node.LacksMemory()), int64(len(a.state.ObjectData())), 1)
+}
+
+// rowsAreDue reports whether a snapshot should free the memory of changed rows, or the space of deleted ones.
+func (a *Applier) rowsAreDue() bool {
+	due, disk := a.buffersFilled() > 0, a.node.Disk.Rows
+	if !due && (a.state.Schema() != nil || a.state.RowsOnDisk() != nil) {
+		stored, _ := disk.Bytes(a.spec.Key())
+		due = stored > 0 && (a.state.RowsOnDisk() == nil || disk.WorthReclaiming(stored, a.state.Rows().Total().Bytes))
+	}
+	return due && a.state.Index > a.savedAt.Load() && a.node.Exec.Monotonic() >= a.snapshotAgain.Load()
+}
+
+// saveRows takes a snapshot. If rows change faster than the disk takes them, the group waits for the last one.
+func (a *Applier) saveRows() {
+	for !a.takeSnapshot(nil) && !a.node.Manual && a.buffersFilled() > 1 && a.node.Ctx.Err() == nil {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// captureStored is capture for the member's own snapshot.
+func (a *Applier) captureStored() (head []byte, write func(io.Writer) error, inPlace bool, changes *rows.Frozen, err error) {
+	var create func() rows.Disk
+	if a.buffersFilled() > 0 {
+		create = func() rows.Disk { return a.node.Disk.Rows.Create(a.spec.Key()) }
+	}
+	if create != nil || a.state.RowsOnDisk() != nil || a.state.CutIsVolatile() {
+		a.machineMu.Lock()
+		defer a.machineMu.Unlock()
+	}
+	a.guard.slot.Set(running.Snapshot, nil, 0)
+	defer a.guard.slot.Wait()
+	err = safely("captured", func() error {
+		head, write, inPlace, changes, err = a.state.CaptureStored(a.ReadableRules(), create)
+		return err
+	})
+	return head, write, inPlace, changes, err
+}
+
+// endVolatileCut frees the rows of a backup that is over. No entry may come that does, since the leader may never have had them.
+func (a *Applier) endVolatileCut() {
+	if a.state.CutIsVolatile() && a.node.Cut() > a.state.Cut() {
+		a.machineMu.Lock()
+		defer a.machineMu.Unlock()
+		a.state.GiveUpCut()
+	}
+}
+
+// rowsAreGone reports whether an error only says that the member is about to restore a snapshot, or to stop.
+func rowsAreGone(err error) bool {
+	return errors.Is(err, rowstore.ErrReplaced) || errors.Is(err, store.ErrClosed)
+}
+
+// Unread returns the error for a caller whose answer may lack rows. Another member can answer.
+func (a *Applier) Unread(s *rsm.State) error {
+	if err := s.RowsErr(); err != nil {
+		return fmt.Errorf("group %q: %v: %w", a.spec.Name, err, ErrStopped)
+	}
+	return nil
+}

@@ -1,0 +1,215 @@
+package pebblekv
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+var allKeys = rows.Range{Low: []byte{0}, High: bytes.Repeat([]byte{0xff}, rowstore.PrefixBytes+1)}
+
+// tablesIn returns the files of each level that overlap a range.
+func (k *kv) tablesIn(r rows.Range, more ...pebble.SSTablesOption) ([][]pebble.SSTableInfo, error) {
+	if !k.enter() {
+		return nil, store.ErrClosed
+	}
+	defer k.leave()
+	return k.db.SSTables(append(more, pebble.WithKeyRangeFilter(r.Low, r.High))...)
+}
+
+// filesIn returns the sizes of those by their names.
+func (k *kv) filesIn(r rows.Range) (map[string]int, error) {
+	levels, err := k.tablesIn(r)
+	sizes := make(map[string]int)
+	for _, t := range slices.Concat(levels...) {
+		sizes[t.BackingSSTNum.String()+".sst"] += int(t.Size)
+	}
+	return sizes, err
+}
+
+func (k *kv) Verify(r rows.Range, read func(bytes int) error) error {
+	files, err := k.filesIn(r)
+	for name, size := range files {
+		if failed := k.verifyFile(name); passes(failed) {
+			return failed
+		} else if failed != nil {
+			if now, _ := k.filesIn(r); now[name] != 0 { // else it was compacted meanwhile
+				return fmt.Errorf("%s: %v: %w", k.folder.path(name), failed, store.ErrCorrupt)
+			}
+		}
+		if err := read(size); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func (k *kv) verifyFile(name string) error {
+	f, err := k.folder.files().Open(k.folder.path(name))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	readable, err := sstable.NewSimpleReadable(keptOpen{f})
+	if err != nil {
+		return err
+	}
+	table, err := sstable.NewReader(k.ctx, readable, k.options.MakeReaderOptions())
+	if err != nil {
+		return err
+	}
+	defer table.Close()
+	return table.ValidateBlockChecksums()
+}
+
+type keptOpen struct{ sstable.ReadableFile }
+
+func (keptOpen) Close() error { return nil }
+
+func (k *kv) Erase(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	return k.await(func() error {
+		// The second rewrite is for tombstones of the first, if another compaction took their file away meanwhile.
+		for _, step := range []func(context.Context) error{k.awaitPins, k.compactAll, k.rewriteLastLevel, k.rewriteLastLevel, k.replaceManifest, k.awaitRemovals} {
+			if err := step(ctx); err != nil {
+				return fmt.Errorf("erase in %s: %w", k.folder.Dir, err)
+			}
+		}
+		return errors.Join(k.folder.files().RemoveAll(k.folder.aside()), k.syncDir(k.folder.Dir), k.syncDir(k.folder.files().PathDir(k.folder.Dir)))
+	})
+}
+
+// awaitPins waits until the present snapshots have ended.
+func (k *kv) awaitPins(ctx context.Context) error {
+	k.mu.Lock()
+	older := maps.Clone(k.pins)
+	k.mu.Unlock()
+	for pause := 10 * time.Millisecond; len(older) > 0; pause = min(2*pause, 10*time.Second) {
+		runtime.GC()
+		if err := exec.Sleep(ctx, exec.System, pause); err != nil {
+			return fmt.Errorf("a backup or a move still reads older rows: %w", err)
+		}
+		k.mu.Lock()
+		maps.DeleteFunc(older, func(pin *pebble.Snapshot, _ bool) bool { return !k.pins[pin] })
+		k.mu.Unlock()
+	}
+	return nil
+}
+
+// compactAll takes all that is written now to the last level. One compaction does not: it ends a level below the deepest one with keys of its range.
+func (k *kv) compactAll(ctx context.Context) error { return k.sink(ctx, allKeys) }
+
+func (k *kv) sink(ctx context.Context, r rows.Range) error {
+	if err := k.Sync(); err != nil {
+		return err
+	}
+	var newest pebble.SeqNum
+	for first := true; ; first = false {
+		levels, err := k.tablesIn(r)
+		if err != nil {
+			return err
+		}
+		upper := slices.Concat(levels[:len(levels)-1]...)
+		for i := 0; first && i < len(upper); i++ {
+			newest = max(newest, upper[i].LargestSeqNum)
+		}
+		if !slices.ContainsFunc(upper, func(t pebble.SSTableInfo) bool { return t.SmallestSeqNum <= newest }) {
+			return nil
+		}
+		if err := k.compact(ctx, r); err != nil {
+			return err
+		}
+	}
+}
+
+// rewriteLastLevel compacts the files there that have more than live rows, which Pebble does only if newer keys fall into them.
+func (k *kv) rewriteLastLevel(ctx context.Context) error {
+	levels, err := k.tablesIn(allKeys, pebble.WithProperties())
+	if err != nil {
+		return err
+	}
+	for _, t := range levels[len(levels)-1] {
+		if p := t.Properties; !t.Virtual && p.NumDeletions+p.NumRangeDeletions+p.SnapshotPinnedKeys == 0 {
+			continue
+		}
+		key := t.Smallest.UserKey
+		if err := k.touch(key); err != nil {
+			return err
+		}
+		if err := k.sink(ctx, rows.Range{Low: key, High: append(slices.Clip(key), 0)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// touch writes a key again as it is.
+func (k *kv) touch(key []byte) error {
+	k.writing.Lock()
+	defer k.writing.Unlock()
+	value, err := k.Get(key)
+	if err != nil {
+		return err
+	}
+	b := k.db.NewBatch()
+	defer b.Close()
+	batch{b}.Set(key, value)
+	return b.Commit(pebble.NoSync)
+}
+
+func (k *kv) names(matches func(name string) bool) ([]string, error) {
+	all, err := k.folder.files().List(k.folder.Dir)
+	return slices.DeleteFunc(all, func(name string) bool { return !matches(name) }), err
+}
+
+// replaceManifest makes edits until Pebble has replaced its manifest, and dropped the former one. These name the first and last key of each file that there was.
+func (k *kv) replaceManifest(ctx context.Context) error {
+	older, err := k.names(func(name string) bool { return strings.HasPrefix(name, "MANIFEST-") })
+	for err == nil && slices.ContainsFunc(older, k.exists) {
+		if err = k.touch(allKeys.Low); err == nil {
+			err = errors.Join(k.Sync(), ctx.Err())
+		}
+	}
+	return err
+}
+
+func (k *kv) exists(name string) bool {
+	_, err := k.folder.files().Stat(k.folder.path(name))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// awaitRemovals waits until each table in the folder is in use or gone.
+func (k *kv) awaitRemovals(ctx context.Context) error {
+	others, err := k.names(func(name string) bool { return strings.HasSuffix(name, ".sst") })
+	for err == nil && len(others) > 0 {
+		var live map[string]int
+		live, err = k.filesIn(allKeys)
+		others = slices.DeleteFunc(others, func(name string) bool { return live[name] != 0 || !k.exists(name) })
+		err = errors.Join(err, exec.Sleep(ctx, exec.System, 10*time.Millisecond))
+	}
+	return err
+}
+
+func (k *kv) syncDir(name string) error {
+	dir, err := k.folder.files().OpenDir(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}

@@ -1,0 +1,159 @@
+// Package pebblekv is the rowstore.KV of a data folder. Pebble runs without its own log, since snapshots have what it has not flushed.
+package pebblekv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"slices"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+// Folder implements rowstore.Folder.
+type Folder struct {
+	Dir        string
+	CacheBytes int64 // for blocks and memtables. It uses at least 4 MiB
+	Log        *slog.Logger
+	// MayRebuild reports whether other nodes could rebuild the members.
+	MayRebuild func() bool
+	// FS is nil but in tests.
+	FS vfs.FS
+}
+
+func (f *Folder) files() vfs.FS {
+	if f.FS == nil {
+		return vfs.Default
+	}
+	return f.FS
+}
+
+func (f *Folder) path(name string) string { return f.files().PathJoin(f.Dir, name) }
+func (f *Folder) aside() string           { return f.Dir + ".damaged" }
+
+// Exists implements rowstore.Folder.
+func (f *Folder) Exists() bool {
+	return slices.ContainsFunc([]string{f.Dir, f.aside()}, func(dir string) bool {
+		_, err := f.files().Stat(dir)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
+
+// Space implements rowstore.Folder.
+func (f *Folder) Space() (total, free int64) {
+	u, err := f.files().GetDiskUsage(f.Dir)
+	if err != nil {
+		u, _ = f.files().GetDiskUsage(f.files().PathDir(f.Dir))
+	}
+	return int64(u.TotalBytes), int64(u.AvailBytes)
+}
+
+// SetAside implements rowstore.Folder.
+func (f *Folder) SetAside(damage error) error {
+	if !f.MayRebuild() {
+		return fmt.Errorf("%w; too few other nodes could rebuild them: put back a copy of the whole data folder, or move %s away and restore its groups from a backup", damage, f.Dir)
+	}
+	f.Log.Error("the rows on disk are damaged and are set aside; delete that folder once their members are rebuilt", "folder", f.aside(), "error", damage)
+	if err := f.files().RemoveAll(f.aside()); err != nil {
+		return err
+	}
+	return f.files().Rename(f.Dir, f.aside())
+}
+
+// Open implements rowstore.Folder.
+func (f *Folder) Open(events rowstore.Events) (rowstore.KV, error) {
+	k := &kv{folder: f, events: events, pins: make(map[*pebble.Snapshot]bool), failed: make(chan struct{}), wake: make(chan struct{}, 1)}
+	k.ctx, k.stop = context.WithCancelCause(context.Background())
+	k.options = k.newOptions()
+	err := f.files().MkdirAll(f.Dir, 0o700)
+	if err == nil {
+		err = k.await(func() (err error) {
+			k.db, err = pebble.Open(f.Dir, k.options)
+			return err
+		})
+	}
+	if err != nil {
+		k.stop(store.ErrClosed)
+		return nil, fmt.Errorf("%s: %w", f.Dir, explainOpen(err))
+	}
+	k.reader = reader{k, k.db}
+	k.running.Store(true)
+	k.keepBallast()
+	if k.enter() {
+		go k.reclaimAll()
+	}
+	return k, nil
+}
+
+// explainOpen takes for damage whatever is not the fault of the system: Pebble does not mark all of it.
+func explainOpen(err error) error {
+	errno, ofSystem := errors.AsType[syscall.Errno](err)
+	switch {
+	case isFull(err):
+		return fmt.Errorf("%w: %w", err, store.ErrFull)
+	case errors.Is(err, store.ErrFailed), ofSystem && errno != syscall.ENOENT && errno != syscall.EIO, errors.Is(err, os.ErrPermission):
+		return err
+	}
+	return fmt.Errorf("%w: %w", err, store.ErrCorrupt)
+}
+
+func (k *kv) newOptions() *pebble.Options {
+	cache := max(k.folder.CacheBytes, 4<<20)
+	o := &pebble.Options{
+		FS: guardedFS{k.folder.files(), k}, Logger: logger{k}, DisableWAL: true,
+		FormatMajorVersion: pebble.FormatTableFormatV6, // named, so that a newer Pebble does not change the files
+		CacheSize:          cache, MemTableSize: uint64(min(cache/8, 32<<20)), MemTableStopWritesThreshold: 4,
+		L0CompactionThreshold: 8, L0StopWritesThreshold: 1 << 20, // see awaitCompactions
+		MaxManifestFileSize: 1, // a new one as soon as it has more edits than files, see replaceManifest
+		MaxOpenFiles:        2000,
+		EventListener: &pebble.EventListener{
+			BackgroundError: k.backgroundError,
+			DataCorruption: func(c pebble.DataCorruptionInfo) {
+				k.events.Damaged(slices.Clone(c.Bounds.Start), slices.Clone(c.Bounds.End.Key), fmt.Errorf("%s: %v: %w", c.Path, c.Details, store.ErrCorrupt))
+			},
+		},
+	}
+	fileBytes := int64(32 << 20)
+	if total, _ := k.folder.Space(); total > 0 { // a compaction writes up to 25 files before it frees any
+		fileBytes = max(rowstore.Reserve(total)/64, 256<<10)
+	}
+	for i := range o.Levels {
+		o.Levels[i].FilterPolicy, o.TargetFileSizes[i] = bloom.FilterPolicy(10), min(8<<20<<i, fileBytes)
+	}
+	o.Experimental.ReadSamplingMultiplier = -1 // reads cause no compactions
+	// No file has rows of two sets. So damage hits one member, and removing one frees whole files.
+	o.Experimental.SpanPolicyFunc = func(first []byte) (pebble.SpanPolicy, []byte, error) {
+		return pebble.SpanPolicy{}, rows.Range{}.Through(first[:min(len(first), rowstore.PrefixBytes)]).High, nil
+	}
+	o.EnsureDefaults()
+	return o
+}
+
+type logger struct{ *kv }
+
+func (l logger) Infof(format string, args ...any) {
+	l.folder.Log.Debug("the store of rows reports", "text", fmt.Sprintf(format, args...))
+}
+
+func (l logger) Errorf(format string, args ...any) { l.backgroundError(fmt.Errorf(format, args...)) }
+
+// Fatalf must not return, and a library must not end the process. So the node ends, and this goroutine stays.
+func (l logger) Fatalf(format string, args ...any) {
+	err := fmt.Errorf("%s: %s: %w", l.folder.Dir, fmt.Sprintf(format, args...), store.ErrFailed)
+	l.failing.Do(func() {
+		l.stop(err)
+		close(l.failed)
+		l.events.Failed(err)
+	})
+	select {}
+}

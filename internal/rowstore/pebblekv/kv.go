@@ -1,0 +1,280 @@
+package pebblekv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+type kv struct {
+	reader
+	db      *pebble.DB
+	options *pebble.Options
+	folder  *Folder
+	events  rowstore.Events
+
+	ctx     context.Context // ends with Close or a failure
+	stop    context.CancelCauseFunc
+	failed  chan struct{}
+	failing sync.Once
+	running atomic.Bool  // Open has returned
+	users   atomic.Int64 // calls that are in Pebble, which panics if it is used after Close
+
+	writing   sync.RWMutex          // see touch
+	lastError atomic.Pointer[error] // of a flush or compaction
+	warned    atomic.Int64          // when one was logged, in seconds since 1970
+
+	mu     sync.Mutex
+	pins   map[*pebble.Snapshot]bool
+	shrunk []rows.Range // see Reclaim
+	wake   chan struct{}
+}
+
+// enter reports whether Pebble may be used, until leave.
+func (k *kv) enter() bool {
+	if k.users.Add(1); k.ctx.Err() != nil {
+		k.leave()
+		return false
+	}
+	return true
+}
+
+func (k *kv) leave() { k.users.Add(-1) }
+
+// await calls f, which may wait for Pebble for good, but returns when the store ends.
+func (k *kv) await(f func() error) error {
+	if !k.enter() {
+		return context.Cause(k.ctx)
+	}
+	done := make(chan error, 1)
+	go func() {
+		defer k.leave()
+		done <- f()
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-k.ctx.Done():
+		return context.Cause(k.ctx)
+	}
+}
+
+// pause returns false if the store has ended.
+func (k *kv) pause(d time.Duration) bool { return exec.Sleep(k.ctx, exec.System, d) == nil }
+
+func (k *kv) backgroundError(err error) {
+	if errors.Is(err, pebble.ErrCancelledCompaction) || k.ctx.Err() != nil {
+		return
+	}
+	k.lastError.Store(&err)
+	if now := time.Now().Unix(); now-k.warned.Load() > 10 {
+		k.warned.Store(now)
+		k.folder.Log.Warn("the store of rows cannot flush or compact; it tries again", "error", err.Error())
+	}
+}
+
+// closePatience is how long Close waits for Pebble, whose writes do not end on a full disk.
+const closePatience = 10 * time.Second
+
+func (k *kv) Close() error {
+	if k.ctx.Err() != nil {
+		return nil
+	}
+	k.stop(store.ErrClosed)
+	done := make(chan error, 1)
+	go func() {
+		for k.users.Load() > 0 {
+			time.Sleep(time.Millisecond)
+		}
+		for pin := range k.pins {
+			_ = pin.Close()
+		}
+		done <- k.db.Close()
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-k.failed:
+	case <-time.After(closePatience):
+	}
+	return fmt.Errorf("%s: the store of rows does not stop: end the process before the folder is used again", k.folder.Dir)
+}
+
+type reader struct {
+	kv   *kv
+	from pebble.Reader
+}
+
+// read repeats f while the process has too many open files. Any other error means that the rows cannot be read.
+func (r *reader) read(f func() error) error {
+	if !r.kv.enter() {
+		return store.ErrClosed
+	}
+	defer r.kv.leave()
+	defer runtime.KeepAlive(r)
+	for {
+		switch err := f(); {
+		case err == nil:
+			return nil
+		case !passes(err):
+			return fmt.Errorf("%v: %w", err, store.ErrCorrupt)
+		case !r.kv.pause(50 * time.Millisecond):
+			return store.ErrClosed
+		}
+	}
+}
+
+func passes(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
+}
+
+func (r *reader) Get(key []byte) (value []byte, err error) {
+	err = r.read(func() error {
+		found, closer, err := r.from.Get(key)
+		if err == pebble.ErrNotFound {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		value = append([]byte{}, found...)
+		return closer.Close()
+	})
+	return value, err
+}
+
+func (r *reader) Scan(keys rows.Range, yield func(key, value []byte) bool) error {
+	var last []byte
+	return r.read(func() (err error) {
+		if last != nil {
+			keys = keys.Rest(last)
+		}
+		it, err := r.from.NewIter(&pebble.IterOptions{LowerBound: keys.Low, UpperBound: keys.High})
+		if err != nil {
+			return err
+		}
+		defer func() { err = it.Close() }() // it has the errors of all steps
+		first, next := it.First, it.Next
+		if keys.Reverse {
+			first, next = it.Last, it.Prev
+		}
+		for ok := first(); ok; ok = next() {
+			value, err := it.ValueAndErr()
+			n := len(it.Key())
+			both := append(append(make([]byte, 0, n+len(value)), it.Key()...), value...)
+			if err != nil || !yield(both[:n:n], both[n:]) {
+				break
+			}
+			last = both[:n]
+		}
+		return nil
+	})
+}
+
+func (k *kv) Snapshot() rowstore.Reader {
+	if !k.enter() {
+		return &k.reader // it fails
+	}
+	defer k.leave()
+	pin := k.db.NewSnapshot()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.pins[pin] = true
+	r := &reader{k, pin}
+	runtime.AddCleanup(r, func(pin *pebble.Snapshot) { go k.unpin(pin) }, pin)
+	return r
+}
+
+func (k *kv) unpin(pin *pebble.Snapshot) {
+	if !k.enter() {
+		return
+	}
+	defer k.leave()
+	_ = pin.Close() // it has no errors
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.pins, pin)
+}
+
+// The methods of a pebble.Batch fail only if it has an index.
+type batch struct{ *pebble.Batch }
+
+func (b batch) Set(key, value []byte) {
+	if value == nil {
+		_ = b.Delete(key, nil)
+	} else {
+		_ = b.Batch.Set(key, value, nil)
+	}
+}
+
+func (b batch) DeleteRange(r rows.Range) { _ = b.Batch.DeleteRange(r.Low, r.High, nil) }
+
+// smallWrite is the size in bytes up to which a write neither waits nor needs room. It may be the one that frees some.
+const smallWrite = 1 << 10
+
+func (k *kv) Write(fill func(rowstore.Batch)) error {
+	return k.await(func() error {
+		b := k.db.NewBatch()
+		defer b.Close()
+		if fill(batch{b}); b.Len() > smallWrite {
+			if k.awaitCompactions(); !k.hasRoom(int64(b.Len())) {
+				return store.ErrFull
+			}
+		}
+		k.writing.RLock()
+		defer k.writing.RUnlock()
+		return b.Commit(pebble.NoSync)
+	})
+}
+
+// awaitCompactions slows writes down while reads must look into too many files. To stop them, as Pebble would, lets one damaged member stop all.
+func (k *kv) awaitCompactions() {
+	for range 40 {
+		if k.db.Metrics().Levels[0].Sublevels < 12 || !k.pause(50*time.Millisecond) {
+			return
+		}
+	}
+}
+
+func (k *kv) Sync() error {
+	return k.await(func() error {
+		if !k.hasRoom(0) {
+			return store.ErrFull
+		}
+		before := k.lastError.Load()
+		flushed, err := k.db.AsyncFlush()
+		for err == nil {
+			select {
+			case <-flushed:
+				k.keepBallast()
+				return nil
+			case <-k.ctx.Done():
+				err = context.Cause(k.ctx)
+			case <-time.After(time.Second):
+				if last := k.lastError.Load(); last != before && isFull(*last) {
+					err = store.ErrFull
+				}
+			}
+		}
+		return err
+	})
+}
+
+func (k *kv) Excise(r rows.Range) error {
+	return k.await(func() error {
+		k.writing.RLock()
+		defer k.writing.RUnlock()
+		return k.db.Excise(k.ctx, pebble.KeyRange{Start: r.Low, End: r.High})
+	})
+}

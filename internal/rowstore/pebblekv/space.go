@@ -1,0 +1,146 @@
+package pebblekv
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/raftfleet/raftfleet/internal/rows"
+)
+
+// Pebble repeats a flush or compaction that meets a full disk, without a pause. It cannot go on after a failed write to its manifest. So tables fail
+// slowly, and all other files wait for space. To begin with, they get that of the ballast, so that a node starts and deletes on a full disk.
+const (
+	ballastName  = "ballast"
+	ballastBytes = 2 << 20
+	fullPause    = 200 * time.Millisecond
+)
+
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+func (k *kv) hasRoom(bytes int64) bool {
+	total, free := k.folder.Space()
+	return total == 0 || free > bytes+ballastBytes/8
+}
+
+func (k *kv) keepBallast() {
+	files, path := k.folder.files(), k.folder.path(ballastName)
+	if info, err := files.Stat(path); err == nil && info.Size() == ballastBytes || !k.hasRoom(4*ballastBytes) {
+		return
+	}
+	if f, err := files.Create(path, vfs.WriteCategoryUnspecified); err == nil {
+		_, _ = f.Write(make([]byte, ballastBytes)) // the next Sync tries again
+		_ = f.Close()
+	}
+}
+
+func (k *kv) dropBallast() bool { return k.folder.files().Remove(k.folder.path(ballastName)) == nil }
+
+// retries takes the error of a write to a file, and reports whether that should be repeated.
+func (k *kv) retries(name string, err error) bool {
+	if strings.HasSuffix(name, ".sst") {
+		if err != nil {
+			k.pause(fullPause)
+		}
+		return false
+	}
+	return isFull(err) && k.dropBallast() || (isFull(err) || passes(err)) && k.running.Load() && k.pause(fullPause)
+}
+
+type guardedFS struct {
+	vfs.FS
+	kv *kv
+}
+
+func (g guardedFS) Unwrap() vfs.FS { return g.FS }
+
+func (g guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	for {
+		if f, err := g.FS.Create(name, category); err == nil {
+			return guardedFile{f, name, g.kv}, nil
+		} else if !g.kv.retries(name, err) {
+			return nil, err
+		}
+	}
+}
+
+type guardedFile struct {
+	vfs.File
+	name string
+	kv   *kv
+}
+
+func (f guardedFile) Write(b []byte) (written int, err error) {
+	for {
+		n, err := f.File.Write(b[written:])
+		if written += n; err == nil || !f.kv.retries(f.name, err) {
+			return written, err
+		}
+	}
+}
+
+func (k *kv) Reclaim(r rows.Range) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !slices.ContainsFunc(k.shrunk, func(o rows.Range) bool { return bytes.Equal(o.Low, r.Low) }) {
+		k.shrunk = append(k.shrunk, r)
+	}
+	select {
+	case k.wake <- struct{}{}:
+	default:
+	}
+}
+
+// reclaimAll runs until the store ends. By itself, Pebble compacts only when more is written.
+func (k *kv) reclaimAll() {
+	defer k.leave()
+	for k.pause(time.Second) {
+		select {
+		case <-k.ctx.Done():
+			return
+		case <-k.wake:
+		}
+		k.mu.Lock()
+		shrunk, pinned := k.shrunk, len(k.pins) > 0
+		k.shrunk = nil
+		k.mu.Unlock()
+		if pinned { // most are garbage. Pebble compacts again when the others end
+			runtime.GC()
+			k.pause(10 * time.Millisecond)
+		}
+		if !k.hasRoom(0) {
+			k.dropBallast()
+		}
+		unsynced := k.Sync()
+		for _, r := range shrunk {
+			if unsynced != nil || isFull(k.compact(k.ctx, r)) {
+				k.Reclaim(r)
+			}
+		}
+	}
+}
+
+// compact takes all keys of a range to the last level, in steps that need little free space.
+func (k *kv) compact(ctx context.Context, r rows.Range) error {
+	const filesPerStep = 8
+	levels, err := k.tablesIn(r)
+	if err != nil {
+		return err
+	}
+	for i, t := range levels[len(levels)-1] {
+		if end := t.Largest.UserKey; (i+1)%filesPerStep == 0 && bytes.Compare(r.Low, end) < 0 && bytes.Compare(end, r.High) < 0 {
+			if err := k.db.Compact(ctx, r.Low, end, true); err != nil {
+				return err
+			}
+			r.Low = end
+		}
+	}
+	return k.db.Compact(ctx, r.Low, r.High, true)
+}

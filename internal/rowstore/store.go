@@ -1,0 +1,337 @@
+// Package rowstore keeps the rows of large tables on disk, for all members of a node. It writes them together with the members' snapshots, and
+// translates between the snapshots that a node stores and those that travel. DESIGN.md has the order of writes.
+//
+// Any goroutine may use it, but an event loop calls only what returns no error. A nil *Store keeps all rows in memory.
+//
+//	store.go     which sets of rows there are
+//	view.go      reading a set
+//	write.go     changing a set, with a snapshot
+//	transfer.go  snapshots that come and go
+//	kv.go        what the embedded store must do; package pebblekv does it
+package rowstore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+// ErrReplaced says that rows are gone because their member has a newer snapshot or was removed. Nothing is damaged.
+var ErrReplaced = errors.New("the member's rows were replaced meanwhile")
+
+// The defaults of Options.
+const (
+	DefaultSpillBytes = 4 << 20
+	DefaultCopyRate   = 128 << 20
+)
+
+// Options are the settings of a node.
+type Options struct {
+	Folder     Folder // nil: all rows stay in memory
+	SpillBytes int64  // of memory, beyond which the rows of an object go to the disk
+	CopyRate   int64  // bytes of rows a second that the node receives
+	CacheBytes int64  // how much memory the KV uses once it is open
+}
+
+// Config has the parts of a Store.
+type Config struct {
+	Options
+	Snapshots store.Store
+	Exec      exec.Exec
+	Rand      func(n int) int
+	OnDamage  func(store.Key) // must not block
+	OnFailure func(error)     // likewise
+}
+
+// Store has the rows on disk of one node.
+type Store struct {
+	config Config
+
+	opening sync.Mutex
+	closed  bool
+	opened  atomic.Pointer[KV]
+
+	mu       sync.RWMutex
+	sets     map[store.Key][]*set
+	nextCopy int64 // monotonic time from which more rows may be received
+
+	written, synced atomic.Uint64 // counts of writes
+	tight, resumed  atomic.Bool
+}
+
+// A set has the rows of a member. There is a second one while the member receives a snapshot.
+type set struct {
+	store  *Store
+	owner  store.Key
+	id     uint64
+	prefix []byte
+
+	mu        sync.Mutex           // held while it is written
+	current   atomic.Pointer[view] // changed while mu is held
+	peak      int64                // the most bytes since its space was reclaimed
+	written   atomic.Uint64        // Store.written after its last write
+	receiving atomic.Bool
+	deleted   atomic.Bool
+	damage    atomic.Pointer[error]
+}
+
+// New returns nil if there is no Folder.
+func New(c Config) *Store {
+	if c.Folder == nil {
+		return nil
+	}
+	c.SpillBytes, c.CopyRate = cmp.Or(c.SpillBytes, DefaultSpillBytes), cmp.Or(c.CopyRate, DefaultCopyRate)
+	return &Store{config: c, sets: make(map[store.Key][]*set)}
+}
+
+// Resume finds the sets of an earlier process, and deletes those to which no snapshot refers. Call it before any member runs.
+func (s *Store) Resume() error {
+	if s == nil {
+		return nil
+	}
+	if !s.config.Folder.Exists() {
+		s.resumed.Store(true)
+		return nil
+	}
+	err := s.list()
+	if errors.Is(err, store.ErrCorrupt) { // all members with rows on disk will find them missing, and are rebuilt
+		if kv := s.opened.Swap(nil); kv != nil {
+			_ = (*kv).Close()
+		}
+		clear(s.sets)
+		if err = s.config.Folder.SetAside(err); err == nil {
+			err = s.list()
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("open the rows on disk: %w", err)
+	}
+	s.resumed.Store(true)
+	for _, k := range s.Members() {
+		// What a start cannot explain stays until the member is removed: a part of the folder may have been set back.
+		if _, ref, err := s.reference(k); errors.Is(err, store.ErrNotFound) || err == nil && (ref.Before == 0 || s.find(k, ref.ID) != nil) {
+			s.sweep(k, ref.ID)
+		}
+	}
+	return nil
+}
+
+// list reads the last key of each set, which has its manifest.
+func (s *Store) list() error {
+	kv, err := s.open()
+	for r := (rows.Range{Reverse: true}); err == nil; {
+		var key, value []byte
+		if err = kv.Scan(r, func(k, v []byte) bool { key, value = k, v; return false }); err != nil || key == nil {
+			break
+		}
+		m, ok := decodeManifest(value)
+		if !ok || len(key) != PrefixBytes+1 || key[PrefixBytes] != manifestTag {
+			return fmt.Errorf("rows without a manifest of format %d: %w", manifestFormat, store.ErrFormat)
+		}
+		be := binary.BigEndian
+		t := s.add(store.Key{Group: ident.GroupID(be.Uint64(key)), Member: ident.MemberID(be.Uint64(key[8:]))}, be.Uint64(key[16:]), false)
+		t.current.Store(&view{set: t, from: kv, manifest: m})
+		t.peak, r.High = m.total.Bytes, t.prefix
+	}
+	return err
+}
+
+// open opens the KV when it is first needed.
+func (s *Store) open() (KV, error) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if s.closed {
+		return nil, store.ErrClosed
+	}
+	if s.kv() == nil {
+		kv, err := s.config.Folder.Open(Events{Damaged: s.fileDamaged, Failed: s.config.OnFailure})
+		if err != nil {
+			return nil, err
+		}
+		s.opened.Store(&kv)
+	}
+	return s.kv(), nil
+}
+
+// kv returns nil until it is open.
+func (s *Store) kv() KV {
+	if s != nil {
+		if kv := s.opened.Load(); kv != nil {
+			return *kv
+		}
+	}
+	return nil
+}
+
+// Close makes all reads and writes fail.
+func (s *Store) Close() error {
+	if s == nil {
+		return nil
+	}
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if s.closed = true; s.kv() == nil {
+		return nil
+	}
+	return s.kv().Close()
+}
+
+// add returns the set with an id, which is empty if it is new.
+func (s *Store) add(k store.Key, id uint64, receiving bool) *set {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t := withID(s.sets[k], id); t != nil {
+		return t
+	}
+	t := &set{store: s, owner: k, id: id}
+	for _, n := range [...]uint64{uint64(k.Group), uint64(k.Member), id} {
+		t.prefix = slices.Clip(binary.BigEndian.AppendUint64(t.prefix, n))
+	}
+	t.receiving.Store(receiving)
+	t.current.Store(&view{set: t})
+	s.sets[k] = append(slices.Clip(s.sets[k]), t)
+	return t
+}
+
+func (s *Store) create(k store.Key, receiving bool) *set {
+	return s.add(k, 1+uint64(s.config.Rand(math.MaxInt)), receiving)
+}
+
+// Create returns an empty disk for a member.
+func (s *Store) Create(k store.Key) rows.Disk { return s.create(k, false).current.Load() }
+
+func withID(sets []*set, id uint64) *set {
+	if i := slices.IndexFunc(sets, func(t *set) bool { return t.id == id }); i >= 0 {
+		return sets[i]
+	}
+	return nil
+}
+
+func (s *Store) find(k store.Key, id uint64) *set { return withID(s.setsOf(k), id) }
+
+func (s *Store) setsOf(k store.Key) []*set {
+	if s == nil {
+		return nil
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.sets[k]
+}
+
+// Members returns those that have rows here, in order.
+func (s *Store) Members() []store.Key {
+	if s == nil {
+		return nil
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.SortedFunc(maps.Keys(s.sets), func(a, b store.Key) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Member, b.Member))
+	})
+}
+
+// Bytes returns those of a member's keys and values, and apart from them those that it is receiving.
+func (s *Store) Bytes(k store.Key) (own, received int64) {
+	for _, t := range s.setsOf(k) {
+		if bytes := t.current.Load().total.Bytes; t.receiving.Load() {
+			received += bytes
+		} else {
+			own += bytes
+		}
+	}
+	return own, received
+}
+
+// Memory returns how many bytes the store uses at most.
+func (s *Store) Memory() int64 {
+	if s.kv() == nil {
+		return 0
+	}
+	return s.config.CacheBytes
+}
+
+// BufferBytes returns how much memory the changes of so many bytes of rows may use until they go to the disk. Large tables get more, since the KV merges
+// each write with more rows there. short says that the node lacks memory.
+func (s *Store) BufferBytes(total int64, short bool) int64 {
+	if short {
+		return s.config.SpillBytes / 16
+	}
+	return max(s.config.SpillBytes, min(total/16, 8*s.config.SpillBytes, s.config.CacheBytes/4))
+}
+
+// Measure finds out what Tight returns. Call it regularly.
+func (s *Store) Measure() {
+	if s.kv() != nil {
+		s.tight.Store(s.lacksReserve())
+	}
+}
+
+// Tight reports whether tables on disk must not grow.
+func (s *Store) Tight() bool { return s != nil && s.tight.Load() }
+
+// Reserve returns how many bytes of a volume growing tables leave free. Compactions need them, also those that free space, and so does the log.
+func Reserve(total int64) int64 { return min(total/4, 2<<30) }
+
+func (s *Store) lacksReserve() bool {
+	total, free := s.config.Folder.Space()
+	return free < Reserve(total)
+}
+
+// Erase is KV.Erase.
+func (s *Store) Erase(ctx context.Context) error {
+	if s.kv() == nil {
+		return nil
+	}
+	for _, k := range s.Members() {
+		for _, t := range s.setsOf(k) {
+			if !t.deleted.Load() {
+				continue
+			}
+			if err := t.delete(); err != nil {
+				return err
+			}
+		}
+	}
+	return s.kv().Erase(ctx)
+}
+
+// fileDamaged fails the sets in a file. If there is none, nothing else would ever remove it.
+func (s *Store) fileDamaged(first, last []byte, why error) {
+	if len(first) < PrefixBytes {
+		return
+	}
+	first, owned := first[:PrefixBytes], false
+	for _, k := range s.Members() {
+		for _, t := range s.setsOf(k) {
+			if bytes.Compare(first, t.prefix) <= 0 && bytes.Compare(t.prefix, last) < 0 {
+				owned = true
+				t.fail(why)
+			}
+		}
+	}
+	if kv := s.kv(); !owned && kv != nil && s.resumed.Load() {
+		s.config.Exec.Go(func() { _ = kv.Excise(rows.Range{}.Prefix(first)) }) // the next compaction reports it again
+	}
+}
+
+func (t *set) keys() rows.Range { return rows.Range{}.Prefix(t.prefix) }
+
+// fail takes the error of a read.
+func (t *set) fail(why error) {
+	if why != nil && t.damage.CompareAndSwap(nil, new(fmt.Errorf("its rows on disk: %w", why))) && errors.Is(why, store.ErrCorrupt) {
+		t.store.config.OnDamage(t.owner)
+	}
+}

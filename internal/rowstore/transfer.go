@@ -1,0 +1,206 @@
+package rowstore
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+// Receive writes a snapshot that comes from elsewhere, and returns the writer for the caller to commit or abort. If it has many rows, these go into a
+// new set as they come, at the node's CopyRate.
+func (s *Store) Receive(ctx context.Context, k store.Key, w store.SnapshotWriter, snapshot io.Reader) (_ store.SnapshotWriter, size int64, err error) {
+	in, out := bufio.NewReaderSize(snapshot, 1024), &countingWriter{ctx: ctx, to: w}
+	received := &Writer{SnapshotWriter: w, store: s, owner: k}
+	if _, err = in.Peek(1); err == io.EOF {
+		err = nil
+	} else if err == nil && s != nil && rsm.HasRows(in) {
+		if err = rsm.SkipToRows(io.TeeReader(in, out)); err == nil {
+			err = received.receiveRows(ctx, out, in)
+		}
+	}
+	if err == nil {
+		_, err = io.CopyBuffer(out, io.LimitReader(in, 64<<10), make([]byte, 1024)) // most end here
+	}
+	if err == nil && out.size >= 64<<10 {
+		_, err = io.Copy(out, struct{ io.Reader }{in})
+	}
+	switch {
+	case err != nil:
+		received.Abort()
+		return nil, 0, err
+	case received.changes == nil:
+		return s.Attach(k, w, nil), out.size, nil
+	}
+	return received, out.size, nil
+}
+
+type countingWriter struct {
+	ctx  context.Context
+	to   io.Writer
+	size int64
+}
+
+func (c *countingWriter) Write(b []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := c.to.Write(b)
+	c.size += int64(n)
+	return n, err
+}
+
+func (w *Writer) receiveRows(ctx context.Context, out io.Writer, in io.Reader) error {
+	s, all := w.store, new(rows.Memory)
+	create := func() rows.Disk {
+		w.received = s.create(w.owner, true)
+		return w.received.current.Load()
+	}
+	earlier, err := all.Read(in, nil, func(frameBytes int) error {
+		if w.received != nil {
+			if err := s.pace(ctx, frameBytes); err != nil {
+				return err
+			}
+		}
+		if buffered, _ := all.Buffered(); buffered < s.config.SpillBytes {
+			return nil
+		}
+		if total, free := s.config.Folder.Space(); free < Reserve(total)/2 { // half, so that a table can move which has grown as far as it could
+			return fmt.Errorf("receive rows: only %d MiB are free: %w", free>>20, store.ErrFull)
+		}
+		changes := all.Freeze(create)
+		w.received.mu.Lock()
+		defer w.received.mu.Unlock()
+		return w.received.write(changes)
+	})
+	switch err = cmp.Or(err, all.Err()); {
+	case err != nil:
+		return err
+	case w.received == nil:
+		return rows.Write(out, earlier, all)
+	}
+	w.changes = all.Freeze(create)
+	return w.changes.WriteDelta(out)
+}
+
+// pace waits until the node may have received more bytes.
+func (s *Store) pace(ctx context.Context, bytes int) error {
+	const burst = 50 * time.Millisecond
+	now := s.config.Exec.Monotonic()
+	s.mu.Lock()
+	s.nextCopy = max(s.nextCopy, now-int64(burst)) + int64(bytes)*int64(time.Second)/s.config.CopyRate
+	wait := time.Duration(s.nextCopy - now)
+	s.mu.Unlock()
+	if wait < burst {
+		return ctx.Err()
+	}
+	return exec.Sleep(ctx, s.config.Exec, wait)
+}
+
+// stored is a snapshot of this node that was read up to its rows, if it has any.
+type stored struct {
+	head bytes.Buffer
+	rest *bufio.Reader
+	ref  rows.Reference // zero unless it has a delta
+}
+
+func peek(body io.Reader) (*stored, error) {
+	s := &stored{rest: bufio.NewReaderSize(body, 64)}
+	if _, err := s.rest.Peek(1); err != nil || !rsm.HasRows(s.rest) {
+		return s, err
+	}
+	if err := rsm.SkipToRows(io.TeeReader(s.rest, &s.head)); err != nil {
+		return nil, s.explain(err)
+	}
+	first, err := s.rest.Peek(rows.ReferenceBytes)
+	if s.ref, _ = rows.ReferenceIn(first); err == io.EOF {
+		err = nil
+	}
+	return s, err
+}
+
+// explain reads the rest, since only the last bytes of a damaged snapshot fail its checksum.
+func (s *stored) explain(err error) error {
+	_, damage := io.Copy(io.Discard, s.rest)
+	return cmp.Or(damage, err)
+}
+
+// reference returns that of a member's snapshot. It is intact, or names a set that exists.
+func (s *Store) reference(k store.Key) (store.Snapshot, rows.Reference, error) {
+	header, body, err := s.config.Snapshots.OpenSnapshot(k)
+	if err != nil {
+		return header, rows.Reference{}, err
+	}
+	defer body.Close()
+	own, err := peek(body)
+	if err != nil {
+		return header, rows.Reference{}, err
+	}
+	if s.find(k, own.ref.ID) == nil {
+		err = own.explain(nil)
+	}
+	return header, own.ref, err
+}
+
+// Expand turns the body of a stored snapshot into one with all rows, and takes over closing it. It sets the Size to 0 if that is not known any more.
+func (s *Store) Expand(k store.Key, header *store.Snapshot, body io.ReadCloser) (io.ReadCloser, error) {
+	if s == nil {
+		return body, nil
+	}
+	own, err := peek(body)
+	if err == nil && own.ref.ID == 0 {
+		return struct {
+			io.Reader
+			io.Closer
+		}{io.MultiReader(&own.head, own.rest), body}, nil
+	}
+	defer body.Close()
+	if err != nil {
+		return nil, err
+	}
+	all := new(rows.Memory)
+	if _, err := all.Read(own.rest, s.Opener(k, *header, true), nil); err != nil {
+		return nil, own.explain(err)
+	}
+	state, err := io.ReadAll(own.rest) // that of an object is small
+	if err != nil {
+		return nil, err
+	}
+	header.Size = 0
+	out, in := io.Pipe()
+	go func() { in.CloseWithError(rows.Write(in, nil, all)) }()
+	return struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(&own.head, out, bytes.NewReader(state)), out}, nil
+}
+
+// Verify checks that a member's rows are those of its snapshot, and reads their files. See KV.Verify for read.
+func (s *Store) Verify(k store.Key, read func(bytes int) error) error {
+	if s == nil {
+		return nil
+	}
+	header, ref, err := s.reference(k)
+	if err != nil || ref.ID == 0 {
+		return err
+	}
+	d, err := s.Opener(k, header, false)(ref)
+	if v, _ := d.(*view); err == nil && v.from != nil {
+		if err = s.kv().Verify(v.set.keys(), read); errors.Is(err, store.ErrCorrupt) {
+			v.set.fail(err)
+		}
+	}
+	if errors.Is(err, ErrReplaced) {
+		return nil
+	}
+	return err
+}
