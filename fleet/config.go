@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/control"
 	"github.com/raftfleet/raftfleet/internal/logtext"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/tracing"
@@ -205,6 +206,9 @@ type Backups struct {
 	Every time.Duration
 	// Keep is how many backups of this node the folder keeps. The newest one that lacks no group is kept in any case. Default 24.
 	Keep int
+	// Rate limits the bytes of states per second that all backups and restores through this node move, also those that are not regular.
+	// Recoveries and restored archives share it. Default 100 MiB, at least 1 MiB. A negative value means no limit.
+	Rate int64
 }
 
 // Tracer records what happens to calls. See package fleetotel.
@@ -232,6 +236,7 @@ func (c Config) withDefaults() Config {
 	dur(&c.OverloadDelay, 250*time.Millisecond)
 	dur(&c.PurgeAfter, 10*time.Minute)
 	dur(&c.Backups.Every, time.Hour)
+	c.Backups.Rate = cmp.Or(c.Backups.Rate, 100<<20)
 	c.Backups.Keep = cmp.Or(c.Backups.Keep, 24)
 	dur(&c.StabilizationWindow, c.Settle)
 	if c.Local {
@@ -324,6 +329,9 @@ func (c Config) Validate() error {
 	}
 	if c.Backups.Every != 0 && c.Backups.Every < time.Minute {
 		return bad("Backups.Every", c.Backups.Every, "give at least 1m, or 0 for the default")
+	}
+	if c.Backups.Rate > 0 && c.Backups.Rate < control.MinRate {
+		return bad("Backups.Rate", c.Backups.Rate, "give at least 1MiB")
 	}
 	if c.Backups.Keep < 0 {
 		return bad("Backups.Keep", c.Backups.Keep, "give 1 or more, or 0 for the default")

@@ -38,6 +38,13 @@ func (a *app) long(cmd *cobra.Command, do func(context.Context, *admin.Client) e
 	return do(cmd.Context(), c)
 }
 
+// allowLargeState gives requests the time to move a state of any size, unless --timeout is given. The node ends a move that stalls.
+func (a *app) allowLargeState(cmd *cobra.Command) {
+	if !cmd.Flags().Changed("timeout") {
+		a.timeout = 24 * time.Hour
+	}
+}
+
 // showing runs do, and shows a line about its progress at intervals.
 func (a *app) showing(line func() string, do func() error) error {
 	if !a.errTerminal {

@@ -65,6 +65,9 @@ func newGroupAdd(a *app) *cobra.Command {
 			if replicas < 1 {
 				return usagef("use 1 or more, usually 3", "--replicas is %d", replicas)
 			}
+			if restore {
+				a.allowLargeState(cmd)
+			}
 			if restore && !cmd.Flags().Changed("replicas") {
 				replicas = 0 // as many as it had
 			}
@@ -100,7 +103,7 @@ func newGroupAdd(a *app) *cobra.Command {
 	cmd.Flags().IntVar(&replicas, "replicas", 3, "number of members; with --restore as many as the group had")
 	on.flags(cmd)
 	cmd.Flags().StringVar(&from, "from", "", "add many groups: a file with one name a line, - for stdin. They get their members when they are first used, and those that exist stay as they are")
-	cmd.Flags().BoolVar(&restore, "restore", false, "start with the state that group rm --keep kept; it is no longer kept then. A large state needs a longer --timeout")
+	cmd.Flags().BoolVar(&restore, "restore", false, "start with the state that group rm --keep kept; it is no longer kept then")
 	return cmd
 }
 

@@ -25,8 +25,8 @@ func newGroupRecover(a *app) *cobra.Command {
 			"reachable member has are lost. If you can, bring back the missing nodes instead.\n" +
 			"\n" +
 			"recover is refused (exit code 6), and changes nothing, if a member leads, if a majority is there, or\n" +
-			"if a node that may have a member is alive but does not answer. It can be repeated. A large\n" +
-			"state needs a longer --timeout.\n" +
+			"if a node that may have a member is alive but does not answer. It can be repeated. Without\n" +
+			"--timeout, it waits as long as the state moves.\n" +
 			"\n" +
 			"It asks for the name of the group, or for the word all. In a script, use --confirm NAME, or --confirm all.",
 		Example: "  fleetctl group recover orders\n" +
@@ -38,6 +38,7 @@ func newGroupRecover(a *app) *cobra.Command {
 			if all == (len(args) == 1) {
 				return usagef("name a group, or use --all without a name", "%s needs one group or all", cmd.CommandPath())
 			}
+			a.allowLargeState(cmd)
 			if all {
 				return a.recoverGroups(ctx, confirm)
 			}

@@ -22,7 +22,7 @@ func newGroupSkip(a *app) *cobra.Command {
 			"\n" +
 			"If an earlier build, or a node that is down now, has applied the command, its result is undone.\n" +
 			"skip is refused (exit code 6) if a member that answers has applied it, or if most voters do not answer.\n" +
-			"If a later command fails too, skip names it: repeat skip with both. A large state needs a longer --timeout.\n" +
+			"If a later command fails too, skip names it: repeat skip with both.\n" +
 			"\n" +
 			"It asks for the name of the group. In a script, use --confirm GROUP.",
 		Example:           "  fleetctl group skip orders --at 17.0",
@@ -37,6 +37,7 @@ func newGroupSkip(a *app) *cobra.Command {
 			if err := a.confirmRecovery(ctx, confirm, name, what); err != nil {
 				return err
 			}
+			a.allowLargeState(cmd)
 			return a.change(ctx, func(ctx context.Context, c *admin.Client) error { return c.SkipCommands(ctx, name, name, at) },
 				map[string]any{"done": "skip", "group": name}, "group %s goes on without the command at %s", name, which)
 		},

@@ -53,6 +53,7 @@ type settings struct {
 	BackupDir           string    `toml:"backup-dir"`
 	BackupEvery         duration  `toml:"backup-every"`
 	BackupKeep          int       `toml:"backup-keep"`
+	BackupRate          byteCount `toml:"backup-rate"`
 	ScrubEvery          duration  `toml:"scrub-every"`
 	OverloadDelay       duration  `toml:"overload-delay"`
 	SnapshotOnClose     duration  `toml:"snapshot-on-close"`
@@ -67,7 +68,7 @@ type settings struct {
 func defaultSettings() settings {
 	return settings{
 		Zone: "default", Gossip: "127.0.0.1:7946", Listen: "127.0.0.1:7947", Admin: admin.DefaultAddr, AdminMaxWatches: admin.DefaultMaxWatches, Weight: 1,
-		BackupEvery: duration(time.Hour), BackupKeep: 24, ScrubEvery: duration(24 * time.Hour),
+		BackupEvery: duration(time.Hour), BackupKeep: 24, BackupRate: 100 << 20, ScrubEvery: duration(24 * time.Hour),
 		PurgeAfter: duration(10 * time.Minute), DrainTimeout: duration(30 * time.Second),
 		OverloadDelay: duration(250 * time.Millisecond), SnapshotOnClose: duration(5 * time.Second),
 		LogLevel: logLevel(slog.LevelInfo), LogFormat: "console",
@@ -107,6 +108,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.StringVar(&s.BackupDir, "backup-dir", s.BackupDir, "back up the whole fleet regularly into this folder; two or three nodes should do so")
 	f.Var(&s.BackupEvery, "backup-every", "time between two backups")
 	f.IntVar(&s.BackupKeep, "backup-keep", s.BackupKeep, "how many backups of this node to keep")
+	f.Var(&s.BackupRate, "backup-rate", "bytes per second that backups, restores and recoveries through this node move; 0: no limit")
 	f.Var(&s.ScrubEvery, "scrub-every", "time between two reads of all data of this node, to find damage; 0s: never")
 	f.Var(&s.OverloadDelay, "overload-delay", "about how long calls take while the fleet is overloaded; more calls are refused at once. 0s: none are, and they wait")
 	f.Var(&s.SnapshotOnClose, "snapshot-on-close", "how long a node that stops may take snapshots, so that it need not run commands again; 0s: it takes none")
@@ -231,7 +233,7 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		DataDir: s.Data, InMemory: s.InMemory, Restored: s.Restored, Name: s.Name, Types: builtin.Types(), Join: s.Join,
 		Gossip: s.Gossip, Listen: s.Listen, AdvertiseGossip: s.AdvertiseGossip, AdvertiseListen: s.AdvertiseListen,
 		SharedCertificate: s.TLSShared, Insecure: s.Insecure, Admin: s.Admin, Weight: s.Weight, Labels: s.Label, MemberMemory: int64(s.MemberMemory), PurgeAfter: time.Duration(s.PurgeAfter), StabilizationWindow: time.Duration(s.StabilizationWindow),
-		Backups:       fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep},
+		Backups:       fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep, Rate: cmp.Or(int64(s.BackupRate), -1)},
 		ScrubEvery:    cmp.Or(time.Duration(s.ScrubEvery), -1),
 		OverloadDelay: cmp.Or(time.Duration(s.OverloadDelay), -1), SnapshotOnClose: cmp.Or(time.Duration(s.SnapshotOnClose), -1),
 		Local: s.Local, AdminHosts: s.AdminHosts, AdminMaxWatches: s.AdminMaxWatches, Logger: log,

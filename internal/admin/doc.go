@@ -24,7 +24,7 @@
 // The path / has the console, a page for browsers that follows these questions. Its files are in the folder console.
 //
 // The header Raftfleet-Timeout, for example 5s, sets the time limit of a request. So the server answers before the caller gives up.
-// Without it, a change has a minute; restoring or recovering a large state may need more, and gets up to an hour.
+// Without it, a change has a minute; restoring or recovering a large state may need more, and gets up to a day.
 //
 // By default the server listens on loopback. On other addresses it refuses to start without a token or client certificates. A token has
 // a role, which says what it allows; see Options.Token. A new path that shows more than the state of the fleet must be marked as secret

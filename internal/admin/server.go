@@ -18,7 +18,7 @@ import (
 const (
 	readTimeout   = 15 * time.Second // time limit of a request that changes nothing
 	changeTimeout = 60 * time.Second // time limit of a request that changes something
-	longestChange = time.Hour        // the most that TimeoutHeader allows for it: a large state takes time to move
+	longestChange = 24 * time.Hour   // the most that TimeoutHeader allows for it: a large state takes time to move
 	eventWait     = 25 * time.Second // how long a request waits for events
 )
 

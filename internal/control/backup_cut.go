@@ -128,7 +128,7 @@ func (ctl *Control) mayBackUp(ctx context.Context) bool {
 func (s *states) atCut(number uint64) backup.Source {
 	return func(ctx context.Context, g *backup.Group, use func(io.Reader) error) error {
 		return s.read(ctx, g, func(present io.Reader) error {
-			state, saved, newest, err := rsm.AtCut(present, number)
+			state, saved, newest, err := rsm.AtCut(&pacedState{ctx: ctx, ctl: s.Control, state: present}, number)
 			if s.Host.RaiseCut(newest); err != nil {
 				return err
 			}

@@ -42,6 +42,7 @@ type Control struct {
 	Boot    uint64 // identifies this process
 	Name    string
 	Limits  planner.Limits // where the catalog's settings have none
+	Rate    int64          // bytes per second of all states that backups read and that new groups begin with; no limit unless positive
 	Log     *slog.Logger
 	Exec    *exec.Scope
 	Host    *engine.Host
@@ -62,6 +63,7 @@ type Control struct {
 	reads      reads
 	streams    streams
 	cuts       cuts
+	pacer      pacer
 
 	configuring sync.Mutex // see replicateConfig
 }
@@ -103,9 +105,24 @@ func (ctl *Control) Do(ctx context.Context, r Request) error {
 		if at, ok := ctx.Deadline(); ok {
 			r.Within = at.Sub(ctl.Exec.Now())
 		}
+		if r.Within > time.Hour { // that time is for the state, and not to wait for a catalog without a quorum
+			if err := ctl.reachCatalog(ctx); err != nil {
+				return err
+			}
+		}
 	}
 	_, err := ctl.Router.AtCatalog(ctx, rpc.EncodeRequest(op, r), repeatable, timeout)
 	return err
+}
+
+// reachCatalog returns an error if the catalog does not answer soon.
+func (ctl *Control) reachCatalog(ctx context.Context) error {
+	ctx, cancel := ctl.Exec.WithTimeout(ctx, 3*rpc.ServeTimeout)
+	defer cancel()
+	if _, err := ctl.encodedConfig(ctx, ""); err != nil && ctx.Err() != nil { // any answer will do
+		return fmt.Errorf("the catalog does not answer (%v): %w", err, rpc.ErrNobodyToAsk)
+	}
+	return nil
 }
 
 // do carries out a task on a node that has the catalog.

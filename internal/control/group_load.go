@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/wire"
 )
 
 // A group that begins with a state is added in phase Loading. It has no name yet, so nobody can call it, and another group of the name
@@ -92,12 +94,12 @@ func (ctl *Control) addUnnamed(ctx context.Context, r *AddRequest) (*catalog.Gro
 
 // load gives a group its first state through the member on a node, and returns when a majority of the members has it.
 func (ctl *Control) load(ctx context.Context, g *catalog.Group, first ident.NodeID, state io.Reader) error {
-	began := ctl.Exec.Now()
-	if err := ctl.sendState(ctx, first, StateHead{Group: g.ID, Epoch: g.PhaseEpoch}, state); err != nil {
+	began, paced := ctl.Exec.Now(), &pacedState{ctx: ctx, ctl: ctl, state: state}
+	if err := ctl.sendState(ctx, first, StateHead{Group: g.ID, Epoch: g.PhaseEpoch}, wire.SlowBody{Reader: paced}); err != nil {
 		return fmt.Errorf("move the state to node %s: %w", first, err)
 	}
 	// The member leads now, and sends the state to the others. They need longer if it is large.
-	ctx, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout+4*ctl.Exec.Now().Sub(began))
+	ctx, cancel := ctl.Exec.WithTimeout(ctx, rpc.ServeTimeout+4*ctl.Exec.Now().Sub(began)+time.Duration(paced.bytes/MinRate)*time.Second)
 	defer cancel()
 	for {
 		// The leader answers only when a majority has an entry of its term, and so the state before it.

@@ -154,16 +154,26 @@ func (ctl *Control) ReadState(ctx context.Context, g *catalog.Group, use func(St
 	return err
 }
 
+// openTimeout is how long a node may take until it begins to send a state.
+const openTimeout = time.Hour
+
 // read asks a node for the state of its member, and waits until use has returned or will not be called.
 func (ctl *Control) read(ctx context.Context, from ident.NodeID, r readRequest, use func(StateHead, io.Reader) error) error {
 	r.Ticket = ctl.Draw()
+	asking, cancel := exec.WithCancel(ctx, ctl.Exec)
+	defer cancel()
+	stopTimer := ctl.Exec.AfterFunc(openTimeout, cancel)
+	defer stopTimer()
 	reading := ctl.reads.add(r.Ticket, func(h StateHead, state io.Reader) error {
+		stopTimer()
 		return use(h, stoppable{ctx, state})
 	})
-	_, err := ctl.Client.AskFor(ctx, from, rpc.EncodeRequest(rpc.OpReadState, &r), rpc.MoveTimeout)
+	_, err := ctl.Client.AskFor(asking, from, rpc.EncodeRequest(rpc.OpReadState, &r), rpc.MoveTimeout)
 	if ctl.reads.take(r.Ticket) != nil {
 		if err == nil {
 			err = rpc.ErrMalformedRequest // a node that succeeds has sent the state
+		} else if asking.Err() != nil && ctx.Err() == nil {
+			err = fmt.Errorf("node %s, within %s: %w", from, openTimeout, rpc.ErrNoAnswer)
 		}
 		return err
 	}

@@ -25,7 +25,7 @@ type Client struct {
 const ServeTimeout = 10 * time.Second
 
 // MoveTimeout takes the place of ServeTimeout if the state of a group moves. The streams end much earlier when nothing moves.
-const MoveTimeout = time.Hour
+const MoveTimeout = 24 * time.Hour
 
 // TimeoutOf returns how long a node works on a request.
 func TimeoutOf(request []byte) time.Duration {

@@ -51,7 +51,8 @@ var chunks = sync.Pool{New: func() any { return new([frameHead + chunkBytes]byte
 // wrapped. Other errors match ErrNotSent or ErrLost, and the cause, including ctx's error.
 //
 // It blocks while the receiver does not read, and returns ErrStalled if there is no progress for
-// 30 s. Up to eight streams to a node run in parallel; others wait. When ctx ends, the stream is
+// 30 s. After the last byte, the receiver has another 30 s for each 64 MiB.
+// Up to eight streams to a node run in parallel; others wait. When ctx ends, the stream is
 // closed after the current Read of body.
 func (t *Transport) SendSnapshot(ctx context.Context, to ident.NodeID, header []byte, body io.Reader) error {
 	if len(header) > t.cfg.maxFrameBytes {
@@ -89,6 +90,9 @@ func (t *Transport) SendSnapshot(ctx context.Context, to ident.NodeID, header []
 		s = t.newStream(conn, to, pool)
 	}
 	s.stalled = time.AfterFunc(t.cfg.stall, func() { cancel(ErrStalled) })
+	if _, slow := body.(SlowBody); slow {
+		body = awaitedBody{body, s}
+	}
 	reusable, err := s.send(ctx, header, body)
 	s.stalled.Stop()
 	if reusable {
@@ -199,6 +203,7 @@ func (s *stream) sendBody(header []byte, body io.Reader) (reusable bool, err err
 		switch {
 		case readErr == nil:
 		case readErr == io.EOF:
+			s.stalled.Reset(s.t.installTime(total))
 			return s.await(true)
 		default:
 			text := readErr.Error()
@@ -261,7 +266,17 @@ func (s *stream) keepAlive() (stop func()) {
 // keepAlive sends pings until stop is called, which waits for the last one. A ping is skipped
 // while something else is being written.
 func keepAlive(conn net.Conn, writing *sync.Mutex, every time.Duration) (stop func()) {
-	var mu sync.Mutex // held during a ping
+	return repeat(every, func() {
+		if writing.TryLock() {
+			conn.Write(appendFrame(nil, kindPing)) // the stream's own reads and writes notice an error
+			writing.Unlock()
+		}
+	})
+}
+
+// repeat calls f at intervals until stop is called, which waits for the last call.
+func repeat(every time.Duration, f func()) (stop func()) {
+	var mu sync.Mutex // held during f
 	var timer *time.Timer
 	mu.Lock()
 	defer mu.Unlock()
@@ -271,10 +286,7 @@ func keepAlive(conn net.Conn, writing *sync.Mutex, every time.Duration) (stop fu
 		if timer == nil {
 			return
 		}
-		if writing.TryLock() {
-			conn.Write(appendFrame(nil, kindPing)) // the stream's own reads and writes notice an error
-			writing.Unlock()
-		}
+		f()
 		timer.Reset(every)
 	})
 	return func() {
