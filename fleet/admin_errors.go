@@ -31,6 +31,7 @@ var apiKinds = []struct {
 	{group.ErrNoJSON, admin.KindInvalid, ""},
 	{backup.ErrDamaged, admin.KindInvalid, "use another backup, or restore what is intact: fleetctl backup restore --partial"},
 	{backup.ErrNotBackup, admin.KindInvalid, "send a file that fleetctl backup create has written"},
+	{backup.ErrEncrypted, admin.KindInvalid, "nodes have no private keys: use fleetctl backup restore --identity FILE"},
 	{backup.ErrNoBase, admin.KindInvalid, "send the backup that it is based on after it"},
 	{group.ErrTooManyGroups, admin.KindRefused, ""},
 	{rpc.ErrNodeInUse, admin.KindRefused, ""},

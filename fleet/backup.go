@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -27,7 +28,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 }
 
 // Restore adds the groups of a backup with their states, timers and effects. If the backup was made with [view.BackupOptions.Since],
-// r must go on with the earlier backup, see [io.MultiReader].
+// r must go on with the earlier backup, see [io.MultiReader]. Package fleetage decrypts encrypted backups.
 //
 // A backup of the whole fleet needs a fleet without groups, else the error is ErrRefused. Groups that are selected, by o or when the backup was
 // made, can be restored into any fleet. No group is ever overwritten: if the fleet has one of the names, the error is ErrGroupExists, see
@@ -54,6 +55,14 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o view.RestoreOptions) 
 		return done, fail(err)
 	}
 	return done, nil
+}
+
+// tempDir prefers the data folder, since the system's temporary files may be in memory. The folder of a simulated node does not exist.
+func (n *Node) tempDir() string {
+	if _, err := os.Stat(n.cfg.DataDir); err != nil {
+		return ""
+	}
+	return n.cfg.DataDir
 }
 
 // AcceptRestore ends all restores that are not complete. The groups that they have added begin to serve, and the other names are free.

@@ -18,11 +18,11 @@ import (
 // openBackups prepares the regular backups, if they are configured.
 func (n *Node) openBackups() {
 	b := n.cfg.Backups
-	if b.Dir == "" {
+	if b.Dir == "" && b.Store == nil {
 		return
 	}
 	n.backups = &backup.Schedule{
-		Dir: b.Dir, Every: b.Every, Keep: b.Keep, Node: n.cfg.Name, Exec: n.exec, Log: n.log, Turn: n.backupTurn,
+		Dir: b.Dir, Store: b.Store, Encrypter: b.Encrypter, Every: b.Every, Keep: b.Keep, Node: n.cfg.Name, Exec: n.exec, Log: n.log, Turn: n.backupTurn,
 		Create: func(ctx context.Context, w io.Writer) (view.Backup, error) {
 			return n.Backup(ctx, w, view.BackupOptions{})
 		},
@@ -63,7 +63,7 @@ func (n *Node) scheduleProblems() []view.Problem {
 	if !s.Last.IsZero() {
 		last = "the last backup is of " + s.Last.UTC().Format(time.RFC3339)
 	}
-	p := view.Problem{Kind: "backup_failed", Thing: n.cfg.Name, Remedy: "make sure that node " + n.cfg.Name + " can write to " + b.Dir + "; it tries again by itself"}
+	p := view.Problem{Kind: "backup_failed", Thing: n.cfg.Name, Remedy: "make sure that node " + n.cfg.Name + " can write to " + n.backups.Location() + "; it tries again by itself"}
 	switch late := n.exec.Now().Sub(s.Last) > 2*b.Every+s.Took && n.exec.Now().Sub(s.Began) > 2*b.Every; {
 	case s.Failed != nil && s.Last.IsZero():
 		p.Reason = fmt.Sprintf("there is no backup: %v", s.Failed)

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/catalog"
@@ -200,8 +201,12 @@ type Config struct {
 // so the loss of a machine never takes the last backup, and the groups are read by one node at a time. Two or three nodes are enough.
 type Backups struct {
 	// Dir is the folder, which is created if it is missing. It should be on another volume than DataDir. Nodes can share it. If it is
-	// empty, the node makes no backups.
+	// empty and there is no Store, the node makes no backups.
 	Dir string
+	// Store takes the place of Dir. Package fleets3 has one for s3://bucket/prefix.
+	Store view.BackupStore
+	// Encrypter encrypts the regular backups, if it is set. See package fleetage.
+	Encrypter view.BackupEncrypter
 	// Every is the time between two backups. Default 1 h, at least 1 min.
 	Every time.Duration
 	// Keep is how many backups of this node the folder keeps. The newest one that lacks no group is kept in any case. Default 24.
@@ -332,6 +337,9 @@ func (c Config) Validate() error {
 	}
 	if c.Backups.Rate > 0 && c.Backups.Rate < control.MinRate {
 		return bad("Backups.Rate", c.Backups.Rate, "give at least 1MiB")
+	}
+	if c.Backups.Dir != "" && c.Backups.Store != nil || strings.HasPrefix(c.Backups.Dir, "s3://") {
+		return bad("Backups.Dir", c.Backups.Dir, "give either a local folder, or a Store from package fleets3")
 	}
 	if c.Backups.Keep < 0 {
 		return bad("Backups.Keep", c.Backups.Keep, "give 1 or more, or 0 for the default")

@@ -263,7 +263,7 @@ func (n *Node) openHost(parts *deps.Node) error {
 	n.control = &control.Control{
 		ID: n.id, Boot: n.boot, Name: n.cfg.Name, Limits: n.cfg.limits(), Log: n.log, Exec: n.exec, Host: n.host, Client: n.client,
 		Peers: n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Courier: n.courier, Events: n.events, Draw: n.bootstrap.NewID,
-		FollowCatalog: n.bootstrap.FollowCatalog, FollowNewest: n.bootstrap.FollowNewest, Rate: n.cfg.Backups.Rate,
+		FollowCatalog: n.bootstrap.FollowCatalog, FollowNewest: n.bootstrap.FollowNewest, Rate: n.cfg.Backups.Rate, TempDir: n.tempDir(),
 	}
 	n.router.Create, n.router.Revive, n.router.Begin, n.router.AllTold = n.create, n.revive, n.control.Begin, n.control.AllTold
 	n.bootstrap.Wire, n.bootstrap.Host, n.bootstrap.Client, n.bootstrap.Router = n.wire, n.host, n.client, n.router

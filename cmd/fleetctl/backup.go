@@ -83,7 +83,7 @@ func (c *counting) Write(b []byte) (int, error) {
 
 func newBackupCreate(a *app) *cobra.Command {
 	var selected view.Selection
-	var since string
+	var since, recipients string
 	cmd := &cobra.Command{
 		Use:   "create FILE|-",
 		Short: "Write a backup of the fleet into a new file, or to standard output",
@@ -91,13 +91,14 @@ func newBackupCreate(a *app) *cobra.Command {
 			"The file appears when the backup is complete. The exit code is 5 if the state of a group is missing,\n" +
 			"for example because the group has no quorum: the backup is then complete without this group.\n\n" +
 			"With --since, the new backup has only what has changed since an earlier one. Keep both files in one\n" +
-			"folder: the new one cannot be restored without the other.",
+			"folder: the new one cannot be restored without the other." + s3Help,
 		Example: "  fleetctl backup create monday.backup\n" +
 			"  fleetctl backup create --since monday.backup tuesday.backup\n" +
 			"  fleetctl backup create - | ssh backups 'cat > monday.backup'",
 		Args: arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			base, err := listOf(since)
+			in, file := a.storage(cmd.Context()), args[0]
+			base, err := listOf(in, since)
 			if err != nil {
 				return err
 			}
@@ -117,12 +118,17 @@ func newBackupCreate(a *app) *cobra.Command {
 					})
 				})
 			}
+			if cmd.Flags().Changed("recipients") { // an empty variable in a script must not turn encryption off
+				if receive, err = encrypting(recipients, receive); err != nil {
+					return err
+				}
+			}
 			told := a.errs
-			if args[0] == "-" {
+			if file == "-" {
 				err = receive(a.out)
 			} else {
 				told = a.out
-				err = writeNew(args[0], receive)
+				file, err = in.write(file, receive)
 			}
 			if err != nil {
 				return err
@@ -135,25 +141,30 @@ func newBackupCreate(a *app) *cobra.Command {
 			if made.Groups == 0 && !selected.All() {
 				fmt.Fprintln(a.errs, "warning: the backup is empty, since no group is selected: compare the flags with fleetctl group ls")
 			}
-			return a.reportBackup(told, args[0], &made)
+			return a.reportBackup(told, file, &made)
 		},
 	}
 	selectionFlags(cmd, &selected)
 	cmd.Flags().StringVar(&since, "since", "", "an earlier backup: write only what has changed since")
+	cmd.Flags().StringVar(&recipients, "recipients", "", "file with public age keys: encrypt the backup for them")
 	return cmd
 }
 
 // listOf returns what the node needs to know of an earlier backup, or nil without one.
-func listOf(path string) (io.Reader, error) {
+func listOf(in *storage, path string) (io.Reader, error) {
 	if path == "" {
 		return nil, nil
 	}
-	f, err := os.Open(path)
+	path, err := in.resolve(path)
+	if err != nil {
+		return nil, err
+	}
+	f, err := in.Open(path)
 	if err != nil {
 		return nil, usagef("give an earlier backup that can be read", "--since: %v", err)
 	}
 	defer f.Close()
-	head, entries, err := backup.ReadList(f)
+	head, entries, err := backup.ReadBase(f)
 	if err != nil {
 		return nil, failure(fmt.Sprintf("--since %s: %v", path, err), "make a full backup, without --since", admin.KindUnhealthy)
 	}
@@ -204,6 +215,8 @@ func backupError(err error) error {
 	switch {
 	case errors.Is(err, backup.ErrDamaged):
 		return admin.NewError(admin.KindUnhealthy, "use another backup, or restore what is intact with --partial", err)
+	case errors.Is(err, backup.ErrEncrypted):
+		return admin.NewError(admin.KindInvalid, "give the file with its private key: --identity FILE", err)
 	case errors.Is(err, backup.ErrNotBackup), errors.Is(err, backup.ErrNoBase):
 		return admin.NewError(admin.KindInvalid, "", err)
 	}

@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"sync"
 
@@ -23,18 +23,24 @@ func newBackupInspect(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inspect FILE",
 		Short: "List the groups of a backup",
-		Long: "inspect reads a file on this machine, and asks no node. PLACE says where the state of a group is: here,\n" +
-			"in the backup that this one is based on, or missing. KEPT marks the kept states of removed groups.",
+		Long: "inspect reads a backup, and asks no node. PLACE says where the state of a group is: here,\n" +
+			"in the backup that this one is based on, in both (patch), or missing. KEPT marks the kept states of removed\n" +
+			"groups. An encrypted backup needs no key." + s3Help,
 		Args: arguments("FILE"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			f, err := os.Open(args[0])
+		RunE: func(cmd *cobra.Command, args []string) error {
+			in := a.storage(cmd.Context())
+			file, err := in.resolve(args[0])
+			if err != nil {
+				return err
+			}
+			f, err := in.Open(file)
 			if err != nil {
 				return usagef("give a backup that can be read", "%v", err)
 			}
 			defer f.Close()
 			head, entries, err := backup.ReadList(f)
 			if err != nil {
-				return backupError(fmt.Errorf("%s: %w", args[0], err))
+				return backupError(fmt.Errorf("%s: %w", file, err))
 			}
 			shown := []backup.Entry{}
 			for _, some := range entries {
@@ -67,14 +73,22 @@ func newBackupInspect(a *app) *cobra.Command {
 }
 
 func newBackupVerify(a *app) *cobra.Command {
-	return &cobra.Command{
+	var identity string
+	cmd := &cobra.Command{
 		Use:   "verify FILE...",
 		Short: "Check every byte of a backup; the exit code is 5 if it is damaged",
-		Long: "verify reads a backup on this machine, and those that it is based on, and asks no node. It names the\n" +
-			"groups whose states are damaged. The others can still be restored.",
+		Long: "verify reads a backup, and those that it is based on, and asks no node. It names the\n" +
+			"groups whose states are damaged. The others can still be restored." + s3Help,
 		Args: someArguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			files, found, err := verify(cmd.Context(), args, view.Selection{}, func(string) {})
+			in := a.storage(cmd.Context())
+			if err := in.decryptWith(identity); err != nil {
+				return err
+			}
+			files, found, err := verify(in, args, view.Selection{}, func(string) {})
+			if errors.Is(err, backup.ErrEncrypted) && identity == "" {
+				found, err = in.verifyEncrypted(files)
+			}
 			if err != nil {
 				return err
 			}
@@ -88,23 +102,21 @@ func newBackupVerify(a *app) *cobra.Command {
 			return flaws(&found, "use another backup for them, or restore the others with --partial")
 		},
 	}
+	identityFlag(cmd, &identity)
+	return cmd
 }
 
 // verify reads all states of a backup, and finds its files. It calls each with the name of each selected group, one at a time.
-func verify(ctx context.Context, given []string, selected view.Selection, each func(name string)) (files []string, found view.Restored, err error) {
-	files, err = backup.Files(given...)
-	if err != nil {
-		return nil, found, backupError(err)
-	}
-	all, err := backup.Open(files)
-	if err != nil {
+func verify(in *storage, given []string, selected view.Selection, each func(name string)) (files []string, found view.Restored, err error) {
+	if files, err = in.files(given); err != nil {
 		return nil, found, err
 	}
+	all := in.join(files)
 	defer all.Close()
 	var mu sync.Mutex
 	chain, err := backup.NewChain(all)
 	if err == nil {
-		found, err = backup.Restore(ctx, exec.NewScope(exec.System), chain, true, selected, func(_ context.Context, g *backup.Group, state io.Reader) error {
+		found, err = backup.Restore(in.ctx, exec.NewScope(exec.System), chain, true, selected, func(_ context.Context, g *backup.Group, state io.Reader) error {
 			mu.Lock()
 			each(g.Name)
 			for _, name := range g.Unused {
@@ -138,6 +150,7 @@ func flaws(found *view.Restored, remedy string) error {
 
 func newBackupRestore(a *app) *cobra.Command {
 	var o view.RestoreOptions
+	var identity string
 	cmd := &cobra.Command{
 		Use:   "restore FILE...",
 		Short: "Add the groups of a backup to a fleet without groups, or selected groups to any fleet",
@@ -146,7 +159,7 @@ func newBackupRestore(a *app) *cobra.Command {
 			"its groups take no calls and run no timers or effects, and their names are not given to new groups.\n\n" +
 			"A fleet that is in use takes the groups that --prefix, --type or --group select, here or when the backup was made.\n\n" +
 			"A backup that was made with --since needs the one that it is based on. It is found in the same folder, or\n" +
-			"give both files in any order.",
+			"give both files in any order." + s3Help,
 		Example: "  fleetctl backup restore monday.backup\n" +
 			"  fleetctl backup restore monday.backup --prefix acme/\n" +
 			"  fleetctl backup restore monday.backup --group orders --as orders-of-monday",
@@ -155,8 +168,12 @@ func newBackupRestore(a *app) *cobra.Command {
 			if o.As != "" && len(o.Names) != 1 {
 				return usagef("give --group once", "--as is the new name of one group, and --group is given %s", times(len(o.Names)))
 			}
+			in := a.storage(cmd.Context())
+			if err := in.decryptWith(identity); err != nil {
+				return err
+			}
 			names := make(map[string]bool)
-			files, found, err := verify(cmd.Context(), args, o.Selection, func(name string) { names[name] = true })
+			files, found, err := verify(in, args, o.Selection, func(name string) { names[name] = true })
 			if err != nil {
 				return err
 			}
@@ -166,15 +183,10 @@ func newBackupRestore(a *app) *cobra.Command {
 			if found.Groups == 0 && !o.All() {
 				return failure("the backup has no such group", "see fleetctl backup inspect "+quote.Operand(files[0]), admin.KindNotFound)
 			}
-			all, err := backup.Open(files)
-			if err != nil {
-				return err
-			}
-			defer all.Close()
 			if _, err := a.client(); err != nil { // both functions below use it
 				return err
 			}
-			if err := a.refuseTakenNames(cmd.Context(), files[0], o, names); err != nil {
+			if err := a.refuseTakenNames(cmd.Context(), in, files[0], o, names); err != nil {
 				return err
 			}
 			line := func() string {
@@ -184,6 +196,8 @@ func newBackupRestore(a *app) *cobra.Command {
 				}
 				return fmt.Sprintf("%d of %d groups are restored", s.Groups, found.Groups)
 			}
+			all := in.join(files)
+			defer all.Close()
 			var done view.Restored
 			if err := a.showing(line, func() error {
 				return a.long(cmd, func(ctx context.Context, c *admin.Client) (err error) {
@@ -214,6 +228,7 @@ func newBackupRestore(a *app) *cobra.Command {
 		},
 	}
 	selectionFlags(cmd, &o.Selection)
+	identityFlag(cmd, &identity)
 	cmd.Flags().BoolVar(&o.KeepExisting, "keep-existing", false, "leave a group out if the fleet has one of its name, and restore the others")
 	cmd.Flags().BoolVar(&o.DropLingering, "drop-lingering", false, "first remove the selected groups that have ended, with their keys and effects")
 	cmd.Flags().StringVar(&o.As, "as", "", "new name of the group, with one --group")

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -17,11 +16,11 @@ const maxTakenChecks = 100
 
 // refuseTakenNames returns an error if the fleet has groups with some of the names that a restore of selected groups would add. The node
 // finds such a group only when its turn comes, and by then others are restored and wait. So what cannot be found out here is left to the node.
-func (a *app) refuseTakenNames(ctx context.Context, file string, o view.RestoreOptions, names map[string]bool) error {
+func (a *app) refuseTakenNames(ctx context.Context, in *storage, file string, o view.RestoreOptions, names map[string]bool) error {
 	if o.KeepExisting || len(names) < 2 {
 		return nil
 	}
-	head, err := headOf(file)
+	head, err := backup.ReadHead(in, file)
 	if err != nil {
 		return backupError(err)
 	}
@@ -53,17 +52,4 @@ func (a *app) refuseTakenNames(ctx context.Context, file string, o view.RestoreO
 	}
 	return failure(fmt.Sprintf("nothing was restored: the fleet has groups with names of the backup, such as %s", firstOf(taken, 20)),
 		"remove them with fleetctl group rm --keep and repeat the command, or restore only the others with --keep-existing", admin.KindExists)
-}
-
-func headOf(file string) (backup.Head, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return backup.Head{}, err
-	}
-	defer f.Close()
-	chain, err := backup.NewChain(f)
-	if err != nil {
-		return backup.Head{}, err
-	}
-	return chain.Head, nil
 }

@@ -54,6 +54,7 @@ type settings struct {
 	BackupEvery         duration  `toml:"backup-every"`
 	BackupKeep          int       `toml:"backup-keep"`
 	BackupRate          byteCount `toml:"backup-rate"`
+	BackupRecipients    string    `toml:"backup-recipients"`
 	ScrubEvery          duration  `toml:"scrub-every"`
 	OverloadDelay       duration  `toml:"overload-delay"`
 	SnapshotOnClose     duration  `toml:"snapshot-on-close"`
@@ -105,9 +106,10 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.Var(&s.PurgeAfter, "purge-after", "replace the members of a node that is gone for so long")
 	f.Var(&s.StabilizationWindow, "stabilization-window", "balance members when no node has come or gone for so long; 0s: the default")
 	f.Lookup("stabilization-window").DefValue = "30s, with --local 2s" // the defaults of fleet.Config
-	f.StringVar(&s.BackupDir, "backup-dir", s.BackupDir, "back up the whole fleet regularly into this folder; two or three nodes should do so")
+	f.StringVar(&s.BackupDir, "backup-dir", s.BackupDir, "back up the whole fleet regularly into this folder or s3://BUCKET/PREFIX; two or three nodes should do so")
 	f.Var(&s.BackupEvery, "backup-every", "time between two backups")
 	f.IntVar(&s.BackupKeep, "backup-keep", s.BackupKeep, "how many backups of this node to keep")
+	f.StringVar(&s.BackupRecipients, "backup-recipients", s.BackupRecipients, "file with public age keys: encrypt the regular backups for them")
 	f.Var(&s.BackupRate, "backup-rate", "bytes per second that backups, restores and recoveries through this node move; 0: no limit")
 	f.Var(&s.ScrubEvery, "scrub-every", "time between two reads of all data of this node, to find damage; 0s: never")
 	f.Var(&s.OverloadDelay, "overload-delay", "about how long calls take while the fleet is overloaded; more calls are refused at once. 0s: none are, and they wait")
@@ -258,6 +260,9 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 	}
 	if err := s.applyDeprecated(&c, log); err != nil {
 		return c, err
+	}
+	if err := s.applyBackups(&c.Backups); err != nil {
+		return c, usageError{err}
 	}
 	if err := fleet.CheckZone(s.Zone); err != nil {
 		return c, usageError{errors.New("--" + strings.TrimPrefix(err.Error(), "fleet: "))}

@@ -27,8 +27,8 @@ func (s Selection) Has(name, typeName string) bool {
 // BackupOptions say what to back up. The zero value is everything.
 type BackupOptions struct {
 	Selection
-	// Since is an earlier backup. The states of groups that have not changed since are left out. The new backup is then worth
-	// nothing without the earlier one.
+	// Since is an earlier backup. The states of groups that have not changed since are left out, and so are the unchanged parts
+	// of large states. The new backup is then worth nothing without the earlier one, which may be encrypted.
 	Since io.Reader
 }
 

@@ -211,7 +211,9 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 			if err != nil || own <= 0 {
 				return newError(KindInvalid, "use a duration greater than zero such as 5s", fmt.Sprintf("%s is %q, which is no duration greater than zero", TimeoutHeader, text))
 			}
-			timeout = min(most, own)
+			if timeout = min(most, own); timeout > changeTimeout { // the server's deadline would drop the answer
+				http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + sendTimeout))
+			}
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()

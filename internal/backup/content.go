@@ -4,14 +4,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
-// Version is the version of the format that this program writes and reads.
-const Version = 1
+// The formats. A backup has the lowest one that can express it, so that older programs read as many as possible.
+const (
+	formatWhole     = 1 + iota // all states are whole
+	formatPatched              // large states may have only the chunks that the base lacks
+	formatEncrypted            // another backup is in sealed records
+)
 
 // Head is the beginning of a backup.
 type Head struct {
@@ -35,6 +40,11 @@ type Head struct {
 	Limits map[string]string `json:"limits,omitempty"`
 	// Processes identifies the processes of the nodes that said how far their logs go.
 	Processes map[ident.NodeID]uint64 `json:"processes,omitempty"`
+}
+
+// SameSeries reports whether two backups are of the same groups and the same history, so that the newer one supersedes the other.
+func (h Head) SameSeries(o Head) bool {
+	return h.Fleet == o.Fleet && h.Restored == o.Restored && h.Partial == o.Partial && reflect.DeepEqual(h.Selected, o.Selected)
 }
 
 // Selected is a view.Selection.
@@ -79,6 +89,16 @@ type Group struct {
 	Unused []string `json:"unused,omitempty"`
 }
 
+// groupRecord is the content of kindGroup.
+type groupRecord struct {
+	Group
+	// Patch says that only the chunks follow that the base lacks.
+	Patch bool `json:"patch,omitempty"`
+	// Sums continues the sums of the chunks of the group with this ID. No state follows. They have no kind of their own, so that
+	// release 3 skips them in a list.
+	Sums chunkSums `json:"sums,omitempty"`
+}
+
 // MaxUnused is the maximum number of names in Group.Unused.
 const MaxUnused = 500
 
@@ -88,6 +108,7 @@ type Place string
 const (
 	Here    Place = "here"    // in this backup
 	InBase  Place = "base"    // in an earlier one: the group had not changed
+	Patched Place = "patch"   // the changed chunks are in this backup, the others in earlier ones
 	Missing Place = "missing" // nowhere, since it could not be read
 	Removed Place = "removed" // the base has it, but the group has gone since
 	Unused  Place = "unused"  // there is none: nobody had used these groups
@@ -101,7 +122,14 @@ type Entry struct {
 	// Sum is the first half of the SHA-256 of the state, in hexadecimal. Release 2 wrote none.
 	Sum   string `json:"sum,omitempty"`
 	Error string `json:"error,omitempty"` // why the state is missing
+	// Chunks counts the sums of chunks that the backup has for the state.
+	Chunks int `json:"chunks,omitempty"`
+
+	sums chunkSums
 }
+
+// chunked reports whether the state must be assembled from chunks.
+func (e *Entry) chunked() bool { return e.Place == Patched || e.Place == InBase && e.Chunks > 0 }
 
 // memory returns about how much memory the entry needs while the list grows, if its record has size bytes.
 func (e *Entry) memory(size int) int {
@@ -130,8 +158,20 @@ type end struct {
 
 // firstLine returns the first line of a backup. The checksums of the heads of blocks begin with it, so a block never passes for one
 // of another backup.
-func firstLine(id string) string {
-	return fmt.Sprintf("raftfleet backup, format %04d, id %s\n", Version, id)
+func firstLine(format int, id string) string {
+	return fmt.Sprintf("raftfleet backup, format %04d, id %s\n", format, id)
+}
+
+var lineBytes = len(firstLine(formatWhole, zeroID))
+
+// parseFirstLine returns format 0 for a line that is not known.
+func parseFirstLine(line []byte) (format int, id string) {
+	for format := formatWhole; format <= formatEncrypted && len(line) == lineBytes; format++ {
+		if id := string(line[lineBytes-len(zeroID)-1 : lineBytes-1]); string(line) == firstLine(format, id) {
+			return format, id
+		}
+	}
+	return 0, ""
 }
 
 // zeroID is as long as an ID.
@@ -139,14 +179,15 @@ const zeroID = "0000000000000000"
 
 // Kinds of records.
 const (
-	kindHead  = 1 + iota // Head
-	kindGroup            // Group: its state follows
-	kindState            // a part of the state
-	kindDone             // length and CRC-32C of the state
-	kindVoid             // no data: the state could not be read to its end
-	kindEntry            // Entry
-	kindEnd              // end
-	kindFault            // text: why the backup was given up
+	kindHead   = 1 + iota // Head
+	kindGroup             // Group: its state follows
+	kindState             // a part of the state
+	kindDone              // length and CRC-32C of the state
+	kindVoid              // no data: the state could not be read to its end
+	kindEntry             // Entry
+	kindEnd               // end
+	kindFault             // text: why the backup was given up
+	kindSealed            // an encrypted part of another backup
 )
 
 const (
@@ -212,7 +253,7 @@ func Describe(h Head, entries []Entry) view.Backup {
 		case InBase:
 			v.Unchanged++
 			fallthrough
-		case Here:
+		case Here, Patched:
 			v.Groups++
 			v.Bytes += e.Bytes
 		}

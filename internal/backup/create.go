@@ -37,7 +37,10 @@ type Source func(ctx context.Context, g *Group, use func(state io.Reader) error)
 func Create(ctx context.Context, x *exec.Scope, w *Writer, groups []Group, base []Entry, read Source) error {
 	known := make(map[ident.GroupID]Entry, len(base))
 	for _, e := range base {
-		if e.Place == Here || e.Place == InBase {
+		if e.Place == Here || e.Place == InBase || e.Place == Patched {
+			if w.format != formatPatched {
+				e.sums = nil
+			}
 			known[e.ID] = e
 		}
 	}
@@ -47,7 +50,7 @@ func Create(ctx context.Context, x *exec.Scope, w *Writer, groups []Group, base 
 		e, had := known[g.ID]
 		delete(known, g.ID)
 		if had && !g.Kept && g.Index != 0 && g.Index == e.Index {
-			w.List(Entry{Group: g, Bytes: e.Bytes, Place: InBase, Sum: e.Sum})
+			w.List(Entry{Group: g, Bytes: e.Bytes, Place: InBase, Sum: e.Sum, sums: e.sums})
 		} else {
 			changed = append(changed, g)
 			if had && !g.Kept {
@@ -124,13 +127,18 @@ func (c *creation) copy(ctx context.Context, g *Group, began *bool) error {
 	}
 	defer c.writing.Unlock()
 	if before := c.base[g.ID]; unchanged {
-		c.w.List(Entry{Group: *g, Bytes: before.Bytes, Place: InBase, Sum: before.Sum})
+		c.w.List(Entry{Group: *g, Bytes: before.Bytes, Place: InBase, Sum: before.Sum, sums: before.sums})
 		return nil
 	}
 	if len(small) < smallState {
 		return c.write(g, bytes.NewReader(small))
 	}
-	return c.read(ctx, g, func(state io.Reader) error { return c.write(g, state) }) // again, since it may have waited for long
+	return c.read(ctx, g, func(state io.Reader) error { // again, since it may have waited for long
+		if base := c.base[g.ID].sums; len(base) > 0 {
+			return c.w.writePatch(*g, state, base)
+		}
+		return c.write(g, state)
+	})
 }
 
 func (c *creation) write(g *Group, state io.Reader) error {

@@ -5,18 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 )
 
+// Storage has files by path.
+type Storage interface {
+	Open(path string) (io.ReadCloser, error)
+	// Beside returns the paths of all files in the folder of a file.
+	Beside(path string) ([]string, error)
+}
+
 // Files finds the files of a backup, the newest first. Those that it is based on are among the given ones, or in their folders.
 // The order of the given files does not matter. The error is ErrNoBase if one is missing, and says which.
-func Files(given ...string) ([]string, error) {
+func Files(in Storage, given ...string) ([]string, error) {
 	heads := make(map[string]Head) // by path
 	based := make(map[string]bool) // IDs that others are based on
 	for _, path := range given {
-		h, err := readHead(path)
+		h, err := ReadHead(in, path)
 		if err != nil {
 			return nil, err
 		}
@@ -35,11 +43,11 @@ func Files(given ...string) ([]string, error) {
 		return nil, fmt.Errorf("%d of the files are the newest of a backup, and not one: give one backup, and those that it is based on", len(chain))
 	}
 	for h := heads[chain[0]]; h.Base != nil; {
-		path, next, err := find(h.Base.ID, given)
+		path, next, err := find(in, h.Base.ID, given, heads)
 		if err != nil {
 			return nil, err
 		}
-		if path == "" {
+		if path == "" || slices.Contains(chain, path) {
 			return nil, fmt.Errorf("%s has only what changed since backup %s of %s: put that file into the same folder, or give it too: %w", chain[len(chain)-1], h.Base.ID, h.Base.Created.Format(TimeFormat), ErrNoBase)
 		}
 		chain, h = append(chain, path), next
@@ -50,8 +58,9 @@ func Files(given ...string) ([]string, error) {
 	return chain, nil
 }
 
-func readHead(path string) (Head, error) {
-	f, err := os.Open(path)
+// ReadHead reads the beginning of a backup.
+func ReadHead(in Storage, path string) (Head, error) {
+	f, err := in.Open(path)
 	if err != nil {
 		return Head{}, err
 	}
@@ -63,27 +72,42 @@ func readHead(path string) (Head, error) {
 	return r.Head, nil
 }
 
-// find looks for the backup with an ID, first in the given files, then in their folders.
-func find(id string, given []string) (path string, h Head, err error) {
-	candidates := slices.Clone(given)
-	for _, path := range given {
-		entries, err := os.ReadDir(filepath.Dir(path))
+// find looks for the backup with an ID, first in the given files, then in their folders. It adds the heads that it reads to heads.
+func find(in Storage, id string, given []string, heads map[string]Head) (path string, h Head, err error) {
+	var unread error
+	among := func(paths []string) bool {
+		for _, path = range paths {
+			if _, known := heads[path]; !known {
+				if heads[path], err = ReadHead(in, path); err != nil && !notUnderstood(err) && !errors.Is(err, fs.ErrPermission) {
+					unread = err
+				}
+			}
+			if h = heads[path]; h.ID == id {
+				return true
+			}
+		}
+		return false
+	}
+	if among(given) {
+		return path, h, nil
+	}
+	for _, file := range given {
+		others, err := in.Beside(file)
 		if err != nil {
 			return "", Head{}, err
 		}
-		for _, e := range entries {
-			if e.Type().IsRegular() {
-				candidates = append(candidates, filepath.Join(filepath.Dir(path), e.Name()))
-			}
-		}
-	}
-	for _, path := range candidates {
-		if h, err := readHead(path); err == nil && h.ID == id {
+		if among(others) {
 			return path, h, nil
 		}
 	}
-	return "", Head{}, nil
+	if unread != nil {
+		unread = fmt.Errorf("look for backup %s, which this one is based on: %w", id, unread)
+	}
+	return "", Head{}, unread
 }
+
+// notUnderstood reports whether an error is about the bytes of a file, and not about reading them.
+func notUnderstood(err error) bool { return errors.Is(err, ErrNotBackup) || errors.Is(err, ErrDamaged) }
 
 // WriteFile writes a file with a temporary path. When write has succeeded and all is durable, the file gets the path that write returns.
 // The temporary path must be free: others could read the backup through a file or a link that they left there.
@@ -136,33 +160,4 @@ func writeFile(temporary string, write func(io.Writer) (path string, err error),
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
-}
-
-// Open opens files to be read one after the other.
-func Open(paths []string) (io.ReadCloser, error) {
-	all := &opened{}
-	var readers []io.Reader
-	for _, path := range paths {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, errors.Join(err, all.Close())
-		}
-		all.files = append(all.files, f)
-		readers = append(readers, f)
-	}
-	all.Reader = io.MultiReader(readers...)
-	return all, nil
-}
-
-type opened struct {
-	io.Reader
-	files []*os.File
-}
-
-func (o *opened) Close() error {
-	var errs []error
-	for _, f := range o.files {
-		errs = append(errs, f.Close())
-	}
-	return errors.Join(errs...)
 }

@@ -12,6 +12,8 @@ import (
 	"hash"
 	"hash/crc32"
 	"io"
+
+	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
 // Reader reads a backup. Next goes to the next group, and Read reads its state. All bytes that Read returns before io.EOF may
@@ -21,8 +23,10 @@ type Reader struct {
 	Head Head
 
 	from    *bufio.Reader
-	seed    uint32    // checksum of the first line
-	sum     hash.Hash // of all blocks so far
+	format  int
+	onBlock func([]byte) error // if set, gets each intact block
+	seed    uint32             // checksum of the first line
+	sum     hash.Hash          // of all blocks so far
 	read    int64
 	number  uint32 // of the next block
 	block   []byte
@@ -30,28 +34,30 @@ type Reader struct {
 	records []byte // of the present block, that are not read yet
 
 	group    *Group // whose state is being read
+	patch    bool   // that state has only some chunks
 	last     string // name of the last group that began
 	size     int64
 	crc      uint32
 	state    []byte // of the present record, that is not read yet
 	entries  []Entry
-	room     int  // for more entries, in bytes
-	listed   bool // entries are complete
-	intact   bool // nothing was damaged so far
+	sums     map[ident.GroupID]chunkSums // for the entries that follow
+	room     int                         // for more entries, in bytes
+	listed   bool                        // entries are complete
+	intact   bool                        // nothing was damaged so far
 	finished bool
 }
 
 // NewReader reads the beginning of a backup. If from is a *bufio.Reader, nothing after the end of the backup is read from it.
 func NewReader(from io.Reader) (*Reader, error) {
 	r := &Reader{from: bufio.NewReaderSize(from, 64<<10), sum: sha256.New(), inflate: flate.NewReader(nil), room: maxList, intact: true}
-	line := make([]byte, len(firstLine(zeroID)))
+	line := make([]byte, lineBytes)
 	if _, err := io.ReadFull(r.from, line); errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%w: it is empty", ErrNotBackup)
 	} else if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, err
 	}
-	id := string(line[len(line)-len(zeroID)-1 : len(line)-1])
-	if string(line) != firstLine(id) {
+	var id string
+	if r.format, id = parseFirstLine(line); r.format == 0 {
 		return nil, fmt.Errorf("%w: it begins with %q", ErrNotBackup, line)
 	}
 	r.seed = crc32.Checksum(line, castagnoli)
@@ -90,13 +96,19 @@ func (r *Reader) Next() (*Group, error) {
 		}
 		switch kind {
 		case kindState, kindDone, kindVoid: // of a group that nobody reads
+		case kindSealed: // see Decrypt
 		case kindGroup:
-			g, err := decode[Group](b)
+			g, err := decode[groupRecord](b)
 			if err != nil {
 				return nil, r.damaged("%v", err)
 			}
-			r.group, r.last, r.size, r.crc = &g, g.Name, 0, 0
-			return &g, nil
+			if len(g.Sums) == 0 {
+				r.group, r.patch, r.last, r.size, r.crc = &g.Group, g.Patch, g.Name, 0, 0
+				return r.group, nil
+			}
+			if err := r.addSums(g.ID, g.Sums); err != nil {
+				return nil, err
+			}
 		case kindEntry:
 			e, err := decode[Entry](b)
 			if err != nil {
@@ -106,6 +118,7 @@ func (r *Reader) Next() (*Group, error) {
 				r.entries, r.finished = nil, true
 				return nil, r.damaged("its list has more groups than a fleet can have")
 			}
+			e.sums = r.sums[e.ID]
 			r.entries = append(r.entries, e)
 		case kindEnd:
 			r.finished = true
@@ -121,6 +134,21 @@ func (r *Reader) Next() (*Group, error) {
 		return nil, io.ErrUnexpectedEOF
 	}
 	return nil, io.EOF
+}
+
+func (r *Reader) addSums(g ident.GroupID, sums chunkSums) error {
+	if len(sums)%sumBytes != 0 {
+		return r.damaged("the sums of chunks have %d bytes", len(sums))
+	}
+	if r.room -= 100 + 2*len(sums); r.room < 0 {
+		r.sums, r.finished = nil, true
+		return r.damaged("its states have more chunks than a backup can have")
+	}
+	if r.sums == nil {
+		r.sums = make(map[ident.GroupID]chunkSums)
+	}
+	r.sums[g] = append(r.sums[g], sums...)
+	return nil
 }
 
 // checkEnd compares the last record with everything before it.
@@ -249,10 +277,13 @@ func (r *Reader) nextBlock() error {
 	if skipped > 0 || number != expected {
 		return r.damaged("%d bytes are unreadable, and block %d follows where block %d should be", skipped, number, expected)
 	}
+	if r.onBlock != nil {
+		return r.onBlock(r.block)
+	}
 	return nil
 }
 
-// ReadList reads a backup to its end, which must be intact, and returns what another one that is based on it needs.
+// ReadList reads a backup to its end, which must be intact, and returns its beginning and its list.
 func ReadList(from io.Reader) (Head, []Entry, error) {
 	r, err := NewReader(from)
 	if err != nil {
@@ -267,7 +298,7 @@ func ReadList(from io.Reader) (Head, []Entry, error) {
 	}
 }
 
-// WriteList writes a backup that has the list of another one, with its ID, but no states. For ReadList it is as good as the other one.
+// WriteList writes a backup that has the list of another one, with its ID, but no states. For ReadBase it is as good as the other one.
 func WriteList(to io.Writer, h Head, entries []Entry) error {
 	w, err := NewWriter(to, h)
 	if err != nil {

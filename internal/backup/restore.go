@@ -33,6 +33,8 @@ func Restore(ctx context.Context, x *exec.Scope, from *Chain, partial bool, sele
 		exec: x, from: from, partial: partial, selected: selected, add: add, reading: exec.NewLock(),
 		added: make(map[ident.GroupID]bool), result: view.Restored{Damaged: []string{}, Missing: []string{}},
 	}
+	from.selects = r.wants
+	defer from.spool.close()
 	err := x.Each(parallelAdds, parallelAdds, func(int) error {
 		for {
 			if more, err := r.next(ctx); err != nil || !more {

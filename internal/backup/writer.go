@@ -22,6 +22,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // state is not in this backup, and Close. After an error of the stream below, all calls return it.
 type Writer struct {
 	to      io.Writer
+	format  int
 	seed    uint32    // checksum of the first line
 	sum     hash.Hash // of all blocks so far
 	written int64
@@ -39,12 +40,22 @@ type Writer struct {
 }
 
 // NewWriter begins a backup.
-func NewWriter(to io.Writer, head Head) (*Writer, error) {
+func NewWriter(to io.Writer, head Head) (*Writer, error) { return newWriter(to, head, formatWhole) }
+
+// NewWriterOn begins a backup in which Create leaves out the chunks of a base, see ReadBase.
+func NewWriterOn(to io.Writer, head Head, base []Entry) (*Writer, error) {
+	if slices.ContainsFunc(base, func(e Entry) bool { return len(e.sums) > 0 }) {
+		return newWriter(to, head, formatPatched)
+	}
+	return NewWriter(to, head)
+}
+
+func newWriter(to io.Writer, head Head, format int) (*Writer, error) {
 	if len(head.ID) != len(zeroID) {
 		return nil, fmt.Errorf("backup: the id %q is not sixteen digits long", head.ID)
 	}
-	line := []byte(firstLine(head.ID))
-	w := &Writer{to: to, seed: crc32.Checksum(line, castagnoli), sum: sha256.New(), state: sha256.New()}
+	line := []byte(firstLine(format, head.ID))
+	w := &Writer{to: to, format: format, seed: crc32.Checksum(line, castagnoli), sum: sha256.New(), state: sha256.New()}
 	w.deflate, _ = flate.NewWriter(&w.packed, flate.BestSpeed) // the level is valid
 	w.send(line)
 	w.json(kindHead, head)
@@ -103,11 +114,13 @@ func (w *Writer) flush() {
 }
 
 // Begin begins a group.
-func (w *Writer) Begin(g Group) error {
+func (w *Writer) Begin(g Group) error { return w.begin(groupRecord{Group: g}) }
+
+func (w *Writer) begin(g groupRecord) error {
 	if w.group != nil {
 		return fmt.Errorf("backup: group %q has not ended", w.group.Name)
 	}
-	w.group, w.size, w.crc = &g, 0, 0
+	w.group, w.size, w.crc = &g.Group, 0, 0
 	w.state.Reset()
 	w.json(kindGroup, g)
 	return w.err
@@ -137,8 +150,12 @@ func (w *Writer) End() error {
 	if w.group == nil {
 		return errors.New("backup: no group has begun")
 	}
+	return w.end(Entry{Group: *w.group, Bytes: w.size, Place: Here, Sum: sumOf(w.state)})
+}
+
+func (w *Writer) end(e Entry) error {
 	w.record(kindDone, binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(nil, uint64(w.size)), w.crc))
-	w.entries = append(w.entries, Entry{Group: *w.group, Bytes: w.size, Place: Here, Sum: sumOf(w.state)})
+	w.entries = append(w.entries, e)
 	w.group = nil
 	return w.err
 }
@@ -163,6 +180,12 @@ func (w *Writer) Close() ([]Entry, error) {
 	}
 	slices.SortStableFunc(w.entries, func(a, b Entry) int { return cmp.Compare(a.Name, b.Name) })
 	for _, e := range w.entries {
+		for some := range slices.Chunk(e.sums, maxState) {
+			w.json(kindGroup, groupRecord{Group: Group{ID: e.ID}, Sums: some})
+		}
+	}
+	for _, e := range w.entries {
+		e.Chunks = e.sums.count()
 		w.json(kindEntry, e)
 	}
 	w.flush()

@@ -35,7 +35,7 @@ func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.B
 	var on backup.Head
 	var base []backup.Entry
 	if o.Since != nil {
-		if on, base, err = backup.ReadList(o.Since); err != nil {
+		if on, base, err = backup.ReadBase(o.Since); err != nil {
 			return view.Backup{}, fmt.Errorf("read the backup that this one is based on: %w", err)
 		}
 		if on.Fleet != head.Fleet || on.Restored != head.Restored { // the same indexes can stand for other states
@@ -72,7 +72,7 @@ func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.B
 			groups[i].Index = lastIndex(g, source.ends)
 		}
 	}
-	out, err := backup.NewWriter(w, head)
+	out, err := backup.NewWriterOn(w, head, base)
 	if err != nil {
 		return view.Backup{}, err
 	}

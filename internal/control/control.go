@@ -43,6 +43,7 @@ type Control struct {
 	Name    string
 	Limits  planner.Limits // where the catalog's settings have none
 	Rate    int64          // bytes per second of all states that backups read and that new groups begin with; no limit unless positive
+	TempDir string         // see backup.Chain
 	Log     *slog.Logger
 	Exec    *exec.Scope
 	Host    *engine.Host

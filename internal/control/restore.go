@@ -58,6 +58,7 @@ func (ctl *Control) Restore(ctx context.Context, from io.Reader, o view.RestoreO
 	if err != nil {
 		return none, fmt.Errorf("%w: %w", err, group.ErrInvalidArgument)
 	}
+	chain.TempDir = ctl.TempDir
 	head := &chain.Head
 	c, err := ctl.currentCatalog(ctx)
 	if err != nil {

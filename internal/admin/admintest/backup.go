@@ -24,7 +24,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 	var base []backup.Entry
 	if o.Since != nil {
 		var on backup.Head
-		if on, base, err = backup.ReadList(o.Since); err != nil {
+		if on, base, err = backup.ReadBase(o.Since); err != nil {
 			return v, err
 		}
 		head.Base = &backup.Base{ID: on.ID, Created: on.Created}
@@ -36,7 +36,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 			groups = append(groups, backup.Group{Name: g.Name, Type: g.Type, ID: g.GroupID, Replicas: g.Replicas, Index: g.Commit})
 		}
 	}
-	out, err := backup.NewWriter(w, head)
+	out, err := backup.NewWriterOn(w, head, base)
 	if err != nil {
 		return v, err
 	}

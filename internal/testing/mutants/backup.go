@@ -57,7 +57,7 @@ var backupMutants = []Mutant{
 	},
 	{
 		Name: "rotation-removes-the-backups-of-a-lost-fleet", Hazard: 63, File: "internal/backup/schedule.go", Level: ByTest,
-		Old: "return s.historyOf(name) != present", New: "return false && s.historyOf(name) != present",
+		Old: "return err != nil || h != present", New: "return err != nil || false && h != present",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/backup -run ^TestHazard63_AScheduleKeepsTheBackupsOfALostFleet$",
 	},

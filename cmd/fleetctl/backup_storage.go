@@ -1,0 +1,242 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/fleet/fleetage"
+	"github.com/raftfleet/raftfleet/fleet/fleets3"
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/backup"
+	"github.com/raftfleet/raftfleet/internal/credentials"
+	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/textfile"
+)
+
+const s3Help = "\n\nFILE can be s3://BUCKET/KEY, with $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY and, except at Amazon,\n" +
+	"$AWS_ENDPOINT_URL. In s3://BUCKET/PREFIX/, a new backup is named by its time, and the newest one is read."
+
+// storage reads and writes the backups of one command, in files and in S3.
+type storage struct {
+	ctx  context.Context
+	app  *app
+	keys *fleetage.Identities // or nil
+
+	mu      sync.Mutex
+	folders map[string]*fleets3.Store
+}
+
+func (a *app) storage(ctx context.Context) *storage {
+	return &storage{ctx: ctx, app: a, folders: make(map[string]*fleets3.Store)}
+}
+
+func identityFlag(cmd *cobra.Command, file *string) {
+	cmd.Flags().StringVar(file, "identity", "", "file with private age keys, for encrypted backups; they stay on this machine")
+}
+
+// decryptWith makes join decrypt, unless file is empty.
+func (s *storage) decryptWith(file string) error {
+	if file == "" {
+		return nil
+	}
+	text, err := credentials.ReadSecret(file)
+	if err == nil {
+		s.keys, err = fleetage.ParseIdentities(text)
+	}
+	if err != nil {
+		return usagef("give a file with private age keys", "--identity: %v", err)
+	}
+	return nil
+}
+
+// encrypting returns a function that encrypts what write writes, for the public keys in a file.
+func encrypting(file string, write func(io.Writer) error) (func(io.Writer) error, error) {
+	var keys *fleetage.Recipients
+	text, err := textfile.Read(file)
+	if err == nil {
+		keys, err = fleetage.ParseRecipients(text)
+	}
+	if err != nil {
+		return nil, usagef("give a file with public age keys", "--recipients: %v", err)
+	}
+	return func(w io.Writer) error { return keys.Encrypt(w, write) }, nil
+}
+
+// locate splits a URL. The name is empty if the URL is that of a folder. The folder is nil for a local path.
+func (s *storage) locate(path string) (folder *fleets3.Store, name string, err error) {
+	if !fleets3.IsURL(path) {
+		return nil, path, nil
+	}
+	if i := strings.LastIndexByte(path, '/'); i >= len("s3://") {
+		path, name = path[:i+1], path[i+1:]
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.folders[path] == nil {
+		if s.folders[path], err = fleets3.New(path, fleets3.FromEnvironment(s.app.env)); err != nil {
+			return nil, "", usagef("see fleetctl backup create --help", "%v", err)
+		}
+	}
+	return s.folders[path], name, nil
+}
+
+// Open implements backup.Storage.
+func (s *storage) Open(path string) (f io.ReadCloser, err error) {
+	folder, name, err := s.locate(path)
+	switch {
+	case err != nil:
+	case folder == nil:
+		f, err = os.Open(path)
+	default:
+		if f, err = folder.Open(s.ctx, name); errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%w; for the newest backup under a prefix, end it with /", err)
+		}
+	}
+	return f, err
+}
+
+// Beside implements backup.Storage.
+func (s *storage) Beside(path string) (paths []string, err error) {
+	folder, _, err := s.locate(path)
+	if err != nil {
+		return nil, err
+	}
+	if folder != nil {
+		sizes, err := folder.List(s.ctx)
+		for _, name := range slices.Sorted(maps.Keys(sizes)) {
+			paths = append(paths, folder.String()+name)
+		}
+		return paths, err
+	}
+	entries, err := os.ReadDir(filepath.Dir(path))
+	for _, e := range entries {
+		if e.Type().IsRegular() {
+			paths = append(paths, filepath.Join(filepath.Dir(path), e.Name()))
+		}
+	}
+	return paths, err
+}
+
+// resolve replaces the URL of a folder by that of its newest backup.
+func (s *storage) resolve(path string) (string, error) {
+	if folder, name, err := s.locate(path); folder == nil || name != "" {
+		return path, err
+	}
+	all, err := s.Beside(path)
+	if err != nil {
+		return "", err
+	}
+	var newest string
+	var head backup.Head
+	for _, file := range slices.DeleteFunc(all, func(file string) bool { return !strings.HasSuffix(file, ".backup") }) {
+		switch h, err := backup.ReadHead(s, file); {
+		case err != nil:
+			return "", backupError(fmt.Errorf("find the newest backup: %w", err))
+		case newest != "" && !h.SameSeries(head):
+			return "", usagef("name one backup", "%s has backups of different fleets or selections, such as %s and %s", path, newest, file)
+		case newest == "" || !h.Created.Before(head.Created):
+			newest, head = file, h
+		}
+	}
+	if newest == "" {
+		return "", failure("no name in "+path+" ends with .backup", "check the prefix, or name one backup", admin.KindNotFound)
+	}
+	fmt.Fprintln(s.app.errs, "the newest backup is "+quote.Line(newest))
+	return newest, nil
+}
+
+// files returns the files of a backup, the newest first.
+func (s *storage) files(given []string) (files []string, err error) {
+	files = make([]string, len(given))
+	for i, path := range given {
+		if files[i], err = s.resolve(path); err != nil {
+			return nil, err
+		}
+	}
+	files, err = backup.Files(s, files...)
+	return files, backupError(err)
+}
+
+// join reads files one after the other, and decrypts them if it has keys.
+func (s *storage) join(files []string) io.ReadCloser {
+	all, w := io.Pipe()
+	go func() {
+		var err error
+		for ; len(files) > 0 && err == nil; files = files[1:] {
+			err = s.copy(w, files[0])
+		}
+		w.CloseWithError(err)
+	}()
+	return all
+}
+
+func (s *storage) copy(to io.Writer, path string) error {
+	f, err := s.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	plain := io.Reader(f)
+	if s.keys != nil {
+		plain = s.keys.Decrypt(f)
+	}
+	_, err = io.Copy(to, plain)
+	return err
+}
+
+// write creates a backup, but does not replace one. It returns its path.
+func (s *storage) write(path string, write func(io.Writer) error) (string, error) {
+	folder, name, err := s.locate(path)
+	switch {
+	case err != nil:
+		return "", err
+	case folder == nil:
+		return path, writeNew(path, write)
+	case name == "":
+		name = time.Now().UTC().Format("20060102T150405.000Z") + ".backup"
+	}
+	path = folder.String() + name
+	if err := folder.Write(s.ctx, name, write); errors.Is(err, fs.ErrExist) {
+		return "", usagef("give another name, or remove the object first", "%s exists", path)
+	} else if err != nil {
+		return "", err
+	}
+	if err := folder.Clean(s.ctx, func(other string) bool { return other == name }); err != nil {
+		fmt.Fprintln(s.app.errs, "warning: "+quote.Line(err.Error()))
+	}
+	return path, nil
+}
+
+// verifyEncrypted checks the checksums of files, which needs no key. It returns what the list of the newest one says.
+func (s *storage) verifyEncrypted(files []string) (found view.Restored, err error) {
+	for _, path := range slices.Backward(files) {
+		f, err := s.Open(path)
+		if err != nil {
+			return found, err
+		}
+		head, entries, err := backup.ReadList(f)
+		if f.Close(); err != nil {
+			return found, backupError(fmt.Errorf("%s: %w", path, err))
+		}
+		has := backup.Describe(head, entries)
+		found = view.Restored{Groups: has.Groups, Damaged: []string{}, Missing: []string{}}
+		for _, m := range has.Missing {
+			found.Missing = append(found.Missing, m.Group)
+		}
+	}
+	fmt.Fprintln(s.app.errs, "warning: the backup is encrypted, so only its checksums were verified: give --identity to prove that your key opens it")
+	return found, nil
+}
