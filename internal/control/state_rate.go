@@ -25,6 +25,9 @@ type pacer struct {
 func (p *pacer) take(now int64, n int, rate int64) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.paid == 0 { // the monotonic clock can be negative
+		p.paid = now
+	}
 	p.paid = max(p.paid, now) + int64(n)*int64(time.Second)/rate
 	return time.Duration(p.paid-now) - burst
 }
