@@ -70,7 +70,9 @@ func (s *slots) Set(t running.Token, g ident.GroupID, k running.Kind, operation 
 		return
 	}
 	defer s.survive(debug.SetPanicOnFault(true))
-	if b[0] = 0; k == running.Waiting {
+	b[0] = 0
+	clear(b[32:][:b[3]]) // with a machine of the program's own, these may be any bytes of a command
+	if k == running.Waiting {
 		return
 	}
 	b[1], b[2], b[3] = byte(k), 0, byte(copy(b[32:], operation))

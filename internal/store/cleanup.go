@@ -26,6 +26,11 @@ func (d *disk) prepareSnapshots() error {
 	if err != nil {
 		return folderError(folder, err)
 	}
+	return d.removeUnreferenced(folder, files)
+}
+
+// removeUnreferenced removes those of some files to which no record refers. No writer may use them.
+func (d *disk) removeUnreferenced(folder string, files []os.DirEntry) error {
 	withFiles := make(map[Key]bool)
 	for _, f := range files {
 		if k, _, ours := parseBodyName(f.Name()); ours {
@@ -46,7 +51,7 @@ func (d *disk) prepareSnapshots() error {
 		if !temporary && (needed[f.Name()] || unsure[k]) {
 			continue
 		}
-		if err := os.Remove(filepath.Join(folder, f.Name())); err != nil {
+		if err := os.Remove(filepath.Join(folder, f.Name())); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return folderError(folder, err)
 		}
 		removed++

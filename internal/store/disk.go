@@ -42,6 +42,7 @@ type disk struct {
 	dbMu sync.RWMutex // held to read from db, and to replace it
 
 	shrinker shrinker
+	writers  sync.Map // of *diskWriter, see claimFile
 
 	commits *committer
 	stamps

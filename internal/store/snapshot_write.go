@@ -96,6 +96,7 @@ type diskWriter struct {
 	buf   []byte // the whole body while file is nil, afterwards the part that is not written yet
 	file  *os.File
 	nonce uint64
+	ended chan struct{} // see claimFile
 
 	written   int64   // bytes in the file
 	published *header // set when the file has its final name
@@ -141,6 +142,7 @@ func (w *diskWriter) write(p []byte) {
 // create creates the temporary file, with space for the header.
 func (w *diskWriter) create() {
 	w.nonce = newNonce()
+	w.claimFile()
 	w.file, w.err = os.OpenFile(w.temporaryPath(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if w.err != nil {
 		w.err = fullError(w.err)
@@ -186,6 +188,7 @@ func (w *diskWriter) Abort() {
 
 // drop removes the temporary file and closes the writer.
 func (w *diskWriter) drop() {
+	defer w.releaseFile()
 	w.done, w.buf = true, nil
 	if w.file != nil {
 		w.file.Close()
@@ -209,6 +212,9 @@ func (w *diskWriter) CommitThen(s Snapshot, done func(error)) {
 	ended := func(err error) {
 		if w.done = w.done || !errors.Is(err, ErrFull); err != nil {
 			err = fmt.Errorf("store: commit the snapshot of %s at index %d: %w", w.key, h.Index, err)
+		}
+		if w.done {
+			w.releaseFile()
 		}
 		done(err)
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"iter"
@@ -170,6 +171,10 @@ type Store interface {
 
 	// StampWith makes all later writes leave a stamp. Their Count is greater than after, and synced returns their Synced.
 	StampWith(after uint64, synced func() uint64)
+
+	// Erase removes from the files all that was deleted or replaced before. It first waits for the snapshots that are being written, until ctx
+	// ends. Then writes wait for it, and reads go on.
+	Erase(ctx context.Context) error
 
 	// Close waits for writes in progress and unlocks the folder. Open snapshots can
 	// still be read; unfinished writers fail. Closing again does nothing.

@@ -71,6 +71,7 @@ func (l *Log) tidy() {
 	if l.retiring != nil {
 		l.retireStep()
 	}
+	l.beginErasure()
 	// A parked writer must get a spare even if the retirement will provide one: the
 	// retirement itself may wait for the writer.
 	for l.wantsSpare() && (!l.retiring.toSpare() || l.isParked()) {
@@ -143,6 +144,7 @@ func (l *Log) setFull(err error) {
 	}
 	l.full = err
 	l.lacksSpace.Store(true)
+	l.erasure.Store(nil)
 }
 
 func (l *Log) isParked() bool {
@@ -190,7 +192,7 @@ func (l *Log) recycle() (*segment, error) {
 		old := l.free[n-1]
 		l.free = l.free[:n-1]
 		l.mu.Unlock()
-		if old.size != l.options.SegmentBytes {
+		if old.size != l.options.SegmentBytes || l.erases(old) {
 			l.discard(old)
 			continue
 		}
@@ -226,7 +228,7 @@ func (l *Log) dropSurplus() {
 		}
 		var victim *segment
 		for i, s := range l.free {
-			if s.size != l.options.SegmentBytes || len(l.free) > keep {
+			if s.size != l.options.SegmentBytes || len(l.free) > keep || l.erases(s) {
 				victim = s
 				l.free = append(l.free[:i], l.free[i+1:]...)
 				break
@@ -295,6 +297,9 @@ func (l *Log) oldestHeavy() *segment {
 		if oldest.live.Load() <= oldest.size/4 {
 			return oldest
 		}
+	}
+	if l.erases(oldest) && !l.erases(l.segments[len(l.segments)-1]) {
+		return oldest
 	}
 	if total > 2*live+3*l.options.SegmentBytes || oldest.number <= l.spoiled.Load() {
 		return oldest

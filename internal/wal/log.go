@@ -127,6 +127,8 @@ type Log struct {
 
 	spoiled atomic.Uint64 // the newest segment in which Verify has found damage; it is freed with all older ones
 
+	erasure atomic.Pointer[Erasure] // the newest one, nil after a full disk
+
 	lazyTimer  *time.Timer
 	keeperWake chan struct{}
 	stop       chan struct{}

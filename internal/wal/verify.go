@@ -23,10 +23,7 @@ func (l *Log) Verify(read func(bytes int) error) error {
 		if errors.Is(err, ErrCorrupt) {
 			l.spoiled.Store(number)
 			l.wakeKeeper()
-			// Only a round seals the active segment.
-			if b := l.NewBatch(); l.submit(b, true, nil, false) != nil {
-				b.Discard()
-			}
+			_ = l.emptyRound(nil)
 			return withRemedy(err, remedyScrub)
 		}
 		if err != nil {

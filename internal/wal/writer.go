@@ -182,7 +182,7 @@ func (l *Log) layOut(work []*Batch) layout {
 		b.at = lay.end
 		lay.end += size
 	}
-	if seg.number <= l.spoiled.Load() {
+	if seg.number <= l.spoiled.Load() || l.erases(seg) && !l.wantsSpare() {
 		lay.roll = l.hasSpare()
 	}
 	return lay
