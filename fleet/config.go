@@ -147,6 +147,10 @@ type Config struct {
 	// Default 24 hours; negative: never by itself.
 	ScrubEvery time.Duration
 
+	// EraseEvery is the time from the beginning of one erase of the fleet to the next, see [Node.Erase]. Give all nodes the same: that of the
+	// catalog's leader counts. Restarts do not put it off. Default, or negative: never by itself.
+	EraseEvery time.Duration
+
 	// Backups makes this node back up the whole fleet regularly.
 	Backups Backups
 

@@ -1,6 +1,8 @@
 package fleet
 
 import (
+	"errors"
+
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/catalog"
@@ -29,6 +31,8 @@ var (
 	ErrOverloaded = group.ErrOverloaded
 	// ErrSessionExpired is returned if the group no longer knows whether it has applied a command.
 	ErrSessionExpired = group.ErrSessionExpired
+	// ErrEraseIncomplete is returned by Erase if some nodes have not erased yet. They do so as soon as they can.
+	ErrEraseIncomplete = errors.New("fleet: the erase is incomplete")
 )
 
 // Outcome says what happened to a command whose call failed; see group.OutcomeOf.

@@ -109,7 +109,7 @@ func (m *metrics) collectors() []prometheus.Collector {
 
 // Describe and Collect show what is read only when somebody asks.
 func (m *metrics) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.version, m.syncs, m.written, m.free, m.hosted, m.loads, m.memory, m.limit, m.backup.last, m.backup.duration, m.backup.size, scrubEnded, scrubDamaged,
+	for _, d := range []*prometheus.Desc{m.version, m.syncs, m.written, m.free, m.hosted, m.loads, m.memory, m.limit, m.backup.last, m.backup.duration, m.backup.size, scrubEnded, scrubDamaged, erasedBefore,
 		effectsPending, effectsRunning, effectsAge, effectFailures, timerFailures, nodeSlow,
 		m.early, keysKept, keysFullest, messagesPending, messagesFailing, locksHeld, locksAge, tableRows, tableBytes, tablesFullest, consumerLag, consumerAge} {
 		to <- d
@@ -129,6 +129,7 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	m.node.collectTables(to)
 	to <- prometheus.MustNewConstMetric(m.early, prometheus.CounterValue, float64(m.node.host.Memory().UnloadedEarly()))
 	collectScrub(m.node.scrubber, to)
+	collectErase(m.node.eraser, to)
 	collectSlow(m.node.host, to)
 	s := m.node.wal.Stats()
 	to <- prometheus.MustNewConstSummary(m.syncs, s.Rounds, s.Busy.Seconds(), nil)

@@ -24,6 +24,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/deaths"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/erase"
 	"github.com/raftfleet/raftfleet/internal/events"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -75,6 +76,7 @@ type Node struct {
 	reconciler   *reconcile.Reconciler
 	backups      *backup.Schedule // nil if the node makes none
 	scrubber     *scrub.Scrubber
+	eraser       *erase.Eraser
 	bootstrap    *bootstrap.Bootstrap
 	inspector    *inspect.Inspector
 	questions    question.Answers // the functions that answer each question
@@ -214,6 +216,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.queries.start(n)
 	n.openBackups()
 	n.openScrubber()
+	n.openEraser(hasFolder)
 	close(n.ready)
 	n.exec.Background(n.bootstrap.FollowGossip)
 	n.exec.Background(n.bootstrap.KeepAddresses)

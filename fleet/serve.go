@@ -219,6 +219,8 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 		return encode(n.host.Cut(), err)
 	case rpc.OpScrub:
 		return encode(n.serveScrub(body))
+	case rpc.OpErase:
+		return encode(n.eraser.Serve(ctx, body))
 	case rpc.OpEffects:
 		var r inspect.Effects
 		if err := rpc.DecodeBody(body, &r); err != nil {

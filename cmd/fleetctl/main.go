@@ -7,6 +7,7 @@
 //	fleetctl catalog recover
 //	fleetctl backup create|inspect|verify|restore
 //	fleetctl archive ls|rm
+//	fleetctl erase                       what was deleted, from the files of all nodes
 //	fleetctl certs DIR NODE…             certificates, keys and tokens
 //	fleetctl gossip members
 //	fleetctl call  GROUP OP [JSON]

@@ -56,6 +56,7 @@ type settings struct {
 	BackupRate          byteCount `toml:"backup-rate"`
 	BackupRecipients    string    `toml:"backup-recipients"`
 	ScrubEvery          duration  `toml:"scrub-every"`
+	EraseEvery          duration  `toml:"erase-every"`
 	OverloadDelay       duration  `toml:"overload-delay"`
 	SnapshotOnClose     duration  `toml:"snapshot-on-close"`
 	Local               bool      `toml:"local"`
@@ -112,6 +113,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.StringVar(&s.BackupRecipients, "backup-recipients", s.BackupRecipients, "file with public age keys: encrypt the regular backups for them")
 	f.Var(&s.BackupRate, "backup-rate", "bytes per second that backups, restores and recoveries through this node move; 0: no limit")
 	f.Var(&s.ScrubEvery, "scrub-every", "time between two reads of all data of this node, to find damage; 0s: never")
+	f.Var(&s.EraseEvery, "erase-every", "time between two erases of what was deleted from the files of all nodes; give all nodes the same; 0s: never")
 	f.Var(&s.OverloadDelay, "overload-delay", "about how long calls take while the fleet is overloaded; more calls are refused at once. 0s: none are, and they wait")
 	f.Var(&s.SnapshotOnClose, "snapshot-on-close", "how long a node that stops may take snapshots, so that it need not run commands again; 0s: it takes none")
 	f.BoolVar(&s.Local, "local", s.Local, "short timeouts, for nodes on one machine")
@@ -237,6 +239,7 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		SharedCertificate: s.TLSShared, Insecure: s.Insecure, Admin: s.Admin, Weight: s.Weight, Labels: s.Label, MemberMemory: int64(s.MemberMemory), PurgeAfter: time.Duration(s.PurgeAfter), StabilizationWindow: time.Duration(s.StabilizationWindow),
 		Backups:       fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep, Rate: cmp.Or(int64(s.BackupRate), -1)},
 		ScrubEvery:    cmp.Or(time.Duration(s.ScrubEvery), -1),
+		EraseEvery:    time.Duration(s.EraseEvery),
 		OverloadDelay: cmp.Or(time.Duration(s.OverloadDelay), -1), SnapshotOnClose: cmp.Or(time.Duration(s.SnapshotOnClose), -1),
 		Local: s.Local, AdminHosts: s.AdminHosts, AdminMaxWatches: s.AdminMaxWatches, Logger: log,
 	}

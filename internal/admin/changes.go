@@ -119,6 +119,7 @@ func (s *Server) changes() map[string]endpoint {
 		routeCancelEffects:  s.changeEffects(n.CancelEffects),
 		routeCancelMessages: s.cancelMessages,
 		routeCancelTimers:   s.cancelTimers,
+		routeErase:          s.erase,
 		routeAcceptRestore:  change(s, nil, func(ctx context.Context, _ string, _ nothingBody) error { return n.AcceptRestore(ctx) }),
 		routeResumeEffects:  change(s, nil, func(ctx context.Context, _ string, _ nothingBody) error { return n.ResumeEffects(ctx) }),
 		routeSetLimits:      change(s, checkLimits, func(ctx context.Context, _ string, b limitsBody) error { return n.SetLimits(ctx, b.Values) }),

@@ -29,6 +29,8 @@ type Node interface {
 	Undrain(ctx context.Context, node string) error
 	// Scrub starts a scrub of a node, and returns at once.
 	Scrub(ctx context.Context, node string) error
+	// RequestErase asks for an erase of the fleet, and returns its number at once.
+	RequestErase(ctx context.Context) (uint64, error)
 	// Forget declares that a node will not return. Without force, it refuses
 	// this for a node that is alive or has members.
 	Forget(ctx context.Context, node string, force bool) error

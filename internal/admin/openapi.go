@@ -53,6 +53,7 @@ var descriptions = []description{
 	asks(question.Check, "which groups would lose their quorum without a node"),
 	asks(question.DrainProgress, "the progress of a drain"),
 	asks(question.ScrubProgress, "the progress of a scrub, or what the last one found"),
+	asks(question.EraseProgress, "up to when the fleet has erased, and how far each node is"),
 	changes[nothingBody](routeDrain, "start to move everything away from a node"),
 	changes[nothingBody](routeUndrain, "use a drained node again"),
 	changes[nothingBody](routeScrub, "start to read all data of a node, to find damage"),
@@ -92,6 +93,7 @@ var descriptions = []description{
 	{route: routeTypes, summary: "the types that this node knows, with their operations", answer: reflect.TypeFor[[]view.GroupType]()},
 	asks(question.Messages, "the messages between groups that cannot be delivered"),
 	{routeCancelMessages, nil, "give up one message, or all from a sender to a receiver", reflect.TypeFor[view.MessageFilter](), reflect.TypeFor[messagesAnswer]()},
+	{routeErase, nil, "start to remove what was deleted from the files of all nodes; that is done when completed of GET /v1/erase has reached the number", reflect.TypeFor[nothingBody](), reflect.TypeFor[eraseAnswer]()},
 	{routeTimers, []string{"operation", "after", "limit"}, "up to 1000 timers of a group, by operation and key; after is next of the previous answer", nil, reflect.TypeFor[view.Timers]()},
 	{routeCancelTimers, nil, "give up one timer, or all of an operation that wait for a build", reflect.TypeFor[view.TimerFilter](), reflect.TypeFor[timersAnswer]()},
 

@@ -125,6 +125,7 @@ type Host struct {
 	trust         atomic.Int32 // a Trust
 	witness       Witness      // may be nil
 	orphans       []wal.Member // see DeleteOrphans
+	arrivals      arrivals
 
 	calls        *running.Table
 	stopWatching func()

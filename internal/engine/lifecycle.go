@@ -157,6 +157,7 @@ func (h *Host) start(r durable.Record, leader consensus.MemberID, turnAt int64) 
 	}
 	h.mu.Unlock()
 
+	h.arrivals.note(r.Group)
 	fresh, err := m.load(consensus.Start{Leader: leader}, nil, false)
 	if !m.loop.call(func() { m.begin(fresh, err) }) {
 		return ErrStopped

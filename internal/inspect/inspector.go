@@ -58,6 +58,8 @@ type Inspector struct {
 	Elections  *events.Log // apart, since a lost node causes many of them
 	// NodeProblems are further problems that only this node knows of.
 	NodeProblems func() []view.Problem
+	// EraseProgress answers that question on a node with the catalog.
+	EraseProgress func(context.Context) (view.Erase, error)
 	// Refusals counts the calls that this node has refused.
 	Refusals *share.Refusals
 	// Outcomes knows the groups whose calls fail at this node.
@@ -90,6 +92,9 @@ func (in *Inspector) Questions() question.Answers {
 	fromCatalog(in, a, question.Check, in.check)
 	fromCatalog(in, a, question.DrainProgress, in.drainProgress)
 	fromCatalog(in, a, question.ScrubProgress, in.scrubProgress)
+	fromCatalog(in, a, question.EraseProgress, func(ctx context.Context, _ *catalog.Machine, _ question.About) (view.Erase, error) {
+		return in.EraseProgress(ctx)
+	})
 	fromCatalog(in, a, question.ListGroups, in.listGroups)
 	fromCatalog(in, a, question.GroupStatus, in.groupStatus)
 	fromCatalog(in, a, question.Explain, oneByOne(in, in.explain))

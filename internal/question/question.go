@@ -32,6 +32,7 @@ const (
 	Check         Of[view.NodeCheck]      = "GET /v1/nodes/{node}/check"
 	DrainProgress Of[view.DrainProgress]  = "GET /v1/nodes/{node}/drain"
 	ScrubProgress Of[view.Scrub]          = "GET /v1/nodes/{node}/scrub"
+	EraseProgress Of[view.Erase]          = "GET /v1/erase"
 	GossipMembers Of[[]view.GossipMember] = "GET /v1/gossip/members"
 	ListGroups    Of[[]view.Group]        = "GET /v1/groups?prefix&type&node&used&after&limit"
 	GroupStatus   Of[view.GroupStatus]    = "GET /v1/groups/{name}"

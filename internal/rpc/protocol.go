@@ -74,6 +74,7 @@ const (
 	OpSettle                              // control.settleRequest: what others lose if the group is removed
 	OpBacksUp                             // no body: whether a backup runs there
 	OpRows                                // engine.RowsRequest: the tables of a group, and a page of one
+	OpErase                               // erase.request: how far the node is with an erase, or how far the logs of some members go
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

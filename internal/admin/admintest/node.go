@@ -40,6 +40,8 @@ type Node struct {
 	Kept []view.Archive
 	// Recovery is the answer to CatalogRecovery.
 	Recovery view.CatalogRecovery
+	// Erase is the answer to EraseProgress.
+	Erase view.Erase
 	// Drains are the answers to DrainProgress, each used once. The last one is repeated.
 	Drains []view.DrainProgress
 	// AtRisk are the groups in the answer to Check, for every node.
@@ -210,6 +212,11 @@ func (n *Node) Undrain(ctx context.Context, node string) error {
 
 // Scrub implements admin.Node.
 func (n *Node) Scrub(ctx context.Context, node string) error { return n.begin(ctx, "Scrub", node) }
+
+// RequestErase implements admin.Node.
+func (n *Node) RequestErase(ctx context.Context) (uint64, error) {
+	return 1, n.begin(ctx, "RequestErase")
+}
 
 // Forget implements admin.Node.
 func (n *Node) Forget(ctx context.Context, node string, force bool) error {

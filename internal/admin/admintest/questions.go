@@ -31,6 +31,7 @@ func (n *Node) Questions() question.Answers {
 		}
 		return view.NodeDetail{Node: n.Fleet.Nodes[i], Late: len(n.NotReady), NotReady: n.NotReady}, nil
 	})
+	answer(n, a, "EraseProgress", question.EraseProgress, func(question.About) (view.Erase, error) { return n.Erase, nil })
 	answer(n, a, "ScrubProgress", question.ScrubProgress, func(about question.About) (view.Scrub, error) {
 		i, err := n.node(about.Node)
 		if err != nil {

@@ -58,6 +58,7 @@ var machines = map[string][]page{
 		{path: "docs/alerts.md"},
 		{path: "docs/console.md"},
 		{path: "docs/inside.md"},
+		{path: "docs/erase.md"},
 		{path: "docs/releases.md"},
 		{path: "docs/guarantees.md"},
 		{path: "docs/objects.md"},

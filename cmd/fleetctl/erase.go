@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/question"
+)
+
+func newErase(a *app) *cobra.Command {
+	var yes, status bool
+	cmd := &cobra.Command{
+		Use:   "erase",
+		Short: "Remove all that was deleted or overwritten from the files of all nodes; the exit code is 5 if that is incomplete",
+		Long: "erase returns when nothing that was deleted or overwritten before it is left in any data folder. The fleet serves meanwhile.\n" +
+			"It does not reach backups, archives, the blocks of the device, or what is still live, such as change streams.\n" +
+			"If you interrupt the command, the erase continues. A node that is down erases when it returns.",
+		Args: arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx := cmd.Context()
+			if status {
+				return a.showErase(ctx)
+			}
+			if err := a.proceed(ctx, yes, true, "All nodes will rewrite their files, and delete logs that were set aside as damaged."); err != nil {
+				return err
+			}
+			var wait admin.EraseWait
+			err := a.request(ctx, func(ctx context.Context, c *admin.Client) (err error) {
+				wait.Number, err = c.RequestErase(ctx)
+				return err
+			})
+			if err != nil {
+				return explainNoErase(err)
+			}
+			return a.awaitErase(ctx, &wait)
+		},
+	}
+	yesFlag(cmd, &yes)
+	cmd.Flags().BoolVar(&status, "status", false, "begin no erase, and show how far the last one is")
+	return cmd
+}
+
+// explainNoErase replaces the error of a node that lacks the routes.
+func explainNoErase(err error) error {
+	if admin.KindOf(err) == admin.KindNotFound {
+		return failure("the node runs a release that cannot erase", "upgrade all nodes", admin.KindRefused)
+	}
+	return err
+}
+
+func (a *app) showErase(ctx context.Context) error {
+	p, err := ask(ctx, a, question.EraseProgress, question.About{})
+	if err != nil {
+		return explainNoErase(err)
+	}
+	if err := a.printErase(p); err != nil || p.Completed == p.Begun && !p.Running {
+		return err
+	}
+	return failure("the last erase is not complete", "it goes on by itself; help the nodes that are blocked", admin.KindUnhealthy)
+}
+
+func (a *app) awaitErase(ctx context.Context, wait *admin.EraseWait) error {
+	var p view.Erase
+	failed, incomplete := 0, ""
+	err := a.wait(ctx, 0, func() (over bool, err error) {
+		p, err = ask(ctx, a, question.EraseProgress, question.About{})
+		if failed = counted(failed, err != nil); err != nil {
+			if isTemporary(err) && failed < failedChecks {
+				err = nil
+			}
+			return false, err
+		}
+		nodes, members := 0, 0
+		for _, n := range p.Nodes {
+			if !n.Done {
+				nodes, members = nodes+1, members+n.Left
+			}
+		}
+		a.progress(fmt.Sprintf("erasing: %s and %s left", plural(nodes, "node"), plural(members, "member")))
+		over, incomplete = wait.Check(p)
+		return over, nil
+	}, nil)
+	if err != nil {
+		return err
+	}
+	if incomplete == "" {
+		p.Nodes = nil // of a later erase
+	}
+	if err := a.printErase(p); err != nil || incomplete == "" {
+		return err
+	}
+	return failure("the erase is incomplete: "+incomplete, "it goes on by itself: see fleetctl erase --status", admin.KindUnhealthy)
+}
+
+func (a *app) printErase(p view.Erase) error {
+	switch {
+	case a.json():
+		return a.printJSON(p)
+	case len(p.Nodes) == 0 && p.Completed == 0:
+		return a.say(nil, "the fleet has not erased yet")
+	case len(p.Nodes) == 0:
+		return a.say(nil, "all that was deleted or overwritten before %s is erased", moment(p.ErasedBefore))
+	}
+	g := &grid{header: []string{"NODE", "MEMBERS LEFT", "STATE"}}
+	for _, n := range p.Nodes {
+		state := "erasing"
+		if n.Done {
+			state = "done"
+		} else if n.Blocked != "" {
+			state = "blocked: " + n.Blocked
+		}
+		g.add(n.Node, n.Left, state)
+	}
+	return a.printGrid(g)
+}

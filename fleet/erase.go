@@ -1,0 +1,86 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/erase"
+	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+const (
+	// erasePoll is how often Erase asks for the progress, and eraseFailures how often in a row that may fail.
+	erasePoll     = 500 * time.Millisecond
+	eraseFailures = 20
+)
+
+// Erase returns when nothing that was deleted or overwritten before the call is left in any file of any node's data folder. The fleet serves
+// meanwhile. It may take minutes, so Config.CallTimeout limits only each request. Calls that overlap share their work.
+//
+// It does not reach backups, archives, the blocks of the device, or what is still live, such as the answers of keys and sessions, undelivered
+// messages and change streams. docs/erase.md has the list.
+//
+// The error is ErrEraseIncomplete if a node is down or cannot go on. Then, and if ctx ends, the erase continues by itself: see
+// [Node.EraseProgress]. The error is ErrRefused while a node runs release 3.
+func (n *Node) Erase(ctx context.Context) error {
+	number, err := adminNode{n}.RequestErase(ctx)
+	if err != nil {
+		return err
+	}
+	for wait, failures := (admin.EraseWait{Number: number}), 0; failures < eraseFailures; failures++ {
+		if err = n.exec.Await(ctx, erasePoll); err != nil {
+			break
+		}
+		var p view.Erase
+		if p, err = n.EraseProgress(ctx); err != nil {
+			continue
+		}
+		failures = 0
+		if over, why := wait.Check(p); why != "" {
+			return fmt.Errorf("%w: %s", ErrEraseIncomplete, why)
+		} else if over {
+			return nil
+		}
+	}
+	return fmt.Errorf("fleet: wait for erase %d, which goes on: %w", number, err)
+}
+
+// EraseProgress returns up to when the fleet has erased, and how far each node is with an erase that is not complete.
+func (n *Node) EraseProgress(ctx context.Context) (view.Erase, error) {
+	return question.Ask(ctx, n.questions, question.EraseProgress, question.About{})
+}
+
+func (n adminNode) RequestErase(ctx context.Context) (uint64, error) {
+	ctx, cancel := n.router.WithTimeout(ctx)
+	defer cancel()
+	number, err := n.eraser.Request(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("fleet: erase: %w", err)
+	}
+	return number, nil
+}
+
+func (n *Node) openEraser(hasFolder bool) {
+	n.eraser = &erase.Eraser{
+		Boot: n.boot, Every: max(n.cfg.EraseEvery, 0), Exec: n.exec, Log: n.log, Events: n.events, Store: n.store, Wal: n.wal,
+		Host: n.host, Client: n.client, Router: n.router, Catalog: n.catalog,
+	}
+	if hasFolder {
+		n.eraser.Calls = filepath.Join(n.cfg.DataDir, store.CallsName)
+	}
+	n.inspector.EraseProgress = n.eraser.Progress
+	n.eraser.Start()
+}
+
+var erasedBefore = prometheus.NewDesc("raftfleet_erase_last_timestamp_seconds", "When the last complete erase of the fleet began, 0 if there is none.", nil, nil)
+
+func collectErase(e *erase.Eraser, to chan<- prometheus.Metric) {
+	to <- prometheus.MustNewConstMetric(erasedBefore, prometheus.GaugeValue, float64(e.Erases().Completed.Time/1e9))
+}

@@ -1,0 +1,160 @@
+package erase
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/deaths"
+	"github.com/raftfleet/raftfleet/internal/ident"
+)
+
+const (
+	// doneKey is the key in the store of the last complete erase that this data folder has been through.
+	doneKey = "erased"
+	// restFactor says how many times as long as it took to replace the files a node waits before it does so again. Writes to node.db wait meanwhile.
+	restFactor = 4
+)
+
+// follow carries out each erase that the catalog has.
+func (e *Eraser) follow(ctx context.Context) {
+	var done catalog.Erase
+	for ctx.Err() == nil {
+		changed, s := e.Catalog.Changed(), e.Erases()
+		if s.Begun.Number == 0 || s.Begun == done && !s.Open() { // a recovered catalog may not know that it was complete
+			_ = e.Exec.Await(ctx, 0, changed)
+		} else if r := (run{Eraser: e, of: s.Begun}); r.complete(ctx) {
+			done = s.Begun
+			if err := e.Store.Put(doneKey, []byte(done.String())); err != nil {
+				e.Log.Warn("the end of an erase is not saved, so the next start repeats it", "error", err)
+			}
+		}
+	}
+}
+
+// A run is one erase on this node.
+type run struct {
+	*Eraser
+	of    catalog.Erase
+	below ident.GroupID // groups from this one on are younger than the erase; 0 until the members are listed
+
+	arrivals uint64           // of the host, before they were listed last
+	listed   ident.GroupIndex // the MemberID of each
+	left     []member
+	replaced bool  // the files are newer than all that the members have done
+	failure  error // of the last attempt to replace them
+	done     bool
+
+	progressAt, restUntil int64 // monotonic
+}
+
+// complete returns true when this node is done and the erase is complete. It returns false if another erase has begun, or ctx has ended.
+func (r *run) complete(ctx context.Context) bool {
+	r.progressAt = r.Exec.Monotonic()
+	r.publish(0, "")
+	for blocked := ""; r.goesOn(ctx); {
+		open := r.Erases().Completed != r.of
+		if r.done && !open {
+			return true
+		}
+		wait := pause
+		if err := r.step(ctx, open); err == nil || !r.stalls() {
+			blocked = ""
+		} else {
+			if blocked == "" && ctx.Err() == nil {
+				r.Log.Warn("an erase does not go on; trying again", "erase", r.of.Number, "error", err)
+			}
+			blocked, wait = err.Error(), blockedPause
+		}
+		r.publish(len(r.left), blocked)
+		r.Exec.Sleep(ctx, wait)
+	}
+	return false
+}
+
+func (r *run) goesOn(ctx context.Context) bool { return ctx.Err() == nil && r.Erases().Begun == r.of }
+
+func (r *run) stalls() bool { return r.Exec.Monotonic()-r.progressAt > int64(blockedAfter) }
+
+func (r *run) publish(left int, blocked string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.report = report{Erase: r.of, Boot: r.Boot, Arrivals: r.arrivals, Done: r.done, Left: left, Blocked: blocked}
+}
+
+// step does what is possible now, and returns why the rest is not. Members that arrive after the fleet's erase is complete have nothing old.
+func (r *run) step(ctx context.Context, open bool) error {
+	lists := r.below == 0 || open && r.arrivals != r.Host.Arrivals()
+	if r.done && !lists {
+		return nil
+	}
+	c, err := r.current(ctx) // a start replays old erases, and groups that were removed since
+	if err != nil || !r.goesOn(ctx) {
+		return err
+	}
+	if r.below == 0 && !c.Erases().Open() {
+		if b, _ := r.Store.Get(doneKey); string(b) == r.of.String() {
+			r.done = true
+			return nil
+		}
+	}
+	if lists {
+		r.list(c)
+	}
+	waits := r.advanceAll(ctx, c)
+	if !r.goesOn(ctx) || waits != nil && !r.stalls() { // else it erases what it can
+		return waits
+	}
+	if began := r.Exec.Monotonic(); !r.replaced && began >= r.restUntil {
+		r.failure = r.replaceFiles(ctx, c)
+		now := r.Exec.Monotonic()
+		if r.replaced, r.restUntil = r.failure == nil, now+restFactor*(now-began); r.failure != nil && r.stalls() {
+			r.restUntil += int64(time.Minute)
+		}
+	}
+	if waits != nil || !r.replaced {
+		return cmp.Or(r.failure, waits)
+	}
+	// Only now: until its members are rebuilt, a damaged log may have entries that no other node has.
+	err = r.Wal.RemoveDamaged()
+	r.done = err == nil
+	return err
+}
+
+// list adds the members that it has not seen yet. One that came and went in between has left something in the files too.
+func (r *run) list(c *catalog.Machine) {
+	r.below = cmp.Or(r.below, c.NextGroup())
+	r.Host.CountArrivals(r.below)
+	r.arrivals, r.replaced, r.done, r.progressAt = r.Host.Arrivals(), false, false, r.Exec.Monotonic()
+	for _, m := range r.Host.Hosted() {
+		if m.Group != c.ID() && (m.Group < r.below || m.Group.IsCatalog()) && r.listed.Get(m.Group) != uint32(m.Member) {
+			r.listed.Set(m.Group, uint32(m.Member))
+			r.left = append(r.left, member{group: m.Group, id: m.Member})
+		}
+	}
+	slices.SortStableFunc(r.left, func(a, b member) int { return cmp.Compare(a.group, b.group) }) // as they are in the store
+	r.publish(len(r.left), "")
+}
+
+// replaceFiles begins with the catalog, which has the name of an ended group until its members are deleted.
+func (r *run) replaceFiles(ctx context.Context, c *catalog.Machine) error {
+	saved, err := r.Host.SaveFrom(ctx, c.ID(), 0, false)
+	if err != nil {
+		return fmt.Errorf("the catalog: %w", err)
+	}
+	for began := r.Exec.Monotonic(); ; {
+		if err = r.Host.CompactTo(ctx, c.ID(), saved); err == nil {
+			break
+		}
+		if r.Exec.Monotonic()-began > int64(blockedPause) || !r.Exec.Sleep(ctx, pause) {
+			return fmt.Errorf("the catalog: %w", err)
+		}
+	}
+	if err := r.Host.EraseFiles(ctx); err != nil || r.Calls == "" {
+		return err
+	}
+	return deaths.Erase(r.Calls)
+}
