@@ -25,7 +25,7 @@ import (
 const childCommand = "child-of-fleetbench"
 
 // types are those of all measured groups.
-var types = []group.Type{bankType, tallyType, visitorsType, pageType, alarmsType, noticeType, tenantType, accountTypes["machine"].Type, accountTypes["object"].Type, accountTypes["timed"].Type}
+var types = []group.Type{bankType, vaultType, tallyType, visitorsType, pageType, alarmsType, noticeType, tenantType, accountTypes["machine"].Type, accountTypes["object"].Type, accountTypes["timed"].Type}
 
 // child is one node and what it measures.
 type child struct {
@@ -96,6 +96,7 @@ func (c *child) removeData() {
 type OpenArgs struct {
 	Name, Dir string
 	Join      []string
+	Gossip    string // the address; empty for any
 	Memory    Memory
 	Admin     bool
 	RTT       time.Duration
@@ -130,7 +131,7 @@ func (c *child) Open(o OpenArgs, gossip *string) (err error) {
 		admin = "127.0.0.1:0"
 	}
 	c.node, err = activate(c.ctx, "zone-"+o.Name, o.RTT, fleet.Config{
-		DataDir: o.Dir, Name: o.Name, Join: o.Join, Types: types, MemberMemory: c.limitMemory(o.Memory),
+		DataDir: o.Dir, Name: o.Name, Join: o.Join, Gossip: o.Gossip, Types: types, MemberMemory: c.limitMemory(o.Memory),
 		Registerer: elections, Admin: admin,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})

@@ -225,7 +225,9 @@ func (f *Fleet) open(number int) (err error) {
 		c.Join = append(c.Join, other.GossipAddr())
 	}
 	parts := deps.Node{Host: func(c engine.HostConfig) (_ *engine.Host, err error) {
-		c.Exec = &f.clock
+		if c.Exec = &f.clock; inBubble() { // Pebble shares channels between its stores, which two bubbles cannot
+			c.Rows.Folder = nil
+		}
 		n.host, err = engine.NewHost(c)
 		return n.host, err
 	}}

@@ -56,6 +56,7 @@ func (n Network) check(t testing.TB, configs []fleet.Config) error {
 //   - Make channels inside of test, and end all goroutines that it starts.
 //   - The clock stops while a goroutine waits for a socket or a mutex, or polls without sleeping. So nodes cannot have Config.Admin.
 //   - Commands and queries must not sleep: other calls of their group wait for a mutex, so the test would hang.
+//   - All tables stay in memory, also with Config.DataDir.
 func Synctest(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	enter, err := memnet.PrepareBubble()

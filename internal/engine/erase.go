@@ -168,7 +168,9 @@ func (h *Host) CompactTo(ctx context.Context, g ident.GroupID, index uint64) err
 		if base, _ := m.core.SnapshotIndex(); base < index && m.log.compactAt == nil { // the core refuses a snapshot that overtakes the news of its entries
 			m.log.compactAt = &consensus.SnapshotMeta{Index: s.Index, Term: s.Term, Config: config, ConfigIndex: s.ConfigIndex}
 		}
-		m.compactWhenFollowed()
+		if m.followed() {
+			m.compact()
+		}
 		m.loop.touch(m)
 		if base, _ := m.core.SnapshotIndex(); base < index {
 			return none, errors.New("a follower still needs its log")

@@ -1,6 +1,25 @@
 package engine
 
-import "context"
+import (
+	"context"
+	"fmt"
+)
 
-// eraseRows removes deleted and overwritten rows from the files of the row store.
-func (h *Host) eraseRows(ctx context.Context) error { return nil }
+// eraseRows removes deleted and overwritten rows from the files of the row store, and their keys from snapshots.
+func (h *Host) eraseRows(ctx context.Context) error {
+	for _, k := range h.disk.Rows.Members() {
+		if info, _ := h.Info(k.Group); info.Member != k.Member {
+			continue
+		}
+		m, err := h.loaded(ctx, k.Group)
+		if err == nil {
+			limited, cancel := m.applier.UntilStuck(ctx)
+			err = m.applier.StoreRows(limited)
+			cancel()
+		}
+		if err != nil {
+			return fmt.Errorf("the rows of %s: %w", k, err)
+		}
+	}
+	return h.disk.Rows.Erase(ctx)
+}

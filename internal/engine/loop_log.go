@@ -182,10 +182,13 @@ func (m *member) snapshotSaved(meta consensus.SnapshotMeta) {
 // compactWhenFollowed compacts the log once every active follower has the entries, so that a short lag does not cost a
 // snapshot.
 func (m *member) compactWhenFollowed() {
-	if m.log.compactAt == nil || m.core.Installing() || m.core.Role() == consensus.Leader && m.core.MinMatch() < m.log.compactAt.Index || m.keepsLog() {
-		return
+	if m.followed() && !m.keepsLog() {
+		m.compact()
 	}
-	m.compact()
+}
+
+func (m *member) followed() bool {
+	return m.log.compactAt != nil && !m.core.Installing() && (m.core.Role() != consensus.Leader || m.core.MinMatch() >= m.log.compactAt.Index)
 }
 
 // compact removes the log up to compactAt.

@@ -31,7 +31,7 @@ import (
 // takes a snapshot, unless the newest one is as new. The caller reads the stream from there at its own pace: that uses no memory,
 // and keeps nothing else from going on. The caller closes the stream. If the group has ended itself, the error is ErrEnded.
 //
-// If the disk has no room for a snapshot, or takes none, the state comes from memory.
+// If the disk has no room for a snapshot, or takes none, the state comes from memory. So does one with rows on disk.
 func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (applier.StateInfo, io.ReadCloser, error) {
 	m, u := h.find(g)
 	if u != nil {
@@ -65,7 +65,7 @@ func (h *Host) OpenState(ctx context.Context, g ident.GroupID) (applier.StateInf
 
 func (h *Host) openLoaded(ctx context.Context, m *member) (info applier.StateInfo, state io.ReadCloser, err error) {
 	saved := false
-	if !h.wal.Tight() && !h.StoreFull() && !m.disk.Damaged() {
+	if !h.wal.Tight() && !h.StoreFull() && !m.disk.Damaged() && !m.applier.ExportsFromMemory(ctx) {
 		saved, err = m.applier.Save(ctx)
 	}
 	if saved {

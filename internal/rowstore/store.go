@@ -86,6 +86,7 @@ type set struct {
 	receiving atomic.Bool
 	deleted   atomic.Bool
 	damage    atomic.Pointer[error]
+	unwritten atomic.Pointer[error]
 }
 
 // New returns nil if there is no Folder.

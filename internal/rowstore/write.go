@@ -53,7 +53,8 @@ func (w *Writer) Commit(header store.Snapshot) error {
 	keep := uint64(0)
 	if w.changes != nil {
 		keep = w.changes.Disk().ID()
-		_ = setOf(w.changes).write(w.changes) // else the next snapshot has these changes again
+		t := setOf(w.changes)
+		t.unwritten.Store(new(t.write(w.changes))) // after an error, the next snapshot has these changes again
 	}
 	w.store.sweep(w.owner, keep)
 	return nil
@@ -112,6 +113,16 @@ func (t *set) write(changes *rows.Frozen) error {
 	if t.peak = max(t.peak, next.total.Bytes); t.store.WorthReclaiming(t.peak, next.total.Bytes) {
 		t.peak = next.total.Bytes
 		kv.Reclaim(t.keys())
+	}
+	return nil
+}
+
+// Unwritten returns why the delta of a member's last snapshot is not in the KV, or nil.
+func (s *Store) Unwritten(k store.Key) error {
+	for _, t := range s.setsOf(k) {
+		if why := t.unwritten.Load(); why != nil && *why != nil {
+			return *why
+		}
 	}
 	return nil
 }

@@ -46,17 +46,14 @@ func (a *Applier) exportable() error {
 	return nil
 }
 
-// Save makes sure that the newest snapshot has all that was committed before. It returns false without an error if the snapshot has failed,
-// or would not have all of the state.
+// Save makes sure that the newest snapshot has all that was committed before. It returns false without an error if the snapshot has failed.
 func (a *Applier) Save(ctx context.Context) (bool, error) {
 	saved := make(chan error, 1)
 	_, err := Between(ctx, a, func(*Worker) (none struct{}, err error) {
 		if err := a.exportable(); err != nil {
 			return none, err
 		}
-		if a.state.RowsOnDisk() != nil || a.state.KeepsRowsForBackup() && a.node.Disk.Rows != nil { // the next snapshot may lack its cut
-			saved <- errors.ErrUnsupported
-		} else if have, ok, err := a.node.Disk.Store.SnapshotInfo(a.spec.Key()); err != nil || ok && have.Index == a.state.Index {
+		if have, ok, err := a.node.Disk.Store.SnapshotInfo(a.spec.Key()); err != nil || ok && have.Index == a.state.Index {
 			saved <- err
 		} else {
 			a.wanted = append(a.wanted, func(err error) { saved <- err })

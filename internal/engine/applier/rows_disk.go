@@ -1,11 +1,14 @@
 package applier
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/rows"
 	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -13,7 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
-// Rows go to the disk with snapshots, see package rowstore. All but Unread runs on the apply worker.
+// Rows go to the disk with snapshots, see package rowstore. The methods here that are not exported run on the apply worker.
 
 // buffersFilled returns how many times the changed rows fill the memory that they may use.
 func (a *Applier) buffersFilled() int64 {
@@ -78,6 +81,36 @@ func rowsAreGone(err error) bool {
 func (a *Applier) Unread(s *rsm.State) error {
 	if err := s.RowsErr(); err != nil {
 		return fmt.Errorf("group %q: %v: %w", a.spec.Name, err, ErrStopped)
+	}
+	return nil
+}
+
+// ExportsFromMemory reports whether OpenMemory must be used in place of the next snapshot, since that may lack the rows of a backup's cut.
+func (a *Applier) ExportsFromMemory(ctx context.Context) bool {
+	if k := a.Kind(); a.node.Disk.Rows == nil || k != nil && !k.Object {
+		return false
+	}
+	does, _ := Between(ctx, a, func(*Worker) (bool, error) { // the export meets the same error
+		return a.state.RowsOnDisk() != nil || a.state.KeepsRowsForBackup() || a.buffersFilled() > 0, nil
+	})
+	return does
+}
+
+// StoreRows returns when the disk has all changes of rows up to now, and the snapshot has none of them.
+func (a *Applier) StoreRows(ctx context.Context) error {
+	for range 2 {
+		_, err := workers.Await(ctx, a.node.Exec, func(done func(struct{}, error)) {
+			a.enqueue(task{do: func(*Worker) {
+				if !a.state.Ready() {
+					done(struct{}{}, a.Ended())
+					return
+				}
+				a.wanted = append(a.wanted, func(err error) { done(struct{}{}, cmp.Or(err, a.node.Disk.Rows.Unwritten(a.spec.Key()))) })
+			}, dropped: func() { done(struct{}{}, a.Ended()) }})
+		})
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }

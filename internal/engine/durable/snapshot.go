@@ -81,7 +81,7 @@ func (m *Member) Commit(s Written, meta consensus.SnapshotMeta, voted Vote, done
 // commitLocked goes on with Commit, and unlocks mu before it calls done.
 func (m *Member) commitLocked(s Written, meta consensus.SnapshotMeta, voted Vote, done func(error)) {
 	d := m.disk
-	if stores, err := m.mayStore(meta.Index); !stores {
+	if stores, err := m.mayStore(meta.Index, s.ChangesRows() || m.damaged.Load()); !stores {
 		s.Writer.Abort()
 		m.mu.Unlock()
 		done(err)
@@ -118,8 +118,8 @@ func (m *Member) commitLocked(s Written, meta consensus.SnapshotMeta, voted Vote
 	})
 }
 
-// mayStore reports whether the store should get a snapshot of an index. The caller holds mu.
-func (m *Member) mayStore(index uint64) (bool, error) {
+// mayStore reports whether the store should get a snapshot of an index. With again, it replaces one of that index. The caller holds mu.
+func (m *Member) mayStore(index uint64, again bool) (bool, error) {
 	if m.destroyed {
 		return false, ErrDestroyed
 	}
@@ -127,7 +127,7 @@ func (m *Member) mayStore(index uint64) (bool, error) {
 		return true, nil
 	}
 	have, ok, err := m.disk.Store.SnapshotInfo(m.spec.Key())
-	return err != nil || !ok || have.Index < index || have.Index == index && m.damaged.Load(), nil
+	return err != nil || !ok || have.Index < index || have.Index == index && again, nil
 }
 
 // A SmallSnapshot was read at once, and is intact.

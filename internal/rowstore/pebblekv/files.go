@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -97,17 +95,13 @@ func (k *kv) Erase(ctx context.Context) error {
 
 // awaitPins waits until the present snapshots have ended.
 func (k *kv) awaitPins(ctx context.Context) error {
-	k.mu.Lock()
-	older := maps.Clone(k.pins)
-	k.mu.Unlock()
+	older := k.unpin(true)
 	for pause := 10 * time.Millisecond; len(older) > 0; pause = min(2*pause, 10*time.Second) {
-		runtime.GC()
 		if err := exec.Sleep(ctx, exec.System, pause); err != nil {
 			return fmt.Errorf("a backup or a move still reads older rows: %w", err)
 		}
-		k.mu.Lock()
-		maps.DeleteFunc(older, func(pin *pebble.Snapshot, _ bool) bool { return !k.pins[pin] })
-		k.mu.Unlock()
+		live := k.unpin(true)
+		older = slices.DeleteFunc(older, func(pin *pebble.Snapshot) bool { return !slices.Contains(live, pin) })
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"syscall"
+	"weak"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -72,7 +73,7 @@ func (f *Folder) SetAside(damage error) error {
 
 // Open implements rowstore.Folder.
 func (f *Folder) Open(events rowstore.Events) (rowstore.KV, error) {
-	k := &kv{folder: f, events: events, pins: make(map[*pebble.Snapshot]bool), failed: make(chan struct{}), wake: make(chan struct{}, 1)}
+	k := &kv{folder: f, events: events, pins: make(map[*pebble.Snapshot]weak.Pointer[reader]), failed: make(chan struct{})}
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
 	k.options = k.newOptions()
 	err := f.files().MkdirAll(f.Dir, 0o700)

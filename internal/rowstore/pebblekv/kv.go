@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"weak"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -37,9 +38,8 @@ type kv struct {
 	warned    atomic.Int64          // when one was logged, in seconds since 1970
 
 	mu     sync.Mutex
-	pins   map[*pebble.Snapshot]bool
+	pins   map[*pebble.Snapshot]weak.Pointer[reader]
 	shrunk []rows.Range // see Reclaim
-	wake   chan struct{}
 }
 
 // enter reports whether Pebble may be used, until leave.
@@ -190,21 +190,27 @@ func (k *kv) Snapshot() rowstore.Reader {
 	pin := k.db.NewSnapshot()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.pins[pin] = true
 	r := &reader{k, pin}
-	runtime.AddCleanup(r, func(pin *pebble.Snapshot) { go k.unpin(pin) }, pin)
+	k.pins[pin] = weak.Make(r)
 	return r
 }
 
-func (k *kv) unpin(pin *pebble.Snapshot) {
-	if !k.enter() {
-		return
+// unpin ends the snapshots whose readers are garbage, and returns the others. With collect, it first runs the garbage collector if there are any.
+func (k *kv) unpin(collect bool) (live []*pebble.Snapshot) {
+	if collect && len(k.unpin(false)) > 0 {
+		runtime.GC()
 	}
-	defer k.leave()
-	_ = pin.Close() // it has no errors
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	delete(k.pins, pin)
+	for pin, r := range k.pins {
+		if r.Value() != nil {
+			live = append(live, pin)
+		} else {
+			_ = pin.Close() // it has no errors
+			delete(k.pins, pin)
+		}
+	}
+	return live
 }
 
 // The methods of a pebble.Batch fail only if it has an index.

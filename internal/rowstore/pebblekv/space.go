@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -92,28 +91,18 @@ func (k *kv) Reclaim(r rows.Range) {
 	if !slices.ContainsFunc(k.shrunk, func(o rows.Range) bool { return bytes.Equal(o.Low, r.Low) }) {
 		k.shrunk = append(k.shrunk, r)
 	}
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
 }
 
 // reclaimAll runs until the store ends. By itself, Pebble compacts only when more is written.
 func (k *kv) reclaimAll() {
 	defer k.leave()
 	for k.pause(time.Second) {
-		select {
-		case <-k.ctx.Done():
-			return
-		case <-k.wake:
-		}
 		k.mu.Lock()
-		shrunk, pinned := k.shrunk, len(k.pins) > 0
+		shrunk := k.shrunk
 		k.shrunk = nil
 		k.mu.Unlock()
-		if pinned { // most are garbage. Pebble compacts again when the others end
-			runtime.GC()
-			k.pause(10 * time.Millisecond)
+		if k.unpin(shrunk != nil); shrunk == nil { // Pebble compacts again when the other snapshots end
+			continue
 		}
 		if !k.hasRoom(0) {
 			k.dropBallast()

@@ -1,0 +1,183 @@
+package pebblekv
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func newFolder(dir string) *Folder {
+	return &Folder{Dir: filepath.Join(dir, "rows"), Log: slog.New(slog.DiscardHandler), MayRebuild: func() bool { return true }}
+}
+
+var unheard = rowstore.Events{Damaged: func(_, _ []byte, _ error) {}, Failed: func(error) {}}
+
+func open(t testing.TB, f *Folder) *kv {
+	t.Helper()
+	k, err := f.Open(unheard)
+	must(t, err)
+	t.Cleanup(func() { must(t, k.Close()) })
+	return k.(*kv)
+}
+
+func keysOf(set byte) rows.Range {
+	return rows.Range{}.Prefix(bytes.Repeat([]byte{set}, rowstore.PrefixBytes))
+}
+
+// marked returns bytes that no compression hides.
+func marked(what string, set byte, n int) []byte {
+	sum := sha256.Sum256(fmt.Append(nil, what, set, n))
+	return sum[:]
+}
+
+func keyOf(set byte, n int) []byte {
+	return append(binary.BigEndian.AppendUint32(keysOf(set).Low, uint32(n)), marked("key", set, n)...)
+}
+
+// write sets the rows from one number up to another, or deletes them for an empty name.
+func write(k *kv, name string, set byte, from, to int) error {
+	return k.Write(func(b rowstore.Batch) {
+		for n := from; n < to; n++ {
+			if name == "" {
+				b.Set(keyOf(set, n), nil)
+			} else {
+				b.Set(keyOf(set, n), marked(name, set, n))
+			}
+		}
+	})
+}
+
+func count(r rowstore.Reader, set byte) (n int, err error) {
+	err = r.Scan(keysOf(set), func(_, _ []byte) bool { n++; return true })
+	return n, err
+}
+
+func expectRows(t *testing.T, r rowstore.Reader, set byte, want int) {
+	t.Helper()
+	if got, err := count(r, set); got != want || err != nil {
+		t.Fatalf("set %d has %d rows, want %d: %v", set, got, want, err)
+	}
+}
+
+func allBytes(f *Folder) (all []byte) {
+	names, _ := filepath.Glob(f.path("[^b]*"))
+	for _, name := range names {
+		b, _ := os.ReadFile(name)
+		all = append(all, b...)
+	}
+	return all
+}
+
+func TestEraseLeavesNeitherKeysNorValues(t *testing.T) {
+	f := newFolder(t.TempDir())
+	k := open(t, f)
+	for set := range byte(4) {
+		must(t, write(k, "old", set+1, 0, 200))
+	}
+	must(t, k.compactAll(t.Context()))
+	pin := k.Snapshot()
+	must(t, errors.Join(write(k, "", 1, 0, 10), write(k, "", 1, 190, 200), write(k, "new", 2, 0, 200), write(k, "", 5, 0, 200)))
+	must(t, k.Write(func(b rowstore.Batch) { b.DeleteRange(keysOf(3)) }))
+	must(t, k.compactAll(t.Context())) // the last level now has what only the snapshot needs
+	left := func() (n int) {
+		all := allBytes(f)
+		for _, i := range []int{0, 5, 199} {
+			for _, secret := range [][]byte{marked("key", 1, i), marked("old", 1, i), marked("old", 2, i), marked("key", 3, i), marked("old", 3, i), marked("key", 5, i)} {
+				n += min(1, bytes.Count(all, secret[8:24]))
+			}
+		}
+		return n
+	}
+	if left() < 15 {
+		t.Fatalf("only %d marks are found before", left())
+	}
+	soon, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if err := k.Erase(soon); !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatalf("beside a snapshot: %v", err)
+	}
+	expectRows(t, pin, 3, 200)
+	runtime.KeepAlive(pin)
+	if must(t, k.Erase(t.Context())); left() > 0 {
+		t.Errorf("%d marks are left", left())
+	}
+	for set, want := range []int{180, 200, 0, 200, 0} {
+		expectRows(t, k, byte(set+1), want)
+	}
+}
+
+func TestDamageStaysInOneSet(t *testing.T) {
+	f := newFolder(t.TempDir())
+	k := open(t, f)
+	must(t, errors.Join(write(k, "a", 1, 0, 500), write(k, "a", 2, 0, 500), write(k, "a", 3, 0, 500), k.Sync()))
+	expectRows(t, k, 2, 500) // the cache must not hide it
+	files, err := k.filesIn(keysOf(2))
+	must(t, err)
+	for name := range files {
+		b, err := os.ReadFile(f.path(name))
+		b[len(b)/2]++
+		must(t, errors.Join(err, os.WriteFile(f.path(name), b, 0o600)))
+	}
+	for set, want := range []error{nil, store.ErrCorrupt, nil} {
+		if err := k.Verify(keysOf(byte(set+1)), func(int) error { return nil }); !errors.Is(err, want) {
+			t.Errorf("set %d: %v", set+1, err)
+		}
+	}
+	must(t, k.Close())
+	k = open(t, f)
+	if _, err := count(k, 2); !errors.Is(err, store.ErrCorrupt) {
+		t.Fatalf("a read: %v", err)
+	}
+	must(t, errors.Join(k.Excise(keysOf(2)), k.Erase(t.Context())))
+	for set, want := range []int{500, 0, 500} {
+		expectRows(t, k, byte(set+1), want)
+	}
+}
+
+func TestWhatIsSyncedSurvivesAPowerFailure(t *testing.T) {
+	f, disk := newFolder("data"), vfs.NewCrashableMem()
+	f.FS = disk
+	k := open(t, f)
+	must(t, errors.Join(k.syncDir(""), write(k, "a", 1, 0, 100), k.Sync(), write(k, "a", 1, 100, 200)))
+	after := *f
+	after.FS = disk.CrashClone(vfs.CrashCloneCfg{})
+	expectRows(t, open(t, &after), 1, 100)
+}
+
+func TestAFailedSyncOfTheManifestEndsTheStoreAndNotTheProcess(t *testing.T) {
+	f, failed := newFolder("data"), make(chan error, 1)
+	broken := &errorfs.Toggle{Injector: errorfs.ErrInjected.If(errorfs.PathMatch("data/rows/MANIFEST-*"))}
+	f.FS = errorfs.Wrap(vfs.NewMem(), broken)
+	k, err := f.Open(rowstore.Events{Failed: func(err error) { failed <- err }})
+	must(t, errors.Join(err, write(k.(*kv), "a", 1, 0, 100)))
+	broken.On()
+	if err := k.Sync(); !errors.Is(err, store.ErrFailed) || !errors.Is(<-failed, store.ErrFailed) {
+		t.Fatal(err)
+	}
+	if _, err := count(k, 1); !errors.Is(err, store.ErrClosed) || k.Close() != nil {
+		t.Fatal(err)
+	}
+}
