@@ -19,7 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
-var allKeys = rows.Range{Low: []byte{0}, High: bytes.Repeat([]byte{0xff}, rowstore.PrefixBytes+1)}
+var allKeys = rows.Range{Low: make([]byte, rowstore.PrefixBytes), High: bytes.Repeat([]byte{0xff}, rowstore.PrefixBytes+1)}
 
 // tablesIn returns the files of each level that overlap a range.
 func (k *kv) tablesIn(r rows.Range, more ...pebble.SSTablesOption) ([][]pebble.SSTableInfo, error) {
@@ -83,8 +83,7 @@ func (k *kv) Erase(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	return k.await(func() error {
-		// The second rewrite is for tombstones of the first, if another compaction took their file away meanwhile.
-		for _, step := range []func(context.Context) error{k.awaitPins, k.compactAll, k.rewriteLastLevel, k.rewriteLastLevel, k.replaceManifest, k.awaitRemovals} {
+		for _, step := range []func(context.Context) error{k.awaitPins, k.compactAll, k.rewriteLastLevel, k.replaceManifest, k.awaitRemovals} {
 			if err := step(ctx); err != nil {
 				return fmt.Errorf("erase in %s: %w", k.folder.Dir, err)
 			}
@@ -153,19 +152,28 @@ func (k *kv) rewriteLastLevel(ctx context.Context) error {
 	return nil
 }
 
-// touch writes a key again as it is.
+// touch writes a key again as it is. A tombstone would name a deleted one, so then it deletes the range between its neighbors.
 func (k *kv) touch(key []byte) error {
 	k.writing.Lock()
 	defer k.writing.Unlock()
 	value, err := k.Get(key)
 	if err != nil {
 		return err
+	} else if value != nil {
+		return k.db.Set(key, value, pebble.NoSync)
 	}
-	b := k.db.NewBatch()
-	defer b.Close()
-	batch{b}.Set(key, value)
-	return b.Commit(pebble.NoSync)
+	gap := setOf(key)
+	if err := errors.Join(
+		k.Scan(gap.From(key), func(next, _ []byte) bool { gap.High = next; return false }),
+		k.Scan(rows.Range{Low: gap.Low, High: key, Reverse: true}, func(last, _ []byte) bool { gap.Low = append(last, 0); return false }),
+	); err != nil {
+		return err
+	}
+	return k.db.DeleteRange(gap.Low, gap.High, pebble.NoSync)
 }
+
+// setOf returns the keys of the set that has a key.
+func setOf(key []byte) rows.Range { return rows.Range{}.Prefix(key[:min(len(key), rowstore.PrefixBytes)]) }
 
 func (k *kv) names(matches func(name string) bool) ([]string, error) {
 	all, err := k.folder.files().List(k.folder.Dir)
@@ -176,7 +184,7 @@ func (k *kv) names(matches func(name string) bool) ([]string, error) {
 func (k *kv) replaceManifest(ctx context.Context) error {
 	older, err := k.names(func(name string) bool { return strings.HasPrefix(name, "MANIFEST-") })
 	for err == nil && slices.ContainsFunc(older, k.exists) {
-		if err = k.touch(allKeys.Low); err == nil {
+		if err = k.db.Delete(allKeys.Low, pebble.NoSync); err == nil {
 			err = errors.Join(k.Sync(), ctx.Err())
 		}
 	}

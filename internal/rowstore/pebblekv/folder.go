@@ -16,7 +16,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/raftfleet/raftfleet/internal/rows"
 	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -134,7 +133,7 @@ func (k *kv) newOptions() *pebble.Options {
 	o.Experimental.ReadSamplingMultiplier = -1 // reads cause no compactions
 	// No file has rows of two sets. So damage hits one member, and removing one frees whole files.
 	o.Experimental.SpanPolicyFunc = func(first []byte) (pebble.SpanPolicy, []byte, error) {
-		return pebble.SpanPolicy{}, rows.Range{}.Through(first[:min(len(first), rowstore.PrefixBytes)]).High, nil
+		return pebble.SpanPolicy{}, setOf(first).High, nil
 	}
 	o.EnsureDefaults()
 	return o

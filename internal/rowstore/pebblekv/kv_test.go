@@ -122,7 +122,7 @@ func TestEraseLeavesNeitherKeysNorValues(t *testing.T) {
 	expectRows(t, pin, 3, 200)
 	runtime.KeepAlive(pin)
 	if must(t, k.Erase(t.Context())); left() > 0 {
-		t.Errorf("%d marks are left", left())
+		t.Errorf("%d marks are left in\n%s", left(), k.db.DebugString())
 	}
 	for set, want := range []int{180, 200, 0, 200, 0} {
 		expectRows(t, k, byte(set+1), want)

@@ -1,0 +1,32 @@
+package fleet_test
+
+import (
+	"errors"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+)
+
+func TestTablesStopGrowingBeforeADiskIsFull(t *testing.T) {
+	dirs := threeFolders(t)
+	if err := syscall.Mount("raftfleet", dirs[1], "tmpfs", 0, "size=128M"); err != nil {
+		t.Skipf("cannot mount a small volume: %v; run as root", err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(dirs[1], syscall.MNT_DETACH) })
+	s, rows := startScanning(t, dirs, "g", "small"), 0
+	s.must(os.WriteFile(dirs[1]+"/other", make([]byte, 40<<20), 0o600))
+	for refusals := 0; refusals < 20; time.Sleep(50 * time.Millisecond) {
+		if err := s.write("g", rows, rows+10, "a"); errors.Is(err, group.ErrNoSpace) {
+			refusals++
+		} else if rows, refusals = rows+10, 0; err != nil || rows > 900 {
+			t.Fatalf("at %d rows: %v", rows, err)
+		}
+	}
+	s.awaitRows(1, "g", "a", rows)
+	s.must(errors.Join(s.write("small", 0, 1, "a"), s.write("g", 0, 1, "b"), s.write("g", 0, rows-10, "")))
+	eventually(t, "it grows again", func() bool { return s.write("g", 0, 50, "a") == nil })
+	s.awaitRows(1, "g", "a", 60)
+}

@@ -1,0 +1,248 @@
+package fleet_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
+)
+
+type (
+	scanRow struct {
+		N     int
+		Label string
+		Bytes []byte
+	}
+	// scanBatch writes rows of 100 kB, or deletes them if there is no label.
+	scanBatch struct {
+		From, To int
+		Label    string
+	}
+)
+
+func newScanRow(n int, label string) scanRow {
+	return scanRow{n, label, append(marked(label, 0), marked(fmt.Sprint(label, n), 100_000)[40:]...)}
+}
+
+var (
+	scans    = group.DefineObject("scans", func() *int { return new(int) })
+	scanRows = group.Table(scans, "rows", func(r scanRow) int { return r.N })
+	_        = group.Index(scanRows, "mark", func(r scanRow) string { return string(r.Bytes[:60]) })
+	scanPut  = group.CommandWithMeta(scans, "put", func(m group.Meta, _ *int, b scanBatch) (_ group.None, err error) {
+		for n := b.From; n < b.To && err == nil; n++ {
+			if b.Label == "" {
+				_, err = scanRows.In(m).Delete(n)
+			} else {
+				err = scanRows.In(m).Put(newScanRow(n, b.Label))
+			}
+		}
+		return group.None{}, err
+	})
+	scanCount = group.QueryWithMeta(scans, "count", func(m group.Meta, _ *int, label string) (n int, _ error) {
+		for r, err := range scanRows.In(m).All() {
+			if err == nil && bytes.Equal(r.Bytes, newScanRow(r.N, label).Bytes) {
+				n++
+			}
+		}
+		return n, nil
+	})
+)
+
+// scanning is a fleet whose tables go to the disk.
+type scanning struct{ *erasing }
+
+func startScanning(t *testing.T, dirs []string, names ...string) scanning {
+	var configs []fleet.Config
+	for _, dir := range dirs {
+		configs = append(configs, fleet.Config{DataDir: dir, Types: []group.Type{scans}, Defaults: group.Config{SleepAfter: time.Second, UnloadAfter: time.Second}})
+	}
+	s := scanning{&erasing{Fleet: fleettest.StartWith(t, configs...), t: t, dirs: dirs}}
+	for _, name := range names {
+		s.must(s.Node(0).AddConsensusGroup(t.Context(), name, len(dirs), scans))
+	}
+	return s
+}
+
+func threeFolders(t *testing.T) []string {
+	integration.Only(t)
+	t.Parallel()
+	return []string{t.TempDir(), t.TempDir(), t.TempDir()}
+}
+
+func (s scanning) write(name string, from, to int, label string) (err error) {
+	for ; from < to && err == nil; from += 10 {
+		_, err = scanPut.Call(s.t.Context(), s.Node(0), name, scanBatch{from, min(from+10, to), label})
+	}
+	return err
+}
+
+func (s scanning) awaitRows(node int, name, label string, want int) {
+	s.t.Helper()
+	if n, err := scanCount.Call(s.t.Context(), s.Node(node), name, label); err != nil || n != want {
+		s.t.Fatalf("%s has %d rows, want %d: %v", name, n, want, err)
+	}
+	eventually(s.t, "the member has all rows", func() bool {
+		n, err := scanCount.Call(s.t.Context(), s.Node(node), name, label, group.Local())
+		return err == nil && n == want
+	})
+}
+
+func (s scanning) files(node int, pattern string) (names []string, size int64) {
+	names, _ = filepath.Glob(filepath.Join(s.dirs[node], "rows", pattern))
+	for _, name := range names {
+		if info, err := os.Stat(name); err == nil {
+			size += info.Size()
+		}
+	}
+	return names, size
+}
+
+// rot damages the files that have some bytes.
+func (s scanning) rot(node int, pattern, with string) {
+	names, _ := s.files(node, pattern)
+	for _, name := range names {
+		if b, _ := os.ReadFile(name); bytes.Contains(b, []byte(with)) {
+			f, err := os.OpenFile(name, os.O_WRONLY, 0)
+			s.must(err)
+			_, err = f.WriteAt([]byte("rotten"), int64(len(b)/8))
+			s.must(errors.Join(err, f.Close()))
+		}
+	}
+}
+
+func (s scanning) memberOn(node int, name string) (m view.Member) {
+	eventually(s.t, "the node has a member", func() bool {
+		status, _ := s.Node(0).GroupStatus(s.t.Context(), name)
+		return slices.ContainsFunc(status.Members, func(o view.Member) bool { m = o; return o.Node == s.Node(node).Name() })
+	})
+	return m
+}
+
+func TestRowsOnDiskGiveSpaceBackAndAreErased(t *testing.T) {
+	s := startScanning(t, threeFolders(t), "g", "removed")
+	s.must(s.write("g", 0, 10, "live"))
+	if s.awaitUnloaded("g"); slices.ContainsFunc(s.dirs, func(dir string) bool { _, err := os.Stat(dir + "/rows"); return err == nil }) {
+		t.Error("a small table has opened the store")
+	}
+	s.must(errors.Join(s.write("g", 10, 20, "overwritten"), s.write("g", 20, 21, "last"), s.write("g", 21, 150, "deleted"), s.write("removed", 0, 100, "removed")))
+	eventually(t, "the rows are in files", func() bool { _, size := s.files(1, "*.sst"); return size > 15e6 })
+	s.expect([]string{s.dirs[1] + "/rows"}, "live", "overwritten", "last", "deleted", "removed")
+	s.must(errors.Join(s.write("g", 21, 150, ""), s.Node(0).RemoveConsensusGroup(t.Context(), "removed")))
+	eventually(t, "the space is free", func() bool { _, size := s.files(1, "*.sst"); return size < 5e6 })
+
+	s.must(errors.Join(s.write("g", 10, 20, "live"), s.write("g", 20, 21, "")))
+	s.awaitUnloaded("g")
+	s.Stop(2) // its store loses these changes
+	s.Start(2)
+	s.must(s.Node(2).Erase(t.Context()))
+	s.expect(s.dirs, "live")
+	s.awaitRows(2, "g", "live", 20)
+	s.Stop(0, 1, 2)
+	for node := range s.dirs {
+		names, _ := s.files(node, "*.sst")
+		decoded := t.TempDir()
+		for _, name := range names {
+			s.must(os.WriteFile(filepath.Join(decoded, filepath.Base(name)), s.decodeTable(name), 0o600))
+		}
+		s.expect([]string{decoded}, "live")
+	}
+}
+
+// decodeTable returns all keys and values in a file of Pebble, also tombstones and hidden versions.
+func (s scanning) decodeTable(name string) (all []byte) {
+	b, err := os.ReadFile(name)
+	s.must(err)
+	table, err := sstable.NewMemReader(b, pebble.DefaultOptions().MakeReaderOptions())
+	s.must(err)
+	defer table.Close()
+	it, err := table.NewIter(sstable.NoTransforms, nil, nil, sstable.AssertNoBlobHandles)
+	s.must(err)
+	for kv := it.First(); kv != nil; kv = it.Next() {
+		value, _, err := kv.Value(nil)
+		s.must(err)
+		all = append(append(all, kv.K.UserKey...), value...)
+	}
+	s.must(it.Close())
+	return all
+}
+
+func TestDamagedRowsAreRebuiltFromPeers(t *testing.T) {
+	s := startScanning(t, threeFolders(t), "g", "other")
+	s.must(errors.Join(s.write("g", 0, 100, "rots"), s.write("other", 0, 100, "intact")))
+	rebuilt := func(node int, label string, harm func()) {
+		t.Helper()
+		s.awaitUnloaded("g")
+		before := s.memberOn(node, "g")
+		harm()
+		s.awaitRows(node, "g", label, 100)
+		eventually(t, "the member is replaced", func() bool { m := s.memberOn(node, "g"); return m.MemberID != before.MemberID && m.Role != "learner" })
+		s.awaitRows(node, "g", label, 100)
+	}
+	neighbor := s.memberOn(1, "other")
+	rebuilt(1, "rots", func() {
+		s.rot(1, "*.sst", "<rots>")
+		s.must(s.Node(0).Scrub(t.Context(), "n1"))
+		eventually(t, "the scrub finds it", func() bool { p, _ := s.Node(0).ScrubProgress(t.Context(), "n1"); return p.Damaged == 1 && !p.Running })
+	})
+	if s.awaitRows(1, "other", "intact", 100); s.memberOn(1, "other").MemberID != neighbor.MemberID {
+		t.Error("an intact member was replaced")
+	}
+	s.must(s.Node(0).RemoveConsensusGroup(t.Context(), "other"))
+	rebuilt(2, "rots", func() { // a query that ignores errors finds it at the leader
+		s.Stop(2)
+		s.Start(2)
+		eventually(t, "n2 leads", func() bool { return s.Node(0).TransferLeader(t.Context(), "g", "n2") == nil })
+		s.rot(2, "*.sst", "<rots>")
+	})
+	rebuilt(1, "rots", func() {
+		s.Stop(1)
+		s.rot(1, "MANIFEST-*", "")
+		s.Start(1)
+	})
+	rebuilt(2, "later", func() {
+		folder, older := s.dirs[2]+"/rows", t.TempDir()+"/rows"
+		s.Stop(2)
+		s.must(os.CopyFS(older, os.DirFS(folder)))
+		s.Start(2)
+		s.must(s.write("g", 0, 100, "between"))
+		s.awaitRows(2, "g", "between", 100)
+		s.must(s.write("g", 0, 100, "later"))
+		s.awaitUnloaded("g")
+		s.Stop(2)
+		s.must(errors.Join(os.RemoveAll(folder), os.Rename(older, folder)))
+		s.Start(2)
+	})
+}
+
+func TestAMemberThatWasAwayGetsTheLogAndNoCopy(t *testing.T) {
+	s := startScanning(t, threeFolders(t), "g")
+	s.must(s.write("g", 0, 150, "a"))
+	s.awaitRows(2, "g", "a", 150)
+	s.awaitUnloaded("g")
+	s.Stop(2)
+	names, _ := s.files(2, "*.sst")
+	set := s.decodeTable(names[0])[:rowstore.PrefixBytes]
+	s.must(s.write("g", 150, 300, "a"))
+	time.Sleep(4 * time.Second) // the leader would be unloaded
+	s.Start(2)
+	s.awaitRows(2, "g", "a", 300)
+	s.awaitUnloaded("g")
+	s.Stop(2)
+	if names, _ = s.files(2, "*.sst"); slices.ContainsFunc(names, func(name string) bool { return !bytes.HasPrefix(s.decodeTable(name), set) }) {
+		t.Error("it has got all rows again")
+	}
+}
