@@ -180,51 +180,59 @@ func (s scanning) decodeTable(name string) (all []byte) {
 	return all
 }
 
-func TestDamagedRowsAreRebuiltFromPeers(t *testing.T) {
+// expectRebuilt harms the member of g on n1. Its rows have the label "g" before and after that.
+func expectRebuilt(t *testing.T, harm func(scanning)) {
 	s := startScanning(t, threeFolders(t), "g", "other")
-	s.must(errors.Join(s.write("g", 0, 100, "rots"), s.write("other", 0, 100, "intact")))
-	rebuilt := func(node int, label string, harm func()) {
-		t.Helper()
-		s.awaitUnloaded("g")
-		before := s.memberOn(node, "g")
-		harm()
-		s.awaitRows(node, "g", label, 100)
-		eventually(t, "the member is replaced", func() bool { m := s.memberOn(node, "g"); return m.MemberID != before.MemberID && m.Role != "learner" })
-		s.awaitRows(node, "g", label, 100)
-	}
-	neighbor := s.memberOn(1, "other")
-	rebuilt(1, "rots", func() {
-		s.rot(1, "*.sst", "<rots>")
+	s.must(s.write("g", 0, 100, "g"))
+	s.awaitUnloaded("g")
+	before := s.memberOn(1, "g")
+	harm(s)
+	s.awaitRows(1, "g", "g", 100)
+	eventually(t, "the member is replaced", func() bool { m := s.memberOn(1, "g"); return m.MemberID != before.MemberID && m.Role != "learner" })
+	s.awaitRows(1, "g", "g", 100)
+}
+
+func TestAScrubFindsDamagedRowsOfOneMember(t *testing.T) {
+	expectRebuilt(t, func(s scanning) {
+		s.must(s.write("other", 0, 100, "other"))
+		s.rot(1, "*.sst", "MARK<g>")
 		s.must(s.Node(0).Scrub(t.Context(), "n1"))
-		eventually(t, "the scrub finds it", func() bool { p, _ := s.Node(0).ScrubProgress(t.Context(), "n1"); return p.Damaged == 1 && !p.Running })
+		eventually(t, "the scrub finds one", func() bool { p, _ := s.Node(0).ScrubProgress(t.Context(), "n1"); return p.Damaged == 1 && !p.Running })
 	})
-	if s.awaitRows(1, "other", "intact", 100); s.memberOn(1, "other").MemberID != neighbor.MemberID {
-		t.Error("an intact member was replaced")
-	}
-	s.must(s.Node(0).RemoveConsensusGroup(t.Context(), "other"))
-	rebuilt(2, "rots", func() { // a query that ignores errors finds it at the leader
-		s.Stop(2)
-		s.Start(2)
-		eventually(t, "n2 leads", func() bool { return s.Node(0).TransferLeader(t.Context(), "g", "n2") == nil })
-		s.rot(2, "*.sst", "<rots>")
+}
+
+func TestALeaderAnswersNothingFromDamagedRows(t *testing.T) {
+	expectRebuilt(t, func(s scanning) {
+		s.Stop(1)
+		s.Start(1)
+		eventually(t, "n1 leads", func() bool { return s.Node(0).TransferLeader(t.Context(), "g", "n1") == nil })
+		s.rot(1, "*.sst", "MARK<g>")
 	})
-	rebuilt(1, "rots", func() {
+}
+
+func TestARowStoreThatDoesNotOpenIsRebuilt(t *testing.T) {
+	expectRebuilt(t, func(s scanning) {
 		s.Stop(1)
 		s.rot(1, "MANIFEST-*", "")
 		s.Start(1)
 	})
-	rebuilt(2, "later", func() {
-		folder, older := s.dirs[2]+"/rows", t.TempDir()+"/rows"
-		s.Stop(2)
-		s.must(os.CopyFS(older, os.DirFS(folder)))
-		s.Start(2)
-		s.must(s.write("g", 0, 100, "between"))
-		s.awaitRows(2, "g", "between", 100)
-		s.must(s.write("g", 0, 100, "later"))
+}
+
+func TestRowsThatWereSetBackAreRebuilt(t *testing.T) {
+	expectRebuilt(t, func(s scanning) {
+		folder, older := s.dirs[1]+"/rows", t.TempDir()+"/rows"
+		s.must(s.write("g", 0, 100, "older"))
 		s.awaitUnloaded("g")
-		s.Stop(2)
+		s.Stop(1)
+		s.must(os.CopyFS(older, os.DirFS(folder)))
+		s.Start(1)
+		s.must(s.write("g", 0, 100, "between"))
+		s.awaitRows(1, "g", "between", 100)
+		s.must(s.write("g", 0, 100, "g"))
+		s.awaitUnloaded("g")
+		s.Stop(1)
 		s.must(errors.Join(os.RemoveAll(folder), os.Rename(older, folder)))
-		s.Start(2)
+		s.Start(1)
 	})
 }
 

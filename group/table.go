@@ -37,7 +37,7 @@ type rowType[R any] struct {
 // as in those of an object, see [DefineObject], but a field that a stored row lacks is zero. No build may give a stored row another key.
 //
 // An encoded row has at most 1 MiB, and a key 1 KiB. A command changes at most 6 MiB, with index entries. A command or query reads at most 100 000
-// rows and 64 MiB. Beyond these limits and [Definition.MaxTableBytes], the error is [ErrTableLimit]. Each member keeps the rows in memory.
+// rows and 64 MiB. Beyond these limits and [Definition.MaxTableBytes], the error is [ErrTableLimit]. Members keep large tables on disk.
 //
 // Call Table in package variables. It panics if d is not from [DefineObject] or is in use, if the name is taken or is not 1 to 80 bytes of printable
 // text, if K or R break these rules, or if the type has 100 tables and streams.
@@ -189,8 +189,8 @@ func (d *Definition[S]) beginTables(shared *tables.Tx, query bool) *tables.Tx {
 	return shared.Begin(d.tables)
 }
 
-// MaxTableBytes sets how large all tables, indexes and streams of one object may be: 1 byte to 64 GiB, and 1 GiB by default. It counts the encoded keys
-// and rows. Each row and index entry needs about 70 more bytes of memory. A change that grows beyond the limit fails with [ErrTableLimit].
+// MaxTableBytes sets how large all tables, indexes and streams of one object may be: 1 byte to 64 GiB, and 10 GiB by default. It counts the encoded keys
+// and rows. A change that grows beyond the limit fails with [ErrTableLimit].
 //
 // Call it in package variables. It panics for another number, or if d is not from [DefineObject]. It returns d.
 func (d *Definition[S]) MaxTableBytes(n int64) *Definition[S] {

@@ -121,7 +121,7 @@ func tableNote(unknown bool, failure string) string {
 func indexState(x view.Index) string {
 	switch {
 	case x.Duplicate != "":
-		return plural(int(x.Duplicates), "duplicate") + ", last found at " + x.Duplicate
+		return plural(int(x.Duplicates), "duplicate") + ", the first at " + x.Duplicate
 	case x.Duplicates > 0:
 		return plural(int(x.Duplicates), "duplicate")
 	case !x.Built:

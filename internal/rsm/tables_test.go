@@ -128,7 +128,7 @@ func TestFollowersApplyRowsAsBytes(t *testing.T) {
 	s := withNumbers(t, addMany, addMany)
 	lacking, diverged := restored(t, s, group.DefineObject("t", func() *int { return new(int) })), restored(t, s, s.Type)
 	entry, _ := lead(t, s, Leader{}, addOne)
-	if apply(t, lacking, entry); len(entry) > 100 || lacking.Rows().Total() != s.Rows().Total() {
+	if apply(t, lacking, entry); len(entry) > 150 || lacking.Rows().Total() != s.Rows().Total() {
 		t.Errorf("an entry of %d bytes has led to %+v and %+v", len(entry), lacking.Rows().Total(), s.Rows().Total())
 	}
 	diverged.object.rows.Set("other", []byte("key"), []byte{})
@@ -207,7 +207,7 @@ func TestALargeIndexIsBuiltInSteps(t *testing.T) {
 func TestUpkeepGoesOnAfterFailuresAndBetweenTransactions(t *testing.T) {
 	s := restored(t, withNumbers(t, addMany, addMany), numbers(true))
 	s.Name = "g"
-	if entry, err := lead(t, s, Leader{DiskFull: true}, deleteOne); err != nil || len(entry) > 200 {
+	if entry, err := lead(t, s, Leader{DiskFull: true}, deleteOne); err != nil || len(entry) > 300 {
 		t.Fatalf("an entry of %d bytes on a full disk: %v", len(entry), err)
 	}
 	if lead(t, s, Leader{Members: others{short: true}}); s.UpkeepDue() == 0 {

@@ -157,7 +157,7 @@ function tableParts(t, details) {
   const index = (x) => {
     const key = details?.indexes?.find((one) => one.name === x.name)?.duplicate;
     return h('div', {}, `${x.unique ? 'unique ' : ''}index ${x.name} `, !x.built && tag('not built', 'warn'),
-      x.duplicates > 0 && [tag(count(x.duplicates, 'duplicate'), 'warn'), key && ` last found at ${key}`], lacking(x));
+      x.duplicates > 0 && [tag(count(x.duplicates, 'duplicate'), 'warn'), key && ` the first at ${key}`], lacking(x));
   };
   const consumer = (c) => h('div', {}, `consumer ${c.name}: `, c.lag > 0 ? `${count(c.lag, 'item')} behind` : 'up to date', c.since && `, for ${since(c.since)}`, lacking(c));
   return [lacking(t), t.indexes?.map(index), t.consumers?.map(consumer), details?.failure && h('div', { class: 'failed' }, details.failure)];

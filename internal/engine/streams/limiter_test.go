@@ -22,7 +22,11 @@ func TestHazard200_OnlySmallSnapshotsPassTheLimits(t *testing.T) {
 		l.Set(Limit{1, all}, Limit{1, all})
 		for _, size := range []int64{0, SmallBytes, SmallBytes + 1} {
 			counts := all || size > SmallBytes
-			got, err := l.Receive(ctx, io.Discard, bytes.NewReader(make([]byte, size)))
+			var got int64
+			err := l.Receive(ctx, bytes.NewReader(make([]byte, size)), func(body io.Reader) (err error) {
+				got, err = io.Copy(io.Discard, body)
+				return err
+			})
 			if (err != nil) != counts || err == nil && got != size || slices.Contains(l.permitsFor(2, size), l.sending) != counts {
 				t.Errorf("all count: %t; %d of %d bytes are received, with the error %v; sending needs %d permits", all, got, size, err, len(l.permitsFor(2, size)))
 			}
