@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
@@ -23,7 +24,7 @@ var setBackMark = "its data went back in time"
 // place. After other failures, such as a machine that panics, the new member would fail too.
 func IsDamage(reason error) bool {
 	return errors.Is(reason, store.ErrCorrupt) || errors.Is(reason, wal.ErrCorrupt) || errors.Is(reason, rsm.ErrDiffers) || errors.Is(reason, ErrSetBack) ||
-		errors.Is(reason, consensus.ErrInvalidStart)
+		errors.Is(reason, consensus.ErrInvalidStart) || errors.Is(reason, rowstore.ErrNoRoomForBoth)
 }
 
 // markedError returns the failure that durable.Record.Differs stands for.

@@ -60,7 +60,7 @@ func (h *Host) Connected(node ident.NodeID, boot uint64) { h.Heartbeat(node, boo
 
 // SendHeartbeats sends a heartbeat to all peers, and notices which sleeping groups have lost their leaders.
 func (h *Host) SendHeartbeats() {
-	now := h.exec.Monotonic()
+	wall, now := h.exec.Now().UnixNano(), h.exec.Monotonic() // together: a pause between them would shift the groups' time
 	round := h.peers.Check(now, &h.clock)
 	silent := round.Silent
 	if round.DownChanged {
@@ -68,7 +68,6 @@ func (h *Host) SendHeartbeats() {
 			l.call(func() { l.down = round.Down })
 		}
 	}
-	wall := h.exec.Now().UnixNano()
 	h.clock.Follow(now, wall, round.Clocks, len(round.All))
 	h.stalled.Store(h.DiskHangs())
 	cause, own := h.judgeSpeed(now, round.Vitals)

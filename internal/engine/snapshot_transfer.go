@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/streams"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -97,6 +98,9 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 		s = h.disk.Receive(h.ctx, m.spec.Key(), body)
 		return s.Err
 	})
+	if errors.Is(err, rowstore.ErrNoRoomForBoth) { // each further attempt would end alike
+		m.whileRunning(func() { m.fail(rowstore.ErrNoRoomForBoth) })
+	}
 	if err != nil && err == h.ctx.Err() {
 		err = ErrStopped
 	}

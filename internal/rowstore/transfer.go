@@ -16,6 +16,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
+// ErrNoRoomForBoth says that a member could get a snapshot if it had no rows yet.
+var ErrNoRoomForBoth = errors.New("it is too far behind for the log, and the disk has no room for new rows beside its old ones")
+
 // Receive writes a snapshot that comes from elsewhere, and returns the writer for the caller to commit or abort. If it has many rows, these go into a
 // new set as they come, at the node's CopyRate.
 func (s *Store) Receive(ctx context.Context, k store.Key, w store.SnapshotWriter, snapshot io.Reader) (_ store.SnapshotWriter, size int64, err error) {
@@ -75,6 +78,9 @@ func (w *Writer) receiveRows(ctx context.Context, out io.Writer, in io.Reader) e
 			return nil
 		}
 		if total, free := s.config.Folder.Space(); free < Reserve(total)/2 { // half, so that a table can move which has grown as far as it could
+			if own, received := s.Bytes(w.owner); 0 < received && received < own {
+				return ErrNoRoomForBoth
+			}
 			return fmt.Errorf("receive rows: only %d MiB are free: %w", free>>20, store.ErrFull)
 		}
 		changes := all.Freeze(create)
