@@ -195,7 +195,9 @@ func (a *app) reportBackup(to io.Writer, file string, made *view.Backup) error {
 		if file != "-" {
 			text += ": " + quote.Line(file)
 		}
-		if made.Base != "" {
+		if made.Base != "" && made.Unchanged == 0 {
+			text += fmt.Sprintf("\nit has only what changed since backup %s: keep that too", made.Base)
+		} else if made.Base != "" {
 			text += fmt.Sprintf("\n%s did not change since backup %s: keep it too", plural(made.Unchanged, "group"), made.Base)
 		}
 		fmt.Fprintln(to, text)

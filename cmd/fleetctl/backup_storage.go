@@ -26,8 +26,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
-const s3Help = "\n\nFILE can be s3://BUCKET/KEY, with $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY and, except at Amazon,\n" +
-	"$AWS_ENDPOINT_URL. In s3://BUCKET/PREFIX/, a new backup is named by its time, and the newest one is read."
+const s3Help = "\n\nFILE can be s3://BUCKET/PREFIX/NAME.backup, with $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY and,\n" +
+	"except at Amazon, $AWS_ENDPOINT_URL. In s3://BUCKET/PREFIX, a new backup is named by its time,\nand the newest one is read."
 
 // storage reads and writes the backups of one command, in files and in S3.
 type storage struct {
@@ -75,7 +75,15 @@ func encrypting(file string, write func(io.Writer) error) (func(io.Writer) error
 	return func(w io.Writer) error { return keys.Encrypt(w, write) }, nil
 }
 
-// locate splits a URL. The name is empty if the URL is that of a folder. The folder is nil for a local path.
+// asFolder reports whether a path is the URL of a folder, and then ends it with a slash.
+func asFolder(path string) (string, bool) {
+	if !fleets3.IsURL(path) || strings.HasSuffix(path, ".backup") && strings.Count(path, "/") > 2 {
+		return path, false
+	}
+	return strings.TrimSuffix(path, "/") + "/", true
+}
+
+// locate splits a URL at its last slash. The folder is nil for a local path.
 func (s *storage) locate(path string) (folder *fleets3.Store, name string, err error) {
 	if !fleets3.IsURL(path) {
 		return nil, path, nil
@@ -101,9 +109,7 @@ func (s *storage) Open(path string) (f io.ReadCloser, err error) {
 	case folder == nil:
 		f, err = os.Open(path)
 	default:
-		if f, err = folder.Open(s.ctx, name); errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("%w; for the newest backup under a prefix, end it with /", err)
-		}
+		f, err = folder.Open(s.ctx, name)
 	}
 	return f, err
 }
@@ -132,8 +138,9 @@ func (s *storage) Beside(path string) (paths []string, err error) {
 
 // resolve replaces the URL of a folder by that of its newest backup.
 func (s *storage) resolve(path string) (string, error) {
-	if folder, name, err := s.locate(path); folder == nil || name != "" {
-		return path, err
+	path, isFolder := asFolder(path)
+	if !isFolder {
+		return path, nil
 	}
 	all, err := s.Beside(path)
 	if err != nil {
@@ -152,7 +159,7 @@ func (s *storage) resolve(path string) (string, error) {
 		}
 	}
 	if newest == "" {
-		return "", failure("no name in "+path+" ends with .backup", "check the prefix, or name one backup", admin.KindNotFound)
+		return "", failure("no name in "+path+" ends with .backup", "check the prefix, or give a backup whose name ends so", admin.KindNotFound)
 	}
 	fmt.Fprintln(s.app.errs, "the newest backup is "+quote.Line(newest))
 	return newest, nil
@@ -199,6 +206,7 @@ func (s *storage) copy(to io.Writer, path string) error {
 
 // write creates a backup, but does not replace one. It returns its path.
 func (s *storage) write(path string, write func(io.Writer) error) (string, error) {
+	path, _ = asFolder(path)
 	folder, name, err := s.locate(path)
 	switch {
 	case err != nil:

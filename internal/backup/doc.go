@@ -2,4 +2,5 @@
 //
 // [Writer] and [Reader] are the format. They are pure: they only use the streams that they are given. [Create] fills a backup
 // from a fleet, [Restore] adds the groups of one to a fleet, and [Schedule] keeps a folder with recent backups.
+// [Encrypt] and [Decrypt] wrap a backup, with a cipher of the caller.
 package backup

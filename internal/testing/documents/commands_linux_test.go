@@ -160,7 +160,7 @@ var notRun = map[string][]string{
 		"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/documents", "RAFTFLEET_INTEGRATION=1 go test ./internal/testing/worst -heavy",
 		"go run ./cmd/fleetchaos --for 30m", "RAFTFLEET_POWERFAIL=1 go test ./internal/testing/powerfail",
 		"cd internal/testing/browser && RAFTFLEET_INTEGRATION=1 go test .", "go run ./cmd/fleetbench churn",
-		"RAFTFLEET_NPM=1 go test ./internal/testing/typescript",
+		"RAFTFLEET_NPM=1 go test ./internal/testing/typescript", "RAFTFLEET_INTEGRATION=1 go test ./fleet/fleets3 ./cmd/fleetctl",
 	},
 }
 
@@ -169,6 +169,7 @@ var elsewhere = []string{
 	"docs/performance.md",             // measures for an hour; cmd/fleetbench checks the flags
 	"docs/client.md",                  // measures; cmd/fleetbench checks the flags
 	"docs/migrate.md",                 // needs folders of release 1; the tests of cmd/fleetd have them
+	"docs/backup-s3.md",               // see TestBackupsInS3
 	"docs/rehearsal.md",               // see TestRehearsal
 	"examples/shop/main.go",           // its own test runs it with these flags and requests
 	"ARCHITECTURE.md", "CHANGELOG.md", // they name commands, and tell nobody to run them
@@ -196,6 +197,18 @@ func TestEveryDocumentIsOnAMachine(t *testing.T) {
 	}
 }
 
+// programs returns a folder with fleetd and fleetctl.
+func programs(t *testing.T) string {
+	bin := os.Getenv("RAFTFLEET_PROGRAMS")
+	if bin == "" {
+		bin = t.TempDir()
+		if out, err := exec.Command("go", "build", "-o", bin, root+"/cmd/fleetd", root+"/cmd/fleetctl").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	return bin
+}
+
 // Every command of the documents runs as it stands, or notRun says why not.
 func TestEveryCommand(t *testing.T) {
 	integration.Only(t)
@@ -206,13 +219,7 @@ func TestEveryCommand(t *testing.T) {
 			skipped[c] = false
 		}
 	}
-	bin := os.Getenv("RAFTFLEET_PROGRAMS")
-	if bin == "" {
-		bin = t.TempDir()
-		if out, err := exec.Command("go", "build", "-o", bin, root+"/cmd/fleetd", root+"/cmd/fleetctl").CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-	}
+	bin := programs(t)
 	for name, pages := range machines {
 		script := "export PATH=" + bin + ":$PATH HOME=/root\n" + functions
 		for _, p := range pages {

@@ -114,4 +114,40 @@ var backupMutants = []Mutant{
 		Old: "g.Index != 0 && g.Index == e.Index {", New: "g.Index >= e.Index {\n\t\t\tg.Index = e.Index",
 		CaughtBy: restoredFleets,
 	},
+	{
+		Name: "patch-has-unchanged-chunks", Hazard: 63, File: "internal/backup/chunks.go", Level: ByTest,
+		Old: "if known[sum] == 0 {", New: "if known[sum] >= 0 {",
+		Why:      "simulated states are small",
+		CaughtBy: "./internal/backup -run ^TestAnIncrementalBackupHasOnlyChangedChunks$",
+	},
+	{
+		Name: "restore-forgets-chunks-that-moved", Hazard: 63, File: "internal/backup/assemble.go", Level: ByTest,
+		Old: "err == nil && uses[sum] > 0 {", New: "err == nil && false {",
+		Why:      "simulated states are small",
+		CaughtBy: "./internal/backup -run ^TestAnIncrementalBackupHasOnlyChangedChunks$",
+	},
+	{
+		Name: "encrypted-backup-shows-hashes-of-small-states", Hazard: 63, File: "internal/backup/encrypt.go", Level: ByTest,
+		Old: "if w.entries[i].Bytes < smallState {", New: "if false {",
+		Why:      "the simulator has neither S3 nor encryption",
+		CaughtBy: "./internal/backup -run ^TestAnEncryptedBackup$",
+	},
+	{
+		Name: "incomplete-upload-counts-as-complete", Hazard: 63, File: "internal/backup/folder.go", Level: ByTest,
+		Old: "ok && has(stem+marker) {", New: "ok && false {",
+		Why:      "the simulator has neither S3 nor encryption",
+		CaughtBy: "./internal/backup -run ^TestAScheduleRotatesEncryptedBackupsInAStore$",
+	},
+	{
+		Name: "download-resumes-in-another-object", Hazard: 63, File: "fleet/fleets3/download.go", Level: ByTest,
+		Old: "rest.ETag != d.object.ETag ||", New: "false ||",
+		Why:      "the simulator has neither S3 nor encryption",
+		CaughtBy: "./fleet/fleets3 -run ^TestADownloadResumes$",
+	},
+	{
+		Name: "running-upload-is-aborted", Hazard: 63, File: "fleet/fleets3/upload.go", Level: ByTest,
+		Old: "if part.LastModified.After(last) {", New: "if false {",
+		Why:      "the simulator has neither S3 nor encryption",
+		CaughtBy: "./fleet/fleets3 -run ^TestCleanSparesTheUploadsOfOthers$",
+	},
 }
