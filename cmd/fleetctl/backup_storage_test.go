@@ -25,7 +25,7 @@ func (s *stand) backup(wantCode int, wantText string, args ...string) {
 // encryptedChain writes and reads two encrypted backups in a folder, and returns the file with the private key.
 func (s *stand) encryptedChain(folder string) string {
 	public, private := filepath.Join(s.t.TempDir(), "public"), filepath.Join(s.t.TempDir(), "private")
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	if err = errors.Join(err, os.WriteFile(public, fmt.Appendln(nil, key.Recipient()), 0o644), os.WriteFile(private, fmt.Appendln(nil, key), 0o600)); err != nil {
 		s.t.Fatal(err)
 	}

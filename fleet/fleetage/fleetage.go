@@ -31,6 +31,7 @@ type Identities struct{ keys []age.Identity }
 
 // ParseRecipients reads public keys (age1...), one on each line. A # begins a comment.
 func ParseRecipients(text []byte) (*Recipients, error) {
+	//lint:ignore SA1019 The operator chooses the kind of key, and older versions of age-keygen make only X25519 keys.
 	keys, err := parse(text, age.ParseRecipients, "public key (age1...): age-keygen -y prints that of a private key")
 	if err != nil {
 		return nil, err

@@ -108,7 +108,7 @@ func TestAPatchMeetsFaults(t *testing.T) {
 }
 
 func newKeys() (*fleetage.Recipients, *fleetage.Identities) {
-	key := must(age.GenerateX25519Identity())
+	key := must(age.GenerateHybridIdentity())
 	return must(fleetage.ParseRecipients(fmt.Append(nil, key.Recipient()))), must(fleetage.ParseIdentities(fmt.Append(nil, key)))
 }
 

@@ -20,7 +20,7 @@ func TestBackupsInS3(t *testing.T) {
 	server, dir := seaweed.Start(t), t.TempDir()
 	const path = "docs/backup-s3.md"
 	text, readErr := os.ReadFile(filepath.Join(root, path))
-	key, keyErr := age.GenerateX25519Identity()
+	key, keyErr := age.GenerateHybridIdentity()
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err = errors.Join(readErr, keyErr, err); err != nil {
 		t.Fatal(err)
