@@ -279,3 +279,29 @@ func TestErasesOnAScheduleLoadNoIdleGroup(t *testing.T) {
 		}
 	})
 }
+
+// A node that is done gets a member from one that could not erase yet, because a backup kept its group's old state.
+func TestAMemberThatMovesDuringAnEraseLeavesNothing(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		e, ctx := startErasing(t, 2), t.Context()
+		e.must(e.Node(1).Deactivate(ctx, nil))
+		e.add("sender", "receiver")
+		e.put("receiver", "state", marked("copy", 200))
+		erased := make(chan error, 1)
+		_, err := e.Node(0).Backup(ctx, &duringBackup{func() {
+			e.put("sender", "message", nil)
+			time.Sleep(time.Second)
+			e.put("receiver", "state", nil)
+			go func() { erased <- e.Node(0).Erase(ctx) }()
+			eventually(t, "n1 is done", func() bool { p, _ := e.Node(0).EraseProgress(ctx); return len(p.Nodes) == 2 && p.Nodes[1].Done })
+			e.must(e.Node(1).Activate(ctx, "other"))
+			time.Sleep(20 * time.Second)
+			e.expect(e.dirs[1:], "copy")
+		}}, view.BackupOptions{})
+		e.must(err)
+		e.must(<-erased)
+		e.expect(e.dirs)
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/releases"
@@ -40,6 +41,10 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 			}
 			run(nodes[0], today)
 			run(nodes[1], today)
+
+			if _, err := nodes[0].Client().RequestErase(ctx); r.Name <= "release3" && admin.KindOf(err) != admin.KindRefused {
+				t.Errorf("an erase during the upgrade: %v", err)
+			}
 
 			// Both programs add groups, and host those that the other one has added.
 			must(t, f.AddGroups(ctx, "mixed", len(nodes), 3))

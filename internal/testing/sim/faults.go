@@ -58,6 +58,8 @@ const (
 	// For both levels.
 
 	Deploy // groups are objects, and nodes change between two builds
+
+	Erase // somebody erases what was deleted; only fleets
 	endOfFaults
 )
 
@@ -65,7 +67,7 @@ var faultNames = [...]string{
 	"drop", "delay", "reorder", "duplicate", "partition", "oneway", "drift", "jump", "pause", "crash", "power",
 	"flip", "failing", "full", "stall", "wipe", "change", "transfer", "compact", "sleep", "recreate", "expire",
 	"lease", "burst", "huge", "lie", "stop", "leave", "drain", "forget", "archive", "configure", "look", "balance", "cut",
-	"move", "hang", "copy", "setback", "rot", "backup", "deploy",
+	"move", "hang", "copy", "setback", "rot", "backup", "deploy", "erase",
 }
 
 // AllFaults is every kind.

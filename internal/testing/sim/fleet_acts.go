@@ -34,6 +34,7 @@ var fleetActs = map[Faults]func(*world){
 	Look:      func(w *world) { w.fleet.look() },
 	Copy:      func(w *world) { w.fleet.copyFolder() },
 	Balance:   func(w *world) { w.fleet.balance() },
+	Erase:     func(w *world) { w.fleet.erase() },
 }
 
 // actAnywhere does something through a node that serves, if there is one.

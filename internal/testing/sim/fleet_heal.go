@@ -36,6 +36,9 @@ func (f *fleetRun) heal() {
 	if f.rooms != nil {
 		limit += time.Minute + 2*roomUnused // until rooms end, and their members are deleted
 	}
+	if f.plan.Faults&Erase != 0 {
+		limit += 2 * time.Minute // for one that runs and the next, which wait for ended groups
+	}
 	if !f.runUntil(f.now+int64(limit), f.allWell) && f.failure == nil {
 		f.unhealed("%s; %s", f.problemOf(), f.groupOf(f.catalog.id).describe())
 		return
@@ -148,6 +151,9 @@ func (f *fleetRun) problemOf() string {
 	}
 	if f.awaitsRestore() {
 		return "the restore is not complete"
+	}
+	if s := f.catalog.machine.Erases(); s.Open() || s.Wanted {
+		return "the erase is not complete"
 	}
 	if held := f.holdOf(); held != "" {
 		return held

@@ -116,6 +116,7 @@ func (l *catalogModel) settingDecided(key, value string) {
 	switch {
 	case strings.HasPrefix(key, restoreKey):
 		l.restoreDecided(value)
+	case strings.HasPrefix(key, "erase/") && f.plan.Faults&Erase != 0:
 	case key == pauseKey && value == "":
 	case key == pauseKey:
 		var told struct{ By string }

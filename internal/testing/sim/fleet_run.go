@@ -104,6 +104,9 @@ func (f *fleetRun) start() {
 		f.startClients()
 	}
 	f.disturbFounding()
+	if p.Faults&Erase != 0 {
+		f.watchErases()
+	}
 	if p.oneMove {
 		f.allowOneMove()
 	}

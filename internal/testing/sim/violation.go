@@ -48,6 +48,7 @@ const (
 	Serial       Invariant = "transactions are strictly serializable, and messages arrive once"
 	StepsBack    Invariant = "only a node that is slower than its peers leads nothing, until it is well"
 	Operated     Invariant = "what an operator has done holds"
+	Erased       Invariant = "a complete erase leaves nothing old on any disk"
 	Replays      Invariant = "a plan gives one run"
 )
 
