@@ -64,8 +64,11 @@ func (h *Host) LogEnd(ctx context.Context, g ident.GroupID) (end LogEnd) {
 	return end
 }
 
-// SeekLeader wakes a member, so that its leader sends what it lacks, or the group elects one.
+// SeekLeader wakes a member, so that its leader sends what it lacks, or the group elects one. It loads none while memory is short.
 func (h *Host) SeekLeader(g ident.GroupID) {
+	if h.member(g) == nil && h.memory.RefusesLoads(1) {
+		return
+	}
 	h.onLoop(g, func(error) {}, func(m *member) {
 		if m.fenced == 0 {
 			m.core.Wake()

@@ -60,14 +60,14 @@ func (r *run) complete(ctx context.Context) bool {
 		if r.done && !open {
 			return true
 		}
-		wait := pause
+		began, wait := r.Exec.Monotonic(), pause
 		if err := r.step(ctx, open); err == nil || !r.stalls() {
 			blocked = ""
 		} else {
 			if blocked == "" && ctx.Err() == nil {
 				r.Log.Warn("an erase does not go on; trying again", "erase", r.of.Number, "error", err)
 			}
-			blocked, wait = err.Error(), blockedPause
+			blocked, wait = err.Error(), max(blockedPause, time.Duration(r.Exec.Monotonic()-began)) // a million members may be left
 		}
 		r.publish(len(r.left), blocked)
 		r.Exec.Sleep(ctx, wait)
