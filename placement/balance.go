@@ -55,12 +55,15 @@ func (m *model) worst(of func(*node) *load, hopeless map[*node]bool) (worst *nod
 // moveMembers moves members from n (over) or to it until it is inside its bounds or no
 // group can move. It reports whether anything moved.
 func (m *model) moveMembers(n *node, over bool) bool {
+	if over && m.demands[bytes].lightMove {
+		return false // it has the members that made way elsewhere
+	}
 	moved := false
 	groups := make(map[*node][]*group) // groups that can move between n and another node, the best one last
 	for n.members.above() && over || n.members.below() && !over {
 		other := m.partner(n, over, groups)
 		if other == nil {
-			return m.moveOver(n, over) || moved
+			return m.onlyNumbersCount() && m.moveOver(n, over) || moved
 		}
 		from, to := n, other
 		if !over {
@@ -74,7 +77,7 @@ func (m *model) moveMembers(n *node, over bool) bool {
 		for len(left) > 0 {
 			g := left[len(left)-1]
 			left = left[:len(left)-1]
-			if m.mayMove(g, from, to) {
+			if m.mayEven(g, from, to) {
 				g.move(from, to)
 				moved = true
 				break
@@ -112,19 +115,22 @@ func (g *group) move(from, to *node) {
 
 // movable returns the groups that can move a member from one node to the other.
 func (m *model) movable(from, to *node) []*group {
+	if light := new(group); to.overload(light, bytes) > 0 || !light.roomToMove(from, to) {
+		return nil // then no group can
+	}
 	var groups []*group
 	for _, g := range from.hosted {
-		if !g.InCooldown && m.mayMove(g, from, to) {
+		if !g.InCooldown && m.mayEven(g, from, to) {
 			groups = append(groups, g)
 		}
 	}
 	return groups
 }
 
-// compareMoves sorts the group last that should move first: one that from does not lead, and for
+// compareMoves sorts the group last that should move first: a small one that from does not lead, and for
 // which rendezvous hashing gives the node to the highest score.
 func compareMoves(a, b *group, from, to *node) int {
-	return cmp.Or(compareBools(b.leader == from, a.leader == from), cmp.Compare(a.score(to), b.score(to)), compareGroups(b, a))
+	return cmp.Or(cmp.Compare(b.Usage.Bytes, a.Usage.Bytes), compareBools(b.leader == from, a.leader == from), cmp.Compare(a.score(to), b.score(to)), compareGroups(b, a))
 }
 
 const (

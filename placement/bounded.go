@@ -14,7 +14,7 @@ type Part struct {
 	Omitted map[Kind]int
 }
 
-// PlanPart is like [Input.Plan], but keeps at most twice limit groups in memory. With no more than limit groups, it returns the whole plan. With
+// PlanPart is like [Input.Plan], but keeps at most twice limit groups in memory, and those with a Usage. With no more than limit groups, it returns the whole plan. With
 // more, it returns the limit most urgent changes, and balances the nodes by a sample of the other groups. Commit the targets and plan again until
 // nothing is omitted. A limit below 1 counts as 1.
 //
@@ -56,6 +56,7 @@ type selection struct {
 	omitted map[Kind]int
 	pressed bool // a change is omitted that could begin now, and is more urgent than balance
 
+	heavy  []*group // all of them join the sample
 	sample []*group
 	every  uint64 // one of so many groups is in the sample
 	salt   node   // decides which. It depends on the loads, so the plan after some moves has another sample
@@ -63,7 +64,7 @@ type selection struct {
 
 // A change has a rank: first whether it waits, then its urgency, then its kind.
 const (
-	kinds      = int(Lead) + 1
+	kinds      = len(byUrgency)
 	ranksReady = (int(others) + 1) * kinds
 	ranks      = 2 * ranksReady
 )
@@ -100,6 +101,7 @@ func (s *selection) change(g *group, current Group) {
 	s.addCurrent(g)
 	for _, n := range g.members {
 		n.members.Have-- // it was counted before
+		n.charge(g, bytes, -1)
 	}
 	s.repair(g)
 	s.attract(g)
@@ -113,6 +115,9 @@ func (s *selection) change(g *group, current Group) {
 func (s *selection) sort(g *group) {
 	rank, changes := s.rank(g)
 	switch {
+	case !changes && !g.noQuorum && g.Usage != Usage{}:
+		s.heavy = append(s.heavy, g.clone())
+		return
 	case !changes && !g.noQuorum && len(s.sample) < s.limit && g.score(&s.salt)>>8%s.every == 0:
 		s.sample = append(s.sample, g.clone())
 		return
@@ -155,7 +160,7 @@ func (s *selection) rank(g *group) (rank int, changes bool) {
 	case g.keepsLeader() || g.Leader == 0 && s.nextLeader(g) == nil:
 		return 0, false
 	}
-	rank = int(urgency)*kinds + int(kind)
+	rank = int(urgency)*kinds + kind.order()
 	if s.waits(g.ID, kind) {
 		rank += ranksReady
 	}
@@ -163,7 +168,7 @@ func (s *selection) rank(g *group) (rank int, changes bool) {
 }
 
 func (s *selection) omit(g *group, rank int) {
-	kind := Kind(rank % kinds)
+	kind := byUrgency[rank%kinds]
 	s.omitted[kind]++
 	s.pressed = s.pressed || rank < ranksReady && kind < Balance
 	s.leaveOut(g)
@@ -174,6 +179,7 @@ func (s *selection) leaveOut(g *group) {
 	if !g.noQuorum && g.keepsLeader() {
 		s.leftOut.add(s.model, g, 1)
 		g.leader.leaders.Have++
+		g.leader.charge(g, calls, 1)
 	}
 	if g.noQuorum && len(s.lost) == s.limit {
 		s.lost[s.limit-1].Groups++
@@ -184,6 +190,7 @@ func (s *selection) leaveOut(g *group) {
 
 // finish balances the nodes by the groups that were kept, and chooses their leaders.
 func (s *selection) finish() Part {
+	s.sample = append(s.sample, s.heavy...)
 	if s.pressed {
 		for _, g := range s.sample {
 			s.leaveOut(g)
@@ -206,7 +213,9 @@ func (s *selection) finish() Part {
 		return p
 	}
 	// Groups that were left out may solve these problems.
-	p.Problems = slices.DeleteFunc(p.Problems, func(p Problem) bool { return p.Kind == NodeUnbalanced || p.Kind == LeadersUnbalanced })
+	p.Problems = slices.DeleteFunc(p.Problems, func(p Problem) bool {
+		return p.Kind == NodeUnbalanced || p.Kind == LeadersUnbalanced || p.Kind == FillsUp
+	})
 	for kind, of := range map[Kind]func(*node) *load{Balance: (*node).memberLoad, Lead: (*node).leaderLoad} {
 		if outside := s.outside(of); outside > 0 && slices.ContainsFunc(p.Targets, func(t Target) bool { return t.Cause.Kind == kind }) {
 			p.Omitted[kind] += outside

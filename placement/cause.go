@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
@@ -15,7 +16,7 @@ type Cause struct {
 	To         ident.NodeID // the first node that gets a member, or the new leader if only the leader changes
 }
 
-// Kind is the kind of a cause. The most urgent one is first. A plan begins with the groups that are at risk, see urgency.
+// Kind is the kind of a cause. Up to Lead, the most urgent one is first. A plan begins with the groups that are at risk, see urgency.
 type Kind uint8
 
 // Kinds of causes.
@@ -29,9 +30,17 @@ const (
 	Spread                  // the group was in fewer zones than possible
 	Balance                 // a node had too many members or too few
 	Lead                    // only the preferred leader changes
+	Room                    // a disk was filling up; in urgency it follows Drain
+	Size                    // a node had too many bytes; it follows Spread
+	Traffic                 // a node had too many calls, and no other member could take the leadership; it follows Size
 )
 
-var kindNames = [...]string{"", "create", "repair", "damaged", "drain", "resize", "labels", "spread", "balance", "lead"}
+// byUrgency has all kinds, the most urgent one first.
+var byUrgency = [...]Kind{0, Create, Repair, Damaged, Drain, Room, Resize, Relabel, Spread, Size, Traffic, Balance, Lead}
+
+func (k Kind) order() int { return slices.Index(byUrgency[:], k) }
+
+var kindNames = [...]string{"", "create", "repair", "damaged", "drain", "resize", "labels", "spread", "balance", "lead", "room", "size", "load"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {
@@ -64,4 +73,6 @@ const (
 	ZoneOverloaded                           // the spread of the groups gives Zone more members than its weight would
 	NodeUnbalanced                           // Node has too many members or too few
 	LeadersUnbalanced                        // Node has too many leaders or too few
+	NoRoom                                   // Groups lack a member, or keep one that should leave, because no node has room for it
+	FillsUp                                  // Node has less free space than its reserve, and no other node can take its members
 )

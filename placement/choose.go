@@ -15,7 +15,7 @@ const anyZone = math.MaxInt
 //
 //  1. the zone that has the fewest members of the group, or with Policy.MaxPerZone any
 //     zone below that limit;
-//  2. in this zone a node with the required labels, if possible below its quota, almost empty nodes first;
+//  2. in this zone a node with the required labels and with room, if possible below its quotas of bytes and members, almost empty nodes first;
 //  3. of several such nodes the one that rendezvous hashing ranks first for the group.
 func (m *model) nextMember(g *group, maxInZone int) *node {
 	var best choice
@@ -30,7 +30,9 @@ func (m *model) nextMember(g *group, maxInZone int) *node {
 		}
 		for _, n := range z.active {
 			if !g.has(n) && g.class.has(n) {
-				m.consider(&best, g, n, order<<16|n.members.fill()<<8|inZone)
+				if l := n.levelFor(g); l < exhausted {
+					m.consider(&best, g, n, order<<24|int(l)<<22|n.overload(g, bytes)<<10|n.members.fill()<<8|inZone)
+				}
 			}
 		}
 	}
@@ -38,13 +40,15 @@ func (m *model) nextMember(g *group, maxInZone int) *node {
 }
 
 // nextLeader returns the node that should be the preferred leader of a group: the active member
-// with the fewest leaders for its quota. Nodes that keep their members but get no new ones lead
+// with the fewest leaders for its quota, if it can take the calls. Nodes that keep their members but get no new ones lead
 // only if no active member can. The result is nil if no member may lead.
 func (m *model) nextLeader(g *group) *node {
 	var best choice
 	for _, n := range g.members {
 		switch {
 		case !g.mayLead(n):
+		case n.getsMembers() && n.overload(g, calls) > 0:
+			m.consider(&best, g, n, math.MaxInt-2-maxOverload+n.overload(g, calls))
 		case n.getsMembers():
 			m.consider(&best, g, n, int(n.leaders.Ratio()/smallest))
 		case n.State == Joining:

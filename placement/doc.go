@@ -26,6 +26,10 @@
 //  5. Each group keeps its preferred leader if possible. Nodes too far from their quota of
 //     leaders give or get some (leaders.go).
 //
-// A plan made from the result of a plan changes nothing. So callers may commit any of the
-// targets, in their order, and plan again.
+// A node gets no member for which its [Disk] has no room, and gives members away when it fills up
+// (room.go). If groups have a [Usage], steps 4 and 5 first even out bytes and calls (relieve.go), and
+// then the numbers as far as those allow.
+//
+// A plan made from the result of a plan changes nothing; with a Usage or a Disk, that may take a few
+// plans. So callers may commit any of the targets, in their order, and plan again.
 package placement

@@ -23,6 +23,8 @@ const (
 	NoQuorumLeft                    // the group has no quorum, so none of its members moves
 	LacksLabels                     // it lacks labels that the group needs, or its type
 	KeepsForNow                     // it lacks such labels, and keeps its member until a node that has them can take it
+	LacksRoom                       // its disk has too little room for a member
+	TooManyBytes                    // with a member it would be above its quota of bytes
 )
 
 // Explanation says why a group is where it is, and where it should move.
@@ -42,6 +44,7 @@ type Candidate struct {
 	Chosen  bool // it has a member in the new target
 	Leads   bool // it is the preferred leader in the new target
 	Verdict Verdict
+	Usage   Usage // of all groups
 }
 
 // Explain says for every node why it should have a member of a group or not. It returns false if
@@ -68,7 +71,7 @@ func (in Input) Explain(id ident.GroupID) (Explanation, bool) {
 		return 1
 	})
 	for i, n := range ranked {
-		c := Candidate{Node: n.Node, Rank: i + 1, InZone: g.inZone(n.zone), Members: n.members.Load,
+		c := Candidate{Node: n.Node, Rank: i + 1, InZone: g.inZone(n.zone), Members: n.members.Load, Usage: n.usage(),
 			Holds: slices.Contains(g.Members, n.ID), Chosen: g.has(n), Leads: g.leader == n}
 		if c.Chosen {
 			c.InZone--
@@ -95,6 +98,10 @@ func (m *model) verdict(g *group, n *node, c *Candidate) Verdict {
 		return LacksLabels
 	case !n.getsMembers():
 		return NotActive
+	case n.levelFor(g) > ample:
+		return LacksRoom
+	case n.overload(g, bytes) > 0:
+		return TooManyBytes
 	}
 	verdict := ZoneFull
 	for _, member := range g.members {

@@ -22,12 +22,19 @@ func (m *model) assignLeaders() {
 			open = append(open, g)
 		}
 	}
+	m.setShares(calls)
 	for _, g := range open {
 		if n := m.nextLeader(g); n != nil {
 			g.lead(n)
 		}
 	}
-	m.even((*node).leaderLoad, func(n *node, over bool) bool { return n.passLeads(over) || m.passLead(n, over) })
+	m.relieve(calls)
+	m.even((*node).leaderLoad, func(n *node, over bool) bool {
+		if over && m.demands[calls].lightMove {
+			return false // it has the leaders that made way elsewhere
+		}
+		return n.passLeads(over) || m.passLead(n, over)
+	})
 }
 
 // keepsLeader reports whether the preferred leader can stay. chooseLeaders must have run.
@@ -90,11 +97,11 @@ func (n *node) passLeads(over bool) (passed bool) {
 		var to *node
 		if over && g.leader == n {
 			for _, other := range g.members {
-				if other.getsMembers() && g.mayLead(other) && other.leaders.Ratio() < 1 && other.leaders.Have < other.leaders.max && (to == nil || other.leaders.Ratio() < to.leaders.Ratio()) {
+				if other.getsMembers() && g.mayEvenLead(other) && other.leaders.Ratio() < 1 && other.leaders.Have < other.leaders.max && (to == nil || other.leaders.Ratio() < to.leaders.Ratio()) {
 					to = other
 				}
 			}
-		} else if from := g.leader; !over && from != nil && from.getsMembers() && g.mayLead(n) && from.leaders.Ratio() > 1 {
+		} else if from := g.leader; !over && from != nil && from.getsMembers() && g.mayEvenLead(n) && from.leaders.Ratio() > 1 {
 			to = n
 		}
 		if to != nil {
@@ -146,14 +153,14 @@ func (m *model) passLead(start *node, over bool) bool {
 			if over {
 				for _, g := range n.leads {
 					for _, other := range g.members {
-						if other != n && g.mayLead(other) {
+						if other != n && g.mayEvenLead(other) {
 							reach(other, g)
 						}
 					}
 				}
 			} else {
 				for _, g := range n.hosted {
-					if g.leader != nil && g.leader != n && g.mayLead(n) {
+					if g.leader != nil && g.leader != n && g.mayEvenLead(n) {
 						reach(g.leader, g)
 					}
 				}

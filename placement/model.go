@@ -21,6 +21,7 @@ type model struct {
 	prefers func(g *group, a, b *node) bool // rendezvous hashing
 	lacked  map[string]bool                 // see restricting
 	short   map[Problem]int                 // number of groups for which nodes are missing, by problem
+	demands [resources]demand
 
 	leftOut   leadership // of the groups that are not in groups, see PlanPart
 	lost      []Problem  // groups without a quorum, see noteProblems
@@ -57,6 +58,8 @@ type node struct {
 	members load
 	leaders load
 	reached step // by the search of passLead
+	shares  [resources]share
+	stored  float64 // like the extra of its bytes, but with the members that leave
 }
 
 type group struct {
@@ -66,7 +69,9 @@ type group struct {
 	leader    *node   // preferred leader: that of the current target until assignLeaders runs
 	dead      []*node // dead nodes of the current target; they may stay if no other node can replace them
 	leaving   []*node // draining and inactive nodes of the current target, likewise
+	relabeled []*node // nodes of the current target that lack required labels; they stay if no other node has room
 	class     *class
+	forLoad   bool // see Target.ForLoad
 	noQuorum  bool
 	unfit     bool // some members are on nodes without the required labels, and stay
 	anyLeader bool // none of the members that should lead can
@@ -87,8 +92,12 @@ func newModel(in Input) *model {
 	}
 	slices.SortFunc(m.zones, func(a, b *zone) int { return cmp.Compare(a.name, b.name) })
 	slices.SortFunc(m.nodes, func(a, b *node) int { return cmp.Compare(a.ID, b.ID) })
+	for r := range resources {
+		m.demands[r] = demand{typical: in.Policy.Typical.of(r), tolerance: in.Policy.tolerance()}
+	}
 	for i, n := range m.nodes {
 		n.index = i
+		n.shares = [resources]share{{demand: &m.demands[bytes], count: &n.members}, {demand: &m.demands[calls], count: &n.leaders}}
 		if n.getsMembers() {
 			n.zone.active = append(n.zone.active, n)
 		}
@@ -167,6 +176,7 @@ func compareGroups(a, b *group) int {
 // enter counts a group, and gives it the members that it may keep.
 func (m *model) enter(g *group) {
 	g.class.sizes[g.Replicas]++
+	m.enterUsage(g)
 	m.addCurrent(g)
 }
 
@@ -222,6 +232,7 @@ func (m *model) keepUnfit(g *group, unfit []*node) {
 		g.unfit = true
 		n.unfit++
 	}
+	g.relabeled = unfit
 	switch {
 	case len(unfit) == 0:
 	case len(g.members)+len(unfit) > g.Replicas:
@@ -261,7 +272,7 @@ func (m *model) count(nodes []ident.NodeID) (total, alive int) {
 
 // because records why g changes. It keeps only the most urgent cause.
 func (g *group) because(kind Kind) {
-	if g.cause == 0 || kind < g.cause {
+	if g.cause == 0 || kind.order() < g.cause.order() {
 		g.cause = kind
 	}
 }
@@ -272,12 +283,14 @@ func (g *group) add(n *node) {
 	g.members = append(g.members, n)
 	n.hosted = append(n.hosted, g)
 	n.members.Have++
+	n.charge(g, bytes, 1)
 }
 
 func (g *group) remove(n *node) {
 	g.members = without(g.members, n)
 	n.hosted = without(n.hosted, g)
 	n.members.Have--
+	n.charge(g, bytes, -1)
 }
 
 // lead makes a member the preferred leader.
@@ -285,10 +298,12 @@ func (g *group) lead(n *node) {
 	if g.leader != nil {
 		g.leader.leads = without(g.leader.leads, g)
 		g.leader.leaders.Have--
+		g.leader.charge(g, calls, -1)
 	}
 	g.leader = n
 	n.leads = append(n.leads, g)
 	n.leaders.Have++
+	n.charge(g, calls, 1)
 }
 
 // moved reports whether g has other members than its current target.

@@ -56,6 +56,8 @@ type Node struct {
 	// Forgotten says of a dead node that it will not return. Its members leave their groups even if
 	// no other node can take them.
 	Forgotten bool
+	// Disk limits the bytes of its members.
+	Disk Disk
 }
 
 func (n *Node) getsMembers() bool { return n.State == Active && !n.Returned }

@@ -8,6 +8,8 @@ type Census struct {
 	Groups  map[Shape]int        // groups by number of replicas and required labels
 	Members map[ident.NodeID]int // members by node
 	Leaders map[ident.NodeID]int // preferred leaders by node
+	// Extra is what the groups with a Usage need of each node beyond Policy.Typical. It may be nil.
+	Extra map[ident.NodeID]Usage
 }
 
 // Shape is what groups have in common that add the same to the quotas of nodes.
@@ -29,6 +31,12 @@ func Place(nodes []Node, census Census, g Group, policy Policy) (Target, bool) {
 	}
 	for _, n := range m.nodes {
 		n.members.Have, n.leaders.Have = census.Members[n.ID], census.Leaders[n.ID]
+		extra := census.Extra[n.ID]
+		for r := range resources {
+			n.shares[r].extra = extra.of(r)
+			m.demands[r].uneven = m.demands[r].uneven || extra.of(r) > 0
+		}
+		n.stored = extra.of(bytes)
 	}
 	m.setQuotas()
 	added := m.groups[0]
@@ -37,6 +45,7 @@ func Place(nodes []Node, census Census, g Group, policy Policy) (Target, bool) {
 	leaders := m.countLeaders()
 	leaders.groups, leaders.alone = total, nil // the census does not know where the others are
 	m.setLeaderQuotas(leaders)
+	m.setShares(calls)
 	added.chooseLeaders()
 	if n := m.nextLeader(added); n != nil {
 		added.lead(n)

@@ -35,6 +35,8 @@ type Group struct {
 	// InCooldown groups moved a short while ago. They are not moved for balance, only for
 	// more urgent reasons.
 	InCooldown bool
+	// Usage is set for the few groups that are large or hot. For a field that is 0, Policy.Typical counts.
+	Usage Usage
 }
 
 // Policy says how evenly members are spread. The zero value is the default.
@@ -47,6 +49,8 @@ type Policy struct {
 	// TolerancePercent is how far a node may be from its quota before anything moves.
 	// 0 means 5.
 	TolerancePercent int
+	// Typical is the mean of the groups that have no Usage of their own.
+	Typical Usage
 }
 
 // Target is the new target of a group.
@@ -55,6 +59,7 @@ type Target struct {
 	Members []ident.NodeID // by identifier
 	Leader  ident.NodeID   // preferred leader, one of Members; 0 if none of them may lead
 	Cause   Cause          // the most urgent one of the change
+	ForLoad bool           // the leader changes because its node had too many calls
 }
 
 // Result is a plan.
@@ -85,9 +90,10 @@ func (m *model) plan() {
 }
 
 func (m *model) spreadAndBalance() {
+	m.makeRoom()
 	for range maxRounds {
-		spread := m.spread()
-		if !m.balance() && !spread {
+		spread, relieved := m.spread(), m.relieve(bytes)
+		if !m.balance() && !spread && !relieved {
 			break
 		}
 	}
@@ -96,15 +102,23 @@ func (m *model) spreadAndBalance() {
 // targets returns the groups that the plan changed, the most urgent first.
 func (m *model) targets() []Target {
 	var by [others + 1][]Target
+	needs := make(map[ident.GroupID]float64) // the heaviest group of a swap begins first, so that the next plan completes the swap
 	for _, g := range m.groups {
 		if t, changed := m.target(g); changed {
+			if t.Cause.Kind == Size {
+				needs[g.ID] = g.Usage.of(bytes)
+			} else if t.ForLoad {
+				needs[g.ID] = g.Usage.of(calls)
+			}
 			u := m.urgencyOf(g, &t)
 			by[u] = append(by[u], t)
 		}
 	}
 	all := []Target{}
 	for _, targets := range by {
-		slices.SortStableFunc(targets, func(a, b Target) int { return cmp.Compare(a.Cause.Kind, b.Cause.Kind) })
+		slices.SortStableFunc(targets, func(a, b Target) int {
+			return cmp.Or(cmp.Compare(a.Cause.Kind.order(), b.Cause.Kind.order()), cmp.Compare(needs[b.Group], needs[a.Group]))
+		})
 		all = append(all, targets...)
 	}
 	return all
@@ -119,7 +133,7 @@ func (m *model) target(g *group) (Target, bool) {
 	if g.noQuorum || !g.moved() && t.Leader == g.Leader {
 		return t, false
 	}
-	t.Members = identifiers(g.members)
+	t.Members, t.ForLoad = identifiers(g.members), g.forLoad && t.Leader != g.Leader
 	gone, added := difference(g.Members, t.Members), difference(t.Members, g.Members)
 	if len(gone)+len(added) == 0 {
 		t.Cause = Cause{Kind: Lead, From: g.Leader, To: t.Leader}

@@ -33,10 +33,16 @@ func (m *model) problems() []Problem {
 		if !n.getsMembers() {
 			continue
 		}
+		if n.level() >= filling && n.members.Have > 0 {
+			found = append(found, Problem{Kind: FillsUp, Node: n.ID})
+		}
+		if m.demands[bytes].uneven {
+			continue // the numbers are uneven on purpose
+		}
 		if n.members.above() || n.members.below() {
 			found = append(found, Problem{Kind: NodeUnbalanced, Node: n.ID, Load: n.members.Load})
 		}
-		if n.leaders.above() || n.leaders.below() {
+		if !m.demands[calls].uneven && (n.leaders.above() || n.leaders.below()) {
 			found = append(found, Problem{Kind: LeadersUnbalanced, Node: n.ID, Load: n.leaders.Load})
 		}
 	}

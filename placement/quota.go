@@ -121,6 +121,7 @@ func (m *model) setQuotas() {
 	for _, n := range m.nodes {
 		n.members.setQuota(quotas[n.index], m.policy.tolerance(), memberSlack)
 	}
+	m.setShares(bytes)
 }
 
 // zonesOf returns the zones with only those nodes that have the required labels of a class.

@@ -35,6 +35,10 @@ func (m *model) repair(g *group) {
 }
 
 func (m *model) tooFewNodes(g *group) {
+	if m.lacksRoom(g) {
+		m.short[Problem{Kind: NoRoom}]++
+		return
+	}
 	m.short[Problem{Kind: TooFewNodes, Require: g.Require, Type: g.class.typeName, Load: Load{g.class.active, float64(g.Replicas)}}]++
 }
 
@@ -60,6 +64,9 @@ func (g *group) lack() Kind {
 // nodes stay as long as the living ones have a majority: their data may return. Those on forgotten
 // nodes have left already, see addCurrent.
 func (m *model) keepLeaving(g *group) {
+	for _, n := range g.relabeled[:min(len(g.relabeled), g.Replicas-len(g.members))] {
+		g.add(n)
+	}
 	slices.SortStableFunc(g.leaving, func(a, b *node) int { return compareBools(b == g.leader, a == g.leader) })
 	for len(g.leaving) > 0 && len(g.members) < g.Replicas {
 		n := g.leaving[0]

@@ -20,6 +20,8 @@ type Skew struct {
 type NodeLoad struct {
 	Node
 	Members, Leaders Load
+	// Usage is what its members and leaderships need, and UsageQuota its fair part. A field of that is 0 if no group has a Usage with it.
+	Usage, UsageQuota Usage
 }
 
 // ZoneLoad is the sum over the nodes of a zone.
@@ -41,7 +43,7 @@ func (in Input) Skew() Skew {
 }
 
 // SkewOf returns how evenly the current targets of groups load the nodes. It makes no plan and keeps no group, so that it is fast with
-// very many groups. Each comes with the number of groups that are like it except for ID and Name. This number must be 1 if it requires labels.
+// very many groups. Each comes with the number of groups that are like it except for ID and Name. This number must be 1 if it requires labels or has a Usage.
 // Those groups should come in the order of their names, like in a plan: if too few nodes have the labels, the quotas depend on it.
 func SkewOf(nodes []Node, groups iter.Seq2[Group, int], policy Policy) Skew {
 	m := newModel(Input{Nodes: nodes, Policy: policy})
@@ -61,6 +63,7 @@ func SkewOf(nodes []Node, groups iter.Seq2[Group, int], policy Policy) Skew {
 		for _, id := range g.Members {
 			if n := m.byID[id]; n != nil {
 				s.Nodes[n.index].Members.Have += number
+				s.Nodes[n.index].Usage.Bytes += int64(number) * g.Usage.Or(policy.Typical).Bytes
 				if n.State != Dead {
 					living++
 				}
@@ -68,6 +71,8 @@ func SkewOf(nodes []Node, groups iter.Seq2[Group, int], policy Policy) Skew {
 		}
 		if n := m.byID[g.Leader]; n != nil {
 			s.Nodes[n.index].Leaders.Have += number
+			n.leaders.Have += number
+			n.charge(&g, calls, 1)
 		}
 		if living < g.Replicas {
 			s.BelowReplicas += number
@@ -78,9 +83,11 @@ func SkewOf(nodes []Node, groups iter.Seq2[Group, int], policy Policy) Skew {
 	}
 	m.setQuotas()
 	m.setLeaderQuotas(leaders)
+	m.setShares(calls)
 	for i, n := range m.nodes {
 		load := &s.Nodes[i]
 		load.Node, load.Members.Quota, load.Leaders.Quota = n.Node, n.members.Quota, n.leaders.Quota
+		load.Usage.Calls, load.UsageQuota = n.usage().Calls, Usage{int64(n.shares[bytes].quota), n.shares[calls].quota}
 	}
 	for _, z := range m.zones {
 		sum := ZoneLoad{Zone: z.name, Nodes: len(z.nodes), Weight: int(z.weight)}

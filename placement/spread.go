@@ -47,9 +47,9 @@ func (g *group) colocated() bool {
 }
 
 // mayMove reports whether a member of g may go from one node to another without making
-// the group's spread worse.
+// the group's spread worse, or a disk too full.
 func (m *model) mayMove(g *group, from, to *node) bool {
-	if g.noQuorum || !g.has(from) || g.has(to) || !g.class.has(to) || g.needs(from) && !g.class.leads[to.index] {
+	if g.noQuorum || !g.has(from) || g.has(to) || !g.class.has(to) || g.needs(from) && !g.class.leads[to.index] || !g.roomToMove(from, to) {
 		return false
 	}
 	return from.zone == to.zone || g.inZone(to.zone) < max(g.inZone(from.zone), m.policy.MaxPerZone)

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -21,6 +22,7 @@ type Outcome struct {
 	Problems     []Problem // problems that no change can solve
 	MembersMoved int
 	LeadersMoved int
+	BytesMoved   int64
 
 	Before Skew
 	After  Skew // when all targets are reached
@@ -48,7 +50,9 @@ func (in Input) WhatIf(c Change) Outcome {
 		if t == nil {
 			continue
 		}
-		o.MembersMoved += len(difference(t.Members, g.Members))
+		added := len(difference(t.Members, g.Members))
+		o.MembersMoved += added
+		o.BytesMoved += int64(added) * g.Usage.Or(in.Policy.Typical).Bytes
 		if t.Leader != g.Leader && len(g.Members) > 0 {
 			o.LeadersMoved++
 		}
@@ -87,6 +91,7 @@ func (o *Outcome) apply(nodes []Node, c Change) []Node {
 	nodes = slices.Clone(nodes)
 	for _, n := range c.Set {
 		if at := slices.IndexFunc(nodes, func(known Node) bool { return known.ID == n.ID }); at >= 0 {
+			n.Disk = cmp.Or(n.Disk, nodes[at].Disk)
 			nodes[at] = n
 		} else {
 			nodes = append(nodes, n)
