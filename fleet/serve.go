@@ -203,7 +203,7 @@ func (n *Node) serveRare(ctx context.Context, from ident.NodeID, b []byte) ([]by
 			return encode(n.router.LocateEnded(ctx, r.Name, group.CommandID{Session: r.Session, Sequence: r.Sequence}))
 		}
 		return encode(n.router.ServeLocate(ctx, r))
-	case rpc.OpObserve, rpc.OpDamaged, rpc.OpTransferNext, rpc.OpSizes, rpc.OpCalls:
+	case rpc.OpObserve, rpc.OpDamaged, rpc.OpTransferNext, rpc.OpSizes, rpc.OpCalls, rpc.OpUsage, rpc.OpCopying:
 		return n.reconciler.Serve(ctx, b)
 	case rpc.OpGivenUp:
 		g, _, err := rpc.DecodeGroup(b) // the request has a node id in place of the group id

@@ -54,6 +54,12 @@ func (a *app) printExplanation(_ context.Context, e view.Explanation, maxLines i
 	facts := &grid{header: []string{"FACT", "VALUE"}}
 	facts.add("group", e.Group)
 	facts.add("replicas", e.Replicas)
+	if e.Usage.Bytes > 0 {
+		facts.add("large", byteSize(e.Usage.Bytes))
+	}
+	if e.Usage.Calls > 0 {
+		facts.add("hot", fmt.Sprintf("%.0f calls a second", e.Usage.Calls))
+	}
 	addPlacement(facts, e.Require, e.PreferLeader)
 	if e.Unmet != "" {
 		facts.add("not met", e.Unmet)
@@ -74,7 +80,9 @@ func (a *app) printExplanation(_ context.Context, e view.Explanation, maxLines i
 		return cmp.Or(btoi(b.Member)-btoi(a.Member), cmp.Compare(a.Rank, b.Rank))
 	})
 	g := &grid{header: []string{"NODE", "ZONE", "STATE", "RANK", "TARGET", "OTHERS IN ZONE", "MEMBERS", "QUOTA", "WHY"}}
+	var used usageColumns
 	for _, c := range chosen {
+		used.row(c.Usage)
 		role := ""
 		switch {
 		case c.Leader:
@@ -88,5 +96,6 @@ func (a *app) printExplanation(_ context.Context, e view.Explanation, maxLines i
 		}
 		g.add(c.Node, c.Zone, c.State, rank, role, c.InZone, c.Members, quotaOf(c.Quota), c.Why)
 	}
+	used.insert(g, len(g.header)-1, "")
 	return a.printCut(g, maxLines, len(chosen))
 }

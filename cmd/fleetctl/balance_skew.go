@@ -80,8 +80,13 @@ func uneven(s *view.Skew, t tolerance) []string {
 	}
 	var words []word
 	say := func(thing string, have int, quota, minSlack float64, what string) {
-		if t.off(have, quota, minSlack) {
+		if counts := s.BytesMax == 0 && (what == "member" || s.CallsMax == 0); counts && t.off(have, quota, minSlack) { // bytes and calls come first
 			words = append(words, word{fmt.Sprintf("%s has %s, its quota is %s", thing, plural(have, what), quotaOf(quota)), math.Abs(float64(have)/quota - 1)})
+		}
+	}
+	weigh := func(node string, ratio float64, what string) {
+		if ratio > t.unevenUsage() {
+			words = append(words, word{fmt.Sprintf("node %s has %.2f times its quota of %s", node, ratio, what), ratio - 1})
 		}
 	}
 	for _, z := range s.Zones {
@@ -90,6 +95,8 @@ func uneven(s *view.Skew, t tolerance) []string {
 	for _, n := range s.Nodes {
 		say("node "+n.Node, n.Members, n.Quota, memberSlack, "member")
 		say("node "+n.Node, n.Leaders, n.LeaderQuota, leaderSlack, "leader")
+		weigh(n.Node, n.BytesRatio, "bytes")
+		weigh(n.Node, n.CallsRatio, "calls")
 	}
 	slices.SortStableFunc(words, func(a, b word) int { return cmp.Compare(b.by, a.by) })
 	out := make([]string, len(words))
@@ -115,6 +122,7 @@ func lacking(s *view.Skew) string {
 func (a *app) printSkew(s *view.Skew, problems []view.Problem, maxLines int, t tolerance) error {
 	words := uneven(s, t)
 	state, why := "even", fmt.Sprintf("at most %.2f times its quota of members on a node, and %.2f of leaders", s.MemberMax, s.LeaderMax)
+	why += textIf(s.BytesMax > 0, fmt.Sprintf("; %.2f of bytes", s.BytesMax)) + textIf(s.CallsMax > 0, fmt.Sprintf("; %.2f of calls", s.CallsMax))
 	if len(words) > 0 {
 		state, why = "uneven", firstOf(words, 3)
 	}
@@ -130,10 +138,13 @@ func (a *app) printSkew(s *view.Skew, problems []view.Problem, maxLines int, t t
 	a.printGrid(zones)
 	fmt.Fprintln(a.out)
 	g := &grid{header: []string{"NODE", "ZONE", "STATE", "WEIGHT", "MEMBERS", "QUOTA", "RATIO", "LEADERS", "LEADER QUOTA", "LEADER RATIO"}}
+	var used usageColumns
 	for _, n := range worstFirst(s.Nodes, t) {
+		used.row(n.Usage)
 		g.add(n.Node, n.Zone, n.State, n.Weight, n.Members, quotaOf(n.Quota), a.ratioCell(n.Ratio, t.off(n.Members, n.Quota, memberSlack)),
 			n.Leaders, quotaOf(n.LeaderQuota), a.ratioCell(n.LeaderRatio, t.off(n.Leaders, n.LeaderQuota, leaderSlack)))
 	}
+	used.insert(g, len(g.header), "")
 	a.printCut(g, maxLines, len(s.Nodes))
 	return a.printProblems(problems)
 }
@@ -152,6 +163,8 @@ func worstFirst(nodes []view.SkewNode, t tolerance) []view.SkewNode {
 		switch {
 		case n.Quota == 0 && n.Members > 0: // it should have no members
 			return math.MaxFloat64
+		case n.BytesRatio+n.CallsRatio > 0:
+			return max(n.BytesRatio, n.CallsRatio)
 		case t.off(n.Members, n.Quota, memberSlack), t.off(n.Leaders, n.LeaderQuota, leaderSlack):
 			return max(math.Abs(n.Ratio-1), math.Abs(n.LeaderRatio-1))
 		}

@@ -170,6 +170,7 @@ func effort(o *view.Outcome) string {
 		return "nothing would move"
 	}
 	line := fmt.Sprintf("%s would change, %s would move", plural(o.Groups, "group"), membersAndLeaders(o.MembersMoved, o.LeadersMoved))
+	line += textIf(o.BytesMoved > 0, " ("+byteSize(o.BytesMoved)+")")
 	switch {
 	case o.Held != "":
 		line += ", but that would be held: " + o.Held
@@ -275,6 +276,12 @@ func (a *app) printBeforeAndAfter(before, after *view.Skew, maxLines int, allowe
 	fleet.add("nodes", serving(before.Nodes), serving(after.Nodes))
 	fleet.add("most members on a node, times its quota", ratio(before.MemberMax), ratio(after.MemberMax))
 	fleet.add("most leaders on a node, times its quota", ratio(before.LeaderMax), ratio(after.LeaderMax))
+	if before.BytesMax > 0 {
+		fleet.add("most bytes on a node, times its quota", ratio(before.BytesMax), ratio(after.BytesMax))
+	}
+	if before.CallsMax > 0 {
+		fleet.add("most calls on a node, times its quota", ratio(before.CallsMax), ratio(after.CallsMax))
+	}
 	fleet.add("groups with too few members", before.FewGroups, after.FewGroups)
 	fleet.add("groups in too few zones", before.FewZones, after.FewZones)
 	a.printGrid(fleet)
@@ -287,7 +294,7 @@ func (a *app) printBeforeAndAfter(before, after *view.Skew, maxLines int, allowe
 	a.printGrid(zones)
 	var changed []pair[view.SkewNode]
 	for _, n := range paired(before.Nodes, after.Nodes, func(n *view.SkewNode) string { return n.Node }) {
-		if n.before == nil || n.after == nil || n.before.Members != n.after.Members || n.before.Leaders != n.after.Leaders || n.before.State != n.after.State {
+		if n.before == nil || n.after == nil || n.before.Members != n.after.Members || n.before.Leaders != n.after.Leaders || n.before.State != n.after.State || n.before.Usage != n.after.Usage {
 			changed = append(changed, n)
 		}
 	}
@@ -301,8 +308,10 @@ func (a *app) printBeforeAndAfter(before, after *view.Skew, maxLines int, allowe
 	slices.SortStableFunc(changed, func(x, y pair[view.SkewNode]) int { return cmp.Compare(by(y), by(x)) })
 	fmt.Fprintln(a.out)
 	g := &grid{header: []string{"NODE THAT CHANGES", "ZONE", "STATE THEN", "MEMBERS", "MEMBERS THEN", "RATIO", "RATIO THEN", "LEADERS", "LEADERS THEN"}}
+	var used usageColumns
 	for _, n := range changed {
 		b, t := cmp.Or(n.before, &view.SkewNode{}), cmp.Or(n.after, &view.SkewNode{})
+		used.row(b.Usage, t.Usage)
 		state := t.State
 		if n.after == nil {
 			state = "gone"
@@ -310,6 +319,7 @@ func (a *app) printBeforeAndAfter(before, after *view.Skew, maxLines int, allowe
 		g.add(n.name, cmp.Or(t.Zone, b.Zone), state, b.Members, t.Members, a.ratioCell(b.Ratio, allowed.off(b.Members, b.Quota, memberSlack)),
 			a.ratioCell(t.Ratio, allowed.off(t.Members, t.Quota, memberSlack)), b.Leaders, t.Leaders)
 	}
+	used.insert(g, len(g.header), "", " THEN")
 	return a.printCut(g, maxLines, len(changed))
 }
 

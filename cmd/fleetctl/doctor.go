@@ -334,7 +334,7 @@ func examineMoves(moves []view.Move, limits []view.BalanceLimit) check {
 // mayBeUneven reports whether groups should move to even out the load.
 func mayBeUneven(b *view.Balance) bool {
 	return slices.ContainsFunc(b.Queue, func(q view.BalanceQueue) bool {
-		return q.Cause == "spread" || q.Cause == "balance" || q.Cause == "lead"
+		return q.Cause == "spread" || q.Cause == "balance" || q.Cause == "lead" || q.Cause == "size" || q.Cause == "load"
 	})
 }
 

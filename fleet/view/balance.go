@@ -60,7 +60,7 @@ type BalancePause struct {
 
 // BalanceQueue is how many groups have to change for one cause.
 type BalanceQueue struct {
-	Cause  string `json:"cause"` // create, repair, drain, resize, spread, balance, lead
+	Cause  string `json:"cause"` // create, repair, drain, resize, spread, balance, lead, room, size, load
 	Groups int    `json:"groups"`
 }
 
@@ -83,7 +83,7 @@ type BalanceLimit struct {
 // Move is a group that moves to its target.
 type Move struct {
 	Group  string    `json:"group"`
-	Cause  string    `json:"cause"` // create, repair, damaged, drain, resize, spread, balance, lead
+	Cause  string    `json:"cause"` // create, repair, damaged, drain, resize, spread, balance, lead, room, size, load
 	Reason string    `json:"reason"`
 	From   []string  `json:"from"`   // nodes that lose their member
 	To     []string  `json:"to"`     // nodes that get one

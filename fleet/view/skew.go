@@ -11,6 +11,9 @@ type Skew struct {
 	LeaderMax float64 `json:"leader_max_ratio"`
 	FewGroups int     `json:"groups_with_too_few_members"`
 	FewZones  int     `json:"groups_in_too_few_zones"`
+	// BytesMax and CallsMax are the same for bytes and calls. They are 0 unless groups are large, or hot.
+	BytesMax float64 `json:"bytes_max_ratio,omitempty"`
+	CallsMax float64 `json:"calls_max_ratio,omitempty"`
 
 	// Deprecated: use MemberMax.
 	MemberMaxOverShare float64 `json:"member_max_over_share" msgpack:"-"`
@@ -34,6 +37,10 @@ type SkewNode struct {
 	Leaders     int     `json:"leaders"`      // that the present targets make it
 	LeaderQuota float64 `json:"leader_quota"` // how many it should have
 	LeaderRatio float64 `json:"leader_ratio"`
+
+	Usage      Usage   `json:"usage,omitzero"`
+	BytesRatio float64 `json:"bytes_ratio,omitempty"` // bytes / their quota; 0 unless groups are large
+	CallsRatio float64 `json:"calls_ratio,omitempty"` // likewise, unless groups are hot
 
 	// Deprecated: use Quota.
 	Share float64 `json:"share" msgpack:"-"`
@@ -74,6 +81,8 @@ type Explanation struct {
 	PreferLeader map[string]string `json:"prefer_leader,omitempty"`
 	// Unmet says which labels cannot be had, and why.
 	Unmet string `json:"unmet,omitempty"`
+	// Usage is set if the group is large or hot.
+	Usage Usage `json:"usage,omitzero"`
 }
 
 // Candidate is a node as a place for a member of a group.
@@ -88,6 +97,8 @@ type Candidate struct {
 	Members int     `json:"members"` // that it has of all groups
 	Quota   float64 `json:"quota"`   // how many it should have
 	Why     string  `json:"why"`     // it should have a member or not
+
+	Usage Usage `json:"usage,omitzero"` // of all groups
 
 	// Deprecated: use Quota.
 	Share float64 `json:"share" msgpack:"-"`
@@ -140,5 +151,6 @@ type Outcome struct {
 	LoseSpread  []string  `json:"lose_spread"` // groups that would end in fewer zones, likewise
 	QuorumsLost int       `json:"quorums_lost"`
 	SpreadsLost int       `json:"spreads_lost"`
+	BytesMoved  int64     `json:"bytes_moved,omitempty"` // 0 if no Usage is recorded
 	Problems    []Problem `json:"problems"`
 }

@@ -16,6 +16,7 @@ import (
 // in the order of the log. The other methods may be called at any time.
 type Machine struct {
 	restores atomic.Pointer[decodedRestores] // a cache, see Restores
+	usage    atomic.Pointer[Usage]           // likewise, see Usage
 	builds   atomic.Pointer[build.Fleet]     // derived from nodes, see Builds
 
 	mu sync.RWMutex

@@ -171,6 +171,9 @@ func (ctl *Control) awaitNodes(ctx context.Context, c *catalog.Machine, replicas
 func (ctl *Control) chooseMembers(c *catalog.Machine, name, typeName string, replicas int, l catalog.Labels, recovers bool) ([]ident.NodeID, ident.NodeID, error) {
 	p := ctl.newPlacer(c)
 	p.recovers = recovers
+	if g, ok := c.Group(name); ok && recovers {
+		p.usage = c.Usage().Of(g.ID)
+	}
 	return p.place(name, typeName, replicas, l)
 }
 
@@ -182,12 +185,13 @@ type placer struct {
 	census   placement.Census
 	policy   placement.Policy
 	names    catalog.Names
-	recovers bool // the group replaces one without a quorum, so any number of members is better than none
+	recovers bool            // the group replaces one without a quorum, so any number of members is better than none
+	usage    placement.Usage // of the group that it replaces
 }
 
 func (ctl *Control) newPlacer(c *catalog.Machine) *placer {
 	return &placer{
-		nodes: planner.Nodes(c, ctl.Limits, ctl.Host.Now()), hears: ctl.Peers.Hears, slow: ctl.Host.Slow, census: c.Census(), policy: planner.Policy(c, ctl.Limits), names: catalog.NamesOf(c.Nodes()),
+		nodes: planner.Nodes(c, ctl.Limits, ctl.Host.Now()), hears: ctl.Peers.Hears, slow: ctl.Host.Slow, census: planner.Census(c), policy: planner.Policy(c, ctl.Limits), names: catalog.NamesOf(c.Nodes()),
 	}
 }
 
@@ -203,9 +207,11 @@ func (p *placer) place(name, typeName string, replicas int, l catalog.Labels) ([
 		return nil, 0, err
 	}
 	nodes = preferTrusted(nodes, replicas)
-	g := placement.Group{Name: name, Replicas: replicas, Require: l.Require, PreferLeader: l.PreferLeader}
+	g := placement.Group{Name: name, Replicas: replicas, Require: l.Require, PreferLeader: l.PreferLeader, Usage: p.usage}
 	t, ok := placement.Place(nodes, p.census, g, p.policy)
 	switch {
+	case len(nodes) > 0 && (!ok || !p.recovers && 2*len(t.Members) <= min(replicas, len(nodes))):
+		return nil, 0, fmt.Errorf("the disks of only %d of %d nodes have room for a member: free some space, or add nodes: %w", len(t.Members), len(nodes), rpc.ErrNobodyToAsk)
 	case !ok && l.Require != "":
 		return nil, 0, fmt.Errorf("no active node has %s, which the members of the group need: %w", l.Require, rpc.ErrNobodyToAsk)
 	case !ok:

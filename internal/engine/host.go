@@ -23,6 +23,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/engine/streams"
+	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/exec"
@@ -135,6 +136,7 @@ type Host struct {
 	snapshotWorkers *workers.Pool // save and install snapshots
 	loadWorkers     *workers.Pool // load members that were unloaded
 	streams         *streams.Limiter
+	copies          traffic.Copies
 	effects         *effects.Runner
 
 	ctx    context.Context
@@ -198,6 +200,7 @@ func NewHost(c HostConfig) (*Host, error) {
 			h.hooks[t.TypeName()] = with.GroupHooks()
 		}
 	}
+	h.config.Transport = followedTransport{c.Transport, h}
 	h.peers.Init(c.Node)
 	h.members.Init(h.closed.Load, h.roster.list)
 	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic}

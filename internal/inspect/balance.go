@@ -83,7 +83,7 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report) view.Bal
 	helpless := "" // why groups have too few members or no quorum, if no move would help
 	for i := range r.Problems {
 		switch r.Problems[i].Kind {
-		case placement.NoQuorum, placement.TooFewNodes, placement.Stranded:
+		case placement.NoQuorum, placement.TooFewNodes, placement.Stranded, placement.NoRoom:
 			if p, current := placementProblem(&r.Problems[i], c, ns); current {
 				helpless = cmp.Or(helpless, p.Reason)
 			}

@@ -33,16 +33,16 @@ func (in *Inspector) explain(ctx context.Context, c *catalog.Machine, about ques
 	}
 	ns := catalog.NamesOf(c.Nodes())
 	v := view.Explanation{Group: g.Name, Replicas: g.Replicas, Members: ns.AllOf(g.ConfiguredNodes()), Target: ns.AllOf(g.TargetNodes()), Preferred: ns.Of(g.Preferred),
-		Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), Unmet: unmet(c, g),
-		Cause: g.Cause.Kind.String(), Reason: planner.GroupCause(g, ns), Since: time.Unix(0, g.Since).UTC(), Candidates: []view.Candidate{}}
+		Require: g.Labels.Require.Map(), PreferLeader: g.Labels.PreferLeader.Map(), Unmet: unmet(c, g), Usage: viewUsage(c.Usage().Of(g.ID), placement.Disk{}),
+		Cause: g.Cause.Kind.String(), Reason: causeText(c, g, ns), Since: time.Unix(0, g.Since).UTC(), Candidates: []view.Candidate{}}
 	if x.Target != nil {
-		v.Next = x.Target.Cause.Kind.String() + ": " + planner.CauseText(x.Target.Cause, ns)
+		v.Next = x.Target.Cause.Kind.String() + ": " + targetText(c, x.Target, ns)
 		v.Held = heldBack(planner.HolderOf(c, in.NodeLimits, in.Host.Now(), in.Peers.Hears), g, x.Target.Cause.Kind, true)
 	}
 	for _, n := range x.Candidates {
 		v.Candidates = append(v.Candidates, view.Candidate{Node: ns.Of(n.ID), Zone: n.Zone, State: n.State.String(), Rank: n.Rank,
 			Member: n.Holds, Leader: n.Leads, InZone: n.InZone, Members: n.Members.Have, Quota: rounded(n.Members.Quota, 1000),
-			Why: verdictText(&n, x.Target, g, ns)})
+			Usage: viewUsage(n.Usage, n.Disk), Why: verdictText(&n, x.Target, g, ns)})
 	}
 	return v, nil
 }
@@ -142,6 +142,10 @@ func verdictText(c *placement.Candidate, t *placement.Target, g *catalog.Group, 
 		return "it could hold a member, but members move only if a node is too far from its quota"
 	case placement.InCooldown:
 		return "it could hold a member, but the group moved a short while ago"
+	case placement.LacksRoom:
+		return fmt.Sprintf("its disk has too little room: %s are free, and its reserve is %s", sizeText(viewUsage(c.Usage, c.Disk).Free), sizeText(c.Disk.Reserve))
+	case placement.TooManyBytes:
+		return fmt.Sprintf("it has %s, and with this group it would be above its quota of bytes", sizeText(c.Usage.Bytes))
 	case placement.LacksLabels:
 		return lacks
 	case placement.KeepsForNow:

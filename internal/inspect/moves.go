@@ -33,13 +33,13 @@ func (in *Inspector) moves(ctx context.Context, c *catalog.Machine, about questi
 	out := make([]view.Move, len(moving))
 	return out, in.Exec.Each(len(moving), members.Parallel, func(i int) error {
 		r, leads := in.Members.AskLeader(ctx, moving[i])
-		out[i] = in.viewMove(moving[i], r, leads, ns)
+		out[i] = in.viewMove(c, moving[i], r, leads, ns)
 		return nil
 	})
 }
 
-func (in *Inspector) viewMove(g *catalog.Group, r members.Report, leads bool, ns catalog.Names) view.Move {
-	v := view.Move{Group: g.Name, Cause: g.Cause.Kind.String(), Reason: planner.GroupCause(g, ns), Since: time.Unix(0, g.Since).UTC(),
+func (in *Inspector) viewMove(c *catalog.Machine, g *catalog.Group, r members.Report, leads bool, ns catalog.Names) view.Move {
+	v := view.Move{Group: g.Name, Cause: g.Cause.Kind.String(), Reason: causeText(c, g, ns), Since: time.Unix(0, g.Since).UTC(),
 		Age: in.Host.Now().Sub(time.Unix(0, g.Since)).Seconds(), Failures: g.Failures}
 	v.From, v.To = difference(g.ConfiguredNodes(), g.TargetNodes(), ns)
 	if !leads {
@@ -96,15 +96,15 @@ func (in *Inspector) plan(_ context.Context, c *catalog.Machine, about question.
 		if about.Limit > 0 && len(out) == about.Limit {
 			break
 		}
-		v := plannedMove(g, &t, ns)
+		v := plannedMove(c, g, &t, ns)
 		v.Held = heldBack(holder, g, t.Cause.Kind, false)
 		out = append(out, v)
 	}
 	return out, nil
 }
 
-func plannedMove(g *catalog.Group, t *placement.Target, ns catalog.Names) view.PlannedMove {
-	v := view.PlannedMove{Group: g.Name, Cause: t.Cause.Kind.String(), Reason: planner.CauseText(t.Cause, ns), Leader: ns.Of(t.Leader)}
+func plannedMove(c *catalog.Machine, g *catalog.Group, t *placement.Target, ns catalog.Names) view.PlannedMove {
+	v := view.PlannedMove{Group: g.Name, Cause: t.Cause.Kind.String(), Reason: targetText(c, t, ns), Leader: ns.Of(t.Leader)}
 	v.From, v.To = difference(g.TargetNodes(), t.Members, ns)
 	return v
 }

@@ -118,6 +118,13 @@ func placementProblem(p *placement.Problem, c *catalog.Machine, ns catalog.Names
 		v.Command = "fleetctl node undrain " + quote.Operand(node)
 		v.Remedy = "start another node; or take the drain back: " + v.Command
 		nameSuspects(&v, c, ns)
+	case placement.NoRoom:
+		v.Reason = fmt.Sprintf("%s should get another member, and no node has room for it", count(p.Groups, "group"))
+		v.Remedy = "free some space, enlarge the disks, or start more nodes"
+	case placement.FillsUp:
+		v.Thing = node
+		v.Reason = fmt.Sprintf("the disk of node %s fills up, and no other node can take its members", node)
+		v.Remedy = "free some space, enlarge the disk, or start another node in its zone"
 	case placement.ZoneLimit:
 		v.Reason = fmt.Sprintf("%s have more than %.0f members in a zone: too few zones have an active node", count(p.Groups, "group"), p.Quota)
 		v.Remedy = "start nodes in more zones"

@@ -21,11 +21,14 @@ func (in *Inspector) skew(_ context.Context, c *catalog.Machine, about question.
 func viewSkew(s placement.Skew, ns catalog.Names) view.Skew {
 	v := view.Skew{Nodes: []view.SkewNode{}, Zones: []view.SkewZone{}, FewGroups: s.BelowReplicas, FewZones: s.TooFewZones}
 	for _, n := range s.Nodes {
+		bytes, calls := usageRatio(n.Usage.Bytes, n.UsageQuota.Bytes), usageRatio(n.Usage.Calls, n.UsageQuota.Calls)
 		if n.State == placement.Active {
+			v.BytesMax, v.CallsMax = max(v.BytesMax, bytes), max(v.CallsMax, calls)
 			v.MemberMax = max(v.MemberMax, ratio(n.Members))
 			v.LeaderMax = max(v.LeaderMax, ratio(n.Leaders))
 		}
 		v.Nodes = append(v.Nodes, view.SkewNode{Node: ns.Of(n.ID), Zone: n.Zone, State: n.State.String(), Weight: n.Weight,
+			Usage: viewUsage(n.Usage, n.Disk), BytesRatio: bytes, CallsRatio: calls,
 			Members: n.Members.Have, Quota: rounded(n.Members.Quota, 1000), Ratio: ratio(n.Members),
 			Leaders: n.Leaders.Have, LeaderQuota: rounded(n.Leaders.Quota, 1000), LeaderRatio: ratio(n.Leaders)})
 	}

@@ -42,12 +42,12 @@ func (in *Inspector) whatIf(ctx context.Context, c *catalog.Machine, about quest
 	if len(o.UnknownZones) > 0 {
 		return fail(fmt.Errorf("no node is in zone %q: %w", o.UnknownZones[0], group.ErrInvalidArgument))
 	}
-	v := view.Outcome{Moves: []view.PlannedMove{}, Groups: len(o.Targets), MembersMoved: o.MembersMoved, LeadersMoved: o.LeadersMoved,
+	v := view.Outcome{Moves: []view.PlannedMove{}, Groups: len(o.Targets), MembersMoved: o.MembersMoved, LeadersMoved: o.LeadersMoved, BytesMoved: o.BytesMoved,
 		Before: viewSkew(o.Before, ns), After: viewSkew(o.After, ns), LoseQuorum: groupNames(o.LosesQuorum, c), LoseSpread: groupNames(o.LosesSpread, c),
 		QuorumsLost: len(o.LosesQuorum), SpreadsLost: len(o.LosesSpread), Problems: []view.Problem{}}
 	for _, t := range o.Targets[:min(len(o.Targets), maxOutcomeMoves)] {
 		if g, ok := c.GroupByID(t.Group); ok {
-			v.Moves = append(v.Moves, plannedMove(g, &t, ns))
+			v.Moves = append(v.Moves, plannedMove(c, g, &t, ns))
 		}
 	}
 	v.Problems = append(v.Problems, placementProblems(o.Problems, c, ns)...)

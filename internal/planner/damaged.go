@@ -81,7 +81,7 @@ func (d *decision) hasIntactQuorum(g *catalog.Group, damaged []catalog.Member) b
 // without returns a group's target with another node in the place of the given one, or with one member less if no other node can
 // take it.
 func (d *decision) without(g *catalog.Group, node ident.NodeID) catalog.Target {
-	t, ok := d.planOne(placementGroup(g), func(id ident.NodeID) bool { return id == node })
+	t, ok := d.planOne(placementGroup(g, d.Catalog.Usage()), func(id ident.NodeID) bool { return id == node })
 	if !ok || len(t.Members) < len(g.Target) || slices.Contains(t.Members, node) {
 		t = placement.Target{Group: g.ID, Members: slices.DeleteFunc(g.TargetNodes(), func(id ident.NodeID) bool { return id == node })}
 		if g.Preferred != node {

@@ -18,7 +18,7 @@
 // every change, and carries out each [Decision]. The planner does no I/O and takes the time from
 // the view, so the same views lead to the same decisions. Everything that the next leader's
 // planner needs is in the catalog: states of nodes, targets with their causes, cooldowns,
-// failures, limits and the pause.
+// failures, limits, the pause, and the sizes and loads that a [Surveyor] has recorded (survey.go).
 //
 // A Planner is not safe for concurrent use. A [Report] never changes after it was returned.
 package planner

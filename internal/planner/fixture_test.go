@@ -22,6 +22,7 @@ type fleet struct {
 	missed  map[ident.NodeID]bool
 	damaged map[ident.GroupID][]catalog.Member
 	lag     map[ident.GroupID]uint64
+	copying map[ident.GroupID]bool
 	size    func(ident.GroupID) int64 // nil: the nodes do not answer
 	calls   []Calls
 	measure []ident.GroupID
@@ -93,7 +94,7 @@ func (f *fleet) decide() Decision {
 			sizes[g] = f.size(g)
 		}
 	}
-	d := f.planner.Decide(View{Sizes: sizes, Calls: f.calls, Now: f.now, Real: f.now, Catalog: f.c, Limits: f.limits, Hearing: f.hearing, Missed: f.missed, Damaged: f.damaged, Lag: f.lag, Took: f.took})
+	d := f.planner.Decide(View{Sizes: sizes, Calls: f.calls, Now: f.now, Real: f.now, Catalog: f.c, Limits: f.limits, Hearing: f.hearing, Missed: f.missed, Damaged: f.damaged, Lag: f.lag, Copying: f.copying, Took: f.took})
 	f.measure = d.Measure
 	return d
 }

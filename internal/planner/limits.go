@@ -32,6 +32,8 @@ type Limits struct {
 	SnapshotsOut        int
 	TolerancePercent    int
 	MaxPerZone          int // 0: see placement.Policy
+	LargeKiB            int
+	HotCalls            int
 
 	// These say that an operator has set the limit of that name. Otherwise small groups may exceed it.
 	FixedTransfers, FixedSnapshotsIn, FixedSnapshotsOut bool
@@ -43,7 +45,7 @@ func Defaults() Limits {
 		PurgeAfter: 10 * time.Minute, ForgetAfter: 24 * time.Hour, Observers: 2, TrustAfter: 30 * time.Second,
 		StabilizationWindow: 30 * time.Second, StabilizationMax: 5 * time.Minute, SafetyHoldPercent: 20,
 		Cooldown: 10 * time.Minute, StuckAfter: 10 * time.Minute, Transfers: 4,
-		SnapshotsIn: 2, SnapshotsOut: 2, TolerancePercent: 5,
+		SnapshotsIn: 2, SnapshotsOut: 2, TolerancePercent: 5, LargeKiB: 64 << 10, HotCalls: 50,
 	}
 }
 
@@ -58,11 +60,11 @@ func (l *Limits) MovesFor(nodes int) int {
 // Policy returns the placement policy that results from the given limits and the catalog's settings.
 func Policy(c *catalog.Machine, given Limits) placement.Policy {
 	limits, _ := FromSettings(c.Settings(), given)
-	return limits.policy()
+	return limits.policy(c.Usage())
 }
 
-func (l *Limits) policy() placement.Policy {
-	return placement.Policy{TolerancePercent: l.TolerancePercent, MaxPerZone: l.MaxPerZone}
+func (l *Limits) policy(u *catalog.Usage) placement.Policy {
+	return placement.Policy{TolerancePercent: l.TolerancePercent, MaxPerZone: l.MaxPerZone, Typical: u.Typical}
 }
 
 // limit describes one field of Limits, so that operators can read and set it.
@@ -94,6 +96,8 @@ var limits = []limit{
 	{name: "stuck_after", doc: "how long a move may make no progress before it is taken back", duration: func(l *Limits) *time.Duration { return &l.StuckAfter }, min: int64(time.Second), max: day},
 	{name: "tolerance_percent", doc: "how far a node may be from its quota of members or leaders", number: func(l *Limits) *int { return &l.TolerancePercent }, min: 1, max: 100},
 	{name: "max_per_zone", doc: "members of one group in one zone", number: func(l *Limits) *int { return &l.MaxPerZone }, max: 31, zero: "as even as the zones allow"},
+	{name: "large_kib", doc: "from this size a group may be placed by its bytes", number: func(l *Limits) *int { return &l.LargeKiB }, min: 1, max: 1 << 30},
+	{name: "hot_calls", doc: "from so many calls a second a group's leader may be placed by its load", number: func(l *Limits) *int { return &l.HotCalls }, min: 1, max: 1 << 30},
 }
 
 // limitPrefix begins the keys of limits among the catalog's settings.

@@ -55,7 +55,7 @@ func (p *Planner) startMoves(d *decision) {
 		hold := d.hold(g, kind)
 		switch {
 		case hold != "":
-		case lead && membersLeft:
+		case lead && membersLeft && !t.ForLoad:
 			hold = HeldAfterMembers
 		case lead && leadRoom <= 0, begins && !d.room.take(t.Group):
 			hold = HeldMoveLimit
@@ -157,7 +157,7 @@ func (p *Planner) awaitCooldown(d *decision, plan *placement.Part) {
 
 func (d *decision) newTarget(g *catalog.Group, t placement.Target) catalog.Target {
 	next := catalog.Target{Group: t.Group, IfEpoch: g.Epoch, Members: t.Members, Preferred: t.Leader, Cause: t.Cause}
-	if t.Cause.Kind == placement.Balance {
+	if k := t.Cause.Kind; k == placement.Balance || k == placement.Room || k == placement.Size || t.ForLoad {
 		next.Cooldown = int64(d.limits.Cooldown)
 	}
 	return next
@@ -183,10 +183,10 @@ func (d *decision) hold(g *catalog.Group, kind placement.Kind) Hold {
 	return ""
 }
 
-// urgent reports whether a move does not wait for stable nodes: members are missing, or an
+// urgent reports whether a move does not wait for stable nodes: members are missing, a disk fills up, or an
 // operator asked for it.
 func urgent(k placement.Kind) bool {
-	return k == placement.Create || k == placement.Repair || requested(k)
+	return k == placement.Create || k == placement.Repair || k == placement.Room || requested(k)
 }
 
 // requested reports whether an operator asked for a move. The safety hold does not stop it.

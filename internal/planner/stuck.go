@@ -36,6 +36,9 @@ const (
 	maxDoublings = 5
 )
 
+// InspectEvery returns how often the progress of a late move is asked for.
+func (l *Limits) InspectEvery() time.Duration { return l.StuckAfter / inspectEvery }
+
 // takeBackStuck asks for the progress of late moves, and takes back those that make none.
 func (p *Planner) takeBackStuck(d *decision) {
 	stuckAfter := d.limits.StuckAfter
@@ -66,6 +69,9 @@ func (p *Planner) takeBackStuck(d *decision) {
 		if d.lacksQuorum(g) {
 			l.since = d.log // without a quorum, a missing progress does not count
 		}
+		if d.Copying[id] {
+			l.since, l.known = d.log, false // the lag grows until the copy is installed
+		}
 		if lag, ok := d.Lag[id]; ok {
 			if l.known && lag < l.lag {
 				l.since = d.log
@@ -79,11 +85,11 @@ func (p *Planner) takeBackStuck(d *decision) {
 			d.takeBack(g)
 			continue
 		}
-		if next := l.inspected.Add(stuckAfter / inspectEvery); !next.After(d.log) {
+		if next := l.inspected.Add(d.limits.InspectEvery()); !next.After(d.log) {
 			l.inspected = d.log
 			d.Inspect = append(d.Inspect, id)
 		}
-		d.wakeAtLog(l.inspected.Add(stuckAfter / inspectEvery))
+		d.wakeAtLog(l.inspected.Add(d.limits.InspectEvery()))
 		late[id] = l
 	}
 	p.progress = late
@@ -136,7 +142,7 @@ func (d *decision) takeBack(g *catalog.Group) {
 	}
 	if len(t.Members) < len(g.Configured()) {
 		remaining := len(t.Members)
-		from := placementGroup(g)
+		from := placementGroup(g, d.Catalog.Usage())
 		from.Members, from.Leader = t.Members, t.Preferred
 		next, ok := d.planOne(from, func(id ident.NodeID) bool {
 			return slices.Contains(g.TargetNodes(), id) && !slices.Contains(t.Members, id)
@@ -153,7 +159,9 @@ func (d *decision) takeBack(g *catalog.Group) {
 
 // planOne returns the target that placement would choose for one group if some nodes were dead.
 func (d *decision) planOne(g placement.Group, dead func(ident.NodeID) bool) (placement.Target, bool) {
-	in := placement.Input{Nodes: placementNodes(d.nodes, d.log.UnixNano(), d.limits.TrustAfter), Groups: []placement.Group{g}, Policy: d.limits.policy()}
+	in := placement.Input{Nodes: placementNodes(d.nodes, d.log.UnixNano(), d.limits.TrustAfter), Groups: []placement.Group{g}, Policy: d.limits.policy(d.Catalog.Usage())}
+	in.Groups[0].InCooldown = g.Usage != placement.Usage{} // one group says nothing about the balance of bytes and calls
+	d.leaveRoom(in.Nodes, &g)
 	for i := range in.Nodes {
 		if dead(in.Nodes[i].ID) {
 			in.Nodes[i].State = placement.Dead

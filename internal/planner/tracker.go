@@ -27,6 +27,7 @@ type tracker struct {
 	urgent        bool                   // some of them need other members
 	next          int                    // the first target of the plan that had to wait
 	input         placement.Input        // input of the plan, without the groups
+	usage         *catalog.Usage         // of the groups in the plan
 	cooldownUntil int64                  // when the first cooldown of a group in the plan ends; 0 if there is none
 }
 
@@ -56,7 +57,9 @@ func (t *tracker) follow(now time.Time, c *catalog.Machine, nodes []catalog.Node
 		}
 	}
 	t.index = index
-	in := placement.Input{Nodes: placementNodes(nodes, now.UnixNano(), limits.TrustAfter), Policy: limits.policy()}
+	usage := c.Usage()
+	t.stale, t.usage = t.stale || usage != t.usage, usage
+	in := placement.Input{Nodes: withDisks(placementNodes(nodes, now.UnixNano(), limits.TrustAfter), usage), Policy: limits.policy(usage)}
 	if in.Policy != t.input.Policy || !slices.Equal(in.Nodes, t.input.Nodes) && !(t.changesNothing() && onlySuspect(t.input.Nodes, in.Nodes)) {
 		t.plan, t.urgent = nil, true
 	}
@@ -152,16 +155,17 @@ func Skew(c *catalog.Machine, given Limits) placement.Skew {
 			*catalog.Membership
 		}
 		alike := make(map[parts]int) // most groups share these parts of their records with many others
+		usage := c.Usage()
 		for g := range c.EachGroup() {
 			shared := parts{g.Spec, g.Membership}
-			if number := alike[shared]; g.Labels.Require == "" && (number > 0 || len(alike) < maxAlike) {
+			if number := alike[shared]; g.Labels.Require == "" && usage.Of(g.ID) == (placement.Usage{}) && (number > 0 || len(alike) < maxAlike) {
 				alike[shared] = number + 1
-			} else if !yield(placementGroup(g), 1) {
+			} else if !yield(placementGroup(g, usage), 1) {
 				return
 			}
 		}
 		for shared, number := range alike {
-			if !yield(placementGroup(&catalog.Group{Spec: shared.Spec, Membership: shared.Membership}), number) {
+			if !yield(placementGroup(&catalog.Group{Spec: shared.Spec, Membership: shared.Membership}, usage), number) {
 				return
 			}
 		}
@@ -176,9 +180,9 @@ const maxAlike = 1 << 12
 func Nodes(c *catalog.Machine, given Limits, now time.Time) []placement.Node {
 	limits, _ := FromSettings(c.Settings(), given)
 	if now.IsZero() {
-		return placementNodes(c.Nodes(), math.MaxInt64, 0)
+		return withDisks(placementNodes(c.Nodes(), math.MaxInt64, 0), c.Usage())
 	}
-	return placementNodes(c.Nodes(), max(now.UnixNano(), c.Time()), limits.TrustAfter)
+	return currentDisks(placementNodes(c.Nodes(), max(now.UnixNano(), c.Time()), limits.TrustAfter), c.Usage(), now)
 }
 
 func placementNodes(nodes []catalog.Node, now int64, trust time.Duration) []placement.Node {
@@ -204,10 +208,10 @@ func trustedFrom(n *catalog.Node, trust time.Duration) time.Time {
 // placementGroups yields the groups for a plan at a log time. It lowers cooldownUntil to the end of the first cooldown among them; 0 stands
 // for none.
 func placementGroups(c *catalog.Machine, now int64, cooldownUntil *int64) iter.Seq[placement.Group] {
-	records := c.EachGroup()
+	records, usage := c.EachGroup(), c.Usage()
 	return func(yield func(placement.Group) bool) {
 		for g := range records {
-			one := placementGroup(g)
+			one := placementGroup(g, usage)
 			if one.InCooldown = g.CooldownUntil > now; one.InCooldown && (*cooldownUntil == 0 || g.CooldownUntil < *cooldownUntil) {
 				*cooldownUntil = g.CooldownUntil
 			}
@@ -218,9 +222,9 @@ func placementGroups(c *catalog.Machine, now int64, cooldownUntil *int64) iter.S
 	}
 }
 
-func placementGroup(g *catalog.Group) placement.Group {
+func placementGroup(g *catalog.Group, usage *catalog.Usage) placement.Group {
 	one := placement.Group{ID: g.ID, Name: g.Name, Type: g.Type, Replicas: g.Replicas, Members: g.TargetNodes(), Leader: g.Preferred,
-		Require: g.Labels.Require, PreferLeader: g.Labels.PreferLeader}
+		Require: g.Labels.Require, PreferLeader: g.Labels.PreferLeader, Usage: usage.Of(g.ID)}
 	if !slices.Equal(g.Configured(), g.Target) { // otherwise they need no memory of their own
 		one.Voters = g.ConfiguredNodes()
 	}

@@ -47,6 +47,12 @@ func CauseText(c placement.Cause, ns catalog.Names) string {
 		return "the group can be in more zones: from " + from + " to " + to
 	case placement.Balance:
 		return "the nodes are unevenly loaded: from " + from + " to " + to
+	case placement.Room:
+		return "the disk of " + from + " fills up: " + to + " has room"
+	case placement.Size:
+		return from + " has too many bytes: " + to + " takes its member"
+	case placement.Traffic:
+		return from + " has too many calls: " + to + " takes its member and leads"
 	case placement.Lead:
 		switch {
 		case c.ByOperator:

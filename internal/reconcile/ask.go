@@ -3,11 +3,13 @@ package reconcile
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/members"
 	"github.com/raftfleet/raftfleet/internal/planner"
@@ -39,6 +41,18 @@ func (r *Reconciler) Serve(ctx context.Context, request []byte) ([]byte, error) 
 			return nil, err
 		}
 		return msgpack.Marshal(r.Calls.take(calm))
+	case rpc.OpUsage:
+		var least traffic.Heavy
+		if err := rpc.DecodeBody(request[1:], &least); err != nil {
+			return nil, err
+		}
+		return msgpack.Marshal(r.Host.Usage(least))
+	case rpc.OpCopying:
+		var within time.Duration
+		if err := rpc.DecodeBody(request[1:], &within); err != nil {
+			return nil, err
+		}
+		return msgpack.Marshal(r.Host.Copying(within))
 	case rpc.OpSizes:
 		var groups []ident.GroupID
 		if err := rpc.DecodeBody(request[1:], &groups); err != nil {

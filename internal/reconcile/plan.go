@@ -32,7 +32,7 @@ func (r *Reconciler) runPlanner(ctx context.Context) {
 		wait := planEvery
 		if c := r.Catalog.Current(); c != nil && r.Leads(c.ID()) {
 			if p == nil {
-				p = &planning{Reconciler: r}
+				p = &planning{Reconciler: r, surveyedAt: r.Exec.Now()} // nodes that have just started may not know their members yet
 			}
 			if info, _ := r.Host.Info(c.ID()); info.Term == p.term {
 				wait = p.once(ctx, c)
@@ -68,12 +68,16 @@ type planning struct {
 	failed    error       // why targets of the last decision could not be committed
 	held      string      // the reason for the safety hold in the last event; empty if it ended
 	finishing atomic.Bool // FinishAbandoned of an earlier decision still runs
+
+	surveyor   planner.Surveyor // belongs to the survey that runs
+	surveying  atomic.Bool
+	surveyedAt time.Time
 }
 
 // once gathers what the planner needs to know, and carries out its decision. It returns how long to wait.
 func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 	v := planner.View{Catalog: c, Limits: p.Limits, Hearing: p.hearing(c), Took: p.took,
-		Missed: p.missed(ctx, c, p.confirm), Lag: p.lag(ctx, c, p.inspect), Sizes: p.sizes(ctx, c, p.measure),
+		Missed: p.missed(ctx, c, p.confirm), Lag: p.lag(ctx, c, p.inspect), Copying: p.copying(ctx, c, p.inspect), Sizes: p.sizes(ctx, c, p.measure),
 		Calls: p.calls.take(), Transferred: int(p.transferred.Swap(0))}
 	if now := p.Exec.Now(); now.Sub(p.damagedAt) >= damagedEvery || len(p.damaged) > 0 && now.Sub(p.damagedAt) >= planEvery {
 		p.damaged, p.damagedAt = p.damagedMembers(ctx), now
@@ -89,6 +93,7 @@ func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 	p.confirm, p.inspect, p.measure = d.Confirm, d.Inspect, d.Measure
 	longest := min(planEvery, p.watchCalls(d.Report, v.Transferred > 0))
 	p.queue.add(p.Catalog.Group(), p.Exec.Now()) // its voters depend on which nodes are heard
+	p.survey(c, d.Report.Limits)
 	p.reportHold(d.Report.SafetyHold)
 	p.Control.WatchCut()
 	if len(d.Abandoned) > 0 && p.finishing.CompareAndSwap(false, true) {

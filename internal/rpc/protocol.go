@@ -75,6 +75,8 @@ const (
 	OpBacksUp                             // no body: whether a backup runs there
 	OpRows                                // engine.RowsRequest: the tables of a group, and a page of one
 	OpErase                               // erase.request: how far the node is with an erase, or how far the logs of some members go
+	OpUsage                               // traffic.Heavy: the traffic.Usage there
+	OpCopying                             // a duration: see engine.Host.Copying
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

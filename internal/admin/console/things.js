@@ -77,7 +77,25 @@ const owed = (l, name) => [
 const why = (e) => [
   h('p', { class: 'why' }, e.reason || `Placed on ${e.target.join(', ')} when the group was added`, ` (${since(e.since)} ago).`),
   e.next && h('p', {}, `Next: ${e.next}.`, e.held && ` It waits: ${e.held}.`),
+  e.usage && h('p', {}, `It is placed by its ${[e.usage.bytes && `size (${bytes(e.usage.bytes)})`, e.usage.calls_per_second && `load (${rate(e.usage.calls_per_second)} calls/s)`].filter(Boolean).join(' and ')}.`),
+  e.candidates.some((c) => c.usage) && candidates(e.candidates),
 ];
+
+// candidates shows the nodes of a group, and the first others by rank.
+const candidates = (all) => table(['Node', '#Bytes', '#Calls/s', 'Why'], [...all.filter((c) => c.member), ...all.filter((c) => !c.member).slice(0, 5)].map((c) => ({
+  key: c.node, cells: [nodeLink(c.node), bytes(c.usage?.bytes ?? 0), rate(c.usage?.calls_per_second), c.why],
+})), true);
+
+// usage returns the facts about the bytes and calls that placement has given to a node.
+function usage(n) {
+  if (!n?.usage) return [];
+  const ofQuota = (ratio) => (ratio ? `, ${number(100 * ratio)} % of its quota` : '');
+  return [
+    ['Bytes', n.usage.bytes > 0 && bytes(n.usage.bytes) + ofQuota(n.bytes_ratio)],
+    ['Calls', n.usage.calls_per_second > 0 && `${rate(n.usage.calls_per_second)}/s${ofQuota(n.calls_ratio)}`],
+    ['Disk', n.usage.reserve_bytes > 0 && `${bytes(n.usage.free_bytes ?? 0)} free; members leave below ${bytes(n.usage.reserve_bytes)}`],
+  ];
+}
 
 // inPath names a node in the path of a request. A browser removes . and .. from a path, however they are escaped.
 const inPath = (n) => (n.name === '.' || n.name === '..' ? n.id : segment(n.name));
@@ -87,10 +105,10 @@ const undrain = (n) => command(`fleetctl node undrain ${operand(n.name)}`, {
 });
 
 export const node = {
-  questions: (page) => [`/v1/nodes/${segment(page.thing)}/check`, `/v1/nodes/${segment(page.thing)}/drain`, `/v1/groups?node=${encodeURIComponent(page.thing)}&limit=20`],
+  questions: (page) => [`/v1/nodes/${segment(page.thing)}/check`, `/v1/nodes/${segment(page.thing)}/drain`, `/v1/groups?node=${encodeURIComponent(page.thing)}&limit=20`, '/v1/balance/skew'],
   show: (page, answer) => {
     const status = answer('/v1/status');
-    const [check, drain, groups] = node.questions(page).map(answer);
+    const [check, drain, groups, skew] = node.questions(page).map(answer);
     if (!status?.answer) return panel('Node', status, () => []);
     const n = status.answer.nodes.find((one) => one.name === page.thing || one.id === page.thing);
     if (!n) return quiet(`The fleet has no node ${page.thing}.`);
@@ -101,6 +119,7 @@ export const node = {
         h('h1', {}, dot(tone), h('span', { class: 'name' }, n.name), ' ', tag(state, tone)),
         facts([
           ['Zone', n.zone], ['Members', `${number(n.members)}, ${number(n.leaders)} lead their group`], ['In this state for', since(n.since)], ['Because', n.reason],
+          ...usage(skew?.answer?.nodes.find((one) => one.node === n.name)),
           ['Weight', n.weight !== 1 && number(n.weight)], ['Address', n.addr], ['Admin API', n.admin], ['Id', n.id],
           ...Object.entries(n.labels ?? {}).map(([label, value]) => [label, value]),
         ])),

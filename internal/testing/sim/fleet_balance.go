@@ -41,6 +41,8 @@ var rules = []rule{
 	{name: "stuck_after", least: 1000, most: 60_000, time: true, wrong: []string{"0s", "forever"}},
 	{name: "tolerance_percent", least: 1, most: 100, wrong: []string{"0", "101"}},
 	{name: "max_per_zone", most: 31, wrong: []string{"-1", "32"}},
+	{name: "large_kib", least: 1, most: 4, wrong: []string{"0", "1MiB"}},
+	{name: "hot_calls", least: 1, most: 4, wrong: []string{"0", "0.5"}},
 }
 
 // wish is a setting that an operator has asked for.

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	fleetview "github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/exec"
 )
 
@@ -195,7 +197,9 @@ func (f *fleetRun) known() string {
 	settings := c.Settings()
 	var set []string
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		set = append(set, key+"="+settings[key])
+		if !strings.HasPrefix(key, catalog.UsagePrefix) {
+			set = append(set, key+"="+settings[key])
+		}
 	}
 	return fmt.Sprintf("nodes %v, settings %v, groups %v", nodes, set, groups)
 }

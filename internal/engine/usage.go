@@ -1,0 +1,60 @@
+package engine
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"math"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/engine/traffic"
+	"github.com/raftfleet/raftfleet/internal/ident"
+)
+
+// placedBytes returns the bytes by which a member is placed: those of m, or of an unloaded one if m is nil. The log does not count,
+// because it grows and shrinks under a steady load.
+func placedBytes(m *member, unloaded *residency.Numbers) int64 {
+	if m == nil {
+		return unloaded.Size
+	}
+	return m.applier.SnapshotSize()
+}
+
+// Usage returns what the members of this node need, without the catalog. It loads none.
+func (h *Host) Usage(least traffic.Heavy) (u traffic.Usage) {
+	if space, err := h.wal.Space(); err == nil {
+		u.Disk, u.Free = space.Total, space.Free
+	}
+	v := h.members.View()
+	loaded := v.Loaded()
+	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, _ *residency.Common) {
+		u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(nil, n)}}, least)
+	})
+	v.Close()
+	now := h.exec.Monotonic()
+	exact := func(rate float64) float64 { return math.Round(rate*1024) / 1024 } // so that the sum does not depend on the order
+	for _, m := range loaded {
+		if g := m.spec.Group; !g.IsCatalog() {
+			commands, queries := m.traffic.Rates(now)
+			u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(m, nil), Commands: exact(commands), Queries: exact(queries)}}, least)
+		}
+	}
+	return u
+}
+
+// Copying returns the large snapshots that this node sends and that have made progress within some time.
+func (h *Host) Copying(within time.Duration) []traffic.Copy {
+	return h.copies.Since(h.exec.Monotonic() - int64(within))
+}
+
+// followedTransport notes the progress of all snapshots that a host sends.
+type followedTransport struct {
+	Transport
+	host *Host
+}
+
+func (t followedTransport) SendSnapshot(ctx context.Context, to ident.NodeID, header []byte, body io.Reader) error {
+	of := traffic.Copy{Group: ident.GroupID(binary.LittleEndian.Uint64(header)), To: to}
+	return t.Transport.SendSnapshot(ctx, to, header, t.host.copies.Follow(of, body, t.host.exec.Monotonic))
+}
