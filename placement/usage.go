@@ -45,7 +45,8 @@ type demand struct {
 type share struct {
 	*demand
 	count *load   // its members or leaders
-	extra float64 // what the heavy ones need beyond a typical one
+	heavy float64 // how many of them are heavy
+	extra float64 // what those need beyond a typical one
 	quota float64
 }
 
@@ -69,6 +70,7 @@ func (n *node) charge(g *group, r resource, times float64) {
 	if !g.heavy(r) {
 		return
 	}
+	n.shares[r].heavy += times
 	n.shares[r].extra += times * n.extra(g, r)
 	if r == bytes && !g.storedOn(n) {
 		n.stored += times * n.extra(g, r)
@@ -114,16 +116,17 @@ func (m *model) setShares(r resource) {
 	if !d.uneven {
 		return
 	}
-	var total, extra, weights float64
+	var total, light, weights float64
 	for _, n := range m.nodes {
-		total, extra, weights = total+n.shares[r].have(), extra+n.shares[r].extra, weights+weight(n)
+		s := &n.shares[r]
+		total, light, weights = total+s.have(), light+float64(s.count.Have)-s.heavy, weights+weight(n)
 	}
 	d.maxQuota = smallest
 	for _, n := range m.nodes {
 		n.shares[r].quota = total * weight(n) / max(weights, smallest)
 		d.maxQuota = max(d.maxQuota, n.shares[r].quota)
 	}
-	d.lightMove = total-extra >= minLightPart*total && d.typical*maxLightMoves >= d.maxQuota
+	d.lightMove = light*d.typical >= minLightPart*total && d.typical*maxLightMoves >= d.maxQuota
 }
 
 // maxOverload is the largest result of overload.

@@ -189,7 +189,10 @@ func (s *Surveyor) recordCalls(c *catalog.Machine, old, next *catalog.Usage, flo
 		groups += number
 	}
 	light := float64(max(groups-len(hot), 1))
-	next.Typical.Calls = s.steadyRate(old.Typical.Calls, func(r rates) float64 {
+	if !slices.Equal(hot, slices.Sorted(maps.Keys(old.Calls))) {
+		next.Typical.Calls = -1 // below all samples: the mean of other groups must not stay, and move groups minutes later
+	}
+	next.Typical.Calls = s.steadyRate(next.Typical.Calls, func(r rates) float64 {
 		for _, id := range hot {
 			r.total -= r.groups[id]
 		}

@@ -99,6 +99,19 @@ func (w *weighed) changes() (sum uint64) {
 	return sum
 }
 
+// watch waits, and returns the number of changes meanwhile. It logs them, and each new record of the usage.
+func (w *weighed) watch(d time.Duration) uint64 {
+	first := w.changes()
+	for range d / (5 * time.Second) {
+		changes, usage := w.changes(), w.catalog.machine.Usage()
+		w.Wait(5 * time.Second)
+		if now := w.catalog.machine.Usage(); w.changes() != changes || now != usage {
+			w.t.Logf("at %d s: %d changes; %d large and %d hot groups, new record: %v", w.now/1e9, w.changes()-changes, len(now.Bytes), len(now.Calls), now != usage)
+		}
+	}
+	return w.changes() - first
+}
+
 // worst returns how many times the mean the fullest and the busiest node have, by the members that they run. If a node's largest group
 // exceeds the mean, that counts instead.
 func (w *weighed) worst() (bytes, calls float64) {
@@ -135,7 +148,12 @@ func TestHazard280_ZipfSizesAndLoadsBecomeEvenAndStay(t *testing.T) {
 				w.call(i)
 			}
 			bytesBefore, callsBefore := w.worst()
-			w.Wait(200 * time.Second)
+			w.watch(140 * time.Second) // until the loads are recorded
+			for tries := 0; w.watch(30*time.Second) > 0; tries++ {
+				if tries == 6 {
+					t.Fatal("the moves do not end")
+				}
+			}
 			changes := w.changes()
 			bytes, calls := w.worst()
 			t.Logf("bytes from %.2f to %.2f, calls from %.2f to %.2f, with %d changes", bytesBefore, bytes, callsBefore, calls, changes)
@@ -149,7 +167,7 @@ func TestHazard280_ZipfSizesAndLoadsBecomeEvenAndStay(t *testing.T) {
 					w.handOverCatalog(planner, n)
 				}
 			}
-			w.Wait(140 * time.Second)
+			w.watch(140 * time.Second)
 			if w.groupOf(w.catalog.id).leader() == planner || w.changes() != changes {
 				t.Errorf("%d changes under a steady load; node %d planned, now node %d", w.changes()-changes, planner.id, w.groupOf(w.catalog.id).leader().id)
 			}
