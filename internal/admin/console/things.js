@@ -77,13 +77,13 @@ const owed = (l, name) => [
 const why = (e) => [
   h('p', { class: 'why' }, e.reason || `Placed on ${e.target.join(', ')} when the group was added`, ` (${since(e.since)} ago).`),
   e.next && h('p', {}, `Next: ${e.next}.`, e.held && ` It waits: ${e.held}.`),
-  e.usage && h('p', {}, `It is placed by its ${[e.usage.bytes && `size (${bytes(e.usage.bytes)})`, e.usage.calls_per_second && `load (${rate(e.usage.calls_per_second)} calls/s)`].filter(Boolean).join(' and ')}.`),
+  e.usage && h('p', { class: 'why' }, `It is placed by its ${[e.usage.bytes && `size (${bytes(e.usage.bytes)})`, e.usage.calls_per_second && `load (${rate(e.usage.calls_per_second)} calls/s)`].filter(Boolean).join(' and ')}.`),
   e.candidates.some((c) => c.usage) && candidates(e.candidates),
 ];
 
 // candidates shows the nodes of a group, and the first others by rank.
 const candidates = (all) => table(['Node', '#Bytes', '#Calls/s', 'Why'], [...all.filter((c) => c.member), ...all.filter((c) => !c.member).slice(0, 5)].map((c) => ({
-  key: c.node, cells: [nodeLink(c.node), bytes(c.usage?.bytes ?? 0), rate(c.usage?.calls_per_second), c.why],
+  key: c.node, cells: [nodeLink(c.node), bytes(c.usage?.bytes ?? 0).replace(' ', '\u00a0'), rate(c.usage?.calls_per_second), c.why],
 })), true);
 
 // usage returns the facts about the bytes and calls that placement has given to a node.
