@@ -1,6 +1,6 @@
 // Package bank is a load for the simulator and for fleetchaos that spans groups. Transactions move coins between accounts and read all of them; each
 // transfer also sends a letter. It checks that all accounts always have the same sum, that one order explains all answers, and that each letter arrives
-// once and in its turn.
+// once and in its turn. Letters also change a table, whose rows every read checks.
 package bank
 
 import (
@@ -14,6 +14,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/rowload"
 )
 
 // Accounts is how many there are. Each begins with firstCoins.
@@ -26,6 +27,7 @@ type account struct {
 	Coins          int
 	Sent, Received [Accounts]int
 	OutOfTurn      bool
+	Steps          int // of its table
 }
 
 type letter struct{ From, To, Number int }
@@ -35,20 +37,37 @@ var errTooFew = errors.New("too few coins")
 // Type is that of the accounts.
 var Type = group.DefineObject("account", func() *account { return &account{Coins: firstCoins} }).OnDemand(group.OnDemand{}).Errors(errTooFew).KeepKeys(0, 1_000_000)
 
+var table = rowload.New(Type, 12, 40)
+
+// step changes the table of an account. The first one stays without rows.
+func (a *account) step(m group.Meta, number int) error {
+	if number == 0 {
+		return nil
+	}
+	err := table.Step(m, &a.Steps)
+	if errors.Is(err, group.ErrNoMemory) { // some nodes never have any
+		return nil
+	}
+	return err
+}
+
 var (
-	get = group.Query0(Type, "get", func(a *account) (account, error) { return *a, nil })
+	get = group.Query0WithMeta(Type, "get", func(m group.Meta, a *account) (account, error) { return *a, table.Check(m, a.Steps) })
 	add = group.Command(Type, "add", func(a *account, n int) (int, error) {
 		if a.Coins += n; a.Coins < 0 {
 			return 0, errTooFew
 		}
 		return a.Coins, nil
 	})
-	receive = group.Command(Type, "receive", func(a *account, l letter) (group.None, error) {
+	receive = group.CommandWithMeta(Type, "receive", func(m group.Meta, a *account, l letter) (group.None, error) {
 		a.Received[l.From]++
 		a.OutOfTurn = a.OutOfTurn || a.Received[l.From] != l.Number
-		return group.None{}, nil
+		return group.None{}, a.step(m, l.To)
 	})
 	write = group.CommandWithMeta(Type, "write", func(m group.Meta, a *account, l letter) (int, error) {
+		if err := a.step(m, l.From); err != nil {
+			return 0, err
+		}
 		a.Sent[l.To]++
 		l.Number = a.Sent[l.To]
 		return a.Coins, receive.Send(m, Name(l.To), l)

@@ -24,6 +24,8 @@ type App struct {
 	ops     [2]operations
 	shared  map[string]int
 
+	hasTables bool
+
 	start    time.Time
 	outage   atomic.Bool
 	mixed    atomic.Bool // a node may have the old build, or may not know yet that none has
@@ -157,6 +159,7 @@ func newApp(c *Case) *App {
 	ofOld, ofNew := func(s *oldState) state { return state{&s.Log, &s.Rest} }, func(s *newState) state { return state{&s.Entries, &s.Rest} }
 	whole, cut := func(arg Arg) Arg { return arg }, func(arg oldArg) Arg { return Arg{Script: arg.Script} }
 	for kind, t := range c.Types {
+		a.hasTables = a.hasTables || t.Table
 		newest := define(a, kind, t, true, ofOld, whole)
 		a.ops[kind] = operations{newest.run, newest.novel, newest.replied, newest.look, newest.scrawls, newest.act, newest.tables}
 		a.builds[0][kind], a.builds[1][kind] = newest.typ(t), newest.typ(t)

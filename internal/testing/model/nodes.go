@@ -21,7 +21,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/memnet"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/testing/crashkv"
 	"github.com/raftfleet/raftfleet/internal/vfs"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -34,14 +36,14 @@ var (
 )
 
 func throughAdmin(name string, json bool) Target {
-	return Target{Name: name, Features: All &^ (Builds | Restores | LongWaits), Exclusive: true, Slack: 100 * time.Millisecond, Start: func(app *App, _ uint64, use func(System)) (err error) {
+	return Target{Name: name, Features: All &^ (Builds | Restores | LongWaits), Exclusive: true, Slack: 100 * time.Millisecond, Start: func(app *App, seed uint64, use func(System)) (err error) {
 		enter, err := memnet.PrepareBubble()
 		if err != nil {
 			return err
 		}
 		inBubble(func(ctx context.Context, background *sync.WaitGroup) {
 			enter()
-			s := &nodes{ctx: ctx, background: background, network: memnet.New(), json: json}
+			s := &nodes{ctx: ctx, background: background, network: memnet.New(), json: json, seed: seed}
 			defer s.network.Close()
 			defer s.close()
 			if err = s.start(app); err == nil {
@@ -58,6 +60,7 @@ type nodes struct {
 	network    *memnet.Network
 
 	json   bool
+	seed   uint64
 	all    []*fleet.Node
 	admins []string
 	client *client.Client
@@ -99,6 +102,12 @@ func (s *nodes) startNode(i int, app *App) error {
 			kept := store.OpenMemory(c.Name)
 			l, err := wal.Open("wal", wal.Options{FS: vfs.NewMemory(), SegmentBytes: 4 << 20, Checkpoints: kept, Logger: log})
 			return kept, l, err
+		},
+		Rows: func(defaults rowstore.Options) rowstore.Options {
+			if !app.RowsOnDisk(s.seed) {
+				return defaults
+			}
+			return new(crashkv.Folder).Options(s.seed, uint64(i))
 		},
 		Wire: s.network.Wire(i),
 		Host: func(c engine.HostConfig) (*engine.Host, error) {

@@ -112,6 +112,11 @@ func (t Target) WithTables() Target {
 	return t
 }
 
+// RowsOnDisk reports whether the nodes of a seed keep even small tables on disk.
+func (a *App) RowsOnDisk(seed uint64) bool {
+	return seed%7 != 6 && a.hasTables
+}
+
 // addTables gives a finished case its tables and streams.
 func (g *generator) addTables(seed uint64) {
 	if g.Rand = rand.New(rand.NewPCG(seed, 0x7461626c6573)); !g.focused {

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
+	"github.com/raftfleet/raftfleet/internal/testing/crashkv"
 	"github.com/raftfleet/raftfleet/internal/vfs"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -18,6 +19,7 @@ type disk struct {
 	n       *node
 	fs      *crashfs.FS
 	store   *storage
+	rows    crashkv.Folder
 	durable map[wal.Member]*memberLog
 
 	dying     bool   // power or process are gone, and nothing has an effect
@@ -145,6 +147,7 @@ func (d *disk) slow() bool { return d.stallFor+d.slowBy > 0 && !d.dying && !d.cl
 
 // fall leaves on the disk what is on it when the process is gone.
 func (d *disk) crash() {
+	d.crashRows()
 	if d.powerLost {
 		w := d.n.w
 		keep := w.random.IntN(101)

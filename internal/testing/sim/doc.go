@@ -30,6 +30,7 @@
 //   - groups that their first command creates and their last one ends: a name has one group at
 //     a time, and no command is applied in two of them (fleet_rooms.go);
 //   - a bank, with transactions, messages and keys (fleet_bank.go);
+//   - rows on disk, which complete each snapshot and do not leak (fleet_rows.go);
 //   - objects, while builds are deployed and rolled back: only one run of a command counts, one that
 //     fails leaves nothing, and nobody sees what is not committed (objects.go).
 //

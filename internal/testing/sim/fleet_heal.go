@@ -137,6 +137,8 @@ func (f *fleetRun) problemOf() string {
 			return fmt.Sprintf("the disk of node %d hangs", m.node.id)
 		case len(m.node.disk.harm.rotten) > 0:
 			return fmt.Sprintf("node %d still has a damaged snapshot: %v", m.node.id, m.node.disk.harm.rotten)
+		case m.node.disk.rowsHarmed():
+			return fmt.Sprintf("node %d still has damaged rows", m.node.id)
 		case !known || state != placement.Active:
 			return fmt.Sprintf("node %d is %v, listed=%v", m.node.id, state, known)
 		}

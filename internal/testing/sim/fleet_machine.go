@@ -144,7 +144,7 @@ func (m *machine) activate(x exec.Exec, api *fleet.Node) {
 func (m *machine) parts(p *process) deps.Node {
 	f, n := m.f, m.node
 	return deps.Node{
-		Exec: p, Rand: f.random.IntN, ID: f.draw,
+		Exec: p, Rand: f.random.IntN, ID: f.draw, Rows: m.rowOptions,
 		Poster:     func(real courier.Poster) courier.Poster { return f.poster(p, real) },
 		AsksItself: func(ctx context.Context, request []byte) { f.delayRead(ctx, p, request) },
 		Storage: func() (store.Store, *wal.Log, error) {

@@ -23,7 +23,7 @@ func Model(log io.Writer) model.Target {
 	return model.Target{Name: "sim", Features: model.All, Slack: 2 * time.Second, Start: func(app *model.App, seed uint64, use func(model.System)) error {
 		s, p := &modeled{app: app}, modelPlan(seed)
 		defer s.destroy()
-		p.Log = log
+		p.Log, p.rowsOnDisk = log, app.RowsOnDisk(seed)
 		if s.found(newWorld(p), model.Nodes); s.Err() != nil {
 			return s.Err()
 		}

@@ -26,7 +26,7 @@ type harm struct {
 	rotten    map[store.Key]uint64 // the index of each snapshot that is damaged
 }
 
-// setBack copies the database or the log of a node now, and puts the copy back later.
+// setBack copies the rows, the database or the log of a node now, and puts the copy back later.
 func (f *fleetRun) setBack() {
 	m := f.anyServing()
 	if m == nil || len(m.later) < 2 || m.node.disk.harm.open || m.node.disk.damaged {
@@ -34,7 +34,9 @@ func (f *fleetRun) setBack() {
 	}
 	n, d := m.node, m.node.disk
 	var putBack func() bool
-	if f.chance(65) {
+	if d.rows.Exists() && f.chance(50) {
+		putBack = d.copyRows()
+	} else if f.chance(65) {
 		old, boot, later := store.CopyMemory(d.store.Store), n.boot, maps.Clone(m.later)
 		putBack = func() bool {
 			if n.boot-boot > setback.KeptStarts {
@@ -86,9 +88,12 @@ func (f *fleetRun) mayHarm(n *node) bool {
 	return true
 }
 
-// rot damages the snapshot of a member. Nobody notices before it is read.
+// rot damages the snapshot or the rows of a member. Nobody notices before it is read.
 func (f *fleetRun) rot() {
 	n := f.anyNode()
+	if f.rotRows(n) {
+		return
+	}
 	records, err := store.Members(n.disk.store.Store)
 	records = slices.DeleteFunc(records, func(r store.MemberRecord) bool { return r.Snapshot.Index == 0 })
 	if err != nil || len(records) == 0 || !f.mayHarm(n) {
@@ -108,6 +113,7 @@ func (f *fleetRun) harmed(n *node) {
 	n.disk.harm.open = true
 	f.after(time.Second, func() {
 		if n.disk.harm.open = !n.gone && !f.rebuilt(n); n.disk.harm.open {
+			f.scrubSoon(n)
 			f.harmed(n)
 		} else if !n.gone {
 			f.result.Counts["rebuilt"]++
@@ -118,7 +124,7 @@ func (f *fleetRun) harmed(n *node) {
 // rebuilt reports whether no damaged member of a node is left, and no group counts on one.
 func (f *fleetRun) rebuilt(n *node) bool {
 	h := &n.disk.harm
-	if !f.machineOf(n).serves() || h.unchecked || len(h.rotten) > 0 || n.host.Trust() != engine.TrustNew ||
+	if !f.machineOf(n).serves() || h.unchecked || len(h.rotten) > 0 || n.disk.rowsHarmed() || n.host.Trust() != engine.TrustNew ||
 		len(n.host.ActiveIf(func(i *engine.Info) bool { return i.Failed != nil })) > 0 {
 		return false
 	}
@@ -245,7 +251,7 @@ func (g *groupModel) lostLog(member uint64) bool {
 // scrubRot has nodes with a damaged snapshot read all their data, as they do once a day.
 func (f *fleetRun) scrubRot() {
 	for _, m := range f.serving() {
-		if len(m.node.disk.harm.rotten) > 0 {
+		if len(m.node.disk.harm.rotten) > 0 || m.node.disk.rowsHarmed() {
 			f.result.Counts["scrubs"]++
 			f.act(m, func(ctx context.Context, api *fleet.Node) { _ = api.Scrub(ctx, m.node.id.String()) }, func() {})
 		}

@@ -112,6 +112,11 @@ func (t *fleetWire) SendSnapshot(ctx context.Context, to ident.NodeID, header []
 	if h.err != nil {
 		return t.failed(to, wire.ErrNotSent, h.err)
 	}
+	if f := t.m.f; f.plan.rowsOnDisk && f.chance(30) { // the sender's rows change before it has read them
+		if err := exec.Sleep(ctx, t.n.process, time.Duration(f.about(300*time.Millisecond))); err != nil {
+			return t.failed(to, wire.ErrNotSent, err)
+		}
+	}
 	return t.transport.SendSnapshot(ctx, to, header, body)
 }
 

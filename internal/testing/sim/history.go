@@ -249,11 +249,13 @@ func (w *world) snapshotSaved(n *node, key store.Key, meta store.Snapshot, body 
 	} else if in := g.configAt(nil, meta.Index); meta.ConfigIndex != in.index || !c.Equal(&in.config) {
 		wrong("has the configuration %v of %d, but %v of %d was in force", c, meta.ConfigIndex, in.config, in.index)
 	}
-	sum := xxhash.Sum64(body)
-	if other, ok := g.snapshots[meta.Index]; ok && other != sum && !w.dependsOnBuild(g, body) {
-		wrong("differs from those of others")
+	if whole, alike := n.disk.withRows(key, meta, body); alike {
+		sum := xxhash.Sum64(whole)
+		if other, ok := g.snapshots[meta.Index]; ok && other != sum && !w.dependsOnBuild(g, body) {
+			wrong("differs from those of others")
+		}
+		g.snapshots[meta.Index] = sum
 	}
-	g.snapshots[meta.Index] = sum
 	if g.committed >= meta.Index && g.at(meta.Index).term != meta.Term {
 		wrong("has term %d, but the entry has %d", meta.Term, g.at(meta.Index).term)
 	}

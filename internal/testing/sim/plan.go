@@ -50,6 +50,7 @@ type Plan struct {
 	callTimeout, lateJoiner time.Duration
 	rooms                   bool // there are groups that are created on first use
 	bank                    bool // there are transactions and messages
+	rowsOnDisk              bool // tables go to the disk after a few rows
 	slowDisks               bool // see fleetRun.slowDisks; no seed draws it
 	oneMove                 bool // an operator allows one move at a time from the beginning
 	operates                bool // it ends with fleetRun.operate, whatever its seed
@@ -178,7 +179,9 @@ func (p *Plan) drawFleet(r *rand.Rand) {
 	p.rooms, p.bank = p.Seed%3 == 2, p.Seed%6 == 3 && p.Seed > 24 && !p.recovers
 	if mostlyDamage(p.Seed) {
 		p.pace, p.rooms = min(p.pace, 3*time.Second), false
+		p.bank = p.Seed%48 == 28
 	}
+	p.rowsOnDisk = p.bank && p.Seed%5 != 0
 	if p.recovers {
 		p.Size.Nodes, p.zones, p.rooms, p.Duration = 4+int(p.Seed%3), 1, false, 90*time.Second
 		p.founders = min(p.founders, p.Size.Nodes)
