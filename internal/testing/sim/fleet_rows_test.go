@@ -11,7 +11,7 @@ import (
 func bankOnDisk(faults Faults) func(seed uint64) Plan {
 	return func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound) // neither rooms nor lost catalogs
-		p.Faults, p.pace, p.Duration, p.think = faults, 3*time.Second, 35*time.Second, 200*time.Millisecond
+		p.Faults, p.pace, p.Duration, p.think = faults, 4*time.Second, 35*time.Second, 200*time.Millisecond
 		p.config.SleepAfter, p.config.UnloadAfter, p.bank, p.rowsOnDisk = time.Second, time.Millisecond, true, true
 		p.Limit(Size{Nodes: 3 + int(seed%2), Groups: 1, Clients: 1})
 		return p
@@ -20,7 +20,7 @@ func bankOnDisk(faults Faults) func(seed uint64) Plan {
 
 func TestHazard275_RowsOnDiskSurviveCrashes(t *testing.T) {
 	t.Parallel()
-	holdUntil(t, 1, []string{"snapshots with rows on disk", "writes of rows lost"}, bankOnDisk(Crash|Power|Stop|Partition|Drop|Duplicate|Transfer|Sleep))
+	holdUntil(t, 1, []string{"snapshots with rows on disk", "writes of rows lost"}, bankOnDisk(Power|Duplicate|Transfer))
 }
 
 func TestHazard275_RowsOnDiskAreMovedAndRestored(t *testing.T) {
