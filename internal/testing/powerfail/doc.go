@@ -1,9 +1,9 @@
-// Package powerfail tests on a real file system what internal/wal and internal/store guarantee
+// Package powerfail tests on a real file system what internal/wal, internal/store and internal/rowstore guarantee
 // after a power failure. It has only tests, for Linux and root:
 //
 //	RAFTFLEET_POWERFAIL=1 go test -count=1 -v ./internal/testing/powerfail
 //
-// This takes 90 seconds. RAFTFLEET_POWERFAIL=10m runs it for ten minutes. RAFTFLEET_SEED chooses
+// This takes two minutes. RAFTFLEET_POWERFAIL=10m runs it longer. RAFTFLEET_SEED chooses
 // the order of the writes, but not the times of the failures.
 //
 // The data folder is on an ext4 image on a loop device. A child process writes to log,
@@ -14,5 +14,7 @@
 // completely or not at all, in order. The next child continues with the same folder. The test
 // uses the default journal mode, and fast commits.
 //
-// As a control, the test must detect a log whose syncs do nothing.
+// For tables in Pebble, the child is a whole node. It checks every row when it starts.
+//
+// As a control, the tests must detect a log, and a store of rows, whose syncs do nothing.
 package powerfail
