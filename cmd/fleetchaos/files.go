@@ -7,14 +7,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/localfleet"
 	"github.com/raftfleet/raftfleet/internal/question"
+	"github.com/raftfleet/raftfleet/internal/testing/bank"
 )
 
 // part is a part of a data folder.
@@ -26,9 +29,10 @@ var (
 	database  = part{"node.db", "node.db"}
 	log       = part{"the log", "wal/*.wal"}
 	snapshots = part{"the snapshots", "snapshots/*.snap"}
+	rows      = part{"the rows", "rows/*[0-9]*"}
 )
 
-func (s *step) part() part { return []part{database, log, snapshots}[s.random.IntN(3)] }
+func (s *step) part() part { return []part{database, log, snapshots, rows}[s.random.IntN(4)] }
 
 func (p part) files(n *localfleet.Node) []string {
 	files, _ := filepath.Glob(filepath.Join(n.Dir, p.pattern)) // the patterns are valid
@@ -73,12 +77,12 @@ func (p part) copy(ctx context.Context, n *localfleet.Node) (_ map[string][]byte
 	return files, nil
 }
 
-// planFile returns the plan of a fault that does something to one file. A node may refuse to start, unless that is a snapshot.
+// planFile returns the plan of a fault that does something to one file. A node may refuse to start, unless that has a snapshot or rows.
 func planFile(what string, do func(file string, random *rand.Rand) error) func(*step) (string, func(context.Context) error) {
 	return func(s *step) (string, func(context.Context) error) {
 		n, p := s.node(), s.part()
 		return fmt.Sprintf("%s of %s of %s", what, p.name, n.Name), func(ctx context.Context) error {
-			return s.run.harm(ctx, n, p != snapshots, func() error {
+			return s.run.harm(ctx, n, p != snapshots && p != rows, func() error {
 				files := p.files(n)
 				if len(files) == 0 {
 					return nil // the node has no large state
@@ -144,6 +148,10 @@ func (r *chaos) heal(ctx context.Context, n *localfleet.Node) error {
 		case <-ctx.Done():
 		}
 	}()
+	groups := slices.Collect(maps.Keys(r.types))
+	for i := range bank.Accounts {
+		groups = append(groups, bank.Name(i))
+	}
 	var id string
 	began := time.Now()
 	err := insist(ctx, func() (err error) {
@@ -159,7 +167,7 @@ func (r *chaos) heal(ctx context.Context, n *localfleet.Node) error {
 		if s, err := admin.Ask(ctx, n.Client(), question.ScrubProgress, question.About{Node: id}); err != nil || s.Ended.Before(began) {
 			return errors.Join(fmt.Errorf("the scrub of node %s does not end", n.Name), err)
 		}
-		for group := range r.types {
+		for _, group := range groups {
 			s, err := admin.Ask(ctx, n.Client(), question.GroupStatus, question.About{Group: group})
 			if err != nil || members(s) == nil {
 				return errors.Join(fmt.Errorf("group %s does not return to full strength: %+v", group, s.Members), err)

@@ -18,12 +18,16 @@ import (
 	"github.com/raftfleet/raftfleet/internal/builtin"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/setback"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/testing/bank"
 	"github.com/raftfleet/raftfleet/internal/vfs"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
+
+// spillBytes sends the few rows of the bank to the disk. Node n5 keeps them in memory.
+var spillBytes = map[string]int64{"n1": 1000, "n2": 2000, "n3": 1500, "n4": 2000}
 
 // runNode runs a node as "fleetd run" does, but with a clock and a disk that the test can disturb.
 func runNode(args []string) error {
@@ -52,7 +56,11 @@ func runNode(args []string) error {
 	defer stop()
 	d := new(disturbed)
 	go d.follow(disturbanceFile(c.DataDir))
-	node, err := fleet.OpenWith(ctx, c, deps.Node{Exec: clock{exec.System, d}, Storage: func() (store.Store, *wal.Log, error) {
+	rows := func(o rowstore.Options) rowstore.Options {
+		o.SpillBytes = spillBytes[c.Name]
+		return o
+	}
+	node, err := fleet.OpenWith(ctx, c, deps.Node{Exec: clock{exec.System, d}, Rows: rows, Storage: func() (store.Store, *wal.Log, error) {
 		kept, err := store.Open(c.DataDir, store.Options{Name: c.Name, Logger: c.Logger})
 		if err != nil {
 			return nil, nil, err
