@@ -20,21 +20,7 @@ import (
 
 const rings, stepsOfCommand = 3, 10
 
-type ring struct{ Steps int }
-
-var (
-	ringType  = group.DefineObject("ring", func() *ring { return new(ring) }).OnDemand(group.OnDemand{Replicas: 1})
-	ringTable = rowload.New(ringType, 1000, 500)
-	checkRing = group.Query0WithMeta(ringType, "check", func(m group.Meta, r *ring) (int, error) { return r.Steps, ringTable.Check(m, r.Steps) })
-	turnRing  = group.Command0WithMeta(ringType, "turn", func(m group.Meta, r *ring) (int, error) {
-		for range stepsOfCommand {
-			if err := ringTable.Step(m, &r.Steps); err != nil {
-				return 0, err
-			}
-		}
-		return r.Steps, nil
-	})
-)
+var ring = rowload.NewRing(1, 1000, 500)
 
 // A whole node keeps tables in Pebble. It has no peers that could make up for a loss.
 func TestHazard275_RowsSurvivePowerFailures(t *testing.T) {
@@ -106,7 +92,7 @@ func TestChildWithRows(t *testing.T) {
 
 func turnRings(ctx context.Context, dir string) error {
 	node, err := fleet.OpenWith(ctx, fleet.Config{
-		Name: "n1", DataDir: dir, Gossip: "127.0.0.1:0", Listen: "127.0.0.1:0", Insecure: true, Types: []group.Type{ringType},
+		Name: "n1", DataDir: dir, Gossip: "127.0.0.1:0", Listen: "127.0.0.1:0", Insecure: true, Types: []group.Type{ring.Type},
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}, deps.Node{Rows: func(o rowstore.Options) rowstore.Options {
 		o.SpillBytes, o.Folder = 32<<10, childRows{o.Folder}
@@ -118,26 +104,24 @@ func turnRings(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	call := func(o *group.Operation0[ring, int], i int) error {
-		steps, err := o.Call(ctx, node, fmt.Sprint("ring-", i))
-		if err == nil {
-			say("S %d %d", i, steps)
-		}
-		return err
-	}
 	for i := range rings {
-		if err := call(checkRing, i); err != nil {
+		steps, err := ring.Check.Call(ctx, node, fmt.Sprint("ring-", i))
+		if err != nil {
 			return err
 		}
+		say("S %d %d", i, steps)
 	}
 	failed := make(chan error)
 	for i := range rings {
 		go func() {
-			var err error
-			for err == nil {
-				err = call(turnRing, i)
+			for {
+				steps, err := ring.Turn.Call(ctx, node, fmt.Sprint("ring-", i), stepsOfCommand)
+				if err != nil {
+					failed <- err
+					return
+				}
+				say("S %d %d", i, steps)
 			}
-			failed <- err
 		}()
 	}
 	return errors.Join(<-failed, node.Err())

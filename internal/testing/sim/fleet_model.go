@@ -58,6 +58,11 @@ func (s *modeled) found(w *world, upgraded int) {
 	for _, text := range model.Names() {
 		f.names = append(f.names, &name{text: text})
 	}
+	s.startNodes()
+}
+
+func (s *modeled) startNodes() {
+	f := s.fleetRun
 	for i := range f.nodes {
 		f.newMachine(f.newNode(i)).node.drawn = make(map[uint64]uint64)
 	}

@@ -27,7 +27,9 @@ func (m *machine) rowOptions(defaults rowstore.Options) rowstore.Options {
 	}
 	d.rows.Fault, d.rows.Tight = d.changeRows, func() bool { return d.full && n.place%2 == 0 }
 	m.watchSets(nil)
-	return d.rows.Options(m.f.plan.Seed+n.boot<<32, uint64(n.place))
+	o := d.rows.Options(m.f.plan.Seed+n.boot<<32, uint64(n.place))
+	o.CopyRate = m.f.plan.copyRate
+	return o
 }
 
 // changeRows is called before every write and sync of rows. In a third of the seeds, some writes find no space although the log does.

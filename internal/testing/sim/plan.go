@@ -44,6 +44,7 @@ type Plan struct {
 	upgrade        bool // nodes get a program with newer rules when they restart
 
 	// Of fleets alone.
+	copyRate                int64 // rowstore.Options.CopyRate
 	zones, founders         int
 	round                   time.Duration // between two rounds of gossip
 	purgeAfter, settle      time.Duration
@@ -181,7 +182,7 @@ func (p *Plan) drawFleet(r *rand.Rand) {
 		p.pace, p.rooms = min(p.pace, 3*time.Second), false
 		p.bank = p.Seed%48 == 28
 	}
-	p.rowsOnDisk = p.bank && p.Seed%5 != 0
+	p.rowsOnDisk, p.copyRate = p.bank && p.Seed%5 != 0, 5000 // so that faults meet copies
 	if p.recovers {
 		p.Size.Nodes, p.zones, p.rooms, p.Duration = 4+int(p.Seed%3), 1, false, 90*time.Second
 		p.founders = min(p.founders, p.Size.Nodes)
