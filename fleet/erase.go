@@ -73,7 +73,7 @@ func (n *Node) openEraser(hasFolder bool) {
 		Host: n.host, Client: n.client, Router: n.router, Catalog: n.catalog,
 	}
 	if hasFolder {
-		n.eraser.Calls = filepath.Join(n.cfg.DataDir, store.CallsName)
+		n.eraser.Calls, n.eraser.RemoveDamagedRows = filepath.Join(n.cfg.DataDir, store.CallsName), n.rowFolder().RemoveDamaged
 	}
 	n.inspector.EraseProgress = n.eraser.Progress
 	n.eraser.Start()

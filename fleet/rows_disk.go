@@ -9,14 +9,18 @@ import (
 	"github.com/raftfleet/raftfleet/internal/starts"
 )
 
-// rowOptions says where the node keeps large tables.
+// rowFolder is where a node with a data folder keeps large tables.
+func (n *Node) rowFolder() *pebblekv.Folder {
+	return &pebblekv.Folder{Dir: filepath.Join(n.cfg.DataDir, "rows"), CacheBytes: n.cfg.MemberMemory / 4, Log: n.log, MayRebuild: func() bool {
+		others, err := starts.CountPeers(n.store)
+		return err == nil && others >= 2
+	}}
+}
+
 func (n *Node) rowOptions(parts *deps.Node) rowstore.Options {
-	o := rowstore.Options{CopyRate: n.cfg.CopyRate, CacheBytes: n.cfg.MemberMemory / 4}
-	if !n.cfg.InMemory {
-		o.Folder = &pebblekv.Folder{Dir: filepath.Join(n.cfg.DataDir, "rows"), CacheBytes: o.CacheBytes, Log: n.log, MayRebuild: func() bool {
-			others, err := starts.CountPeers(n.store)
-			return err == nil && others >= 2
-		}}
+	o := rowstore.Options{CopyRate: n.cfg.CopyRate}
+	if folder := n.rowFolder(); !n.cfg.InMemory {
+		o.Folder, o.CacheBytes = folder, folder.CacheBytes
 	}
 	if parts.Rows != nil {
 		return parts.Rows(o)

@@ -148,6 +148,7 @@ func TestRowsOnDiskGiveSpaceBackAndAreErased(t *testing.T) {
 	s.awaitUnloaded("g")
 	s.Stop(2) // its store loses these changes
 	s.Start(2)
+	s.must(errors.Join(os.Mkdir(s.dirs[0]+"/rows.damaged", 0o700), os.WriteFile(s.dirs[0]+"/rows.damaged/1.sst", marked("set aside", 9), 0o600)))
 	s.must(s.Node(2).Erase(t.Context()))
 	s.expect(s.dirs, "live")
 	s.awaitRows(2, "g", "live", 20)
@@ -187,7 +188,6 @@ func expectRebuilt(t *testing.T, harm func(scanning)) {
 	s.awaitUnloaded("g")
 	before := s.memberOn(1, "g")
 	harm(s)
-	s.awaitRows(1, "g", "g", 100)
 	eventually(t, "the member is replaced", func() bool { m := s.memberOn(1, "g"); return m.MemberID != before.MemberID && m.Role != "learner" })
 	s.awaitRows(1, "g", "g", 100)
 }
@@ -207,6 +207,7 @@ func TestALeaderAnswersNothingFromDamagedRows(t *testing.T) {
 		s.Start(1)
 		eventually(t, "n1 leads", func() bool { return s.Node(0).TransferLeader(t.Context(), "g", "n1") == nil })
 		s.rot(1, "*.sst", "MARK<g>")
+		s.awaitRows(1, "g", "g", 100)
 	})
 }
 
@@ -214,6 +215,14 @@ func TestARowStoreThatDoesNotOpenIsRebuilt(t *testing.T) {
 	expectRebuilt(t, func(s scanning) {
 		s.Stop(1)
 		s.rot(1, "MANIFEST-*", "")
+		s.Start(1)
+	})
+}
+
+func TestARowStoreThatIsMissingIsRebuilt(t *testing.T) {
+	expectRebuilt(t, func(s scanning) {
+		s.Stop(1)
+		s.must(os.RemoveAll(s.dirs[1] + "/rows"))
 		s.Start(1)
 	})
 }

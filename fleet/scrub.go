@@ -42,6 +42,9 @@ func (n *Node) openScrubber() {
 	if n.cfg.InMemory {
 		n.scrubber.Every = -1
 	}
+	if n.host.NeedsScrub() {
+		n.scrubber.Start()
+	}
 	n.exec.Background(n.scrubber.Run)
 }
 

@@ -8,7 +8,7 @@ import (
 // eraseRows removes deleted and overwritten rows from the files of the row store, and their keys from snapshots.
 func (h *Host) eraseRows(ctx context.Context) error {
 	for _, k := range h.disk.Rows.Members() {
-		if info, _ := h.Info(k.Group); info.Member != k.Member {
+		if info, _ := h.Info(k.Group); info.Member != k.Member || info.Failed != nil { // the erase is incomplete while it is there
 			continue
 		}
 		m, err := h.loaded(ctx, k.Group)

@@ -46,3 +46,6 @@ func (m *member) keepsLog() bool {
 	needs := func(p consensus.MemberStatus) bool { return p.Match < m.log.compactAt.Index }
 	return (s.Asleep && len(s.Behind) > 0 || slices.ContainsFunc(s.Members, needs)) && h.wal.Bytes(m.walKey()) < 2*rows
 }
+
+// NeedsScrub reports whether Resume has found signs that members have lost their rows on disk.
+func (h *Host) NeedsScrub() bool { return h.disk.Rows.Suspect() }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"io"
@@ -10,26 +11,23 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 )
 
-// placedBytes returns the bytes by which a member is placed: those of m, or of an unloaded one if m is nil. The log does not count,
-// because it grows and shrinks under a steady load.
-func placedBytes(m *member, unloaded *residency.Numbers) int64 {
-	if m == nil {
-		return unloaded.Size
-	}
-	return m.applier.SnapshotSize()
-}
+// placedBytes returns the bytes by which a member is placed. The log does not count, because it grows and shrinks under a steady load. Neither
+// does a snapshot that has only the last changes of rows on disk.
+func placedBytes(snapshot, rows int64) int64 { return cmp.Or(rows, snapshot) }
 
 // Usage returns what the members of this node need, without the catalog. It loads none.
 func (h *Host) Usage(least traffic.Heavy) (u traffic.Usage) {
 	if space, err := h.wal.Space(); err == nil {
 		u.Disk, u.Free = space.Total, space.Free
 	}
+	u.RowReserve, u.HasRows = rowstore.Reserve(u.Disk), len(h.disk.Rows.Members()) > 0
 	v := h.members.View()
 	loaded := v.Loaded()
-	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, _ *residency.Common) {
-		u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(nil, n)}}, least)
+	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
+		u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(n.Size, h.rowBytes(g, c.Member))}}, least)
 	})
 	v.Close()
 	now := h.exec.Monotonic()
@@ -37,7 +35,7 @@ func (h *Host) Usage(least traffic.Heavy) (u traffic.Usage) {
 	for _, m := range loaded {
 		if g := m.spec.Group; !g.IsCatalog() {
 			commands, queries := m.traffic.Rates(now)
-			u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(m, nil), Commands: exact(commands), Queries: exact(queries)}}, least)
+			u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(m.applier.SnapshotSize(), m.rowBytes()), Commands: exact(commands), Queries: exact(queries)}}, least)
 		}
 	}
 	return u

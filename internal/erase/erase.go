@@ -39,18 +39,19 @@ const (
 
 // Eraser is one node's part. Set all exported fields before the first call.
 type Eraser struct {
-	Boot    uint64
-	Every   time.Duration // from the beginning of an erase to the next, while this node leads the catalog; 0: only when asked
-	Calls   string        // the folder of package deaths, empty if there is none
-	Exec    *exec.Scope
-	Log     *slog.Logger
-	Events  *events.Log
-	Store   store.Store
-	Wal     *wal.Log
-	Host    *engine.Host
-	Client  *rpc.Client
-	Router  *router.Router
-	Catalog *catalog.Local
+	Boot              uint64
+	Every             time.Duration // from the beginning of an erase to the next, while this node leads the catalog; 0: only when asked
+	Calls             string        // the folder of package deaths, empty if there is none
+	RemoveDamagedRows func() error  // nil without a data folder
+	Exec              *exec.Scope
+	Log               *slog.Logger
+	Events            *events.Log
+	Store             store.Store
+	Wal               *wal.Log
+	Host              *engine.Host
+	Client            *rpc.Client
+	Router            *router.Router
+	Catalog           *catalog.Local
 
 	mu     sync.Mutex
 	report report

@@ -119,7 +119,9 @@ func (r *run) step(ctx context.Context, open bool) error {
 		return cmp.Or(r.failure, waits)
 	}
 	// Only now: until its members are rebuilt, a damaged log may have entries that no other node has.
-	err = r.Wal.RemoveDamaged()
+	if err = r.Wal.RemoveDamaged(); err == nil && r.RemoveDamagedRows != nil {
+		err = r.RemoveDamagedRows()
+	}
 	r.done = err == nil
 	return err
 }

@@ -212,7 +212,10 @@ func (s *Surveyor) recordCalls(c *catalog.Machine, old, next *catalog.Usage, flo
 
 // recordDisks records the disks that members could fill. If one has changed, it renews all: nodes may share a disk.
 func (v *Survey) recordDisks(c *catalog.Machine, old, next *catalog.Usage, inTransit map[ident.NodeID]int64) {
-	total, changed := v.totalBytes(), false
+	total, changed, hasRows := v.totalBytes(), false, false
+	for _, n := range v.Nodes {
+		hasRows = hasRows || n.HasRows
+	}
 	next.Disks = make(map[ident.NodeID]placement.Disk)
 	for _, node := range c.Nodes() {
 		n, answered := v.Nodes[node.ID]
@@ -221,6 +224,9 @@ func (v *Survey) recordDisks(c *catalog.Machine, old, next *catalog.Usage, inTra
 			next.Disks[node.ID] = was
 		}
 		reserve := min(n.Disk/reserveParts, max(minReserve, total/int64(len(v.Nodes))))
+		if hasRows { // members must leave before tables stop growing
+			reserve = max(reserve, n.RowReserve/4*5)
+		}
 		if enough := 2*reserve + total; reserve == 0 || n.Free > 2*enough || n.Free > enough && !recorded {
 			continue
 		}

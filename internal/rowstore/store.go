@@ -32,6 +32,9 @@ import (
 // ErrReplaced says that rows are gone because their member has a newer snapshot or was removed. Nothing is damaged.
 var ErrReplaced = errors.New("the member's rows were replaced meanwhile")
 
+// openedKey is in the node's store once the KV was opened.
+const openedKey = "rows"
+
 // The defaults of Options.
 const (
 	DefaultSpillBytes = 4 << 20
@@ -58,7 +61,8 @@ type Config struct {
 
 // Store has the rows on disk of one node.
 type Store struct {
-	config Config
+	config  Config
+	suspect bool
 
 	opening sync.Mutex
 	closed  bool
@@ -104,14 +108,18 @@ func (s *Store) Resume() error {
 		return nil
 	}
 	if !s.config.Folder.Exists() {
-		s.resumed.Store(true)
-		return nil
+		if _, err := s.config.Snapshots.Get(openedKey); err != nil {
+			s.resumed.Store(true)
+			return nil
+		}
+		s.suspect = true
 	}
 	err := s.list()
 	if errors.Is(err, store.ErrCorrupt) { // all members with rows on disk will find them missing, and are rebuilt
 		if kv := s.opened.Swap(nil); kv != nil {
 			_ = (*kv).Close()
 		}
+		s.suspect = true
 		clear(s.sets)
 		if err = s.config.Folder.SetAside(err); err == nil {
 			err = s.list()
@@ -123,12 +131,26 @@ func (s *Store) Resume() error {
 	s.resumed.Store(true)
 	for _, k := range s.Members() {
 		// What a start cannot explain stays until the member is removed: a part of the folder may have been set back.
-		if _, ref, err := s.reference(k); errors.Is(err, store.ErrNotFound) || err == nil && (ref.Before == 0 || s.find(k, ref.ID) != nil) {
+		if _, ref, err := s.reference(k); errors.Is(err, store.ErrNotFound) || err == nil && s.has(k, ref) {
 			s.sweep(k, ref.ID)
+		} else {
+			s.suspect = true
 		}
 	}
 	return nil
 }
+
+// has reports whether the rows of a reference are here.
+func (s *Store) has(k store.Key, ref rows.Reference) bool {
+	sum := uint64(0)
+	if t := s.find(k, ref.ID); t != nil {
+		sum = t.current.Load().total.Sum
+	}
+	return sum == ref.Before || sum == ref.After
+}
+
+// Suspect reports whether Resume has found signs that members lack their rows. Those that are not loaded notice it only in a scrub.
+func (s *Store) Suspect() bool { return s != nil && s.suspect }
 
 // list reads the last key of each set, which has its manifest.
 func (s *Store) list() error {
@@ -163,6 +185,7 @@ func (s *Store) open() (KV, error) {
 			return nil, err
 		}
 		s.opened.Store(&kv)
+		_ = s.config.Snapshots.Put(openedKey, []byte{1}) // it only hastens a repair
 	}
 	return s.kv(), nil
 }

@@ -140,7 +140,7 @@ func (s *stored) explain(err error) error {
 	return cmp.Or(damage, err)
 }
 
-// reference returns that of a member's snapshot. It is intact, or names a set that exists.
+// reference returns that of a member's snapshot. If that would make all sets of the member garbage, it checks that the snapshot is intact.
 func (s *Store) reference(k store.Key) (store.Snapshot, rows.Reference, error) {
 	header, body, err := s.config.Snapshots.OpenSnapshot(k)
 	if err != nil {
@@ -151,7 +151,7 @@ func (s *Store) reference(k store.Key) (store.Snapshot, rows.Reference, error) {
 	if err != nil {
 		return header, rows.Reference{}, err
 	}
-	if s.find(k, own.ref.ID) == nil {
+	if s.setsOf(k) != nil && s.find(k, own.ref.ID) == nil {
 		err = own.explain(nil)
 	}
 	return header, own.ref, err

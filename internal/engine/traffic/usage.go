@@ -9,6 +9,8 @@ type Heavy struct {
 // Usage is what the members of a node need, and what its disk has.
 type Usage struct {
 	Disk, Free int64 // bytes of the volume; 0 if it has no bound
+	RowReserve int64 // with less free, rows on disk do not grow here
+	HasRows    bool  // on disk
 	Members    int
 	Bytes      int64
 	Calls      float64     // each second

@@ -88,7 +88,7 @@ func (k *kv) Erase(ctx context.Context) error {
 				return fmt.Errorf("erase in %s: %w", k.folder.Dir, err)
 			}
 		}
-		return errors.Join(k.folder.files().RemoveAll(k.folder.aside()), k.syncDir(k.folder.Dir), k.syncDir(k.folder.files().PathDir(k.folder.Dir)))
+		return k.folder.syncDir(k.folder.Dir)
 	})
 }
 
@@ -173,7 +173,9 @@ func (k *kv) touch(key []byte) error {
 }
 
 // setOf returns the keys of the set that has a key.
-func setOf(key []byte) rows.Range { return rows.Range{}.Prefix(key[:min(len(key), rowstore.PrefixBytes)]) }
+func setOf(key []byte) rows.Range {
+	return rows.Range{}.Prefix(key[:min(len(key), rowstore.PrefixBytes)])
+}
 
 func (k *kv) names(matches func(name string) bool) ([]string, error) {
 	all, err := k.folder.files().List(k.folder.Dir)
@@ -208,8 +210,13 @@ func (k *kv) awaitRemovals(ctx context.Context) error {
 	return err
 }
 
-func (k *kv) syncDir(name string) error {
-	dir, err := k.folder.files().OpenDir(name)
+// RemoveDamaged deletes what SetAside has kept.
+func (f *Folder) RemoveDamaged() error {
+	return errors.Join(f.files().RemoveAll(f.aside()), f.syncDir(f.files().PathDir(f.Dir)))
+}
+
+func (f *Folder) syncDir(name string) error {
+	dir, err := f.files().OpenDir(name)
 	if err != nil {
 		return err
 	}

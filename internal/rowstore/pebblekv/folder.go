@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"slices"
 	"syscall"
 	"weak"
@@ -43,10 +42,8 @@ func (f *Folder) aside() string           { return f.Dir + ".damaged" }
 
 // Exists implements rowstore.Folder.
 func (f *Folder) Exists() bool {
-	return slices.ContainsFunc([]string{f.Dir, f.aside()}, func(dir string) bool {
-		_, err := f.files().Stat(dir)
-		return !errors.Is(err, fs.ErrNotExist)
-	})
+	_, err := f.files().Stat(f.Dir)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // Space implements rowstore.Folder.
@@ -101,7 +98,7 @@ func explainOpen(err error) error {
 	switch {
 	case isFull(err):
 		return fmt.Errorf("%w: %w", err, store.ErrFull)
-	case errors.Is(err, store.ErrFailed), ofSystem && errno != syscall.ENOENT && errno != syscall.EIO, errors.Is(err, os.ErrPermission):
+	case errors.Is(err, store.ErrFailed), ofSystem && errno != syscall.ENOENT && errno != syscall.EIO:
 		return err
 	}
 	return fmt.Errorf("%w: %w", err, store.ErrCorrupt)

@@ -161,7 +161,7 @@ func TestWhatIsSyncedSurvivesAPowerFailure(t *testing.T) {
 	f, disk := newFolder("data"), vfs.NewCrashableMem()
 	f.FS = disk
 	k := open(t, f)
-	must(t, errors.Join(k.syncDir(""), write(k, "a", 1, 0, 100), k.Sync(), write(k, "a", 1, 100, 200)))
+	must(t, errors.Join(f.syncDir(""), write(k, "a", 1, 0, 100), k.Sync(), write(k, "a", 1, 100, 200)))
 	after := *f
 	after.FS = disk.CrashClone(vfs.CrashCloneCfg{})
 	expectRows(t, open(t, &after), 1, 100)
