@@ -55,6 +55,7 @@ var machines = map[string][]page{
 			"fleetctl balance status":   "nodes a",
 			"fleetctl doctor":           "fleetctl group place orders --any-node; fleetctl group scale orders --replicas 3; settled",
 		}},
+		{path: "docs/placement.md"},
 		{path: "docs/alerts.md"},
 		{path: "docs/console.md"},
 		{path: "docs/inside.md"},
@@ -161,6 +162,7 @@ var notRun = map[string][]string{
 		"go run ./cmd/fleetchaos --for 30m", "RAFTFLEET_POWERFAIL=1 go test ./internal/testing/powerfail",
 		"cd internal/testing/browser && RAFTFLEET_INTEGRATION=1 go test .", "go run ./cmd/fleetbench churn",
 		"RAFTFLEET_NPM=1 go test ./internal/testing/typescript", "RAFTFLEET_INTEGRATION=1 go test ./fleet/fleets3 ./cmd/fleetctl",
+		"RAFTFLEET_INTEGRATION=1 RAFTFLEET_MORE=1 go test ./internal/testing/sim -run Hazard280_Zipf -v -timeout 30m",
 	},
 }
 
