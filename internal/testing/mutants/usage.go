@@ -10,8 +10,8 @@ var usageMutants = []Mutant{
 		Why: smallGroups, CaughtBy: "./placement -run ^TestHazard280_BytesAndCalls",
 	},
 	{
-		Name: "even-numbers-undo-even-bytes", Hazard: 280, File: "placement/usage.go", Level: ByTest,
-		Old: "&& to.overload(g, bytes) == 0 &&", New: "&&",
+		Name: "large-members-stay-together", Hazard: 280, File: "placement/plan.go", Level: ByTest,
+		Old: "m.relieve(bytes)", New: "false",
 		Why: smallGroups, CaughtBy: "./placement -run ^TestHazard280_BytesAndCalls",
 	},
 	{
