@@ -171,6 +171,7 @@ func TestHazard275_RowsChangeWhileTheyAreCopied(t *testing.T) {
 		if r.plan.Faults |= Duplicate; r.plan.Seed%2 == 0 {
 			r.setReplicas(1)
 			r.awaitWell()
+			r.restart(r.anyNode()) // deleted rows may come back
 			r.setReplicas(3)
 		} else { // the copy replaces older rows
 			comeBack := r.leave(r.anyNode())
@@ -185,6 +186,9 @@ func TestHazard275_RowsChangeWhileTheyAreCopied(t *testing.T) {
 			if r.Wait(100 * time.Millisecond); r.chance(4) {
 				r.restart(r.anyNode())
 			}
+		}
+		if r.result.Counts["rows deleted while received"] > 0 {
+			r.t.Error("a member has deleted rows that it was receiving")
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/control"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 )
 
 // network decides which messages arrive, and when.
@@ -152,7 +153,11 @@ func (t *transport) SendSnapshot(_ context.Context, to ident.NodeID, header []by
 // takeStream passes a snapshot to the node, or in a fleet the state of a group.
 func (n *node) takeStream(from *node, header []byte, body io.Reader) error {
 	if n.w.fleet != nil {
-		return n.w.fleet.machineOf(n).wire.config.Handler.Snapshot(from.id, header, body)
+		err := n.w.fleet.machineOf(n).wire.config.Handler.Snapshot(from.id, header, body)
+		if errors.Is(err, rowstore.ErrReplaced) {
+			n.w.result.Counts["rows deleted while received"]++
+		}
+		return err
 	}
 	return n.host.Snapshot(from.id, header, body)
 }

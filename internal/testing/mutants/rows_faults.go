@@ -1,0 +1,65 @@
+package mutants
+
+// foundOnDisk returns a bug that simulated fleets with rows on disk find. test is the end of the name of their test.
+func foundOnDisk(name string, hazard int, file, old, new, test string) Mutant {
+	return Mutant{Name: name, Hazard: hazard, File: file, Old: old, New: new, Level: ByFleets, CaughtBy: "./internal/testing/sim -run ^TestHazard" + test + "$ -fleetseeds=100"}
+}
+
+const (
+	rowsCrash   = "275_RowsOnDiskSurviveCrashes"
+	rowsMove    = "275_RowsOnDiskAreMovedAndRestored"
+	rowsFull    = "275_RowsOnDiskSurviveFullAndFailingDisks"
+	rowsDamaged = "276_ALeaderReadsDamagedRows"
+	rowsSetBack = "276_RowsAreSetBack"
+	rowsCopied  = "275_RowsChangeWhileTheyAreCopied"
+)
+
+// rowFaultMutants are bugs of rows on disk that only faults show.
+var rowFaultMutants = []Mutant{
+	foundOnDisk("rows-are-not-synced-before-a-snapshot", 275, "internal/rowstore/write.go",
+		".written.Load() > s.synced.Load() {", ".written.Load() > s.synced.Load() && false {", rowsCrash),
+	foundOnDisk("rows-are-written-before-their-snapshot", 275, "internal/rowstore/write.go",
+		"\terr := w.SnapshotWriter.Commit(header)\n", "\tif c := w.changes; c != nil && c.Rows() != (*rows.Memory)(nil) {\n\t\t_ = setOf(c).write(c)\n\t}\n\terr := w.SnapshotWriter.Commit(header)\n", rowsFull).
+		also("t.write(w.changes)", "error(nil)"),
+	foundOnDisk("failed-sync-of-rows-counts", 275, "internal/rowstore/write.go",
+		"err := kv.Sync(); err != nil {", "err := kv.Sync(); err != nil && !errors.Is(err, store.ErrFull) {", rowsFull),
+	foundOnDisk("failed-write-of-rows-counts", 275, "internal/rowstore/write.go",
+		"next.fill(b, was, changes) }); err != nil {", "next.fill(b, was, changes) }); err != nil && !errors.Is(err, store.ErrFull) {", rowsFull),
+	foundOnDisk("sweep-deletes-rows-that-are-being-received", 275, "internal/rowstore/write.go",
+		" && (!t.receiving.Load() || t.deleted.Load()) {", " {", rowsCopied),
+	foundOnDisk("replaced-rows-stay", 275, "internal/rowstore/write.go",
+		"w.store.sweep(w.owner, keep)", "_ = keep", rowsCopied),
+	foundOnDisk("rows-of-a-refused-copy-stay", 275, "internal/rowstore/write.go",
+		"if t := w.received; t != nil {", "if t := w.received; false {", rowsCopied),
+	foundOnDisk("rows-of-a-deleted-member-stay", 275, "internal/rowstore/write.go",
+		"err = errors.Join(err, t.delete())", "_ = t", rowsCopied),
+	foundOnDisk("start-keeps-unused-rows", 275, "internal/rowstore/store.go",
+		"s.sweep(k, ref.ID)", "", rowsCopied),
+	foundOnDisk("copy-of-rows-is-not-pinned", 275, "internal/rowstore/transfer.go",
+		"s.Opener(k, *header, true)", "s.Opener(k, *header, false)", rowsCopied),
+	foundOnDisk("cut-of-rows-is-not-pinned", 275, "internal/rsm/snapshot_rows.go",
+		"s.object.rows.Pinned()", "s.object.rows.Version().(*rows.Memory)", rowsMove),
+	foundOnDisk("failed-read-of-a-row-is-ignored", 276, "internal/rowstore/view.go",
+		"if v.set.fail(err); len(value)", "if _ = err; len(value)", rowsDamaged),
+	foundOnDisk("failed-scan-of-rows-is-ignored", 276, "internal/rowstore/view.go",
+		"v.set.fail(scan(", "_ = (scan(", rowsDamaged),
+	foundOnDisk("query-answers-from-unread-rows", 276, "internal/engine/applier/query.go",
+		"err := a.Unread(&a.state); err != nil {", "err := a.Unread(&a.state); false {", rowsDamaged),
+	foundOnDisk("command-runs-on-unread-rows", 276, "internal/rsm/evaluate.go",
+		"err := s.RowsErr(); err != nil {", "err := s.RowsErr(); false {", rowsDamaged).
+		with("internal/engine/applier/queue.go", "err != nil && !rowsAreGone(err) {", "false {"), // the member would fail before it sends the entry
+	foundOnDisk("rows-of-another-time-are-opened", 276, "internal/rowstore/view.go",
+		"sum == ref.Before || sum == ref.After {", "sum == ref.Before || sum != 0 {", rowsSetBack),
+	foundOnDisk("dropped-rows-stay-on-disk", 275, "internal/rowstore/write.go",
+		"\t\tif !changes.Inherits(space) {", "\t\tif false {", rowsCopied),
+}
+
+func (m Mutant) with(file, old, new string) Mutant {
+	m.With = &Patch{File: file, Change: Change{Old: old, New: new}}
+	return m
+}
+
+func (m Mutant) also(old, new string) Mutant {
+	m.Also = append(m.Also, Change{Old: old, New: new})
+	return m
+}
