@@ -69,7 +69,7 @@ func (ctl *Control) tellCut(ctx context.Context, number uint64) map[ident.NodeID
 	told := map[ident.NodeID]bool{ctl.ID: true}
 	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), rpc.EncodeRequest(rpc.OpCut, number), cutTimeout, func(node ident.NodeID, known uint64, err error) {
 		ctl.Host.RaiseCut(known)
-		if err == nil || isUnknownOperation(err) { // beside a release without cuts, groups send no messages
+		if err == nil || rpc.IsUnknownOperation(err) { // beside a release without cuts, groups send no messages
 			told[node] = true
 		}
 	})
@@ -119,7 +119,7 @@ func (ctl *Control) WatchCut() {
 func (ctl *Control) mayBackUp(ctx context.Context) bool {
 	may := ctl.cuts.backups.Load() > 0
 	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), []byte{byte(rpc.OpBacksUp)}, cutTimeout, func(_ ident.NodeID, runs bool, err error) {
-		may = may || runs || isUnknownOperation(err)
+		may = may || runs || rpc.IsUnknownOperation(err)
 	})
 	return may
 }

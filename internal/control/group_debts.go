@@ -3,9 +3,7 @@ package control
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
@@ -45,7 +43,7 @@ func (ctl *Control) settleDebts(ctx context.Context, g *catalog.Group, sealed bo
 		if !r.Anybody {
 			var err error
 			last, err = ctl.settleAtLeader(ctx, g, r)
-			r.Anybody = err != nil && !isUnknownOperation(err)
+			r.Anybody = err != nil && !rpc.IsUnknownOperation(err)
 		}
 		if r.Anybody {
 			last = settleAnswer{}
@@ -67,12 +65,6 @@ func (ctl *Control) settleAtLeader(ctx context.Context, g *catalog.Group, r sett
 		err = rpc.DecodeBody(body, &a)
 	}
 	return a, err
-}
-
-// isUnknownOperation reports whether a node has answered that its release lacks an operation. That error has no code.
-func isUnknownOperation(err error) bool {
-	remote, is := errors.AsType[*rpc.RemoteError](err)
-	return is && strings.HasPrefix(remote.Error(), rpc.ErrMalformedRequest.Error())
 }
 
 func (ctl *Control) serveSettle(ctx context.Context, body []byte) (a settleAnswer, err error) {

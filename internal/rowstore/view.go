@@ -1,6 +1,7 @@
 package rowstore
 
 import (
+	"cmp"
 	"bytes"
 	"encoding/binary"
 	"fmt"
@@ -174,7 +175,13 @@ func (s *Store) Opener(k store.Key, of store.Snapshot, pinned bool) rows.Opener 
 	}
 	index, crc := of.Index, of.CRC
 	return func(ref rows.Reference) (rows.Disk, error) {
-		t := s.add(k, ref.ID, false)
+		t := s.find(k, ref.ID)
+		if t == nil { // a crash may have lost its only write
+			if err := s.checkNewest(k, index, crc); err != nil {
+				return nil, err
+			}
+			t = s.add(k, ref.ID, false)
+		}
 		t.mu.Lock()
 		var d rows.Disk = t.current.Load()
 		if pinned {
@@ -184,11 +191,17 @@ func (s *Store) Opener(k store.Key, of store.Snapshot, pinned bool) rows.Opener 
 		if sum := d.Total().Sum; sum == ref.Before || sum == ref.After {
 			return d, d.Err()
 		}
-		if now, _, err := s.config.Snapshots.SnapshotInfo(k); err != nil {
-			return nil, err
-		} else if now.Index != index || now.CRC != crc {
-			return nil, ErrReplaced
-		}
-		return nil, fmt.Errorf("its rows on disk are missing, or are from another time than its snapshot: %w", store.ErrCorrupt)
+		return nil, cmp.Or(s.checkNewest(k, index, crc), errOtherTime)
 	}
+}
+
+var errOtherTime = fmt.Errorf("its rows on disk are missing, or are from another time than its snapshot: %w", store.ErrCorrupt)
+
+// checkNewest returns ErrReplaced if a member no longer has a snapshot.
+func (s *Store) checkNewest(k store.Key, index uint64, crc uint32) error {
+	now, _, err := s.config.Snapshots.SnapshotInfo(k)
+	if err == nil && (now.Index != index || now.CRC != crc) {
+		return ErrReplaced
+	}
+	return err
 }

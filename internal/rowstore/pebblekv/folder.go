@@ -2,11 +2,13 @@
 package pebblekv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"slices"
 	"syscall"
 	"weak"
@@ -109,10 +111,10 @@ func (k *kv) newOptions() *pebble.Options {
 	o := &pebble.Options{
 		FS: guardedFS{k.folder.files(), k}, Logger: logger{k}, DisableWAL: true,
 		FormatMajorVersion: pebble.FormatTableFormatV6, // named, so that a newer Pebble does not change the files
-		CacheSize:          cache, MemTableSize: uint64(min(cache/8, 32<<20)), MemTableStopWritesThreshold: 4,
-		L0CompactionThreshold: 8, L0StopWritesThreshold: 1 << 20, // see awaitCompactions
-		MaxManifestFileSize: 1, // a new one as soon as it has more edits than files, see replaceManifest
-		MaxOpenFiles:        2000,
+		CacheSize:          cache, MemTableStopWritesThreshold: 4,
+		L0StopWritesThreshold: 1 << 20, // see awaitCompactions
+		MaxManifestFileSize:   1,       // a new one as soon as it has more edits than files, see replaceManifest
+		MaxOpenFiles:          2000,
 		EventListener: &pebble.EventListener{
 			BackgroundError: k.backgroundError,
 			DataCorruption: func(c pebble.DataCorruptionInfo) {
@@ -120,10 +122,12 @@ func (k *kv) newOptions() *pebble.Options {
 			},
 		},
 	}
-	fileBytes := int64(32 << 20)
-	if total, _ := k.folder.Space(); total > 0 { // a compaction writes up to 25 files before it frees any
-		fileBytes = max(rowstore.Reserve(total)/64, 256<<10)
-	}
+	// A compaction frees no file before it has written all, so it must fit into the reserve. It has up to 25 files, or the first two levels.
+	total, _ := k.folder.Space()
+	reserve := rowstore.Reserve(cmp.Or(total, math.MaxInt64))
+	fileBytes := max(reserve/64, 256<<10)
+	o.MemTableSize = uint64(min(cache/8, fileBytes)) // the volume does not show what these have
+	o.LBaseMaxBytes, o.L0CompactionFileThreshold, o.L0CompactionThreshold = min(reserve/8, 64<<20), int(max(reserve/(8<<20), 8)), int(min(2+reserve/(128<<20), 8))
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy, o.TargetFileSizes[i] = bloom.FilterPolicy(10), min(8<<20<<i, fileBytes)
 	}

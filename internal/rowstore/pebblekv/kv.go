@@ -33,9 +33,10 @@ type kv struct {
 	running atomic.Bool  // Open has returned
 	users   atomic.Int64 // calls that are in Pebble, which panics if it is used after Close
 
-	writing   sync.RWMutex          // see touch
-	lastError atomic.Pointer[error] // of a flush or compaction
-	warned    atomic.Int64          // when one was logged, in seconds since 1970
+	writing     sync.RWMutex          // see touch
+	lastError   atomic.Pointer[error] // of a flush or compaction
+	tableFailed atomic.Bool
+	warned      atomic.Int64 // when one was logged, in seconds since 1970
 
 	mu     sync.Mutex
 	pins   map[*pebble.Snapshot]weak.Pointer[reader]

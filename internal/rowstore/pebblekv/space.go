@@ -9,16 +9,18 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/raftfleet/raftfleet/internal/rows"
 )
 
-// Pebble repeats a flush or compaction that meets a full disk, without a pause. It cannot go on after a failed write to its manifest. So tables fail
-// slowly, and all other files wait for space. To begin with, they get that of the ballast, so that a node starts and deletes on a full disk.
+// Pebble repeats a flush or compaction that meets a full disk, without a pause. It cannot go on after a failed write to its manifest. So a table waits
+// after one has failed, and all other files wait for space. To begin with, they get that of the ballast, so that a node starts and deletes on a full disk.
 const (
 	ballastName  = "ballast"
 	ballastBytes = 2 << 20
+	tablePause   = 2 * time.Second
 	fullPause    = 200 * time.Millisecond
 )
 
@@ -45,9 +47,7 @@ func (k *kv) dropBallast() bool { return k.folder.files().Remove(k.folder.path(b
 // retries takes the error of a write to a file, and reports whether that should be repeated.
 func (k *kv) retries(name string, err error) bool {
 	if strings.HasSuffix(name, ".sst") {
-		if err != nil {
-			k.pause(fullPause)
-		}
+		k.tableFailed.Store(true)
 		return false
 	}
 	return isFull(err) && k.dropBallast() || (isFull(err) || passes(err)) && k.running.Load() && k.pause(fullPause)
@@ -61,6 +61,9 @@ type guardedFS struct {
 func (g guardedFS) Unwrap() vfs.FS { return g.FS }
 
 func (g guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if strings.HasSuffix(name, ".sst") && g.kv.tableFailed.Swap(false) { // only now: the failed attempt has given its space back
+		g.kv.pause(tablePause)
+	}
 	for {
 		if f, err := g.FS.Create(name, category); err == nil {
 			return guardedFile{f, name, g.kv}, nil
@@ -116,14 +119,16 @@ func (k *kv) reclaimAll() {
 	}
 }
 
-// compact takes all keys of a range to the last level, in steps that need little free space.
+// compact merges the levels of a range, in steps that need little free space.
 func (k *kv) compact(ctx context.Context, r rows.Range) error {
 	const filesPerStep = 8
 	levels, err := k.tablesIn(r)
 	if err != nil {
 		return err
 	}
-	for i, t := range levels[len(levels)-1] {
+	tables := slices.Concat(levels...)
+	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
+	for i, t := range tables {
 		if end := t.Largest.UserKey; (i+1)%filesPerStep == 0 && bytes.Compare(r.Low, end) < 0 && bytes.Compare(end, r.High) < 0 {
 			if err := k.db.Compact(ctx, r.Low, end, true); err != nil {
 				return err
