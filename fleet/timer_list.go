@@ -14,7 +14,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/inspect"
-	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 )
 
@@ -62,11 +61,7 @@ func (n *Node) timerPage(ctx context.Context, q view.TimerQuery) (page applier.T
 	if err != nil {
 		return page, err
 	}
-	var found router.LocateReply
-	if _, err := n.router.Retry(ctx, func(ctx context.Context) (_ []byte, err error) {
-		found, err = n.router.Locate(ctx, q.Group)
-		return nil, err
-	}); err != nil || found.Group == 0 { // a group that nobody has used has no timers
+	if found, err := n.locateInside(ctx, q.Group); err != nil || found.Group == 0 { // a group that nobody has used has no timers
 		return page, err
 	}
 	err = n.router.AtLeader(ctx, q.Group, func(ctx context.Context, route cache.Route) error {

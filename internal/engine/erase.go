@@ -188,9 +188,10 @@ func (h *Host) EraseFiles(ctx context.Context) error {
 	if h.Trust() == TrustNone {
 		return errors.New("a part of the data folder went back in time, and the node has not found all its members yet")
 	}
-	if err := h.eraseRows(ctx); err != nil {
-		return err
-	}
+	return errors.Join(h.eraseRows(ctx), h.eraseLogAndStore(ctx))
+}
+
+func (h *Host) eraseLogAndStore(ctx context.Context) error {
 	if err := h.eraseLog(ctx); err != nil {
 		return err
 	}

@@ -211,7 +211,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.disk = durable.Disk{Store: h.store, Log: h.wal, Exec: h.exec, Workers: h.snapshotWorkers, Manual: c.Manual, OnFailure: h.diskFailed}
 	h.disk.Rows = rowstore.New(rowstore.Config{Options: c.Rows, Snapshots: h.store, Exec: h.exec, Rand: c.Rand, OnDamage: h.rowsDamaged, OnFailure: h.diskFailed})
 	h.appliers = applier.Node{
-		Cut: h.Cut, LacksMemory: func() bool { return h.memory.Excess() > 0 },
+		Cut: h.Cut, LacksMemory: h.lacksMemory,
 		Exec: h.exec, Manual: c.Manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
 		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: c.StuckAfter, HookPatience: 100 * h.tick,
 		Disk: &h.disk, Troubles: &h.troubles, Effects: h.effects, Caller: c.Caller, Watched: share.New(watch.MaxBytes),

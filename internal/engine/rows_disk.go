@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
@@ -49,3 +50,8 @@ func (m *member) keepsLog() bool {
 
 // NeedsScrub reports whether Resume has found signs that members have lost their rows on disk.
 func (h *Host) NeedsScrub() bool { return h.disk.Rows.Suspect() }
+
+// lacksMemory reports whether unloading does not keep the members within their bound. That is halfway to refusing growth.
+func (h *Host) lacksMemory() bool {
+	return h.memory.Excess() > max(h.memory.Limit/8, residency.LeastExcess/2) || h.memory.Short()
+}

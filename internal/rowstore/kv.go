@@ -38,7 +38,7 @@ type KV interface {
 	Excise(rows.Range) error
 	// Verify reads the files of a range past all caches. It calls read with their sizes, and ends with its error.
 	Verify(r rows.Range, read func(bytes int) error) error
-	// Erase returns when no file has anything that was deleted or overwritten before. It waits for older snapshots.
+	// Erase returns when no file has anything that was deleted or overwritten before. It fails if older snapshots stay.
 	Erase(context.Context) error
 	// Close also ends the calls that wait.
 	Close() error

@@ -73,6 +73,7 @@ type Store struct {
 	nextCopy int64 // monotonic time from which more rows may be received
 
 	written, synced atomic.Uint64 // counts of writes
+	bytes           atomic.Int64  // of all sets
 	tight, resumed  atomic.Bool
 }
 
@@ -120,7 +121,10 @@ func (s *Store) Resume() error {
 			_ = (*kv).Close()
 		}
 		s.suspect = true
+		s.bytes.Store(0)
+		s.mu.Lock()
 		clear(s.sets)
+		s.mu.Unlock()
 		if err = s.config.Folder.SetAside(err); err == nil {
 			err = s.list()
 		}
@@ -143,7 +147,9 @@ func (s *Store) Resume() error {
 // has reports whether the rows of a reference are here.
 func (s *Store) has(k store.Key, ref rows.Reference) bool {
 	sum := uint64(0)
-	if t := s.find(k, ref.ID); t != nil {
+	if t := s.find(k, ref.ID); t != nil && t.damage.Load() != nil {
+		return false
+	} else if t != nil {
 		sum = t.current.Load().total.Sum
 	}
 	return sum == ref.Before || sum == ref.After
@@ -152,24 +158,55 @@ func (s *Store) has(k store.Key, ref rows.Reference) bool {
 // Suspect reports whether Resume has found signs that members lack their rows. Those that are not loaded notice it only in a scrub.
 func (s *Store) Suspect() bool { return s != nil && s.suspect }
 
-// list reads the last key of each set, which has its manifest.
 func (s *Store) list() error {
 	kv, err := s.open()
-	for r := (rows.Range{Reverse: true}); err == nil; {
+	if err != nil {
+		return err
+	}
+	return s.listIn(kv, rows.Range{Reverse: true})
+}
+
+// listIn reads the last key of each set in a range, which has its manifest.
+func (s *Store) listIn(kv KV, r rows.Range) error {
+	for !r.Empty() {
 		var key, value []byte
-		if err = kv.Scan(r, func(k, v []byte) bool { key, value = k, v; return false }); err != nil || key == nil {
+		if err := kv.Scan(r, func(k, v []byte) bool { key, value = k, v; return false }); err != nil {
+			return s.listAround(kv, r, err)
+		} else if key == nil {
 			break
 		}
 		m, ok := decodeManifest(value)
 		if !ok || len(key) != PrefixBytes+1 || key[PrefixBytes] != manifestTag {
 			return fmt.Errorf("rows without a manifest of format %d: %w", manifestFormat, store.ErrFormat)
 		}
-		be := binary.BigEndian
-		t := s.add(store.Key{Group: ident.GroupID(be.Uint64(key)), Member: ident.MemberID(be.Uint64(key[8:]))}, be.Uint64(key[16:]), false)
-		t.current.Store(&view{set: t, from: kv, manifest: m})
+		t := s.setAt(key)
+		t.become(&view{set: t, from: kv, manifest: m})
 		t.peak, r.High = m.total.Bytes, t.prefix
 	}
+	return nil
+}
+
+// listAround goes on after an error, if the KV has said which set is damaged.
+func (s *Store) listAround(kv KV, r rows.Range, err error) error {
+	for _, k := range s.Members() {
+		for _, t := range s.setsOf(k) {
+			if t.damage.Load() != nil && !r.Prefix(t.prefix).Empty() {
+				t.become(&view{set: t, from: kv})
+				return errors.Join(s.listIn(kv, r.After(t.prefix)), s.listIn(kv, r.Before(t.prefix)))
+			}
+		}
+	}
 	return err
+}
+
+// setAt is add for a key of the set.
+func (s *Store) setAt(key []byte) *set {
+	be := binary.BigEndian
+	return s.add(store.Key{Group: ident.GroupID(be.Uint64(key)), Member: ident.MemberID(be.Uint64(key[8:]))}, be.Uint64(key[16:]), false)
+}
+
+func (t *set) become(next *view) {
+	t.store.bytes.Add(next.total.Bytes - t.current.Swap(next).total.Bytes)
 }
 
 // open opens the KV when it is first needed.
@@ -279,12 +316,12 @@ func (s *Store) Bytes(k store.Key) (own, received int64) {
 	return own, received
 }
 
-// Memory returns how many bytes the store uses at most.
+// Memory returns about how many bytes the cache uses.
 func (s *Store) Memory() int64 {
 	if s.kv() == nil {
 		return 0
 	}
-	return s.config.CacheBytes
+	return min(s.config.CacheBytes, s.bytes.Load())
 }
 
 // BufferBytes returns how much memory the changes of so many bytes of rows may use until they go to the disk. Large tables get more, since the KV merges
@@ -315,27 +352,29 @@ func (s *Store) lacksReserve() bool {
 }
 
 // Erase is KV.Erase.
-func (s *Store) Erase(ctx context.Context) error {
+func (s *Store) Erase(ctx context.Context) (err error) {
 	if s.kv() == nil {
 		return nil
 	}
 	for _, k := range s.Members() {
 		for _, t := range s.setsOf(k) {
-			if !t.deleted.Load() {
-				continue
-			}
-			if err := t.delete(); err != nil {
-				return err
+			if t.deleted.Load() {
+				err = cmp.Or(err, t.delete())
+			} else if t.receiving.Load() {
+				err = fmt.Errorf("%s is still receiving rows, which may be old", k)
 			}
 		}
 	}
-	return s.kv().Erase(ctx)
+	return cmp.Or(err, s.kv().Erase(ctx))
 }
 
 // fileDamaged fails the sets in a file. If there is none, nothing else would ever remove it.
 func (s *Store) fileDamaged(first, last []byte, why error) {
 	if len(first) < PrefixBytes {
 		return
+	}
+	if !s.resumed.Load() {
+		s.setAt(first)
 	}
 	first, owned := first[:PrefixBytes], false
 	for _, k := range s.Members() {
@@ -346,7 +385,7 @@ func (s *Store) fileDamaged(first, last []byte, why error) {
 			}
 		}
 	}
-	if kv := s.kv(); !owned && kv != nil && s.resumed.Load() {
+	if kv := s.kv(); !owned && kv != nil {
 		s.config.Exec.Go(func() { _ = kv.Excise(rows.Range{}.Prefix(first)) }) // the next compaction reports it again
 	}
 }

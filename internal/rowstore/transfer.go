@@ -77,7 +77,7 @@ func (w *Writer) receiveRows(ctx context.Context, out io.Writer, in io.Reader) e
 		if buffered, _ := all.Buffered(); buffered < s.config.SpillBytes {
 			return nil
 		}
-		if total, free := s.config.Folder.Space(); free < Reserve(total)/2 { // half, so that a table can move which has grown as far as it could
+		if total, free := s.config.Folder.Space(); free < Reserve(total)/4 { // only where placement would not have sent it
 			if own, received := s.Bytes(w.owner); 0 < received && received < own {
 				return ErrNoRoomForBoth
 			}

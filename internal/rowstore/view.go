@@ -1,8 +1,8 @@
 package rowstore
 
 import (
-	"cmp"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"iter"

@@ -108,7 +108,7 @@ func (t *set) write(changes *rows.Frozen) error {
 		return err
 	}
 	t.written.Store(t.store.written.Add(1))
-	t.current.Store(next)
+	t.become(next)
 	changes.Stored(next)
 	if t.peak = max(t.peak, next.total.Bytes); t.store.WorthReclaiming(t.peak, next.total.Bytes) {
 		t.peak = next.total.Bytes
@@ -191,6 +191,7 @@ func (t *set) delete() (err error) {
 	if err != nil {
 		return err
 	}
+	t.become(&view{set: t})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sets[t.owner] = slices.DeleteFunc(slices.Clone(s.sets[t.owner]), func(o *set) bool { return o == t }); len(s.sets[t.owner]) == 0 {

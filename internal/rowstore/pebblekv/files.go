@@ -92,8 +92,10 @@ func (k *kv) Erase(ctx context.Context) error {
 	})
 }
 
-// awaitPins waits until the present snapshots have ended.
+// awaitPins waits a while until the present snapshots have ended.
 func (k *kv) awaitPins(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
 	older := k.unpin(true)
 	for pause := 10 * time.Millisecond; len(older) > 0; pause = min(2*pause, 10*time.Second) {
 		if err := exec.Sleep(ctx, exec.System, pause); err != nil {

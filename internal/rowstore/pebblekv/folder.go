@@ -10,7 +10,10 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
+	"time"
 	"weak"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -63,10 +66,10 @@ func (f *Folder) SetAside(damage error) error {
 		return fmt.Errorf("%w; too few other nodes could rebuild them: put back a copy of the whole data folder, or move %s away and restore its groups from a backup", damage, f.Dir)
 	}
 	f.Log.Error("the rows on disk are damaged and are set aside; delete that folder once their members are rebuilt", "folder", f.aside(), "error", damage)
-	if err := f.files().RemoveAll(f.aside()); err != nil {
+	if err := f.files().MkdirAll(f.aside(), 0o700); err != nil {
 		return err
 	}
-	return f.files().Rename(f.Dir, f.aside())
+	return f.files().Rename(f.Dir, f.files().PathJoin(f.aside(), strconv.FormatInt(time.Now().UnixNano(), 10)))
 }
 
 // Open implements rowstore.Folder.
@@ -76,12 +79,21 @@ func (f *Folder) Open(events rowstore.Events) (rowstore.KV, error) {
 	k.options = k.newOptions()
 	err := f.files().MkdirAll(f.Dir, 0o700)
 	if err == nil {
-		err = k.await(func() (err error) {
-			k.db, err = pebble.Open(f.Dir, k.options)
-			return err
-		})
+		k.options.Lock, err = pebble.LockDirectory(f.Dir, f.files())
 	}
 	if err != nil {
+		k.stop(store.ErrClosed)
+		if isFull(err) {
+			return nil, explainOpen(err)
+		}
+		return nil, fmt.Errorf("lock %s: %w; if a node of this process has failed there, start a new process", f.Dir, err)
+	}
+	if err := k.await(func() (err error) {
+		if k.db, err = pebble.Open(f.Dir, k.options); err != nil {
+			_ = k.options.Lock.Close()
+		}
+		return err
+	}); err != nil {
 		k.stop(store.ErrClosed)
 		return nil, fmt.Errorf("%s: %w", f.Dir, explainOpen(err))
 	}
@@ -100,6 +112,8 @@ func explainOpen(err error) error {
 	switch {
 	case isFull(err):
 		return fmt.Errorf("%w: %w", err, store.ErrFull)
+	case strings.Contains(err.Error(), "unknown format major version"):
+		return fmt.Errorf("%w: %w", err, store.ErrFormat)
 	case errors.Is(err, store.ErrFailed), ofSystem && errno != syscall.ENOENT && errno != syscall.EIO:
 		return err
 	}
@@ -117,6 +131,7 @@ func (k *kv) newOptions() *pebble.Options {
 		MaxOpenFiles:          2000,
 		EventListener: &pebble.EventListener{
 			BackgroundError: k.backgroundError,
+			FlushEnd:        func(f pebble.FlushInfo) { k.lastFlush.Store(&f.Err) },
 			DataCorruption: func(c pebble.DataCorruptionInfo) {
 				k.events.Damaged(slices.Clone(c.Bounds.Start), slices.Clone(c.Bounds.End.Key), fmt.Errorf("%s: %v: %w", c.Path, c.Details, store.ErrCorrupt))
 			},
@@ -150,11 +165,15 @@ func (l logger) Errorf(format string, args ...any) { l.backgroundError(fmt.Error
 
 // Fatalf must not return, and a library must not end the process. So the node ends, and this goroutine stays.
 func (l logger) Fatalf(format string, args ...any) {
-	err := fmt.Errorf("%s: %s: %w", l.folder.Dir, fmt.Sprintf(format, args...), store.ErrFailed)
-	l.failing.Do(func() {
-		l.stop(err)
-		close(l.failed)
-		l.events.Failed(err)
-	})
+	l.fail(fmt.Sprintf(format, args...))
 	select {}
+}
+
+func (k *kv) fail(why string) {
+	err := fmt.Errorf("%s: %s: %w", k.folder.Dir, why, store.ErrFailed)
+	k.failing.Do(func() {
+		k.stop(err)
+		close(k.failed)
+		k.events.Failed(err)
+	})
 }

@@ -34,9 +34,9 @@ type kv struct {
 	users   atomic.Int64 // calls that are in Pebble, which panics if it is used after Close
 
 	writing     sync.RWMutex          // see touch
-	lastError   atomic.Pointer[error] // of a flush or compaction
+	lastFlush   atomic.Pointer[error] // how it ended
 	tableFailed atomic.Bool
-	warned      atomic.Int64 // when one was logged, in seconds since 1970
+	warned      atomic.Int64 // when an error was logged, in seconds since 1970
 
 	mu     sync.Mutex
 	pins   map[*pebble.Snapshot]weak.Pointer[reader]
@@ -79,7 +79,6 @@ func (k *kv) backgroundError(err error) {
 	if errors.Is(err, pebble.ErrCancelledCompaction) || k.ctx.Err() != nil {
 		return
 	}
-	k.lastError.Store(&err)
 	if now := time.Now().Unix(); now-k.warned.Load() > 10 {
 		k.warned.Store(now)
 		k.folder.Log.Warn("the store of rows cannot flush or compact; it tries again", "error", err.Error())
@@ -102,7 +101,7 @@ func (k *kv) Close() error {
 		for pin := range k.pins {
 			_ = pin.Close()
 		}
-		done <- k.db.Close()
+		done <- errors.Join(k.db.Close(), k.options.Lock.Close())
 	}()
 	select {
 	case err := <-done:
@@ -254,12 +253,15 @@ func (k *kv) awaitCompactions() {
 	}
 }
 
+// maxFlushFailures is after how many the disk counts as broken.
+const maxFlushFailures = 3
+
 func (k *kv) Sync() error {
 	return k.await(func() error {
 		if !k.hasRoom(0) {
 			return store.ErrFull
 		}
-		before := k.lastError.Load()
+		seen, failures := k.lastFlush.Load(), 0
 		flushed, err := k.db.AsyncFlush()
 		for err == nil {
 			select {
@@ -269,9 +271,17 @@ func (k *kv) Sync() error {
 			case <-k.ctx.Done():
 				err = context.Cause(k.ctx)
 			case <-time.After(time.Second):
-				if last := k.lastError.Load(); last != before && isFull(*last) {
+				last := k.lastFlush.Load()
+				switch {
+				case last == seen || *last == nil || passes(*last):
+				case isFull(*last):
 					err = store.ErrFull
+				default:
+					if failures++; failures == maxFlushFailures {
+						k.fail("flush: " + (*last).Error())
+					}
 				}
+				seen = last
 			}
 		}
 		return err

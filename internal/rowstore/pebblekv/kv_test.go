@@ -17,9 +17,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rows"
 	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
 func must(t testing.TB, err error) {
@@ -167,17 +169,55 @@ func TestWhatIsSyncedSurvivesAPowerFailure(t *testing.T) {
 	expectRows(t, open(t, &after), 1, 100)
 }
 
-func TestAFailedSyncOfTheManifestEndsTheStoreAndNotTheProcess(t *testing.T) {
-	f, failed := newFolder("data"), make(chan error, 1)
-	broken := &errorfs.Toggle{Injector: errorfs.ErrInjected.If(errorfs.PathMatch("data/rows/MANIFEST-*"))}
-	f.FS = errorfs.Wrap(vfs.NewMem(), broken)
-	k, err := f.Open(rowstore.Events{Failed: func(err error) { failed <- err }})
-	must(t, errors.Join(err, write(k.(*kv), "a", 1, 0, 100)))
-	broken.On()
-	if err := k.Sync(); !errors.Is(err, store.ErrFailed) || !errors.Is(<-failed, store.ErrFailed) {
-		t.Fatal(err)
+func TestABrokenDiskEndsTheStoreAndNotTheProcess(t *testing.T) {
+	for _, files := range []string{"MANIFEST-*", "*.sst"} {
+		t.Run(files, func(t *testing.T) {
+			if files == "*.sst" { // it tries for some seconds
+				integration.Only(t)
+			}
+			f, failed := newFolder(t.TempDir()), make(chan error, 1)
+			broken := &errorfs.Toggle{Injector: errorfs.ErrInjected.If(errorfs.PathMatch(f.path(files)))}
+			f.FS = errorfs.Wrap(vfs.Default, broken)
+			k, err := f.Open(rowstore.Events{Failed: func(err error) { failed <- err }})
+			must(t, errors.Join(err, write(k.(*kv), "a", 1, 0, 100)))
+			broken.On()
+			if err := k.Sync(); !errors.Is(err, store.ErrFailed) || !errors.Is(<-failed, store.ErrFailed) {
+				t.Fatal(err)
+			}
+			if _, err := count(k, 1); !errors.Is(err, store.ErrClosed) || k.Close() != nil {
+				t.Fatal(err)
+			}
+			broken.Off()
+			if _, err := f.Open(unheard); err == nil || errors.Is(err, store.ErrCorrupt) {
+				t.Fatalf("a folder that is only locked: %v", err)
+			}
+		})
 	}
-	if _, err := count(k, 1); !errors.Is(err, store.ErrClosed) || k.Close() != nil {
-		t.Fatal(err)
+}
+
+func TestAStartListsTheSetsAroundADamagedOne(t *testing.T) {
+	f, snapshots := newFolder(t.TempDir()), store.OpenMemory("n")
+	f.MayRebuild = func() bool { return false }
+	k := open(t, f)
+	for set := range byte(3) {
+		must(t, k.Write(func(b rowstore.Batch) { b.Set(append(keysOf(set+1).Low, 1), append([]byte{1}, make([]byte, 24)...)) }))
+	}
+	must(t, k.Sync())
+	files, err := k.filesIn(keysOf(2))
+	must(t, errors.Join(err, k.Close()))
+	for name := range files {
+		b, err := os.ReadFile(f.path(name))
+		b[3]++
+		must(t, errors.Join(err, os.WriteFile(f.path(name), b, 0o600)))
+	}
+	damaged := make(chan store.Key, 3)
+	s := rowstore.New(rowstore.Config{Options: rowstore.Options{Folder: f}, Snapshots: snapshots, Exec: exec.System, OnDamage: func(k store.Key) { damaged <- k }})
+	must(t, errors.Join(s.Resume(), s.Erase(t.Context()), s.Close()))
+	if len(damaged) != 1 || byte((<-damaged).Group) != 2 {
+		t.Error("the damage was not found in exactly one set")
+	}
+	k = open(t, f)
+	for set := range byte(3) { // none has a snapshot, so those that were listed are deleted
+		expectRows(t, k, set+1, 0)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/store"
 )
 
 // Pebble repeats a flush or compaction that meets a full disk, without a pause. It cannot go on after a failed write to its manifest. So a table waits
@@ -61,6 +62,9 @@ type guardedFS struct {
 func (g guardedFS) Unwrap() vfs.FS { return g.FS }
 
 func (g guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if g.kv.running.Load() && errors.Is(context.Cause(g.kv.ctx), store.ErrFailed) {
+		select {} // as in Fatalf: nothing more may be written, and Pebble would repeat an error without end
+	}
 	if strings.HasSuffix(name, ".sst") && g.kv.tableFailed.Swap(false) { // only now: the failed attempt has given its space back
 		g.kv.pause(tablePause)
 	}
@@ -99,12 +103,16 @@ func (k *kv) Reclaim(r rows.Range) {
 // reclaimAll runs until the store ends. By itself, Pebble compacts only when more is written.
 func (k *kv) reclaimAll() {
 	defer k.leave()
-	for k.pause(time.Second) {
+	for collected := (time.Time{}); k.pause(time.Second); {
 		k.mu.Lock()
 		shrunk := k.shrunk
 		k.shrunk = nil
 		k.mu.Unlock()
-		if k.unpin(shrunk != nil); shrunk == nil { // Pebble compacts again when the other snapshots end
+		collect := shrunk != nil && time.Since(collected) > 30*time.Second
+		if collect {
+			collected = time.Now()
+		}
+		if k.unpin(collect); shrunk == nil { // Pebble compacts again when the other snapshots end
 			continue
 		}
 		if !k.hasRoom(0) {
