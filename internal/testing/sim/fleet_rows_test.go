@@ -19,6 +19,7 @@ func bankOnDisk(faults Faults) func(seed uint64) Plan {
 }
 
 func TestHazard275_RowsOnDiskSurviveCrashes(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	holdUntil(t, 1, []string{"snapshots with rows on disk", "writes of rows lost"}, bankOnDisk(Power|Duplicate|Transfer))
 }
