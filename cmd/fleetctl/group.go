@@ -158,6 +158,8 @@ func (a *app) printMembers(members []view.Member) error {
 		switch {
 		case m.Failed != "":
 			state = "failed"
+		case m.Receiving:
+			state = "receiving the state"
 		case m.Unresponsive:
 			state = "unresponsive"
 		}

@@ -291,7 +291,8 @@ type Member struct {
 	Applied      uint64         `json:"applied"`
 	Lag          uint64         `json:"lag"` // entries behind the leader's last
 	Unresponsive bool           `json:"unresponsive"`
-	Failed       string         `json:"failed,omitempty"` // why the member was stopped, if it was
+	Receiving    bool           `json:"receiving,omitempty" msgpack:",omitempty"` // it gets the group's state, or waits for its turn. A new member is Unresponsive until then
+	Failed       string         `json:"failed,omitempty"`                         // why the member was stopped, if it was
 }
 
 // ProblemStarting is the Kind of the problem that a node has just started and does not know the others yet. It ends within

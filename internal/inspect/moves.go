@@ -53,7 +53,7 @@ func (in *Inspector) viewMove(c *catalog.Machine, g *catalog.Group, r members.Re
 	for _, m := range r.Members {
 		if _, wanted := catalog.MemberOn(g.Target, m.Node); wanted && m.Role == "learner" {
 			v.Lag = max(v.Lag, m.Lag)
-			if m.Unresponsive {
+			if m.Unresponsive && !m.Receiving {
 				v.Blocked = fmt.Sprintf("the member on node %s does not answer", ns.Of(m.Node))
 			}
 		}

@@ -32,7 +32,7 @@ type KV interface {
 	// Write is atomic. A crash may lose the last writes since Sync.
 	Write(fill func(Batch)) error
 	Sync() error
-	// Reclaim gives back the space of what was deleted in a range, soon.
+	// Reclaim gives back the space of what was deleted in a range, soon. On a full disk it first frees a little at once.
 	Reclaim(rows.Range)
 	// Excise deletes a range without reading it, also from snapshots.
 	Excise(rows.Range) error

@@ -136,6 +136,15 @@ func (s *Store) WorthReclaiming(from, to int64) bool {
 	return from-to > max(from, s.config.SpillBytes)/share
 }
 
+// MakeRoom lets the KV give up what it keeps for a full disk, so that a member can save the snapshot that frees its deleted rows.
+func (s *Store) MakeRoom(k store.Key) {
+	for _, t := range s.setsOf(k) {
+		if t.current.Load().from != nil {
+			s.kv().Reclaim(t.keys().After(append(t.prefix, manifestTag)))
+		}
+	}
+}
+
 func (v *view) fill(b Batch, was *view, changes *rows.Frozen) {
 	var stored []byte
 	for _, space := range was.spaces {

@@ -29,12 +29,28 @@ func (a *Applier) buffersFilled() int64 {
 
 // rowsAreDue reports whether a snapshot should free the memory of changed rows, or the space of deleted ones.
 func (a *Applier) rowsAreDue() bool {
-	due, disk := a.buffersFilled() > 0, a.node.Disk.Rows
-	if !due && (a.state.Schema() != nil || a.state.RowsOnDisk() != nil) {
-		stored, _ := disk.Bytes(a.spec.Key())
-		due = stored > 0 && (a.state.RowsOnDisk() == nil || disk.WorthReclaiming(stored, a.state.Rows().Total().Bytes))
+	return (a.buffersFilled() > 0 || a.rowsHaveShrunk()) && a.state.Index > a.savedAt.Load() && a.node.Exec.Monotonic() >= a.snapshotAgain.Load()
+}
+
+func (a *Applier) rowsHaveShrunk() bool {
+	if a.state.Schema() == nil && a.state.RowsOnDisk() == nil {
+		return false
 	}
-	return due && a.state.Index > a.savedAt.Load() && a.node.Exec.Monotonic() >= a.snapshotAgain.Load()
+	stored, _ := a.node.Disk.Rows.Bytes(a.spec.Key())
+	return stored > 0 && (a.state.RowsOnDisk() == nil || a.node.Disk.Rows.WorthReclaiming(stored, a.state.Rows().Total().Bytes))
+}
+
+// retryRows is called on any goroutine after a snapshot has failed. One that frees space is repeated although no command may follow.
+func (a *Applier) retryRows() {
+	if stored, _ := a.node.Disk.Rows.Bytes(a.spec.Key()); stored == 0 {
+		return
+	}
+	a.Do(func(*Worker) {
+		if a.rowsHaveShrunk() {
+			a.node.Disk.Rows.MakeRoom(a.spec.Key())
+			a.node.Exec.AfterFunc(SnapshotRetry, func() { a.Do(func(*Worker) {}) })
+		}
+	})
 }
 
 // saveRows takes a snapshot. If rows change faster than the disk takes them, the group waits for the last one.

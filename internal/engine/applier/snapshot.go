@@ -148,6 +148,7 @@ func (a *Applier) snapshotEnded(s durable.Written, meta consensus.SnapshotMeta, 
 	case errors.Is(err, durable.ErrDestroyed), errors.Is(err, ErrStopped), rowsAreGone(err):
 	case a.node.Disk.Note(err) != nil:
 		a.snapshotFailed("a snapshot could not be saved; the log is kept", err)
+		a.retryRows()
 	default:
 		a.snapshotSize.Store(s.Size)
 		a.events.Saved(meta)

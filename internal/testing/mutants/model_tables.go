@@ -9,7 +9,7 @@ var tableModelMutants = []Mutant{
 	foundByModel("next-group-has-the-old-rows", "internal/rsm/linger.go",
 		"s.object = new(object)", "s.object = &object{rows: s.object.rows}", "GrouptestTables", "tables,keys,ending"),
 	foundByModel("cut-takes-the-present-rows", "internal/rsm/cut.go",
-		"next.rows = s.frozenRows()", "next.rows = s.Rows()", "SimulatorTables", "tables,transactions,restores"),
+		"next.rows = s.frozenRows()", "next.rows = s.object.rows", "SimulatorTables", "tables,transactions,restores"),
 	foundByModel("incarnation-survives-the-end", "internal/rsm/tables.go",
 		"(s.Life()+1)/2", "0", "GrouptestTables", "streams,keys,ending"),
 	foundByModel("incarnation-survives-a-restore", "internal/rsm/tables.go",
