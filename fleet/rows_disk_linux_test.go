@@ -54,3 +54,14 @@ func TestTablesStopGrowingBeforeADiskIsFull(t *testing.T) {
 	eventually(t, "it grows again", func() bool { return s.write("g", 0, 50, "a") == nil })
 	s.awaitRows(1, "g", "a", 60)
 }
+
+func TestEmptyingATableFreesAVolumeThatOthersHaveFilled(t *testing.T) {
+	s := startScanning(t, oneSmallFolder(t)[1:2], "g")
+	s.must(s.write("g", 0, 200, "a"))
+	s.awaitUnloaded("g")
+	if err := os.WriteFile(s.dirs[0]+"/other", make([]byte, 128<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	s.must(s.write("g", 0, 200, ""))
+	eventually(t, "the space is free", func() bool { _, size := s.files(0, "*.sst"); return size < 1e6 })
+}

@@ -83,7 +83,7 @@ func Apply(changes []byte, to Writer) error {
 
 // A Journal is a store whose changes are recorded, so that they can be undone and replicated.
 type Journal struct {
-	Store
+	*Memory
 	changes  []byte
 	undo     []undoing
 	replaced int
@@ -91,16 +91,17 @@ type Journal struct {
 
 // undoing takes back the change that begins at an offset of the journal.
 type undoing struct {
-	offset     int
-	space      string
-	key, value []byte
-	dropped    func()
+	offset  int
+	space   string
+	was     former
+	dropped func()
 }
 
 // Set implements Store. It keeps the key.
 func (j *Journal) Set(space string, key, value []byte) []byte {
-	old := j.Store.Set(space, key, value)
-	j.begin(undoing{space: space, key: key, value: old})
+	old, was := j.swap(space, key, value)
+	j.begin(undoing{space: space, was: was})
+	j.replaced += len(old)
 	j.changes = appendSet(j.changes, key, value)
 	return old
 }
@@ -108,21 +109,21 @@ func (j *Journal) Set(space string, key, value []byte) []byte {
 // Drop implements Store.
 func (j *Journal) Drop(space string) (undo func()) {
 	before := j.Len()
-	j.begin(undoing{space: space, dropped: j.Store.Drop(space)})
+	j.begin(undoing{space: space, dropped: j.Memory.Drop(space)})
 	j.changes = append(j.changes, opDrop)
 	return func() { j.RollBack(before) }
 }
 
 // begin names the space with each change, so that any part of the journal can be applied by itself.
 func (j *Journal) begin(u undoing) {
-	u.offset, j.replaced = j.Len(), j.replaced+len(u.value)
+	u.offset = j.Len()
 	j.undo, j.changes = append(j.undo, u), appendString(append(j.changes, opSpace), u.space)
 }
 
 // Len returns the size of the encoded changes.
 func (j *Journal) Len() int { return len(j.changes) }
 
-// Replaced returns the bytes of all values that were overwritten or deleted. Those from disk stay in memory, also after RollBack.
+// Replaced returns the bytes of all values that were overwritten or deleted. They had to be read, so RollBack does not lower it.
 func (j *Journal) Replaced() int { return j.replaced }
 
 // Sizes returns what must follow all changes for Memory.Replay.
@@ -146,7 +147,7 @@ func (j *Journal) RollBack(length int) {
 		if u.dropped != nil {
 			u.dropped()
 		} else {
-			j.Store.Set(u.space, u.key, u.value)
+			j.putBack(u.space, u.was)
 		}
 		j.undo, j.changes = j.undo[:len(j.undo)-1], j.changes[:u.offset]
 	}

@@ -59,10 +59,15 @@ func TestRowsAreTheSameInWhicheverLayer(t *testing.T) {
 		s, disk, model := new(Memory), &fakeDisk{Memory: new(Memory)}, contents{}
 		pinned, pinnedModel := s.Pinned(), contents{}
 		for range 5 {
-			j := &Journal{Store: s}
+			j := &Journal{Memory: s}
+			before := maps.Clone(model)
 			change(t, j, model)
 			entry := slices.Concat(j.Since(0), j.Sizes())
 			j.RollBack(0)
+			expect(t, "undone", s, before)
+			if top, _ := s.Buffered(); top != 0 {
+				t.Fatalf("changes that were undone have left %d bytes", top)
+			}
 			if disk.reads = 0; s.Replay(entry) != nil || disk.reads > 0 {
 				t.Fatalf("a replay failed, or read %d rows", disk.reads)
 			}
@@ -123,6 +128,14 @@ func TestGapsHideNoRows(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"put":    func(t *rapid.T) { set(number.Draw(t, "key"), 1, []byte{}) },
 			"delete": func(t *rapid.T) { set(number.Draw(t, "from"), 2*minGapRows, nil) },
+			"undo": func(t *rapid.T) {
+				j, from := &Journal{Memory: s}, number.Draw(t, "from")
+				for i := range 2 * minGapRows {
+					j.Set("", numbered(from+i), nil)
+				}
+				firstKeys(j, Range{Low: numbered(from)}, 1)
+				j.RollBack(0)
+			},
 			"freeze": func(*rapid.T) { s.Freeze(disk.create) },
 			"store":  func(*rapid.T) { disk.take(s) },
 			"": func(t *rapid.T) {

@@ -158,17 +158,45 @@ func (m *Memory) Total() Size { return m.total }
 
 // Set implements Store.
 func (m *Memory) Set(space string, key, value []byte) []byte {
+	old, _ := m.swap(space, key, value)
+	return old
+}
+
+// former is what a space had before a change.
+type former struct {
+	in       *keySpace
+	size     Size
+	buffered int64
+	row      row // only its key unless had
+	had      bool
+}
+
+func (m *Memory) swap(space string, key, value []byte) (old []byte, was former) {
 	s := m.spaces[space]
 	if s == nil {
 		s = m.add(space, false)
 	}
-	replaced, had := s.set(key, value)
-	old := replaced.value()
-	if !had && s.inherits {
+	was = former{in: s, size: s.size, buffered: s.buffered}
+	if was.row, was.had = s.set(key, value); was.had {
+		old = was.row.value()
+	} else if was.row = rowAt(key); s.inherits {
 		old = m.below.source().Get(space, key)
 	}
 	m.grow(space, s, sizeOf(space, key, value).minus(sizeOf(space, key, old)))
-	return old
+	return old, was
+}
+
+// putBack undoes the last swap. To set the old value would make a row from disk count as changed.
+func (m *Memory) putBack(space string, was former) {
+	s := was.in
+	if was.had {
+		s.tree.ReplaceOrInsert(was.row)
+	} else {
+		s.tree.Delete(was.row)
+	}
+	s.endGapsAt(was.row.key)
+	m.spaces[space], s.buffered = s, was.buffered
+	m.grow(space, s, was.size.minus(s.size))
 }
 
 func (m *Memory) add(space string, inherits bool) *keySpace {

@@ -45,7 +45,7 @@ func change(t *rapid.T, s Store, model contents) {
 			s.Set(space, key, nil)
 			delete(model, [2]string{space, string(key)})
 		default:
-			value := strings.Repeat("v", kind*kind*kind*200) // empty, or so large that there are several frames
+			value := strings.Repeat("v", kind*kind*kind*50) // empty, or so large that there are several frames
 			s.Set(space, key, []byte(value))
 			model[[2]string{space, string(key)}] = value
 		}
@@ -65,7 +65,7 @@ func expect(t *rapid.T, what string, r Reader, model contents) {
 
 func TestAJournalIsUndoneAndAppliedAgain(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		j, model := &Journal{Store: new(Memory)}, contents{}
+		j, model := &Journal{Memory: new(Memory)}, contents{}
 		change(t, j, model)
 		length, version, before := j.Len(), j.Version(), maps.Clone(model)
 		change(t, j, model)
@@ -73,7 +73,7 @@ func TestAJournalIsUndoneAndAppliedAgain(t *testing.T) {
 		changes := bytes.Clone(j.Since(length))
 		j.RollBack(length)
 		expect(t, "undone", j, before)
-		if err := Apply(changes, j.Store); err != nil {
+		if err := Apply(changes, j.Memory); err != nil {
 			t.Fatal(err)
 		}
 		expect(t, "applied", j, model)

@@ -125,9 +125,9 @@ func (s *State) changeRows(b []byte) error {
 func (t *trial) journal() *rows.Journal {
 	if t.rows == nil {
 		if o := t.state.object; o != nil && o.rows != nil {
-			t.rows = &rows.Journal{Store: o.rows}
+			t.rows = &rows.Journal{Memory: o.rows}
 		} else {
-			t.rows = &rows.Journal{Store: new(rows.Memory)}
+			t.rows = &rows.Journal{Memory: new(rows.Memory)}
 		}
 	}
 	return t.rows

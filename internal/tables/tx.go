@@ -60,7 +60,7 @@ type Tx struct {
 func Reading(from rows.Reader) *Tx { return &Tx{rows: from} }
 
 // Writing returns what commands begin with.
-func Writing(l *Leader) *Tx { return &Tx{rows: l.Journal.Store, leader: l} }
+func Writing(l *Leader) *Tx { return &Tx{rows: l.Journal.Memory, leader: l} }
 
 // Refusing returns a Tx whose methods return an error.
 func Refusing(why error) *Tx { return &Tx{closed: why} }

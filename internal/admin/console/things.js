@@ -50,7 +50,7 @@ function members(g) {
     key: m.member_id,
     cells: [
       nodeLink(m.node), m.zone, m.role === 'leader' ? tag('leader', 'ok') : m.role, number(m.applied), number(m.lag),
-      m.failed ? [tag('failed', 'bad'), ` ${m.failed}`] : m.unresponsive ? tag('does not answer', 'bad') : m.lag > caughtUp && tag('catching up', 'warn'),
+      m.failed ? [tag('failed', 'bad'), ` ${m.failed}`] : m.receiving ? tag('receiving the state', 'warn') : m.unresponsive ? tag('does not answer', 'bad') : m.lag > caughtUp && tag('catching up', 'warn'),
     ],
   })));
 }
