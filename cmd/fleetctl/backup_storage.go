@@ -146,22 +146,27 @@ func (s *storage) resolve(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var newest string
+	var newest, complete string
 	var head backup.Head
-	for _, file := range slices.DeleteFunc(all, func(file string) bool { return !strings.HasSuffix(file, ".backup") }) {
+	for _, file := range slices.DeleteFunc(slices.Clone(all), func(file string) bool { return !strings.HasSuffix(file, ".backup") }) {
 		switch h, err := backup.ReadHead(s, file); {
 		case err != nil:
 			return "", backupError(fmt.Errorf("find the newest backup: %w", err))
 		case newest != "" && !h.SameSeries(head):
 			return "", usagef("name one backup", "%s has backups of different fleets or selections, such as %s and %s", path, newest, file)
 		case newest == "" || !h.Created.Before(head.Created):
-			newest, head = file, h
+			if newest, head = file, h; !slices.Contains(all, file+".incomplete") { // regular backups have this marker, and sort by time
+				complete = file
+			}
 		}
 	}
 	if newest == "" {
 		return "", failure("no name in "+path+" ends with .backup", "check the prefix, or give a backup whose name ends so", admin.KindNotFound)
 	}
 	fmt.Fprintln(s.app.errs, "the newest backup is "+quote.Line(newest))
+	if complete != "" && complete != newest {
+		fmt.Fprintln(s.app.errs, "warning: it lacks groups; the newest complete one is "+quote.Line(complete))
+	}
 	return newest, nil
 }
 

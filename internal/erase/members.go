@@ -34,6 +34,7 @@ type member struct {
 
 var (
 	errRemoved    = errors.New("it was removed or has ended, and its member is not deleted yet")
+	errLoading    = errors.New("it is being restored or recovered, or is a copy that an interrupted attempt has left")
 	errNoMajority = errors.New("most of its voters do not answer")
 )
 
@@ -75,6 +76,8 @@ func (r *run) advance(ctx context.Context, c *catalog.Machine, m *member, noGoal
 		return nil
 	case !exists:
 		return errRemoved
+	case g.Phase == catalog.Loading:
+		return errLoading
 	case info.Failed != nil:
 		return info.Failed
 	case m.goal == 0:

@@ -74,6 +74,7 @@ type Store struct {
 
 	written, synced atomic.Uint64 // counts of writes
 	bytes           atomic.Int64  // of all sets
+	reserve         atomic.Int64  // of the volume
 	tight, resumed  atomic.Bool
 }
 
@@ -330,13 +331,15 @@ func (s *Store) BufferBytes(total int64, short bool) int64 {
 	if short {
 		return s.config.SpillBytes / 16
 	}
-	return max(s.config.SpillBytes, min(total/16, 8*s.config.SpillBytes, s.config.CacheBytes/4))
+	return max(s.config.SpillBytes, min(total/4, 8*s.config.SpillBytes, s.config.CacheBytes/2, s.reserve.Load()/32))
 }
 
 // Measure finds out what Tight returns. Call it regularly.
 func (s *Store) Measure() {
 	if s.kv() != nil {
-		s.tight.Store(s.lacksReserve())
+		total, free := s.config.Folder.Space()
+		s.reserve.Store(Reserve(total))
+		s.tight.Store(free < Reserve(total))
 	}
 }
 
@@ -345,11 +348,6 @@ func (s *Store) Tight() bool { return s != nil && s.tight.Load() }
 
 // Reserve returns how many bytes of a volume growing tables leave free. Compactions need them, also those that free space, and so does the log.
 func Reserve(total int64) int64 { return min(total/4, 2<<30) }
-
-func (s *Store) lacksReserve() bool {
-	total, free := s.config.Folder.Space()
-	return free < Reserve(total)
-}
 
 // Erase is KV.Erase.
 func (s *Store) Erase(ctx context.Context) (err error) {

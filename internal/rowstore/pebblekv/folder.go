@@ -18,6 +18,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/raftfleet/raftfleet/internal/rowstore"
@@ -142,10 +143,12 @@ func (k *kv) newOptions() *pebble.Options {
 	reserve := rowstore.Reserve(cmp.Or(total, math.MaxInt64))
 	fileBytes := max(reserve/64, 256<<10)
 	o.MemTableSize = uint64(min(cache/8, fileBytes)) // the volume does not show what these have
-	o.LBaseMaxBytes, o.L0CompactionFileThreshold, o.L0CompactionThreshold = min(reserve/8, 64<<20), int(max(reserve/(8<<20), 8)), int(min(2+reserve/(128<<20), 8))
+	o.LBaseMaxBytes, o.L0CompactionFileThreshold, o.L0CompactionThreshold = min(reserve/8, 64<<20), int(max(reserve/(8<<20), 8)), int(min(2+reserve/(128<<20), 12))
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy, o.TargetFileSizes[i] = bloom.FilterPolicy(10), min(8<<20<<i, fileBytes)
 	}
+	o.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression } // its files are soon merged
+	o.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
 	o.Experimental.ReadSamplingMultiplier = -1 // reads cause no compactions
 	// No file has rows of two sets. So damage hits one member, and removing one frees whole files.
 	o.Experimental.SpanPolicyFunc = func(first []byte) (pebble.SpanPolicy, []byte, error) {

@@ -1,7 +1,9 @@
 package pebblekv
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -69,12 +71,32 @@ func (g guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 		g.kv.pause(tablePause)
 	}
 	for {
-		if f, err := g.FS.Create(name, category); err == nil {
+		if f, err := g.FS.Create(name, category); err == nil && strings.HasSuffix(name, ".sst") {
+			return tableFile{f, bufio.NewWriterSize(guardedFile{f, name, g.kv}, 128<<10)}, nil
+		} else if err == nil {
 			return guardedFile{f, name, g.kv}, nil
 		} else if !g.kv.retries(name, err) {
 			return nil, err
 		}
 	}
+}
+
+// A tableFile collects the blocks that Pebble writes one by one.
+type tableFile struct {
+	vfs.File
+	buffer *bufio.Writer
+}
+
+func (f tableFile) Write(b []byte) (int, error) { return f.buffer.Write(b) }
+func (f tableFile) Sync() error                 { return cmp.Or(f.buffer.Flush(), f.File.Sync()) }
+func (f tableFile) SyncData() error             { return cmp.Or(f.buffer.Flush(), f.File.SyncData()) }
+func (f tableFile) Close() error                { return cmp.Or(f.buffer.Flush(), f.File.Close()) }
+
+func (f tableFile) SyncTo(length int64) (fullSync bool, err error) {
+	if err := f.buffer.Flush(); err != nil {
+		return false, err
+	}
+	return f.File.SyncTo(length)
 }
 
 type guardedFile struct {
