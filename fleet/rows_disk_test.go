@@ -2,6 +2,7 @@ package fleet_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -139,7 +140,7 @@ func TestRowsOnDiskGiveSpaceBackAndAreErased(t *testing.T) {
 		t.Error("a small table has opened the store")
 	}
 	s.must(errors.Join(s.write("g", 10, 20, "overwritten"), s.write("g", 20, 21, "last"), s.write("g", 21, 150, "deleted"), s.write("removed", 0, 100, "removed")))
-	eventually(t, "the rows are in files", func() bool { _, size := s.files(1, "*.sst"); return size > 15e6 })
+	s.must(s.Node(0).Erase(t.Context())) // it takes all rows into files
 	s.expect([]string{s.dirs[1] + "/rows"}, "live", "overwritten", "last", "deleted", "removed")
 	s.must(errors.Join(s.write("g", 21, 150, ""), s.Node(0).RemoveConsensusGroup(t.Context(), "removed")))
 	eventually(t, "the space is free", func() bool { _, size := s.files(1, "*.sst"); return size < 5e6 })
@@ -207,7 +208,11 @@ func TestALeaderAnswersNothingFromDamagedRows(t *testing.T) {
 		s.Start(1)
 		eventually(t, "n1 leads", func() bool { return s.Node(0).TransferLeader(t.Context(), "g", "n1") == nil })
 		s.rot(1, "*.sst", "MARK<g>")
-		s.awaitRows(1, "g", "g", 100)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute) // Pebble first searches the block for a flipped bit
+		defer cancel()
+		if n, err := scanCount.Call(ctx, s.Node(1), "g", "g"); n != 100 || err != nil {
+			t.Errorf("%d rows, want 100: %v", n, err)
+		}
 	})
 }
 

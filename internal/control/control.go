@@ -64,7 +64,7 @@ type Control struct {
 	reads      reads
 	streams    streams
 	cuts       cuts
-	pacer      pacer
+	pacer      exec.Pacer
 
 	configuring sync.Mutex // see replicateConfig
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // These are a host's steps of an erase: SaveFrom and CompactTo for each member, and then EraseFiles. Package erase takes them, and repeats those that
-// fail. They load no member whose snapshot has everything.
+// fail. They load no member whose snapshot has everything, unless it has rows on disk.
 
 const (
 	// erasePoll is how often EraseFiles looks at the log, and eraseTimeout how long it waits for something that does not go on.
@@ -122,8 +122,8 @@ func (h *Host) SaveFrom(ctx context.Context, g ident.GroupID, index uint64, arch
 	if h.wal.Full() || h.StoreFull() {
 		return 0, fmt.Errorf("%w: free some space for its snapshot", store.ErrFull)
 	}
-	if !m.applier.MaySnapshot(h.exec.Monotonic()) {
-		return 0, errors.New("its last snapshot has failed or not ended: see the node's log")
+	if m.applier.SnapshotHasFailed() {
+		return 0, errors.New("its last snapshot has failed: see the node's log")
 	}
 	ctx, cancel := m.applier.UntilStuck(ctx)
 	defer cancel()

@@ -2,11 +2,12 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 )
 
 // eraseRows removes deleted and overwritten rows from the files of the row store, and their keys from snapshots.
-func (h *Host) eraseRows(ctx context.Context) error {
+func (h *Host) eraseRows(ctx context.Context) (first error) {
 	for _, k := range h.disk.Rows.Members() {
 		if info, _ := h.Info(k.Group); info.Member != k.Member || info.Failed != nil { // the erase is incomplete while it is there
 			continue
@@ -17,9 +18,9 @@ func (h *Host) eraseRows(ctx context.Context) error {
 			err = m.applier.StoreRows(limited)
 			cancel()
 		}
-		if err != nil {
-			return fmt.Errorf("the rows of %s: %w", k, err)
+		if err != nil && first == nil { // the rows of the others are erased anyway
+			first = fmt.Errorf("the rows of %s: %w", k, err)
 		}
 	}
-	return h.disk.Rows.Erase(ctx)
+	return errors.Join(first, h.disk.Rows.Erase(ctx))
 }

@@ -200,7 +200,6 @@ func NewHost(c HostConfig) (*Host, error) {
 			h.hooks[t.TypeName()] = with.GroupHooks()
 		}
 	}
-	h.config.Transport = followedTransport{c.Transport, h}
 	h.peers.Init(c.Node)
 	h.members.Init(h.closed.Load, h.roster.list)
 	h.memory = residency.Memory{Limit: c.MemberMemory, Used: h.memberBytes, Now: h.exec.Monotonic}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/streams"
+	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rowstore"
@@ -77,7 +78,8 @@ func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg cons
 		return 0, err
 	}
 	msg.Snapshot = &consensus.SnapshotMeta{Index: s.Index, Term: s.Term, Config: config, ConfigIndex: s.ConfigIndex}
-	return s.Index, m.host.config.Transport.SendSnapshot(ctx, node, appendMessage(nil, m.spec.Group, &msg), body)
+	followed := m.host.copies.Follow(traffic.Copy{Group: m.spec.Group, To: node}, body, m.host.exec.Monotonic)
+	return s.Index, m.host.config.Transport.SendSnapshot(ctx, node, appendMessage(nil, m.spec.Group, &msg), followed)
 }
 
 // Snapshot receives a snapshot from another node's member. It returns when the body is in the store.
@@ -99,7 +101,11 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 		return s.Err
 	})
 	if errors.Is(err, rowstore.ErrNoRoomForBoth) { // each further attempt would end alike
-		m.whileRunning(func() { m.fail(rowstore.ErrNoRoomForBoth) })
+		m.whileRunning(func() {
+			if m.speaksFor(from, msg.From) && msg.Term >= m.core.Term() && m.core.Commit() < msg.Snapshot.Index { // else it may not need this one
+				m.fail(rowstore.ErrNoRoomForBoth)
+			}
+		})
 	}
 	if err != nil && err == h.ctx.Err() {
 		err = ErrStopped

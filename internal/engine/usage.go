@@ -2,9 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"context"
-	"encoding/binary"
-	"io"
 	"math"
 	"time"
 
@@ -12,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rowstore"
+	"github.com/raftfleet/raftfleet/internal/store"
 )
 
 // placedBytes returns the bytes by which a member is placed. The log does not count, because it grows and shrinks under a steady load. Neither
@@ -23,11 +21,15 @@ func (h *Host) Usage(least traffic.Heavy) (u traffic.Usage) {
 	if space, err := h.wal.Space(); err == nil {
 		u.Disk, u.Free = space.Total, space.Free
 	}
-	u.RowReserve, u.HasRows = rowstore.Reserve(u.Disk), len(h.disk.Rows.Members()) > 0
+	rows := make(map[store.Key]int64) // read before the view, which holds up loads
+	for _, k := range h.disk.Rows.Members() {
+		rows[k] = h.rowBytes(k.Group, k.Member)
+	}
+	u.RowReserve, u.HasRows = rowstore.Reserve(u.Disk), len(rows) > 0
 	v := h.members.View()
 	loaded := v.Loaded()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
-		u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(n.Size, h.rowBytes(g, c.Member))}}, least)
+		u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(n.Size, rows[store.Key{Group: g, Member: c.Member}])}}, least)
 	})
 	v.Close()
 	now := h.exec.Monotonic()
@@ -44,15 +46,4 @@ func (h *Host) Usage(least traffic.Heavy) (u traffic.Usage) {
 // Copying returns the large snapshots that this node sends and that have made progress within some time.
 func (h *Host) Copying(within time.Duration) []traffic.Copy {
 	return h.copies.Since(h.exec.Monotonic() - int64(within))
-}
-
-// followedTransport notes the progress of all snapshots that a host sends.
-type followedTransport struct {
-	Transport
-	host *Host
-}
-
-func (t followedTransport) SendSnapshot(ctx context.Context, to ident.NodeID, header []byte, body io.Reader) error {
-	of := traffic.Copy{Group: ident.GroupID(binary.LittleEndian.Uint64(header)), To: to}
-	return t.Transport.SendSnapshot(ctx, to, header, t.host.copies.Follow(of, body, t.host.exec.Monotonic))
 }

@@ -68,9 +68,10 @@ type Store struct {
 	closed  bool
 	opened  atomic.Pointer[KV]
 
-	mu       sync.RWMutex
-	sets     map[store.Key][]*set
-	nextCopy int64 // monotonic time from which more rows may be received
+	mu   sync.RWMutex
+	sets map[store.Key][]*set
+
+	copies exec.Pacer // of the rows that are received
 
 	written, synced atomic.Uint64 // counts of writes
 	bytes           atomic.Int64  // of all sets

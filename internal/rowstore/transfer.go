@@ -10,7 +10,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rows"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -70,7 +69,7 @@ func (w *Writer) receiveRows(ctx context.Context, out io.Writer, in io.Reader) e
 	}
 	earlier, err := all.Read(in, nil, func(frameBytes int) error {
 		if w.received != nil {
-			if err := s.pace(ctx, frameBytes); err != nil {
+			if err := cmp.Or(s.copies.Wait(ctx, s.config.Exec, frameBytes, s.config.CopyRate, 100*time.Millisecond), ctx.Err()); err != nil {
 				return err
 			}
 		}
@@ -96,20 +95,6 @@ func (w *Writer) receiveRows(ctx context.Context, out io.Writer, in io.Reader) e
 	}
 	w.changes = all.Freeze(create)
 	return w.changes.WriteDelta(out)
-}
-
-// pace waits until the node may have received more bytes.
-func (s *Store) pace(ctx context.Context, bytes int) error {
-	const burst = 50 * time.Millisecond
-	now := s.config.Exec.Monotonic()
-	s.mu.Lock()
-	s.nextCopy = max(s.nextCopy, now-int64(burst)) + int64(bytes)*int64(time.Second)/s.config.CopyRate
-	wait := time.Duration(s.nextCopy - now)
-	s.mu.Unlock()
-	if wait < burst {
-		return ctx.Err()
-	}
-	return exec.Sleep(ctx, s.config.Exec, wait)
 }
 
 // stored is a snapshot of this node that was read up to its rows, if it has any.

@@ -43,7 +43,7 @@ func (w *Writer) Commit(header store.Snapshot) error {
 		return err
 	}
 	err := w.SnapshotWriter.Commit(header)
-	if w.received != nil && !errors.Is(err, store.ErrFull) { // after another error, the snapshot may be on the disk all the same
+	if w.received != nil && !errors.Is(err, store.ErrFull) { // after another error, the snapshot may still be on the disk
 		w.received.receiving.Store(false)
 		w.received = nil
 	}

@@ -29,7 +29,7 @@ func (a *Applier) buffersFilled() int64 {
 
 // rowsAreDue reports whether a snapshot should free the memory of changed rows, or the space of deleted ones.
 func (a *Applier) rowsAreDue() bool {
-	return (a.buffersFilled() > 0 || a.rowsHaveShrunk()) && a.state.Index > a.savedAt.Load() && a.node.Exec.Monotonic() >= a.snapshotAgain.Load()
+	return (a.buffersFilled() > 0 || a.rowsHaveShrunk()) && a.state.Index > a.savedAt.Load() && !a.SnapshotHasFailed()
 }
 
 func (a *Applier) rowsHaveShrunk() bool {

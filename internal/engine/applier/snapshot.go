@@ -232,6 +232,9 @@ func (a *Applier) MaySnapshot(now int64) bool {
 	return !a.snapshotting.Load() && now >= a.snapshotAgain.Load()
 }
 
+// SnapshotHasFailed reports whether one has failed within SnapshotRetry.
+func (a *Applier) SnapshotHasFailed() bool { return a.node.Exec.Monotonic() < a.snapshotAgain.Load() }
+
 // HoldSnapshots lets another write take the place of a snapshot. The caller passes its result to release, which is nil if a snapshot is being taken.
 func (a *Applier) HoldSnapshots() (release func(error)) {
 	if a.snapshotting.Swap(true) {

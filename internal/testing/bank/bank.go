@@ -45,7 +45,7 @@ func (a *account) step(m group.Meta, number int) error {
 		return nil
 	}
 	err := table.Step(m, &a.Steps)
-	if errors.Is(err, group.ErrNoMemory) || errors.Is(err, group.ErrNoSpace) { // the letter counts all the same
+	if errors.Is(err, group.ErrNoMemory) || errors.Is(err, group.ErrNoSpace) { // the letter still counts
 		return nil
 	}
 	return err
