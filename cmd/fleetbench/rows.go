@@ -59,7 +59,7 @@ func newRowsCommand() *cobra.Command {
 	f := c.Flags()
 	b.Profiles.flags(f)
 	f.Int64Var(&b.rows, "rows", 1_000_000, "rows of the table")
-	f.Int64Var(&b.memory.ProcessMB, "memory", 0, "MiB for each process (default: no limit)")
+	f.Int64Var(&b.memory.ProcessMB, "memory", 1024, "MiB for each process; 0 is no limit")
 	f.Float64Var(&b.seconds, "seconds", 8, "measured time of each load and number of callers")
 	f.StringSliceVar(&b.loads, "loads", []string{"update", "transfer", "read", "insert", "history"}, "what to measure")
 	f.IntSliceVar(&b.clients, "clients", []int{256, 1024}, "numbers of callers")
@@ -71,7 +71,7 @@ func (b *rowsBench) check() error {
 	case b.rows < 1 || b.rows > 40_000_000 || !(b.seconds >= 0.1 && b.seconds <= 3600):
 		return errors.New("give 1 to 40000000 for --rows, and 0.1 to 3600 for --seconds")
 	case b.memory.ProcessMB != 0 && b.memory.ProcessMB < 64 || b.memory.ProcessMB > 1<<20:
-		return errors.New("give 64 to 1048576 for --memory")
+		return errors.New("give 0, or 64 to 1048576, for --memory")
 	case len(b.clients) == 0 || slices.Min(b.clients) < 1 || slices.Max(b.clients) > 1024:
 		return errors.New("give numbers from 1 to 1024 for --clients")
 	case slices.ContainsFunc(b.loads, func(name string) bool { return rowLoads[name] == nil }):
