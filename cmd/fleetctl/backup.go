@@ -104,8 +104,9 @@ func newBackupCreate(a *app) *cobra.Command {
 			}
 			var made view.Backup
 			var events []view.Event
+			to := new(counting)
 			receive := func(w io.Writer) error {
-				to := &counting{Writer: w}
+				to.Writer = w
 				line := func() string { return byteSize(to.bytes.Load()) + " have arrived" }
 				return a.showing(line, func() error {
 					return a.long(cmd, func(ctx context.Context, c *admin.Client) error {
@@ -141,7 +142,7 @@ func newBackupCreate(a *app) *cobra.Command {
 			if made.Groups == 0 && !selected.All() {
 				fmt.Fprintln(a.errs, "warning: the backup is empty, since no group is selected: compare the flags with fleetctl group ls")
 			}
-			return a.reportBackup(told, file, &made)
+			return a.reportBackup(told, file, &made, to.bytes.Load())
 		},
 	}
 	selectionFlags(cmd, &selected)
@@ -185,7 +186,7 @@ func writeNew(path string, write func(io.Writer) error) error {
 	return err
 }
 
-func (a *app) reportBackup(to io.Writer, file string, made *view.Backup) error {
+func (a *app) reportBackup(to io.Writer, file string, made *view.Backup, written int64) error {
 	if a.json() && to == a.out {
 		if err := a.printJSON(made); err != nil {
 			return err
@@ -196,9 +197,12 @@ func (a *app) reportBackup(to io.Writer, file string, made *view.Backup) error {
 			text += ": " + quote.Line(file)
 		}
 		if made.Base != "" && made.Unchanged == 0 {
-			text += fmt.Sprintf("\nit has only what changed since backup %s: keep that too", made.Base)
+			text += fmt.Sprintf("\nit builds on backup %s: keep that too", made.Base)
 		} else if made.Base != "" {
 			text += fmt.Sprintf("\n%s did not change since backup %s: keep it too", plural(made.Unchanged, "group"), made.Base)
+		}
+		if made.Base != "" {
+			text += "\nabout " + byteSize(written) + " were written"
 		}
 		fmt.Fprintln(to, text)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/raftfleet/raftfleet/fleet/fleets3"
 	"github.com/raftfleet/raftfleet/internal/admin/admintest"
 	"github.com/raftfleet/raftfleet/internal/testing/seaweed"
 )
@@ -35,6 +37,7 @@ func (s *stand) encryptedChain(folder string) string {
 	s.backup(exitUsage, "exists", "create", monday)
 	s.node.Do(func(n *admintest.Node) { n.Groups[1].Commit++ })
 	s.backup(0, "1 group did not change", "create", tuesday, "--since", monday, "--recipients", public)
+	s.backup(0, " B were written", "create", "-", "--since", tuesday)
 	s.backup(0, "orders", "inspect", tuesday)
 	s.backup(0, "only its checksums", "verify", tuesday)
 	s.backup(0, tuesday+" and "+monday, "verify", tuesday, "--identity", private)
@@ -52,6 +55,14 @@ func TestBackupsInS3(t *testing.T) {
 	s.backup(exitNotFound, "check the prefix", "verify", folder)
 	private := s.encryptedChain(folder)
 	s.backup(0, "newest backup is "+folder+"tuesday.backup", "restore", folder, "--identity", private)
+	bucket, err := fleets3.New(folder, fleets3.FromEnvironment(func(name string) string { return s.env[name] }))
+	if err == nil {
+		err = bucket.Write(t.Context(), "tuesday.backup.incomplete", func(io.Writer) error { return nil })
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.backup(0, "the newest complete one is "+folder+"monday.backup", "inspect", folder)
 	s.backup(0, "Z.backup", "create", folder, "--group", "orders")
 	s.backup(exitUsage, "name one backup", "restore", folder)
 	s.node.Do(func(n *admintest.Node) { n.Fail = map[string]error{"backup": errors.New("it broke")} })
