@@ -131,7 +131,8 @@ type Config struct {
 	// longer. If that does not keep up, calls of groups on disk are refused with [group.ErrOverloaded]. Groups that UnloadAfter keeps in memory
 	// stay, also beyond this limit. For each group, the node counts 7 KiB, the decoded state, and the log since the last snapshot. For a state
 	// that writes its own snapshots, it counts twice their size. The catalog and groups on disk do not count.
-	// Of large tables, only the last changes count. Once the node has any, a quarter of this memory is their cache.
+	// Of large tables, only the last changes count. Once the node has any, their store takes up to a quarter of this memory, and what is left over
+	// caches their rows.
 	// While the live heap is above two thirds of GOMEMLIMIT, groups get less.
 	//
 	// The default is a quarter of what the process may use, by GOMEMLIMIT, the limits of its cgroup and the memory of the machine. With the

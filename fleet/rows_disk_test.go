@@ -67,9 +67,13 @@ var (
 type scanning struct{ *erasing }
 
 func startScanning(t *testing.T, dirs []string, names ...string) scanning {
+	return startCopying(t, 0, dirs, names...)
+}
+
+func startCopying(t *testing.T, copyRate int64, dirs []string, names ...string) scanning {
 	var configs []fleet.Config
 	for _, dir := range dirs {
-		configs = append(configs, fleet.Config{DataDir: dir, Types: []group.Type{scans}, Defaults: group.Config{SleepAfter: time.Second, UnloadAfter: time.Second}})
+		configs = append(configs, fleet.Config{DataDir: dir, CopyRate: copyRate, Types: []group.Type{scans}, Defaults: group.Config{SleepAfter: time.Second, UnloadAfter: time.Second}})
 	}
 	s := scanning{&erasing{Fleet: fleettest.StartWith(t, configs...), t: t, dirs: dirs}}
 	for _, name := range names {
@@ -267,4 +271,37 @@ func TestAMemberThatWasAwayGetsTheLogAndNoCopy(t *testing.T) {
 	if names, _ = s.files(2, "*.sst"); slices.ContainsFunc(names, func(name string) bool { return !bytes.HasPrefix(s.decodeTable(name), set) }) {
 		t.Error("it has got all rows again")
 	}
+}
+
+// Its first member has all rows while the others receive them. The group has no name yet, so no command can delete them.
+func TestAnEraseWaitsForTheCopyOfAnInterruptedRestore(t *testing.T) {
+	integration.More(t) // such a group is removed after a minute
+	s, ctx := startCopying(t, 2<<20, threeFolders(t), "g"), t.Context()
+	s.must(s.write("g", 0, 100, "copy"))
+	var backup bytes.Buffer
+	_, err := s.Node(0).Backup(ctx, &backup, view.BackupOptions{})
+	s.must(errors.Join(err, s.Node(0).RemoveConsensusGroup(ctx, "g"), s.Node(0).Erase(ctx)))
+	restored, asked := make(chan error), s.Node(0)
+	go func() { _, err := asked.Restore(ctx, &backup, view.RestoreOptions{}); restored <- err }()
+	eventually(t, "one member has the rows", func() bool {
+		return slices.ContainsFunc([]int{0, 1, 2}, func(node int) bool { _, size := s.files(node, "*.sst"); return size > 4e6 })
+	})
+	time.Sleep(500 * time.Millisecond) // its snapshot follows the flush
+	if s.Stop(0, 1, 2); <-restored == nil {
+		t.Skip("the restore was too fast")
+	}
+	s.Start(0, 1, 2)
+	s.must(s.Node(1).Erase(ctx))
+	s.expect(s.dirs)
+}
+
+func TestAMemberShowsThatItReceivesRows(t *testing.T) {
+	s := startCopying(t, 2<<20, threeFolders(t), "g")
+	s.must(s.Node(2).Deactivate(t.Context(), nil))
+	s.must(s.write("g", 0, 120, "a"))
+	s.awaitUnloaded("g")
+	s.must(s.Node(2).Activate(t.Context(), "other"))
+	eventually(t, "it receives", func() bool { return s.memberOn(2, "g").Receiving })
+	eventually(t, "it votes", func() bool { m := s.memberOn(2, "g"); return !m.Receiving && m.Role != "learner" })
+	s.awaitRows(2, "g", "a", 120)
 }

@@ -64,11 +64,11 @@ func (t *TableOf[K, R]) keysOf(b []byte) (tables.Keys, error) {
 }
 
 // decode returns a stored row.
-func (t *rowType[R]) decode(key, b []byte) (row R, err error) {
-	if row, _, err = t.format.Decode(b); err == nil && !bytes.Equal(t.primary(row), key) {
+func (t *rowType[R]) decode(key, b []byte) (row R, extra tables.Extra, err error) {
+	if row, extra, err = t.format.Decode(b); err == nil && !bytes.Equal(t.primary(row), key) {
 		err = t.table.ErrOtherKey()
 	}
-	return row, err
+	return row, extra, err
 }
 
 // In returns the rows of the object in which a command or query runs. They can be used until it returns, by one goroutine at a time.
@@ -104,10 +104,11 @@ func (r Rows[K, R]) Get(key K) (R, bool, error) {
 	if err != nil || b == nil {
 		return none, false, err
 	}
-	row, err := r.of.decode(encoded, b)
+	row, extra, err := r.of.decode(encoded, b)
 	if err != nil {
 		return none, false, r.tx.Note(err)
 	}
+	r.tx.Decoded(r.of.table, encoded, b, extra)
 	return row, true, nil
 }
 

@@ -89,6 +89,7 @@ func (h *Host) SendHeartbeats() {
 	if !h.config.Manual {
 		h.memory.WatchHeap()
 	}
+	h.lendMemory()
 	if len(silent) > 0 {
 		h.suspect(liveness.NodeTimeout, func(m *member) bool {
 			leader := m.info.Load().Leader

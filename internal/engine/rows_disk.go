@@ -55,3 +55,14 @@ func (h *Host) NeedsScrub() bool { return h.disk.Rows.Suspect() }
 func (h *Host) lacksMemory() bool {
 	return h.memory.Excess() > max(h.memory.Limit/8, residency.LeastExcess/2) || h.memory.Short()
 }
+
+// lendMemory gives the cache of rows what the members do not use of their bound.
+func (h *Host) lendMemory() {
+	switch {
+	case h.memory.Limit <= 0 || !h.disk.Rows.IsOpen():
+	case h.config.Manual:
+		h.disk.Rows.Lend(-h.memory.Excess())
+	default:
+		h.exec.Go(func() { h.disk.Rows.Lend(-h.memory.Excess()) }) // heartbeats must not wait
+	}
+}

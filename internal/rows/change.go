@@ -116,7 +116,9 @@ func (j *Journal) Drop(space string) (undo func()) {
 
 // begin names the space with each change, so that any part of the journal can be applied by itself.
 func (j *Journal) begin(u undoing) {
-	u.offset = j.Len()
+	if u.offset = j.Len(); u.offset > cap(j.changes)/8*7 { // append would copy a long journal five times
+		j.undo, j.changes = slices.Grow(j.undo, 2*len(j.undo)), slices.Grow(j.changes, min(2*u.offset, 1<<20))
+	}
 	j.undo, j.changes = append(j.undo, u), appendString(append(j.changes, opSpace), u.space)
 }
 

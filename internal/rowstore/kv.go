@@ -32,6 +32,8 @@ type KV interface {
 	// Write is atomic. A crash may lose the last writes since Sync.
 	Write(fill func(Batch)) error
 	Sync() error
+	// LimitMemory lets its cache and buffers use fewer bytes than they were opened with.
+	LimitMemory(bytes int64)
 	// Reclaim gives back the space of what was deleted in a range, soon. On a full disk it first frees a little at once.
 	Reclaim(rows.Range)
 	// Excise deletes a range without reading it, also from snapshots.

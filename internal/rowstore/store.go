@@ -1,10 +1,10 @@
 // Package rowstore keeps the rows of large tables on disk, for all members of a node. It writes them together with the members' snapshots, and
 // translates between the snapshots that a node stores and those that travel. DESIGN.md has the order of writes.
 //
-// Any goroutine may use it, but an event loop calls only what returns no error. A nil *Store keeps all rows in memory.
+// Any goroutine may use it, but an event loop calls only what returns no error, except Lend. A nil *Store keeps all rows in memory.
 //
 //	store.go     which sets of rows there are
-//	view.go      reading a set
+//	view.go      reading a set, through package rowcache
 //	write.go     changing a set, with a snapshot
 //	transfer.go  snapshots that come and go
 //	kv.go        what the embedded store must do; package pebblekv does it
@@ -26,6 +26,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/rowstore/rowcache"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -46,7 +47,7 @@ type Options struct {
 	Folder     Folder // nil: all rows stay in memory
 	SpillBytes int64  // of memory, beyond which the rows of an object go to the disk
 	CopyRate   int64  // bytes of rows a second that the node receives
-	CacheBytes int64  // how much memory the KV uses once it is open
+	CacheBytes int64  // how much memory the KV uses at most
 }
 
 // Config has the parts of a Store.
@@ -71,7 +72,9 @@ type Store struct {
 	mu   sync.RWMutex
 	sets map[store.Key][]*set
 
-	copies exec.Pacer // of the rows that are received
+	cache   rowcache.Cache
+	lending sync.Mutex
+	copies  exec.Pacer // of the rows that are received
 
 	written, synced atomic.Uint64 // counts of writes
 	bytes           atomic.Int64  // of all sets
@@ -182,7 +185,7 @@ func (s *Store) listIn(kv KV, r rows.Range) error {
 			return fmt.Errorf("rows without a manifest of format %d: %w", manifestFormat, store.ErrFormat)
 		}
 		t := s.setAt(key)
-		t.become(&view{set: t, from: kv, manifest: m})
+		t.become(t.newView(kv, m))
 		t.peak, r.High = m.total.Bytes, t.prefix
 	}
 	return nil
@@ -238,6 +241,9 @@ func (s *Store) kv() KV {
 	}
 	return nil
 }
+
+// IsOpen reports whether the node has or had rows on disk.
+func (s *Store) IsOpen() bool { return s.kv() != nil }
 
 // Close makes all reads and writes fail.
 func (s *Store) Close() error {
@@ -318,12 +324,23 @@ func (s *Store) Bytes(k store.Key) (own, received int64) {
 	return own, received
 }
 
-// Memory returns about how many bytes the cache uses.
+// Memory returns about how many bytes the KV uses: for its buffers, and for the indexes and filters of its files.
 func (s *Store) Memory() int64 {
 	if s.kv() == nil {
 		return 0
 	}
-	return min(s.config.CacheBytes, s.bytes.Load())
+	most, rows := s.config.CacheBytes, s.bytes.Load()
+	return min(most, rows, most/4+rows/32)
+}
+
+// Lend says how much memory nobody needs now, so that rows can be cached there. Memory does not count it. Dropping many rows takes seconds, and
+// other calls do nothing meanwhile.
+func (s *Store) Lend(bytes int64) {
+	if s.kv() != nil && s.lending.TryLock() {
+		defer s.lending.Unlock()
+		s.kv().LimitMemory(max(s.Memory(), s.config.CacheBytes/4))
+		s.cache.Resize(min(bytes, 4*s.bytes.Load()+1<<20)) // so deleted rows do not stay for good
+	}
 }
 
 // BufferBytes returns how much memory the changes of so many bytes of rows may use until they go to the disk. Large tables get more, since the KV merges

@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/rowstore/rowcache"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -69,7 +70,8 @@ type view struct {
 	set     *set
 	from    Reader // nil before the first write
 	pinned  bool
-	highest map[string][]byte // no key of a space is above it, where that is known. So appending reads nothing
+	highest map[string][]byte          // no key of a space is above it, where that is known. So appending reads nothing
+	cached  map[string]*rowcache.Space // nil if it is pinned
 
 	// A command reads a row several times, and each operation reads the record of its table.
 	recent [32]atomic.Pointer[recentRow]
@@ -80,7 +82,14 @@ type recentRow struct {
 	value      []byte
 }
 
-const maxRecentBytes = 2 << 10
+// newView returns an unpinned one, with nothing cached.
+func (t *set) newView(kv KV, m manifest) *view {
+	v := &view{manifest: m, set: t, from: kv, highest: make(map[string][]byte), cached: make(map[string]*rowcache.Space)}
+	for _, space := range m.spaces {
+		v.cached[space] = t.store.cache.NewSpace()
+	}
+	return v
+}
 
 func (v *view) ID() uint64        { return v.set.id }
 func (v *view) Total() rows.Size  { return v.total }
@@ -114,15 +123,28 @@ func (v *view) lacksFrom(space string, key []byte) bool {
 }
 
 func (v *view) Get(space string, key []byte) []byte {
-	if v.lacksFrom(space, key) {
+	if v.Err() != nil {
 		return nil
 	}
 	slot := &v.recent[xxhash.Sum64(key)%uint64(len(v.recent))]
 	if r := slot.Load(); r != nil && r.space == space && r.key == string(key) {
 		return r.value
 	}
-	value, err := v.from.Get(v.set.appendKey(nil, space, key))
-	if v.set.fail(err); len(value) <= maxRecentBytes {
+	load := func() []byte {
+		if v.lacksFrom(space, key) {
+			return nil
+		}
+		value, err := v.from.Get(v.set.appendKey(nil, space, key))
+		v.set.fail(err)
+		return value
+	}
+	var value []byte
+	if cached := v.cached[space]; cached != nil {
+		value = cached.Get(key, load)
+	} else {
+		value = load()
+	}
+	if len(value) <= rowcache.MaxRowBytes {
 		slot.Store(&recentRow{space, string(key), value})
 	}
 	return value

@@ -99,7 +99,7 @@ func (t *set) write(changes *rows.Frozen) error {
 	if err := was.Err(); err != nil {
 		return err
 	}
-	next := &view{set: t, from: kv, manifest: manifest{all.Total(), all.Spaces()}, highest: make(map[string][]byte)}
+	next := t.newView(kv, manifest{all.Total(), all.Spaces()})
 	if next.total == was.total { // the same rows
 		changes.Stored(was)
 		return nil
@@ -108,6 +108,12 @@ func (t *set) write(changes *rows.Frozen) error {
 		return err
 	}
 	t.written.Store(t.store.written.Add(1))
+	for _, space := range was.spaces {
+		if cached := was.cached[space]; changes.Inherits(space) {
+			cached.Update(changes.Changes(space))
+			next.cached[space] = cached
+		}
+	}
 	t.become(next)
 	changes.Stored(next)
 	if t.peak = max(t.peak, next.total.Bytes); t.store.WorthReclaiming(t.peak, next.total.Bytes) {

@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -54,6 +55,27 @@ type Tx struct {
 	read    rows.Size
 	scans   []*rows.Reader         // of the loops that read the store itself
 	scratch map[*Index]rows.Reader // see entriesOf
+	decoded decodedRow
+}
+
+// A decodedRow is the last row that an operation has looked up. Most commands replace that one.
+type decodedRow struct {
+	table    *Table
+	key, row []byte
+	extra    Extra
+}
+
+// Decoded says that a stored row can be read and has a key, so that Put need not decode it again.
+func (tx *Tx) Decoded(t *Table, key, row []byte, extra Extra) {
+	tx.decoded = decodedRow{t, key, row, extra}
+}
+
+// keysAt is Table.keysAt.
+func (tx *Tx) keysAt(t *Table, key, row []byte) (Keys, error) {
+	if d := &tx.decoded; d.table == t && len(t.Indexes) == 0 && d.extra.Carried == nil && bytes.Equal(d.key, key) && bytes.Equal(d.row, row) {
+		return Keys{Primary: key, Extra: d.extra}, nil
+	}
+	return t.keysAt(key, row)
 }
 
 // Reading returns what queries begin with, see Begin.

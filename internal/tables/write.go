@@ -16,7 +16,7 @@ func (tx *Tx) Put(t *Table, key []byte, insert bool, encode func(carried *codec.
 		if old != nil && insert {
 			return fmt.Errorf("table %q: %w", t.Name, ErrDuplicate)
 		} else if old != nil {
-			if was, err = t.keysAt(key, old); err != nil {
+			if was, err = tx.keysAt(t, key, old); err != nil {
 				return err
 			}
 		}

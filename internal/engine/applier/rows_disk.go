@@ -24,7 +24,11 @@ func (a *Applier) buffersFilled() int64 {
 	if buffered == 0 || a.node.Disk.Rows == nil {
 		return 0
 	}
-	return buffered / max(a.node.Disk.Rows.BufferBytes(a.state.Rows().Total().Bytes, a.node.LacksMemory()), int64(len(a.state.ObjectData())), 1)
+	buffer := a.node.Disk.Rows.BufferBytes(a.state.Rows().Total().Bytes, a.node.LacksMemory())
+	if a.state.RowsOnDisk() != nil { // so the members write and compact at different times, and a majority stays fast
+		buffer -= buffer / 16 * int64(a.spec.Member%4)
+	}
+	return buffered / max(buffer, int64(len(a.state.ObjectData())), 1)
 }
 
 // rowsAreDue reports whether a snapshot should free the memory of changed rows, or the space of deleted ones.

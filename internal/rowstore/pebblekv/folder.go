@@ -78,6 +78,7 @@ func (f *Folder) Open(events rowstore.Events) (rowstore.KV, error) {
 	k := &kv{folder: f, events: events, pins: make(map[*pebble.Snapshot]weak.Pointer[reader]), failed: make(chan struct{})}
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
 	k.options = k.newOptions()
+	defer k.options.Cache.Unref() // Pebble has its own reference
 	err := f.files().MkdirAll(f.Dir, 0o700)
 	if err == nil {
 		k.options.Lock, err = pebble.LockDirectory(f.Dir, f.files())
@@ -121,12 +122,14 @@ func explainOpen(err error) error {
 	return fmt.Errorf("%w: %w", err, store.ErrCorrupt)
 }
 
+const minCacheBytes = 4 << 20
+
 func (k *kv) newOptions() *pebble.Options {
-	cache := max(k.folder.CacheBytes, 4<<20)
+	cache := max(k.folder.CacheBytes, minCacheBytes)
 	o := &pebble.Options{
 		FS: guardedFS{k.folder.files(), k}, Logger: logger{k}, DisableWAL: true,
 		FormatMajorVersion: pebble.FormatTableFormatV6, // named, so that a newer Pebble does not change the files
-		CacheSize:          cache, MemTableStopWritesThreshold: 4,
+		Cache:              pebble.NewCache(cache), MemTableStopWritesThreshold: 4,
 		L0StopWritesThreshold: 1 << 20, // see awaitCompactions
 		MaxManifestFileSize:   1,       // a new one as soon as it has more edits than files, see replaceManifest
 		MaxOpenFiles:          2000,
@@ -142,8 +145,9 @@ func (k *kv) newOptions() *pebble.Options {
 	total, _ := k.folder.Space()
 	reserve := rowstore.Reserve(cmp.Or(total, math.MaxInt64))
 	fileBytes := max(reserve/64, 256<<10)
-	o.MemTableSize = uint64(min(cache/8, fileBytes)) // the volume does not show what these have
-	o.LBaseMaxBytes, o.L0CompactionFileThreshold, o.L0CompactionThreshold = min(reserve/8, 64<<20), int(max(reserve/(8<<20), 8)), int(min(2+reserve/(128<<20), 12))
+	o.MemTableSize = uint64(min(cache/16, fileBytes))   // the volume does not show what these have
+	o.LBaseMaxBytes = max(reserve/8, reserve/2-512<<20) // up to 512 MiB, which saves a level
+	o.L0CompactionFileThreshold, o.L0CompactionThreshold = int(max(reserve/(8<<20), 8)), int(min(2+reserve/(128<<20), 12))
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy, o.TargetFileSizes[i] = bloom.FilterPolicy(10), min(8<<20<<i, fileBytes)
 	}

@@ -41,6 +41,9 @@ type kv struct {
 	mu     sync.Mutex
 	pins   map[*pebble.Snapshot]weak.Pointer[reader]
 	shrunk []rows.Range // see Reclaim
+
+	withheld int64 // bytes of the cache; guarded by mu
+	giveBack func()
 }
 
 // enter reports whether Pebble may be used, until leave.
@@ -82,6 +85,21 @@ func (k *kv) backgroundError(err error) {
 	if now := time.Now().Unix(); now-k.warned.Load() > 10 {
 		k.warned.Store(now)
 		k.folder.Log.Warn("the store of rows cannot flush or compact; it tries again", "error", err.Error())
+	}
+}
+
+func (k *kv) LimitMemory(bytes int64) {
+	if !k.enter() {
+		return
+	}
+	defer k.leave()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if withheld := max(k.options.Cache.MaxSize()-max(bytes, minCacheBytes), 0); withheld != k.withheld {
+		if k.giveBack != nil {
+			k.giveBack()
+		}
+		k.withheld, k.giveBack = withheld, k.options.Cache.Reserve(int(withheld))
 	}
 }
 

@@ -188,3 +188,5 @@ func keysIn(t *tree, r rows.Range) (keys [][]byte) {
 	walk(t, r, func(i item) bool { keys = append(keys, i.key); return true })
 	return keys
 }
+
+func (*kv) LimitMemory(int64) {}
