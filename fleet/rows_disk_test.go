@@ -275,29 +275,33 @@ func TestAMemberThatWasAwayGetsTheLogAndNoCopy(t *testing.T) {
 
 // Its first member has all rows while the others receive them. The group has no name yet, so no command can delete them.
 func TestAnEraseWaitsForTheCopyOfAnInterruptedRestore(t *testing.T) {
-	integration.More(t) // such a group is removed after a minute
-	s, ctx := startCopying(t, 2<<20, threeFolders(t), "g"), t.Context()
-	s.must(s.write("g", 0, 100, "copy"))
-	var backup bytes.Buffer
-	_, err := s.Node(0).Backup(ctx, &backup, view.BackupOptions{})
-	s.must(errors.Join(err, s.Node(0).RemoveConsensusGroup(ctx, "g"), s.Node(0).Erase(ctx)))
-	restored, asked := make(chan error), s.Node(0)
-	go func() { _, err := asked.Restore(ctx, &backup, view.RestoreOptions{}); restored <- err }()
-	eventually(t, "one member has the rows", func() bool {
-		return slices.ContainsFunc([]int{0, 1, 2}, func(node int) bool { _, size := s.files(node, "*.sst"); return size > 4e6 })
-	})
-	time.Sleep(500 * time.Millisecond) // its snapshot follows the flush
-	if s.Stop(0, 1, 2); <-restored == nil {
-		t.Skip("the restore was too fast")
+	if !integration.More() {
+		t.Skip("such a group is removed after a minute: set RAFTFLEET_MORE=1")
 	}
+	s, old, ctx := startCopying(t, 1<<20, threeFolders(t)), startScanning(t, []string{t.TempDir()}), t.Context()
+	s.must(old.Node(0).AddConsensusGroup(ctx, "g", 3, scans))
+	s.must(old.write("g", 0, 150, "copy"))
+	var backup bytes.Buffer
+	_, err := old.Node(0).Backup(ctx, &backup, view.BackupOptions{})
+	s.must(err)
+	restored, asked := make(chan error, 1), s.Node(0)
+	go func() { _, err := asked.Restore(ctx, &backup, view.RestoreOptions{}); restored <- err }()
+	eventually(t, "all members have some rows", func() bool {
+		return !slices.ContainsFunc(s.dirs, func(dir string) bool { _, err := os.Stat(dir + "/rows"); return err != nil })
+	})
+	if s.Stop(0, 1, 2); <-restored == nil {
+		t.Fatal("the restore has ignored CopyRate")
+	}
+	s.expect(s.dirs, "copy")
 	s.Start(0, 1, 2)
 	s.must(s.Node(1).Erase(ctx))
 	s.expect(s.dirs)
 }
 
 func TestAMemberShowsThatItReceivesRows(t *testing.T) {
-	s := startCopying(t, 2<<20, threeFolders(t), "g")
+	s := startCopying(t, 2<<20, threeFolders(t))
 	s.must(s.Node(2).Deactivate(t.Context(), nil))
+	s.must(s.Node(0).AddConsensusGroup(t.Context(), "g", 3, scans))
 	s.must(s.write("g", 0, 120, "a"))
 	s.awaitUnloaded("g")
 	s.must(s.Node(2).Activate(t.Context(), "other"))
