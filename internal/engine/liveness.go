@@ -87,7 +87,7 @@ func (h *Host) SendHeartbeats() {
 	h.memory.NoteShortage()
 	h.writeBackSome()
 	if !h.config.Manual {
-		h.memory.WatchHeap()
+		h.memory.WatchHeap(h.disk.Rows.Borrowed())
 	}
 	h.lendMemory()
 	if len(silent) > 0 {

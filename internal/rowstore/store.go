@@ -1,7 +1,7 @@
 // Package rowstore keeps the rows of large tables on disk, for all members of a node. It writes them together with the members' snapshots, and
 // translates between the snapshots that a node stores and those that travel. DESIGN.md has the order of writes.
 //
-// Any goroutine may use it, but an event loop calls only what returns no error, except Lend. A nil *Store keeps all rows in memory.
+// Any goroutine may use it, but an event loop calls only what returns no error, and never Lend. A nil *Store keeps all rows in memory.
 //
 //	store.go     which sets of rows there are
 //	view.go      reading a set, through package rowcache
@@ -341,6 +341,14 @@ func (s *Store) Lend(bytes int64) {
 		s.kv().LimitMemory(max(s.Memory(), s.config.CacheBytes/4))
 		s.cache.Resize(min(bytes, 4*s.bytes.Load()+1<<20)) // so deleted rows do not stay for good
 	}
+}
+
+// Borrowed returns how much of that the cache uses.
+func (s *Store) Borrowed() int64 {
+	if s == nil {
+		return 0
+	}
+	return s.cache.Bytes()
 }
 
 // BufferBytes returns how much memory the changes of so many bytes of rows may use until they go to the disk. Large tables get more, since the KV merges

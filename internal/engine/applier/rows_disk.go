@@ -57,11 +57,15 @@ func (a *Applier) retryRows() {
 	})
 }
 
-// saveRows takes a snapshot. If rows change faster than the disk takes them, the group waits for the last one.
-func (a *Applier) saveRows() {
-	for !a.takeSnapshot(nil) && !a.node.Manual && a.buffersFilled() > 1 && a.node.Ctx.Err() == nil {
+// snapshotOrWait is takeSnapshot. But if rows change faster than the disk takes them, the group waits for the last one.
+func (a *Applier) snapshotOrWait(done func(error)) bool {
+	for !a.takeSnapshot(done) {
+		if a.node.Manual || a.buffersFilled() < 2 || a.node.Ctx.Err() != nil {
+			return false
+		}
 		time.Sleep(time.Millisecond)
 	}
+	return true
 }
 
 // captureStored is capture for the member's own snapshot.

@@ -29,7 +29,7 @@ func (a *Applier) snapshotWhenDue() {
 	a.endVolatileCut()
 	a.measureState()
 	if wanted := a.wanted; len(wanted) > 0 {
-		if a.takeSnapshot(func(err error) {
+		if a.snapshotOrWait(func(err error) {
 			for _, done := range wanted {
 				done(err)
 			}
@@ -39,7 +39,7 @@ func (a *Applier) snapshotWhenDue() {
 		return
 	}
 	if a.rowsAreDue() {
-		a.saveRows()
+		a.snapshotOrWait(nil)
 		return
 	}
 	c := a.config.Load()

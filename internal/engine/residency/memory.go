@@ -84,13 +84,13 @@ func (b *Memory) RefusesLoads(quarters int64) bool {
 }
 
 // WatchHeap lowers the bound for members while the live heap is more than two thirds of the memory limit of the Go runtime. Only the program knows
-// what some machines need, and it may need more itself.
-func (b *Memory) WatchHeap() {
+// what some machines need, and it may need more itself. cached is the part of the heap that gives way to members.
+func (b *Memory) WatchHeap(cached int64) {
 	b.peak.Store(max(b.peak.Load(), b.Used()))
 	s := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	if metrics.Read(s); s[0].Value.Uint64() != b.cycle {
 		b.cycle = s[0].Value.Uint64()
-		b.FollowHeap(int64(s[1].Value.Uint64()), int64(s[2].Value.Uint64()))
+		b.FollowHeap(max(int64(s[1].Value.Uint64())-cached, 0), int64(s[2].Value.Uint64()))
 	}
 }
 

@@ -2,6 +2,7 @@ package residency
 
 import (
 	"runtime"
+	"runtime/debug"
 	"testing"
 )
 
@@ -32,12 +33,25 @@ func TestMemoryIsReturnedAfterManyMembersWereUnloaded(t *testing.T) {
 func TestMemoryThatIsUsedAgainIsNotReturned(t *testing.T) {
 	used := int64(1 << 40)
 	b := &Memory{Used: func() int64 { return used }}
-	b.WatchHeap()
+	b.WatchHeap(0)
 	used = 0
-	b.WatchHeap()
+	b.WatchHeap(0)
 	used = 1 << 40
 	b.Freed()
 	if b.ReturnMemory(); b.peak.Load() != used {
 		t.Error("memory was returned although the members need as much as before")
+	}
+}
+
+func TestCachedRowsTakeNothingFromMembers(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(64 << 20))
+	cache := make([]byte, 60<<20)
+	defer runtime.KeepAlive(cache)
+	for _, cached := range []int{0, len(cache)} {
+		b := &Memory{Limit: 16 << 20, Used: func() int64 { return 15 << 20 }}
+		runtime.GC()
+		if b.WatchHeap(int64(cached)); b.Short() != (cached == 0) {
+			t.Errorf("with %d bytes cached, the excess is %d", cached, b.Excess())
+		}
 	}
 }

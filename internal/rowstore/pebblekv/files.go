@@ -2,6 +2,7 @@ package pebblekv
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,13 +84,39 @@ func (k *kv) Erase(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	return k.await(func() error {
-		for _, step := range []func(context.Context) error{k.awaitPins, k.compactAll, k.rewriteLastLevel, k.replaceManifest, k.awaitRemovals} {
-			if err := step(ctx); err != nil {
-				return fmt.Errorf("erase in %s: %w", k.folder.Dir, err)
-			}
+		err := k.awaitPins(ctx)
+		if err == nil {
+			err = cmp.Or(k.rewriteAll(ctx), k.replaceManifest(ctx), k.awaitRemovals(ctx), k.folder.syncDir(k.folder.Dir)) // each runs
 		}
-		return k.folder.syncDir(k.folder.Dir)
+		if err != nil {
+			return fmt.Errorf("erase in %s: %w", k.folder.Dir, err)
+		}
+		return nil
 	})
+}
+
+// rewriteAll leaves only live rows in the tables. After an error it goes on set by set, so that a damaged file keeps only its own.
+func (k *kv) rewriteAll(ctx context.Context) error {
+	failed := k.rewrite(ctx, allKeys)
+	if failed == nil || isFull(failed) || errors.Is(failed, store.ErrFull) {
+		return failed
+	}
+	levels, _ := k.tablesIn(allKeys)
+	done := make(map[string]bool)
+	for _, t := range slices.Concat(levels...) {
+		if set := setOf(t.Smallest.UserKey); !done[string(set.Low)] && ctx.Err() == nil {
+			done[string(set.Low)] = true
+			_ = k.rewrite(ctx, set) // the erase has failed already
+		}
+	}
+	return failed
+}
+
+func (k *kv) rewrite(ctx context.Context, r rows.Range) error {
+	if err := k.sink(ctx, r); err != nil {
+		return err
+	}
+	return k.rewriteLastLevel(ctx, r)
 }
 
 // awaitPins waits a while until the present snapshots have ended.
@@ -107,9 +134,7 @@ func (k *kv) awaitPins(ctx context.Context) error {
 	return nil
 }
 
-// compactAll takes all that is written now to the last level. One compaction does not: it ends a level below the deepest one with keys of its range.
-func (k *kv) compactAll(ctx context.Context) error { return k.sink(ctx, allKeys) }
-
+// sink takes all that is written now to the last level. One compaction does not: it ends a level below the deepest one with keys of its range.
 func (k *kv) sink(ctx context.Context, r rows.Range) error {
 	if err := k.Sync(); err != nil {
 		return err
@@ -134,8 +159,8 @@ func (k *kv) sink(ctx context.Context, r rows.Range) error {
 }
 
 // rewriteLastLevel compacts the files there that have more than live rows, which Pebble does only if newer keys fall into them.
-func (k *kv) rewriteLastLevel(ctx context.Context) error {
-	levels, err := k.tablesIn(allKeys, pebble.WithProperties())
+func (k *kv) rewriteLastLevel(ctx context.Context, r rows.Range) error {
+	levels, err := k.tablesIn(r, pebble.WithProperties())
 	if err != nil {
 		return err
 	}

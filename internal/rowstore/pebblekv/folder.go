@@ -128,14 +128,14 @@ func (k *kv) newOptions() *pebble.Options {
 	cache := max(k.folder.CacheBytes, minCacheBytes)
 	o := &pebble.Options{
 		FS: guardedFS{k.folder.files(), k}, Logger: logger{k}, DisableWAL: true,
-		FormatMajorVersion: pebble.FormatTableFormatV6, // named, so that a newer Pebble does not change the files
-		Cache:              pebble.NewCache(cache), MemTableStopWritesThreshold: 4,
-		L0StopWritesThreshold: 1 << 20, // see awaitCompactions
-		MaxManifestFileSize:   1,       // a new one as soon as it has more edits than files, see replaceManifest
-		MaxOpenFiles:          2000,
+		FormatMajorVersion:    pebble.FormatTableFormatV6, // named, so that a newer Pebble does not change the files
+		Cache:                 pebble.NewCache(cache),
+		L0StopWritesThreshold: 1 << 20, MemTableStopWritesThreshold: 1 << 20, // see write.go
+		MaxManifestFileSize: 1, // a new one as soon as it has more edits than files, see replaceManifest
+		MaxOpenFiles:        2000,
 		EventListener: &pebble.EventListener{
 			BackgroundError: k.backgroundError,
-			FlushEnd:        func(f pebble.FlushInfo) { k.lastFlush.Store(&f.Err) },
+			FlushEnd:        func(f pebble.FlushInfo) { k.lastFlush.Store(&f.Err); k.largeBatch.Store(false) },
 			DataCorruption: func(c pebble.DataCorruptionInfo) {
 				k.events.Damaged(slices.Clone(c.Bounds.Start), slices.Clone(c.Bounds.End.Key), fmt.Errorf("%s: %v: %w", c.Path, c.Details, store.ErrCorrupt))
 			},

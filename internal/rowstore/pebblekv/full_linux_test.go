@@ -22,7 +22,7 @@ func TestAFullDiskOpensReadsAndFreesSpace(t *testing.T) {
 	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 	f := newFolder(dir)
 	k := open(t, f)
-	must(t, errors.Join(write(k, "a", 1, 0, 100_000), write(k, "a", 2, 0, 100), k.compactAll(t.Context())))
+	must(t, errors.Join(write(k, "a", 1, 0, 100_000), write(k, "a", 2, 0, 100), k.sink(t.Context(), allKeys)))
 	if err := os.WriteFile(filepath.Join(dir, "other"), make([]byte, 32<<20), 0o600); !isFull(err) {
 		t.Fatal(err)
 	}

@@ -33,8 +33,11 @@ type kv struct {
 	running atomic.Bool  // Open has returned
 	users   atomic.Int64 // calls that are in Pebble, which panics if it is used after Close
 
-	writing     sync.RWMutex          // see touch
-	lastFlush   atomic.Pointer[error] // how it ended
+	admitting   sync.Mutex                      // held by a large write
+	flushing    atomic.Pointer[<-chan struct{}] // closed when the last flush that Sync asked for has ended
+	largeBatch  atomic.Bool                     // one waits for its flush, and takes its memory from the cache
+	writing     sync.RWMutex                    // see touch
+	lastFlush   atomic.Pointer[error]           // how it ended
 	tableFailed atomic.Bool
 	warned      atomic.Int64 // when an error was logged, in seconds since 1970
 
@@ -88,22 +91,7 @@ func (k *kv) backgroundError(err error) {
 	}
 }
 
-func (k *kv) LimitMemory(bytes int64) {
-	if !k.enter() {
-		return
-	}
-	defer k.leave()
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if withheld := max(k.options.Cache.MaxSize()-max(bytes, minCacheBytes), 0); withheld != k.withheld {
-		if k.giveBack != nil {
-			k.giveBack()
-		}
-		k.withheld, k.giveBack = withheld, k.options.Cache.Reserve(int(withheld))
-	}
-}
-
-// closePatience is how long Close waits for Pebble, whose writes do not end on a full disk.
+// closePatience is how long Close waits for Pebble, whose flushes do not end on a full disk.
 const closePatience = 10 * time.Second
 
 func (k *kv) Close() error {
@@ -229,87 +217,4 @@ func (k *kv) unpin(collect bool) (live []*pebble.Snapshot) {
 		}
 	}
 	return live
-}
-
-// The methods of a pebble.Batch fail only if it has an index.
-type batch struct{ *pebble.Batch }
-
-func (b batch) Set(key, value []byte) {
-	if value == nil {
-		_ = b.Delete(key, nil)
-	} else {
-		_ = b.Batch.Set(key, value, nil)
-	}
-}
-
-func (b batch) DeleteRange(r rows.Range) { _ = b.Batch.DeleteRange(r.Low, r.High, nil) }
-
-// smallWrite is the size in bytes up to which a write neither waits nor needs room. It may be the one that frees some.
-const smallWrite = 1 << 10
-
-func (k *kv) Write(fill func(rowstore.Batch)) error {
-	return k.await(func() error {
-		b := k.db.NewBatch()
-		defer b.Close()
-		if fill(batch{b}); b.Len() > smallWrite {
-			if k.awaitCompactions(); !k.hasRoom(int64(b.Len())) {
-				return store.ErrFull
-			}
-		}
-		k.writing.RLock()
-		defer k.writing.RUnlock()
-		return b.Commit(pebble.NoSync)
-	})
-}
-
-// awaitCompactions slows writes down while reads must look into too many files. To stop them, as Pebble would, lets one damaged member stop all.
-func (k *kv) awaitCompactions() {
-	for range 40 {
-		if k.db.Metrics().Levels[0].Sublevels < 12 || !k.pause(50*time.Millisecond) {
-			return
-		}
-	}
-}
-
-// maxFlushFailures is after how many the disk counts as broken.
-const maxFlushFailures = 3
-
-func (k *kv) Sync() error {
-	return k.await(func() error {
-		if !k.hasRoom(0) {
-			return store.ErrFull
-		}
-		seen, failures := k.lastFlush.Load(), 0
-		flushed, err := k.db.AsyncFlush()
-		for err == nil {
-			select {
-			case <-flushed:
-				k.keepBallast()
-				return nil
-			case <-k.ctx.Done():
-				err = context.Cause(k.ctx)
-			case <-time.After(time.Second):
-				last := k.lastFlush.Load()
-				switch {
-				case last == seen || *last == nil || passes(*last):
-				case isFull(*last):
-					err = store.ErrFull
-				default:
-					if failures++; failures == maxFlushFailures {
-						k.fail("flush: " + (*last).Error())
-					}
-				}
-				seen = last
-			}
-		}
-		return err
-	})
-}
-
-func (k *kv) Excise(r rows.Range) error {
-	return k.await(func() error {
-		k.writing.RLock()
-		defer k.writing.RUnlock()
-		return k.db.Excise(k.ctx, pebble.KeyRange{Start: r.Low, End: r.High})
-	})
 }

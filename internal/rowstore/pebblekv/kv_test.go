@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -99,11 +101,11 @@ func TestEraseLeavesNeitherKeysNorValues(t *testing.T) {
 	for set := range byte(4) {
 		must(t, write(k, "old", set+1, 0, 200))
 	}
-	must(t, k.compactAll(t.Context()))
+	must(t, k.sink(t.Context(), allKeys))
 	pin := k.Snapshot()
 	must(t, errors.Join(write(k, "", 1, 0, 10), write(k, "", 1, 190, 200), write(k, "new", 2, 0, 200), write(k, "", 5, 0, 200)))
 	must(t, k.Write(func(b rowstore.Batch) { b.DeleteRange(keysOf(3)) }))
-	must(t, k.compactAll(t.Context())) // the last level now has what only the snapshot needs
+	must(t, k.sink(t.Context(), allKeys)) // the last level now has what only the snapshot needs
 	left := func() (n int) {
 		all := allBytes(f)
 		for _, i := range []int{0, 5, 199} {
@@ -219,5 +221,59 @@ func TestAStartListsTheSetsAroundADamagedOne(t *testing.T) {
 	k = open(t, f)
 	for set := range byte(3) { // none has a snapshot, so those that were listed are deleted
 		expectRows(t, k, set+1, 0)
+	}
+}
+
+func TestAnEraseGoesOnBesideADamagedSet(t *testing.T) {
+	const sets = 12
+	f := newFolder(t.TempDir())
+	k := open(t, f)
+	for set := range byte(sets) {
+		must(t, write(k, "a", set+1, 0, 200))
+	}
+	must(t, k.sink(t.Context(), allKeys))
+	files, err := k.filesIn(keysOf(1))
+	must(t, errors.Join(err, k.Close()))
+	for name := range files {
+		b, _ := os.ReadFile(f.path(name))
+		b[len(b)/2]++
+		must(t, os.WriteFile(f.path(name), b, 0o600))
+	}
+	k = open(t, f)
+	for set := range byte(sets) {
+		must(t, write(k, "", set+1, 0, 10))
+	}
+	if k.Erase(t.Context()) == nil {
+		t.Error("the damaged set counts as erased")
+	}
+	for all, set := allBytes(f), byte(2); set <= sets; set++ {
+		if bytes.Contains(all, marked("a", set, 5)[8:24]) {
+			t.Errorf("set %d has a deleted row", set)
+		}
+	}
+}
+
+func TestNoCallHangsBehindALargeWriteThatCannotBeFlushed(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	for fault, want := range map[error]error{syscall.ENOSPC: store.ErrFull, syscall.EIO: store.ErrFailed} {
+		f, mended := newFolder(t.TempDir()), new(atomic.Bool)
+		f.FS = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if filepath.Ext(op.Path) == ".sst" && !mended.Load() {
+				return fault
+			}
+			return nil
+		}))
+		k := open(t, f)
+		must(t, write(k, "a", 1, 0, 30_000))
+		if written, synced := write(k, "a", 2, 0, 100), k.Sync(); !errors.Is(written, want) || !errors.Is(synced, want) {
+			t.Fatalf("%v: a write returns %v, and a sync %v", fault, written, synced)
+		}
+		if want == store.ErrFull {
+			must(t, write(k, "", 1, 0, 1))
+			for mended.Store(true); k.Sync() == store.ErrFull; { // an attempt may just have failed
+			}
+			expectRows(t, k, 1, 29_999)
+		}
 	}
 }

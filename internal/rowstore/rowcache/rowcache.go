@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"maps"
+	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -31,12 +32,18 @@ type Cache struct {
 // Resize drops rows until about so many bytes of memory are left, and makes that the limit.
 func (c *Cache) Resize(bytes int64) {
 	for i := range c.shards {
-		s := &c.shards[i]
-		s.mu.Lock()
-		s.limit = min(bytes/shards, 2<<30) // positions have 32 bits
-		s.evict(0)
-		s.mu.Unlock()
+		for !c.shards[i].approach(min(max(bytes, 0)/shards, 2<<30)) { // positions have 32 bits
+			runtime.Gosched() // readers get the lock
+		}
 	}
+}
+
+// Bytes returns about how much memory it used at the last Resize. It does not wait.
+func (c *Cache) Bytes() (bytes int64) {
+	for i := range c.shards {
+		bytes += c.shards[i].measured.Load()
+	}
+	return bytes
 }
 
 // A Space has the cached rows of one key space of a store. To drop all of them, use a new one.
@@ -117,6 +124,8 @@ func (e entry) setValue(value []byte) {
 
 // A shard is a queue of entries.
 type shard struct {
+	measured atomic.Int64
+
 	mu       sync.Mutex
 	limit    int64
 	segments [][]byte
@@ -161,6 +170,16 @@ func (s *shard) set(hash uint32, space uint64, key, value []byte, displaces bool
 
 func (s *shard) bytes() int64 {
 	return int64(len(s.segments))*segmentBytes + int64(len(s.index))*indexBytes
+}
+
+// approach takes a short step toward a limit, and reports whether it is there.
+func (s *shard) approach(limit int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limit = max(limit, s.bytes()-segmentBytes)
+	s.evict(0)
+	s.measured.Store(s.bytes())
+	return s.limit == limit
 }
 
 // makeRoom reports whether an entry fits into the last segment now.

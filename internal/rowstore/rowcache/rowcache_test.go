@@ -37,8 +37,8 @@ func TestACacheAgreesWithItsStoreAtEverySize(t *testing.T) {
 			*s = store{c.NewSpace(), make(map[string][]byte)}
 		case n < 4:
 			limit := r.Int64N(4<<20) - 1<<19
-			if c.Resize(limit); c.shards[n].bytes() > max(limit, 0)/shards {
-				t.Fatalf("a shard has %d bytes, and all may have %d", c.shards[n].bytes(), limit)
+			if c.Resize(limit); c.Bytes() > max(limit, 0) {
+				t.Fatalf("it has %d bytes, and may have %d", c.Bytes(), limit)
 			}
 		case n < 2000:
 			write()
