@@ -32,6 +32,7 @@ type Table struct {
 	term    uint64          // of the leadership for which effects were started
 	runs    map[uint64]*run // by number, also canceled ones that have not returned yet
 	acting  atomic.Int32    // calls of actions
+	ordered bool            // one of the runs was OutOfTurn
 	// succeeded has the monotonic time of the last success of each action, while there are runs.
 	succeeded map[string]int64
 }
@@ -58,6 +59,9 @@ func (t *Table) Apply(g Group, out *rsm.Output) {
 		t.pending.Remove(e)
 		if r := t.runs[e.Number]; r != nil {
 			r.cancel()
+		}
+		if t.ordered && e.Key == "" {
+			t.wakeNext(e.Action)
 		}
 	}
 	t.pending.Detach() // the output says which are replaced. The others may have the same key, if their group has ended
@@ -148,7 +152,7 @@ func (t *Table) start(g Group, e *pending.Effect) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if delete(t.runs, e.Number); len(t.runs) == 0 {
-			t.runs, t.succeeded = nil, nil
+			t.runs, t.succeeded, t.ordered = nil, nil, false
 			runner.setActive(t, g, false)
 		}
 		if e := t.pending.Get(e.Number); e != nil && runner.ctx.Err() == nil {
@@ -222,7 +226,7 @@ func (t *Table) attempt(g Group, r *run) error {
 			t.acting.Add(-1)
 			done <- err
 		}()
-		if err = g.Act(ctx, r.effect); err != nil {
+		if err = g.Act(ctx, r.effect); err != nil && !isOutOfTurn(err) {
 			err = errors.New(err.Error()) // Error is code of the program too, and may panic on a nil pointer
 		}
 	})
@@ -247,6 +251,10 @@ func (t *Table) backOff(x exec.Exec, r *run, failure error, d time.Duration) err
 	wake := sync.OnceFunc(func() { close(over) })
 	t.mu.Lock()
 	r.state, r.failures, r.failure, r.wake = Backoff, r.failures+1, failure, wake
+	if isOutOfTurn(failure) {
+		t.ordered = true
+		t.wakeNext(r.effect.Action) // the older one may just have gone
+	}
 	t.mu.Unlock()
 	defer x.AfterFunc(d, wake)()
 	_, err := exec.Await(r.ctx, x, over)

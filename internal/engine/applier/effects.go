@@ -55,7 +55,7 @@ func (a *actor) Timeout(action string) time.Duration {
 func (a *actor) Act(ctx context.Context, e *pending.Effect) error {
 	if k := a.kind.Load(); k != nil {
 		if err := rsm.CheckOrder(k.Definition, e, a.effects.Ordered); err != nil {
-			return err
+			return effects.OutOfTurn(err.Error())
 		}
 	}
 	err := rsm.Act(ctx, a.typ, a.node.Caller, e)

@@ -1,0 +1,23 @@
+package effects
+
+// OutOfTurn is the error of an effect without a key that waits for all older ones of its action. It is tried again as soon as these are gone.
+type OutOfTurn string
+
+func (e OutOfTurn) Error() string { return string(e) }
+
+// wakeNext ends the backoff of the oldest effect of an action, if that was out of turn. The caller holds t.mu.
+func (t *Table) wakeNext(action string) {
+	for _, e := range t.pending.Ordered() {
+		if e.Action == action {
+			if r := t.runs[e.Number]; r != nil && r.state == Backoff && isOutOfTurn(r.failure) {
+				r.wake()
+			}
+			return
+		}
+	}
+}
+
+func isOutOfTurn(err error) bool {
+	_, is := err.(OutOfTurn)
+	return is
+}

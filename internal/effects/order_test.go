@@ -1,0 +1,36 @@
+package effects
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/rsm"
+)
+
+func TestEffectsThatWaitForEachOtherDoNotAddUpTheirBackoffs(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		var g *fakeGroup
+		mended := make(chan struct{})
+		g = n.group(func(_ context.Context, e *pending.Effect) error {
+			if g.Ordered()[0] != e {
+				return OutOfTurn("it waits")
+			}
+			<-mended
+			return nil
+		})
+		for number := range uint64(5) {
+			e := &pending.Effect{Group: g.id, Number: number + 1, Action: "export"}
+			g.all.Store(e.Number, e)
+			g.Apply(g, &rsm.Output{Started: []*pending.Effect{e}})
+		}
+		time.Sleep(time.Hour)
+		before := g.Len()
+		close(mended)
+		if synctest.Wait(); before != 5 || g.Len() != 0 {
+			t.Errorf("%d of %d are left", g.Len(), before)
+		}
+	})
+}
