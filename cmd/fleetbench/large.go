@@ -226,6 +226,7 @@ func (b *largeBench) restart(ctx context.Context, some ...*process) error {
 	for _, p := range some {
 		b.fleet.kill(p)
 	}
+	began := time.Now()
 	var opening sync.WaitGroup
 	errs := make([]error, len(some))
 	for i, was := range some {
@@ -239,7 +240,10 @@ func (b *largeBench) restart(ctx context.Context, some ...*process) error {
 	if opening.Wait(); errors.Join(errs...) != nil {
 		return errors.Join(errs...)
 	}
-	return b.awaitMembers(ctx, b.fleet.all)
+	opened := time.Since(began)
+	err := b.awaitMembers(ctx, b.fleet.all)
+	b.fleet.say("open after %.1f s, all have caught up after %.1f s", opened.Seconds(), time.Since(began).Seconds())
+	return err
 }
 
 func (b *largeBench) move(ctx context.Context) error {
