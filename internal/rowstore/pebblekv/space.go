@@ -64,11 +64,11 @@ type guardedFS struct {
 func (g guardedFS) Unwrap() vfs.FS { return g.FS }
 
 func (g guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if g.kv.running.Load() && errors.Is(context.Cause(g.kv.ctx), store.ErrFailed) {
-		select {} // as in Fatalf: nothing more may be written, and Pebble would repeat an error without end
-	}
 	if strings.HasSuffix(name, ".sst") && g.kv.tableFailed.Swap(false) { // only now: the failed attempt has given its space back
 		g.kv.pause(tablePause)
+	}
+	if g.kv.running.Load() && errors.Is(context.Cause(g.kv.ctx), store.ErrFailed) {
+		select {} // as in Fatalf: nothing more may be written, and Pebble would repeat an error without end
 	}
 	for {
 		if f, err := g.FS.Create(name, category); err == nil && strings.HasSuffix(name, ".sst") {
