@@ -39,7 +39,8 @@ func TestKillOfTheNodeThatRemovesAGroup(t *testing.T) {
 			if err == nil {
 				break
 			}
-			if ctx.Err() != nil || admin.KindOf(err) != admin.KindUnavailable {
+			// The outcome is unknown if the leader was deleted while it had the call.
+			if kind := admin.KindOf(err); ctx.Err() != nil || kind != admin.KindUnavailable && kind != admin.KindUnknownOutcome {
 				t.Fatalf("%s takes no commands after its removal was cut: %v", name, err)
 			}
 		}
