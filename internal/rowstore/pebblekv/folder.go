@@ -77,7 +77,9 @@ func (f *Folder) SetAside(damage error) error {
 func (f *Folder) Open(events rowstore.Events) (rowstore.KV, error) {
 	k := &kv{folder: f, events: events, pins: make(map[*pebble.Snapshot]weak.Pointer[reader]), failed: make(chan struct{})}
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
+	compactions := newScheduler()
 	k.options = k.newOptions()
+	k.options.Experimental.CompactionScheduler = compactions
 	defer k.options.Cache.Unref() // Pebble has its own reference
 	err := f.files().MkdirAll(f.Dir, 0o700)
 	if err == nil {
@@ -104,6 +106,9 @@ func (f *Folder) Open(events rowstore.Events) (rowstore.KV, error) {
 	k.keepBallast()
 	if k.enter() {
 		go k.reclaimAll()
+	}
+	if k.enter() {
+		go k.compactAll(compactions)
 	}
 	return k, nil
 }

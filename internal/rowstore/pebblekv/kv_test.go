@@ -270,10 +270,11 @@ func TestNoCallHangsBehindALargeWriteThatCannotBeFlushed(t *testing.T) {
 			t.Fatalf("%v: a write returns %v, and a sync %v", fault, written, synced)
 		}
 		if want == store.ErrFull {
-			must(t, write(k, "", 1, 0, 1))
+			must(t, errors.Join(write(k, "a", 3, 0, 1), k.Excise(keysOf(3)), write(k, "", 1, 0, 1)))
 			for mended.Store(true); k.Sync() == store.ErrFull; { // an attempt may just have failed
 			}
 			expectRows(t, k, 1, 29_999)
+			expectRows(t, k, 3, 0)
 		}
 	}
 }

@@ -70,6 +70,9 @@ func (g guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 	if g.kv.running.Load() && errors.Is(context.Cause(g.kv.ctx), store.ErrFailed) {
 		select {} // as in Fatalf: nothing more may be written, and Pebble would repeat an error without end
 	}
+	if category == compactionOutput && g.kv.ctx.Err() != nil {
+		return nil, store.ErrClosed
+	}
 	for {
 		if f, err := g.FS.Create(name, category); err == nil && strings.HasSuffix(name, ".sst") {
 			return tableFile{f, bufio.NewWriterSize(guardedFile{f, name, g.kv}, 128<<10)}, nil

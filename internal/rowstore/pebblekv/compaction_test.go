@@ -1,0 +1,63 @@
+package pebblekv
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// heldCompactions is a small volume. It reports each file that a compaction creates, and holds that up until release.
+type heldCompactions struct {
+	vfs.FS
+	created  chan string
+	released <-chan struct{}
+	release  func()
+}
+
+func holdCompactions(t *testing.T, f *Folder) heldCompactions {
+	held, release := context.WithCancel(t.Context())
+	h := heldCompactions{vfs.Default, make(chan string, 1000), held.Done(), release}
+	f.FS = h
+	return h
+}
+
+func (h heldCompactions) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == compactionOutput {
+		h.created <- name
+		<-h.released
+	}
+	return h.FS.Create(name, category)
+}
+
+func (heldCompactions) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{TotalBytes: 64 << 20, AvailBytes: 64 << 20}, nil
+}
+
+func TestNeitherCloseNorOpenWaitsForACompaction(t *testing.T) {
+	const count = 20_000 // they fill several files
+	f := newFolder(t.TempDir())
+	k := open(t, f)
+	must(t, errors.Join(write(k, "a", 1, 0, count), k.sink(t.Context(), allKeys), k.Close()))
+
+	disk := holdCompactions(t, f)
+	k = open(t, f)
+	for range 3 {
+		must(t, errors.Join(write(k, "b", 1, 0, 1), write(k, "b", 1, count-1, count), k.Sync()))
+	}
+	<-disk.created
+	context.AfterFunc(k.ctx, disk.release)
+	if must(t, k.Close()); len(disk.created) > 0 {
+		t.Fatalf("Close has waited for %d more files", len(disk.created))
+	}
+
+	disk = holdCompactions(t, f)
+	k = open(t, f)
+	<-disk.created // it begins again without a write
+	disk.release()
+	must(t, k.sink(t.Context(), allKeys))
+	if expectRows(t, k, 1, count); len(disk.created) == 0 {
+		t.Error("the compaction has only one file, so Close had nothing to leave out")
+	}
+}
