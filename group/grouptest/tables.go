@@ -21,7 +21,14 @@ func (g *Group) keepUp() (did bool) {
 func (g *Group) checkOrder(e *pending.Effect) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return rsm.CheckOrder(g.live.Definition(), e, g.pending)
+	return rsm.CheckOrder(g.live.Definition(), e, func(action string) *pending.Effect {
+		for _, left := range g.left {
+			if left.Action == action {
+				return left
+			}
+		}
+		return g.live.Effects.First(action)
+	})
 }
 
 // Deploy restarts the group with another build of its type, from what it has stored. Use it to test [group.MigrateRows], a new index or a rollback.

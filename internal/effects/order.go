@@ -7,12 +7,9 @@ func (e OutOfTurn) Error() string { return string(e) }
 
 // wakeNext ends the backoff of the oldest effect of an action, if that was out of turn. The caller holds t.mu.
 func (t *Table) wakeNext(action string) {
-	for _, e := range t.pending.Ordered() {
-		if e.Action == action {
-			if r := t.runs[e.Number]; r != nil && r.state == Backoff && isOutOfTurn(r.failure) {
-				r.wake()
-			}
-			return
+	if e := t.pending.First(action); e != nil {
+		if r := t.runs[e.Number]; r != nil && r.state == Backoff && isOutOfTurn(r.failure) {
+			r.wake()
 		}
 	}
 }

@@ -15,7 +15,7 @@ func TestEffectsThatWaitForEachOtherDoNotAddUpTheirBackoffs(t *testing.T) {
 		var g *fakeGroup
 		mended := make(chan struct{})
 		g = n.group(func(_ context.Context, e *pending.Effect) error {
-			if g.Ordered()[0] != e {
+			if g.First(e.Action) != e {
 				return OutOfTurn("it waits")
 			}
 			<-mended

@@ -110,11 +110,11 @@ func (t *Table) Len() int {
 	return t.pending.Len()
 }
 
-// Ordered returns the pending effects, the oldest first.
-func (t *Table) Ordered() []*pending.Effect {
+// First returns the oldest pending effect of an action, or nil.
+func (t *Table) First(action string) *pending.Effect {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.pending.Ordered()
+	return t.pending.First(action)
 }
 
 // Runs returns how many effects have a goroutine here.

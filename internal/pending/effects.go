@@ -72,6 +72,16 @@ func (t *Effects) Ordered() []*Effect {
 	return slices.SortedFunc(maps.Values(t.byNumber), func(a, b *Effect) int { return cmp.Compare(a.Position(), b.Position()) })
 }
 
+// First returns the oldest pending effect of an action, or nil.
+func (t *Effects) First(action string) (oldest *Effect) {
+	for _, e := range t.byNumber {
+		if e.Action == action && (oldest == nil || e.Position() < oldest.Position()) {
+			oldest = e
+		}
+	}
+	return oldest
+}
+
 // Get returns the pending effect with a number, or nil.
 func (t *Effects) Get(number uint64) *Effect { return t.byNumber[number] }
 

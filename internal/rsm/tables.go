@@ -83,13 +83,12 @@ func (s *State) NextDue() int64 {
 }
 
 // CheckOrder returns an error if an effect is the batch of a consumer, and an older one is pending, which an ended group of the name has left.
-// all returns the pending effects, the oldest first.
-func CheckOrder(d typed.Definition, e *pending.Effect, all func() []*pending.Effect) error {
+// oldest returns the first pending effect of an action, or nil.
+func CheckOrder(d typed.Definition, e *pending.Effect, oldest func(action string) *pending.Effect) error {
 	if d == nil || d.Tables() == nil || !slices.ContainsFunc(d.Tables().Tables, func(t *tables.Table) bool { return slices.Contains(t.Consumers, e.Action) }) {
 		return nil
 	}
-	effects := all()
-	if i := slices.IndexFunc(effects, func(o *pending.Effect) bool { return o.Action == e.Action }); i >= 0 && effects[i].Number != e.Number {
+	if first := oldest(e.Action); first != nil && first.Number != e.Number {
 		return errors.New("it waits for the last batch of the object that had this name before")
 	}
 	return nil

@@ -54,7 +54,7 @@ func (a *actor) Timeout(action string) time.Duration {
 
 func (a *actor) Act(ctx context.Context, e *pending.Effect) error {
 	if k := a.kind.Load(); k != nil {
-		if err := rsm.CheckOrder(k.Definition, e, a.effects.Ordered); err != nil {
+		if err := rsm.CheckOrder(k.Definition, e, a.effects.First); err != nil {
 			return effects.OutOfTurn(err.Error())
 		}
 	}
