@@ -1,5 +1,5 @@
-// Package rowcache keeps single rows in memory. Its size can change at any time, and it has no pointer for each row, so it costs the garbage
-// collector nothing. The oldest rows leave first. Any goroutine may use it.
+// Package rowcache keeps single rows in memory. Its size can change at any time, and it has no pointer for each row, so the garbage
+// collector need not scan it. The oldest rows leave first. Any goroutine may use it.
 package rowcache
 
 import (
