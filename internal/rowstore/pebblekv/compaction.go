@@ -1,22 +1,35 @@
 package pebblekv
 
 import (
+	"bytes"
+	"context"
+	"slices"
+
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/raftfleet/raftfleet/internal/rows"
 )
 
 // Pebble's Open and Close wait for a running compaction, which may rewrite a gigabyte. So compactions begin only while the store runs, and
-// guardedFS fails the last one at its next file.
+// guardedFS fails the last one at its next file. One that only drops rows may create none, and runs to its end.
 
 // compactionOutput is Pebble's category of those files.
 const compactionOutput vfs.DiskWriteCategory = "pebble-compaction"
 
 // A scheduler is a pebble.CompactionScheduler that leaves all compactions to compactAll. It is also their pebble.CompactionGrantHandle.
-type scheduler struct{ wanted, ended chan struct{} }
+type scheduler struct {
+	wanted, ended chan struct{}
+	ctx           context.Context // ends after the last call of Schedule
+	stop          context.CancelFunc
+}
 
-func newScheduler() scheduler { return scheduler{make(chan struct{}, 1), make(chan struct{}, 1)} }
+func newScheduler() *scheduler {
+	ctx, stop := context.WithCancel(context.Background())
+	return &scheduler{make(chan struct{}, 1), make(chan struct{}, 1), ctx, stop}
+}
 
-func (s scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
+func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	select {
 	case s.wanted <- struct{}{}:
 	default:
@@ -24,17 +37,22 @@ func (s scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	return false, nil
 }
 
-func (s scheduler) Done() { s.ended <- struct{}{} }
+func (s *scheduler) Done() { s.ended <- struct{}{} }
 
-func (scheduler) Register(int, pebble.DBForCompaction)              {}
-func (scheduler) Unregister()                                       {}
-func (scheduler) UpdateGetAllowedWithoutPermission()                {}
-func (scheduler) Started()                                          {}
-func (scheduler) MeasureCPU(pebble.CompactionGoroutineKind)         {}
-func (scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
+func (*scheduler) Register(int, pebble.DBForCompaction)              {}
+func (*scheduler) Unregister()                                       {}
+func (*scheduler) UpdateGetAllowedWithoutPermission()                {}
+func (*scheduler) Started()                                          {}
+func (*scheduler) MeasureCPU(pebble.CompactionGoroutineKind)         {}
+func (*scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
 
 // compactAll runs one compaction at a time, until the store ends. Pebble asks again only after Schedule has found nothing to do.
-func (k *kv) compactAll(s scheduler) {
+func (k *kv) compactAll() {
+	s := k.compactions
+	defer s.stop()
+	if !k.enter() {
+		return
+	}
 	defer k.leave()
 	for k.ctx.Err() == nil {
 		next := s.wanted
@@ -46,4 +64,30 @@ func (k *kv) compactAll(s scheduler) {
 		case <-k.ctx.Done():
 		}
 	}
+}
+
+// compact merges the levels of a range, in steps that need little free space.
+func (k *kv) compact(ctx context.Context, r rows.Range) error {
+	const filesPerStep = 8
+	levels, err := k.tablesIn(r)
+	if err != nil {
+		return err
+	}
+	tables := slices.Concat(levels...)
+	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
+	for i, t := range tables {
+		if end := t.Largest.UserKey; (i+1)%filesPerStep == 0 && bytes.Compare(r.Low, end) < 0 && bytes.Compare(end, r.High) < 0 {
+			if err := k.compactStep(ctx, r.Low, end); err != nil {
+				return err
+			}
+			r.Low = end
+		}
+	}
+	return k.compactStep(ctx, r.Low, r.High)
+}
+
+// compactStep leaves its request with Pebble when ctx ends, since Schedule may panic after one was withdrawn. For the same reason it is not split into
+// parts: an error of one would withdraw the others.
+func (k *kv) compactStep(ctx context.Context, low, high []byte) error {
+	return k.awaitUntil(ctx, func() error { return k.db.Compact(k.compactions.ctx, low, high, false) })
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -59,5 +60,31 @@ func TestNeitherCloseNorOpenWaitsForACompaction(t *testing.T) {
 	must(t, k.sink(t.Context(), allKeys))
 	if expectRows(t, k, 1, count); len(disk.created) == 0 {
 		t.Error("the compaction has only one file, so Close had nothing to leave out")
+	}
+}
+
+func TestAnEraseMayBeCanceledAtAnyTime(t *testing.T) {
+	k := open(t, newFolder(t.TempDir()))
+	for limit := time.Duration(0); limit < 20*time.Millisecond; limit += limit/4 + 50*time.Microsecond {
+		must(t, write(k, "a", 1, 0, 2000))
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		if err := k.Erase(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			must(t, err)
+		}
+		cancel()
+	}
+	must(t, k.Erase(t.Context()))
+	expectRows(t, k, 1, 2000)
+}
+
+func TestACanceledEraseDoesNotWaitForItsCompaction(t *testing.T) {
+	f := newFolder(t.TempDir())
+	disk := holdCompactions(t, f)
+	k := open(t, f)
+	must(t, errors.Join(write(k, "a", 1, 0, 10), k.Sync(), write(k, "b", 1, 0, 10)))
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() { <-disk.created; cancel() }()
+	if err := k.Erase(ctx); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -77,9 +76,8 @@ func (f *Folder) SetAside(damage error) error {
 func (f *Folder) Open(events rowstore.Events) (rowstore.KV, error) {
 	k := &kv{folder: f, events: events, pins: make(map[*pebble.Snapshot]weak.Pointer[reader]), failed: make(chan struct{})}
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
-	compactions := newScheduler()
+	k.compactions = newScheduler()
 	k.options = k.newOptions()
-	k.options.Experimental.CompactionScheduler = compactions
 	defer k.options.Cache.Unref() // Pebble has its own reference
 	err := f.files().MkdirAll(f.Dir, 0o700)
 	if err == nil {
@@ -107,9 +105,7 @@ func (f *Folder) Open(events rowstore.Events) (rowstore.KV, error) {
 	if k.enter() {
 		go k.reclaimAll()
 	}
-	if k.enter() {
-		go k.compactAll(compactions)
-	}
+	go k.compactAll()
 	return k, nil
 }
 
@@ -141,9 +137,7 @@ func (k *kv) newOptions() *pebble.Options {
 		EventListener: &pebble.EventListener{
 			BackgroundError: k.backgroundError,
 			FlushEnd:        func(f pebble.FlushInfo) { k.lastFlush.Store(&f.Err); k.largeBatch.Store(false) },
-			DataCorruption: func(c pebble.DataCorruptionInfo) {
-				k.events.Damaged(slices.Clone(c.Bounds.Start), slices.Clone(c.Bounds.End.Key), fmt.Errorf("%s: %v: %w", c.Path, c.Details, store.ErrCorrupt))
-			},
+			DataCorruption:  k.damaged,
 		},
 	}
 	// A compaction frees no file before it has written all, so it must fit into the reserve. It has up to 25 files, or the first two levels.
@@ -158,6 +152,7 @@ func (k *kv) newOptions() *pebble.Options {
 	}
 	o.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression } // its files are soon merged
 	o.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
+	o.Experimental.CompactionScheduler = k.compactions
 	o.Experimental.ReadSamplingMultiplier = -1 // reads cause no compactions
 	// No file has rows of two sets. So damage hits one member, and removing one frees whole files.
 	o.Experimental.SpanPolicyFunc = func(first []byte) (pebble.SpanPolicy, []byte, error) {

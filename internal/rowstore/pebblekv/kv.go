@@ -26,6 +26,8 @@ type kv struct {
 	folder  *Folder
 	events  rowstore.Events
 
+	compactions *scheduler
+
 	ctx     context.Context // ends with Close or a failure
 	stop    context.CancelCauseFunc
 	failed  chan struct{}
@@ -61,7 +63,13 @@ func (k *kv) enter() bool {
 func (k *kv) leave() { k.users.Add(-1) }
 
 // await calls f, which may wait for Pebble for good, but returns when the store ends.
-func (k *kv) await(f func() error) error {
+func (k *kv) await(f func() error) error { return k.awaitUntil(context.Background(), f) }
+
+// awaitUntil also returns when ctx ends. f then goes on.
+func (k *kv) awaitUntil(ctx context.Context, f func() error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	if !k.enter() {
 		return context.Cause(k.ctx)
 	}
@@ -73,6 +81,8 @@ func (k *kv) await(f func() error) error {
 	select {
 	case err := <-done:
 		return err
+	case <-ctx.Done():
+		return ctx.Err()
 	case <-k.ctx.Done():
 		return context.Cause(k.ctx)
 	}

@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/raftfleet/raftfleet/internal/rows"
@@ -150,24 +149,4 @@ func (k *kv) reclaimAll() {
 			}
 		}
 	}
-}
-
-// compact merges the levels of a range, in steps that need little free space.
-func (k *kv) compact(ctx context.Context, r rows.Range) error {
-	const filesPerStep = 8
-	levels, err := k.tablesIn(r)
-	if err != nil {
-		return err
-	}
-	tables := slices.Concat(levels...)
-	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
-	for i, t := range tables {
-		if end := t.Largest.UserKey; (i+1)%filesPerStep == 0 && bytes.Compare(r.Low, end) < 0 && bytes.Compare(end, r.High) < 0 {
-			if err := k.db.Compact(ctx, r.Low, end, true); err != nil {
-				return err
-			}
-			r.Low = end
-		}
-	}
-	return k.db.Compact(ctx, r.Low, r.High, true)
 }
