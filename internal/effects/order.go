@@ -1,6 +1,7 @@
 package effects
 
-// OutOfTurn is the error of an effect without a key that waits for all older ones of its action. It is tried again as soon as these are gone.
+// OutOfTurn is the error of an effect without a key that waits for all older ones of its action. It is tried again as soon as these are gone,
+// and counts as no failure.
 type OutOfTurn string
 
 func (e OutOfTurn) Error() string { return string(e) }

@@ -8,15 +8,19 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 func TestEffectsThatWaitForEachOtherDoNotAddUpTheirBackoffs(t *testing.T) {
 	onNode(t, func(t *testing.T, n *node) {
 		var g *fakeGroup
 		mended := make(chan struct{})
-		g = n.group(func(_ context.Context, e *pending.Effect) error {
+		g = n.group(func(ctx context.Context, e *pending.Effect) error {
 			if g.First(e.Action) != e {
 				return OutOfTurn("it waits")
+			}
+			if a := typed.AttemptOf(ctx); a.Number != 1 {
+				t.Errorf("effect %d begins with attempt %d", e.Number, a.Number)
 			}
 			<-mended
 			return nil

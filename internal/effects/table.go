@@ -185,7 +185,7 @@ func (t *Table) succeed(g Group, r *run) bool {
 		_, _ = exec.Await(r.ctx, c.Exec, (chan struct{})(nil))
 		return false
 	}
-	for backoff := firstBackoff; ; backoff = min(2*backoff, lastBackoff) {
+	for backoff := firstBackoff; ; {
 		for pause := firstBackoff; g.Paused(); pause = min(2*pause, longestPause) {
 			if t.setState(g, r, Paused); exec.Sleep(r.ctx, c.Exec, pause) != nil {
 				return false
@@ -202,12 +202,19 @@ func (t *Table) succeed(g Group, r *run) bool {
 		if r.ctx.Err() != nil {
 			return false
 		}
+		if isOutOfTurn(err) {
+			if t.backOff(c.Exec, r, err, longestPause) != nil {
+				return false
+			}
+			continue
+		}
 		action.failures.Add(1)
 		c.Log.Log(slog.LevelWarn, "effect "+names.Type+" "+e.Action+" "+loglimit.Kind(err.Error()), "an effect failed and is tried again",
 			"group", names.Group, "effect", e.Action, "key", e.Key, "error", quote.Shorten(err.Error(), 2000), "retry_in", backoff.String())
 		if t.backOff(c.Exec, r, err, backoff/2+time.Duration(c.Rand(int(backoff)))) != nil {
 			return false
 		}
+		backoff = min(2*backoff, lastBackoff)
 	}
 }
 
@@ -250,10 +257,12 @@ func (t *Table) backOff(x exec.Exec, r *run, failure error, d time.Duration) err
 	over := make(chan struct{})
 	wake := sync.OnceFunc(func() { close(over) })
 	t.mu.Lock()
-	r.state, r.failures, r.failure, r.wake = Backoff, r.failures+1, failure, wake
+	r.state, r.failure, r.wake = Backoff, failure, wake
 	if isOutOfTurn(failure) {
 		t.ordered = true
 		t.wakeNext(r.effect.Action) // the older one may just have gone
+	} else {
+		r.failures++
 	}
 	t.mu.Unlock()
 	defer x.AfterFunc(d, wake)()
