@@ -60,7 +60,7 @@ func (a *app) showErase(ctx context.Context) error {
 	if err := a.printErase(p); err != nil || p.Completed == p.Begun && !p.Running {
 		return err
 	}
-	return failure("the last erase is not complete", "it goes on by itself; help the nodes that are blocked", admin.KindUnhealthy)
+	return failure("the last erase is not complete", "it goes on by itself; only a node that is blocked needs help", admin.KindUnhealthy)
 }
 
 func (a *app) awaitErase(ctx context.Context, wait *admin.EraseWait) error {
