@@ -188,10 +188,10 @@ func TestASmallDiskCostsFewSnapshots(t *testing.T) {
 func TestTimersLeaveAFullDiskAlone(t *testing.T) {
 	t.Parallel()
 	typ := newTower(&world{})
-	c := newCluster(t, 1, typ, blobType)
+	c := newCluster(t, 1, typ, attic{})
 	sleepy := quick
 	sleepy.SleepAfter = 50 * time.Millisecond
-	c.add(g1, "blob", quick, 1)
+	c.add(g1, "attic", quick, 1) // its log cannot shrink, so the disk stays full
 	c.add(2, "tower", quick, 1)
 	c.add(3, "tower", sleepy, 1)
 	for _, name := range []string{"g2", "g3"} {
@@ -199,13 +199,13 @@ func TestTimersLeaveAFullDiskAlone(t *testing.T) {
 	}
 	c.eventually("a group sleeps", func() bool { info, _ := c.host(1).Info(3); return info.Asleep })
 	c.nodes[1].fs.SetCapacity(1)
-	looked := false
-	due := func(g ident.GroupID, full bool) (acts bool) {
+	c.eventually("the disk is full", func() bool {
+		_, _ = c.try(1, g1, Proposal{Body: make([]byte, 64<<10)})
+		return c.nodes[1].log.Full()
+	})
+	due := func(g ident.GroupID) (acts bool) {
 		m := c.host(1).member(g)
 		m.loop.callWait(func() {
-			if looked = c.nodes[1].log.Full() == full; !looked {
-				return
-			}
 			m.changeState(func(s *rsm.State) {
 				if acts = s.Timers.Len() == 0; !acts { // with space, the event loop may have fired it already
 					overdue(s)
@@ -220,23 +220,15 @@ func TestTimersLeaveAFullDiskAlone(t *testing.T) {
 		})
 		return acts
 	}
-	dueWhileFull := func(g ident.GroupID) (acts bool) { // a log that has shrunk has room again for a while
-		c.eventually("the disk is full", func() bool {
-			_, _ = c.try(1, g1, Proposal{Body: make([]byte, 64<<10)})
-			acts = due(g, true)
-			return looked
-		})
-		return acts
-	}
-	if dueWhileFull(2) {
+	if due(2) {
 		t.Error("a timer writes to a full disk")
 	}
-	if dueWhileFull(3) {
+	if due(3) {
 		t.Error("a group wakes up for a timer that cannot fire")
 	}
 	c.nodes[1].fs.SetCapacity(0)
-	c.eventually("the timers get entries", func() bool { return due(2, false) })
-	c.eventually("the group wakes up", func() bool { return due(3, false) })
+	c.eventually("the timers get entries", func() bool { return due(2) })
+	c.eventually("the group wakes up", func() bool { return due(3) })
 }
 
 // great is a machine whose state is larger than the log behind it.

@@ -25,8 +25,8 @@ func (w *wordy) Query([]byte) ([]byte, error) {
 	return make([]byte, applier.LargeResult+1), nil
 }
 
+// It runs alone: beside busy tests, each Gosched takes so long that the last queries are refused.
 func TestQueriesWithLargeResultsRunOneAtATime(t *testing.T) {
-	t.Parallel()
 	var running, together atomic.Int32
 	c := newCluster(t, 1, group.RawType("wordy", func() group.Machine { return &wordy{running: &running, together: &together} }))
 	c.add(g1, "wordy", quick, 1)

@@ -282,14 +282,17 @@ func TestHazard77_ShortMemoryUnloadsSleepingMembers(t *testing.T) {
 	sleepy.SleepAfter, sleepy.UnloadAfter = 50*time.Millisecond, time.Hour
 	const all = 20
 	for g := range ident.GroupID(all) {
-		config := sleepy
-		if g == 0 {
-			config = quick // it never sleeps
-		}
-		c.add(g1+g, "sum", config, 1)
+		c.add(g1+g, "sum", quick, 1)
 		c.command(g1+g, Proposal{Body: number(5)})
 	}
-	h := c.host(1)
+	// They may sleep only now, and the first one never. One that starts while memory churns would leave as soon as it sleeps.
+	h, configured := c.host(1), make(chan error, 1)
+	for g := g1 + 1; g < g1+all; g++ {
+		h.Configure(g, sleepy, func(err error) { configured <- err })
+		if err := <-configured; err != nil {
+			t.Fatal(err)
+		}
+	}
 	c.eventually("the others need less memory", func() bool { return h.MemberCounts().Unloaded > 0 && h.memory.Excess() <= 0 })
 	if counts := h.MemberCounts(); counts.Awake+counts.Asleep <= enough-h.Loops() { // each event loop may unload one too many
 		t.Errorf("more were unloaded than necessary: %+v", counts)
