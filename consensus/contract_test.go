@@ -239,6 +239,31 @@ func TestRecentlyActiveIsOfTheLastElectionTimeout(t *testing.T) {
 	}
 }
 
+// A follower that receives a snapshot needs the log behind it, also just after the leader has checked its quorum. A silent one is not waited for.
+func TestMinMatchCountsAFollowerWhileItAnswers(t *testing.T) {
+	s := newSolo(t, Config{}, voters(1, 2, 3))
+	s.lead(2, 3)
+	index, _, err := s.Propose([]byte("c"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.sync()
+	s.hear(Message{Kind: MsgAppendReply, From: 2, Term: 3, Index: index})
+	const silentFrom = 30
+	for tick := range silentFrom + s.cfg.ElectionTicks {
+		if s.Tick(0); tick <= silentFrom && s.MinMatch() != index-1 {
+			t.Errorf("tick %d: %d, although member 3 answers and lacks entry %d", tick, s.MinMatch(), index)
+		}
+		s.hear(Message{Kind: MsgHeartbeatReply, From: 2, Term: 3, Context: s.round})
+		if tick < silentFrom {
+			s.hear(Message{Kind: MsgHeartbeatReply, From: 3, Term: 3, Context: s.round})
+		}
+	}
+	if s.Role() != Leader || s.MinMatch() != index {
+		t.Errorf("%v with %d after member 3 fell silent, want a leader with %d", s.Role(), s.MinMatch(), index)
+	}
+}
+
 // A leader cannot put its group to sleep while a member is down. The members that sleep already are silent, but not missing.
 func TestSleepingFollowersCountAsRecentlyActive(t *testing.T) {
 	s := newSolo(t, Config{SleepTicks: 5}, voters(1, 2, 3))

@@ -132,7 +132,7 @@ func (c *Core) roundSeen(p *peer) uint64 {
 	return p.roundSeen
 }
 
-// recent reports whether a follower was heard within the last election timeout. It is only for Status.
+// recent reports whether a follower was heard within the last election timeout. It is only for Status and MinMatch.
 func (c *Core) recent(p *peer) bool {
 	if c.quietness.quiet && c.gone(p) {
 		return false

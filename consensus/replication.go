@@ -213,15 +213,15 @@ func (c *Core) Unreachable(to MemberID) {
 	}
 }
 
-// MinMatch returns the lowest index up to which all active followers have the leader's log. If the log is compacted up
-// to there, none of them needs a snapshot. On a member that does not lead it is the commit index.
+// MinMatch returns the lowest index up to which all followers have the leader's log that were heard within the last election timeout. If the log
+// is compacted up to there, none of them needs a snapshot. On a member that does not lead it is the commit index.
 func (c *Core) MinMatch() uint64 {
 	least := c.state.Commit
 	if c.role != Leader {
 		return least
 	}
 	for i := range c.peers {
-		if p := &c.peers[i]; p.id != c.cfg.ID && p.active {
+		if p := &c.peers[i]; p.id != c.cfg.ID && c.recent(p) {
 			least = min(least, p.Match)
 		}
 	}
