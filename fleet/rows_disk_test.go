@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -305,7 +306,28 @@ func TestAMemberShowsThatItReceivesRows(t *testing.T) {
 	s.must(s.write("g", 0, 120, "a"))
 	s.awaitUnloaded("g")
 	s.must(s.Node(2).Activate(t.Context(), "other"))
-	eventually(t, "it receives", func() bool { return s.memberOn(2, "g").Receiving })
+	eventually(t, "it receives, and its move is not blocked", func() bool {
+		moves, _ := s.Node(0).Moves(t.Context(), 0)
+		return s.memberOn(2, "g").Receiving && slices.ContainsFunc(moves, func(m view.Move) bool {
+			return m.Group == "g" && m.Blocked == "" && strings.HasSuffix(m.Step, "receives the state")
+		})
+	})
 	eventually(t, "it votes", func() bool { m := s.memberOn(2, "g"); return !m.Receiving && m.Role != "learner" })
 	s.awaitRows(2, "g", "a", 120)
+}
+
+// The copy is older than the delete, so the new member gets the deleted rows too.
+func TestAnEraseDuringACopyReachesTheNewMember(t *testing.T) {
+	s := startCopying(t, 2<<20, threeFolders(t))
+	s.must(s.Node(2).Deactivate(t.Context(), nil))
+	s.must(s.Node(0).AddConsensusGroup(t.Context(), "g", 3, scans))
+	s.must(s.write("g", 0, 10, "deleted"))
+	s.must(s.write("g", 10, 130, "kept"))
+	s.awaitUnloaded("g")
+	s.must(s.Node(2).Activate(t.Context(), "other"))
+	eventually(t, "it has some rows", func() bool { _, err := os.Stat(s.dirs[2] + "/rows"); return err == nil })
+	s.must(s.write("g", 0, 10, ""))
+	s.must(s.Node(0).Erase(t.Context()))
+	s.awaitRows(2, "g", "kept", 120)
+	s.expect(s.dirs, "kept")
 }

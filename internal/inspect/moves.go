@@ -47,16 +47,19 @@ func (in *Inspector) viewMove(c *catalog.Machine, g *catalog.Group, r members.Re
 		return v
 	}
 	v.Leader, v.Step = ns.Of(r.Leader), moveStep(r.Step)
-	if r.Waits {
-		v.Blocked = v.Step
-	}
+	receives := false
 	for _, m := range r.Members {
 		if _, wanted := catalog.MemberOn(g.Target, m.Node); wanted && m.Role == "learner" {
 			v.Lag = max(v.Lag, m.Lag)
-			if m.Unresponsive && !m.Receiving {
+			if m.Receiving {
+				receives, v.Step = true, fmt.Sprintf("wait: the member on node %s receives the state", ns.Of(m.Node))
+			} else if m.Unresponsive {
 				v.Blocked = fmt.Sprintf("the member on node %s does not answer", ns.Of(m.Node))
 			}
 		}
+	}
+	if r.Waits && !receives {
+		v.Blocked = cmp.Or(v.Blocked, v.Step)
 	}
 	return v
 }
