@@ -132,6 +132,11 @@ func (c *Core) releaseHeld() {
 	}
 }
 
+// EvictCompacted removes the entries up to the last snapshot from memory. Until then, they may still be sent to a follower that lacks them.
+func (c *Core) EvictCompacted() {
+	c.log.evict(c.applied, min(c.applied, c.log.snapIndex), 1, 1)
+}
+
 // evict removes entries from memory beyond the limits.
 func (c *Core) evict() {
 	soft, hard := c.cfg.CacheBytes, c.cfg.CacheBytes+4*c.cfg.MaxApplyBytes

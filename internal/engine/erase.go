@@ -178,6 +178,7 @@ func (h *Host) CompactTo(ctx context.Context, g ident.GroupID, index uint64) err
 		if base, _ := m.core.SnapshotIndex(); base < index {
 			return none, errors.New("a follower still needs its log")
 		}
+		m.core.EvictCompacted() // a member that starts after the erase would log them
 		return none, nil
 	})
 	return err
