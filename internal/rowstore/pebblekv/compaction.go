@@ -66,24 +66,31 @@ func (k *kv) compactAll() {
 	}
 }
 
-// compact merges the levels of a range, in steps that need little free space.
+// filesPerStep is how many files end in the range of one step of compact.
+const filesPerStep = 8
+
+// compact merges the levels of a range, in steps that need little free space. It lists the files for each, since gigabytes may arrive meanwhile.
 func (k *kv) compact(ctx context.Context, r rows.Range) error {
-	const filesPerStep = 8
-	levels, err := k.tablesIn(r)
-	if err != nil {
-		return err
-	}
-	tables := slices.Concat(levels...)
-	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
-	for i, t := range tables {
-		if end := t.Largest.UserKey; (i+1)%filesPerStep == 0 && bytes.Compare(r.Low, end) < 0 && bytes.Compare(end, r.High) < 0 {
-			if err := k.compactStep(ctx, r.Low, end); err != nil {
-				return err
-			}
-			r.Low = end
+	for {
+		levels, err := k.tablesIn(r)
+		if err != nil {
+			return err
 		}
+		var ends [][]byte
+		for _, t := range slices.Concat(levels...) {
+			if end := t.Largest.UserKey; bytes.Compare(r.Low, end) < 0 && bytes.Compare(end, r.High) < 0 {
+				ends = append(ends, end)
+			}
+		}
+		if len(ends) < filesPerStep {
+			return k.compactStep(ctx, r.Low, r.High)
+		}
+		slices.SortFunc(ends, bytes.Compare)
+		if err := k.compactStep(ctx, r.Low, ends[filesPerStep-1]); err != nil {
+			return err
+		}
+		r.Low = ends[filesPerStep-1]
 	}
-	return k.compactStep(ctx, r.Low, r.High)
 }
 
 // compactStep leaves its request with Pebble when ctx ends, since Schedule may panic after one was withdrawn. For the same reason it is not split into
