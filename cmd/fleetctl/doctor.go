@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -319,8 +320,8 @@ func examineMoves(moves []view.Move, limits []view.BalanceLimit) check {
 		if len(why) == 0 {
 			continue
 		}
-		if m.Blocked != "" {
-			why = append(why, m.Blocked)
+		if now := cmp.Or(m.Blocked, m.Step); now != "" {
+			why = append(why, now)
 		}
 		words = append(words, "group "+m.Group+" ("+strings.Join(why, "; ")+")")
 	}

@@ -45,8 +45,8 @@ func TestDoctorLooksAtBalancing(t *testing.T) {
 			n.Balancing.Moves = []view.Move{{Group: "orders", Age: 5}, {Group: "stock", Age: 30, Failures: 1, Blocked: "node b3 does not answer"}}
 		}, []string{"moves\tfailed\t1 of 2 moves stuck: group stock (given up once before; node b3 does not answer)\tsee fleetctl balance moves"}, ""},
 		"a move that is late": {func(n *admintest.Node) {
-			n.Balancing.Moves = []view.Move{{Group: "orders", Age: 601}}
-		}, []string{"moves\tfailed\t1 of 1 move stuck: group orders (on the move for 10m1s)\t"}, ""},
+			n.Balancing.Moves = []view.Move{{Group: "orders", Age: 601, Step: "wait: a copy"}}
+		}, []string{"moves\tfailed\t1 of 1 move stuck: group orders (on the move for 10m1s; wait: a copy)\t"}, ""},
 		"late by another limit": {func(n *admintest.Node) {
 			n.Balancing.Limits[1].Value = "1m0s"
 			for _, g := range []string{"a", "b", "c", "d"} {

@@ -28,10 +28,11 @@ const (
 	eraseTimeout = 2 * time.Minute
 )
 
-// Errors of SaveFrom.
+// Errors of SaveFrom and CompactTo.
 var (
 	ErrBehind    = errors.New("the member has not applied all that its group has committed")
 	ErrKeepsCopy = errors.New("it keeps a copy of its state until a backup has ended")
+	ErrLogNeeded = errors.New("a follower still needs its log")
 )
 
 // arrivals counts new members of old groups. Another node may fill them with what it has not erased yet.
@@ -176,7 +177,7 @@ func (h *Host) CompactTo(ctx context.Context, g ident.GroupID, index uint64) err
 		}
 		m.loop.touch(m)
 		if base, _ := m.core.SnapshotIndex(); base < index {
-			return none, errors.New("a follower still needs its log")
+			return none, ErrLogNeeded
 		}
 		m.core.EvictCompacted() // a member that starts after the erase would log them
 		return none, nil

@@ -3,12 +3,14 @@ package erase
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/deaths"
+	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -143,20 +145,28 @@ func (r *run) list(c *catalog.Machine) {
 
 // replaceFiles begins with the catalog, which has the name of an ended group until its members are deleted.
 func (r *run) replaceFiles(ctx context.Context, c *catalog.Machine) error {
-	saved, err := r.Host.SaveFrom(ctx, c.ID(), 0, false)
+	waits := r.compactCatalog(ctx, c.ID())
+	if waits != nil {
+		if waits = fmt.Errorf("the catalog: %w", waits); !r.stalls() || !errors.Is(waits, engine.ErrLogNeeded) { // else it erases what it can
+			return waits
+		}
+	}
+	err := r.Host.EraseFiles(ctx)
+	if err == nil && r.Calls != "" {
+		err = deaths.Erase(r.Calls)
+	}
+	return cmp.Or(waits, err)
+}
+
+func (r *run) compactCatalog(ctx context.Context, g ident.GroupID) error {
+	saved, err := r.Host.SaveFrom(ctx, g, 0, false)
 	if err != nil {
-		return fmt.Errorf("the catalog: %w", err)
-	}
-	for began := r.Exec.Monotonic(); ; {
-		if err = r.Host.CompactTo(ctx, c.ID(), saved); err == nil {
-			break
-		}
-		if r.Exec.Monotonic()-began > int64(blockedPause) || !r.Exec.Sleep(ctx, pause) {
-			return fmt.Errorf("the catalog: %w", err)
-		}
-	}
-	if err := r.Host.EraseFiles(ctx); err != nil || r.Calls == "" {
 		return err
 	}
-	return deaths.Erase(r.Calls)
+	for began := r.Exec.Monotonic(); ; {
+		err := r.Host.CompactTo(ctx, g, saved)
+		if err == nil || r.Exec.Monotonic()-began > int64(blockedPause) || !r.Exec.Sleep(ctx, pause) {
+			return err
+		}
+	}
 }
