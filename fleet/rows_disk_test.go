@@ -83,22 +83,28 @@ func startCopying(t *testing.T, copyRate int64, dirs []string, names ...string) 
 	return s
 }
 
+// scanningTurns limits how many of these tests run at a time. They compute rather than wait, and would starve the heartbeats of all
+// fleets in the process.
+var scanningTurns = make(chan struct{}, 2)
+
 func threeFolders(t *testing.T) []string {
 	integration.Only(t)
 	t.Parallel()
+	scanningTurns <- struct{}{}
+	t.Cleanup(func() { <-scanningTurns })
 	return []string{t.TempDir(), t.TempDir(), t.TempDir()}
 }
 
 func (s scanning) write(name string, from, to int, label string) (err error) {
 	for ; from < to && err == nil; from += 10 {
-		_, err = scanPut.Call(s.t.Context(), s.Node(0), name, scanBatch{from, min(from+10, to), label})
+		_, err = scanPut.Call(withTime(s.t), s.Node(0), name, scanBatch{from, min(from+10, to), label})
 	}
 	return err
 }
 
 func (s scanning) awaitRows(node int, name, label string, want int) {
 	s.t.Helper()
-	if n, err := scanCount.Call(s.t.Context(), s.Node(node), name, label); err != nil || n != want {
+	if n, err := scanCount.Call(withTime(s.t), s.Node(node), name, label); err != nil || n != want {
 		s.t.Fatalf("%s has %d rows, want %d: %v", name, n, want, err)
 	}
 	eventually(s.t, "the member has all rows", func() bool {
