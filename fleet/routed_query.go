@@ -100,8 +100,12 @@ func (q *routedQueries) answer(j queryJob, s engine.Substitute) {
 	n := q.node
 	body, err := rsm.EncodeQueryResult(n.host.QueryOnWorker(j.group, j.query, s))
 	if n.host.Expired(j.grant) {
-		// The lease expired while the answer was computed, so the leader has to ask a quorum after all.
-		n.serve(j.reply, rpc.ServeTimeout, func(ctx context.Context) ([]byte, error) { return n.queryHere(ctx, j.group, j.query) })
+		n.serve(j.reply, rpc.ServeTimeout, func(ctx context.Context) ([]byte, error) { // a worker must not wait for a quorum
+			if n.host.Holds(ctx, j.grant) {
+				return body, err
+			}
+			return n.queryHere(ctx, j.group, j.query)
+		})
 		return
 	}
 	if err != nil {

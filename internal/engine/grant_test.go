@@ -47,3 +47,24 @@ func TestAGrantEndsWithItsLease(t *testing.T) {
 		t.Fatal("it does not end with its lease")
 	}
 }
+
+func TestAnAnswerOutlastsItsLeaseButNotItsTerm(t *testing.T) {
+	c := newCluster(t, 3, sumType)
+	c.add(g1, "sum", quick, 1, 2, 3)
+	var leader ident.NodeID
+	var grant ReadGrant
+	c.eventually("an answer holds after its lease", func() bool {
+		var err error
+		leader = c.leader(g1)
+		grant, err = c.host(leader).awaitGrant(t.Context(), g1)
+		grant.LeaseUntil = 1
+		return err == nil && c.host(leader).Holds(t.Context(), grant)
+	})
+	for _, next := range []ident.NodeID{leader%3 + 1, leader} {
+		c.handOver(g1, next)
+		c.command(g1, Proposal{Body: number(1)})
+		if c.host(leader).Holds(t.Context(), grant) {
+			t.Errorf("an answer of node %d holds after node %d was elected", leader, next)
+		}
+	}
+}

@@ -16,7 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
-// ReadGrant allows one linearizable query to be answered from the local state. Ask Host.Expired after the answer is
+// ReadGrant allows one linearizable query to be answered from the local state. Ask Host.Holds after the answer is
 // computed.
 type ReadGrant struct {
 	// Any member that has applied Index may also answer the query, at any later time.
@@ -24,6 +24,7 @@ type ReadGrant struct {
 	// LeaseUntil is the monotonic time at which a grant under a lease ends, 0 if a quorum was asked.
 	LeaseUntil int64
 	member     *member
+	term       uint64
 }
 
 // Grant calls done when this node's member, which must lead, may answer a linearizable query.
@@ -44,19 +45,32 @@ func (h *Host) grant(g ident.GroupID, confirms bool, done func(ReadGrant, error)
 
 // Committed returns an index that includes all that the group has committed before the call, see Confirm.
 func (h *Host) Committed(ctx context.Context, g ident.GroupID) (uint64, error) {
-	grant, err := workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Confirm(g, done) })
+	grant, err := h.awaitConfirm(ctx, g)
 	return grant.Index, err
+}
+
+func (h *Host) awaitConfirm(ctx context.Context, g ident.GroupID) (ReadGrant, error) {
+	return workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Confirm(g, done) })
 }
 
 func (h *Host) awaitGrant(ctx context.Context, g ident.GroupID) (ReadGrant, error) {
 	return workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Grant(g, done) })
 }
 
-// Expired reports whether an answer that was computed under a grant must be thrown away, because the lease has ended or
-// the member was replaced. Then ask for another grant.
+// Expired reports whether the lease of a grant has ended, or its member was replaced. If not, Holds is true and need not be asked.
 func (h *Host) Expired(g ReadGrant) bool {
 	return g.LeaseUntil != 0 && h.exec.Monotonic() >= g.LeaseUntil ||
 		g.member != nil && h.member(g.member.spec.Group) != g.member
+}
+
+// Holds reports whether an answer that was computed under a grant may be given. Otherwise ask for another grant. A query may take longer
+// than any lease, so it is enough that the member still leads in the same term: then no other one has committed anything meanwhile.
+func (h *Host) Holds(ctx context.Context, g ReadGrant) bool {
+	if !h.Expired(g) {
+		return true
+	}
+	now, err := h.awaitConfirm(ctx, g.member.spec.Group)
+	return err == nil && now.member == g.member && now.term == g.term && !h.Expired(now)
 }
 
 // Query answers a linearizable query from this node's member, which must lead.
@@ -67,7 +81,7 @@ func (h *Host) Query(ctx context.Context, g ident.GroupID, q []byte) ([]byte, er
 			return nil, err
 		}
 		result, err := h.QueryLocal(ctx, g, q)
-		if !h.Expired(grant) {
+		if h.Holds(ctx, grant) {
 			return result, handOverFor(err)
 		}
 	}
@@ -164,7 +178,7 @@ func (m *member) startReads() {
 	m.noteUse()
 	if until := m.core.LeaseUntil(); until > m.loop.now() {
 		if index := m.core.LeaseIndex(); index > 0 && index <= m.appliedAt && !m.applier.Ledger().ReadsWait {
-			answerAll(waiters, ReadGrant{Index: max(index, m.applier.Ledger().Since), LeaseUntil: until, member: m}, nil)
+			answerAll(waiters, ReadGrant{Index: max(index, m.applier.Ledger().Since), LeaseUntil: until, member: m, term: m.core.Term()}, nil)
 			return
 		}
 	}
@@ -206,7 +220,7 @@ func (m *member) answerReads() {
 			kept = append(kept, b)
 			continue
 		}
-		answerAll(b.waiters, ReadGrant{Index: b.index, member: m}, nil)
+		answerAll(b.waiters, ReadGrant{Index: b.index, member: m, term: m.core.Term()}, nil)
 	}
 	clear(m.reads.rounds[len(kept):])
 	m.reads.rounds = kept

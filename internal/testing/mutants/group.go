@@ -202,6 +202,12 @@ var groupMutants = []Mutant{
 		CaughtBy: "./internal/engine -run ^TestAGrantEndsWithItsLease$",
 	},
 	{
+		Name: "answer-outlasts-its-term", Hazard: 19, File: "internal/engine/read.go",
+		Level: ByTest, Why: "a member would have to lose and regain the lead while it computes one answer",
+		Old: " && now.term == g.term", New: "",
+		CaughtBy: "./internal/engine -run ^TestAnAnswerOutlastsItsLeaseButNotItsTerm$",
+	},
+	{
 		Name: "first-leader-leads-its-term-again", Hazard: 75, File: "internal/engine/load.go",
 		Old:      "\tif err := m.inline.core.Init(",
 		New:      "\tif start.LastIndex == 1 && start.State.Term == 1 && start.Rested.Leader == 0 {\n\t\tstart.Leader = spec.FirstLeader()\n\t}\n\tif err := m.inline.core.Init(",

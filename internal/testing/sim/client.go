@@ -426,8 +426,9 @@ func (c *client) read(q *query) {
 			w.at(w.now+w.random.Int64N(int64(pause)), n, func() {
 				n.process.Go(func() {
 					b, err := n.host.QueryLocal(context.Background(), q.g.id, w.lookQuery())
+					holds := err == nil && n.host.Holds(context.Background(), grant)
 					w.at(w.now+w.about(50*time.Microsecond), n, func() {
-						if err != nil || n.host.Expired(grant) {
+						if !holds {
 							answer(func() { again(time.Millisecond) })
 							return
 						}
