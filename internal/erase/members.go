@@ -53,7 +53,7 @@ func (r *run) advanceAll(ctx context.Context, c *catalog.Machine) (first error) 
 		})
 		for i, err := range errs {
 			if err == nil {
-				r.replaced, r.progressAt = false, r.Exec.Monotonic()
+				r.progressed()
 			} else if kept = append(kept, page[i]); first == nil {
 				info, _ := r.Host.Info(page[i].group)
 				first = fmt.Errorf("group %q: %w", info.Name, err)

@@ -47,6 +47,7 @@ type run struct {
 	listed   ident.GroupIndex // the MemberID of each
 	left     []member
 	replaced bool  // the files are newer than all that the members have done
+	partly   bool  // so are they, but for the log of the catalog
 	failure  error // of the last attempt to replace them
 	done     bool
 
@@ -78,6 +79,9 @@ func (r *run) complete(ctx context.Context) bool {
 }
 
 func (r *run) goesOn(ctx context.Context) bool { return ctx.Err() == nil && r.Erases().Begun == r.of }
+
+// progressed notes that the members have changed, so the files must be replaced again.
+func (r *run) progressed() { r.replaced, r.partly, r.progressAt = false, false, r.Exec.Monotonic() }
 
 func (r *run) stalls() bool { return r.Exec.Monotonic()-r.progressAt > int64(blockedAfter) }
 
@@ -132,7 +136,8 @@ func (r *run) step(ctx context.Context, open bool) error {
 func (r *run) list(c *catalog.Machine) {
 	r.below = cmp.Or(r.below, c.NextGroup())
 	r.Host.CountArrivals(r.below)
-	r.arrivals, r.replaced, r.done, r.progressAt = r.Host.Arrivals(), false, false, r.Exec.Monotonic()
+	r.arrivals, r.done = r.Host.Arrivals(), false
+	r.progressed()
 	for _, m := range r.Host.Hosted() {
 		if m.Group != c.ID() && (m.Group < r.below || m.Group.IsCatalog()) && r.listed.Get(m.Group) != uint32(m.Member) {
 			r.listed.Set(m.Group, uint32(m.Member))
@@ -147,7 +152,7 @@ func (r *run) list(c *catalog.Machine) {
 func (r *run) replaceFiles(ctx context.Context, c *catalog.Machine) error {
 	waits := r.compactCatalog(ctx, c.ID())
 	if waits != nil {
-		if waits = fmt.Errorf("the catalog: %w", waits); !r.stalls() || !errors.Is(waits, engine.ErrLogNeeded) { // else it erases what it can
+		if waits = fmt.Errorf("the catalog: %w", waits); r.partly || !r.stalls() || !errors.Is(waits, engine.ErrLogNeeded) { // else it erases what it can
 			return waits
 		}
 	}
@@ -155,7 +160,8 @@ func (r *run) replaceFiles(ctx context.Context, c *catalog.Machine) error {
 	if err == nil && r.Calls != "" {
 		err = deaths.Erase(r.Calls)
 	}
-	return cmp.Or(waits, err)
+	r.partly = err == nil
+	return cmp.Or(err, waits)
 }
 
 func (r *run) compactCatalog(ctx context.Context, g ident.GroupID) error {
