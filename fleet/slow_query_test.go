@@ -2,6 +2,8 @@ package fleet_test
 
 import (
 	"context"
+	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -53,4 +55,36 @@ func TestASlowQueryIsAnswered(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCallTimeoutEndsAQueryBehindACommandThatHangs(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	began, release := make(chan struct{}, 3), make(chan struct{})
+	defer close(release)
+	hanging := group.Define("hanging", func() *int { return new(int) })
+	hang := group.Command0(hanging, "hang", func(*int) (int, error) { began <- struct{}{}; <-release; return 0, nil })
+	look := group.Query0(hanging, "look", func(n *int) (int, error) { return *n, nil })
+	config := fleet.Config{Types: []group.Type{hanging}, CallTimeout: 2 * time.Second}
+	f, ctx := fleettest.StartWith(t, config, config, config), withTime(t)
+	if err := f.Node(0).AddConsensusGroup(ctx, "g", 3, hanging); err != nil {
+		t.Fatal(err)
+	}
+	go hang.Call(ctx, f.Node(0), "g")
+	for range f.Nodes() {
+		<-began
+	}
+	endless, cancel := context.WithCancel(t.Context())
+	defer time.AfterFunc(time.Minute, cancel).Stop()
+	var callers sync.WaitGroup
+	for name, options := range map[string][]group.CallOption{"leader": nil, "any member": {group.AnyMember()}, "stale": {group.Stale(time.Second)}} {
+		for _, n := range f.Nodes() {
+			callers.Go(func() {
+				if _, err := look.Call(endless, n, "g", options...); !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("%s at %s: %v", name, n.Name(), err)
+				}
+			})
+		}
+	}
+	callers.Wait()
 }

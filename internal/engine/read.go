@@ -27,7 +27,7 @@ type ReadGrant struct {
 	term       uint64
 }
 
-// Grant calls done when this node's member, which must lead, may answer a linearizable query.
+// Grant calls done, once, when this node's member, which must lead, may answer a linearizable query.
 func (h *Host) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, false, done) }
 
 // Confirm is Grant for callers that answer no query, and only need to know that the member leads and what is committed. It waits for no transaction.
@@ -57,7 +57,7 @@ func (h *Host) awaitGrant(ctx context.Context, g ident.GroupID) (ReadGrant, erro
 	return workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Grant(g, done) })
 }
 
-// Expired reports whether the lease of a grant has ended, or its member was replaced. If not, Holds is true and need not be asked.
+// Expired reports whether the lease of a grant has ended, or its member was replaced. If neither, Holds is true and need not be asked.
 func (h *Host) Expired(g ReadGrant) bool {
 	return g.LeaseUntil != 0 && h.exec.Monotonic() >= g.LeaseUntil ||
 		g.member != nil && h.member(g.member.spec.Group) != g.member
@@ -80,11 +80,17 @@ func (h *Host) Query(ctx context.Context, g ident.GroupID, q []byte) ([]byte, er
 		if err != nil {
 			return nil, err
 		}
-		result, err := h.QueryLocal(ctx, g, q)
+		result, err := h.QueryGranted(ctx, g, q)
 		if h.Holds(ctx, grant) {
-			return result, handOverFor(err)
+			return result, err
 		}
 	}
+}
+
+// QueryGranted computes the answer of a query that has a ReadGrant.
+func (h *Host) QueryGranted(ctx context.Context, g ident.GroupID, q []byte) ([]byte, error) {
+	result, err := h.QueryLocal(ctx, g, q)
+	return result, handOverFor(err)
 }
 
 // ReadIndex returns an index such that any member that has applied it can answer a linearizable query. This node's member

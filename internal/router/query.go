@@ -13,6 +13,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tracing"
@@ -52,7 +54,7 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 		}
 		if err == nil {
 			*tries++
-			result, err = r.queryOnce(ctx, name, route, query, o, span, avoid.attemptDeadline(deadline))
+			result, err = r.queryOnce(ctx, name, route, query, o, span, avoid.attemptDeadline(deadline), deadline)
 			if err == nil {
 				return result, nil
 			}
@@ -80,7 +82,13 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 	}
 }
 
-func (r *Router) queryOnce(ctx context.Context, name string, route cache.Route, query []byte, o calloption.Options, span tracing.Context, deadline time.Time) ([]byte, error) {
+// queryOnce waits for another node until deadline, and for this node's member until end, when the call ends.
+func (r *Router) queryOnce(ctx context.Context, name string, route cache.Route, query []byte, o calloption.Options, span tracing.Context, deadline, end time.Time) ([]byte, error) {
+	if _, own := ctx.Deadline(); !own && (o.Read == calloption.Stale || o.Read == calloption.AnyMember) {
+		var cancel context.CancelFunc
+		ctx, cancel = exec.WithDeadline(ctx, r.Exec, end)
+		defer cancel()
+	}
 	switch o.Read {
 	case calloption.Local:
 		result, err := r.Host.QueryLocal(ctx, route.Group, query)
@@ -102,7 +110,7 @@ func (r *Router) queryOnce(ctx context.Context, name string, route cache.Route, 
 		}
 	}
 	if route.Leader == r.ID {
-		return r.Host.Query(ctx, route.Group, query)
+		return r.queryHere(ctx, route.Group, query, end)
 	}
 	request := rpc.AppendTraced(make([]byte, 0, rpc.TracedHead+rpc.GroupHead+len(query)), span)
 	a := r.ask(ctx, route, rpc.AppendGroup(request, rpc.OpQuery, route.Group, query), deadline)
@@ -110,6 +118,33 @@ func (r *Router) queryOnce(ctx context.Context, name string, route cache.Route, 
 		return nil, a.err
 	}
 	return rsm.DecodeResult(a.result)
+}
+
+// queryHere is Host.Query with a deadline. A context with one for each query would cost a third of their rate.
+func (r *Router) queryHere(ctx context.Context, g ident.GroupID, query []byte, deadline time.Time) ([]byte, error) {
+	var grant engine.ReadGrant
+	w := r.takeWaiter()
+	r.Host.Grant(g, func(got engine.ReadGrant, err error) {
+		grant = got
+		w.done(nil, err)
+	})
+	if err := w.wait(ctx, r.Exec, deadline); err != nil {
+		return nil, err
+	}
+	err := w.err
+	if r.putWaiter(w); err != nil {
+		return nil, err
+	}
+	result, err := r.Host.QueryGranted(ctx, g, query)
+	if !r.Host.Expired(grant) {
+		return result, err
+	}
+	ctx, cancel := exec.WithDeadline(ctx, r.Exec, deadline)
+	defer cancel()
+	if r.Host.Holds(ctx, grant) {
+		return result, err
+	}
+	return r.Host.Query(ctx, g, query)
 }
 
 // readIndex asks the leader for a read index. A member that has applied the log up to it can answer a linearizable
