@@ -24,10 +24,12 @@ type restoring struct {
 	groups   []backedUp
 	begun    bool // the catalog has recorded it
 	complete bool // and that it is complete
+	repeated bool // it is recorded anew, by an attempt that began before the end of an earlier one was committed
 
 	// of the last attempt
 	by   *node
 	boot uint64
+	runs bool
 	cut  func() // its caller gives up, or its node crashes
 }
 
@@ -88,11 +90,15 @@ func (r *rooms) restore(g *backedUp, places []loggedPlace) {
 // restore repeats the restore until it is complete. Most attempts are cut off.
 func (f *fleetRun) restore() {
 	r, m := f.restoring, f.anyServing()
-	if r.complete {
+	if r.complete && !r.repeated {
 		return
 	}
 	if m == nil || f.fleetID == 0 {
 		f.after(500*time.Millisecond, f.restore)
+		return
+	}
+	if r.repeated { // the fleet may be in use by now
+		f.act(m, func(ctx context.Context, api *fleet.Node) { _ = api.AcceptRestore(ctx) }, func() { f.after(time.Second, f.restore) })
 		return
 	}
 	from := io.Reader(bytes.NewReader(r.files))
@@ -106,15 +112,15 @@ func (f *fleetRun) restore() {
 		if r.cut = cancel; f.has(Crash) && f.chance(50) {
 			r.cut = m.node.crash
 		}
-		r.by, r.boot = m.node, m.node.boot
+		r.by, r.boot, r.runs = m.node, m.node.boot, true
 		done, err := api.Restore(ctx, from, fleetview.RestoreOptions{})
 		f.logf("restore through node %d: %+v: %v", m.node.id, done, err)
-		if err == nil && (!r.complete || len(done.Damaged) > 0) {
-			f.violate(Restored, "a restore succeeds with %+v; complete in the catalog: %v", done, r.complete)
+		if err == nil && (!r.complete || r.repeated || len(done.Damaged) > 0) {
+			f.violate(Restored, "a restore succeeds with %+v; complete in the catalog: %v", done, r.complete && !r.repeated)
 		}
 	}, func() {
 		f.adding--
-		f.added = f.now
+		f.added, r.runs = f.now, false
 		if r.begun && !r.complete {
 			f.result.Counts["restores cut off"]++
 		}
@@ -139,6 +145,8 @@ func (f *fleetRun) cutRestore() {
 func (l *catalogModel) restoreDecided(value string) {
 	f, r := l.f, l.f.restoring
 	switch {
+	case r != nil && r.complete && (r.runs || r.repeated):
+		r.repeated = value != ""
 	case r == nil || r.complete:
 		f.violate(Restored, "the catalog records a restore, %q, for which nobody asked", value)
 	case value == "":
