@@ -2,6 +2,7 @@ package rowstore
 
 import (
 	"context"
+	"errors"
 
 	"github.com/raftfleet/raftfleet/internal/rows"
 )
@@ -46,13 +47,23 @@ type KV interface {
 	Close() error
 }
 
-// Events is what a KV finds by itself. The functions do not block.
+// Events is what a KV finds by itself, and what it asks its owner. Only CheckSet may block.
 type Events struct {
 	// Damaged gets the first and last key of a damaged file.
 	Damaged func(first, last []byte, why error)
 	// Failed is called when nobody knows any more what is on the disk.
 	Failed func(error)
+	// CheckSet returns store.ErrCorrupt if a reader lacks rows that the set with a prefix must have. Open calls it
+	// before it gives up a file with rows of that set.
+	CheckSet func(from Reader, prefix []byte) error
+	// MayLackSets is called by Open if whole sets may have been lost earlier.
+	MayLackSets func()
+	// Starting reports whether the node's start waits for reads. They then fail instead of waiting for resources.
+	Starting func() bool
 }
+
+// ErrNotCreated says that Folder.Open has found no rows, and no space to create an empty KV.
+var ErrNotCreated = errors.New("the store of rows cannot be created")
 
 // A Folder is where a KV lives.
 type Folder interface {

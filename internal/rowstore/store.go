@@ -4,6 +4,7 @@
 // Any goroutine may use it, but an event loop calls only what returns no error, and never Lend. A nil *Store keeps all rows in memory.
 //
 //	store.go     which sets of rows there are
+//	verify.go    whether they have the rows that the snapshots need
 //	view.go      reading a set, through package rowcache
 //	write.go     changing a set, with a snapshot
 //	transfer.go  snapshots that come and go
@@ -24,7 +25,6 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/internal/exec"
-	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rows"
 	"github.com/raftfleet/raftfleet/internal/rowstore/rowcache"
 	"github.com/raftfleet/raftfleet/internal/store"
@@ -134,7 +134,9 @@ func (s *Store) Resume() error {
 			err = s.list()
 		}
 	}
-	if err != nil {
+	if errors.Is(err, ErrNotCreated) { // the first snapshot that needs it tries again
+		s.suspect = true
+	} else if err != nil {
 		return fmt.Errorf("open the rows on disk: %w", err)
 	}
 	s.resumed.Store(true)
@@ -206,8 +208,8 @@ func (s *Store) listAround(kv KV, r rows.Range, err error) error {
 
 // setAt is add for a key of the set.
 func (s *Store) setAt(key []byte) *set {
-	be := binary.BigEndian
-	return s.add(store.Key{Group: ident.GroupID(be.Uint64(key)), Member: ident.MemberID(be.Uint64(key[8:]))}, be.Uint64(key[16:]), false)
+	owner, id := parsePrefix(key)
+	return s.add(owner, id, false)
 }
 
 func (t *set) become(next *view) {
@@ -222,7 +224,7 @@ func (s *Store) open() (KV, error) {
 		return nil, store.ErrClosed
 	}
 	if s.kv() == nil {
-		kv, err := s.config.Folder.Open(Events{Damaged: s.fileDamaged, Failed: s.config.OnFailure})
+		kv, err := s.config.Folder.Open(s.events())
 		if err != nil {
 			return nil, err
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -29,16 +28,6 @@ func asDamage(err error) error {
 		return err
 	}
 	return fmt.Errorf("%v: %w", err, pebble.ErrCorruption)
-}
-
-func (g guardedFS) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
-	f, err := g.FS.Open(name, options...)
-	if !strings.HasSuffix(name, ".sst") {
-		return f, err
-	} else if err != nil {
-		return nil, asDamage(err)
-	}
-	return storedTable{f}, nil
 }
 
 type storedTable struct{ vfs.File }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rows"
@@ -59,6 +60,11 @@ func (k *kv) Verify(r rows.Range, read func(bytes int) error) error {
 }
 
 func (k *kv) verifyFile(name string) error {
+	return k.readTable(name, (*sstable.Reader).ValidateBlockChecksums)
+}
+
+// readTable opens a table past all caches.
+func (k *kv) readTable(name string, read func(*sstable.Reader) error) error {
 	f, err := k.folder.files().Open(k.folder.path(name))
 	if err != nil {
 		return err
@@ -73,7 +79,7 @@ func (k *kv) verifyFile(name string) error {
 		return err
 	}
 	defer table.Close()
-	return table.ValidateBlockChecksums()
+	return read(table)
 }
 
 type keptOpen struct{ sstable.ReadableFile }
@@ -86,7 +92,7 @@ func (k *kv) Erase(ctx context.Context) error {
 	return k.await(func() error {
 		err := k.awaitPins(ctx)
 		if err == nil {
-			err = cmp.Or(k.rewriteAll(ctx), k.replaceManifest(ctx), k.awaitRemovals(ctx), k.folder.syncDir(k.folder.Dir)) // each runs
+			err = cmp.Or(k.rewriteAll(ctx), k.replaceManifest(ctx), k.awaitRemovals(ctx), k.folder.removeLeftovers(), syncDir(k.options.FS, k.folder.Dir)) // each runs
 		}
 		if err != nil {
 			return fmt.Errorf("erase in %s: %w", k.folder.Dir, err)
@@ -237,13 +243,10 @@ func (k *kv) awaitRemovals(ctx context.Context) error {
 	return err
 }
 
-// RemoveDamaged deletes what SetAside has kept.
-func (f *Folder) RemoveDamaged() error {
-	return errors.Join(f.files().RemoveAll(f.aside()), f.syncDir(f.files().PathDir(f.Dir)))
-}
+func (f *Folder) syncDir(name string) error { return syncDir(f.files(), name) }
 
-func (f *Folder) syncDir(name string) error {
-	dir, err := f.files().OpenDir(name)
+func syncDir(files vfs.FS, name string) error {
+	dir, err := files.OpenDir(name)
 	if err != nil {
 		return err
 	}

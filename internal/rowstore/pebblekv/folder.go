@@ -3,17 +3,11 @@ package pebblekv
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"math"
-	"strconv"
-	"strings"
-	"syscall"
-	"time"
-	"weak"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -43,7 +37,6 @@ func (f *Folder) files() vfs.FS {
 }
 
 func (f *Folder) path(name string) string { return f.files().PathJoin(f.Dir, name) }
-func (f *Folder) aside() string           { return f.Dir + ".damaged" }
 
 // Exists implements rowstore.Folder.
 func (f *Folder) Exists() bool {
@@ -60,80 +53,16 @@ func (f *Folder) Space() (total, free int64) {
 	return int64(u.TotalBytes), int64(u.AvailBytes)
 }
 
-// SetAside implements rowstore.Folder.
-func (f *Folder) SetAside(damage error) error {
-	if !f.MayRebuild() {
-		return fmt.Errorf("%w; too few other nodes could rebuild them: put back a copy of the whole data folder, or move %s away and restore its groups from a backup", damage, f.Dir)
-	}
-	f.Log.Error("the rows on disk are damaged and are set aside; delete that folder once their members are rebuilt", "folder", f.aside(), "error", damage)
-	if err := f.files().MkdirAll(f.aside(), 0o700); err != nil {
-		return err
-	}
-	return f.files().Rename(f.Dir, f.files().PathJoin(f.aside(), strconv.FormatInt(time.Now().UnixNano(), 10)))
-}
-
-// Open implements rowstore.Folder.
-func (f *Folder) Open(events rowstore.Events) (rowstore.KV, error) {
-	k := &kv{folder: f, events: events, pins: make(map[*pebble.Snapshot]weak.Pointer[reader]), failed: make(chan struct{})}
-	k.ctx, k.stop = context.WithCancelCause(context.Background())
-	k.compactions = newScheduler()
-	k.options = k.newOptions()
-	defer k.options.Cache.Unref() // Pebble has its own reference
-	err := f.files().MkdirAll(f.Dir, 0o700)
-	if err == nil {
-		k.options.Lock, err = pebble.LockDirectory(f.Dir, f.files())
-	}
-	if err != nil {
-		k.stop(store.ErrClosed)
-		if isFull(err) {
-			return nil, explainOpen(err)
-		}
-		return nil, fmt.Errorf("lock %s: %w; if a node of this process has failed there, start a new process", f.Dir, err)
-	}
-	if err := k.await(func() (err error) {
-		if k.db, err = pebble.Open(f.Dir, k.options); err != nil {
-			_ = k.options.Lock.Close()
-		}
-		return err
-	}); err != nil {
-		k.stop(store.ErrClosed)
-		return nil, fmt.Errorf("%s: %w", f.Dir, explainOpen(err))
-	}
-	k.reader = reader{k, k.db}
-	k.running.Store(true)
-	k.keepBallast()
-	if k.enter() {
-		go k.reclaimAll()
-	}
-	go k.compactAll()
-	return k, nil
-}
-
-// explainOpen takes for damage whatever is not the fault of the system: Pebble does not mark all of it.
-func explainOpen(err error) error {
-	errno, ofSystem := errors.AsType[syscall.Errno](err)
-	switch {
-	case isFull(err):
-		return fmt.Errorf("%w: %w", err, store.ErrFull)
-	case strings.Contains(err.Error(), "unknown format major version"):
-		return fmt.Errorf("%w: %w", err, store.ErrFormat)
-	case errors.Is(err, store.ErrFailed), ofSystem && errno != syscall.ENOENT && errno != syscall.EIO:
-		return err
-	}
-	return fmt.Errorf("%w: %w", err, store.ErrCorrupt)
-}
-
 const minCacheBytes = 4 << 20
 
 func (k *kv) newOptions() *pebble.Options {
 	cache := max(k.folder.CacheBytes, minCacheBytes)
 	o := &pebble.Options{
 		FS: guardedFS{k.folder.files(), k}, Logger: logger{k}, DisableWAL: true,
-		FormatMajorVersion:    pebble.FormatTableFormatV6, // named, so that a newer Pebble does not change the files
+		FormatMajorVersion:    format,
 		Cache:                 pebble.NewCache(cache),
 		L0StopWritesThreshold: 1 << 20, MemTableStopWritesThreshold: 1 << 20, // see write.go
 		MaxManifestFileSize: 1, // a new one as soon as it has more edits than files, see replaceManifest
-		MaxOpenFiles:        2000,
 		EventListener: &pebble.EventListener{
 			BackgroundError: k.backgroundError,
 			FlushEnd:        func(f pebble.FlushInfo) { k.lastFlush.Store(&f.Err); k.largeBatch.Store(false) },

@@ -1,6 +1,7 @@
 package pebblekv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,9 @@ type kv struct {
 	failing sync.Once
 	running atomic.Bool  // Open has returned
 	users   atomic.Int64 // calls that are in Pebble, which panics if it is used after Close
+
+	starting sync.Mutex            // orders the end of Open and a detach before it
+	detached atomic.Pointer[error] // why; see retries
 
 	admitting   sync.Mutex                      // held by a large write
 	flushing    atomic.Pointer[<-chan struct{}] // closed when the last flush that Sync asked for has ended
@@ -80,6 +84,9 @@ func (k *kv) awaitUntil(ctx context.Context, f func() error) error {
 	}()
 	select {
 	case err := <-done:
+		if why := k.detached.Load(); why != nil { // a success may not be on the disk
+			return cmp.Or(context.Cause(k.ctx), *why)
+		}
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
@@ -133,6 +140,9 @@ type reader struct {
 	from pebble.Reader
 }
 
+// startAttempts is how often a start tries to read while the process has too many open files.
+const startAttempts = 40
+
 // read repeats f while the process has too many open files. Any other error means that the rows cannot be read.
 func (r *reader) read(f func() error) error {
 	if !r.kv.enter() {
@@ -140,12 +150,14 @@ func (r *reader) read(f func() error) error {
 	}
 	defer r.kv.leave()
 	defer runtime.KeepAlive(r)
-	for {
+	for attempt := 1; ; attempt++ {
 		switch err := f(); {
 		case err == nil:
 			return nil
 		case !passes(err):
 			return fmt.Errorf("%v: %w", err, store.ErrCorrupt)
+		case attempt >= startAttempts && r.kv.events.Starting():
+			return r.kv.folder.explainOpen(err)
 		case !r.kv.pause(50 * time.Millisecond):
 			return store.ErrClosed
 		}

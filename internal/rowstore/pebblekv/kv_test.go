@@ -37,7 +37,8 @@ func newFolder(dir string) *Folder {
 	return &Folder{Dir: filepath.Join(dir, "rows"), Log: slog.New(slog.DiscardHandler), MayRebuild: func() bool { return true }}
 }
 
-var unheard = rowstore.Events{Damaged: func(_, _ []byte, _ error) {}, Failed: func(error) {}}
+var unheard = rowstore.Events{Damaged: func(_, _ []byte, _ error) {}, Failed: func(error) {},
+	CheckSet: func(rowstore.Reader, []byte) error { return nil }, MayLackSets: func() {}, Starting: func() bool { return false }}
 
 func open(t testing.TB, f *Folder) *kv {
 	t.Helper()
@@ -180,7 +181,9 @@ func TestABrokenDiskEndsTheStoreAndNotTheProcess(t *testing.T) {
 			f, failed := newFolder(t.TempDir()), make(chan error, 1)
 			broken := &errorfs.Toggle{Injector: errorfs.ErrInjected.If(errorfs.PathMatch(f.path(files)))}
 			f.FS = errorfs.Wrap(vfs.Default, broken)
-			k, err := f.Open(rowstore.Events{Failed: func(err error) { failed <- err }})
+			events := unheard
+			events.Failed = func(err error) { failed <- err }
+			k, err := f.Open(events)
 			must(t, errors.Join(err, write(k.(*kv), "a", 1, 0, 100)))
 			broken.On()
 			if err := k.Sync(); !errors.Is(err, store.ErrFailed) || !errors.Is(<-failed, store.ErrFailed) {

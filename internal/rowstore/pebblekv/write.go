@@ -126,6 +126,9 @@ func (k *kv) awaitFlush(flushed <-chan struct{}) error {
 }
 
 func (k *kv) Excise(r rows.Range) error {
+	if k.events.Starting() && !k.hasRoom(0) { // the start would wait until the manifest gets space
+		return store.ErrFull
+	}
 	return k.await(func() error {
 		k.writing.RLock()
 		defer k.writing.RUnlock()
