@@ -91,7 +91,7 @@ func (m *Mutant) parts() []Mutant {
 
 // All returns every mutant, those of one package together.
 func All() []Mutant {
-	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, recurringMutants, walMutants, fleetMutants, onDemandMutants, backupMutants, unloadMutants, damageMutants, eraseMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, togetherMutants, attemptMutants, operatorMutants, modelMutants, tableModelMutants, rowFaultMutants, slowMutants, usageMutants, tenantMutants)
+	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, recurringMutants, walMutants, fleetMutants, onDemandMutants, backupMutants, unloadMutants, damageMutants, eraseMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, togetherMutants, attemptMutants, operatorMutants, modelMutants, tableModelMutants, rowFaultMutants, rowStartMutants, slowMutants, usageMutants, tenantMutants)
 }
 
 // Find returns the mutant of that name.
