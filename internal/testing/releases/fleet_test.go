@@ -19,10 +19,13 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/deps"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/store"
 	"github.com/raftfleet/raftfleet/internal/wal"
 	"github.com/raftfleet/raftfleet/internal/wire"
@@ -46,6 +49,11 @@ type testFleet struct {
 	restored bool // from a backup
 	nodes    []*fleet.Node
 	own      sync.Map // the addresses at which the nodes listen
+
+	// These are optional.
+	types      []group.Type                        // in place of those that config gives
+	spillBytes int64                               // see rowstore.Options
+	poster     func(courier.Poster) courier.Poster // see deps.Node
 }
 
 // start opens the nodes at a time, and waits until they are active.
@@ -56,6 +64,9 @@ func (f *testFleet) start(now time.Time) {
 	for _, name := range nodeNames {
 		c := config(f.dir, name, join...)
 		c.Local, c.Logger = true, slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
+		if f.types != nil {
+			c.Types = f.types
+		}
 		node, err := fleet.OpenWith(t.Context(), c, f.parts(c, clock))
 		must(t, err)
 		f.nodes, join = append(f.nodes, node), append(join, node.GossipAddr())
@@ -89,7 +100,7 @@ func (f *testFleet) isForeign(addr string) bool {
 
 func (f *testFleet) parts(c fleet.Config, clock exec.Exec) deps.Node {
 	return deps.Node{
-		Exec: exec.System, Rand: rand.IntN, ID: func() uint64 { return uint64(ident.NewFleetID()) },
+		Exec: exec.System, Rand: rand.IntN, ID: func() uint64 { return uint64(ident.NewFleetID()) }, Poster: f.poster,
 		Storage: func() (store.Store, *wal.Log, error) {
 			s, err := store.Open(c.DataDir, store.Options{Name: c.Name, Logger: c.Logger})
 			if err != nil {
@@ -97,6 +108,10 @@ func (f *testFleet) parts(c fleet.Config, clock exec.Exec) deps.Node {
 			}
 			log, err := wal.Open(filepath.Join(c.DataDir, "wal"), wal.Options{Checkpoints: s, Logger: c.Logger})
 			return s, log, err
+		},
+		Rows: func(o rowstore.Options) rowstore.Options {
+			o.SpillBytes = f.spillBytes
+			return o
 		},
 		Host: func(h engine.HostConfig) (*engine.Host, error) {
 			h.Exec = clock

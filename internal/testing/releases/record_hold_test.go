@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,7 +39,11 @@ func (p holdingPoster) Post(ctx context.Context, to courier.Address, requests ..
 	for _, r := range requests {
 		if isHeld(to.Name, r) {
 			must(p.t, os.WriteFile(heldFile(p.work, r.Kind, to.Name), nil, 0o600))
-			select {}
+			if r.Kind != rsm.RequestResolve && r.Kind != rsm.RequestInquire {
+				select {}
+			}
+			<-ctx.Done() // a backup sends these requests too, and goes on when they time out
+			return slices.Repeat([]group.Result[rsm.Answer]{{Err: ctx.Err()}}, len(requests))
 		}
 	}
 	return p.Poster.Post(ctx, to, requests...)

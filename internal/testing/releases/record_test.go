@@ -212,7 +212,7 @@ func (r *recorder) kill(node *exec.Cmd) {
 func (r *recorder) settle() {
 	for name := range r.types {
 		place, _, _ := strings.Cut(name, "/")
-		if _, ok := places[place+"/"]; !ok {
+		if _, ok := places[place+"/"]; !ok || strings.Contains(name, unlisted) { // a group that has ended has no status
 			continue
 		}
 		await(r.t, func() error {

@@ -180,7 +180,7 @@ func types() []group.Type {
 }
 
 func typeNamed(name string) group.Type {
-	for _, t := range types() {
+	for _, t := range append(types(), libraryTypes()...) {
 		if t.TypeName() == name {
 			return t
 		}
