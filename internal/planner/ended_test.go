@@ -60,3 +60,43 @@ func TestANodeStaysForTheEffectsOfEndedGroups(t *testing.T) {
 		t.Errorf("it is %s after the last effect", node.State)
 	}
 }
+
+// Planners add up their waits, but the time between them does not count.
+func TestEndedGroupsAreForgottenWhileThePlannerChanges(t *testing.T) {
+	for _, term := range []time.Duration{15 * time.Second, time.Minute} {
+		f := newFleet(t, 3, 3, 3)
+		for _, name := range []string{"g000", "g001"} { // the wait for the first does not count for the second
+			f.apply(&catalog.EndGroup{Group: f.group(name).ID})
+			planned := time.Duration(0)
+			for ; f.c.FirstEnded() != 0; planned += time.Second {
+				if planned > 2*endedFor {
+					t.Fatalf("with terms of %s, %s is never forgotten", term, name)
+				}
+				if f.after(time.Second); planned%term == 0 {
+					f.after(time.Hour)
+					f.planner = Planner{}
+				}
+				d := f.do()
+				if d.EndedWait != nil {
+					f.apply(d.EndedWait)
+				}
+				f.apply(&catalog.DropEnded{By: d.DropEnded})
+			}
+			if planned < endedFor {
+				t.Errorf("with terms of %s, %s is forgotten after %s", term, name, planned)
+			}
+			f.after(time.Second)
+			f.apply(&catalog.SetTargets{Now: f.do().Time})
+		}
+	}
+}
+
+func FuzzParseEndedWait(f *testing.F) {
+	f.Add("1700000000000000000 10000000000")
+	f.Add("1 -1")
+	f.Fuzz(func(t *testing.T, text string) {
+		if w := parseEndedWait(text); w != (endedWait{}) && (w.String() != text || w.waited < 0) {
+			t.Errorf("%q is read as %v", text, w)
+		}
+	})
+}

@@ -59,6 +59,8 @@ type Decision struct {
 	Forget []catalog.ForgetNode
 	// DropEnded is the time for catalog.DropEnded, 0 if there is no group to drop.
 	DropEnded int64
+	// EndedWait saves for how long ended groups have waited. It is nil if the catalog is up to date.
+	EndedWait *catalog.SetSettings
 	// Time is the value for catalog.SetTargets.Now. States already contain it.
 	Time int64
 	// Next is when to decide again even if nothing changes; zero: only after a change.
@@ -74,6 +76,7 @@ type Planner struct {
 
 	anchor, anchorLog time.Time // the last Now, and the log time then
 	began             time.Time // log time of the first decision
+	inherited         endedWait // what the catalog had then
 
 	stability stability
 	pace      pace
@@ -123,7 +126,7 @@ func (p *Planner) Decide(v View) Decision {
 	d.log = p.logTime(&d)
 	d.Time = d.log.UnixNano()
 	if p.began.IsZero() {
-		p.began = d.log
+		p.began, p.inherited = d.log, parseEndedWait(settings[endedWaitKey])
 	}
 	d.judgeNodes()
 	if p.planned {
@@ -141,7 +144,7 @@ func (p *Planner) Decide(v View) Decision {
 	d.awaitTrust()
 	p.done.add(v.Now, p.tracker.done, p.last != nil && p.last.Moving > 0)
 	d.findAbandoned(&p.tracker)
-	d.findEnded(p.began)
+	d.findEnded(p.began, p.inherited, settings[endedWaitKey])
 	d.findGone()
 	d.room = p.pace.follow(&d, &p.tracker)
 	p.replaceDamaged(&d)

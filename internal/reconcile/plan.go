@@ -136,6 +136,11 @@ func (r *Reconciler) CarryOut(ctx context.Context, c *catalog.Machine, d *planne
 		}
 		r.Events.Add(view.Event{Kind: "node_forgotten", Node: ns.Of(d.Forget[i].ID), Detail: "it was gone for long and had no members"})
 	}
+	if d.EndedWait != nil {
+		if _, err := r.Router.Decide(ctx, c.ID(), d.EndedWait); err != nil {
+			r.Log.Debug("the wait for groups that have ended is not saved yet", "error", err)
+		}
+	}
 	if d.DropEnded != 0 {
 		if _, err := r.Router.Decide(ctx, c.ID(), &catalog.DropEnded{By: d.DropEnded}); err != nil {
 			r.Log.Debug("groups that have ended are not forgotten yet", "error", err)
