@@ -36,7 +36,10 @@ var (
 )
 
 // arrivals counts new members of old groups. Another node may fill them with what it has not erased yet.
-type arrivals struct{ below, count atomic.Uint64 }
+type arrivals struct {
+	below, count atomic.Uint64
+	marking      atomic.Bool // SaveEraseMark runs
+}
 
 func (a *arrivals) note(g ident.GroupID) {
 	if uint64(g) < a.below.Load() || g.IsCatalog() {
@@ -101,7 +104,8 @@ func (h *Host) SaveFrom(ctx context.Context, g ident.GroupID, index uint64, arch
 	}
 	if _, u := h.find(g); u != nil && h.onlySnapshot(g, u) {
 		cut, err := h.savedCut(store.Key{Group: g, Member: u.Common.Member})
-		if err = cmp.Or(err, check(u.Index, u.Common.Sealed, cut)); err != nil {
+		lost := h.disk.Rows.CheckPresent(store.Key{Group: g, Member: u.Common.Member}) // their only copy may be quarantined
+		if err = cmp.Or(err, lost, check(u.Index, u.Common.Sealed, cut)); err != nil {
 			return 0, err
 		}
 		return saved, nil

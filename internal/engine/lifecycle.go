@@ -178,6 +178,9 @@ func (h *Host) Destroy(g ident.GroupID) error {
 	m.applier.Stop()
 	m.applier.StopLeading()
 	h.troubles.Forget(g)
+	if err := h.unmarkErased(g); err != nil {
+		return fmt.Errorf("group %q: delete the member: %w", m.spec.Name, err)
+	}
 	// The record goes first: after a crash the next start deletes what is left in the log. If the log went first, the
 	// member would start again without the votes that it gave.
 	if err := m.disk.Destroy(); err != nil {

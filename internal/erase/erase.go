@@ -9,7 +9,7 @@
 // A node that has not done so yet may fill a new member of another node with old data. So a node repeats both steps for members that
 // arrive, and the erase is complete only if all nodes were done at one moment. After that, no node has anything old to send.
 //
-// No step is recorded but the last, and each can be repeated. A node that crashes begins again.
+// Each step can be repeated. A node that crashes begins again, unless it was done (mark.go).
 package erase
 
 import (

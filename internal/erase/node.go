@@ -30,7 +30,7 @@ func (e *Eraser) follow(ctx context.Context) {
 			_ = e.Exec.Await(ctx, 0, changed)
 		} else if r := (run{Eraser: e, of: s.Begun}); r.complete(ctx) {
 			done = s.Begun
-			if err := e.Store.Put(doneKey, []byte(done.String())); err != nil {
+			if err := cmp.Or(e.Store.Put(doneKey, []byte(done.String())), e.Host.RemoveEraseMark()); err != nil {
 				e.Log.Warn("the end of an erase is not saved, so the next start repeats it", "error", err)
 			}
 		}
@@ -43,13 +43,14 @@ type run struct {
 	of    catalog.Erase
 	below ident.GroupID // groups from this one on are younger than the erase; 0 until the members are listed
 
-	arrivals uint64           // of the host, before they were listed last
-	listed   ident.GroupIndex // the MemberID of each
-	left     []member
-	replaced bool  // the files are newer than all that the members have done
-	partly   bool  // so are they, but for the log of the catalog
-	failure  error // of the last attempt to replace them
-	done     bool
+	arrivals      uint64           // of the host, before they were listed last
+	listed        ident.GroupIndex // the MemberID of each
+	left          []member
+	catalogMember ident.MemberID // when they were listed last
+	replaced      bool           // the files are newer than all that the members have done
+	partly        bool           // so are they, but for the log of the catalog
+	failure       error          // of the last attempt to replace them
+	done          bool
 
 	progressAt, restUntil int64 // monotonic
 }
@@ -107,6 +108,9 @@ func (r *run) step(ctx context.Context, open bool) error {
 			return nil
 		}
 	}
+	if r.below == 0 && r.resumeDone(c) {
+		return nil
+	}
 	if lists {
 		r.list(c)
 	}
@@ -128,7 +132,9 @@ func (r *run) step(ctx context.Context, open bool) error {
 	if err = r.Wal.RemoveDamaged(); err == nil && r.RemoveDamagedRows != nil {
 		err = r.RemoveDamagedRows()
 	}
-	r.done = err == nil
+	if r.done = err == nil; r.done && open {
+		r.saveMark(c)
+	}
 	return err
 }
 
@@ -138,8 +144,10 @@ func (r *run) list(c *catalog.Machine) {
 	r.Host.CountArrivals(r.below)
 	r.arrivals, r.done = r.Host.Arrivals(), false
 	r.progressed()
-	for _, m := range r.Host.Hosted() {
-		if m.Group != c.ID() && (m.Group < r.below || m.Group.IsCatalog()) && r.listed.Get(m.Group) != uint32(m.Member) {
+	for _, m := range r.covered(r.below) {
+		if m.Group == c.ID() {
+			r.catalogMember = m.Member
+		} else if r.listed.Get(m.Group) != uint32(m.Member) {
 			r.listed.Set(m.Group, uint32(m.Member))
 			r.left = append(r.left, member{group: m.Group, id: m.Member})
 		}

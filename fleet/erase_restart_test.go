@@ -1,0 +1,68 @@
+package fleet_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
+)
+
+// The erase waits for a group that has ended, whose minute must not begin again with each leader of the catalog.
+func TestAnEraseCompletesWhileNodesRestartOnceAMinute(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		e, ctx := startErasing(t, 3), t.Context()
+		e.add("ended")
+		e.put("ended", "state", marked("secret", 200))
+		e.put("ended", "end", nil)
+		first := e.Node(0)
+		go func() { _ = first.Erase(ctx) }() // the call ends with its node
+		for minute := 0; ; minute++ {
+			time.Sleep(55 * time.Second)
+			if p, _ := e.Node(0).EraseProgress(ctx); p.Completed == 1 {
+				break
+			} else if minute == 4 {
+				t.Fatalf("after five minutes: %+v", p)
+			}
+			e.Stop(0, 1, 2)
+			e.Start(0, 1, 2)
+		}
+		e.expect(e.dirs)
+	})
+}
+
+func TestANodeThatHasErasedRepeatsItOnlyForOtherMembers(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		e, ctx := startErasing(t, 3), t.Context()
+		e.add("a", "b")
+		e.Stop(2) // it keeps the erase open
+		if err := e.Node(0).Erase(ctx); !errors.Is(err, fleet.ErrEraseIncomplete) {
+			t.Fatal(err)
+		}
+		erasesAfterRestart := func() bool {
+			e.Stop(1)
+			witness := filepath.Join(e.dirs[1], "wal/0000000000000000.wal.damaged")
+			e.must(os.WriteFile(witness, nil, 0o600))
+			e.Start(1)
+			eventually(t, "n1 is done", func() bool { p, _ := e.Node(1).EraseProgress(ctx); return len(p.Nodes) == 3 && p.Nodes[1].Done })
+			_, err := os.Stat(witness)
+			return err != nil
+		}
+		if erasesAfterRestart() {
+			t.Error("a restart has made it begin again")
+		}
+		e.must(e.Node(0).RemoveConsensusGroup(ctx, "b"))
+		time.Sleep(5 * time.Second)
+		if !erasesAfterRestart() {
+			t.Error("it trusts a mark that was made for other members")
+		}
+	})
+}
