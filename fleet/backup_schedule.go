@@ -2,16 +2,13 @@ package fleet
 
 import (
 	"context"
-	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/backup"
-	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -22,7 +19,7 @@ func (n *Node) openBackups() {
 		return
 	}
 	n.backups = &backup.Schedule{
-		Dir: b.Dir, Store: b.Store, Encrypter: b.Encrypter, Every: b.Every, Keep: b.Keep, Node: n.cfg.Name, Exec: n.exec, Log: n.log, Turn: n.backupTurn,
+		Dir: b.Dir, Store: b.Store, Encrypter: b.Encrypter, Every: b.Every, Keep: b.Keep, Node: n.cfg.Name, Exec: n.exec, Log: n.log, Fleet: n.backupFleet,
 		Create: func(ctx context.Context, w io.Writer) (view.Backup, error) {
 			return n.Backup(ctx, w, view.BackupOptions{})
 		},
@@ -38,47 +35,36 @@ func (n *Node) openBackups() {
 	})
 }
 
-// backupTurn returns the place of this node among the active ones, and how many there are.
-func (n *Node) backupTurn() (number, of int) {
+// backupFleet describes the fleet for the schedule, which runs only after the node has a catalog.
+func (n *Node) backupFleet() backup.Fleet {
 	c := n.catalog.Load()
 	if c == nil {
-		return 0, 1
+		return backup.Fleet{}
 	}
-	active := slices.DeleteFunc(c.Nodes(), func(node catalog.Node) bool { return node.State != placement.Active })
-	number = slices.IndexFunc(active, func(node catalog.Node) bool { return node.ID == n.id })
-	return max(number, 0), max(len(active), 1)
+	f := backup.Fleet{History: backup.History{Fleet: n.peers.Gossip.Self().Fleet, Restored: c.Restored()}}
+	for _, node := range c.Nodes() {
+		// A node that drains when it stops is inactive for a moment at each restart.
+		retired := node.State == placement.Inactive && node.ID != n.id && !n.peers.Hears(node.ID) &&
+			n.exec.Now().Sub(time.Unix(0, node.Since)) > n.cfg.PurgeAfter
+		if node.State != placement.Dead && !retired {
+			f.Nodes = append(f.Nodes, node.Name)
+		}
+		if node.State != placement.Active {
+			continue
+		}
+		if node.ID == n.id {
+			f.Turn = f.Turns
+		}
+		f.Turns++
+	}
+	return f
 }
 
 func (n *Node) backupProblems() []view.Problem {
-	return append(n.scheduleProblems(), n.restoreProblems()...)
-}
-
-// scheduleProblems says if there is no recent backup, or if it lacks groups.
-func (n *Node) scheduleProblems() []view.Problem {
 	if n.backups == nil {
-		return nil
+		return n.restoreProblems()
 	}
-	s, b := n.backups.Status(), n.cfg.Backups
-	last := "there is no backup"
-	if !s.Last.IsZero() {
-		last = "the last backup is of " + s.Last.UTC().Format(time.RFC3339)
-	}
-	p := view.Problem{Kind: "backup_failed", Thing: n.cfg.Name, Remedy: "make sure that node " + n.cfg.Name + " can write to " + n.backups.Location() + "; it tries again by itself"}
-	switch late := n.exec.Now().Sub(s.Last) > 2*b.Every+s.Took && n.exec.Now().Sub(s.Began) > 2*b.Every; {
-	case s.Failed != nil && s.Last.IsZero():
-		p.Reason = fmt.Sprintf("there is no backup: %v", s.Failed)
-	case s.Failed != nil:
-		p.Reason = fmt.Sprintf("%s, and the next one failed: %v", last, s.Failed)
-	case late && !s.Began.IsZero():
-		p.Reason = fmt.Sprintf("%s, although node %s makes one every %s", last, n.cfg.Name, b.Every)
-	case len(s.Missing) > 0:
-		p.Kind = "backup_incomplete"
-		p.Reason = fmt.Sprintf("the last backup lacks %d groups, such as %s: %s", len(s.Missing), s.Missing[0].Group, s.Missing[0].Error)
-		p.Remedy = "help these groups, which other problems name; the newest backup that has all groups is kept"
-	default:
-		return nil
-	}
-	return []view.Problem{p}
+	return append(n.backups.Problems(), n.restoreProblems()...)
 }
 
 // backupMetrics shows the age of the newest backup.

@@ -2,7 +2,9 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -11,111 +13,134 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 )
 
-// A folder has the files of a Schedule. Their names are a stem and a kind: complete, incomplete or unfinished.
+// A folder has the files of a Schedule, and perhaps those of other nodes.
 type folder interface {
-	// prepare is called before a file is written. own reports whether a name is of this node.
-	prepare(ctx context.Context, own func(name string) bool) error
+	// prepare is called before a file is written, and never while one is.
+	prepare(ctx context.Context) error
 	// write makes a file of the kind that fill returns.
 	write(ctx context.Context, stem string, fill func(io.Writer) (kind string, err error)) error
-	// list returns the sizes of all files.
-	list(ctx context.Context) (map[string]int64, error)
-	open(ctx context.Context, name string) (io.ReadCloser, error)
-	remove(ctx context.Context, name string) error
-	path(name string) string
+	// list returns the files of all nodes.
+	list(ctx context.Context) ([]file, error)
+	open(ctx context.Context, f file) (io.ReadCloser, error)
+	// remove removes a file, if it exists.
+	remove(ctx context.Context, f file) error
+	path(f file) string
 }
 
-type localFolder string
+type localFolder struct{ dir, node string }
 
-func (f localFolder) path(name string) string { return filepath.Join(string(f), name) }
+func (l localFolder) path(f file) string { return filepath.Join(l.dir, f.stem+f.kind) }
 
-func (f localFolder) prepare(context.Context, func(string) bool) error {
-	return os.MkdirAll(string(f), 0o700)
-}
+func (l localFolder) prepare(context.Context) error { return os.MkdirAll(l.dir, 0o700) }
 
-func (f localFolder) write(_ context.Context, stem string, fill func(io.Writer) (string, error)) error {
-	return WriteFile(f.path(stem+unfinished), func(w io.Writer) (string, error) {
+func (l localFolder) write(_ context.Context, stem string, fill func(io.Writer) (string, error)) error {
+	return WriteFile(l.path(file{stem: stem, kind: unfinished}), func(w io.Writer) (string, error) {
 		kind, err := fill(w)
-		return f.path(stem + kind), err
+		return l.path(file{stem: stem, kind: kind}), err
 	})
 }
 
-func (f localFolder) list(context.Context) (map[string]int64, error) {
-	entries, err := os.ReadDir(string(f))
-	sizes := make(map[string]int64)
+func (l localFolder) list(context.Context) (files []file, err error) {
+	entries, err := os.ReadDir(l.dir)
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil { // else another node has just removed it
-			sizes[e.Name()] = info.Size()
+		info, err := e.Info()
+		if err != nil { // another node has just removed it
+			continue
+		}
+		var found file
+		for _, kind := range []string{incomplete, complete, unfinished} {
+			stem, has := strings.CutSuffix(e.Name(), kind)
+			// The name of this node may end like a kind.
+			if f, ok := parseStem(stem, kind, info.Size()); has && ok && (found.stem == "" || f.node == l.node) {
+				found = f
+			}
+		}
+		if found.stem != "" {
+			files = append(files, found)
 		}
 	}
-	return sizes, err
+	return files, err
 }
 
-func (f localFolder) open(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.Open(f.path(name))
+func (l localFolder) open(_ context.Context, f file) (io.ReadCloser, error) {
+	return os.Open(l.path(f))
 }
 
-func (f localFolder) remove(_ context.Context, name string) error { return os.Remove(f.path(name)) }
+func (l localFolder) remove(_ context.Context, f file) error {
+	if err := os.Remove(l.path(f)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
 
 // storeFolder cannot rename, and needs the name of an object before its kind is known. So each backup has the name of a complete one.
 // An incomplete one has a marker beside it, which is written first and removed last. A marker alone is an unfinished file.
 type storeFolder struct {
 	store view.BackupStore
 	log   *slog.Logger
-	node  string // the end of this node's stems
+	node  string
 }
 
 const marker = ".backup.incomplete"
 
-// stem returns the stem of one of this node's names.
-func (f storeFolder) stem(name string) string { return name[:len(fileTime)+len(f.node)] }
+func (s storeFolder) path(f file) string { return s.store.String() + f.stem + complete }
 
-func (f storeFolder) path(name string) string { return f.store.String() + f.stem(name) + complete }
-
-func (f storeFolder) prepare(ctx context.Context, own func(string) bool) error {
-	if err := f.store.Clean(ctx, own); err != nil && ctx.Err() == nil { // a backup matters more
-		f.log.Warn("interrupted uploads of backups may still use space", "error", err)
+func (s storeFolder) prepare(ctx context.Context) error {
+	own := func(name string) bool {
+		stem, ok := strings.CutSuffix(name, marker)
+		if !ok {
+			stem, ok = strings.CutSuffix(name, complete)
+		}
+		f, regular := parseStem(stem, complete, 0)
+		return ok && regular && f.node == s.node
+	}
+	if err := s.store.Clean(ctx, own); err != nil && ctx.Err() == nil { // a backup matters more
+		s.log.Warn("interrupted uploads of backups may still use space", "error", err)
 	}
 	return nil
 }
 
-func (f storeFolder) write(ctx context.Context, stem string, fill func(io.Writer) (string, error)) error {
-	return f.store.Write(ctx, stem+complete, func(w io.Writer) error {
+func (s storeFolder) write(ctx context.Context, stem string, fill func(io.Writer) (string, error)) error {
+	return s.store.Write(ctx, stem+complete, func(w io.Writer) error {
 		if kind, err := fill(w); err != nil || kind == complete {
 			return err
 		}
-		return f.store.Write(ctx, stem+marker, func(w io.Writer) error {
+		return s.store.Write(ctx, stem+marker, func(w io.Writer) error {
 			_, err := io.WriteString(w, "The backup of this name lacks groups. fleetctl backup inspect lists them.\n")
 			return err
 		})
 	})
 }
 
-func (f storeFolder) list(ctx context.Context) (map[string]int64, error) {
-	objects, err := f.store.List(ctx)
-	sizes := make(map[string]int64)
+func (s storeFolder) list(ctx context.Context) (files []file, err error) {
+	objects, err := s.store.List(ctx)
 	has := func(name string) bool { _, ok := objects[name]; return ok }
-	for name, size := range objects {
-		if stem, ok := strings.CutSuffix(name, marker); ok && !has(stem+complete) {
-			sizes[stem+unfinished] = 0
-		} else if stem, ok := strings.CutSuffix(name, complete); ok && has(stem+marker) {
-			sizes[stem+incomplete] = size
-		} else if strings.HasSuffix(name, f.node+complete) {
-			sizes[name] = size
+	add := func(stem, kind string, size int64) {
+		if f, ok := parseStem(stem, kind, size); ok {
+			files = append(files, f)
 		}
 	}
-	return sizes, err
+	for name, size := range objects {
+		if stem, ok := strings.CutSuffix(name, marker); ok && !has(stem+complete) {
+			add(stem, unfinished, size)
+		} else if stem, ok := strings.CutSuffix(name, complete); ok && has(stem+marker) {
+			add(stem, incomplete, size)
+		} else if ok {
+			add(stem, complete, size)
+		}
+	}
+	return files, err
 }
 
-func (f storeFolder) open(ctx context.Context, name string) (io.ReadCloser, error) {
-	return f.store.Open(ctx, f.stem(name)+complete)
+func (s storeFolder) open(ctx context.Context, f file) (io.ReadCloser, error) {
+	return s.store.Open(ctx, f.stem+complete)
 }
 
-func (f storeFolder) remove(ctx context.Context, name string) error {
-	stem := f.stem(name)
-	if name != stem+unfinished {
-		if err := f.store.Remove(ctx, stem+complete); err != nil || name == stem+complete {
+func (s storeFolder) remove(ctx context.Context, f file) error {
+	if f.kind != unfinished {
+		if err := s.store.Remove(ctx, f.stem+complete); err != nil || f.kind == complete {
 			return err
 		}
 	}
-	return f.store.Remove(ctx, stem+marker)
+	return s.store.Remove(ctx, f.stem+marker)
 }

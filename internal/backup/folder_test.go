@@ -71,7 +71,7 @@ func TestAScheduleRotatesEncryptedBackupsInAStore(t *testing.T) {
 				Create: func(_ context.Context, w io.Writer) (view.Backup, error) {
 					return made, backup.WriteList(w, backup.Head{ID: head(1).ID, Fleet: fleet}, nil)
 				},
-				Turn: func() (int, int) { return 0, 1 },
+				Fleet: func() backup.Fleet { return backup.Fleet{History: backup.History{Fleet: fleet}} },
 			}).Run(ctx)
 		}
 		run(61*time.Minute, 1, view.Backup{Groups: 1})

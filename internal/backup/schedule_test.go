@@ -52,10 +52,10 @@ func TestAScheduleKeepsTheNewestBackups(t *testing.T) {
 				mu.Lock()
 				defer mu.Unlock()
 				made++
-				_, err := io.WriteString(w, "backup")
+				err := backup.WriteList(w, backup.Head{ID: head(1).ID, Fleet: 1}, nil)
 				return view.Backup{Groups: groups, Missing: missing}, errors.Join(err, fails)
 			},
-			Turn: func() (int, int) { return 1, 4 }, // a quarter past each hour
+			Fleet: func() backup.Fleet { return backup.Fleet{History: backup.History{Fleet: 1}, Turn: 1, Turns: 4} }, // a quarter past each hour
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -71,7 +71,7 @@ func TestAScheduleKeepsTheNewestBackups(t *testing.T) {
 			}
 		}
 		after(time.Second, "a fleet without groups")
-		if now := s.Status(); now.Failed != nil || now.Last.IsZero() {
+		if now := s.Status(); s.Problems() != nil || now.Last.IsZero() {
 			t.Errorf("%+v", now)
 		}
 		groups = 1
@@ -81,7 +81,7 @@ func TestAScheduleKeepsTheNewestBackups(t *testing.T) {
 
 		fails = errors.New("the disk is full")
 		after(time.Hour, "after failures", "01T000500Z-a.backup", "01T011500Z-a.backup")
-		if now := s.Status(); !errors.Is(now.Failed, fails) || now.Last.Hour() != 1 || made < 3 {
+		if now := s.Status(); !reports(s, "backup_failed", fails.Error()) || now.Last.Hour() != 1 || made < 3 {
 			t.Errorf("%d attempts; %+v", made, now)
 		}
 		fails = nil
@@ -89,7 +89,7 @@ func TestAScheduleKeepsTheNewestBackups(t *testing.T) {
 
 		missing = []view.MissingGroup{{Group: "g"}}
 		after(5*time.Hour, "the newest complete one stays", "01T023000Z-a.backup", "01T051500Z-a.incomplete.backup", "01T061500Z-a.incomplete.backup", "01T071500Z-a.incomplete.backup")
-		if now := s.Status(); now.Failed != nil || len(now.Missing) != 1 || now.Bytes != 6 {
+		if now := s.Status(); reports(s, "backup_failed", "") || !reports(s, "backup_incomplete", "such as g") || now.Bytes == 0 {
 			t.Errorf("%+v", now)
 		}
 
@@ -107,7 +107,7 @@ func TestAScheduleKeepsTheNewestBackups(t *testing.T) {
 func TestAScheduleGoesOnAfterTheClockWasAhead(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"20400101T000000Z-a.backup", "20400101T010000Z-a.backup"} {
-		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), backupOf(1), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -115,8 +115,11 @@ func TestAScheduleGoesOnAfterTheClockWasAhead(t *testing.T) {
 		scope := exec.NewScope(exec.System)
 		s := &backup.Schedule{
 			Dir: dir, Every: time.Hour, Keep: 2, Node: "a", Exec: scope, Log: slog.New(slog.DiscardHandler),
-			Create: func(context.Context, io.Writer) (view.Backup, error) { return view.Backup{Groups: 1}, nil },
-			Turn:   func() (int, int) { return 0, 1 },
+			Create: func(_ context.Context, w io.Writer) (view.Backup, error) {
+				_, err := w.Write(backupOf(1))
+				return view.Backup{Groups: 1}, err
+			},
+			Fleet: func() backup.Fleet { return backup.Fleet{History: backup.History{Fleet: 1}} },
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -148,7 +151,9 @@ func TestHazard63_AScheduleKeepsTheBackupsOfALostFleet(t *testing.T) {
 				Create: func(_ context.Context, w io.Writer) (view.Backup, error) {
 					return view.Backup{Groups: 1}, backup.WriteList(w, h, nil)
 				},
-				Turn: func() (int, int) { return 0, 1 },
+				Fleet: func() backup.Fleet {
+					return backup.Fleet{History: backup.History{Fleet: h.Fleet, Restored: h.Restored}}
+				},
 			}
 			ctx, cancel := context.WithCancel(t.Context())
 			scope.Background(func(context.Context) { s.Run(ctx) })

@@ -56,8 +56,8 @@ var backupMutants = []Mutant{
 		CaughtBy: "./internal/control -run ^TestHazard63_ARestoredFleetContinuesAboveAllOthers$",
 	},
 	{
-		Name: "rotation-removes-the-backups-of-a-lost-fleet", Hazard: 63, File: "internal/backup/schedule.go", Level: ByTest,
-		Old: "return err != nil || h != present", New: "return err != nil || false && h != present",
+		Name: "rotation-removes-the-backups-of-a-lost-fleet", Hazard: 63, File: "internal/backup/survey.go", Level: ByTest,
+		Old: "case h == present:", New: "case true || h == present:",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/backup -run ^TestHazard63_AScheduleKeepsTheBackupsOfALostFleet$",
 	},
