@@ -22,6 +22,8 @@ const (
 	maxBackups = 4
 	// drainTimeout is how long the rest of a body is read after an error. The caller gets the error only if it could send all.
 	drainTimeout = 30 * time.Second
+	// streamStall is how long a backup or a restore may move nothing. It outlasts the retries of a caller whose object storage is away.
+	streamStall = 5 * time.Minute
 )
 
 // backup sends a backup as it is written. Once it has begun, the backup itself says why it was not finished.
@@ -80,11 +82,12 @@ type stream struct {
 	ctx     context.Context // of the request
 	body    io.Reader
 	control *http.ResponseController
-	begun   bool // the answer
+	stall   time.Duration // the limit of each part
+	begun   bool          // the answer
 }
 
 func newStream(w http.ResponseWriter, r *http.Request) *stream {
-	s := &stream{ResponseWriter: w, ctx: r.Context(), body: r.Body, control: http.NewResponseController(w)}
+	s := &stream{ResponseWriter: w, ctx: r.Context(), body: r.Body, control: http.NewResponseController(w), stall: streamStall}
 	s.control.SetWriteDeadline(time.Time{}) // the server has set one for short answers
 	return s
 }
@@ -101,7 +104,7 @@ func (s *stream) limit(set func(time.Time) error, deadline time.Time) error {
 }
 
 func (s *stream) Read(p []byte) (int, error) {
-	if err := s.limit(s.control.SetReadDeadline, time.Now().Add(bodyTimeout)); err != nil {
+	if err := s.limit(s.control.SetReadDeadline, time.Now().Add(s.stall)); err != nil {
 		return 0, err
 	}
 	defer s.limit(s.control.SetReadDeadline, time.Time{})
@@ -109,7 +112,7 @@ func (s *stream) Read(p []byte) (int, error) {
 }
 
 func (s *stream) Write(p []byte) (int, error) {
-	if err := s.limit(s.control.SetWriteDeadline, time.Now().Add(sendTimeout)); err != nil {
+	if err := s.limit(s.control.SetWriteDeadline, time.Now().Add(s.stall)); err != nil {
 		return 0, err
 	}
 	if !s.begun {
@@ -126,6 +129,7 @@ func (s *stream) Write(p []byte) (int, error) {
 }
 
 func (s *stream) drain() {
+	s.stall = drainTimeout
 	for end := time.Now().Add(drainTimeout); time.Now().Before(end); {
 		if _, err := io.CopyN(io.Discard, s, 1<<20); err != nil {
 			return

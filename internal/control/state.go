@@ -58,6 +58,9 @@ func (ctl *Control) sendState(ctx context.Context, to ident.NodeID, head StateHe
 		return err
 	}
 	defer end()
+	if head.Ticket != 0 {
+		state = wire.SlowReceiver{Reader: state}
+	}
 	return ctl.Client.Wire.SendSnapshot(ctx, to, append(make([]byte, stateHeader), b...), state)
 }
 
@@ -125,7 +128,7 @@ type readRequest struct {
 // ReadState reads the whole state of a group, and passes it to use as a stream: at one index, with everything that was acknowledged
 // before the call. An archive needs no leader for that: one of its members is enough.
 //
-// use is called at most once, and its error is returned. It may read slowly, but must read something within 30 s. Three streams go from one
+// use is called at most once, and its error is returned. It may read slowly, but must read something within 5 min. Three streams go from one
 // node to another at a time, and others wait.
 func (ctl *Control) ReadState(ctx context.Context, g *catalog.Group, use func(StateHead, io.Reader) error) error {
 	var began bool

@@ -25,8 +25,9 @@ type stream struct {
 	conn      net.Conn
 	frames    *timeoutReader
 	writing   sync.Mutex
-	results   chan result // of the current snapshot
-	stalled   *time.Timer // cancels the snapshot if it makes no progress
+	results   chan result   // of the current snapshot
+	stalled   *time.Timer   // cancels the snapshot if it makes no progress
+	stall     time.Duration // how long that may last
 	dead      chan struct{}
 	why       error // set before dead is closed
 	idleSince time.Time
@@ -89,7 +90,8 @@ func (t *Transport) SendSnapshot(ctx context.Context, to ident.NodeID, header []
 		}
 		s = t.newStream(conn, to, pool)
 	}
-	s.stalled = time.AfterFunc(t.cfg.stall, func() { cancel(ErrStalled) })
+	s.stall = t.stallOf(body)
+	s.stalled = time.AfterFunc(s.stall, func() { cancel(ErrStalled) })
 	if _, slow := body.(SlowBody); slow {
 		body = awaitedBody{body, s}
 	}
@@ -198,12 +200,12 @@ func (s *stream) sendBody(header []byte, body io.Reader) (reusable bool, err err
 			if err := s.write(frames); err != nil {
 				return s.await(false)
 			}
-			s.stalled.Reset(s.t.cfg.stall)
+			s.stalled.Reset(s.stall)
 		}
 		switch {
 		case readErr == nil:
 		case readErr == io.EOF:
-			s.stalled.Reset(s.t.installTime(total))
+			s.stalled.Reset(max(s.stall, s.t.installTime(total)))
 			return s.await(true)
 		default:
 			text := readErr.Error()
