@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -14,7 +15,12 @@ import (
 // applyBackups sets the bucket and the public keys of the regular backups.
 func (s *settings) applyBackups(b *fleet.Backups) error {
 	if fleets3.IsURL(s.BackupDir) {
-		store, err := fleets3.New(s.BackupDir, fleets3.FromEnvironment(os.Getenv))
+		if s.S3PartMiB < 5 || s.S3PartMiB > 1024 {
+			return fmt.Errorf("--s3-part-mib is %d: give 5 to 1024", s.S3PartMiB)
+		}
+		o := fleets3.FromEnvironment(os.Getenv)
+		o.CredentialsFile, o.PartMiB = cmp.Or(s.S3CredentialsFile, o.CredentialsFile), s.S3PartMiB
+		store, err := fleets3.New(s.BackupDir, o)
 		if err != nil {
 			return fmt.Errorf("--backup-dir: %w", err)
 		}

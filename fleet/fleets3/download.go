@@ -2,18 +2,17 @@ package fleets3
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 )
 
-var errReplaced = errors.New("the download cannot be resumed, since the object was replaced or the server ignores ranges: try again")
-
 // Open reads an object until ctx ends. A download that breaks resumes at the same byte. If there is no such object, the error is [fs.ErrNotExist].
 func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	d := &download{ctx: ctx, store: s, name: name}
+	d := &download{ctx: requestOptions{download: true}.in(ctx), store: s, name: name}
 	if err := s.retry(ctx, d.connect); err != nil {
 		return nil, s.explain("read", name, err)
 	}
@@ -42,7 +41,7 @@ func (d *download) connect() error {
 		return err
 	case d.offset == 0:
 		d.object = rest
-	case rest.ETag != d.object.ETag || header.Get("Content-Range") == "":
+	case rest.ETag != d.object.ETag || !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", d.offset)):
 		body.Close()
 		return errReplaced
 	}

@@ -6,32 +6,36 @@ package fleets3
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io/fs"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/internal/exec"
 )
 
 const scheme = "s3://"
 
 // Store is a folder in a bucket. It is safe for concurrent use.
 type Store struct {
-	bucket   string
-	prefix   string // empty, or ends with a slash
-	retryFor time.Duration
-	client   *minio.Core
-	joiner   *minio.Core // waits longer: a server may be silent while it joins the parts of an upload
+	bucket    string
+	prefix    string // empty, or ends with a slash
+	partBytes int
+	retryFor  time.Duration
+	transport *transport
+	client    *minio.Core
+
+	keys     *credentials.Credentials
+	file     *credentialsFile // or nil
+	rotates  bool             // the keys can change
+	accepted atomic.Bool      // a request has succeeded
 }
 
 var _ view.BackupStore = (*Store)(nil)
@@ -53,12 +57,19 @@ func New(location string, o Options) (*Store, error) {
 	if slices.ContainsFunc(parts, func(part string) bool { return part == "" || part == "." || part == ".." }) {
 		return nil, fmt.Errorf("%q has //, . or .. in its path, which servers treat differently: remove that", location)
 	}
-	s := &Store{bucket: parts[0], prefix: strings.Join(append(parts[1:], ""), "/"), retryFor: cmp.Or(o.RetryFor, time.Minute)}
+	if o.PartMiB != 0 && (o.PartMiB < 5 || o.PartMiB > 1024) {
+		return nil, errors.New("the size of the parts of an upload (FLEET_S3_PART_MIB) is not valid: give a number of MiB from 5 to 1024")
+	}
+	s := &Store{
+		bucket: parts[0], prefix: strings.Join(append(parts[1:], ""), "/"), partBytes: cmp.Or(o.PartMiB, DefaultPartMiB) * mib,
+		retryFor: cmp.Or(o.RetryFor, time.Minute), transport: newTransport(cmp.Or(o.StallTimeout, 20*time.Second)),
+		rotates: o.InstanceCredentials || o.CredentialsFile != "",
+	}
 	var err error
-	if s.client, err = o.client(cmp.Or(o.StallTimeout, 20*time.Second)); err != nil {
+	if s.keys, s.file, err = o.credentials(); err != nil {
 		return nil, err
 	}
-	if s.joiner, err = o.client(max(o.StallTimeout, 10*time.Minute)); err != nil {
+	if s.client, err = o.client(s.keys, s.transport); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -67,21 +78,71 @@ func New(location string, o Options) (*Store, error) {
 // String returns the URL of the folder, which ends with a slash.
 func (s *Store) String() string { return scheme + s.bucket + "/" + s.prefix }
 
+// An Object is an entry of a listing.
+type Object struct {
+	Size     int64     // in bytes
+	Modified time.Time // by the clock of the server
+}
+
 // List returns the sizes of the objects in the folder by name, without those in folders below it.
 func (s *Store) List(ctx context.Context) (sizes map[string]int64, err error) {
-	err = s.retry(ctx, func() error {
-		sizes = make(map[string]int64)
-		for o := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix}) {
-			if o.Err != nil {
-				return o.Err
-			}
-			if name, ok := s.nameOf(o.Key); ok {
-				sizes[name] = o.Size
-			}
+	objects, err := s.Objects(ctx)
+	sizes = make(map[string]int64, len(objects))
+	for name, o := range objects {
+		sizes[name] = o.Size
+	}
+	return sizes, err
+}
+
+// Objects is like List, but also says when each object was written.
+func (s *Store) Objects(ctx context.Context) (map[string]Object, error) {
+	l := &listing{store: s, objects: make(map[string]Object), seen: make(map[string]bool), sorted: true}
+	for !l.done {
+		if err := s.retry(ctx, func() error { return l.advance(ctx) }); err != nil {
+			return nil, s.explain("list", "", err)
 		}
-		return ctx.Err()
-	})
-	return sizes, s.explain("list", "", err)
+	}
+	return l.objects, nil
+}
+
+// A listing continues after a page that has failed. If it began again, a long one might never end on a server that throttles.
+type listing struct {
+	store   *Store
+	objects map[string]Object
+	seen    map[string]bool // keys and prefixes
+	last    string          // key
+	sorted  bool            // directory buckets do not list in order, and cannot continue after a key
+	legacy  bool            // the server lacks ListObjectsV2
+	done    bool
+}
+
+// advance returns an error only if it has made no progress.
+func (l *listing) advance(ctx context.Context) error {
+	o := minio.ListObjectsOptions{Prefix: l.store.prefix, UseV1: l.legacy, FetchOwner: new(false)}
+	if l.sorted {
+		o.StartAfter = l.last
+	}
+	before, entries := len(l.seen), 0
+	for entry := range l.store.client.ListObjectsIter(ctx, l.store.bucket, o) {
+		switch entries++; {
+		case unsupported(entry.Err) && !l.legacy:
+			l.legacy = true
+			return nil
+		case entry.Err != nil && len(l.seen) > before:
+			return nil
+		case entry.Err != nil:
+			return entry.Err
+		case entries > 2*len(l.seen)+1000:
+			return errEndless
+		}
+		l.seen[entry.Key] = true
+		if name, ok := l.store.nameOf(entry.Key); ok {
+			l.objects[name] = Object{entry.Size, entry.LastModified}
+			l.last, l.sorted = entry.Key, l.sorted && entry.Key >= l.last
+		}
+	}
+	l.done = ctx.Err() == nil
+	return ctx.Err()
 }
 
 func (s *Store) nameOf(key string) (name string, inFolder bool) {
@@ -91,57 +152,15 @@ func (s *Store) nameOf(key string) (name string, inFolder bool) {
 
 // Remove removes an object, if it exists.
 func (s *Store) Remove(ctx context.Context, name string) error {
-	err := s.retry(ctx, func() error { return s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}) })
-	if answer(err).Code == minio.NoSuchKey {
-		return nil
-	}
-	return s.explain("remove", name, err)
+	return s.explain("remove", name, s.retry(ctx, func() error {
+		return removed(s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
+	}))
 }
 
-// retry repeats a request while that can help, with exponential backoff.
-func (s *Store) retry(ctx context.Context, request func() error) error {
-	err := request()
-	end := time.Now().Add(s.retryFor)
-	for pause := 50 * time.Millisecond; err != nil && transient(err) && time.Now().Before(end); pause = min(2*pause, 3*time.Second) {
-		if stopped := exec.Sleep(ctx, exec.System, pause/2+rand.N(pause)); stopped != nil {
-			return fmt.Errorf("%w; last: %v", stopped, err)
-		}
-		err = request()
+// removed returns nil if what a DELETE names is gone. Some servers answer it with 200 or 404, where the client expects 204.
+func removed(err error) error {
+	if a := answer(err); a.Code == minio.NoSuchKey || a.Code == minio.NoSuchUpload || a.StatusCode == http.StatusOK {
+		return nil
 	}
 	return err
-}
-
-// answer returns what the server has said, or zero.
-func answer(err error) minio.ErrorResponse {
-	a, _ := errors.AsType[minio.ErrorResponse](err)
-	return a
-}
-
-func transient(err error) bool {
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	switch a := answer(err); {
-	case untrusted, errors.Is(err, http.ErrSchemeMismatch), errors.Is(err, errReplaced), a.StatusCode == http.StatusNotImplemented:
-		return false
-	case a.StatusCode >= 300 && a.StatusCode < 500:
-		return a.StatusCode == http.StatusRequestTimeout || a.StatusCode == http.StatusTooManyRequests || a.Code == "RequestTimeout" || a.Code == "BadDigest"
-	}
-	return true
-}
-
-// explain adds the operation and a remedy to an error. It never matches io.EOF, which readers would take for the end of an object.
-func (s *Store) explain(operation, name string, err error) error {
-	switch a := answer(err); {
-	case err == nil:
-		return nil
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, fs.ErrExist):
-	case a.Code == minio.NoSuchKey:
-		err = fs.ErrNotExist
-	case a.Code == minio.NoSuchBucket:
-		err = errors.New("the bucket does not exist: create it, or check its name and the endpoint")
-	case a.StatusCode == http.StatusForbidden:
-		err = fmt.Errorf("%s: check the keys, their permissions, the region and this machine's clock", strings.TrimSuffix(err.Error(), "."))
-	default:
-		err = errors.New(err.Error())
-	}
-	return fmt.Errorf("%s %s%s: %w", operation, s, name, err)
 }

@@ -1,43 +1,45 @@
 package fleets3
 
 import (
-	"bytes"
 	"context"
-	"crypto/md5"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
-	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"golang.org/x/sync/errgroup"
 )
 
+// DefaultPartMiB is the default of [Options.PartMiB].
+const DefaultPartMiB = 84
+
 const (
-	// S3 allows maxParts parts, and the length of a backup is not known. So parts grow by partBytes after each partsPerSize.
-	partBytes    = 8 << 20
-	partsPerSize = 500
-	maxParts     = 10_000
+	// S3 allows maxParts parts, Cloudflare R2 requires them to be equal, and the length of a backup is not known in advance. So the size of
+	// the first part limits that of the object.
+	maxParts = 10_000
 
 	// writerHeader identifies the Write that made an object.
 	writerHeader = "X-Amz-Meta-Raftfleet-Upload"
 	abortTimeout = 5 * time.Second
-	// abandonedAfter is how long after its last part an upload of another process counts as interrupted.
-	abandonedAfter = 24 * time.Hour
+
+	// A server may be silent while it joins the parts. It gets a second for each joinRate bytes, but at most maxJoin.
+	joinRate = 64 * mib
+	maxJoin  = 10 * time.Minute
 )
 
-// Write stores what write writes, up to 820 GiB. The object appears whole, and only if write returns nil. If the name is taken, the error is
-// [fs.ErrExist]. Two parts are in memory: of 8 MiB each at first, of 16 MiB at 10 GB, and of 160 MiB at most.
+// Write stores what write writes, up to 10,000 parts of [Options.PartMiB]: 820 GiB by default. The object appears whole, and only if write
+// returns nil. If the name is taken, the error is [fs.ErrExist]. Up to two parts are in memory, and never much more than the object's size.
 func (s *Store) Write(ctx context.Context, name string, write func(io.Writer) error) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	u := &upload{ctx: ctx, store: s, name: name, key: s.prefix + name, writer: rand.Text()}
+	u := &upload{
+		ctx: ctx, store: s, name: name, key: s.prefix + name, writer: rand.Text(),
+		filling: new(part), sending: new(part), moved: make(chan struct{}, 1),
+	}
 	if _, err := u.stat(); err == nil {
 		return s.explain("write", name, fs.ErrExist)
 	} else if answer(err).StatusCode/100 != 4 { // the next request tells more than HEAD can, and the keys may only allow to write
@@ -55,7 +57,7 @@ func (s *Store) Write(ctx context.Context, name string, write func(io.Writer) er
 	}
 	if err != nil {
 		cancel()
-		_ = u.sending.Wait()
+		_ = u.awaitPart()
 		aborting, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 		defer cancel()
 		_ = s.abort(aborting, u.key, u.id) // else Clean does
@@ -64,87 +66,147 @@ func (s *Store) Write(ctx context.Context, name string, write func(io.Writer) er
 }
 
 // upload sends one part while it fills the next.
+//
+// It fills no faster than it sends. Otherwise the writer would wait for a whole part at a time, which takes minutes over a slow uplink, and the
+// nodes and proxies that provide the backup would give up. Each attempt to send a part releases three quarters of the room that is still held back,
+// so the writer also goes on during a retry.
 type upload struct {
 	ctx                   context.Context
 	store                 *Store
 	name, key, id, writer string
 
-	filling []byte
-	begun   int // parts
+	filling *part
+	size    int64 // of the parts that have begun
+	err     error // final
 
-	sending errgroup.Group // owns the fields below, and keeps the first error
-	sent    []byte
+	sent  chan error    // gets the result of the part in flight; nil without one
+	room  atomic.Int64  // how far filling may grow while a part is in flight
+	moved chan struct{} // gets a value when room has grown
+	// The goroutine that sends a part owns the fields below.
+	sending *part
 	parts   []minio.CompletePart
 }
 
 func (u *upload) Write(p []byte) (written int, err error) {
-	for written < len(p) && err == nil {
-		room := partBytes*(1+u.begun/partsPerSize) - len(u.filling)
-		n := min(room, len(p)-written)
-		u.filling = append(u.filling, p[written:written+n]...)
-		if written += n; n == room {
-			err = u.sendPart()
+	for written < len(p) && u.err == nil {
+		room := u.store.partBytes
+		if u.sent != nil {
+			room = int(u.room.Load())
+		}
+		switch n := min(room-u.filling.size, len(p)-written); {
+		case n > 0:
+			u.filling.append(p[written : written+n])
+			written += n
+		case u.sent == nil:
+			u.beginPart()
+		default:
+			select {
+			case <-u.moved:
+			case u.err = <-u.sent:
+				u.sent = nil
+			}
 		}
 	}
-	return written, u.store.explain("write", u.name, err)
+	return written, u.store.explain("write", u.name, u.err)
+}
+
+// awaitPart waits until no part is in flight, and returns the first error of the upload.
+func (u *upload) awaitPart() error {
+	if u.sent != nil {
+		u.err, u.sent = <-u.sent, nil
+	}
+	return u.err
+}
+
+// beginPart begins to send what is filled. No part may be in flight.
+func (u *upload) beginPart() {
+	if len(u.parts) == maxParts {
+		u.err = fmt.Errorf("the backup is larger than %d GiB: raise FLEET_S3_PART_MIB, or select fewer groups for each backup", u.size>>30)
+		return
+	}
+	u.sending, u.filling = u.filling, u.sending
+	u.filling.size = 0
+	u.size += int64(u.sending.size)
+	u.room.Store(0)
+	sent := make(chan error, 1)
+	u.sent = sent
+	go func() { sent <- u.sendPart() }()
 }
 
 func (u *upload) sendPart() error {
-	if err := u.sending.Wait(); err != nil {
-		return err
-	}
-	if u.begun == maxParts {
-		return errors.New("the backup is larger than 820 GiB: select fewer groups for each backup")
-	}
-	u.begun++
-	u.sent, u.filling = u.filling, u.sent[:0]
-	u.sending.Go(func() error {
-		digest, signed := md5.Sum(u.sent), sha256.Sum256(u.sent) // buckets with Object Lock require the first
-		o := minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(digest[:]), Sha256Hex: hex.EncodeToString(signed[:]), DisableContentSha256: true}
-		return u.store.retry(u.ctx, func() error {
-			part, err := u.store.client.PutObjectPart(u.ctx, u.store.bucket, u.key, u.id, len(u.parts)+1, bytes.NewReader(u.sent), int64(len(u.sent)), o)
-			if err != nil {
-				u.sent = bytes.Clone(u.sent) // the transport may still be reading it
-				return err
+	s, checksums, size := u.store, u.sending.checksums(), int64(u.sending.size)
+	stall := s.transport.stall
+	return s.retry(u.ctx, func() error {
+		released := u.room.Load()
+		releases := (int64(s.partBytes) - released) / 4 * 3
+		body := &partReader{part: u.sending, progress: func(offset int) {
+			u.room.Store(released + releases*int64(offset)/size)
+			select {
+			case u.moved <- struct{}{}:
+			default:
 			}
-			u.parts = append(u.parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
-			return nil
-		})
+		}}
+		defer body.detach()
+		done, err := s.client.PutObjectPart(requestOptions{stall: stall}.in(u.ctx), s.bucket, u.key, u.id, len(u.parts)+1, body, size, checksums)
+		if errors.Is(err, errStalled) { // the part may be on its way through the buffers of a proxy
+			stall *= 2
+		}
+		if err == nil {
+			u.parts = append(u.parts, minio.CompletePart{PartNumber: done.PartNumber, ETag: done.ETag})
+		}
+		return err
 	})
-	return nil
 }
 
+// complete sends the last part, and has the server join all parts.
 func (u *upload) complete() error {
-	if len(u.filling) > 0 || u.begun == 0 {
-		if err := u.sendPart(); err != nil {
-			return err
-		}
+	if u.awaitPart() == nil {
+		u.beginPart()
 	}
-	if err := u.sending.Wait(); err != nil {
+	if err := u.awaitPart(); err != nil {
 		return err
 	}
-	join := func(o minio.PutObjectOptions) error {
-		return u.store.retry(u.ctx, func() error {
-			_, err := u.store.joiner.CompleteMultipartUpload(u.ctx, u.store.bucket, u.key, u.id, u.parts, o)
-			return err
-		})
+	j := &join{upload: u, conditional: true, stall: u.store.transport.stall + min(time.Duration(u.size/joinRate)*time.Second, maxJoin)}
+	return u.store.retry(u.ctx, j.attempt)
+}
+
+// A join completes an upload. A request that fails may have succeeded, so the object itself decides.
+type join struct {
+	*upload
+	conditional bool // the server is asked not to replace an object
+	stall       time.Duration
+	unanswered  bool // an earlier request may have succeeded, or may still be running
+}
+
+var errJoining = errors.New("the server has not confirmed the upload, so the object may still appear")
+
+func (j *join) attempt() error {
+	var o minio.PutObjectOptions
+	if j.conditional {
+		o.SetMatchETagExcept("*")
 	}
-	var ifAbsent minio.PutObjectOptions
-	ifAbsent.SetMatchETagExcept("*")
-	err := join(ifAbsent)
-	if answer(err).StatusCode == http.StatusNotImplemented {
-		err = join(minio.PutObjectOptions{})
-	}
+	s := j.store
+	_, err := s.client.CompleteMultipartUpload(requestOptions{stall: j.stall}.in(j.ctx), s.bucket, j.key, j.id, j.parts, o)
 	if err == nil {
 		return nil
 	}
-	switch there, unknown := u.stat(); {
-	case unknown != nil:
-		return err
-	case there.Metadata.Get(writerHeader) != u.writer:
-		return fs.ErrExist
+	if errors.Is(err, errStalled) {
+		j.stall *= 2
 	}
-	return nil // only the answer was lost
+	j.unanswered = j.unanswered || transient(err)
+	there, absent := s.client.StatObject(j.ctx, s.bucket, j.key, minio.StatObjectOptions{})
+	switch a, writer := answer(err), there.Metadata.Get(writerHeader); {
+	case absent == nil && (writer == j.writer || writer == "" && j.unanswered && there.Size == j.size): // some gateways drop metadata
+		return nil
+	case absent == nil, a.Code == minio.PreconditionFailed && !j.unanswered:
+		return fs.ErrExist
+	case j.conditional && (unsupported(err) || a.StatusCode == http.StatusBadRequest && !transient(err) && !badKeys(err)):
+		j.conditional = false // servers without conditional writes reject the header in many ways
+		return j.attempt()
+	case j.unanswered && (a.Code == minio.NoSuchUpload || a.Code == minio.PreconditionFailed):
+		return errJoining
+	}
+	return err
 }
 
 func (u *upload) stat() (there minio.ObjectInfo, err error) {
@@ -153,52 +215,4 @@ func (u *upload) stat() (there minio.ObjectInfo, err error) {
 		return err
 	})
 	return there, err
-}
-
-func (s *Store) abort(ctx context.Context, key, id string) error {
-	err := s.retry(ctx, func() error { return s.client.AbortMultipartUpload(ctx, s.bucket, key, id) })
-	if answer(err).Code == minio.NoSuchUpload {
-		return nil
-	}
-	return err
-}
-
-// Clean removes the parts of interrupted uploads into the folder: of the names for which abandoned returns true, and of all names that
-// end with .backup and have got no part for a day.
-func (s *Store) Clean(ctx context.Context, abandoned func(name string) bool) error {
-	const operation = "remove interrupted uploads from"
-	for page := (minio.ListMultipartUploadsResult{IsTruncated: true}); page.IsTruncated; {
-		key, id := page.NextKeyMarker, page.NextUploadIDMarker
-		if err := s.retry(ctx, func() (err error) {
-			page, err = s.client.ListMultipartUploads(ctx, s.bucket, s.prefix, key, id, "", 1000)
-			return err
-		}); err != nil {
-			return s.explain(operation, "", err)
-		}
-		for _, u := range page.Uploads {
-			if name, ok := s.nameOf(u.Key); ok && (abandoned(name) || strings.HasSuffix(name, ".backup") && s.idle(ctx, u)) {
-				if err := s.abort(ctx, u.Key, u.UploadID); err != nil {
-					return s.explain(operation, "", err)
-				}
-			}
-		}
-	}
-	return nil
-}
-
-// idle reports whether an upload has certainly got no part for abandonedAfter.
-func (s *Store) idle(ctx context.Context, u minio.ObjectMultipartInfo) bool {
-	last := u.Initiated // not all servers tell it
-	for page := (minio.ListObjectPartsResult{IsTruncated: true}); page.IsTruncated && time.Since(last) > abandonedAfter; {
-		var err error
-		if page, err = s.client.ListObjectParts(ctx, s.bucket, u.Key, u.UploadID, page.NextPartNumberMarker, 1000); err != nil {
-			return false
-		}
-		for _, part := range page.ObjectParts {
-			if part.LastModified.After(last) {
-				last = part.LastModified
-			}
-		}
-	}
-	return !last.IsZero() && time.Since(last) > abandonedAfter
 }

@@ -145,7 +145,7 @@ var backupMutants = []Mutant{
 		CaughtBy: "./fleet/fleets3 -run ^TestADownloadResumes$",
 	},
 	{
-		Name: "running-upload-is-aborted", Hazard: 63, File: "fleet/fleets3/upload.go", Level: ByTest,
+		Name: "running-upload-is-aborted", Hazard: 63, File: "fleet/fleets3/clean.go", Level: ByTest,
 		Old: "if part.LastModified.After(last) {", New: "if false {",
 		Why:      "the simulator has neither S3 nor encryption",
 		CaughtBy: "./fleet/fleets3 -run ^TestCleanSparesTheUploadsOfOthers$",
