@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -114,6 +116,10 @@ func newBackupCreate(a *app) *cobra.Command {
 							events, _ = c.Events(ctx, 0, false)                           // now, since a node keeps only the newest. Its log has the same warning
 							head, entries, err := backup.ReadList(io.TeeReader(from, to)) // this also verifies it
 							made = backup.Describe(head, entries)
+							if errors.Is(err, io.ErrUnexpectedEOF) {
+								return failure("the connection to the node broke after "+byteSize(to.bytes.Load())+", so no backup was made",
+									"repeat the command; if the node did not stop, check the timeouts of any proxy, and whether the backup's storage stalls", admin.KindUnavailable)
+							}
 							return backupError(err)
 						})
 					})
@@ -167,7 +173,7 @@ func listOf(in *storage, path string) (io.Reader, error) {
 	defer f.Close()
 	head, entries, err := backup.ReadBase(f)
 	if err != nil {
-		return nil, failure(fmt.Sprintf("--since %s: %v", path, err), "make a full backup, without --since", admin.KindUnhealthy)
+		return nil, in.suggestOlder(failure(fmt.Sprintf("--since %s: %v", path, err), "make a full backup, without --since", admin.KindUnhealthy))
 	}
 	list, to := io.Pipe()
 	go func() { to.CloseWithError(backup.WriteList(to, head, entries)) }()
@@ -179,7 +185,11 @@ func writeNew(path string, write func(io.Writer) error) error {
 	if _, err := os.Lstat(path); err == nil {
 		return usagef("give another name, or remove the file first", "%s exists", path)
 	}
-	err := backup.WriteFile(fmt.Sprintf("%s.%d.tmp", path, os.Getpid()), func(w io.Writer) (string, error) { return path, write(w) })
+	// The name is random: in a container, a process that was killed had the same id as this one.
+	err := backup.WriteFile(fmt.Sprintf("%s.%d.tmp", path, rand.Uint32()), func(w io.Writer) (string, error) { return path, write(w) })
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return usagef("make room, or write the backup to another volume", "%v", err)
+	}
 	if unusable := (*fs.PathError)(nil); errors.As(err, &unusable) {
 		return usagef("give a file in a folder that exists and can be written", "%v", err)
 	}

@@ -40,7 +40,7 @@ func newBackupInspect(a *app) *cobra.Command {
 			defer f.Close()
 			head, entries, err := backup.ReadList(f)
 			if err != nil {
-				return backupError(fmt.Errorf("%s: %w", file, err))
+				return in.suggestOlder(backupError(fmt.Errorf("%s: %w", file, err)))
 			}
 			shown := []backup.Entry{}
 			for _, some := range entries {
@@ -90,7 +90,7 @@ func newBackupVerify(a *app) *cobra.Command {
 				found, err = in.verifyEncrypted(files)
 			}
 			if err != nil {
-				return err
+				return in.suggestOlder(err)
 			}
 			if a.json() {
 				if err := a.printJSON(map[string]any{"files": files, "intact": found.Groups, "damaged": found.Damaged, "missing": found.Missing, "unlisted": found.Unlisted}); err != nil {
@@ -99,7 +99,7 @@ func newBackupVerify(a *app) *cobra.Command {
 			} else {
 				fmt.Fprintf(a.out, "%s can be restored from %s\n", plural(found.Groups, "group"), quote.Line(strings.Join(files, " and ")))
 			}
-			return flaws(&found, "use another backup for them, or restore the others with --partial")
+			return in.suggestOlder(flaws(&found, "use another backup for them, or restore the others with --partial"))
 		},
 	}
 	identityFlag(cmd, &identity)
@@ -175,10 +175,10 @@ func newBackupRestore(a *app) *cobra.Command {
 			names := make(map[string]bool)
 			files, found, err := verify(in, args, o.Selection, func(name string) { names[name] = true })
 			if err != nil {
-				return err
+				return in.suggestOlder(err)
 			}
 			if err := flaws(&found, "use another backup, or restore the others with --partial"); err != nil && !o.Partial {
-				return err
+				return in.suggestOlder(err)
 			}
 			if found.Groups == 0 && !o.All() {
 				return failure("the backup has no such group", "see fleetctl backup inspect "+quote.Operand(files[0]), admin.KindNotFound)

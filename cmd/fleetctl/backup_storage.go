@@ -19,21 +19,23 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleetage"
 	"github.com/raftfleet/raftfleet/fleet/fleets3"
 	"github.com/raftfleet/raftfleet/fleet/view"
-	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/credentials"
 	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/textfile"
 )
 
-const s3Help = "\n\nFILE can be s3://BUCKET/PREFIX/NAME.backup, with $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY and,\n" +
-	"except at Amazon, $AWS_ENDPOINT_URL. In s3://BUCKET/PREFIX, a new backup is named by its time,\nand the newest one is read."
+const s3Help = "\n\nFILE can be s3://BUCKET/PREFIX/NAME.backup, with $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY\n" +
+	"or $FLEET_S3_CREDENTIALS_FILE, and except at Amazon, $AWS_ENDPOINT_URL. In s3://BUCKET/PREFIX, a new\nbackup is named by its time, and the newest one is read."
 
 // storage reads and writes the backups of one command, in files and in S3.
 type storage struct {
 	ctx  context.Context
 	app  *app
 	keys *fleetage.Identities // or nil
+
+	// older is the backup before the one that resolve has last chosen in a folder, or "".
+	older string
 
 	mu      sync.Mutex
 	folders map[string]*fleets3.Store
@@ -134,40 +136,6 @@ func (s *storage) Beside(path string) (paths []string, err error) {
 		}
 	}
 	return paths, err
-}
-
-// resolve replaces the URL of a folder by that of its newest backup.
-func (s *storage) resolve(path string) (string, error) {
-	path, isFolder := asFolder(path)
-	if !isFolder {
-		return path, nil
-	}
-	all, err := s.Beside(path)
-	if err != nil {
-		return "", err
-	}
-	var newest, complete string
-	var head backup.Head
-	for _, file := range slices.DeleteFunc(slices.Clone(all), func(file string) bool { return !strings.HasSuffix(file, ".backup") }) {
-		switch h, err := backup.ReadHead(s, file); {
-		case err != nil:
-			return "", backupError(fmt.Errorf("find the newest backup: %w", err))
-		case newest != "" && !h.SameSeries(head):
-			return "", usagef("name one backup", "%s has backups of different fleets or selections, such as %s and %s", path, newest, file)
-		case newest == "" || !h.Created.Before(head.Created):
-			if newest, head = file, h; !slices.Contains(all, file+".incomplete") { // regular backups have this marker, and sort by time
-				complete = file
-			}
-		}
-	}
-	if newest == "" {
-		return "", failure("no name in "+path+" ends with .backup", "check the prefix, or give a backup whose name ends so", admin.KindNotFound)
-	}
-	fmt.Fprintln(s.app.errs, "the newest backup is "+quote.Line(newest))
-	if complete != "" && complete != newest {
-		fmt.Fprintln(s.app.errs, "warning: it lacks groups; the newest complete one is "+quote.Line(complete))
-	}
-	return newest, nil
 }
 
 // files returns the files of a backup, the newest first.
