@@ -27,7 +27,7 @@ func checkUsage(t *testing.T, err error) {
 // withoutFiles clears all settings that name files, so that no file is read.
 func withoutFiles(s settings) *settings {
 	s.AdminTokenFile, s.TLSCert, s.TLSKey, s.TLSCA, s.GossipKeysFile = "", "", "", "", ""
-	s.BackupRecipients = ""
+	s.BackupRecipients, s.S3CredentialsFile = "", ""
 	return &s
 }
 

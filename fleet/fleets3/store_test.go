@@ -157,7 +157,10 @@ func TestWithARealServer(t *testing.T) {
 	server := seaweed.Start(t)
 	ctx, data := t.Context(), noise(17<<20)
 	const prefix = "a b/ü/"
-	open := func(o fleets3.Options) *fleets3.Store { return must(fleets3.New("s3://"+seaweed.Bucket+"/"+prefix, o)) }
+	open := func(o fleets3.Options) *fleets3.Store {
+		o.PartMiB = 8
+		return must(fleets3.New("s3://"+seaweed.Bucket+"/"+prefix, o))
+	}
 	s := open(server.Options())
 	uploads := func() int {
 		return len(must(server.Client.ListMultipartUploads(ctx, seaweed.Bucket, "", "", "", "", 100)).Uploads)

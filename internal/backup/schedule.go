@@ -89,6 +89,12 @@ func (s *Schedule) Run(ctx context.Context) {
 	var history History
 	for ctx.Err() == nil {
 		fleet := s.Fleet()
+		if fleet.History.Fleet == 0 { // the node is in no fleet, so it cannot tell which backups are its own
+			if !s.Exec.Sleep(ctx, time.Second) {
+				return
+			}
+			continue
+		}
 		p := s.update(func(p *plan) {
 			if p.started.IsZero() || fleet.History != history {
 				*p, history = newPlan(s.Every, p.clock), fleet.History

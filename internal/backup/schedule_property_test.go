@@ -26,10 +26,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
-var (
-	scheduleFor = flag.Duration("for", 0, "run TestScheduleProperties for this long, with fresh seeds unless RAFTFLEET_SEED is set")
-	histories   = flag.Uint64("histories", tuning.Runs[uint64](60, 1000), "how many histories TestScheduleProperties runs at least")
-)
+var scheduleFor = flag.Duration("for", 0, "run TestScheduleProperties for this long, with fresh seeds unless RAFTFLEET_SEED is set")
 
 // TestScheduleProperties runs a schedule in virtual time, through restarts, new names, lost fleets, jumps of the clock and failures of each
 // storage call. See world.check for the invariants. One seed is one history.
@@ -39,13 +36,11 @@ func TestScheduleProperties(t *testing.T) {
 		first = 2 + rand.Uint64N(1<<62)
 	}
 	var runs uint64
-	found := make(map[string]bool)
-	for ; runs < *histories || time.Now().Before(end); runs++ {
+	for ; runs < tuning.Runs[uint64](60, 1000) || time.Now().Before(end); runs++ {
 		var w *world
 		synctest.Test(t, func(*testing.T) { w = runWorld(first + runs) })
-		if w.violated != "" && !found[w.violated] { // one history for each invariant
-			found[w.violated] = true
-			t.Errorf("%s\nrepeat with RAFTFLEET_SEED=%d go test ./internal/backup -run %s\n%s",
+		if w.violated != "" {
+			t.Fatalf("%s\nrepeat with RAFTFLEET_SEED=%d go test ./internal/backup -run %s\n%s",
 				w.violated, first+runs, t.Name(), strings.Join(w.story[max(0, len(w.story)-25):], "\n"))
 		}
 	}

@@ -134,7 +134,7 @@ func (s *Schedule) strays(ctx context.Context, files, own []file, fleet Fleet, f
 		return slices.Contains(fleet.Nodes, f.node)
 	}))
 	return slices.DeleteFunc(all, func(other stray) bool {
-		if other.node == s.Node || len(own) == 0 || !other.newest.began.After(own[0].began) {
+		if other.node == s.Node || len(own) == 0 || !other.newest.began.After(own[max(0, len(own)-s.Keep)].began) {
 			return false
 		}
 		h, _ := s.historyOf(ctx, other.newest) // another fleet that still writes here rotates its own backups

@@ -4,7 +4,7 @@ package mutants
 const restoredFleets = "./internal/testing/sim -run ^TestHazard63_ -fleetseeds=30"
 
 // backupMutants are bugs of backups and restores.
-var backupMutants = []Mutant{
+var backupMutants = append([]Mutant{
 	{
 		Name: "restored-fleet-gives-identifiers-again", Hazard: 63, File: "internal/catalog/command_skip.go", Level: ByTest,
 		Old: "m.nextGroup = max(m.nextGroup, uint64(s.Next))", New: "_ = m",
@@ -150,4 +150,4 @@ var backupMutants = []Mutant{
 		Why:      "the simulator has neither S3 nor encryption",
 		CaughtBy: "./fleet/fleets3 -run ^TestCleanSparesTheUploadsOfOthers$",
 	},
-}
+}, scheduleMutants...)

@@ -1,0 +1,61 @@
+package mutants
+
+const (
+	scheduleHistories = "./internal/backup -run ^TestScheduleProperties$"
+	noSchedule        = "simulated fleets make no regular backups"
+	noS3              = "the simulator has no S3"
+)
+
+// scheduleMutants are bugs of the regular backups, and of their way to S3.
+var scheduleMutants = []Mutant{
+	{
+		Name: "schedule-skips-the-backup-that-a-restart-interrupted", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
+		Old: "earliest := began.Add(max(p.every/2, took))", New: "earliest := later(began.Add(max(p.every/2, took)), p.started)",
+		Why: noSchedule, CaughtBy: scheduleHistories,
+	},
+	{
+		Name: "schedule-backs-up-again-after-a-refused-delete", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
+		Old: "if !p.last.at.IsZero() {", New: "if !p.last.at.IsZero() && p.unremoved == nil {",
+		Why: noSchedule, CaughtBy: scheduleHistories,
+	},
+	{
+		Name: "schedule-repeats-a-backup-whose-answer-was-lost", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
+		Old: "if f.stem == p.unconfirmed.stem {", New: "if false {",
+		Why: noSchedule, CaughtBy: scheduleHistories,
+	},
+	{
+		Name: "schedule-takes-a-failed-listing-for-an-empty-one", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
+		Old: "if !p.doubt.IsZero() {", New: "if false {",
+		Why: noSchedule, CaughtBy: scheduleHistories,
+	},
+	{
+		Name: "schedule-waits-for-a-clock-that-was-set-back", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
+		Old: "back > 0 {", New: "back > 0 && false {",
+		Why: noSchedule, CaughtBy: scheduleHistories,
+	},
+	{
+		Name: "schedule-hides-a-backup-that-hangs", Hazard: 63, File: "internal/backup/plan_problems.go", Level: ByTest,
+		Old: "p.clock.Sub(p.progress) > lateAfter:", New: "false:",
+		Why: noSchedule, CaughtBy: scheduleHistories,
+	},
+	{
+		Name: "schedule-hides-the-backups-of-former-names", Hazard: 63, File: "internal/backup/survey.go", Level: ByTest,
+		Old: "return slices.Contains(fleet.Nodes, f.node)", New: "return true",
+		Why: noSchedule, CaughtBy: scheduleHistories,
+	},
+	{
+		Name: "schedule-removes-the-newest-complete-backup", Hazard: 63, File: "internal/backup/rotation.go", Level: ByTest,
+		Old: "if f.kind == complete {", New: "if false {",
+		Why: noSchedule, CaughtBy: scheduleHistories,
+	},
+	{
+		Name: "s3-error-after-200-is-an-empty-listing", Hazard: 63, File: "fleet/fleets3/transport.go", Level: ByTest,
+		Old: "resp.StatusCode = http.StatusInternalServerError", New: "_ = resp",
+		Why: noS3, CaughtBy: "./fleet/fleets3 -run ^TestEachRequestSurvivesEachFault$",
+	},
+	{
+		Name: "s3-writer-waits-for-a-whole-part", Hazard: 63, File: "fleet/fleets3/upload.go", Level: ByTest,
+		Old: "u.room.Store(released + releases*int64(offset)/size)", New: "u.room.Store(released + releases)",
+		Why: noS3, CaughtBy: "./fleet/fleets3 -run ^TestASlowUplinkKeepsTheWriterMoving$",
+	},
+}
