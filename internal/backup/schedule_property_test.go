@@ -87,6 +87,7 @@ type stored struct {
 	fleet        ident.FleetID
 	began, ended time.Time // in true time
 	incomplete   bool
+	removed      bool // its name may be used again after the clock was set back
 }
 
 // A world is one node with its store and its clock. It is the BackupStore and the Exec of the schedule.
@@ -201,7 +202,7 @@ func (w *world) Write(ctx context.Context, name string, write func(io.Writer) er
 	w.objects[name], w.uploads = b.Bytes(), slices.DeleteFunc(w.uploads, func(u string) bool { return u == name })
 	if isBackup {
 		_, incomplete := w.objects[name+".incomplete"]
-		w.add(stored{name, w.node, w.fleet, began, time.Now(), incomplete})
+		w.add(stored{name, w.node, w.fleet, began, time.Now(), incomplete, false})
 	}
 	return lost
 }
@@ -234,6 +235,9 @@ func (w *world) Remove(_ context.Context, name string) error {
 	defer w.mu.Unlock()
 	w.checkRemoval(name)
 	delete(w.objects, name)
+	for i, b := range w.made {
+		w.made[i].removed = b.removed || b.name == name
+	}
 	return nil
 }
 
@@ -254,7 +258,7 @@ const peerBackup = "19991231T000000Z-peer.backup"
 // own returns the backups of the present name and fleet, the oldest first: all that were made, or only those that still exist.
 func (w *world) own(existing bool) []stored {
 	return slices.DeleteFunc(slices.Clone(w.made), func(b stored) bool {
-		return b.node != w.node || b.fleet != w.fleet || existing && w.objects[b.name] == nil
+		return b.node != w.node || b.fleet != w.fleet || existing && b.removed
 	})
 }
 
@@ -352,7 +356,7 @@ func (w *world) check(s *backup.Schedule) {
 	case says("backup_orphaned", "peer"):
 		w.violate("the backups of a node of the fleet are no problem", "problems: %v", problems)
 	default:
-		former := slices.IndexFunc(w.made, func(b stored) bool { return b.node != w.node && b.fleet == w.fleet && w.objects[b.name] != nil })
+		former := slices.IndexFunc(w.made, func(b stored) bool { return b.node != w.node && b.fleet == w.fleet && !b.removed })
 		if former >= 0 && w.fleet == 1 && !says("backup_orphaned", w.made[former].node) {
 			w.violate("doctor names the backups of former names", "%s stays; problems: %v", w.made[former].name, problems)
 		}
