@@ -25,10 +25,15 @@ type Folder struct {
 	Fault func(Op) error
 	// Tight reports whether the volume has less than the reserve.
 	Tight func() bool
+	// Volume takes the place of Tight, and has the folder count its bytes: see Used. The free space must leave them out.
+	Volume func() (total, free int64)
 
 	mu       sync.Mutex
 	versions []*tree     // the durable one, and one for each write since. None changes
 	damage   *rows.Range // the keys that cannot be read
+
+	files    map[string]int64 // bytes by set
+	reclaims []rows.Range     // that wait for Compact
 }
 
 type item struct{ key, value []byte }
@@ -70,6 +75,9 @@ func (f *Folder) SetAside(error) error {
 
 // Space implements rowstore.Folder.
 func (f *Folder) Space() (total, free int64) {
+	if f.Volume != nil {
+		return f.Volume()
+	}
 	if f.Tight != nil && f.Tight() {
 		return 1 << 30, 0
 	}
@@ -80,6 +88,7 @@ func (f *Folder) Space() (total, free int64) {
 func (f *Folder) Crash(intN func(int) int) (lost int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.reclaims = nil
 	if n := len(f.versions); n > 1 {
 		lost = intN(n)
 		f.versions = []*tree{f.versions[n-1-lost]}

@@ -66,8 +66,12 @@ func (k *kv) Write(fill func(rowstore.Batch)) error {
 	if err := k.pass(Op{"write", b.needsSpace}); err != nil {
 		return err
 	}
+	if !f.fits(b) {
+		return store.ErrFull
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.store(b)
 	next := f.versions[len(f.versions)-1].Clone()
 	for _, change := range b.changes {
 		change(next)
@@ -100,7 +104,6 @@ func (k *kv) Verify(r rows.Range, read func(bytes int) error) error {
 	return read(size)
 }
 
-func (k *kv) Reclaim(rows.Range)          {}
 func (k *kv) Erase(context.Context) error { return k.Sync() }
 
 func (k *kv) Close() error {
@@ -111,10 +114,13 @@ func (k *kv) Close() error {
 type batch struct {
 	changes    []func(*tree)
 	needsSpace bool
+	bytes      int64  // of its keys and values
+	key        []byte // one of them: all belong to one set
 }
 
 func (b *batch) Set(key, value []byte) {
 	i := item{bytes.Clone(key), bytes.Clone(value)}
+	b.bytes, b.key = b.bytes+int64(len(key)+len(value)), i.key
 	b.needsSpace, b.changes = true, append(b.changes, func(t *tree) {
 		if i.value == nil {
 			t.Delete(i)

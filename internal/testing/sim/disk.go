@@ -20,6 +20,7 @@ type disk struct {
 	fs      *crashfs.FS
 	store   *storage
 	rows    crashkv.Folder
+	volume  *volume // nil: all have their own space
 	durable map[wal.Member]*memberLog
 
 	dying     bool   // power or process are gone, and nothing has an effect
@@ -76,6 +77,9 @@ func newDisk(n *node) *disk {
 }
 
 func (d *disk) files() vfs.FS {
+	if d.volume != nil {
+		return d.volume
+	}
 	if d.n.w.plan.Faults&Full != 0 {
 		return countingFS{d.plainFiles(), d}
 	}

@@ -11,6 +11,9 @@
 //   - Fleets: each node is a whole fleet.Node, with catalog, planner and router. The files
 //     fleet_*.go are for this level.
 //
+// Runs of disk space are fleets with tables on small volumes. They have episodes and invariants of
+// their own (space.go, space_check.go).
+//
 // # Checks
 //
 // After every event the run checks what has changed:

@@ -22,6 +22,9 @@ import (
 // rowOptions gives each process of a node another threshold for its rows.
 func (m *machine) rowOptions(defaults rowstore.Options) rowstore.Options {
 	n, d := m.node, m.node.disk
+	if d.volume != nil {
+		return d.volume.rowOptions()
+	}
 	if !m.f.plan.rowsOnDisk {
 		return defaults
 	}
@@ -120,7 +123,7 @@ func setIn(snapshot io.Reader) uint64 {
 func (d *disk) withRows(k store.Key, meta store.Snapshot, body []byte) (whole []byte, alike bool) {
 	w := d.n.w
 	if !w.plan.rowsOnDisk {
-		return body, true
+		return body, d.volume == nil // to read all rows of those large tables each time would be slow
 	}
 	if setIn(bytes.NewReader(body)) != 0 {
 		if d.rows.Damaged() {

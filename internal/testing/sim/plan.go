@@ -30,6 +30,8 @@ type Plan struct {
 	Log io.Writer
 	// Size is how much there is of everything.
 	Size Size
+	// Space marks a run of disk space, see SpacePlan.
+	Space bool
 
 	members, loops int
 	config         group.Config

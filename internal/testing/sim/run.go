@@ -29,11 +29,16 @@ type Result struct {
 func Run(p Plan) Result {
 	buffer.OverwriteReleased()
 	w := newWorld(p)
-	if p.Level == Fleets {
+	switch {
+	case p.Space:
+		w.runSpace()
+	case p.Level == Fleets:
 		w.newFleet()
+		w.run()
+	default:
+		w.run()
 	}
-	w.run()
-	if w.fleet != nil && w.failure == nil {
+	if w.fleet != nil && !p.Space && w.failure == nil {
 		if next := w.fleet.successor(p); next != nil {
 			w = next
 			w.logf("the fleet is lost, and new nodes restore its backup")

@@ -52,6 +52,7 @@ func (s *storage) DeleteMember(k store.Key) error {
 		return err
 	}
 	delete(s.d.harm.rotten, k)
+	s.d.volume.drop(k)
 	return s.Store.DeleteMember(k)
 }
 
@@ -116,7 +117,7 @@ func (w *snapshotWriter) Commit(meta store.Snapshot) error {
 		return err
 	}
 	n := w.s.d.n
-	if w.s.d.full && n.w.chance(50) {
+	if w.s.d.full && n.w.chance(50) || !w.s.d.volume.keep(w.key, len(w.body)) {
 		n.w.result.Counts["no space for a snapshot"]++
 		return store.ErrFull
 	}
