@@ -58,7 +58,9 @@ type Problem struct {
 	Groups  int    // how many groups have this problem
 	Require Labels // that the groups need
 	Type    string // of the groups, if not all nodes know it
-	Load           // what there is, and what there should be
+	// LacksRoom says of a Stranded node that other nodes could take its members if they had room.
+	LacksRoom bool
+	Load      // what there is, and what there should be
 }
 
 // ProblemKind is the kind of a problem.

@@ -27,7 +27,7 @@
 //     leaders give or get some (leaders.go).
 //
 // A node gets no member for which its [Disk] has no room, and gives members away when it fills up
-// (room.go). If groups have a [Usage], steps 4 and 5 first even out bytes and calls (relieve.go), and
+// (room.go, make_way.go). If groups have a [Usage], steps 4 and 5 first even out bytes and calls (relieve.go), and
 // then the numbers as far as those allow.
 //
 // A plan made from the result of a plan changes nothing; with a Usage or a Disk, that may take a few

@@ -22,6 +22,7 @@ type model struct {
 	lacked  map[string]bool                 // see restricting
 	short   map[Problem]int                 // number of groups for which nodes are missing, by problem
 	demands [resources]demand
+	ways    int // attempts of makeWay
 
 	leftOut   leadership // of the groups that are not in groups, see PlanPart
 	lost      []Problem  // groups without a quorum, see noteProblems
@@ -60,6 +61,8 @@ type node struct {
 	reached step // by the search of passLead
 	shares  [resources]share
 	stored  float64 // like the extra of its bytes, but with the members that leave
+	// promised are the bytes of members that will come when others have left, see makeWay.
+	promised float64
 }
 
 type group struct {
@@ -74,6 +77,7 @@ type group struct {
 	forLoad   bool // see Target.ForLoad
 	noQuorum  bool
 	unfit     bool // some members are on nodes without the required labels, and stay
+	lacksRoom bool // it should get a member, and no node has room for that
 	anyLeader bool // none of the members that should lead can
 	cause     Kind // the most urgent cause of a change
 }

@@ -48,7 +48,7 @@ func (m *model) problems() []Problem {
 	}
 	found = append(found, m.overloadedZones()...)
 	slices.SortFunc(found, func(a, b Problem) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Quota, b.Quota), cmp.Compare(a.Require, b.Require), cmp.Compare(a.Type, b.Type))
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Quota, b.Quota), cmp.Compare(a.Require, b.Require), cmp.Compare(a.Type, b.Type), compareBools(a.LacksRoom, b.LacksRoom))
 	})
 	return found
 }

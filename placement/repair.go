@@ -35,7 +35,7 @@ func (m *model) repair(g *group) {
 }
 
 func (m *model) tooFewNodes(g *group) {
-	if m.lacksRoom(g) {
+	if g.lacksRoom = m.lacksRoom(g); g.lacksRoom {
 		m.short[Problem{Kind: NoRoom}]++
 		return
 	}
@@ -72,7 +72,7 @@ func (m *model) keepLeaving(g *group) {
 		n := g.leaving[0]
 		g.leaving = g.leaving[1:]
 		g.add(n)
-		m.short[Problem{Kind: Stranded, Node: n.ID}]++
+		m.short[Problem{Kind: Stranded, Node: n.ID, LacksRoom: m.lacksRoom(g)}]++
 	}
 	for alive := len(g.members); len(g.dead) > 0 && len(g.members) < g.Replicas && 2*alive > len(g.members)+1; {
 		g.add(g.dead[0])

@@ -11,6 +11,14 @@ type Disk struct {
 	Space int64
 	// Reserve should stay free. With less, the node gives members away.
 	Reserve int64
+	// Floor must stay free when a member of an existing group has arrived, so that tables on disk can still grow. With less, the node gives
+	// members away too. If it is 0, a quarter of the Reserve must stay free.
+	Floor int64 `json:",omitempty"`
+}
+
+// Takes reports whether a plan may add a member to a disk whose members have used bytes. The member has size bytes, and may still grow a little.
+func (d Disk) Takes(used, size int64) bool {
+	return d.levelWith(float64(used)+growth*float64(size)) < exhausted
 }
 
 // level says how full a disk is.
@@ -20,12 +28,16 @@ const (
 	ample     level = iota
 	tight           // less than one and a half reserves are free: it gets only members that no other node can take
 	filling         // less than the reserve: it also gives members away
-	exhausted       // less than a quarter of the reserve: it gets no members
+	exhausted       // less than the floor, or than a quarter of the reserve: it gets no members
 )
 
 func (d Disk) levelWith(used float64) level {
 	switch free, reserve := float64(d.Space)-used, float64(d.Reserve); {
-	case d == Disk{} || free >= 1.5*reserve:
+	case d == Disk{}:
+		return ample
+	case free < float64(d.Floor):
+		return exhausted
+	case free >= 1.5*reserve:
 		return ample
 	case free >= reserve:
 		return tight
@@ -46,7 +58,11 @@ func (n *node) levelFor(g *group) level {
 	if n.Disk == (Disk{}) {
 		return ample
 	}
-	return n.Disk.levelWith(n.stored + n.shares[bytes].typical*float64(n.members.Have) + growth*n.need(g, bytes))
+	disk := n.Disk
+	if len(g.Members) == 0 {
+		disk.Floor = 0 // a group that is added or recovered cannot wait
+	}
+	return disk.levelWith(n.stored + n.promised + n.shares[bytes].typical*float64(n.members.Have) + growth*n.need(g, bytes))
 }
 
 // roomToMove reports whether a node has room for a member that could stay where it is. Light ones also move between disks that are
@@ -63,34 +79,65 @@ func (m *model) lacksRoom(g *group) bool {
 	})
 }
 
-// makeRoom moves members away from the disks that fill up: the smallest one that is enough, or else the largest ones.
+// makeRoom moves members away from the disks that fill up, and clears room for the members that fit nowhere.
 func (m *model) makeRoom() {
 	for _, n := range m.nodes {
-		if n.State != Active || n.level() < filling {
-			continue
-		}
-		lacks := n.shares[bytes].have() + float64(n.Disk.Reserve-n.Disk.Space)
-		for _, g := range slices.SortedFunc(slices.Values(n.hosted), func(a, b *group) int {
-			x, y := n.need(a, bytes), n.need(b, bytes)
-			if min(x, y) < lacks {
-				x, y = y, x
-			}
-			return cmp.Or(cmp.Compare(x, y), cmp.Compare(a.score(n), b.score(n)))
-		}) {
-			if n.level() < filling {
-				break
-			}
-			var best choice
-			for _, to := range m.nodes {
-				if to.getsMembers() && to.levelFor(g) == ample && m.mayMove(g, n, to) {
-					m.consider(&best, g, to, to.overload(g, bytes)<<2|to.members.fill())
-				}
-			}
-			if best.node != nil {
-				g.remove(n)
-				g.add(best.node)
-				g.because(Room)
-			}
+		if n.State == Active && n.level() >= filling {
+			m.unload(n)
 		}
 	}
+	for _, g := range m.groups {
+		if g.lacksRoom {
+			m.makeWay(g, 1, func(to *node) bool { return g.class.has(to) && !g.has(to) })
+		}
+	}
+}
+
+// unload moves members away from a node until it has its reserve again. They go to nodes that are then less full than it is now.
+func (m *model) unload(n *node) {
+	lacks := func() float64 {
+		return n.shares[bytes].have() + float64(max(n.Disk.Reserve, n.Disk.Floor)-n.Disk.Space)
+	}
+	for _, g := range n.byHelp(lacks()) {
+		if to := m.roomFor(g, n, n.level()-1); to != nil {
+			g.shift(n, to)
+			g.because(Room)
+		}
+		if n.level() < filling {
+			return
+		}
+	}
+	for _, g := range n.byHelp(lacks()) {
+		if m.makeWay(g, 1, func(to *node) bool { return m.suits(g, n, to) }) {
+			return
+		}
+	}
+}
+
+// byHelp returns the groups of a node in the order in which they should leave to free some bytes: first the smallest one that is enough, or else the
+// largest ones.
+func (n *node) byHelp(lacks float64) []*group {
+	return slices.SortedFunc(slices.Values(n.hosted), func(a, b *group) int {
+		x, y := n.need(a, bytes), n.need(b, bytes)
+		if min(x, y) < lacks {
+			x, y = y, x
+		}
+		return cmp.Or(cmp.Compare(x, y), cmp.Compare(a.score(n), b.score(n)))
+	})
+}
+
+// roomFor returns the emptiest node that can take a member from another one, and then has at most some level. It returns nil if there is none.
+func (m *model) roomFor(g *group, from *node, most level) *node {
+	var best choice
+	for _, to := range m.nodes {
+		if l := to.levelFor(g); to.getsMembers() && l <= most && m.suits(g, from, to) {
+			m.consider(&best, g, to, int(l)<<14|to.overload(g, bytes)<<2|to.members.fill())
+		}
+	}
+	return best.node
+}
+
+func (g *group) shift(from, to *node) {
+	g.remove(from)
+	g.add(to)
 }

@@ -49,7 +49,12 @@ func (g *group) colocated() bool {
 // mayMove reports whether a member of g may go from one node to another without making
 // the group's spread worse, or a disk too full.
 func (m *model) mayMove(g *group, from, to *node) bool {
-	if g.noQuorum || !g.has(from) || g.has(to) || !g.class.has(to) || g.needs(from) && !g.class.leads[to.index] || !g.roomToMove(from, to) {
+	return m.suits(g, from, to) && g.roomToMove(from, to)
+}
+
+// suits is mayMove without regard to disks.
+func (m *model) suits(g *group, from, to *node) bool {
+	if g.noQuorum || !g.has(from) || g.has(to) || !g.class.has(to) || g.needs(from) && !g.class.leads[to.index] {
 		return false
 	}
 	return from.zone == to.zone || g.inZone(to.zone) < max(g.inZone(from.zone), m.policy.MaxPerZone)

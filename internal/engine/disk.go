@@ -8,7 +8,10 @@ import (
 
 // relieveDisk shrinks the log before the disk is full.
 func (h *Host) relieveDisk() {
-	if h.disk.Rows.Measure(); h.wal.Tight() {
+	if pressed := h.disk.Rows.Measure(); pressed {
+		h.makeRoomForRows()
+	}
+	if h.wal.Tight() {
 		h.shrinkLog()
 	} else {
 		h.freeing.Clear()
@@ -19,17 +22,7 @@ func (h *Host) relieveDisk() {
 // were unloaded with a part of their log are loaded for it, a few at a time.
 func (h *Host) shrinkLog() {
 	for _, k := range append(h.wal.Heaviest(), h.freeingMembers()...) {
-		g := ident.GroupID(k.Group)
-		m, u := h.find(g)
-		if m != nil && m.walKey() == k {
-			m.shrinkLog()
-		} else if u != nil && h.countLoading() < parallelLoads {
-			h.load(g, false, 0, func(error) {
-				if m := h.member(g); m != nil {
-					m.shrinkLog()
-				}
-			})
-		}
+		h.withMember(k, (*member).shrinkLog)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -40,7 +41,7 @@ func (m *member) keepsLog() bool {
 		return false
 	}
 	h, rows := m.host, m.rowBytes()
-	if rows == 0 || h.disk.Rows.Tight() {
+	if rows == 0 || h.disk.Rows.Level() >= rowstore.Short {
 		return false
 	}
 	s := m.core.Status()

@@ -96,8 +96,9 @@ func (h *Host) Snapshot(from ident.NodeID, header []byte, body io.Reader) error 
 		return fmt.Errorf("snapshot for a member that is not here: %w", group.ErrNoMember)
 	}
 	var s durable.Written
+	moved := !m.spec.Group.IsCatalog() && !msg.Snapshot.Config.IsVoter(msg.To) // no commit waits for it
 	err = h.streams.Receive(h.ctx, body, func(body io.Reader) error {
-		s = h.disk.Receive(h.ctx, m.spec.Key(), body)
+		s = h.disk.ReceiveFor(h.ctx, m.spec.Key(), body, moved)
 		return s.Err
 	})
 	if errors.Is(err, rowstore.ErrNoRoomForBoth) { // each further attempt would end alike

@@ -43,24 +43,22 @@ func (t *tableMembers) MostHave(table, mark string) bool {
 }
 
 func (t *tableMembers) ShortOfMemory() bool {
-	memory, _ := t.othersLack()
-	return memory || t.host.memory.Short()
+	return t.othersLackMemory() || t.host.memory.Short()
 }
 
 func (t *tableMembers) ShortOfSpace() bool {
-	_, space := t.othersLack()
-	return (space || t.host.disk.Rows.Tight()) && (*member)(t).rowBytes() > 0
+	return ((*member)(t).voterLacksSpace() || t.host.disk.Rows.Tight()) && (*member)(t).rowBytes() > 0
 }
 
-func (t *tableMembers) othersLack() (memory, space bool) {
+func (t *tableMembers) othersLackMemory() (memory bool) {
 	if h := t.host; h.peers.AnyShort(h.exec.Monotonic) {
 		for _, node := range t.others() {
 			if p := h.peers.Of(node); !p.Down {
-				memory, space = memory || p.Short, space || p.Tight
+				memory = memory || p.Short
 			}
 		}
 	}
-	return memory, space
+	return memory
 }
 
 // outgrowsNode reports whether tables alone make the node short of memory. If their member left early, each call would load it again, and let them grow.

@@ -16,8 +16,11 @@ import (
 // does a snapshot that has only the last changes of rows on disk.
 func placedBytes(snapshot, rows int64) int64 { return cmp.Or(rows, snapshot) }
 
-// Usage returns what the members of this node need, without the catalog. It loads none.
+// Usage returns what the members of this node need, without the catalog. It loads none, unless the request asks for room.
 func (h *Host) Usage(least traffic.Heavy) (u traffic.Usage) {
+	if least.MakeRoom {
+		h.disk.Rows.AskForRoom()
+	}
 	if space, err := h.wal.Space(); err == nil {
 		u.Disk, u.Free = space.Total, space.Free
 	}
@@ -25,7 +28,7 @@ func (h *Host) Usage(least traffic.Heavy) (u traffic.Usage) {
 	for _, k := range h.disk.Rows.Members() {
 		rows[k] = h.rowBytes(k.Group, k.Member)
 	}
-	u.RowReserve, u.HasRows = rowstore.Reserve(u.Disk), len(rows) > 0
+	u.RowReserve, u.HasRows, u.RefusesMoves = rowstore.Reserve(u.Disk), len(rows) > 0, h.disk.Rows.RefusesMoves()
 	v := h.members.View()
 	loaded := v.Loaded()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {

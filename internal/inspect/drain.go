@@ -84,6 +84,7 @@ func (in *Inspector) drainOf(c *catalog.Machine, node catalog.Node) view.DrainPr
 		blocked[why] = append(blocked[why], g.Name)
 	}
 	others, returned, waiting := activeBut(c, node.ID), in.returned(c), 0
+	room := planner.RoomIn(c)
 	hasMembers := c.Members()[node.ID] > 0
 	for g := range c.EachGroup() {
 		if !hasMembers { // then there is no need to go through all groups
@@ -112,6 +113,8 @@ func (in *Inspector) drainOf(c *catalog.Machine, node catalog.Node) view.DrainPr
 			paused++
 		case !canReplace(g, others):
 			waiting++
+		case lacksRoom(g, others, room):
+			stuck(g, "no other node has room for a member")
 		case hold == planner.HeldCooldown && len(p.Later) < maxProblems:
 			p.Later = append(p.Later, fmt.Sprintf("%s: its move failed (%s so far); it is tried again at %s", g.Name, count(g.Failures, "time"), until.UTC().Format(time.DateTime)))
 		}
@@ -241,6 +244,21 @@ func (in *Inspector) returned(c *catalog.Machine) (back []catalog.Node) {
 		}
 	}
 	return back
+}
+
+// lacksRoom reports whether some of the other nodes suit a group's member, and none of these has room for it.
+func lacksRoom(g *catalog.Group, others []catalog.Node, room planner.Room) (lacks bool) {
+	for i, node := range others {
+		labeled := placement.Node{Zone: node.Zone, Labels: node.Labels}
+		if !labeled.Has(g.Labels.Require) || !canReplace(g, others[i:i+1]) {
+			continue
+		}
+		if room.Takes(node.ID, g.ID) {
+			return false
+		}
+		lacks = true
+	}
+	return lacks
 }
 
 // canReplace reports whether one of the other nodes could hold a group's member.

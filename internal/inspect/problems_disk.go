@@ -24,6 +24,9 @@ func (in *Inspector) diskProblems() []view.Problem {
 			Remedy: "free space on the volume of " + in.Folder + " or enlarge it, and delete no file in that folder; groups still accept commands that delete data, and can be backed up and removed",
 		})
 	}
+	if full == "" {
+		out = append(out, in.rowSpaceProblems()...)
+	}
 	if age := in.Wal.SyncAge(); age > time.Second {
 		out = append(out, view.Problem{
 			Kind: "disk_slow", Thing: in.name(), Reason: fmt.Sprintf("a sync of the log has been running for %s", age.Round(time.Millisecond)),
@@ -39,4 +42,20 @@ func (in *Inspector) diskProblems() []view.Problem {
 		})
 	}
 	return out
+}
+
+// rowSpaceProblems describes a volume that has too little room for tables to grow, or for a member that should move here.
+func (in *Inspector) rowSpaceProblems() []view.Problem {
+	space := in.Host.RowSpace()
+	p := view.Problem{Kind: "disk_low", Thing: in.name()}
+	switch figures := fmt.Sprintf("%s are free, and tables leave %s free", sizeText(space.Free), sizeText(space.Reserve)); {
+	case space.Tight:
+		p.Reason = "groups with rows on this disk refuse to grow: " + figures
+	case space.RefusesMoves:
+		p.Reason = "a move to this node waits, because the member would leave no room for tables to grow: " + figures
+	default:
+		return nil
+	}
+	p.Remedy = "delete rows, free other space on the volume of " + in.Folder + ", enlarge it, or start another node in its zone; members move away by themselves if another node has room"
+	return []view.Problem{p}
 }

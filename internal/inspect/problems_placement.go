@@ -117,9 +117,13 @@ func placementProblem(p *placement.Problem, c *catalog.Machine, ns catalog.Names
 		v.Reason = fmt.Sprintf("node %s is being drained, but no active node can take its members of %s", node, count(p.Groups, "group"))
 		v.Command = "fleetctl node undrain " + quote.Operand(node)
 		v.Remedy = "start another node; or take the drain back: " + v.Command
+		if p.LacksRoom {
+			v.Reason = fmt.Sprintf("node %s is being drained, but no other node has room for its members of %s, so their moves wait", node, count(p.Groups, "group"))
+			v.Remedy = "free some space on the other nodes, enlarge their disks, or " + v.Remedy
+		}
 		nameSuspects(&v, c, ns)
 	case placement.NoRoom:
-		v.Reason = fmt.Sprintf("%s should get another member, and no node has room for it", count(p.Groups, "group"))
+		v.Reason = fmt.Sprintf("%s should get another member, and no node has room for it; the move waits until there is enough free space", count(p.Groups, "group"))
 		v.Remedy = "free some space, enlarge the disks, or start more nodes"
 	case placement.FillsUp:
 		v.Thing = node

@@ -42,6 +42,7 @@ func (l *Limits) InspectEvery() time.Duration { return l.StuckAfter / inspectEve
 // takeBackStuck asks for the progress of late moves, and takes back those that make none.
 func (p *Planner) takeBackStuck(d *decision) {
 	stuckAfter := d.limits.StuckAfter
+	d.takeBackOverfilling(p.tracker.moving)
 	late := make(map[ident.GroupID]progress)
 	for _, id := range slices.Sorted(maps.Keys(p.tracker.moving)) {
 		g := p.tracker.moving[id]
@@ -49,7 +50,7 @@ func (p *Planner) takeBackStuck(d *decision) {
 			continue // it has its members, and waits for a transfer
 		}
 		if d.taken[id] {
-			continue // a damaged member of its target is replaced
+			continue // a damaged member of its target is replaced, or it was taken back already
 		}
 		if d.shrinkOtherwise(g) {
 			continue
@@ -82,7 +83,7 @@ func (p *Planner) takeBackStuck(d *decision) {
 		}
 		// A hopeless move is not taken back here, because a plan gives it a new target.
 		if seen && !l.since.Add(stuckAfter).After(d.log) && d.pause == nil && !d.hopeless(g) {
-			d.takeBack(g)
+			d.takeBack(g, stuckAfter<<min(g.Failures, maxDoublings))
 			continue
 		}
 		if next := l.inspected.Add(d.limits.InspectEvery()); !next.After(d.log) {
@@ -128,9 +129,8 @@ func (d *decision) shrinkOtherwise(g *catalog.Group) bool {
 // takeBack sets a group's target back to the members that it has. If one of their nodes was lost
 // meanwhile, another node takes its place, but not a new node of the stuck target. If there is no
 // other node, the move continues.
-func (d *decision) takeBack(g *catalog.Group) {
-	t := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Back: true,
-		Cooldown: int64(d.limits.StuckAfter) << min(g.Failures, maxDoublings), Cause: placement.Cause{Kind: g.Cause.Kind}}
+func (d *decision) takeBack(g *catalog.Group, cooldown time.Duration) {
+	t := catalog.Target{Group: g.ID, IfEpoch: g.Epoch, Back: true, Cooldown: int64(cooldown), Cause: placement.Cause{Kind: g.Cause.Kind}}
 	for _, m := range g.Configured() {
 		if d.lost(m.Node) {
 			continue

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -36,26 +37,26 @@ const (
 	reserveParts = 10
 	// freedWithin is how long a store may take to free the space of a member that has left.
 	freedWithin = 5 * time.Minute
+	// tightWithin takes its place on a node whose tables have stopped growing, which must not wait that long for more members to leave.
+	tightWithin = 3 * SurveyEvery
 	// disksLife is how long recorded disks keep new groups away. A planner renews them before that, unless it is of release 3.
 	disksLife = 15 * time.Minute
 )
 
-// Survey has the answers of the nodes to one SurveyRequest.
+// Survey has the answers of the nodes to one Surveyor.Request.
 type Survey struct {
 	Nodes    map[ident.NodeID]traffic.Usage
 	Complete bool // all nodes that were asked have answered
 	Now      time.Time
 }
 
-// SurveyRequest returns which groups the nodes should name.
-func (l *Limits) SurveyRequest() traffic.Heavy {
-	return traffic.Heavy{Bytes: int64(l.LargeKiB) << 10 / 2, Calls: float64(l.HotCalls) / 2}
-}
-
 // A Surveyor decides what the catalog records of surveys. The zero value is ready for use.
 type Surveyor struct {
 	recent []rates             // of the last complete surveys
 	seen   map[hosted]sighting // large members, until freedWithin after they have left
+
+	askedAt  time.Time     // when the nodes were last asked to make room
+	askPause time.Duration // before they are asked again
 }
 
 // hosted is a member on a node.
@@ -83,7 +84,7 @@ func (s *Surveyor) Add(c *catalog.Machine, limits *Limits, v Survey) *catalog.Se
 	}
 	old := c.Usage()
 	next := &catalog.Usage{Calls: old.Calls, Typical: old.Typical, At: v.Now.UnixNano()}
-	v.recordBytes(c, old, next, float64(limits.LargeKiB)*1024)
+	v.recordBytes(c, old, next, float64(largeBytes(old, limits)))
 	if v.Complete { // otherwise the groups of a silent node would seem idle
 		s.recent = append(s.recent[max(0, len(s.recent)+1-steadySurveys):], v.rates())
 		if len(s.recent) == steadySurveys {
@@ -224,8 +225,10 @@ func (v *Survey) recordDisks(c *catalog.Machine, old, next *catalog.Usage, inTra
 			next.Disks[node.ID] = was
 		}
 		reserve := min(n.Disk/reserveParts, max(minReserve, total/int64(len(v.Nodes))))
-		if hasRows { // members must leave before tables stop growing
-			reserve = max(reserve, n.RowReserve/4*5)
+		floor := int64(0)
+		if hasRows { // members must leave before tables stop growing, and none may come that stops them
+			floor = rowstore.MoveReserve(n.RowReserve)
+			reserve = max(reserve, floor)
 		}
 		if enough := 2*reserve + total; reserve == 0 || n.Free > 2*enough || n.Free > enough && !recorded {
 			continue
@@ -236,11 +239,11 @@ func (v *Survey) recordDisks(c *catalog.Machine, old, next *catalog.Usage, inTra
 				space += size - next.Typical.Bytes
 			}
 		}
-		if recorded && n.Free >= reserve/2 {
+		if recorded && n.Free >= reserve/2 && !n.RefusesMoves {
 			space = min(max(was.Space, space), space+inTransit[node.ID])
 		}
-		is := placement.Disk{Space: space, Reserve: steady(was.Reserve, bytesBand, reserve)}
-		changed = changed || is.Reserve != was.Reserve || max(is.Space-was.Space, was.Space-is.Space) > max(reserve, n.Free)/16
+		is := placement.Disk{Space: space, Reserve: steady(was.Reserve, bytesBand, reserve), Floor: floor}
+		changed = changed || is.Reserve != was.Reserve || is.Floor != was.Floor || max(is.Space-was.Space, was.Space-is.Space) > max(reserve, n.Free)/16
 		next.Disks[node.ID] = is
 	}
 	if !changed && len(next.Disks) == len(old.Disks) {
@@ -258,7 +261,11 @@ func (s *Surveyor) inTransit(c *catalog.Machine, v *Survey, u *catalog.Usage) ma
 		}
 	}
 	for member, last := range s.seen {
-		if _, stays := seen[member]; !stays && v.Now.Sub(last.at) < freedWithin {
+		within := freedWithin
+		if n := v.Nodes[member.node]; n.HasRows && n.Free < n.RowReserve {
+			within = tightWithin
+		}
+		if _, stays := seen[member]; !stays && v.Now.Sub(last.at) < within {
 			seen[member] = last
 			bytes[member.node] += last.bytes
 		}

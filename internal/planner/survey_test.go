@@ -25,6 +25,7 @@ type surveyed struct {
 func (f *surveyed) run(d time.Duration) (records int, targets []catalog.Target) {
 	for range d / SurveyEvery {
 		s := Survey{Nodes: make(map[ident.NodeID]traffic.Usage), Complete: f.silent == 0, Now: f.now}
+		request := f.surveyor.Request(f.c, &f.limits, nil, f.now)
 		for _, n := range f.c.Nodes() {
 			u := traffic.Usage{Disk: 100 << 30}
 			for i, g := range f.c.Groups("", 0) {
@@ -32,7 +33,7 @@ func (f *surveyed) run(d time.Duration) (records int, targets []catalog.Target) 
 					if g.Preferred != n.ID {
 						l.Commands = 0
 					}
-					u.Add(traffic.GroupLoad{Group: g.ID, Load: l}, f.limits.SurveyRequest())
+					u.Add(traffic.GroupLoad{Group: g.ID, Load: l}, request)
 				}
 			}
 			if u.Free = u.Disk - u.Bytes - f.other[n.ID]; n.ID != f.silent {

@@ -46,14 +46,14 @@ func (d *decision) leaveRoom(nodes []placement.Node, g *placement.Group) {
 	if len(u.Disks) == 0 {
 		return
 	}
-	census := Census(d.Catalog)
+	room := RoomIn(d.Catalog)
 	for i := range nodes {
 		n := &nodes[i]
 		disk, recorded := u.Disks[n.ID]
 		if !recorded || slices.Contains(g.Members, n.ID) {
 			continue
 		}
-		disk.Space -= census.Extra[n.ID].Bytes + int64(census.Members[n.ID])*u.Typical.Bytes
+		disk.Space -= room.used(n.ID)
 		for _, t := range d.Targets {
 			if !slices.Contains(t.Members, n.ID) {
 				continue

@@ -93,7 +93,7 @@ func (p *planning) once(ctx context.Context, c *catalog.Machine) time.Duration {
 	p.confirm, p.inspect, p.measure = d.Confirm, d.Inspect, d.Measure
 	longest := min(planEvery, p.watchCalls(d.Report, v.Transferred > 0))
 	p.queue.add(p.Catalog.Group(), p.Exec.Now()) // its voters depend on which nodes are heard
-	p.survey(c, d.Report.Limits)
+	p.survey(c, d.Report)
 	p.reportHold(d.Report.SafetyHold)
 	p.Control.WatchCut()
 	if len(d.Abandoned) > 0 && p.finishing.CompareAndSwap(false, true) {

@@ -13,17 +13,19 @@ import (
 
 // survey asks the nodes for their usage if that is due, and records what has changed. A node that hangs must not delay decisions, so
 // it works in the background.
-func (p *planning) survey(c *catalog.Machine, limits planner.Limits) {
+func (p *planning) survey(c *catalog.Machine, report *planner.Report) {
 	now := p.Exec.Now()
 	if now.Sub(p.surveyedAt) < planner.SurveyEvery || !p.surveying.CompareAndSwap(false, true) {
 		return
 	}
 	p.surveyedAt = now
+	limits := report.Limits
+	request := p.surveyor.Request(c, &limits, report.Problems, now)
 	p.Exec.Background(func(ctx context.Context) {
 		defer p.surveying.Store(false)
 		nodes := append(p.Peers.Active(), p.ID)
 		s := planner.Survey{Nodes: make(map[ident.NodeID]traffic.Usage, len(nodes)), Now: p.Host.Now()}
-		askAll(ctx, p.Reconciler, nodes, rpc.EncodeRequest(rpc.OpUsage, limits.SurveyRequest()), func(from ident.NodeID, u traffic.Usage) { s.Nodes[from] = u })
+		askAll(ctx, p.Reconciler, nodes, rpc.EncodeRequest(rpc.OpUsage, request), func(from ident.NodeID, u traffic.Usage) { s.Nodes[from] = u })
 		s.Complete = len(s.Nodes) == len(nodes)
 		if set := p.surveyor.Add(c, &limits, s); set != nil {
 			if _, err := p.Router.Decide(ctx, c.ID(), set); err != nil {

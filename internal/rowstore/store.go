@@ -8,6 +8,8 @@
 //	view.go      reading a set, through package rowcache
 //	write.go     changing a set, with a snapshot
 //	transfer.go  snapshots that come and go
+//	room.go      how much free space is enough
+//	reclaim.go   when the space of deleted rows comes back
 //	kv.go        what the embedded store must do; package pebblekv does it
 package rowstore
 
@@ -79,7 +81,14 @@ type Store struct {
 	written, synced atomic.Uint64 // counts of writes
 	bytes           atomic.Int64  // of all sets
 	reserve         atomic.Int64  // of the volume
-	tight, resumed  atomic.Bool
+	resumed         atomic.Bool
+
+	level              atomic.Int32 // a Level
+	garbage            atomic.Int64 // of all sets
+	uncounted          atomic.Bool  // an earlier process may have left garbage
+	tidyAt, askedUntil atomic.Int64 // monotonic times, see Measure
+	refusals           refusals
+	moving             sync.Mutex // held from the admission of a planned move's rows until they are written
 }
 
 // A set has the rows of a member. There is a second one while the member receives a snapshot.
@@ -92,6 +101,8 @@ type set struct {
 	mu        sync.Mutex           // held while it is written
 	current   atomic.Pointer[view] // changed while mu is held
 	peak      int64                // the most bytes since its space was reclaimed
+	garbage   atomic.Int64         // bytes that were deleted or overwritten since then
+	delta     atomic.Int64         // bytes of rows that the member's snapshot has too
 	written   atomic.Uint64        // Store.written after its last write
 	receiving atomic.Bool
 	deleted   atomic.Bool
@@ -140,10 +151,14 @@ func (s *Store) Resume() error {
 		return fmt.Errorf("open the rows on disk: %w", err)
 	}
 	s.resumed.Store(true)
+	s.uncounted.Store(true)
 	for _, k := range s.Members() {
 		// What a start cannot explain stays until the member is removed: a part of the folder may have been set back.
-		if _, ref, err := s.reference(k); errors.Is(err, store.ErrNotFound) || err == nil && s.has(k, ref) {
+		if header, ref, err := s.reference(k); errors.Is(err, store.ErrNotFound) || err == nil && s.has(k, ref) {
 			s.sweep(k, ref.ID)
+			if t := s.find(k, ref.ID); t != nil {
+				t.delta.Store(header.Size)
+			}
 		} else {
 			s.suspect = true
 		}
@@ -361,21 +376,6 @@ func (s *Store) BufferBytes(total int64, short bool) int64 {
 	}
 	return max(s.config.SpillBytes, min(total/4, 8*s.config.SpillBytes, s.config.CacheBytes/2, s.reserve.Load()/32))
 }
-
-// Measure finds out what Tight returns. Call it regularly.
-func (s *Store) Measure() {
-	if s.kv() != nil {
-		total, free := s.config.Folder.Space()
-		s.reserve.Store(Reserve(total))
-		s.tight.Store(free < Reserve(total))
-	}
-}
-
-// Tight reports whether tables on disk must not grow.
-func (s *Store) Tight() bool { return s != nil && s.tight.Load() }
-
-// Reserve returns how many bytes of a volume growing tables leave free. Compactions need them, also those that free space, and so does the log.
-func Reserve(total int64) int64 { return min(total/4, 2<<30) }
 
 // Erase is KV.Erase.
 func (s *Store) Erase(ctx context.Context) (err error) {

@@ -19,14 +19,21 @@ import (
 var ErrNoRoomForBoth = errors.New("it is too far behind for the log, and the disk has no room for new rows beside its old ones")
 
 // Receive writes a snapshot that comes from elsewhere, and returns the writer for the caller to commit or abort. If it has many rows, these go into a
-// new set as they come, at the node's CopyRate.
-func (s *Store) Receive(ctx context.Context, k store.Key, w store.SnapshotWriter, snapshot io.Reader) (_ store.SnapshotWriter, size int64, err error) {
+// new set as they come, at the node's CopyRate. moved says that the snapshot is for a planned move, which can wait: it fails before it stops tables
+// from growing.
+func (s *Store) Receive(ctx context.Context, k store.Key, w store.SnapshotWriter, snapshot io.Reader, moved bool) (_ store.SnapshotWriter, size int64, err error) {
 	in, out := bufio.NewReaderSize(snapshot, 1024), &countingWriter{ctx: ctx, to: w}
-	received := &Writer{SnapshotWriter: w, store: s, owner: k}
+	received := &Writer{SnapshotWriter: w, store: s, owner: k, moved: moved && s != nil}
+	if received.moved {
+		out.admit = func(bytes int64) error { return s.admitMove(k, bytes, true) }
+	}
 	if _, err = in.Peek(1); err == io.EOF {
 		err = nil
 	} else if err == nil && s != nil && rsm.HasRows(in) {
-		if err = rsm.SkipToRows(io.TeeReader(in, out)); err == nil {
+		if err = rsm.SkipToRows(io.TeeReader(in, out)); err == nil && moved {
+			err = s.admitMove(k, 0, false)
+		}
+		if err == nil {
 			err = received.receiveRows(ctx, out, in)
 		}
 	}
@@ -50,11 +57,20 @@ type countingWriter struct {
 	ctx  context.Context
 	to   io.Writer
 	size int64
+	// admit, if not nil, is asked for each admitBytes.
+	admit func(bytes int64) error
 }
+
+const admitBytes = 64 << 10
 
 func (c *countingWriter) Write(b []byte) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
+	}
+	if c.admit != nil && (c.size+int64(len(b)))/admitBytes > c.size/admitBytes {
+		if err := c.admit(int64(len(b))); err != nil {
+			return 0, err
+		}
 	}
 	n, err := c.to.Write(b)
 	c.size += int64(n)
@@ -76,17 +92,11 @@ func (w *Writer) receiveRows(ctx context.Context, out io.Writer, in io.Reader) e
 		if buffered, _ := all.Buffered(); buffered < s.config.SpillBytes {
 			return nil
 		}
-		if total, free := s.config.Folder.Space(); free < Reserve(total)/4 { // only where placement would not have sent it
-			if own, received := s.Bytes(w.owner); 0 < received && received < own {
-				return ErrNoRoomForBoth
-			}
-			return fmt.Errorf("receive rows: only %d MiB are free: %w", free>>20, store.ErrFull)
-		}
-		changes := all.Freeze(create)
-		w.received.mu.Lock()
-		defer w.received.mu.Unlock()
-		return w.received.write(changes)
+		return w.storeReceived(all, create)
 	})
+	if buffered, _ := all.Buffered(); err == nil && w.moved && w.received != nil && buffered > 0 { // else the snapshot would have these rows too
+		err = w.storeReceived(all, create)
+	}
 	switch err = cmp.Or(err, all.Err()); {
 	case err != nil:
 		return err
@@ -95,6 +105,28 @@ func (w *Writer) receiveRows(ctx context.Context, out io.Writer, in io.Reader) e
 	}
 	w.changes = all.Freeze(create)
 	return w.changes.WriteDelta(out)
+}
+
+// storeReceived moves the rows that have arrived from memory to the disk.
+func (w *Writer) storeReceived(all *rows.Memory, create func() rows.Disk) error {
+	s := w.store
+	if total, free := s.config.Folder.Space(); !w.moved && free < Reserve(total)/4 {
+		if own, received := s.Bytes(w.owner); 0 < received && received < own {
+			return ErrNoRoomForBoth
+		}
+		return fmt.Errorf("receive rows: only %d MiB are free: %w", free>>20, store.ErrFull)
+	}
+	changes := all.Freeze(create)
+	if w.moved {
+		s.moving.Lock() // so that two copies do not count on the same space
+		defer s.moving.Unlock()
+		if err := s.admitMove(w.owner, all.Total().Bytes-w.received.current.Load().total.Bytes, true); err != nil {
+			return err
+		}
+	}
+	w.received.mu.Lock()
+	defer w.received.mu.Unlock()
+	return w.received.write(changes)
 }
 
 // stored is a snapshot of this node that was read up to its rows, if it has any.

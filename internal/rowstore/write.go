@@ -26,6 +26,7 @@ type Writer struct {
 	owner    store.Key
 	changes  *rows.Frozen
 	received *set // which Abort deletes
+	moved    bool // see Receive
 }
 
 func setOf(changes *rows.Frozen) *set { return changes.Disk().(*view).set }
@@ -100,13 +101,17 @@ func (t *set) write(changes *rows.Frozen) error {
 		return err
 	}
 	next := t.newView(kv, manifest{all.Total(), all.Spaces()})
+	t.delta.Store(0)
 	if next.total == was.total { // the same rows
 		changes.Stored(was)
 		return nil
 	}
-	if err := kv.Write(func(b Batch) { next.fill(b, was, changes) }); err != nil {
+	var written int64
+	if err := kv.Write(func(b Batch) { written = next.fill(b, was, changes) }); err != nil {
 		return err
 	}
+	t.delta.Store(written)
+	t.addGarbage(max(0, was.total.Bytes+written-next.total.Bytes))
 	t.written.Store(t.store.written.Add(1))
 	for _, space := range was.spaces {
 		if cached := was.cached[space]; changes.Inherits(space) {
@@ -118,7 +123,7 @@ func (t *set) write(changes *rows.Frozen) error {
 	changes.Stored(next)
 	if t.peak = max(t.peak, next.total.Bytes); t.store.WorthReclaiming(t.peak, next.total.Bytes) {
 		t.peak = next.total.Bytes
-		kv.Reclaim(t.keys())
+		t.reclaim()
 	}
 	return nil
 }
@@ -136,8 +141,8 @@ func (s *Store) Unwritten(k store.Key) error {
 // WorthReclaiming reports whether rows have shrunk so much that their space should be given back now.
 func (s *Store) WorthReclaiming(from, to int64) bool {
 	share := int64(4)
-	if s.Tight() {
-		share = 32
+	if s.Level() >= Scarce {
+		share = leastGarbage
 	}
 	return from-to > max(from, s.config.SpillBytes)/share
 }
@@ -151,7 +156,8 @@ func (s *Store) MakeRoom(k store.Key) {
 	}
 }
 
-func (v *view) fill(b Batch, was *view, changes *rows.Frozen) {
+// fill returns the bytes of the keys and values that it has put into the batch.
+func (v *view) fill(b Batch, was *view, changes *rows.Frozen) (written int64) {
 	var stored []byte
 	for _, space := range was.spaces {
 		if !changes.Inherits(space) {
@@ -162,6 +168,7 @@ func (v *view) fill(b Batch, was *view, changes *rows.Frozen) {
 		highest, known := was.highest[space]
 		for key, value := range changes.Changes(space) {
 			stored = v.set.appendKey(stored[:0], space, key)
+			written += int64(len(key) + len(value))
 			if b.Set(stored, value); bytes.Compare(key, highest) > 0 {
 				highest = key
 			}
@@ -171,6 +178,7 @@ func (v *view) fill(b Batch, was *view, changes *rows.Frozen) {
 		}
 	}
 	b.Set(append(v.set.prefix, manifestTag), v.encode())
+	return written
 }
 
 // sweep deletes a member's sets but one, and those that it is receiving.
@@ -207,6 +215,7 @@ func (t *set) delete() (err error) {
 		return err
 	}
 	t.become(&view{set: t})
+	t.forgetGarbage()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.sets[t.owner] = slices.DeleteFunc(slices.Clone(s.sets[t.owner]), func(o *set) bool { return o == t }); len(s.sets[t.owner]) == 0 {

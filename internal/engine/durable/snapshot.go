@@ -49,9 +49,14 @@ func (s *Written) Header(meta consensus.SnapshotMeta, voted Vote) store.Snapshot
 }
 
 // Receive writes a snapshot that comes from elsewhere.
-func (d *Disk) Receive(ctx context.Context, k store.Key, snapshot io.Reader) (s Written) {
+func (d *Disk) Receive(ctx context.Context, k store.Key, snapshot io.Reader) Written {
+	return d.ReceiveFor(ctx, k, snapshot, false)
+}
+
+// ReceiveFor is Receive for a member that may be new. moved says that it is: see rowstore.Store.Receive.
+func (d *Disk) ReceiveFor(ctx context.Context, k store.Key, snapshot io.Reader, moved bool) (s Written) {
 	if s.Writer, s.Err = d.Store.CreateSnapshot(k); s.Err == nil {
-		s.Writer, s.Size, s.Err = d.Rows.Receive(ctx, k, s.Writer, snapshot)
+		s.Writer, s.Size, s.Err = d.Rows.Receive(ctx, k, s.Writer, snapshot, moved)
 	}
 	return s
 }

@@ -4,6 +4,8 @@ package traffic
 type Heavy struct {
 	Bytes int64
 	Calls float64
+	// MakeRoom asks the node to free what space it can, because a member fits nowhere.
+	MakeRoom bool
 }
 
 // Usage is what the members of a node need, and what its disk has.
@@ -15,6 +17,8 @@ type Usage struct {
 	Bytes      int64
 	Calls      float64     // each second
 	Large, Hot []GroupLoad // at most maxNamed each, the heaviest first
+	// RefusesMoves says that the node has recently refused a new member for lack of space.
+	RefusesMoves bool
 }
 
 const maxNamed = 256

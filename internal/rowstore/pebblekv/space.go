@@ -1,15 +1,11 @@
 package pebblekv
 
 import (
-	"bytes"
 	"errors"
-	"slices"
 	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/raftfleet/raftfleet/internal/rows"
 )
 
 // Pebble repeats a flush or compaction that meets a full disk, without a pause. It cannot go on after a failed write to its manifest. So a table waits
@@ -40,38 +36,3 @@ func (k *kv) keepBallast() {
 }
 
 func (k *kv) dropBallast() bool { return k.folder.files().Remove(k.folder.path(ballastName)) == nil }
-
-func (k *kv) Reclaim(r rows.Range) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !slices.ContainsFunc(k.shrunk, func(o rows.Range) bool { return bytes.Equal(o.Low, r.Low) }) {
-		k.shrunk = append(k.shrunk, r)
-	}
-}
-
-// reclaimAll runs until the store ends. By itself, Pebble compacts only when more is written.
-func (k *kv) reclaimAll() {
-	defer k.leave()
-	for collected := (time.Time{}); k.pause(time.Second); {
-		k.mu.Lock()
-		shrunk := k.shrunk
-		k.shrunk = nil
-		k.mu.Unlock()
-		collect := shrunk != nil && time.Since(collected) > 30*time.Second
-		if collect {
-			collected = time.Now()
-		}
-		if k.unpin(collect); shrunk == nil { // Pebble compacts again when the other snapshots end
-			continue
-		}
-		if !k.hasRoom(0) {
-			k.dropBallast()
-		}
-		unsynced := k.Sync()
-		for _, r := range shrunk {
-			if unsynced != nil || isFull(k.compact(k.ctx, r)) {
-				k.Reclaim(r)
-			}
-		}
-	}
-}

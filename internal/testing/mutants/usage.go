@@ -36,7 +36,7 @@ var usageMutants = []Mutant{
 	},
 	{
 		Name: "move-ignores-room", Hazard: 281, File: "placement/spread.go", Level: ByTest,
-		Old: " || !g.roomToMove(from, to)", New: "",
+		Old: " && g.roomToMove(from, to)", New: "",
 		Why: smallGroups, CaughtBy: "./placement -run ^TestHazard281_NoMember",
 	},
 	{
