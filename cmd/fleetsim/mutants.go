@@ -31,6 +31,7 @@ type attempt struct {
 const (
 	levelGroup  = "group"  // seeds of groups
 	levelFleet  = "fleet"  // seeds of whole fleets
+	levelSpace  = "space"  // seeds of fleets on small volumes
 	levelCore   = "core"   // random schedules of the protocol alone
 	levelSearch = "search" // every schedule within a scope
 	levelTest   = "test"   // a test that was written for it
@@ -45,6 +46,8 @@ func trials(only string) []*trial {
 		switch m.Level {
 		case mutants.ByFleets:
 			t.attempt = []attempt{{levelFleet, []string{"--level", "fleet"}}}
+		case mutants.BySpace:
+			t.attempt = []attempt{{levelSpace, []string{"--level", levelSpace}}}
 		case mutants.ByCore:
 			t.attempt = []attempt{{level: levelCore}}
 		case mutants.BySearch:
@@ -165,7 +168,7 @@ func tryAll(ctx context.Context, s *settings, g *plantedBuild, all []*trial, std
 
 // speedRank is the sort key of a trial: the kinds that take longest come first.
 func (t *trial) speedRank() int {
-	return slices.Index([]string{levelFleet, levelTest, levelSearch, levelGroup, levelCore}, t.attempt[0].level)
+	return slices.Index([]string{levelFleet, levelSpace, levelTest, levelSearch, levelGroup, levelCore}, t.attempt[0].level)
 }
 
 // run makes one attempt after another until one finds the bug.

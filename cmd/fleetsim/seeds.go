@@ -23,6 +23,8 @@ const repeatEvery = 100
 func (s *settings) planFor(i uint64) sim.Plan {
 	const eachFleet = 8 // with --level all, every eighth run is one of a fleet
 	switch {
+	case s.level == levelSpace:
+		return sim.SpacePlan(s.first + i)
 	case s.level == "fleet":
 		return s.plan(sim.Fleets, s.first+i)
 	case s.level == "all" && i%eachFleet == eachFleet-1:
@@ -96,7 +98,7 @@ func runMany(ctx context.Context, s *settings, stderr io.Writer) (report, bool) 
 					if replay == "" {
 						replay = s.replay(p)
 					}
-					if !panicked { // shrinking would panic again
+					if !panicked && !p.Space { // shrinking would panic again, and the seed decides all of a run of disk space
 						failing = append(failing, p)
 					}
 					fmt.Fprintf(stderr, "\nseed %d: %v\nreplay: %s\n", p.Seed, result.Violation, s.replay(p))
@@ -181,6 +183,9 @@ func program() string {
 // replay returns the command that runs a plan again.
 func (s *settings) replay(p sim.Plan) string {
 	c := program()
+	if p.Space {
+		return fmt.Sprintf("%s --level space --seed %d", c, p.Seed)
+	}
 	if p.Level == sim.Fleets {
 		c += " --level fleet"
 	}

@@ -48,6 +48,7 @@ const (
 	BySearch              // the search of all that can happen within a scope
 	ByTest                // the test that CaughtBy names, and nothing else
 	ByModel               // generated applications, of package internal/testing/model
+	BySpace               // seeds of fleets on volumes that fill up
 )
 
 // Mutant is a planted bug.
@@ -91,7 +92,7 @@ func (m *Mutant) parts() []Mutant {
 
 // All returns every mutant, those of one package together.
 func All() []Mutant {
-	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, recurringMutants, walMutants, fleetMutants, onDemandMutants, backupMutants, unloadMutants, damageMutants, eraseMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, togetherMutants, attemptMutants, operatorMutants, modelMutants, tableModelMutants, rowFaultMutants, rowStartMutants, slowMutants, usageMutants, tenantMutants)
+	return slices.Concat(consensusMutants, groupMutants, sessionMutants, pendingMutants, recurringMutants, walMutants, fleetMutants, onDemandMutants, backupMutants, unloadMutants, damageMutants, eraseMutants, bugMutants, buildMutants, objectMutants, agendaMutants, quietMutants, togetherMutants, attemptMutants, operatorMutants, modelMutants, tableModelMutants, rowFaultMutants, rowStartMutants, slowMutants, usageMutants, spaceMutants, tenantMutants)
 }
 
 // Find returns the mutant of that name.

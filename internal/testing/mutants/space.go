@@ -1,0 +1,40 @@
+package mutants
+
+const (
+	drainWaits = "./internal/testing/sim -run ^TestHazard283_ADrainWaits"
+	oldFigures = "./internal/testing/sim -run ^TestHazard283_AMoveThatWasPlanned"
+)
+
+// spaceMutants are bugs on volumes that fill up.
+var spaceMutants = []Mutant{
+	{
+		Name: "space-of-deleted-rows-is-not-counted", Hazard: 284, File: "internal/rowstore/write.go", Level: BySpace,
+		Old: "t.addGarbage(max(0, was.total.Bytes+written-next.total.Bytes))", New: "t.addGarbage(0)",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard284_ATableOfConstantSize",
+	},
+	{
+		Name: "space-is-not-kept-by-plans", Hazard: 283, File: "internal/planner/survey.go", Level: BySpace,
+		Old: "Floor: floor}", New: "Floor: 0}",
+		CaughtBy: drainWaits,
+	},
+	{
+		Name: "space-is-not-kept-by-receivers", Hazard: 283, File: "internal/rowstore/room.go", Level: BySpace,
+		Old: "if total == 0 || !s.hasSets() {", New: "if true {",
+		CaughtBy: oldFigures,
+	},
+	{
+		Name: "space-of-a-learner-stops-its-group", Hazard: 283, File: "internal/engine/make_room.go", Level: BySpace,
+		Old: " && config.IsVoter(p.ID)", New: "",
+		CaughtBy: oldFigures,
+	},
+	{
+		Name: "space-is-not-made-on-a-full-node", Hazard: 283, File: "placement/room.go", Level: BySpace,
+		Old: "n.State == Active && n.level() >= filling {", New: "false {",
+		CaughtBy: "./placement -run ^TestHazard283_AFullNode",
+	},
+	{
+		Name: "space-that-a-drain-lacks-is-not-told", Hazard: 283, File: "internal/inspect/drain.go", Level: BySpace,
+		Old: "\t\tlacks = true\n", New: "",
+		CaughtBy: drainWaits,
+	},
+}
