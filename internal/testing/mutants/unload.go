@@ -190,7 +190,7 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./consensus -run ^TestHazard44_LateRefusalDoesNotWakeAFollower$",
 	},
 	{
-		Name: "unloaded-members-keep-their-log", Hazard: 97, File: "internal/engine/disk.go", Level: ByTest,
+		Name: "unloaded-members-keep-their-log", Hazard: 97, File: "internal/engine/make_room.go", Level: ByTest,
 		Old: "} else if u != nil && h", New: "} else if u == nil && h",
 		Why:      "the simulator's states are too small to be unloaded with a part of the log",
 		CaughtBy: "./internal/engine -run ^TestHazard97_",
