@@ -185,6 +185,10 @@ type Config struct {
 	// Logger is where the node logs. Its handler must not block for long, because the node waits for it. Default:
 	// warnings and errors go to standard error, in tests only errors. Package fleettest logs to the test instead.
 	Logger *slog.Logger
+	// SettingWarnings describe settings that the program was given and has ignored, such as a misspelled environment variable. While
+	// the node runs, it reports them as the problem setting_ignored, which fleetctl doctor shows. Everybody who may see the status
+	// sees them, so leave out secrets.
+	SettingWarnings []string
 
 	// Founders lets fresh nodes create a fleet once so many of them see each other and were given the same number, whether Join
 	// lists them or not. It must be more than half of all nodes that ever get it, or two fleets can be created. With 1, a node

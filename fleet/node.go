@@ -281,7 +281,7 @@ func (n *Node) openHost(parts *deps.Node) error {
 		Store: n.store, Wal: n.wal, Wire: n.wire, Host: n.host, Client: n.client, Peers: n.peers, Catalog: n.catalog, Router: n.router,
 		Members: n.members, Courier: n.courier, Reconciler: n.reconciler, Bootstrap: n.bootstrap, Events: n.events, Elections: n.elections,
 		NodeProblems: func() []view.Problem {
-			return slices.Concat(n.certificateProblems(), n.reloadProblems(), n.backupProblems())
+			return slices.Concat(n.certificateProblems(), n.reloadProblems(), n.settingProblems(), n.backupProblems())
 		}, Planning: exec.NewLock(), Refusals: &n.refusals, Outcomes: &n.outcomes,
 	}
 	if err := n.markSetBack(); err != nil {

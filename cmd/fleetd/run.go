@@ -127,10 +127,15 @@ func open(start func(context.Context) (*fleet.Node, error), signals <-chan os.Si
 // run opens and activates a node, and returns when the node has stopped: nil after a signal. On SIGHUP it reads the
 // settings again.
 func run(s settings, log *slog.Logger, signals <-chan os.Signal, again reloads) error {
+	warnings := checkVariables(os.Environ())
+	for _, warning := range warnings { // first, since they may explain why the settings are incomplete
+		log.Warn(warning)
+	}
 	config, err := s.config(log)
 	if err != nil {
 		return err
 	}
+	config.SettingWarnings = warnings
 	node, err := open(func(ctx context.Context) (*fleet.Node, error) { return fleet.Open(ctx, config) }, signals, log)
 	if err != nil {
 		if errors.Is(err, admin.ErrExposed) {
