@@ -87,7 +87,12 @@ func TestFollowingAStreamOverHTTP(t *testing.T) {
 	receives(live, "a", "two\nlines", large)
 	receives(get(path+"?after=1", 200), "two\nlines", large)
 	receives(get(path+"?after=1", 200, fmt.Sprint("Last-Event-ID: ", at["two\nlines"])), large)
+	idle := get(path, 200, browser, fmt.Sprint("Last-Event-ID: ", at[large]))
+	if line, err := idle.ReadString('\n'); line != fmt.Sprintf("id: %s\n", at[large]) {
+		t.Errorf("a follower that has all items and connects again first gets %q, %v", line, err)
+	}
 	add("d", "e")
+	receives(idle, "d", "e")
 	receives(live, "d", "e")
 
 	get(path+"?after=x", 400)

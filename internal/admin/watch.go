@@ -80,6 +80,11 @@ func (s *Server) beginEvents(w http.ResponseWriter, r *http.Request) *eventStrea
 	h.Set("X-Accel-Buffering", "no") // proxies must not wait for more
 	w.WriteHeader(http.StatusOK)
 	e := &eventStream{w: w, control: http.NewResponseController(w), request: r, last: r.Header.Get(lastEventID)}
+	// A client that follows the standard begins each connection with an empty id, and adopts it at the first empty line, even that of a
+	// heartbeat. This line keeps its position. It becomes part of the next event, so no client sees an additional one.
+	if e.last != "" {
+		fmt.Fprintf(w, "id: %s\n", e.last)
+	}
 	e.control.Flush()
 	return e
 }

@@ -80,6 +80,25 @@ func TestAWatchContinuesAfterTheLastEvent(t *testing.T) {
 	}
 }
 
+// A client that follows the standard forgets its id at the first empty line of a connection, unless an id has come before that line.
+func TestAReconnectBeginsWithTheLastID(t *testing.T) {
+	_, s, _ := start(t, admin.Options{})
+	r, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+s.Addr()+"/v1/groups/orders/watch/get", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Last-Event-ID", "0123")
+	r.Close = true
+	a, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Body.Close()
+	if line, err := bufio.NewReader(a.Body).ReadString('\n'); line != "id: 0123\n" {
+		t.Errorf("the first line is %q, %v", line, err)
+	}
+}
+
 func TestShutdownEndsWatches(t *testing.T) {
 	_, s, c := start(t, admin.Options{})
 	for _, err := range c.Watch(t.Context(), admin.Operation{Group: "orders", Name: "get"}) {
