@@ -52,9 +52,12 @@ func export(_ context.Context, _ group.Caller, channel string, items []group.Ite
 
 var statuses = map[error]int{errNotFound: 404, group.ErrDuplicate: 409, group.ErrKeyReused: 409, group.ErrInvalidArgument: 400, group.ErrTableLimit: 413}
 
+// mux has the routes. The default mux would also serve /debug/vars, which a dependency registers there, and which shows the command line.
+var mux = http.NewServeMux()
+
 // route serves the result of a call as JSON. A request with an Idempotency-Key can be repeated.
 func route[R any](pattern string, call func(r *http.Request, key ...group.CallOption) (R, error)) {
-	http.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		var key []group.CallOption
 		if text := r.Header.Get("Idempotency-Key"); text != "" {
 			key = append(key, group.WithKey(text))
@@ -99,13 +102,15 @@ func addRoutes(node group.Caller) {
 	route("GET /channels/{channel}/posts", func(r *http.Request, _ ...group.CallOption) (History, error) {
 		return history.Call(r.Context(), node, channelOf(r), r.FormValue("cursor"))
 	})
-	http.HandleFunc("GET /channels/{channel}/changes", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET /channels/{channel}/changes", func(w http.ResponseWriter, r *http.Request) {
 		after, err := group.ParsePosition(cmp.Or(r.Header.Get("Last-Event-ID"), r.FormValue("after")))
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
 		w.Header().Set("Content-Type", "text/event-stream")
+		fmt.Fprintf(w, "id: %s\n", after) // so a client keeps its position if the next event has none
+		http.NewResponseController(w).Flush()
 		for item, err := range changes.Follow(r.Context(), node, channelOf(r), after) {
 			if errors.Is(err, group.ErrTrimmed) || errors.Is(err, group.ErrStreamBroken) {
 				fmt.Fprint(w, "event: reload\ndata: read the history again\n\n")
@@ -134,7 +139,7 @@ func main() {
 	}
 	defer node.Close()
 	addRoutes(node)
-	server := &http.Server{Addr: *web}
+	server := &http.Server{Addr: *web, Handler: mux}
 	context.AfterFunc(ctx, func() { server.Close() })
 	log.Println("serving", *web)
 	log.Print(server.ListenAndServe())
