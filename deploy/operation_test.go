@@ -61,3 +61,17 @@ func TestMistakesOfCallersAreNoFailedCalls(t *testing.T) {
 	}
 	failures(`{call="command"} 1, {call="query"} 0`)
 }
+
+// Backups to S3 need root certificates, and fleetctl needs a temporary directory, also where the root file system is read-only.
+func TestContainersHaveRootCertificatesAndATemporaryDirectory(t *testing.T) {
+	for _, c := range []struct{ file, pattern string }{
+		{"Containerfile", `(?s)\nFROM scratch\n.*\nCOPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/\n`},
+		{"Containerfile", `(?s)chmod 1777 /out/root/tmp\n.*\nFROM scratch\n.*\nCOPY --from=build /out/root/ /\n`},
+		{"compose/compose.yaml", `read_only: true\n  tmpfs: \["/tmp:`},
+		{"kubernetes/fleetd.yaml", `(?s)\{name: tmp, mountPath: /tmp\}.*\{name: tmp, emptyDir: `},
+	} {
+		if !regexp.MustCompile(c.pattern).MatchString(read(t, c.file)) {
+			t.Errorf("%s does not match %s", c.file, c.pattern)
+		}
+	}
+}

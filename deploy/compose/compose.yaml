@@ -13,6 +13,7 @@ x-node: &node
   depends_on:
     certs: {condition: service_completed_successfully}
   read_only: true
+  tmpfs: ["/tmp:mode=1777"] # for fleetctl in the container
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   restart: unless-stopped

@@ -95,7 +95,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /etc/fleetd, readOnly: true}
+            - {name: tmp, mountPath: /tmp} # for fleetctl in this container
       volumes:
+        - {name: tmp, emptyDir: {}}
         - name: secrets
           secret: {secretName: fleetd, defaultMode: 0440}
   volumeClaimTemplates:
