@@ -23,6 +23,7 @@ import (
 	"github.com/raftfleet/raftfleet/group/grouptest"
 	"github.com/raftfleet/raftfleet/internal/ports"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
+	"github.com/raftfleet/raftfleet/internal/testing/releases"
 )
 
 // TestMain is the program itself in the processes that the tests start. Its next build has another index, and lists the channel by it.
@@ -84,10 +85,15 @@ type service struct {
 	web, gossip [3]string
 	running     [3]*exec.Cmd
 	turn        atomic.Uint32
+	released    string // the program of the build "released"
 }
 
 func (s *service) start(i int, build string) {
-	cmd := exec.Command(os.Args[0], "-data", filepath.Join(s.dir, fmt.Sprint(i)), "-export", s.dir, "-http", s.web[i], "-gossip", s.gossip[i], "-join", strings.Join(s.gossip[:], ","))
+	program := os.Args[0]
+	if build == "released" {
+		program = s.released
+	}
+	cmd := exec.Command(program, "-data", filepath.Join(s.dir, fmt.Sprint(i)), "-export", s.dir, "-http", s.web[i], "-gossip", s.gossip[i], "-join", strings.Join(s.gossip[:], ","))
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "CHAT_BUILD="+build), s.t.Output(), s.t.Output()
 	_, err := cmd.StdinPipe()
 	if err = errors.Join(err, cmd.Start()); err != nil {
@@ -121,7 +127,7 @@ func (s *service) send(ctx context.Context, method, path, header, value string, 
 }
 
 func call[R any](s *service, method, path string) (result R) {
-	s.send(s.t.Context(), method, path, "Idempotency-Key", path, func(body io.Reader) error { return json.NewDecoder(body).Decode(&result) })
+	s.send(s.t.Context(), method, path, "Idempotency-Key", fmt.Sprintf("%.100s", path), func(body io.Reader) error { return json.NewDecoder(body).Decode(&result) })
 	return result
 }
 
@@ -190,11 +196,39 @@ func (s *service) readExport(into *copyOfChannel) {
 func TestNothingIsLostOrRepeated(t *testing.T) {
 	integration.Only(t)
 	s := &service{t: t, dir: t.TempDir()}
+	s.chat("first", "", 600, []restart{{"next", []int{0}}, {"next", []int{1}}, {"next", []int{2}}, {"next", []int{0, 1, 2}}})
+}
+
+// The processes are upgraded from the real program of the last release while users post, a follower listens and the consumer exports.
+// One process goes back before the last one is upgraded. The posts are so long that their rows move to the disk on the way.
+func TestTheChatIsUpgradedFromTheLastRelease(t *testing.T) {
+	integration.Only(t)
+	known := releases.All(t)
+	s := &service{t: t, dir: t.TempDir(), released: known[len(known)-1].Build(t, "./examples/chat")}
+	s.chat("released", strings.Repeat("x", 10_000), 100, []restart{
+		{"first", []int{0}}, {"released", []int{1, 2}}, {"first", []int{1}}, {"released", []int{0}}, {"first", []int{0}},
+		{"first", []int{2}}, {"first", []int{0, 1, 2}},
+	})
+	if files, _ := filepath.Glob(filepath.Join(s.dir, "*", "rows", "*.sst")); len(files) == 0 {
+		t.Error("no rows are on disk")
+	}
+}
+
+// A restart kills processes together, and starts them with a build.
+type restart struct {
+	build   string
+	victims []int
+}
+
+// chat lets users post and edit, with a restart after every so many changes. Each text ends with the padding. Then chat compares the
+// acknowledged posts with the table, with what a follower got, and with the export.
+func (s *service) chat(firstBuild, padding string, changes uint64, restarts []restart) {
+	t := s.t
 	for i := range 3 {
 		s.web[i], s.gossip[i] = ports.ForTest(t), ports.ForTest(t)
 	}
 	for i := range 3 {
-		s.start(i, "first")
+		s.start(i, firstBuild)
 		t.Cleanup(func() { s.kill(i) })
 	}
 	var writers, follower sync.WaitGroup
@@ -205,7 +239,7 @@ func TestNothingIsLostOrRepeated(t *testing.T) {
 		call[User](s, "POST", fmt.Sprintf("/users?name=u%d&address=a%[1]d", u))
 		writers.Go(func() {
 			for n := 0; !enough.Load(); n++ {
-				p := call[Post](s, "POST", fmt.Sprintf("/channels/go/posts?address=a%d&text=%[1]d.%d", u, n))
+				p := call[Post](s, "POST", fmt.Sprintf("/channels/go/posts?address=a%d&text=%[1]d.%d%s", u, n, padding))
 				if total.Add(1); n%8 == 0 {
 					p = call[Post](s, "POST", fmt.Sprintf("/channels/go/posts/%d?address=a%d&text=edited%s", p.Seq, u, p.Text))
 					total.Add(1)
@@ -217,14 +251,14 @@ func TestNothingIsLostOrRepeated(t *testing.T) {
 	live, exported := &copyOfChannel{posts: map[uint64]Post{}}, &copyOfChannel{posts: map[uint64]Post{}}
 	following, stop := context.WithCancel(t.Context())
 	follower.Go(func() { s.follow(following, live) })
-	for _, victims := range [][]int{{0}, {1}, {2}, {0, 1, 2}} {
+	for _, r := range restarts {
 		before := total.Load()
-		s.await(func() bool { return total.Load() > before+600 })
-		for _, i := range victims {
+		s.await(func() bool { return total.Load() > before+changes })
+		for _, i := range r.victims {
 			s.kill(i)
 		}
-		for _, i := range victims {
-			s.start(i, "next")
+		for _, i := range r.victims {
+			s.start(i, r.build)
 		}
 	}
 	enough.Store(true)
@@ -251,7 +285,7 @@ func TestNothingIsLostOrRepeated(t *testing.T) {
 		}
 		cursor = page.Next
 	}
-	for name, got := range map[string]map[uint64]Post{"new index": listed, "follower": live.posts, "export": exported.posts} {
+	for name, got := range map[string]map[uint64]Post{"history": listed, "follower": live.posts, "export": exported.posts} {
 		if !maps.Equal(got, want) {
 			t.Errorf("the %s has %d posts that differ from the %d that were acknowledged", name, len(got), len(want))
 		}

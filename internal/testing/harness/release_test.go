@@ -11,7 +11,7 @@ import (
 )
 
 // A fleet under load is upgraded node by node from the real program of each release to today's. Before the last node is upgraded,
-// one goes back. Every acknowledged command is applied once.
+// one goes back. Every acknowledged command is applied once. fleetd has no type with tables, so examples/chat has such a test too.
 func TestUpgradeFromEachRelease(t *testing.T) {
 	t.Parallel()
 	today := Binary(t)
@@ -42,7 +42,8 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 			run(nodes[0], today)
 			run(nodes[1], today)
 
-			if _, err := nodes[0].Client().RequestErase(ctx); r.Name <= "release3" && admin.KindOf(err) != admin.KindRefused {
+			_, err := nodes[0].Client().RequestErase(ctx)
+			if knows := r.Name > "release3"; knows && err != nil || !knows && admin.KindOf(err) != admin.KindRefused {
 				t.Errorf("an erase during the upgrade: %v", err)
 			}
 
