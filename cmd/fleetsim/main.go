@@ -49,6 +49,7 @@ type settings struct {
 	workers  int
 	mutants  bool
 	only     string
+	thorough bool
 	broken   string
 	json     bool
 	trace    bool
@@ -142,6 +143,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.IntVar(&s.workers, "workers", runtime.GOMAXPROCS(0), "how many seeds run at the same time")
 	f.BoolVar(&s.mutants, "mutants", false, "plant bugs and report which are found")
 	f.StringVar(&s.only, "only", "", "with --mutants: only bugs whose name contains one of these texts, separated by commas")
+	f.BoolVar(&s.thorough, "thorough", false, "with --mutants: the seeds or the search must find each bug of their level, without the test that was written for it; takes much longer")
 	f.DurationVar(&s.timeout, "timeout", 30*time.Minute, "with --mutants: how long to search for each bug")
 	f.DurationVar(&s.timeout, "patience", 30*time.Minute, "deprecated: the former name of --timeout")
 	f.StringVar(&s.plant, "plant", "", "build the program with this bug, and run it with the other flags")

@@ -175,15 +175,17 @@ func (t *trial) speedRank() int {
 func (t *trial) run(ctx context.Context, s *settings, g *plantedBuild) {
 	began := time.Now()
 	defer func() { t.row.Seconds = time.Since(began).Seconds() }()
-	for _, a := range t.attempt {
+	for _, a := range t.steps(s) {
+		limited := *s
+		limited.count = a.seeds
 		t.row.Level, t.row.Error = a.level, ""
 		switch a.level {
 		case levelTest:
 			t.row.runTest(ctx, g, t.mutant)
 		case levelCore:
-			t.row.runCore(ctx, s, g, t.mutant)
+			t.row.runCore(ctx, &limited, g, t.mutant)
 		default:
-			t.row.runProgram(ctx, s, g, t.mutant, a)
+			t.row.runProgram(ctx, &limited, g, t.mutant, a.attempt)
 		}
 		if t.row.Caught || ctx.Err() != nil {
 			return

@@ -23,9 +23,22 @@ type Outcome struct {
 // Test runs the test that m.CaughtBy names with the bug turned on, until the first failure. The mutant is one of those that NewSchemata
 // was given, and dir the folder that it wrote to. The tests of a package are linked once for all mutants. A mutant that does not
 // compile is ErrNotBuilt, not caught. Test may be called concurrently.
+//
+// The test first runs as in an ordinary test run, which finds most bugs quickly. Only if it does not fail then, it runs again with more
+// seeds, rounds and time.
 func (s *Schemata) Test(ctx context.Context, root, dir string, m *Mutant) (Outcome, error) {
+	quick, err := s.test(ctx, root, dir, m, "RAFTFLEET_MORE=", time.Minute)
+	if quick.Caught || err != nil && !errors.Is(err, ErrTimedOut) {
+		return quick, err
+	}
+	o, err := s.test(ctx, root, dir, m, "RAFTFLEET_MORE=1", 5*time.Minute)
+	o.CPU += quick.CPU
+	return o, err
+}
+
+func (s *Schemata) test(ctx context.Context, root, dir string, m *Mutant, variable string, timeout time.Duration) (Outcome, error) {
 	args := strings.Fields(m.CaughtBy)
-	overlay, environment := s.Overlay, append(os.Environ(), "RAFTFLEET_INTEGRATION=1", "RAFTFLEET_MORE=1") // some of the named tests are slow
+	overlay, environment := s.Overlay, append(os.Environ(), "RAFTFLEET_INTEGRATION=1", variable) // some of the named tests are slow
 	if slices.ContainsFunc(s.Alone, func(alone Mutant) bool { return alone.Name == m.Name }) {
 		var err error
 		if overlay, err = m.Overlay(root, dir); err != nil {
@@ -38,7 +51,7 @@ func (s *Schemata) Test(ctx context.Context, root, dir string, m *Mutant) (Outco
 	if err != nil {
 		return Outcome{}, fmt.Errorf("mutant %s: %w", m.Name, err)
 	}
-	cmd := exec.CommandContext(ctx, binary, testFlags(args[1:])...)
+	cmd := exec.CommandContext(ctx, binary, testFlags(args[1:], timeout)...)
 	cmd.Dir, cmd.Env = filepath.Join(root, args[0]), environment
 	out, err := cmd.CombinedOutput()
 	o := Outcome{Output: string(out)}
@@ -65,8 +78,8 @@ func (s *Schemata) Test(ctx context.Context, root, dir string, m *Mutant) (Outco
 }
 
 // testFlags turns the flags of "go test" in CaughtBy into those of a test binary.
-func testFlags(args []string) []string {
-	flags := []string{"-test.failfast", "-test.timeout=5m"}
+func testFlags(args []string, timeout time.Duration) []string {
+	flags := []string{"-test.failfast", "-test.timeout=" + timeout.String()}
 	for _, arg := range args {
 		if name, _, _ := strings.Cut(arg, "="); slices.Contains([]string{"-run", "-timeout", "-count", "-short", "-v"}, name) {
 			arg = "-test." + arg[1:]
