@@ -29,7 +29,7 @@ func AttemptOf(ctx context.Context) Attempt { return Attempt(typed.AttemptOf(ctx
 //	}
 //
 // The command is applied exactly once, and not at all if the effect was canceled or replaced, or its group has ended. It may start the effect again. A
-// [Consumer] that gives up skips its batch.
+// [Consumer] that gives up skips its batch; see [SkipItem] for one item.
 //
 // Until the command is committed, the effect is pending and can be tried again, for example by the next leader. The attempt counts as an ordinary failure if the
 // command fails in an object, if a member's build lacks it in a state machine, if it belongs to another type, or while a node runs release 3. In a state

@@ -24,10 +24,14 @@ type Consumer[T any] struct {
 // kept, when the object is used and the builds of all its members have it.
 //
 // A batch is an [Effect] with the consumer's name. So it is delivered at least once, a repeat may overlap with an attempt whose context has ended, and
-// fn is called again until it returns nil. The group's name and [Item].Position tell repeats. fleetctl shows a batch that keeps failing, and skips it by
-// canceling the effect.
+// fn is called again until it returns nil. The group's name and [Item].Position tell repeats. fleetctl shows a batch that keeps failing. To get past
+// one bad item, fn returns [SkipItem], or an operator runs fleetctl effect skip. Canceling the effect skips the whole batch.
 //
-// A consumer also gets the items that are left at [End]. If those of all consumers exceed 10 000 or 4 MiB, that command fails with [ErrTooManyPending].
+// A batch waits while the leader's build cannot read one of its items, or lacks a field of one. If a deploy moves the name to another stream, the consumer
+// begins there like a new one, and the items of the former stream wait for a build that consumes it, or until they are dropped.
+//
+// A consumer also gets the items that are left at [End]. If the consumers are behind by more than 10,000 items or 4 MiB in all before
+// that command, it fails with [ErrTooManyPending]. The command's own items do not count for that limit.
 //
 // Call Consume in package variables. It panics like [Stream], if the type has an effect or consumer of this name, or if the stream has 16 consumers.
 func Consume[T any](s *StreamOf[T], name string, fn func(ctx context.Context, c Caller, group string, items []Item[T]) error) *Consumer[T] {
@@ -49,30 +53,53 @@ func (c *Consumer[T]) Timeout(d time.Duration) *Consumer[T] {
 
 func (c *Consumer[T]) attemptLimit() time.Duration { return c.timeout }
 
-// decode recovers, since a migration runs here outside of any call.
-func (c *Consumer[T]) decode(arg []byte) (group string, items []Item[T], err error) {
+// SkipItem returns an error with which the function of a [Consumer] skips one item of those that it was given. It may be wrapped. The function is then
+// called again at once with all the other items, also with those before the skipped one, since it may not have stored them.
+//
+//	if err := upload(ctx, items); errors.As(err, &rejected) {
+//		return group.SkipItem(items[rejected.Index].Position)
+//	}
+//
+// The skip is not stored: if the attempt fails afterwards, the next one has the item again. A position that is not among the items is an ordinary failure.
+func SkipItem(item Position) error { return skipItem(item) }
+
+type skipItem Position
+
+func (s skipItem) Error() string { return "skip item " + Position(s).String() }
+
+// decode returns the items of a batch, unless this build cannot read all of them whole.
+func (c *Consumer[T]) decode(arg []byte) ([]Item[T], error) {
+	batch, err := tables.DecodeBatch(arg)
+	if err == nil && batch.Stream != "" && batch.Stream != c.of.table.Name {
+		err = fmt.Errorf("the batch is from stream %q, which has no such consumer in this build: finish the deploy, or declare it there with DroppedConsumers", batch.Stream)
+	}
+	items := make([]Item[T], len(batch.Items))
+	for i := 0; i < len(items) && err == nil; i++ {
+		items[i], err = c.decodeItem(batch.Items[i])
+	}
+	if err != nil {
+		return nil, &typed.Unreadable{Err: fmt.Errorf("stream %q: %w", c.of.table.Name, err)}
+	}
+	return items, nil
+}
+
+// decodeItem recovers, since a migration runs here outside of any call.
+func (c *Consumer[T]) decodeItem(stored tables.Item) (item Item[T], err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%v: %w", p, ErrPanicked)
-		}
-		if err != nil {
-			err = &typed.Unreadable{Err: fmt.Errorf("stream %q: %w", c.of.table.Name, err)}
+			err = fmt.Errorf("item %s: %v: %w", Position(stored.Position), p, ErrPanicked)
 		}
 	}()
-	batch, err := tables.DecodeBatch(arg)
-	if err == nil {
-		items, err = c.of.decodeAll(batch.Items)
-	}
-	return batch.Group, items, err
+	return c.of.decodeItem(stored, true)
 }
 
 func (c *Consumer[T]) check(arg []byte) error {
-	_, _, err := c.decode(arg)
+	_, err := c.decode(arg)
 	return err
 }
 
 func (c *Consumer[T]) argumentToJSON(arg []byte) ([]byte, error) {
-	_, items, err := c.decode(arg)
+	items, err := c.decode(arg)
 	if err != nil {
 		return nil, err
 	}
@@ -80,12 +107,12 @@ func (c *Consumer[T]) argumentToJSON(arg []byte) ([]byte, error) {
 }
 
 func (c *Consumer[T]) act(ctx context.Context, caller Caller, _ string, arg []byte) error {
-	group, items, err := c.decode(arg)
+	items, err := c.decode(arg)
 	if err != nil {
 		return err
 	}
 	for some := range slices.Chunk(items, tables.BatchItems) { // the last batch of an object may have more
-		failed := c.call(ctx, caller, group, some)
+		failed := c.deliver(ctx, caller, some)
 		if _, skips := errors.AsType[*typed.GiveUp](failed); skips {
 			err = failed
 		} else if failed != nil {
@@ -95,15 +122,29 @@ func (c *Consumer[T]) act(ctx context.Context, caller Caller, _ string, arg []by
 	return err
 }
 
-func (c *Consumer[T]) call(ctx context.Context, caller Caller, group string, items []Item[T]) error {
+// deliver calls the function until it skips no further item.
+func (c *Consumer[T]) deliver(ctx context.Context, caller Caller, items []Item[T]) error {
+	for len(items) > 0 {
+		err := c.call(ctx, caller, slices.Clone(items)) // the function may reorder them
+		skipped, skips := errors.AsType[skipItem](err)
+		i := slices.IndexFunc(items, func(item Item[T]) bool { return tables.Position(item.Position).Is(tables.Position(skipped)) })
+		if !skips || i < 0 || ctx.Err() != nil {
+			return err
+		}
+		items = slices.Delete(items, i, i+1)
+	}
+	return nil
+}
+
+func (c *Consumer[T]) call(ctx context.Context, caller Caller, items []Item[T]) error {
 	if c.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
 		defer cancel()
 	}
-	first := items[0].Position.Number
-	if err := c.fn(ctx, caller, group, items); err != nil {
-		return fmt.Errorf("items %d to %d of stream %q: %w", first, first+uint64(len(items))-1, c.of.table.Name, err)
+	first, last := items[0].Position.Number, items[len(items)-1].Position.Number
+	if err := c.fn(ctx, caller, typed.GroupOf(ctx), items); err != nil {
+		return fmt.Errorf("items %d to %d of stream %q: %w", first, last, c.of.table.Name, err)
 	}
 	return nil
 }

@@ -33,6 +33,7 @@ type Definition[S any] struct {
 	operations map[string]stateOperation[S]
 	actions    map[string]action
 	migrations map[int]func(r io.Reader, format byte, how *stateReading) (*S, error) // by the version that they read
+	history    codec.History                                                         // of codec and former
 	former     map[int]*codec.Codec                                                  // of the states that they read
 	sentinels  []error
 	tables     *tables.Schema // nil if there are none
@@ -101,6 +102,9 @@ func Define[S any](name string, new func() *S) *Definition[S] {
 	}
 	if err != nil {
 		panic(fmt.Sprintf("group: type %q: %v", name, err))
+	}
+	if d.codec != nil {
+		d.history.Add(d.codec)
 	}
 	return d
 }

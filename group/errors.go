@@ -68,8 +68,8 @@ var (
 	ErrCannotEncode = errors.New("the command made a value that cannot be encoded: see group.Define")
 	// ErrStateMismatch means that the stored state does not fit the type in the build that was asked. The text names the fields.
 	ErrStateMismatch = tables.ErrMismatch
-	// ErrTableLimit means that a row, a key, an operation or the tables of an object would pass a limit, see [Table]. The text says which.
-	ErrTableLimit = tables.ErrLimit
+	// ErrTablesFull means that the tables of an object would exceed [Definition.MaxTableBytes]. Deletes still work. It also matches [ErrTableLimit].
+	ErrTablesFull = tables.ErrFull
 	// ErrNoMemory means that tables cannot grow, because the node of a member has passed its fleet.Config.MemberMemory. Deletes still work.
 	ErrNoMemory = tables.ErrNoMemory
 	// ErrNoSpace means that tables on disk cannot grow, because the volume of a member has less than 2 GiB free, and less than a quarter. Deletes still work.
@@ -82,6 +82,9 @@ var (
 var (
 	// ErrDuplicate means that another row has the key, in a unique index or for [Rows.Insert]. The text names the table and the index.
 	ErrDuplicate = tables.ErrDuplicate
+	// ErrTableLimit means that a row, a key or an operation would exceed a limit, see [Table]. The text says which. No retry can succeed, unless the
+	// error also matches [ErrTablesFull].
+	ErrTableLimit = tables.ErrLimit
 	// ErrTrimmed means that a stream no longer has the item that follows a [Position].
 	ErrTrimmed = tables.ErrTrimmed
 	// ErrStreamBroken means that a stream has no item at a [Position], or another one: its object has ended, or was set back by a restore or recovery.
@@ -219,5 +222,5 @@ func (e *MachineError) Is(target error) bool {
 var libraryErrors = [...]error{
 	ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending,
 	ErrTooManyKeys, ErrTooManyGroups, ErrOverloaded,
-	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken, ErrNoSpace,
+	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken, ErrNoSpace, ErrTablesFull,
 }

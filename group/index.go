@@ -54,7 +54,7 @@ func (x *IndexOf[K, R]) Where(keep func(R) bool) *IndexOf[K, R] {
 }
 
 // Version tells the forms of an index apart. It is 1 by default. Give a new one whenever its functions return something else for any row: then each
-// object builds it again. Call it where the index is defined. It panics if n is not positive. It returns x.
+// object builds it again. Without a new one, reading the index and changing its table fail with [ErrStateMismatch]. Call it where the index is defined. It panics if n is not positive. It returns x.
 func (x *IndexOf[K, R]) Version(n int) *IndexOf[K, R] {
 	if x.of.mustBeOpen(); n < 1 {
 		x.of.must(fmt.Errorf("index %q has version %d: give a positive one", x.index.Name, n))

@@ -20,7 +20,8 @@ const maxStateVersion = 200
 //
 // The state of a type without migrations has version 1. Each migration converts the given version to S, and S has the version after
 // the highest of them. Snapshots and archives are converted when they are loaded. Keep all migrations: a group that is seldom
-// used keeps its old snapshot. If convert returns an error, the replica stops.
+// used keeps its old snapshot. If convert returns an error, the replica stops. Keep [Definition.Renamed] and [Definition.Dropped] too: they
+// also apply to Old.
 //
 // The log still has commands of the old release. And while nodes are upgraded one by one, some replicas apply a command to the old
 // state, and others to the new one. So the commands must keep their names, arguments and results, and convert must be deterministic.
@@ -52,7 +53,9 @@ func Migrate[S, Old any](d *Definition[S], version int, convert func(old *Old) (
 	if d.version = max(d.version, version+1); d.former == nil {
 		d.former = make(map[int]*codec.Codec)
 	}
-	d.former[version] = c
+	if d.former[version] = c; c != nil {
+		d.history.Add(c)
+	}
 	d.migrations[version] = func(r io.Reader, format byte, how *stateReading) (*S, error) {
 		old, err := readState(r, format, c, func() *Old { return new(Old) }, how)
 		if err != nil {

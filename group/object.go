@@ -63,23 +63,25 @@ func (d *Definition[S]) MaxStateBytes(n int) *Definition[S] {
 // An object is written with the new name once a majority of its members can read it. A build without that name cannot serve it then. To rename only in Go and keep rollbacks possible, give the
 // field the tag `msgpack:"OldName"` instead.
 //
+// The declaration applies to S, and to the old type of each [Migrate] that has to and lacks from. If it fits only an old type, call it after Migrate.
+//
 // Call it in package variables. It panics if from still exists, if to does not, or if *S is a [Snapshotter]. It returns d.
 func (d *Definition[S]) Renamed(from, to string) *Definition[S] {
-	return d.declare("Renamed", func() error { return d.codec.Rename(from, to) })
+	return d.declare("Renamed", func() error { return d.history.Rename(from, to) })
 }
 
 // Dropped declares that fields of the state, which older builds stored, are no longer needed. Their values are deleted with the next command
 // of an object, or the next snapshot of a state machine. It takes paths and panics like [Definition.Renamed]. It returns d.
 func (d *Definition[S]) Dropped(paths ...string) *Definition[S] {
 	for _, path := range paths {
-		d.declare("Dropped", func() error { return d.codec.Drop(path) })
+		d.declare("Dropped", func() error { return d.history.Drop(path) })
 	}
 	return d
 }
 
 func (d *Definition[S]) declare(method string, do func() error) *Definition[S] {
 	d.mustBeOpen()
-	if d.codec == nil {
+	if d.history.Empty() {
 		panic(fmt.Sprintf("group: type %q: %s: a Snapshotter reads its own fields", d.name, method))
 	}
 	if err := do(); err != nil {

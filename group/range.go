@@ -80,7 +80,7 @@ func (r Range[K, R]) All() iter.Seq2[R, error] {
 func (r Range[K, R]) decode(stored tables.Row) (R, error) {
 	row, _, err := r.of.decode(stored.Key, stored.Value)
 	if x := r.index; x != nil && (stored.Value == nil || err == nil && !bytes.Equal(x.indexed(row), stored.Indexed)) {
-		err = r.of.table.ErrOtherEntry(x.index)
+		err = r.of.table.ErrOtherEntry(x.index, stored)
 	}
 	if err != nil {
 		return *new(R), r.tx.Note(err)

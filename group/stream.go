@@ -15,10 +15,23 @@ import (
 type StreamOf[T any] struct {
 	declaration
 	format  *tables.Format[T] // nil for Changes
-	decode  func([]byte) (T, error)
+	decode  itemDecoder[T]
 	actions map[string]action // of the type
 	read    func(context.Context, Caller, string, readItems, ...CallOption) (Items[T], error)
 	watch   func(context.Context, Caller, string, None) iter.Seq2[Position, error]
+}
+
+// An itemDecoder reads the value of an item. If whole is true, it fails for a value with a field that this build lacks.
+type itemDecoder[T any] func(b []byte, whole bool) (T, error)
+
+func decoderOf[R any](format *tables.Format[R]) itemDecoder[R] {
+	return func(b []byte, whole bool) (R, error) {
+		if whole {
+			return format.DecodeWhole(b)
+		}
+		row, _, err := format.Decode(b)
+		return row, err
+	}
 }
 
 // An Item is one of a stream.
@@ -43,10 +56,7 @@ type Items[T any] struct {
 // Call Stream in package variables. It panics like Table, and if the type has an operation with one of these names.
 func Stream[T, S any](d *Definition[S], name string) *StreamOf[T] {
 	format, err := tables.NewFormat[T](name)
-	s := newStream(d, &tables.Table{Name: name, KeyShape: tables.StreamShape, Form: &format.Form}, err, func(b []byte) (T, error) {
-		value, _, err := format.Decode(b)
-		return value, err
-	})
+	s := newStream(d, &tables.Table{Name: name, KeyShape: tables.StreamShape, Form: &format.Form}, err, decoderOf(format))
 	s.format = format
 	return s
 }
@@ -67,17 +77,18 @@ func Changes[S, K, R any](d *Definition[S], name string, t *TableOf[K, R]) *Stre
 	if d.tableSchema().Table(t.table.Name) != t.table {
 		err = fmt.Errorf("table %q is of another type", t.table.Name)
 	}
-	row := func(b []byte) (*R, error) {
+	decode := decoderOf(t.format)
+	row := func(b []byte, whole bool) (*R, error) {
 		if len(b) == 0 {
 			return nil, nil
 		}
-		row, _, err := t.format.Decode(b)
+		row, err := decode(b, whole)
 		return &row, err
 	}
-	s := newStream(d, &tables.Table{Name: name, KeyShape: tables.ChangesShape + t.table.Name, Form: t.table.Form}, err, func(b []byte) (c Change[R], err error) {
+	s := newStream(d, &tables.Table{Name: name, KeyShape: tables.ChangesShape + t.table.Name, Form: t.table.Form}, err, func(b []byte, whole bool) (c Change[R], err error) {
 		old, now := tables.SplitChange(b)
-		if c.Old, err = row(old); err == nil {
-			c.New, err = row(now)
+		if c.Old, err = row(old, whole); err == nil {
+			c.New, err = row(now, whole)
 		}
 		return c, err
 	})
@@ -94,7 +105,7 @@ type readItems struct {
 	Limit int      `json:"limit"`
 }
 
-func newStream[T, S any](d *Definition[S], t *tables.Table, invalid error, decode func([]byte) (T, error)) *StreamOf[T] {
+func newStream[T, S any](d *Definition[S], t *tables.Table, invalid error, decode itemDecoder[T]) *StreamOf[T] {
 	s := &StreamOf[T]{declaration: declare(d, t, invalid), decode: decode, actions: d.actions}
 	s.read = QueryWithMeta(d, t.Name+readSuffix, func(m Meta, _ *S, r readItems) (Items[T], error) { return s.In(m).Read(r.After, r.Limit) }).Call
 	s.watch = QueryWithMeta(d, t.Name+lastSuffix, func(m Meta, _ *S, _ None) (Position, error) { return s.In(m).Last() }).Watch
@@ -102,22 +113,22 @@ func newStream[T, S any](d *Definition[S], t *tables.Table, invalid error, decod
 }
 
 // KeepFor trims the items that are older than d, about a second later, unless a consumer has not taken them. An object that has such items counts
-// as having a timer. Call it where the stream is defined. It panics unless d is positive and at most 100 years. It returns s.
+// as having a timer. While the builds of its members differ, an item is trimmed only if all of them would trim it. Call it where the stream is defined. It panics unless d is positive and at most 100 years. It returns s.
 func (s *StreamOf[T]) KeepFor(d time.Duration) *StreamOf[T] {
 	if s.mustBeOpen(); d <= 0 || d > 100*365*24*time.Hour {
 		s.must(fmt.Errorf("KeepFor is %s: give a positive time of at most 100 years", d))
 	}
-	s.table.KeepFor = d
+	s.table.Keep.For = d
 	return s
 }
 
-// KeepLast trims all but the newest n items, unless a consumer has not taken them. With [StreamOf.KeepFor], either trims. Call it where the stream is
-// defined. It panics if n is not positive. It returns s.
+// KeepLast trims all but the newest n items, unless a consumer has not taken them. With [StreamOf.KeepFor], either trims. Builds that differ are treated
+// as for KeepFor. Call it where the stream is defined. It panics if n is not positive. It returns s.
 func (s *StreamOf[T]) KeepLast(n int) *StreamOf[T] {
 	if s.mustBeOpen(); n < 1 {
 		s.must(fmt.Errorf("KeepLast is %d: give at least 1", n))
 	}
-	s.table.KeepItems = uint64(n)
+	s.table.Keep.Items = uint64(n)
 	return s
 }
 
@@ -137,7 +148,7 @@ func (s StreamItems[T]) Append(value T) (Position, error) {
 	}
 	b, err := s.of.format.Encode(&value, nil)
 	if err == nil {
-		_, err = s.of.decode(b) // an item that cannot be read would stop all followers
+		_, err = s.of.decode(b, false) // an item that cannot be read would stop all followers
 	}
 	if err != nil {
 		return Position{}, s.tx.Note(err)
@@ -170,12 +181,20 @@ func (s StreamItems[T]) Read(after Position, limit int) (Items[T], error) {
 // decodeAll returns the items before the first error.
 func (s *StreamOf[T]) decodeAll(stored []tables.Item) ([]Item[T], error) {
 	items := make([]Item[T], 0, len(stored))
-	for _, item := range stored {
-		value, err := s.decode(item.Value)
+	for _, one := range stored {
+		item, err := s.decodeItem(one, false)
 		if err != nil {
-			return items, fmt.Errorf("item %d: %w", item.Position.Number, err)
+			return items, err
 		}
-		items = append(items, Item[T]{Position(item.Position), time.Unix(0, item.Time).UTC(), value})
+		items = append(items, item)
 	}
 	return items, nil
+}
+
+func (s *StreamOf[T]) decodeItem(stored tables.Item, whole bool) (Item[T], error) {
+	value, err := s.decode(stored.Value, whole)
+	if err != nil {
+		return Item[T]{}, fmt.Errorf("item %s: %w", Position(stored.Position), err)
+	}
+	return Item[T]{Position(stored.Position), time.Unix(0, stored.Time).UTC(), value}, nil
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -34,10 +35,13 @@ type rowType[R any] struct {
 //
 // K is an integer, a boolean, a string, bytes, a [time.Time], or a struct of these with exported fields. Keys have their natural order: strings
 // by their bytes, times by their instant, structs field by field. R follows the rules for a state, see [Define]. Builds may differ in its fields
-// as in those of an object, see [DefineObject], but a field that a stored row lacks is zero. No build may give a stored row another key.
+// as in those of an object, see [DefineObject], but a field that a stored row lacks is zero.
+//
+// If a build gives a stored row another key, all use of the table fails with [ErrStateMismatch]. Before its first use, a node compares key with all rows of
+// a table that has at most 1,000 rows and 1 MiB. For a larger table it compares a sample first, and the rest in the background. See [Rows.Rekey].
 //
 // An encoded row has at most 1 MiB, and a key 1 KiB. A command changes at most 6 MiB, with index entries. A command or query reads at most 100 000
-// rows and 64 MiB. Beyond these limits and [Definition.MaxTableBytes], the error is [ErrTableLimit]. Members keep large tables on disk.
+// rows and 64 MiB. Beyond these limits the error is [ErrTableLimit], and beyond [Definition.MaxTableBytes] it is [ErrTablesFull]. Members keep large tables on disk.
 //
 // Call Table in package variables. It panics if d is not from [DefineObject] or is in use, if the name is taken or is not 1 to 80 bytes of printable
 // text, if K or R break these rules, or if the type has 100 tables and streams.
@@ -66,7 +70,7 @@ func (t *TableOf[K, R]) keysOf(b []byte) (tables.Keys, error) {
 // decode returns a stored row.
 func (t *rowType[R]) decode(key, b []byte) (row R, extra tables.Extra, err error) {
 	if row, extra, err = t.format.Decode(b); err == nil && !bytes.Equal(t.primary(row), key) {
-		err = t.table.ErrOtherKey()
+		err = t.table.ErrOtherKey(key)
 	}
 	return row, extra, err
 }
@@ -95,6 +99,30 @@ func (r Rows[K, R]) put(row *R, insert bool) error {
 
 // Delete removes the row with a key, and reports whether there was one. It also works while the tables are full or memory is short.
 func (r Rows[K, R]) Delete(key K) (bool, error) { return r.tx.Delete(r.of.table, r.keys.Encode(key)) }
+
+// Rekey repairs a table that fails with [ErrStateMismatch] because its key function has changed. It looks at up to 1,000 rows or 512 KiB after a cursor,
+// or from the beginning for "", and moves each to the key that this build gives it. Call it with the cursor that it returns, in one command after
+// another, until that is empty. The table can be used again when no row is left to move. Run it only when all nodes have the same key function.
+//
+// If another row has the key already, merge returns the row that replaces both, with that key. If merge is nil, the error is [ErrDuplicate]. Streams of
+// [Changes] get a deletion and a put for each move. After an error, Rekey has changed nothing.
+func (r Rows[K, R]) Rekey(cursor string, merge func(kept, moved R) (R, error)) (next string, err error) {
+	return r.tx.Rekey(r.of.table, cursor, func(kept, moved []byte, carried *codec.Drift) ([]byte, error) {
+		if merge == nil {
+			return nil, fmt.Errorf("table %q: %w", r.of.table.Name, ErrDuplicate)
+		}
+		first, _, badFirst := r.of.format.Decode(kept)
+		second, badSecond := r.of.format.DecodeWhole(moved)
+		if err := cmp.Or(badFirst, badSecond); err != nil {
+			return nil, err
+		}
+		row, err := merge(first, second)
+		if err != nil {
+			return nil, err
+		}
+		return r.of.format.Encode(&row, carried)
+	})
+}
 
 // Get returns the row with a key, and whether there is one.
 func (r Rows[K, R]) Get(key K) (R, bool, error) {
@@ -176,7 +204,7 @@ func (d *declaration) access(meta Meta) *tables.Tx {
 
 // What the operations of a group get that is no object yet.
 var (
-	noRows      = tables.Reading(rows.None)
+	noRows      = tables.Reading(rows.None, nil)
 	notAnObject = tables.Refusing(fmt.Errorf("%w: only objects have tables, and this group is still a state machine: see fleetctl doctor", ErrInvalidArgument))
 )
 
@@ -191,7 +219,7 @@ func (d *Definition[S]) beginTables(shared *tables.Tx, query bool) *tables.Tx {
 }
 
 // MaxTableBytes sets how large all tables, indexes and streams of one object may be: 1 byte to 64 GiB, and 10 GiB by default. It counts the encoded keys
-// and rows. A change that grows beyond the limit fails with [ErrTableLimit].
+// and rows. A change that grows beyond the limit fails with [ErrTablesFull].
 //
 // Call it in package variables. It panics for another number, or if d is not from [DefineObject]. It returns d.
 func (d *Definition[S]) MaxTableBytes(n int64) *Definition[S] {

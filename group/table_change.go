@@ -13,14 +13,16 @@ func (t *TableOf[K, R]) Renamed(from, to string) *TableOf[K, R] {
 	return t
 }
 
-// Dropped is [Definition.Dropped] for fields of the rows. A row loses them when it is next stored. It returns t.
+// Dropped is [Definition.Dropped] for fields of the rows. A row loses them when it is next stored, once the builds of all members declare
+// that. For a field inside a nested struct, list or map, a majority is enough. It returns t.
 func (t *TableOf[K, R]) Dropped(paths ...string) *TableOf[K, R] {
 	t.dropFields(paths)
 	return t
 }
 
 // MigrateRows is [Migrate] for the rows of a table. A row is converted whenever it is read, and gets the new version when it is next stored. So keep
-// all migrations. convert must be deterministic, and must not change the row's key. If it does, or fails, reading that row returns [ErrStateMismatch].
+// all migrations. convert must be deterministic, and must not change the row's key. If it fails, reading that row returns [ErrStateMismatch].
+// Keep [TableOf.Renamed] and [TableOf.Dropped] too: they also apply to Old.
 //
 // The new version is written only once a majority of an object's members can read it. The table's indexes are built again, as after [IndexOf.Version].
 //
@@ -41,7 +43,7 @@ func (t *TableOf[K, R]) DroppedIndexes(names ...string) *TableOf[K, R] {
 }
 
 // DroppedTables declares that tables or streams of older builds are no longer needed. An object deletes them for good when it is used, once the builds
-// of all its members declare that or lack them. Without it, they are kept. Do not use the names again: an object that is seldom used keeps its rows.
+// of all its members declare that. Without it, they are kept. Do not use the names again: an object that is seldom used keeps its rows.
 //
 // Call it in package variables. It panics if the type has such a table or stream, or is not from [DefineObject]. It returns d.
 func (d *Definition[S]) DroppedTables(names ...string) *Definition[S] {

@@ -76,7 +76,7 @@ func TestRowsOfOtherBuilds(t *testing.T) {
 	posts, widePosts := old.posts(), group.Table(wide.Definition, "posts", func(p wider) int { return p.Seq })
 	wide.do(nil, putting(widePosts, wider{1, "eve", "a", 5}))
 	old.replace(wide)
-	old.do(nil, putting(posts, post{1, "eve", "b"}, post{2, "al", "abc"}, post{3, "al", "moves"}))
+	old.do(nil, putting(posts, post{1, "eve", "b"}, post{2, "al", "abc"}, post{3, "al", ""}))
 	wide.replace(old)
 	wide.ask(nil, having(widePosts, 1, wider{1, "eve", "b", 5}))
 
@@ -89,11 +89,10 @@ func TestRowsOfOtherBuilds(t *testing.T) {
 	careful.ask(nil, having(declared, 1, renamed{1, "eve", "b"}))
 
 	migrated := group.MigrateRows(group.Table(migrating.Definition, "posts", func(p converted) int { return p.ID }), 1, func(p post) (converted, error) {
-		return converted{p.Seq + strings.Count(p.Text, "moves"), len(p.Text)}, nil
+		return converted{p.Seq, len(p.Text)}, nil
 	})
 	migrating.replace(old)
 	migrating.ask(nil, having(migrated, 2, converted{2, 3}))
-	migrating.ask(group.ErrStateMismatch, having(migrated, 3, converted{}))
 	migrating.do(group.ErrStateMismatch, putting(migrated, converted{ID: 1})) // it would lose Likes
 	migrating.do(nil, putting(migrated, converted{2, 4}))
 

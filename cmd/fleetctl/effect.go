@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/quote"
@@ -104,6 +105,33 @@ func newEffectCancel(a *app) *cobra.Command {
 		}
 		return a.changeEffects(ctx, "cancel", "canceled", f, (*admin.Client).CancelEffects)
 	})
+	yesFlag(cmd, &yes)
+	return cmd
+}
+
+func newEffectSkip(a *app) *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "skip GROUP CONSUMER ITEM",
+		Short: "Skip one item in the batch of a consumer",
+		Long: "skip takes one item out of a consumer's pending batch for good, and the consumer gets the other items at once.\n" +
+			"ITEM is the position or the number of the item. The error in \"fleetctl effect ls\" names an item that cannot be decoded.",
+		Example: "  fleetctl effect skip channel/7 export 42",
+		Args:    arguments("GROUP", "CONSUMER", "ITEM"), ValidArgsFunction: a.completeGroups,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			which := view.ConsumerItem{Group: args[0], Consumer: args[1], Item: args[2]}
+			if p, err := group.ParsePosition(which.Item); err != nil || p.Number == 0 {
+				return usagef("give a number such as 42, or a position such as 42-9f3c51d07a6be418", "ITEM is %q", which.Item)
+			}
+			if err := a.proceed(cmd.Context(), yes, true, "The consumer will never get this item."); err != nil {
+				return err
+			}
+			if err := a.request(cmd.Context(), func(ctx context.Context, c *admin.Client) error { return c.SkipItem(ctx, which) }); err != nil {
+				return err
+			}
+			return a.say(map[string]any{"done": "skip", "items": 1}, "skipped item %s", which.Item)
+		},
+	}
 	yesFlag(cmd, &yes)
 	return cmd
 }

@@ -152,7 +152,7 @@ func TestGroupRowsInAFleet(t *testing.T) {
 	if got["raftfleet_table_rows"] != 3 || got["raftfleet_consumer_lag_items"] != 3 || got["raftfleet_table_bytes"] == 0 || got["raftfleet_tables_fullest_ratio"] == 0 {
 		t.Errorf("the metrics are %v", got)
 	}
-	f.run("effect", "cancel", "f", "--action", "export", "-y")
+	f.run("effect", "skip", "f", "export", "1", "-y")
 	f.until(func() bool { return b.exported.Load() == 3 })
 }
 

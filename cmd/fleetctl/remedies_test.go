@@ -175,9 +175,10 @@ var scenarios = map[string]scenario{
 	}},
 }
 
-// followedElsewhere has the tests of package fleet that follow a remedy, because the problem cannot be caused from outside.
+// followedElsewhere has the tests of this package and of package fleet that follow a remedy, because the problem cannot be caused from outside.
 var followedElsewhere = map[string]string{
 	"stuckEffectProblems: effect cancel": "TestAGroupThatIsFullOfHangingEffectsIsReportedUntilTheyAreCanceled",
+	"effectProblems: effect skip":        "TestAnOperatorSkipsOneItem",
 	"timerProblems: timer cancel":        "TestATimerThatIsRefusedIsReportedUntilItIsCanceled",
 	"awaitedProblem: node forget":        "TestHazard111_AHungNodeKeepsGroupsFromBeginningOnlyIfItMayHaveThem",
 	"failedProblem: group release":       "TestAGroupThatKillsTheProcessIsSetAside",
@@ -213,7 +214,7 @@ func TestEveryCommandInARemedyIsFollowed(t *testing.T) {
 	}
 	var tests []byte
 	files, _ := filepath.Glob("../../fleet/*_test.go")
-	for _, name := range files {
+	for _, name := range append(files, "table_problems_test.go") {
 		b, _ := os.ReadFile(name)
 		tests = append(tests, b...)
 	}

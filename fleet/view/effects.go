@@ -27,3 +27,10 @@ type PendingEffect struct {
 	State string    `json:"state"` // waiting (for its turn), running, backoff (after a failure), unreadable (for the leader's build), paused, succeeded
 	Since time.Time `json:"since"` // when it was committed or, if that was later, when the node began to lead
 }
+
+// ConsumerItem names one item in the pending batch of a consumer.
+type ConsumerItem struct {
+	Group    string `json:"group"`
+	Consumer string `json:"consumer"`
+	Item     string `json:"item"` // its position, such as "42-9f3c51d07a6be418", or only its number
+}

@@ -71,7 +71,7 @@ func (g *Group) runEffect(ctx context.Context, e *pending.Effect) error {
 	}
 	err := g.checkOrder(e)
 	if err == nil {
-		err = rsm.Act(typed.WithAttempt(ctx, g.nextAttempt(e)), g.typ, g.Caller, e)
+		err = rsm.Act(typed.WithAttempt(ctx, g.nextAttempt(e)), g.typ, g.Caller, g.currentName(), e)
 	}
 	if r := rsm.GiveUpRequest(e, err); r != nil && ctx.Err() == nil {
 		failure := g.giveUp(ctx, e, r)

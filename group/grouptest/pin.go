@@ -26,6 +26,7 @@ import (
 //	func TestRoomsCanBeDeployed(t *testing.T) { grouptest.Pin(t, rooms, "testdata/room.pin") }
 //
 // Pin creates the file, and adds what is new. Commit it. To accept a change, for example of something that was never deployed, delete its lines.
+// To notice a changed key function of a table or index, Pin calls it with a few made-up rows, and records their keys. A panic is ignored there.
 // Pin does not see inside a [group.Snapshotter] or a type that encodes itself, and it does not see what commands do.
 func Pin(t testing.TB, typ group.Type, file string) {
 	t.Helper()
@@ -50,7 +51,7 @@ func Pin(t testing.TB, typ group.Type, file string) {
 		all[p.String()] = true
 	}
 	had := len(all)
-	for _, p := range pinsOf(schema) {
+	for _, p := range append(pinsOf(schema), keyPins(schema.Tables, pins)...) {
 		all[p.String()] = true
 	}
 	if len(broken) > 0 || len(all) == had && err == nil {
@@ -74,10 +75,10 @@ type pin struct {
 func (p pin) String() string { return fmt.Sprintf("%s %q .%s = %s", p.owner, p.name, p.path, p.shape) }
 
 func (p pin) isInside(outer pin) bool {
-	return p.owner == outer.owner && p.name == outer.name && (outer.path == "" || strings.HasPrefix(p.path+".", outer.path+"."))
+	return p.owner == outer.owner && p.name == outer.name && (outer.path == "" || p.owner == "key" || p.owner == "index" || strings.HasPrefix(p.path+".", outer.path+"."))
 }
 
-var pinLine = regexp.MustCompile(`^(state|command|effect|table|rows|unique|consumer)\s+("(?:[^"\\]|\\.)*")\s+\.(.*?)\s+=\s+(\S+)$`)
+var pinLine = regexp.MustCompile(`^(state|command|effect|table|rows|unique|consumer|key|index)\s+("(?:[^"\\]|\\.)*")\s+\.(.*?)\s+=\s+(\S+)$`)
 
 func readPins(file string) ([]pin, error) {
 	text, err := textfile.Read(file)
@@ -138,6 +139,8 @@ func (p pin) check(s typed.Schema) string {
 		what = "the state"
 	case "table", "rows", "unique", "consumer":
 		return p.checkTable(s.Tables)
+	case "key", "index":
+		return p.checkKey(s.Tables)
 	case "effect":
 		c = s.Effects[p.name]
 	}

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 )
@@ -93,7 +94,7 @@ func TestPinOfTables(t *testing.T) {
 		{"was (int) and is (uint)", func(d *till) { group.Table(d, "all sales", func(sale) uint { return 0 }).DroppedIndexes("by price") }},
 		{"the field Price", func(d *till) { group.Table(d, "all sales", cents).DroppedIndexes("by price") }},
 		{"", func(d *till) {
-			group.MigrateRows(group.Table(d, "all sales", cents), 1, func(sale) (renamed, error) { return renamed{}, nil }).DroppedIndexes("by price")
+			group.MigrateRows(group.Table(d, "all sales", cents), 1, func(s sale) (renamed, error) { return renamed{s.Price}, nil }).DroppedIndexes("by price")
 		}},
 		{"version 2", func(d *till) { group.Table(d, "all sales", cents).Renamed("Price", "Cents").DroppedIndexes("by price") }},
 	} {
@@ -101,6 +102,53 @@ func TestPinOfTables(t *testing.T) {
 		c.declare(d)
 		if Pin(got, d, file); len(got.all) != min(1, len(c.want)) || !strings.Contains(strings.Join(got.all, ""), c.want) {
 			t.Errorf("build %d: %q, want %q", i, got.all, c.want)
+		}
+	}
+}
+
+func TestPinOfKeyFunctions(t *testing.T) {
+	type seat struct {
+		Team, User string
+		Since      time.Time
+		Active     bool
+	}
+	type wider struct {
+		Note, Team, Name string
+		Since            time.Time
+		Active           bool
+	}
+	type pair struct{ First, Second string }
+	type till = group.Definition[int]
+	teamFirst, since := func(s seat) pair { return pair{s.Team, s.User} }, func(s seat) time.Time { return s.Since }
+	active, day := func(s seat) bool { return s.Active }, func(s seat) time.Time { return s.Since.Truncate(24 * time.Hour) }
+	first := pinned[int, int]("sell")
+	group.Index(group.Table(first, "seats", teamFirst), "since", since).Where(active)
+	for name, c := range map[string]struct {
+		want    string
+		declare func(*till)
+	}{
+		"swapped": {"key function", func(d *till) { group.Table(d, "seats", func(s seat) pair { return pair{s.User, s.Team} }) }},
+		"lower case": {"key function", func(d *till) {
+			group.Table(d, "seats", func(s seat) pair { return pair{s.Team, strings.ToLower(s.User)} })
+		}},
+		"trimmed": {"key function", func(d *till) {
+			group.Table(d, "seats", func(s seat) pair { return pair{s.Team, strings.TrimSpace(s.User)} })
+		}},
+		"index": {"new Version", func(d *till) { group.Index(group.Table(d, "seats", teamFirst), "since", day).Where(active) }},
+		"filter": {"new Version", func(d *till) {
+			group.Index(group.Table(d, "seats", teamFirst), "since", since).Where(func(seat) bool { return true })
+		}},
+		"a new version": {"", func(d *till) { group.Index(group.Table(d, "seats", teamFirst), "since", day).Where(active).Version(2) }},
+		"other fields": {"", func(d *till) {
+			group.Table(d, "seats", func(s wider) pair { return pair{s.Team, s.Name} }).Renamed("User", "Name")
+		}},
+		"a panic": {"", func(d *till) { group.Table(d, "seats", func(seat) pair { panic("no such team") }) }},
+	} {
+		file, d, got := filepath.Join(t.TempDir(), "till.pin"), pinned[int, int]("sell"), &complaints{TB: t}
+		Pin(t, first, file)
+		c.declare(d)
+		if Pin(got, d, file); len(got.all) != min(1, len(c.want)) || !strings.Contains(strings.Join(got.all, ""), c.want) {
+			t.Errorf("%s: %q, want %q", name, got.all, c.want)
 		}
 	}
 }

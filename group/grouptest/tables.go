@@ -1,6 +1,8 @@
 package grouptest
 
 import (
+	"slices"
+
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -9,6 +11,7 @@ import (
 
 // keepUp does at once what the leader of an object does in the background for its tables. It reports whether there was anything.
 func (g *Group) keepUp() (did bool) {
+	g.live.CheckAllKeys()
 	for ; g.live.Holder() == (rsm.ID{}); did = true {
 		if due := g.live.UpkeepDue(); (due == 0 || due > g.now.UnixNano()) && !g.live.TablesBehind(tables.Alone{}) {
 			break
@@ -21,14 +24,16 @@ func (g *Group) keepUp() (did bool) {
 func (g *Group) checkOrder(e *pending.Effect) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return rsm.CheckOrder(g.live.Definition(), e, func(action string) *pending.Effect {
-		for _, left := range g.left {
-			if left.Action == action {
-				return left
-			}
-		}
-		return g.live.Effects.First(action)
+	return rsm.CheckOrder(g.live.Definition(), e, func(e *pending.Effect) bool {
+		all := g.pending()
+		return slices.ContainsFunc(all[:max(slices.Index(all, e), 0)], func(older *pending.Effect) bool { return older.Precedes(e) })
 	})
+}
+
+func (g *Group) currentName() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.live.Name
 }
 
 // Deploy restarts the group with another build of its type, from what it has stored. Use it to test [group.MigrateRows], a new index or a rollback.

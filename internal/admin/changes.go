@@ -117,6 +117,7 @@ func (s *Server) changes() map[string]endpoint {
 			func(ctx context.Context, _ string, b resumeBody) error { return n.Resume(ctx, b.By) }),
 		routeRetryEffects:   s.changeEffects(n.RetryEffects),
 		routeCancelEffects:  s.changeEffects(n.CancelEffects),
+		routeSkipItem:       s.skipItem,
 		routeCancelMessages: s.cancelMessages,
 		routeCancelTimers:   s.cancelTimers,
 		routeErase:          s.erase,

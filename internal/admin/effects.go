@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 const (
 	routeRetryEffects  = "POST /v1/effects/retry"
 	routeCancelEffects = "POST /v1/effects/cancel"
+	routeSkipItem      = "POST /v1/effects/skip"
 )
 
 type effectsAnswer struct {
@@ -68,4 +70,35 @@ func (c *Client) changeEffects(ctx context.Context, route string, f view.EffectF
 		err = c.decode(b, &answer)
 	}
 	return answer.Effects, err
+}
+
+type skipAnswer struct {
+	Items int `json:"items"`
+}
+
+func (s *Server) skipItem(w http.ResponseWriter, r *http.Request) error {
+	var which view.ConsumerItem
+	err := readQuery(r).err
+	if err == nil {
+		err = readJSON(r, &which)
+	}
+	if err = cmp.Or(err, checkName("group", which.Group), checkName("consumer", which.Consumer)); err != nil {
+		return err
+	}
+	if err := s.node.Change(r.Context(), func(ctx context.Context) error { return s.node.SkipItem(ctx, which) }); err != nil {
+		return err
+	}
+	who := callerOf(r).name
+	s.log.Info("changed through the admin API", "by", who, "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr, "body", fmt.Sprintf("%+v", which))
+	s.node.Note(view.Event{Kind: view.EventOperator + "skip_item", Group: which.Group, Detail: fmt.Sprintf("item %s for consumer %q, by %s", which.Item, which.Consumer, who)})
+	return writeJSON(w, skipAnswer{1})
+}
+
+// SkipItem takes one item out of the pending batch of a consumer.
+func (c *Client) SkipItem(ctx context.Context, which view.ConsumerItem) error {
+	body, err := encode(which)
+	if err == nil {
+		_, err = c.do(ctx, request{route: routeSkipItem, body: body})
+	}
+	return err
 }

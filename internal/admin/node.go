@@ -62,6 +62,8 @@ type Node interface {
 	RetryEffects(ctx context.Context, f view.EffectFilter) (int, error)
 	// CancelEffects removes the pending effects that match, and returns how many.
 	CancelEffects(ctx context.Context, f view.EffectFilter) (int, error)
+	// SkipItem takes one item out of the pending batch of a consumer.
+	SkipItem(ctx context.Context, which view.ConsumerItem) error
 	// CancelMessages removes messages that are not delivered, and returns how many.
 	CancelMessages(ctx context.Context, f view.MessageFilter) (int, error)
 	// Timers returns a page of the timers of a group.

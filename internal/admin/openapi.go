@@ -85,6 +85,7 @@ var descriptions = []description{
 	asks(question.Effects, "the oldest pending effects, also of groups that have ended"),
 	{routeRetryEffects, nil, "try effects now that wait after a failure", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
 	{routeCancelEffects, nil, "give up pending effects; needs a group, an id, or a type and an action", reflect.TypeFor[view.EffectFilter](), reflect.TypeFor[effectsAnswer]()},
+	{routeSkipItem, nil, "take one item out of the pending batch of a consumer", reflect.TypeFor[view.ConsumerItem](), reflect.TypeFor[skipAnswer]()},
 	{route: routeState, summary: "the state of a group as JSON, up to 8 MiB encoded; needs the role state or all", answer: reflect.TypeFor[view.GroupState]()},
 	{route: routeRows, query: []string{"table", "after", "reverse", "limit"}, summary: "the tables and streams of a group, or a page of one; needs the role state or all", answer: reflect.TypeFor[view.GroupRows]()},
 	{route: routeConfig, summary: "the configuration of a group", answer: reflect.TypeFor[[]view.GroupSetting]()},

@@ -34,3 +34,21 @@ func (t *Type) hasTablesOf(o *Type) bool {
 		return !found && strings.HasPrefix(field, markTable)
 	})
 }
+
+// markRetention begins what a build publishes of how long it keeps the items of a stream. Unlike other marks, it does not affect which calls a build serves.
+const markRetention = "#retention" + separator
+
+// RetentionMark returns what must be added to Type.Fields to publish the retention of a stream, in a text that only package tables understands.
+func RetentionMark(stream, text string) string { return markRetention + stream + separator + text }
+
+// Retention returns what the type has published with RetentionMark. It is not known if the type is nil, lacks the stream, or is from release 4.
+func (t *Type) Retention(stream string) (text string, known bool) {
+	if t == nil {
+		return "", false
+	}
+	prefix := RetentionMark(stream, "")
+	if i, _ := slices.BinarySearch(t.Fields, prefix); i < len(t.Fields) && strings.HasPrefix(t.Fields[i], prefix) {
+		return t.Fields[i][len(prefix):], true
+	}
+	return "", false
+}

@@ -15,10 +15,22 @@ type Drift struct {
 	Unknown []string // only the bytes have them
 	Missing []string // only the type has them
 	Lost    []string // those of Unknown that AppendWhole cannot carry along, because they are not in the outermost struct
+	Dropped []string // the bytes have them, and the type declares them as dropped
+	// DroppedInside says that some of Dropped are not in the outermost struct, so that KeepDropped cannot keep them.
+	DroppedInside bool
 
-	carried  []byte  // names and values of the others
+	carried  []byte  // names and values of the unknown fields that are not lost
 	count    int     // of these
+	dropped  *Drift  // likewise carries the dropped fields
 	defaults [][]int // indexes of the missing fields that no list or map leads to
+}
+
+// KeepDropped returns a drift with which AppendWhole also writes the dropped fields of the outermost struct.
+func (d *Drift) KeepDropped() *Drift {
+	if d.dropped == nil {
+		return d
+	}
+	return &Drift{carried: slices.Concat(d.carried, d.dropped.carried), count: d.count + d.dropped.count}
 }
 
 // mostDrift is how many fields a list of a Drift names.
@@ -100,7 +112,7 @@ func (d *decoder) driftingFields(n int, l *layout, v reflect.Value) {
 		case known: // under its old and its new name
 			d.fail("the field %s%s is stored twice", l.path, l.fields[i].name)
 		case slices.Contains(l.dropped, string(name)):
-			d.skip()
+			d.dropped(l, string(name))
 		default:
 			d.unknown(l, string(name))
 		}
@@ -123,14 +135,38 @@ func (d *decoder) unknown(l *layout, name string) {
 		return
 	}
 	note(&d.drift.Unknown, l, name)
-	if d.depth > 1 || d.r != nil || l.itself != 0 {
+	if !d.canCarry(l) {
 		note(&d.drift.Lost, l, name)
 		return
 	}
-	e := encoder{b: d.drift.carried}
+	d.drift.carry(name, before[:len(before)-len(d.b)])
+}
+
+// dropped skips the value of a field that is declared as dropped.
+func (d *decoder) dropped(l *layout, name string) {
+	before := d.b
+	d.skip()
+	if d.err != nil {
+		return
+	}
+	note(&d.drift.Dropped, l, name)
+	if !d.canCarry(l) {
+		d.drift.DroppedInside = true
+		return
+	}
+	if d.drift.dropped == nil {
+		d.drift.dropped = new(Drift)
+	}
+	d.drift.dropped.carry(name, before[:len(before)-len(d.b)])
+}
+
+func (d *decoder) canCarry(l *layout) bool { return d.depth <= 1 && d.r == nil && l.itself == 0 }
+
+func (d *Drift) carry(name string, value []byte) {
+	e := encoder{b: d.carried}
 	text(&e, name)
-	d.drift.carried = append(e.b, before[:len(before)-len(d.b)]...)
-	d.drift.count++
+	d.carried = append(e.b, value...)
+	d.count++
 }
 
 // name gives l and the layouts inside it their paths.

@@ -16,7 +16,7 @@ func TestEffectsThatWaitForEachOtherDoNotAddUpTheirBackoffs(t *testing.T) {
 		var g *fakeGroup
 		mended := make(chan struct{})
 		g = n.group(func(ctx context.Context, e *pending.Effect) error {
-			if g.First(e.Action) != e {
+			if g.HasBefore(e) {
 				return OutOfTurn("it waits")
 			}
 			if a := typed.AttemptOf(ctx); a.Number != 1 {

@@ -60,14 +60,16 @@ func (t *Table) Apply(g Group, out *rsm.Output) {
 		if r := t.runs[e.Number]; r != nil {
 			r.cancel()
 		}
-		if t.ordered && e.Key == "" {
-			t.wakeNext(e.Action)
-		}
 	}
 	t.pending.Detach() // the output says which are replaced. The others may have the same key, if their group has ended
 	for _, e := range out.Started {
 		_, _ = t.pending.Add(e) // the state had room for it
 		t.start(g, e)
+	}
+	if t.ordered {
+		for _, e := range out.Stopped {
+			t.wakeNext(e.Action)
+		}
 	}
 }
 
@@ -110,11 +112,11 @@ func (t *Table) Len() int {
 	return t.pending.Len()
 }
 
-// First returns the oldest pending effect of an action, or nil.
-func (t *Table) First(action string) *pending.Effect {
+// HasBefore is pending.Effects.HasBefore.
+func (t *Table) HasBefore(e *pending.Effect) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.pending.First(action)
+	return t.pending.HasBefore(e)
 }
 
 // Runs returns how many effects have a goroutine here.

@@ -140,3 +140,8 @@ func (h *Host) EachTables(f func(typeName string, all []tables.Info, used float6
 		}
 	})
 }
+
+// BeyondLimits returns the messages and timers that have lately failed at a fixed limit of tables, in groups that were led here.
+func (h *Host) BeyondLimits() []trouble.BeyondLimit {
+	return h.troubles.BeyondLimits(h.exec.Monotonic())
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -31,9 +32,35 @@ func (t *tableMembers) AllHave(table, mark string) bool {
 }
 
 func (t *tableMembers) AllConfirm(table, mark string) bool {
-	return t.host.build == nil || t.info.Load().config != nil && !slices.ContainsFunc(t.others(), func(node ident.NodeID) bool {
-		other, _ := t.host.typeOn(node, t.spec.Type)
-		return !other.Agrees(table, mark) || other.Opaque
+	return t.allBuilds(func(other *build.Type) bool { return other.HasTableMark(table, mark) })
+}
+
+func (t *tableMembers) Retentions(stream string) (others []string, known bool) {
+	known = t.allBuilds(func(other *build.Type) bool {
+		text, published := other.Retention(stream)
+		others = append(others, text)
+		return published
+	})
+	return others, known
+}
+
+// allBuilds reports whether the builds of all other members are known, and each has the type as this one has it or passes a test.
+func (t *tableMembers) allBuilds(passes func(*build.Type) bool) bool {
+	h := t.host
+	if h.build == nil {
+		return true
+	}
+	own := h.build.Type(t.spec.Type)
+	return own != nil && t.info.Load().config != nil && !slices.ContainsFunc(t.others(), func(node ident.NodeID) bool {
+		other, _ := h.typeOn(node, t.spec.Type)
+		switch {
+		case other == nil:
+			return true
+		case other.Opaque: // it was too large to publish, so only the executable tells
+			published, _ := h.builds().Of(node)
+			return !published.Equal(h.build)
+		}
+		return !other.Like(own) && !passes(other)
 	})
 }
 

@@ -24,10 +24,10 @@ func effectProblems(causes effects.Causes) (out []view.Problem) {
 		which := fmt.Sprintf("--type %s --action %s", quote.Shell(e.Of.Type), quote.Shell(e.Action))
 		out = append(out, view.Problem{
 			Kind: effectFailing, Thing: e.Of.Group, Reason: reason, Command: "fleetctl effect ls " + which,
-			Remedy: fmt.Sprintf("fix the cause. Effects are tried again about every minute, or at once: fleetctl effect retry %s; fleetctl effect cancel gives them up, and skips the items of a consumer", which),
+			Remedy: fmt.Sprintf("fix the cause. Effects are tried again about every minute, or at once: fleetctl effect retry %s; fleetctl effect cancel gives them up, also a whole batch of a consumer; fleetctl effect skip skips one item", which),
 		})
 		if e.State == effects.Unreadable {
-			out[len(out)-1].Remedy = "deploy a build that has the action and can read its argument, with Renamed or Dropped for fields that are gone; fleetctl effect cancel gives the effects up"
+			out[len(out)-1].Remedy = "deploy a build that has the action and can read its argument, with Renamed or Dropped for fields that are gone; fleetctl effect cancel gives the effects up; fleetctl effect skip skips one item of a consumer"
 		}
 	}
 	return out

@@ -26,6 +26,9 @@ func (in *Inspector) troubleProblems(only string) (out []view.Problem) {
 		case trouble.StateMismatch:
 			p.Kind, p.Reason = "state_mismatch", fmt.Sprintf("node %s refuses its calls, and nothing is lost: %s", in.name(), firstLine(t.Detail))
 			p.Remedy = "deploy a build that fits the stored state; see docs/change.md"
+		case trouble.KeyChanged:
+			p.Kind, p.Reason = "key_changed", fmt.Sprintf("node %s refuses the calls that use one of its tables: %s", in.name(), firstLine(t.Detail))
+			p.Remedy = "deploy a build that gives the stored rows their keys; see docs/tables.md"
 		case trouble.FieldsCarried:
 			p.Kind, p.Reason = "fields_unknown", fmt.Sprintf("it stores %s, which type %q lacks on node %s; the values are kept, and calls work", t.Detail, t.Type, in.name())
 			p.Remedy = "deploy a build that has these fields, or that declares them with Dropped"

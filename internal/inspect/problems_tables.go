@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/quote"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
 // tableProblems returns one problem for each subject of the findings about the tables that are led here.
@@ -25,7 +26,24 @@ func (in *Inspector) tableProblems(only string) (out []view.Problem) {
 		}
 		out = append(out, p)
 	}
+	for _, b := range about(only, in.Host.BeyondLimits(), func(b trouble.BeyondLimit) string { return b.Group }) {
+		out = append(out, beyondLimitProblem(b))
+	}
 	return out
+}
+
+func beyondLimitProblem(b trouble.BeyondLimit) view.Problem {
+	p := view.Problem{Kind: "table_limit", Thing: b.Group}
+	what, remedy := "a message to it was not applied", "The message is not sent again; use group.Ask to get such errors in the sender"
+	if b.Timer {
+		what, remedy = "its timer has failed", fmt.Sprintf("A timer is given up after %d retries", rsm.TimerRetries)
+	}
+	p.Reason = fmt.Sprintf("%s, because command %q has exceeded a fixed limit of tables: %s", what, b.Operation, quote.Shorten(firstLine(b.Err.Error()), 500))
+	if b.Count > 1 {
+		p.Reason += fmt.Sprintf(" (%s in groups of type %q)", count(b.Count, "time"), b.Type)
+	}
+	p.Remedy = "change the program so that the command stays within the limit. " + remedy + ". This report ends an hour after the last failure"
+	return p
 }
 
 // tableProblem is for everybody who may see the fleet. Its command shows keys and errors to those who may see states.

@@ -39,6 +39,11 @@ func (e *Effect) ID() string {
 // Position is higher for newer effects of a group.
 func (e *Effect) Position() uint64 { return cmp.Or(e.Order, e.Number) }
 
+// Precedes reports whether a later batch of a consumer must wait for this one. A batch without a key may be of any stream.
+func (e *Effect) Precedes(later *Effect) bool {
+	return e.Action == later.Action && (e.Key == later.Key || e.Key == "" || later.Key == "")
+}
+
 func (e *Effect) size() int { return len(e.Action) + len(e.Key) + len(e.Arg) }
 
 // Effects are the pending effects of a group. The zero value has none.
@@ -72,14 +77,14 @@ func (t *Effects) Ordered() []*Effect {
 	return slices.SortedFunc(maps.Values(t.byNumber), func(a, b *Effect) int { return cmp.Compare(a.Position(), b.Position()) })
 }
 
-// First returns the oldest pending effect of an action, or nil.
-func (t *Effects) First(action string) (oldest *Effect) {
-	for _, e := range t.byNumber {
-		if e.Action == action && (oldest == nil || e.Position() < oldest.Position()) {
-			oldest = e
+// HasBefore reports whether an older effect is pending that precedes e.
+func (t *Effects) HasBefore(e *Effect) bool {
+	for _, other := range t.byNumber {
+		if other.Position() < e.Position() && other.Precedes(e) {
+			return true
 		}
 	}
-	return oldest
+	return false
 }
 
 // Get returns the pending effect with a number, or nil.

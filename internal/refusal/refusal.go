@@ -17,7 +17,7 @@ import (
 var reasons = [...]error{
 	group.ErrTooManyPending, group.ErrTooManyMessages, group.ErrTooManyKeys, group.ErrTooManyGroups, group.ErrOverloaded,
 	group.ErrStateMismatch, group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode,
-	group.ErrTableLimit, group.ErrNoMemory, group.ErrIndexNotReady, group.ErrNoSpace,
+	group.ErrTablesFull, group.ErrNoMemory, group.ErrIndexNotReady, group.ErrNoSpace,
 }
 
 // Is reports whether the error of an object's command is a refusal. A caller gets only the text of that error, so there it also holds for an answer

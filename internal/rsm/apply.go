@@ -43,6 +43,7 @@ type Consumer interface{ Release(*Output) }
 // Pass moves over an entry that has no batch.
 func (s *State) Pass(index uint64) {
 	s.Index = index
+	s.followKeyChecks() // each leader begins with such an entry
 	if s.machine != nil {
 		s.machine.at(s.Meta(index))
 	}

@@ -23,6 +23,8 @@ const (
 	BatchBytes = 512 << 10
 	// maxResultBytes limits the answer, timers and effects of one command of an object. With the largest state, they fit into an entry.
 	maxResultBytes = 7 << 20
+	// maxEndBytes limits that together with the state and the last batches of the consumers, in the command that ends an object.
+	maxEndBytes = maxResultBytes + 8<<20
 	// maxErrorBytes limits the text of an error of an object's command.
 	maxErrorBytes = 64 << 10
 	// TimerRetries is how often a timer of an object runs again after it has failed. The first pause is a second, and each is twice the last.
@@ -77,6 +79,10 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 		return nil, err
 	}
 	defer e.rollBack(mark{})
+	if keys := s.keyChecks(); keys != nil {
+		keys.Follow(s.Rows().Total().Sum)
+		defer func() { keys.Expect(s.Rows().Total().Sum) }() // before the changes are taken back
+	}
 	e.meta = s.Meta(s.Index + 1)
 	e.meta.Time, e.meta.Rules = time.Unix(0, e.now).UTC(), max(e.meta.Rules, DeployRules)
 	var head []byte
@@ -418,15 +424,11 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	if result, err = work.apply(&meta, command, &e.trial); err != nil {
 		return nil, e.failure(err)
 	}
-	if e.ended {
-		if err := e.flush(); err != nil {
-			return nil, err
-		}
-	}
 	if e.resultRoom > 0 && len(result) > e.resultRoom {
 		return nil, resultTooLarge(len(result), e.resultRoom)
 	}
-	if size := len(result) + len(e.requests) + len(e.changedRows(before)); size > maxResultBytes {
+	size := len(result) + len(e.requests) + len(e.changedRows(before))
+	if size > maxResultBytes {
 		return nil, fmt.Errorf("its result, rows, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
 	}
 	if cap(e.spare) == 0 {
@@ -438,6 +440,11 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	}
 	if _, limit := s.definition.Object(); len(data) > max(limit, len(e.data)) { // it may still shrink after the limit was lowered
 		return nil, fmt.Errorf("the state would have %d bytes, and the limit is %d: %w", len(data), limit, group.ErrStateTooLarge)
+	}
+	if e.ended {
+		if err := e.flush(maxEndBytes - size - len(data)); err != nil {
+			return nil, err
+		}
 	}
 	if e.spare = nil; e.owned {
 		e.spare = e.data

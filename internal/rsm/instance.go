@@ -159,10 +159,10 @@ func QueryNew(t group.Type, name string, now time.Time, query []byte) ([]byte, e
 }
 
 // Act calls the action of an effect once.
-func Act(ctx context.Context, t group.Type, c group.Caller, e *pending.Effect) error {
+func Act(ctx context.Context, t group.Type, c group.Caller, groupName string, e *pending.Effect) error {
 	machine, ok := Find[actingMachine](t.NewMachine())
 	if !ok {
 		return fmt.Errorf("type %q has no effects; if its machine wraps another, give it a method Unwrap: %w", t.TypeName(), group.ErrUnknownOperation)
 	}
-	return machine.Act(ctx, c, e.Action, e.ID(), e.Arg)
+	return machine.Act(typed.WithGroup(ctx, groupName), c, e.Action, e.ID(), e.Arg)
 }

@@ -22,7 +22,7 @@ func dormantShop(t *testing.T, rules uint8) (*shop, *State) {
 }
 
 func TestOnlyTheCatalogWakesADormantGroup(t *testing.T) {
-	build, s := dormantShop(t, AnswerRules)
+	build, s := dormantShop(t, NewestRules)
 	next := Request{Body: build.item(2, wish{Effect: "order", Cancel: "order", Then: "end"}).Body}
 	for life := uint64(1); life < 6; life += 2 {
 		if _, err := serveRequest(t, s, next); !errors.Is(err, ErrDormant) || s.Unreported() != life {

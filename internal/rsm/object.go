@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/outbox"
 	"github.com/raftfleet/raftfleet/internal/pending"
 	"github.com/raftfleet/raftfleet/internal/rows"
+	"github.com/raftfleet/raftfleet/internal/tables"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -24,6 +25,7 @@ type object struct {
 	rows  *rows.Memory                // nil until it has had any
 	view  atomic.Pointer[decoded]     // of data, for queries
 	drift atomic.Pointer[typed.Drift] // of data, if it was decoded
+	keys  atomic.Pointer[tables.KeyChecks]
 
 	evaluated bool // this build has computed the next entry, so the drift stays
 }
@@ -150,6 +152,7 @@ func (s *State) changeObject(change []byte) error {
 //	        | requestCut number, only in an entry without other results
 //	        | requestRows changes, only in a Lock: an entry has them in its header
 //	        | requestRecur operation key time tries command period phase
+//	        | requestReplaceArgument number argument, of a pending effect. An empty one removes it
 const (
 	requestSchedule = iota
 	requestCancelTimer
@@ -162,6 +165,7 @@ const (
 	requestCut
 	requestRows
 	requestRecur
+	requestReplaceArgument
 )
 
 func appendSchedule(dst []byte, t *pending.Timer) []byte {
@@ -184,6 +188,7 @@ type target interface {
 	books() books
 	moveCut(number uint64)
 	commitRows(changes []byte) error
+	replaceArgument(number uint64, arg []byte) error
 }
 
 // carryOut carries out encoded requests. The error is errBadBatch if they are malformed.
@@ -220,6 +225,8 @@ func carryOut(requests []byte, to target) (err error) {
 			to.moveCut(r.uvarint())
 		case requestRows:
 			err = to.commitRows(r.next())
+		case requestReplaceArgument:
+			err = to.replaceArgument(r.uvarint(), r.bytes())
 		default:
 			r.failed = true
 		}

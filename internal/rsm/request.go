@@ -43,6 +43,7 @@ const (
 	RequestCancelTimers // Name of an operation, and Body: a key, or Brief: those that wait. In a state machine it needs AnswerRules
 	RequestFallBack     // courier. ID, Name of the first participant that the parallel attempt has not locked
 	RequestRelease      // courier. ID, Number: the Attempt whose lock is dropped
+	RequestSkipItem     // Name of a consumer, Number and Stamp: the position of an item. It needs StreamRules
 	requestKinds
 )
 
@@ -260,6 +261,8 @@ func (c *clerk) answer(r *Request) (Answer, error) {
 		return Answer{Number: c.cancel(r.Name, r.Number)}, nil
 	case RequestCancelTimers:
 		return Answer{Number: c.cancelTimers(r)}, nil
+	case RequestSkipItem:
+		return c.skipItem(r)
 	case RequestChores:
 		return Answer{}, c.chores(r.Body)
 	case RequestBegin:
@@ -355,7 +358,7 @@ func Passes(it *Item, holder ID) bool {
 		return false
 	case ItemRequest:
 		switch r := peekItem(it.Body); r.Kind {
-		case RequestCommand, RequestBegin, RequestDeliver:
+		case RequestCommand, RequestBegin, RequestDeliver, RequestSkipItem:
 			return false
 		case RequestCollect:
 			return r.ID != holder

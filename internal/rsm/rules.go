@@ -29,8 +29,10 @@ const (
 	AnswerRules = 4
 	// TableRules know the rows of objects, see tables.go.
 	TableRules = AnswerRules
+	// StreamRules tell the batches and positions of different streams apart, and can skip one item of a batch.
+	StreamRules = 5
 	// NewestRules is the newest version that this program knows.
-	NewestRules = AnswerRules
+	NewestRules = StreamRules
 )
 
 // followRules puts a version of the rules in force. All members do so at the same index.

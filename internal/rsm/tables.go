@@ -54,7 +54,7 @@ func (s *State) Tables() []tables.Info {
 	return schema.Describe(s.Rows(), s.hasEffect)
 }
 
-func (s *State) hasEffect(action string) bool { return s.Effects.Find(action, "") != nil }
+func (s *State) hasEffect(action, key string) bool { return s.Effects.Find(action, key) != nil }
 
 func (s *State) keepsUp() bool {
 	return s.object != nil && s.object.rows != nil && s.Sealed == 0 && s.Schema() != nil
@@ -83,13 +83,13 @@ func (s *State) NextDue() int64 {
 }
 
 // CheckOrder returns an error if an effect is the batch of a consumer, and an older one is pending, which an ended group of the name has left.
-// oldest returns the first pending effect of an action, or nil.
-func CheckOrder(d typed.Definition, e *pending.Effect, oldest func(action string) *pending.Effect) error {
+// hasBefore is pending.Effects.HasBefore.
+func CheckOrder(d typed.Definition, e *pending.Effect, hasBefore func(*pending.Effect) bool) error {
 	if d == nil || d.Tables() == nil || !slices.ContainsFunc(d.Tables().Tables, func(t *tables.Table) bool { return slices.Contains(t.Consumers, e.Action) }) {
 		return nil
 	}
-	if first := oldest(e.Action); first != nil && first.Number != e.Number {
-		return errors.New("it waits for the last batch of the object that had this name before")
+	if hasBefore(e) {
+		return errors.New("it waits for an earlier batch, such as the last one of the object that had this name before")
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func (s *State) queryMeta(meta group.Meta, from rows.Reader) group.Meta {
 	if s.Schema() == nil {
 		return meta
 	}
-	return attach(meta, typed.Command{Tables: tables.Reading(from)})
+	return attach(meta, typed.Command{Tables: tables.Reading(from, s.keyChecks())})
 }
 
 // changeRows applies the changes in the header of an entry.
@@ -158,8 +158,13 @@ func (t *trial) commitRows(changes []byte) error { return rows.Apply(changes, t.
 // commitRows fails, since only a Lock has such a request.
 func (*command) commitRows([]byte) error { return errBadBatch }
 
-// Pending implements tables.Effects.
-func (t *trial) Pending(action string) bool { return t.state.hasEffect(action) }
+// Argument implements tables.Effects.
+func (t *trial) Argument(action, key string) []byte {
+	if e := t.state.Effects.Find(action, key); e != nil {
+		return e.Arg
+	}
+	return nil
+}
 
 var olderRelease = tables.Refusing(fmt.Errorf("tables need a release after 3 on all nodes: finish the upgrade: %w", group.ErrStateMismatch))
 
@@ -171,13 +176,18 @@ func (e *evaluator) access() *tables.Tx {
 	case e.meta.Rules < TableRules:
 		return olderRelease
 	}
-	return e.writing()
+	shared := e.writing()
+	if !e.holding {
+		e.tables.NewCommand()
+	}
+	return shared
 }
 
 func (e *evaluator) writing() *tables.Tx {
 	s := e.state
 	if e.tables == nil {
 		e.tables = &tables.Leader{Journal: e.journal(), Members: e.leader.Members, Effects: &e.trial, Group: s.Name, Now: e.now}
+		e.tables.NamesStreams, e.tables.Keys = e.meta.Rules >= StreamRules, s.keyChecks()
 		e.shared = tables.Writing(e.tables)
 		// A command may run just before it wakes its group. Any later life than the last one will do for it.
 		id := hashOf(appendNumbers(nil, uint64(s.Group), uint64(e.leader.Created), (s.Life()+1)/2))
@@ -216,12 +226,12 @@ func (e *evaluator) keepUp(items []Item) {
 // upkeepOperation is what a Guard sees, since upkeep runs the functions of indexes.
 var upkeepOperation = appendStrings(nil, "upkeep of tables")
 
-// flush is called after a command that ends the object.
-func (e *evaluator) flush() error {
+// flush is called after a command that ends the object. The last batches of its consumers may have so many bytes.
+func (e *evaluator) flush(room int) error {
 	if e.rows == nil && e.state.Rows() == rows.None {
 		return nil
 	}
-	err := e.writing().Begin(nil).Flush()
+	err := e.writing().Begin(nil).Flush(room)
 	if errors.Is(err, tables.ErrBehind) {
 		err = fmt.Errorf("%v: %w", err, group.ErrTooManyPending)
 	}

@@ -140,6 +140,9 @@ func (c *clerk) hold(l *Lock, steps typed.Steps) typed.Outcome {
 func (e *evaluator) rehearse(l *Lock, steps typed.Steps) typed.Outcome {
 	base, before := e.data, e.mark()
 	e.owned, e.holding = false, true // so that the memory of base is not used again
+	if e.tables != nil {
+		e.tables.NewCommand()
+	}
 	defer func() {
 		e.rollBack(before)
 		e.data, e.owned, e.holding, e.next = base, false, false, nil

@@ -42,7 +42,7 @@ type ConsumerInfo struct {
 }
 
 // Describe returns what an object has stored, by name. It runs no code of the program, and its time does not grow with the rows.
-func (s *Schema) Describe(from rows.Reader, pending func(action string) bool) (all []Info) {
+func (s *Schema) Describe(from rows.Reader, pending Pending) (all []Info) {
 	for key, value := range from.Scan(recordSpace, everything) {
 		name := string(key)
 		t, size := s.Table(name), from.Size(name)
@@ -62,7 +62,7 @@ func (s *Schema) Describe(from rows.Reader, pending func(action string) bool) (a
 	return all
 }
 
-func (info *Info) describe(from rows.Reader, t *Table, r *record, pending func(action string) bool) {
+func (info *Info) describe(from rows.Reader, t *Table, r *record, pending Pending) {
 	if info.KeyShape, info.Stream, info.Failure = r.KeyShape, isStream(r.KeyShape), r.Failure; info.Stream {
 		info.Trimmed, info.Last = r.Trimmed.Number, r.lastNumber(from, info.Name)
 	}
@@ -79,7 +79,7 @@ func (info *Info) describe(from rows.Reader, t *Table, r *record, pending func(a
 		})
 	}
 	for _, c := range r.Consumers {
-		done := c.done(pending)
+		done := c.done(info.Name, pending)
 		info.Consumers = append(info.Consumers, ConsumerInfo{
 			Name: c.Name, Declared: t != nil && slices.Contains(t.Consumers, c.Name), Done: done, Lag: info.Last - done, Since: itemAt(from, info.Name, done+1).Time,
 		})

@@ -10,6 +10,7 @@ var (
 	ErrDuplicate     = errors.New("another row has this key")
 	ErrIndexNotReady = errors.New("the index is not ready: try again later, and see fleetctl doctor")
 	ErrLimit         = errors.New("beyond a limit of tables: see docs/tables.md")
+	ErrFull          = fmt.Errorf("delete rows, or raise MaxTableBytes: %w", ErrLimit)
 	ErrNoSpace       = errors.New("a node with a member of the group is short of disk space: delete rows, or add space or nodes")
 	ErrNoMemory      = errors.New("a node with a member of the group is short of memory: delete rows, or add memory or nodes")
 	ErrTrimmed       = errors.New("the stream no longer has the items after this position: read the state again, and follow from there")

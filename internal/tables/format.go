@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -22,8 +23,9 @@ type Form struct {
 	Codecs  map[int]*codec.Codec // by version
 	Types   map[int]reflect.Type // likewise
 
-	table string
-	needs []string // marks of the builds that read what this one writes, if it converts rows
+	table   string
+	history codec.History
+	needs   []string // marks of the builds that read what this one writes, if it converts rows
 }
 
 // A Format is the Form of rows of type R.
@@ -37,17 +39,18 @@ func NewFormat[R any](table string) (*Format[R], error) {
 	t := reflect.TypeFor[R]()
 	c, err := codec.New(t, true)
 	form := Form{Version: 1, Codecs: map[int]*codec.Codec{1: c}, Types: map[int]reflect.Type{1: t}, table: table}
+	form.history.Add(c)
 	return &Format[R]{form, map[int]func([]byte) (R, Extra, error){}}, err
 }
 
-// Rename is codec.Codec.Rename for the newest version.
+// Rename is codec.History.Rename.
 func (f *Form) Rename(from, to string) error {
 	defer f.findNeeds()
-	return f.Codecs[f.Version].Rename(from, to)
+	return f.history.Rename(from, to)
 }
 
-// Drop is codec.Codec.Drop for the newest version.
-func (f *Form) Drop(path string) error { return f.Codecs[f.Version].Drop(path) }
+// Drop is codec.History.Drop.
+func (f *Form) Drop(path string) error { return f.history.Drop(path) }
 
 // Migrate lets a format read the rows of a version. Its own is the one after the highest.
 func Migrate[R, Old any](f *Format[R], version int, convert func(Old) (R, error)) error {
@@ -68,6 +71,7 @@ func Migrate[R, Old any](f *Format[R], version int, convert func(Old) (R, error)
 	f.Version = max(f.Version, version+1)
 	f.Codecs[f.Version], f.Types[f.Version] = own, reflect.TypeFor[R]()
 	f.Codecs[version], f.Types[version] = c, reflect.TypeFor[Old]()
+	f.history.Add(c)
 	f.findNeeds()
 	f.migrations[version] = func(b []byte) (row R, extra Extra, err error) {
 		old, extra, err := decode[Old](&f.Form, b)
@@ -135,6 +139,19 @@ func (f *Format[R]) Decode(b []byte) (row R, extra Extra, err error) {
 	}
 }
 
+// DecodeWhole is Decode, but fails if the row has a field that this build neither has nor declares as dropped.
+func (f *Format[R]) DecodeWhole(b []byte) (R, error) {
+	row, extra, err := f.Decode(b)
+	if err == nil && extra.Carried != nil {
+		err = f.unknownFields(extra.Carried.Unknown, "which this build lacks")
+	}
+	return row, cmp.Or(err, extra.ReadOnly)
+}
+
+func (f *Form) unknownFields(fields []string, problem string) error {
+	return mismatch(f.table, fieldMark(fields[0]), fmt.Sprintf("a row has %s, %s: run the build that wrote it, or declare the field with Renamed or Dropped", strings.Join(fields, ", "), problem))
+}
+
 // decode follows the rules for the state of an object, see group.DefineObject.
 func decode[T any](f *Form, b []byte) (row T, extra Extra, err error) {
 	version := int(b[0])
@@ -146,17 +163,17 @@ func decode[T any](f *Form, b []byte) (row T, extra Extra, err error) {
 	if err != nil {
 		return row, extra, fmt.Errorf("table %q: a row cannot be read (%v): run the build that wrote it, or convert it with group.MigrateRows: %w", f.table, err, ErrMismatch)
 	}
-	unknown := func(fields []string, problem string) error {
-		return mismatch(f.table, fieldMark(fields[0]), fmt.Sprintf("a row has %s, %s: run the build that wrote it, or declare the field with Renamed or Dropped", strings.Join(fields, ", "), problem))
+	if len(drift.Dropped) > 0 && version == f.Version {
+		extra.Dropped = drift
 	}
 	switch {
 	case len(drift.Unknown) == 0:
 	case len(drift.Missing) > 0:
-		err = unknown(drift.Unknown, "and this build has "+strings.Join(drift.Missing, ", ")+" instead")
+		err = f.unknownFields(drift.Unknown, "and this build has "+strings.Join(drift.Missing, ", ")+" instead")
 	case version != f.Version:
-		extra.ReadOnly = unknown(drift.Unknown, "which the old type of its migration lacks")
+		extra.ReadOnly = f.unknownFields(drift.Unknown, "which the old type of its migration lacks")
 	case len(drift.Lost) > 0:
-		extra.ReadOnly = unknown(drift.Lost, "which this build would lose")
+		extra.ReadOnly = f.unknownFields(drift.Lost, "which this build would lose")
 	default:
 		extra.Carried = drift
 	}

@@ -34,6 +34,9 @@ func (s *storedIndex) mark() string {
 	return fmt.Sprintf("index %s %d %s %t %t %d", s.Name, s.Form.Version, s.Form.KeyShape, s.Form.Unique, s.Form.Partial, s.RowVersion)
 }
 
+// covers reports whether the index must have the entry of a row.
+func (s *storedIndex) covers(key []byte) bool { return s.Built || bytes.Compare(key, s.Cursor) <= 0 }
+
 // declared returns the position in Indexes of the one that has a stored index's entries, or -1.
 func (t *Table) declared(s *storedIndex) int {
 	if s == nil || s.RowVersion != t.Form.Version {
@@ -86,8 +89,8 @@ func (tx *Tx) reindexOne(t *Table, s *storedIndex, key []byte, was, is *Keys) er
 	if old != nil {
 		entry := slices.Concat(old, key)
 		switch found := tx.rows.Get(space, entry) != nil; {
-		case !found && (s.Built || bytes.Compare(key, s.Cursor) <= 0): // the function has changed without a new version
-			tx.reset(t, s)
+		case !found && s.covers(key):
+			return &Misfit{table: t, index: t.Indexes[i], space: t.Name, key: key}
 		case found && !bytes.Equal(old, now):
 			if tx.set(space, entry, nil); s.Duplicates > 0 && tx.has(space, old) {
 				s.Duplicates--
@@ -151,8 +154,8 @@ func (t *Table) buildStep(s *storedIndex, from rows.Reader, into rows.Store) err
 		}
 		keys, err := t.keysAt(row.key, row.value)
 		indexed := keys.indexed(i)
-		if err == nil {
-			err = t.checkKey(indexed)
+		if err == nil && t.checkKey(indexed) != nil { // no fault of the operation that needs the index, so it is a refusal
+			err = fmt.Errorf("%w: %w", t.checkKey(indexed), ErrIndexNotReady)
 		}
 		if err != nil {
 			return fmt.Errorf("index %q, row %s: %w", s.Name, ShowKey(t.KeyShape, row.key), err)
@@ -206,27 +209,6 @@ func (tx *Tx) entriesOf(t *Table, r *record, x *Index) (scratch rows.Reader, err
 		tx.scratch[x] = scratch
 	}
 	return scratch, nil
-}
-
-// ErrOtherEntry returns the error for an entry that this build would not give its row.
-func (t *Table) ErrOtherEntry(x *Index) error {
-	return fmt.Errorf("table %q, index %q: its function has changed: give it a new Version: %w", t.Name, x.Name, ErrIndexNotReady)
-}
-
-// checkEntry returns an error if a row that was found through an index does not belong there. A row that this build cannot read passes.
-func (t *Table) checkEntry(x *Index, row Row) error {
-	if keys, err := t.keysAt(row.Key, row.Value); row.Value == nil || err == nil && !bytes.Equal(keys.indexed(slices.Index(t.Indexes, x)), row.Indexed) {
-		return t.ErrOtherEntry(x)
-	}
-	return nil
-}
-
-// probe checks the first entry of an index. Otherwise a function that has changed without a new version would just find nothing.
-func (t *Table) probe(x *Index, from rows.Reader) error {
-	for entry, value := range from.Scan(indexSpace(t.Name, x.Name), rows.Range{}) {
-		return t.checkEntry(x, t.rowOf(from, pair{entry, value}))
-	}
-	return nil
 }
 
 func (t *Table) rowOf(from rows.Reader, entry pair) Row {

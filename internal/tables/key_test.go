@@ -81,10 +81,10 @@ func FuzzStoredBytesAndCursors(f *testing.F) {
 		store := new(rows.Memory)
 		store.Set(recordSpace, []byte("t"), record)
 		store.Set("t", key, record)
-		schema.Describe(store, func(string) bool { return false })
+		schema.Describe(store, func(string, string) bool { return false })
 		ShowKey(cursor, key)
 		SplitChange(record)
-		if page, _, _ := Reading(store).Begin(schema).Page(some, cursor, 1); len(page) > 0 && string(key) < "b" {
+		if page, _, _ := Reading(store, nil).Begin(schema).Page(some, cursor, 1); len(page) > 0 && string(key) < "b" {
 			t.Fatalf("the cursor has led to %q", key)
 		}
 	})

@@ -52,7 +52,7 @@ func (s *Selection) space() string {
 
 // Get returns the row of a key, nil if there is none.
 func (tx *Tx) Get(t *Table, key []byte) ([]byte, error) {
-	if _, err := tx.open(t); err != nil {
+	if _, err := tx.open(t, nil); err != nil {
 		return nil, err
 	}
 	row := tx.rows.Get(t.Name, key)
@@ -61,11 +61,9 @@ func (tx *Tx) Get(t *Table, key []byte) ([]byte, error) {
 
 // openSelection is open and entriesOf.
 func (tx *Tx) openSelection(s *Selection) (scratch rows.Reader, err error) {
-	r, err := tx.open(s.Table)
+	r, err := tx.open(s.Table, s.Index)
 	if err == nil && s.Index != nil {
-		if scratch, err = tx.entriesOf(s.Table, r, s.Index); scratch == nil && err == nil {
-			err = s.Table.probe(s.Index, tx.rows)
-		}
+		scratch, err = tx.entriesOf(s.Table, r, s.Index)
 	}
 	return scratch, tx.Note(err)
 }
@@ -146,7 +144,7 @@ func (tx *Tx) DeleteRange(s Selection, limit int) (n int, more bool, err error) 
 		if err != nil {
 			return n, true, err
 		}
-		if n >= limit || tx.changed() > MaxChangedBytes/6*5 || tx.read.Rows > MaxReadRows/6*5 || max(tx.read.Bytes, int64(tx.replaced())) > MaxReadBytes/6*5 {
+		if n >= limit || tx.nearLimits() {
 			return n, true, nil
 		}
 		if _, err := tx.Delete(s.Table, row.Key); errors.Is(err, errChangesTooMuch) && n > 0 {
@@ -157,6 +155,12 @@ func (tx *Tx) DeleteRange(s Selection, limit int) (n int, more bool, err error) 
 		n++
 	}
 	return n, false, nil
+}
+
+// nearLimits also leaves room for the last batches of the consumers, in case the command goes on to end the object.
+func (tx *Tx) nearLimits() bool {
+	return tx.changed() > MaxChangedBytes/6*5 || tx.changed()+tx.batched > 2*MaxChangedBytes ||
+		tx.read.Rows > MaxReadRows/6*5 || max(tx.read.Bytes, int64(tx.replaced())) > MaxReadBytes/6*5
 }
 
 // Page returns at most limit rows after a cursor, and the cursor for the next ones. That is empty at the beginning, and if no more follow.

@@ -28,9 +28,11 @@ type record struct {
 
 	Trimmed   Position   `msgpack:"t,omitempty"` // of the last item that is gone
 	Consumers []consumer `msgpack:"c,omitempty"`
+	// Salt is mixed into the incarnations, so that no other stream has the same positions, not even a later one of this name. See Leader.NamesStreams.
+	Salt uint64 `msgpack:"s,omitempty"`
 
 	Failure  string `msgpack:"e,omitempty"` // why the last upkeep has failed
-	FailedAt int64  `msgpack:"a,omitempty"`
+	FailedAt int64  `msgpack:"a,omitempty"` // without a Failure: when trimming last had to wait for other builds
 }
 
 // A storedIndex has the entries of all rows with keys up to Cursor, and of those that were written since it began.
@@ -50,6 +52,8 @@ type consumer struct {
 	Name string `msgpack:"n"`
 	Done uint64 `msgpack:"d"`
 	Sent uint64 `msgpack:"s"`
+	// Keyed says that the key of the effect is the name of the stream. Otherwise it is empty, see Leader.NamesStreams.
+	Keyed bool `msgpack:"k,omitempty"`
 }
 
 func (r *record) clone() *record {

@@ -6,7 +6,9 @@
 //	tx.go                one command or query, and its limits
 //	write.go range.go    changing and reading a table
 //	index.go             indexes
-//	stream.go            streams; consumer.go has their consumers
+//	key_check.go         whether this build gives the stored rows their keys; rekey.go moves them if not
+//	stream.go            streams; retention.go trims them
+//	consumer.go          their consumers; batch.go has what these get
 //	upkeep.go            what a leader does by itself
 //	describe.go          what operators see
 package tables
@@ -16,7 +18,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/codec"
@@ -41,9 +42,8 @@ type Table struct {
 	Indexes []*Index
 	Feeds   []*Table // the streams of its changes
 
-	KeepFor   time.Duration // 0 for always
-	KeepItems uint64        // 0 for all
-	Consumers []string      // each is also the name of an action
+	Keep      Retention
+	Consumers []string // each is also the name of an action
 
 	last atomic.Pointer[decodedRecord]
 }
@@ -65,6 +65,7 @@ type Keys struct {
 type Extra struct {
 	Carried  *codec.Drift // fields that stay when the row is replaced
 	ReadOnly error        // why it cannot be replaced
+	Dropped  *codec.Drift // nil unless it has fields that this build declares as dropped
 }
 
 // An Index is one as a build declares it.
@@ -88,12 +89,14 @@ func (s *Schema) Table(name string) *Table {
 	return nil
 }
 
-// Members tells a leader about the members of its group. For the builds, a member that lacks a table agrees with all its marks.
+// Members tells a leader about the members of its group.
 type Members interface {
-	// AllHave reports whether the builds of all members have published a mark of a table.
+	// AllHave reports whether the builds of all members have published a mark of a table, or lack the table.
 	AllHave(table, mark string) bool
-	// AllConfirm is AllHave for what cannot be undone: it is false unless the builds are known.
+	// AllConfirm is AllHave for what cannot be undone: every build must be known, and must have the mark itself.
 	AllConfirm(table, mark string) bool
+	// Retentions returns the published retentions of a stream that may differ from that of this build. known is false unless all members have one.
+	Retentions(stream string) (others []string, known bool)
 	// MostHave is AllHave for a majority of the voters.
 	MostHave(table, mark string) bool
 	ShortOfMemory() bool
@@ -108,6 +111,8 @@ func (Alone) AllConfirm(string, string) bool { return true }
 func (Alone) MostHave(string, string) bool   { return true }
 func (Alone) ShortOfSpace() bool             { return false }
 func (Alone) ShortOfMemory() bool            { return false }
+
+func (Alone) Retentions(string) ([]string, bool) { return nil, true }
 
 // Marks returns what a build publishes of its tables.
 func (s *Schema) Marks() (marks []string) {
@@ -130,6 +135,14 @@ func (s *Schema) Marks() (marks []string) {
 		for _, name := range t.Dropped {
 			own = append(own, droppedMark(name))
 		}
+		for path, today := range t.Form.Codecs[t.Form.Version].Former() {
+			if today == "" {
+				own = append(own, droppedFieldMark(path))
+			}
+		}
+		if isStream(t.KeyShape) {
+			marks = append(marks, build.RetentionMark(t.Name, t.Keep.text()))
+		}
 		for _, mark := range own {
 			marks = append(marks, build.TableMark(t.Name, mark))
 		}
@@ -143,5 +156,7 @@ func fieldMark(path string) string   { return "field " + path }
 func uniqueMark(name string) string  { return "unique " + name }
 func readerMark(name string) string  { return "reader " + name }
 func droppedMark(name string) string { return "dropped " + name }
+
+func droppedFieldMark(path string) string { return "drops field " + path }
 
 func isStream(shape string) bool { return strings.HasPrefix(shape, StreamShape) }

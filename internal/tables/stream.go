@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/raftfleet/raftfleet/internal/rows"
 )
 
@@ -79,7 +81,8 @@ func (tx *Tx) Append(t *Table, row []byte) (p Position, err error) {
 }
 
 func (tx *Tx) append(t *Table, r *record, value []byte) Position {
-	p := Position{tx.leader.Incarnation, r.lastNumber(tx.rows, t.Name) + 1}
+	p := Position{tx.leader.Incarnation ^ r.Salt, r.lastNumber(tx.rows, t.Name) + 1}
+	tx.noteOwn(t.Name, r, p.Number, len(value))
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, itemHead+len(value)), p.Incarnation)
 	tx.set(t.Name, itemKey(p.Number), append(binary.BigEndian.AppendUint64(b, uint64(tx.leader.Now)), value...))
 	tx.trim(t, r, 2) // so a steady stream needs no entries for upkeep
@@ -102,38 +105,17 @@ func (tx *Tx) feed(t *Table, r *record, old, now []byte) error {
 	return nil
 }
 
-// trimAt returns from when on the oldest item can go, 0 if time alone does not lead to that.
-func (t *Table) trimAt(from rows.Reader, r *record) int64 {
-	switch count := uint64(from.Size(t.Name).Rows); {
-	case count == 0:
-	case slices.ContainsFunc(r.Consumers, func(c consumer) bool { return c.Done <= r.Trimmed.Number }):
-	case slices.ContainsFunc(t.Consumers, func(name string) bool { return !r.hasConsumer(name) }):
-	case t.KeepItems > 0 && count > t.KeepItems:
-		return 1
-	case t.KeepFor > 0:
-		return itemAt(from, t.Name, r.Trimmed.Number+1).Time + int64(t.KeepFor)
+// newSalt returns the Salt of a stream that begins now. It leaves the highest bit of an incarnation alone.
+func (tx *Tx) newSalt(stream string) uint64 {
+	if !tx.leader.NamesStreams {
+		return 0
 	}
-	return 0
-}
-
-// trim removes at most n items.
-func (tx *Tx) trim(t *Table, r *record, n int) {
-	next := *r
-	for before := tx.replaced(); n > 0 && tx.replaced()-before < MaxChangedBytes; n-- {
-		if at := t.trimAt(tx.rows, &next); at == 0 || at > tx.leader.Now {
-			break
-		}
-		key := itemKey(next.Trimmed.Number + 1)
-		next.Trimmed = readItem(key, tx.set(t.Name, key, nil)).Position
-	}
-	if next.Trimmed != r.Trimmed {
-		tx.save(t.Name, new(next))
-	}
+	return xxhash.Sum64(binary.BigEndian.AppendUint64([]byte(stream), uint64(tx.leader.Now))) >> 1
 }
 
 // Last returns the position of the newest item, also if that is trimmed.
 func (tx *Tx) Last(t *Table) (Position, error) {
-	r, err := tx.open(t)
+	r, err := tx.open(t, nil)
 	if err != nil {
 		return Position{}, err
 	}
@@ -142,7 +124,7 @@ func (tx *Tx) Last(t *Table) (Position, error) {
 
 // Read returns at most limit items after a position, and the position from which to go on. The zero position is before the oldest item that is kept.
 func (tx *Tx) Read(t *Table, after Position, limit int) (items []Item, next Position, err error) {
-	r, err := tx.open(t)
+	r, err := tx.open(t, nil)
 	if err != nil {
 		return nil, next, err
 	}

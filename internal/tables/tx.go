@@ -24,7 +24,8 @@ const (
 
 // Effects are the pending effects of a group. The batch of a consumer is one.
 type Effects interface {
-	Pending(action string) bool
+	// Argument returns that of the pending effect of an action and key, nil if there is none.
+	Argument(action, key string) []byte
 	// Do replaces the pending effect of an action and key.
 	Do(action, key string, arg []byte) error
 	CancelEffect(action, key string)
@@ -41,7 +42,17 @@ type Leader struct {
 	Incarnation uint64
 	// Refused is the last error that was not the fault of a command's arguments. The command may pass on only its text.
 	Refused error
+	// NamesStreams says that no node runs release 4, which knows a batch only by the name of its consumer, and has no salts.
+	NamesStreams bool
+	Keys         *KeyChecks // may be nil if there are no rows
+
+	firstOwn map[string]uint64 // see NewCommand
 }
+
+// NewCommand must be called before each command, or the steps of a transaction. Flush tells their items from older ones.
+func (l *Leader) NewCommand() { clear(l.firstOwn) }
+
+func (l *Leader) pending(consumer, key string) bool { return l.Effects.Argument(consumer, key) != nil }
 
 // A Tx is the access of one command or query to the tables. It is not safe for concurrent use.
 type Tx struct {
@@ -49,7 +60,10 @@ type Tx struct {
 	rows   rows.Reader
 	leader *Leader // nil in a query
 	closed error
+	keys   *KeyChecks // nil if nothing is checked
+	fits   *Table     // the last one in which the check has found nothing
 
+	batched int // about what the items of this command would take in the batches of their consumers
 	began   int // the length of the journal
 	others  int // its replaced bytes
 	read    rows.Size
@@ -72,24 +86,24 @@ func (tx *Tx) Decoded(t *Table, key, row []byte, extra Extra) {
 
 // keysAt is Table.keysAt.
 func (tx *Tx) keysAt(t *Table, key, row []byte) (Keys, error) {
-	if d := &tx.decoded; d.table == t && len(t.Indexes) == 0 && d.extra.Carried == nil && bytes.Equal(d.key, key) && bytes.Equal(d.row, row) {
+	if d := &tx.decoded; d.table == t && len(t.Indexes) == 0 && d.extra.Carried == nil && d.extra.Dropped == nil && bytes.Equal(d.key, key) && bytes.Equal(d.row, row) {
 		return Keys{Primary: key, Extra: d.extra}, nil
 	}
 	return t.keysAt(key, row)
 }
 
-// Reading returns what queries begin with, see Begin.
-func Reading(from rows.Reader) *Tx { return &Tx{rows: from} }
+// Reading returns what queries begin with, see Begin. keys may be nil if there are no rows.
+func Reading(from rows.Reader, keys *KeyChecks) *Tx { return &Tx{rows: from, keys: keys} }
 
 // Writing returns what commands begin with.
-func Writing(l *Leader) *Tx { return &Tx{rows: l.Journal.Memory, leader: l} }
+func Writing(l *Leader) *Tx { return &Tx{rows: l.Journal.Memory, leader: l, keys: l.Keys} }
 
 // Refusing returns a Tx whose methods return an error.
 func Refusing(why error) *Tx { return &Tx{closed: why} }
 
 // Begin returns a new Tx with the access of another one, which is shared and stays as it is.
 func (tx *Tx) Begin(s *Schema) *Tx {
-	own := &Tx{schema: s, rows: tx.rows, leader: tx.leader, closed: tx.closed}
+	own := &Tx{schema: s, rows: tx.rows, leader: tx.leader, closed: tx.closed, keys: tx.keys}
 	if tx.leader != nil {
 		own.began, own.others = tx.leader.Journal.Len(), tx.leader.Journal.Replaced()
 	}
@@ -102,12 +116,19 @@ func (tx *Tx) Close() { tx.closed = ErrOutside }
 // ErrOutside is returned for a Tx that is closed.
 var ErrOutside = fmt.Errorf("%w: tables need the Meta of a command or query that runs now", ErrInvalid)
 
-// Note returns err, and remembers it if it is a refusal.
+// Note returns err. It remembers a refusal, and a row that does not fit the key functions.
 func (tx *Tx) Note(err error) error {
-	if err == nil || tx.leader == nil || tx.closed != nil {
+	if err == nil || tx.closed != nil {
 		return err
 	}
-	for _, refusal := range [...]error{ErrLimit, ErrNoMemory, ErrNoSpace, ErrIndexNotReady, ErrMismatch} {
+	if m, is := errors.AsType[*Misfit](err); is && tx.keys != nil {
+		tx.keys.add(m)
+		tx.fits = nil
+	}
+	if tx.leader == nil {
+		return err
+	}
+	for _, refusal := range [...]error{ErrFull, ErrNoMemory, ErrNoSpace, ErrIndexNotReady, ErrMismatch} {
 		if errors.Is(err, refusal) {
 			tx.leader.Refused = err
 		}
@@ -115,8 +136,21 @@ func (tx *Tx) Note(err error) error {
 	return err
 }
 
-// open checks that a table can be read, and returns its record.
-func (tx *Tx) open(t *Table) (*record, error) {
+// open checks that a table can be read, also through one of its indexes unless that is nil, and returns its record.
+func (tx *Tx) open(t *Table, through *Index) (*record, error) {
+	return tx.openIf(t, func(x *Index) bool { return x == through })
+}
+
+// openToWrite is open for a change, which needs all indexes.
+func (tx *Tx) openToWrite(t *Table) (*record, error) {
+	r, err := tx.openIf(t, func(*Index) bool { return true })
+	if err == nil && tx.leader == nil {
+		err = fmt.Errorf("table %q: %w: a query cannot change it", t.Name, ErrInvalid)
+	}
+	return r, err
+}
+
+func (tx *Tx) openIf(t *Table, uses func(*Index) bool) (*record, error) {
 	switch {
 	case tx.closed != nil:
 		return nil, tx.closed
@@ -124,22 +158,16 @@ func (tx *Tx) open(t *Table) (*record, error) {
 		return nil, ErrOutside
 	}
 	r, err := t.record(tx.rows)
-	return r, tx.Note(err)
-}
-
-// openToWrite is open for a change.
-func (tx *Tx) openToWrite(t *Table) (*record, error) {
-	r, err := tx.open(t)
-	if err == nil && tx.leader == nil {
-		err = fmt.Errorf("table %q: %w: a query cannot change it", t.Name, ErrInvalid)
+	if err == nil {
+		err = tx.checkKeys(t, r, uses)
 	}
-	return r, err
+	return r, tx.Note(err)
 }
 
 // count counts a row that is read.
 func (tx *Tx) count(row []byte) error {
 	if tx.read.Rows, tx.read.Bytes = tx.read.Rows+1, tx.read.Bytes+int64(len(row)); tx.read.Rows > MaxReadRows || tx.read.Bytes > MaxReadBytes {
-		return tx.Note(fmt.Errorf("an operation reads at most %d rows and %d MiB: read a page at a time: %w", MaxReadRows, MaxReadBytes>>20, ErrLimit))
+		return fmt.Errorf("an operation reads at most %d rows and %d MiB: read a page at a time: %w", MaxReadRows, MaxReadBytes>>20, ErrLimit)
 	}
 	return nil
 }
@@ -156,11 +184,11 @@ func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) 
 	}
 	keep, size := tx.leader.Journal.Len(), tx.rows.Total().Bytes
 	defer func() { tx.leader.Journal.RollBack(keep) }()
-	if err = f(tx.adopt(t, r)); err == nil && !deletes {
-		err = tx.mayHaveGrown(size)
-	}
-	if err == nil && (tx.changed() > MaxChangedBytes || tx.replaced() > MaxReadBytes) {
+	if err = f(tx.adopt(t, r)); err == nil && (tx.changed() > MaxChangedBytes || tx.replaced() > MaxReadBytes) {
 		err = errChangesTooMuch
+	}
+	if err == nil && !deletes {
+		err = tx.mayHaveGrown(size)
 	}
 	if err == nil {
 		keep = tx.leader.Journal.Len()
@@ -175,7 +203,7 @@ func (tx *Tx) mayHaveGrown(from int64) error {
 	switch size, limit := tx.rows.Total().Bytes, cmp.Or(tx.schema.MaxBytes, DefaultMaxBytes); {
 	case size <= from:
 	case size > limit:
-		return fmt.Errorf("the tables would have %d bytes, and the limit is %d: delete rows, or raise MaxTableBytes: %w", size, limit, ErrLimit)
+		return fmt.Errorf("the tables would have %d bytes, and the limit is %d: %w", size, limit, ErrFull)
 	case tx.leader.Members.ShortOfMemory():
 		return ErrNoMemory
 	case tx.leader.Members.ShortOfSpace():

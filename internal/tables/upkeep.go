@@ -64,7 +64,7 @@ func (t *Table) adopted(r *record, members Members) *record {
 	for _, name := range t.Consumers {
 		if !r.hasConsumer(name) && members.AllHave(t.Name, readerMark(name)) {
 			edit()
-			next.Consumers = append(next.Consumers, consumer{name, r.Trimmed.Number, r.Trimmed.Number})
+			next.Consumers = append(next.Consumers, consumer{Name: name, Done: r.Trimmed.Number, Sent: r.Trimmed.Number})
 		}
 	}
 	return next
@@ -81,12 +81,15 @@ func (tx *Tx) adopt(t *Table, r *record) *record {
 			tx.reset(t, &old)
 		}
 	}
-	tx.dropConsumers(r, next)
+	tx.dropConsumers(t.Name, r, next)
+	if r.KeyShape == "" && isStream(t.KeyShape) {
+		next.Salt = tx.newSalt(t.Name)
+	}
 	for _, name := range next.Feeds[len(r.Feeds):] { // so that it can be dropped before its first item
 		if tx.rows.Get(recordSpace, []byte(name)) == nil {
-			feed := &record{KeyShape: ChangesShape + t.Name}
+			feed := &record{KeyShape: ChangesShape + t.Name, Salt: tx.newSalt(name)}
 			if r.KeyShape != "" { // who has followed it before may have missed changes
-				feed.Trimmed.Incarnation = tx.leader.Incarnation
+				feed.Trimmed.Incarnation = tx.leader.Incarnation ^ feed.Salt
 			}
 			tx.save(name, feed)
 		}
@@ -110,7 +113,7 @@ func (tx *Tx) dropTable(name string) {
 	if err != nil {
 		return
 	}
-	tx.dropConsumers(r, new(record))
+	tx.dropConsumers(name, r, new(record))
 	if table, feeds := strings.CutPrefix(r.KeyShape, ChangesShape); feeds {
 		if source, err := decodeRecord(table, tx.rows.Get(recordSpace, []byte(table))); err == nil {
 			source.Feeds = slices.DeleteFunc(source.Feeds, func(feed string) bool { return feed == name })
@@ -124,8 +127,13 @@ func (s *Schema) Behind(from rows.Reader, members Members) bool {
 	return slices.ContainsFunc(s.Dropped, func(name string) bool { return s.mayDrop(name, from, members) }) ||
 		slices.ContainsFunc(s.Tables, func(t *Table) bool {
 			r, err := t.record(from)
-			return err == nil && r.KeyShape != "" && (t.adopted(r, members) != r || r.Failure == "" && t.unbuilt(r, members) != nil)
+			return err == nil && r.KeyShape != "" && (t.adopted(r, members) != r || r.Failure == "" && t.released(r, members))
 		})
+}
+
+// released reports whether work can go on that has waited for the builds of other members.
+func (t *Table) released(r *record, members Members) bool {
+	return t.unbuilt(r, members) != nil || r.trimWaits() && t.agreed(members)
 }
 
 // unbuilt returns an index that upkeep builds, or nil. A stale one waits for the builds of all members, and with nil for members it always does.
@@ -143,7 +151,7 @@ func (t *Table) builds(s *storedIndex, members Members) bool {
 }
 
 // Due returns when upkeep that has begun needs an entry, 0 for never. now is the time of the last one.
-func (s *Schema) Due(from rows.Reader, now int64, pending func(action string) bool) (first int64) {
+func (s *Schema) Due(from rows.Reader, now int64, pending Pending) (first int64) {
 	for _, t := range s.Tables {
 		r, err := t.record(from)
 		if err != nil {
@@ -165,12 +173,12 @@ func (s *Schema) Due(from rows.Reader, now int64, pending func(action string) bo
 	return first
 }
 
-func (t *Table) due(from rows.Reader, r *record, pending func(action string) bool) int64 {
+func (t *Table) due(from rows.Reader, r *record, pending Pending) int64 {
 	last := r.lastNumber(from, t.Name)
 	if r.Failure != "" || t.unbuilt(r, nil) != nil || slices.ContainsFunc(r.Consumers, func(c consumer) bool { return t.consumerDue(c, last, pending) }) {
 		return 1
 	}
-	at := t.trimAt(from, r)
+	at := t.trimDue(from, r)
 	if at == 0 && slices.ContainsFunc(r.Consumers, func(c consumer) bool { return c.Sent < last }) {
 		return math.MaxInt64 // so the object does not end unused while this build lacks the consumer
 	}
@@ -194,7 +202,7 @@ func (tx *Tx) Upkeep(turn uint64) {
 		if r = tx.adopt(t, r); tx.stepIsOver() || l.Now < r.FailedAt+shortPause && r.Failure != "" {
 			continue
 		}
-		if at := t.due(tx.rows, r, l.Effects.Pending); at != 0 && at <= l.Now || t.unbuilt(r, l.Members) != nil {
+		if at := t.due(tx.rows, r, l.pending); at != 0 && at <= l.Now || t.released(r, l.Members) {
 			tx.keepUp(t, r.clone())
 		}
 	}
@@ -206,7 +214,7 @@ func (tx *Tx) keepUp(t *Table, r *record) {
 	err, at := tx.serveConsumers(t, r), tx.leader.Now
 	for i := range r.Indexes {
 		if s := &r.Indexes[i]; t.builds(s, tx.leader.Members) && !tx.stepIsOver() {
-			if failed := tx.buildWithinLimits(t, s); failed != nil {
+			if failed := tx.buildWithinLimits(t, r, s); failed != nil {
 				err = failed
 			} else {
 				at = 0 // no pause while another index gets on
@@ -215,12 +223,17 @@ func (tx *Tx) keepUp(t *Table, r *record) {
 	}
 	if r.Failure, r.FailedAt = "", 0; err != nil {
 		r.Failure, r.FailedAt = fmt.Sprintf("%.1000s", err), at
+	} else if own, all := tx.mayTrim(t, r); own && !all {
+		r.FailedAt = tx.leader.Now
 	}
 	tx.save(t.Name, r)
 	tx.trim(t, r, stepRows)
 }
 
-func (tx *Tx) buildWithinLimits(t *Table, s *storedIndex) error {
+func (tx *Tx) buildWithinLimits(t *Table, r *record, s *storedIndex) error {
+	if err := tx.checkKeys(t, r, func(x *Index) bool { return x.Name == s.Name }); err != nil {
+		return err
+	}
 	was, before, size := *s, tx.leader.Journal.Len(), tx.rows.Total().Bytes
 	failed := tx.build(t, s)
 	if err := tx.mayHaveGrown(size); err != nil {

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -23,7 +24,11 @@ func (tx *Tx) Put(t *Table, key []byte, insert bool, encode func(carried *codec.
 		if was.ReadOnly != nil {
 			return was.ReadOnly
 		}
-		row, err := encode(was.Carried)
+		carried, err := tx.carried(t, was.Extra)
+		if err != nil {
+			return err
+		}
+		row, err := encode(carried)
 		if err != nil || bytes.Equal(row, old) {
 			return err
 		}
@@ -58,23 +63,51 @@ func (tx *Tx) Delete(t *Table, key []byte) (bool, error) {
 	if old == nil {
 		return false, nil
 	}
-	err := tx.change(t, true, func(r *record) error {
-		var was *Keys
-		if len(r.Indexes) > 0 {
-			if keys, err := t.keysAt(key, old); err == nil {
-				was = &keys
-			}
-		}
+	was, err := tx.keysAt(t, key, old)
+	if _, misfits := errors.AsType[*Misfit](err); misfits {
+		return false, tx.Note(err)
+	} else if err != nil {
+		err = tx.remove(t, key, old, nil)
+	} else {
+		err = tx.remove(t, key, old, &was)
+	}
+	return err == nil, err
+}
+
+// remove deletes a row that exists. was is nil if this build cannot read it.
+func (tx *Tx) remove(t *Table, key, old []byte, was *Keys) error {
+	return tx.change(t, true, func(r *record) error {
 		if err := tx.reindex(t, r, key, was, nil); err != nil {
 			return err
 		}
 		tx.set(t.Name, key, nil)
 		return tx.feed(t, r, old, nil)
 	})
-	return err == nil, err
 }
 
-// keysAt returns the keys of a stored row. A panic of the program becomes an error, so that it does not keep anyone from deleting the row.
+// carried returns the fields of a stored row that stay when it is replaced. Those that this build drops stay until the builds of all members drop
+// them. A field in a nested struct cannot be carried along, so the row counts as converted, and needs a majority.
+func (tx *Tx) carried(t *Table, stored Extra) (*codec.Drift, error) {
+	if stored.Dropped == nil {
+		return stored.Carried, nil
+	}
+	carried := stored.Carried
+	for _, path := range stored.Dropped.Dropped {
+		mark := droppedFieldMark(path)
+		if tx.leader.Members.AllConfirm(t.Name, mark) {
+			continue
+		}
+		if stored.Dropped.DroppedInside && !tx.leader.Members.MostHave(t.Name, mark) {
+			err := mismatch(t.Name, mark, "this build drops the field "+path+", and a majority of the group's members is not known to do so: deploy it on more nodes")
+			err.Lacks = true
+			return nil, err
+		}
+		carried = stored.Dropped.KeepDropped()
+	}
+	return carried, nil
+}
+
+// keysAt returns the keys of a stored row, also with a *Misfit. A panic of the program becomes an error, so that it does not keep anyone from deleting the row.
 func (t *Table) keysAt(key, row []byte) (keys Keys, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -82,14 +115,9 @@ func (t *Table) keysAt(key, row []byte) (keys Keys, err error) {
 		}
 	}()
 	if keys, err = t.KeysOf(row); err == nil && !bytes.Equal(keys.Primary, key) {
-		err = t.ErrOtherKey()
+		err = t.ErrOtherKey(key)
 	}
 	return keys, err
-}
-
-// ErrOtherKey returns the error for a row that this build would store under another key.
-func (t *Table) ErrOtherKey() error {
-	return fmt.Errorf("table %q: this build gives a stored row another key: neither the key function nor a migration may change that: %w", t.Name, ErrMismatch)
 }
 
 func (t *Table) checkKey(key []byte) error {

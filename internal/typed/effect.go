@@ -31,3 +31,16 @@ type GiveUp struct {
 }
 
 func (g *GiveUp) Error() string { return "give up into " + Operation(g.Command) }
+
+type groupKey struct{}
+
+// WithGroup returns the context for an effect of the group with a name. After a restore, that may not be the name under which the effect began.
+func WithGroup(ctx context.Context, name string) context.Context {
+	return context.WithValue(ctx, groupKey{}, name)
+}
+
+// GroupOf returns what WithGroup got, or "".
+func GroupOf(ctx context.Context) string {
+	name, _ := ctx.Value(groupKey{}).(string)
+	return name
+}

@@ -15,3 +15,8 @@ func (n *Node) RetryEffects(ctx context.Context, f view.EffectFilter) (int, erro
 func (n *Node) CancelEffects(ctx context.Context, f view.EffectFilter) (int, error) {
 	return 1, n.begin(ctx, "CancelEffects", f)
 }
+
+// SkipItem implements admin.Node.
+func (n *Node) SkipItem(ctx context.Context, which view.ConsumerItem) error {
+	return n.begin(ctx, "SkipItem", which)
+}

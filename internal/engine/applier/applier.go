@@ -33,7 +33,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
-// Node has what the appliers of a node share. It does not change once it is used.
+// Node has what the appliers of a node share. Its exported fields do not change once it is used.
 type Node struct {
 	Exec    exec.Exec
 	Manual  bool                        // no goroutines are started
@@ -60,6 +60,8 @@ type Node struct {
 	OnErrands    func(g ident.GroupID, name, typeName string) // nil outside of a fleet
 	HandOver     func(error) error                            // takes the error of a watched query, see Events.ExplainQuery
 	Propose      func(ident.GroupID, rsm.Item, func(answer []byte, err error))
+
+	keyChecks keyCheckMemory
 }
 
 // Events is what an applier tells and asks the rest of its member. Any goroutine may call the methods, and they do not block.
@@ -137,6 +139,8 @@ type Applier struct {
 
 	comparable atomic.Bool // the machine can be compared with others, see checksum.go
 	commands   commandsRun
+
+	checksKeys, keysReported atomic.Bool // see key_checks.go
 
 	lastRun         uint64        // index of the last entry in which a command of a state machine ran
 	savedAt         atomic.Uint64 // index of the newest snapshot that this member has taken or restored

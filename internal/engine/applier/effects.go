@@ -54,11 +54,11 @@ func (a *actor) Timeout(action string) time.Duration {
 
 func (a *actor) Act(ctx context.Context, e *pending.Effect) error {
 	if k := a.kind.Load(); k != nil {
-		if err := rsm.CheckOrder(k.Definition, e, a.effects.First); err != nil {
+		if err := rsm.CheckOrder(k.Definition, e, a.effects.HasBefore); err != nil {
 			return effects.OutOfTurn(err.Error())
 		}
 	}
-	err := rsm.Act(ctx, a.typ, a.node.Caller, e)
+	err := rsm.Act(ctx, a.typ, a.node.Caller, a.spec.Name, e)
 	r := rsm.GiveUpRequest(e, err)
 	if r == nil || ctx.Err() != nil { // it may have given up only because the node stops leading
 		return err

@@ -110,6 +110,7 @@ func (a *Applier) commandRan(t *task, out *rsm.Output) {
 			a.node.Troubles.NoteRefused(a.spec, &run, a.node.Exec.Monotonic())
 		}
 		a.noteUnheard(&run)
+		a.node.Troubles.NoteBeyondLimit(a.spec, &run, a.node.Exec.Monotonic())
 		a.tellCommand(t.entry.Index, &run)
 	}
 }

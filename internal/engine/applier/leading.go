@@ -29,6 +29,7 @@ func (a *Applier) Lead(term uint64) {
 	name, h := a.spec.Name, a.hooks
 	a.enqueue(task{do: func(*Worker) {
 		a.leading = term != 0
+		a.resumeKeyChecks()
 		a.effects.Lead((*actor)(a), term)
 		if h != nil && was != 0 && h.OnDeposed != nil {
 			a.callHook("OnDeposed", func() { h.OnDeposed(name, was) })

@@ -89,6 +89,7 @@ func (a *Applier) queryLocked(q []byte) (result []byte, answered bool, err error
 // tellUsed runs on the apply worker, or while machineMu is held.
 func (a *Applier) tellUsed() {
 	if a.leading && a.state.Schema() != nil {
+		a.followKeyChecks()
 		a.events.Used(&a.state)
 	}
 }

@@ -33,6 +33,8 @@ const (
 	TimersWait
 	// FieldsDropped: the snapshot of a state machine had fields that the type lacks. Its next snapshot lacks them too.
 	FieldsDropped
+	// KeyChanged: the build gives stored rows other keys, so that their table refuses calls.
+	KeyChanged
 	troubleKinds
 )
 
@@ -47,6 +49,8 @@ type Table struct {
 
 	refused      map[ident.GroupID]LateTimer // the last timer of each group that was refused often
 	failedTimers atomic.Int64
+
+	beyondLimit []BeyondLimit // the newest last
 
 	findings map[ident.GroupID][]Finding
 }

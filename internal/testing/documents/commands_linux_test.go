@@ -144,6 +144,7 @@ var notRun = map[string][]string{
 		"curl -N 'http://127.0.0.1:7900/v1/groups/room%2F42/watch/look?type=room&arg=%22eve%22'",
 		"fleetctl group rows channel/7 posts --after 41", "fleetctl effect ls channel/7 --action export",
 		"fleetctl group rows channel/7 events --reverse --limit 10", "fleetctl effect cancel channel/7 --action export",
+		"fleetctl effect skip channel/7 export 42",
 	},
 	"needs a container engine": {
 		"docker compose -f deploy/compose/compose.yaml up --build --detach", "docker compose -f deploy/compose/compose.yaml up --build",

@@ -1,0 +1,72 @@
+package applier
+
+import (
+	"sync"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/engine/trouble"
+	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/tables"
+)
+
+// Once a leader has used a large table, it compares the rest of its rows with the key functions of this build, a step at a time. That needs no entry, and
+// neither wakes nor loads a member. An object that is unloaded meanwhile goes on with its next call.
+
+const (
+	// keyCheckPause lies between two steps, which take about a millisecond.
+	keyCheckPause = 10 * time.Millisecond
+	// A node remembers the checks of so many objects with at least so many rows. Otherwise each load would repeat them.
+	rememberedChecks, rememberedRows = 1 << 16, 32
+)
+
+// keyCheckMemory has the checks of the objects that a node has led.
+type keyCheckMemory struct {
+	mu      sync.Mutex
+	byGroup map[ident.GroupID]*tables.KeyChecks
+}
+
+func (m *keyCheckMemory) of(g ident.GroupID) *tables.KeyChecks {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.byGroup[g] == nil {
+		if m.byGroup == nil || len(m.byGroup) == rememberedChecks {
+			m.byGroup = make(map[ident.GroupID]*tables.KeyChecks)
+		}
+		m.byGroup[g] = new(tables.KeyChecks)
+	}
+	return m.byGroup[g]
+}
+
+// resumeKeyChecks runs on the apply worker when the member begins or ceases to lead.
+func (a *Applier) resumeKeyChecks() {
+	if a.keysReported.Swap(false) {
+		a.node.Troubles.Set(a.spec, trouble.KeyChanged, "")
+	}
+	if s := &a.state; a.leading && s.Schema() != nil && s.Rows().Total().Rows >= rememberedRows {
+		s.UseKeyChecks(a.node.keyChecks.of(a.spec.Group))
+	}
+}
+
+// followKeyChecks reports what the checks have found, and schedules their next step. It runs on the apply worker, or while machineMu is held.
+func (a *Applier) followKeyChecks() {
+	unfinished, found := a.state.KeyStatus()
+	if found != nil {
+		a.keysReported.Store(true)
+		a.node.Troubles.Set(a.spec, trouble.KeyChanged, found.Detail())
+	} else if !unfinished && a.keysReported.Load() && a.keysReported.Swap(false) {
+		a.node.Troubles.Set(a.spec, trouble.KeyChanged, "")
+	}
+	if unfinished && !a.checksKeys.Swap(true) {
+		a.node.Exec.AfterFunc(keyCheckPause, func() { a.Do((*Worker).checkKeys) })
+	}
+}
+
+func (w *Worker) checkKeys() {
+	a := (*Applier)(w)
+	if a.checksKeys.Store(false); !a.leading {
+		return
+	}
+	if a.state.CheckKeys(); a.state.RowsErr() == nil { // a failed read looks like a missing index entry
+		a.followKeyChecks()
+	}
+}
