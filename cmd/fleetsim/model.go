@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/testing/model"
+	"github.com/raftfleet/raftfleet/internal/testing/model/deploys"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
@@ -23,13 +24,39 @@ type modelSearch struct {
 
 	mu      sync.Mutex
 	tallies []*modelTally
-	failure *model.Finding // the first
+	failure *modelOutcome // the first
 }
 
 type modelTally struct {
-	model.Target
+	name                    string
+	try                     func(seed uint64) modelOutcome
 	seeds, undecided, calls uint64
 	took                    time.Duration
+}
+
+// A modelOutcome says how the case of a seed went.
+type modelOutcome struct {
+	finding interface {
+		fmt.Stringer
+		Shrink(runs int)
+	}
+	failed, undecided bool
+	calls             int
+}
+
+func modelTallies(events io.Writer, features model.Features) (all []*modelTally) {
+	for _, t := range []model.Target{
+		model.Grouptest, sim.Model(events), model.Client, model.HTTP, model.Grouptest.WithTables(), sim.Model(events).WithTables(), model.Client.WithTables(),
+	} {
+		all = append(all, &modelTally{name: t.Name, try: func(seed uint64) modelOutcome {
+			f := model.Try(t, seed, features)
+			return modelOutcome{f, f.Violation != nil, f.Undecided, f.Calls}
+		}})
+	}
+	return append(all, &modelTally{name: "deploys", try: func(seed uint64) modelOutcome {
+		f := deploys.Try(sim.Deploys(events), seed, "")
+		return modelOutcome{f, f.Violation != nil, f.Undecided, f.Calls}
+	}})
 }
 
 // runModel runs the cases of package model until one fails, and returns the exit status.
@@ -39,15 +66,9 @@ func runModel(ctx context.Context, s *settings, stdout, stderr io.Writer) int {
 	if s.trace {
 		events, s.noShrink, s.workers = stdout, true, 1
 	}
-	for _, t := range []model.Target{
-		model.Grouptest, sim.Model(events), model.Client, model.HTTP, model.Grouptest.WithTables(), sim.Model(events).WithTables(), model.Client.WithTables(),
-	} {
-		if s.target == "all" || s.target == t.Name {
-			search.tallies = append(search.tallies, &modelTally{Target: t})
-		}
-	}
+	search.tallies = slices.DeleteFunc(modelTallies(events, s.features), func(t *modelTally) bool { return s.target != "all" && s.target != t.name })
 	if len(search.tallies) == 0 || s.json {
-		fmt.Fprintln(stderr, "fleetsim: --level model takes --target grouptest, sim, client, http, grouptest-tables, sim-tables, client-tables or all, and has no --json")
+		fmt.Fprintln(stderr, "fleetsim: --level model takes --target grouptest, sim, client, http, grouptest-tables, sim-tables, client-tables, deploys or all, and has no --json")
 		return 2
 	}
 	var workers sync.WaitGroup
@@ -60,16 +81,16 @@ func runModel(ctx context.Context, s *settings, stdout, stderr io.Writer) int {
 	}
 	workers.Wait()
 	for _, t := range search.tallies {
-		fmt.Fprintf(stdout, "%s: %d seeds from %d on, with %d calls; %d ended early with too many explanations\n", t.Name, t.seeds, s.first, t.calls, t.undecided)
+		fmt.Fprintf(stdout, "%s: %d seeds from %d on, with %d calls; %d ended early with too many explanations\n", t.name, t.seeds, s.first, t.calls, t.undecided)
 	}
 	f := search.failure
 	if f == nil {
 		return 0
 	}
 	if !s.noShrink {
-		f.Shrink(shrinkRuns)
+		f.finding.Shrink(shrinkRuns)
 	}
-	fmt.Fprint(stdout, f)
+	fmt.Fprint(stdout, f.finding)
 	return 1
 }
 
@@ -92,15 +113,15 @@ func (s *modelSearch) next() (*modelTally, uint64) {
 
 func (s *modelSearch) try(t *modelTally, seed uint64, stdout io.Writer) {
 	began := time.Now()
-	f := model.Try(t.Target, seed, s.features)
+	f := t.try(seed)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t.took, t.calls = t.took+time.Since(began), t.calls+uint64(f.Calls); f.Undecided {
+	if t.took, t.calls = t.took+time.Since(began), t.calls+uint64(f.calls); f.undecided {
 		t.undecided++
 	}
-	if f.Violation != nil && s.failure == nil {
-		s.failure = f
+	if f.failed && s.failure == nil {
+		s.failure = &f
 	} else if s.trace {
-		fmt.Fprint(stdout, f)
+		fmt.Fprint(stdout, f.finding)
 	}
 }

@@ -30,5 +30,5 @@
 // removals or recoveries, and checks no time below its patience. The simulator and the tests of package fleet do.
 //
 // Of tables it leaves out the limits, keys other than integers, migrations, and duplicates that a new unique index meets. Both builds have the same
-// tables, streams and consumers.
+// tables, streams and consumers. Package deploys has the builds that differ in these.
 package model

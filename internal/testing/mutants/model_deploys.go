@@ -1,0 +1,37 @@
+package mutants
+
+import "fmt"
+
+// foundByDeploys returns a bug that the model's deploys find, with builds that change only one theme.
+func foundByDeploys(name, file, old, new, theme string) Mutant {
+	search := fmt.Sprintf("./internal/testing/model -run ^TestHazard234_Deploys$ -theme %s -seeds 150", theme)
+	return Mutant{Name: name, Hazard: 234, File: file, Old: old, New: new, Level: ByModel, Scope: search, CaughtBy: search}
+}
+
+// deployMutants are bugs that show only when a deploy changes tables.
+var deployMutants = []Mutant{
+	foundByDeploys("batch-is-known-only-by-its-consumer", "internal/tables/consumer.go",
+		"c.Keyed = tx.leader.NamesStreams", "c.Keyed = false", "consumers"),
+	foundByDeploys("streams-share-their-positions", "internal/tables/stream.go",
+		"tx.leader.Incarnation ^ r.Salt,", "tx.leader.Incarnation,", "consumers"),
+	foundByDeploys("copy-gives-its-consumer-the-original-name", "internal/engine/applier/effects.go",
+		"a.node.Caller, a.spec.Name, e)", "a.node.Caller, map[bool]string{true: a.spec.Name, false: \"a\"}[e.Group == a.spec.Group], e)", "fields"),
+	foundByDeploys("consumer-ignores-a-new-field", "group/consumer.go",
+		"c.of.decodeItem(stored, true)", "c.of.decodeItem(stored, false)", "fields"),
+	foundByDeploys("skip-drops-the-rest-of-the-batch", "internal/tables/batch.go",
+		"slices.Delete(batch.Items, i, i+1)", "batch.Items[:i]", "fields"),
+	foundByDeploys("key-function-is-not-compared", "internal/tables/key_check.go",
+		"if k == nil || t.KeysOf == nil || tx.fits == t {", "if k == nil || t.KeysOf != nil || tx.fits == t {", "keys"),
+	foundByDeploys("canary-trims-alone", "internal/tables/retention.go",
+		"return !lets(parseRetention(text))", "return text == \"\"", "retention"),
+	foundByDeploys("build-that-lacks-a-table-agrees-to-its-drop", "internal/engine/tables.go",
+		"return other.HasTableMark(table, mark)", "return other.Agrees(table, mark)", "drops"),
+	foundByDeploys("canary-drops-a-field-alone", "internal/tables/write.go",
+		"carried = stored.Dropped.KeepDropped()", "carried = stored.Carried", "fields"),
+	foundByDeploys("migration-forgets-renamed-fields", "internal/tables/format.go",
+		"\tf.history.Add(c)\n", "\t_ = c\n", "fields"),
+	foundByDeploys("fixed-limit-is-a-refusal", "internal/refusal/refusal.go",
+		"group.ErrTablesFull,", "group.ErrTableLimit,", "limits"),
+	foundByDeploys("full-object-uses-up-a-message", "internal/tables/tx.go",
+		"size, limit, ErrFull)", "size, limit, ErrLimit)", "limits"),
+}

@@ -1,0 +1,53 @@
+package sim
+
+import (
+	"context"
+	"io"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/model/deploys"
+)
+
+// Deploys returns the target that runs the cases of package deploys on simulated fleets. In most seeds, even small tables are on disk. log, if not nil,
+// gets a line for every event.
+func Deploys(log io.Writer) deploys.Target {
+	return func(seed uint64, types func(node int) []group.Type, names []string, use func(deploys.Fleet)) error {
+		p := modelPlan(seed)
+		p.Log, p.rowsOnDisk = log, seed%7 < 5
+		f := newWorld(p).newFleet()
+		f.program, f.twoBuilds = func(n *node) []group.Type { return types(n.place) }, true
+		for _, text := range names {
+			f.names = append(f.names, &name{text: text})
+		}
+		s := deployed{&modeled{fleetRun: f}}
+		defer s.destroy()
+		if s.startNodes(); s.Err() != nil {
+			return s.Err()
+		}
+		f.restoring = &restoring{begun: true, complete: true, runs: true} // the case restores single groups, and checks them itself
+		use(s)
+		return nil
+	}
+}
+
+// deployed is a fleet as a deploys.Fleet.
+type deployed struct{ *modeled }
+
+func (s deployed) Operate(do func(context.Context, *fleet.Node)) { s.operate(do) }
+
+func (s deployed) Restart(nodes ...int) {
+	for _, place := range nodes {
+		if m := s.machines[place]; m.serves() && s.chance(50) {
+			m.close()
+		} else if m.node.up {
+			m.node.crash()
+		}
+	}
+	s.awaitNodes()
+}
+
+func (s deployed) Lead(name string, node int) {
+	to := s.machines[node].node.id.String()
+	s.operate(func(ctx context.Context, api *fleet.Node) { _ = api.TransferLeader(ctx, name, to) }) // there may be no such group
+}
