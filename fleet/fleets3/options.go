@@ -29,7 +29,8 @@ type Options struct {
 	// InstanceCredentials gets and renews the keys of the role of this AWS instance, task or pod. Only then is a metadata address asked.
 	InstanceCredentials bool
 	// PartMiB is the size of the parts of an upload in MiB, from 5 to 1,024. An object has at most 10,000 parts, and an upload keeps up to two
-	// in memory. The default of 84 allows 820 GiB, and needs up to 168 MiB.
+	// in memory. The default of 84 allows 820 GiB, and needs up to 168 MiB. If the process has a Go memory limit (GOMEMLIMIT) below
+	// 1,344 MiB, the default is a sixteenth of that limit, but at least 8. A value that is set here is used whatever the limit.
 	PartMiB int
 	// RetryFor is how long a request that has failed is repeated. Default 1 min.
 	RetryFor time.Duration

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"net/http"
 	"net/http/httptest"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -274,7 +277,38 @@ func TestFinalErrorsComeAtOnceWithARemedy(t *testing.T) {
 	}
 }
 
+func TestDefaultPartsFollowTheMemoryLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
+	m := s3mock.New(s3mock.R2)
+	s, set := mocked(m, func(o *fleets3.Options) { o.PartMiB = 0 }), mocked(m, func(o *fleets3.Options) { o.PartMiB = 84 })
+	for limitMiB, wantGiB := range map[int64]int64{100: 78, 230: 136, 921: 556, 1344: 820, 1 << 20: 820} {
+		debug.SetMemoryLimit(limitMiB << 20)
+		if s.MaxBytes()>>30 != wantGiB || set.MaxBytes()>>30 != 820 {
+			t.Errorf("with %d MiB: %d GiB by default, and %d GiB with a size", limitMiB, s.MaxBytes()>>30, set.MaxBytes()>>30)
+		}
+	}
+	debug.SetMemoryLimit(128 << 20)
+	if err := s.WriteAfterLastPart(); err == nil || !strings.Contains(err.Error(), "parts of 8 MiB: set a higher FLEET_S3_PART_MIB") {
+		t.Errorf("a backup that is too large: %v", err)
+	}
+	var parts []int64
+	m.Intercept = func(op s3mock.Operation, w http.ResponseWriter, r *http.Request, serve http.HandlerFunc) {
+		if op == s3mock.UploadPart {
+			parts = append(parts, r.ContentLength)
+		}
+		serve(w, r)
+	}
+	err := s.Write(t.Context(), "x", func(w io.Writer) error {
+		debug.SetMemoryLimit(math.MaxInt64) // an upload keeps the size that it began with
+		return writing(threeParts(), nil)(w)
+	})
+	if err != nil || !slices.Equal(parts, []int64{8 << 20, 2<<20 + 1}) {
+		t.Errorf("parts of %d bytes; %v", parts, err)
+	}
+}
+
 func TestTheSizeOfParts(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
 	for value, wantGiB := range map[string]int64{"": 820, "5": 48, "1024": 10_000, "4": 0, "1025": 0, "8MiB": 0} {
 		env := s3mock.Env("http://127.0.0.1:1")
 		env["FLEET_S3_PART_MIB"] = value

@@ -27,7 +27,7 @@ const scheme = "s3://"
 type Store struct {
 	bucket    string
 	prefix    string // empty, or ends with a slash
-	partBytes int
+	partMiB   int    // 0 if it follows the memory limit
 	retryFor  time.Duration
 	transport *transport
 	client    *minio.Core
@@ -61,7 +61,7 @@ func New(location string, o Options) (*Store, error) {
 		return nil, errors.New("the size of the parts of an upload (FLEET_S3_PART_MIB) is not valid: give a number of MiB from 5 to 1024")
 	}
 	s := &Store{
-		bucket: parts[0], prefix: strings.Join(append(parts[1:], ""), "/"), partBytes: cmp.Or(o.PartMiB, DefaultPartMiB) * mib,
+		bucket: parts[0], prefix: strings.Join(append(parts[1:], ""), "/"), partMiB: o.PartMiB,
 		retryFor: cmp.Or(o.RetryFor, time.Minute), transport: newTransport(cmp.Or(o.StallTimeout, 20*time.Second)),
 		rotates: o.InstanceCredentials || o.CredentialsFile != "",
 	}

@@ -8,19 +8,23 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 )
 
-// DefaultPartMiB is the default of [Options.PartMiB].
+// DefaultPartMiB is the default of [Options.PartMiB], unless the process has a low memory limit.
 const DefaultPartMiB = 84
 
 const (
 	// S3 allows maxParts parts, Cloudflare R2 requires them to be equal, and the length of a backup is not known in advance. So the size of
 	// the first part limits that of the object.
 	maxParts = 10_000
+	// By default a part takes at most 1/memoryShare of the memory limit, but no less than leastDefaultMiB.
+	memoryShare     = 16
+	leastDefaultMiB = 8
 
 	// writerHeader identifies the Write that made an object.
 	writerHeader = "X-Amz-Meta-Raftfleet-Upload"
@@ -31,13 +35,22 @@ const (
 	maxJoin  = 10 * time.Minute
 )
 
-// Write stores what write writes, up to 10,000 parts of [Options.PartMiB]: 820 GiB by default. The object appears whole, and only if write
-// returns nil. If the name is taken, the error is [fs.ErrExist]. Up to two parts are in memory, and never much more than the object's size.
+// partBytes returns the size of the parts of an upload that begins now. A node sets the memory limit when it starts, which is after New.
+func (s *Store) partBytes() int {
+	if s.partMiB != 0 {
+		return s.partMiB * mib
+	}
+	return int(min(DefaultPartMiB, max(leastDefaultMiB, debug.SetMemoryLimit(-1)/memoryShare/mib))) * mib
+}
+
+// Write stores what write writes, up to 10,000 parts of [Options.PartMiB]: 820 GiB by default, and less under a low memory limit. The object
+// appears whole, and only if write returns nil. If the name is taken, the error is [fs.ErrExist]. Up to two parts are in memory, and never
+// much more than the object's size.
 func (s *Store) Write(ctx context.Context, name string, write func(io.Writer) error) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	u := &upload{
-		ctx: ctx, store: s, name: name, key: s.prefix + name, writer: rand.Text(),
+		ctx: ctx, store: s, name: name, key: s.prefix + name, writer: rand.Text(), partBytes: s.partBytes(),
 		filling: new(part), sending: new(part), moved: make(chan struct{}, 1),
 	}
 	if _, err := u.stat(); err == nil {
@@ -74,6 +87,7 @@ type upload struct {
 	ctx                   context.Context
 	store                 *Store
 	name, key, id, writer string
+	partBytes             int
 
 	filling *part
 	size    int64 // of the parts that have begun
@@ -89,7 +103,7 @@ type upload struct {
 
 func (u *upload) Write(p []byte) (written int, err error) {
 	for written < len(p) && u.err == nil {
-		room := u.store.partBytes
+		room := u.partBytes
 		if u.sent != nil {
 			room = int(u.room.Load())
 		}
@@ -121,7 +135,8 @@ func (u *upload) awaitPart() error {
 // beginPart begins to send what is filled. No part may be in flight.
 func (u *upload) beginPart() {
 	if len(u.parts) == maxParts {
-		u.err = fmt.Errorf("the backup is larger than %d GiB: raise FLEET_S3_PART_MIB, or select fewer groups for each backup", u.size>>30)
+		u.err = fmt.Errorf("the backup is larger than %d GiB, which is 10,000 parts of %d MiB: set a higher FLEET_S3_PART_MIB and allow memory "+
+			"for two parts, or select fewer groups for each backup", u.size>>30, u.partBytes/mib)
 		return
 	}
 	u.sending, u.filling = u.filling, u.sending
@@ -138,7 +153,7 @@ func (u *upload) sendPart() error {
 	stall := s.transport.stall
 	return s.retry(u.ctx, func() error {
 		released := u.room.Load()
-		releases := (int64(s.partBytes) - released) / 4 * 3
+		releases := (int64(u.partBytes) - released) / 4 * 3
 		body := &partReader{part: u.sending, progress: func(offset int) {
 			u.room.Store(released + releases*int64(offset)/size)
 			select {
