@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"errors"
+	"io/fs"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -27,6 +29,9 @@ type plan struct {
 	last made
 	// known is false until the directory has said which backup is the last one.
 	known bool
+	// provisional is true while the last backup cannot be read, and so may be another fleet's. It counts, because the keys may only allow
+	// writing, but every survey tries to read it again.
+	provisional bool
 	// doubt is the latest time at which a backup may have begun that the node has not seen: its own start, or an attempt that reported an
 	// error. The next listing ends the doubt. Without one, the node waits as if that backup existed.
 	doubt time.Time
@@ -38,6 +43,8 @@ type plan struct {
 	retryAt  time.Time // no attempt begins earlier
 	empty    time.Time // when the last attempt began, if there was nothing to back up
 
+	longest time.Duration // of the attempts that have failed
+
 	surveyed time.Time // when the last survey ended; zero if the next one is needed at once
 	rotateAt time.Time // surveys remove old backups from this time on
 
@@ -45,7 +52,9 @@ type plan struct {
 	unlisted  error // of the last listing
 	unremoved error // of the last rotation
 
-	taken   []string // the stems of this node's backups
+	stays map[file]error // see round.stays
+
+	taken   []string // the stems of the files under this node's name
 	foreign []file   // the backups under this node's name that the last rotation has left alone
 	strays  []stray  // the backups that no node will remove
 }
@@ -123,7 +132,7 @@ func (p *plan) attemptAt(t turn) time.Time {
 func (p *plan) next(t turn) (_ step, wait time.Duration) {
 	attemptAt := p.attemptAt(t)
 	due := !p.clock.Before(attemptAt)
-	watchful := p.failed != nil || p.unlisted != nil || p.unremoved != nil || len(p.strays) > 0
+	watchful := p.provisional || p.failed != nil || p.unlisted != nil || p.unremoved != nil || len(p.strays) > 0
 	surveyAt := p.surveyed.Add(p.pause())
 	switch {
 	case p.surveyed.IsZero(), due && p.surveyed.Before(attemptAt), watchful && !p.clock.Before(surveyAt):
@@ -136,19 +145,47 @@ func (p *plan) next(t turn) (_ step, wait time.Duration) {
 	return stepWait, min(attemptAt.Sub(p.clock), p.pause())
 }
 
-// listed records the backups of this node that a listing has shown. newest is the last one of the present fleet, and is only needed until
-// the plan knows it.
-func (p *plan) listed(own []file, newest file) {
+// An origin says whether a file is a backup of the present history.
+type origin int
+
+const (
+	originElsewhere origin = iota // it is not, or there is no such file
+	originUnknown                 // it cannot be read
+	originHere
+)
+
+// A listing has what a survey has found out about the files that the plan is unsure of.
+type listing struct {
+	attempt origin // of the file with the name and size of the unconfirmed attempt
+	last    origin // of the last backup, if that is provisional
+	// newest is the last backup that may be of the present history, or zero. It is only set if the plan needs it.
+	newest       file
+	newestOrigin origin
+}
+
+// needsNewest reports whether the directory has to say which backup is the last one.
+func (p *plan) needsNewest(seen listing) bool {
+	return !p.known || p.provisional && seen.last == originElsewhere
+}
+
+// listed records the files that a listing has shown.
+func (p *plan) listed(files []file, node string, seen listing) {
 	p.unlisted, p.doubt, p.taken = nil, time.Time{}, nil
-	if !p.known {
-		p.known, p.last = true, made{file: newest, at: newest.began}
+	switch {
+	case seen.attempt != originElsewhere:
+		p.succeeded(p.unconfirmed)
+		p.provisional = seen.attempt == originUnknown
+	case p.needsNewest(seen):
+		p.known, p.last = true, made{file: seen.newest, at: seen.newest.began}
+		p.provisional = seen.newestOrigin == originUnknown
+	case seen.last == originHere:
+		p.provisional = false
 	}
-	for _, f := range own {
-		p.taken = append(p.taken, f.stem)
-		if f.stem == p.unconfirmed.stem {
-			p.succeeded(p.unconfirmed)
+	for _, f := range files {
+		if f.node == node {
+			p.taken = append(p.taken, f.stem)
 		}
-		if f.stem == p.last.stem {
+		if f.stem == p.last.stem && f.kind != unfinished {
 			p.last.file = f
 		}
 	}
@@ -163,8 +200,11 @@ func (p *plan) end(f file, missing []view.MissingGroup, empty bool, err error) {
 	switch {
 	case empty:
 		p.empty, p.failed, p.unconfirmed = m.at, nil, made{}
+	case errors.Is(err, fs.ErrExist): // the file of this name is another writer's
+		p.failed, p.unconfirmed = err, made{}
+		p.empty, p.surveyed = time.Time{}, time.Time{}
 	case err != nil:
-		p.failed, p.unconfirmed, p.doubt = err, m, m.at
+		p.failed, p.unconfirmed, p.doubt, p.longest = err, m, m.at, max(p.longest, m.took)
 		p.empty, p.surveyed = time.Time{}, time.Time{}
 	default:
 		p.succeeded(m)
@@ -173,13 +213,16 @@ func (p *plan) end(f file, missing []view.MissingGroup, empty bool, err error) {
 }
 
 func (p *plan) succeeded(m made) {
-	p.last, p.known, p.failed, p.unconfirmed = m, true, nil, made{}
+	p.last, p.known, p.provisional, p.failed, p.unconfirmed = m, true, false, nil, made{}
 	p.doubt, p.empty, p.retryAt, p.rotateAt = time.Time{}, time.Time{}, time.Time{}, time.Time{}
 }
 
-// rotated records the outcome of a rotation.
-func (p *plan) rotated(foreign []file, err error) {
-	p.foreign, p.unremoved, p.rotateAt = foreign, err, p.clock.Add(min(rotateAgainAfter, p.every))
+// rotated records the outcome of a round. The next survey continues a rotation that is making progress.
+func (p *plan) rotated(r round) {
+	p.foreign, p.unremoved, p.stays, p.rotateAt = r.foreign, r.err, r.stays, p.clock
+	if !r.unfinished || !r.progressed {
+		p.rotateAt = p.clock.Add(min(rotateAgainAfter, p.every))
+	}
 }
 
 func later(a, b time.Time) time.Time {

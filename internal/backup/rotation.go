@@ -65,21 +65,34 @@ func backupsOf(node string, files []file, horizon time.Time) []file {
 	return slices.Concat(own[future:], own[:future])
 }
 
-// surplus returns the backups that are too many, given all of a node and fleet with the oldest first. It spares the last one that the node made, whatever
-// its name says, and the newest complete one: a group that has lost its quorum may be in no other.
-func surplus(all []file, keep int, last file) []file {
-	all = slices.Clone(all)
+// newestFirst reverses the result of backupsOf. The last backup that the node made comes first, whatever its name says.
+func newestFirst(own []file, last file) []file {
+	all := slices.Clone(own)
 	if i := slices.IndexFunc(all, func(f file) bool { return f.stem == last.stem }); i >= 0 {
 		last = all[i]
 		all = append(slices.Delete(all, i, i+1), last)
 	}
-	old := slices.Clone(all[:max(0, len(all)-keep)])
-	for _, f := range slices.Backward(all) {
-		if f.kind == complete {
-			return slices.DeleteFunc(old, func(other file) bool { return other == f })
-		}
+	slices.Reverse(all)
+	return all
+}
+
+// A retention picks the backups that stay: the newest ones, and the newest complete one, because a group that has lost its quorum may be
+// in no other.
+type retention struct {
+	keep, count int
+	hasComplete bool
+}
+
+// admit reports whether a backup stays. It is called for the backups of one node and fleet, the newest first.
+func (r *retention) admit(f file) bool {
+	stays := r.count < r.keep
+	if f.kind == complete && !r.hasComplete {
+		stays, r.hasComplete = true, true
 	}
-	return old
+	if stays {
+		r.count++
+	}
+	return stays
 }
 
 // A stray sums up the files under one node name that this node's rotation leaves alone.

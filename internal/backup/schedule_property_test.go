@@ -292,6 +292,11 @@ func (w *world) checkRemoval(name string) {
 		if w.objects[backup] != nil {
 			w.violate(invariant, "its backup now looks complete")
 		}
+		began, _ := time.Parse("20060102T150405Z", name[:16])
+		wasStored := slices.ContainsFunc(w.made, func(b stored) bool { return b.name == backup })
+		if !wasStored && time.Now().Add(w.skew).Sub(began) < 24*time.Hour {
+			w.violate(invariant, "its backup may still appear")
+		}
 		return
 	}
 	own := w.own(true)
@@ -332,10 +337,10 @@ func (w *world) check(s *backup.Schedule) {
 		}
 		due = later(w.intervalOf(earliest).Add(w.every), last.began.Add(w.every))
 	}
-	// A node may take an unreadable backup of a lost fleet for its own, and after a restart it has only the names to go by.
-	excused := w.misread && len(own) == 0 && len(w.made) > 0 || w.confused.After(last.began) && w.started.After(last.began)
-	running := !w.attempt.IsZero() && len(own) > 0 && w.attempt.Before(due.Add(slack)) && now.Sub(w.attempt) < w.takes+slack
 	calm := now.Sub(later(w.disturbed, w.shifted)) > w.takes+slack
+	// A node may take a backup of a lost fleet for its own until it can read it, and after a restart it has only the names to go by.
+	excused := w.misread && !calm && len(own) == 0 && len(w.made) > 0 || w.confused.After(last.began) && w.started.After(last.began)
+	running := !w.attempt.IsZero() && len(own) > 0 && w.attempt.Before(due.Add(slack)) && now.Sub(w.attempt) < w.takes+slack
 	switch overdue := now.After(due.Add(slack)) && !excused; {
 	case overdue && !running && !says("backup_failed", ""):
 		w.violate("a due backup is made, or doctor says why", "a backup was due at %s; problems: %v", due.UTC(), problems)

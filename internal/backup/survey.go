@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"slices"
 	"time"
@@ -34,17 +33,15 @@ func (s *Schedule) survey(ctx context.Context, fleet Fleet) {
 	p := s.update(func(*plan) {})
 	latest := horizon(p.clock, s.Every)
 	own := backupsOf(s.Node, files, latest)
-	var newest file
-	if !p.known {
-		limited(func(ctx context.Context) { newest = s.newest(ctx, own, fleet.History, latest) })
-	}
-	p = s.update(func(p *plan) { p.listed(own, newest) })
+	var seen listing
+	limited(func(ctx context.Context) { seen = s.identify(ctx, p, own, fleet.History, latest) })
+	p = s.update(func(p *plan) { p.listed(files, s.Node, seen) })
 	if !p.clock.Before(p.rotateAt) {
-		var foreign []file
-		limited(func(ctx context.Context) { foreign, err = s.rotate(ctx, files, own, fleet.History, p.last.file) })
-		p = s.update(func(p *plan) { p.rotated(foreign, err) })
-		if err != nil && ctx.Err() == nil {
-			s.Log.Warn("old backups cannot be removed", "dir", s.location(), "error", err)
+		var r round
+		limited(func(ctx context.Context) { r = s.rotate(ctx, files, own, fleet.History, p) })
+		p = s.update(func(p *plan) { p.rotated(r) })
+		if r.err != nil && ctx.Err() == nil {
+			s.Log.Warn("old backups cannot be removed", "dir", s.location(), "error", r.err)
 		}
 	}
 	limited(func(ctx context.Context) {
@@ -72,57 +69,39 @@ func (s *Schedule) historyOf(ctx context.Context, f file) (History, error) {
 	return History{r.Head.Fleet, r.Head.Restored}, nil
 }
 
-// newest returns the last backup of the present fleet, or zero. A backup that cannot be read counts, because the keys may only allow writing.
-func (s *Schedule) newest(ctx context.Context, own []file, present History, horizon time.Time) file {
+// originOf says whether a backup is of the present history.
+func (s *Schedule) originOf(ctx context.Context, f file, present History) origin {
+	switch h, err := s.historyOf(ctx, f); {
+	case err == nil && h == present:
+		return originHere
+	case err == nil, errors.Is(err, fs.ErrNotExist):
+		return originElsewhere
+	}
+	return originUnknown
+}
+
+// identify reads the backups whose origin the plan needs to know. A name proves nothing, since another fleet may have a node of this name.
+func (s *Schedule) identify(ctx context.Context, p plan, own []file, present History, horizon time.Time) (seen listing) {
+	attempt := slices.IndexFunc(own, func(f file) bool { return f.stem == p.unconfirmed.stem && f.size == p.unconfirmed.size })
+	if attempt >= 0 {
+		seen.attempt = s.originOf(ctx, own[attempt], present)
+	}
+	if p.provisional {
+		seen.last = s.originOf(ctx, p.last.file, present)
+	}
+	if !p.needsNewest(seen) {
+		return seen
+	}
 	for _, f := range slices.Backward(own) {
 		if f.began.After(horizon) {
 			break
 		}
-		if h, err := s.historyOf(ctx, f); h == present || err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return f
-		}
-	}
-	return file{}
-}
-
-// rotate removes what interrupted backups of this node have left, and the backups that are too many. Only those of the present history count.
-// The others may be all that is left of a fleet whose nodes have started again with empty directories. rotate returns them once the present fleet
-// has as many backups as it keeps.
-func (s *Schedule) rotate(ctx context.Context, files, own []file, present History, last file) (foreign []file, err error) {
-	var failures []error
-	var current []file
-	for i, f := range own {
-		if len(own) <= s.Keep {
+		if o := s.originOf(ctx, f, present); o != originElsewhere {
+			seen.newest, seen.newestOrigin = f, o
 			break
 		}
-		switch h, err := s.historyOf(ctx, f); {
-		case errors.Is(err, fs.ErrNotExist):
-		case err != nil && i < len(own)-s.Keep:
-			failures = append(failures, fmt.Errorf("only backups that can be read are removed: %w", err))
-		case err != nil:
-		case h == present:
-			current = append(current, f)
-		default:
-			foreign = append(foreign, f)
-		}
 	}
-	if len(foreign) > 0 {
-		s.Log.Warn("backups of another fleet, or of a time before the data folders were restored, are never removed: remove them when they are not needed",
-			"dir", s.location(), "files", len(foreign))
-	}
-	if len(current) < s.Keep {
-		foreign = nil
-	}
-	leftovers := slices.DeleteFunc(slices.Clone(files), func(f file) bool { return f.node != s.Node || f.kind != unfinished })
-	for _, f := range append(leftovers, surplus(current, s.Keep, last)...) {
-		if err := s.folder().remove(ctx, f); err != nil { // a lock on one backup must not keep the others
-			failures = append(failures, err)
-		}
-	}
-	if len(failures) > 1 {
-		return foreign, fmt.Errorf("%w (and %d more)", failures[0], len(failures)-1)
-	}
-	return foreign, errors.Join(failures...)
+	return seen
 }
 
 // strays returns the files that no node will remove: those of names that have left the fleet, and the foreign ones under this node's name.

@@ -56,7 +56,7 @@ var backupMutants = append([]Mutant{
 		CaughtBy: "./internal/control -run ^TestHazard63_ARestoredFleetContinuesAboveAllOthers$",
 	},
 	{
-		Name: "rotation-removes-the-backups-of-a-lost-fleet", Hazard: 63, File: "internal/backup/survey.go", Level: ByTest,
+		Name: "rotation-removes-the-backups-of-a-lost-fleet", Hazard: 63, File: "internal/backup/rotate.go", Level: ByTest,
 		Old: "case h == present:", New: "case true || h == present:",
 		Why:      "it needs a rare order of events, or faults that simulated backups do not meet",
 		CaughtBy: "./internal/backup -run ^TestHazard63_AScheduleKeepsTheBackupsOfALostFleet$",

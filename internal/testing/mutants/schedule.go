@@ -20,7 +20,7 @@ var scheduleMutants = []Mutant{
 	},
 	{
 		Name: "schedule-repeats-a-backup-whose-answer-was-lost", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
-		Old: "if f.stem == p.unconfirmed.stem {", New: "if false {",
+		Old: "case seen.attempt != originElsewhere:", New: "case false:",
 		Why: noSchedule, CaughtBy: scheduleHistories,
 	},
 	{
@@ -45,8 +45,28 @@ var scheduleMutants = []Mutant{
 	},
 	{
 		Name: "schedule-removes-the-newest-complete-backup", Hazard: 63, File: "internal/backup/rotation.go", Level: ByTest,
-		Old: "if f.kind == complete {", New: "if false {",
+		Old: "if f.kind == complete && !r.hasComplete {", New: "if false {",
 		Why: noSchedule, CaughtBy: scheduleHistories,
+	},
+	{
+		Name: "schedule-confirms-a-name-that-was-taken", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
+		Old: "case errors.Is(err, fs.ErrExist):", New: "case false && errors.Is(err, fs.ErrExist):",
+		Why: noSchedule, CaughtBy: "./internal/backup -run ^TestTheFileOfAnotherWriterConfirmsNoAttempt$",
+	},
+	{
+		Name: "schedule-never-reads-an-unreadable-backup-again", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
+		Old: "p.provisional = seen.newestOrigin == originUnknown", New: "p.provisional = false",
+		Why: noSchedule, CaughtBy: "./internal/backup -run ^TestAnUnreadableBackupCountsOnlyUntilItCanBeRead$",
+	},
+	{
+		Name: "rotation-removes-the-marker-of-a-late-upload", Hazard: 63, File: "internal/backup/rotate.go", Level: ByTest,
+		Old: ">= markerLife+p.longest", New: ">= 0",
+		Why: noSchedule, CaughtBy: "./internal/backup -run ^TestABackupThatAppearsLateKeepsItsMarker$",
+	},
+	{
+		Name: "rotation-begins-again-in-every-round", Hazard: 63, File: "internal/backup/rotate.go", Level: ByTest,
+		Old: "maps.Copy(r.stays, p.stays)", New: "maps.Copy(r.stays, r.stays)",
+		Why: noSchedule, CaughtBy: "./internal/backup -run ^TestRotationWorksOffABacklog$",
 	},
 	{
 		Name: "s3-error-after-200-is-an-empty-listing", Hazard: 63, File: "fleet/fleets3/transport.go", Level: ByTest,
