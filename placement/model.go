@@ -77,6 +77,7 @@ type group struct {
 	forLoad   bool // see Target.ForLoad
 	noQuorum  bool
 	unfit     bool // some members are on nodes without the required labels, and stay
+	repairing bool // set only while repair looks for a replica that it lacks, which may go below a Disk.Floor
 	lacksRoom bool // it should get a member, and no node has room for that
 	anyLeader bool // none of the members that should lead can
 	cause     Kind // the most urgent cause of a change

@@ -15,7 +15,9 @@ func (m *model) repair(g *group) {
 		g.because(Resize)
 	}
 	for len(g.members) < g.Replicas {
+		g.repairing = len(g.members)+len(g.leaving)+len(g.relabeled) < g.Replicas
 		n := m.nextMember(g, anyZone)
+		g.repairing = false
 		if n == nil {
 			m.keepLeaving(g)
 			break

@@ -12,13 +12,33 @@ type Disk struct {
 	// Reserve should stay free. With less, the node gives members away.
 	Reserve int64
 	// Floor must stay free when a member of an existing group has arrived, so that tables on disk can still grow. With less, the node gives
-	// members away too. If it is 0, a quarter of the Reserve must stay free.
+	// members away too. If it is 0, a quarter of the Reserve must stay free. Tables stop growing at four fifths of it, and repairs may come
+	// closer to that limit, see TakesRepair.
 	Floor int64 `json:",omitempty"`
 }
 
 // Takes reports whether a plan may add a member to a disk whose members have used bytes. The member has size bytes, and may still grow a little.
 func (d Disk) Takes(used, size int64) bool {
 	return d.levelWith(float64(used)+growth*float64(size)) < exhausted
+}
+
+// TakesRepair is like Takes for a group that has fewer replicas than it should. The member counts without growth, and must leave an eighth more
+// free than the limit at which tables stop growing. A member of at most 1/1,024 of that limit is refused only if tables still grow and it would
+// leave them less than 1/32 of the limit. In both cases, a quarter of the Reserve must stay free.
+func (d Disk) TakesRepair(used, size int64) bool {
+	return d.Takes(used, size) || d.fitsRepair(float64(used), float64(size))
+}
+
+// fitsRepair repeats the rule by which the row store admits a copy. A test of the planner compares the two.
+func (d Disk) fitsRepair(used, size float64) bool {
+	limit, free := float64(d.Floor)*4/5, float64(d.Space)-used-size
+	switch {
+	case d.Floor == 0 || free < float64(d.Reserve)/4:
+		return false
+	case size <= limit/1024:
+		return free+size < limit || free >= limit*33/32
+	}
+	return free >= limit*9/8
 }
 
 // level says how full a disk is.
@@ -62,7 +82,12 @@ func (n *node) levelFor(g *group) level {
 	if len(g.Members) == 0 {
 		disk.Floor = 0 // a group that is added or recovered cannot wait
 	}
-	return disk.levelWith(n.stored + n.promised + n.shares[bytes].typical*float64(n.members.Have) + growth*n.need(g, bytes))
+	used, size := n.stored+n.promised+n.shares[bytes].typical*float64(n.members.Have), n.need(g, bytes)
+	l := disk.levelWith(used + growth*size)
+	if l == exhausted && g.repairing && disk.fitsRepair(used, size) {
+		return filling
+	}
+	return l
 }
 
 // roomToMove reports whether a node has room for a member that could stay where it is. Light ones also move between disks that are

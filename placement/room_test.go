@@ -119,3 +119,53 @@ func TestHazard283_TablesGrowAgainIfHalfOfEachVolumeIsEnough(t *testing.T) {
 		}
 	}
 }
+
+// underReplicated returns three nodes with some free bytes, and a group that has members on only two of them. Tables stop growing at 2 GiB.
+func underReplicated(free, size int64) (in Input) {
+	for id := range ident.NodeID(3) {
+		in.Nodes = append(in.Nodes, Node{ID: id + 1, State: Active, Disk: Disk{Space: free, Reserve: 2560 << 20, Floor: 2560 << 20}})
+	}
+	in.Groups = []Group{{ID: 1, Name: "g", Replicas: 3, Members: []ident.NodeID{1, 2}, Leader: 1, Usage: Usage{Bytes: size}}}
+	return in
+}
+
+func TestOnlyARepairGoesBelowTheFloor(t *testing.T) {
+	for name, c := range map[string]struct {
+		free, size int64
+		repaired   bool
+	}{
+		"without room to grow":            {8 << 30, 5 << 30, true},
+		"below the floor":                 {8 << 30, 5800 << 20, true},
+		"too close to the limit":          {8 << 30, 6000 << 20, false},
+		"tiny, close to the limit":        {2200 << 20, 2 << 10, true},
+		"tiny, where tables have stopped": {1 << 30, 2 << 10, true},
+		"tiny, where it would stop them":  {2<<30 + 1<<10, 2 << 10, false},
+		"tiny, on a full disk":            {100 << 20, 2 << 10, false},
+	} {
+		in := underReplicated(c.free, c.size)
+		arrives := func() bool {
+			return slices.ContainsFunc(in.Plan().Targets, func(t Target) bool { return slices.Contains(t.Members, 3) })
+		}
+		if arrives() != c.repaired {
+			t.Errorf("%s: the plan is %+v", name, in.Plan())
+		}
+		in.Groups[0].Replicas, in.Nodes[1].State = 2, Draining
+		if arrives() {
+			t.Errorf("%s: a drain goes below the floor", name)
+		}
+	}
+}
+
+func TestManyTinyRepairsDoNotStopTables(t *testing.T) {
+	in := underReplicated(2200<<20, 0)
+	in.Policy.Typical.Bytes = 1 << 20
+	for id := ident.GroupID(2); id <= 200; id++ {
+		g := in.Groups[0]
+		g.ID, g.Name = id, fmt.Sprint(id)
+		in.Groups = append(in.Groups, g)
+	}
+	commitPlans(t, in, 4, 200)
+	if free := freeOn(in)[2]; free != 2112<<20 {
+		t.Errorf("%d MiB stay free", free>>20)
+	}
+}

@@ -26,9 +26,12 @@ func (h *Host) shrinkLog() {
 	}
 }
 
-func (m *member) shrinkLog() {
+func (m *member) shrinkLog() { m.shrinkLogUnless(func() bool { return false }) }
+
+// shrinkLogUnless asks for a snapshot. It also compacts up to the last one, unless keep, which runs on the event loop, returns true.
+func (m *member) shrinkLogUnless(keep func() bool) {
 	m.loop.call(func() {
-		if m.running() && m.log.compactAt != nil && !m.core.Installing() {
+		if m.running() && m.log.compactAt != nil && !m.core.Installing() && !keep() {
 			m.compact() // followers that lag get a snapshot
 			m.loop.touch(m)
 		}

@@ -9,15 +9,11 @@ import (
 // makeRoomForRows frees the space that the log and snapshots take from tables. The log would shrink by itself only when the volume is almost full,
 // long after tables have stopped growing.
 func (h *Host) makeRoomForRows() {
-	short := h.disk.Rows.Level() >= rowstore.Short
+	level := h.disk.Rows.Level()
 	if h.logIsLarge() {
 		for _, k := range h.wal.Heaviest() {
 			h.withMember(k, func(m *member) {
-				if short {
-					m.shrinkLog()
-				} else {
-					m.applier.ShrinkLog() // a member that is being filled still gets its log
-				}
+				m.shrinkLogUnless(func() bool { return level.KeepsLogFor(m.fillsLearner()) })
 			})
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/ident"
-	"github.com/raftfleet/raftfleet/internal/rowstore"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -35,18 +34,30 @@ func (h *Host) rowsDamaged(k store.Key) {
 }
 
 // keepsLog reports whether a leader with rows on disk puts off compaction for a member that is away or is being filled. Snapshots follow each other
-// within seconds, and a copy of the rows takes minutes. It gives up when the log has twice their size, or space is short.
+// within seconds, and a copy of the rows takes minutes. It gives up when the log has twice their size, or space is short: see
+// Level.KeepsLogFor.
 func (m *member) keepsLog() bool {
 	if m.log.compactAt == nil || m.core.Role() != consensus.Leader {
 		return false
 	}
 	h, rows := m.host, m.rowBytes()
-	if rows == 0 || h.disk.Rows.Level() >= rowstore.Short {
+	if rows == 0 || !h.disk.Rows.Level().KeepsLogFor(m.fillsLearner()) {
 		return false
 	}
 	s := m.core.Status()
 	needs := func(p consensus.MemberStatus) bool { return p.Match < m.log.compactAt.Index }
 	return (s.Asleep && len(s.Behind) > 0 || slices.ContainsFunc(s.Members, needs)) && h.wal.Bytes(m.walKey()) < 2*rows
+}
+
+// fillsLearner reports whether a learner still needs entries that the pending compaction would remove. It runs on the event loop.
+func (m *member) fillsLearner() bool {
+	if m.log.compactAt == nil || m.core.Role() != consensus.Leader || len(m.core.Configuration().Learners) == 0 {
+		return false
+	}
+	s := m.core.Status()
+	return slices.ContainsFunc(s.Members, func(p consensus.MemberStatus) bool {
+		return !s.Config.IsVoter(p.ID) && p.Match < m.log.compactAt.Index
+	})
 }
 
 // NeedsScrub reports whether Resume has found signs that members have lost their rows on disk.

@@ -20,7 +20,9 @@ const (
 	// While plans lack room, the nodes are asked to free some. The pause between two requests doubles up to longestAskPause.
 	longestAskPause = 10 * time.Minute
 	// noRoomCooldown is how long a group stays after a move was taken back for lack of room. The disks are recorded anew by then.
-	noRoomCooldown = 3 * SurveyEvery
+	// It doubles with each failure, but only noRoomDoublings times: tables on a full node may be waiting for the move.
+	noRoomCooldown  = 3 * SurveyEvery
+	noRoomDoublings = 2
 )
 
 // largeBytes returns the size from which groups are recorded singly.
@@ -50,13 +52,14 @@ func (s *Surveyor) Request(c *catalog.Machine, limits *Limits, problems []placem
 
 // Room tells which nodes have room for a member, by the catalog's record and with all targets reached.
 type Room struct {
-	usage  *catalog.Usage
-	census placement.Census
+	catalog *catalog.Machine
+	usage   *catalog.Usage
+	census  placement.Census
 }
 
 // RoomIn returns the Room of a catalog.
 func RoomIn(c *catalog.Machine) Room {
-	r := Room{usage: c.Usage()}
+	r := Room{catalog: c, usage: c.Usage()}
 	if len(r.usage.Disks) > 0 {
 		r.census = Census(c)
 	}
@@ -70,14 +73,39 @@ func (r Room) used(node ident.NodeID) int64 {
 
 // Takes reports whether a plan may give a node a member of a group.
 func (r Room) Takes(node ident.NodeID, g ident.GroupID) bool {
-	return r.usage.Disks[node].Takes(r.used(node), cmp.Or(r.usage.Bytes[g], r.usage.Typical.Bytes))
+	disk := r.usage.Disks[node]
+	if group, ok := r.catalog.GroupByID(g); ok && r.underReplicated(group) {
+		return disk.TakesRepair(r.used(node), r.size(g))
+	}
+	return disk.Takes(r.used(node), r.size(g))
 }
 
-// refuses reports whether a node will refuse the copies that are planned for it.
-func (r Room) refuses(node ident.NodeID) bool {
+func (r Room) size(g ident.GroupID) int64 { return cmp.Or(r.usage.Bytes[g], r.usage.Typical.Bytes) }
+
+// underReplicated reports whether a group has fewer working replicas than it should.
+func (r Room) underReplicated(g *catalog.Group) bool {
+	working := 0
+	for _, m := range g.Configured() {
+		damaged := g.Cause.Kind == placement.Damaged && g.Cause.From == m.Node && !slices.Contains(g.Target, m)
+		if node, ok := r.catalog.Node(m.Node); ok && node.State != placement.Dead && !damaged {
+			working++
+		}
+	}
+	return working < g.Replicas
+}
+
+// refuses reports whether a node lacks room for the copy of a group that is planned for it. Only a repair counts on being negligible, since the
+// size of a small group is an estimate.
+func (r Room) refuses(node ident.NodeID, g *catalog.Group) bool {
 	disk := r.usage.Disks[node]
-	const unit = 1 << 10 // only the ratio of the two reserves counts
-	return disk.Floor > 0 && disk.Space-r.used(node) < disk.Floor/rowstore.MoveReserve(unit)*rowstore.CopyReserve(unit)
+	if disk.Floor == 0 {
+		return false
+	}
+	reserve, left := rowstore.ReserveOf(disk.Floor), disk.Space-r.used(node)
+	if r.underReplicated(g) {
+		return !rowstore.AdmitsCopy(reserve, left, r.size(g.ID))
+	}
+	return left < rowstore.CopyReserve(reserve)
 }
 
 // takeBackOverfilling takes back the moves to nodes that have turned out to lack room. They would keep their slots until they count as stuck, although
@@ -89,10 +117,10 @@ func (d *decision) takeBackOverfilling(moving map[ident.GroupID]*catalog.Group) 
 	room := RoomIn(d.Catalog)
 	for _, id := range slices.Sorted(maps.Keys(moving)) {
 		g := moving[id]
-		lacksRoom := func(m catalog.Member) bool { return !slices.Contains(g.Configured(), m) && room.refuses(m.Node) }
+		lacksRoom := func(m catalog.Member) bool { return !slices.Contains(g.Configured(), m) && room.refuses(m.Node, g) }
 		late := d.log.Sub(time.Unix(0, g.Since)) > SurveyEvery
 		if late && !d.taken[g.ID] && len(g.Configured()) > 0 && slices.ContainsFunc(g.Target, lacksRoom) && !d.lacksQuorum(g) && !d.hopeless(g) {
-			d.takeBack(g, noRoomCooldown)
+			d.takeBack(g, noRoomCooldown<<min(g.Failures, noRoomDoublings))
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 //
 //	free space below
 //	1.5   Scarce       the node frees what it can
-//	1.25  MoveReserve  placement plans no move to the node, and moves members away
-//	1.125 Short        the node refuses the copies of planned moves, in case the plan was based on old figures
+//	1.25  MoveReserve  placement plans no move to the node except repairs, and moves members away
+//	1.125 Short        placement plans no repair, and the node refuses the copies of planned moves, unless they are negligible
 //	1     Tight        tables stop growing
 //	0.25               the node refuses all copies
 
@@ -25,8 +25,21 @@ func Reserve(total int64) int64 { return min(total/4, 2<<30) }
 // MoveReserve returns how many bytes a planned move must leave free on a volume with some Reserve.
 func MoveReserve(reserve int64) int64 { return reserve / 4 * 5 }
 
+// ReserveOf is the inverse of MoveReserve.
+func ReserveOf(moveReserve int64) int64 { return moveReserve / 5 * 4 }
+
 // CopyReserve returns how many bytes the copy of a planned move must leave free. It is less than MoveReserve, since plans only estimate sizes.
+// The margin above the Reserve is for the log that follows the copy.
 func CopyReserve(reserve int64) int64 { return reserve / 8 * 9 }
+
+// AdmitsCopy reports whether a volume with some Reserve takes a copy of size bytes, after which left bytes are free. A negligible copy needs no
+// CopyReserve. But many of them add up, so they too stop short of the Reserve while tables still grow.
+func AdmitsCopy(reserve, left, size int64) bool {
+	if size <= reserve/1024 {
+		return left+size < reserve || left >= reserve/32*33
+	}
+	return left >= CopyReserve(reserve)
+}
 
 // Level says how full a volume is.
 type Level int32
@@ -51,6 +64,10 @@ func LevelOf(total, free int64) Level {
 	}
 	return Ample
 }
+
+// KeepsLogFor reports whether a leader on such a volume may keep its log for a member that lags. A learner gets it as long as tables grow: it would
+// otherwise need one copy after another, and its move may be what relieves this volume.
+func (l Level) KeepsLogFor(learner bool) bool { return l < Short || learner && l < Tight }
 
 // Level returns what Measure has found last. It is Ample on a node without rows on disk.
 func (s *Store) Level() Level {
@@ -96,8 +113,9 @@ func (s *Store) RefusesMoves() bool {
 	return s.refusals.until != 0 && s.config.Exec.Monotonic() < s.refusals.until
 }
 
-// admitMove returns an error unless a planned move may store so many more bytes. begun says that it has stored some already.
-func (s *Store) admitMove(k store.Key, bytes int64, begun bool) error {
+// admitMove returns an error unless a planned move may store so many more bytes, with which its copy has size bytes. begun says that a refusal
+// leaves garbage.
+func (s *Store) admitMove(k store.Key, bytes, size int64, begun bool) error {
 	total, free := s.config.Folder.Space()
 	if total == 0 || !s.hasSets() {
 		return nil
@@ -106,7 +124,7 @@ func (s *Store) admitMove(k store.Key, bytes int64, begun bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.paused, func(_ store.Key, until int64) bool { return until <= now })
-	if _, paused := r.paused[k]; !paused && LevelOf(total, free-bytes) < Short {
+	if _, paused := r.paused[k]; !paused && AdmitsCopy(Reserve(total), free-bytes, size) {
 		return nil
 	}
 	r.until = now + int64(refusalLasts)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/rows"
@@ -25,13 +26,13 @@ func (s *Store) Receive(ctx context.Context, k store.Key, w store.SnapshotWriter
 	in, out := bufio.NewReaderSize(snapshot, 1024), &countingWriter{ctx: ctx, to: w}
 	received := &Writer{SnapshotWriter: w, store: s, owner: k, moved: moved && s != nil}
 	if received.moved {
-		out.admit = func(bytes int64) error { return s.admitMove(k, bytes, true) }
+		out.admit = func(bytes int64) error { return s.admitMove(k, bytes, received.copied(out.size+bytes), true) }
 	}
 	if _, err = in.Peek(1); err == io.EOF {
 		err = nil
 	} else if err == nil && s != nil && rsm.HasRows(in) {
 		if err = rsm.SkipToRows(io.TeeReader(in, out)); err == nil && moved {
-			err = s.admitMove(k, 0, false)
+			err = s.admitMove(k, 0, 0, false)
 		}
 		if err == nil {
 			err = received.receiveRows(ctx, out, in)
@@ -43,6 +44,9 @@ func (s *Store) Receive(ctx context.Context, k store.Key, w store.SnapshotWriter
 	if err == nil && out.size >= 64<<10 {
 		_, err = io.Copy(out, struct{ io.Reader }{in})
 	}
+	if err == nil && received.moved && received.received == nil { // only now is the size of a small copy known
+		err = s.admitMove(k, 0, out.size, false)
+	}
 	switch {
 	case err != nil:
 		received.Abort()
@@ -51,6 +55,15 @@ func (s *Store) Receive(ctx context.Context, k store.Key, w store.SnapshotWriter
 		return s.Attach(k, w, nil), out.size, nil
 	}
 	return received, out.size, nil
+}
+
+// copied returns the size of a copy so far, given that of its snapshot. One with rows on disk is never negligible, because its tables would stop
+// growing on a volume that is Tight.
+func (w *Writer) copied(snapshot int64) int64 {
+	if w.received != nil {
+		return math.MaxInt64
+	}
+	return snapshot
 }
 
 type countingWriter struct {
@@ -120,7 +133,7 @@ func (w *Writer) storeReceived(all *rows.Memory, create func() rows.Disk) error 
 	if w.moved {
 		s.moving.Lock() // so that two copies do not count on the same space
 		defer s.moving.Unlock()
-		if err := s.admitMove(w.owner, all.Total().Bytes-w.received.current.Load().total.Bytes, true); err != nil {
+		if err := s.admitMove(w.owner, all.Total().Bytes-w.received.current.Load().total.Bytes, w.copied(0), true); err != nil {
 			return err
 		}
 	}

@@ -49,7 +49,7 @@ type kv struct {
 
 	mu     sync.Mutex
 	pins   map[*pebble.Snapshot]weak.Pointer[reader]
-	shrunk []rows.Range // see Reclaim
+	shrunk []request // see Reclaim
 
 	withheld int64 // bytes of the cache; guarded by mu
 	giveBack func()

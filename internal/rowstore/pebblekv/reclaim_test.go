@@ -3,9 +3,11 @@ package pebblekv
 import (
 	"errors"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -48,4 +50,41 @@ func TestHazard284_OverwrittenRowsKeepTheirSpaceUntilItIsReclaimed(t *testing.T)
 		time.Sleep(10 * time.Millisecond)
 	}
 	expectRows(t, k, 1, count)
+}
+
+func TestOnlyOlderSnapshotsRepeatACompaction(t *testing.T) {
+	older, newer := new(pebble.Snapshot), new(pebble.Snapshot)
+	var c reclaimer
+	got := []int{
+		len(c.due([]request{{keysOf(1), []*pebble.Snapshot{older}}}, []*pebble.Snapshot{older, newer})),
+		len(c.due(nil, []*pebble.Snapshot{older, newer})),
+		len(c.due(nil, []*pebble.Snapshot{newer})),
+		len(c.due(nil, nil)),
+	}
+	if !slices.Equal(got, []int{1, 0, 1, 0}) {
+		t.Errorf("the rounds have %v compactions", got)
+	}
+}
+
+func TestCollectionsBackOffWhileASnapshotStays(t *testing.T) {
+	backup := []*pebble.Snapshot{new(pebble.Snapshot)}
+	var c reclaimer
+	var at []int64
+	for second := range int64(150) {
+		fresh := []request{{keysOf(1), slices.Clone(backup)}}
+		if c.collects(fresh, time.Unix(second, 0), 3*time.Second) {
+			at = append(at, second)
+		}
+		c.due(fresh, backup)
+	}
+	if !slices.Equal(at, []int64{0, 6, 18, 42, 90, 138}) {
+		t.Errorf("collections at the seconds %v", at)
+	}
+	c.due(nil, nil)
+	if c.collects(nil, time.Unix(150, 0), 3*time.Second) {
+		t.Error("a collection although nothing waits")
+	}
+	if !c.collects([]request{{keysOf(1), backup}}, time.Unix(150, 0), 3*time.Second) {
+		t.Error("the backoff outlasts the snapshot")
+	}
 }

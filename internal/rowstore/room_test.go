@@ -1,0 +1,52 @@
+package rowstore
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/store"
+)
+
+// volume has 8 GiB, so tables stop growing at 2 GiB.
+type volume struct {
+	Folder
+	free int64
+}
+
+func (v volume) Space() (total, free int64) { return 8 << 30, v.free }
+
+type discardedSnapshot struct{ store.SnapshotWriter }
+
+func (discardedSnapshot) Write(b []byte) (int, error) { return len(b), nil }
+func (discardedSnapshot) Abort()                      {}
+
+func TestANegligibleCopyIsRefusedOnlyIfItMayStopTables(t *testing.T) {
+	for _, c := range []struct {
+		free, size int64
+		refused    bool
+	}{
+		{2400 << 20, 3 << 20, false},
+		{2200 << 20, 3 << 20, true},
+		{2200 << 20, 1 << 20, false},
+		{2050 << 20, 2 << 10, true},
+		{1 << 30, 1 << 20, false},
+		{1 << 30, 3 << 20, true},
+	} {
+		s := New(Config{Options: Options{Folder: volume{free: c.free}}, Exec: exec.System})
+		s.sets[store.Key{Group: 1}] = nil // the node has rows
+		_, _, err := s.Receive(t.Context(), store.Key{Group: 2}, discardedSnapshot{}, bytes.NewReader(make([]byte, c.size)), true)
+		if errors.Is(err, errNoRoomToMove) != c.refused || err != nil && !c.refused {
+			t.Errorf("%d bytes with %d MiB free: %v", c.size, c.free>>20, err)
+		}
+	}
+}
+
+func TestTheLogIsKeptForALearnerAsLongAsTablesGrow(t *testing.T) {
+	for level, want := range map[Level][2]bool{Ample: {true, true}, Scarce: {true, true}, Short: {false, true}, Tight: {false, false}} {
+		if got := [2]bool{level.KeepsLogFor(false), level.KeepsLogFor(true)}; got != want {
+			t.Errorf("level %d keeps the log for a voter and a learner: %v", level, got)
+		}
+	}
+}
