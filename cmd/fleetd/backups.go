@@ -15,8 +15,8 @@ import (
 // applyBackups sets the bucket and the public keys of the regular backups.
 func (s *settings) applyBackups(b *fleet.Backups) error {
 	if fleets3.IsURL(s.BackupDir) {
-		if s.S3PartMiB < 5 || s.S3PartMiB > 1024 {
-			return fmt.Errorf("--s3-part-mib is %d: give 5 to 1024", s.S3PartMiB)
+		if s.S3PartMiB != 0 && (s.S3PartMiB < 5 || s.S3PartMiB > 1024) {
+			return fmt.Errorf("--s3-part-mib is %d: give 5 to 1024, or 0 for the default", s.S3PartMiB)
 		}
 		o := fleets3.FromEnvironment(os.Getenv)
 		o.CredentialsFile, o.PartMiB = cmp.Or(s.S3CredentialsFile, o.CredentialsFile), s.S3PartMiB

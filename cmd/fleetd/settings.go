@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftfleet/raftfleet/fleet"
-	"github.com/raftfleet/raftfleet/fleet/fleets3"
 	"github.com/raftfleet/raftfleet/internal/admin"
 	"github.com/raftfleet/raftfleet/internal/builtin"
 	"github.com/raftfleet/raftfleet/internal/credentials"
@@ -73,7 +72,7 @@ type settings struct {
 func defaultSettings() settings {
 	return settings{
 		Zone: "default", Gossip: "127.0.0.1:7946", Listen: "127.0.0.1:7947", Admin: admin.DefaultAddr, AdminMaxWatches: admin.DefaultMaxWatches, Weight: 1,
-		BackupEvery: duration(time.Hour), BackupKeep: 24, BackupRate: 100 << 20, S3PartMiB: fleets3.DefaultPartMiB, ScrubEvery: duration(24 * time.Hour),
+		BackupEvery: duration(time.Hour), BackupKeep: 24, BackupRate: 100 << 20, ScrubEvery: duration(24 * time.Hour),
 		PurgeAfter: duration(10 * time.Minute), DrainTimeout: duration(30 * time.Second),
 		OverloadDelay: duration(250 * time.Millisecond), SnapshotOnClose: duration(5 * time.Second),
 		LogLevel: logLevel(slog.LevelInfo), LogFormat: "console",
@@ -115,7 +114,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.IntVar(&s.BackupKeep, "backup-keep", s.BackupKeep, "how many backups of this node to keep")
 	f.StringVar(&s.BackupRecipients, "backup-recipients", s.BackupRecipients, "file with public age keys: encrypt the regular backups for them")
 	f.StringVar(&s.S3CredentialsFile, "s3-credentials-file", s.S3CredentialsFile, "file with the keys for a --backup-dir in S3, like ~/.aws/credentials; changes need no restart")
-	f.IntVar(&s.S3PartMiB, "s3-part-mib", s.S3PartMiB, "size of the parts of an upload to S3 in MiB, 5 to 1024; a backup has at most 10,000 parts, and two are in memory")
+	f.IntVar(&s.S3PartMiB, "s3-part-mib", s.S3PartMiB, "size of the parts of an upload to S3 in MiB, 5 to 1024; a backup has at most 10,000 parts, and two are in memory (0: 84, or less under a low memory limit)")
 	f.Var(&s.BackupRate, "backup-rate", "bytes per second that backups, restores and recoveries through this node move; 0: no limit")
 	f.Var(&s.ScrubEvery, "scrub-every", "time between two reads of all data of this node, to find damage; 0s: never")
 	f.Var(&s.EraseEvery, "erase-every", "time between two erases of what was deleted from the files of all nodes; give all nodes the same; 0s: never")
