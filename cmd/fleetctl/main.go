@@ -34,7 +34,11 @@ import (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // so a backup cleans up when its terminal is closed, and goes on under nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	// The first signal cancels the command. A second one ends the process at once.
 	context.AfterFunc(ctx, stop)
 	width, _, _ := term.GetSize(int(os.Stdout.Fd())) // 0 if it is no terminal

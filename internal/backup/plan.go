@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"io/fs"
+	"syscall"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -205,11 +206,26 @@ func (p *plan) end(f file, missing []view.MissingGroup, empty bool, err error) {
 		p.empty, p.surveyed = time.Time{}, time.Time{}
 	case err != nil:
 		p.failed, p.unconfirmed, p.doubt, p.longest = err, m, m.at, max(p.longest, m.took)
+		if p.lacksSpace() {
+			p.rotateAt = time.Time{}
+		}
 		p.empty, p.surveyed = time.Time{}, time.Time{}
 	default:
 		p.succeeded(m)
 		p.surveyed = time.Time{}
 	}
+}
+
+func (p *plan) lacksSpace() bool {
+	return errors.Is(p.failed, syscall.ENOSPC) || errors.Is(p.failed, syscall.EDQUOT)
+}
+
+// keeps returns how many backups a rotation leaves. If the next one does not fit, the one that it would replace goes first, unless that is the only one.
+func (p *plan) keeps(wanted int) int {
+	if p.lacksSpace() {
+		return max(wanted-1, 1)
+	}
+	return wanted
 }
 
 func (p *plan) succeeded(m made) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -36,9 +35,9 @@ func (p *plan) problems(at site) (all []view.Problem) {
 	}
 	access := fmt.Sprintf("make sure that node %s can write to %s; it tries again by itself", at.node, at.location)
 	switch late := p.lateness(at.turn); {
-	case errors.Is(p.failed, syscall.ENOSPC), errors.Is(p.failed, syscall.EDQUOT):
+	case p.lacksSpace():
 		add("backup_failed", fmt.Sprintf("%s, and the next one does not fit: %v", last, p.failed),
-			"make room in "+at.location+", or restart the node with a lower --backup-keep; it needs space for one more backup than it keeps")
+			"make room in "+at.location+", or restart the node with a lower --backup-keep")
 	case p.failed != nil && p.last.at.IsZero():
 		add("backup_failed", fmt.Sprintf("%s: %v", last, p.failed), access)
 	case p.failed != nil:

@@ -54,7 +54,7 @@ func (r *round) try(ctx context.Context, f file, do func() error) error {
 // Only backups of the present history count. The others may be all that is left of a fleet whose nodes have started again with empty
 // directories. rotate reports them once the present fleet has as many backups as it keeps.
 func (s *Schedule) rotate(ctx context.Context, files, own []file, present History, p plan) round {
-	r := round{stays: make(map[file]error)}
+	r, keep := round{stays: make(map[file]error)}, p.keeps(s.Keep)
 	maps.Copy(r.stays, p.stays)
 	var failures []error
 	remove := func(f file) {
@@ -64,10 +64,10 @@ func (s *Schedule) rotate(ctx context.Context, files, own []file, present Histor
 			failures = append(failures, err)
 		}
 	}
-	if len(own) <= s.Keep {
+	if len(own) <= keep {
 		own = nil
 	}
-	kept := retention{keep: s.Keep}
+	kept := retention{keep: keep}
 	for i, f := range newestFirst(own, p.last.file) {
 		err := r.try(ctx, f, func() error {
 			h, err := s.historyOf(ctx, f)
@@ -84,7 +84,7 @@ func (s *Schedule) rotate(ctx context.Context, files, own []file, present Histor
 			remove(f)
 		case errors.Is(err, errForeign):
 			r.foreign = append(r.foreign, f)
-		case r.stays[f] != nil && i >= s.Keep && !errors.Is(err, fs.ErrNotExist):
+		case r.stays[f] != nil && i >= keep && !errors.Is(err, fs.ErrNotExist):
 			failures = append(failures, err)
 		}
 	}
@@ -98,7 +98,7 @@ func (s *Schedule) rotate(ctx context.Context, files, own []file, present Histor
 		s.Log.Warn("backups of another fleet, or of a time before the data folders were restored, are never removed: remove them when they are not needed",
 			"dir", s.location(), "files", len(r.foreign))
 	}
-	if kept.count < s.Keep {
+	if kept.count < keep {
 		r.foreign = nil
 	}
 	switch {

@@ -56,6 +56,21 @@ func TestAFullDirectoryRecoversWithALowerKeep(t *testing.T) {
 	})
 }
 
+func TestADirectoryNeedsRoomOnlyForTheBackupsThatItKeeps(t *testing.T) {
+	for keep, recovers := range map[int]bool{1: false, 2: true} {
+		dir := t.TempDir()
+		synctest.Test(t, func(t *testing.T) {
+			s, stop := hourly(dir, "a", 1, keep, keep)
+			defer stop()
+			time.Sleep(6*time.Hour + 22*time.Minute)
+			files, _ := os.ReadDir(dir)
+			if age := time.Since(s.Status().Last); len(files) != keep || age < time.Hour != recovers || (s.Problems() == nil) != recovers {
+				t.Errorf("it keeps %v, and the last one is %s old: %v", files, age, s.Problems())
+			}
+		})
+	}
+}
+
 func TestADirectoryThatWasDeletedIsCreatedAgain(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backups")
 	synctest.Test(t, func(t *testing.T) {

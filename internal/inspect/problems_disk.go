@@ -21,7 +21,7 @@ func (in *Inspector) diskProblems() []view.Problem {
 	if full != "" {
 		out = append(out, view.Problem{
 			Kind: "disk_full", Thing: in.name(), Reason: full,
-			Remedy: "free space on the volume of " + in.Folder + " or enlarge it, and delete no file in that folder; groups still accept commands that delete data, and can be backed up and removed",
+			Remedy: "free space on the volume of " + in.Folder + " or enlarge it (if it has free bytes, check its inodes with df -i), and delete no file in that folder; groups still accept commands that delete data, and can be backed up and removed",
 		})
 	}
 	if full == "" {
