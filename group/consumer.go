@@ -71,7 +71,7 @@ func (s skipItem) Error() string { return "skip item " + Position(s).String() }
 func (c *Consumer[T]) decode(arg []byte) ([]Item[T], error) {
 	batch, err := tables.DecodeBatch(arg)
 	if err == nil && batch.Stream != "" && batch.Stream != c.of.table.Name {
-		err = fmt.Errorf("the batch is from stream %q, which has no such consumer in this build: finish the deploy, or declare it there with DroppedConsumers", batch.Stream)
+		err = tables.ErrOtherStream(batch.Stream)
 	}
 	items := make([]Item[T], len(batch.Items))
 	for i := 0; i < len(items) && err == nil; i++ {

@@ -106,6 +106,9 @@ func (r Rows[K, R]) Delete(key K) (bool, error) { return r.tx.Delete(r.of.table,
 //
 // If another row has the key already, merge returns the row that replaces both, with that key. If merge is nil, the error is [ErrDuplicate]. Streams of
 // [Changes] get a deletion and a put for each move. After an error, Rekey has changed nothing.
+//
+// Like Delete, it works while the tables are full. A row that is in the way of another moves in the same command, so the limits of a command apply to a
+// chain of such rows: for a change like adding 1 to all keys, copy the rows to another table.
 func (r Rows[K, R]) Rekey(cursor string, merge func(kept, moved R) (R, error)) (next string, err error) {
 	return r.tx.Rekey(r.of.table, cursor, func(kept, moved []byte, carried *codec.Drift) ([]byte, error) {
 		if merge == nil {

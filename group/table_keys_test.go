@@ -91,6 +91,19 @@ func TestAChangedIndexFunctionIsRefusedAndWritesNothing(t *testing.T) {
 	}
 }
 
+func TestRekeyWorksWhileAUniqueIndexIsRebuiltAndTheTablesAreFull(t *testing.T) {
+	old, next := script(t), script(t)
+	posts, negated := old.posts(), postsBy(next, func(p post) int { return -p.Seq })
+	byAuthorOf(posts).Unique()
+	byAuthor := byAuthorOf(negated).Unique().Version(2)
+	next.MaxTableBytes(1)
+	old.do(nil, putting(posts, manyPosts(1, 4, "")...))
+	next.replace(old)
+	next.do(nil, func(m group.Meta) error { _, err := negated.In(m).Rekey("", nil); return err })
+	next.ask(nil, having(negated, -2, post{2, "user 2", ""}))
+	next.ask(nil, finding(byAuthor, "user 3", 3))
+}
+
 func TestRekeyMovesAndMergesRows(t *testing.T) {
 	old, next := script(t), script(t)
 	posts, moved := old.posts(), postsBy(next, func(p post) int { return min(p.Seq+1, 1500) })

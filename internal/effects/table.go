@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,7 +33,8 @@ type Table struct {
 	term    uint64          // of the leadership for which effects were started
 	runs    map[uint64]*run // by number, also canceled ones that have not returned yet
 	acting  atomic.Int32    // calls of actions
-	ordered bool            // one of the runs was OutOfTurn
+	// outOfTurn has the runs that wait for older ones, and some that no longer do.
+	outOfTurn []*run
 	// succeeded has the monotonic time of the last success of each action, while there are runs.
 	succeeded map[string]int64
 }
@@ -66,10 +68,8 @@ func (t *Table) Apply(g Group, out *rsm.Output) {
 		_, _ = t.pending.Add(e) // the state had room for it
 		t.start(g, e)
 	}
-	if t.ordered {
-		for _, e := range out.Stopped {
-			t.wakeNext(e.Action)
-		}
+	for _, e := range out.Stopped {
+		t.wakeNext(e.Action)
 	}
 }
 
@@ -154,7 +154,7 @@ func (t *Table) start(g Group, e *pending.Effect) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if delete(t.runs, e.Number); len(t.runs) == 0 {
-			t.runs, t.succeeded, t.ordered = nil, nil, false
+			t.runs, t.succeeded, t.outOfTurn = nil, nil, nil
 			runner.setActive(t, g, false)
 		}
 		if e := t.pending.Get(e.Number); e != nil && runner.ctx.Err() == nil {
@@ -261,7 +261,9 @@ func (t *Table) backOff(x exec.Exec, r *run, failure error, d time.Duration) err
 	t.mu.Lock()
 	r.state, r.failure, r.wake = Backoff, failure, wake
 	if isOutOfTurn(failure) {
-		t.ordered = true
+		if !slices.Contains(t.outOfTurn, r) {
+			t.outOfTurn = append(t.outOfTurn, r)
+		}
 		t.wakeNext(r.effect.Action) // the older one may just have gone
 	} else {
 		r.failures++

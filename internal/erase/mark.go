@@ -43,6 +43,12 @@ func (r *run) saveMark(c *catalog.Machine) {
 	if err := r.Host.SaveEraseMark(r.markOf(erased), r.arrivals); err != nil {
 		r.Log.Warn("this node's part of an erase is not saved, so the next start repeats it", "error", err)
 	}
+	r.marked = !r.lostMark()
+}
+
+func (r *run) lostMark() bool {
+	_, below := r.Host.EraseMark()
+	return below == 0
 }
 
 // resumeDone reports whether an earlier process was done with the members that are hosted now, and takes that over.
@@ -62,6 +68,6 @@ func (r *run) resumeDone(c *catalog.Machine) bool {
 			r.listed.Set(m.Group, uint32(m.Member))
 		}
 	}
-	r.below, r.arrivals, r.done = below, arrivals, true
+	r.below, r.arrivals, r.done, r.marked = below, arrivals, true, true
 	return true
 }

@@ -51,6 +51,7 @@ type run struct {
 	partly        bool           // so are they, but for the log of the catalog
 	failure       error          // of the last attempt to replace them
 	done          bool
+	marked        bool // it has saved that it is done
 
 	progressAt, restUntil int64 // monotonic
 }
@@ -95,12 +96,16 @@ func (r *run) publish(left int, blocked string) {
 // step does what is possible now, and returns why the rest is not. Members that arrive after the fleet's erase is complete have nothing old.
 func (r *run) step(ctx context.Context, open bool) error {
 	lists := r.below == 0 || open && r.arrivals != r.Host.Arrivals()
-	if r.done && !lists {
+	if r.done && !lists && !(open && r.marked && r.lostMark()) {
 		return nil
 	}
 	c, err := r.current(ctx) // a start replays old erases, and groups that were removed since
 	if err != nil || !r.goesOn(ctx) {
 		return err
+	}
+	if r.done && !lists { // an erased member was deleted, and the mark with it
+		r.saveMark(c)
+		return nil
 	}
 	if r.below == 0 && !c.Erases().Open() {
 		if b, _ := r.Store.Get(doneKey); string(b) == r.of.String() {

@@ -42,8 +42,12 @@ type Consumer interface{ Release(*Output) }
 
 // Pass moves over an entry that has no batch.
 func (s *State) Pass(index uint64) {
-	s.Index = index
 	s.followKeyChecks() // each leader begins with such an entry
+	s.reach(index)
+}
+
+func (s *State) reach(index uint64) {
+	s.Index = index
 	if s.machine != nil {
 		s.machine.at(s.Meta(index))
 	}
@@ -78,7 +82,7 @@ func (s *State) Apply(index uint64, entry []byte, to Consumer) error {
 		}
 		c.release(to)
 	}
-	s.Pass(index)
+	s.reach(index)
 	if s.machine != nil && s.machine.indexed != nil {
 		s.machine.indexed.AppliedUpTo(index)
 	}

@@ -429,7 +429,11 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	}
 	size := len(result) + len(e.requests) + len(e.changedRows(before))
 	if size > maxResultBytes {
-		return nil, fmt.Errorf("its result, rows, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
+		err := fmt.Errorf("its result, rows, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
+		if len(e.changedRows(before)) > 0 { // a fixed limit of tables, so it is an answer. Callers match both errors by their texts
+			err = fmt.Errorf("%v: %w", err, group.ErrTableLimit)
+		}
+		return nil, err
 	}
 	if cap(e.spare) == 0 {
 		e.spare = make([]byte, 0, len(e.data)+64)

@@ -85,13 +85,23 @@ func (s *State) NextDue() int64 {
 // CheckOrder returns an error if an effect is the batch of a consumer, and an older one is pending, which an ended group of the name has left.
 // hasBefore is pending.Effects.HasBefore.
 func CheckOrder(d typed.Definition, e *pending.Effect, hasBefore func(*pending.Effect) bool) error {
-	if d == nil || d.Tables() == nil || !slices.ContainsFunc(d.Tables().Tables, func(t *tables.Table) bool { return slices.Contains(t.Consumers, e.Action) }) {
-		return nil
-	}
-	if hasBefore(e) {
+	if IsBatch(d, e) && hasBefore(e) {
 		return errors.New("it waits for an earlier batch, such as the last one of the object that had this name before")
 	}
 	return nil
+}
+
+// CheckUnkeyed returns an error if an effect without a key is a consumer's batch that this build would take for one of another stream.
+func (s *State) CheckUnkeyed(e *pending.Effect) error {
+	if s.Schema() == nil {
+		return nil
+	}
+	return s.Schema().CheckUnkeyed(s.Rows(), e.Action, e.Arg)
+}
+
+// IsBatch reports whether an effect is the batch of one of the build's consumers.
+func IsBatch(d typed.Definition, e *pending.Effect) bool {
+	return d != nil && d.Tables() != nil && slices.ContainsFunc(d.Tables().Tables, func(t *tables.Table) bool { return slices.Contains(t.Consumers, e.Action) })
 }
 
 // queryMeta lets a query read rows.

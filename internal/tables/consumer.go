@@ -1,7 +1,6 @@
 package tables
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -11,8 +10,8 @@ import (
 // The batch of a consumer is the argument of an effect, and each consumer of a stream has at most one. So a batch is retried, shown, paused and canceled
 // like any effect. Once it is no longer pending, upkeep moves the consumer's position and starts the next one.
 //
-// The effect's action is the name of the consumer, and its key is that of the stream: a deploy may move a consumer's name to another stream. Release 4
-// has left the key empty, so two streams can share such an effect. Only its items tell whose it is.
+// The effect's action is the name of the consumer, and its key is that of the stream: a deploy may move a consumer's name to another stream. For the
+// batches of release 4, see unkeyed.go.
 
 // When their object ends, its consumers together may be behind by so many items and bytes, apart from the items of the last command.
 const lastItems, lastBytes = 10_000, 4 << 20
@@ -52,15 +51,8 @@ func (tx *Tx) send(stream string, c *consumer, items []Item) (int, error) {
 // pendingItems returns those of a consumer's batch, nil if none is pending.
 func (tx *Tx) pendingItems(stream string, c consumer) []Item {
 	batch, err := DecodeBatch(tx.leader.Effects.Argument(c.Name, c.key(stream)))
-	if err != nil || len(batch.Items) == 0 {
+	if err != nil || len(batch.Items) == 0 || !c.Keyed && !c.hasSent(tx.rows, stream, batch.Items[0]) {
 		return nil
-	}
-	sent := batch.Items[0]
-	if number := sent.Position.Number; !c.Keyed {
-		stored := itemAt(tx.rows, stream, number)
-		if number <= c.Done || number > c.Sent || stored.Position != sent.Position || stored.Time != sent.Time || !bytes.Equal(stored.Value, sent.Value) {
-			return nil
-		}
 	}
 	return batch.Items
 }
@@ -91,22 +83,10 @@ func (tx *Tx) serveConsumers(t *Table, r *record) error {
 // dropConsumers cancels the batches of the consumers that the next record of a stream lacks.
 func (tx *Tx) dropConsumers(stream string, r, next *record) {
 	for _, c := range r.Consumers {
-		if !next.hasConsumer(c.Name) && (c.Keyed || !tx.othersUseBatch(stream, c.Name)) {
+		if !next.hasConsumer(c.Name) && (c.Keyed || otherSender(tx.rows, stream, c.Name, tx.leader.Effects.Argument(c.Name, "")) == "") {
 			tx.leader.Effects.CancelEffect(c.Name, c.key(stream))
 		}
 	}
-}
-
-// othersUseBatch reports whether a consumer's effect without a key has the items of another stream.
-func (tx *Tx) othersUseBatch(stream, name string) bool {
-	records, _ := fetch(nil, tx.rows, recordSpace, everything, 1<<30)
-	return slices.ContainsFunc(records, func(p pair) bool {
-		other := string(p.key)
-		r, err := decodeRecord(other, p.value)
-		return err == nil && other != stream && slices.ContainsFunc(r.Consumers, func(c consumer) bool {
-			return c.Name == name && !c.Keyed && tx.pendingItems(other, c) != nil
-		})
-	})
 }
 
 // noteOwn is called for each item that the command appends.

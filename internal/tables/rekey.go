@@ -13,8 +13,8 @@ type Merge func(kept, moved []byte, carried *codec.Drift) ([]byte, error)
 // Rekey moves the rows of one page after a cursor to the keys that this build gives them, and returns the next cursor. After an error it has changed nothing.
 func (tx *Tx) Rekey(t *Table, cursor string, merge Merge) (next string, err error) {
 	checks := tx.keys
-	tx.keys, tx.fits = nil, nil
-	defer func() { tx.keys = checks }()
+	tx.keys, tx.fits, tx.rekeying = nil, nil, true
+	defer func() { tx.keys, tx.rekeying = checks, false }()
 	if _, err := tx.openToWrite(t); err != nil {
 		return "", err
 	}

@@ -8,7 +8,7 @@
 //	index.go             indexes
 //	key_check.go         whether this build gives the stored rows their keys; rekey.go moves them if not
 //	stream.go            streams; retention.go trims them
-//	consumer.go          their consumers; batch.go has what these get
+//	consumer.go          their consumers; batch.go has what these get, and unkeyed.go the batches of release 4
 //	upkeep.go            what a leader does by itself
 //	describe.go          what operators see
 package tables

@@ -81,6 +81,11 @@ func (tx *Tx) Append(t *Table, row []byte) (p Position, err error) {
 }
 
 func (tx *Tx) append(t *Table, r *record, value []byte) Position {
+	if r.Salt == 0 && tx.leader.NamesStreams {
+		r = r.clone()
+		r.Salt = xxhash.Sum64(binary.BigEndian.AppendUint64([]byte(t.Name), uint64(tx.leader.Now)))>>1 | 1 // an incarnation keeps its highest bit
+		tx.save(t.Name, r)
+	}
 	p := Position{tx.leader.Incarnation ^ r.Salt, r.lastNumber(tx.rows, t.Name) + 1}
 	tx.noteOwn(t.Name, r, p.Number, len(value))
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, itemHead+len(value)), p.Incarnation)
@@ -103,14 +108,6 @@ func (tx *Tx) feed(t *Table, r *record, old, now []byte) error {
 		tx.append(stream, tx.adopt(stream, own), slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(len(old))), old, now))
 	}
 	return nil
-}
-
-// newSalt returns the Salt of a stream that begins now. It leaves the highest bit of an incarnation alone.
-func (tx *Tx) newSalt(stream string) uint64 {
-	if !tx.leader.NamesStreams {
-		return 0
-	}
-	return xxhash.Sum64(binary.BigEndian.AppendUint64([]byte(stream), uint64(tx.leader.Now))) >> 1
 }
 
 // Last returns the position of the newest item, also if that is trimmed.

@@ -63,6 +63,8 @@ type Tx struct {
 	keys   *KeyChecks // nil if nothing is checked
 	fits   *Table     // the last one in which the check has found nothing
 
+	rekeying bool // a row that is put was just removed
+
 	batched int // about what the items of this command would take in the batches of their consumers
 	began   int // the length of the journal
 	others  int // its replaced bytes
@@ -187,7 +189,7 @@ func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) 
 	if err = f(tx.adopt(t, r)); err == nil && (tx.changed() > MaxChangedBytes || tx.replaced() > MaxReadBytes) {
 		err = errChangesTooMuch
 	}
-	if err == nil && !deletes {
+	if err == nil && !deletes && !tx.rekeying {
 		err = tx.mayHaveGrown(size)
 	}
 	if err == nil {

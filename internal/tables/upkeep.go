@@ -82,14 +82,11 @@ func (tx *Tx) adopt(t *Table, r *record) *record {
 		}
 	}
 	tx.dropConsumers(t.Name, r, next)
-	if r.KeyShape == "" && isStream(t.KeyShape) {
-		next.Salt = tx.newSalt(t.Name)
-	}
 	for _, name := range next.Feeds[len(r.Feeds):] { // so that it can be dropped before its first item
 		if tx.rows.Get(recordSpace, []byte(name)) == nil {
-			feed := &record{KeyShape: ChangesShape + t.Name, Salt: tx.newSalt(name)}
+			feed := &record{KeyShape: ChangesShape + t.Name}
 			if r.KeyShape != "" { // who has followed it before may have missed changes
-				feed.Trimmed.Incarnation = tx.leader.Incarnation ^ feed.Salt
+				feed.Trimmed.Incarnation = tx.leader.Incarnation
 			}
 			tx.save(name, feed)
 		}
@@ -198,6 +195,9 @@ func (tx *Tx) Upkeep(turn uint64) {
 		r, err := t.record(tx.rows)
 		if err != nil || r.KeyShape == "" {
 			continue
+		}
+		if l.NamesStreams {
+			tx.keyFormerBatches(t)
 		}
 		if r = tx.adopt(t, r); tx.stepIsOver() || l.Now < r.FailedAt+shortPause && r.Failure != "" {
 			continue

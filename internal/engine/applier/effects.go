@@ -57,6 +57,11 @@ func (a *actor) Act(ctx context.Context, e *pending.Effect) error {
 		if err := rsm.CheckOrder(k.Definition, e, a.effects.HasBefore); err != nil {
 			return effects.OutOfTurn(err.Error())
 		}
+		if e.Key == "" && rsm.IsBatch(k.Definition, e) {
+			if err := (*Applier)(a).Read(func(s *rsm.State) error { return s.CheckUnkeyed(e) }); err != nil {
+				return err
+			}
+		}
 	}
 	err := rsm.Act(ctx, a.typ, a.node.Caller, a.spec.Name, e)
 	r := rsm.GiveUpRequest(e, err)

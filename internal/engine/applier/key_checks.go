@@ -13,7 +13,7 @@ import (
 // neither wakes nor loads a member. An object that is unloaded meanwhile goes on with its next call.
 
 const (
-	// keyCheckPause lies between two steps, which take about a millisecond.
+	// keyCheckPause lies between two steps of a node, whatever their objects. A step takes about a millisecond.
 	keyCheckPause = 10 * time.Millisecond
 	// A node remembers the checks of so many objects with at least so many rows. Otherwise each load would repeat them.
 	rememberedChecks, rememberedRows = 1 << 16, 32
@@ -23,6 +23,15 @@ const (
 type keyCheckMemory struct {
 	mu      sync.Mutex
 	byGroup map[ident.GroupID]*tables.KeyChecks
+	lastAt  int64 // monotonic time of the last step that is scheduled
+}
+
+// nextTurn returns how long another step must wait.
+func (m *keyCheckMemory) nextTurn(now int64) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.lastAt = max(m.lastAt, now) + int64(keyCheckPause)
+	return time.Duration(m.lastAt - now)
 }
 
 func (m *keyCheckMemory) of(g ident.GroupID) *tables.KeyChecks {
@@ -57,7 +66,7 @@ func (a *Applier) followKeyChecks() {
 		a.node.Troubles.Set(a.spec, trouble.KeyChanged, "")
 	}
 	if unfinished && !a.checksKeys.Swap(true) {
-		a.node.Exec.AfterFunc(keyCheckPause, func() { a.Do((*Worker).checkKeys) })
+		a.node.Exec.AfterFunc(a.node.keyChecks.nextTurn(a.node.Exec.Monotonic()), func() { a.Do((*Worker).checkKeys) })
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/record"
@@ -116,7 +117,7 @@ func (k *kv) checkUnneeded(listed rowstore.Reader, unlisted []string) error {
 	checked := make(map[string]bool)
 	for _, name := range unlisted {
 		key, err := k.firstKey(name)
-		if isSystemError(err) {
+		if isSystemError(err) || errors.Is(err, syscall.EIO) { // nobody knows whose rows it has
 			return err
 		}
 		if len(key) < rowstore.PrefixBytes { // the table is unfinished, or only deletes rows
