@@ -3,6 +3,7 @@ package trouble
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -28,7 +29,10 @@ type BeyondLimit struct {
 
 // NoteBeyondLimit is called for the commands that have run in an object.
 func (t *Table) NoteBeyondLimit(spec *durable.Spec, run *rsm.Run, now int64) {
-	if run.Err == nil || !run.Unheard && run.Timer == nil || !errors.Is(run.Err, group.ErrTableLimit) || refusal.Is(run.Err) {
+	if run.Err == nil || !run.Unheard && run.Timer == nil || refusal.Is(run.Err) {
+		return
+	}
+	if !errors.Is(run.Err, group.ErrTableLimit) && !strings.Contains(run.Err.Error(), group.ErrTableLimit.Error()) { // a command may pass on only the text
 		return
 	}
 	next := BeyondLimit{Type: spec.Type, Operation: typed.Operation(run.Command), Timer: run.Timer != nil, Count: 1, Group: spec.Name, Err: limitIn(run.Err), At: now}
