@@ -58,6 +58,7 @@ type testNode struct {
 	host  *Host
 	inbox chan func()
 	done  chan struct{}
+	sent  atomic.Int64 // frames with messages
 	wall  atomic.Int64 // how far the node's clock is ahead of the true time
 }
 
@@ -188,6 +189,7 @@ func (n *testNode) to(id ident.NodeID, f func(*Host, uint64)) error {
 
 func (n *testNode) Send(to ident.NodeID, encode func([]byte) []byte) error {
 	b := encode(nil)
+	n.sent.Add(1)
 	return n.to(to, func(h *Host, boot uint64) {
 		memory := buffer.New(len(b))
 		h.Messages(n.id, boot, [][]byte{append(memory.Bytes, b...)}, memory)

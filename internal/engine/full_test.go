@@ -74,6 +74,11 @@ func TestFollowersFullDisk(t *testing.T) {
 	if info, ok := c.host(full).Info(g1); !ok || info.Failed != nil {
 		t.Fatalf("the member on the full disk: %+v", info)
 	}
+	began, sent := time.Now(), c.nodes[full].sent.Load()
+	time.Sleep(4 * quick.HeartbeatInterval)
+	if answers, beats := c.nodes[full].sent.Load()-sent, int64(time.Since(began)/quick.HeartbeatInterval); answers > 10*beats {
+		t.Errorf("it has answered the leader %d times during %d heartbeats", answers, beats)
+	}
 	c.nodes[full].fs.SetCapacity(0)
 	c.eventually("the member catches up", func() bool { return c.local(full, g1) == 101 })
 }

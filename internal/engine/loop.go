@@ -336,7 +336,9 @@ func (l *eventLoop) step(in *inMessage) {
 	}
 	if len(msg.Entries) > 0 {
 		// Without its entries the message still serves as a heartbeat, and the leader sends them again.
-		msg.Entries = m.storable(msg.Entries)
+		if msg.Entries = m.storable(msg.Entries); m.ignoresEmptied(msg) {
+			return
+		}
 	}
 	memory = l.host.copySmall(msg.Entries, memory)
 	if err = m.core.Step(*msg); msg.Kind == consensus.MsgAppendReply {

@@ -106,6 +106,12 @@ func (m *member) storable(entries []consensus.Entry) []consensus.Entry {
 	return entries
 }
 
+// ignoresEmptied reports whether a full disk has left nothing of a leader's message that this member does not know. An answer would make the leader
+// send the entries again at once, for as long as the disk is full. Without one, it tries again after its next heartbeat.
+func (m *member) ignoresEmptied(msg *consensus.Message) bool {
+	return len(msg.Entries) == 0 && !m.loop.blocked && msg.Term == m.core.Term() && msg.From == m.core.Leader() && msg.Index <= m.core.Commit()
+}
+
 // freeingMembers returns those with entries in the log that have used the reserve since the disk became short of space, in a fixed order. Their
 // states may have become smaller, so a snapshot can free much more than their logs.
 func (h *Host) freeingMembers() (all []wal.Member) {
