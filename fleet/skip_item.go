@@ -25,7 +25,7 @@ func (n *Node) SkipItem(ctx context.Context, which view.ConsumerItem) error {
 	case result.Err != nil:
 		err = result.Err
 	case batches == 0:
-		err = fmt.Errorf("%w: no pending batch has the item; fleetctl effect ls shows the batches, and their errors name the items", group.ErrInvalidArgument)
+		err = fmt.Errorf("%w: no consumer of this name has the item in a pending batch; fleetctl effect ls shows the batches, and their errors name the items", group.ErrInvalidArgument)
 	case batches > 1:
 		err = fmt.Errorf("%w: %d pending batches have an item with this number: give its whole position", group.ErrInvalidArgument, batches)
 	default:

@@ -21,7 +21,7 @@ type Consumer[T any] struct {
 
 // Consume has fn called with the items of each object's stream, in order, up to 1 024 at a time: for an export or a webhook. fn runs on the node that leads
 // the group. The object stores how far fn has got, and never trims beyond that. A consumer that a later build adds begins with the oldest item that is
-// kept, when the object is used and the builds of all its members have it.
+// kept, when the object is used and the builds of all its members have it or lack the stream.
 //
 // A batch is an [Effect] with the consumer's name. So it is delivered at least once, a repeat may overlap with an attempt whose context has ended, and
 // fn is called again until it returns nil. The group's name and [Item].Position tell repeats. fleetctl shows a batch that keeps failing. To get past
@@ -65,7 +65,9 @@ func SkipItem(item Position) error { return skipItem(item) }
 
 type skipItem Position
 
-func (s skipItem) Error() string { return "skip item " + Position(s).String() }
+func (s skipItem) Error() string {
+	return "skip item " + Position(s).String() + ", which the call did not get"
+}
 
 // decode returns the items of a batch, unless this build cannot read all of them whole.
 func (c *Consumer[T]) decode(arg []byte) ([]Item[T], error) {

@@ -112,7 +112,7 @@ func (r Rows[K, R]) Delete(key K) (bool, error) { return r.tx.Delete(r.of.table,
 func (r Rows[K, R]) Rekey(cursor string, merge func(kept, moved R) (R, error)) (next string, err error) {
 	return r.tx.Rekey(r.of.table, cursor, func(kept, moved []byte, carried *codec.Drift) ([]byte, error) {
 		if merge == nil {
-			return nil, fmt.Errorf("table %q: %w", r.of.table.Name, ErrDuplicate)
+			return nil, fmt.Errorf("table %q: give Rekey a function that merges rows: %w", r.of.table.Name, ErrDuplicate)
 		}
 		first, _, badFirst := r.of.format.Decode(kept)
 		second, badSecond := r.of.format.DecodeWhole(moved)

@@ -135,7 +135,7 @@ func (f *Format[R]) Decode(b []byte) (row R, extra Extra, err error) {
 	case f.migrations[version] != nil:
 		return f.migrations[version](b)
 	default:
-		return row, extra, mismatch(f.table, versionMark(version), fmt.Sprintf("a row has version %d: run a build that reads it", version))
+		return row, extra, mismatch(f.table, versionMark(version), fmt.Sprintf("a row has version %d: run a build that reads it, or add a migration from that version", version))
 	}
 }
 
@@ -161,7 +161,7 @@ func decode[T any](f *Form, b []byte) (row T, extra Extra, err error) {
 	}
 	drift, err := c.DecodeDrift(b[1:], &row, true)
 	if err != nil {
-		return row, extra, fmt.Errorf("table %q: a row cannot be read (%v): run the build that wrote it, or convert it with group.MigrateRows: %w", f.table, err, ErrMismatch)
+		return row, extra, fmt.Errorf("table %q: a row cannot be read (%v): run the build that wrote it, or convert it with group.MigrateRows or group.MigrateItems: %w", f.table, err, ErrMismatch)
 	}
 	if len(drift.Dropped) > 0 && version == f.Version {
 		extra.Dropped = drift

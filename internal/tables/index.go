@@ -110,7 +110,10 @@ func (tx *Tx) reindexOne(t *Table, s *storedIndex, key []byte, was, is *Keys) er
 		return fmt.Errorf("table %q: the unique index %q is being rebuilt: %w", t.Name, s.Name, ErrIndexNotReady)
 	}
 	tx.set(space, slices.Concat(now, key), entryValue(now))
-	return t.checkKey(now)
+	if len(now) > MaxKeyBytes {
+		return fmt.Errorf("table %q, index %q: a key of %d bytes, the limit is %d: %w", t.Name, s.Name, len(now), MaxKeyBytes, ErrLimit)
+	}
+	return nil
 }
 
 // reset makes an index stale. A leader whose build has it builds it again.

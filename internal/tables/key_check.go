@@ -47,7 +47,7 @@ func (m *Misfit) Detail() string {
 	if m.index != nil {
 		return fmt.Sprintf("table %q, index %q: its function has changed: give it a new Version: %v", m.table.Name, m.index.Name, ErrIndexNotReady)
 	}
-	return fmt.Sprintf("table %q: this build gives a stored row another key: go back to the former key function or migration, or move the rows with Rekey", m.table.Name)
+	return fmt.Sprintf("table %q: this build gives a stored row another key: use the key function and migration of the build that wrote it, or move the rows with Rekey", m.table.Name)
 }
 
 // Is matches ErrMismatch, and for an index also ErrIndexNotReady.

@@ -69,7 +69,7 @@ func (s *Schema) CheckUnkeyed(from rows.Reader, action string, arg []byte) error
 
 // ErrOtherStream returns the error for a batch whose consumer has moved.
 func ErrOtherStream(stream string) error {
-	return fmt.Errorf("the batch is from stream %q, which has no such consumer in this build: finish the deploy, or declare it there with DroppedConsumers", stream)
+	return fmt.Errorf("the batch is from stream %q, which has no such consumer in this build: it waits for a build that has, or until all members drop that consumer", stream)
 }
 
 // keyFormerBatches gives keys to the batches that the consumers of a stream have left in former streams, so that they no longer hold this one up.
