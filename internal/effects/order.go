@@ -10,6 +10,9 @@ func (e OutOfTurn) Error() string { return string(e) }
 
 // wakeNext ends the backoff of an action's effects that were out of turn, and no longer are. The caller holds t.mu.
 func (t *Table) wakeNext(action string) {
+	if t.amongRuns == nil {
+		return
+	}
 	t.outOfTurn = slices.DeleteFunc(t.outOfTurn, func(r *run) bool {
 		if r.ctx.Err() != nil || r.state != Backoff || !isOutOfTurn(r.failure) {
 			return true

@@ -28,15 +28,18 @@ const (
 // A Table has a copy of the pending effects of a group, and knows which of them run here. The zero value is an empty table. It is safe for
 // concurrent use, but Apply, Replace and Lead must be called in the order of the log.
 type Table struct {
-	mu      sync.Mutex
-	pending pending.Effects
-	term    uint64          // of the leadership for which effects were started
-	runs    map[uint64]*run // by number, also canceled ones that have not returned yet
-	acting  atomic.Int32    // calls of actions
-	// outOfTurn has the runs that wait for older ones, and some that no longer do.
-	outOfTurn []*run
-	// succeeded has the monotonic time of the last success of each action, while there are runs.
-	succeeded map[string]int64
+	mu         sync.Mutex
+	pending    pending.Effects
+	term       uint64          // of the leadership for which effects were started
+	runs       map[uint64]*run // by number, also canceled ones that have not returned yet
+	acting     atomic.Int32    // calls of actions
+	*amongRuns                 // nil while there are none, as in most groups
+}
+
+// amongRuns is what the runs of a table know of each other.
+type amongRuns struct {
+	outOfTurn []*run           // those that wait for older ones, and some that no longer do
+	succeeded map[string]int64 // the monotonic time of the last success of each action
 }
 
 // run is the work on one effect during one leadership. The table's lock guards what changes.
@@ -142,7 +145,7 @@ func (t *Table) start(g Group, e *pending.Effect) {
 	r := &run{effect: e, began: now, state: Waiting, since: now}
 	r.ctx, r.cancel = context.WithCancel(runner.ctx)
 	if t.runs == nil {
-		t.runs = make(map[uint64]*run)
+		t.runs, t.amongRuns = make(map[uint64]*run), new(amongRuns)
 		runner.setActive(t, g, true)
 	}
 	t.runs[e.Number] = r
@@ -154,7 +157,7 @@ func (t *Table) start(g Group, e *pending.Effect) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if delete(t.runs, e.Number); len(t.runs) == 0 {
-			t.runs, t.succeeded, t.outOfTurn = nil, nil, nil
+			t.runs, t.amongRuns = nil, nil
 			runner.setActive(t, g, false)
 		}
 		if e := t.pending.Get(e.Number); e != nil && runner.ctx.Err() == nil {

@@ -121,6 +121,8 @@ type Applier struct {
 	stuck, stuckSaving atomic.Pointer[running.Call] // on the apply worker, and on a snapshot worker
 	slowQueries        slowCount
 
+	keysReported atomic.Bool // see key_checks.go
+
 	largeResults atomic.Pointer[largeResults] // nil in most groups
 
 	// What the event loop and callers need to know of the state, see publish.
@@ -138,9 +140,8 @@ type Applier struct {
 	ledger          atomic.Pointer[Ledger]      // nil in most groups
 
 	comparable atomic.Bool // the machine can be compared with others, see checksum.go
+	checksKeys atomic.Bool // a step is scheduled, see key_checks.go
 	commands   commandsRun
-
-	checksKeys, keysReported atomic.Bool // see key_checks.go
 
 	lastRun         uint64        // index of the last entry in which a command of a state machine ran
 	savedAt         atomic.Uint64 // index of the newest snapshot that this member has taken or restored
