@@ -31,7 +31,7 @@ var deployMutants = []Mutant{
 	foundByDeploys("migration-forgets-renamed-fields", "internal/tables/format.go",
 		"\tf.history.Add(c)\n", "\t_ = c\n", "fields"),
 	foundByDeploys("fixed-limit-is-a-refusal", "internal/refusal/refusal.go",
-		"group.ErrTablesFull,", "group.ErrTableLimit,", "limits"),
+		"range reasons {", "range append(reasons[:], group.ErrTableLimit) {", "limits"),
 	foundByDeploys("full-object-uses-up-a-message", "internal/tables/tx.go",
 		"size, limit, ErrFull)", "size, limit, ErrLimit)", "limits"),
 }
