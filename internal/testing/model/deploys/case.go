@@ -14,6 +14,7 @@ package deploys
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 )
@@ -75,6 +76,8 @@ type build struct {
 	Modulus  int // the index has the price modulo this
 	Streams  [2]stream
 	MaxBytes int64
+
+	indexInDoubt bool // another build has the same Version with another Modulus
 }
 
 type stream struct {
@@ -200,6 +203,9 @@ func generate(seed uint64, only Theme) *Case {
 		}
 		g.builds = append(g.builds, next)
 		current = g.rollOut(current, len(g.builds)-1)
+	}
+	for i, b := range g.builds {
+		g.builds[i].indexInDoubt = slices.ContainsFunc(g.builds, func(other build) bool { return other.Version == b.Version && other.Modulus != b.Modulus })
 	}
 	return &g.Case
 }

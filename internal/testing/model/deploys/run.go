@@ -237,11 +237,10 @@ func (r *runner) uniform() bool { return r.running[0] == r.running[1] && r.runni
 // mustServe reports whether the one build of all nodes has no reason for a refusal.
 func (r *runner) mustServe(o *object, refusal error) bool {
 	b := r.nodes()[0]
-	otherIndex := slices.ContainsFunc(r.builds, func(other build) bool { return other.Version == b.Version && other.Modulus != b.Modulus })
 	switch {
 	case !r.uniform(), !b.Stage.reads(o.newest):
 		return false
-	case errors.Is(refusal, group.ErrStateMismatch) && (o.misfits(b) || otherIndex):
+	case errors.Is(refusal, group.ErrStateMismatch) && (o.misfits(b) || b.indexInDoubt):
 		return false
 	case errors.Is(refusal, group.ErrTableLimit), errors.Is(refusal, group.ErrIndexNotReady) && !errors.Is(refusal, group.ErrStateMismatch):
 		return b.MaxBytes == 0

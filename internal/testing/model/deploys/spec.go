@@ -225,8 +225,8 @@ func (o *object) usedTable(c call, a answer, by build, nodes []build) *Violation
 		}
 	case byIndex:
 		want = slices.DeleteFunc(o.keys(), func(k key) bool { return o.rows[k].Price%by.Modulus != c.Row.Price%by.Modulus })
-		if len(o.rows) > smallTable && len(want) != len(a.Found) && !all(nodes, func(b build) bool { return b.Modulus == 2 }) {
-			return nil // the sample of a large table may miss a changed function
+		if by.indexInDoubt { // a build cannot compare its function with a row that it cannot read
+			want = slices.DeleteFunc(want, func(k key) bool { return !by.Stage.reads(o.rows[k].stage) })
 		}
 	}
 	if !slices.EqualFunc(want, a.Found, func(k key, got row) bool { return o.rows[k].shows(got, by.Stage) }) {
