@@ -340,7 +340,8 @@ func (w *world) check(s *backup.Schedule) {
 	calm := now.Sub(later(w.disturbed, w.shifted)) > w.takes+slack
 	// A node may take a backup of a lost fleet for its own until it can read it, and after a restart it has only the names to go by.
 	excused := w.misread && !calm && len(own) == 0 && len(w.made) > 0 || w.confused.After(last.began) && w.started.After(last.began)
-	running := !w.attempt.IsZero() && len(own) > 0 && w.attempt.Before(due.Add(slack)) && now.Sub(w.attempt) < w.takes+slack
+	inTime := w.attempt.Before(due.Add(slack)) || w.shifted.After(w.attempt) // a jump of the clock moves the turns, but not an attempt that has begun
+	running := !w.attempt.IsZero() && len(own) > 0 && inTime && now.Sub(w.attempt) < w.takes+slack
 	switch overdue := now.After(due.Add(slack)) && !excused; {
 	case overdue && !running && !says("backup_failed", ""):
 		w.violate("a due backup is made, or doctor says why", "a backup was due at %s; problems: %v", due.UTC(), problems)
