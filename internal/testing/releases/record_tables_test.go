@@ -83,6 +83,7 @@ func recordTables(t *testing.T, work, out string) {
 // backupChain returns a function that writes the next of tableBackups, the oldest first.
 func (r *recorder) backupChain() func() {
 	t, dir := r.t, filepath.Join(r.work, "backups")
+	//lint:ignore SA1019 the fixtures must show that the keys which most users have keep working
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(dir, backupKeyFile), []byte(key.String()+"\n"), 0o600))
