@@ -241,6 +241,15 @@ func TestAGroupWithoutAQuorumHoldsUpNoOther(t *testing.T) {
 	c := connect(t, adminToken, f.Node((only+1)%3).AdminAddr())
 	is(t, 1)(write.Call(ctx, c, "note", "a"))
 	is(t, 1)(add.Call(ctx, c, "ann", 1))
+	for voters := 0; voters < 3; time.Sleep(10 * time.Millisecond) { // a group begins with fewer members while nodes are suspect
+		status, _ := f.Node(0).GroupStatus(ctx, "ann")
+		voters = 0
+		for _, m := range status.Members {
+			if m.Role == "leader" || m.Role == "voter" {
+				voters++
+			}
+		}
+	}
 	f.Stop(only)
 	waits := make(chan error, 1)
 	go func() { waits <- errorOf(write.Call(ctx, c, "note", "b")) }()

@@ -30,6 +30,9 @@ func imageOf(t *testing.T, files vfs.FS, dir string) image {
 	all := make(image)
 	for _, name := range names {
 		f, err := files.Open(files.PathJoin(dir, name))
+		if err != nil && ignoreMissing(err) == nil { // an open store deletes obsolete files in the background
+			continue
+		}
 		must(t, err)
 		all[name], err = io.ReadAll(f)
 		must(t, errors.Join(err, f.Close()))
