@@ -26,6 +26,9 @@ func TestALoneNodeStartsOnlyIfItsSnapshotsNeedNoUnlistedTable(t *testing.T) {
 	_, earlier := manifest()
 	s.Start(0)
 	s.must(s.write("g", 100, 220, "g"))
+	for flushed := []string(nil); len(flushed) == 0; flushed, _ = s.files(0, "*.sst") { // only a second snapshot flushes rows, and a slow one covers more writes
+		s.must(errors.Join(s.write("g", 100, 220, "other"), s.write("g", 100, 220, "g")))
+	}
 	s.Stop(0)
 	tables, size := s.files(0, "*.sst")
 	name, whole := manifest()
