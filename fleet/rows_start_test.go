@@ -22,6 +22,10 @@ func TestALoneNodeStartsOnlyIfItsSnapshotsNeedNoUnlistedTable(t *testing.T) {
 		return slices.Max(names), content
 	}
 	s.must(s.write("g", 0, 100, "g"))
+	eventually(t, "the first snapshot opens the row store", func() bool {
+		names, _ := s.files(0, "MANIFEST-*")
+		return len(names) > 0
+	})
 	s.Stop(0)
 	_, earlier := manifest()
 	s.Start(0)

@@ -162,7 +162,7 @@ var notRun = map[string][]string{
 		"RAFTFLEET_INTEGRATION=1 go test ./internal/testing/documents", "RAFTFLEET_INTEGRATION=1 go test ./internal/testing/worst -heavy",
 		"go run ./cmd/fleetchaos --for 30m", "RAFTFLEET_POWERFAIL=1 go test ./internal/testing/powerfail",
 		"cd internal/testing/browser && RAFTFLEET_INTEGRATION=1 go test .", "go run ./cmd/fleetbench churn",
-		"go test ./internal/backup -run TestScheduleProperties -for 15m -timeout 0",
+		"go test ./internal/backup -run TestScheduleProperties -for 15m -timeout 0", "go run ./cmd/fleetsim --level space --for 15m",
 		"RAFTFLEET_NPM=1 go test ./internal/testing/typescript", "RAFTFLEET_INTEGRATION=1 go test ./fleet/fleets3 ./cmd/fleetctl",
 		"RAFTFLEET_INTEGRATION=1 RAFTFLEET_MORE=1 go test ./internal/testing/sim -run Hazard280_Zipf -v -timeout 30m",
 	},

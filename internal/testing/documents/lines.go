@@ -16,7 +16,7 @@ var (
 	indented = regexp.MustCompile(`^ {4}\s*(.*)$`)
 	comment  = regexp.MustCompile(`^(?:#   |//\t)(.*)$`)
 	// Other text in backquotes is a name, a path or code.
-	inSentence = regexp.MustCompile("`((?:cd|curl|docker|fleet[a-z]+|git|go|kubectl|podman|scp|systemctl|[A-Z_]+=\\S*) [^`]+)`")
+	inSentence = regexp.MustCompile("`((?:cd|curl|docker|fleet[a-z]+|git|go|kubectl|podman|scp|systemctl|[A-Z_]+=[^\\s`]*) [^`]+)`")
 )
 
 // Lines returns the command lines of a file. In Markdown, these are all indented lines, blocks of Bash, and commands in backquotes.
