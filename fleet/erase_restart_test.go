@@ -37,6 +37,35 @@ func TestAnEraseCompletesWhileNodesRestartOnceAMinute(t *testing.T) {
 	})
 }
 
+// One of the three nodes leads the catalog, and its successor waits a whole minute for the ended group.
+func TestAnEraseIsNotBlockedByANewLeaderOfTheCatalog(t *testing.T) {
+	integration.Only(t)
+	t.Parallel()
+	for restarted := range 3 {
+		fleettest.Synctest(t, func(t *testing.T) {
+			e, ctx := startErasing(t, 3), t.Context()
+			e.add("ended")
+			e.put("ended", "end", nil)
+			asked := e.Node((restarted + 1) % 3)
+			go func() { _ = asked.Erase(ctx) }() // it fails if it looks while a node is down
+			time.Sleep(50 * time.Second)
+			e.Stop(restarted)
+			e.Start(restarted)
+			time.Sleep(10 * time.Second)
+			eventually(t, "the erase is complete", func() bool {
+				time.Sleep(time.Second)
+				p, err := asked.EraseProgress(ctx)
+				for _, n := range p.Nodes {
+					if n.Blocked != "" {
+						t.Fatalf("after a restart of n%d: %+v", restarted, n)
+					}
+				}
+				return err == nil && p.Completed == 1
+			})
+		})
+	}
+}
+
 func TestANodeThatHasErasedRepeatsItOnlyForOtherMembers(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()

@@ -33,8 +33,9 @@ const (
 	// pause is the time between two attempts, and blockedPause the same for something that is blocked.
 	pause        = 250 * time.Millisecond
 	blockedPause = 5 * time.Second
-	// blockedAfter is how long a node may make no progress. Groups that have ended are deleted after a minute.
-	blockedAfter = 90 * time.Second
+	// blockedAfter is how long a node may make no progress. Groups that have ended are deleted after a minute, or after
+	// two if the catalog's leader changes meanwhile.
+	blockedAfter = 150 * time.Second
 )
 
 // Eraser is one node's part. Set all exported fields before the first call.
