@@ -95,7 +95,7 @@ func (ctl *Control) addUnnamed(ctx context.Context, r *AddRequest) (*catalog.Gro
 // load gives a group its first state through the member on a node, and returns when a majority of the members has it.
 func (ctl *Control) load(ctx context.Context, g *catalog.Group, first ident.NodeID, state io.Reader) error {
 	began, paced := ctl.Exec.Now(), &pacedState{ctx: ctx, ctl: ctl, state: state}
-	if err := ctl.sendState(ctx, first, StateHead{Group: g.ID, Epoch: g.PhaseEpoch}, wire.SlowBody{Reader: paced}); err != nil {
+	if err := ctl.offerState(ctx, first, StateHead{Group: g.ID, Epoch: g.PhaseEpoch}, paced); err != nil {
 		return fmt.Errorf("move the state to node %s: %w", first, err)
 	}
 	// The member leads now, and sends the state to the others. They need longer if it is large.
@@ -105,6 +105,17 @@ func (ctl *Control) load(ctx context.Context, g *catalog.Group, first ident.Node
 		// The leader answers only when a majority has an entry of its term, and so the state before it.
 		err := ctl.atLeader(ctx, g, func(node ident.NodeID) error { return ctl.confirmLeader(ctx, g.ID, node) })
 		if err == nil || ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+	}
+}
+
+// offerState sends a state. If it cannot connect, it tries again for a while, so that one short pause of a node does not fail a restore.
+func (ctl *Control) offerState(ctx context.Context, to ident.NodeID, head StateHead, state *pacedState) error {
+	const pause = 250 * time.Millisecond
+	for began := ctl.Exec.Now(); ; {
+		err := ctl.sendState(ctx, to, head, wire.SlowBody{Reader: state})
+		if !errors.Is(err, wire.ErrNotSent) || state.bytes > 0 || ctl.Exec.Now().Sub(began) >= rpc.ServeTimeout || !ctl.Exec.Sleep(ctx, pause) {
 			return err
 		}
 	}
