@@ -15,28 +15,39 @@ import (
 func TestALoneNodeStartsOnlyIfItsSnapshotsNeedNoUnlistedTable(t *testing.T) {
 	dirs := threeFolders(t)[:1]
 	s := startScanning(t, dirs, "g")
-	manifest := func() (name string, content []byte) {
-		names, _ := s.files(0, "MANIFEST-*")
-		content, err := os.ReadFile(slices.Max(names))
-		s.must(err)
-		return slices.Max(names), content
+	// flushMore writes rows until the tables have grown, and stops the node. Snapshots flush rows, and they run in the background.
+	flushMore := func(from, to int) {
+		for _, before := s.files(0, "*.sst"); ; s.Start(0) {
+			s.must(errors.Join(s.write("g", from, to, "other"), s.write("g", from, to, "g")))
+			s.Stop(0)
+			if _, size := s.files(0, "*.sst"); size > before+1<<20 {
+				return
+			}
+		}
 	}
-	s.must(s.write("g", 0, 100, "g"))
-	eventually(t, "the first snapshot opens the row store", func() bool {
-		names, _ := s.files(0, "MANIFEST-*")
-		return len(names) > 0
-	})
-	s.Stop(0)
-	_, earlier := manifest()
+	flushMore(0, 100)
+	earlier := t.TempDir()
+	s.must(os.CopyFS(earlier, os.DirFS(filepath.Join(dirs[0], "rows"))))
 	s.Start(0)
-	s.must(s.write("g", 100, 220, "g"))
-	for flushed := []string(nil); len(flushed) == 0; flushed, _ = s.files(0, "*.sst") { // only a second snapshot flushes rows, and a slow one covers more writes
-		s.must(errors.Join(s.write("g", 100, 220, "other"), s.write("g", 100, 220, "g")))
+	flushMore(100, 220)
+	tables, _ := s.files(0, "*.sst")
+	manifests, _ := s.files(0, "MANIFEST-*")
+	name := slices.Max(manifests)
+	whole, err := os.ReadFile(name)
+	s.must(err)
+
+	// The manifest loses its last records. Tables that were compacted since then come back, or the start would fail for their sake.
+	copyFile := func(from, to string) {
+		content, err := os.ReadFile(from)
+		s.must(errors.Join(err, os.WriteFile(to, content, 0o600)))
 	}
-	s.Stop(0)
-	tables, size := s.files(0, "*.sst")
-	name, whole := manifest()
-	s.must(os.WriteFile(name, earlier, 0o600)) // as if it had lost its last records
+	manifests, _ = filepath.Glob(filepath.Join(earlier, "MANIFEST-*"))
+	copyFile(slices.Max(manifests), name)
+	earlierTables, _ := filepath.Glob(filepath.Join(earlier, "*.sst"))
+	for _, table := range earlierTables {
+		copyFile(table, filepath.Join(dirs[0], "rows", filepath.Base(table)))
+	}
+	_, size := s.files(0, "*.sst")
 	for range 2 {
 		node, err := fleet.Activate(withTime(t), "z", fleet.Config{DataDir: dirs[0], Name: "n0", Local: true, Types: []group.Type{scans}})
 		if err == nil {
@@ -47,8 +58,7 @@ func TestALoneNodeStartsOnlyIfItsSnapshotsNeedNoUnlistedTable(t *testing.T) {
 		}
 	}
 	s.must(os.WriteFile(name, whole, 0o600))
-	orphan, err := os.ReadFile(tables[0])
-	s.must(errors.Join(err, os.WriteFile(filepath.Join(dirs[0], "rows/009999.sst"), orphan, 0o600)))
+	copyFile(tables[0], filepath.Join(dirs[0], "rows/009999.sst"))
 	s.Start(0)
 	s.awaitRows(0, "g", "g", 220)
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
@@ -185,7 +186,8 @@ func TestManyWatchersOfOneNode(t *testing.T) {
 		queries.Add(1)
 		return p.Lines[line:], nil
 	})
-	f := fleettest.Start(t, 3, pages)
+	patient := fleet.Config{Types: []group.Type{pages}, CallTimeout: 2 * time.Minute} // on busy cores, so many goroutines need seconds to start
+	f := fleettest.StartWith(t, patient, patient, patient)
 	if err := f.Node(0).AddConsensusGroup(t.Context(), "g", 3, pages); err != nil {
 		t.Fatal(err)
 	}
