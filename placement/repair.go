@@ -15,9 +15,13 @@ func (m *model) repair(g *group) {
 		g.because(Resize)
 	}
 	for len(g.members) < g.Replicas {
-		g.repairing = len(g.members)+len(g.leaving)+len(g.relabeled) < g.Replicas
 		n := m.nextMember(g, anyZone)
-		g.repairing = false
+		if n == nil && len(g.members)+len(g.leaving)+len(g.relabeled) < g.Replicas {
+			// Only as a last resort: the size of a small group is an estimate, so a node below its floor may refuse the copy.
+			g.repairing = true
+			n = m.nextMember(g, anyZone)
+			g.repairing = false
+		}
 		if n == nil {
 			m.keepLeaving(g)
 			break

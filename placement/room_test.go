@@ -156,6 +156,15 @@ func TestOnlyARepairGoesBelowTheFloor(t *testing.T) {
 	}
 }
 
+func TestARepairPrefersRoomToAZone(t *testing.T) {
+	in := underReplicated(1<<30, 2<<10)
+	in.Nodes[0].Zone, in.Nodes[1].Zone, in.Nodes[2].Zone = "a", "b", "c"
+	in.Nodes = append(in.Nodes, Node{ID: 4, Zone: "a", State: Active, Disk: Disk{Space: 100 << 30, Reserve: 2560 << 20, Floor: 2560 << 20}})
+	if plan := in.Plan(); len(plan.Targets) != 1 || !slices.Contains(plan.Targets[0].Members, 4) || slices.Contains(plan.Targets[0].Members, 3) {
+		t.Errorf("the plan is %+v", plan)
+	}
+}
+
 func TestManyTinyRepairsDoNotStopTables(t *testing.T) {
 	in := underReplicated(2200<<20, 0)
 	in.Policy.Typical.Bytes = 1 << 20

@@ -74,7 +74,8 @@ func (t *tableMembers) ShortOfMemory() bool {
 }
 
 func (t *tableMembers) ShortOfSpace() bool {
-	return ((*member)(t).voterLacksSpace() || t.host.disk.Rows.Tight()) && (*member)(t).rowBytes() > 0
+	m, rows := (*member)(t), t.host.disk.Rows
+	return rows.Tight() && m.rowBytes() > 0 || m.voterLacksSpace() && rows.StopsForOthers(m.rowBytes())
 }
 
 func (t *tableMembers) othersLackMemory() (memory bool) {

@@ -16,8 +16,9 @@ import (
 //	1.5   Scarce       the node frees what it can
 //	1.25  MoveReserve  placement plans no move to the node except repairs, and moves members away
 //	1.125 Short        placement plans no repair, and the node refuses the copies of planned moves, unless they are negligible
+//	1.06  Critical     no leader keeps its log for a learner
 //	1     Tight        tables stop growing
-//	0.25               the node refuses all copies
+//	0.25               the node refuses all copies that put rows on disk
 
 // Reserve returns how many bytes of a volume growing tables leave free. Compactions need them, also those that free space, and so does the log.
 func Reserve(total int64) int64 { return min(total/4, 2<<30) }
@@ -49,6 +50,7 @@ const (
 	Ample Level = iota
 	Scarce
 	Short
+	Critical
 	Tight
 )
 
@@ -57,6 +59,8 @@ func LevelOf(total, free int64) Level {
 	switch reserve := Reserve(total); {
 	case free < reserve:
 		return Tight
+	case free < reserve/16*17:
+		return Critical
 	case free < CopyReserve(reserve):
 		return Short
 	case free < reserve/2*3:
@@ -65,9 +69,9 @@ func LevelOf(total, free int64) Level {
 	return Ample
 }
 
-// KeepsLogFor reports whether a leader on such a volume may keep its log for a member that lags. A learner gets it as long as tables grow: it would
-// otherwise need one copy after another, and its move may be what relieves this volume.
-func (l Level) KeepsLogFor(learner bool) bool { return l < Short || learner && l < Tight }
+// KeepsLogFor reports whether a leader on such a volume may keep its log for a member that lags. A learner gets it until shortly before tables stop
+// growing: it would otherwise need one copy after another, and its move may be what relieves this volume.
+func (l Level) KeepsLogFor(learner bool) bool { return l < Short || learner && l < Critical }
 
 // Level returns what Measure has found last. It is Ample on a node without rows on disk.
 func (s *Store) Level() Level {
@@ -79,6 +83,10 @@ func (s *Store) Level() Level {
 
 // Tight reports whether tables on disk must not grow.
 func (s *Store) Tight() bool { return s.Level() == Tight }
+
+// StopsForOthers reports whether tables with so many bytes on this disk stop growing when another member's volume is Tight. Tables that have shrunk
+// to a negligible size go on like those in memory: a repair may have put them on such a volume.
+func (s *Store) StopsForOthers(bytes int64) bool { return s != nil && bytes > s.config.SpillBytes/2 }
 
 func (s *Store) hasSets() bool {
 	s.mu.RLock()

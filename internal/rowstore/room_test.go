@@ -43,7 +43,20 @@ func TestANegligibleCopyIsRefusedOnlyIfItMayStopTables(t *testing.T) {
 	}
 }
 
-func TestTheLogIsKeptForALearnerAsLongAsTablesGrow(t *testing.T) {
+func TestACopyThatATightVolumeAdmitsDoesNotStopItsGroup(t *testing.T) {
+	s, reserve := &Store{}, Reserve(1<<40)
+	s.config.SpillBytes = DefaultSpillBytes
+	for size := int64(1); size < 1<<30; size *= 2 {
+		if admitted := AdmitsCopy(reserve, reserve/2, size); admitted == s.StopsForOthers(size) {
+			t.Errorf("a copy of %d bytes is admitted, and stops its group: both are %v", size, admitted)
+		}
+	}
+}
+
+func TestTheLogOfALearnerIsReleasedBeforeTablesStop(t *testing.T) {
+	if level := LevelOf(8<<30, 2<<30+64<<20); level == Tight || level.KeepsLogFor(true) {
+		t.Errorf("64 MiB above the limit, the level is %d", level)
+	}
 	for level, want := range map[Level][2]bool{Ample: {true, true}, Scarce: {true, true}, Short: {false, true}, Tight: {false, false}} {
 		if got := [2]bool{level.KeepsLogFor(false), level.KeepsLogFor(true)}; got != want {
 			t.Errorf("level %d keeps the log for a voter and a learner: %v", level, got)
