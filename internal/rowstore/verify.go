@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -45,10 +46,20 @@ func (s *Store) checkSet(from Reader, prefix []byte) error {
 	if value != nil && !ok {
 		return nil // listIn reports the format
 	}
-	if m.total.Sum != ref.Before && m.total.Sum != ref.After {
+	if m.total.Sum != ref.Before && m.total.Sum != ref.After && !s.snapshotIsDamaged(owner) {
 		return fmt.Errorf("%s lacks rows that its snapshot needs: %w", owner, store.ErrCorrupt)
 	}
 	return nil
+}
+
+// snapshotIsDamaged reads a member's snapshot to its checksum.
+func (s *Store) snapshotIsDamaged(k store.Key) bool {
+	_, body, err := s.config.Snapshots.OpenSnapshot(k)
+	if err == nil {
+		defer body.Close()
+		_, err = io.Copy(io.Discard, body)
+	}
+	return errors.Is(err, store.ErrCorrupt)
 }
 
 func unlessDamage(err error) error {
