@@ -34,13 +34,12 @@ import (
 )
 
 func main() {
-	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // so a backup cleans up when its terminal is closed, and goes on under nohup
-		signals = append(signals, syscall.SIGHUP)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), signals...)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// The first signal cancels the command. A second one ends the process at once.
 	context.AfterFunc(ctx, stop)
+	if !signal.Ignored(syscall.SIGHUP) { // so a backup cleans up when its terminal is closed, and goes on under nohup
+		ctx, _ = signal.NotifyContext(ctx, syscall.SIGHUP) // never stopped: both the shell and the kernel send one
+	}
 	width, _, _ := term.GetSize(int(os.Stdout.Fd())) // 0 if it is no terminal
 	os.Exit(execute(ctx, &app{
 		in: os.Stdin, out: os.Stdout, errs: os.Stderr,
