@@ -30,7 +30,8 @@ type Options struct {
 	InstanceCredentials bool
 	// PartMiB is the size of the parts of an upload in MiB, from 5 to 1,024. An object has at most 10,000 parts, and an upload keeps up to two
 	// in memory. The default of 84 allows 820 GiB, and needs up to 168 MiB. If the process has a Go memory limit (GOMEMLIMIT) below
-	// 1,344 MiB, the default is a sixteenth of that limit, but at least 8. A value that is set here is used whatever the limit.
+	// 1,344 MiB, the default is a sixteenth of that limit, but at least 8, and it doubles up to 84 after an upload that needed more parts.
+	// A value that is set here is used whatever the limit.
 	PartMiB int
 	// RetryFor is how long a request that has failed is repeated. Default 1 min.
 	RetryFor time.Duration

@@ -288,8 +288,11 @@ func TestDefaultPartsFollowTheMemoryLimit(t *testing.T) {
 		}
 	}
 	debug.SetMemoryLimit(128 << 20)
-	if err := s.WriteAfterLastPart(); err == nil || !strings.Contains(err.Error(), "parts of 8 MiB: set a higher FLEET_S3_PART_MIB") {
-		t.Errorf("a backup that is too large: %v", err)
+	outgrown := mocked(m, func(o *fleets3.Options) { o.PartMiB = 0 })
+	for _, partMiB := range []int{8, 16, 32, 64, 84, 84} {
+		if err := outgrown.WriteAfterLastPart(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("parts of %d MiB: set a higher FLEET_S3_PART_MIB", partMiB)) {
+			t.Errorf("a backup that is too large for parts of %d MiB: %v", partMiB, err)
+		}
 	}
 	var parts []int64
 	m.Intercept = func(op s3mock.Operation, w http.ResponseWriter, r *http.Request, serve http.HandlerFunc) {

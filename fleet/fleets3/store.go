@@ -36,6 +36,8 @@ type Store struct {
 	file     *credentialsFile // or nil
 	rotates  bool             // the keys can change
 	accepted atomic.Bool      // a request has succeeded
+
+	outgrown atomic.Int64 // the size in MiB of the last parts that were too small for an upload
 }
 
 var _ view.BackupStore = (*Store)(nil)

@@ -40,7 +40,7 @@ func (s *Store) partBytes() int {
 	if s.partMiB != 0 {
 		return s.partMiB * mib
 	}
-	return int(min(DefaultPartMiB, max(leastDefaultMiB, debug.SetMemoryLimit(-1)/memoryShare/mib))) * mib
+	return int(min(DefaultPartMiB, max(leastDefaultMiB, 2*s.outgrown.Load(), debug.SetMemoryLimit(-1)/memoryShare/mib))) * mib
 }
 
 // Write stores what write writes, up to 10,000 parts of [Options.PartMiB]: 820 GiB by default, and less under a low memory limit. The object
@@ -135,8 +135,9 @@ func (u *upload) awaitPart() error {
 // beginPart begins to send what is filled. No part may be in flight.
 func (u *upload) beginPart() {
 	if len(u.parts) == maxParts {
-		u.err = fmt.Errorf("the backup is larger than %d GiB, which is 10,000 parts of %d MiB: set a higher FLEET_S3_PART_MIB and allow memory "+
-			"for two parts, or select fewer groups for each backup", u.size>>30, u.partBytes/mib)
+		u.store.outgrown.Store(int64(u.partBytes / mib))
+		u.err = fmt.Errorf("the backup is larger than %d GiB, which is 10,000 parts of %d MiB: set a higher FLEET_S3_PART_MIB (Options.PartMiB) and "+
+			"allow memory for two parts, or select fewer groups for each backup", u.size>>30, u.partBytes/mib)
 		return
 	}
 	u.sending, u.filling = u.filling, u.sending
