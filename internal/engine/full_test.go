@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -67,10 +68,8 @@ func TestFollowersFullDisk(t *testing.T) {
 	big := Proposal{Body: make([]byte, 64<<10)}
 	c.command(g1, big)
 	full := c.leader(g1)%3 + 1
-	c.nodes[full].fs.SetCapacity(1)
-	for range 100 {
-		c.command(g1, big)
-	}
+	c.fillDisks(full)
+	c.command(g1, big)
 	if info, ok := c.host(full).Info(g1); !ok || info.Failed != nil {
 		t.Fatalf("the member on the full disk: %+v", info)
 	}
@@ -79,8 +78,17 @@ func TestFollowersFullDisk(t *testing.T) {
 	if answers, beats := c.nodes[full].sent.Load()-sent, int64(time.Since(began)/quick.HeartbeatInterval); answers > 10*beats {
 		t.Errorf("it has answered the leader %d times during %d heartbeats", answers, beats)
 	}
+	m := c.host(full).member(g1)
+	m.loop.callWait(func() { // if its acknowledgement was lost, the leader sends the last entry again
+		last := m.core.LastIndex()
+		term, _ := m.core.TermOf(last)
+		again := []consensus.Entry{{Index: last, Term: term, Data: big.Body}, {Index: last + 1, Term: term, Data: big.Body}}
+		if n := len(m.storable(again)); n != 1 && !m.loop.blocked {
+			t.Errorf("it takes %d entries, and has one of them", n)
+		}
+	})
 	c.nodes[full].fs.SetCapacity(0)
-	c.eventually("the member catches up", func() bool { return c.local(full, g1) == 101 })
+	c.eventually("the member catches up", func() bool { return c.local(full, g1) == c.query(g1) })
 }
 
 // A leader with a full disk refuses commands, and accepts them again when there is space.

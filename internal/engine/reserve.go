@@ -90,20 +90,32 @@ func (m *member) storable(entries []consensus.Entry) []consensus.Entry {
 		return nil
 	case h.takesEntries(m.spec.Group):
 		return entries
-	case !m.needsReserve():
-		return nil // the group goes on without this member
+	}
+	known := m.knownEntries(entries) // they need no room, and the leader may have missed their acknowledgement
+	if !m.needsReserve() {
+		return entries[:known] // the group goes on without this member
 	}
 	room := h.wal.Reserve() - groupReserve
 	if l.batch != nil {
 		room -= int64(l.batch.Size())
 	}
 	h.freeing.Store(m.walKey(), nil)
-	for i := range entries {
+	for i := known; i < len(entries); i++ {
 		if room -= int64(len(entries[i].Data) + rsm.ItemOverhead); room < 0 {
 			return entries[:i]
 		}
 	}
 	return entries
+}
+
+// knownEntries returns how many of the first entries are in the log already.
+func (m *member) knownEntries(entries []consensus.Entry) int {
+	for i := range entries {
+		if term, ok := m.core.TermOf(entries[i].Index); !ok || term != entries[i].Term {
+			return i
+		}
+	}
+	return len(entries)
 }
 
 // ignoresEmptied reports whether a full disk has left nothing of a leader's message that this member does not know. An answer would make the leader
