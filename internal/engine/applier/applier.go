@@ -62,6 +62,7 @@ type Node struct {
 	Propose      func(ident.GroupID, rsm.Item, func(answer []byte, err error))
 
 	keyChecks keyCheckMemory
+	keyQueue  keyCheckQueue
 }
 
 // Events is what an applier tells and asks the rest of its member. Any goroutine may call the methods, and they do not block.

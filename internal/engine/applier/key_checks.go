@@ -23,15 +23,6 @@ const (
 type keyCheckMemory struct {
 	mu      sync.Mutex
 	byGroup map[ident.GroupID]*tables.KeyChecks
-	lastAt  int64 // monotonic time of the last step that is scheduled
-}
-
-// nextTurn returns how long another step must wait.
-func (m *keyCheckMemory) nextTurn(now int64) time.Duration {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.lastAt = max(m.lastAt, now) + int64(keyCheckPause)
-	return time.Duration(m.lastAt - now)
 }
 
 func (m *keyCheckMemory) of(g ident.GroupID) *tables.KeyChecks {
@@ -44,6 +35,62 @@ func (m *keyCheckMemory) of(g ident.GroupID) *tables.KeyChecks {
 		m.byGroup[g] = new(tables.KeyChecks)
 	}
 	return m.byGroup[g]
+}
+
+// keyCheckQueue has the objects of a node that wait for a step, each at most once. An object that is unloaded and loaded again keeps its place.
+type keyCheckQueue struct {
+	mu      sync.Mutex
+	order   []ident.GroupID
+	waiting map[ident.GroupID]*Applier // nil once it has stopped
+}
+
+func (q *keyCheckQueue) add(a *Applier) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting == nil { // no timer runs
+		q.waiting = make(map[ident.GroupID]*Applier)
+		q.pause(a.node)
+	}
+	if _, queued := q.waiting[a.spec.Group]; !queued {
+		q.order = append(q.order, a.spec.Group)
+	}
+	q.waiting[a.spec.Group] = a
+}
+
+// release lets go of an applier that has stopped.
+func (q *keyCheckQueue) release(a *Applier) {
+	if !a.checksKeys.Load() {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting[a.spec.Group] == a {
+		q.waiting[a.spec.Group] = nil
+	}
+}
+
+func (q *keyCheckQueue) pause(n *Node) {
+	n.Exec.AfterFunc(keyCheckPause, func() {
+		if a := q.take(n); a != nil {
+			a.Do((*Worker).checkKeys)
+		}
+	})
+}
+
+// take returns the first applier that has not stopped, and begins the next pause. It returns nil if none is left.
+func (q *keyCheckQueue) take(n *Node) *Applier {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.order) > 0 {
+		a := q.waiting[q.order[0]]
+		delete(q.waiting, q.order[0])
+		if q.order = q.order[1:]; a != nil {
+			q.pause(n)
+			return a
+		}
+	}
+	q.order, q.waiting = nil, nil
+	return nil
 }
 
 // resumeKeyChecks runs on the apply worker when the member begins or ceases to lead.
@@ -66,7 +113,7 @@ func (a *Applier) followKeyChecks() {
 		a.node.Troubles.Set(a.spec, trouble.KeyChanged, "")
 	}
 	if unfinished && !a.checksKeys.Swap(true) {
-		a.node.Exec.AfterFunc(a.node.keyChecks.nextTurn(a.node.Exec.Monotonic()), func() { a.Do((*Worker).checkKeys) })
+		a.node.keyQueue.add(a)
 	}
 }
 

@@ -70,6 +70,7 @@ func (a *Applier) scheduleLocked() {
 
 // Stop makes the apply worker drop the queue and everything that is added later.
 func (a *Applier) Stop() {
+	a.node.keyQueue.release(a)
 	a.mu.Lock()
 	a.stopped = true
 	a.queue = append(a.queue, task{do: func(*Worker) {}}) // so that the worker runs once more and drops the queue
@@ -257,6 +258,7 @@ func (a *Applier) StopIdle(saving bool) bool {
 	a.unloaded.Store(true) // first, so that everybody learns why the machine is gone
 	a.stopped = true
 	a.state.Drop()
+	a.node.keyQueue.release(a)
 	return true
 }
 
