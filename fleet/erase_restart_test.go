@@ -66,7 +66,7 @@ func TestAnEraseIsNotBlockedByANewLeaderOfTheCatalog(t *testing.T) {
 	}
 }
 
-func TestANodeThatHasErasedRepeatsItOnlyForOtherMembers(t *testing.T) {
+func TestANodeThatHasErasedDoesNotRepeatItAfterARestart(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
@@ -90,8 +90,8 @@ func TestANodeThatHasErasedRepeatsItOnlyForOtherMembers(t *testing.T) {
 		}
 		e.must(e.Node(0).RemoveConsensusGroup(ctx, "b"))
 		time.Sleep(5 * time.Second)
-		if !erasesAfterRestart() {
-			t.Error("it trusts a mark that was made for other members")
+		if erasesAfterRestart() {
+			t.Error("it begins again because one of its erased members was deleted")
 		}
 	})
 }

@@ -64,7 +64,9 @@ func (r *run) resumeDone(c *catalog.Machine) bool {
 		return false
 	}
 	for _, m := range members {
-		if m.Group != c.ID() {
+		if m.Group == c.ID() {
+			r.catalogMember = m.Member
+		} else {
 			r.listed.Set(m.Group, uint32(m.Member))
 		}
 	}
