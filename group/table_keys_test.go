@@ -104,6 +104,22 @@ func TestRekeyWorksWhileAUniqueIndexIsRebuiltAndTheTablesAreFull(t *testing.T) {
 	next.ask(nil, finding(byAuthor, "user 3", 3))
 }
 
+func TestAMergeCannotTakeAUniqueKeyWhileItsIndexIsRebuilt(t *testing.T) {
+	old, next := script(t), script(t)
+	posts, merging := old.posts(), postsBy(next, func(p post) int { return max(p.Seq, 1) })
+	byAuthorOf(posts).Unique()
+	byAuthorOf(merging).Unique().Version(2)
+	old.do(nil, putting(posts, manyPosts(0, 5000, "")...))
+	next.replace(old)
+	next.do(group.ErrIndexNotReady, func(m group.Meta) error {
+		_, err := merging.In(m).Rekey("", func(kept, _ post) (post, error) {
+			kept.Author = "user 4999"
+			return kept, nil
+		})
+		return err
+	})
+}
+
 func TestRekeyMovesAndMergesRows(t *testing.T) {
 	old, next := script(t), script(t)
 	posts, moved := old.posts(), postsBy(next, func(p post) int { return min(p.Seq+1, 1500) })

@@ -106,7 +106,7 @@ func (tx *Tx) reindexOne(t *Table, s *storedIndex, key []byte, was, is *Keys) er
 		return nil
 	case s.Form.Unique && tx.has(space, now):
 		return fmt.Errorf("table %q, index %q: %w", t.Name, s.Name, ErrDuplicate)
-	case s.Enforced && !s.Built && !tx.rekeying:
+	case s.Enforced && !s.Built && !bytes.Equal(tx.moved.indexed(i), now):
 		return fmt.Errorf("table %q: the unique index %q is being rebuilt: %w", t.Name, s.Name, ErrIndexNotReady)
 	}
 	tx.set(space, slices.Concat(now, key), entryValue(now))

@@ -13,8 +13,8 @@ type Merge func(kept, moved []byte, carried *codec.Drift) ([]byte, error)
 // Rekey moves the rows of one page after a cursor to the keys that this build gives them, and returns the next cursor. After an error it has changed nothing.
 func (tx *Tx) Rekey(t *Table, cursor string, merge Merge) (next string, err error) {
 	checks := tx.keys
-	tx.keys, tx.fits, tx.rekeying = nil, nil, true
-	defer func() { tx.keys, tx.rekeying = checks, false }()
+	tx.keys, tx.fits = nil, nil
+	defer func() { tx.keys = checks }()
 	if _, err := tx.openToWrite(t); err != nil {
 		return "", err
 	}
@@ -38,18 +38,11 @@ func (tx *Tx) moveFrom(t *Table, key []byte, merge Merge, checks *KeyChecks) err
 	moved, to, err := tx.takeMisfit(t, key)
 	for moved != nil && err == nil {
 		checks.distrust()
-		displaced, displacedTo, err := tx.takeMisfit(t, to)
+		displaced, displacedTo, err := tx.takeMisfit(t, to.Primary)
 		if err != nil {
 			return err
 		}
-		kept := tx.rows.Get(t.Name, to)
-		err = tx.Put(t, to, false, func(carried *codec.Drift) ([]byte, error) {
-			if kept == nil {
-				return moved, nil
-			}
-			return merge(kept, moved, carried)
-		})
-		if err != nil {
+		if err := tx.putMoved(t, moved, to, merge); err != nil {
 			return err
 		}
 		moved, to = displaced, displacedTo
@@ -57,8 +50,22 @@ func (tx *Tx) moveFrom(t *Table, key []byte, merge Merge, checks *KeyChecks) err
 	return err
 }
 
-// takeMisfit deletes and returns the row under a key if this build gives it another key.
-func (tx *Tx) takeMisfit(t *Table, key []byte) (row, to []byte, err error) {
+// putMoved stores a row that was just removed. It may keep its unique keys while their index is rebuilt, and its bytes when the tables are full.
+// Writes that merge makes have no such rights.
+func (tx *Tx) putMoved(t *Table, row []byte, keys *Keys, merge Merge) error {
+	defer func() { tx.moved = nil }()
+	kept := tx.rows.Get(t.Name, keys.Primary)
+	return tx.Put(t, keys.Primary, false, func(carried *codec.Drift) (_ []byte, err error) {
+		if kept != nil {
+			row, err = merge(kept, row, carried)
+		}
+		tx.moved = keys
+		return row, err
+	})
+}
+
+// takeMisfit deletes the row under a key if this build gives it another key, and returns it with its keys.
+func (tx *Tx) takeMisfit(t *Table, key []byte) (row []byte, to *Keys, err error) {
 	if row = tx.rows.Get(t.Name, key); row == nil {
 		return nil, nil, nil
 	}
@@ -66,7 +73,7 @@ func (tx *Tx) takeMisfit(t *Table, key []byte) (row, to []byte, err error) {
 	if _, misfits := errors.AsType[*Misfit](err); !misfits {
 		return nil, nil, nil
 	}
-	return bytes.Clone(row), was.Primary, tx.remove(t, key, row, &was)
+	return bytes.Clone(row), &was, tx.remove(t, key, row, &was)
 }
 
 // distrust keeps no result of a check until the evaluation ends: it may depend on a move that is taken back.

@@ -63,7 +63,7 @@ type Tx struct {
 	keys   *KeyChecks // nil if nothing is checked
 	fits   *Table     // the last one in which the check has found nothing
 
-	rekeying bool // a row that is put was just removed
+	moved *Keys // of the row that Rekey has just removed and now puts; else nil
 
 	batched int // about what the items of this command would take in the batches of their consumers
 	began   int // the length of the journal
@@ -189,7 +189,7 @@ func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) 
 	if err = f(tx.adopt(t, r)); err == nil && (tx.changed() > MaxChangedBytes || tx.replaced() > MaxReadBytes) {
 		err = errChangesTooMuch
 	}
-	if err == nil && !deletes && !tx.rekeying {
+	if err == nil && !deletes && tx.moved == nil {
 		err = tx.mayHaveGrown(size)
 	}
 	if err == nil {

@@ -47,6 +47,9 @@ func (r *record) isSender(from rows.Reader, stream, name string, arg []byte) boo
 
 // formerStream returns the stream of an unkeyed batch, if that is not the one on which this build has the consumer. Otherwise it returns "".
 func (s *Schema) formerStream(from rows.Reader, name string, arg []byte) string {
+	if arg == nil {
+		return ""
+	}
 	i := slices.IndexFunc(s.Tables, func(t *Table) bool { return slices.Contains(t.Consumers, name) })
 	if i < 0 {
 		return ""
