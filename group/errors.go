@@ -62,7 +62,7 @@ var (
 	// Unknown instead: the command is in the log, and all calls of the group fail like this until a build can apply it or an operator skips it.
 	ErrPanicked = errors.New("the operation panicked: find its stack in the log of the node that ran it")
 	// ErrStateTooLarge means that the command would make the object larger than [Definition.MaxStateBytes] allows, or that its result, rows, timers
-	// and effects have more than 7 MiB.
+	// and effects have more than 7 MiB. If such a command has changed rows, the error also matches [ErrTableLimit], and is an answer like that one.
 	ErrStateTooLarge = errors.New("too large for an object: split it, raise MaxStateBytes, or use group.Define for large states")
 	// ErrCannotEncode means that the state after the command, or its result, breaks the rules of [Define].
 	ErrCannotEncode = errors.New("the command made a value that cannot be encoded: see group.Define")
