@@ -58,3 +58,14 @@ func TestARequestWithoutASessionAsksTheOnlyMemberAgain(t *testing.T) {
 		t.Errorf("%d lookups and %d commands, then %v", w.lookups, w.commands, err)
 	}
 }
+
+// The group has forgotten whether it applied an earlier attempt, so another id could apply the command twice.
+func TestHazard42_AProposedCommandEndsWithItsSession(t *testing.T) {
+	for _, proposed := range []bool{false, true} {
+		c := commandCall{proposed: proposed}
+		c.command.ID = group.CommandID{Session: 1, Sequence: 1 << 62}
+		if c.retriable(group.ErrSessionExpired) == proposed {
+			t.Errorf("proposed and repeated under another id: both are %v", proposed)
+		}
+	}
+}

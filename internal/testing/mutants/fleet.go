@@ -6,7 +6,7 @@ var fleetMutants = []Mutant{
 	{
 		Name: "retry-after-expiry-under-another-id", Hazard: 42, File: "internal/router/command.go", Level: ByFleets,
 		Old: "if c.repeated || c.proposed {\n\t\t\treturn false", New: "if false {\n\t\t\treturn false",
-		CaughtBy: fleetSeeds,
+		CaughtBy: "./internal/router -run ^TestHazard42_AProposedCommand",
 	},
 	{
 		Name: "lost-answer-taken-for-not-sent", Hazard: 41, File: "internal/router/ask.go", Level: ByFleets,
@@ -53,7 +53,7 @@ var fleetMutants = []Mutant{
 	{
 		Name: "archive-stays-when-it-is-restored", Hazard: 62, File: "internal/catalog/command_phase.go", Level: ByFleets,
 		Old: "\tm.dropGroup(old)\n", New: "\tif old.Phase != Archived {\n\t\tm.dropGroup(old)\n\t}\n",
-		CaughtBy: fleetSeeds,
+		CaughtBy: "./internal/catalog -run ^TestHazard62_AnArchiveStays",
 	},
 	{
 		Name: "archive-from-a-member-that-is-behind", Hazard: 62, File: "internal/control/state.go", Level: ByTest,
@@ -166,7 +166,7 @@ var fleetMutants = []Mutant{
 	{
 		Name: "pause-is-passed-over", Hazard: 47, File: "internal/planner/moves.go", Level: ByFleets,
 		Old: "case d.pause != nil:\n\t\treturn HeldPaused", New: "case false:\n\t\treturn HeldPaused",
-		CaughtBy: fleetSeeds,
+		CaughtBy: "./internal/planner -run ^TestAPauseHoldsEverything",
 	},
 	{
 		Name: "more-moves-than-the-limit", Hazard: 47, File: "internal/planner/moves.go", Level: ByFleets,

@@ -25,7 +25,7 @@ var spaceMutants = []Mutant{
 	{
 		Name: "space-of-a-learner-stops-its-group", Hazard: 283, File: "internal/engine/make_room.go", Level: BySpace,
 		Old: " && config.IsVoter(p.ID)", New: "",
-		CaughtBy: oldFigures,
+		CaughtBy: "./internal/engine -run ^TestHazard283_OnlyTheVolume",
 	},
 	{
 		Name: "space-is-not-made-on-a-full-node", Hazard: 283, File: "placement/room.go", Level: BySpace,
