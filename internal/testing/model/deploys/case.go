@@ -285,6 +285,8 @@ func (g *generator) use(n int) {
 			s.Do, s.Count = fill, 1200
 		case n < 18 && g.themes[0] == Limits:
 			s.Do, s.Count = flood, 10_001
+		case n < 50 && g.themes[0] == Limits:
+			s.Do = send
 		}
 		switch s.Do {
 		case wait:
@@ -294,7 +296,7 @@ func (g *generator) use(n int) {
 		case flood:
 			s.Row.A = ""
 		case send:
-			s.Count = pick(g.Rand, 10, 10, 1050)
+			s.Count = pick(g.Rand, 10, 400, 1050) // a few of 400 bytes fill a small inbox
 		}
 		g.steps = append(g.steps, s)
 	}
