@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -69,6 +70,10 @@ func TestHazard69_NobodyTrustsACatalogThatWasRecoveredMeanwhile(t *testing.T) {
 			recoverFrom(ctx, t, n, old.Bytes(), at)
 		}
 		return err
+	}
+	// The new catalog may have adopted the group by now, so a right answer would be luck.
+	if reply, err := n.router.LocateHere(ctx, "a"); err == nil || !strings.Contains(err.Error(), "recovered meanwhile") {
+		t.Errorf("the group is located as %+v, %v", reply, err)
 	}
 	if v, err := sumNow.Call(ctx, n, "a"); err != nil || v != 5 {
 		t.Errorf("a group with 5 answers %d, %v", v, err)

@@ -285,6 +285,7 @@ var fleetMutants = []Mutant{
 	{
 		Name: "members-leave-before-others-can-take-them", Hazard: 66, File: "placement/model.go", Level: ByFleets,
 		Old: "len(unfit) > 0 && able < g.Replicas;", New: "len(unfit) > 0 && able < 0;",
+		With:     &Patch{"placement/repair.go", Change{"g.relabeled[:min(len(g.relabeled), g.Replicas-len(g.members))]", "g.relabeled[:0]"}},
 		CaughtBy: "./placement -run ^TestHazard66_RequiredLabelsCostNoMember$",
 	},
 	{
