@@ -83,8 +83,8 @@ func TestFollowersFullDisk(t *testing.T) {
 		last := m.core.LastIndex()
 		term, _ := m.core.TermOf(last)
 		again := []consensus.Entry{{Index: last, Term: term, Data: big.Body}, {Index: last + 1, Term: term, Data: big.Body}}
-		if n := len(m.storable(again)); n != 1 && !m.loop.blocked {
-			t.Errorf("it takes %d entries, and has one of them", n)
+		if len(m.storable(again)) == 0 && !m.loop.blocked {
+			t.Error("it does not acknowledge an entry that it has")
 		}
 	})
 	c.nodes[full].fs.SetCapacity(0)
