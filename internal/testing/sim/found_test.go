@@ -37,8 +37,8 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 562},        // a node went on after its log had failed to delete an orphan
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
-			if found.level == Fleets {
-				integration.Only(t)
+			if found.level == Fleets { // each takes up to half a minute
+				integration.OnlyMore(t)
 			}
 			t.Parallel()
 			hold(t, NewPlan(found.level, found.seed, AllFaults, Sound))
