@@ -270,7 +270,7 @@ func (g *generator) rollOut(current, next int) int {
 // use adds about so many steps that are no deploys.
 func (g *generator) use(n int) {
 	for range n/2 + g.IntN(n+1) {
-		g.serial += 100_000 // so that the items of a step have prices of their own
+		g.serial += 200_000 // so that the items of a step have prices of their own, also those of a flood
 		s := step{Object: pick(g.Rand, 0, 0, 0, 0, 1, 2), Stream: g.IntN(2), Count: pick(g.Rand, 1, 2, 6), Query: g.chance(50)}
 		s.Row = row{A: pick(g.Rand, "a", "b"), B: pick(g.Rand, "a", "b", "B"), Price: g.serial + g.IntN(6), Coupon: g.serial + 7, Note: g.serial + 8}
 		s.Do = pick(g.Rand, put, put, put, put, get, get, remove, byIndex, byIndex, add, add, add, add, add, read, wait, outage, outage, send)
