@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"syscall"
 	"time"
 
@@ -38,6 +39,8 @@ type plan struct {
 	doubt time.Time
 	// unconfirmed is the last attempt if it failed. Its file may exist anyway, because an answer can be lost.
 	unconfirmed made
+	// unchecked are the failed attempts before the last one that no listing has looked for, the oldest first.
+	unchecked []made
 
 	running  time.Time // when the present attempt began, or zero
 	progress time.Time // when that attempt last wrote something
@@ -96,6 +99,10 @@ func (p *plan) observe(now time.Time) {
 	if back := p.clock.Sub(now); back > 0 {
 		times := []*time.Time{
 			&p.started, &p.last.at, &p.doubt, &p.unconfirmed.at, &p.running, &p.progress, &p.retryAt, &p.empty, &p.surveyed, &p.rotateAt,
+		}
+		p.unchecked = slices.Clone(p.unchecked) // copies of the plan share it
+		for i := range p.unchecked {
+			times = append(times, &p.unchecked[i].at)
 		}
 		for _, t := range times {
 			if !t.IsZero() {
@@ -159,6 +166,9 @@ const (
 type listing struct {
 	attempt origin // of the file with the name and size of the unconfirmed attempt
 	last    origin // of the last backup, if that is provisional
+	// earlier is the position of the newest unchecked attempt whose file exists, unless earlierOrigin is originElsewhere.
+	earlier       int
+	earlierOrigin origin
 	// newest is the last backup that may be of the present history, or zero. It is only set if the plan needs it.
 	newest       file
 	newestOrigin origin
@@ -176,12 +186,16 @@ func (p *plan) listed(files []file, node string, seen listing) {
 	case seen.attempt != originElsewhere:
 		p.succeeded(p.unconfirmed)
 		p.provisional = seen.attempt == originUnknown
+	case seen.earlierOrigin != originElsewhere:
+		p.known, p.last = true, p.unchecked[seen.earlier]
+		p.provisional = seen.earlierOrigin == originUnknown
 	case p.needsNewest(seen):
 		p.known, p.last = true, made{file: seen.newest, at: seen.newest.began}
 		p.provisional = seen.newestOrigin == originUnknown
 	case seen.last == originHere:
 		p.provisional = false
 	}
+	p.unchecked = nil
 	for _, f := range files {
 		if f.node == node {
 			p.taken = append(p.taken, f.stem)
@@ -192,7 +206,12 @@ func (p *plan) listed(files []file, node string, seen listing) {
 	}
 }
 
-func (p *plan) begin() { p.running, p.progress = p.clock, p.clock }
+func (p *plan) begin() {
+	p.running, p.progress = p.clock, p.clock
+	if !p.doubt.IsZero() && p.unconfirmed.stem != "" {
+		p.unchecked = append(slices.Clip(p.unchecked), p.unconfirmed)
+	}
+}
 
 // end records the outcome of the attempt to write a file.
 func (p *plan) end(f file, missing []view.MissingGroup, empty bool, err error) {
@@ -231,6 +250,7 @@ func (p *plan) keeps(wanted int) int {
 func (p *plan) succeeded(m made) {
 	p.last, p.known, p.provisional, p.failed, p.unconfirmed = m, true, false, nil, made{}
 	p.doubt, p.empty, p.retryAt, p.rotateAt = time.Time{}, time.Time{}, time.Time{}, time.Time{}
+	p.unchecked = nil
 }
 
 // rotated records the outcome of a round. The next survey continues a rotation that is making progress.

@@ -47,6 +47,27 @@ func TestScheduleProperties(t *testing.T) {
 	t.Logf("%d histories from seed %d", runs, first)
 }
 
+// A backup was stored although its answer was lost, and the next attempt failed before any listing had found it. Rotation then removed it.
+func TestRotationKeepsABackupThatOnlyALateListingFinds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{
+			Exec: exec.System, every: time.Hour, takes: time.Second, keep: 1, node: "a", fleet: 1, turns: 1,
+			objects: map[string][]byte{peerBackup: backupOf(1)}, uploads: []string{peerBackup},
+		}
+		_, stop := w.start()
+		for _, faults := range []map[fault]bool{nil, {failList: true, failAnswer: true}, {failList: true, failWrite: true}, {failWrite: true}} {
+			w.mu.Lock()
+			w.faults = faults
+			w.mu.Unlock()
+			time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(time.Hour)) + 10*time.Minute)
+		}
+		stop()
+		if left := w.own(true); w.violated != "" || len(left) != 1 || left[0] != w.made[len(w.made)-1] {
+			t.Errorf("%s\n%s", w.violated, strings.Join(w.story, "\n"))
+		}
+	})
+}
+
 // backups has a small backup of each of some fleets.
 var backups = sync.OnceValue(func() (all [8][]byte) {
 	for fleet := range all {

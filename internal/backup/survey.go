@@ -82,9 +82,15 @@ func (s *Schedule) originOf(ctx context.Context, f file, present History) origin
 
 // identify reads the backups whose origin the plan needs to know. A name proves nothing, since another fleet may have a node of this name.
 func (s *Schedule) identify(ctx context.Context, p plan, own []file, present History, horizon time.Time) (seen listing) {
-	attempt := slices.IndexFunc(own, func(f file) bool { return f.stem == p.unconfirmed.stem && f.size == p.unconfirmed.size })
-	if attempt >= 0 {
-		seen.attempt = s.originOf(ctx, own[attempt], present)
+	originOfAttempt := func(m made) origin {
+		if i := slices.IndexFunc(own, func(f file) bool { return f.stem == m.stem && f.size == m.size }); i >= 0 {
+			return s.originOf(ctx, own[i], present)
+		}
+		return originElsewhere
+	}
+	seen.attempt = originOfAttempt(p.unconfirmed)
+	for i := len(p.unchecked) - 1; i >= 0 && seen.earlierOrigin == originElsewhere; i-- {
+		seen.earlier, seen.earlierOrigin = i, originOfAttempt(p.unchecked[i])
 	}
 	if p.provisional {
 		seen.last = s.originOf(ctx, p.last.file, present)

@@ -24,6 +24,11 @@ var scheduleMutants = []Mutant{
 		Why: noSchedule, CaughtBy: scheduleHistories,
 	},
 	{
+		Name: "rotation-removes-a-backup-whose-answer-was-lost", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
+		Old: "case seen.earlierOrigin != originElsewhere:", New: "case false:",
+		Why: noSchedule, CaughtBy: "./internal/backup -run ^TestRotationKeepsABackupThatOnlyALateListingFinds$",
+	},
+	{
 		Name: "schedule-takes-a-failed-listing-for-an-empty-one", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
 		Old: "if !p.doubt.IsZero() {", New: "if false {",
 		Why: noSchedule, CaughtBy: scheduleHistories,
