@@ -132,6 +132,7 @@ var errEmpty = errors.New("there is nothing to back up")
 // backUp makes a backup. It keeps none of a fleet without groups, or of one that is being restored.
 func (s *Schedule) backUp(ctx context.Context) {
 	p := s.update((*plan).begin)
+	defer s.watchClock(time.Minute)()
 	f := newFile(s.Node, p.running)
 	for slices.Contains(p.taken, f.stem) { // the clock has been here before
 		f = newFile(s.Node, f.began.Add(time.Second))
@@ -164,6 +165,18 @@ func (s *Schedule) backUp(ctx context.Context) {
 	} else if !empty && ctx.Err() == nil {
 		s.Log.Error("no backup was made", "dir", s.location(), "error", err)
 	}
+}
+
+// watchClock tells the plan the time at intervals, until stop is called. The plan measures a jump of the clock from the last time that it has
+// seen, so a jump during a write that hangs would hide how long it hangs.
+func (s *Schedule) watchClock(interval time.Duration) (stop func()) {
+	ctx, stop := exec.WithCancel(s.Exec.Context(), s.Exec)
+	s.Exec.Background(func(context.Context) {
+		for s.Exec.Sleep(ctx, interval) {
+			s.update(func(*plan) {})
+		}
+	})
+	return stop
 }
 
 // progressWriter reports each write.

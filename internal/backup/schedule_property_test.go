@@ -68,6 +68,24 @@ func TestRotationKeepsABackupThatOnlyALateListingFinds(t *testing.T) {
 	})
 }
 
+func TestAJumpOfTheClockDoesNotHideAWriteThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{
+			Exec: exec.System, every: time.Hour, takes: time.Second, keep: 1, node: "a", fleet: 1, turns: 1,
+			faults: map[fault]bool{failHang: true}, objects: map[string][]byte{}, uploads: []string{peerBackup},
+		}
+		s, stop := w.start()
+		defer stop()
+		time.Sleep(150 * time.Second)
+		w.mu.Lock()
+		w.skew = -2 * time.Hour
+		w.mu.Unlock()
+		if time.Sleep(12 * time.Minute); !reports(s, "backup_failed", "has written nothing") {
+			t.Errorf("the problems are %v", s.Problems())
+		}
+	})
+}
+
 // backups has a small backup of each of some fleets.
 var backups = sync.OnceValue(func() (all [8][]byte) {
 	for fleet := range all {

@@ -29,6 +29,11 @@ var scheduleMutants = []Mutant{
 		Why: noSchedule, CaughtBy: "./internal/backup -run ^TestRotationKeepsABackupThatOnlyALateListingFinds$",
 	},
 	{
+		Name: "jump-of-the-clock-hides-a-hanging-backup", Hazard: 63, File: "internal/backup/schedule.go", Level: ByTest,
+		Old: "s.watchClock(time.Minute)", New: "s.watchClock(time.Hour)",
+		Why: noSchedule, CaughtBy: "./internal/backup -run ^TestAJumpOfTheClockDoesNotHide",
+	},
+	{
 		Name: "schedule-takes-a-failed-listing-for-an-empty-one", Hazard: 63, File: "internal/backup/plan.go", Level: ByTest,
 		Old: "if !p.doubt.IsZero() {", New: "if false {",
 		Why: noSchedule, CaughtBy: scheduleHistories,
