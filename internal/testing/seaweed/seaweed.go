@@ -2,10 +2,10 @@
 package seaweed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/raftfleet/raftfleet/fleet/fleets3"
+	"github.com/raftfleet/raftfleet/internal/ports"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 )
 
@@ -61,25 +62,20 @@ func Start(t *testing.T) *Server {
 		"-master.volumeSizeLimitMB=1024", "-volume.max=100", "-volume.minFreeSpace=100MiB", "-filer.localSocket=filer.sock",
 		"-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock")
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, []string{"HOME=" + dir, "TMPDIR=" + dir}, log, log
-	var reserved []net.Listener
+	var addr string
 	for _, flag := range []string{"s3.port", "s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc"} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		check(err)
-		port := l.Addr().(*net.TCPAddr).Port
+		free := ports.ForTest(t)
+		_, port, _ := strings.Cut(free, ":")
 		if part, ok := strings.CutSuffix(flag, ".port.grpc"); ok { // no flag moves these sockets
-			t.Cleanup(func() { os.Remove(fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", part, port)) })
+			t.Cleanup(func() { os.Remove(fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%s.sock", part, port)) })
 		}
-		reserved, cmd.Args = append(reserved, l), append(cmd.Args, fmt.Sprintf("-%s=%d", flag, port))
-	}
-	for _, l := range reserved {
-		l.Close()
+		addr, cmd.Args = cmp.Or(addr, free), append(cmd.Args, "-"+flag+"="+port)
 	}
 	check(cmd.Start())
 	running, ended := context.WithCancel(context.Background())
 	go func() { cmd.Wait(); ended() }()
 	t.Cleanup(func() { cmd.Process.Kill(); <-running.Done() })
 
-	addr := reserved[0].Addr().String()
 	s := &Server{Env: map[string]string{"AWS_ENDPOINT_URL": "http://" + addr, "AWS_REGION": region, "AWS_ACCESS_KEY_ID": accessKey, "AWS_SECRET_ACCESS_KEY": secretKey}}
 	s.Client, err = minio.NewCore(addr, &minio.Options{Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: region, MaxRetries: 1})
 	check(err)
