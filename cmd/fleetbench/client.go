@@ -51,6 +51,11 @@ func (c *child) Drive(o DriveArgs, r *Report) error {
 		}
 		d.groups, d.name = len(names), func(i int) string { return names[i] }
 	}
+	if o.Load.BaseRate > 0 {
+		begin := time.Now().Add(o.Warmup)
+		d.burst = &burst{begin: begin, end: begin.Add(o.Duration)}
+	}
+	d.idles = d.groups == 0
 	var wg sync.WaitGroup
 	switch {
 	case d.groups == 0: // this process leads no group, but its CPU time counts too
@@ -63,7 +68,12 @@ func (c *child) Drive(o DriveArgs, r *Report) error {
 	}
 	defer wg.Wait()
 	defer d.stop.Store(true)
-	return d.measure(c.ctx, o.Measured, r)
+	if err := d.measure(c.ctx, o.Measured, r); err != nil || d.burst == nil || d.idles {
+		return err
+	}
+	err := sleep(c.ctx, afterBurst)
+	r.Recovery = d.burst.recovery()
+	return err
 }
 
 // AdminAddr returns the address of the node's admin API, if it has one.
@@ -94,6 +104,7 @@ type drive struct {
 	groups int
 	name   func(int) string
 	load   load
+	burst  *burst // nil without a base rate
 	stop   atomic.Bool
 }
 

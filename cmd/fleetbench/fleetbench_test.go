@@ -62,7 +62,7 @@ func positive(t *testing.T, r map[string]any, names ...string) {
 
 func TestLoad(t *testing.T) {
 	for _, args := range [][]string{
-		{"write", "--target", "local"}, {"write", "--target", "any", "--via", "client"}, {"read", "--target", "random", "--rate", "3000"}, {"write", "--processes", "1"},
+		{"write", "--target", "local"}, {"write", "--target", "any", "--via", "client"}, {"read", "--target", "random", "--rate", "3000", "--base-rate", "300"}, {"write", "--processes", "1"},
 		{"write", "--type", "object", "--via", "http"},
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {

@@ -17,16 +17,17 @@ const maxClients = 100_000
 
 // load is what the clients of one measurement do.
 type load struct {
-	Kind    string  `json:"kind"` // write or read
-	Clients int     `json:"clients_per_process"`
-	Payload int     `json:"payload"`
-	Target  string  `json:"target"`                    // local, any, random or zipf
-	Type    string  `json:"type"`                      // raw, machine or object
-	State   int     `json:"state"`                     // bytes
-	Rate    float64 `json:"offered_per_s_and_process"` // 0: closed loops
-	Via     string  `json:"via"`                       // node, client or http
-	With    string  `json:"with"`                      // see the flag
-	Span    int     `json:"span,omitempty"`            // groups of a transaction
+	Kind     string  `json:"kind"` // write or read
+	Clients  int     `json:"clients_per_process"`
+	Payload  int     `json:"payload"`
+	Target   string  `json:"target"`                           // local, any, random or zipf
+	Type     string  `json:"type"`                             // raw, machine or object
+	State    int     `json:"state"`                            // bytes
+	Rate     float64 `json:"offered_per_s_and_process"`        // 0: closed loops
+	BaseRate float64 `json:"base_per_s_and_process,omitempty"` // before and after the measured time; 0: Rate
+	Via      string  `json:"via"`                              // node, client or http
+	With     string  `json:"with"`                             // see the flag
+	Span     int     `json:"span,omitempty"`                   // groups of a transaction
 }
 
 // loadResult is what write and read print.
@@ -43,13 +44,14 @@ func newLoadCommand(kind, short string) *cobra.Command {
 	l := load{Kind: kind}
 	var m Measured
 	var kinds, vias, withs []string
-	var rate float64
+	var rate, baseRate float64
 	c := &cobra.Command{
 		Use: kind, Short: short, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.validate(1); err != nil {
 				return err
 			}
+			l.BaseRate = baseRate / float64(o.Processes)
 			if l.Rate = rate / float64(o.Processes); rate > 0 && !cmd.Flags().Changed("clients") {
 				l.Clients = maxClients
 			}
@@ -89,6 +91,7 @@ func newLoadCommand(kind, short string) *cobra.Command {
 	f.IntVar(&l.Span, "span", 2, "groups of each transaction; those beyond two are random")
 	f.IntVar(&l.State, "state", 100, "about how many bytes the encoded state of an account has")
 	f.Float64Var(&rate, "rate", 0, "calls a second that all clients offer together. Latencies count from when a call was due (default: each client calls as fast as it can)")
+	f.Float64Var(&baseRate, "base-rate", 0, "with --rate, the rate during the warmup and for 4 s after the measured time. It shows how soon latency is back to normal")
 	m.flags(f)
 	return c
 }
@@ -101,6 +104,8 @@ func (l load) validate(types []string) error {
 		return fmt.Errorf("--state %d: give 0 to 1000000", l.State)
 	case !(l.Rate >= 0 && l.Rate <= 1e7):
 		return errors.New("--rate: give 0 to 10000000 for each process")
+	case !(l.BaseRate >= 0 && l.BaseRate <= l.Rate):
+		return errors.New("--base-rate: give at most --rate")
 	case l.Clients < 1 || l.Clients > maxClients:
 		return fmt.Errorf("--clients %d: give 1 to 100000", l.Clients)
 	case l.Payload < 0 || l.Payload > 1<<20:
@@ -201,6 +206,9 @@ func (r loadResult) print(w io.Writer) error {
 	}
 	if r.Rate > 0 {
 		title += fmt.Sprintf(", %.0f offered a second", r.Rate*float64(r.Processes))
+	}
+	if r.BaseRate > 0 {
+		rows = append(rows, row{"back to normal latency after", fmt.Sprintf("%12.2f s", r.RecoveryS)})
 	}
 	if r.OfFirst > 0 {
 		title, rows = "\n"+title, append(rows, row{"rate, of the first one's", fmt.Sprintf("%12.2f", r.OfFirst)})

@@ -53,15 +53,21 @@ type Report struct {
 	Latencies           []int64 // as histogram.sparse returns them
 	Errors              int64
 	Refused, Elections  int64
+	Recovery            float64 // seconds, see burst
 	FirstError          string
 }
 
 // shards is the number of histograms. With several, clients rarely write to the same one at the same time.
 const shards = 8
 
+// longestStall is how much longer a process measures if nothing has ended in the measured time. A short one can fall into a stall of the machine.
+const longestStall = 10 * time.Second
+
 // meter collects latencies and errors from many goroutines of a process.
 type meter struct {
+	idles     bool // this process has nothing to observe
 	measuring atomic.Bool
+	observed  atomic.Bool // something in the measured time
 	errors    atomic.Int64
 	refused   atomic.Int64 // in the measured time
 	first     atomic.Pointer[error]
@@ -73,6 +79,9 @@ type meter struct {
 func (m *meter) observe(i int, latency time.Duration) {
 	if m.measuring.Load() {
 		m.shards[i%shards].observe(latency)
+		if !m.observed.Load() {
+			m.observed.Store(true)
+		}
 	}
 }
 
@@ -107,6 +116,9 @@ func (m *meter) measure(ctx context.Context, o Measured, r *Report) error {
 	before := usageNow(false)
 	m.measuring.Store(true)
 	err = sleep(ctx, o.Duration)
+	for limit := time.Now().Add(longestStall); err == nil && !m.idles && !m.observed.Load() && time.Now().Before(limit); {
+		err = sleep(ctx, 50*time.Millisecond)
+	}
 	m.measuring.Store(false)
 	after := usageNow(false)
 	if err := end(); err != nil {
@@ -142,7 +154,8 @@ type totals struct {
 	RSS         int64   `json:"rss_mb"`        // of all processes
 	Disk        int64   `json:"disk_mb"`       // of all data folders
 	RefusedPerS float64 `json:"refused_per_s"`
-	Elections   int64   `json:"elections"` // also during the warmup
+	RecoveryS   float64 `json:"recovery_s,omitempty"` // of the slowest process
+	Elections   int64   `json:"elections"`            // also during the warmup
 	Errors      int64   `json:"errors"`
 	FirstError  string  `json:"first_error,omitempty"`
 }
@@ -165,6 +178,7 @@ func (c *children) measure(ctx context.Context, method string, duration time.Dur
 		cpu += p.CPUSeconds
 		t.RSS += p.Usage.RSS >> 20
 		t.RefusedPerS += float64(p.Refused) / p.Seconds
+		t.RecoveryS = max(t.RecoveryS, p.Recovery)
 		t.Elections += p.Elections
 		t.Errors += p.Errors
 		if t.FirstError == "" {
