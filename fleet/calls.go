@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 	"time"
@@ -86,7 +87,11 @@ func (n *Node) admit(ctx context.Context, now time.Time, op, name string, opts [
 // leave returns how long a call took.
 func (n *Node) leave(place *share.Claim, began time.Time, err error) time.Duration {
 	took := exec.Since(n.exec, began)
-	n.admission.Leave(place, began, took, err == nil)
+	answered := err == nil
+	if !answered {
+		_, answered = errors.AsType[*group.MachineError](err)
+	}
+	n.admission.Leave(place, began, took, answered)
 	return took
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/admission"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/control"
 	"github.com/raftfleet/raftfleet/internal/logtext"
@@ -248,7 +249,7 @@ func (c Config) withDefaults() Config {
 	str(&c.Listen, "127.0.0.1:0")
 	dur(&c.SnapshotOnClose, 5*time.Second)
 	dur(&c.CallTimeout, 10*time.Second)
-	dur(&c.OverloadDelay, 250*time.Millisecond)
+	dur(&c.OverloadDelay, admission.DefaultDelay)
 	dur(&c.PurgeAfter, 10*time.Minute)
 	dur(&c.Backups.Every, time.Hour)
 	c.Backups.Rate = cmp.Or(c.Backups.Rate, 100<<20)

@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/admission"
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/bootstrap"
 	"github.com/raftfleet/raftfleet/internal/catalog"
@@ -86,7 +87,7 @@ type Node struct {
 	events       *events.Log
 	elections    *events.Log           // won by this node
 	reloadFailed atomic.Pointer[error] // of the last reload
-	admission    router.Admission
+	admission    admission.Control
 	refusals     share.Refusals
 	outcomes     outcomes.Tally
 	types        map[string]group.Type

@@ -34,7 +34,7 @@ func (n *Node) count(name string, began time.Time, err error) {
 	case !own && isMistake(err), len(name) > catalog.MaxName, errors.Is(err, rpc.ErrClosed):
 	case errors.Is(err, context.Canceled) && exec.Since(n.exec, began) < gaveUpAfter:
 	default:
-		n.countFailure(name, causeOf(err), err)
+		n.countFailure(name, 1, causeOf(err), err)
 	}
 }
 
@@ -68,9 +68,9 @@ func (n *Node) countTransaction(name string, began time.Time, body, result []byt
 
 // countRefusal counts a call that the node had no room for. Such a call may name anything, so only groups that exist count. A token that
 // exceeds its rate is no problem of a group: the limit does what the operator has set it for.
-func (n *Node) countRefusal(r share.Refusal) {
+func (n *Node) countRefusal(r share.Refused) {
 	if r.Reason == share.Rate {
-		n.metrics.causes.WithLabelValues(string(outcomes.Rate)).Inc()
+		n.metrics.causes.WithLabelValues(string(outcomes.Rate)).Add(float64(r.Count))
 		return
 	}
 	c := n.catalog.Load()
@@ -84,15 +84,15 @@ func (n *Node) countRefusal(r share.Refusal) {
 	if r.Reason == share.Overload {
 		cause = outcomes.Overload
 	}
-	n.countFailure(r.Group, cause, refusedError(r))
+	n.countFailure(r.Group, r.Count, cause, refusedError(r.Refusal))
 }
 
-func (n *Node) countFailure(name string, cause outcomes.Cause, err error) {
+func (n *Node) countFailure(name string, times int64, cause outcomes.Cause, err error) {
 	if cause == outcomes.Groups {
 		name = "" // each call may name another group
 	}
-	n.metrics.causes.WithLabelValues(string(cause)).Inc()
-	n.outcomes.Failed(name, cause, err)
+	n.metrics.causes.WithLabelValues(string(cause)).Add(float64(times))
+	n.outcomes.FailedTimes(name, times, cause, err)
 }
 
 type refusedError share.Refusal

@@ -24,6 +24,16 @@ const (
 // [group.Stale] and [group.AnyMember] is the node that the client asks: the leader, if the client knows it and has its address. The query
 // is tried again, at other nodes, until ctx ends or, if ctx has no deadline, until [Config].CallTimeout is over.
 func (c *Client) Query(ctx context.Context, name string, query []byte, opts ...group.CallOption) ([]byte, error) {
+	a, err := c.admit("query", name, nil)
+	if err != nil {
+		return nil, err
+	}
+	result, err := c.query(ctx, name, query, opts)
+	c.leave(&a, err)
+	return result, err
+}
+
+func (c *Client) query(ctx context.Context, name string, query []byte, opts []group.CallOption) ([]byte, error) {
 	k := c.newCall("query", callstream.Query, name, query, opts)
 	return k.run(ctx, func(ctx context.Context) ([]byte, error) {
 		a, err := k.send(ctx, &k.request)

@@ -28,6 +28,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/adminurl"
+	"github.com/raftfleet/raftfleet/internal/admission"
 	"github.com/raftfleet/raftfleet/internal/callstream"
 )
 
@@ -56,6 +57,10 @@ type Config struct {
 	TLS *tls.Config
 	// CallTimeout ends calls whose context has no deadline, and a watch without a first answer. Default 10 s.
 	CallTimeout time.Duration
+	// OverloadDelay is about how long calls take while the fleet is overloaded. The client then keeps only as many calls in flight as the fleet
+	// answers in that time, and at least 1,024. It refuses others at once with [group.ErrOverloaded], without sending them. Default 250 ms;
+	// negative: the client refuses none, although nodes still may.
+	OverloadDelay time.Duration
 	// CachedGroups is for how many groups the client remembers the leader and its session, with about 300 bytes each. A command for another
 	// group takes one more round trip. Default 100 000.
 	CachedGroups int
@@ -73,6 +78,8 @@ type Client struct {
 	turn    atomic.Uint32 // spreads calls whose leader is not known
 	changed signal        // a node was connected or lost, or its readiness has changed
 	groups  *groups
+
+	admission admission.Control
 
 	life  context.Context
 	end   context.CancelFunc
@@ -111,6 +118,7 @@ func New(c Config) (*Client, error) {
 			TLSClientConfig: c.TLS.Clone(), ForceAttemptHTTP2: true, DisableCompression: true, WriteBufferSize: 40 << 10, ReadBufferSize: 40 << 10,
 		},
 	}
+	client.admission.Delay = cmp.Or(c.OverloadDelay, admission.DefaultDelay)
 	for _, address := range c.Addresses {
 		url, err := adminurl.Parse(strings.TrimSpace(address), c.TLS != nil)
 		if err != nil {

@@ -27,6 +27,16 @@ const (
 // ctx ends or, if ctx has no deadline, until [Config].CallTimeout is over. All attempts have the same id or key, so it is applied at most
 // once. The error is a [group.MachineError] if the machine returned it, and otherwise a [group.CallError].
 func (c *Client) Command(ctx context.Context, name string, command []byte, opts ...group.CallOption) ([]byte, error) {
+	a, err := c.admit("command", name, opts)
+	if err != nil {
+		return nil, err
+	}
+	result, err := c.command(ctx, name, command, opts)
+	c.leave(&a, err)
+	return result, err
+}
+
+func (c *Client) command(ctx context.Context, name string, command []byte, opts []group.CallOption) ([]byte, error) {
 	k := c.newCall("command", callstream.Command, name, command, opts)
 	o := &k.request.Options
 	if o.Transaction {
@@ -52,6 +62,11 @@ func (c *Client) Commands(ctx context.Context, name string, commands [][]byte, o
 		cause := fmt.Errorf("%d commands with the same id or key: send each in a call of its own: %w", len(commands), group.ErrInvalidArgument)
 		return slices.Repeat([]group.Result[[]byte]{{Err: &group.CallError{Op: "command", Group: name, Outcome: group.Final, Err: cause}}}, len(commands))
 	}
+	a, err := c.admit("command", name, nil)
+	if err != nil {
+		return slices.Repeat([]group.Result[[]byte]{{Err: err}}, len(commands))
+	}
+	defer c.leave(&a, nil)
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
@@ -63,7 +78,7 @@ func (c *Client) Commands(ctx context.Context, name string, commands [][]byte, o
 	for range min(len(commands), togetherCommands) {
 		senders.Go(func() {
 			for i := taken.Add(1) - 1; i < int64(len(commands)); i = taken.Add(1) - 1 {
-				results[i].Value, results[i].Err = c.Command(ctx, name, commands[i], opts...)
+				results[i].Value, results[i].Err = c.command(ctx, name, commands[i], opts)
 			}
 		})
 	}

@@ -22,6 +22,9 @@ const (
 
 var errNoMemory = fmt.Errorf("the node's memory for requests has no room for this caller now: %w", group.ErrOverloaded)
 
+// crowded reports whether half of the room for calls is used.
+func (s *Server) crowded() bool { return s.memory.Crowded() || s.calls.Crowded() }
+
 // grow counts bytes, and reports whether there is room for them.
 func (y *stay) grow(bytes int64) bool {
 	if bytes == 0 || y.bytes.Take(bytes) {

@@ -166,6 +166,7 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 		}
 		ctx, leave := s.enter(w, r, who)
 		defer leave()
+		ctx = share.WithCrowding(ctx, share.Crowding{Crowded: s.crowded})
 		r = r.WithContext(share.WithToken(context.WithValue(ctx, callerKey{}, who), who.sharer))
 		if err := s.node.Opening(); err != nil {
 			return err

@@ -67,6 +67,7 @@ func (s *Server) streamCalls(w http.ResponseWriter, r *http.Request) error {
 	ctx, end := context.WithCancel(r.Context())
 	defer context.AfterFunc(s.life, end)()
 	t := &callStream{server: s, node: node, request: r, who: callerOf(r), ctx: ctx, end: end, answers: callstream.NewQueue(ctx.Done()), next: make(chan streamCall)}
+	t.ctx = share.WithCrowding(ctx, share.Crowding{Crowded: t.crowded, Repeats: true})
 	defer t.tasks.Wait()
 	defer end()
 	w.Header().Set("Content-Type", callstream.ContentType)
@@ -83,6 +84,11 @@ func (s *Server) streamCalls(w http.ResponseWriter, r *http.Request) error {
 		s.log.Warn("a client has sent a malformed call", "from", r.RemoteAddr, "error", err)
 	}
 	return nil
+}
+
+// crowded reports whether half of the room for the calls of this client is used.
+func (t *callStream) crowded() bool {
+	return t.calls.Load() > callstream.MaxCalls/2 || t.server.crowded()
 }
 
 // flushing sends each write at once.

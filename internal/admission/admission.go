@@ -1,4 +1,10 @@
-package router
+// Package admission refuses calls at once while a node or a client makes more of them than the fleet answers. Otherwise the queues of all nodes
+// would grow until attempts time out and are repeated, and the fleet would answer less and less.
+//
+// A caller keeps only as many calls in flight as the fleet answers within a delay. By Little's law they then take about that long. Calls may also be
+// in flight because their group or node hangs, and these must not keep healthy calls out. So the limit holds only while most answers are slow,
+// and calls that are far older than the answered ones do not count toward it.
+package admission
 
 import (
 	"fmt"
@@ -10,91 +16,129 @@ import (
 	"github.com/raftfleet/raftfleet/internal/share"
 )
 
+// DefaultDelay is the default of Control.Delay for nodes and clients.
+const DefaultDelay = 250 * time.Millisecond
+
 const (
-	// alwaysAdmitted is how many calls of one group a node may have under way, however slow they are.
+	// alwaysAdmitted is how many calls of one group may be in flight, however slow they are.
 	alwaysAdmitted = 1024
-	// admissionPeriods is how many periods an Admission's Delay has.
-	admissionPeriods = 10
-	// probeEvery is how often a call is admitted beyond the limit. If those under way hang, its answer ends the limit.
+	// periods is how many periods the Delay has. The limit is set once in each, and an answer is slow if it took longer than one.
+	periods = 10
+	// probeEvery is how often a call is admitted beyond the limit. If those in flight hang, its answer ends the limit.
 	probeEvery = 10 * time.Millisecond
+	// A call that has waited overtakenAfter times the mean latency is not in the same queue as the others.
+	overtakenAfter = 4
 )
 
-var errNotAdmitted = fmt.Errorf("the fleet answers more slowly than this node is called: %w", group.ErrOverloaded)
+var errRefused = fmt.Errorf("the fleet answers more slowly than it is called: %w", group.ErrOverloaded)
 
-// Admission refuses calls at once while a node gets more of them than the fleet answers. Otherwise the queues of all nodes would grow until
-// attempts time out and are repeated, and the fleet would answer less and less.
-//
-// The node keeps only as many calls under way as the fleet answers in Delay. By Little's law they then take about so long. But calls
-// may also be under way because their group or node hangs. So the limit holds only while most answers are slow too, which means that they took more than
-// a period.
-//
-// Groups and tokens share the limit, so that the calls of a slow or busy group keep no others out.
-//
+// Control admits the calls of one node or client. Groups and tokens share its limit, so that the calls of a slow or busy group keep no others out.
 // Its methods are safe for concurrent use.
-type Admission struct {
+type Control struct {
 	Delay time.Duration // not positive: no call is refused
 
-	underWay share.Bound
+	inFlight share.Bound
+	ages     ages
 	probed   atomic.Int64 // the multiple of probeEvery at the last probe
 
-	mu             sync.Mutex
-	began          time.Time // the present period
-	answered, slow int
-	last           [admissionPeriods]answerCount // the newest first
+	mu      sync.Mutex
+	began   time.Time // of the present period
+	present period
+	last    [periods]period // the newest first
 }
 
-type answerCount struct {
-	answers int
-	within  time.Duration
+// A period counts the calls that were answered in it.
+type period struct {
+	answers, slow int
+	latencies     time.Duration // their sum
+	length        time.Duration
 }
+
+func (p period) meanLatency() time.Duration { return p.latencies / time.Duration(p.answers) }
 
 // Enter admits a call, or returns an error that matches group.ErrOverloaded. Without an error, call Leave when the call has ended.
-func (a *Admission) Enter(now time.Time, u share.User) (share.Claim, error) {
-	place := a.underWay.For(u)
-	if !place.Take(1) {
-		// Callers may come out of order, and a clock may be set back by any amount.
-		at, last := now.UnixNano()/int64(probeEvery), a.probed.Load()
-		if at <= last && at > last-100 || !a.probed.CompareAndSwap(last, at) {
-			return place, errNotAdmitted
-		}
+func (c *Control) Enter(now time.Time, u share.User) (share.Claim, error) {
+	slot := c.inFlight.For(u)
+	if slot.Take(1) {
+		c.ages.at(now).Add(1)
+		return slot, nil
 	}
-	return place, nil
+	// Callers may come out of order, and a clock may be set back by any amount.
+	at, last := now.UnixNano()/int64(probeEvery), c.probed.Load()
+	if at <= last && at > last-100 || !c.probed.CompareAndSwap(last, at) {
+		return slot, errRefused
+	}
+	return slot, nil
 }
 
-// Leave ends a call that began at the given time.
-func (a *Admission) Leave(place *share.Claim, began time.Time, took time.Duration, answered bool) {
-	if place.Release(); a.underWay.Used() < alwaysAdmitted/2 {
-		if a.underWay.Limit() != 0 {
-			a.underWay.SetLimit(0)
+// Leave ends a call. began is the time that Enter was given.
+func (c *Control) Leave(slot *share.Claim, began time.Time, took time.Duration, answered bool) {
+	if slot.Held() > 0 { // a probe holds nothing
+		c.ages.at(began).Add(-1)
+		slot.Release()
+	}
+	switch {
+	case c.inFlight.Used() < alwaysAdmitted/2:
+		if c.inFlight.Limit() != 0 {
+			c.inFlight.SetLimit(0)
 		}
+	case answered && c.Delay > 0:
+		c.count(began.Add(took), took)
+	}
+}
+
+// count records an answer, and sets the limit if it ends a period.
+func (c *Control) count(now time.Time, took time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	passed := now.Sub(c.began)
+	if passed > 2*c.Delay { // nothing was counted for long
+		c.began, c.present, c.last, passed = now, period{}, [periods]period{}, 0
+	}
+	c.present.answers++
+	c.present.latencies += took
+	if took > c.Delay/periods {
+		c.present.slow++
+	}
+	if passed <= c.Delay/periods {
 		return
 	}
-	if !answered || a.Delay <= 0 {
+	c.present.length = passed
+	copy(c.last[1:], c.last[:])
+	c.began, c.last[0], c.present = now, c.present, period{}
+	c.setLimit(now)
+}
+
+func (c *Control) setLimit(now time.Time) {
+	if newest := c.last[0]; 2*newest.slow <= newest.answers {
+		c.inFlight.SetLimit(0)
 		return
 	}
-	now, period := began.Add(took), a.Delay/admissionPeriods
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	passed := now.Sub(a.began)
-	if passed > 2*a.Delay { // nothing was counted for long
-		a.began, a.answered, a.slow, a.last, passed = now, 0, 0, [admissionPeriods]answerCount{}, 0
+	var all period
+	for _, p := range c.last {
+		all.answers += p.answers
+		all.latencies += p.latencies
+		all.length += p.length
 	}
-	if a.answered++; took > period {
-		a.slow++
+	oldest := overtakenAfter * max(all.meanLatency(), c.last[0].meanLatency())
+	c.inFlight.Excuse(c.inFlight.Used() - c.ages.within(now, oldest))
+	c.inFlight.SetLimit(max(alwaysAdmitted+alwaysAdmitted/3, int64(float64(all.answers)*c.Delay.Seconds()/all.length.Seconds())))
+}
+
+// ageStep is the resolution of ages.
+const ageStep = 25 * time.Millisecond
+
+// ages counts the calls in flight by when they began. It is a ring of 12.8 s, so an older call seems young for a moment in each turn.
+type ages [512]atomic.Int32
+
+func (a *ages) at(t time.Time) *atomic.Int32 {
+	return &a[uint64(t.UnixNano()/int64(ageStep))%uint64(len(a))]
+}
+
+// within returns how many calls have at most about the given age.
+func (a *ages) within(now time.Time, age time.Duration) (calls int64) {
+	for i := range min(age/ageStep+3, time.Duration(len(a))) {
+		calls += int64(a.at(now.Add((1 - i) * ageStep)).Load()) // some may have begun after now
 	}
-	if passed <= period {
-		return
-	}
-	copy(a.last[1:], a.last[:])
-	a.last[0] = answerCount{a.answered, passed}
-	limit := int64(0)
-	if 2*a.slow > a.answered {
-		var all answerCount
-		for _, c := range a.last {
-			all.answers, all.within = all.answers+c.answers, all.within+c.within
-		}
-		limit = max(alwaysAdmitted+alwaysAdmitted/3, int64(float64(all.answers)*a.Delay.Seconds()/all.within.Seconds()))
-	}
-	a.underWay.SetLimit(limit)
-	a.began, a.answered, a.slow = now, 0, 0
+	return calls
 }

@@ -1,4 +1,4 @@
-package router
+package admission
 
 import (
 	"errors"
@@ -11,7 +11,7 @@ import (
 
 // offered is a model of a fleet that answers 20 calls each millisecond, in the order in which they came.
 type offered struct {
-	admission Admission
+	admission Control
 	now       time.Time
 	queue     []offer
 	user      share.User
@@ -26,7 +26,7 @@ type offer struct {
 }
 
 func newOffered() *offered {
-	return &offered{admission: Admission{Delay: 500 * time.Millisecond}, now: time.Unix(1000, 0)}
+	return &offered{admission: Control{Delay: 500 * time.Millisecond}, now: time.Unix(1000, 0)}
 }
 
 // run offers the calls that each returns every millisecond. It counts anew.
@@ -75,11 +75,11 @@ func TestClientsThatWaitAreNotRefused(t *testing.T) {
 func TestCallsThatHangCauseNoRefusals(t *testing.T) {
 	o := newOffered()
 	o.run(t, 3*time.Second, func() int { return 40 })
-	limit := o.admission.underWay.Limit()
-	o.admission.underWay.SetLimit(0)
-	hanging := o.admission.underWay.For(share.User{})
+	limit := o.admission.inFlight.Limit()
+	o.admission.inFlight.SetLimit(0)
+	hanging := o.admission.inFlight.For(share.User{})
 	hanging.Take(50_000)
-	o.admission.underWay.SetLimit(limit)
+	o.admission.inFlight.SetLimit(limit)
 	o.run(t, time.Second, func() int { return 10 })
 	if o.run(t, 2*time.Second, func() int { return 10 }); o.refused > 0 {
 		t.Errorf("%d refused", o.refused)
@@ -96,5 +96,28 @@ func TestABusyGroupKeepsNoOtherOut(t *testing.T) {
 		if _, err := o.admission.Enter(o.now, share.User{Group: "quiet"}); err != nil {
 			t.Fatalf("call %d of a quiet group: %v", i, err)
 		}
+	}
+}
+
+// On a slow network all answers count as slow, so the limit holds. A third of the calls go to a frozen node, and never end.
+func TestCallsForAFrozenNodeLeaveRoomOnASlowNetwork(t *testing.T) {
+	const latency = 40 * time.Millisecond
+	c, now := Control{Delay: DefaultDelay}, time.Unix(1000, 0)
+	var healthy []offer
+	for ; now.Before(time.Unix(1008, 0)); now = now.Add(100 * time.Microsecond) {
+		slot, err := c.Enter(now, share.User{Group: now.String()})
+		if err != nil {
+			t.Fatalf("with %d calls in flight, of which %d are healthy: %v", c.inFlight.Used(), len(healthy), err)
+		}
+		if now.UnixMicro()%300 != 0 {
+			healthy = append(healthy, offer{now, slot})
+		}
+		if len(healthy) > 0 && now.Sub(healthy[0].began) >= latency {
+			c.Leave(&healthy[0].place, healthy[0].began, latency, true)
+			healthy = healthy[1:]
+		}
+	}
+	if c.inFlight.Limit() == 0 {
+		t.Error("the limit was not in force")
 	}
 }

@@ -61,7 +61,13 @@ func (ctl *Control) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group
 		return nil, err
 	}
 	ctl.awaitNodes(ctx, c, r.Replicas)
-	members, preferred, err := ctl.chooseMembers(c, r.Name, r.Type, r.Replicas, r.Labels, r.Recovered != "")
+	var members []ident.NodeID
+	var preferred ident.NodeID
+	if r.Load || r.Recovered != "" { // a restore or a recovery must not stop halfway for lack of memory
+		members, preferred, err = ctl.chooseMembers(c, r.Name, r.Type, r.Replicas, r.Labels, r.Recovered != "")
+	} else {
+		members, preferred, err = ctl.newPlacer(c).sparing(ctl.Host.RefusesLoads).place(r.Name, r.Type, r.Replicas, r.Labels)
+	}
 	if err != nil && r.Recovered != "" && r.Labels.Require != "" {
 		// A recovered group on other nodes is better than none. It moves when there are nodes with the labels.
 		members, preferred, err = ctl.chooseMembers(c, r.Name, r.Type, r.Replicas, catalog.Labels{}, true)
@@ -182,6 +188,7 @@ type placer struct {
 	nodes    []placement.Node // all that are registered
 	hears    func(ident.NodeID) bool
 	slow     func(ident.NodeID) bool
+	short    func(ident.NodeID) bool // of memory; nil if that does not count
 	census   placement.Census
 	policy   placement.Policy
 	names    catalog.Names
@@ -195,6 +202,31 @@ func (ctl *Control) newPlacer(c *catalog.Machine) *placer {
 	}
 }
 
+// sparing makes the placer leave out nodes that are short of memory.
+func (p *placer) sparing(short func(ident.NodeID) bool) *placer {
+	p.short = short
+	return p
+}
+
+// withMemory returns the nodes that have memory for another member. It refuses a group that would begin with fewer members for that reason.
+func (p *placer) withMemory(nodes []placement.Node, replicas int) ([]placement.Node, error) {
+	if p.short == nil {
+		return nodes, nil
+	}
+	need, last := min(replicas, len(nodes)), ident.NodeID(0)
+	nodes = slices.DeleteFunc(nodes, func(node placement.Node) bool {
+		short := p.short(node.ID)
+		if short {
+			last = node.ID
+		}
+		return short
+	})
+	if len(nodes) < need {
+		return nil, fmt.Errorf("node %s has no memory to load it now: %w", p.names.AllOf([]ident.NodeID{last})[0], group.ErrOverloaded)
+	}
+	return nodes, nil
+}
+
 func (p *placer) place(name, typeName string, replicas int, l catalog.Labels) ([]ident.NodeID, ident.NodeID, error) {
 	if !slices.ContainsFunc(p.nodes, func(node placement.Node) bool { return node.Has(l.Require) }) && len(p.nodes) > 0 {
 		return nil, 0, fmt.Errorf("no node has %s, which the members of the group need: start nodes with these labels first: %w", l.Require, catalog.ErrRefused)
@@ -203,6 +235,9 @@ func (p *placer) place(name, typeName string, replicas int, l catalog.Labels) ([
 		return node.State != placement.Active || !p.hears(node.ID) || !node.Has(l.Require)
 	})
 	nodes, err := p.knowing(nodes, typeName, replicas)
+	if err == nil {
+		nodes, err = p.withMemory(nodes, replicas)
+	}
 	if err != nil {
 		return nil, 0, err
 	}

@@ -297,7 +297,7 @@ func (ctl *Control) placeUnused(ctx context.Context, c *catalog.Machine, r *Begi
 		}
 		if p == nil {
 			ctl.awaitNodes(ctx, c, replicas)
-			p = ctl.newPlacer(c)
+			p = ctl.newPlacer(c).sparing(ctl.Host.RefusesLoads)
 		}
 		members, preferred, err := p.place(name, typeName, replicas, labels)
 		if err != nil {

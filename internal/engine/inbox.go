@@ -33,8 +33,9 @@ type proposal struct {
 	item     rsm.Item
 	done     func(result []byte, err error)
 	timeline *inflight.Timeline
-	checked  bool // see member.check
-	hasTerms bool // see member.admit
+	deadline int64 // monotonic; 0 for none. See Proposal.Timeout
+	checked  bool  // see member.check
+	hasTerms bool  // see member.admit
 	// See member.overtake.
 	request   rsm.RequestKind
 	overtaken uint8

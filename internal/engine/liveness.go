@@ -72,7 +72,7 @@ func (h *Host) SendHeartbeats() {
 	h.stalled.Store(h.DiskHangs())
 	cause, own := h.judgeSpeed(now, round.Vitals)
 	if h.mayBeHeard() {
-		heartbeat := liveness.Heartbeat{Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.Short(), Tight: h.disk.Rows.Tight(), Rules: h.config.Rules, Cut: h.Cut(), Cause: cause, Vitals: own}.Encode()
+		heartbeat := liveness.Heartbeat{Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.Short(), Tight: h.disk.Rows.Tight(), RefusesLoads: h.RefusesLoads(h.node), Rules: h.config.Rules, Cut: h.Cut(), Cause: cause, Vitals: own}.Encode()
 		for _, n := range round.All {
 			h.config.Transport.SendHeartbeat(n, heartbeat)
 		}

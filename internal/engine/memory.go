@@ -5,6 +5,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
 // weigh counts the memory that a member needs. Members that are being unloaded do not count, otherwise more than necessary would follow them.
@@ -95,6 +96,14 @@ func (m *member) tire() bool {
 		pause = l.host.tick
 	}
 	return l.now()-m.place.UsedAt() >= int64(pause) && m.core.SleepAlone()
+}
+
+// RefusesLoads reports whether a node has no memory for another member, as far as this node knows.
+func (h *Host) RefusesLoads(node ident.NodeID) bool {
+	if node == h.node {
+		return h.memory.RefusesLoads(1)
+	}
+	return h.peers.Of(node).RefusesLoads
 }
 
 // Memory returns the bound on the memory of the members.

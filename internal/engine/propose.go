@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
@@ -23,6 +25,8 @@ type Proposal struct {
 	Body  []byte // must not change afterwards
 	// Request says that Body is an encoded rsm.Request.
 	Request bool
+	// Timeout is how long the caller still waits. A command that has not been proposed by then is dropped. 0: no limit.
+	Timeout time.Duration
 	// Timeline gets the times at which the command passed its steps. It is complete when done is called. nil: nobody needs them.
 	Timeline *inflight.Timeline
 }
@@ -56,7 +60,11 @@ func (h *Host) Propose(g ident.GroupID, c Proposal, done func(result []byte, err
 	if c.Request {
 		kind = rsm.ItemRequest
 	}
-	h.offer(g, &proposal{item: rsm.Item{Kind: kind, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, timeline: c.Timeline})
+	p := proposal{item: rsm.Item{Kind: kind, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, timeline: c.Timeline}
+	if c.Timeout > 0 {
+		p.deadline = h.exec.Monotonic() + int64(min(c.Timeout, longestTimeout))
+	}
+	h.offer(g, &p)
 }
 
 // Register opens a session in a group and passes its id to done.
@@ -227,6 +235,9 @@ func (m *member) proposeGathered() {
 		if m.awaitsState() {
 			return
 		}
+		if m.dropLate() {
+			return
+		}
 		if m.addBuildItem(); m.evaluate() {
 			return
 		}
@@ -238,6 +249,25 @@ func (m *member) proposeGathered() {
 		rest = rest[m.proposeBatch(rest, now):]
 	}
 	m.waiting, m.evaluation = emptied(m.waiting), nil
+}
+
+// longestTimeout keeps a deadline from overflowing.
+const longestTimeout = 365 * 24 * time.Hour
+
+var errLate = fmt.Errorf("the caller's time was over before the command had its turn: %w", group.ErrOverloaded)
+
+// dropLate refuses the waiting commands whose callers have given up, and reports whether that has left none. They must not be in an evaluation.
+func (m *member) dropLate() bool {
+	now, waited := m.loop.now(), len(m.waiting)
+	m.waiting = slices.DeleteFunc(m.waiting, func(p proposal) bool {
+		late := p.deadline != 0 && p.deadline < now
+		if late {
+			m.waitingBytes -= len(p.item.Body) + rsm.ItemOverhead
+			p.done(nil, errLate)
+		}
+		return late
+	})
+	return waited > 0 && len(m.waiting) == 0
 }
 
 // fitting returns how many proposals, at least one, fit into a batch, and about how large it is.

@@ -64,5 +64,8 @@ func (h *Host) KnowsImplicitSessions() bool {
 	return catalog != nil && catalog.applier.Rules() >= rsm.DeployRules && (h.clock.Certain() || catalog.info.Load().OnlyVoter)
 }
 
+// KnowsTimeouts reports whether all nodes can read a command with a Proposal.Timeout.
+func (h *Host) KnowsTimeouts() bool { return h.fleetRules() >= rsm.StreamRules }
+
 // fleetRules returns the rules of the catalog, 0 if it has no member here.
 func (h *Host) fleetRules() uint32 { return uint32(h.RulesOf(ident.GroupID(h.newestCatalog.Load()))) }

@@ -100,18 +100,21 @@ func (t *Tally) Succeeded(group string) {
 }
 
 // Failed counts a call that was refused or has failed. The group is empty if it could not be created.
-func (t *Tally) Failed(group string, cause Cause, err error) {
+func (t *Tally) Failed(group string, cause Cause, err error) { t.FailedTimes(group, 1, cause, err) }
+
+// FailedTimes is Failed for a sample that stands for several calls.
+func (t *Tally) FailedTimes(group string, times int64, cause Cause, err error) {
 	now := t.Now()
-	if group == "" || !t.failedIn(t.shardOf(group), group, now, cause, err) {
+	if group == "" || !t.failedIn(t.shardOf(group), group, now, times, cause, err) {
 		t.others.Lock()
 		defer t.others.Unlock()
-		t.others.fail(now, cause, err)
+		t.others.fail(now, times, cause, err)
 	}
 }
 
 // failedIn reports whether the shard had room. If not, the record with the fewest failures makes room. So names that fail once do not displace
 // a group that keeps failing.
-func (t *Tally) failedIn(s *shard, group string, now int64, cause Cause, err error) (room bool) {
+func (t *Tally) failedIn(s *shard, group string, now, times int64, cause Cause, err error) (room bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r, room := s.byName[group], true
@@ -128,7 +131,7 @@ func (t *Tally) failedIn(s *shard, group string, now int64, cause Cause, err err
 		s.size.Add(1)
 		t.records.Add(1)
 	}
-	r.fail(now, cause, err)
+	r.fail(now, times, cause, err)
 	return room
 }
 
@@ -168,11 +171,11 @@ func (t *Tally) Failing() (all []Failing) {
 	return all
 }
 
-func (r *record) fail(now int64, cause Cause, err error) {
+func (r *record) fail(now, times int64, cause Cause, err error) {
 	if r.text == "" || now-r.last > int64(forgetAfter) {
 		*r = record{first: now}
 	}
-	r.add(now, 1, 0)
+	r.add(now, times, 0)
 	r.last, r.inARow = max(r.last, now), 0
 	const mostLead = 16 // so that a new cause wins soon
 	if cause != r.cause && r.lead > 0 {

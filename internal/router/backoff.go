@@ -54,12 +54,18 @@ func (b *backoff) waits() {
 	}
 }
 
+// now returns the time, and reads the clock only if the call has waited.
+func (b *backoff) now() time.Time {
+	if b.began.IsZero() {
+		return b.exec.Now()
+	}
+	return b.began
+}
+
 // attemptDeadline returns when the next attempt ends, which is not after the deadline of the call.
 func (b *backoff) attemptDeadline(deadline time.Time) time.Time {
-	now := b.began
-	if b.waits(); now.IsZero() {
-		now = b.exec.Now()
-	}
+	now := b.now()
+	b.waits()
 	if t := now.Add(attemptTimeout << min(b.times, 4)); t.Before(deadline) {
 		return t
 	}

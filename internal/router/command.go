@@ -131,6 +131,13 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 	var last error
 	for {
 		route, err := c.route(ctx)
+		if !o.Request { // the steps of a transaction go on
+			if err := c.router.yield(ctx, c.name, route, c.rounds, c.proposed); err != nil {
+				c.router.Table.Drop(c.name, route)
+				c.retain()
+				return nil, err
+			}
+		}
 		if err == nil && o.Group != 0 && route.Group != o.Group {
 			c.retain()
 			if c.proposed {
@@ -154,6 +161,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 					continue // the leader did not answer while the session was registered: find another route
 				}
 				c.tries++
+				c.limitWait(route, &o)
 				a := c.router.sendCommand(ctx, route, &c.command, c.span, c.backoff.attemptDeadline(c.deadline))
 				if err = c.settle(route, &a); err == nil {
 					return rsm.DecodeResult(a.result)
@@ -183,6 +191,15 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 			c.retain()
 			return nil, fmt.Errorf("%w; last: %w", err, noLeader(c.name, last))
 		}
+	}
+}
+
+// limitWait tells the leader for how long the caller waits, so that it proposes nothing after that. The fleet's own requests have no limit:
+// a decision or a message is of use however late it comes.
+func (c *commandCall) limitWait(route cache.Route, o *calloption.Options) {
+	c.command.Timeout = 0
+	if !o.Request && (route.Leader == c.router.ID || c.router.Host.KnowsTimeouts()) {
+		c.command.Timeout = max(c.deadline.Sub(c.backoff.now()), 1)
 	}
 }
 

@@ -105,6 +105,7 @@ func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o callopti
 	deadline := first.backoff.attemptDeadline(first.deadline)
 	w := r.takeWaiter()
 	got := &answers{all: make([]answer, len(calls)), missing: len(calls), last: w.done}
+	first.limitWait(route, &o)
 	sent := 0
 	for ; sent < len(calls); sent++ {
 		c := &calls[sent]
@@ -112,6 +113,7 @@ func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o callopti
 			break
 		}
 		c.tries++
+		c.command.Timeout = first.command.Timeout
 		if route.Leader == r.ID {
 			r.ProposeHere(route.Group, c.command, tracing.Context{}, got.done(sent))
 		} else {

@@ -43,6 +43,12 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 	for rounds := 1; ; rounds++ { // also those that found nobody to ask
 		var result []byte
 		route, err := r.findRoute(ctx, name, &avoid)
+		if o.Read == calloption.Linearizable || rounds > 1 { // otherwise this node's member may answer
+			if err := r.yield(ctx, name, route, rounds-1, false); err != nil {
+				r.Table.Drop(name, route)
+				return nil, err
+			}
+		}
 		if err == nil {
 			err = cmp.Or(ctx.Err(), r.checkType(ctx, name, route, o.Type))
 		}

@@ -9,6 +9,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
+	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
 
@@ -28,7 +30,7 @@ type Operation uint8
 
 // The operations, with the body of each. Numbers in brackets are lengths in bytes.
 const (
-	OpCommand        Operation = iota + 1 // group(8) session(8) sequence(8) slots(8) body
+	OpCommand        Operation = iota + 1 // group(8) session(8) sequence(8) slots(4) timeout(4) body
 	OpRegister                            // group(8): opens a session
 	OpQuery                               // group(8) body: linearizable, at the leader
 	OpReadIndex                           // group(8), and a byte if no query follows: see AppendConfirm
@@ -114,7 +116,11 @@ func AppendCommand(dst []byte, g ident.GroupID, c *engine.Proposal) []byte {
 		op = OpRequest
 	}
 	dst = append(dst, byte(op))
-	for _, v := range [...]uint64{uint64(g), c.ID.Session, c.ID.Sequence, uint64(c.Slots)} {
+	millis := uint64(0) // rounded up: a command must not be dropped while its caller waits. Release 4 accepts only 0
+	if c.Timeout > 0 && c.Timeout <= math.MaxUint32*time.Millisecond {
+		millis = uint64((c.Timeout + time.Millisecond - 1) / time.Millisecond)
+	}
+	for _, v := range [...]uint64{uint64(g), c.ID.Session, c.ID.Sequence, millis<<32 | uint64(c.Slots)} {
 		dst = binary.LittleEndian.AppendUint64(dst, v)
 	}
 	return append(dst, c.Body...)
@@ -127,10 +133,11 @@ func DecodeCommand(b []byte) (g ident.GroupID, c engine.Proposal, err error) {
 	}
 	at := func(i int) uint64 { return binary.LittleEndian.Uint64(b[1+8*i:]) }
 	c.ID = group.CommandID{Session: at(1), Sequence: at(2)}
-	if at(3) > rsm.SessionSlots {
+	if uint32(at(3)) > rsm.SessionSlots {
 		return 0, c, ErrMalformedRequest
 	}
-	c.Slots, c.Body, c.Request = int(at(3)), b[CommandHead:], Operation(b[0]) == OpRequest
+	c.Slots, c.Body, c.Request = int(uint32(at(3))), b[CommandHead:], Operation(b[0]) == OpRequest
+	c.Timeout = time.Duration(at(3)>>32) * time.Millisecond
 	return ident.GroupID(at(0)), c, nil
 }
 

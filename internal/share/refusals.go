@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,6 +16,9 @@ const (
 	maxRefused = 1000
 	// maxName is how much of a name is kept. Callers choose it, and it may not be valid.
 	maxName = 256
+	// To record who was refused costs many times what the refusal does. So beyond exactRefusals in a second, only every sampleEvery-th
+	// is recorded, and stands for the others. It is a prime, so that callers who take turns are all seen.
+	exactRefusals, sampleEvery = 1000, 127
 )
 
 // A Reason names the bound that has refused a call.
@@ -43,19 +47,26 @@ type Refused struct {
 
 // Refusals counts who was refused in the last 30 to 60 seconds. The zero value is ready, and it is safe for concurrent use.
 type Refusals struct {
-	// Observe, if it is set before the first call, gets each refusal too.
-	Observe func(Refusal)
+	// Observe, if it is set before the first call, gets each refusal that is recorded.
+	Observe func(Refused)
+
+	second, inSecond atomic.Int64 // the Unix time, and the refusals in it
 
 	mu            sync.Mutex
 	began         time.Time
 	present, last map[Refusal]*int64
 }
 
-// Add counts a refusal. If very many groups are refused, the later ones count without their names.
+// Add counts a refusal. If very many groups are refused, the later ones count without their names. Beyond 1,000 refusals a second, the counts
+// are estimates.
 func (r *Refusals) Add(now time.Time, u User, why Reason) {
+	weight := r.sample(now.Unix())
+	if weight == 0 {
+		return
+	}
 	u.Group = u.Group[:min(len(u.Group), maxName)]
 	if r.Observe != nil {
-		r.Observe(Refusal{u, why})
+		r.Observe(Refused{Refusal{u, why}, weight})
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -68,7 +79,22 @@ func (r *Refusals) Add(now time.Time, u User, why Reason) {
 		u.Group, count = strings.Clone(u.Group), new(int64) // the name may be part of a large request
 		r.present[Refusal{u, why}] = count
 	}
-	*count++
+	*count += weight
+}
+
+// sample returns for how many refusals the present one stands.
+func (r *Refusals) sample(second int64) int64 {
+	// A caller may bring the time of a moment ago, and a clock may be set back by any amount.
+	if last := r.second.Load(); second != last && second != last-1 && r.second.CompareAndSwap(last, second) {
+		r.inSecond.Store(0)
+	}
+	switch n := r.inSecond.Add(1) - exactRefusals; {
+	case n <= 0:
+		return 1
+	case n%sampleEvery == 0:
+		return sampleEvery
+	}
+	return 0
 }
 
 func (r *Refusals) advance(now time.Time) {

@@ -24,6 +24,7 @@ type User struct {
 type Bound struct {
 	limit          atomic.Int64
 	common, rest   atomic.Int64 // what is used of the first three quarters, and of the last one
+	excused        atomic.Int64 // see Excuse
 	groups, tokens holdings
 
 	waiters atomic.Int32
@@ -41,6 +42,15 @@ func New(limit int64) *Bound {
 
 // SetLimit changes the limit; 0 means none. What is held beyond a lower one does not use up its last quarter.
 func (b *Bound) SetLimit(limit int64) { b.limit.Store(limit) }
+
+// Excuse says how much of what is held does not count toward the limit, until the next call. It is not for a bound whose users Await.
+func (b *Bound) Excuse(n int64) { b.excused.Store(max(n, 0)) }
+
+// Crowded reports whether more than half of the limit is used.
+func (b *Bound) Crowded() bool {
+	limit := b.Limit()
+	return limit != 0 && b.Used() > limit/2
+}
 
 // Limit returns the limit, 0 if there is none.
 func (b *Bound) Limit() int64 { return b.limit.Load() }
@@ -68,7 +78,7 @@ type Claim struct {
 func (c *Claim) Take(n int64) bool {
 	b := c.bound
 	limit := b.limit.Load()
-	if used := b.common.Add(n); limit == 0 || used <= limit-limit/4 {
+	if used := b.common.Add(n); limit == 0 || used-b.excused.Load() <= limit-limit/4 {
 		c.hold(n, 0)
 		return true
 	}
@@ -208,20 +218,4 @@ func (h *holdings) of(name uint64) int64 {
 		return 0
 	}
 	return max(0, min(h[0][name%512].Load(), h[1][name>>32%512].Load()))
-}
-
-type tokenKey struct{}
-
-// WithToken returns a context whose calls count for a token.
-func WithToken(ctx context.Context, name string) context.Context {
-	if name == "" {
-		return ctx
-	}
-	return context.WithValue(ctx, tokenKey{}, name)
-}
-
-// UserOf returns the user of a call to a group, with the token of its context.
-func UserOf(ctx context.Context, group string) User {
-	token, _ := ctx.Value(tokenKey{}).(string)
-	return User{group, token}
 }

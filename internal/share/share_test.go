@@ -168,3 +168,15 @@ func BenchmarkTakeAndRelease(b *testing.B) {
 		}
 	})
 }
+
+func TestAStormOfRefusalsIsSampled(t *testing.T) {
+	recorded, now := 0, time.Unix(1000, 0)
+	r := Refusals{Observe: func(Refused) { recorded++ }}
+	for i := range 300_000 {
+		r.Add(now, User{Group: []string{"busy", "busy", "quiet"}[i%3]}, Overload)
+	}
+	most := r.Most(now, 2)
+	if recorded > 4000 || most[0].Group != "busy" || most[0].Count/1000 != 199 && most[0].Count/1000 != 200 || (most[1].Count+500)/1000 != 100 {
+		t.Errorf("%d were recorded: %+v", recorded, most)
+	}
+}

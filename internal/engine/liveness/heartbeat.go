@@ -8,15 +8,16 @@ import "encoding/binary"
 //
 // Release 2 ignores the cut, and release 3 the vitals, see vitalsBytes.
 type Heartbeat struct {
-	Clock  int64  // ns since 1970
-	Synced uint64 // how far the node's log is synced
-	Full   bool   // its disk is full
-	Short  bool   // of memory
-	Tight  bool   // its disk has no room for more rows. Only with one of these two does it have their byte
-	Rules  uint8  // the newest rules that its program knows
-	Cut    uint64 // the newest backup that it has heard of
-	Cause  SlowCause
-	Vitals Vitals
+	Clock        int64  // ns since 1970
+	Synced       uint64 // how far the node's log is synced
+	Full         bool   // its disk is full
+	Short        bool   // of memory
+	Tight        bool   // its disk has no room for more rows. Only with one of these two does it have their byte
+	RefusesLoads bool   // it has no memory for another member
+	Rules        uint8  // the newest rules that its program knows
+	Cut          uint64 // the newest backup that it has heard of
+	Cause        SlowCause
+	Vitals       Vitals
 
 	hasVitals bool
 }
@@ -30,8 +31,8 @@ func (h Heartbeat) Encode() []byte {
 	if h.Full {
 		b[16] = 1
 	}
-	if b = appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals); h.Short || h.Tight {
-		b = append(b, bit(h.Short)|bit(h.Tight)<<1)
+	if b = appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals); h.Short || h.Tight || h.RefusesLoads {
+		b = append(b, bit(h.Short)|bit(h.Tight)<<1|bit(h.RefusesLoads)<<2)
 	}
 	return b
 }
@@ -48,7 +49,7 @@ func ReadHeartbeat(b []byte) (h Heartbeat, whole bool) {
 	}
 	const shortAt = heartbeatBytes + 8 + vitalsBytes
 	if len(b) > shortAt {
-		h.Short, h.Tight = b[shortAt]&1 != 0, b[shortAt]&2 != 0
+		h.Short, h.Tight, h.RefusesLoads = b[shortAt]&1 != 0, b[shortAt]&2 != 0, b[shortAt]&4 != 0
 	}
 	return h, true
 }

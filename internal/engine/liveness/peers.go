@@ -35,16 +35,17 @@ type Peers struct {
 
 // Peer is what is known of a node. It is zero for a node that shares no group with this one.
 type Peer struct {
-	Heard     int64  // time of its last message
-	Boot      uint64 // identifies its process
-	Down      bool
-	Clock     int64 // its clock relative to the monotonic one here, 0 if unknown
-	Full      bool  // its disk is full
-	Short     bool  // of memory
-	Tight     bool  // see Heartbeat
-	Rules     uint8 // the newest rules that its program knows, 0 if unknown
-	HasVitals bool  // its heartbeats have them; those of release 3 do not
-	Slow      bool
+	Heard        int64  // time of its last message
+	Boot         uint64 // identifies its process
+	Down         bool
+	Clock        int64 // its clock relative to the monotonic one here, 0 if unknown
+	Full         bool  // its disk is full
+	Short        bool  // of memory
+	Tight        bool  // see Heartbeat
+	RefusesLoads bool  // likewise
+	Rules        uint8 // the newest rules that its program knows, 0 if unknown
+	HasVitals    bool  // its heartbeats have them; those of release 3 do not
+	Slow         bool
 
 	members int   // how many members here have a peer on that node
 	clockAt int64 // time of the heartbeat that showed the clock
@@ -152,6 +153,7 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 		if p.Full = beat.Full; p.Full {
 			l.heardFull.Store(now)
 		}
+		p.RefusesLoads = beat.RefusesLoads
 		if p.Short, p.Tight = beat.Short, beat.Tight; p.Short || p.Tight {
 			l.heardShort.Store(now)
 		}
