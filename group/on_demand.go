@@ -20,7 +20,8 @@ type OnDemand struct {
 	// fleet.Node.AddConsensusGroups adds more. Default 100 000.
 	MaxGroups int
 	// RemoveAfter ends every group of the type that nobody has used for this time, or up to a quarter longer. Commands,
-	// watches, and queries that ask the leader are use. A group with pending timers or effects stays. Default 0: groups stay.
+	// watches, and queries that ask the leader are use. A group with pending timers or effects stays, and so does one whose
+	// consumers lack items. Default 0: groups stay.
 	RemoveAfter time.Duration
 	// MaxLingering is how many groups of the type may have ended and still keep keys, messages, effects or decisions. They have members, and do not count for
 	// MaxGroups. While there are so many, a call that needs another name fails with [ErrTooManyGroups]. Default: MaxGroups, and at least 100 000.

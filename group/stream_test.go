@@ -188,6 +188,29 @@ func TestAConsumerKeepsItsOrderWhenTheObjectEnds(t *testing.T) {
 	}
 }
 
+func TestAnUnusedObjectWaitsForTheConsumersOfAnotherBuild(t *testing.T) {
+	s, old := script(t), script(t)
+	got, posts := 0, s.posts()
+	group.Consume(group.Changes(s.Definition, "changes", posts), "export", func(_ context.Context, _ group.Caller, _ string, items []group.Item[group.Change[post]]) error {
+		got += len(items)
+		return nil
+	})
+	oldPosts := old.posts()
+	old.OnDemand(group.OnDemand{RemoveAfter: time.Hour})
+	s.do(nil, putting(posts, post{Text: "a"}))
+	if err := s.g.RunEffects(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	old.replace(s)
+	old.do(nil, putting(oldPosts, post{Text: "b"}))
+	s.g.Advance(2 * time.Hour)
+	s.replace(old)
+	s.g.Advance(time.Minute)
+	if err := s.g.RunEffects(t.Context()); err != nil || got != 2 {
+		t.Errorf("the consumer got %d of 2 changes: %v", got, err)
+	}
+}
+
 func TestAPositionFromBeforeTheChangesBeganIsBroken(t *testing.T) {
 	s, old := script(t), script(t)
 	changes := group.Changes(s.Definition, "changes", s.posts())

@@ -99,7 +99,7 @@ func (e *StepError) Unwrap() error { return e.Err }
 //
 // Each group is locked from its steps to the decision, which takes three commits in a row, and after a conflict one more for each group. Its commands,
 // timers and linearizable queries wait meanwhile, in the order of their arrival. A step may run several times, and is applied at most once.
-// Groups of [OnDemand] types are created, also for a query or if the transaction fails. The hook OnCommand is not called for steps that succeed.
+// Groups of [OnDemand] types are created, also for a query or if the transaction fails.
 //
 // A transaction has at most 1024 steps on 64 groups. All steps together count as one command for [Config.MaxCommandBytes], and their results have at most 1 MiB.
 func Transact(ctx context.Context, c Caller, steps ...Step) error {

@@ -34,7 +34,8 @@ type Run struct {
 	Timer           *pending.Timer // that has fired, nil for the command of a caller
 	Command, Result []byte
 	Err             error
-	Unheard         bool // it came in a message, and nobody gets its result
+	Unheard         bool  // it came in a message, and nobody gets its result
+	Steps           []Run // the commands of a transaction that this item commits, see rehearsal
 }
 
 // A Consumer gets each Output in the order of the log. It must not keep it. Meanwhile the state can be queried and captured.

@@ -85,6 +85,7 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 	}
 	e.meta = s.Meta(s.Index + 1)
 	e.meta.Time, e.meta.Rules = time.Unix(0, e.now).UTC(), max(e.meta.Rules, DeployRules)
+	items = s.spareUnconsumed(items)
 	var head []byte
 	if int(rules) > e.meta.Rules && (len(items) == 0 || items[0].Kind != ItemEndUnused) { // that counts only as the first item
 		head, e.meta.Rules, e.Timers, e.item = AppendItem(nil, &Item{Kind: ItemRules, Body: []byte{rules}}), int(rules), 1, 1
@@ -381,7 +382,7 @@ func (e *evaluator) claim(it *Item) bool {
 }
 
 func (e *evaluator) appendResult(it Item, run *Run, answer []byte) {
-	if run.Command != nil && (e.allRuns || run.Err != nil) {
+	if run.Command != nil && (e.allRuns || run.Err != nil) || run.Steps != nil {
 		if e.Runs == nil {
 			e.Runs = make(map[int]Run)
 		}

@@ -27,14 +27,18 @@ type Identity struct {
 // State is one copy of all that a group replicates. Callers only read its fields, except that a test double sets Name, Rules and Behavior. It must not be copied.
 type State struct {
 	Identity
-	Index    uint64 // of the last applied entry
-	Time     int64  // of the last batch, in ns since 1970; it never goes back
-	Sealed   uint64 // number of the removal that closed the group, EndedSeal if it ended itself, 0 if it is open
-	Rules    uint8
+	Index    uint64        // of the last applied entry
+	Time     int64         // of the last batch, in ns since 1970; it never goes back
+	Sealed   uint64        // number of the removal that closed the group, EndedSeal if it ended itself, 0 if it is open
 	Behavior int           // see ItemBuild
 	Config   *group.Config // with defaults. It is replaced, never changed
 	Timers   pending.Timers
 	Effects  pending.Effects
+	Rules    uint8
+
+	translates bool // see MayTranslate
+	pristine   bool // no command has run on the machine, which is that of a new group
+	rowsFollow bool // the head that was read last announces rows, and they were not read
 
 	begun    uint64 // index of the last entry whose commands the machine got
 	sessions *Sessions
@@ -45,11 +49,9 @@ type State struct {
 
 	definition  typed.Definition // nil for raw machines
 	removeAfter time.Duration
-	translates  bool     // see MayTranslate
-	pristine    bool     // no command has run on the machine, which is that of a new group
-	rowsFollow  bool     // the head that was read last announces rows, and they were not read
-	unreadable  []string // operations with a timer that this build cannot run
-	withheld    error    // see Withhold
+	rehearsal   *rehearsal // of the lock, on the leader
+	unreadable  []string   // operations with a timer that this build cannot run
+	withheld    error      // see Withhold
 	running     command
 }
 

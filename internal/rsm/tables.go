@@ -233,6 +233,14 @@ func (e *evaluator) keepUp(items []Item) {
 	}
 }
 
+// spareUnconsumed turns the end of an unused object into a use while a consumer lacks items. The leader's timers know only the streams of its own build.
+func (s *State) spareUnconsumed(items []Item) []Item {
+	if len(items) == 0 || items[0].Kind != ItemEndUnused || !tables.Unconsumed(s.Rows()) {
+		return items
+	}
+	return append([]Item{{Kind: ItemTime}}, items[1:]...)
+}
+
 // upkeepOperation is what a Guard sees, since upkeep runs the functions of indexes.
 var upkeepOperation = appendStrings(nil, "upkeep of tables")
 

@@ -132,6 +132,7 @@ func (c *clerk) hold(l *Lock, steps typed.Steps) typed.Outcome {
 			l.ID = id
 		}
 		c.set(lockKey, l.encode())
+		c.object.noteRehearsal(l, steps)
 	}
 	return outcome
 }
@@ -204,6 +205,9 @@ func (e *evaluator) ask(query []byte) (result []byte, err error) {
 // release removes a lock. With commit, what it has held back takes effect.
 func (c *clerk) release(l *Lock, commit bool) {
 	c.remove(lockKey)
+	if c.object != nil {
+		c.object.endRehearsal(l, commit)
+	}
 	if e := c.object; commit && e != nil && len(l.Change)+len(l.Requests) > 0 {
 		c.wake(c.Life() + 1)
 		e.commit(l)

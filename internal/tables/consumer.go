@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/rows"
 )
 
 // The batch of a consumer is the argument of an effect, and each consumer of a stream has at most one. So a batch is retried, shown, paused and canceled
@@ -102,6 +104,22 @@ func (tx *Tx) noteOwn(stream string, r *record, number uint64, size int) {
 	if l.firstOwn[stream] == 0 {
 		l.firstOwn[stream] = number
 	}
+}
+
+// Unconsumed reports whether a consumer of any build has not been sent all items yet. Records that cannot be read count too.
+func Unconsumed(stored rows.Reader) bool {
+	for key, value := range stored.Scan(recordSpace, everything) {
+		r, err := decodeRecord(string(key), value)
+		if err != nil {
+			return true
+		}
+		for _, c := range r.Consumers {
+			if c.Sent != r.lastNumber(stored, string(key)) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Flush puts all that consumers have not taken yet into their effects, which outlast the object. That includes the consumers of other builds. The batches

@@ -111,7 +111,12 @@ func (a *Applier) commandRan(t *task, out *rsm.Output) {
 		}
 		a.noteUnheard(&run)
 		a.node.Troubles.NoteBeyondLimit(a.spec, &run, a.node.Exec.Monotonic())
-		a.tellCommand(t.entry.Index, &run)
+		for i := range run.Steps {
+			a.tellCommand(t.entry.Index, &run.Steps[i])
+		}
+		if run.Command != nil {
+			a.tellCommand(t.entry.Index, &run)
+		}
 	}
 }
 

@@ -20,7 +20,7 @@
 //     machines take no part in transactions. JSON has no NaN, so over HTTP such a result is an unknown outcome.
 //   - Error wrappers. The error of a step comes in a StepError, and over HTTP as text. Only what it matches and its outcome are compared.
 //   - RemoveAfter. A query is a use, so it can make a group last longer. So can the attempts of a message that waits.
-//   - OnCommand is not called for the steps of a transaction. The model does not observe hooks.
+//   - Hooks. The model does not observe them.
 //   - After a restore, what happened during the backup may be undone. Effects may run again, and those that are started again have other ids.
 //   - MaxGroups. A fleet also counts groups that have just ended, and empty ones whose first caller has died. It lists the empty ones too.
 //

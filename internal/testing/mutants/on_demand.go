@@ -122,4 +122,10 @@ var onDemandMutants = []Mutant{
 		Why:      "the group must come between two steps of its watcher, and none after it",
 		CaughtBy: "./internal/router -run ^TestHazard56_",
 	},
+	{
+		Name: "unused-object-ends-before-its-consumers", Hazard: 234, File: "internal/rsm/tables.go", Level: ByTest,
+		Old: " || !tables.Unconsumed(s.Rows()) {", New: " || !tables.Unconsumed(s.Rows()) || true {",
+		Why:      "a build that lacks the stream must write a row, and then lead for the whole time without use",
+		CaughtBy: "./group -run ^TestAnUnusedObjectWaitsForTheConsumersOfAnotherBuild",
+	},
 }
