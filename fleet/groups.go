@@ -39,7 +39,7 @@ func WithPlacement(p group.Placement) GroupOption {
 }
 
 // WithInitialState makes the group begin with a state of any size, encoded as the machine of its type restores it, see
-// [group.Definition.EncodeState]. No bytes mean the state of a new machine.
+// [group.Definition.EncodeState]. No bytes mean the state of a new machine. The state has no rows of tables: to copy those, use a backup.
 func WithInitialState(state []byte) GroupOption {
 	return func(o *groupOptions) { o.state = bytes.NewReader(state) }
 }

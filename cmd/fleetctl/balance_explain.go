@@ -17,7 +17,8 @@ func newBalanceExplain(a *app) *cobra.Command {
 		Use:   "explain GROUP",
 		Short: "Show why a group is on its nodes",
 		Long: "explain shows for every node why it holds a member of the group, or why not: its rank for the group\n" +
-			"(1 is the best), how many other members of the group are in its zone, and how loaded it is.",
+			"(1 is the best), how many other members of the group are in its zone, and how loaded it is.\n" +
+			"The node that answers needs about 700 bytes of memory for each group of the fleet.",
 	}, 20, question.Explain, a.printExplanation)
 }
 

@@ -26,7 +26,7 @@ func newBalanceWhatIf(a *app) *cobra.Command {
 		Short: "Show what would move if nodes or zones were added, lost or changed",
 		Long: "whatif shows what would happen in a changed fleet: how much would move and for how long, how even it\n" +
 			"would be, and which groups would lose their quorum or some of their zones. All flags apply together.\n" +
-			"Nothing is changed.",
+			"Nothing is changed. The node that answers needs about 700 bytes of memory for each group of the fleet.",
 		Example: "  fleetctl balance whatif --remove n3\n" +
 			"  fleetctl balance whatif --zone-down z2\n" +
 			"  fleetctl balance whatif --add z4:1x3,disk=ssd --drain n1 --drain n2\n" +
