@@ -76,3 +76,6 @@ func (c *Core) Status() Status {
 	}
 	return s
 }
+
+// Durable returns the index of the last entry that is known to be on disk.
+func (c *Core) Durable() uint64 { return c.log.durable }

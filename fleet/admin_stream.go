@@ -83,7 +83,9 @@ func (n adminNode) transact(ctx context.Context, q *callstream.Request) ([]byte,
 	if err != nil {
 		return nil, err
 	}
+	ctx, end := n.router.TraceTransaction(ctx, q.Name)
 	result, err := courier.Transact(ctx, beginsWithin{poster{n.Node}, q.Timeout}, q.Options.Key, q.Body)
+	end(err)
 	n.metrics.command.observe(n.leave(&place, began, err), err)
 	n.countTransaction(q.Name, began, q.Body, result, err)
 	return result, err

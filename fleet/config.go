@@ -23,6 +23,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/control"
 	"github.com/raftfleet/raftfleet/internal/logtext"
 	"github.com/raftfleet/raftfleet/internal/planner"
+	"github.com/raftfleet/raftfleet/internal/timing"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
@@ -167,6 +168,9 @@ type Config struct {
 	// answers in that time, and at least 1024. It refuses others at once with [ErrOverloaded]. Default 250 ms; negative: it refuses none, and
 	// they wait until their deadlines.
 	OverloadDelay time.Duration
+	// SlowCallThreshold is the duration from which a call counts as slow. The node logs a warning that says where the time went, at most once
+	// a minute for each operation, and fleetctl top lists the slowest operations. Default 250 ms; negative: no call is reported.
+	SlowCallThreshold time.Duration
 	// PurgeAfter is how long a node must be gone before its members are replaced, and how long a move may make no
 	// progress before it is taken back. Default 10 min. This and StabilizationWindow apply as long as nobody changes
 	// the fleet's limits, see [Node.SetLimits].
@@ -250,6 +254,7 @@ func (c Config) withDefaults() Config {
 	dur(&c.SnapshotOnClose, 5*time.Second)
 	dur(&c.CallTimeout, 10*time.Second)
 	dur(&c.OverloadDelay, admission.DefaultDelay)
+	dur(&c.SlowCallThreshold, timing.DefaultThreshold)
 	dur(&c.PurgeAfter, 10*time.Minute)
 	dur(&c.Backups.Every, time.Hour)
 	c.Backups.Rate = cmp.Or(c.Backups.Rate, 100<<20)

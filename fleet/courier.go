@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/tracing"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -102,8 +103,12 @@ func onDemandOf(t group.Type) *calloption.OnDemand {
 }
 
 func (n *Node) newCourier() *courier.Courier {
+	var traces *tracing.Transactions
+	if n.cfg.Tracer != nil {
+		traces = new(tracing.Transactions)
+	}
 	return &courier.Courier{
-		Exec: n.exec, Poster: poster{n}, NotLeading: engine.ErrNotLeader,
+		Traces: traces, Exec: n.exec, Poster: poster{n}, NotLeading: engine.ErrNotLeader,
 		Now:  func() time.Time { return n.host.Now() },
 		Read: func(g GroupID, read func(*rsm.State)) error { return n.host.ReadLedger(g, read) },
 		ReportLife: func(ctx context.Context, g GroupID, life uint64) error {
@@ -125,7 +130,9 @@ func (n *Node) command(ctx context.Context, began time.Time, name string, comman
 	}
 	ctx, cancel := n.router.WithTimeout(ctx)
 	defer cancel()
+	ctx, end := n.router.TraceTransaction(ctx, name)
 	result, err := courier.Transact(ctx, poster{n}, o.Key, command)
+	end(err)
 	n.countTransaction(name, began, command, result, err)
 	return result, err
 }

@@ -252,7 +252,7 @@ func (n *Node) openHost(parts *deps.Node) error {
 	n.host, err = parts.Host(engine.HostConfig{
 		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
 		OnChange: func(i engine.Info) { n.reconciler.MemberChanged(i) }, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
-		Build: n.bootstrap.Build, Builds: n.catalog.Builds, SaveOnClose: n.cfg.SnapshotOnClose,
+		Build: n.bootstrap.Build, Builds: n.catalog.Builds, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
 		BeforeSubmit: n.guard.Vouch, Deaths: n.deaths, OnErrands: n.courier.Changed, Rows: n.rowOptions(parts),
 	})
 	if err != nil {
@@ -261,7 +261,7 @@ func (n *Node) openHost(parts *deps.Node) error {
 	n.admission.Delay = n.cfg.OverloadDelay
 	n.router = &router.Router{
 		ID: n.id, Name: n.cfg.Name, Tracer: n.cfg.Tracer, Exec: n.exec, Rand: n.rand, Log: n.log, Host: n.host, Wire: n.wire, Client: n.client, Peers: n.peers, Catalog: n.catalog,
-		Timeout: n.cfg.CallTimeout, Table: cache.New(),
+		Timeout: n.cfg.CallTimeout, Table: cache.New(), Transactions: n.courier.Traces,
 	}
 	n.members = &members.Members{Host: n.host, Client: n.client, Peers: n.peers, Route: n.router.Table.Get}
 	n.control = &control.Control{
@@ -284,6 +284,7 @@ func (n *Node) openHost(parts *deps.Node) error {
 		NodeProblems: func() []view.Problem {
 			return slices.Concat(n.certificateProblems(), n.reloadProblems(), n.settingProblems(), n.backupProblems())
 		}, Planning: exec.NewLock(), Refusals: &n.refusals, Outcomes: &n.outcomes,
+		TokensDigest: n.tokensDigest, Started: n.exec.Monotonic(),
 	}
 	if err := n.markSetBack(); err != nil {
 		return err

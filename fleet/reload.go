@@ -58,3 +58,11 @@ func (n *Node) reload(cfg Config) error {
 	}
 	return nil
 }
+
+// tokensDigest returns nil if nobody can present a token to this node.
+func (n *Node) tokensDigest() []byte {
+	if n.cfg.Admin == "" {
+		return nil
+	}
+	return n.admin.TokensDigest()
+}

@@ -19,6 +19,7 @@ type routedQueries struct {
 }
 
 type queryJob struct {
+	ctx   context.Context
 	group ident.GroupID
 	query []byte
 	grant engine.ReadGrant
@@ -78,7 +79,7 @@ func (q *routedQueries) help(ctx context.Context) {
 }
 
 // ask accepts a query from another node.
-func (q *routedQueries) ask(g ident.GroupID, query []byte, reply func([]byte)) {
+func (q *routedQueries) ask(ctx context.Context, g ident.GroupID, query []byte, reply func([]byte)) {
 	if q.node.exec.Context().Err() != nil {
 		reply(rpc.AnswerFor(engine.ErrStopped))
 		return
@@ -89,7 +90,7 @@ func (q *routedQueries) ask(g ident.GroupID, query []byte, reply func([]byte)) {
 			return
 		}
 		select {
-		case q.jobs <- queryJob{g, query, grant, reply}:
+		case q.jobs <- queryJob{ctx, g, query, grant, reply}:
 		default:
 			reply(rpc.AnswerFor(ErrOverloaded))
 		}
@@ -98,7 +99,7 @@ func (q *routedQueries) ask(g ident.GroupID, query []byte, reply func([]byte)) {
 
 func (q *routedQueries) answer(j queryJob, s engine.Substitute) {
 	n := q.node
-	body, err := rsm.EncodeQueryResult(n.host.QueryOnWorker(j.group, j.query, s))
+	body, err := rsm.EncodeQueryResult(n.host.QueryOnWorker(n.host.AfterGrant(j.ctx, &j.grant), j.group, j.query, s))
 	if n.host.Expired(j.grant) {
 		n.serve(j.reply, rpc.ServeTimeout, func(ctx context.Context) ([]byte, error) { // a worker must not wait for a quorum
 			if n.host.Holds(ctx, j.grant) {

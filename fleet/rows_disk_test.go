@@ -314,8 +314,8 @@ func TestAMemberShowsThatItReceivesRows(t *testing.T) {
 	s.must(s.Node(2).Activate(t.Context(), "other"))
 	eventually(t, "it receives, and its move is not blocked", func() bool {
 		moves, _ := s.Node(0).Moves(t.Context(), 0)
-		return s.memberOn(2, "g").Receiving && slices.ContainsFunc(moves, func(m view.Move) bool {
-			return m.Group == "g" && m.Blocked == "" && strings.HasSuffix(m.Step, "receives the state")
+		return s.memberOn(2, "g").Copy != nil && slices.ContainsFunc(moves, func(m view.Move) bool {
+			return m.Group == "g" && m.Blocked == "" && strings.HasSuffix(m.Step, "receives the state") && m.Copy != nil && m.Copy.Sent <= m.Copy.Size
 		})
 	})
 	eventually(t, "it votes", func() bool { m := s.memberOn(2, "g"); return !m.Receiving && m.Role != "learner" })

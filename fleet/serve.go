@@ -93,7 +93,8 @@ func (h handler) Request(from ident.NodeID, b []byte, reply func([]byte)) {
 			reply(rpc.AnswerFor(err))
 			return
 		}
-		n.queries.ask(g, query, n.router.TraceReply(g, caller, reply))
+		ctx, reply := n.router.TraceQuery(g, caller, reply)
+		n.queries.ask(ctx, g, query, reply)
 	case rpc.OpWatch:
 		g, known, query, err := rpc.DecodeWatch(b)
 		if err != nil {

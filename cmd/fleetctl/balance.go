@@ -41,7 +41,9 @@ func newBalanceStatus(a *app) *cobra.Command {
 		Short: "Show whether every group is where it should be, and if not, why",
 		Long: "status first shows the state: balanced, moving, waiting, paused, held (too many nodes are gone at\n" +
 			"once), stuck (no move would help) or unknown (no node answers). If nothing moves, it says why. With\n" +
-			"--wait it waits until the fleet is balanced.",
+			"--wait it waits until the fleet is balanced.\n" +
+			"TO CHANGE counts the changes that have not begun. A group that is moving and needs another change afterwards,\n" +
+			"such as one that shrinks first, is also counted there. The fact \"left\" counts each group once.",
 		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {

@@ -27,7 +27,7 @@ func newBalanceMoves(a *app) *cobra.Command {
 func (a *app) printMoves(moves []view.Move, maxLines int) error {
 	g := &grid{header: []string{"GROUP", "CAUSE", "FROM", "TO", "LEADER", "STEP", "LAG", "AGE", "FAILED", "BLOCKED", "REASON"}, spare: true}
 	for _, m := range moves {
-		step, age := m.Step, fmt.Sprintf("%.0f", m.Age)
+		step, age := moveStep(&m), fmt.Sprintf("%.0f", m.Age)
 		if a.outTerminal {
 			age = span(m.Age)
 			if step == m.Blocked { // do not show the same text twice

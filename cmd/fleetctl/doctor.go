@@ -320,7 +320,7 @@ func examineMoves(moves []view.Move, limits []view.BalanceLimit) check {
 		if len(why) == 0 {
 			continue
 		}
-		if now := cmp.Or(m.Blocked, m.Step); now != "" {
+		if now := cmp.Or(m.Blocked, moveStep(&m)); now != "" {
 			why = append(why, now)
 		}
 		words = append(words, "group "+m.Group+" ("+strings.Join(why, "; ")+")")

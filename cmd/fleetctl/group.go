@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -163,16 +164,42 @@ func (a *app) printMembers(members []view.Member) error {
 		case m.Unresponsive:
 			state = "unresponsive"
 		}
-		g.add(m.Node, m.Zone, m.MemberID, m.Role, m.Applied, m.Lag, state, m.Failed)
+		g.add(m.Node, m.Zone, m.MemberID, m.Role, m.Applied, m.Lag, state, cmp.Or(m.Failed, copyProgress(m.Copy)))
 	}
 	return a.printGrid(g)
+}
+
+// copyProgress describes how far a copy is. It is empty for nil.
+func copyProgress(c *view.Copy) string {
+	if c == nil {
+		return ""
+	}
+	text := fmt.Sprintf("%d%% of %s sent", 100*c.Sent/max(c.Size, 1), byteSize(c.Size))
+	if c.ETA >= 1 {
+		text += ", about " + span(c.ETA) + " left"
+	}
+	return text
+}
+
+// moveStep returns the next step of a move, with the progress of its copy.
+func moveStep(m *view.Move) string {
+	if m.Copy == nil {
+		return m.Step
+	}
+	return m.Step + ": " + copyProgress(m.Copy)
 }
 
 // electedWhenCalled stands for the leader of a group that sleeps without one. That is no problem.
 const electedWhenCalled = "elected when called"
 
 func newGroupShow(a *app) *cobra.Command {
-	return show(a, &cobra.Command{Use: "show GROUP", Short: "Show a group, its members and its problems"}, question.GroupStatus, a.printGroup)
+	return show(a, &cobra.Command{
+		Use:   "show GROUP",
+		Short: "Show a group, its members and its problems",
+		Long: "show describes a group as its leader sees it, including the progress of members that receive a large state.\n" +
+			"It loads a group that is on disk only just to list timers. Otherwise the keys and tables of such a group are\n" +
+			"left out: call the group first to see them.",
+	}, question.GroupStatus, a.printGroup)
 }
 
 func (a *app) printGroup(s view.GroupStatus) error {

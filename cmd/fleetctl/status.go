@@ -12,7 +12,12 @@ import (
 )
 
 func newStatus(a *app) *cobra.Command {
-	return show(a, &cobra.Command{Use: "status", Short: "Show the fleet, its nodes and its problems"}, question.Status, a.printStatus)
+	return show(a, &cobra.Command{
+		Use:   "status",
+		Short: "Show the fleet, its nodes and its problems",
+		Long: "status shows the fleet, its nodes and its problems. The counts of members include those of lingering groups,\n" +
+			"which have ended but still keep keys, messages or decisions. --output json has their number in groups_lingering.",
+	}, question.Status, a.printStatus)
 }
 
 // printJoining prints the status of a node that has not joined a fleet.

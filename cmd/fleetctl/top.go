@@ -14,14 +14,18 @@ import (
 
 func newTop(a *app) *cobra.Command {
 	var w watching
+	var onlySlow bool
 	about := question.About{By: "load", Limit: 20}
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show the busiest groups",
+		Short: "Show the busiest groups and the slowest operations",
 		Long: "top shows the groups with the most load, the largest state or the most timers, as their leaders know them.\n" +
-			"Commands and queries are those of the last 10 seconds. BYTES are the last snapshot and the log since then.\n" +
-			"On a terminal and in JSON, it also shows whose calls the nodes refuse for lack of room.",
-		Example: "  fleetctl top -w\n  fleetctl top --by size",
+			"Commands and queries are those of the last 10 seconds. Messages and the requests of transactions count as commands.\n" +
+			"BYTES are the last snapshot and the log since then.\n" +
+			"On a terminal and in JSON, it also shows whose calls the nodes refuse for lack of room, and the operations that\n" +
+			"had slow calls in the last one to two minutes (see --slow-call-threshold of fleetd). For the slowest call of each,\n" +
+			"it shows the time in your code, and the waits for locks, the disk, the quorum and other work (queue).",
+		Example: "  fleetctl top -w\n  fleetctl top --by size\n  fleetctl top --slow",
 		Args:    arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if about.Limit <= 0 {
@@ -35,6 +39,9 @@ func newTop(a *app) *cobra.Command {
 				if a.json() {
 					return a.printJSON(v)
 				}
+				if onlySlow {
+					return a.printSlow(v.Slow)
+				}
 				return a.printTop(v)
 			})
 		},
@@ -42,6 +49,7 @@ func newTop(a *app) *cobra.Command {
 	w.flags(cmd)
 	cmd.Flags().StringVar(&about.By, "by", about.By, "load, size or timers")
 	cmd.Flags().IntVar(&about.Limit, "limit", about.Limit, "maximum number of groups")
+	cmd.Flags().BoolVar(&onlySlow, "slow", false, "print only the table of slow operations")
 	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"load", "size", "timers"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
@@ -59,7 +67,12 @@ func (a *app) printTop(v view.Top) error {
 		}
 		g.add(b.Group, b.Type, b.Leader, perSecond(b.Commands), perSecond(b.Queries), bytes, b.Timers)
 	}
-	if err := a.printGrid(g); err != nil || len(v.Refused) == 0 {
+	err := a.printGrid(g)
+	if err == nil && a.outTerminal && len(v.Slow) > 0 {
+		fmt.Fprint(a.out, "\nslow in the last 2 minutes:\n")
+		err = a.printSlow(v.Slow)
+	}
+	if err != nil || len(v.Refused) == 0 {
 		return err
 	}
 	if !a.outTerminal { // a script expects one table

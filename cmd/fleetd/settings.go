@@ -60,6 +60,7 @@ type settings struct {
 	ScrubEvery          duration  `toml:"scrub-every"`
 	EraseEvery          duration  `toml:"erase-every"`
 	OverloadDelay       duration  `toml:"overload-delay"`
+	SlowCallThreshold   duration  `toml:"slow-call-threshold"`
 	SnapshotOnClose     duration  `toml:"snapshot-on-close"`
 	Local               bool      `toml:"local"`
 	DrainTimeout        duration  `toml:"drain-timeout"`
@@ -75,7 +76,8 @@ func defaultSettings() settings {
 		BackupEvery: duration(time.Hour), BackupKeep: 24, BackupRate: 100 << 20, ScrubEvery: duration(24 * time.Hour),
 		PurgeAfter: duration(10 * time.Minute), DrainTimeout: duration(30 * time.Second),
 		OverloadDelay: duration(250 * time.Millisecond), SnapshotOnClose: duration(5 * time.Second),
-		LogLevel: logLevel(slog.LevelInfo), LogFormat: "console",
+		SlowCallThreshold: duration(250 * time.Millisecond),
+		LogLevel:          logLevel(slog.LevelInfo), LogFormat: "console",
 	}
 }
 
@@ -119,6 +121,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.Var(&s.ScrubEvery, "scrub-every", "time between two reads of all data of this node, to find damage; 0s: never")
 	f.Var(&s.EraseEvery, "erase-every", "time between two erases of what was deleted from the files of all nodes; give all nodes the same; 0s: never")
 	f.Var(&s.OverloadDelay, "overload-delay", "about how long calls take while the fleet is overloaded; more calls are refused at once. 0s: none are, and they wait")
+	f.Var(&s.SlowCallThreshold, "slow-call-threshold", "calls that take this long are logged, and listed by fleetctl top; 0s: none are")
 	f.Var(&s.SnapshotOnClose, "snapshot-on-close", "how long a node that stops may take snapshots, so that it need not run commands again; 0s: it takes none")
 	f.BoolVar(&s.Local, "local", s.Local, "short timeouts, for nodes on one machine")
 	f.Var(&s.DrainTimeout, "drain-timeout", "how long a node that stops may wait until its members have moved; 0s: they stay")
@@ -245,7 +248,8 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		ScrubEvery:    cmp.Or(time.Duration(s.ScrubEvery), -1),
 		EraseEvery:    time.Duration(s.EraseEvery),
 		OverloadDelay: cmp.Or(time.Duration(s.OverloadDelay), -1), SnapshotOnClose: cmp.Or(time.Duration(s.SnapshotOnClose), -1),
-		Local: s.Local, AdminHosts: s.AdminHosts, AdminMaxWatches: s.AdminMaxWatches, Logger: log,
+		SlowCallThreshold: cmp.Or(time.Duration(s.SlowCallThreshold), -1),
+		Local:             s.Local, AdminHosts: s.AdminHosts, AdminMaxWatches: s.AdminMaxWatches, Logger: log,
 	}
 	switch {
 	case s.Data == "" && !s.InMemory:

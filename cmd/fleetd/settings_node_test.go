@@ -25,17 +25,17 @@ func TestVariablesFromAFileWithCRLF(t *testing.T) {
 }
 
 func TestHostsAndDelaysReachTheNode(t *testing.T) {
-	for file, want := range map[string][2]time.Duration{
-		"": {250 * time.Millisecond, 5 * time.Second},
-		"overload-delay = '1s'\nsnapshot-on-close = '0s'": {time.Second, -1},
-		"overload-delay = '0s'\nsnapshot-on-close = '1m'": {-1, time.Minute},
+	for file, want := range map[string][3]time.Duration{
+		"": {250 * time.Millisecond, 5 * time.Second, 250 * time.Millisecond},
+		"overload-delay = '1s'\nsnapshot-on-close = '0s'\nslow-call-threshold = '2s'": {time.Second, -1, 2 * time.Second},
+		"overload-delay = '0s'\nsnapshot-on-close = '1m'\nslow-call-threshold = '0s'": {-1, time.Minute, -1},
 	} {
 		s, err := load(t, []string{"--in-memory", "--admin-hosts", "a.test, b.test"}, nil, file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c, err := s.config(slog.New(slog.DiscardHandler))
-		if got := [2]time.Duration{c.OverloadDelay, c.SnapshotOnClose}; err != nil || got != want || !slices.Equal(c.AdminHosts, []string{"a.test", "b.test"}) {
+		if got := [3]time.Duration{c.OverloadDelay, c.SnapshotOnClose, c.SlowCallThreshold}; err != nil || got != want || !slices.Equal(c.AdminHosts, []string{"a.test", "b.test"}) {
 			t.Errorf("%q: %v, hosts %q, %v", file, got, c.AdminHosts, err)
 		}
 		s.AdminHosts = addresses{"a.test:80"}

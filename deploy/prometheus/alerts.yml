@@ -157,7 +157,7 @@ groups:
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetbackup
 
       - alert: RaftfleetProblem
-        expr: max by (job, kind) (raftfleet_problems{kind!~"starting|calls_failing|effect_stuck|timers_late|message_waiting|transaction_waiting|memory_short|disk_full|node_slow|certificate|backup_.+"}) > 0
+        expr: max by (job, kind) (raftfleet_problems{kind!~"starting|calls_failing|effect_stuck|timers_late|message_waiting|transaction_waiting|memory_short|disk_full|node_slow|certificate|releases_differ|backup_.+"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -2,13 +2,23 @@
 //
 //	config.Tracer = fleetotel.New(otel.GetTracerProvider())
 //
-// Set it on all nodes. The span of a call belongs to the trace of the context that the call got. These are the spans of a
-// command. A query has raftfleet.query instead, and raftfleet.leader below it if another node answered.
+// Set it on all nodes. The span of a call belongs to the trace of the context that the call got. These are the spans of a command.
+// Those below raftfleet.leader are in the order in which they happened, and a wait that took no time is left out.
 //
-//	raftfleet.command      on the calling node: the call with all its attempts
-//	└ raftfleet.leader     on the node that leads the group, one for each attempt that arrived there
-//	  ├ raftfleet.commit   until a majority has the command on disk
-//	  └ raftfleet.apply    the group's own code
+//	raftfleet.command        on the calling node: the call with all its attempts
+//	└ raftfleet.leader       on the node that leads the group, one for each attempt that arrived there
+//	  ├ raftfleet.queue      behind other work of the group or the node
+//	  ├ raftfleet.lock       until a transaction released the object
+//	  ├ raftfleet.apply      your code: before the commit in an object, and after it in a state machine
+//	  └ raftfleet.commit     until a majority had the command on disk
+//	    ├ raftfleet.disk     until the leader had synced its log
+//	    └ raftfleet.quorum   the rest of the wait for the followers
+//
+// A query has raftfleet.query instead, with raftfleet.leader below it if another node answered, and no commit. A transaction has
+// raftfleet.transaction, and below it a raftfleet.command for the steps of each object.
+//
+// Spans have the attributes raftfleet.group and raftfleet.operation, and raftfleet.node unless they are those of the caller. If your
+// code used tables, raftfleet.apply also has raftfleet.rows.read, raftfleet.rows.written and raftfleet.rows.disk_seconds.
 //
 // Calls whose trace is not sampled cost no more than the span that the provider drops. Watches, timers and effects are not traced.
 package fleetotel
@@ -34,7 +44,10 @@ func New(provider trace.TracerProvider) fleet.Tracer {
 type tracer struct{ spans trace.Tracer }
 
 func (t tracer) Start(ctx context.Context, name, group string) (tracing.Context, func(error)) {
-	_, span := t.spans.Start(ctx, name, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(attribute.String("raftfleet.group", group)))
+	if parent := tracing.Parent(ctx); parent != (tracing.Context{}) {
+		ctx = below(ctx, parent, false)
+	}
+	_, span := t.spans.Start(ctx, name, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(describe(group, tracing.Operation(ctx))...))
 	end := func(err error) {
 		fail(span, err)
 		span.End()
@@ -50,14 +63,31 @@ func (t tracer) Record(parent tracing.Context, s tracing.Span) tracing.Context {
 	if s.Serves {
 		kind = trace.SpanKindServer
 	}
-	ctx := trace.ContextWithSpanContext(context.Background(), trace.NewSpanContext(trace.SpanContextConfig{
-		TraceID: parent.Trace, SpanID: parent.Span, TraceFlags: trace.FlagsSampled, Remote: s.Serves,
-	}))
-	_, span := t.spans.Start(ctx, s.Name, trace.WithTimestamp(s.Start), trace.WithSpanKind(kind),
-		trace.WithAttributes(attribute.String("raftfleet.group", s.Group), attribute.String("raftfleet.node", s.Node)))
+	attributes := append(describe(s.Group, s.Operation), attribute.String("raftfleet.node", s.Node))
+	if s.RowsRead+s.RowsWritten > 0 {
+		attributes = append(attributes, attribute.Int("raftfleet.rows.read", s.RowsRead), attribute.Int("raftfleet.rows.written", s.RowsWritten),
+			attribute.Float64("raftfleet.rows.disk_seconds", s.RowsFromDisk.Seconds()))
+	}
+	_, span := t.spans.Start(below(context.Background(), parent, s.Serves), s.Name, trace.WithTimestamp(s.Start), trace.WithSpanKind(kind),
+		trace.WithAttributes(attributes...))
 	fail(span, s.Err)
 	span.End(trace.WithTimestamp(s.End))
 	return contextOf(span)
+}
+
+func describe(group, operation string) []attribute.KeyValue {
+	attributes := []attribute.KeyValue{attribute.String("raftfleet.group", group)}
+	if operation != "" {
+		attributes = append(attributes, attribute.String("raftfleet.operation", operation))
+	}
+	return attributes
+}
+
+// below returns a context whose spans are children of parent.
+func below(ctx context.Context, parent tracing.Context, remote bool) context.Context {
+	return trace.ContextWithSpanContext(ctx, trace.NewSpanContext(trace.SpanContextConfig{
+		TraceID: parent.Trace, SpanID: parent.Span, TraceFlags: trace.FlagsSampled, Remote: remote,
+	}))
 }
 
 func contextOf(span trace.Span) tracing.Context {

@@ -2,6 +2,9 @@ package fleetotel_test
 
 import (
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,7 +40,7 @@ func traced(t *testing.T, sampler sdk.Sampler) (f *fleettest.Fleet, spans [2]*tr
 	for i := range configs {
 		spans[i] = tracetest.NewSpanRecorder()
 		p := sdk.NewTracerProvider(sdk.WithSpanProcessor(spans[i]), sdk.WithSampler(sampler))
-		configs[i] = fleet.Config{Types: []group.Type{counters}, Tracer: fleetotel.New(p)}
+		configs[i] = fleet.Config{Types: []group.Type{counters, carts, gates}, Tracer: fleetotel.New(p)}
 		provider = p
 	}
 	f = fleettest.StartWith(t, configs...)
@@ -48,8 +51,8 @@ func traced(t *testing.T, sampler sdk.Sampler) (f *fleettest.Fleet, spans [2]*tr
 	return f, spans, provider, leader, 1 - leader
 }
 
-// await returns the ended spans of one trace by name, when there are as many as wanted.
-func await(t *testing.T, r *tracetest.SpanRecorder, id trace.TraceID, want int) map[string]sdk.ReadOnlySpan {
+// await returns the ended spans of one trace by name, once the wanted ones are among them.
+func await(t *testing.T, r *tracetest.SpanRecorder, id trace.TraceID, wanted ...string) map[string]sdk.ReadOnlySpan {
 	t.Helper()
 	for {
 		found := make(map[string]sdk.ReadOnlySpan)
@@ -58,7 +61,7 @@ func await(t *testing.T, r *tracetest.SpanRecorder, id trace.TraceID, want int) 
 				found[s.Name()] = s
 			}
 		}
-		if len(found) >= want {
+		if !slices.ContainsFunc(wanted, func(name string) bool { return found["raftfleet."+name] == nil }) {
 			return found
 		}
 		time.Sleep(time.Millisecond) // a recorder has no event to wait for
@@ -83,7 +86,7 @@ func TestTraceOfACallToAnotherNode(t *testing.T) {
 	if n, err := add.Call(ctx, f.Node(other), "orders", 1); err != nil || n != 1 {
 		t.Fatal(n, err)
 	}
-	call, there := await(t, spans[other], id, 1)["raftfleet.command"], await(t, spans[leader], id, 3)
+	call, there := await(t, spans[other], id, "command")["raftfleet.command"], await(t, spans[leader], id, "leader", "commit", "apply")
 	if call == nil || call.Parent().SpanID() != request.SpanContext().SpanID() {
 		t.Fatalf("the call is not in the trace of its context: %v", call)
 	}
@@ -99,7 +102,7 @@ func TestTraceOfACallToAnotherNode(t *testing.T) {
 	if _, err := count.Call(ctx, f.Node(other), "orders"); err != nil {
 		t.Fatal(err)
 	}
-	below(t, await(t, spans[leader], id, 1)["raftfleet.leader"], await(t, spans[other], id, 1)["raftfleet.query"])
+	below(t, await(t, spans[leader], id, "apply")["raftfleet.leader"], await(t, spans[other], id, "query")["raftfleet.query"])
 }
 
 // A call to the own node has the same spans.
@@ -109,7 +112,7 @@ func TestTraceOfACallToTheLeader(t *testing.T) {
 	if _, err := add.Call(ctx, f.Node(leader), "orders", -1); err == nil {
 		t.Fatal("the command was not refused")
 	}
-	all := await(t, spans[leader], request.SpanContext().TraceID(), 4)
+	all := await(t, spans[leader], request.SpanContext().TraceID(), "command", "leader", "apply")
 	below(t, all["raftfleet.leader"], all["raftfleet.command"])
 	below(t, all["raftfleet.apply"], all["raftfleet.leader"])
 	if s := all["raftfleet.command"].Status(); s.Description != "only upward" {
@@ -127,5 +130,94 @@ func TestCallsThatAreNotSampled(t *testing.T) {
 	}
 	if got := len(spans[0].Ended()) + len(spans[1].Ended()); got != 0 {
 		t.Errorf("%d spans", got)
+	}
+}
+
+// awaitSpan returns the first span of a trace that has a name, a group, an operation and some more attributes. It also returns its attributes.
+func awaitSpan(spans [2]*tracetest.SpanRecorder, id trace.TraceID, name, group, operation string, more ...string) (sdk.ReadOnlySpan, map[string]string) {
+	for {
+		for _, s := range append(spans[0].Ended(), spans[1].Ended()...) {
+			has := make(map[string]string)
+			for _, a := range s.Attributes() {
+				has[strings.TrimPrefix(string(a.Key), "raftfleet.")] = fmt.Sprint(a.Value.AsInterface())
+			}
+			lacks := slices.ContainsFunc(more, func(key string) bool { return has[key] == "" })
+			if s.SpanContext().TraceID() == id && s.Name() == "raftfleet."+name && has["group"] == group && has["operation"] == operation && !lacks {
+				return s, has
+			}
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
+const nap = 10 * time.Millisecond
+
+var (
+	carts = group.DefineObject("cart", func() *int { return new(int) }).OnDemand(group.OnDemand{Replicas: 2})
+	lines = group.Table(carts, "lines", func(n int) int { return n })
+	put   = group.CommandWithMeta(carts, "put", func(m group.Meta, _ *int, n int) (int, error) {
+		time.Sleep(nap)
+		return 0, lines.In(m).Put(n)
+	})
+	get = group.QueryWithMeta(carts, "get", func(m group.Meta, _ *int, n int) (int, error) {
+		time.Sleep(nap)
+		n, _, err := lines.In(m).Get(n)
+		return n, err
+	})
+)
+
+func TestSpansShowTheCodeAndTheRowsOfObjects(t *testing.T) {
+	f, spans, provider, _, _ := traced(t, sdk.AlwaysSample())
+	for _, node := range f.Nodes() { // each call is once at its leader, and once at the other node
+		ctx, request := provider.Tracer("shop").Start(t.Context(), "request")
+		_, err := put.Call(ctx, node, "alone", 1)
+		_, asked := get.Call(ctx, node, "alone", 1)
+		if err := errors.Join(err, asked, group.Transact(ctx, node, put.On("a", 1), put.On("b", 1), get.On("b", 1), get.On("c", 1))); err != nil {
+			t.Fatal(err)
+		}
+		id := request.SpanContext().TraceID()
+		for _, want := range []struct{ call, group, operation, read, written string }{
+			{"command", "alone", "put", "0", "1"}, {"query", "alone", "get", "1", "0"},
+			{"command", "a", "put", "0", "1"}, {"command", "b", "put,get", "1", "1"}, {"command", "c", "get", "1", "0"},
+		} {
+			awaitSpan(spans, id, want.call, want.group, want.operation)
+			s, has := awaitSpan(spans, id, "apply", want.group, want.operation, "rows.read")
+			if took := s.EndTime().Sub(s.StartTime()); took < nap || has["rows.read"] != want.read || has["rows.written"] != want.written {
+				t.Errorf("%+v: the span took %s and has %v", want, took, has)
+			}
+		}
+		awaitSpan(spans, id, "quorum", "alone", "get")
+		awaitSpan(spans, id, "commit", "b", "put,get")
+	}
+}
+
+var (
+	gates   = group.DefineObject("gate", func() *int { return new(int) }).OnDemand(group.OnDemand{Replicas: 2})
+	entered = make(chan struct{}, 1)
+	hold    = group.Command0(gates, "hold", func(*int) (int, error) {
+		select {
+		case entered <- struct{}{}:
+		default:
+		}
+		time.Sleep(5 * nap)
+		return 0, nil
+	})
+)
+
+func TestASpanShowsTheWaitForATransaction(t *testing.T) {
+	f, spans, provider, _, _ := traced(t, sdk.AlwaysSample())
+	for { // until the command arrives before the transaction goes on
+		ended := make(chan error, 1)
+		go func() { ended <- group.Transact(t.Context(), f.Node(0), put.On("a", 1), hold.On("b")) }()
+		<-entered
+		ctx, request := provider.Tracer("shop").Start(t.Context(), "request")
+		if _, err := put.Call(ctx, f.Node(0), "a", 2); errors.Join(err, <-ended) != nil {
+			t.Fatal("the command or the transaction failed:", err)
+		}
+		id := request.SpanContext().TraceID()
+		awaitSpan(spans, id, "apply", "a", "put")
+		if await(t, spans[0], id)["raftfleet.lock"] != nil || await(t, spans[1], id)["raftfleet.lock"] != nil {
+			return
+		}
 	}
 }

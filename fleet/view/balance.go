@@ -92,6 +92,8 @@ type Move struct {
 	Lag    uint64    `json:"lag"`    // entries that the new members still lack
 	Since  time.Time `json:"since"`
 	Age    float64   `json:"age_seconds"`
+	// Copy is the progress of the member that Step names, while it receives a large state.
+	Copy *Copy `json:"copy,omitempty" msgpack:",omitempty"`
 	// Blocked is why the move does not go on by itself.
 	Blocked  string `json:"blocked,omitempty"`
 	Failures int    `json:"failures"` // moves of this group that were taken back, one after another

@@ -222,8 +222,11 @@ type Load struct {
 type Top struct {
 	Total  Load        `json:"total"`  // of all groups that have a leader
 	Groups []BusyGroup `json:"groups"` // the busiest first
-	// Refused has the calls that nodes have refused for lack of room in the last 30 to 60 seconds, the most frequent first.
+	// Refused has the calls that nodes have refused for lack of room in the last 30 to 60 seconds, the most frequent first. If there are
+	// more than the limit, all tokens get an equal share of the list.
 	Refused []Refused `json:"refused,omitempty"`
+	// Slow has the operations that had slow calls in the last one to two minutes, the slowest first.
+	Slow []SlowOperation `json:"slow,omitempty" msgpack:",omitempty"`
 }
 
 // Refused says whose calls a node has refused.
@@ -292,6 +295,7 @@ type Member struct {
 	Lag          uint64         `json:"lag"` // entries behind the leader's last
 	Unresponsive bool           `json:"unresponsive"`
 	Receiving    bool           `json:"receiving,omitempty" msgpack:",omitempty"` // it gets the group's state, or waits for its turn. A new member is Unresponsive until then
+	Copy         *Copy          `json:"copy,omitempty" msgpack:",omitempty"`      // how far it is with Receiving a large state
 	Failed       string         `json:"failed,omitempty"`                         // why the member was stopped, if it was
 }
 
@@ -301,7 +305,7 @@ const ProblemStarting = "starting"
 
 // Problem is something that an operator should know, with a remedy.
 type Problem struct {
-	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_joining, node_dead, repair_held, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ, effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, starting, certificate, address_unresolved, udp_blocked, index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind
+	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_joining, node_dead, repair_held, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ, effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, starting, certificate, address_unresolved, udp_blocked, releases_differ, tokens_differ, index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind
 	Thing  string `json:"thing"` // the group or node concerned
 	Reason string `json:"reason"`
 	Remedy string `json:"remedy,omitempty"`

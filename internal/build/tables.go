@@ -17,6 +17,14 @@ func (t *Type) HasTableMark(table, mark string) bool {
 	return found
 }
 
+// HasMarks reports whether the type has published all of some results of TableMark.
+func (t *Type) HasMarks(marks []string) bool {
+	return !slices.ContainsFunc(marks, func(mark string) bool {
+		_, found := slices.BinarySearch(t.Fields, mark)
+		return !found
+	})
+}
+
 // Agrees reports whether a type has a mark of a table, or never touches that table. It is false for nil.
 func (t *Type) Agrees(table, mark string) bool {
 	return t != nil && (t.HasTableMark(table, mark) || !t.HasTableMark(table, ""))

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
 const (
@@ -35,6 +36,8 @@ type Courier struct {
 	NotLeading error
 	// ReportLife tells the catalog the life of a group, see rsm.State.Life.
 	ReportLife func(ctx context.Context, g ident.GroupID, life uint64) error
+	// Traces has those of the transactions that have begun here. It is nil if calls are not traced.
+	Traces *tracing.Transactions
 
 	mu      sync.Mutex
 	agents  map[ident.GroupID]*agent

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/tracing"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -187,6 +188,9 @@ func (a *agent) lookAtLock(s *rsm.State, known []rsm.ID) {
 	a.start(e, func(ctx context.Context) error {
 		if l.Coordinator != "" {
 			return Inquire(ctx, a.courier.Poster, a.self.Name, l)
+		}
+		if traces := a.courier.Traces; traces != nil {
+			ctx = tracing.WithParent(ctx, traces.Take(l.ID))
 		}
 		return Coordinate(ctx, a.courier.Poster, a.courier.Exec.Each, a.self.Name, l, known)
 	}, func(err error) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -29,6 +30,29 @@ type action struct {
 	shares  map[ident.GroupID]*share // of the groups that run or wait
 	// The shares that wait, in the order of their turns: those that run fewer than ownAttempts, and the others.
 	few, many list.List
+	began     list.List // of the monotonic times of the running attempts, the oldest first
+}
+
+// begin notes the start of an attempt, also for the time after its group has left this node. The caller must call end when it has returned.
+func (a *action) begin(now int64) (end func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	attempt := a.began.PushBack(now)
+	return func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.began.Remove(attempt)
+	}
+}
+
+// longest returns how long the oldest running attempt has run, 0 if there is none.
+func (a *action) longest(now int64) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if oldest := a.began.Front(); oldest != nil {
+		return time.Duration(now - oldest.Value.(int64))
+	}
+	return 0
 }
 
 // share is what one group has of an action.

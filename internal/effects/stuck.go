@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// stuckAfter is how long an effect may wait for its turn while no other one of its group and action succeeds, and how long an attempt may
-	// outlast its timeout.
+	// stuckAfter is how long an effect may wait for its turn while an attempt of its action hangs and no other effect of its group and
+	// action succeeds. It is also how long an attempt may outlast its timeout.
 	stuckAfter = 30 * time.Second
 	// hangsAfter is how long an attempt without a timeout may take.
 	hangsAfter = time.Minute
@@ -23,6 +23,7 @@ type Stuck struct {
 // Stuck returns the actions with such effects, among those that match in the groups that are led here.
 func (r *Runner) Stuck(f Filter) (all []Stuck) {
 	now := r.config.Exec.Monotonic()
+	longest := r.longestAttempts(now)
 	r.each(f, func(g Group, t *Table, run *run) {
 		took, action := time.Duration(now-run.since), run.effect.Action
 		if took < stuckAfter || run.keepsFailing(now) {
@@ -31,6 +32,9 @@ func (r *Runner) Stuck(f Filter) (all []Stuck) {
 		hangs := run.state == Running && took >= allowed(g.Timeout(action))
 		if !hangs && (run.state != Waiting || now-max(t.succeeded[action], run.since) < int64(stuckAfter)) {
 			return
+		}
+		if !hangs && longest[Action{g.Names().Type, action}] < allowed(g.Timeout(action)) {
+			return // the attempts ahead of it are only slow
 		}
 		i := slices.IndexFunc(all, func(s Stuck) bool { return s.Example.Action == action && s.Example.Of.Type == g.Names().Type })
 		if i < 0 {
@@ -47,6 +51,16 @@ func (r *Runner) Stuck(f Filter) (all []Stuck) {
 		}
 	})
 	return all
+}
+
+func (r *Runner) longestAttempts(now int64) map[Action]time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	longest := make(map[Action]time.Duration, len(r.actions))
+	for name, a := range r.actions {
+		longest[name] = a.longest(now)
+	}
+	return longest
 }
 
 // allowed returns how long an attempt may take before it counts as hanging.

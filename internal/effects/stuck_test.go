@@ -20,7 +20,7 @@ func TestEffectsThatHangOrGetNoTurnAreStuck(t *testing.T) {
 		for _, want := range []struct {
 			after            time.Duration
 			hanging, waiting int
-		}{{stuckAfter - time.Second, 0, 0}, {time.Second, 0, 2}, {hangsAfter - stuckAfter, maxAttempts, 2}} {
+		}{{stuckAfter - time.Second, 0, 0}, {time.Second, 0, 0}, {hangsAfter - stuckAfter, maxAttempts, 2}} {
 			time.Sleep(want.after)
 			if got := append(n.Stuck(Filter{}), Stuck{})[0]; got.Hanging != want.hanging || got.Waiting != want.waiting {
 				t.Errorf("%+v, want %+v", got, want)
@@ -48,6 +48,15 @@ func TestABacklogThatShrinksAndAnAttemptWithinItsTimeoutAreNotStuck(t *testing.T
 		}
 		if time.Sleep(time.Hour); len(n.Stuck(Filter{})) != 1 {
 			t.Errorf("after the timeout: %+v", n.Stuck(Filter{}))
+		}
+	})
+}
+
+func TestEffectsBehindAttemptsWithinTheirTimeoutAreNotStuck(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		n.group(hang).do("slow", 2*sharedAttempts)
+		if time.Sleep(10 * stuckAfter); len(n.Stuck(Filter{})) != 0 {
+			t.Errorf("%+v", n.Stuck(Filter{}))
 		}
 	})
 }

@@ -199,7 +199,9 @@ func (t *Table) succeed(g Group, r *run) bool {
 		if t.setState(g, r, Waiting); action.acquire(r.ctx, c.Exec, names.ID) != nil {
 			return false
 		}
+		end := action.begin(c.Exec.Monotonic())
 		err := t.attempt(g, r)
+		end()
 		action.release(names.ID)
 		if err == nil {
 			return true

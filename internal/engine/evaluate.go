@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
@@ -19,8 +20,13 @@ import (
 // So no result is computed from a state that is not committed, and nothing must be taken back if an entry is refused or lost. Callers get their
 // answers, errors too, only when the entry is applied. An entry that is not the next one after its evaluation is void, see rsm.State.Apply.
 
-// evaluation stands for one that the apply worker was asked for.
-type evaluation struct{ items []rsm.Item }
+// evaluation stands for one that the apply worker was asked for. It is the rsm.Observer that times its items.
+type evaluation struct {
+	member *member
+	items  []rsm.Item
+	timed  []inflight.Evaluated // by item
+	at     int64                // see lap
+}
 
 // reachesRules reports whether the group follows a version of the rules, or will with its next entry.
 func (m *member) reachesRules(version uint8) bool {
@@ -63,14 +69,16 @@ func (m *member) evaluate() bool {
 		return true
 	}
 	n, _ := fitting(m.waiting)
-	e, now, rules := &evaluation{items: make([]rsm.Item, n)}, m.stamp(), m.nextRules()
+	e, now, rules := &evaluation{member: m, items: make([]rsm.Item, n), timed: make([]inflight.Evaluated, n)}, m.stamp(), m.nextRules()
 	for i := range e.items {
 		e.items[i] = m.waiting[i].item
 	}
 	m.evaluation = e
 	m.applier.Do(func(w *applier.Worker) {
 		m.guardShape(w.State())
-		done, err := w.Evaluate(m.asLeader(w.State(), rules), now, e.items)
+		leader := m.asLeader(w.State(), rules)
+		leader.Observer = e
+		done, err := w.Evaluate(leader, now, e.items)
 		offers := m.offersFor(w.State(), e.items, done, err)
 		m.loop.call(func() { m.evaluated(e, done, offers, err) })
 	})
@@ -113,6 +121,9 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, offers map[int]*
 	}
 	m.traffic.Add(m.loop.now(), done.Items, 0)
 	n := done.Items
+	for i := range n {
+		e.timed[i].Locked, m.waiting[i].evaluated = m.waiting[i].locked, &e.timed[i]
+	}
 	if err := m.proposeEntry(done.Entry, nil, done.Timers, m.waiting[:n], done.Runs); err != nil {
 		refuseAll(m.waiting[n:], err) // they must not overtake
 		n = len(m.waiting)

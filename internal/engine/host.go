@@ -34,6 +34,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/share"
 	"github.com/raftfleet/raftfleet/internal/store"
+	"github.com/raftfleet/raftfleet/internal/timing"
 	"github.com/raftfleet/raftfleet/internal/wal"
 	"github.com/raftfleet/raftfleet/internal/watch"
 )
@@ -103,6 +104,8 @@ type HostConfig struct {
 	Deaths *deaths.Folder
 	// StuckAfter is how long a call of the program runs until it counts as stuck, see applier/stuck.go. Default 5 s.
 	StuckAfter time.Duration
+	// SlowCall is the duration from which a call is logged as slow. 0 or less: none is.
+	SlowCall time.Duration
 }
 
 // Host runs the members of one node. Its methods are safe for concurrent use.
@@ -211,6 +214,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.disk.Rows = rowstore.New(rowstore.Config{Options: c.Rows, Snapshots: h.store, Exec: h.exec, Rand: c.Rand, OnDamage: h.rowsDamaged, OnFailure: h.diskFailed})
 	h.appliers = applier.Node{
 		Cut: h.Cut, LacksMemory: h.lacksMemory,
+		Timing: timing.NewRecorder(c.SlowCall, h.log, h.exec.Monotonic), Clock: func() int64 { return exec.Elapsed(h.exec) },
 		Exec: h.exec, Manual: c.Manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
 		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: c.StuckAfter, HookPatience: 100 * h.tick,
 		Disk: &h.disk, Troubles: &h.troubles, Effects: h.effects, Caller: c.Caller, Watched: share.New(watch.MaxBytes),

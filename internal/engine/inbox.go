@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/timing"
 )
 
 // maxQueuedBytes limits the inbox of one event loop. When it is full, proposals are refused, and messages are dropped.
@@ -29,13 +30,16 @@ type inbox struct {
 }
 
 type proposal struct {
-	member   *member
-	item     rsm.Item
-	done     func(result []byte, err error)
-	timeline *inflight.Timeline
-	deadline int64 // monotonic; 0 for none. See Proposal.Timeout
-	checked  bool  // see member.check
-	hasTerms bool  // see member.admit
+	member    *member
+	item      rsm.Item
+	done      func(result []byte, err error)
+	trace     func(*timing.Call) // see Proposal.Trace
+	evaluated *inflight.Evaluated
+	received  int64 // monotonic; 0 unless it comes from Propose
+	deadline  int64 // monotonic; 0 for none. See Proposal.Timeout
+	checked   bool  // see member.check
+	hasTerms  bool  // see member.admit
+	locked    bool  // it has waited for a transaction
 	// See member.overtake.
 	request   rsm.RequestKind
 	overtaken uint8

@@ -135,6 +135,7 @@ func (m *member) awaitsRelease() bool {
 		if rsm.Passes(&m.waiting[i].item, l.Holder) {
 			return false
 		}
+		m.waiting[i].locked = true
 	}
 	return true
 }
@@ -150,6 +151,7 @@ func (m *member) overtake() {
 	m.waiting = slices.DeleteFunc(m.waiting, func(p proposal) bool {
 		expired := p.expires != 0 && p.expires < now && !rsm.Passes(&p.item, holder)
 		if expired {
+			m.reportDropped(&p)
 			p.done(nil, fmt.Errorf("group %q: other transactions have held it for too long: %w", m.spec.Name, group.ErrOverloaded))
 		}
 		return expired
@@ -165,6 +167,9 @@ func (m *member) overtake() {
 	}
 	advance(func(it *rsm.Item) bool { return rsm.Passes(it, holder) && !rsm.Conflicts(it, holder) })
 	m.answerConflicts(holder, first > 0 || m.appliedAt != m.core.LastIndex())
+	for i := first; i < len(m.waiting); i++ {
+		m.waiting[i].locked = true
+	}
 	advance(rsm.Collects) // so that the holder's caller gets the outcome with the entry that decides
 	preferPrepare(m.waiting[first:])
 }

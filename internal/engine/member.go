@@ -85,6 +85,9 @@ func (m *member) persisted(ticket uint64) {
 		return
 	}
 	m.core.Persisted(ticket)
+	if m.inflight.Len() > 0 {
+		m.inflight.Synced(m.core.Durable(), m.loop.now())
+	}
 	m.noteProgress()
 	if m.campaigns && !m.core.Installing() {
 		m.campaigns = false

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/timing"
 )
 
 // Proposal is a command for a group's log.
@@ -27,8 +28,8 @@ type Proposal struct {
 	Request bool
 	// Timeout is how long the caller still waits. A command that has not been proposed by then is dropped. 0: no limit.
 	Timeout time.Duration
-	// Timeline gets the times at which the command passed its steps. It is complete when done is called. nil: nobody needs them.
-	Timeline *inflight.Timeline
+	// Trace, if it is set, is told where the time of the command went, just before done is called. It is not told of most refusals.
+	Trace func(*timing.Call)
 }
 
 // NotLeaderError is returned by a member that does not lead. It matches ErrNotLeader and names the leader if the member
@@ -60,9 +61,10 @@ func (h *Host) Propose(g ident.GroupID, c Proposal, done func(result []byte, err
 	if c.Request {
 		kind = rsm.ItemRequest
 	}
-	p := proposal{item: rsm.Item{Kind: kind, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, timeline: c.Timeline}
+	p := proposal{item: rsm.Item{Kind: kind, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, trace: c.Trace}
+	p.received = h.exec.Monotonic()
 	if c.Timeout > 0 {
-		p.deadline = h.exec.Monotonic() + int64(min(c.Timeout, longestTimeout))
+		p.deadline = p.received + int64(min(c.Timeout, longestTimeout))
 	}
 	h.offer(g, &p)
 }
@@ -263,6 +265,7 @@ func (m *member) dropLate() bool {
 		late := p.deadline != 0 && p.deadline < now
 		if late {
 			m.waitingBytes -= len(p.item.Body) + rsm.ItemOverhead
+			m.reportDropped(&p)
 			p.done(nil, errLate)
 		}
 		return late
@@ -310,21 +313,13 @@ func (m *member) proposeEntry(entry []byte, memory *buffer.Buffer, first int, pr
 	}
 	m.borrowed.Add(index, m.core.LastIndex(), memory)
 	m.inflight.Proposed(m.loop.now(), m.host.tick)
-	p := inflight.Batch{Index: index, Term: term, Waiters: make([]func([]byte, error), first+len(proposals)), Runs: runs}
-	for i := range first {
-		p.Waiters[i] = func([]byte, error) {}
-	}
+	b := inflight.NewBatch(index, term, first+len(proposals))
+	b.Runs, b.Appended = runs, m.loop.now()
 	for i := range proposals {
-		p.Waiters[first+i] = proposals[i].done
-		if t := proposals[i].timeline; t != nil {
-			t.Appended = m.host.exec.Now()
-			if p.Timelines == nil {
-				p.Timelines = make(inflight.Timelines)
-			}
-			p.Timelines[first+i] = t
-		}
+		p := &proposals[i]
+		b.Waiters[first+i] = inflight.Waiter{Done: p.done, Received: p.received, Trace: p.trace, Evaluated: p.evaluated}
 	}
-	m.inflight.Push(p)
+	m.inflight.Push(b)
 	return nil
 }
 

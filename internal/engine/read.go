@@ -10,9 +10,11 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
+	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
+	"github.com/raftfleet/raftfleet/internal/timing"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -25,6 +27,7 @@ type ReadGrant struct {
 	LeaseUntil int64
 	member     *member
 	term       uint64
+	waits      grantWaits
 }
 
 // Grant calls done, once, when this node's member, which must lead, may answer a linearizable query.
@@ -39,7 +42,8 @@ func (h *Host) grant(g ident.GroupID, confirms bool, done func(ReadGrant, error)
 		err = m.loop.read(readRequest{m, done, confirms})
 	}
 	if err != nil {
-		h.afterLoad(g, rsm.ItemOverhead, err, func() { h.grant(g, confirms, done) }, func(err error) { done(ReadGrant{}, err) })
+		began := h.exec.Monotonic()
+		h.afterLoad(g, rsm.ItemOverhead, err, func() { h.grant(g, confirms, h.afterLoading(began, done)) }, func(err error) { done(ReadGrant{}, err) })
 	}
 }
 
@@ -80,7 +84,7 @@ func (h *Host) Query(ctx context.Context, g ident.GroupID, q []byte) ([]byte, er
 		if err != nil {
 			return nil, err
 		}
-		result, err := h.QueryGranted(ctx, g, q)
+		result, err := h.QueryGranted(h.AfterGrant(ctx, &grant), g, q)
 		if h.Holds(ctx, grant) {
 			return result, err
 		}
@@ -142,9 +146,11 @@ func (m *member) awaitMachine(ctx context.Context) error {
 func (h *Host) QueryAt(ctx context.Context, g ident.GroupID, index uint64, q []byte) ([]byte, error) {
 	return withLoaded(ctx, h, g, func(m *member) ([]byte, error) {
 		m.stay.used.Store(true)
+		began := exec.Elapsed(h.exec)
 		if err := m.applier.AwaitApplied(ctx, index); err != nil {
 			return nil, err
 		}
+		ctx := h.Waited(ctx, timing.Queue, began)
 		return m.applier.Query(ctx, q) // not QueryLocal: m may have been replaced by another member that is behind
 	})
 }
@@ -171,6 +177,8 @@ type readRound struct {
 
 	confirms bool   // see Confirm
 	lockedAt uint64 // see waitsForDecision
+
+	began, allowedAt int64 // monotonic times
 }
 
 // startReads asks for one read index for all queries of this iteration.
@@ -184,7 +192,7 @@ func (m *member) startReads() {
 	m.noteUse()
 	if until := m.core.LeaseUntil(); until > m.loop.now() {
 		if index := m.core.LeaseIndex(); index > 0 && index <= m.appliedAt && !m.applier.Ledger().ReadsWait {
-			answerAll(waiters, ReadGrant{Index: max(index, m.applier.Ledger().Since), LeaseUntil: until, member: m, term: m.core.Term()}, nil)
+			answerAll(waiters, ReadGrant{Index: max(index, m.applier.Ledger().Since), LeaseUntil: until, member: m, term: m.core.Term(), waits: grantWaits{at: m.loop.now()}}, nil)
 			return
 		}
 	}
@@ -205,13 +213,13 @@ func (m *member) startRound(waiters []func(ReadGrant, error), confirms bool) {
 		answerAll(waiters, ReadGrant{}, m.refusal(err))
 		return
 	}
-	m.reads.rounds = append(m.reads.rounds, readRound{id: m.reads.last, waiters: waiters, confirms: confirms})
+	m.reads.rounds = append(m.reads.rounds, readRound{id: m.reads.last, waiters: waiters, confirms: confirms, began: m.loop.now()})
 }
 
 func (m *member) readReady(r consensus.ReadReady) {
 	for i := range m.reads.rounds {
 		if b := &m.reads.rounds[i]; b.id == r.ID {
-			b.index, b.allowed = r.Index, true
+			b.index, b.allowed, b.allowedAt = r.Index, true, m.loop.now()
 			m.answerReads()
 			return
 		}
@@ -226,7 +234,7 @@ func (m *member) answerReads() {
 			kept = append(kept, b)
 			continue
 		}
-		answerAll(b.waiters, ReadGrant{Index: b.index, member: m, term: m.core.Term()}, nil)
+		answerAll(b.waiters, ReadGrant{Index: b.index, member: m, term: m.core.Term(), waits: b.waits(m.loop.now())}, nil)
 	}
 	clear(m.reads.rounds[len(kept):])
 	m.reads.rounds = kept

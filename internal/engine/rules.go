@@ -69,3 +69,6 @@ func (h *Host) KnowsTimeouts() bool { return h.fleetRules() >= rsm.StreamRules }
 
 // fleetRules returns the rules of the catalog, 0 if it has no member here.
 func (h *Host) fleetRules() uint32 { return uint32(h.RulesOf(ident.GroupID(h.newestCatalog.Load()))) }
+
+// KnownRules returns the newest version of the rules that this node knows.
+func (h *Host) KnownRules() uint8 { return h.config.Rules }

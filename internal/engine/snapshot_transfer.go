@@ -54,6 +54,7 @@ func (h *Host) PrepareForLearners(ctx context.Context, g ident.GroupID) {
 // and works in the background.
 func (h *Host) sendSnapshot(m *member, to consensus.MemberID) {
 	node, msg := m.nodeOf(to), m.core.SnapshotMessage(to)
+	h.copies.Requeue(traffic.Copy{Group: m.spec.Group, To: node})
 	send := func() {
 		index, err := m.streamSnapshot(h.ctx, node, msg)
 		if err != nil {
@@ -78,8 +79,28 @@ func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg cons
 		return 0, err
 	}
 	msg.Snapshot = &consensus.SnapshotMeta{Index: s.Index, Term: s.Term, Config: config, ConfigIndex: s.ConfigIndex}
-	followed := m.host.copies.Follow(traffic.Copy{Group: m.spec.Group, To: node}, body, m.host.exec.Monotonic)
+	followed := m.host.copies.Follow(traffic.Copy{Group: m.spec.Group, To: node}, body, m.copySize(s), m.host.exec.Monotonic)
 	return s.Index, m.host.config.Transport.SendSnapshot(ctx, node, appendMessage(nil, m.spec.Group, &msg), followed)
+}
+
+// copySize estimates how many bytes a snapshot has on its way. Rows on disk are compressed, and travel as they are read.
+func (m *member) copySize(s store.Snapshot) int64 {
+	if s.Size > 0 {
+		return s.Size
+	}
+	const framing = 4 // bytes around a row
+	size := m.storedBytes()
+	_ = m.applier.Read(func(state *rsm.State) error { // if it is busy, the size on disk must do
+		total := state.Rows().Total()
+		size = total.Bytes + framing*total.Rows
+		return nil
+	})
+	return size
+}
+
+// CopyProgress returns how much of a group's state this node has sent to another one. It is nil unless the copy is large and has begun.
+func (h *Host) CopyProgress(g ident.GroupID, to ident.NodeID) *traffic.Progress {
+	return h.copies.Progress(traffic.Copy{Group: g, To: to}, h.exec.Monotonic())
 }
 
 // Snapshot receives a snapshot from another node's member. It returns when the body is in the store.

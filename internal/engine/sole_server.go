@@ -8,9 +8,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/build"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
-// OnlyHere lists the objects whose stored state only the build of this node can serve, among the voters that are up.
+// OnlyHere lists the objects whose stored state or rows only the build of this node can serve, among the voters that are up.
 type OnlyHere struct {
 	Groups []string
 	// Unchecked counts the objects for which that is possible, and whose state was not read.
@@ -35,6 +36,9 @@ func (h *Host) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 		if !seen {
 			if t, up := h.typeOn(node, own.Name); up && t != nil && node != h.node {
 				reads = t.ReadsAllOf(own) || t.Like(own) || t.Schema().Version == 0 && t != lacksType && !own.Converts()
+				if d := typed.Of(h.types[own.Name]); reads && d != nil && !t.Like(own) {
+					reads = t.HasMarks(d.Tables().Converted())
+				}
 			}
 			covers[place{node, own.Name}] = reads
 		}
@@ -74,13 +78,17 @@ func (h *Host) servesAlone(ctx context.Context, g ident.GroupID, own *build.Type
 	if err != nil {
 		return "", false, err
 	}
-	stored, err := applier.Between(ctx, &m.applier, func(w *applier.Worker) (build.Stored, error) {
+	type needs struct {
+		state build.Stored
+		rows  []string // marks
+	}
+	stored, err := applier.Between(ctx, &m.applier, func(w *applier.Worker) (needs, error) {
 		if s := w.State(); s.Sealed == 0 {
-			return s.Stored(), nil
+			return needs{s.Stored(), s.Schema().ConvertedIn(s.Rows())}, nil
 		}
-		return build.Stored{}, nil
+		return needs{}, nil
 	})
-	if reads, _ := own.Reads(stored); err != nil || !reads || stored.Version == 0 {
+	if reads, _ := own.Reads(stored.state); err != nil || !reads || stored.state.Version == 0 && len(stored.rows) == 0 {
 		return "", false, err
 	}
 	return m.spec.Name, !slices.ContainsFunc(voters, func(v consensus.Member) bool {
@@ -88,7 +96,7 @@ func (h *Host) servesAlone(ctx context.Context, g ident.GroupID, own *build.Type
 		if ident.NodeID(v.Node) == h.node || !up || t == nil {
 			return false
 		}
-		reads, _ := t.Reads(stored)
-		return reads
+		reads, _ := t.Reads(stored.state)
+		return reads && t.HasMarks(stored.rows)
 	}), nil
 }

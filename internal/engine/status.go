@@ -303,8 +303,8 @@ func (h *Host) LoadPending(ctx context.Context, g ident.GroupID, limit int) (app
 	}
 }
 
-// Busiest returns the load of the groups that this node leads, without the catalog.
-func (h *Host) Busiest(order traffic.LoadOrder, limit int) traffic.Busiest {
+// Busiest returns the load of the groups that this node leads, without the catalog. Groups that are not listed count only for the total.
+func (h *Host) Busiest(order traffic.LoadOrder, limit int, listed func(ident.GroupID) bool) traffic.Busiest {
 	var out traffic.Busiest
 	var led []traffic.GroupLoad
 	v := h.members.View()
@@ -324,7 +324,9 @@ func (h *Host) Busiest(order traffic.LoadOrder, limit int) traffic.Busiest {
 	}
 	for _, g := range led {
 		out.Total.Add(g.Load)
-		out.Add(g, order, limit)
+		if out.Keeps(g, order, limit) && listed(g.Group) {
+			out.Add(g, order, limit)
+		}
 	}
 	return out
 }

@@ -58,8 +58,8 @@ func (s Substitute) Slow() func() { return s() }
 func (Substitute) Stuck(running.Call) func() { return nil }
 
 // QueryOnWorker is QueryLocal at a leader, for a goroutine that other groups need too.
-func (h *Host) QueryOnWorker(g ident.GroupID, q []byte, s Substitute) (result []byte, err error) {
-	h.calls.Run(g, "", s, func(*running.Slot) { result, err = h.QueryLocal(context.Background(), g, q) })
+func (h *Host) QueryOnWorker(ctx context.Context, g ident.GroupID, q []byte, s Substitute) (result []byte, err error) {
+	h.calls.Run(g, "", s, func(*running.Slot) { result, err = h.QueryLocal(ctx, g, q) })
 	return result, handOverFor(err)
 }
 

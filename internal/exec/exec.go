@@ -53,6 +53,15 @@ func Since(x Exec, t time.Time) time.Duration {
 	return x.Now().Sub(t)
 }
 
+// Elapsed is x.Monotonic for measurements. It costs half as much, but may notice only later that the machine was suspended, so nothing that
+// safety depends on may use it.
+func Elapsed(x Exec) int64 {
+	if OnSystem(x) {
+		return elapsed()
+	}
+	return x.Monotonic()
+}
+
 // Await receives one value, or returns the error of ctx. A value that is ready is received even if ctx has ended.
 func Await[T any](ctx context.Context, x Exec, c <-chan T) (v T, err error) {
 	select {

@@ -23,6 +23,8 @@ func (system) Monotonic() int64 {
 	return running + suspended.offset.Load()
 }
 
+func elapsed() int64 { return int64(time.Since(started)) + suspended.offset.Load() }
+
 // clockNoise is less than the margin of a lease, and more than what adjustments of the wall clock add within a second.
 const clockNoise = time.Millisecond
 

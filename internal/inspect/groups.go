@@ -124,7 +124,7 @@ func (in *Inspector) fillStatus(v *view.GroupStatus, c *catalog.Machine, ns cata
 	for _, m := range r.Members {
 		node, _ := c.Node(m.Node)
 		v.Members = append(v.Members, view.Member{
-			Node: ns.Of(m.Node), Zone: node.Zone, MemberID: m.ID, Role: m.Role, Applied: m.Applied, Lag: m.Lag, Receiving: m.Receiving,
+			Node: ns.Of(m.Node), Zone: node.Zone, MemberID: m.ID, Role: m.Role, Applied: m.Applied, Lag: m.Lag, Receiving: m.Receiving, Copy: viewCopy(m.Copy),
 			Unresponsive: m.Unresponsive || !in.Peers.Hears(m.Node), // the leader of a group that sleeps asks nobody
 		})
 	}

@@ -58,6 +58,10 @@ type Inspector struct {
 	Elections  *events.Log // apart, since a lost node causes many of them
 	// NodeProblems are further problems that only this node knows of.
 	NodeProblems func() []view.Problem
+	// TokensDigest is admin.Server.TokensDigest.
+	TokensDigest func() []byte
+	// Started is the monotonic time at which the node was opened.
+	Started int64
 	// EraseProgress answers that question on a node with the catalog.
 	EraseProgress func(context.Context) (view.Erase, error)
 	// Refusals counts the calls that this node has refused.

@@ -27,6 +27,7 @@ type report struct {
 	Placement  []view.Problem
 	Failing    effects.Causes     `msgpack:",omitempty"` // why effects keep failing, so that one problem can stand for all nodes
 	Calls      []outcomes.Failing `msgpack:",omitempty"` // the groups whose calls fail there
+	Setup      setup
 }
 
 // Report answers rpc.OpReport, for one group or, if the name is empty, for the whole node.
@@ -48,7 +49,7 @@ func (in *Inspector) report() report {
 		}
 	}
 	slices.Sort(r.Leaderless)
-	r.Calls = in.Outcomes.Failing()
+	r.Calls, r.Setup = in.Outcomes.Failing(), in.setup()
 	return r
 }
 
@@ -61,6 +62,7 @@ type leaderTable struct {
 	failedOn     map[ident.GroupID][]ident.NodeID // see report.Failed
 	failing      map[ident.NodeID]effects.Causes
 	calls        map[ident.NodeID][]outcomes.Failing
+	setups       map[ident.NodeID]setup
 	placement    []view.Problem // what no move can solve
 }
 
@@ -103,6 +105,7 @@ func (t *leaderTable) failures() map[string]bool {
 func (in *Inspector) leaders(ctx context.Context) leaderTable {
 	t := leaderTable{each: make(map[ident.NodeID]int), problems: make(map[ident.NodeID][]view.Problem), failedOn: make(map[ident.GroupID][]ident.NodeID)}
 	t.failing, t.calls = make(map[ident.NodeID]effects.Causes), make(map[ident.NodeID][]outcomes.Failing)
+	t.setups = make(map[ident.NodeID]setup)
 	askAll(ctx, in, []byte{byte(rpc.OpReport)}, in.report, func(node ident.NodeID, r report, err error) {
 		if err != nil {
 			t.unresponsive = append(t.unresponsive, node)
@@ -112,6 +115,7 @@ func (in *Inspector) leaders(ctx context.Context) leaderTable {
 			t.failedOn[g] = append(t.failedOn[g], node)
 		}
 		t.problems[node], t.each[node], t.failing[node], t.calls[node] = r.Problems, r.Leaders, r.Failing, r.Calls
+		t.setups[node] = r.Setup
 		t.placement, t.leaderless = append(t.placement, r.Placement...), append(t.leaderless, r.Leaderless...)
 	})
 	return t

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/members"
 	"github.com/raftfleet/raftfleet/internal/planner"
@@ -51,8 +52,12 @@ func (in *Inspector) viewMove(c *catalog.Machine, g *catalog.Group, r members.Re
 	for _, m := range r.Members {
 		if _, wanted := catalog.MemberOn(g.Target, m.Node); wanted && m.Role == "learner" {
 			v.Lag = max(v.Lag, m.Lag)
+			if m.Receiving && v.Copy != nil {
+				continue // the step names the member whose copy is shown
+			}
 			if m.Receiving {
 				receives, v.Step = true, fmt.Sprintf("wait: the member on node %s receives the state", ns.Of(m.Node))
+				v.Copy = viewCopy(m.Copy)
 			} else if m.Unresponsive {
 				v.Blocked = fmt.Sprintf("the member on node %s does not answer", ns.Of(m.Node))
 			}
@@ -62,6 +67,13 @@ func (in *Inspector) viewMove(c *catalog.Machine, g *catalog.Group, r members.Re
 		v.Blocked = cmp.Or(v.Blocked, v.Step)
 	}
 	return v
+}
+
+func viewCopy(p *traffic.Progress) *view.Copy {
+	if p == nil {
+		return nil
+	}
+	return &view.Copy{Sent: p.Sent, Size: p.Size, ETA: p.Left.Seconds()}
 }
 
 // moveStep returns what the leader of a moving group does next. Leaders of all releases send the same text if they have no step.

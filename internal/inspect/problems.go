@@ -61,6 +61,7 @@ func (in *Inspector) problems(c *catalog.Machine, nodes []catalog.Node, ns catal
 		}
 	}
 	out = append(out, effectProblems(failing)...)
+	out = append(out, in.setupProblems(table.setups, ns)...)
 	recoverTogether(out)
 	return out
 }

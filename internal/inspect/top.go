@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/question"
 	"github.com/raftfleet/raftfleet/internal/rpc"
+	"github.com/raftfleet/raftfleet/internal/timing"
 )
 
 // listed is how many groups or events an answer has if the question does not say it, and maxListed the maximum.
@@ -35,16 +37,43 @@ type Busy struct {
 	Total   traffic.Load
 	Groups  []traffic.GroupLoad
 	Refused []view.Refused
+	Slow    []timing.Operation `msgpack:",omitempty"`
 }
 
-// BusiestHere answers rpc.OpBusiest: the groups that this node leads, and the calls that it has refused.
+// BusiestHere answers rpc.OpBusiest: the groups that this node leads, the calls that it has refused, and its slow operations.
 func (in *Inspector) BusiestHere(r Busiest) Busy {
-	led := in.Host.Busiest(r.Order, listLimit(r.Limit))
-	b := Busy{Total: led.Total, Groups: led.Groups}
-	for _, c := range in.Refusals.Most(in.Exec.Now(), listLimit(r.Limit)) {
+	limit := listLimit(r.Limit)
+	led := in.Host.Busiest(r.Order, limit, in.listsGroup)
+	b := Busy{Total: led.Total, Groups: led.Groups, Slow: in.Host.Timing().Slowest(limit)}
+	for _, c := range in.Refusals.Most(in.Exec.Now(), math.MaxInt) {
 		b.Refused = append(b.Refused, view.Refused{Group: c.Group, Token: c.Token, Node: in.name(), Reason: string(c.Reason), Calls: c.Count})
 	}
+	b.Refused = ofAllTokens(b.Refused, limit)
 	return b
+}
+
+// listsGroup reports whether users know a group by its name. One that has ended may keep its members for a while.
+func (in *Inspector) listsGroup(id ident.GroupID) bool {
+	c := in.Catalog.Load()
+	if c == nil {
+		return true
+	}
+	g, ok := c.GroupByID(id)
+	return ok && !g.Lingers()
+}
+
+// ofAllTokens cuts a list of refusals, the most frequent first, to a limit. Tokens take turns, so one that is refused in many groups hides no other.
+func ofAllTokens(sorted []view.Refused, limit int) (kept []view.Refused) {
+	turns, order, seen := make([]int, len(sorted)), make([]int, len(sorted)), make(map[string]int)
+	for i, r := range sorted {
+		turns[i], order[i] = seen[r.Token], i
+		seen[r.Token]++
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(turns[a], turns[b]) })
+	for _, i := range slices.Sorted(slices.Values(order[:min(len(order), limit)])) {
+		kept = append(kept, sorted[i])
+	}
+	return kept
 }
 
 func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about question.About) (view.Top, error) {
@@ -52,12 +81,14 @@ func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about question
 	leaders := make(map[ident.GroupID]ident.NodeID)
 	var all traffic.Busiest
 	var refused []view.Refused
+	var slow slowOperations
 	askAll(ctx, in, rpc.EncodeRequest(rpc.OpBusiest, r), func() Busy { return in.BusiestHere(r) }, func(node ident.NodeID, b Busy, err error) {
 		if err != nil {
 			return // the status says which nodes do not answer
 		}
 		all.Total.Add(b.Total)
 		refused = append(refused, b.Refused...)
+		slow.add(node, b.Slow)
 		for _, g := range b.Groups {
 			if _, twice := leaders[g.Group]; !twice { // a former leader may not know yet that it is one
 				leaders[g.Group] = node
@@ -67,7 +98,7 @@ func (in *Inspector) top(ctx context.Context, c *catalog.Machine, about question
 	})
 	ns := catalog.NamesOf(c.Nodes())
 	slices.SortStableFunc(refused, func(a, b view.Refused) int { return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Node, b.Node)) })
-	v := view.Top{Total: view.Load(all.Total), Groups: []view.BusyGroup{}, Refused: refused[:min(len(refused), r.Limit)]}
+	v := view.Top{Total: view.Load(all.Total), Groups: []view.BusyGroup{}, Refused: ofAllTokens(refused, r.Limit), Slow: slow.view(ns, r.Limit)}
 	for _, b := range all.Groups {
 		if g, ok := c.GroupByID(b.Group); ok && !g.Lingers() {
 			v.Groups = append(v.Groups, view.BusyGroup{Group: g.Name, Type: g.Type, Leader: ns.Of(leaders[b.Group]), Load: view.Load(b.Load)})

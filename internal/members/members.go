@@ -66,7 +66,8 @@ type Member struct {
 	Role         string // leader, voter, outgoing or learner
 	Applied, Lag uint64
 	Unresponsive bool
-	Receiving    bool `msgpack:",omitempty"` // a snapshot
+	Receiving    bool              `msgpack:",omitempty"` // a snapshot
+	Copy         *traffic.Progress `msgpack:",omitempty"` // of that snapshot, if it is large
 }
 
 // Status returns the report of this node's member.
@@ -90,6 +91,9 @@ func (m *Members) Status(ctx context.Context, g ident.GroupID) (Report, error) {
 		behind, answers := Lag(core, x.ID)
 		to := Member{ID: ident.MemberID(x.ID), Node: ident.NodeID(x.Node), Role: "outgoing", Applied: core.Last - behind, Lag: behind, Unresponsive: !answers}
 		to.Receiving = slices.ContainsFunc(core.Members, func(p consensus.MemberStatus) bool { return p.ID == x.ID && p.RecentlyActive && p.Snapshot != 0 })
+		if to.Receiving {
+			to.Copy = m.Host.CopyProgress(g, to.Node)
+		}
 		switch {
 		case to.Node == r.Leader:
 			to.Role = "leader"

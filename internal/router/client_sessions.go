@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/callstream"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/timing"
 )
 
 // A client that is no node holds its sessions itself, so that it can repeat a command at any node. A session belongs to one group, and
@@ -74,7 +75,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 	c.command.Body, c.command.ID, c.command.Slots = q.Body, id, int(q.Slots)
 	c.addToken(q.Options.Token)
 	if r.Tracer != nil {
-		span, end := r.Tracer.Start(ctx, spanCommand, q.Name)
+		span, end := r.startSpan(ctx, spanCommand, q.Name, q.Body, q.Options)
 		c.span = span
 		defer func() { end(err) }()
 	}
@@ -92,6 +93,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		err = fmt.Errorf("the client counts ahead of the fleet's clock: %w", group.ErrSessionExpired)
 	default:
 		result, err = c.run(ctx, o)
+		r.noteRetries(began, q.Name, q.Body, &o, ending{timing.Command, c.tries, c.rounds > 0, err})
 	}
 	if err == nil {
 		return result, false, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/sessionclient"
+	"github.com/raftfleet/raftfleet/internal/timing"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
@@ -25,6 +26,7 @@ func (r *Router) command(ctx context.Context, began time.Time, name string, body
 		return call.answer(nil, err)
 	}
 	result, err := call.run(ctx, o)
+	r.noteRetries(began, name, body, &o, ending{timing.Command, call.tries, call.rounds > 0, err})
 	call.discardEmpty(ctx, o, err)
 	return call.answer(result, err)
 }

@@ -19,11 +19,11 @@ import (
 // The commands go to the leader together, and one goroutine waits for all answers. A command that gets none goes on alone, with
 // the id that it has. So only commandCall needs to know what to do about errors.
 func (r *Router) Commands(ctx context.Context, began time.Time, name string, bodies [][]byte, opts ...group.CallOption) []group.Result[[]byte] {
-	if r.Tracer != nil {
-		_, end := r.Tracer.Start(ctx, spanCommand, name)
+	o, deadline := calloption.Resolve(opts), r.deadlineFrom(ctx, began)
+	if r.Tracer != nil && len(bodies) > 0 {
+		_, end := r.startSpan(ctx, spanCommand, name, bodies[0], o)
 		defer end(nil)
 	}
-	o, deadline := calloption.Resolve(opts), r.deadlineFrom(ctx, began)
 	calls := make([]oneOfMany, len(bodies))
 	var refusal error
 	for i, body := range bodies {

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/timing"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
@@ -24,6 +25,7 @@ func (r *Router) query(ctx context.Context, began time.Time, name string, query 
 	o := calloption.Resolve(opts)
 	tries := 0
 	result, err := r.tryQuery(ctx, r.deadlineFrom(ctx, began), name, query, o, span, &tries)
+	r.noteRetries(began, name, query, &o, ending{timing.Query, tries, tries > 1, err})
 	if err == nil {
 		return result, nil
 	}
@@ -141,7 +143,7 @@ func (r *Router) queryHere(ctx context.Context, g ident.GroupID, query []byte, d
 	if r.putWaiter(w); err != nil {
 		return nil, err
 	}
-	result, err := r.Host.QueryGranted(ctx, g, query)
+	result, err := r.Host.QueryGranted(r.Host.AfterGrant(ctx, &grant), g, query)
 	if !r.Host.Expired(grant) {
 		return result, err
 	}
@@ -171,10 +173,12 @@ func (r *Router) readIndex(ctx context.Context, route cache.Route, deadline time
 
 // queryFollower gets a read index from the leader, and answers from this node's member.
 func (r *Router) queryFollower(ctx context.Context, route cache.Route, query []byte, deadline time.Time) ([]byte, error) {
+	began := exec.Elapsed(r.Exec)
 	index, err := r.readIndex(ctx, route, deadline)
 	if err != nil {
 		return nil, err
 	}
+	ctx = r.Host.Waited(ctx, timing.Quorum, began)
 	return r.Host.QueryAt(ctx, route.Group, index, query)
 }
 
@@ -200,6 +204,7 @@ func (r *Router) queryStale(ctx context.Context, route cache.Route, query []byte
 	if err != nil {
 		return nil, err
 	}
+	ctx = r.Host.Timing().Waited(ctx, timing.Quorum, exec.Since(r.Exec, asked))
 	answer, err := r.Host.QueryAt(ctx, g, index, query)
 	if err == nil {
 		r.fresh.Store(g, freshness{index, asked})

@@ -46,6 +46,8 @@ type Router struct {
 	Timeout time.Duration  // of calls whose context has no deadline
 	Tracer  tracing.Tracer // nil: calls are not traced
 	Table   *cache.Table
+	// Transactions gets the traces of the transactions that begin here. It is needed with a Tracer.
+	Transactions *tracing.Transactions
 	// Create creates a group for a command, unless there is one, and reports whether it did.
 	Create func(ctx context.Context, name, typeName string, o *calloption.OnDemand) (bool, error)
 	// Revive is Create for a name whose group lingers.

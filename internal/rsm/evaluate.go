@@ -71,6 +71,9 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 	if l.Members == nil {
 		l.Members = tables.Alone{}
 	}
+	if l.Observer == nil {
+		l.Observer = noObserver{}
+	}
 	e := evaluator{leader: l, trial: trial{state: s, now: max(s.Time, now)}, allRuns: allRuns, closed: s.Sealed != 0}
 	var base []byte
 	if o := s.object; o != nil {
@@ -97,10 +100,13 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 	if head == nil || !s.Dormant() {
 		e.staysFree = e.heldUp()
 		e.keepUp(items)
+		e.takeUsage()
+		l.Observer.Prepared()
 		e.fireTimers()
 	}
 	for ; e.Items < len(items) && (e.Items == 0 || !e.full()) && e.admits(&items[e.Items]); e.Items++ {
 		e.evaluate(&items[e.Items])
+		l.Observer.Evaluated(e.Items, e.takeUsage())
 	}
 	if err := s.RowsErr(); err != nil {
 		return nil, err
@@ -133,6 +139,7 @@ type evaluator struct {
 	leader  Leader
 	tables  *tables.Leader // nil until they are used
 	shared  *tables.Tx     // likewise
+	usage   tables.Usage   // see takeUsage
 	allRuns bool
 
 	data    []byte   // the state after the last command that succeeded
@@ -303,6 +310,7 @@ func (e *evaluator) fireTimers() {
 			_ = e.setTimer(next) // it takes the room of t
 		}
 		run := e.run(t.Command, before)
+		e.leader.Observer.Fired(t, e.takeUsage())
 		switch run.Timer = t; {
 		case run.Err == nil:
 		case isUnreadable(run.Err):

@@ -87,13 +87,13 @@ func (s *State) view() *decoded {
 	v := s.object.view.Load()
 	if v == nil { // queries that come together may each decode one
 		v = s.decode(s.object.data)
-		v.at(s.queryMeta(s.Meta(max(s.Index, s.begun)), s.Rows()))
+		v.at(s.queryMeta(s.Meta(max(s.Index, s.begun)), s.Rows(), nil))
 		s.object.view.Store(v)
 	}
 	return v
 }
 
-func (s *State) queryObject(meta group.Meta, query []byte) (result []byte, err error) {
+func (s *State) queryObject(meta group.Meta, query []byte, used *tables.Usage) (result []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			result, err = nil, newPanic(query, p)
@@ -103,7 +103,7 @@ func (s *State) queryObject(meta group.Meta, query []byte) (result []byte, err e
 	if v.drift != nil && v.drift.Queries != nil {
 		return nil, v.drift.Queries
 	}
-	return v.query(s.queryMeta(meta, s.Rows()), query)
+	return v.query(s.queryMeta(meta, s.Rows(), used), query)
 }
 
 // Forget frees the machine of an object. The next query decodes the state again.

@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/tables"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -18,8 +19,9 @@ type Identity struct {
 	Group      ident.GroupID
 	Name       string
 	Type       group.Type
-	Guard      Guard // may be nil
-	KnownRules uint8 // the newest rules that this program follows
+	Guard      Guard        // may be nil
+	Clock      func() int64 // times the reads of rows on disk, see tables.Usage. It may be nil
+	KnownRules uint8        // the newest rules that this program follows
 	// InFleet says that a catalog and a courier look after the group if it lingers. It is the same on all members.
 	InFleet bool
 }
@@ -131,10 +133,15 @@ func (s *State) Meta(index uint64) group.Meta {
 
 // Query answers from the state. rules is the newest version that the reader of the answer knows.
 func (s *State) Query(query []byte, rules int) ([]byte, error) {
+	return s.QueryMetered(query, rules, nil)
+}
+
+// QueryMetered is Query, and adds the rows that the query reads to used, unless that is nil.
+func (s *State) QueryMetered(query []byte, rules int, used *tables.Usage) ([]byte, error) {
 	meta := s.Meta(max(s.Index, s.begun))
 	meta.Rules = rules
 	if s.object != nil {
-		return s.queryObject(meta, query)
+		return s.queryObject(meta, query, used)
 	}
 	return s.machine.query(meta, query)
 }

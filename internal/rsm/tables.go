@@ -27,6 +27,7 @@ type Leader struct {
 	Members tables.Members
 	// DiskFull leaves out upkeep: there is only room for the small entries that free space.
 	DiskFull bool
+	Observer Observer // may be nil
 }
 
 // Rows returns the rows of the group's tables.
@@ -104,12 +105,12 @@ func IsBatch(d typed.Definition, e *pending.Effect) bool {
 	return d != nil && d.Tables() != nil && slices.ContainsFunc(d.Tables().Tables, func(t *tables.Table) bool { return slices.Contains(t.Consumers, e.Action) })
 }
 
-// queryMeta lets a query read rows.
-func (s *State) queryMeta(meta group.Meta, from rows.Reader) group.Meta {
+// queryMeta lets a query read rows. It adds them to used, unless that is nil.
+func (s *State) queryMeta(meta group.Meta, from rows.Reader, used *tables.Usage) group.Meta {
 	if s.Schema() == nil {
 		return meta
 	}
-	return attach(meta, typed.Command{Tables: tables.Reading(from, s.keyChecks())})
+	return attach(meta, typed.Command{Tables: s.metered(tables.Reading(from, s.keyChecks()), used)})
 }
 
 // changeRows applies the changes in the header of an entry.
@@ -198,7 +199,7 @@ func (e *evaluator) writing() *tables.Tx {
 	if e.tables == nil {
 		e.tables = &tables.Leader{Journal: e.journal(), Members: e.leader.Members, Effects: &e.trial, Group: s.Name, Now: e.now}
 		e.tables.NamesStreams, e.tables.Keys = e.meta.Rules >= StreamRules, s.keyChecks()
-		e.shared = tables.Writing(e.tables)
+		e.shared = s.metered(tables.Writing(e.tables), &e.usage)
 		// A command may run just before it wakes its group. Any later life than the last one will do for it.
 		id := hashOf(appendNumbers(nil, uint64(s.Group), uint64(e.leader.Created), (s.Life()+1)/2))
 		e.tables.Incarnation = binary.LittleEndian.Uint64(id[:]) | 1<<63

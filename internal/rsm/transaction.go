@@ -196,7 +196,7 @@ func (e *evaluator) ask(query []byte) (result []byte, err error) {
 	}
 	meta := e.meta
 	if e.state.Schema() != nil {
-		meta = e.state.queryMeta(meta, e.journal())
+		meta = e.state.queryMeta(meta, e.journal(), &e.usage)
 	}
 	work.at(meta)
 	return work.query(meta, query)

@@ -63,6 +63,9 @@ type Tx struct {
 	keys   *KeyChecks // nil if nothing is checked
 	fits   *Table     // the last one in which the check has found nothing
 
+	usage   *Usage // nil unless it is Metered
+	written int    // rows and items
+
 	moved *Keys // of the row that Rekey has just removed and now puts; else nil
 
 	batched int // about what the items of this command would take in the batches of their consumers
@@ -105,7 +108,7 @@ func Refusing(why error) *Tx { return &Tx{closed: why} }
 
 // Begin returns a new Tx with the access of another one, which is shared and stays as it is.
 func (tx *Tx) Begin(s *Schema) *Tx {
-	own := &Tx{schema: s, rows: tx.rows, leader: tx.leader, closed: tx.closed, keys: tx.keys}
+	own := &Tx{schema: s, rows: tx.rows, leader: tx.leader, closed: tx.closed, keys: tx.keys, usage: tx.usage}
 	if tx.leader != nil {
 		own.began, own.others = tx.leader.Journal.Len(), tx.leader.Journal.Replaced()
 	}
@@ -113,7 +116,13 @@ func (tx *Tx) Begin(s *Schema) *Tx {
 }
 
 // Close ends the access.
-func (tx *Tx) Close() { tx.closed = ErrOutside }
+func (tx *Tx) Close() {
+	if u := tx.usage; u != nil && tx.closed == nil {
+		u.Read += int(tx.read.Rows)
+		u.Written += tx.written
+	}
+	tx.closed = ErrOutside
+}
 
 // ErrOutside is returned for a Tx that is closed.
 var ErrOutside = fmt.Errorf("%w: tables need the Meta of a command or query that runs now", ErrInvalid)
@@ -194,6 +203,7 @@ func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) 
 	}
 	if err == nil {
 		keep = tx.leader.Journal.Len()
+		tx.written++
 	}
 	return tx.Note(err)
 }

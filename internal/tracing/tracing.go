@@ -35,7 +35,12 @@ type Span struct {
 	Name       string
 	Node       string // where it happened
 	Group      string
-	Serves     bool // the parent is on the node of the caller
+	Operation  string // empty if it is not known
+	Serves     bool   // the parent is on the node of the caller
 	Start, End time.Time
 	Err        error
+
+	// What the program's code did with its tables.
+	RowsRead, RowsWritten int
+	RowsFromDisk          time.Duration // spent reading them
 }

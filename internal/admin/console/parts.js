@@ -1,7 +1,7 @@
 // Parts that several pages use.
 
 import { h } from './dom.js';
-import { clock, number, rate, bytes, since, words } from './words.js';
+import { clock, copied, count, latency, number, rate, bytes, since, words } from './words.js';
 
 // segment escapes a name for the path of a question or of a page.
 export const segment = (name) => (name === '.' || name === '..' ? name.replaceAll('.', '%2E') : encodeURIComponent(name));
@@ -126,17 +126,31 @@ export const events = (list, about) => list.length === 0 ? quiet('Nothing has ha
 
 export const moves = (list) => table(['Group', 'Why', 'From → to', 'Step', '#Lag', '#Since'], list.map((m) => ({
   key: m.group,
-  cells: [groupLink(m.group), [tag(m.cause), ' ', m.reason], `${m.from.join(' ') || '–'} → ${m.to.join(' ') || '–'}`, m.blocked || m.step, m.lag ? number(m.lag) : '', since(m.since)],
+  cells: [groupLink(m.group), [tag(m.cause), ' ', m.reason], `${m.from.join(' ') || '–'} → ${m.to.join(' ') || '–'}`, m.blocked || (m.copy ? `${m.step}: ${copied(m.copy)}` : m.step), m.lag ? number(m.lag) : '', since(m.since)],
 })), true);
 
 // fewMoves shows moves where there is little room.
 export const fewMoves = (list) => h('ol', { class: 'events' }, list.map((m) => h('li', { 'data-key': m.group },
-  h('div', {}, groupLink(m.group), ` ${m.from.join(' ')} → ${m.to.join(' ')} `, h('span', { class: 'quiet' }, m.reason)))));
+  h('div', {}, groupLink(m.group), ` ${m.from.join(' ')} → ${m.to.join(' ')} `, h('span', { class: 'quiet' }, m.copy ? `${m.reason}; ${copied(m.copy)}` : m.reason)))));
 
 // busiest shows the answer to /v1/top.
 export const busiest = (top) => top.groups.length === 0 ? quiet('None now. Groups that are on disk only are left out.') : table(['Group', 'Leader', '#Commands/s', '#Queries/s', '#Size', '#Timers'], top.groups.map((g) => ({
   key: g.group, cells: [groupLink(g.group), nodeLink(g.leader), rate(g.commands_per_second), rate(g.queries_per_second), bytes(g.bytes), number(g.timers)],
 })));
+
+// slow shows the slowest operations, from the answer to /v1/top.
+export const slow = (top) => table(['Operation', 'Group', 'Node', 'Spent on', '#Slowest', '#Slow calls'], top.slow.map((o) => ({
+  key: JSON.stringify([o.type, o.operation, o.kind, !o.slowest.attempts]),
+  cells: [[tag(o.kind), ` ${o.type} ${o.operation}`], groupLink(o.slowest.group), nodeLink(o.slowest.node), spentOn(o.slowest), latency(o.slowest.seconds), number(o.calls)],
+})), true);
+
+// spentOn names the phases that took at least a twentieth of a call, the longest first.
+function spentOn(c) {
+  const phases = ['code', 'lock', 'disk', 'quorum', 'queue'].map((name) => [name, c[`${name}_seconds`]])
+    .filter(([, s]) => s >= c.seconds / 20).sort((a, b) => b[1] - a[1]).map(([name, s]) => `${name} ${latency(s)}`);
+  return [c.attempts ? count(c.attempts, 'attempt') : phases.join(', '),
+    c.rows_read + c.rows_written > 0 && `${count(c.rows_read, 'row')} read, ${number(c.rows_written)} written`, c.unanswered && 'no answer'].filter(Boolean).join('; ');
+}
 
 // refused shows whose calls the nodes have refused, from the answer to /v1/top.
 export const refused = (top) => table(['Group', 'Token', 'Node', 'No room in', '#Calls'], top.refused.map((r) => ({

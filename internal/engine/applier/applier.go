@@ -29,6 +29,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/share"
+	"github.com/raftfleet/raftfleet/internal/timing"
 	"github.com/raftfleet/raftfleet/internal/typed"
 	"github.com/raftfleet/raftfleet/internal/watch"
 )
@@ -41,6 +42,8 @@ type Node struct {
 	Go      func(func(context.Context)) // starts a goroutine for which the node waits
 	Log     *slog.Logger
 	Limited *loglimit.Log
+	Timing  *timing.Recorder
+	Clock   func() int64 // exec.Elapsed, bound once
 
 	Workers, SnapshotWorkers *workers.Pool
 	Calls                    *running.Table
@@ -182,5 +185,5 @@ func (a *Applier) Begin(c group.Config, at consensus.SnapshotMeta) {
 
 // identity returns whose state the member has.
 func (a *Applier) identity() rsm.Identity {
-	return rsm.Identity{Group: a.spec.Group, Name: a.spec.Name, Type: a.typ, Guard: &a.guard, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil}
+	return rsm.Identity{Group: a.spec.Group, Name: a.spec.Name, Type: a.typ, Guard: &a.guard, Clock: a.node.Clock, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil}
 }

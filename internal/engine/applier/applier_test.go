@@ -87,7 +87,7 @@ func (a *byHand) work() {
 func (a *byHand) commit(command string) *error {
 	a.last++
 	result, proposed := errors.New("no answer"), new(inflight.Queue)
-	proposed.Push(inflight.Batch{Index: a.last, Term: 1, Waiters: []func([]byte, error){func(_ []byte, err error) { result = err }}})
+	proposed.Push(&inflight.Batch{Index: a.last, Term: 1, Waiters: []inflight.Waiter{{Done: func(_ []byte, err error) { result = err }}}})
 	data := rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Kind: rsm.ItemCommand, Body: []byte(command)})
 	if run := a.Commit([]consensus.Entry{{Index: a.last, Term: 1, Kind: consensus.EntryCommand, Data: data}}, proposed); run != nil {
 		a.node.Workers.Push(run)

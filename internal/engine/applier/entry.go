@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
@@ -43,7 +44,9 @@ func (a *Applier) applyEntry(t *task) error {
 
 func (a *Applier) applyBatch(t *task) error {
 	a.current = t
-	t.Timelines.Applying(0, a.node.Exec)
+	if t.Batch != nil {
+		t.Reached = a.now()
+	}
 	wasObject := a.state.IsObject()
 	err := a.state.Apply(t.entry.Index, t.entry.Data, (*outputs)(a))
 	if a.current = nil; err != nil {
@@ -88,13 +91,20 @@ func (o *outputs) Release(out *rsm.Output) {
 	if out.Ran {
 		a.commandRan(t, out)
 	}
-	if i := out.Item; i >= 0 && i < len(t.Waiters) {
-		done, err := t.Waiters[i], out.Refusal
-		if t.Waiters[i] = nil; err == rsm.ErrAgain {
+	if t.Batch == nil {
+		return
+	}
+	var w *inflight.Waiter
+	if i := out.Item; i >= 0 && i < len(t.Waiters) && t.Waiters[i].Done != nil {
+		w = &t.Waiters[i]
+	}
+	a.timeOutput(t.Batch, w, out)
+	if w != nil {
+		done, err := w.Done, out.Refusal
+		if w.Done = nil; err == rsm.ErrAgain {
 			err = ErrTransferring // all nodes know that it is worth another try
 		}
 		done(out.Answer, err)
-		t.Timelines.Applying(i+1, a.node.Exec)
 	}
 }
 
@@ -104,7 +114,12 @@ func (a *Applier) commandRan(t *task, out *rsm.Output) {
 		a.lastRun = t.entry.Index
 		a.noteUnheard(&out.Run)
 		a.tellCommand(t.entry.Index, &out.Run)
-	} else if run, ran := t.Runs[out.Item]; ran {
+		return
+	}
+	if t.Batch == nil {
+		return
+	}
+	if run, ran := t.Runs[out.Item]; ran {
 		if run.Timer != nil && run.Err != nil {
 			a.timerFailed(run.Timer.Operation, run.Err)
 			a.node.Troubles.NoteRefused(a.spec, &run, a.node.Exec.Monotonic())

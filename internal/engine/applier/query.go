@@ -12,6 +12,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
+	"github.com/raftfleet/raftfleet/internal/tables"
+	"github.com/raftfleet/raftfleet/internal/timing"
 )
 
 // Read calls f, which must not wait, change the state or keep it. If a command runs for more than a moment, it returns ErrBusy instead.
@@ -51,8 +53,12 @@ func (a *Applier) queryMachine(ctx context.Context, q []byte) (result []byte, an
 	if slow := a.slowQueries.Load(); slow >= MaxSlowQueries {
 		return nil, false, fmt.Errorf("group %q: %d queries have not returned: %w", a.spec.Name, slow, ErrBusy)
 	}
-	if err := a.lockForReading(ctx, a.node.StuckAfter); err != nil {
-		return nil, false, err
+	if !a.machineMu.TryRLock() {
+		began := a.now()
+		if err := a.lockForReading(ctx, a.node.StuckAfter); err != nil {
+			return nil, false, err
+		}
+		ctx = a.waited(ctx, timing.Lock, began)
 	}
 	defer a.machineMu.RUnlock()
 	if a.state.Ready() && a.sealed.Load() != 0 {
@@ -61,11 +67,11 @@ func (a *Applier) queryMachine(ctx context.Context, q []byte) (result []byte, an
 	if err := a.state.Gone(a.ReadableRules()); err != nil {
 		return nil, false, fmt.Errorf("group %q: %w", a.spec.Name, err)
 	}
-	return a.queryLocked(q)
+	return a.queryLocked(ctx, q)
 }
 
 // queryLocked returns what callers get from the machine for a query. The caller holds machineMu.
-func (a *Applier) queryLocked(q []byte) (result []byte, answered bool, err error) {
+func (a *Applier) queryLocked(ctx context.Context, q []byte) (result []byte, answered bool, err error) {
 	if !a.state.Ready() {
 		return nil, false, a.Ended()
 	}
@@ -73,7 +79,7 @@ func (a *Applier) queryLocked(q []byte) (result []byte, answered bool, err error
 	a.node.Calls.Run(a.spec.Group, a.spec.Name, &a.slowQueries, func(slot *running.Slot) {
 		slot.Set(running.Query, a.state.Operation(q), 0)
 		result, err = a.node.AnswerQuery(a.spec.Name, func(q []byte) (result []byte, _ error) {
-			result, cause = a.answer(q)
+			result, cause = a.answer(ctx, q)
 			return result, cause
 		}, q)
 	})
@@ -109,8 +115,14 @@ func (n *Node) AnswerQuery(name string, query func([]byte) ([]byte, error), q []
 }
 
 // answer asks the state. The caller holds machineMu.
-func (a *Applier) answer(q []byte) ([]byte, error) {
-	result, err := a.state.Query(q, a.ReadableRules())
+func (a *Applier) answer(ctx context.Context, q []byte) ([]byte, error) {
+	var used *tables.Usage
+	if a.state.Schema() != nil {
+		used = new(tables.Usage)
+	}
+	began := a.now()
+	result, err := a.state.QueryMetered(q, a.ReadableRules(), used)
+	a.timeQuery(ctx, q, began, used)
 	if a.state.IsObject() {
 		a.reportDrift()
 		a.LogPanic(err)
@@ -140,6 +152,7 @@ type largeResults struct {
 func (a *Applier) queryInTurn(ctx context.Context, q []byte) (result []byte, answered bool, err error) {
 	x, large := a.node.Exec, &a.largeResults
 	if l := large.Load(); l != nil && x.Monotonic() < l.until.Load() {
+		began := a.now()
 		limited, cancel := exec.WithTimeout(ctx, x, largeResultWait)
 		err := l.turn.Lock(limited, x)
 		if cancel(); err != nil && ctx.Err() != nil {
@@ -148,6 +161,7 @@ func (a *Applier) queryInTurn(ctx context.Context, q []byte) (result []byte, ans
 			return nil, false, fmt.Errorf("group %q: too many queries with large results wait: %w", a.spec.Name, group.ErrOverloaded)
 		}
 		defer l.turn.Unlock()
+		ctx = a.waited(ctx, timing.Queue, began)
 	}
 	if result, answered, err = a.queryMachine(ctx, q); len(result) > LargeResult {
 		if large.Load() == nil {

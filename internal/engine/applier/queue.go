@@ -14,11 +14,11 @@ import (
 
 // task is an entry to apply, or work that must happen between two entries.
 type task struct {
-	entry          consensus.Entry
-	inflight.Batch               // zero unless this member has proposed the entry
-	restore        bool          // load the newest snapshot, or a new machine
-	do             func(*Worker) // called by the apply worker
-	dropped        func()        // called if the member ended before do, or just after it
+	entry           consensus.Entry
+	*inflight.Batch               // nil unless this member has proposed the entry
+	restore         bool          // load the newest snapshot, or a new machine
+	do              func(*Worker) // called by the apply worker
+	dropped         func()        // called if the member ended before do, or just after it
 }
 
 // applyChunk is how many entries of one group are applied before other groups get their turn.
@@ -32,9 +32,9 @@ func (a *Applier) Commit(entries []consensus.Entry, proposed *inflight.Queue) (r
 		t := task{entry: entries[i]}
 		if proposed.Len() > 0 {
 			t.Batch = proposed.Take(t.entry.Index, t.entry.Term, ErrLeadershipLost)
-			for _, timeline := range t.Timelines {
-				timeline.Committed = a.node.Exec.Now()
-			}
+		}
+		if t.Batch != nil {
+			t.Committed = a.now()
 		}
 		a.queue = append(a.queue, t)
 	}

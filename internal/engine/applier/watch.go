@@ -33,7 +33,7 @@ func (a *Applier) queryWatched(query string, index uint64) (r watch.Result, err 
 		return r, nil
 	}
 	began := a.node.Exec.Monotonic()
-	result, _, err := a.queryLocked([]byte(query))
+	result, _, err := a.queryLocked(context.Background(), []byte(query))
 	if err := a.Unread(&a.state); err != nil {
 		a.machineMu.RUnlock()
 		return r, err

@@ -5,50 +5,13 @@ package inflight
 import (
 	"slices"
 	"time"
-
-	"github.com/raftfleet/raftfleet/internal/exec"
-	"github.com/raftfleet/raftfleet/internal/rsm"
 )
-
-// Timeline has the times at which the leader's member handled a command. Steps that did not happen are zero.
-type Timeline struct {
-	Appended  time.Time // to the log
-	Committed time.Time
-	Applying  time.Time // the machine got the command
-}
-
-// Batch is a batch that this leader appended to its log.
-type Batch struct {
-	Index, Term uint64
-	Waiters     []func([]byte, error)
-	Timelines   Timelines
-	Runs        map[int]rsm.Run // see rsm.Evaluation
-}
-
-// Timelines are those of the commands of a batch, by their position. It is nil if there are none, as almost always.
-type Timelines map[int]*Timeline
-
-// Applying notes that the machine gets the command at a position now.
-func (t Timelines) Applying(i int, x exec.Exec) {
-	if t != nil && t[i] != nil {
-		t[i].Applying = x.Now()
-	}
-}
-
-// Fail gives an error to the waiters that have no answer yet.
-func (p *Batch) Fail(err error) {
-	for i, done := range p.Waiters {
-		if p.Waiters[i] = nil; done != nil {
-			done(nil, err)
-		}
-	}
-}
 
 // Queue holds the batches that are not committed yet, by index.
 type Queue struct {
-	items      []Batch
+	items      []*Batch
 	head       int
-	inline     [1]Batch // where items begin
+	inline     [1]*Batch // where items begin
 	proposedAt int64
 	rare       bool
 }
@@ -65,26 +28,38 @@ func (q *Queue) Proposed(now int64, tick time.Duration) {
 func (q *Queue) Rare() bool { return q.rare }
 
 // Push adds the newest batch.
-func (q *Queue) Push(p Batch) {
+func (q *Queue) Push(p *Batch) {
 	if 2*q.head >= len(q.items) {
 		q.items, q.head = slices.Delete(q.items, 0, q.head), 0
 	}
 	q.items = append(q.items, p)
 }
 
-// Take returns the batch of the committed entry at (index, term), if it has one. Batches before it, or at its index with another term,
+// Synced notes the monotonic time at which the leader's log is durable up to an index.
+func (q *Queue) Synced(index uint64, now int64) {
+	for _, p := range slices.Backward(q.items[q.head:]) {
+		if p.Synced != 0 {
+			return
+		}
+		if p.Index <= index {
+			p.Synced = now
+		}
+	}
+}
+
+// Take returns the batch of the committed entry at (index, term), or nil. Batches before it, or at its index with another term,
 // were replaced in the log and will never be applied: their waiters get the error replaced.
-func (q *Queue) Take(index, term uint64, replaced error) Batch {
+func (q *Queue) Take(index, term uint64, replaced error) *Batch {
 	for q.Len() > 0 && q.items[q.head].Index <= index {
 		p := q.items[q.head]
-		q.items[q.head] = Batch{}
+		q.items[q.head] = nil
 		q.head++
 		if p.Index == index && p.Term == term {
 			return p
 		}
 		p.Fail(replaced)
 	}
-	return Batch{}
+	return nil
 }
 
 // FailAll empties the queue, and gives all waiters an error.
@@ -98,6 +73,6 @@ func (q *Queue) FailAll(err error) {
 // Shrink frees the memory of an empty queue.
 func (q *Queue) Shrink() {
 	if q.Len() == 0 {
-		q.inline[0], q.items, q.head = Batch{}, q.inline[:0], 0
+		q.inline[0], q.items, q.head = nil, q.inline[:0], 0
 	}
 }

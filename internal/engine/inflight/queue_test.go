@@ -16,12 +16,12 @@ func TestCommittedEntriesFindTheirCallers(t *testing.T) {
 	answers := make(map[key]error)
 	push := func(k key) {
 		waiting = append(waiting, k)
-		q.Push(Batch{Index: k.index, Term: k.term, Waiters: []func([]byte, error){func(_ []byte, err error) {
+		q.Push(&Batch{Index: k.index, Term: k.term, Waiters: []Waiter{{Done: func(_ []byte, err error) {
 			if _, twice := answers[k]; twice {
 				t.Fatalf("%+v is answered twice", k)
 			}
 			answers[k] = err
-		}}})
+		}}}})
 	}
 	expect := func(k key, want error) {
 		t.Helper()
@@ -48,7 +48,7 @@ func TestCommittedEntriesFindTheirCallers(t *testing.T) {
 			if r.IntN(50) == 0 {
 				at.term++ // it was replaced by another leader's entry
 			}
-			found := q.Take(at.index, at.term, replaced).Waiters
+			found := q.Take(at.index, at.term, replaced)
 			if len(waiting) == 0 || waiting[0].index != at.index {
 				if found != nil {
 					t.Fatalf("%+v has a caller, and %v wait", at, waiting)
@@ -61,10 +61,10 @@ func TestCommittedEntriesFindTheirCallers(t *testing.T) {
 				expect(first, replaced)
 				continue
 			}
-			if len(found) != 1 {
-				t.Fatalf("%+v has %d callers", at, len(found))
+			if found == nil {
+				t.Fatalf("%+v has no caller", at)
 			}
-			found[0](nil, nil)
+			found.Waiters[0].Done(nil, nil)
 			expect(at, nil)
 		}
 		if r.IntN(2) == 0 {
@@ -75,7 +75,7 @@ func TestCommittedEntriesFindTheirCallers(t *testing.T) {
 		} else { // what the next leader commits beyond replaces all
 			last += 1
 			committed = last
-			if found := q.Take(last, term+1, replaced).Waiters; found != nil {
+			if found := q.Take(last, term+1, replaced); found != nil {
 				t.Fatal("an entry of another term has callers")
 			}
 			for _, k := range waiting {

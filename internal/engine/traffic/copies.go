@@ -27,6 +27,8 @@ type attempt struct {
 	number      int
 	began, read int64
 	whole       bool
+	sent, size  int64 // bytes
+	over        bool  // another attempt waits for its turn
 }
 
 const (
@@ -45,18 +47,18 @@ func (a *attempt) busyUntil() int64 {
 	return a.read
 }
 
-// Follow returns a reader of body that notes the progress of a copy. now returns the monotonic time.
-func (c *Copies) Follow(of Copy, body io.Reader, now func() int64) io.Reader {
-	return &followed{copies: c, of: of, body: body, now: now}
+// Follow returns a reader of body that notes the progress of a copy of about size bytes. now returns the monotonic time.
+func (c *Copies) Follow(of Copy, body io.Reader, size int64, now func() int64) io.Reader {
+	return &followed{copies: c, of: of, body: body, size: size, now: now}
 }
 
 type followed struct {
-	copies  *Copies
-	of      Copy
-	body    io.Reader
-	now     func() int64
-	bytes   int64
-	attempt *attempt
+	copies      *Copies
+	of          Copy
+	body        io.Reader
+	now         func() int64
+	bytes, size int64
+	attempt     *attempt
 }
 
 func (f *followed) Read(b []byte) (int, error) {
@@ -71,6 +73,10 @@ func (f *followed) Read(b []byte) (int, error) {
 		f.attempt = f.copies.begin(f.of, now)
 	}
 	f.attempt.read, f.attempt.whole = now, err == io.EOF
+	f.attempt.sent, f.attempt.size = f.bytes, max(f.size, f.bytes)
+	if f.attempt.whole {
+		f.attempt.size = f.bytes
+	}
 	f.copies.latest[f.of] = f.attempt // also if it has waited so long that it was forgotten
 	return n, err
 }
@@ -101,4 +107,34 @@ func (c *Copies) Since(at int64) (busy []Copy) {
 		}
 	}
 	return busy
+}
+
+// Progress says how far a copy has come.
+type Progress struct {
+	Sent, Size int64         // bytes. Size is an estimate until all is sent
+	Left       time.Duration // at the rate so far; 0 if that is not known
+}
+
+// Requeue notes that a copy waits for its turn, so that an earlier attempt no longer counts as its Progress.
+func (c *Copies) Requeue(of Copy) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a := c.latest[of]; a != nil {
+		a.over = true
+	}
+}
+
+// Progress returns that of a copy at a monotonic time. It is nil unless the copy is large and has begun.
+func (c *Copies) Progress(of Copy, now int64) *Progress {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	a := c.latest[of]
+	if a == nil || a.over {
+		return nil
+	}
+	p := &Progress{Sent: a.sent, Size: a.size}
+	if timed := a.sent - largeCopy; timed >= largeCopy { // the first bytes only fill buffers
+		p.Left = time.Duration(float64(now-a.began) * float64(a.size-a.sent) / float64(timed))
+	}
+	return p
 }

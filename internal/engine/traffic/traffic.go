@@ -56,13 +56,23 @@ type Busiest struct {
 	Groups []GroupLoad
 }
 
-// Add adds a group. It keeps at most limit groups, and none without any load of the kind that the order is about.
-func (b *Busiest) Add(g GroupLoad, order LoadOrder, limit int) {
+// Keeps reports whether Add would keep a group.
+func (b *Busiest) Keeps(g GroupLoad, order LoadOrder, limit int) bool {
+	_, keeps := b.rank(g, order, limit)
+	return keeps
+}
+
+func (b *Busiest) rank(g GroupLoad, order LoadOrder, limit int) (at int, keeps bool) {
 	weight := order.weight(g.Load)
-	at, _ := slices.BinarySearchFunc(b.Groups, g, func(a, g GroupLoad) int {
+	at, _ = slices.BinarySearchFunc(b.Groups, g, func(a, g GroupLoad) int {
 		return cmp.Or(cmp.Compare(weight, order.weight(a.Load)), cmp.Compare(a.Group, g.Group))
 	})
-	if weight > 0 && at < limit {
+	return at, weight > 0 && at < limit
+}
+
+// Add adds a group. It keeps at most limit groups, and none without any load of the kind that the order is about.
+func (b *Busiest) Add(g GroupLoad, order LoadOrder, limit int) {
+	if at, keeps := b.rank(g, order, limit); keeps {
 		b.Groups = slices.Insert(b.Groups, at, g)
 		b.Groups = b.Groups[:min(len(b.Groups), limit)]
 	}
