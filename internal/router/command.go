@@ -26,7 +26,7 @@ func (r *Router) command(ctx context.Context, began time.Time, name string, body
 		return call.answer(nil, err)
 	}
 	result, err := call.run(ctx, o)
-	r.noteRetries(began, name, body, &o, ending{timing.Command, call.tries, call.rounds > 0, err})
+	r.noteRetries(began, name, body, &o, ending{timing.Command, call.tries, call.delayed(began), err})
 	call.discardEmpty(ctx, o, err)
 	return call.answer(result, err)
 }
@@ -42,7 +42,8 @@ type commandCall struct {
 	prepared    bool          // command has its id, and group is set
 	registers   bool          // the group has refused the implicit session
 	tries       int
-	rounds      int // tries, and lookups that found nobody to ask
+	rounds      int       // tries, and lookups that found nobody to ask
+	resumed     time.Time // when the last pause between two rounds ended
 	revives     int
 	backoff     backoff
 	proposed    bool                 // some attempt may have been proposed
@@ -296,7 +297,9 @@ func (c *commandCall) establish(ctx context.Context, s *sessionclient.Client, g 
 // pause waits before the next round.
 func (c *commandCall) pause(ctx context.Context, err error) error {
 	c.rounds++
-	return c.router.Backoff(ctx, c.rounds, err)
+	err = c.router.Backoff(ctx, c.rounds, err)
+	c.resumed = c.router.Exec.Now()
+	return err
 }
 
 func (c *commandCall) finish() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/timing"
@@ -24,13 +25,18 @@ type ending struct {
 	err      error
 }
 
+// delayed reports whether a command has lost noticeable time before its last attempt. The first call of a new group often needs two.
+func (c *commandCall) delayed(began time.Time) bool {
+	return c.rounds > 0 && c.router.Host.Timing().Slow(4*c.resumed.Sub(began))
+}
+
 // noteRetries records a call if it was slow and its leader cannot tell why.
 func (r *Router) noteRetries(began time.Time, name string, body []byte, o *calloption.Options, e ending) {
 	if !e.repeated && e.err == nil {
 		return
 	}
 	took := exec.Since(r.Exec, began)
-	if !r.Host.Timing().Slow(took) {
+	if !r.Host.Timing().Slow(took) || name == catalog.GroupName {
 		return
 	}
 	_, answered := errors.AsType[*group.MachineError](e.err)

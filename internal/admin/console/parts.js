@@ -1,7 +1,7 @@
 // Parts that several pages use.
 
 import { h } from './dom.js';
-import { clock, copied, count, latency, number, rate, bytes, since, words } from './words.js';
+import { clock, count, latency, number, progress, rate, bytes, since, words } from './words.js';
 
 // segment escapes a name for the path of a question or of a page.
 export const segment = (name) => (name === '.' || name === '..' ? name.replaceAll('.', '%2E') : encodeURIComponent(name));
@@ -126,12 +126,12 @@ export const events = (list, about) => list.length === 0 ? quiet('Nothing has ha
 
 export const moves = (list) => table(['Group', 'Why', 'From → to', 'Step', '#Lag', '#Since'], list.map((m) => ({
   key: m.group,
-  cells: [groupLink(m.group), [tag(m.cause), ' ', m.reason], `${m.from.join(' ') || '–'} → ${m.to.join(' ') || '–'}`, m.blocked || (m.copy ? `${m.step}: ${copied(m.copy)}` : m.step), m.lag ? number(m.lag) : '', since(m.since)],
+  cells: [groupLink(m.group), [tag(m.cause), ' ', m.reason], `${m.from.join(' ') || '–'} → ${m.to.join(' ') || '–'}`, m.blocked || (m.copy ? `${m.step}: ${progress(m.copy)}` : m.step), m.lag ? number(m.lag) : '', since(m.since)],
 })), true);
 
 // fewMoves shows moves where there is little room.
 export const fewMoves = (list) => h('ol', { class: 'events' }, list.map((m) => h('li', { 'data-key': m.group },
-  h('div', {}, groupLink(m.group), ` ${m.from.join(' ')} → ${m.to.join(' ')} `, h('span', { class: 'quiet' }, m.copy ? `${m.reason}; ${copied(m.copy)}` : m.reason)))));
+  h('div', {}, groupLink(m.group), ` ${m.from.join(' ')} → ${m.to.join(' ')} `, h('span', { class: 'quiet' }, m.copy ? `${m.reason}; ${progress(m.copy)}` : m.reason)))));
 
 // busiest shows the answer to /v1/top.
 export const busiest = (top) => top.groups.length === 0 ? quiet('None now. Groups that are on disk only are left out.') : table(['Group', 'Leader', '#Commands/s', '#Queries/s', '#Size', '#Timers'], top.groups.map((g) => ({

@@ -5,7 +5,7 @@ import { nodeState } from './fleet.js';
 import { inside } from './inside.js';
 import { groupTable } from './lists.js';
 import { command, dot, events, facts, groupLink, isUrgent, leader, nodeLink, panel, problems, quiet, segment, table, tag } from './parts.js';
-import { bytes, clock, copied, count, number, operand, rate, since } from './words.js';
+import { bytes, clock, count, number, operand, progress, rate, since } from './words.js';
 
 const time = (at) => h('time', { datetime: at, title: at }, clock(at));
 
@@ -50,7 +50,7 @@ function members(g) {
     key: m.member_id,
     cells: [
       nodeLink(m.node), m.zone, m.role === 'leader' ? tag('leader', 'ok') : m.role, number(m.applied), number(m.lag),
-      m.failed ? [tag('failed', 'bad'), ` ${m.failed}`] : m.receiving ? [tag('receiving the state', 'warn'), m.copy ? ` ${copied(m.copy)}` : ''] : m.unresponsive ? tag('does not answer', 'bad') : m.lag > caughtUp && tag('catching up', 'warn'),
+      m.failed ? [tag('failed', 'bad'), ` ${m.failed}`] : m.receiving ? [tag('receiving the state', 'warn'), m.copy ? ` ${progress(m.copy)}` : ''] : m.unresponsive ? tag('does not answer', 'bad') : m.lag > caughtUp && tag('catching up', 'warn'),
     ],
   })));
 }

@@ -47,8 +47,8 @@ export function span(seconds) {
 // latency formats the seconds of a call.
 export const latency = (seconds) => (seconds < 1 ? `${Math.round(seconds * 1000)}ms` : `${seconds.toFixed(2)}s`);
 
-// copied says how far a copy is.
-export const copied = (c) => `${Math.floor(100 * c.sent_bytes / c.size_bytes)}% of ${bytes(c.size_bytes)} sent${c.eta_seconds >= 1 ? `, about ${span(c.eta_seconds)} left` : ''}`;
+// progress says how far a copy is.
+export const progress = (c) => `${Math.floor(100 * c.sent_bytes / c.size_bytes)}% of ${bytes(c.size_bytes)} sent${c.eta_seconds >= 1 ? `, about ${span(c.eta_seconds)} left` : ''}`;
 
 export const since = (time) => span((now() - Date.parse(time)) / 1000);
 

@@ -35,7 +35,9 @@ func (a *Applier) DescribeItem(it *rsm.Item) *timing.Call {
 	kind := ""
 	switch rsm.KindOf(it) {
 	case rsm.RequestCommand:
-		kind = timing.Command
+		if string(it.Body) != typed.Discard { // the router sends that one
+			kind = timing.Command
+		}
 	case rsm.RequestDeliver:
 		kind = timing.Message
 	case rsm.RequestBegin, rsm.RequestPrepare:
