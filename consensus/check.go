@@ -110,7 +110,7 @@ func (c *Core) checkRole() error {
 	if c.leader != c.cfg.ID {
 		return fmt.Errorf("it takes %v for the leader", c.leader)
 	}
-	if c.ConfigIndex() <= c.state.Commit && !c.Configuration().IsVoter(c.cfg.ID) {
+	if c.committedInTerm() && c.ConfigIndex() <= c.state.Commit && !c.Configuration().IsVoter(c.cfg.ID) {
 		return fmt.Errorf("it goes on leading, and is no voter of %v, committed at %d", *c.Configuration(), c.ConfigIndex())
 	}
 	bytes, commands, largest := uint64(0), uint64(0), uint64(0)

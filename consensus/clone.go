@@ -35,7 +35,7 @@ func (c *Core) Clone(storage Storage) *Core {
 func (c *Core) AppendFingerprint(dst []byte) []byte {
 	f := fingerprint{dst}
 	f.numbers(c.state.Term, uint64(c.state.Vote), c.state.Commit, uint64(c.role), uint64(c.leader))
-	f.flags(c.asleep, c.changed, c.logDiscarded, c.stateDirty, c.commitDirty, c.commitDue, c.mustAck, c.mayReplicate, c.mustSendCommits, c.storageErr != nil)
+	f.flags(c.asleep, c.changed, c.logDiscarded, c.stateDirty, c.commitDirty, c.commitDue, c.mustAck, c.needed, c.mayReplicate, c.mustSendCommits, c.storageErr != nil)
 	f.counts(c.electionElapsed, c.electionTimeout, c.heartbeatElapsed, c.noVoteTicks)
 	f.numbers(c.termStart, c.matched, c.acked, c.leaderRound, c.round, c.uncommittedBytes, c.applied, c.handed, c.applyBytes)
 	if c.cfg.LeaseNanos > 0 {

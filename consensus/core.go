@@ -34,6 +34,7 @@ type Core struct {
 	matched     uint64 // up to this index the log equals the leader's
 	acked       uint64 // the last index that was acknowledged
 	mustAck     bool
+	needed      bool   // a learner may campaign once, see noteNeeded
 	leaderRound uint64 // the highest round received
 
 	configs []configAt // by index; the last is in force
@@ -146,13 +147,13 @@ func (c *Core) commitTo(index uint64) {
 
 // electable reports whether the member may campaign: it is a voter of the configuration in force, or of the newest one
 // that it knows to be committed. A voter that is being removed may be needed to commit its own removal (thesis 4.2.2).
-// Once it knows that the removal is committed, it must not disturb the others.
+// Once it knows that the removal is committed, it must not disturb the others. A learner may campaign only if it is needed.
 func (c *Core) electable() bool {
 	if c.install != nil || c.installing != 0 {
 		return false
 	}
 	committed, _ := c.ConfigurationAt(c.state.Commit)
-	return c.Configuration().IsVoter(c.cfg.ID) || committed.IsVoter(c.cfg.ID)
+	return c.Configuration().IsVoter(c.cfg.ID) || committed.IsVoter(c.cfg.ID) || c.needed
 }
 
 // HardState returns term, vote and commit as they are now, durable or not.

@@ -3,6 +3,8 @@
 //
 // It has elections with pre-vote and quorum checks, pipelined replication, membership changes by joint consensus with learners,
 // leadership transfer, linearizable reads with and without a lease, snapshots, and sleep for groups that have nothing to do.
+// A group elects a leader whenever a majority of its voters can reach each other; during a membership change, that is a majority of
+// both the old and the new voters. In rare cases this leader is a learner, which hands over to a voter with its first commit.
 // Section numbers in the code refer to Ongaro's thesis, or to the paper where it says so.
 //
 // # Duties of the caller

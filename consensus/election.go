@@ -70,7 +70,7 @@ func (c *Core) Campaign() {
 func (c *Core) preCampaign() {
 	c.dropLeadership()
 	c.role, c.leader, c.changed = PreCandidate, 0, true
-	c.mustAck = false
+	c.mustAck, c.needed = false, false
 	c.resetElectionTimer()
 	c.rebuildPeers()
 	if self := c.peerOf(c.cfg.ID); self != nil {
@@ -141,6 +141,25 @@ func (c *Core) protectsLeaderFrom(candidate MemberID) bool {
 func (c *Core) upToDate(index, term uint64) bool {
 	own := c.log.lastTerm()
 	return term > own || term == own && index >= c.log.last
+}
+
+// noteNeeded lets a learner campaign if it blocks the election of a voter.
+//
+// A candidate asks a learner for its vote because the candidate's log has an entry that promotes the learner. If a later leader
+// lacked that entry, and reached only the learner with its own, the learner must refuse. The candidate in turn refuses the other
+// voters, whose logs are shorter, so only the learner can win. It campaigns among the voters of its own configuration without counting
+// itself, which is as safe as the campaign of a voter that is being removed (thesis 4.2.2). With its first commit it hands over to a
+// voter, see afterCommit.
+//
+// In etcd/raft and openraft only voters campaign. etcd/raft lets learners vote as we do, but a promotion takes effect there only when it
+// is applied, so no candidate depends on one that a later leader lacks.
+func (c *Core) noteNeeded(m *Message) {
+	if m.Kind != MsgPreVote && m.Kind != MsgVote || !c.Configuration().IsLearner(c.cfg.ID) {
+		return
+	}
+	if m.Index > c.state.Commit && m.LogTerm < c.log.lastTerm() && !c.log.matches(m.Index, m.LogTerm) {
+		c.needed = true
+	}
 }
 
 // stepPreVote answers a pre-vote. It changes neither term nor vote nor timer.

@@ -12,6 +12,7 @@ func (c *Core) Step(m Message) error {
 		return nil
 	}
 	c.stepQuiet(&m)
+	c.noteNeeded(&m)
 	if m.Term < c.state.Term {
 		c.stepOld(&m)
 		return nil
@@ -161,6 +162,7 @@ func (c *Core) stepFromLeader(m *Message) error {
 	if c.role != Follower || c.leader == 0 {
 		c.becomeFollower(c.state.Term, m.From)
 	}
+	c.needed = false
 	if m.Kind != MsgTimeoutNow {
 		c.electionElapsed = 0
 		c.noVoteTicks, c.quietness.trusts = 0, true

@@ -16,6 +16,9 @@ func TestHazard04_TruncatedConfiguration(t *testing.T) {
 func TestHazard06_PromotedLearnerVotes(t *testing.T) {
 	playStory(t, "hazard_06_promoted_learner_votes")
 }
+func TestHazard06_LearnerThatIsAheadCampaigns(t *testing.T) {
+	playStory(t, "hazard_06_learner_is_ahead")
+}
 func TestHazard08_RemovedLeader(t *testing.T) { playStory(t, "hazard_08_removed_leader") }
 func TestHazard08_RemovedMemberIsNoDanger(t *testing.T) {
 	playStory(t, "hazard_08_removed_member_is_no_danger")

@@ -42,7 +42,8 @@ type cluster struct {
 	mu           sync.Mutex
 	nodes        map[ident.NodeID]*testNode
 	cut          map[[2]ident.NodeID]bool
-	logged       syncBuffer // the log lines of all hosts
+	loses        atomic.Pointer[func(*consensus.Message) bool] // which messages the network loses, nil for none
+	logged       syncBuffer                                    // the log lines of all hosts
 	beforeResume func(*Host)
 	created      int64                                   // Spec.Created of new groups
 	sessions     map[ident.GroupID]*sessionclient.Client // see command
@@ -190,6 +191,11 @@ func (n *testNode) to(id ident.NodeID, f func(*Host, uint64)) error {
 func (n *testNode) Send(to ident.NodeID, encode func([]byte) []byte) error {
 	b := encode(nil)
 	n.sent.Add(1)
+	if loses := n.c.loses.Load(); loses != nil {
+		if m, err := consensus.DecodeMessage(b[messageHeader:]); err == nil && (*loses)(&m) {
+			return nil
+		}
+	}
 	return n.to(to, func(h *Host, boot uint64) {
 		memory := buffer.New(len(b))
 		h.Messages(n.id, boot, [][]byte{append(memory.Bytes, b...)}, memory)

@@ -22,6 +22,7 @@ var Invariants = []string{
 	"nobody leaves a leader that it hears for one who asks, nor waits longer for it",
 	"who is asked to take over does",
 	"a group sleeps when all have all, and who wakes says so",
+	"a running majority elects a leader",
 }
 
 // brokenAlone returns the promise that a member broke by itself in a step.

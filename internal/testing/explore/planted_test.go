@@ -26,6 +26,7 @@ var planted = []struct{ mutant, scope string }{
 	{"joint-left-twice", "changes"},
 	{"truncated-configuration-in-force", "changes"},
 	{"change-without-the-former-quorum", "changes"},
+	{"learner-blocks-the-election", "promotion"},
 	{"removed-member-disturbs", "pre-vote"},
 	{"read-before-first-commit", "reads"},
 	{"read-takes-the-first-index", "reads-behind"},

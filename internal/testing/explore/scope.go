@@ -8,6 +8,8 @@ type Scope struct {
 	// Members is how many there are, at most 4; the first Voters of them are the
 	// group's first voters, 0 stands for all of them.
 	Members, Voters int
+	// Learners has the other members begin as learners. Otherwise a change must add them.
+	Learners bool
 	// MaxTerm is the last term in which anyone campaigns; the group starts in term 1.
 	MaxTerm uint64
 	// How often things happen, at most 255 times each.
@@ -85,6 +87,7 @@ func Small() []Scope {
 		{Name: "sleep", Members: 2, MaxTerm: 2, Campaigns: 1, Commands: 1, Beats: 2, Wakes: 1, Sleep: true},
 		{Name: "change-crash", Members: 3, MaxTerm: 3, Crashes: 1, Changes: shrinking()[:1], ChangesMade: 1},
 		{Name: "change-transfer", Members: 3, MaxTerm: 2, Transfers: 2, Changes: shrinking()[:1], ChangesMade: 1},
+		{Name: "promotion", Members: 4, Voters: 3, Learners: true, FirstLeader: true, MaxTerm: 2, Campaigns: 1, Changes: replacing()[1:], ChangesMade: 1},
 	}
 }
 
@@ -99,6 +102,7 @@ func Large() []Scope {
 		{Name: "figure-8-command", Members: 3, MaxTerm: 4, Commands: 1, OneEntry: true},
 		{Name: "changes-crash", Members: 3, MaxTerm: 3, Crashes: 1, SlowDisks: 1, Changes: shrinking(), ChangesMade: 2},
 		{Name: "replacement", Members: 4, Voters: 3, MaxTerm: 3, Changes: replacing(), ChangesMade: 2},
+		{Name: "learner-leads", Members: 4, Voters: 3, Learners: true, FirstLeader: true, MaxTerm: 4, Campaigns: 3, Changes: replacing()[1:], ChangesMade: 1},
 	}
 }
 

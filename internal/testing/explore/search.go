@@ -43,8 +43,9 @@ func (r *Result) String() string {
 }
 
 type search struct {
-	scope  Scope
-	worlds worlds
+	scope    Scope
+	worlds   worlds
+	liveness *liveness
 
 	members        []*member
 	memberNumbers  map[string]uint32
@@ -61,7 +62,7 @@ type search struct {
 
 	transitions int
 	broken      string
-	brokenWorld world // not in worlds
+	brokenWorld world
 	brokenBy    action
 	brokenActor int
 	brokenAt    uint32
@@ -85,10 +86,8 @@ func newSearch(scope Scope) (*search, error) {
 	if scope.MaxTerm >= maxTerms || entries > maxIndex || scope.Reads > maxReads {
 		return nil, fmt.Errorf("explore: scope %s: %d terms and up to %d entries; at most %d and %d can be searched", scope.Name, scope.MaxTerm, entries, maxTerms-1, maxIndex)
 	}
-	x := &search{
-		scope: scope, memberNumbers: map[string]uint32{}, messageNumbers: map[string]uint32{}, networkNumbers: map[string]uint32{},
-		historyNumbers: map[history]uint32{}, outcomes: map[uint64]outcome{},
-	}
+	x := emptySearch(scope)
+	x.liveness = newLiveness(scope)
 	var w world
 	for i := range scope.Members {
 		m, err := scope.first(consensus.MemberID(i + 1))
@@ -103,6 +102,13 @@ func newSearch(scope Scope) (*search, error) {
 	w.history = x.numberHistory(&h)
 	x.worlds.add(&w, 0, 0, 0)
 	return x, nil
+}
+
+func emptySearch(scope Scope) *search {
+	return &search{
+		scope: scope, memberNumbers: map[string]uint32{}, messageNumbers: map[string]uint32{}, networkNumbers: map[string]uint32{},
+		historyNumbers: map[history]uint32{}, outcomes: map[uint64]outcome{},
+	}
 }
 
 // run goes through the worlds in the order of their discovery, which is breadth first.
@@ -213,14 +219,9 @@ func (x *search) expandMember(n uint32, w *world, i int) error {
 
 // step does one thing to one member, checks what it leads to, and notes that if it is new.
 func (x *search) step(n uint32, w *world, i int, a action, used int) error {
-	key := uint64(w.members[i])<<32 | uint64(a)
-	out, ok := x.outcomes[key]
-	if !ok {
-		var err error
-		if out, err = x.do(x.members[w.members[i]], a); err != nil {
-			return err
-		}
-		x.outcomes[key] = out
+	out, err := x.outcomeOf(w.members[i], a)
+	if err != nil {
+		return err
 	}
 	next := *w
 	next.members[i] = out.member
@@ -241,10 +242,24 @@ func (x *search) step(n uint32, w *world, i int, a action, used int) error {
 	if broken == "" {
 		broken = x.judge(w, &next, i, &out)
 	}
+	if broken == "" && x.worlds.add(&next, n, i, a) {
+		broken, err = x.majoritiesElect(&next)
+	}
 	if broken != "" {
 		x.broken, x.brokenWorld, x.brokenAt, x.brokenActor, x.brokenBy = broken, next, n, i, a
-		return nil
 	}
-	x.worlds.add(&next, n, i, a)
-	return nil
+	return err
+}
+
+// outcomeOf is do for the state of a member by its number. It computes each outcome once.
+func (x *search) outcomeOf(member uint32, a action) (outcome, error) {
+	key := uint64(member)<<32 | uint64(a)
+	if out, ok := x.outcomes[key]; ok {
+		return out, nil
+	}
+	out, err := x.do(x.members[member], a)
+	if err == nil {
+		x.outcomes[key] = out
+	}
+	return out, err
 }

@@ -73,6 +73,9 @@ func (s *Scope) first(id consensus.MemberID) (*member, error) {
 	for v := 1; v <= s.voters(); v++ {
 		config.Voters = append(config.Voters, consensus.Member{ID: consensus.MemberID(v), Node: uint64(v)})
 	}
+	for l := s.voters() + 1; s.Learners && l <= s.Members; l++ {
+		config.Learners = append(config.Learners, consensus.Member{ID: consensus.MemberID(l), Node: uint64(l)})
+	}
 	d := &disk{state: consensus.HardState{Term: 1, Commit: 1}, snap: consensus.SnapshotMeta{Index: 1, Term: 1, Config: config, ConfigIndex: 1}}
 	m := &member{id: id, disk: d}
 	leader := consensus.MemberID(0)

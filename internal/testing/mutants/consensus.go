@@ -61,6 +61,11 @@ var consensusMutants = []Mutant{
 		CaughtBy: "./consensus -run ^TestHazard06_",
 	},
 	{
+		Name: "learner-blocks-the-election", Hazard: 6, File: "consensus/election.go",
+		Old: "c.needed = true", New: "c.needed = false",
+		CaughtBy: "./consensus -run ^TestHazard06_",
+	},
+	{
 		Name: "change-without-the-former-quorum", Hazard: 7, File: "consensus/change.go",
 		Old: "next.Outgoing = slices.Clone(config.Voters)", New: "next.Outgoing = slices.Clone(next.Voters)",
 		CaughtBy: "./consensus -run ^TestHazard07_",

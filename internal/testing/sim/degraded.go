@@ -32,8 +32,7 @@ func (w *world) runDegraded() {
 	}
 	// Sleeping groups notice after a second that a node is gone.
 	patience := int64(10*w.plan.config.ElectionTimeout) + int64(2*time.Second)
-	excused := func(g *groupModel) bool { return g.leader() == nil && g.waitsForALearner(down) }
-	if !w.runUntil(w.now+patience, w.allLed) && !slices.ContainsFunc(w.groups, excused) && w.canDoWithout(down) { // a configuration may have been on its way
+	if !w.runUntil(w.now+patience, w.allLed) && w.canDoWithout(down) { // a configuration may have been on its way
 		w.unhealed("a majority is up and finds no leader within five election timeouts: %s", w.describeGroups())
 		return
 	}
@@ -59,22 +58,6 @@ func (w *world) runDegraded() {
 			w.violate(Heals, "group %d: node %d led term %d, and does no more when others are back: %s", g.id, r.by.id, r.term, w.describeGroups())
 		}
 	}
-}
-
-// waitsForALearner reports whether a member that is up has an uncommitted configuration in which it needs the vote of a learner, and that learner has
-// entries of a later term. The learner refuses its vote and cannot lead, so the group may need a node that is down. docs/limits.md says so.
-func (g *groupModel) waitsForALearner(down []*node) bool {
-	committed := &g.configs[len(g.configs)-1]
-	lastTerm := func(l *memberLog) uint64 { e, _ := l.at(l.last()); return e.term }
-	return slices.ContainsFunc(g.logs, func(l *memberLog) bool {
-		if l.lost || slices.Contains(down, l.n) || len(l.configs) == 0 || l.configs[len(l.configs)-1].index <= committed.index {
-			return false
-		}
-		return slices.ContainsFunc(l.configs[len(l.configs)-1].config.Voters, func(v consensus.Member) bool {
-			other := g.logOf(ident.MemberID(v.ID))
-			return committed.config.IsLearner(v.ID) && other != nil && lastTerm(other) > lastTerm(l)
-		})
-	})
 }
 
 // sleepsWithoutLeader reports whether a sleeping member has forgotten its leader, whose node was silent for a while. Nothing tells it better before
