@@ -112,8 +112,6 @@ func TestDoctorShowsAChangedKeyThatOnlyTheBackgroundCheckFinds(t *testing.T) {
 		}
 		expect(5000, nil)
 		f.Deploy(0, next)
-		expect(0, nil) // the call that comes with an election may not start the check: see docs/known-issues.md
-		time.Sleep(time.Second)
 		expect(1, nil, "key_changed")
 		expect(1, group.ErrStateMismatch, "key_changed")
 		f.Deploy(0, old)

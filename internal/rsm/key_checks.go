@@ -20,11 +20,14 @@ func (s *State) followKeyChecks() {
 	}
 }
 
-// UseKeyChecks lets an object go on with the checks from before it was unloaded, as far as they still hold.
+// UseKeyChecks lets an object go on with the checks from before it was unloaded, as far as they still hold. It keeps the checks that
+// calls have begun since then.
 func (s *State) UseKeyChecks(k *tables.KeyChecks) {
-	s.object.keys.Store(k)
+	s.followKeyChecks()
+	begun := s.object.keys.Swap(k)
 	s.Forget() // its queries have the former ones
 	s.followKeyChecks()
+	k.Adopt(begun)
 }
 
 // KeyStatus is tables.KeyChecks.Status.

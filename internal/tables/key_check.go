@@ -111,6 +111,28 @@ func (k *KeyChecks) Expect(sum uint64) {
 	}
 }
 
+// Adopt takes over the checks that begun has of tables for which k has none. Both must have followed the same rows, and begun must
+// not be used afterwards.
+func (k *KeyChecks) Adopt(begun *KeyChecks) {
+	if begun == nil || begun == k {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	begun.mu.Lock()
+	defer begun.mu.Unlock()
+	for _, c := range begun.tables {
+		if k.of(c.table) == nil {
+			k.tables = append(k.tables, c)
+		}
+	}
+	if len(begun.tables) > 0 {
+		k.sums[1] = begun.sums[1] // the entry of the call that began them may be in flight
+	}
+	begun.forget()
+	k.publish()
+}
+
 func (k *KeyChecks) forget() {
 	k.tables = nil
 	k.publish()

@@ -98,9 +98,14 @@ func (a *Applier) resumeKeyChecks() {
 	if a.keysReported.Swap(false) {
 		a.node.Troubles.Set(a.spec, trouble.KeyChanged, "")
 	}
-	if s := &a.state; a.leading && s.Schema() != nil && s.Rows().Total().Rows >= rememberedRows {
+	s := &a.state
+	if !a.leading || s.Schema() == nil {
+		return
+	}
+	if s.Rows().Total().Rows >= rememberedRows {
 		s.UseKeyChecks(a.node.keyChecks.of(a.spec.Group))
 	}
+	a.followKeyChecks() // a call that came with the election may have begun a check already
 }
 
 // followKeyChecks reports what the checks have found, and schedules their next step. It runs on the apply worker, or while machineMu is held.
