@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -61,8 +62,12 @@ func catalogTarget(c *catalog.Machine, s *consensus.Status, hears func(ident.Nod
 	for _, v := range s.Config.Voters {
 		voting = append(voting, ident.NodeID(v.Node))
 	}
+	chosen := placement.CatalogVoters(candidates, voting)
+	if pair := votersAwaitingThird(nodes, candidates, voting, hears); len(chosen) == 1 && pair != nil {
+		chosen, t.provisional = pair, true
+	}
 	votes := make(map[ident.NodeID]bool)
-	for _, id := range placement.CatalogVoters(candidates, voting) {
+	for _, id := range chosen {
 		votes[id] = true
 	}
 	for _, node := range candidates {
@@ -74,6 +79,24 @@ func catalogTarget(c *catalog.Machine, s *consensus.Status, hears func(ident.Nod
 		}
 	}
 	return t
+}
+
+// votersAwaitingThird returns the two voters that are left while a third node runs and is about to vote, or else nil. A node whose member
+// of the catalog is rebuilt is dead, then joins, and then catches up. With one voter meanwhile, changes would be on a single disk.
+func votersAwaitingThird(nodes []catalog.Node, candidates []placement.Node, voting []ident.NodeID, hears func(ident.NodeID) bool) []ident.NodeID {
+	var pair []ident.NodeID
+	for _, node := range candidates {
+		if node.State == placement.Active && slices.Contains(voting, node.ID) {
+			pair = append(pair, node.ID)
+		}
+	}
+	comes := func(node catalog.Node) bool {
+		return node.State != placement.Draining && node.State != placement.Inactive && hears(node.ID) && !slices.Contains(pair, node.ID)
+	}
+	if len(pair) != 2 || !slices.ContainsFunc(nodes, comes) {
+		return nil
+	}
+	return pair
 }
 
 // silentVoters remembers since when voters of the catalog have not answered its leader, which is this node.

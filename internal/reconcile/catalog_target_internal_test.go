@@ -95,6 +95,33 @@ func TestANodeThatStopsWithItsMembersKeepsItsVote(t *testing.T) {
 	}
 }
 
+// While the member of the third node is rebuilt, the other two keep their votes. Without that node, the fleet has two nodes and one voter.
+func TestTheCatalogKeepsTwoVotersWhileAMemberIsRebuilt(t *testing.T) {
+	c, s, apply := catalogOn(t, 3, 3)
+	all := func(ident.NodeID) bool { return true }
+	expect := func(when string, hears func(ident.NodeID) bool, want int) {
+		t.Helper()
+		got := catalogTarget(c, s, hears, func(consensus.MemberID, bool) bool { return false })
+		if len(got.voters) != want || want == 2 && !got.provisional {
+			t.Errorf("%s: the target is %+v, want %d voters", when, got, want)
+		}
+	}
+	apply(&catalog.SetNodeState{ID: 3, To: placement.Dead})
+	expect("the node has declared itself dead", all, 2)
+	expect("the node is gone", func(id ident.NodeID) bool { return id != 3 }, 1)
+
+	s.Config.Voters, s.Members = s.Config.Voters[:2], s.Members[:2]
+	apply(&catalog.RegisterNode{ID: 3, Name: "n3", Zone: "z", Weight: 1})
+	expect("the node joins", all, 2)
+	apply(&catalog.SetNodeState{ID: 3, To: placement.Active})
+	expect("its new member catches up", all, 2)
+
+	node, _ := c.Node(3)
+	s.Config.Learners = []consensus.Member{{ID: consensus.MemberID(node.Member), Node: 3}}
+	s.Members = append(s.Members, consensus.MemberStatus{ID: consensus.MemberID(node.Member), Match: s.Last, RecentlyActive: true})
+	expect("its new member has caught up", all, 3)
+}
+
 // The time for which a voter has not answered starts again with each answer and each term.
 func TestSilentVoters(t *testing.T) {
 	var v silentVoters
