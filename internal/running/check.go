@@ -52,6 +52,8 @@ type checker struct {
 const (
 	// stackPause is the least number of checks between two looks at all stacks, each of which stops the process for a moment.
 	stackPause = 10
+	// catalogPatience is how many times longer the catalog may take to restore: with a million groups, it builds its tables for seconds.
+	catalogPatience = 24
 	// A call is growing if the process has grown by a quarter and by minGrowth bytes during it, and has grown in the last growthChecks.
 	minGrowth    = 128 << 20
 	growthChecks = 100
@@ -72,7 +74,7 @@ func (t *Table) Check() (stuck []Report) {
 		}
 		c := &s.call
 		s.seen.Store(true)
-		if c.checks++; c.checks == t.limits.Stuck {
+		if c.checks++; c.checks == s.stuckAfter(t.limits) {
 			c.over = s.owner.Stuck(s.callLocked())
 		}
 		untold = untold || s.untold(t.limits)
@@ -95,7 +97,15 @@ func (t *Table) Check() (stuck []Report) {
 }
 
 func (s *Slot) untold(l Limits) bool {
-	return s.kind != Waiting && s.call.checks >= l.Stuck && !s.call.told
+	return s.kind != Waiting && s.call.checks >= s.stuckAfter(l) && !s.call.told
+}
+
+// stuckAfter returns after how many checks the slot's call is stuck.
+func (s *Slot) stuckAfter(l Limits) int {
+	if s.kind == Restore && s.group.IsCatalog() {
+		return catalogPatience * l.Stuck
+	}
+	return l.Stuck
 }
 
 func (s *Slot) noteMemory(before, now uint64) {

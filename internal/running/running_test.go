@@ -84,6 +84,21 @@ func TestEachStuckCallIsReportedOnceWithItsOwnStack(t *testing.T) {
 	}
 }
 
+func TestTheRestoreOfTheCatalogIsStuckOnlyAfterLong(t *testing.T) {
+	table, n := New(limits, nil), new(notes)
+	table.Run(ident.Catalog, "catalog", n, func(s *Slot) {
+		s.Set(Restore, nil, 0)
+		for range catalogPatience*limits.Stuck - 1 {
+			if stuck := table.Check(); stuck != nil || len(n.told) > 1 {
+				t.Fatalf("stuck: %+v, told %q", stuck, n.told)
+			}
+		}
+		if stuck := table.Check(); len(stuck) != 1 || len(n.told) != 2 {
+			t.Errorf("stuck: %+v, told %q", stuck, n.told)
+		}
+	})
+}
+
 func TestACallIsGrowingOnlyWhileMemoryGrows(t *testing.T) {
 	n, memory := new(notes), uint64(1<<30)
 	table := New(limits, n)

@@ -120,7 +120,7 @@ func (a *Applier) readSnapshot(state *rsm.State, slot *running.Slot, pool *worke
 	if s.Size > durable.LongSnapshot && pool != nil {
 		defer pool.StandIn()()
 	}
-	in := &snapshotReader{Reader: bufio.NewReaderSize(body, int(min(s.Size, 64<<10))), left: s.Size, slot: slot, ours: a.spec.Group.IsCatalog()}
+	in := &snapshotReader{Reader: bufio.NewReaderSize(body, int(min(s.Size, 64<<10))), left: s.Size, slot: slot}
 	if err := state.RestoreStored(in, s.Index, a.node.Disk.Rows.Opener(a.spec.Key(), s, state != &a.state)); errors.Is(err, rowstore.ErrReplaced) {
 		return a.readSnapshot(state, slot, nil)
 	} else if err != nil {
@@ -134,7 +134,6 @@ type snapshotReader struct {
 	io.Reader
 	left int64
 	slot *running.Slot // a machine that reads on is not stuck
-	ours bool          // nor is the catalog, which builds its tables for seconds after it has read a million groups
 }
 
 func (r *snapshotReader) Len() int { return int(r.left) }
@@ -142,9 +141,7 @@ func (r *snapshotReader) Len() int { return int(r.left) }
 func (r *snapshotReader) Read(b []byte) (int, error) {
 	r.slot.Wait()
 	n, err := r.Reader.Read(b)
-	if !r.ours {
-		r.slot.Set(running.Restore, nil, 0)
-	}
+	r.slot.Set(running.Restore, nil, 0)
 	r.left -= int64(n)
 	return n, err
 }
