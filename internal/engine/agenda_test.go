@@ -182,6 +182,32 @@ func TestHazard210_ATimerLeavesAnUnloadedLeaderWithAFullDisk(t *testing.T) {
 	c.awaitNoTimers(full%3+1, 2)
 }
 
+// Hazard 210: a leader that can send and not receive has no quorum, although its followers hear its node.
+func TestHazard210_ATimerLeavesAnUnloadedLeaderThatHearsNobody(t *testing.T) {
+	t.Parallel()
+	typ := newTower(&world{})
+	c := newCluster(t, 3, typ)
+	c.add(g1, "tower", drowsy(), 1, 2, 3)
+	must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g7", ring{Key: "bell", After: time.Hour}))
+	c.eventually("all are unloaded with the timer", func() bool {
+		for id := range c.nodes {
+			if _, u := c.host(id).find(g1); u == nil || u.Timers != 1 {
+				return false
+			}
+		}
+		return true
+	})
+	deaf := c.leader(g1)
+	c.mu.Lock()
+	for other := range c.nodes {
+		c.cut[[2]ident.NodeID{other, deaf}] = true
+	}
+	c.mu.Unlock()
+	c.eventually("the leader has no quorum", func() bool { return !c.host(deaf).MayElect(g1) })
+	c.setClocksForward(time.Hour)
+	c.awaitNoTimers(deaf%3+1, g1)
+}
+
 // Hazard 210: after the clocks went back, a leader counts the time of its group by itself. Its timers would be late by what it has counted if it were unloaded.
 func TestHazard210_ALeaderAheadOfTheClocksStaysLoaded(t *testing.T) {
 	t.Parallel()

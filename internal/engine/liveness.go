@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -41,6 +42,7 @@ func (h *Host) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 		h.config.OnSynced(from, boot, beat.Synced)
 	}
 	h.RaiseCut(beat.Cut)
+	wasDeaf := beat.Unheard && h.peers.Of(from).Deaf
 	known, returned, restarted := h.peers.Receive(from, boot, &beat, whole, h.exec.Monotonic())
 	if !known && len(payload) > 0 && h.mayBeHeard() {
 		// A member there knows this node, but none here knows that one: it was just added, for example. An empty heartbeat is not answered.
@@ -52,6 +54,10 @@ func (h *Host) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	if restarted {
 		// The leader's process is gone, although its node was hardly silent.
 		h.suspect(0, func(m *member) bool { return m.info.Load().Leader == from })
+	}
+	if beat.Unheard && !wasDeaf && h.peers.Of(from).Deaf && h.mayBeHeard() {
+		// A leader that can send and not receive may have lost its quorum. Then it does not wake for its timers, and nobody else would.
+		h.suspect(0, func(m *member) bool { return m.info.Load().Leader == from && m.hasDue() })
 	}
 }
 
@@ -72,9 +78,15 @@ func (h *Host) SendHeartbeats() {
 	h.stalled.Store(h.DiskHangs())
 	cause, own := h.judgeSpeed(now, round.Vitals)
 	if h.mayBeHeard() {
-		heartbeat := liveness.Heartbeat{Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.Short(), Tight: h.disk.Rows.Tight(), RefusesLoads: h.RefusesLoads(h.node), Rules: h.config.Rules, Cut: h.Cut(), Cause: cause, Vitals: own}.Encode()
+		heartbeat := liveness.Heartbeat{Clock: wall, Synced: h.wal.Synced(), Full: h.wal.Full(), Short: h.memory.Short(), Tight: h.disk.Rows.Tight(), RefusesLoads: h.RefusesLoads(h.node), Rules: h.config.Rules, Cut: h.Cut(), Cause: cause, Vitals: own}
+		toHeard := heartbeat.Encode()
+		heartbeat.Unheard = true
 		for _, n := range round.All {
-			h.config.Transport.SendHeartbeat(n, heartbeat)
+			if slices.Contains(round.Down, n) {
+				h.config.Transport.SendHeartbeat(n, heartbeat.Encode())
+			} else {
+				h.config.Transport.SendHeartbeat(n, toHeard)
+			}
 		}
 	}
 	h.relieveDisk()

@@ -14,6 +14,7 @@ type Heartbeat struct {
 	Short        bool   // of memory
 	Tight        bool   // its disk has no room for more rows. Only with one of these two does it have their byte
 	RefusesLoads bool   // it has no memory for another member
+	Unheard      bool   // the sender does not hear the receiver. Release 4 ignores this
 	Rules        uint8  // the newest rules that its program knows
 	Cut          uint64 // the newest backup that it has heard of
 	Cause        SlowCause
@@ -31,8 +32,8 @@ func (h Heartbeat) Encode() []byte {
 	if h.Full {
 		b[16] = 1
 	}
-	if b = appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals); h.Short || h.Tight || h.RefusesLoads {
-		b = append(b, bit(h.Short)|bit(h.Tight)<<1|bit(h.RefusesLoads)<<2)
+	if b = appendVitals(binary.LittleEndian.AppendUint64(b, h.Cut), h.Cause, h.Vitals); h.Short || h.Tight || h.RefusesLoads || h.Unheard {
+		b = append(b, bit(h.Short)|bit(h.Tight)<<1|bit(h.RefusesLoads)<<2|bit(h.Unheard)<<3)
 	}
 	return b
 }
@@ -50,6 +51,7 @@ func ReadHeartbeat(b []byte) (h Heartbeat, whole bool) {
 	const shortAt = heartbeatBytes + 8 + vitalsBytes
 	if len(b) > shortAt {
 		h.Short, h.Tight, h.RefusesLoads = b[shortAt]&1 != 0, b[shortAt]&2 != 0, b[shortAt]&4 != 0
+		h.Unheard = b[shortAt]&8 != 0
 	}
 	return h, true
 }

@@ -19,6 +19,8 @@ const (
 	HeartbeatInterval = 200 * time.Millisecond
 	// NodeTimeout is how long a node may be silent before it counts as down.
 	NodeTimeout = time.Second
+	// deafAfter is how long a node must say that it does not hear this one. After a partition or a pause, all say so for a moment.
+	deafAfter = 2 * NodeTimeout
 )
 
 // Peers knows the other nodes that share groups with this one.
@@ -46,10 +48,13 @@ type Peer struct {
 	Rules        uint8 // the newest rules that its program knows, 0 if unknown
 	HasVitals    bool  // its heartbeats have them; those of release 3 do not
 	Slow         bool
+	Deaf         bool // its heartbeats arrive, and say that it does not hear this node
 
-	members int   // how many members here have a peer on that node
-	clockAt int64 // time of the heartbeat that showed the clock
-	vitals  Vitals
+	unheard   bool  // its last heartbeat said so
+	unheardAt int64 // since when its heartbeats have said so
+	members   int   // how many members here have a peer on that node
+	clockAt   int64 // time of the heartbeat that showed the clock
+	vitals    Vitals
 }
 
 // Up reports whether the node is known and alive.
@@ -77,10 +82,10 @@ func (l *Peers) Each(f func(ident.NodeID, Peer)) {
 	}
 }
 
-// Runs reports whether a process of another node is alive.
+// Runs reports whether a process of another node is alive and hears this node.
 func (l *Peers) Runs(node ident.NodeID, boot uint64) bool {
 	p := l.Of(node)
-	return p.Up() && p.Boot == boot
+	return p.Up() && p.Boot == boot && !p.Deaf
 }
 
 // Gone reports whether a node is down. A node of which nothing is known may be alive.
@@ -154,12 +159,22 @@ func (l *Peers) Receive(from ident.NodeID, boot uint64, beat *Heartbeat, whole b
 			l.heardFull.Store(now)
 		}
 		p.RefusesLoads = beat.RefusesLoads
+		p.noteUnheard(beat.Unheard, returned || restarted, now)
 		if p.Short, p.Tight = beat.Short, beat.Tight; p.Short || p.Tight {
 			l.heardShort.Store(now)
 		}
 		p.Rules, p.vitals, p.HasVitals, p.Slow = beat.Rules, beat.Vitals, beat.hasVitals, beat.Cause != NotSlow
 	}
 	return true, returned, restarted
+}
+
+// noteUnheard records whether a heartbeat says that its sender does not hear this node. first is true for the first heartbeat after a silence.
+func (p *Peer) noteUnheard(unheard, first bool, now int64) {
+	if first || !p.unheard {
+		p.unheardAt = now
+	}
+	p.unheard = unheard
+	p.Deaf = unheard && now-p.unheardAt >= int64(deafAfter)
 }
 
 // A Round is what Check has found.
