@@ -115,7 +115,9 @@ func (n adminNode) Backup(ctx context.Context, w io.Writer, o view.BackupOptions
 }
 
 // Ready returns an error if the node should get no new work: it has not joined a fleet, the catalog has no leader, its disk has hung
-// for a second, or the node is draining. A node whose disk is full, or that is slow, stays ready: it passes calls on.
+// for a second, its data was deleted, or the node is draining. Ready checks the disk in the background, at most every 5 s, so
+// a later call reports what it finds.
+// A node whose disk is full, or that is slow, stays ready: it passes calls on.
 // A node that only calls groups, and so was never activated, is ready while it hears an active node.
 // A node that an operator has drained is ready again once Activate has returned, as after a restart, so that rolling updates go on.
 func (n *Node) Ready() error {
@@ -125,8 +127,12 @@ func (n *Node) Ready() error {
 	if err := n.Opening(); err != nil {
 		return err
 	}
+	n.host.ProbeDisk()
 	if n.host.DiskHangs() {
 		return fmt.Errorf("fleet: the disk of node %s hangs: a write to its log has been running for more than a second", n.cfg.Name)
+	}
+	if n.host.FilesRemoved() {
+		return fmt.Errorf("fleet: files in the data directory of node %s were deleted; keep it running, and see fleetctl doctor", n.cfg.Name)
 	}
 	c := n.catalog.Load()
 	if c == nil {

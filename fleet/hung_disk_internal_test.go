@@ -48,11 +48,11 @@ func TestANodeIsNotReadyWhileItsDiskHangs(t *testing.T) {
 		}
 		return nil
 	})
-	added := make(chan error, 1)
-	go func() { added <- n.AddConsensusGroup(ctx, "g", 1, sumType) }()
-	if err := awaitReady(false); !strings.Contains(err.Error(), "hangs") {
+	if err := awaitReady(false); !strings.Contains(err.Error(), "hangs") { // although the node is idle
 		t.Errorf("ready: %v", err)
 	}
+	added := make(chan error, 1)
+	go func() { added <- n.AddConsensusGroup(ctx, "g", 1, sumType) }()
 	if err := n.Live(); err != nil {
 		t.Errorf("live: %v", err)
 	}

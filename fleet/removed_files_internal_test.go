@@ -4,7 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
@@ -36,5 +38,11 @@ func TestRemovedFilesOfARunningNodeAreAProblem(t *testing.T) {
 	}
 	if !told() {
 		t.Fatal("not told")
+	}
+	ctx := unhurried(t)
+	for err := n.Ready(); err == nil || !strings.Contains(err.Error(), "were deleted"); err = n.Ready() {
+		if !n.exec.Sleep(ctx, 10*time.Millisecond) { // there is no event for it
+			t.Fatalf("ready: %v", err)
+		}
 	}
 }

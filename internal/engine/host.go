@@ -159,6 +159,7 @@ type Host struct {
 
 	peers    liveness.Peers
 	stalled  atomic.Bool // DiskHangs at the last heartbeat, so that calls need not read the clock
+	probe    diskProbe
 	speed    liveness.Speed
 	mayLead  atomic.Pointer[func(ident.NodeID) bool] // see SetMayLead
 	gone     func(node uint64) bool                  // peers.Gone, bound once for all members
