@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/question"
 )
 
@@ -77,5 +78,19 @@ func (h *hurried) awaitSlow(ctx context.Context, want view.SlowOperation) view.S
 			return top.Slow[i]
 		}
 		time.Sleep(time.Millisecond)
+	}
+}
+
+func TestAGroupThatTopLeavesOutTakesNoRowOfIt(t *testing.T) {
+	d := defineNumber("number")
+	touch := group.Command0(d, "touch", func(*int) (int, error) { return 0, nil })
+	h := startHurried(t, Config{}, d)
+	for _, name := range []string{"a", "b"} {
+		_, err := touch.Call(t.Context(), h, name)
+		h.must(err)
+	}
+	first := h.host.Busiest(traffic.BySize, 1, func(GroupID) bool { return true }).Groups[0].Group
+	if rest := h.host.Busiest(traffic.BySize, 1, func(g GroupID) bool { return g != first }).Groups; len(rest) != 1 || rest[0].Group == first {
+		t.Errorf("without group %s: %+v", first, rest)
 	}
 }
