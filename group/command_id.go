@@ -7,6 +7,10 @@ import (
 
 // A CommandID names one command of one group. A command that is sent again with its id is applied at most once. The zero
 // value is no id.
+//
+// To pass an id to another program, use [CommandID.String] and [ParseCommandID]. In JSON an id is two 64-bit numbers, which JavaScript
+// rounds, and other encoders may write it as text. Keep it in a named field: a struct that embeds a CommandID is encoded as the id
+// alone, without its other fields.
 type CommandID struct {
 	// Session identifies the session between a node and the group.
 	Session uint64

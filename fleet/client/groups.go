@@ -26,6 +26,7 @@ const (
 // the older command.
 type groups struct {
 	token uint64 // of all implicit sessions of the client
+	owner uint32 // tells them from those of a process with the same token
 	limit int
 
 	mu      sync.Mutex
@@ -60,9 +61,9 @@ type opening struct {
 }
 
 func newGroups(limit int) *groups {
-	var b [8]byte
+	var b [12]byte
 	rand.Read(b[:])
-	return &groups{token: binary.LittleEndian.Uint64(b[:]), limit: limit, byName: make(map[string]*entry)}
+	return &groups{token: binary.LittleEndian.Uint64(b[:]), owner: max(binary.LittleEndian.Uint32(b[8:]), 1), limit: limit, byName: make(map[string]*entry)}
 }
 
 func (g *groups) setClock(count uint64) {
@@ -138,7 +139,7 @@ func (g *groups) begin(e *entry, q *callstream.Request) (s *session, o *opening,
 	}
 	*count++
 	s.slots[slot] = *count<<callstream.SlotBits | uint64(slot)
-	q.Verb, q.Token, q.Session, q.Sequence, q.Slots = callstream.SessionCommand, 0, s.Session, s.slots[slot], uint16(len(s.slots))
+	q.Verb, q.Token, q.Session, q.Sequence, q.Slots = callstream.SessionCommand, uint64(g.owner), s.Session, s.slots[slot], uint16(len(s.slots))
 	return s, nil, false, nil
 }
 

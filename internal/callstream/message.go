@@ -75,7 +75,7 @@ type Request struct {
 	// Session is that of a SessionCommand. For Open, its Group is the one whose session the client had before, if any, and
 	// Registered asks for a registered session if the name still stands for that group.
 	Session Session
-	// Token is the random part of the client's implicit sessions, for Open.
+	// Token is the random part of the client's implicit sessions, for Open. For a SessionCommand it is their owner, see rsm.Item.Owner.
 	Token uint64
 	// Sequence and Slots belong to a SessionCommand, see sessionclient.Client.Begin. Proposed says that an earlier attempt may have been.
 	Sequence uint64

@@ -24,6 +24,8 @@ type Proposal struct {
 	// unknown.
 	Slots int
 	Body  []byte // must not change afterwards
+	// Owner is rsm.Item.Owner. Set it only if Host.KnowsTimeouts, since release 4 cannot read it.
+	Owner uint32
 	// Request says that Body is an encoded rsm.Request.
 	Request bool
 	// Timeout is how long the caller still waits. A command that has not been proposed by then is dropped. 0: no limit.
@@ -61,7 +63,7 @@ func (h *Host) Propose(g ident.GroupID, c Proposal, done func(result []byte, err
 	if c.Request {
 		kind = rsm.ItemRequest
 	}
-	p := proposal{item: rsm.Item{Kind: kind, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, trace: c.Trace}
+	p := proposal{item: rsm.Item{Kind: kind, Owner: c.Owner, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, trace: c.Trace}
 	p.received = h.exec.Monotonic()
 	if c.Timeout > 0 {
 		p.deadline = p.received + int64(min(c.Timeout, longestTimeout))

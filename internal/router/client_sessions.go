@@ -73,6 +73,9 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		creates: q.Options.OnDemand,
 	}
 	c.command.Body, c.command.ID, c.command.Slots = q.Body, id, int(q.Slots)
+	if rsm.IsImplicit(id) && r.sendsOwners() {
+		c.command.Owner = uint32(q.Token)
+	}
 	c.addToken(q.Options.Token)
 	if r.Tracer != nil {
 		span, end := r.startSpan(ctx, spanCommand, q.Name, q.Body, q.Options)

@@ -242,7 +242,9 @@ func (c *commandCall) prepare(ctx context.Context, route cache.Route) error {
 	}
 	if c.repeated {
 		c.prepared, c.group = true, route.Group
-		c.borrowed = !c.router.resume(c.group, c.command.ID)
+		if c.borrowed = !c.router.resume(c.group, c.command.ID); !c.borrowed {
+			c.command.Owner = c.router.ownerOf(c.command.ID)
+		}
 		return nil
 	}
 	id, slots, err := c.router.NewID(route.Group, !c.registers)
@@ -258,6 +260,7 @@ func (c *commandCall) prepare(ctx context.Context, route cache.Route) error {
 		return err
 	}
 	c.prepared, c.group, c.command.ID, c.command.Slots = true, route.Group, id, slots
+	c.command.Owner = c.router.ownerOf(id)
 	return nil
 }
 

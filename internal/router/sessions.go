@@ -30,6 +30,7 @@ const (
 // sessions is the client side of all sessions of a process. The zero value is ready for use.
 type sessions struct {
 	token  atomic.Uint64 // of the implicit sessions; 0 until they can be used
+	owner  atomic.Uint32 // of the same, see rsm.Item.Owner; 0 until all nodes can read one
 	shards [sessionShards]sessionShard
 }
 
@@ -91,6 +92,23 @@ func (r *Router) countsImplicitly(g ident.GroupID) bool {
 		token.CompareAndSwap(0, uint64(r.Rand(1<<half))<<half|uint64(r.Rand(1<<half)))
 	}
 	return token.Load() != 0 && !g.IsCatalog()
+}
+
+// ownerOf returns the owner of a command whose id this process has given.
+func (r *Router) ownerOf(id group.CommandID) uint32 {
+	if !rsm.IsImplicit(id) || !r.sendsOwners() {
+		return 0
+	}
+	return r.sessions.owner.Load()
+}
+
+// sendsOwners reports whether all nodes can read a command with an owner.
+func (r *Router) sendsOwners() bool {
+	owner := &r.sessions.owner
+	if owner.Load() == 0 && r.Host.KnowsTimeouts() {
+		owner.CompareAndSwap(0, max(uint32(r.Rand(1<<16))<<16|uint32(r.Rand(1<<16)), 1))
+	}
+	return owner.Load() != 0
 }
 
 // NewID returns the id of a new command for a group, and the number of slots in use. It uses the registered session if there is one, and

@@ -74,7 +74,7 @@ const (
 	OpLife                                // group(8): see engine.Host.Life
 	OpOnlyHere                            // engine.OnlyHere: the objects that only the build there can serve
 	OpSettle                              // control.settleRequest: what others lose if the group is removed
-	OpBacksUp                             // no body: whether a backup runs there
+	OpBacksUp                             // no body: whether a backup runs there; with a byte: one that others must wait for
 	OpRows                                // engine.RowsRequest: the tables of a group, and a page of one
 	OpErase                               // erase.request: how far the node is with an erase, or how far the logs of some members go
 	OpUsage                               // traffic.Heavy: the traffic.Usage there
@@ -106,8 +106,13 @@ func DecodeTraced(b []byte) (c tracing.Context, request []byte, err error) {
 	return c, b, nil
 }
 
-// CommandHead is the length of an OpCommand request without the body of the command.
-const CommandHead = 1 + 4*8
+const (
+	// CommandHead is the most that an OpCommand request has before the body of the command.
+	CommandHead = plainHead + 4
+	plainHead   = 1 + 4*8
+	// hasOwner is a bit beside the slots. It says that the owner of the session follows.
+	hasOwner = 1 << 31
+)
 
 // AppendCommand appends an OpCommand request.
 func AppendCommand(dst []byte, g ident.GroupID, c *engine.Proposal) []byte {
@@ -120,23 +125,34 @@ func AppendCommand(dst []byte, g ident.GroupID, c *engine.Proposal) []byte {
 	if c.Timeout > 0 && c.Timeout <= math.MaxUint32*time.Millisecond {
 		millis = uint64((c.Timeout + time.Millisecond - 1) / time.Millisecond)
 	}
-	for _, v := range [...]uint64{uint64(g), c.ID.Session, c.ID.Sequence, millis<<32 | uint64(c.Slots)} {
+	slots := uint64(c.Slots)
+	if c.Owner != 0 {
+		slots |= hasOwner
+	}
+	for _, v := range [...]uint64{uint64(g), c.ID.Session, c.ID.Sequence, millis<<32 | slots} {
 		dst = binary.LittleEndian.AppendUint64(dst, v)
+	}
+	if c.Owner != 0 {
+		dst = binary.LittleEndian.AppendUint32(dst, c.Owner)
 	}
 	return append(dst, c.Body...)
 }
 
 // DecodeCommand reads an OpCommand request. The body aliases b.
 func DecodeCommand(b []byte) (g ident.GroupID, c engine.Proposal, err error) {
-	if len(b) < CommandHead {
+	if len(b) < plainHead {
 		return 0, c, ErrMalformedRequest
 	}
 	at := func(i int) uint64 { return binary.LittleEndian.Uint64(b[1+8*i:]) }
 	c.ID = group.CommandID{Session: at(1), Sequence: at(2)}
-	if uint32(at(3)) > rsm.SessionSlots {
+	slots, body := uint32(at(3)), b[plainHead:]
+	if slots&hasOwner != 0 && len(body) >= 4 && binary.LittleEndian.Uint32(body) != 0 {
+		slots, c.Owner, body = slots&^hasOwner, binary.LittleEndian.Uint32(body), body[4:]
+	}
+	if slots > rsm.SessionSlots {
 		return 0, c, ErrMalformedRequest
 	}
-	c.Slots, c.Body, c.Request = int(uint32(at(3))), b[CommandHead:], Operation(b[0]) == OpRequest
+	c.Slots, c.Body, c.Request = int(slots), body, Operation(b[0]) == OpRequest
 	c.Timeout = time.Duration(at(3)>>32) * time.Millisecond
 	return ident.GroupID(at(0)), c, nil
 }

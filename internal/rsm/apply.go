@@ -242,7 +242,7 @@ func (s *State) applyControl(c *command, it *Item) ([]byte, error) {
 func (s *State) applyCommand(c *command, it *Item) error {
 	out := &c.out
 	if it.Session != 0 {
-		if v, answer := s.sessions.Lookup(it.Session, it.Sequence, it.Slots); v != VerdictFresh {
+		if v, answer := s.sessions.lookupItem(it); v != VerdictFresh {
 			out.Answer, out.Refusal = answer, v.err()
 			return nil
 		}
@@ -272,7 +272,7 @@ func (s *State) applyCommand(c *command, it *Item) error {
 		return err
 	}
 	if it.Session != 0 {
-		s.sessions.Store(it.Session, it.Sequence, s.Time, out.Answer)
+		s.sessions.storeItem(it, s.Time, out.Answer)
 	}
 	return nil
 }

@@ -10,11 +10,12 @@ import (
 // The costs of consensus, log and network arise once for each batch.
 //
 //	batch   = version(1) time(varint, unix nanoseconds) [base(uvarint) length(uvarint) change [length(uvarint) rows]] item*
-//	item    = kind(1) session(uvarint) sequence(uvarint) slots(uvarint) length(uvarint) body
+//	item    = kind(1) [owner(4)] session(uvarint) sequence(uvarint) slots(uvarint) length(uvarint) body
 //
 // time is the leader's time when it proposed the batch. slots is the number of slots that the session had in use. Only an evaluated batch
 // has the part in brackets: the index of the state that its results were computed from, and the change of the object, see package delta.
-// One that changes tables has rowsVersion and the inner part too, see tables.go.
+// One that changes tables has rowsVersion and the inner part too, see tables.go. A kind with the bit ownedItem has an owner. Nodes send one
+// only when the catalog follows StreamRules, so that all members can read it.
 const (
 	batchVersion     = 2
 	evaluatedVersion = 3
@@ -43,11 +44,14 @@ const (
 	itemKinds
 )
 
+const ownedItem = 0x80
+
 var errBadBatch = errors.New("group: malformed batch in the log")
 
 // An Item is a command, or something else that the group does in the order of its log.
 type Item struct {
 	Kind     ItemKind
+	Owner    uint32 // of an implicit session, 0 if it is not known; see session_owner.go
 	Session  uint64 // 0 if a command that is proposed twice is applied twice
 	Sequence uint64
 	Slots    int
@@ -66,7 +70,11 @@ func AppendHeader(dst []byte, now int64) []byte {
 
 // AppendItem adds an item to a batch.
 func AppendItem(dst []byte, it *Item) []byte {
-	dst = append(dst, byte(it.Kind))
+	if it.Owner == 0 {
+		dst = append(dst, byte(it.Kind))
+	} else {
+		dst = binary.LittleEndian.AppendUint32(append(dst, byte(it.Kind)|ownedItem), it.Owner)
+	}
 	dst = binary.AppendUvarint(dst, it.Session)
 	dst = binary.AppendUvarint(dst, it.Sequence)
 	dst = binary.AppendUvarint(dst, uint64(it.Slots))
@@ -74,7 +82,7 @@ func AppendItem(dst []byte, it *Item) []byte {
 	return append(dst, it.Body...)
 }
 
-// ItemOverhead is the most that AppendItem adds to a body.
+// ItemOverhead is the most that AppendItem adds to a body. The owner fits into what the slots never need.
 const ItemOverhead = 1 + 4*binary.MaxVarintLen64
 
 // batchReader reads the items of a batch. Their bodies alias the entry.
@@ -115,7 +123,10 @@ func (r *batchReader) next(it *Item) (bool, error) {
 		return false, nil
 	}
 	b := r.rest[1:]
-	it.Kind = ItemKind(r.rest[0])
+	it.Kind, it.Owner = ItemKind(r.rest[0]), 0
+	if it.Kind&ownedItem != 0 && len(b) >= 4 {
+		it.Kind, it.Owner, b = it.Kind&^ownedItem, binary.LittleEndian.Uint32(b), b[4:]
+	}
 	if it.Kind >= itemKinds || it.Kind == itemResult && !r.evaluated {
 		return false, fmt.Errorf("%w: item of unknown kind %d", errBadBatch, it.Kind)
 	}

@@ -213,7 +213,7 @@ func (e *evaluator) serve(it *Item) {
 	answer, dormant := (&clerk{books: e.books(), Terms: terms, runner: e, object: e}).serve(&r)
 	if dormant && e.meta.Rules >= AnswerRules { // the session keeps no answer, since the caller may wake the group and repeat the request
 		e.rollBack(before)
-		e.items, e.resultRoom = AppendItem(e.items, &Item{Kind: ItemRequest, Session: it.Session, Sequence: it.Sequence, Slots: it.Slots}), 0
+		e.items, e.resultRoom = AppendItem(e.items, &Item{Kind: ItemRequest, Owner: it.Owner, Session: it.Session, Sequence: it.Sequence, Slots: it.Slots}), 0
 		return
 	}
 	e.last.Unheard = r.Kind == RequestDeliver && r.Reply == "" && !refusal.Is(e.last.Err)
@@ -346,7 +346,7 @@ func (e *evaluator) evaluate(it *Item) {
 	case ItemCommand, ItemRequest:
 		if e.closed || e.ended || it.Kind == ItemCommand && e.state.Dormant() || !e.claim(it) {
 			// Apply finds the stored answer, or the reason to refuse it.
-			e.items = AppendItem(e.items, &Item{Session: it.Session, Sequence: it.Sequence, Slots: it.Slots})
+			e.items = AppendItem(e.items, &Item{Owner: it.Owner, Session: it.Session, Sequence: it.Sequence, Slots: it.Slots})
 			return
 		}
 		if it.Kind == ItemRequest {
@@ -379,7 +379,7 @@ func (e *evaluator) claim(it *Item) bool {
 		return true
 	}
 	slot := [2]uint64{it.Session, uint64(SlotOf(it.Sequence))}
-	if e.claimed[slot] || !e.state.sessions.fresh(it.Session, it.Sequence, e.now, len(e.claimed)) {
+	if e.claimed[slot] || e.state.sessions.foreign(it) || !e.state.sessions.fresh(it.Session, it.Sequence, e.now, len(e.claimed)) {
 		return false
 	}
 	if e.claimed == nil {

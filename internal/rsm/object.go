@@ -250,8 +250,8 @@ func (s *State) applyResult(c *command, it *Item) error {
 		return fmt.Errorf("the leader had room for a timer or effect, and this member has %v: %w", err, ErrDiffers)
 	}
 	if it.Session != 0 {
-		s.sessions.Lookup(it.Session, it.Sequence, it.Slots) // it opens the first session, and frees slots
-		s.sessions.Store(it.Session, it.Sequence, s.Time, answer)
+		s.sessions.lookupItem(it) // it opens the first session, and frees slots
+		s.sessions.storeItem(it, s.Time, answer)
 	}
 	c.out.Ran, c.out.Answer = true, answer
 	return nil

@@ -29,7 +29,8 @@ const (
 	AnswerRules = 4
 	// TableRules know the rows of objects, see tables.go.
 	TableRules = AnswerRules
-	// StreamRules tell the batches and positions of different streams apart, and can skip one item of a batch.
+	// StreamRules tell the batches and positions of different streams apart, and can skip one item of a batch. They know the
+	// owners of sessions.
 	StreamRules = 5
 	// NewestRules is the newest version that this program knows.
 	NewestRules = StreamRules

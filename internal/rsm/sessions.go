@@ -95,6 +95,7 @@ type session struct {
 	active int64 // log time of its last stored command, or of its registration
 	slots  []*slot
 	floor  uint64 // the highest sequence in the slots that were removed
+	owner  uint32 // see session_owner.go
 
 	older, newer *session // all sessions, by active and then by the order of the log
 

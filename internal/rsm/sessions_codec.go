@@ -9,19 +9,26 @@ import (
 // The session table in a snapshot. All numbers are varints. Sessions and answers are in the table's order, which is the same on all
 // members, so equal tables have equal bytes.
 //
-//	version   3
+//	version   3, or 4 if a session has an owner
 //	now       newest log time seen
 //	first     the session that its next command opens, 0 if it was opened
 //	count     sessions, each:
-//	  id, now - active, floor
+//	  id, now - active, floor, and in version 4 the owner
 //	  count   slots: the last sequence of each
 //	count     kept answers, each:
 //	  session, slot, length, bytes
-const sessionTableVersion = 3
+const (
+	sessionTableVersion = 3
+	ownersVersion       = 4
+)
 
 // AppendTo appends the encoded table to dst.
 func (t *Sessions) AppendTo(dst []byte) []byte {
-	dst = append(dst, sessionTableVersion)
+	version := byte(sessionTableVersion)
+	if t.hasOwners() {
+		version = ownersVersion
+	}
+	dst = append(dst, version)
 	dst = binary.AppendVarint(dst, t.now)
 	dst = binary.AppendUvarint(dst, t.first)
 	dst = binary.AppendUvarint(dst, uint64(t.count))
@@ -29,6 +36,9 @@ func (t *Sessions) AppendTo(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, s.id)
 		dst = binary.AppendUvarint(dst, uint64(t.now-s.active))
 		dst = binary.AppendUvarint(dst, s.floor)
+		if version == ownersVersion {
+			dst = binary.AppendUvarint(dst, uint64(s.owner))
+		}
 		dst = binary.AppendUvarint(dst, uint64(len(s.slots)))
 		for _, last := range s.slots {
 			dst = binary.AppendUvarint(dst, last.sequence)
@@ -53,14 +63,14 @@ func DecodeSessions(b []byte, ttl time.Duration, limit int) (*Sessions, error) {
 	if len(b) == 0 {
 		return nil, fmt.Errorf("read the session table: no bytes: %w", ErrMalformed)
 	}
-	if b[0] != sessionTableVersion {
-		return nil, fmt.Errorf("read the session table: version %d, this program knows %d: %w", b[0], sessionTableVersion, ErrUnknownVersion)
+	if b[0] != sessionTableVersion && b[0] != ownersVersion {
+		return nil, fmt.Errorf("read the session table: version %d, this program knows %d and %d: %w", b[0], sessionTableVersion, ownersVersion, ErrUnknownVersion)
 	}
 	r := reader{rest: b[1:]}
 	t := NewSessions(ttl, limit)
 	t.now, t.first = r.varint(), r.uvarint()
 	for range r.uvarint() {
-		if r.session(t); r.failed {
+		if r.session(t, b[0]); r.failed {
 			break
 		}
 	}
@@ -69,15 +79,19 @@ func DecodeSessions(b []byte, ttl time.Duration, limit int) (*Sessions, error) {
 			break
 		}
 	}
-	if r.failed || len(r.rest) != 0 {
+	if r.failed || len(r.rest) != 0 || b[0] == ownersVersion && !t.hasOwners() {
 		return nil, fmt.Errorf("read the session table: byte %d of %d is not as expected: %w", len(b)-len(r.rest), len(b), ErrMalformed)
 	}
 	return t, nil
 }
 
-func (r *reader) session(t *Sessions) {
-	id, idle, floor, slots := r.uvarint(), r.uvarint(), r.uvarint(), r.uvarint()
+func (r *reader) session(t *Sessions, version byte) {
+	id, idle, floor := r.uvarint(), r.uvarint(), r.uvarint()
 	s := &session{id: id, active: t.now - int64(idle), floor: floor}
+	if version == ownersVersion {
+		s.owner = uint32(r.uvarint())
+	}
+	slots := r.uvarint()
 	// The list must be sorted by time.
 	if r.failed || slots > SessionSlots || t.find(id) != nil ||
 		int64(idle) < 0 || s.active > t.now || t.newest != nil && s.active < t.newest.active {

@@ -401,7 +401,7 @@ func FuzzDecodeSessionTable(f *testing.F) {
 	seeds.Bytes("three-sessions", three)
 	seeds.Add("empty", []byte{})
 	seeds.Add("old-version", fuzzseeds.With(three, 0, sessionTableVersion-1))
-	seeds.Add("later-version", fuzzseeds.With(three, 0, sessionTableVersion+1))
+	seeds.Add("later-version", fuzzseeds.With(three, 0, ownersVersion+1))
 	most := []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01}
 	seeds.Add("huge-count", append([]byte{sessionTableVersion, 0}, most...))
 	seeds.Add("huge-slots", append([]byte{sessionTableVersion, 0, 1, 1, 0, 1}, most...))

@@ -32,6 +32,12 @@ var sessionMutants = []Mutant{
 		CaughtBy: "./internal/rsm -run ^TestHazard221_",
 	},
 	{
+		Name: "process-gets-the-answer-of-another", Hazard: 222, File: "internal/rsm/session_owner.go", Level: ByTest,
+		Old: "return s != nil && s.owner != 0 &&", New: "return false && s.owner != 0 &&",
+		Why:      "two processes must draw the same token",
+		CaughtBy: "./internal/rsm -run ^TestHazard222_",
+	},
+	{
 		Name: "count-follows-the-clock-back", Hazard: 222, File: "internal/router/sessions.go", Level: ByTest,
 		Old: "max(shard.count+1, clock)", New: "clock",
 		Why:      "two commands for a group must begin within 4 µs, or the clock must go back to the time of the last one",
