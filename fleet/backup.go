@@ -15,10 +15,14 @@ import (
 
 // Backup writes the states of the fleet's groups to w, each as it is at one index of its log. The groups continue to serve, and
 // those that sleep stay asleep if possible. The backup has the groups that exist when it begins. If the state of a group cannot be read,
-// for example because it has no quorum, the group is listed in [view.Backup.Missing], and that is no error.
+// for example because it has no quorum, the group is listed in [view.Backup.Missing], and that is no error. Neither is a backup whose
+// consistency could not be confirmed: check [view.Backup.Unconfirmed] too. A node that is down causes neither.
 //
-// The error is ErrRefused while the whole fleet is being restored, and if a node ran without knowing of the backup, so that a message or
-// transaction may be in it only in part: then try again. The node must be active. There is no time limit but that of ctx.
+// Backups take turns, so Backup waits while another one runs in the fleet. If a restart or the like disturbs it, it starts over, at most
+// twice. To allow that, it holds back its first 16 MiB for up to 20 s. A larger backup cannot start over: see [view.Backup.Disturbed].
+//
+// The error is ErrRefused while the whole fleet is being restored, and if even in the last attempt a node served groups without knowing
+// of the backup: then try again. The node must be active. There is no time limit but that of ctx.
 func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (view.Backup, error) {
 	v, err := n.control.Backup(ctx, w, ident.FleetID(n.bootstrap.NewID()).String(), o)
 	if err != nil {

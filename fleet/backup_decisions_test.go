@@ -1,7 +1,7 @@
 package fleet_test
 
 import (
-	"context"
+	"io"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -65,12 +65,9 @@ func TestABackupNamesAParticipantThatIsCutOffFromItsDecision(t *testing.T) {
 				n := f.Node(0)
 				noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("b", 3)))
 				f.Stop(away)
-				begun, cancel := context.WithCancel(ctx)
-				defer cancel()
-				_, _ = n.Backup(begun, &hookedFile{before: cancel}, view.BackupOptions{}) // it would wait for the group that is away
-				warnings := eventsOf(t, []*fleet.Node{n}, view.EventBackupUnconfirmed)
-				if !slices.ContainsFunc(warnings, func(e view.Event) bool { return strings.Contains(e.Detail, `"b"`) }) {
-					t.Errorf("the warnings are %+v", warnings)
+				made, err := n.Backup(ctx, io.Discard, view.BackupOptions{})
+				if !slices.ContainsFunc(made.Unconfirmed, func(why string) bool { return strings.Contains(why, `"b"`) }) {
+					t.Errorf("%+v, %v", made, err)
 				}
 			})
 		})

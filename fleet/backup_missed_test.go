@@ -52,7 +52,7 @@ func TestNoPaymentCrossesTheCutOnANodeThatMissesItsStart(t *testing.T) {
 	for name, c := range map[string]struct{ othersReach, pays, staysAway, refused bool }{
 		"another node reaches it": {othersReach: true, pays: true, staysAway: true},
 		"it is idle":              {},
-		"it answers at the end":   {pays: true, refused: true},
+		"it answers at the end":   {pays: true},
 		"it only gives states":    {pays: true, staysAway: true, refused: true},
 	} {
 		t.Run(name, func(t *testing.T) {

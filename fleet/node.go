@@ -264,8 +264,9 @@ func (n *Node) openHost(parts *deps.Node) error {
 		Timeout: n.cfg.CallTimeout, Table: cache.New(), Transactions: n.courier.Traces,
 	}
 	n.members = &members.Members{Host: n.host, Client: n.client, Peers: n.peers, Route: n.router.Table.Get}
+	start, _ := n.bootstrap.Starts.Own()
 	n.control = &control.Control{
-		ID: n.id, Boot: n.boot, Name: n.cfg.Name, Limits: n.cfg.limits(), Log: n.log, Exec: n.exec, Host: n.host, Client: n.client,
+		ID: n.id, Boot: n.boot, Start: start.Number, Name: n.cfg.Name, Limits: n.cfg.limits(), Log: n.log, Exec: n.exec, Host: n.host, Client: n.client,
 		Peers: n.peers, Catalog: n.catalog, Router: n.router, Members: n.members, Courier: n.courier, Events: n.events, Draw: n.bootstrap.NewID,
 		FollowCatalog: n.bootstrap.FollowCatalog, FollowNewest: n.bootstrap.FollowNewest, Rate: n.cfg.Backups.Rate, TempDir: n.tempDir(),
 	}

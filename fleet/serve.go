@@ -27,6 +27,7 @@ import (
 type handler struct{ n *Node }
 
 func (h handler) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory *buffer.Buffer) {
+	h.n.control.Heard(from, boot)
 	h.n.host.Messages(from, boot, bodies, memory)
 }
 func (h handler) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {

@@ -91,7 +91,9 @@ func newBackupCreate(a *app) *cobra.Command {
 		Short: "Write a backup of the fleet into a new file, or to standard output",
 		Long: "create writes the state of every group while the fleet serves. Each state is that of one moment.\n" +
 			"The file appears when the backup is complete. The exit code is 5 if the state of a group is missing,\n" +
-			"for example because the group has no quorum: the backup is then complete without this group.\n\n" +
+			"for example because the group has no quorum: the backup is then complete without this group.\n" +
+			"It is also 5 if the backup is unconfirmed, and may hold only a part of a message or transaction.\n" +
+			"create waits while another backup runs, and starts over if a restart disturbs it.\n\n" +
 			"With --since, the new backup has only what has changed since an earlier one. Keep both files in one\n" +
 			"folder: the new one cannot be restored without the other." + s3Help,
 		Example: "  fleetctl backup create monday.backup\n" +
@@ -105,15 +107,14 @@ func newBackupCreate(a *app) *cobra.Command {
 				return err
 			}
 			var made view.Backup
-			var events []view.Event
 			to := new(counting)
 			receive := func(w io.Writer) error {
 				to.Writer = w
+				to.bytes.Store(0)
 				line := func() string { return byteSize(to.bytes.Load()) + " have arrived" }
 				return a.showing(line, func() error {
 					return a.long(cmd, func(ctx context.Context, c *admin.Client) error {
 						return c.Backup(ctx, selected, base, func(from io.Reader) error {
-							events, _ = c.Events(ctx, 0, false)                           // now, since a node keeps only the newest. Its log has the same warning
 							head, entries, err := backup.ReadList(io.TeeReader(from, to)) // this also verifies it
 							made = backup.Describe(head, entries)
 							if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -135,15 +136,18 @@ func newBackupCreate(a *app) *cobra.Command {
 				err = receive(a.out)
 			} else {
 				told = a.out
-				file, err = in.write(file, receive)
+				err = backup.Repeat(func(keep func(view.Backup) error) (err error) {
+					file, err = in.write(args[0], func(w io.Writer) error {
+						if err := receive(w); err != nil {
+							return err
+						}
+						return keep(made)
+					})
+					return err
+				})
 			}
 			if err != nil {
 				return err
-			}
-			for _, e := range events {
-				if e.Kind == view.EventBackupUnconfirmed && strings.Contains(e.Detail, made.ID) {
-					fmt.Fprintln(a.errs, "warning: "+quote.Line(e.Detail))
-				}
 			}
 			if made.Groups == 0 && !selected.All() {
 				fmt.Fprintln(a.errs, "warning: the backup is empty, since no group is selected: compare the flags with fleetctl group ls")
@@ -216,14 +220,30 @@ func (a *app) reportBackup(to io.Writer, file string, made *view.Backup, written
 		}
 		fmt.Fprintln(to, text)
 	}
-	if len(made.Missing) == 0 {
-		return nil
-	}
-	var names []string
+	var names, flaws []string
 	for _, m := range made.Missing {
 		names = append(names, fmt.Sprintf("%s (%s)", m.Group, m.Error))
 	}
-	return failure(fmt.Sprintf("the state of %s is missing: %s", plural(len(names), "group"), firstOf(names, 10)), "see fleetctl doctor, then make another backup", admin.KindUnhealthy)
+	if len(names) > 0 {
+		flaws = append(flaws, fmt.Sprintf("the state of %s is missing: %s", plural(len(names), "group"), firstOf(names, 10)))
+	}
+	if len(made.Unconfirmed) > 0 {
+		flaws = append(flaws, unconfirmed(made.Unconfirmed))
+	}
+	if flaws == nil {
+		return nil
+	}
+	return failure(strings.Join(flaws, "; "), "see fleetctl doctor, then make another backup", admin.KindUnhealthy)
+}
+
+func unconfirmed(reasons []string) string {
+	return "the backup is unconfirmed: " + strings.Join(reasons, "; ")
+}
+
+func (a *app) warnIfUnconfirmed(reasons []string) {
+	if len(reasons) > 0 {
+		fmt.Fprintln(a.errs, "warning: "+quote.Line(unconfirmed(reasons)))
+	}
 }
 
 // backupError says in the exit code that a backup is damaged.

@@ -57,6 +57,7 @@ func newBackupInspect(a *app) *cobra.Command {
 			if head.Base != nil {
 				fmt.Fprintf(a.errs, "based on backup %s of %s\n", quote.Line(head.Base.ID), moment(head.Base.Created))
 			}
+			a.warnIfUnconfirmed(head.Verdict.Unconfirmed)
 			g := &grid{header: []string{"NAME", "TYPE", "GROUP ID", "INDEX", "BYTES", "PLACE", "KEPT", "ERROR"}, spare: true}
 			for _, e := range shown {
 				kept := ""
@@ -78,7 +79,8 @@ func newBackupVerify(a *app) *cobra.Command {
 		Use:   "verify FILE...",
 		Short: "Check every byte of a backup; the exit code is 5 if it is damaged",
 		Long: "verify reads a backup, and those that it is based on, and asks no node. It names the\n" +
-			"groups whose states are damaged. The others can still be restored." + s3Help,
+			"groups whose states are damaged. The others can still be restored. The exit code is also 5 if\n" +
+			"the backup was made with missing groups, or is unconfirmed." + s3Help,
 		Args: someArguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := a.storage(cmd.Context())
@@ -93,13 +95,19 @@ func newBackupVerify(a *app) *cobra.Command {
 				return in.suggestOlder(err)
 			}
 			if a.json() {
-				if err := a.printJSON(map[string]any{"files": files, "intact": found.Groups, "damaged": found.Damaged, "missing": found.Missing, "unlisted": found.Unlisted}); err != nil {
+				if err := a.printJSON(map[string]any{"files": files, "intact": found.Groups, "damaged": found.Damaged, "missing": found.Missing, "unlisted": found.Unlisted,
+					"unconfirmed": append([]string{}, found.Unconfirmed...)}); err != nil {
 					return err
 				}
 			} else {
 				fmt.Fprintf(a.out, "%s can be restored from %s\n", plural(found.Groups, "group"), quote.Line(strings.Join(files, " and ")))
 			}
-			return in.suggestOlder(flaws(&found, "use another backup for them, or restore the others with --partial"))
+			err = flaws(&found, "use another backup for them, or restore the others with --partial")
+			if err == nil && len(found.Unconfirmed) > 0 {
+				return failure(unconfirmed(found.Unconfirmed), "prefer another backup; this one can still be restored", admin.KindUnhealthy)
+			}
+			a.warnIfUnconfirmed(found.Unconfirmed)
+			return in.suggestOlder(err)
 		},
 	}
 	identityFlag(cmd, &identity)
@@ -180,6 +188,7 @@ func newBackupRestore(a *app) *cobra.Command {
 			if err := flaws(&found, "use another backup, or restore the others with --partial"); err != nil && !o.Partial {
 				return in.suggestOlder(err)
 			}
+			a.warnIfUnconfirmed(found.Unconfirmed)
 			if found.Groups == 0 && !o.All() {
 				return failure("the backup has no such group", "see fleetctl backup inspect "+quote.Operand(files[0]), admin.KindNotFound)
 			}
@@ -242,7 +251,9 @@ func newBackupAccept(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "accept",
 		Short: "Go on with what an interrupted restore has added, without the missing groups",
-		Args:  arguments(),
+		Long: "accept lets the groups of all incomplete restores serve. It is idempotent: it also succeeds if no\n" +
+			"restore is incomplete. fleetctl doctor shows whether one is.",
+		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := a.proceed(cmd.Context(), yes, true, "The restored groups will serve, and calls can create the missing ones empty."); err != nil {
 				return err
@@ -260,7 +271,9 @@ func newBackupResumeEffects(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume-effects",
 		Short: "Let the effects run that restore --pause-effects has paused",
-		Args:  arguments(),
+		Long: "resume-effects ends all pauses of effects. It is idempotent: it also succeeds if none are paused.\n" +
+			"fleetctl doctor shows whether any are.",
+		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := a.proceed(cmd.Context(), yes, true, "All pending effects of the restored groups will run."); err != nil {
 				return err

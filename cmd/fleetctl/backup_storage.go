@@ -213,7 +213,7 @@ func (s *storage) verifyEncrypted(files []string) (found view.Restored, err erro
 			return found, backupError(fmt.Errorf("%s: %w", path, err))
 		}
 		has := backup.Describe(head, entries)
-		found = view.Restored{Groups: has.Groups, Damaged: []string{}, Missing: []string{}}
+		found = view.Restored{Groups: has.Groups, Damaged: []string{}, Missing: []string{}, Unconfirmed: has.Unconfirmed}
 		for _, m := range has.Missing {
 			found.Missing = append(found.Missing, m.Group)
 		}

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/admintest"
+	"github.com/raftfleet/raftfleet/internal/backup"
 )
 
 func TestBackupAndRestore(t *testing.T) {
@@ -138,14 +140,19 @@ func TestASecondKeepSaysWhatItReplaces(t *testing.T) {
 	}
 }
 
-func TestABackupWarnsOfNodesThatDidNotConfirmIt(t *testing.T) {
-	s := newStand(t)
-	s.node.Do(func(n *admintest.Node) {
-		n.EventLog = append(n.EventLog, view.Event{Seq: 1000, Kind: view.EventBackupUnconfirmed, Detail: "backup 0000000000000001: these nodes (b) did not confirm its start"})
-	})
-	for _, warns := range []bool{true, false} {
-		if code, _, errs := s.run("backup", "create", "-"); code != 0 || strings.Contains(errs, "warning: backup 0000000000000001: these nodes (b)") != warns {
-			t.Errorf("%d %s", code, errs)
+func TestADisturbedBackupIsRepeatedAndAnUnconfirmedOneReported(t *testing.T) {
+	disturbed := backup.Verdict{Unconfirmed: []string{"node b may have run"}, Disturbed: true}
+	for disturbances, want := range map[int]int{backup.Attempts - 1: exitDone, backup.Attempts: exitUnhealthy} {
+		s, file := newStand(t), filepath.Join(t.TempDir(), "monday.backup")
+		s.node.Do(func(n *admintest.Node) { n.Verdicts = slices.Repeat([]backup.Verdict{disturbed}, disturbances) })
+		for _, c := range []struct {
+			verb string
+			code int
+		}{{"create", want}, {"verify", want}, {"inspect", exitDone}, {"restore", exitDone}} {
+			code, _, errs := s.run("backup", c.verb, file)
+			if code != c.code || strings.Contains(errs, "unconfirmed: node b may have run") != (want != exitDone) {
+				t.Errorf("after %d disturbances, %s: exit %d, %s", disturbances, c.verb, code, errs)
+			}
 		}
 	}
 }

@@ -65,6 +65,11 @@ type Backup struct {
 	Bytes     int64 `json:"bytes"` // of all states
 	// Missing are the groups whose state could not be read.
 	Missing []MissingGroup `json:"missing"`
+	// Unconfirmed has the reasons why the backup may hold only a part of a message or transaction. It can be restored anyway.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
+	// Disturbed says that something is missing or unconfirmed because of a passing event, such as a restart, and that too much had been
+	// written by then to start over. Another backup will probably be complete.
+	Disturbed bool `json:"disturbed,omitempty"`
 }
 
 // MissingGroup is a group whose state is not in a backup.
@@ -83,4 +88,6 @@ type Restored struct {
 	Existing []string `json:"existing,omitempty"`
 	// Unlisted says that the list at the end of the backup is damaged or missing. It may have had other groups, which nobody can name.
 	Unlisted bool `json:"unlisted"`
+	// Unconfirmed is [Backup.Unconfirmed].
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
 }

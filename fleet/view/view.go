@@ -319,7 +319,7 @@ type Problem struct {
 // EventOperator is the beginning of the Kind of what somebody did through the admin API, as in operator_drain. Detail says who.
 const EventOperator = "operator_"
 
-// EventBackupUnconfirmed is the Kind of an event that names a backup, and the nodes that may not have known of its cut.
+// EventBackupUnconfirmed is the Kind of an event that names a backup, and one reason of its [Backup.Unconfirmed].
 const EventBackupUnconfirmed = "backup_unconfirmed"
 
 // Event is something that happened, as the answering node saw it.

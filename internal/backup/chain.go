@@ -73,6 +73,7 @@ func (c *Chain) Next() (*Group, error) {
 			return g, err
 		}
 		if c.wanted == nil {
+			c.Head.Verdict = c.present.Head.Verdict
 			c.newest, c.wanted = entries, make(map[ident.GroupID]Entry)
 			for _, e := range entries {
 				if e.Place == InBase || e.Place == Patched {

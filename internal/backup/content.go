@@ -40,6 +40,15 @@ type Head struct {
 	Limits map[string]string `json:"limits,omitempty"`
 	// Processes identifies the processes of the nodes that said how far their logs go.
 	Processes map[ident.NodeID]uint64 `json:"processes,omitempty"`
+
+	// Verdict is stored at the end of the backup, so a reader sets it only there.
+	Verdict Verdict `json:"-"`
+}
+
+// Verdict is what the writer of a backup knows only at its end. See view.Backup for the fields.
+type Verdict struct {
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
+	Disturbed   bool     `json:"disturbed,omitempty"`
 }
 
 // SameSeries reports whether two backups are of the same groups and the same history, so that the newer one supersedes the other.
@@ -154,6 +163,7 @@ type end struct {
 	Entries int    `json:"entries"`
 	Bytes   int64  `json:"bytes"`  // of the file before the block with this record
 	SHA256  string `json:"sha256"` // of these bytes
+	Verdict
 }
 
 // firstLine returns the first line of a backup. The checksums of the heads of blocks begin with it, so a block never passes for one
@@ -241,6 +251,7 @@ func decode[T any](b []byte) (v T, err error) {
 // Describe says what a backup has.
 func Describe(h Head, entries []Entry) view.Backup {
 	v := view.Backup{ID: h.ID, Created: h.Created, Fleet: h.Fleet, Node: h.Node, Missing: []view.MissingGroup{}}
+	v.Unconfirmed, v.Disturbed = h.Verdict.Unconfirmed, h.Verdict.Disturbed
 	if h.Base != nil {
 		v.Base = h.Base.ID
 	}

@@ -64,6 +64,7 @@ func encrypt(to io.Writer, seal Cipher, plain io.Reader) error {
 			w.entries[i].Sum, w.entries[i].sums = "", nil // a small state could be guessed from them
 		}
 	}
+	w.Verdict = r.Head.Verdict
 	_, err = w.Close()
 	return err
 }

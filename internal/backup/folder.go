@@ -106,7 +106,7 @@ func (s storeFolder) write(ctx context.Context, stem string, fill func(io.Writer
 			return err
 		}
 		return s.store.Write(ctx, stem+marker, func(w io.Writer) error {
-			_, err := io.WriteString(w, "The backup of this name lacks groups. fleetctl backup inspect lists them.\n")
+			_, err := io.WriteString(w, "The backup of this name lacks groups or is unconfirmed. fleetctl backup inspect says more.\n")
 			return err
 		})
 	})

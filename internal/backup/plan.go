@@ -6,8 +6,6 @@ import (
 	"slices"
 	"syscall"
 	"time"
-
-	"github.com/raftfleet/raftfleet/fleet/view"
 )
 
 const (
@@ -66,9 +64,9 @@ type plan struct {
 // made describes a backup of this node.
 type made struct {
 	file
-	at      time.Time           // when it began; unlike the time in its name, this follows a clock that is set back
-	took    time.Duration       // 0 if another process made it
-	missing []view.MissingGroup // nil if another process made it
+	at   time.Time     // when it began; unlike the time in its name, this follows a clock that is set back
+	took time.Duration // 0 if another process made it
+	flaw string        // see flawOf; empty if another process made it
 }
 
 // A turn is the position of a node among those of the fleet, from 0, and the number of nodes.
@@ -214,8 +212,8 @@ func (p *plan) begin() {
 }
 
 // end records the outcome of the attempt to write a file.
-func (p *plan) end(f file, missing []view.MissingGroup, empty bool, err error) {
-	m := made{file: f, at: p.running, took: p.clock.Sub(p.running), missing: missing}
+func (p *plan) end(f file, flaw string, empty bool, err error) {
+	m := made{file: f, at: p.running, took: p.clock.Sub(p.running), flaw: flaw}
 	p.running, p.retryAt = time.Time{}, p.clock.Add(p.pause())
 	switch {
 	case empty:

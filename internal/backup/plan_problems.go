@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -49,11 +50,8 @@ func (p *plan) problems(at site) (all []view.Problem) {
 			"let the node run until the backup is complete; if that takes too long, check "+at.location+", the network and --backup-rate")
 	}
 	if p.last.kind == incomplete && p.empty.IsZero() {
-		reason := "the last backup lacks groups, which fleetctl backup inspect lists"
-		if m := p.last.missing; len(m) > 0 {
-			reason = fmt.Sprintf("the last backup lacks %d groups, such as %s: %s", len(m), m[0].Group, m[0].Error)
-		}
-		add("backup_incomplete", reason, "help these groups, which other problems name; the newest backup that has all groups is kept")
+		add("backup_incomplete", "the last backup "+cmp.Or(p.last.flaw, "lacks groups or is unconfirmed, as fleetctl backup inspect shows"),
+			"help these groups or nodes, which other problems name; the newest complete backup is kept")
 	}
 	if err := errors.Join(p.unlisted, p.unremoved); err != nil && p.known {
 		add("backup_not_removed", "old backups cannot be removed: "+strings.ReplaceAll(err.Error(), "\n", "; "),
@@ -65,6 +63,18 @@ func (p *plan) problems(at site) (all []view.Problem) {
 			"move them elsewhere, or delete them when you no longer need them")
 	}
 	return all
+}
+
+// flawOf says why a backup is incomplete, or returns "".
+func flawOf(b *view.Backup) string {
+	var parts []string
+	if m := b.Missing; len(m) > 0 {
+		parts = append(parts, fmt.Sprintf("lacks %d groups, such as %s: %s", len(m), m[0].Group, m[0].Error))
+	}
+	if len(b.Unconfirmed) > 0 {
+		parts = append(parts, "is unconfirmed: "+strings.Join(b.Unconfirmed, "; "))
+	}
+	return strings.Join(parts, ", and it ")
 }
 
 // lateness says why a backup that should exist by now does not, or returns "".

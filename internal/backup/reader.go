@@ -125,7 +125,7 @@ func (r *Reader) Next() (*Group, error) {
 			return nil, r.checkEnd(b)
 		case kindFault:
 			r.finished, r.intact = true, false
-			return nil, fmt.Errorf("the backup was not finished: %s", b)
+			return nil, faultOf(string(b))
 		default:
 			return nil, r.damaged("there is a record of kind %d", kind)
 		}
@@ -157,7 +157,7 @@ func (r *Reader) checkEnd(b []byte) error {
 	if err != nil {
 		return r.damaged("%v", err)
 	}
-	r.listed = e.Entries == len(r.entries)
+	r.listed, r.Head.Verdict = e.Entries == len(r.entries), e.Verdict
 	if !r.intact {
 		return io.ErrUnexpectedEOF
 	}

@@ -43,7 +43,7 @@ func Restore(ctx context.Context, x *exec.Scope, from *Chain, partial bool, sele
 		}
 	})
 	entries, listed := from.Entries()
-	r.result.Unlisted = !listed
+	r.result.Unlisted, r.result.Unconfirmed = !listed, from.Head.Verdict.Unconfirmed
 	for _, e := range entries {
 		if e.Place == Unused && err == nil {
 			err = r.addUnused(ctx, e.Group)

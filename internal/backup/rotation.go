@@ -12,7 +12,7 @@ import (
 // The name of a file is a stem, which has the time when the backup began and the name of the node, followed by one of these kinds.
 const (
 	complete   = ".backup"
-	incomplete = ".incomplete.backup" // the state of at least one group is missing
+	incomplete = ".incomplete.backup" // the state of at least one group is missing, or the backup is unconfirmed
 	unfinished = ".tmp"
 
 	fileTime = "20060102T150405Z"

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -138,30 +139,33 @@ func (s *Schedule) backUp(ctx context.Context) {
 		f = newFile(s.Node, f.began.Add(time.Second))
 	}
 	var made view.Backup
-	create := func(w io.Writer) (err error) {
-		if made, err = s.Create(ctx, w); len(made.Missing) > 0 {
-			f.kind = incomplete
-		} else if err == nil && made.Groups == 0 {
-			err = errEmpty
+	err := Repeat(func(keep func(view.Backup) error) error {
+		f.kind, f.size = complete, 0
+		create := func(w io.Writer) (err error) {
+			if made, err = s.Create(ctx, w); len(made.Missing)+len(made.Unconfirmed) > 0 {
+				f.kind = incomplete
+			} else if err == nil && made.Groups == 0 {
+				err = errEmpty
+			}
+			return cmp.Or(err, keep(made))
 		}
-		return err
-	}
-	err := s.folder().write(ctx, f.stem, func(w io.Writer) (_ string, err error) {
-		counted := progressWriter{w, func(n int) {
-			f.size += int64(n)
-			s.update(func(p *plan) { p.progress = p.clock })
-		}}
-		if s.Encrypter != nil {
-			err = s.Encrypter.Encrypt(counted, create)
-		} else {
-			err = create(counted)
-		}
-		return f.kind, err
+		return s.folder().write(ctx, f.stem, func(w io.Writer) (_ string, err error) {
+			counted := progressWriter{w, func(n int) {
+				f.size += int64(n)
+				s.update(func(p *plan) { p.progress = p.clock })
+			}}
+			if s.Encrypter != nil {
+				err = s.Encrypter.Encrypt(counted, create)
+			} else {
+				err = create(counted)
+			}
+			return f.kind, err
+		})
 	})
 	empty := errors.Is(err, errEmpty) || errors.Is(err, ErrRestoring)
-	p = s.update(func(p *plan) { p.end(f, made.Missing, empty, err) })
+	p = s.update(func(p *plan) { p.end(f, flawOf(&made), empty, err) })
 	if err == nil {
-		s.Log.Info("a backup was made", "file", s.folder().path(f), "groups", made.Groups, "missing", len(made.Missing), "bytes", f.size, "took", p.last.took)
+		s.Log.Info("a backup was made", "file", s.folder().path(f), "groups", made.Groups, "missing", len(made.Missing), "unconfirmed", len(made.Unconfirmed), "bytes", f.size, "took", p.last.took)
 	} else if !empty && ctx.Err() == nil {
 		s.Log.Error("no backup was made", "dir", s.location(), "error", err)
 	}

@@ -21,6 +21,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Writer writes a backup. For each group, call Begin, Write as often as necessary, and End. Then call List for the groups whose
 // state is not in this backup, and Close. After an error of the stream below, all calls return it.
 type Writer struct {
+	// Verdict is written by Close.
+	Verdict Verdict
+
 	to      io.Writer
 	format  int
 	seed    uint32    // checksum of the first line
@@ -31,6 +34,8 @@ type Writer struct {
 	packed  bytes.Buffer
 	deflate *flate.Writer
 	err     error
+	head    []byte // the first line and the first block
+	held    *held  // see Hold
 
 	group   *Group // that is open
 	size    int64
@@ -55,11 +60,12 @@ func newWriter(to io.Writer, head Head, format int) (*Writer, error) {
 		return nil, fmt.Errorf("backup: the id %q is not sixteen digits long", head.ID)
 	}
 	line := []byte(firstLine(format, head.ID))
-	w := &Writer{to: to, format: format, seed: crc32.Checksum(line, castagnoli), sum: sha256.New(), state: sha256.New()}
+	w := &Writer{Verdict: head.Verdict, to: to, format: format, seed: crc32.Checksum(line, castagnoli), sum: sha256.New(), state: sha256.New()}
 	w.deflate, _ = flate.NewWriter(&w.packed, flate.BestSpeed) // the level is valid
 	w.send(line)
 	w.json(kindHead, head)
 	w.flush() // so that the reader learns early what this is
+	w.head = append(line, w.packed.Bytes()...)
 	return w, w.err
 }
 
@@ -69,7 +75,11 @@ func (w *Writer) send(b []byte) {
 	}
 	w.sum.Write(b)
 	w.written += int64(len(b))
-	_, w.err = w.to.Write(b)
+	if w.held == nil {
+		_, w.err = w.to.Write(b)
+	} else if w.held.bytes = append(w.held.bytes, b...); !w.held.may(len(w.held.bytes)) {
+		w.release()
+	}
 }
 
 func (w *Writer) json(kind byte, v any) {
@@ -178,6 +188,7 @@ func (w *Writer) Close() ([]Entry, error) {
 	if w.group != nil {
 		return nil, fmt.Errorf("backup: group %q has not ended", w.group.Name)
 	}
+	w.release()
 	slices.SortStableFunc(w.entries, func(a, b Entry) int { return cmp.Compare(a.Name, b.Name) })
 	for _, e := range w.entries {
 		for some := range slices.Chunk(e.sums, maxState) {
@@ -189,13 +200,15 @@ func (w *Writer) Close() ([]Entry, error) {
 		w.json(kindEntry, e)
 	}
 	w.flush()
-	w.json(kindEnd, end{Entries: len(w.entries), Bytes: w.written, SHA256: hex.EncodeToString(w.sum.Sum(nil))})
+	w.json(kindEnd, end{Entries: len(w.entries), Bytes: w.written, SHA256: hex.EncodeToString(w.sum.Sum(nil)), Verdict: w.Verdict})
 	w.flush()
 	return w.entries, w.err
 }
 
 // Fail ends a backup that cannot be finished, so that its readers learn why.
 func (w *Writer) Fail(why error) {
+	w.Rewind() // the readers need none of it
+	w.release()
 	text := why.Error()
 	w.record(kindFault, []byte(text[:min(len(text), maxState)]))
 	w.flush()

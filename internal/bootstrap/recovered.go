@@ -70,8 +70,17 @@ func (b *Bootstrap) FollowCatalog(id ident.GroupID) error {
 	return b.fenceReplaced()
 }
 
-// Superseded returns the last recovery through this node that was replaced by another one, or nil.
-func (b *Bootstrap) Superseded() *Superseded { return b.superseded.Load() }
+// Superseded returns the last recovery through this node that was replaced by a rival, or nil. A later recovery that began with
+// a copy of its catalog is no rival.
+func (b *Bootstrap) Superseded() *Superseded {
+	s := b.superseded.Load()
+	if s != nil && s.New.Recoveries() > s.Old.Recoveries() {
+		if c := b.Catalog.Load(); c == nil || c.ID() < s.New || c.Continues(s.Old) {
+			return nil
+		}
+	}
+	return s
+}
 
 // ResumeCatalog must be called when the host has started its members.
 func (b *Bootstrap) ResumeCatalog() error {

@@ -63,6 +63,9 @@ func (a *AddGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	if err := m.mayCreate([]string{a.Name}, a.Type, a.MaxOfType); err != nil {
 		return nil, err
 	}
+	if err := m.reserved(a.Name, a.Type); err != nil && a.Recovered == "" {
+		return nil, err
+	}
 	if err := m.nodesKnown(a.Members); err != nil {
 		return nil, err
 	}

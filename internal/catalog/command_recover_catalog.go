@@ -150,7 +150,7 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		return nothing, nil
 	}
 	// If the same catalog has given the name to both groups, the earlier one had lost it.
-	if other, taken := m.groupNamed(a.Name); taken && !a.Loaded && other.ID < a.Group && other.ID>>32 == a.Group>>32 {
+	if other, taken := m.groupNamed(a.Name); taken && !a.Loaded && other.ID < a.Group && other.ID.SameCatalog(a.Group) {
 		next := other.copy()
 		next.Name = m.freeName(other.Name, other.ID)
 		m.putGroup(next)

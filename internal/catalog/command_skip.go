@@ -15,8 +15,9 @@ type SkipGroups struct {
 func (s *SkipGroups) kind() kind      { return kindSkipGroups }
 func (s *SkipGroups) fields(c *coder) { id(c, &s.Next) }
 
-// maxSkipped leaves half of all numbers. Those above maxNumber are for recovered catalogs.
-const maxSkipped = maxNumber / 2
+// maxSkipped leaves numbers for new groups. Those above maxNumber are for recovered catalogs. Release 4 allows only half as much, so
+// propose a GroupID that IsTimed only if all nodes are newer.
+const maxSkipped = maxNumber - 1<<52
 
 func (s *SkipGroups) check() error {
 	if s.Next > maxSkipped {

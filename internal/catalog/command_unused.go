@@ -167,6 +167,15 @@ func (b *BeginGroups) apply(m *Machine, at moment) (func(*coder), error) {
 		}
 		if _, exists := m.groupNamed(one.Name); !exists && !unused && b.Type != "" {
 			fresh = append(fresh, one.Name)
+		} else if !unused {
+			continue
+		}
+		typeName := b.Type
+		if unused {
+			typeName = spec.Type
+		}
+		if err := m.reserved(one.Name, typeName); err != nil {
+			return nil, err
 		}
 	}
 	if len(fresh) > 0 {

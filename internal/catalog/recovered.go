@@ -103,6 +103,13 @@ func (m *Machine) Lacks(p Position) bool {
 	return m.id() > p.Catalog && p.Index > 0 && (m.origin.from.Catalog != p.Catalog || m.origin.from.Index < p.Index)
 }
 
+// Continues reports whether this catalog was recovered from a copy of the given one.
+func (m *Machine) Continues(previous ident.GroupID) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.origin.from.Catalog == previous
+}
+
 // MayExist reports whether a group may exist although this copy does not list it: its GroupID was given after this copy, or by a
 // catalog whose last commands were lost. Its members must not be deleted.
 func (m *Machine) MayExist(id ident.GroupID) bool {

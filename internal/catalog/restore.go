@@ -22,6 +22,9 @@ type Restore struct {
 
 	Complete bool `json:"complete,omitempty"`
 	Paused   bool `json:"paused,omitempty"` // the effects of its groups
+	// Enforced lets the catalog refuse creations that were under way when the record was written. Release 4 would apply them, so
+	// set it only if all nodes are newer.
+	Enforced bool `json:"enforced,omitempty"`
 }
 
 // restorePrefix begins the keys of restores among the settings.
@@ -87,6 +90,20 @@ type decodedRestores struct {
 func (m *Machine) Restores() Restores {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	return m.restoresLocked()
+}
+
+// reserved refuses a name that an enforced restore may still add.
+func (m *Machine) reserved(name, typeName string) error {
+	for _, r := range m.restoresLocked() {
+		if err := (Restores{r}).Await(name, typeName); err != nil && r.Enforced {
+			return refuse(ErrRefused, "%v", err)
+		}
+	}
+	return nil
+}
+
+func (m *Machine) restoresLocked() Restores {
 	if last := m.restores.Load(); last != nil && maps.Equal(last.settings, m.settings) {
 		return last.restores
 	}

@@ -1,9 +1,11 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/backup"
@@ -14,34 +16,99 @@ import (
 	"github.com/raftfleet/raftfleet/internal/rpc"
 )
 
+// A backup can start over until it has written so much, or for so long. A proxy would end a stream that is silent for longer.
+const (
+	heldBytes = 16 << 20
+	heldTime  = 20 * time.Second
+	// retryPause gives a node that has just started the time to hear of the others.
+	retryPause = time.Second
+)
+
+// backupRun is what the attempts of a backup share. The first one writes the head.
+type backupRun struct {
+	id      string
+	options view.BackupOptions
+	to      io.Writer
+	on      backup.Head // of the base
+	base    []backup.Entry
+	head    backup.Head
+	out     *backup.Writer
+}
+
 // Backup writes a backup with the given ID. After an error, the readers of w learn that it was not finished.
-func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.BackupOptions) (view.Backup, error) {
+func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.BackupOptions) (_ view.Backup, err error) {
+	b := &backupRun{id: id, options: o, to: w}
+	if o.Since != nil {
+		if b.on, b.base, err = backup.ReadBase(o.Since); err != nil {
+			return view.Backup{}, fmt.Errorf("read the backup that this one is based on: %w", err)
+		}
+	}
+	if b.head.Verdict, err = ctl.attemptBackups(ctx, b); err != nil {
+		if b.out != nil {
+			b.out.Fail(err)
+		}
+		return view.Backup{}, err
+	}
+	for _, why := range b.head.Verdict.Unconfirmed {
+		ctl.Log.Warn("a backup is unconfirmed", "backup", id, "reason", why)
+		ctl.Events.Add(view.Event{Kind: view.EventBackupUnconfirmed, Detail: "backup " + id + ": " + why})
+	}
+	b.out.Verdict = b.head.Verdict
+	entries, err := b.out.Close()
+	return backup.Describe(b.head, entries), err
+}
+
+// attemptBackups waits for its turn, and repeats a disturbed backup while it can. The result is disturbed only if the caller should repeat it.
+func (ctl *Control) attemptBackups(ctx context.Context, b *backupRun) (backup.Verdict, error) {
+	t := &turn{to: b.to, exec: ctl.Exec}
+	b.to = t
+	defer ctl.leaveTurn(t)
+	for attempt := 1; ; attempt++ {
+		if err := ctl.takeTurn(ctx, t); err != nil {
+			return backup.Verdict{}, err
+		}
+		v, err := ctl.attemptBackup(ctx, b)
+		switch {
+		case !v.Disturbed || attempt == backup.Attempts:
+			v.Disturbed = false
+			return v, err
+		case b.out.Rewind():
+			ctl.Log.Info("a backup was disturbed, and starts over", "backup", b.id, "unconfirmed", v.Unconfirmed, "error", err)
+			ctl.leaveTurn(t)
+			if !ctl.Exec.Sleep(ctx, retryPause) {
+				return backup.Verdict{}, cmp.Or(ctx.Err(), engine.ErrStopped)
+			}
+		case err != nil:
+			return v, fmt.Errorf("%w: %w", backup.ErrDisturbed, err)
+		default:
+			return v, nil
+		}
+	}
+}
+
+// attemptBackup makes a cut, and writes all of the backup but its end. The verdict counts also with an error.
+func (ctl *Control) attemptBackup(ctx context.Context, b *backupRun) (v backup.Verdict, _ error) {
+	o := b.options
 	open := ctl.finishCommits(ctx, o.Selection)
-	cut, endCut := ctl.beginCut(ctx, id)
+	cut, endCut := ctl.beginCut(ctx)
 	defer endCut()
 	c, err := ctl.completeCatalog(ctx)
 	if err != nil {
-		return view.Backup{}, err
+		return v, err
 	}
 	if err := refuseWhileRestored(c); err != nil {
-		return view.Backup{}, err
+		return v, err
 	}
-	ctl.reportCommits(id, open, cut)
 	head := backup.Head{
-		ID: id, Created: ctl.Host.Now().UTC(), Fleet: ctl.Peers.Gossip.Self().Fleet, Node: ctl.Name, Partial: !o.All(), Selected: backup.SelectedBy(o.Selection),
+		ID: b.id, Created: ctl.Host.Now().UTC(), Fleet: ctl.Peers.Gossip.Self().Fleet, Node: ctl.Name, Partial: !o.All(), Selected: backup.SelectedBy(o.Selection),
 		Restored:  c.Restored(),
 		NextGroup: c.NextGroup(), Groups: make(map[string]int), Limits: planner.Changed(c.Settings()),
 	}
-	var on backup.Head
-	var base []backup.Entry
 	if o.Since != nil {
-		if on, base, err = backup.ReadBase(o.Since); err != nil {
-			return view.Backup{}, fmt.Errorf("read the backup that this one is based on: %w", err)
+		if b.on.Fleet != head.Fleet || b.on.Restored != head.Restored { // the same indexes can stand for other states
+			return v, fmt.Errorf("backup %s is of another fleet, or of a time before the data folders were restored: make a full backup: %w", b.on.ID, catalog.ErrRefused)
 		}
-		if on.Fleet != head.Fleet || on.Restored != head.Restored { // the same indexes can stand for other states
-			return view.Backup{}, fmt.Errorf("backup %s is of another fleet, or of a time before the data folders were restored: make a full backup: %w", on.ID, catalog.ErrRefused)
-		}
-		head.Base = &backup.Base{ID: on.ID, Created: on.Created}
+		head.Base = &backup.Base{ID: b.on.ID, Created: b.on.Created}
 	}
 	unused := unusedGroups(c, o.Selection) // before the others: one that is used meanwhile is in both
 	for _, e := range unused {
@@ -60,34 +127,37 @@ func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.B
 		head.Groups[g.Type]++
 	}
 	if err := refuseWhileRestored(c); err != nil { // one may have begun meanwhile
-		return view.Backup{}, err
+		return v, err
 	}
 	groups, source := append(kept, living...), &states{Control: ctl, ends: ctl.logEnds(ctx)}
 	head.Processes = source.ends.processes()
 	// A folder can go back in time only between two processes, and then an index can stand for another state. So an index shows that a
 	// group is unchanged only if most of its members have run since the base. The states of the others are compared.
-	steady := source.ends.of(on.Processes)
+	steady := source.ends.of(b.on.Processes)
 	for i := range groups {
 		if g, ok := c.GroupByID(groups[i].ID); ok && lastIndex(g, steady) != 0 {
 			groups[i].Index = lastIndex(g, source.ends)
 		}
 	}
-	out, err := backup.NewWriterOn(w, head, base)
-	if err != nil {
-		return view.Backup{}, err
+	if b.out == nil {
+		if b.out, err = backup.NewWriterOn(b.to, head, b.base); err != nil {
+			return v, err
+		}
+		b.head = head
+		until := ctl.Exec.Monotonic() + int64(heldTime)
+		b.out.Hold(func(bytes int) bool { return bytes < heldBytes && ctl.Exec.Monotonic() < until })
 	}
-	if err = backup.Create(ctx, ctl.Exec, out, groups, base, source.atCut(cut.number)); err == nil {
-		err = ctl.checkCut(ctx, cut, source.ends)
-	}
-	if err != nil {
-		out.Fail(err)
-		return view.Backup{}, err
+	if err = backup.Create(ctx, ctl.Exec, b.out, groups, b.base, source.atCut(cut.number)); err != nil {
+		return v, err
 	}
 	for _, g := range unused {
-		out.List(backup.Entry{Group: g, Place: backup.Unused})
+		b.out.List(backup.Entry{Group: g, Place: backup.Unused})
 	}
-	entries, err := out.Close()
-	return backup.Describe(head, entries), err
+	if v, err = ctl.checkCut(ctx, cut, source.ends); err == nil {
+		ctl.judgeCommits(&v, open, cut)
+		v.Disturbed = v.Disturbed || source.lostCut()
+	}
+	return v, err
 }
 
 // refuseWhileRestored refuses a backup of a fleet that has only a part of its groups back.

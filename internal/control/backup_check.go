@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
@@ -31,6 +33,11 @@ type cutReport struct {
 	Boot uint64        // identifies the process
 	Sent bool          // it has sent a request with a lower number
 	Ago  time.Duration // at least so long before it answered
+
+	Start uint64    `msgpack:",omitempty"` // counts the processes of the node; 0 from release 4, which is no witness
+	Heard []process `msgpack:",omitempty"` // see Control.Heard
+	// Witness says that Heard has all processes since this one learned the number.
+	Witness bool `msgpack:",omitempty"`
 
 	latest int64 // the latest time at which that can have been, by the monotonic clock of the node that has asked
 }
@@ -79,7 +86,10 @@ func (ctl *Control) serveCut(ctx context.Context, r CutRequest) cutReports {
 		return ctl.askCut(ctx, slices.DeleteFunc(r.PassTo, ctl.Host.IsGone), CutRequest{Number: r.Number}, cutTimeout/2)
 	}
 	last := ctl.cuts.stamps.below(r.Number)
-	return cutReports{ctl.ID: {Boot: ctl.Boot, Sent: last.used, Ago: time.Duration(ctl.Exec.Monotonic() - last.at)}}
+	report := cutReport{Boot: ctl.Boot, Sent: last.used, Ago: time.Duration(ctl.Exec.Monotonic() - last.at), Start: ctl.Start}
+	report.Heard = ctl.cuts.witness.since(r.Number)
+	report.Witness = ctl.Host.Cut() == r.Number
+	return cutReports{ctl.ID: report}
 }
 
 func (ctl *Control) askCut(ctx context.Context, nodes []ident.NodeID, r CutRequest, timeout time.Duration) cutReports {
@@ -101,8 +111,8 @@ func (ctl *Control) surveyCut(ctx context.Context, number uint64, nodes []ident.
 	r := CutRequest{Number: number}
 	reports := ctl.askCut(ctx, nodes, r, cutTimeout)
 	for _, node := range ctl.hostingNodes() {
-		if _, answered := reports[node.ID]; !answered {
-			r.PassTo = append(r.PassTo, node.ID)
+		if _, answered := reports[node]; !answered {
+			r.PassTo = append(r.PassTo, node)
 		}
 	}
 	if len(r.PassTo) > 0 {
@@ -112,22 +122,23 @@ func (ctl *Control) surveyCut(ctx context.Context, number uint64, nodes []ident.
 }
 
 // hostingNodes returns the nodes that have members.
-func (ctl *Control) hostingNodes() (nodes []catalog.Node) {
+func (ctl *Control) hostingNodes() (nodes []ident.NodeID) {
 	if c := ctl.Catalog.Load(); c != nil {
 		for _, node := range c.Nodes() {
 			if c.NumHosted(node.ID) > 0 {
-				nodes = append(nodes, node)
+				nodes = append(nodes, node.ID)
 			}
 		}
 	}
 	return nodes
 }
 
-// checkCut returns an error if a request may have crossed a cut. The backup must have read all its states. The nodes in ends have run during it.
-func (ctl *Control) checkCut(ctx context.Context, c cut, ends logEnds) error {
+// checkCut returns an error if a process has served groups without knowing of a cut, and the verdict says if that cannot be ruled out. The
+// backup must have read all its states. The nodes in ends have run during it.
+func (ctl *Control) checkCut(ctx context.Context, c cut, ends logEnds) (v backup.Verdict, _ error) {
 	reports := ctl.surveyCut(ctx, c.number, append(ctl.Peers.Active(), ctl.ID))
 	if err := ctx.Err(); err != nil {
-		return err
+		return v, err
 	}
 	var unsafe []ident.NodeID
 	for node, r := range reports {
@@ -142,9 +153,15 @@ func (ctl *Control) checkCut(ctx context.Context, c cut, ends logEnds) error {
 			unsafe = append(unsafe, node)
 		}
 	}
-	if len(unsafe) == 0 {
-		return nil
+	if v.Disturbed = len(unsafe) > 0; v.Disturbed {
+		return v, fmt.Errorf("node %s ran without knowing of the backup, which may therefore have only a part of a message or transaction: try again: %w",
+			ctl.nodeNames().Of(slices.Min(unsafe)), catalog.ErrRefused)
 	}
-	return fmt.Errorf("node %s ran without knowing of the backup, which may therefore have only a part of a message or transaction: try again: %w",
-		ctl.nodeNames().Of(slices.Min(unsafe)), catalog.ErrRefused)
+	hosts := slices.Compact(slices.Sorted(slices.Values(append(ctl.hostingNodes(), c.hosts...))))
+	hidden, passing := hiddenNodes(hosts, c.reports, reports)
+	if v.Disturbed = passing; len(hidden) > 0 {
+		v.Unconfirmed = []string{fmt.Sprintf("these nodes (%s) may have run without knowing of the backup, which would then have only a part of a message or transaction",
+			strings.Join(ctl.nodeNames().AllOf(hidden), ", "))}
+	}
+	return v, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/ident"
@@ -82,25 +83,21 @@ func (ctl *Control) findCommits() (open []courier.OpenCommit) {
 	return open
 }
 
-// reportCommits warns of open commits. The backup goes on, since it lacks nothing if all groups are restored together.
-func (ctl *Control) reportCommits(id string, left openCommits, c cut) {
+// judgeCommits adds the open commits to a verdict. The backup lacks nothing because of them if all groups are restored together.
+func (ctl *Control) judgeCommits(v *backup.Verdict, left openCommits, c cut) {
 	var who []string
 	if names := slices.Compact(slices.Sorted(slices.Values(left.participants))); len(names) > mostNamed {
 		who = append(who, fmt.Sprintf("the groups %q and %d more", names[:mostNamed], len(names)-mostNamed))
 	} else if len(names) > 0 {
 		who = append(who, fmt.Sprintf("the groups %q", names))
 	}
-	for _, node := range ctl.hostingNodes() {
-		if c.told[node.ID] && slices.Contains(left.unchecked, node.ID) { // reportUntold names the others
-			who = append(who, "groups on node "+node.Name)
+	for _, node := range c.hosts {
+		if c.told[node] && slices.Contains(left.unchecked, node) { // the others are down, or checkCut names them
+			who, v.Disturbed = append(who, "groups on node "+ctl.nodeNames().Of(node)), true
 		}
 	}
-	if len(who) == 0 {
-		return
+	if len(who) > 0 {
+		v.Unconfirmed = append(v.Unconfirmed, strings.Join(who, ", ")+
+			" may not have heard that a transaction is committed, and lose their part if they are restored without its coordinator")
 	}
-	const risk = "may not have heard that a transaction is committed. They lose their part if they are restored without its coordinator: " +
-		"repeat the backup when all groups answer and no upgrade is under way"
-	list := strings.Join(who, ", ")
-	ctl.Log.Warn("a backup goes on although some groups "+risk, "backup", id, "groups", list)
-	ctl.Events.Add(view.Event{Kind: view.EventBackupUnconfirmed, Detail: "backup " + id + ": " + list + " " + risk})
 }

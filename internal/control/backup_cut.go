@@ -2,14 +2,13 @@ package control
 
 import (
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
@@ -30,6 +29,8 @@ type cuts struct {
 	backups atomic.Int32 // that run here
 	watched atomic.Bool  // see WatchCut
 	stamps  stamps
+	witness witness
+	turns   turns
 }
 
 // A cut is the start of a backup.
@@ -37,12 +38,13 @@ type cut struct {
 	number  uint64
 	told    map[ident.NodeID]bool // the nodes that have confirmed it
 	reports cutReports            // of these nodes, unless they run release 3
+	hosts   []ident.NodeID        // the nodes that had members
 	began   int64                 // monotonic time, before anything was read
 }
 
 // beginCut gives the nodes the number of a new backup, see rsm.AtCut. The backup must look at the catalog and at the groups only after that. It calls
 // end when it has read them.
-func (ctl *Control) beginCut(ctx context.Context, id string) (_ cut, end func()) {
+func (ctl *Control) beginCut(ctx context.Context) (_ cut, end func()) {
 	ctl.cuts.backups.Add(1)
 	var number uint64
 	var told map[ident.NodeID]bool
@@ -54,10 +56,7 @@ func (ctl *Control) beginCut(ctx context.Context, id string) (_ cut, end func())
 	for node := range reports {
 		told[node] = true
 	}
-	if ctx.Err() == nil {
-		ctl.reportUntold(id, told)
-	}
-	return cut{number, told, reports, ctl.Exec.Monotonic()}, func() {
+	return cut{number, told, reports, ctl.hostingNodes(), ctl.Exec.Monotonic()}, func() {
 		ctl.Host.RaiseCut(number + 1)
 		ctl.cuts.backups.Add(-1)
 	}
@@ -74,24 +73,6 @@ func (ctl *Control) tellCut(ctx context.Context, number uint64) map[ident.NodeID
 		}
 	})
 	return told
-}
-
-// reportUntold names the nodes with members that may not know of a cut. The backup goes on, since they are usually down.
-// checkCut cannot tell that from a node that runs for a moment, and answers nobody.
-func (ctl *Control) reportUntold(id string, told map[ident.NodeID]bool) {
-	var names []string
-	for _, node := range ctl.hostingNodes() {
-		if !told[node.ID] {
-			names = append(names, node.Name)
-		}
-	}
-	if len(names) == 0 {
-		return
-	}
-	const risk = "did not confirm its start. If they were running, it may have only a part of a message or transaction: repeat it when they answer"
-	list := strings.Join(names, ", ")
-	ctl.Log.Warn("a backup goes on although some nodes "+risk, "backup", id, "nodes", list)
-	ctl.Events.Add(view.Event{Kind: view.EventBackupUnconfirmed, Detail: "backup " + id + ": these nodes (" + list + ") " + risk})
 }
 
 // WatchCut ends the cut of a backup whose node has stopped. The leader of the catalog calls it often: unlike other nodes, it cannot be cut off
@@ -127,9 +108,11 @@ func (ctl *Control) mayBackUp(ctx context.Context) bool {
 // atCut returns a source that reads the states of a cut.
 func (s *states) atCut(number uint64) backup.Source {
 	return func(ctx context.Context, g *backup.Group, use func(io.Reader) error) error {
-		return s.read(ctx, g, func(present io.Reader) error {
+		id, lost := g.ID, false
+		err := s.read(ctx, g, func(present io.Reader) error {
 			state, saved, newest, err := rsm.AtCut(&pacedState{ctx: ctx, ctl: s.Control, state: present}, number)
 			if s.Host.RaiseCut(newest); err != nil {
+				lost = lost || errors.Is(err, rsm.ErrCutOvertaken)
 				return err
 			}
 			if saved {
@@ -137,5 +120,19 @@ func (s *states) atCut(number uint64) backup.Source {
 			}
 			return use(state)
 		})
+		if err == nil {
+			s.withoutCut.Delete(id)
+		} else if lost {
+			s.withoutCut.Store(id, true)
+		}
+		return err
 	}
+}
+
+// lostCut reports whether a group is missing because its members have not kept their state for the cut.
+func (s *states) lostCut() bool {
+	for range s.withoutCut.Range {
+		return true
+	}
+	return false
 }

@@ -43,18 +43,29 @@ func TestHazard63_EachMemberSaysWhatItHas(t *testing.T) {
 	}
 }
 
+// One fleet after another restores the same backup, recovers its catalog as fast as it can, and stops.
 func TestHazard63_ARestoredFleetContinuesAboveAllOthers(t *testing.T) {
 	now := time.Date(2026, 12, 25, 0, 0, 0, 0, time.UTC)
-	restored := firstRestored(7, now.Add(-time.Second))
 	recovered := ident.Catalog.NextCatalog(1<<64 - 1)
-	for _, next := range []ident.GroupID{7, recovered.FirstGroup(7), restored, recovered.FirstGroup(restored)} {
-		first, second := firstRestored(next, now), firstRestored(next, now.Add(time.Second))
-		if first < next+1_000_000 || second < first+1_000_000 || firstRestored(next, time.Time{}) < next+lostGroups {
-			t.Errorf("after %s come %s and %s, and %s without a clock", next, first, second, firstRestored(next, time.Time{}))
+	release4 := firstRestoredInRelease4(7, now.Add(-time.Hour))
+	for _, backup := range []ident.GroupID{firstRestored(7, now), 7, recovered.FirstGroup(7), release4} {
+		given := max(backup, recovered.FirstGroup(recovered.FirstGroup(release4)))
+		for recoveries := range 20 {
+			now = now.Add(10 * time.Millisecond)
+			next := firstRestored(backup, now)
+			if next < given+1_000_000 {
+				t.Fatalf("fleet %d restores a backup with %s, and continues with %s after %s", recoveries, backup, next, given)
+			}
+			for id := ident.Catalog; id.Recoveries() < recoveries; {
+				id = id.NextCatalog(uint64(recoveries%2) * (1<<64 - 1))
+				next = id.FirstGroup(next)
+				now = now.Add(aheadOfClock(next, now))
+			}
+			given = next
 		}
-	}
-	if lost := recovered.FirstGroup(7); firstRestored(7, now) <= lost+lostGroups {
-		t.Errorf("the catalog was recovered after the backup, and gave %s", lost)
+		if first := firstRestored(backup, time.Time{}); first < backup+ident.LostGroups {
+			t.Errorf("without a clock, %s follows %s", first, backup)
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,8 +22,9 @@ import (
 // states reads the states of groups for a backup.
 type states struct {
 	*Control
-	ends   logEnds
-	waited atomic.Int64 // ns that were spent on groups without a leader
+	ends       logEnds
+	waited     atomic.Int64 // ns that were spent on groups without a leader
+	withoutCut sync.Map     // see lostCut; by GroupID
 }
 
 const (

@@ -153,6 +153,11 @@ func (ctl *Control) recoverCatalogHere(ctx context.Context, of ident.GroupID, fo
 	if id == 0 {
 		return fmt.Errorf("the catalog was recovered %d times, which is the limit: %w", ident.MaxRecoveries, catalog.ErrRefused)
 	}
+	if c := ctl.Catalog.Load(); c != nil {
+		if wait := aheadOfClock(id.FirstGroup(c.NextGroup()), ctl.Host.Now()); wait > 0 && !ctl.Exec.Sleep(ctx, wait) {
+			return fmt.Errorf("recover the catalog: %w", cmp.Or(ctx.Err(), engine.ErrStopped))
+		}
+	}
 	err := ctl.Host.Start(engine.Spec{
 		Group: id, Member: catalog.FirstMember, Name: catalog.GroupName, Type: catalog.RecoveredTypeName, Config: rsm.EncodeConfig(catalog.GroupConfig),
 		InitialVoters: []engine.Peer{{Member: catalog.FirstMember, Node: ctl.ID}}, Created: ctl.Host.Now().UnixNano(),

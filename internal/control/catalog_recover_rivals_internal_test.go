@@ -25,6 +25,7 @@ import (
 type rivalNode struct {
 	heard   bool
 	answers [][]ident.GroupID
+	third   ident.GroupID // the catalog that node 3 hosts, which only node 2 reaches; 0 if node 2 runs release 4
 }
 
 type rivalGossip struct {
@@ -46,7 +47,14 @@ type rivalWire struct {
 	*rivalNode
 }
 
-func (w rivalWire) Call(context.Context, ident.NodeID, []byte) ([]byte, error) {
+func (w rivalWire) Call(_ context.Context, _ ident.NodeID, request []byte) ([]byte, error) {
+	if rpc.Operation(request[0]) == rpc.OpForward {
+		if w.third == 0 {
+			return rpc.AnswerFor(rpc.ErrMalformedRequest), nil
+		}
+		b, err := encoded([]catalogsOnNode{{Node: 3, Followed: ident.Catalog, Hosted: w.third}}, nil)
+		return rpc.AnswerBody(b), err
+	}
 	ids := w.answers[0]
 	if w.answers = w.answers[1:]; ids == nil {
 		return nil, errors.New("lost on the way")
@@ -65,13 +73,15 @@ func TestHazard65_ARecoveryGoesOnOnlyWithoutRivals(t *testing.T) {
 	for name, c := range map[string]struct {
 		before       ReplicaState
 		heard, force bool
-		here         ident.GroupID
+		here, third  ident.GroupID
 		answers      answers
 		refused      string
 	}{
 		"no rival":                     {before: Running, answers: answers{{of, of}}},
 		"a node of release 2":          {before: Running, answers: answers{{of}}},
 		"one that follows a rival":     {before: Running, answers: answers{{lower}}, refused: "recovered already"},
+		"no rival behind a node":       {before: Running, third: of, answers: answers{{of, of}}},
+		"a rival behind a node":        {before: Running, third: higher, answers: answers{{of, of}}, refused: "under way"},
 		"a higher rival":               {before: Running, answers: answers{{of, higher}}, refused: "under way"},
 		"a rival on the same node":     {before: Running, here: higher, answers: answers{{of, of}}, refused: "under way"},
 		"a lower rival that gives up":  {before: Running, answers: answers{{of, lower}, {of, of}}},
@@ -104,7 +114,7 @@ func TestHazard65_ARecoveryGoesOnOnlyWithoutRivals(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			other := &rivalNode{heard: c.heard, answers: c.answers}
+			other := &rivalNode{heard: c.heard, answers: c.answers, third: c.third}
 			ctl := &Control{
 				ID: 1, Exec: x, Host: host, Catalog: local, Peers: peers.New(1, local, x), Client: &rpc.Client{Self: 1, Wire: rivalWire{rivalNode: other}, Exec: x},
 				FollowCatalog: func(ident.GroupID) error { return nil },

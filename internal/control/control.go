@@ -40,6 +40,7 @@ import (
 type Control struct {
 	ID      ident.NodeID
 	Boot    uint64 // identifies this process
+	Start   uint64 // counts the processes of the node
 	Name    string
 	Limits  planner.Limits // where the catalog's settings have none
 	Rate    int64          // bytes per second of all states that backups read and that new groups begin with; no limit unless positive
@@ -86,6 +87,7 @@ type Request struct {
 	Reuse    *ReuseRequest    `msgpack:"n,omitempty"`
 	Cut      *CutRequest      `msgpack:"p,omitempty"`
 	Commits  *view.Selection  `msgpack:"o,omitempty"`
+	Rivals   *RivalsRequest   `msgpack:"v,omitempty"`
 
 	// Within is how long the caller waits if the state of a group moves, 0 if it does not say.
 	Within time.Duration `msgpack:"w,omitempty"`
@@ -191,6 +193,9 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 		if r.Cut != nil {
 			return encoded(ctl.serveCut(ctx, *r.Cut), nil)
 		}
+		if r.Rivals != nil {
+			return encoded(ctl.serveRivals(ctx, *r.Rivals), nil)
+		}
 		if r.Config != nil {
 			return ctl.serveConfig(ctx, r.Config)
 		}
@@ -212,6 +217,9 @@ func (ctl *Control) Serve(ctx context.Context, from ident.NodeID, request []byte
 	case rpc.OpSettle:
 		return encoded(ctl.serveSettle(ctx, request[1:]))
 	case rpc.OpBacksUp:
+		if len(request) > 1 {
+			return encoded(ctl.hasTurn(), nil)
+		}
 		return encoded(ctl.cuts.backups.Load() > 0, nil)
 	case rpc.OpHalt:
 		return encoded(ctl.serveHalt(ctx, request[1:]))

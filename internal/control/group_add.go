@@ -80,6 +80,9 @@ func (ctl *Control) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group
 		Load: r.Load, Replaces: r.Replaces, ReplacesEpoch: r.ReplacesEpoch, Recovered: r.Recovered,
 	}
 	result, err := ctl.Router.ProposeTo(ctx, c.ID(), add)
+	if err != nil && r.Recovered == "" {
+		err = ctl.orAwaitRestore(ctx, err, r.Name, r.Type)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -189,6 +189,7 @@ func (ctl *Control) beginGroups(ctx context.Context, r *BeginRequest) (reply Beg
 		var no *catalog.Refusal
 		switch {
 		case errors.Is(err, catalog.ErrNoNode) && tries < 3: // a node was forgotten meanwhile
+		case errors.As(err, &no) && no.Sentinel == catalog.ErrRefused && tries < 3: // a restore has begun meanwhile
 		case errors.As(err, &no) && r.Create != nil:
 			r.Names = slices.DeleteFunc(r.Names, func(name string) bool { return refused[name] != nil })
 			reply.Created, reply.Refused = ctl.createEach(ctx, r)

@@ -9,43 +9,16 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/catalog"
-	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/placement"
 )
-
-const (
-	// restoredGroups is added to the GroupIDs of restored fleets. A fleet that was never restored stays below it until the sixteenth
-	// recovery of its catalog.
-	restoredGroups = 16 * recoveryStep
-	// recoveryStep is how far a recovery of the catalog raises GroupIDs, see ident.GroupID.FirstGroup. The microseconds since 1970 are less
-	// until the year 2112.
-	recoveryStep ident.GroupID = 1 << 52
-	// lostGroups is how many groups a fleet may have added between its last backup and its end, if the clock is of no help.
-	lostGroups = 1 << 26
-)
-
-// firstRestored returns the GroupID from which a fleet continues that restores the backup of another one. next is the one that the other
-// would have given next. Fleets that were restored from the same backup know nothing of each other, so only the clock can order them:
-// each begins at the present microsecond, and no fleet adds a million groups a second.
-func firstRestored(next ident.GroupID, now time.Time) ident.GroupID {
-	micros := ident.GroupID(max(now.UnixMicro(), 0)) % recoveryStep
-	switch {
-	case next >= restoredGroups+recoveryStep:
-		return (next/recoveryStep+1)*recoveryStep + micros
-	case next >= restoredGroups+micros: // the clock is behind that of the other fleet
-		return next + lostGroups
-	}
-	return restoredGroups + micros
-}
 
 // Restore adds the groups of a backup, which is read from the newest of its files to the oldest. knows says whether the nodes can
 // host groups of a type.
@@ -80,6 +53,7 @@ func (ctl *Control) Restore(ctx context.Context, from io.Reader, o view.RestoreO
 			return none, err
 		}
 	}
+	ctl.awaitNewestRules(ctx)
 	held, err := ctl.holdRestore(ctx, c, head.ID, o)
 	if err != nil {
 		return none, err
@@ -120,7 +94,7 @@ func (ctl *Control) addAll(ctx context.Context, chain *backup.Chain, o view.Rest
 		}
 	}
 	if head.Fleet != ctl.Peers.Gossip.Self().Fleet {
-		if _, err := ctl.Router.Propose(ctx, &catalog.SkipGroups{Next: firstRestored(head.NextGroup, ctl.Host.Now())}); err != nil {
+		if err := ctl.skipFormerGroups(ctx, head.NextGroup); err != nil {
 			return view.Restored{}, err
 		}
 	}

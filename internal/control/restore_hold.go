@@ -1,7 +1,9 @@
 package control
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -18,6 +20,7 @@ import (
 // holdRestore records that a restore has begun, and returns the records.
 func (ctl *Control) holdRestore(ctx context.Context, c *catalog.Machine, backup string, o view.RestoreOptions) ([]catalog.Restore, error) {
 	this := catalog.Restore{Backup: backup, Names: slices.Sorted(slices.Values(o.Names)), Prefix: o.Prefix, Type: o.Type, Paused: o.PauseEffects}
+	this.Enforced = ctl.Host.KnowsTimeouts()
 	if o.As != "" {
 		this.Names, this.Prefix = []string{o.As}, ""
 	}
@@ -93,6 +96,18 @@ func EffectsPaused(c *catalog.Machine, id ident.GroupID, loaded bool) bool {
 		return slices.ContainsFunc(restores, func(r catalog.Restore) bool { return r.Paused && (r.Whole() || loaded) })
 	}
 	return restores.Pause(g)
+}
+
+// orAwaitRestore replaces the catalog's refusal of a new group by a retriable error, if a restore has begun meanwhile.
+func (ctl *Control) orAwaitRestore(ctx context.Context, refusal error, name, typeName string) error {
+	if !errors.Is(refusal, catalog.ErrRefused) {
+		return refusal
+	}
+	c, err := ctl.currentCatalog(ctx)
+	if err != nil {
+		return refusal
+	}
+	return cmp.Or(awaitRestore(c, name, typeName), refusal)
 }
 
 // awaitRestore returns a retriable error if a restore may still add a group of this name.

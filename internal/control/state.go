@@ -34,6 +34,7 @@ type StateHead struct {
 	Ticket uint64        // of the request for the state, or 0
 	Group  ident.GroupID // that begins with it, in the phase that began with Epoch
 	Epoch  uint64
+	Boot   uint64 `msgpack:",omitempty"` // of the sender
 }
 
 // stateHeader is how many bytes that are zero distinguish a StateHead from the header of a snapshot, which has a group there.
@@ -49,6 +50,7 @@ func (ctl *Control) sendState(ctx context.Context, to ident.NodeID, head StateHe
 	if to == ctl.ID {
 		return ctl.useState(to, head, state)
 	}
+	head.Boot = ctl.Boot
 	b, err := msgpack.Marshal(&head)
 	if err != nil {
 		return err
@@ -69,6 +71,9 @@ func (ctl *Control) ReceiveState(from ident.NodeID, header []byte, state io.Read
 	var head StateHead
 	if err := rpc.DecodeBody(header[stateHeader:], &head); err != nil {
 		return err
+	}
+	if head.Boot != 0 { // release 4 does not say it
+		ctl.Heard(from, head.Boot)
 	}
 	return ctl.useState(from, head, state)
 }

@@ -1,5 +1,7 @@
 package ident
 
+import "time"
+
 // A catalog that lost the majority of its voters can be recovered: it is replaced by a new group, with a new GroupID. The higher
 // GroupID wins, so two recoveries at the same time leave one catalog. It has these bits:
 //
@@ -46,7 +48,43 @@ func (id GroupID) Generation() uint64 { return uint64(id&^recovered) >> 32 << 20
 //
 // It is higher than any GroupID before. Two recoveries at the same time give different ones because of the random bits, which are those
 // of the catalog. The number of the recovery is counted from next, since groups may have been restored from a fleet with more recoveries.
+//
+// In a restored fleet the step is far smaller, so that the clock soon overtakes it, see GroupAt. The random bits give the place in the step.
 func (id GroupID) FirstGroup(next GroupID) GroupID {
 	const random = 1<<recoveryAt - 1<<32
+	if next.IsTimed() {
+		return ((next+LostGroups)/timedStep+1)*timedStep + id&random/(1<<recoveryAt/timedStep)
+	}
 	return (next>>recoveryAt+1)<<recoveryAt | id&random
+}
+
+// Fleets that are restored from the same backup know nothing of each other, so only the clock can order their GroupIDs, and with them
+// their fencing tokens. A restored fleet begins at GroupAt the present time, and stays behind the clock from then on. Release 4 refuses to
+// skip to such GroupIDs, so it never has to agree on how they continue.
+const (
+	timed GroupID = 1 << 61
+	// timedUnit is the time that one GroupID stands for. The range lasts until the year 2146.
+	timedUnit         = 2 * time.Nanosecond
+	timedStep GroupID = 1 << 30 // about 2 s
+	// LostGroups is more than a fleet adds between a backup or a copy of its catalog and its end.
+	LostGroups = 1 << 26
+)
+
+var timedEpoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// GroupAt returns the GroupID that stands for a time.
+func GroupAt(t time.Time) GroupID { return timed + 1 + GroupID(max(t.Sub(timedEpoch), 0)/timedUnit) }
+
+// IsTimed reports whether a GroupID comes from GroupAt, or follows one that does.
+func (id GroupID) IsTimed() bool { return id > timed && !id.IsCatalog() }
+
+// Time is the inverse of GroupAt.
+func (id GroupID) Time() time.Time { return timedEpoch.Add(time.Duration(id-timed-1) * timedUnit) }
+
+// SameCatalog reports whether the catalog that gave this GroupID also gave a later one, as far as the numbers tell.
+func (id GroupID) SameCatalog(later GroupID) bool {
+	if id.IsTimed() {
+		return later-id < LostGroups
+	}
+	return id>>32 == later>>32
 }

@@ -8,7 +8,7 @@ func TestHazard64_GroupIDsRiseWithEachRecovery(t *testing.T) {
 	for catalog := Catalog.NextCatalog(1<<64 - 1); catalog.Recoveries() < 4; catalog = catalog.NextCatalog(1<<64 - 1) {
 		elsewhere = catalog.FirstGroup(elsewhere)
 	}
-	for _, next := range []GroupID{7, elsewhere + 1<<26} {
+	for _, next := range []GroupID{7, elsewhere + 1<<26, GroupAt(timedEpoch.AddDate(30, 0, 0))} {
 		for catalog := Catalog.NextCatalog(0); catalog.Recoveries() < 4; catalog = catalog.NextCatalog(0) {
 			first, other := catalog.FirstGroup(next), (catalog | 1<<32).FirstGroup(next)
 			if first <= next+1<<26 || first == other || first.IsCatalog() {

@@ -52,6 +52,10 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 		out.Fail(err)
 		return v, err
 	}
+	if len(n.Verdicts) > 0 {
+		head.Verdict, n.Verdicts = n.Verdicts[0], n.Verdicts[1:]
+	}
+	out.Verdict = head.Verdict
 	entries, err := out.Close()
 	return backup.Describe(head, entries), err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/ident"
 )
 
@@ -36,6 +37,8 @@ type Node struct {
 	Balancing Balancing
 	// Backups counts the backups. Each has another ID.
 	Backups int
+	// Verdicts are those of the next backups.
+	Verdicts []backup.Verdict
 	// Kept are the archives.
 	Kept []view.Archive
 	// Recovery is the answer to CatalogRecovery.

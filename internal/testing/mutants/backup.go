@@ -30,7 +30,8 @@ var backupMutants = append([]Mutant{
 	},
 	{
 		Name: "group-is-added-during-a-restore", Hazard: 63, File: "internal/control/group_add.go", Level: ByFleets,
-		Old: "err != nil && r.Recovered == \"\" {", New: "err != nil && false {",
+		Old: "r.Type); err != nil && r.Recovered == \"\" {", New: "r.Type); err != nil && false {",
+		With:     &Patch{"internal/control/restore_hold.go", Change{"this.Enforced = ctl.Host.KnowsTimeouts()", "this.Enforced = false"}},
 		CaughtBy: restoredFleets,
 	},
 	{
@@ -44,14 +45,33 @@ var backupMutants = append([]Mutant{
 		CaughtBy: restoredFleets,
 	},
 	{
+		Name: "backups-overtake-each-other", Hazard: 63, File: "internal/control/backup.go", Level: ByTest,
+		Old: "if err := ctl.takeTurn(ctx, t); err != nil {", New: "if err := ctx.Err(); err != nil {",
+		Also:     []Change{{"attempt == backup.Attempts:", "attempt == 1:"}},
+		Why:      "in most seeds of fleetsim other faults can explain a missing group: the test has its own",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard63_BackupsAtTheSameTime",
+	},
+	{
+		Name: "backup-overlooks-a-hidden-process", Hazard: 63, File: "internal/control/backup_witness.go", Level: ByTest,
+		Old: "now := heard[node] ||", New: "now := false ||",
+		Why:      "a simulated backup is over before a node can start and crash again",
+		CaughtBy: "./internal/control -run ^TestHazard63_ABackupIsConfirmed",
+	},
+	{
 		Name: "paused-effects-run", Hazard: 63, File: "internal/control/restore_hold.go", Level: ByTest,
 		Old: "return restores.Pause(g)", New: "return false && restores.Pause(g)",
 		Why:      "the simulator pauses no effects",
 		CaughtBy: "./fleet -run ^TestHazard63_PausedEffectsDoNotRun$",
 	},
 	{
-		Name: "second-restore-repeats-tokens", Hazard: 63, File: "internal/control/restore.go", Level: ByTest,
-		Old: "return restoredGroups + micros", New: "return restoredGroups",
+		Name: "second-restore-repeats-tokens", Hazard: 63, File: "internal/control/restore_ids.go", Level: ByTest,
+		Old: "ident.GroupAt(now); first", New: "ident.GroupAt(time.Time{}); first",
+		Why:      "the simulator restores a backup only once",
+		CaughtBy: "./internal/control -run ^TestHazard63_ARestoredFleetContinuesAboveAllOthers$",
+	},
+	{
+		Name: "recovery-puts-tokens-ahead-of-the-next-restore", Hazard: 63, File: "internal/control/restore_ids.go", Level: ByTest,
+		Old: "ahead <= mostAhead {", New: "ahead <= 0 {",
 		Why:      "the simulator restores a backup only once",
 		CaughtBy: "./internal/control -run ^TestHazard63_ARestoredFleetContinuesAboveAllOthers$",
 	},

@@ -373,6 +373,12 @@ var fleetMutants = []Mutant{
 		CaughtBy: "./internal/control -run ^TestHazard65_",
 	},
 	{
+		Name: "recovery-misses-a-rival-behind-another-node", Hazard: 65, File: "internal/control/catalog_recover_rivals.go", Level: ByTest,
+		Old: "all = append(all, some...)", New: "_ = some",
+		Why:      "two recoveries must overlap while only the link between their nodes is broken",
+		CaughtBy: "./internal/control -run ^TestHazard65_",
+	},
+	{
 		Name: "adopted-group-displaces-another", Hazard: 64, File: "internal/catalog/recovered.go", Level: ByTest,
 		Old: "if !m.nameTaken(next) || !hasBuilds(slices.Collect(maps.Values(m.nodes))) {", New: "if true || !hasBuilds(slices.Collect(maps.Values(m.nodes))) {",
 		Why:      "no simulated group has the GroupID of another in its name",

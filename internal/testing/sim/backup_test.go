@@ -18,3 +18,13 @@ func TestHazard63_BackupsDuringFaultsRestoreWhole(t *testing.T) {
 		return p
 	})
 }
+
+func TestHazard63_BackupsAtTheSameTimeLackNothing(t *testing.T) {
+	t.Parallel()
+	holdUntil(t, 1, []string{"backups", "calls of the bank"}, func(seed uint64) Plan {
+		p := NewPlan(Fleets, 24*seed, AllFaults, Sound)
+		p.Faults, p.pace, p.Duration, p.think, p.bank = Backup, time.Second, 6*time.Second, 0, true
+		p.Limit(Size{Nodes: 3, Groups: 2, Clients: 1})
+		return p
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	fleetview "github.com/raftfleet/raftfleet/fleet/view"
@@ -21,8 +22,17 @@ type owed struct {
 	floor   uint64
 }
 
-// backUp makes a backup, mostly one that is based on the last, and reads it as a restore does.
+// backUp makes a backup. In a bank, whose groups must keep their states for it, another one often begins at the same time.
 func (f *fleetRun) backUp() {
+	f.backUpOnce()
+	if f.tellers != nil && f.chance(50) {
+		f.readDelay = pick(f.random, 0, 500*time.Millisecond) // so that calls come between the reads
+		f.after(time.Duration(f.about(5*f.plan.latency)), f.backUpOnce)
+	}
+}
+
+// backUpOnce makes a backup, mostly one that is based on the last, and reads it as a restore does.
+func (f *fleetRun) backUpOnce() {
 	m := f.anyServing()
 	if m == nil || f.restoring != nil && !f.restoring.begun { // before that, the fleet is rightly empty
 		return
@@ -42,18 +52,19 @@ func (f *fleetRun) backUp() {
 	f.act(m, func(ctx context.Context, api *fleet.Node) {
 		var file bytes.Buffer
 		made, err := api.Backup(ctx, &file, o)
-		f.logf("backup through node %d: %d groups, %d unchanged, missing %v: %v", m.node.id, made.Groups, made.Unchanged, made.Missing, err)
+		f.logf("backup through node %d: %d groups, %d unchanged, missing %v, unconfirmed %q: %v", m.node.id, made.Groups, made.Unchanged, made.Missing, made.Unconfirmed, err)
 		if err != nil {
 			return
 		}
 		f.mayAct("of any name", "is backed up")
 		f.backups = append(file.Bytes(), bases...)
 		if f.tellers != nil {
-			f.tellers.incomplete = len(made.Missing) > 0
+			f.tellers.incomplete = len(made.Missing)+len(made.Unconfirmed) > 0
 		}
 		f.result.Counts["backups"]++
 		f.result.Counts["unchanged in backups"] += int64(made.Unchanged)
 		f.checkBackup(&made, all)
+		f.checkVerdict(&made)
 	}, func() {})
 }
 
@@ -80,6 +91,18 @@ func (f *fleetRun) checkBackup(made *fleetview.Backup, all []owed) {
 		case count < o.floor:
 			f.violate(Whole, "backup %s has %d commands of group %s, and %d were known before it began", made.ID, count, o.name.text, o.floor)
 		}
+	}
+}
+
+// checkVerdict checks that the newest backup says of itself what its caller was told, and that backups do not harm each other.
+func (f *fleetRun) checkVerdict(made *fleetview.Backup) {
+	f.result.Checked++
+	head, _, err := backup.ReadList(bytes.NewReader(f.backups))
+	switch {
+	case err != nil || !slices.Equal(head.Verdict.Unconfirmed, made.Unconfirmed):
+		f.violate(Whole, "backup %s is unconfirmed for %q, and its file says %q: %v", made.ID, made.Unconfirmed, head.Verdict.Unconfirmed, err)
+	case f.plan.Faults&^(Backup|Sleep) == 0 && len(made.Missing) > 0:
+		f.violate(Whole, "backup %s lacks %v, although nothing but other backups has disturbed it", made.ID, made.Missing)
 	}
 }
 

@@ -16,7 +16,7 @@ type tellers struct {
 	bank       bank.Bank
 	names      []*name
 	void       bool // an operator has removed an account that could never begin
-	incomplete bool // the newest backup says that it lacks groups
+	incomplete bool // the newest backup says that it lacks groups, or is unconfirmed
 	unsettled  bool // transactions from the backup may still be under way
 }
 

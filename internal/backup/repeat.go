@@ -1,0 +1,69 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+)
+
+// A backup that a restart has disturbed must begin again at a new cut, but a stream cannot be taken back. So a node holds back the beginning,
+// and starts over by itself as long as nothing has left it. After that only the owner of the file can start over.
+
+// Attempts is how often a backup is tried if it is disturbed.
+const Attempts = 3
+
+// ErrDisturbed marks the error of a backup that its node could not repeat, and that will probably succeed the next time.
+var ErrDisturbed = errors.New("the backup was disturbed")
+
+// faultOf returns the error for a record of kindFault.
+func faultOf(text string) error {
+	if rest, disturbed := strings.CutPrefix(text, ErrDisturbed.Error()); disturbed {
+		return fmt.Errorf("%w%s", ErrDisturbed, rest)
+	}
+	return fmt.Errorf("the backup was not finished: %s", text)
+}
+
+// Repeat calls write until it has made a backup that was not disturbed, but at most Attempts times. write passes the finished backup to keep
+// before it publishes the file, and discards the file if that returns an error.
+func Repeat(write func(keep func(view.Backup) error) error) error {
+	for attempt := 1; ; attempt++ {
+		err := write(func(made view.Backup) error {
+			if made.Disturbed && attempt < Attempts {
+				return ErrDisturbed
+			}
+			return nil
+		})
+		if !errors.Is(err, ErrDisturbed) || attempt == Attempts {
+			return err
+		}
+	}
+}
+
+type held struct {
+	bytes []byte
+	may   func(bytes int) bool
+}
+
+// Hold keeps all that follows the head in memory, until may returns false or the backup ends. Call it before the first group.
+func (w *Writer) Hold(may func(bytes int) bool) { w.held = &held{may: may} }
+
+// Rewind forgets all that follows the head. It returns false if that is no longer held.
+func (w *Writer) Rewind() bool {
+	if w.held == nil {
+		return false
+	}
+	w.held.bytes, w.written, w.number, w.group, w.entries = nil, int64(len(w.head)), 1, nil, nil
+	w.records.Reset()
+	w.sum.Reset()
+	w.sum.Write(w.head)
+	return true
+}
+
+func (w *Writer) release() {
+	if w.held != nil && len(w.held.bytes) > 0 && w.err == nil {
+		_, w.err = w.to.Write(w.held.bytes)
+	}
+	w.held = nil
+}
