@@ -169,6 +169,7 @@ func (n *Node) openAdmin() error {
 	server, err := admin.NewServer(adminNode{n}, admin.Options{
 		Addr: n.cfg.Admin, Token: n.cfg.AdminToken, AllowedHosts: n.cfg.AdminHosts, TLS: n.adminTLS(), Logger: n.log, MaxWatches: n.cfg.AdminMaxWatches, Refusals: &n.refusals,
 		Registerer: n.cfg.Registerer, Collectors: n.metrics.collectors(), GroupMetrics: n.cfg.GroupMetrics, Profiles: n.cfg.AdminProfiles,
+		OnUndelivered: n.outcomes.Retract,
 	})
 	if err != nil {
 		return err

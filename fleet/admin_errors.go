@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/errorid"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 )
 
@@ -55,6 +56,16 @@ func apiError(err error) error {
 	if err == nil || errors.As(err, &known) {
 		return err
 	}
+	e := classify(err)
+	if e == nil {
+		return err
+	}
+	e.Causes = errorid.Names(err)
+	return e
+}
+
+// classify returns nil for an error that is in no table.
+func classify(err error) *admin.Error {
 	remedy := "" // what the error says itself
 	var r interface{ Remedy() string }
 	if errors.As(err, &r) {
@@ -89,5 +100,5 @@ func apiError(err error) error {
 	if called && call.Outcome == group.NotProposed {
 		return admin.NewError(admin.KindUnavailable, remedy, err)
 	}
-	return err
+	return nil
 }

@@ -70,6 +70,7 @@ func (n adminNode) Answer(ctx context.Context, q *callstream.Request, rights adm
 		a.Failure.Renew = renew
 	}
 	a.Doubt(q)
+	a.SpellOut(q)
 	if route, ok := n.router.Table.Get(q.Name); ok {
 		a.Leader = route.Leader
 	}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/engine"
+	"github.com/raftfleet/raftfleet/internal/errorid"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/outcomes"
 	"github.com/raftfleet/raftfleet/internal/refusal"
@@ -34,13 +36,24 @@ func (n *Node) count(name string, began time.Time, err error) {
 	case !own && isMistake(err), len(name) > catalog.MaxName, errors.Is(err, rpc.ErrClosed):
 	case errors.Is(err, context.Canceled) && exec.Since(n.exec, began) < gaveUpAfter:
 	default:
-		n.countFailure(name, 1, causeOf(err), err)
+		cause := causeOf(err)
+		if cause == outcomes.Overload && !n.host.KnowsTimeouts() {
+			cause = overloadOfRelease4(err)
+		}
+		n.countFailure(name, 1, cause, err)
 	}
 }
 
 // countTransaction counts a failed transaction for the group that has failed, and one that has succeeded for all its groups. The error of a step is in
 // the result.
 func (n *Node) countTransaction(name string, began time.Time, body, result []byte, err error) {
+	if errors.Is(err, courier.ErrLeftUndecided) {
+		// The coordinator has answered. Which of the other groups has not is known only if there is just one.
+		if steps, _ := typed.StepsFormat.Decode(body); len(steps.Groups()) == 2 {
+			n.count(steps.Groups()[1], began, err)
+		}
+		return
+	}
 	if err != nil {
 		if call, ok := errors.AsType[*group.CallError](err); ok && call.Group != "" {
 			name = call.Group
@@ -58,7 +71,7 @@ func (n *Node) countTransaction(name string, began time.Time, body, result []byt
 	}
 	steps, _ := typed.StepsFormat.Decode(body)
 	if o.Failed {
-		n.count(steps[o.Step].Group, began, &group.MachineError{Text: string(o.Failure)})
+		n.count(steps[o.Step].Group, began, errorid.Attach(&group.MachineError{Text: string(o.Failure)}, o.Identity()))
 		return
 	}
 	for _, name := range steps.Groups() {
@@ -119,26 +132,27 @@ var causes = []struct {
 	{group.ErrTableLimit, outcomes.TableLimit}, {group.ErrIndexNotReady, outcomes.Index}, {group.ErrNoMemory, outcomes.Memory}, {group.ErrNoSpace, outcomes.Disk},
 	{group.ErrPanicked, outcomes.Bug}, {group.ErrCannotEncode, outcomes.Bug},
 	{group.ErrStateMismatch, outcomes.Build}, {engine.ErrCommandNotDeployed, outcomes.Build}, {engine.ErrTypeNotDeployed, outcomes.Build}, {engine.ErrOlderNode, outcomes.Build},
-	{group.ErrAborted, outcomes.Transaction}, {group.ErrOverloaded, outcomes.Overload},
+	{group.ErrAborted, outcomes.Transaction}, {refusal.ErrLocked, outcomes.Transaction}, {refusal.ErrDiskFull, outcomes.Disk},
+	{refusal.ErrMemoryShort, outcomes.Memory}, {group.ErrOverloaded, outcomes.Overload},
 	{context.DeadlineExceeded, outcomes.NoAnswer}, {context.Canceled, outcomes.NoAnswer}, {group.ErrMemberFailed, outcomes.NoAnswer},
 }
 
 func causeOf(err error) outcomes.Cause {
 	for _, c := range causes {
-		switch {
-		case !errors.Is(err, c.err):
-		case c.cause == outcomes.Overload:
-			return overloadIn(err.Error())
-		default:
+		if errors.Is(err, c.err) {
 			return c.cause
 		}
 	}
 	return outcomes.Other
 }
 
-// overloadIn tells the kinds of ErrOverloaded apart. Only their text arrives from other nodes.
-func overloadIn(text string) outcomes.Cause {
-	switch {
+// overloadOfRelease4 tells the kinds of ErrOverloaded apart while a node runs release 4. Until then, nodes send each other only their text.
+func overloadOfRelease4(err error) outcomes.Cause {
+	remote, ok := errors.AsType[*rpc.RemoteError](err)
+	if !ok {
+		return outcomes.Overload
+	}
+	switch text := remote.Error(); {
 	case strings.Contains(text, "free some space"):
 		return outcomes.Disk
 	case strings.Contains(text, "has no memory to load it"):

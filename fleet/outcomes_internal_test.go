@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/outcomes"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/share"
 )
 
@@ -279,6 +280,7 @@ func TestErrorsHaveTheirCauses(t *testing.T) {
 		{engine.ErrOlderNode, outcomes.Build}, {engine.ErrCommandNotDeployed, outcomes.Build},
 		{fmt.Errorf("%w; last: %w", context.DeadlineExceeded, group.ErrNoMember), outcomes.NoAnswer},
 		{fmt.Errorf("%w; last: %w", context.DeadlineExceeded, applier.ErrBusy), outcomes.Overload},
+		{refusal.Errorf(refusal.ErrDiskFull, "no room"), outcomes.Disk}, {fmt.Errorf(`group "free some space": %w`, group.ErrOverloaded), outcomes.Overload},
 		{group.ErrTooManyKeys, outcomes.Keys}, {errors.New("new"), outcomes.Other},
 	} {
 		err := &group.CallError{Err: c.err}

@@ -1,11 +1,14 @@
 package fleet
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/courier"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
 func TestAFailedTransactionCountsForTheGroupThatHasFailed(t *testing.T) {
@@ -36,4 +39,28 @@ func TestAFailedTransactionCountsForTheGroupThatHasFailed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestACallerThatGivesUpDoesNotBlameTheCoordinator(t *testing.T) {
+	d := defineNumber("number")
+	touch := group.Command0(d, "touch", func(n *int) (int, error) { *n++; return *n, nil })
+	h := startHurried(t, Config{}, d)
+	h.must(group.Transact(t.Context(), h, touch.On("healthy"), touch.On("sick")))
+	steps := typed.StepsFormat.Append(nil, typed.Steps{{Group: "healthy"}, {Group: "sick"}})
+	_, err := courier.Transact(t.Context(), neverDecides{}, "", steps)
+	h.until("calls_failing", "sick", true, func() {
+		if h.countTransaction("healthy", h.exec.Now(), steps, nil, err); h.problem("calls_failing", "healthy").Kind != "" {
+			t.Fatal("the coordinator is blamed")
+		}
+	})
+}
+
+// neverDecides begins transactions, and lets their callers run out of time.
+type neverDecides struct{ courier.Poster }
+
+func (neverDecides) Post(_ context.Context, _ courier.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+	if requests[0].Kind == rsm.RequestBegin {
+		return []group.Result[rsm.Answer]{{Value: rsm.Answer{Status: rsm.StatusPending, Body: make([]byte, len(rsm.ID{}))}}}
+	}
+	return []group.Result[rsm.Answer]{{Err: &group.CallError{Err: context.DeadlineExceeded}}}
 }

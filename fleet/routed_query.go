@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/giveup"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -14,23 +15,24 @@ import (
 // routedQueries answers the queries of other nodes with a few workers. The leader grants a query on an event loop,
 // which must not run code of the program. And a goroutine for each query would cost more than the query.
 type routedQueries struct {
-	node *Node
-	jobs chan queryJob
+	node   *Node
+	jobs   chan *queryJob
+	gaveUp giveup.Log
 }
 
 type queryJob struct {
-	ctx   context.Context
-	group ident.GroupID
-	query []byte
-	grant engine.ReadGrant
-	reply func([]byte)
+	group  ident.GroupID
+	query  []byte
+	caller giveup.Caller
+	grant  engine.ReadGrant
+	reply  func([]byte)
 }
 
 // queriesWaiting is the maximum number of granted queries that wait for a worker.
 const queriesWaiting = 4096
 
 func (q *routedQueries) start(n *Node) {
-	q.node, q.jobs = n, make(chan queryJob, queriesWaiting)
+	q.node, q.jobs = n, make(chan *queryJob, queriesWaiting)
 	for range runtime.GOMAXPROCS(0) {
 		n.exec.Background(q.work)
 	}
@@ -79,38 +81,44 @@ func (q *routedQueries) help(ctx context.Context) {
 }
 
 // ask accepts a query from another node.
-func (q *routedQueries) ask(ctx context.Context, g ident.GroupID, query []byte, reply func([]byte)) {
+func (q *routedQueries) ask(ctx context.Context, g ident.GroupID, ticket giveup.Ticket, query []byte, reply func([]byte)) {
 	if q.node.exec.Context().Err() != nil {
 		reply(rpc.AnswerFor(engine.ErrStopped))
 		return
 	}
+	j := &queryJob{group: g, query: query, caller: q.gaveUp.Caller(ctx, ticket), reply: reply}
 	q.node.host.Grant(g, func(grant engine.ReadGrant, err error) {
 		if err != nil {
-			reply(rpc.AnswerFor(err))
+			j.reply(q.node.answerFor(err))
 			return
 		}
+		j.grant = grant
 		select {
-		case q.jobs <- queryJob{ctx, g, query, grant, reply}:
+		case q.jobs <- j:
 		default:
-			reply(rpc.AnswerFor(ErrOverloaded))
+			j.reply(rpc.AnswerFor(ErrOverloaded))
 		}
 	})
 }
 
-func (q *routedQueries) answer(j queryJob, s engine.Substitute) {
+func (q *routedQueries) answer(j *queryJob, s engine.Substitute) {
 	n := q.node
-	body, err := rsm.EncodeQueryResult(n.host.QueryOnWorker(n.host.AfterGrant(j.ctx, &j.grant), j.group, j.query, s))
+	if err := j.caller.Left(); err != nil {
+		j.reply(rpc.AnswerFor(err))
+		return
+	}
+	body, err := rsm.EncodeQueryResult(n.host.QueryOnWorker(n.host.AfterGrant(&j.caller, &j.grant), j.group, j.query, s))
 	if n.host.Expired(j.grant) {
 		n.serve(j.reply, rpc.ServeTimeout, func(ctx context.Context) ([]byte, error) { // a worker must not wait for a quorum
 			if n.host.Holds(ctx, j.grant) {
 				return body, err
 			}
-			return n.queryHere(ctx, j.group, j.query)
+			return nil, engine.ErrLeaseOver
 		})
 		return
 	}
 	if err != nil {
-		j.reply(rpc.AnswerFor(err))
+		j.reply(n.answerFor(err))
 		return
 	}
 	j.reply(rpc.AnswerBody(body))

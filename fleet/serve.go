@@ -19,7 +19,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/members"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
-	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/watch"
 )
 
@@ -70,7 +69,7 @@ func (h handler) Request(from ident.NodeID, b []byte, reply func([]byte)) {
 		}
 		n.router.ProposeHere(g, c, caller, func(result []byte, err error) {
 			if err != nil {
-				reply(rpc.AnswerFor(err))
+				reply(n.answerFor(err))
 				return
 			}
 			reply(rpc.AnswerBody(result))
@@ -83,19 +82,27 @@ func (h handler) Request(from ident.NodeID, b []byte, reply func([]byte)) {
 		}
 		n.host.Register(g, func(session uint64, err error) {
 			if err != nil {
-				reply(rpc.AnswerFor(err))
+				reply(n.answerFor(err))
 				return
 			}
 			reply(rpc.AnswerBody(binary.LittleEndian.AppendUint64(nil, session)))
 		})
-	case rpc.OpQuery:
-		g, query, err := rpc.DecodeGroup(b)
+	case rpc.OpCancelQuery:
+		ticket, err := rpc.DecodeCancelQuery(b)
+		if err != nil {
+			reply(rpc.AnswerFor(err))
+			return
+		}
+		n.queries.gaveUp.Add(ticket)
+		reply(rpc.AnswerBody(nil))
+	case rpc.OpQuery, rpc.OpTicketQuery:
+		g, ticket, query, err := rpc.DecodeQuery(b)
 		if err != nil {
 			reply(rpc.AnswerFor(err))
 			return
 		}
 		ctx, reply := n.router.TraceQuery(g, caller, reply)
-		n.queries.ask(ctx, g, query, reply)
+		n.queries.ask(ctx, g, ticket, query, reply)
 	case rpc.OpWatch:
 		g, known, query, err := rpc.DecodeWatch(b)
 		if err != nil {
@@ -104,7 +111,7 @@ func (h handler) Request(from ident.NodeID, b []byte, reply func([]byte)) {
 		}
 		n.host.Watch(g, query, known, func(a watch.Answer, err error) {
 			if err != nil {
-				reply(rpc.AnswerFor(err))
+				reply(n.answerFor(err))
 				return
 			}
 			reply(rpc.AnswerBody(rpc.EncodeWatched(a)))
@@ -116,12 +123,14 @@ func (h handler) Request(from ident.NodeID, b []byte, reply func([]byte)) {
 			return
 		}
 		ask := n.host.Grant
-		if len(confirms) > 0 {
+		if rpc.IsProbe(confirms) {
+			ask = n.host.Probe
+		} else if len(confirms) > 0 {
 			ask = n.host.Confirm
 		}
 		ask(g, func(grant engine.ReadGrant, err error) {
 			if err != nil {
-				reply(rpc.AnswerFor(err))
+				reply(n.answerFor(err))
 				return
 			}
 			reply(rpc.AnswerBody(binary.LittleEndian.AppendUint64(nil, grant.Index)))
@@ -133,6 +142,14 @@ func (h handler) Request(from ident.NodeID, b []byte, reply func([]byte)) {
 	}
 }
 
+// answerFor returns the answer for an error, with a code that all nodes know.
+func (n *Node) answerFor(err error) []byte {
+	if n.host.KnowsTimeouts() {
+		return rpc.ExactAnswerFor(err)
+	}
+	return rpc.AnswerFor(err)
+}
+
 // serve runs f in a goroutine, and replies with its result.
 func (n *Node) serve(reply func([]byte), timeout time.Duration, f func(context.Context) ([]byte, error)) {
 	if n.exec.Context().Err() != nil || !n.exec.Background(func(ctx context.Context) {
@@ -140,20 +157,13 @@ func (n *Node) serve(reply func([]byte), timeout time.Duration, f func(context.C
 		defer cancel()
 		body, err := f(ctx)
 		if err != nil {
-			reply(rpc.AnswerFor(err))
+			reply(n.answerFor(err))
 			return
 		}
 		reply(rpc.AnswerBody(body))
 	}) {
 		reply(rpc.AnswerFor(engine.ErrStopped))
 	}
-}
-
-// queryHere answers a linearizable query from another node. An error of the group's machine is part of the answer,
-// encoded like that of a command.
-func (n *Node) queryHere(ctx context.Context, g ident.GroupID, query []byte) ([]byte, error) {
-	result, err := n.host.Query(ctx, g, query)
-	return rsm.EncodeQueryResult(result, err)
 }
 
 // serveRare serves the requests that are rare.

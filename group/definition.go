@@ -110,8 +110,8 @@ func Define[S any](name string, new func() *S) *Definition[S] {
 }
 
 // Errors registers errors that operations return, so that errors.Is finds them in what the caller gets. An error is
-// recognized by its text, also with a context or details, as in fmt.Errorf("context: %w: details", err). Errors panics for a text that is empty
-// or registered already. It returns d.
+// recognized however the operation has wrapped or joined it. It is also recognized by its text alone, if that stands between colons, as in
+// fmt.Errorf("context: %v: details", err). Errors panics for a text that is empty or registered already. It returns d.
 func (d *Definition[S]) Errors(sentinels ...error) *Definition[S] {
 	d.mustBeOpen()
 	for _, e := range sentinels {

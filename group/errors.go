@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/tables"
@@ -186,41 +185,3 @@ func (e *CallError) Error() string {
 
 // Unwrap returns the cause.
 func (e *CallError) Unwrap() error { return e.Err }
-
-// MachineError is an error that an operation or a [Machine] returned. It is replicated like any result.
-type MachineError struct {
-	Op   string // the operation's name, if there is one
-	Text string // of the original error
-
-	sentinel error
-}
-
-// Error returns the name of the operation and the text.
-func (e *MachineError) Error() string {
-	if e.Op == "" {
-		return e.Text
-	}
-	return e.Op + ": " + e.Text
-}
-
-// Unwrap returns the error that was registered with [Definition.Errors], an error of objects such as [ErrPanicked], or nil.
-func (e *MachineError) Unwrap() error {
-	for _, own := range libraryErrors {
-		if strings.HasSuffix(e.Text, own.Error()) {
-			return own
-		}
-	}
-	return e.sentinel
-}
-
-// Is finds an error of this package, such as [ErrTooManyPending], wherever the operation has put it into its own.
-func (e *MachineError) Is(target error) bool {
-	return target != nil && (errors.Is(e.sentinel, target) || slices.Contains(libraryErrors[:], target) && strings.Contains(e.Text, target.Error()))
-}
-
-// libraryErrors are those that a command can meet.
-var libraryErrors = [...]error{
-	ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending,
-	ErrTooManyKeys, ErrTooManyGroups, ErrOverloaded,
-	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken, ErrNoSpace, ErrTablesFull,
-}

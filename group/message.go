@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/codec"
+	"github.com/raftfleet/raftfleet/internal/errorid"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/outbox"
 	"github.com/raftfleet/raftfleet/internal/quote"
@@ -47,12 +48,22 @@ type Reply[A, R any] struct {
 	Arg    A      // of the message
 	Result R
 	Error  string // the text of the error, empty if the command has succeeded
+	// ErrorID tells [Reply.Is] which errors the command's error has wrapped. It is opaque, and is empty in replies from before release 5.
+	ErrorID string `msgpack:",omitempty" json:",omitempty"`
 }
 
-// Is reports whether the command has returned target, also behind a context as in fmt.Errorf("context: %w", err). It compares the ends of the
-// texts, so unlike [Definition.Errors] it does not find an error that details follow.
+// identityRules is the version of the rules from which on errors have an identity.
+const identityRules = 5
+
+// Is reports whether the command has returned target, however it has wrapped or joined that. Errors other than those of this package are
+// compared by their texts, and are also found if [Reply.Error] ends with a colon and their text.
 func (r Reply[A, R]) Is(target error) bool {
-	return endsWithCause(r.Error, target.Error()) // commands call this, so replicas of all releases must agree
+	// Commands call this, so replicas of all releases must agree about a reply without an identity.
+	id := errorid.ID(r.ErrorID)
+	if id != "" && errorid.IsLibrary(target) {
+		return id.Has(target)
+	}
+	return endsWithCause(r.Error, target.Error()) || id.Has(target)
 }
 
 func (o *Operation[S, A, R]) send(meta Meta, to string, arg *A, reply string) error {
@@ -103,6 +114,9 @@ func (o *Operation[S, A, R]) reply(operation, from string, payload, result []byt
 		}
 		if r.Error == "" {
 			r.Error = "failed"
+		}
+		if rules >= identityRules {
+			r.ErrorID = string(errorid.Of(failure))
 		}
 	}
 	return replyOf(operation, r, rules)

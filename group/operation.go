@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/codec"
+	"github.com/raftfleet/raftfleet/internal/errorid"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -196,16 +197,22 @@ func (o *Operation[S, A, R]) run(meta Meta, state *S, payload []byte) ([]byte, e
 	return b, err
 }
 
-// explain adds to a machine's error the operation's name and the registered error that its text stands for.
+// explain adds to a machine's error the operation's name and the registered errors that it stands for.
 func (o *Operation[S, A, R]) explain(err error) error {
+	id, registered := errorid.In(err), &o.definition.sentinels
+	if call, ok := err.(*CallError); ok && id != "" {
+		explained := *call
+		explained.Err = errorid.Explain(&refusedByOperation{error: call.Err}, id, registered)
+		return &explained
+	}
 	var from *MachineError
 	if !errors.As(err, &from) {
 		return err
 	}
-	if strings.HasSuffix(from.Text, ErrResultLost.Error()) && !o.info.Query {
+	if strings.HasSuffix(from.Text, ErrResultLost.Error()) && from.has(ErrResultLost) && !o.info.Query {
 		return lostResult{fmt.Errorf("%s: %s", o.info.Name, from.Text)}
 	}
-	return &MachineError{Op: o.info.Name, Text: from.Text, sentinel: o.definition.sentinelOf(from.Text)}
+	return errorid.Explain(&MachineError{Op: o.info.Name, Text: from.Text, sentinel: o.definition.sentinelOf(from.Text)}, id, registered)
 }
 
 // appendOperation appends the head of a command or query: the length of the operation's name in one byte, and the name. The

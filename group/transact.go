@@ -3,8 +3,10 @@ package group
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/errorid"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -124,12 +126,18 @@ func transact(ctx context.Context, c Caller, key CallOption, steps []Step) (err 
 		return fmt.Errorf("%w: %w", ErrInvalidArgument, err)
 	}
 	answer, err := c.Command(ctx, all.Groups()[0], typed.StepsFormat.Append(nil, all), key, asTransaction)
+	if call, ok := err.(*CallError); ok && errorid.In(err) != "" { // an operation has refused, and its type has the registered errors
+		if i := slices.IndexFunc(all, func(s typed.Step) bool { return s.Group == call.Group }); i >= 0 {
+			return steps[i].settle(nil, err)
+		}
+	}
 	if err != nil {
 		return err
 	}
 	switch o, err := typed.OutcomeFormat.Decode(answer); {
 	case err == nil && o.Failed && o.Step >= 0 && o.Step < len(steps):
-		return &StepError{Step: o.Step, Group: all[o.Step].Group, Err: steps[o.Step].settle(nil, &MachineError{Text: string(o.Failure)})}
+		failure := errorid.Attach(&MachineError{Text: string(o.Failure)}, o.Identity())
+		return &StepError{Step: o.Step, Group: all[o.Step].Group, Err: steps[o.Step].settle(nil, failure)}
 	case err == nil && !o.Failed && len(o.Results) == len(steps):
 		for i, s := range steps {
 			if failed := s.settle(o.Results[i], nil); failed != nil && err == nil {

@@ -14,7 +14,7 @@ import (
 
 const (
 	// attemptTimeout is how long the first node may try. It may be cut off from the others. The time doubles with each attempt that uses it
-	// up, to 24 s.
+	// up, to 24 s. A query goes on beyond it while a leader is working on it.
 	attemptTimeout = 3 * time.Second
 	// reportTime is the most that a node stops before the deadline of a call, so that the caller learns the reason and the outcome.
 	reportTime = 200 * time.Millisecond
@@ -65,7 +65,7 @@ type call struct {
 
 func (c *Client) newCall(op string, verb callstream.Verb, name string, body []byte, opts []group.CallOption) *call {
 	o := calloption.Resolve(opts)
-	k := &call{client: c, op: op, request: callstream.Request{Verb: verb, Name: name, Options: o, OnDemand: o.OnDemand != nil, Body: body}}
+	k := &call{client: c, op: op, request: callstream.Request{Verb: verb, Name: name, Options: o, OnDemand: o.OnDemand != nil, Body: body, ReadsIdentity: true}}
 	if verb != callstream.Command {
 		k.request.Options.Key, k.request.Options.CommandID = "", group.CommandID{}
 	}
@@ -152,9 +152,14 @@ func (k *call) attempt(ctx context.Context, q *callstream.Request) (*callstream.
 		return nil, err
 	}
 	k.node = s.node
-	if q.Timeout = min(attemptTimeout<<min(k.timeouts, 3), time.Until(k.stop)); q.Timeout <= 0 {
+	left := time.Until(k.stop)
+	if left <= 0 {
 		<-ctx.Done()
 		return nil, ctx.Err()
+	}
+	q.Timeout = min(attemptTimeout<<min(k.timeouts, 3), left)
+	if q.Verb == callstream.Query {
+		q.Overtime = left - q.Timeout
 	}
 	answers, err := s.send(ctx, q)
 	if err != nil {
@@ -166,6 +171,9 @@ func (k *call) attempt(ctx context.Context, q *callstream.Request) (*callstream.
 	}
 	a, err := s.await(ctx, answers, nil)
 	if err != nil {
+		if q.Verb == callstream.Query && s.ctx.Err() == nil {
+			s.cancel(q.Number)
+		}
 		q.Proposed, k.leader = changes, 0
 		return nil, err
 	}

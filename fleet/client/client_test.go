@@ -346,7 +346,10 @@ func TestTLS(t *testing.T) {
 	c := with(walletToken, trusted, addresses(f)...)
 	is(t, 1)(add.Call(ctx, c, "ann", 1))
 	awaitBalance(t, c, "ann", 1)
-	fails(t, errorOf(add.Call(ctx, with("", trusted, addresses(f)...), "ann", 1)), client.ErrForbidden, group.Final)
+	refused := fails(t, errorOf(add.Call(ctx, with("", trusted, addresses(f)...), "ann", 1)), client.ErrForbidden, group.Final)
+	if strings.Contains(refused.Error(), client.ErrUnreachable.Error()) {
+		t.Errorf("a refused token is reported as %v", refused)
+	}
 	for text, c := range map[string]*client.Client{
 		"unknown authority":    with(walletToken, x509.NewCertPool(), addresses(f)...),
 		"not the admin API of": with(walletToken, trusted, other.URL),

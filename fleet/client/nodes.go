@@ -79,8 +79,23 @@ func (c *Client) choose(leader ident.NodeID, last *node) (best *stream, err erro
 			return nil, nil
 		}
 	}
-	return nil, c.unreachable()
+	return nil, c.refused()
 }
+
+// refused returns the error for when each address has refused the client.
+func (c *Client) refused() error {
+	for _, n := range c.nodes {
+		if !errors.Is(*n.failed.Load(), ErrForbidden) {
+			return c.unreachable()
+		}
+	}
+	return forbiddenError{fmt.Errorf("all nodes refuse the client; %s: %w", c.nodes[0].url, *c.nodes[0].failed.Load())}
+}
+
+// forbiddenError also matches ErrUnreachable, since the client has no connection.
+type forbiddenError struct{ error }
+
+func (e forbiddenError) Unwrap() []error { return []error{e.error, ErrUnreachable} }
 
 // isRefusal reports whether a stream has failed because of the client's configuration.
 func isRefusal(err error) bool {

@@ -245,7 +245,7 @@ func (s *stream) forget(number uint64) bool {
 	return waits
 }
 
-// cancel tells the node to end a watch. If there is none with the number, the node ignores it.
+// cancel tells the node to end a watch or a query. If there is none with the number, the node ignores it.
 func (s *stream) cancel(number uint64) {
 	s.requests.PutNow((&callstream.Request{Number: number, Verb: callstream.Cancel}).Append)
 }

@@ -280,7 +280,7 @@ func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...gr
 // askNew runs a query on the state of a new group.
 func (g *Group) askNew(op, name string, query []byte) ([]byte, error) {
 	result, err := rsm.QueryNew(g.typ, name, g.now, query)
-	return answer(op, name, rsm.EncodeResult(nil, result, err))
+	return answer(op, name, rsm.EncodeAnswer(result, err, rsm.NewestRules))
 }
 
 // ask runs a query, and checks it. The caller holds the lock.
@@ -297,7 +297,7 @@ func (g *Group) ask(op, name string, query []byte) ([]byte, error) {
 	} else if before != nil {
 		g.checkAnswer(before, query, result, err)
 	}
-	return answer(op, name, rsm.EncodeResult(nil, result, err))
+	return answer(op, name, rsm.EncodeAnswer(result, err, rsm.NewestRules))
 }
 
 // onDemand reports whether a call creates its group if there is none.
@@ -327,7 +327,7 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 	return &refused
 }
 
-// answer returns what a caller gets from a node for an encoded answer. Of an error of the type, only the text is left.
+// answer returns what a caller gets from a node for an encoded answer. Of an error of the type, only the text and the identity are left.
 func answer(op, name string, encoded []byte) ([]byte, error) {
 	result, err := rsm.DecodeResult(encoded)
 	if _, own := errors.AsType[*group.MachineError](err); err != nil && !own {

@@ -83,7 +83,7 @@ func (g *Group) unwatch(w *watcher) {
 func (g *Group) showLast(last *rsm.State) {
 	for w := range g.watchers {
 		result, err := last.Query(w.query, rsm.NewestRules)
-		result, err = answer("watch", w.name, rsm.EncodeResult(nil, result, err))
+		result, err = answer("watch", w.name, rsm.EncodeAnswer(result, err, rsm.NewestRules))
 		w.last = append(w.last, watched{result, err})
 	}
 }

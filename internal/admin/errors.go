@@ -41,6 +41,8 @@ type Error struct {
 	Outcome string `json:"outcome"`
 	// Code names an error of tables or streams, such as duplicate. It is empty for others.
 	Code string `json:"code,omitempty"`
+	// Causes are what the error of an operation matches: the texts of registered errors, and names such as group.ErrDuplicate.
+	Causes []string `json:"causes,omitempty"`
 	// CommandID identifies a command whose outcome is unknown. If the command is repeated with this id, it is applied
 	// only once. It may be empty.
 	CommandID string `json:"command_id,omitempty"`

@@ -34,6 +34,12 @@ func (y *stay) grow(bytes int64) bool {
 	return false
 }
 
+func (s *Server) undelivered(u share.User) {
+	if s.options.OnUndelivered != nil {
+		s.options.OnUndelivered(u.Group)
+	}
+}
+
 // hasRoom reports whether grow would succeed now. It counts nothing, so a caller that only announces bytes takes none.
 func (y *stay) hasRoom(bytes int64) bool {
 	probe := stay{server: y.server, user: y.user, bytes: y.bytes.Empty()}
@@ -83,11 +89,13 @@ func (y *stay) Convert(result []byte, toJSON func([]byte) ([]byte, error)) ([]by
 
 func (y *stay) convert(result []byte, toJSON func([]byte) ([]byte, error)) ([]byte, error) {
 	if len(result) > smallBytes && !y.grow(int64(len(result))) {
+		y.server.undelivered(y.user)
 		return nil, errNoMemory
 	}
 	defer jsoninput.AdmitResult(len(result))()
 	b, err := toJSON(result)
 	if len(b) > 4*smallBytes && !y.grow(int64(cap(b))) {
+		y.server.undelivered(y.user)
 		return nil, errNoMemory
 	}
 	return b, err

@@ -59,6 +59,8 @@ type Options struct {
 	OpenFiles int
 	// Refusals counts who is refused.
 	Refusals *share.Refusals
+	// OnUndelivered is called, after Refusals, for a call that its group has answered and whose result there is no memory for. It may be nil.
+	OnUndelivered func(group string)
 	// Logger logs changes and errors. Default slog.Default().
 	Logger *slog.Logger
 }

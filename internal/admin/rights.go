@@ -67,6 +67,9 @@ func (c *caller) mayNot(p *path, r *http.Request) error {
 // farewellTime is how long a request whose token was taken away may take to send its last bytes.
 const farewellTime = time.Second
 
+// errTokenRemoved is the cause with which the context of such a request ends.
+var errTokenRemoved = newError(KindForbidden, "connect again with a valid token", "the token was removed, or its rights have changed").withStatus(http.StatusUnauthorized)
+
 // underWay has the requests that were accepted with a token, so that they end when it is taken away.
 type underWay struct {
 	mu  sync.Mutex
@@ -75,7 +78,7 @@ type underWay struct {
 
 type accepted struct {
 	who     *caller
-	cancel  context.CancelFunc
+	cancel  context.CancelCauseFunc
 	control *http.ResponseController
 }
 
@@ -84,7 +87,7 @@ func (s *Server) enter(w http.ResponseWriter, r *http.Request, who *caller) (_ c
 	if !who.token {
 		return r.Context(), func() {}
 	}
-	ctx, cancel := context.WithCancel(r.Context())
+	ctx, cancel := context.WithCancelCause(r.Context())
 	u, a := &s.underWay, &accepted{who, cancel, http.NewResponseController(w)}
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -94,7 +97,7 @@ func (s *Server) enter(w http.ResponseWriter, r *http.Request, who *caller) (_ c
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		delete(u.all, a)
-		cancel()
+		cancel(nil)
 	}
 }
 
@@ -119,7 +122,7 @@ func (a *accepted) endUnless(g *guard) {
 			return
 		}
 	}
-	a.cancel()
+	a.cancel(errTokenRemoved)
 	deadline := time.Now().Add(farewellTime) // for a caller that neither sends nor reads
 	_, _ = a.control.SetReadDeadline(deadline), a.control.SetWriteDeadline(deadline)
 }

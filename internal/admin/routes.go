@@ -206,6 +206,8 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 		timeout, most := readTimeout, readTimeout
 		if p.changes(r) {
 			timeout, most = changeTimeout, longestChange
+		} else if p.operates && p.reads { // a query
+			most = longestChange
 		}
 		if text := r.Header.Get(TimeoutHeader); text != "" {
 			own, err := time.ParseDuration(text)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/callstream"
+	"github.com/raftfleet/raftfleet/internal/giveup"
 	"github.com/raftfleet/raftfleet/internal/share"
 )
 
@@ -51,7 +52,8 @@ type callStream struct {
 
 	next        chan streamCall // to an idle worker
 	calls, idle atomic.Int32
-	watches     sync.Map // number of the request → context.CancelFunc
+	watches     sync.Map   // number of the request → context.CancelFunc
+	gaveUp      giveup.Log // queries, by the numbers of their requests
 }
 
 // streamCalls serves the protocol of package callstream.
@@ -144,6 +146,8 @@ func (t *callStream) read() error {
 		case callstream.Cancel:
 			if cancel, ok := t.watches.Load(q.Number); ok {
 				cancel.(context.CancelFunc)()
+			} else {
+				t.gaveUp.Add(giveup.Ticket{Number: q.Number})
 			}
 		case callstream.Watch:
 			t.startWatch(q)
@@ -157,6 +161,7 @@ func (t *callStream) read() error {
 type streamCall struct {
 	*callstream.Request
 	bytes share.Claim
+	ctx   context.Context // ends with the stream
 }
 
 func (t *callStream) user(group string) share.User {
@@ -203,11 +208,22 @@ func (t *callStream) startCall(q *callstream.Request) {
 		return
 	}
 	t.calls.Add(1)
+	ctx := t.contextOf(q)
 	select {
-	case t.next <- streamCall{q, bytes}:
+	case t.next <- streamCall{q, bytes, ctx}:
 	default:
-		t.tasks.Go(func() { t.work(streamCall{q, bytes}) })
+		t.tasks.Go(func() { t.work(streamCall{q, bytes, ctx}) })
 	}
+}
+
+// contextOf lets a query go on after the Timeout of its request, until the client gives up.
+func (t *callStream) contextOf(q *callstream.Request) context.Context {
+	if q.Verb != callstream.Query {
+		return t.ctx
+	}
+	caller := t.gaveUp.Caller(t.ctx, giveup.Ticket{Number: q.Number})
+	caller.Overtime = min(max(q.Overtime, 0), longestChange)
+	return &caller
 }
 
 // work answers a request, and then others.
@@ -235,7 +251,7 @@ func (t *callStream) call(c streamCall) {
 	if q.Options.Transaction {
 		timeout += callstream.DecisionTime
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, timeout)
+	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
 	a := t.answer(ctx, q)
 	if size := a.Size(); size > callstream.MaxAnswerBytes && q.Verb != callstream.Query {
@@ -316,6 +332,7 @@ func (t *callStream) send(q *callstream.Request, a callstream.Answer) bool {
 		defer bytes.Release()
 		if !bytes.Take(int64(size)) {
 			t.server.options.Refusals.Add(time.Now(), t.user(q.Name), share.Memory)
+			t.server.undelivered(t.user(q.Name))
 			a = callstream.Answer{Failure: callstream.Refusal(group.Unknown, fmt.Errorf("too many large results wait for clients of the node: %w", group.ErrOverloaded))}
 			a.Failure.Retry = true
 		}

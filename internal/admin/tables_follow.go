@@ -45,6 +45,7 @@ func (s tableRoutes) followItems(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	events := s.beginEvents(w, r)
+	defer events.farewell()
 	defer events.beat(cancel)()
 	for item, err := range items {
 		if ctx.Err() != nil {

@@ -48,6 +48,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 			return err
 		case events == nil:
 			events = s.beginEvents(w, r)
+			defer events.farewell()
 			defer events.beat(cancel)()
 		case ctx.Err() != nil:
 			return nil // if the node stops, the stream ends without a last event: the caller can ask another node
@@ -128,6 +129,17 @@ func (s *eventStream) beat(lost func()) (stop func()) {
 		next.Stop()
 		next = nil
 	}
+}
+
+// farewell tells the caller if the stream ends because its token was removed. Nothing else may be sending.
+func (s *eventStream) farewell() {
+	if context.Cause(s.request.Context()) != error(errTokenRemoved) {
+		return
+	}
+	data, _ := json.Marshal(errTokenRemoved) // it has only strings
+	s.control.SetWriteDeadline(time.Now().Add(farewellTime))
+	fmt.Fprintf(s.w, "event: %s\ndata: %s\n\n", eventEnd, data)
+	s.control.Flush()
 }
 
 // send returns false if the caller has gone, or may not know more.

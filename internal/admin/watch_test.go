@@ -137,7 +137,7 @@ func TestAWatchEndsWhenItsTokenIsTakenAway(t *testing.T) {
 		}
 		n.Do(func(n *admintest.Node) { n.Counter++ })
 	}
-	if want := "0 1 " + admin.KindUnreachable; strings.Join(got, " ") != want {
+	if want := "0 1 " + admin.KindForbidden; strings.Join(got, " ") != want {
 		t.Errorf("it yields %q, want %s", got, want)
 	}
 }

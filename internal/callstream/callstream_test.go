@@ -78,11 +78,15 @@ func TestOnlyNodesSendRequestsOfGroups(t *testing.T) {
 
 func TestBadFramesAreRefused(t *testing.T) {
 	whole := filled[Request]().Append(nil)
+	release4 := len(whole) - 2 // without ReadsIdentity and Overtime
+	if q, err := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:release4]), 0))).Request(); err != nil || q.ReadsIdentity {
+		t.Errorf("a frame of release 4: %+v, %v", q, err)
+	}
 	for n := 1; n < len(whole); n++ {
 		if _, err := NewReader(bytes.NewReader(whole[:n])).Request(); err != io.ErrUnexpectedEOF {
 			t.Errorf("a stream that ends after %d bytes: %v", n, err)
 		}
-		if n >= 4 {
+		if n >= 4 && n != release4 {
 			if _, err := NewReader(bytes.NewReader(withLength(bytes.Clone(whole[:n]), 0))).Request(); !errors.Is(err, ErrMalformed) {
 				t.Errorf("a frame of %d bytes: %v", n, err)
 			}

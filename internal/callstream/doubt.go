@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/errorid"
 	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/typed"
@@ -24,20 +25,48 @@ func (a *Answer) Doubt(q *Request) {
 	a.Body, a.Failure = nil, &Failure{
 		Text:    "an earlier attempt has no answer and may still be applied; the last one has failed: " + quote.Short(text, maxText),
 		Causes:  causesOf(refused) &^ causesOf(group.ErrAborted),
-		Outcome: group.Unknown,
+		Outcome: group.Unknown, Identity: errorid.In(refused),
 	}
+}
+
+// SpellOut adds the reason of a refusal to its text, if it is missing there and the client would otherwise take the refusal for an answer.
+func (a *Answer) SpellOut(q *Request) {
+	if q.ReadsIdentity {
+		return
+	}
+	outcome, err := a.failure(q.Options.Transaction)
+	ran, ok := errors.AsType[*group.MachineError](err)
+	if !ok {
+		return
+	}
+	reason := refusal.Reason(ran)
+	if reason == nil || strings.Contains(ran.Text, reason.Error()) {
+		return
+	}
+	text := reason.Error() + ": " + ran.Text // at the end, callers look for a registered error
+	if a.Failure != nil {
+		a.Failure.Text = text
+		return
+	}
+	a.Body = typed.OutcomeFormat.Append(nil, outcome.ForCaller(text, ""))
+}
+
+// failure returns the error in an answer, or nil. If a step of a transaction has failed, it also returns the outcome.
+func (a *Answer) failure(transaction bool) (typed.Outcome, error) {
+	if a.Failure != nil {
+		return typed.Outcome{}, a.Failure.Err()
+	}
+	if transaction {
+		if o, malformed := typed.OutcomeFormat.Decode(a.Body); malformed == nil && o.Failed {
+			return o, errorid.Attach(&group.MachineError{Text: string(o.Failure)}, o.Identity())
+		}
+	}
+	return typed.Outcome{}, nil
 }
 
 // refusal returns the refusal in an answer, if a caller would rely on it whatever the outcome of the call says.
 func (a *Answer) refusal(transaction bool) error {
-	var err error
-	if a.Failure != nil {
-		err = a.Failure.Err()
-	} else if !transaction {
-		return nil
-	} else if o, malformed := typed.OutcomeFormat.Decode(a.Body); malformed == nil && o.Failed {
-		err = &group.MachineError{Text: string(o.Failure)}
-	}
+	_, err := a.failure(transaction)
 	if _, ran := errors.AsType[*group.MachineError](err); ran && refusal.Is(err) || !ran && errors.Is(err, group.ErrAborted) {
 		return err
 	}

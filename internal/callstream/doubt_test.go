@@ -8,6 +8,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
+	"github.com/raftfleet/raftfleet/internal/refusal"
+	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -40,6 +42,21 @@ func TestARefusalIsUnknownWhileAnEarlierAttemptHasNoAnswer(t *testing.T) {
 				errors.Is(err, group.ErrAborted) || strings.Contains(err.Error(), "aborted") {
 				t.Errorf("%s: %+v", name, a.Failure)
 			}
+		}
+	}
+}
+
+func TestAClientOfRelease4FindsTheReasonOfARefusalInItsText(t *testing.T) {
+	behind := refusal.Errorf(group.ErrTooManyPending, "the consumers are behind")
+	_, err := rsm.DecodeResult(rsm.EncodeAnswer(nil, behind, rsm.StreamRules))
+	for _, readsIdentity := range []bool{false, true} {
+		a := Answer{Failure: FailureOf(err)}
+		a.SpellOut(&Request{ReadsIdentity: readsIdentity})
+		if byText := errors.Is(&group.MachineError{Text: a.Failure.Text}, group.ErrTooManyPending); byText == readsIdentity {
+			t.Errorf("a client that reads identities (%t) gets %q", readsIdentity, a.Failure.Text)
+		}
+		if !errors.Is(a.Failure.Err(), group.ErrTooManyPending) {
+			t.Errorf("%v does not match its reason", a.Failure.Err())
 		}
 	}
 }

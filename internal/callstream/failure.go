@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/errorid"
 	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
@@ -40,6 +41,8 @@ type Failure struct {
 	Retry bool
 	// Renew says that no attempt of a SessionCommand was or will be applied, and that it needs another session.
 	Renew bool
+	// Identity is that of an operation's error. It follows all other fields of an Answer, and is empty from a node of release 4.
+	Identity errorid.ID
 }
 
 func (f *Failure) fields(c *coder) {
@@ -58,9 +61,9 @@ func (f *Failure) fields(c *coder) {
 // FailureOf describes the error of a call. Of a group.CallError it keeps the cause: the client makes one of its own.
 func FailureOf(err error) *Failure {
 	if m, ok := errors.AsType[*group.MachineError](err); ok {
-		return &Failure{Machine: true, Op: m.Op, Text: m.Text, Outcome: group.Final}
+		return &Failure{Machine: true, Op: m.Op, Text: m.Text, Outcome: group.Final, Identity: errorid.In(m)}
 	}
-	f := &Failure{Outcome: group.OutcomeOf(err)}
+	f := &Failure{Outcome: group.OutcomeOf(err), Identity: errorid.In(err)}
 	if call, ok := errors.AsType[*group.CallError](err); ok && call.Err != nil {
 		f.Group, f.CommandID, err = quote.Short(call.Group, maxText), call.CommandID, call.Err
 	}
@@ -86,9 +89,9 @@ func Refusal(outcome group.Outcome, err error) *Failure {
 // Err returns a *group.MachineError, or an error that matches the causes.
 func (f *Failure) Err() error {
 	if f.Machine {
-		return &group.MachineError{Op: f.Op, Text: f.Text}
+		return errorid.Attach(&group.MachineError{Op: f.Op, Text: f.Text}, f.Identity)
 	}
-	e := &remoteError{text: f.Text}
+	e := errorid.Attach(&remoteError{text: f.Text}, f.Identity)
 	for i, cause := range causes {
 		if f.Causes&(1<<i) != 0 {
 			e.causes = append(e.causes, cause)
@@ -98,6 +101,7 @@ func (f *Failure) Err() error {
 }
 
 type remoteError struct {
+	errorid.Carrier
 	text   string
 	causes []error
 }

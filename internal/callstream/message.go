@@ -54,7 +54,7 @@ const (
 	Query
 	// Watch gets answers until one has a Failure that is not from the machine, or until Cancel.
 	Watch
-	// Cancel ends the Watch with the same number. It has no answer.
+	// Cancel ends the Watch with the same number, or says that nobody waits for that Query any longer. It has no answer of its own.
 	Cancel
 	// List asks for the names of groups of Options.Type, see group.Lister.
 	List
@@ -85,6 +85,11 @@ type Request struct {
 	// Filter and Limit belong to List.
 	Filter group.Filter
 	Limit  uint16
+
+	// ReadsIdentity says that the client knows Failure.Identity. Those of release 4 go by the text of an error; see Answer.SpellOut.
+	ReadsIdentity bool
+	// Overtime is how much longer than Timeout the client waits for a Query that a leader is working on. It sends Cancel when it gives up.
+	Overtime time.Duration
 }
 
 // NeedsLeader reports whether the request is a call that only the leader of its group answers.
@@ -121,6 +126,10 @@ func (r *Request) fields(c *coder) {
 	c.text(&r.Filter.After)
 	c.flag(&r.Filter.Used)
 	number(c, &r.Limit)
+	if c.more() {
+		c.flag(&r.ReadsIdentity)
+		number(c, &r.Overtime)
+	}
 }
 
 // Session is a session between a client and one group.
@@ -164,6 +173,9 @@ func (a *Answer) fields(c *coder) {
 		number(c, &a.Beat.Node)
 		number(c, &a.Beat.Fleet)
 		c.flag(&a.Beat.Ready)
+	}
+	if a.Failure != nil && c.more() {
+		c.text((*string)(&a.Failure.Identity))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/peers"
 	"github.com/raftfleet/raftfleet/internal/planner"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -225,7 +226,7 @@ func (p *placer) withMemory(nodes []placement.Node, replicas int) ([]placement.N
 		return short
 	})
 	if len(nodes) < need {
-		return nil, fmt.Errorf("node %s has no memory to load it now: %w", p.names.AllOf([]ident.NodeID{last})[0], group.ErrOverloaded)
+		return nil, refusal.Errorf(refusal.ErrMemoryShort, "node %s has no memory to load it now", p.names.AllOf([]ident.NodeID{last})[0])
 	}
 	return nodes, nil
 }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/errorid"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
@@ -134,6 +135,9 @@ func Cancel(ctx context.Context, p Poster, from, to string, number uint64) (int,
 	return int(result.Value.Number), result.Err
 }
 
+// ErrLeftUndecided is among the causes if a caller has given up while the coordinator was waiting for the votes of the other groups.
+var ErrLeftUndecided = errors.New("the transaction had begun, and was waiting for its other groups")
+
 // Transact is the caller's part of a transaction whose steps are encoded in body. It returns the encoded typed.Outcome, or a *group.CallError.
 func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, error) {
 	failed := func(name string, outcome group.Outcome, err error) ([]byte, error) {
@@ -168,6 +172,9 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 	}
 	if id := result.Value.Body; result.Value.Status == rsm.StatusPending && len(id) == len(rsm.ID{}) {
 		if result = p.Post(ctx, Address{Name: name}, rsm.Request{Kind: rsm.RequestCollect, ID: rsm.ID(id)})[0]; result.Err != nil {
+			if call, ok := errors.AsType[*group.CallError](result.Err); ok && (ctx.Err() != nil || errors.Is(call, context.DeadlineExceeded)) {
+				call.Err = fmt.Errorf("%w; %w", call.Err, ErrLeftUndecided)
+			}
 			return failed(name, group.Unknown, result.Err)
 		}
 	}
@@ -186,8 +193,7 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 		}
 		return failed(steps[outcome.Step].Group, group.NotProposed, err)
 	}
-	outcome.Failure, outcome.Answered = []byte(refusal.Text), false
-	return typed.OutcomeFormat.Append(nil, outcome), nil
+	return typed.OutcomeFormat.Append(nil, outcome.ForCaller(refusal.Text, errorid.In(refusal))), nil
 }
 
 // Coordinate prepares the participants of the transaction that holds its coordinator, and has that decide. With the same request it

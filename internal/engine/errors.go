@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
@@ -11,7 +12,9 @@ import (
 // Errors for the engine's callers inside this module. The errors that programs look for are in package group. Packages applier and rsm have more.
 var (
 	// ErrNotLeader is returned when the member that was asked does not lead its group.
-	ErrNotLeader error = rsm.NotProposed("this member does not lead the group: ask the leader")
+	ErrNotLeader error = rsm.NotProposed("this member does not lead the group")
+	// ErrLeaseOver takes the place of the answer to a query for which Host.Holds is false. The query can be repeated.
+	ErrLeaseOver = fmt.Errorf("the leader has changed while the query ran: %w", applier.ErrTransferring)
 	// ErrCommandNotDeployed and ErrTypeNotDeployed refuse what only some nodes know. They match group.ErrUnknownOperation and
 	// group.ErrUnknownType, but the same call can succeed after a deploy.
 	ErrCommandNotDeployed error = &notDeployedError{group.ErrUnknownOperation}

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/engine/trouble"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 )
 
@@ -113,7 +114,7 @@ func (m *member) evaluated(e *evaluation, done *rsm.Evaluation, offers map[int]*
 		return
 	}
 	if len(done.Entry) > maxDrawn && m.host.wal.Full() && !m.mayRelease(&e.items[0], len(done.Entry)) { // a small command that frees space may still change much
-		m.refuseWaiting(fmt.Errorf("group %q: the disk of node %s is full; free some space: %w", m.spec.Name, m.host.node, group.ErrOverloaded))
+		m.refuseWaiting(refusal.Errorf(refusal.ErrDiskFull, "group %q: the disk of node %s is full; free some space", m.spec.Name, m.host.node))
 		return
 	}
 	for _, run := range done.Runs {

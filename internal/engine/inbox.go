@@ -47,9 +47,9 @@ type proposal struct {
 }
 
 type readRequest struct {
-	member   *member
-	done     func(ReadGrant, error)
-	confirms bool // see Host.Confirm
+	member *member
+	done   func(ReadGrant, error)
+	kind   readKind
 }
 
 type inMessage struct {

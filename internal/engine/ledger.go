@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
@@ -152,7 +153,7 @@ func (m *member) overtake() {
 		expired := p.expires != 0 && p.expires < now && !rsm.Passes(&p.item, holder)
 		if expired {
 			m.reportDropped(&p)
-			p.done(nil, fmt.Errorf("group %q: other transactions have held it for too long: %w", m.spec.Name, group.ErrOverloaded))
+			p.done(nil, refusal.Errorf(refusal.ErrLocked, "group %q: other transactions have held it for too long", m.spec.Name))
 		}
 		return expired
 	})
@@ -210,7 +211,7 @@ func preferPrepare(waiting []proposal) {
 // waitsForDecision reports whether a round of queries must wait for the transaction that holds the object: its caller may have heard already that it is
 // committed. The round does not wait for later ones, which had not locked the object when the queries began.
 func (r *readRound) waitsForDecision(l *applier.Ledger) bool {
-	if l.ReadsWait && !r.confirms && (r.lockedAt == 0 || r.lockedAt == l.Since) {
+	if l.ReadsWait && r.kind == readQuery && (r.lockedAt == 0 || r.lockedAt == l.Since) {
 		r.lockedAt = l.Since
 		return true
 	}

@@ -211,14 +211,14 @@ func (l *eventLoop) handle(in *inbox) {
 		r := &in.reads[i]
 		if !r.member.running() {
 			if r.member.applier.Unloaded() {
-				l.host.grant(r.member.spec.Group, r.confirms, r.done)
+				l.host.grant(r.member.spec.Group, r.kind, r.done)
 			} else {
 				r.done(ReadGrant{}, r.member.applier.Ended())
 			}
 			continue
 		}
-		if r.confirms && r.member.mayBeLocked() {
-			r.member.startRound([]func(ReadGrant, error){r.done}, true)
+		if r.kind == readProbe || r.kind == readConfirm && r.member.mayBeLocked() {
+			r.member.startRound([]func(ReadGrant, error){r.done}, r.kind)
 		} else {
 			r.member.reads.arrived = append(r.member.reads.arrived, r.done)
 		}

@@ -3,15 +3,14 @@ package engine
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
-	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/timing"
@@ -30,31 +29,40 @@ type ReadGrant struct {
 	waits      grantWaits
 }
 
+// readKind says what a read waits for, once a majority has confirmed the leader.
+type readKind uint8
+
+const (
+	readQuery   readKind = iota // until the index is applied, and a transaction that holds the object is decided
+	readConfirm                 // until the index is applied
+	readProbe                   // for nothing
+)
+
 // Grant calls done, once, when this node's member, which must lead, may answer a linearizable query.
-func (h *Host) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, false, done) }
+func (h *Host) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readQuery, done) }
 
 // Confirm is Grant for callers that answer no query, and only need to know that the member leads and what is committed. It waits for no transaction.
-func (h *Host) Confirm(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, true, done) }
+func (h *Host) Confirm(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readConfirm, done) }
 
-func (h *Host) grant(g ident.GroupID, confirms bool, done func(ReadGrant, error)) {
+// Probe is Confirm for callers that only need to know that the member leads. It does not wait until anything is applied, so a slow query or command
+// does not delay it, and its grant allows no query. It fails while a command is stuck.
+func (h *Host) Probe(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readProbe, done) }
+
+func (h *Host) grant(g ident.GroupID, kind readKind, done func(ReadGrant, error)) {
 	m, err := h.leading(g)
 	if err == nil {
-		err = m.loop.read(readRequest{m, done, confirms})
+		err = m.loop.read(readRequest{m, done, kind})
 	}
 	if err != nil {
 		began := h.exec.Monotonic()
-		h.afterLoad(g, rsm.ItemOverhead, err, func() { h.grant(g, confirms, h.afterLoading(began, done)) }, func(err error) { done(ReadGrant{}, err) })
+		h.afterLoad(g, rsm.ItemOverhead, err, func() { h.grant(g, kind, h.afterLoading(began, done)) }, func(err error) { done(ReadGrant{}, err) })
 	}
 }
 
 // Committed returns an index that includes all that the group has committed before the call, see Confirm.
 func (h *Host) Committed(ctx context.Context, g ident.GroupID) (uint64, error) {
-	grant, err := h.awaitConfirm(ctx, g)
+	grant, err := workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Confirm(g, done) })
 	return grant.Index, err
-}
-
-func (h *Host) awaitConfirm(ctx context.Context, g ident.GroupID) (ReadGrant, error) {
-	return workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Confirm(g, done) })
 }
 
 func (h *Host) awaitGrant(ctx context.Context, g ident.GroupID) (ReadGrant, error) {
@@ -73,7 +81,7 @@ func (h *Host) Holds(ctx context.Context, g ReadGrant) bool {
 	if !h.Expired(g) {
 		return true
 	}
-	now, err := h.awaitConfirm(ctx, g.member.spec.Group)
+	now, err := workers.Await(ctx, h.exec, func(done func(ReadGrant, error)) { h.Probe(g.member.spec.Group, done) })
 	return err == nil && now.member == g.member && now.term == g.term && !h.Expired(now)
 }
 
@@ -175,7 +183,7 @@ type readRound struct {
 	allowed bool // the core has returned index
 	waiters []func(ReadGrant, error)
 
-	confirms bool   // see Confirm
+	kind     readKind
 	lockedAt uint64 // see waitsForDecision
 
 	began, allowedAt int64 // monotonic times
@@ -196,16 +204,19 @@ func (m *member) startReads() {
 			return
 		}
 	}
-	m.startRound(waiters, false)
+	m.startRound(waiters, readQuery)
 }
 
-func (m *member) startRound(waiters []func(ReadGrant, error), confirms bool) {
+func (m *member) startRound(waiters []func(ReadGrant, error), kind readKind) {
 	m.reads.last++
 	err := m.applier.Busy()
-	if len(m.reads.rounds) >= applier.MaxAwaited && !confirms && m.applier.Ledger().ReadsWait {
-		err = fmt.Errorf("group %q waits for the decision of a transaction: %w", m.spec.Name, group.ErrOverloaded)
+	if c := m.applier.Stuck(); kind == readProbe && c != nil && c.Kind == running.Waiting {
+		err = nil // the commands may wait for the very query that the probe is for
 	}
-	if err != nil && len(m.reads.rounds) > 0 { // they would wait without end, as those before them
+	if len(m.reads.rounds) >= applier.MaxAwaited && kind == readQuery && m.applier.Ledger().ReadsWait {
+		err = refusal.Errorf(refusal.ErrLocked, "group %q waits for the decision of a transaction", m.spec.Name)
+	}
+	if err != nil && (len(m.reads.rounds) > 0 || kind == readProbe) { // they would wait without end, as those before them
 		answerAll(waiters, ReadGrant{}, err)
 		return
 	}
@@ -213,7 +224,7 @@ func (m *member) startRound(waiters []func(ReadGrant, error), confirms bool) {
 		answerAll(waiters, ReadGrant{}, m.refusal(err))
 		return
 	}
-	m.reads.rounds = append(m.reads.rounds, readRound{id: m.reads.last, waiters: waiters, confirms: confirms, began: m.loop.now()})
+	m.reads.rounds = append(m.reads.rounds, readRound{id: m.reads.last, waiters: waiters, kind: kind, began: m.loop.now()})
 }
 
 func (m *member) readReady(r consensus.ReadReady) {
@@ -230,7 +241,7 @@ func (m *member) readReady(r consensus.ReadReady) {
 func (m *member) answerReads() {
 	kept := m.reads.rounds[:0]
 	for _, b := range m.reads.rounds {
-		if !b.allowed || b.index > m.appliedAt || b.waitsForDecision(m.applier.Ledger()) {
+		if !b.allowed || b.kind != readProbe && (b.index > m.appliedAt || b.waitsForDecision(m.applier.Ledger())) {
 			kept = append(kept, b)
 			continue
 		}
@@ -257,7 +268,7 @@ func (m *member) failReads(err error) {
 func (h *Host) QueryNew(name string, query func(name string, now time.Time, q []byte) ([]byte, error), q []byte) (result []byte, err error) {
 	h.calls.Run(0, name, applier.OnStuck(nil), func(slot *running.Slot) {
 		slot.Set(running.Query, []byte(typed.Operation(q)), 0)
-		result, err = h.appliers.AnswerQuery(name, func(q []byte) ([]byte, error) { return query(name, h.Now().UTC(), q) }, q)
+		result, err = h.appliers.AnswerQuery(name, rsm.NewestRules, func(q []byte) ([]byte, error) { return query(name, h.Now().UTC(), q) }, q)
 	})
 	return result, err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/store"
 )
 
@@ -44,7 +45,7 @@ func (h *Host) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
 			return applier.BusyWith(f.Stays.Name, new(f.Call))
 		case f.Stage == residency.InMemory || bytes == 0:
 		case f.Stage == residency.OnDisk && (serve && h.memory.RefusesLoads(1) || h.memory.RefusesLoads(3)): // calls are refused long before messages are lost
-			return fmt.Errorf("group %q: node %s has no memory to load it now: %w", f.Stays.Name, h.node, group.ErrOverloaded)
+			return refusal.Errorf(refusal.ErrMemoryShort, "group %q: node %s has no memory to load it now", f.Stays.Name, h.node)
 		case f.WaitingBytes+bytes > maxQueuedBytes:
 			return fmt.Errorf("group %q: it is being loaded: %w", f.Stays.Name, group.ErrOverloaded)
 		}

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
-	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/wal"
 )
@@ -70,7 +70,7 @@ func (m *member) checkSpace(command []byte, settles bool) error {
 	if h.wal.Full() {
 		where = fmt.Sprintf("the disk of node %s is", h.node)
 	}
-	return fmt.Errorf("group %q: %s full; free some space: %w", m.spec.Name, where, group.ErrOverloaded)
+	return refusal.Errorf(refusal.ErrDiskFull, "group %q: %s full; free some space", m.spec.Name, where)
 }
 
 // overdraws reports whether a command would take too much of the reserve. checkSpace cannot know how many others passed it at the same time.
@@ -143,7 +143,7 @@ func (h *Host) checkElection(g ident.GroupID) error {
 		return nil
 	}
 	if _, u := h.find(g); u != nil && h.infoOf(g, u).Leader == 0 {
-		return fmt.Errorf("group %q: a disk is full, and node %s has no memory for another election; free some space: %w", u.Name, h.node, group.ErrOverloaded)
+		return refusal.Errorf(refusal.ErrDiskFull, "group %q: a disk is full, and node %s has no memory for another election; free some space", u.Name, h.node)
 	}
 	return nil
 }

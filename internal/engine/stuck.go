@@ -48,6 +48,9 @@ func (h *Host) watchCalls(closed <-chan struct{}) {
 // StuckCalls returns the calls of the program that have not returned for HostConfig.StuckAfter, by group. Their members may be gone.
 func (h *Host) StuckCalls() []running.Report { return h.calls.Stuck() }
 
+// StuckAfter returns HostConfig.StuckAfter. A query waits for a running command for at most that long.
+func (h *Host) StuckAfter() time.Duration { return h.config.StuckAfter }
+
 // A Substitute starts a worker in place of one that is slow. The slow one calls back when it is done.
 type Substitute func() (back func())
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/pending"
@@ -30,13 +31,13 @@ func (e *evaluation) Prepared() { e.lap() }
 // Fired implements rsm.Observer.
 func (e *evaluation) Fired(t *pending.Timer, used tables.Usage) {
 	began := e.lap()
-	e.member.applier.TimerRan(t.Operation, time.Duration(e.at-began), timing.Rows(used))
+	e.member.applier.TimerRan(t.Operation, time.Duration(e.at-began), applier.RowsOf(used))
 }
 
 // Evaluated implements rsm.Observer.
 func (e *evaluation) Evaluated(item int, used tables.Usage) {
 	began := e.lap()
-	e.timed[item] = inflight.Evaluated{Item: e.items[item], Began: began, Ended: e.at, Rows: timing.Rows(used)}
+	e.timed[item] = inflight.Evaluated{Item: e.items[item], Began: began, Ended: e.at, Rows: applier.RowsOf(used)}
 }
 
 // reportDropped records a proposal whose caller has given up before its turn. An overloaded node drops very many, so only those count that are

@@ -56,6 +56,7 @@ type shard struct {
 
 type record struct {
 	first, last int64 // failures
+	retracted   int64 // the last success that was taken back. For a Window, others may be too, so they do not end the record
 	inARow      int   // successes since then
 	counts      [steps]struct{ step, failed, succeeded int64 }
 
@@ -93,8 +94,21 @@ func (t *Tally) Succeeded(group string) {
 		now := t.Now()
 		r.add(now, 0, 1)
 		r.inARow++
-		if failed, succeeded := r.sum(now); succeeded >= failed {
+		if failed, succeeded := r.sum(now); succeeded >= failed && (r.retracted == 0 || now-r.retracted > int64(Window)) {
 			t.drop(s, group)
+		}
+	}
+}
+
+// Retract takes back the success of a call that has failed after all. Count the failure first.
+func (t *Tally) Retract(group string) {
+	s := t.shardOf(group)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.byName[group]; r != nil {
+		r.retracted = t.Now()
+		if _, succeeded := r.sum(r.retracted); succeeded > 0 {
+			r.add(r.retracted, 0, -1)
 		}
 	}
 }

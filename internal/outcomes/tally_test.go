@@ -103,3 +103,14 @@ func BenchmarkSucceededBesideAGroupThatFails(b *testing.B) {
 		c.Succeeded("order/2026-0001")
 	}
 }
+
+func TestCallsWhoseResultsAreNotDeliveredCountOnlyAsFailed(t *testing.T) {
+	c := newClocked()
+	for range 40 {
+		c.play("ox", 1)
+		c.Retract("g")
+	}
+	if failing := c.Failing(); len(failing) != 1 || failing[0].Calls != failing[0].Failed {
+		t.Errorf("%+v", failing)
+	}
+}

@@ -20,8 +20,8 @@ var reasons = [...]error{
 	group.ErrTablesFull, group.ErrNoMemory, group.ErrIndexNotReady, group.ErrNoSpace,
 }
 
-// Is reports whether the error of an object's command is a refusal. A caller gets only the text of that error, so there it also holds for an answer
-// that quotes a refusal.
+// Is reports whether the error of an object's command is a refusal. If the error has arrived without its identity, as from release 4, this also
+// holds for an answer that quotes a refusal.
 func Is(err error) bool {
 	if err == nil {
 		return false
@@ -32,6 +32,9 @@ func Is(err error) bool {
 
 // Reason returns the error of package group that makes an error a refusal, or nil.
 func Reason(err error) error {
+	if errors.Is(err, group.ErrStateTooLarge) && errors.Is(err, group.ErrTableLimit) && !errors.Is(err, group.ErrTablesFull) {
+		return nil // a fixed limit of tables, which no later attempt can meet
+	}
 	for _, reason := range reasons {
 		if errors.Is(err, reason) {
 			return reason

@@ -42,6 +42,7 @@ type backoff struct {
 	early  int8      // attempts that do not count as failed, see note
 	// unreachable says that no member was reached on that node, see also Relay. To try costs little, so it is still asked where it is known to lead.
 	unreachable bool
+	probe       *probe // of that node, since it has not answered; may be nil
 }
 
 // first reports whether no attempt of the call has failed yet.
@@ -81,6 +82,7 @@ func (b *backoff) note(asked cache.Route, err error) {
 	switch b.failed = true; {
 	case errors.Is(err, rpc.ErrNoAnswer):
 		b.asked, b.again, b.unreachable = asked, b.exec.Now().Add(attemptTimeout), false
+		b.probe = nil
 		b.times++
 	case (errors.Is(err, wire.ErrNotSent) || errors.Is(err, group.ErrNoMember)) && (b.unreachable || !b.exec.Now().Before(b.again)):
 		b.asked, b.again, b.unreachable = asked, b.exec.Now().Add(attemptTimeout), true
@@ -91,17 +93,24 @@ func (b *backoff) note(asked cache.Route, err error) {
 // transaction, and may hold the lock itself by now. If its sender came for the answer only seconds later, all behind it would wait too long in turn.
 func (b *backoff) stillAsk() { b.unreachable = true }
 
+// probeWith starts to find out whether the node that has not answered is only slow, unless that has been done.
+func (b *backoff) probeWith(r *Router) {
+	if b.times > 0 && !b.unreachable && b.probe == nil {
+		b.probe = r.probe(b.asked)
+	}
+}
+
 // avoids reports whether a route leads to the node that did not answer, and it is too early to ask that node again. A
-// route with a newer term is not avoided: the node has won an election since.
+// route with a newer term is not avoided: the node has won an election since. Nor is a node that a probe has found to lead.
 func (b *backoff) avoids(route cache.Route) bool {
-	return b != nil && b.times > 0 && !b.unreachable && route.Leader == b.asked.Leader &&
+	return b != nil && b.times > 0 && !b.unreachable && !b.probe.confirmed() && route.Leader == b.asked.Leader &&
 		(b.asked.Term == 0 || route.Term <= b.asked.Term) && b.exec.Now().Before(b.again)
 }
 
 // others returns the members without the node that did not answer, or could not be reached: gossip notices that seconds later. It returns all members if no other is left, or if
 // that node may be asked again.
 func (b *backoff) others(members []ident.NodeID) []ident.NodeID {
-	if b == nil || b.again.IsZero() || !b.exec.Now().Before(b.again) {
+	if b == nil || b.again.IsZero() || b.probe.confirmed() || !b.exec.Now().Before(b.again) {
 		return members
 	}
 	var others []ident.NodeID

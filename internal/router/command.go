@@ -101,7 +101,7 @@ func (c *commandCall) answer(result []byte, err error) ([]byte, error) {
 		return nil, err
 	}
 	return nil, &group.CallError{
-		Op: "command", Group: c.name, Attempts: c.tries, Outcome: c.outcome(err), CommandID: c.report(), Err: err,
+		Op: "command", Group: c.name, Attempts: c.tries, Outcome: c.outcome(err), CommandID: c.report(), Err: c.router.withNames(err),
 	}
 }
 
@@ -133,6 +133,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 	}
 	var last error
 	for {
+		c.backoff.probeWith(c.router) // the command may have waited for a lock, and have its answer by now
 		route, err := c.route(ctx)
 		if !o.Request { // the steps of a transaction go on
 			if err := c.router.yield(ctx, c.name, route, c.rounds, c.proposed); err != nil {

@@ -37,8 +37,10 @@ func (w *onlyMember) Call(context.Context, ident.NodeID, []byte) ([]byte, error)
 	return rpc.AnswerBody(rpc.EncodeRequest(rpc.OpLocate, LocateReply{Group: 7, Members: []ident.NodeID{2}})[1:]), nil
 }
 
-func (w *onlyMember) CallAsync(_ ident.NodeID, _ []byte, _ time.Time, done func([]byte, error)) {
-	w.commands++
+func (w *onlyMember) CallAsync(_ ident.NodeID, request []byte, _ time.Time, done func([]byte, error)) {
+	if rpc.Operation(request[0]) != rpc.OpReadIndex { // a probe
+		w.commands++
+	}
 	done(rpc.AnswerFor(group.ErrInvalidArgument), nil)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/giveup"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -37,7 +38,7 @@ func (r *Router) query(ctx context.Context, began time.Time, name string, query 
 	if group.OutcomeOf(err) == group.Final {
 		outcome = group.Final
 	}
-	return nil, &group.CallError{Op: "query", Group: name, Attempts: tries, Outcome: outcome, Err: err}
+	return nil, &group.CallError{Op: "query", Group: name, Attempts: tries, Outcome: outcome, Err: r.withNames(err)}
 }
 
 func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, query []byte, o calloption.Options, span tracing.Context, tries *int) ([]byte, error) {
@@ -62,9 +63,12 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 		}
 		if err == nil {
 			*tries++
-			result, err = r.queryOnce(ctx, name, route, query, o, span, avoid.attemptDeadline(deadline), deadline)
+			result, err = r.queryOnce(ctx, route, query, o, span, rounds, avoid.attemptDeadline(deadline), deadline)
 			if err == nil {
 				return result, nil
+			}
+			if _, answered := errors.AsType[*group.MachineError](err); answered {
+				return nil, err
 			}
 			avoid.note(route, err)
 			r.learn(name, route, err)
@@ -90,9 +94,11 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 	}
 }
 
-// queryOnce waits for another node until deadline, and for this node's member until end, when the call ends.
-func (r *Router) queryOnce(ctx context.Context, name string, route cache.Route, query []byte, o calloption.Options, span tracing.Context, deadline, end time.Time) ([]byte, error) {
-	if _, own := ctx.Deadline(); !own && (o.Read == calloption.Stale || o.Read == calloption.AnyMember) {
+// queryOnce waits until deadline for another node to show that it leads. It waits for an answer until end, when the call ends.
+func (r *Router) queryOnce(ctx context.Context, route cache.Route, query []byte, o calloption.Options, span tracing.Context, round int, deadline, end time.Time) ([]byte, error) {
+	// A context with a deadline is costly. A member limits its own wait for a command, which is enough in the first round of a local query.
+	limited := o.Read == calloption.Linearizable || o.Read == calloption.Local && round == 1 && r.Timeout >= r.Host.StuckAfter()
+	if _, own := ctx.Deadline(); !own && !limited {
 		var cancel context.CancelFunc
 		ctx, cancel = exec.WithDeadline(ctx, r.Exec, end)
 		defer cancel()
@@ -120,8 +126,7 @@ func (r *Router) queryOnce(ctx context.Context, name string, route cache.Route, 
 	if route.Leader == r.ID {
 		return r.queryHere(ctx, route.Group, query, end)
 	}
-	request := rpc.AppendTraced(make([]byte, 0, rpc.TracedHead+rpc.GroupHead+len(query)), span)
-	a := r.ask(ctx, route, rpc.AppendGroup(request, rpc.OpQuery, route.Group, query), deadline)
+	a := r.forwardQuery(ctx, route, query, span, deadline, end)
 	if a.err != nil {
 		return nil, a.err
 	}
@@ -147,12 +152,17 @@ func (r *Router) queryHere(ctx context.Context, g ident.GroupID, query []byte, d
 	if !r.Host.Expired(grant) {
 		return result, err
 	}
-	ctx, cancel := exec.WithDeadline(ctx, r.Exec, deadline)
+	// The query has outlasted its lease. It may also have outlasted the time that a client gives a node to reach the leader.
+	confirming := ctx
+	if caller := giveup.Of(ctx); caller != nil {
+		confirming = caller
+	}
+	confirming, cancel := r.Exec.WithTimeout(confirming, attemptTimeout)
 	defer cancel()
-	if r.Host.Holds(ctx, grant) {
+	if r.Host.Holds(confirming, grant) {
 		return result, err
 	}
-	return r.Host.Query(ctx, g, query)
+	return nil, cmp.Or(ctx.Err(), engine.ErrLeaseOver)
 }
 
 // readIndex asks the leader for a read index. A member that has applied the log up to it can answer a linearizable

@@ -57,7 +57,9 @@ func (r *Router) Relay(b []byte, reply func([]byte)) {
 	}
 	deadline := r.Exec.Now().Add(rpc.ServeTimeout)
 	switch rpc.Operation(inner[0]) {
-	case rpc.OpCommand, rpc.OpRequest, rpc.OpRegister, rpc.OpQuery, rpc.OpReadIndex:
+	case rpc.OpCommand, rpc.OpRequest, rpc.OpRegister, rpc.OpQuery, rpc.OpReadIndex, rpc.OpCancelQuery:
+	case rpc.OpTicketQuery:
+		deadline = time.Time{} // its sender decides how long it may take, and cancels it
 	case rpc.OpWatch:
 		deadline = deadline.Add(watch.PollTime)
 	default: // such as OpRelay: a request could be relayed in a circle forever

@@ -2,7 +2,7 @@
 //
 // Each call finds the leader of its group (locate.go) and goes there (ask.go), or through a third node if the network
 // between the two fails (relay.go). As long as another attempt can help, the call is tried again after a pause
-// (retry.go, backoff.go). A command keeps its id through all attempts, in the session that this node has with the
+// (retry.go, backoff.go), unless its leader is only slow (probe.go). A command keeps its id through all attempts, in the session that this node has with the
 // group, so it is applied at most once (command.go, sessions.go). Changes of the catalog are commands too (catalog.go).
 package router
 
@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/cache"
@@ -63,6 +64,8 @@ type Router struct {
 	subscriptions subscriptions
 	awaited       awaitedGroups
 	catchUps      catchUps
+	probes        probes
+	tickets       atomic.Uint64 // the last number of a forwarded query
 
 	waiters sync.Pool // of *waiter. It is not global, because a channel belongs to its bubble of testing/synctest
 }

@@ -61,16 +61,9 @@ func (w *waiter) wait(ctx context.Context, x exec.Exec, deadline time.Time) erro
 	if !own {
 		w.setDeadline(deadline)
 	}
-	answered := false
-	if over := ctx.Done(); over == nil {
-		answered = <-w.ready
-	} else {
-		select {
-		case answered = <-w.ready:
-		case <-over:
-			w.clearDeadline()
-			return ctx.Err()
-		}
+	answered, err := w.receive(ctx)
+	if err != nil {
+		return err
 	}
 	if !own {
 		w.spent = !w.clearDeadline()
@@ -79,6 +72,36 @@ func (w *waiter) wait(ctx context.Context, x exec.Exec, deadline time.Time) erro
 		return context.DeadlineExceeded
 	}
 	return nil
+}
+
+// waitUntil is like wait, but always returns at the given time. If there is neither an answer nor an error by then, it can be called again.
+func (w *waiter) waitUntil(ctx context.Context, x exec.Exec, until time.Time) (answered bool, err error) {
+	if !exec.OnSystem(x) {
+		if w.wait(ctx, x, until) == nil {
+			return true, nil
+		}
+		return false, ctx.Err()
+	}
+	w.setDeadline(until)
+	if answered, err = w.receive(ctx); answered {
+		w.spent = !w.clearDeadline()
+	}
+	return answered, err
+}
+
+// receive waits for the answer, the timer or the end of ctx.
+func (w *waiter) receive(ctx context.Context) (answered bool, err error) {
+	over := ctx.Done()
+	if over == nil {
+		return <-w.ready, nil
+	}
+	select {
+	case answered = <-w.ready:
+		return answered, nil
+	case <-over:
+		w.clearDeadline()
+		return false, ctx.Err()
+	}
 }
 
 func (w *waiter) setDeadline(t time.Time) {

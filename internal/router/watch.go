@@ -32,7 +32,7 @@ func (r *Router) Watch(ctx context.Context, name string, query []byte, opts ...g
 		if group.OutcomeOf(err) == group.Final {
 			outcome = group.Final
 		}
-		yield(nil, &group.CallError{Op: "watch", Group: name, Outcome: outcome, Err: err})
+		yield(nil, &group.CallError{Op: "watch", Group: name, Outcome: outcome, Err: r.withNames(err)})
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/engine"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 	"github.com/raftfleet/raftfleet/internal/watch"
@@ -33,7 +34,7 @@ const (
 	OpCommand        Operation = iota + 1 // group(8) session(8) sequence(8) slots(4) timeout(4) body
 	OpRegister                            // group(8): opens a session
 	OpQuery                               // group(8) body: linearizable, at the leader
-	OpReadIndex                           // group(8), and a byte if no query follows: see AppendConfirm
+	OpReadIndex                           // group(8), and a byte if no query follows: see AppendConfirm and AppendProbe
 	OpLocate                              // router.LocateRequest: where is the group of this name
 	OpStatus                              // group(8): what the member on that node knows
 	OpTransfer                            // control.TransferRequest
@@ -79,6 +80,8 @@ const (
 	OpErase                               // erase.request: how far the node is with an erase, or how far the logs of some members go
 	OpUsage                               // traffic.Heavy: the traffic.Usage there
 	OpCopying                             // a duration: see engine.Host.Copying
+	OpTicketQuery                         // group(8) ticket(16) body: an OpQuery that can be canceled
+	OpCancelQuery                         // ticket(16): nobody waits for that query any longer
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
@@ -259,13 +262,22 @@ var remoteErrors = [...]error{
 	catalog.ErrRefused, catalog.ErrNoArchive, ErrNodeInUse, rsm.ErrEnded, rsm.ErrRemoved, ErrNobodyToAsk, ErrNoLeader,
 	group.ErrTooManyGroups,
 	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed, rsm.ErrDormant,
+	refusal.ErrDiskFull, refusal.ErrMemoryShort, refusal.ErrLocked,
 }
+
+// release4Errors is how many of remoteErrors release 4 knows.
+const release4Errors = 29
 
 // AnswerBody makes the answer of a request that succeeded.
 func AnswerBody(b []byte) []byte { return append([]byte{byte(answerOK)}, b...) }
 
-// AnswerFor makes the answer of a request that failed.
-func AnswerFor(err error) []byte {
+// AnswerFor makes the answer of a request that failed, for a node of any release.
+func AnswerFor(err error) []byte { return answerFor(err, remoteErrors[:release4Errors]) }
+
+// ExactAnswerFor is AnswerFor for a node that is newer than release 4. It also tells the kinds of group.ErrOverloaded apart.
+func ExactAnswerFor(err error) []byte { return answerFor(err, remoteErrors[:]) }
+
+func answerFor(err error, known []error) []byte {
 	// If err is the result of a call that this node made for the request, its cause describes that call and not the
 	// request. A leader that it names may lead another group. And if that call may have been carried out, the error
 	// must not look retriable.
@@ -278,7 +290,7 @@ func AnswerFor(err error) []byte {
 		return binary.LittleEndian.AppendUint64(b, nl.Term)
 	}
 	code := 0
-	for i, e := range remoteErrors {
+	for i, e := range known {
 		if e != nil && errors.Is(err, e) && (!called || call.Outcome != group.Unknown) && (code == 0 || errors.Is(e, remoteErrors[code])) {
 			code = i
 		}

@@ -261,7 +261,7 @@ func (s *State) applyCommand(c *command, it *Item) error {
 	switch {
 	case it.Kind == ItemCommand && (s.ledger == nil || !s.Dormant()):
 		err = s.run(c, it.Body)
-		out.Answer = EncodeResult(make([]byte, 0, 1+len(out.Result)), out.Result, out.Err)
+		out.Answer = EncodeAnswer(out.Result, out.Err, int(s.Rules))
 	case it.Kind == ItemRequest && s.Rules >= DeployRules:
 		out.Answer, err = s.applyRequest(c, it)
 	default: // the leader makes a request of the command for a dormant group

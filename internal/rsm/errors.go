@@ -16,7 +16,7 @@ var (
 	// group.ErrNoGroup.
 	ErrDormant error = dormantError{}
 	// ErrAgain refuses a command for which the entry has no valid result. A leader must evaluate it again.
-	ErrAgain error = NotProposed("the command has no result for the present state: try again")
+	ErrAgain error = NotProposed("the command has no result for the present state")
 
 	// ErrMalformed is returned for bytes that do not follow their format.
 	ErrMalformed = errors.New("malformed data")

@@ -25,7 +25,7 @@ const (
 	maxResultBytes = 7 << 20
 	// maxEndBytes limits that together with the state and the last batches of the consumers, in the command that ends an object.
 	maxEndBytes = maxResultBytes + 8<<20
-	// maxErrorBytes limits the text of an error of an object's command.
+	// maxErrorBytes limits the text of the error of a command or query.
 	maxErrorBytes = 64 << 10
 	// TimerRetries is how often a timer of an object runs again after it has failed. The first pause is a second, and each is twice the last.
 	TimerRetries = 10
@@ -359,7 +359,7 @@ func (e *evaluator) evaluate(it *Item) {
 		} else if len(e.data) == 0 {
 			e.End()
 		}
-		e.appendResult(*it, &run, EncodeResult(make([]byte, 0, 1+len(run.Result)), run.Result, run.Err))
+		e.appendResult(*it, &run, EncodeAnswer(run.Result, run.Err, e.meta.Rules))
 		return
 	case ItemSeal, ItemUnseal, ItemEndUnused:
 		e.closed = true
@@ -439,8 +439,8 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	size := len(result) + len(e.requests) + len(e.changedRows(before))
 	if size > maxResultBytes {
 		err := fmt.Errorf("its result, rows, timers and effects have %d bytes, and an object allows %d: %w", size, maxResultBytes, group.ErrStateTooLarge)
-		if len(e.changedRows(before)) > 0 { // a fixed limit of tables, so it is an answer. Callers match both errors by their texts
-			err = fmt.Errorf("%v: %w", err, group.ErrTableLimit)
+		if len(e.changedRows(before)) > 0 { // a fixed limit of tables, so it is an answer
+			err = fmt.Errorf("%w: %w", err, group.ErrTableLimit)
 		}
 		return nil, err
 	}
@@ -469,18 +469,23 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	return result, nil
 }
 
-// failure returns the error of a command as it is kept. If the command has passed on only the text of a refusal that it met, it is that refusal.
-// The text of a refusal always has its reason, since a coordinator and a client get nothing else.
+// failure returns the error of a command as it is kept. If the command has passed on only the text of an error that it met, it is that error.
+// The text of a refusal has its reason, since release 4 reads nothing else.
 func (e *evaluator) failure(err error) error {
 	whole := err.Error()
 	text := quote.Shorten(whole, maxErrorBytes)
 	if e.noRoom != nil && strings.Contains(whole, e.noRoom.Error()) {
 		err = &retold{whole, errors.Join(err, e.noRoom)}
 	}
-	if l := e.tables; l != nil && l.Refused != nil && strings.Contains(whole, l.Refused.Error()) {
-		err = &retold{whole, errors.Join(err, l.Refused)}
+	if l := e.tables; l != nil {
+		for _, met := range [...]error{l.Refused, l.Rejected} {
+			if met != nil && strings.Contains(whole, met.Error()) {
+				err = &retold{whole, errors.Join(err, met)}
+			}
+		}
 	}
-	if reason := refusal.Reason(err); reason != nil && !strings.Contains(text, reason.Error()) {
+	explains := e.meta.Rules >= StreamRules && errors.Is(err, tables.ErrBehind) // see flush
+	if reason := refusal.Reason(err); reason != nil && !explains && !strings.Contains(text, reason.Error()) {
 		text = reason.Error() + ": " + text // at the end, callers look for a registered error
 	}
 	if text == whole {

@@ -120,7 +120,7 @@ func (c *clerk) command(r *Request) ([]byte, error) {
 		return nil, errDormant
 	}
 	result, refused, err := c.runFor(r.Name, r.Body)
-	answer := EncodeResult(make([]byte, 0, 1+len(result)), result, err)
+	answer := EncodeAnswer(result, err, int(c.Rules))
 	if keyed && !refused {
 		c.remember(r.ID.key(recordKey), c.keyTime(r), fingerprint, answer)
 	}

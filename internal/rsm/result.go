@@ -1,11 +1,14 @@
 package rsm
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/errorid"
+	"github.com/raftfleet/raftfleet/internal/quote"
 )
 
 // A command's answer as one byte slice, which is stored in the session table and sent to the caller:
@@ -13,10 +16,12 @@ import (
 //	resultOK       the machine's bytes
 //	resultError    the text of the machine's error
 //	resultRefused  code, the text: the group refused to apply the command
+//	resultWithID   length, an errorid.ID, and then one of the two errors above; only from StreamRules on
 const (
 	resultOK byte = iota
 	resultError
 	resultRefused
+	resultWithID
 )
 
 // refusals are errors that callers on other nodes recognize with errors.Is. The position is the code in the format, so
@@ -46,12 +51,43 @@ var commandRefusals = refusals[:6]
 // asAnswer keeps the error of a state machine's command, whose changes stay, from telling its caller that it was not applied and can be sent again.
 func asAnswer(err error) error {
 	if errors.Is(err, group.ErrSessionExpired) || errors.Is(err, group.ErrTooManySessions) || errors.Is(err, group.ErrOverloaded) {
-		return errors.New(err.Error())
+		return errorid.Attach(&opaqueError{text: err.Error()}, errorid.Of(err))
 	}
 	return err
 }
 
-// EncodeResult appends the encoded answer to dst: result, or err if it is not nil.
+// opaqueError has the text and the identity of another error, and matches nothing.
+type opaqueError struct {
+	errorid.Carrier
+	text string
+}
+
+func (e *opaqueError) Error() string { return e.text }
+
+// EncodeAnswer returns the encoded answer of a command or query. All who may read it know the given rules.
+func EncodeAnswer(result []byte, err error, rules int) []byte {
+	if err == nil || rules < StreamRules {
+		return EncodeResult(make([]byte, 0, 1+len(result)), result, err)
+	}
+	return EncodeResult(appendIdentity(errorid.Of(err)), nil, Shortened(err))
+}
+
+func appendIdentity(id errorid.ID) []byte {
+	if id == "" {
+		return nil
+	}
+	return append(binary.AppendUvarint([]byte{resultWithID}, uint64(len(id))), id...)
+}
+
+// Shortened returns an error with the same causes whose text has at most 64 KiB.
+func Shortened(err error) error {
+	if text := err.Error(); len(text) > maxErrorBytes {
+		return &retold{quote.Shorten(text, maxErrorBytes), err}
+	}
+	return err
+}
+
+// EncodeResult appends the encoded answer to dst: result, or err if it is not nil. It leaves out the identity of err; see EncodeAnswer.
 func EncodeResult(dst []byte, result []byte, err error) []byte {
 	if err == nil {
 		return append(append(dst, resultOK), result...)
@@ -74,6 +110,14 @@ func appendError(dst []byte, err error, known []error) []byte {
 // DecodeResult reads an answer that Propose returned. The result aliases b. The error is a *group.MachineError, one that
 // matches a refusal of the group, or ErrMalformed.
 func DecodeResult(b []byte) ([]byte, error) {
+	var id errorid.ID
+	if len(b) > 0 && b[0] == resultWithID {
+		size, n := binary.Uvarint(b[1:])
+		if n <= 0 || size > errorid.MaxBytes || int(size) > len(b)-1-n {
+			return nil, fmt.Errorf("read a command's result: cut short: %w", ErrMalformed)
+		}
+		id, b = errorid.ID(b[1+n:][:size]), b[1+n+int(size):]
+	}
 	if len(b) == 0 {
 		return nil, fmt.Errorf("read a command's result: no bytes: %w", ErrMalformed)
 	}
@@ -81,7 +125,7 @@ func DecodeResult(b []byte) ([]byte, error) {
 	case resultOK:
 		return b[1:], nil
 	case resultError:
-		return nil, &group.MachineError{Text: string(b[1:])}
+		return nil, errorid.Attach(&group.MachineError{Text: string(b[1:])}, id)
 	case resultRefused:
 		if len(b) < 2 {
 			return nil, fmt.Errorf("read a command's result: cut short: %w", ErrMalformed)
@@ -89,20 +133,21 @@ func DecodeResult(b []byte) ([]byte, error) {
 		text := strings.ToValidUTF8(string(b[2:]), "\uFFFD")
 		if int(b[1]) >= len(refusals) {
 			// from a newer program, which knows more refusals
-			return nil, &group.MachineError{Text: text}
+			return nil, errorid.Attach(&group.MachineError{Text: text}, id)
 		}
 		sentinel := refusals[b[1]]
 		if text == sentinel.Error() {
 			return nil, sentinel
 		}
-		return nil, &refusedError{text: text, sentinel: sentinel}
+		return nil, errorid.Attach(&refusedError{text: text, sentinel: sentinel}, id)
 	default:
-		return nil, fmt.Errorf("read a command's result: kind %d, this program knows 0 to %d: %w", b[0], resultRefused, ErrUnknownVersion)
+		return nil, fmt.Errorf("read a command's result: kind %d, this program knows 0 to %d: %w", b[0], resultWithID, ErrUnknownVersion)
 	}
 }
 
 // refusedError is a refusal with more text than the sentinel.
 type refusedError struct {
+	errorid.Carrier
 	text     string
 	sentinel error
 }
@@ -111,16 +156,18 @@ func (e *refusedError) Error() string { return e.text }
 func (e *refusedError) Unwrap() error { return e.sentinel }
 
 // EncodeQueryResult encodes the answer to a query for DecodeResult. An error of the machine is an answer too, and so
-// are errors such as group.ErrUnknownOperation. All other errors are returned unchanged.
+// are errors such as group.ErrUnknownOperation. They keep the identity that they have. All other errors are returned unchanged.
 func EncodeQueryResult(result []byte, err error) ([]byte, error) {
-	var answered *group.MachineError
-	if err != nil && !errors.As(err, &answered) {
-		for _, e := range commandRefusals {
-			if e != group.ErrOverloaded && errors.Is(err, e) {
-				return EncodeResult(nil, nil, err), nil
-			}
-		}
-		return nil, err
+	if err == nil {
+		return EncodeResult(make([]byte, 0, 1+len(result)), result, nil), nil
 	}
-	return EncodeResult(make([]byte, 0, 1+len(result)), result, err), nil
+	if _, answered := errors.AsType[*group.MachineError](err); answered {
+		return appendError(appendIdentity(errorid.In(err)), err, nil), nil
+	}
+	for _, e := range commandRefusals {
+		if e != group.ErrOverloaded && errors.Is(err, e) {
+			return EncodeResult(appendIdentity(errorid.In(err)), nil, err), nil
+		}
+	}
+	return nil, err
 }

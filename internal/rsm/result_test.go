@@ -74,3 +74,23 @@ func TestOnlyRequestsHaveTheLaterRefusals(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAnswerHasAnIdentityOnlyOnceAllMembersCanReadIt(t *testing.T) {
+	quoting := fmt.Errorf("no such title: %v", group.ErrDuplicate)
+	old := EncodeAnswer(nil, quoting, AnswerRules)
+	if string(old) != "\x01"+quoting.Error() {
+		t.Errorf("release 4 stores other bytes than %q", old)
+	}
+	if _, err := DecodeResult(old); !errors.Is(err, group.ErrDuplicate) {
+		t.Errorf("an answer of release 4 is not matched by its text: %v", err)
+	}
+	whole := EncodeAnswer(nil, quoting, StreamRules)
+	if _, err := DecodeResult(whole); err.Error() != quoting.Error() || errors.Is(err, group.ErrDuplicate) {
+		t.Errorf("it has become %v, or matches what it quotes", err)
+	}
+	for n := range len(whole) - len(old) {
+		if _, err := DecodeResult(whole[:n]); !errors.Is(err, ErrMalformed) {
+			t.Errorf("after %d bytes: %v", n, err)
+		}
+	}
+}

@@ -30,7 +30,7 @@ const (
 	// TableRules know the rows of objects, see tables.go.
 	TableRules = AnswerRules
 	// StreamRules tell the batches and positions of different streams apart, and can skip one item of a batch. They know the
-	// owners of sessions.
+	// owners of sessions, and store the identity of an error with its text (see package errorid).
 	StreamRules = 5
 	// NewestRules is the newest version that this program knows.
 	NewestRules = StreamRules

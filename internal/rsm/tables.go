@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/pending"
+	"github.com/raftfleet/raftfleet/internal/refusal"
 	"github.com/raftfleet/raftfleet/internal/rows"
 	"github.com/raftfleet/raftfleet/internal/tables"
 	"github.com/raftfleet/raftfleet/internal/typed"
@@ -204,7 +205,7 @@ func (e *evaluator) writing() *tables.Tx {
 		id := hashOf(appendNumbers(nil, uint64(s.Group), uint64(e.leader.Created), (s.Life()+1)/2))
 		e.tables.Incarnation = binary.LittleEndian.Uint64(id[:]) | 1<<63
 	}
-	e.tables.Refused = nil
+	e.tables.Refused, e.tables.Rejected = nil, nil
 	return e.shared
 }
 
@@ -251,8 +252,11 @@ func (e *evaluator) flush(room int) error {
 		return nil
 	}
 	err := e.writing().Begin(nil).Flush(room)
-	if errors.Is(err, tables.ErrBehind) {
-		err = fmt.Errorf("%v: %w", err, group.ErrTooManyPending)
+	switch {
+	case !errors.Is(err, tables.ErrBehind):
+		return err
+	case e.meta.Rules < StreamRules: // callers go by the text
+		return fmt.Errorf("%v: %w", err, group.ErrTooManyPending)
 	}
-	return err
+	return refusal.Errorf(group.ErrTooManyPending, "%w: try again later", err)
 }

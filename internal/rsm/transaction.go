@@ -164,7 +164,7 @@ func (e *evaluator) rehearse(l *Lock, steps typed.Steps) typed.Outcome {
 		}
 		if err != nil {
 			e.last = Run{Command: step.Body, Err: err}
-			return typed.Outcome{Failed: true, Step: i, Failure: EncodeResult(nil, nil, err), Answered: e.meta.Rules >= AnswerRules && !refusal.Is(err)}
+			return typed.Outcome{Failed: true, Step: i, Failure: EncodeAnswer(nil, err, e.meta.Rules), Answered: e.meta.Rules >= AnswerRules && !refusal.Is(err)}
 		}
 		if size += len(results[i]); size > maxKeptResult {
 			return SummarizeResults(results) // it fails

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrNoSession is returned by Client.Begin before a session is registered.
-var ErrNoSession error = rsm.NotProposed("no session is registered yet: call Establish first")
+var ErrNoSession error = rsm.NotProposed("no session is registered yet")
 
 // maxRetained is how many commands of a session can still be repeated after their callers gave up without knowing the
 // outcome.

@@ -42,6 +42,8 @@ type Leader struct {
 	Incarnation uint64
 	// Refused is the last error that was not the fault of a command's arguments. The command may pass on only its text.
 	Refused error
+	// Rejected is likewise the last ErrDuplicate or ErrLimit of a change.
+	Rejected error
 	// NamesStreams says that no node runs release 4, which knows a batch only by the name of its consumer, and has no salts.
 	NamesStreams bool
 	Keys         *KeyChecks // may be nil if there are no rows
@@ -139,6 +141,9 @@ func (tx *Tx) Note(err error) error {
 	if tx.leader == nil {
 		return err
 	}
+	if errors.Is(err, ErrDuplicate) || errors.Is(err, ErrLimit) {
+		tx.leader.Rejected = err
+	}
 	for _, refusal := range [...]error{ErrFull, ErrNoMemory, ErrNoSpace, ErrIndexNotReady, ErrMismatch} {
 		if errors.Is(err, refusal) {
 			tx.leader.Refused = err
@@ -179,6 +184,9 @@ func (tx *Tx) openIf(t *Table, uses func(*Index) bool) (*record, error) {
 func (tx *Tx) count(row []byte) error {
 	if tx.read.Rows, tx.read.Bytes = tx.read.Rows+1, tx.read.Bytes+int64(len(row)); tx.read.Rows > MaxReadRows || tx.read.Bytes > MaxReadBytes {
 		return fmt.Errorf("an operation reads at most %d rows and %d MiB: read a page at a time: %w", MaxReadRows, MaxReadBytes>>20, ErrLimit)
+	}
+	if u := tx.usage; u != nil && u.Left != nil {
+		return u.Left()
 	}
 	return nil
 }

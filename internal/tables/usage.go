@@ -11,6 +11,8 @@ import (
 type Usage struct {
 	Read, Written int
 	Disk          time.Duration // spent on reads while the rows are on disk, including those that a cache answers
+	// Left may be nil. It returns an error once the caller of a query has given up, and so does each read of a row from then on.
+	Left func() error
 }
 
 // Metered makes all operations that begin with tx add to a Usage, so they must run one at a time. If clock is not nil, it times their

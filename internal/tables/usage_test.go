@@ -16,7 +16,7 @@ func TestAMeteredTxTimesItsReadsOfRows(t *testing.T) {
 	_ = tx.count(nil)
 	tx.Close()
 	tx.Close()
-	if want := (Usage{Read: 1, Disk: 2}); used != want {
+	if want := (Usage{Read: 1, Disk: 2}); used.Read != want.Read || used.Written != 0 || used.Disk != want.Disk {
 		t.Errorf("%+v, want %+v", used, want)
 	}
 }

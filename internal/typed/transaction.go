@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/codec"
+	"github.com/raftfleet/raftfleet/internal/errorid"
 )
 
 // The limits of a transaction.
@@ -67,6 +68,24 @@ type Outcome struct {
 	Failed  bool   `msgpack:"x"`
 	// Answered says that the failure is the operation's own error, and no refusal. Only groups get it, from version 4 of the rules on.
 	Answered bool `msgpack:"a,omitempty"`
+}
+
+// ForCaller returns a failed outcome as a caller gets it. The identity of the error takes the place of the results, which the callers of all
+// releases ignore after a failure.
+func (o Outcome) ForCaller(text string, id errorid.ID) Outcome {
+	failed := Outcome{Failed: true, Step: o.Step, Failure: []byte(text)}
+	if id != "" {
+		failed.Results = [][]byte{[]byte(id)}
+	}
+	return failed
+}
+
+// Identity returns the one that ForCaller got.
+func (o Outcome) Identity() errorid.ID {
+	if !o.Failed || len(o.Results) != 1 {
+		return ""
+	}
+	return errorid.ID(o.Results[0])
 }
 
 // A Format encodes values of one of this module's own types.

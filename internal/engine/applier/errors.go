@@ -10,12 +10,12 @@ import (
 
 var (
 	// ErrTransferring is returned while the leadership is being transferred.
-	ErrTransferring error = rsm.NotProposed("the group is changing its leader: try again")
+	ErrTransferring error = rsm.NotProposed("the group is changing its leader")
 	// ErrLeadershipLost is returned for a command whose leader was deposed, or whose member stopped, before the command
 	// was committed. The next leader may still commit it.
-	ErrLeadershipLost = errors.New("the leadership was lost before the command was committed: repeat it with its command id")
+	ErrLeadershipLost = errors.New("the leadership was lost before the command was committed")
 	// ErrStopped is returned by a member or host that is shutting down.
-	ErrStopped = errors.New("stopped: ask another node")
+	ErrStopped = errors.New("the member or its node has stopped")
 	// ErrEntryPanicked is returned for the commands of an entry at which the leader's machine panicked. It matches ErrLeadershipLost.
 	ErrEntryPanicked error = &specialCase{ErrLeadershipLost, "the command is committed, and the leader has stopped at its entry"}
 
@@ -23,7 +23,7 @@ var (
 )
 
 // ErrUnloaded is returned by a member that was unloaded. The caller loads it again, and repeats the call.
-var ErrUnloaded = fmt.Errorf("its member was unloaded: try again: %w", ErrStopped)
+var ErrUnloaded = fmt.Errorf("its member was unloaded: %w", ErrStopped)
 
 // ErrExportRefused is returned for a member whose log must not be exported, for example because it leads.
 var ErrExportRefused = errors.New("the group may not need a recovery: look at it again")

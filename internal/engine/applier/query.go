@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/giveup"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/running"
 	"github.com/raftfleet/raftfleet/internal/tables"
@@ -67,7 +68,13 @@ func (a *Applier) queryMachine(ctx context.Context, q []byte) (result []byte, an
 	if err := a.state.Gone(a.ReadableRules()); err != nil {
 		return nil, false, fmt.Errorf("group %q: %w", a.spec.Name, err)
 	}
-	return a.queryLocked(ctx, q)
+	result, answered, err = a.queryLocked(ctx, q)
+	if a.state.Schema() != nil {
+		if left := giveup.Check(ctx)(); left != nil { // the query may have ignored the error of a read
+			return nil, false, left
+		}
+	}
+	return result, answered, err
 }
 
 // queryLocked returns what callers get from the machine for a query. The caller holds machineMu.
@@ -78,7 +85,7 @@ func (a *Applier) queryLocked(ctx context.Context, q []byte) (result []byte, ans
 	var cause error
 	a.node.Calls.Run(a.spec.Group, a.spec.Name, &a.slowQueries, func(slot *running.Slot) {
 		slot.Set(running.Query, a.state.Operation(q), 0)
-		result, err = a.node.AnswerQuery(a.spec.Name, func(q []byte) (result []byte, _ error) {
+		result, err = a.node.AnswerQuery(a.spec.Name, a.ReadableRules(), func(q []byte) (result []byte, _ error) {
 			result, cause = a.answer(ctx, q)
 			return result, cause
 		}, q)
@@ -100,15 +107,15 @@ func (a *Applier) tellUsed() {
 	}
 }
 
-// AnswerQuery makes a panic the answer of the query: it would repeat on every member.
-func (n *Node) AnswerQuery(name string, query func([]byte) ([]byte, error), q []byte) (result []byte, err error) {
+// AnswerQuery makes a panic the answer of the query: it would repeat on every member. All nodes that may get the answer know the rules.
+func (n *Node) AnswerQuery(name string, rules int, query func([]byte) ([]byte, error), q []byte) (result []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = &rsm.Panic{Value: fmt.Sprint(p)}
 			n.Limited.Log(slog.LevelError, "query panic "+name, "a query panicked; only its call fails", "group", name, "panic", p, "stack", string(debug.Stack()))
 		}
 		if err != nil { // callers get the same error as from a command, whose result went through the log
-			_, err = rsm.DecodeResult(rsm.EncodeResult(nil, nil, err))
+			_, err = rsm.DecodeResult(rsm.EncodeAnswer(nil, rsm.Shortened(err), rules))
 		}
 	}()
 	return query(q)
@@ -118,7 +125,7 @@ func (n *Node) AnswerQuery(name string, query func([]byte) ([]byte, error), q []
 func (a *Applier) answer(ctx context.Context, q []byte) ([]byte, error) {
 	var used *tables.Usage
 	if a.state.Schema() != nil {
-		used = new(tables.Usage)
+		used = &tables.Usage{Left: giveup.Check(ctx)}
 	}
 	began := a.now()
 	result, err := a.state.QueryMetered(q, a.ReadableRules(), used)

@@ -118,7 +118,7 @@ func (a *Applier) timeQuery(ctx context.Context, q []byte, began int64, used *ta
 	c := a.Describe(timing.Query, typed.Operation(q))
 	c.Steps = before.Steps
 	if used != nil {
-		c.Rows = timing.Rows(*used)
+		c.Rows = RowsOf(*used)
 	}
 	c.Add(timing.Code, took)
 	a.Report(c, before.Trace)
@@ -130,4 +130,9 @@ func (a *Applier) waited(ctx context.Context, p timing.Phase, since int64) conte
 		return ctx
 	}
 	return a.node.Timing.Waited(ctx, p, time.Duration(a.now()-since))
+}
+
+// RowsOf returns what a call has done with rows, for its timing.
+func RowsOf(u tables.Usage) timing.Rows {
+	return timing.Rows{Read: u.Read, Written: u.Written, Disk: u.Disk}
 }

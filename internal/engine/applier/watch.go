@@ -118,7 +118,7 @@ func (a *Applier) tellLast(last *rsm.State, query []byte, known watch.Known) (an
 	var result []byte
 	a.node.Calls.Run(a.spec.Group, a.spec.Name, &a.slowQueries, func(slot *running.Slot) {
 		slot.Set(running.Query, last.Operation(query), 0)
-		result, err = a.node.AnswerQuery(a.spec.Name, func(q []byte) ([]byte, error) { return last.Query(q, a.ReadableRules()) }, query)
+		result, err = a.node.AnswerQuery(a.spec.Name, a.ReadableRules(), func(q []byte) ([]byte, error) { return last.Query(q, a.ReadableRules()) }, query)
 	})
 	if answer.Body, err = rsm.EncodeQueryResult(result, err); last.RowsErr() != nil || err == nil && watch.SumOf(answer.Body) == known.Sum {
 		return watch.Answer{}, rsm.ErrDormant

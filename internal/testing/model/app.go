@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -219,7 +220,9 @@ func define[S, A any](a *App, kind int, t Type, upgraded bool, open func(*S) sta
 		d.novel = group.CommandWithMeta(d.Definition, "novel", run)
 	}
 	d.replied = group.CommandWithMeta(d.Definition, "replied", func(m group.Meta, s *S, r group.Reply[A, Answer]) (Answer, error) {
-		return a.carryOut(m, kind, d.tables, open(s), a.thens[read(r.Arg).Script], noteOf(r.Result.View, r.Error != "")+a.damage(read(r.Arg)))
+		arg := read(r.Arg)
+		note := noteOf(r.Result.View, r.Error != "") + a.damage(arg) + misread(r, a.scripts[arg.Script])
+		return a.carryOut(m, kind, d.tables, open(s), a.thens[arg.Script], note)
 	})
 	query := func(name string, fn func(group.Meta, *S) (Answer, error)) *group.Operation0[S, Answer] {
 		if t.Table {
@@ -335,7 +338,29 @@ func (o *operations) fail(m group.Meta, st state, s *Script) (err error) {
 			err = o.run.Send(m, "flooded", argOf(s))
 		}
 	default:
-		err = fmt.Errorf("#%d: %w", s.ID, wrapped[s.Fails])
+		err = wrap(s.ID, wrapped[s.Fails])
 	}
 	return err
+}
+
+// wrap returns an error that matches cause and nothing else. Its form depends on the script, and must make no difference to anybody.
+func wrap(script int, cause error) error {
+	switch script % 4 {
+	case 0:
+		return fmt.Errorf("#%d: %w", script, cause)
+	case 1:
+		return fmt.Errorf("#%d (%w), so it fails", script, cause)
+	case 2:
+		return errors.Join(fmt.Errorf("#%d", script), cause, errors.New("and more"))
+	}
+	return fmt.Errorf("#%d: %w: a user has typed: %v", script, cause, quoted)
+}
+
+// quoted is an error of which some others have only the text.
+var quoted = group.ErrTooManyPending
+
+// misread returns a note if a reply does not match the error that its script returns, or matches one that it only quotes.
+func misread[A any](r group.Reply[A, Answer], s *Script) string {
+	own := s.Fails == ownError && strings.Contains(r.Error, errOwn.Error())
+	return when(own && (!r.Is(errOwn) || r.Is(quoted)), "(with another error)")
 }

@@ -44,6 +44,7 @@ func throughAdmin(name string, json bool) Target {
 		inBubble(func(ctx context.Context, background *sync.WaitGroup) {
 			enter()
 			s := &nodes{ctx: ctx, background: background, network: memnet.New(), json: json, seed: seed}
+			s.defaults = group.Config{SleepAfter: time.Second, UnloadAfter: time.Second}
 			defer s.network.Close()
 			defer s.close()
 			if err = s.start(app); err == nil {
@@ -59,14 +60,15 @@ type nodes struct {
 	background *sync.WaitGroup
 	network    *memnet.Network
 
-	json   bool
-	seed   uint64
-	all    []*fleet.Node
-	admins []string
-	client *client.Client
-	http   *http.Client
-	calls  int
-	ends   []func() error
+	json     bool
+	seed     uint64
+	defaults group.Config // of groups
+	all      []*fleet.Node
+	admins   []string
+	client   *client.Client
+	http     *http.Client
+	calls    int
+	ends     []func() error
 }
 
 func (s *nodes) start(app *App) (err error) {
@@ -91,7 +93,7 @@ func (s *nodes) startNode(i int, app *App) error {
 	log := slog.New(slog.DiscardHandler)
 	c := fleet.Config{
 		Name: fmt.Sprint("n", i), InMemory: true, Insecure: true, Types: app.Types(true), Logger: log, Registerer: prometheus.NewRegistry(), SnapshotOnClose: -1,
-		Defaults: group.Config{SleepAfter: time.Second, UnloadAfter: time.Second},
+		Defaults: s.defaults,
 	}
 	if i > 0 {
 		c.Join = []string{s.all[0].GossipAddr()}

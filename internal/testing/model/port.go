@@ -42,6 +42,8 @@ func (f failed) told() Outcome {
 		return "aborted and unknown"
 	case f.outcome == group.Unknown:
 		return unknown
+	case f.is(errOwn) && f.is(quoted):
+		return "an error that matches what it only quotes"
 	case f.is(errOwn) && f.step >= 0:
 		return rejectedIn(f.step)
 	case f.is(errOwn):

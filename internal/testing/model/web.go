@@ -3,12 +3,14 @@ package model
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -95,9 +97,19 @@ func (w *web) send(ctx context.Context, method, path, key string, body []byte) (
 	return nil, readFailure(json.NewDecoder(response.Body))
 }
 
+// causeNames has the names of the errors that operations can return.
+var causeNames = map[error]string{
+	group.ErrTooManyPending: "group.ErrTooManyPending", group.ErrTooManyMessages: "group.ErrTooManyMessages", group.ErrTooManyKeys: "group.ErrTooManyKeys",
+	group.ErrTooManyGroups: "group.ErrTooManyGroups", group.ErrOverloaded: "group.ErrOverloaded", group.ErrPanicked: "group.ErrPanicked",
+	group.ErrStateTooLarge: "group.ErrStateTooLarge", group.ErrCannotEncode: "group.ErrCannotEncode", group.ErrUnknownOperation: "group.ErrUnknownOperation",
+	group.ErrInvalidArgument: "group.ErrInvalidArgument", group.ErrStateMismatch: "group.ErrStateMismatch", group.ErrIndexNotReady: "group.ErrIndexNotReady",
+	group.ErrNoGroup: "group.ErrNoGroup", group.ErrKeyReused: "group.ErrKeyReused", group.ErrAborted: "group.ErrAborted",
+}
+
 func readFailure(d *json.Decoder) error {
 	body := struct {
 		Error, Outcome string
+		Causes         []string
 		Step           int
 	}{Step: -1}
 	if err := d.Decode(&body); err != nil {
@@ -105,6 +117,9 @@ func readFailure(d *json.Decoder) error {
 	}
 	outcome := map[string]group.Outcome{"not_done": group.NotProposed, "final": group.Final}[body.Outcome]
 	is := func(target error) bool {
+		if len(body.Causes) > 0 {
+			return slices.Contains(body.Causes, cmp.Or(causeNames[target], target.Error()))
+		}
 		return strings.Contains(body.Error, target.Error()) || target == group.ErrTooManyGroups && strings.Contains(body.Error, "OnDemand.MaxGroups allows")
 	}
 	return failed{errors.New(body.Error), is, outcome, body.Step}

@@ -187,7 +187,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "read-answered-before-its-index-is-applied", Hazard: 18, File: "internal/engine/read.go",
-		Old: "if !b.allowed || b.index > m.appliedAt ||", New: "if !b.allowed ||",
+		Old: "(b.index > m.appliedAt || b.waitsForDecision", New: "(b.waitsForDecision",
 		CaughtBy: simulated,
 	},
 	{

@@ -41,7 +41,7 @@ var rawImports = []string{"math/rand", "math/rand/v2", "crypto/rand", "golang.or
 var rawAllowed = map[string]string{
 	"fleet/admin.go closeAdmin":           "the HTTP server is the machine's; a simulated node has none",
 	"fleet/machine.go machineParts":       "these are the machine's parts",
-	"internal/router/waiter.go wait":      "blocks only on exec.System, with a timer that is used again: there is one for each command",
+	"internal/router/waiter.go receive":   "blocks only on exec.System, with a timer that is used again: there is one for each command",
 	"internal/router/waiter.go newWaiter": "that timer",
 	"internal/router/waiter.go init":      "that timer",
 	"internal/router/waiter.go fireAt":    "that timer",

@@ -1,0 +1,104 @@
+package group
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/errorid"
+)
+
+// identity is embedded under this name, so that it is no exported field.
+type identity = errorid.Carrier
+
+// MachineError is an error that an operation or a [Machine] returned. It is replicated like any result.
+//
+// errors.Is finds the errors that were registered with [Definition.Errors], and the errors of objects and tables such as [ErrDuplicate], however
+// the operation has wrapped or joined them. A text that only quotes an error of this package does not match it.
+type MachineError struct {
+	Op   string // the operation's name, if there is one
+	Text string // of the original error
+
+	identity
+	sentinel error // the registered error that Text stands for
+}
+
+// Error returns the name of the operation and the text.
+func (e *MachineError) Error() string {
+	if e.Op == "" {
+		return e.Text
+	}
+	return e.Op + ": " + e.Text
+}
+
+// Unwrap returns the error that was registered with [Definition.Errors], an error of objects such as [ErrPanicked], or nil.
+func (e *MachineError) Unwrap() error {
+	for _, own := range libraryErrors {
+		if strings.HasSuffix(e.Text, own.Error()) && e.has(own) {
+			return own
+		}
+	}
+	if e.sentinel != nil {
+		return e.sentinel
+	}
+	if wrapped := errorid.Registered(e.identity); len(wrapped) > 0 {
+		return wrapped[0]
+	}
+	return nil
+}
+
+// Is finds a registered error, or one of this package such as [ErrTooManyPending], wherever the operation has put it into its own.
+func (e *MachineError) Is(target error) bool {
+	if target == nil {
+		return false
+	}
+	return errors.Is(e.sentinel, target) || slices.Contains(libraryErrors[:], target) && e.has(target) || wrapsRegistered(e.identity, target)
+}
+
+// has reports whether the operation's error matched an error of this package. Answers from before release 5 have only their text.
+func (e *MachineError) has(own error) bool {
+	if id := errorid.In(e); id != "" {
+		return id.Has(own)
+	}
+	return strings.Contains(e.Text, own.Error())
+}
+
+func wrapsRegistered(i identity, target error) bool {
+	return slices.ContainsFunc(errorid.Registered(i), func(e error) bool { return errors.Is(e, target) })
+}
+
+// refusedByOperation is the cause of a [CallError] if the operation has returned an error that makes it one, such as [ErrInvalidArgument].
+// It also matches the other errors that the operation has put into its own.
+type refusedByOperation struct {
+	error
+	identity
+}
+
+func (e *refusedByOperation) Unwrap() error { return e.error }
+
+func (e *refusedByOperation) Is(target error) bool {
+	return slices.Contains(libraryErrors[:], target) && errorid.In(e).Has(target) || wrapsRegistered(e.identity, target)
+}
+
+// libraryErrors are those that a command can meet.
+var libraryErrors = [...]error{
+	ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending,
+	ErrTooManyKeys, ErrTooManyGroups, ErrOverloaded,
+	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken, ErrNoSpace, ErrTablesFull,
+}
+
+func init() {
+	errorid.Declare(map[string]error{
+		"ErrNoGroup": ErrNoGroup, "ErrNoMember": ErrNoMember, "ErrMemberFailed": ErrMemberFailed,
+		"ErrOverloaded": ErrOverloaded, "ErrCommandTooLarge": ErrCommandTooLarge, "ErrTooManySessions": ErrTooManySessions,
+		"ErrSessionExpired": ErrSessionExpired, "ErrTooManyGroups": ErrTooManyGroups, "ErrTooManyPending": ErrTooManyPending,
+		"ErrTooManyMessages": ErrTooManyMessages, "ErrKeyReused": ErrKeyReused, "ErrTooManyKeys": ErrTooManyKeys,
+		"ErrAborted": ErrAborted, "ErrResultLost": ErrResultLost, "ErrUnknownType": ErrUnknownType,
+		"ErrWrongType": ErrWrongType, "ErrUnknownOperation": ErrUnknownOperation, "ErrInvalidArgument": ErrInvalidArgument,
+		"ErrNoJSON": ErrNoJSON, "ErrPanicked": ErrPanicked, "ErrStateTooLarge": ErrStateTooLarge,
+		"ErrCannotEncode": ErrCannotEncode, "ErrStateMismatch": ErrStateMismatch, "ErrTablesFull": ErrTablesFull,
+		"ErrNoMemory": ErrNoMemory, "ErrNoSpace": ErrNoSpace, "ErrIndexNotReady": ErrIndexNotReady,
+		"ErrDuplicate": ErrDuplicate, "ErrTableLimit": ErrTableLimit, "ErrTrimmed": ErrTrimmed,
+		"ErrStreamBroken": ErrStreamBroken,
+	})
+}
