@@ -38,8 +38,11 @@ func (h handler) Snapshot(from ident.NodeID, header []byte, body io.Reader) erro
 	}
 	return h.n.host.Snapshot(from, header, body)
 }
-func (h handler) Connected(node ident.NodeID, boot uint64) { h.n.host.Connected(node, boot) }
-func (h handler) Disconnected(ident.NodeID)                {}
+func (h handler) Connected(node ident.NodeID, boot uint64) {
+	h.n.control.Heard(node, boot)
+	h.n.host.Connected(node, boot)
+}
+func (h handler) Disconnected(ident.NodeID) {}
 
 // Request serves one request. Commands are frequent and get no goroutine of their own: the host answers them when they
 // are applied.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -93,7 +94,8 @@ func newBackupCreate(a *app) *cobra.Command {
 			"The file appears when the backup is complete. The exit code is 5 if the state of a group is missing,\n" +
 			"for example because the group has no quorum: the backup is then complete without this group.\n" +
 			"It is also 5 if the backup is unconfirmed, and may hold only a part of a message or transaction.\n" +
-			"create waits while another backup runs, and starts over if a restart disturbs it.\n\n" +
+			"create waits while another backup runs, and starts over if a restart disturbs it. It keeps the\n" +
+			"disturbed file until the next attempt replaces it.\n\n" +
 			"With --since, the new backup has only what has changed since an earlier one. Keep both files in one\n" +
 			"folder: the new one cannot be restored without the other." + s3Help,
 		Example: "  fleetctl backup create monday.backup\n" +
@@ -114,9 +116,19 @@ func newBackupCreate(a *app) *cobra.Command {
 				line := func() string { return byteSize(to.bytes.Load()) + " have arrived" }
 				return a.showing(line, func() error {
 					return a.long(cmd, func(ctx context.Context, c *admin.Client) error {
-						return c.Backup(ctx, selected, base, func(from io.Reader) error {
+						var list io.Reader
+						if base != nil {
+							pipe := base() // each attempt reads its own
+							defer pipe.Close()
+							list = pipe
+						}
+						return c.Backup(ctx, selected, list, func(from io.Reader) error {
+							events, unread := c.Events(ctx, 0, false)                     // now, since a node keeps only the newest
 							head, entries, err := backup.ReadList(io.TeeReader(from, to)) // this also verifies it
 							made = backup.Describe(head, entries)
+							if err == nil && !head.Verdict.Checked {
+								made.Unconfirmed = a.unconfirmedByEvents(made.ID, events, unread)
+							}
 							if errors.Is(err, io.ErrUnexpectedEOF) {
 								return failure("the connection to the node broke after "+byteSize(to.bytes.Load())+", so no backup was made",
 									"repeat the command; if the node did not stop, check the timeouts of any proxy, and whether the backup's storage stalls", admin.KindUnavailable)
@@ -136,15 +148,28 @@ func newBackupCreate(a *app) *cobra.Command {
 				err = receive(a.out)
 			} else {
 				told = a.out
-				err = backup.Repeat(func(keep func(view.Backup) error) (err error) {
-					file, err = in.write(args[0], func(w io.Writer) error {
+				var stored *view.Backup
+				var size int64
+				file = ""
+				stored, err = backup.Repeat(func(accept func(view.Backup) error) error {
+					path, err := in.write(args[0], file, func(w io.Writer) error {
 						if err := receive(w); err != nil {
 							return err
 						}
-						return keep(made)
+						return accept(made)
 					})
+					if err == nil {
+						file, size = path, to.bytes.Load()
+					}
 					return err
 				})
+				if stored != nil {
+					if err != nil {
+						fmt.Fprintln(a.errs, "warning: the backup was disturbed, and is kept because repeating it failed: "+quote.Line(err.Error()))
+					}
+					made, err = *stored, nil
+					to.bytes.Store(size)
+				}
 			}
 			if err != nil {
 				return err
@@ -161,8 +186,21 @@ func newBackupCreate(a *app) *cobra.Command {
 	return cmd
 }
 
-// listOf returns what the node needs to know of an earlier backup, or nil without one.
-func listOf(in *storage, path string) (io.Reader, error) {
+// unconfirmedByEvents returns the reasons why a backup is unconfirmed, from the events of a node of release 4. unread is the error of reading them.
+func (a *app) unconfirmedByEvents(id string, events []view.Event, unread error) (reasons []string) {
+	if unread != nil {
+		fmt.Fprintln(a.errs, "warning: only the node's log says whether the backup is confirmed, because its events cannot be read: "+quote.Line(unread.Error()))
+	}
+	for _, e := range events {
+		if e.Kind == view.EventBackupUnconfirmed && strings.Contains(e.Detail, id) {
+			reasons = append(reasons, strings.TrimPrefix(e.Detail, "backup "+id+": "))
+		}
+	}
+	return reasons
+}
+
+// listOf returns a function that opens what the node needs to know of an earlier backup, or nil without one.
+func listOf(in *storage, path string) (func() io.ReadCloser, error) {
 	if path == "" {
 		return nil, nil
 	}
@@ -179,9 +217,12 @@ func listOf(in *storage, path string) (io.Reader, error) {
 	if err != nil {
 		return nil, in.suggestOlder(failure(fmt.Sprintf("--since %s: %v", path, err), "make a full backup, without --since", admin.KindUnhealthy))
 	}
-	list, to := io.Pipe()
-	go func() { to.CloseWithError(backup.WriteList(to, head, entries)) }()
-	return list, nil
+	return func() io.ReadCloser {
+		list, to := io.Pipe()
+		own := slices.Clone(entries) // WriteList sorts them
+		go func() { to.CloseWithError(backup.WriteList(to, head, own)) }()
+		return list
+	}, nil
 }
 
 // writeNew creates a file, but does not replace one.
@@ -189,6 +230,11 @@ func writeNew(path string, write func(io.Writer) error) error {
 	if _, err := os.Lstat(path); err == nil {
 		return usagef("give another name, or remove the file first", "%s exists", path)
 	}
+	return writeOver(path, write)
+}
+
+// writeOver creates a file, or replaces it once the new one is whole.
+func writeOver(path string, write func(io.Writer) error) error {
 	// The name is random: in a container, a process that was killed had the same id as this one.
 	err := backup.WriteFile(fmt.Sprintf("%s.%d.tmp", path, rand.Uint32()), func(w io.Writer) (string, error) { return path, write(w) })
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {

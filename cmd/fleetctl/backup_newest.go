@@ -106,7 +106,7 @@ func (s *storage) resolve(path string) (string, error) {
 	}
 	fmt.Fprintln(s.app.errs, "the newest backup is "+quote.Line(readable[0].path))
 	if i := slices.IndexFunc(readable, func(c candidate) bool { return !c.incomplete }); i > 0 {
-		fmt.Fprintln(s.app.errs, "warning: it lacks groups; the newest complete one is "+quote.Line(readable[i].path))
+		fmt.Fprintln(s.app.errs, "warning: it lacks groups or is unconfirmed; the newest complete one is "+quote.Line(readable[i].path))
 	}
 	if len(readable) > 1 {
 		s.older = readable[1].path

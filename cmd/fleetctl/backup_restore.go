@@ -96,13 +96,16 @@ func newBackupVerify(a *app) *cobra.Command {
 			}
 			if a.json() {
 				if err := a.printJSON(map[string]any{"files": files, "intact": found.Groups, "damaged": found.Damaged, "missing": found.Missing, "unlisted": found.Unlisted,
-					"unconfirmed": append([]string{}, found.Unconfirmed...)}); err != nil {
+					"unconfirmed": append([]string{}, found.Unconfirmed...), "checked": found.checked}); err != nil {
 					return err
 				}
 			} else {
 				fmt.Fprintf(a.out, "%s can be restored from %s\n", plural(found.Groups, "group"), quote.Line(strings.Join(files, " and ")))
 			}
-			err = flaws(&found, "use another backup for them, or restore the others with --partial")
+			if !found.checked && !found.Unlisted {
+				fmt.Fprintln(a.errs, "warning: an older release wrote this backup, so the file does not say whether it is confirmed")
+			}
+			err = flaws(&found.Restored, "use another backup for them, or restore the others with --partial")
 			if err == nil && len(found.Unconfirmed) > 0 {
 				return failure(unconfirmed(found.Unconfirmed), "prefer another backup; this one can still be restored", admin.KindUnhealthy)
 			}
@@ -114,8 +117,14 @@ func newBackupVerify(a *app) *cobra.Command {
 	return cmd
 }
 
+// verified is what reading a backup has shown.
+type verified struct {
+	view.Restored
+	checked bool // see backup.Verdict
+}
+
 // verify reads all states of a backup, and finds its files. It calls each with the name of each selected group, one at a time.
-func verify(in *storage, given []string, selected view.Selection, each func(name string)) (files []string, found view.Restored, err error) {
+func verify(in *storage, given []string, selected view.Selection, each func(name string)) (files []string, found verified, err error) {
 	if files, err = in.files(given); err != nil {
 		return nil, found, err
 	}
@@ -124,7 +133,7 @@ func verify(in *storage, given []string, selected view.Selection, each func(name
 	var mu sync.Mutex
 	chain, err := backup.NewChain(all)
 	if err == nil {
-		found, err = backup.Restore(in.ctx, exec.NewScope(exec.System), chain, true, selected, func(_ context.Context, g *backup.Group, state io.Reader) error {
+		found.Restored, err = backup.Restore(in.ctx, exec.NewScope(exec.System), chain, true, selected, func(_ context.Context, g *backup.Group, state io.Reader) error {
 			mu.Lock()
 			each(g.Name)
 			for _, name := range g.Unused {
@@ -134,6 +143,7 @@ func verify(in *storage, given []string, selected view.Selection, each func(name
 			_, err := io.Copy(io.Discard, state)
 			return err
 		})
+		found.checked = chain.Head.Verdict.Checked
 	}
 	return files, found, backupError(err)
 }
@@ -185,7 +195,7 @@ func newBackupRestore(a *app) *cobra.Command {
 			if err != nil {
 				return in.suggestOlder(err)
 			}
-			if err := flaws(&found, "use another backup, or restore the others with --partial"); err != nil && !o.Partial {
+			if err := flaws(&found.Restored, "use another backup, or restore the others with --partial"); err != nil && !o.Partial {
 				return in.suggestOlder(err)
 			}
 			a.warnIfUnconfirmed(found.Unconfirmed)

@@ -177,15 +177,20 @@ func (s *storage) copy(to io.Writer, path string) error {
 	return err
 }
 
-// write creates a backup, but does not replace one. It returns its path.
-func (s *storage) write(path string, write func(io.Writer) error) (string, error) {
+// write creates a backup, and returns its path. It replaces no backup but previous, which is the path that an earlier attempt has returned,
+// or "". previous stays if write fails.
+func (s *storage) write(path, previous string, write func(io.Writer) error) (string, error) {
 	path, _ = asFolder(path)
 	folder, name, err := s.locate(path)
 	switch {
 	case err != nil:
 		return "", err
+	case folder == nil && previous != "":
+		return path, writeOver(path, write)
 	case folder == nil:
 		return path, writeNew(path, write)
+	case name != "" && previous != "":
+		return "", errors.New("an object in S3 is never replaced")
 	case name == "":
 		name = time.Now().UTC().Format("20060102T150405.000Z") + ".backup"
 	}
@@ -195,6 +200,11 @@ func (s *storage) write(path string, write func(io.Writer) error) (string, error
 	} else if err != nil {
 		return "", err
 	}
+	if previous != "" {
+		if err := folder.Remove(s.ctx, strings.TrimPrefix(previous, folder.String())); err != nil {
+			fmt.Fprintln(s.app.errs, "warning: the disturbed backup stays: "+quote.Line(err.Error()))
+		}
+	}
 	if err := folder.Clean(s.ctx, func(other string) bool { return other == name }); err != nil {
 		fmt.Fprintln(s.app.errs, "warning: "+quote.Line(err.Error()))
 	}
@@ -202,7 +212,7 @@ func (s *storage) write(path string, write func(io.Writer) error) (string, error
 }
 
 // verifyEncrypted checks the checksums of files, which needs no key. It returns what the list of the newest one says.
-func (s *storage) verifyEncrypted(files []string) (found view.Restored, err error) {
+func (s *storage) verifyEncrypted(files []string) (found verified, err error) {
 	for _, path := range slices.Backward(files) {
 		f, err := s.Open(path)
 		if err != nil {
@@ -213,7 +223,8 @@ func (s *storage) verifyEncrypted(files []string) (found view.Restored, err erro
 			return found, backupError(fmt.Errorf("%s: %w", path, err))
 		}
 		has := backup.Describe(head, entries)
-		found = view.Restored{Groups: has.Groups, Damaged: []string{}, Missing: []string{}, Unconfirmed: has.Unconfirmed}
+		found.Restored = view.Restored{Groups: has.Groups, Damaged: []string{}, Missing: []string{}, Unconfirmed: has.Unconfirmed}
+		found.checked = head.Verdict.Checked
 		for _, m := range has.Missing {
 			found.Missing = append(found.Missing, m.Group)
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -141,7 +142,7 @@ func TestASecondKeepSaysWhatItReplaces(t *testing.T) {
 }
 
 func TestADisturbedBackupIsRepeatedAndAnUnconfirmedOneReported(t *testing.T) {
-	disturbed := backup.Verdict{Unconfirmed: []string{"node b may have run"}, Disturbed: true}
+	disturbed := backup.Verdict{Checked: true, Unconfirmed: []string{"node b may have run"}, Disturbed: true}
 	for disturbances, want := range map[int]int{backup.Attempts - 1: exitDone, backup.Attempts: exitUnhealthy} {
 		s, file := newStand(t), filepath.Join(t.TempDir(), "monday.backup")
 		s.node.Do(func(n *admintest.Node) { n.Verdicts = slices.Repeat([]backup.Verdict{disturbed}, disturbances) })
@@ -153,6 +154,59 @@ func TestADisturbedBackupIsRepeatedAndAnUnconfirmedOneReported(t *testing.T) {
 			if code != c.code || strings.Contains(errs, "unconfirmed: node b may have run") != (want != exitDone) {
 				t.Errorf("after %d disturbances, %s: exit %d, %s", disturbances, c.verb, code, errs)
 			}
+		}
+	}
+}
+
+func TestADisturbedIncrementalBackupIsRepeated(t *testing.T) {
+	s, dir := newStand(t), t.TempDir()
+	monday, tuesday := filepath.Join(dir, "monday.backup"), filepath.Join(dir, "tuesday.backup")
+	s.ok("backup", "create", monday)
+	s.node.Do(func(n *admintest.Node) {
+		n.Verdicts = []backup.Verdict{{Checked: true, Unconfirmed: []string{"node b may have run"}, Disturbed: true}}
+	})
+	if out := s.ok("backup", "create", "--since", monday, tuesday); !strings.Contains(out, "backup 0000000000000003 has") {
+		t.Errorf("create says %q", out)
+	}
+	s.ok("backup", "verify", tuesday)
+}
+
+func TestADisturbedBackupStaysIfItsSuccessorFails(t *testing.T) {
+	in, path := new(storage), filepath.Join(t.TempDir(), "monday.backup")
+	previous := ""
+	for _, c := range []struct {
+		text, want string
+		err        error
+	}{{"first", "first", nil}, {"second", "first", errors.New("no quorum")}, {"third", "third", nil}} {
+		_, err := in.write(path, previous, func(w io.Writer) error {
+			_, err := io.WriteString(w, c.text)
+			return errors.Join(err, c.err)
+		})
+		if got, _ := os.ReadFile(path); !errors.Is(err, c.err) || string(got) != c.want {
+			t.Errorf("after the %s attempt, the file has %q; %v", c.text, got, err)
+		}
+		previous = path
+	}
+}
+
+func TestOnlyEventsSayThatABackupOfRelease4IsUnconfirmed(t *testing.T) {
+	s, dir := newStand(t), t.TempDir()
+	s.node.Do(func(n *admintest.Node) {
+		n.Verdicts = []backup.Verdict{{}, {}, {Checked: true}}
+		n.EventLog = append(n.EventLog, view.Event{Seq: 1000, Kind: view.EventBackupUnconfirmed, Detail: "backup 0000000000000001: these nodes (b) did not confirm its start"})
+	})
+	for _, c := range []struct {
+		name  string
+		code  int
+		older bool
+	}{{"unconfirmed", exitUnhealthy, true}, {"confirmed", exitDone, true}, {"new", exitDone, false}} {
+		file := filepath.Join(dir, c.name)
+		code, _, errs := s.run("backup", "create", file)
+		if code != c.code || strings.Contains(errs, "unconfirmed: these nodes (b)") != (c.code != exitDone) {
+			t.Errorf("create %s: exit %d, %s", c.name, code, errs)
+		}
+		if code, _, errs := s.run("backup", "verify", file); code != exitDone || strings.Contains(errs, "an older release") != c.older {
+			t.Errorf("verify %s: exit %d, %s", c.name, code, errs)
 		}
 	}
 }

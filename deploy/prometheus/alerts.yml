@@ -153,7 +153,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The last backup of {{ $labels.job }} is old, or lacks groups."
+          summary: "The last backup of {{ $labels.job }} is old, lacks groups, or is unconfirmed."
           runbook_url: https://github.com/raftfleet/raftfleet/blob/main/docs/alerts.md#raftfleetbackup
 
       - alert: RaftfleetProblem

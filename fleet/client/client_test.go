@@ -161,6 +161,19 @@ func TestAClientRegistersASessionOnlyIfItsCountIsRefused(t *testing.T) {
 	}
 }
 
+func TestAClientThatDrawsTheTokenOfAnotherRegistersASession(t *testing.T) {
+	f, ctx := start(t, 1), t.Context()
+	first, second := connect(t, adminToken, addresses(f)...), connect(t, adminToken, addresses(f)...)
+	second.DrawLike(first)
+	is(t, 1)(add.Call(ctx, first, "earlier", 1)) // a new fleet may not send owners yet
+	is(t, 1)(add.Call(ctx, first, "ann", 1))
+	is(t, 11)(add.Call(ctx, second, "ann", 10))
+	is(t, 12)(add.Call(ctx, first, "ann", 1))
+	if first.Registered("ann") || !second.Registered("ann") {
+		t.Errorf("registered: the first client %t, the second %t", first.Registered("ann"), second.Registered("ann"))
+	}
+}
+
 func TestASilentNodeIsLeft(t *testing.T) {
 	f, ctx := start(t, 3), t.Context()
 	c := newLossy(t, f)

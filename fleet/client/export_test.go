@@ -20,3 +20,13 @@ func (c *Client) Cached() int {
 	defer c.groups.mu.Unlock()
 	return len(c.groups.byName)
 }
+
+// DrawLike gives a client that has made no call yet the token of another one, and makes sure that their owners differ.
+func (c *Client) DrawLike(other *Client) {
+	c.groups.mu.Lock()
+	defer c.groups.mu.Unlock()
+	c.groups.token = other.groups.token
+	if c.groups.owner == other.groups.owner {
+		c.groups.owner = c.groups.owner%7 + 1
+	}
+}

@@ -135,6 +135,7 @@ func (m *migration) write(ctx context.Context, to io.Writer, id string) error {
 	for _, g := range groups {
 		head.Groups[g.Type]++
 	}
+	head.Verdict.Checked = true // the fleet has stopped
 	w, err := backup.NewWriter(to, head)
 	if err != nil {
 		return err

@@ -47,6 +47,9 @@ type Head struct {
 
 // Verdict is what the writer of a backup knows only at its end. See view.Backup for the fields.
 type Verdict struct {
+	// Checked says that the writer records its doubts here. Release 4 and older report them only in the log and the events of the node.
+	Checked bool `json:"checked,omitempty"`
+
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
 	Disturbed   bool     `json:"disturbed,omitempty"`
 }

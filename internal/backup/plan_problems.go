@@ -47,7 +47,8 @@ func (p *plan) problems(at site) (all []view.Problem) {
 		add("backup_failed", fmt.Sprintf("node %s cannot tell whether a backup is due: %v", at.node, p.unlisted), access)
 	case late != "":
 		add("backup_failed", fmt.Sprintf("%s, although node %s makes one every %s: %s", last, at.node, p.every, late),
-			"let the node run until the backup is complete; if that takes too long, check "+at.location+", the network and --backup-rate")
+			"let the node run until the backup is complete; it waits while another backup runs anywhere in the fleet; if none does, check "+
+				at.location+", the network and --backup-rate")
 	}
 	if p.last.kind == incomplete && p.empty.IsZero() {
 		add("backup_incomplete", "the last backup "+cmp.Or(p.last.flaw, "lacks groups or is unconfirmed, as fleetctl backup inspect shows"),

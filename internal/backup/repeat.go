@@ -11,7 +11,7 @@ import (
 // A backup that a restart has disturbed must begin again at a new cut, but a stream cannot be taken back. So a node holds back the beginning,
 // and starts over by itself as long as nothing has left it. After that only the owner of the file can start over.
 
-// Attempts is how often a backup is tried if it is disturbed.
+// Attempts is how often a node tries a disturbed backup, and how often the owner of the file then asks the node.
 const Attempts = 3
 
 // ErrDisturbed marks the error of a backup that its node could not repeat, and that will probably succeed the next time.
@@ -25,21 +25,32 @@ func faultOf(text string) error {
 	return fmt.Errorf("the backup was not finished: %s", text)
 }
 
-// Repeat calls write until it has made a backup that was not disturbed, but at most Attempts times. write passes the finished backup to keep
-// before it publishes the file, and discards the file if that returns an error.
-func Repeat(write func(keep func(view.Backup) error) error) error {
-	for attempt := 1; ; attempt++ {
-		err := write(func(made view.Backup) error {
-			if made.Disturbed && attempt < Attempts {
-				return ErrDisturbed
+// Repeat calls write until it has stored a backup that was not disturbed, but at most Attempts times. write passes the finished backup to
+// accept before it publishes the file, and discards the file if accept returns an error. A disturbed backup can be restored, so write stores it
+// too, and removes it only after it has stored a successor.
+//
+// stored is the backup that remains, or nil. err is the error of the last attempt, so both can be set.
+func Repeat(write func(accept func(view.Backup) error) error) (stored *view.Backup, err error) {
+	for range Attempts {
+		var made view.Backup
+		err = write(func(b view.Backup) error {
+			if made = b; stored != nil && len(made.Missing) > len(stored.Missing) {
+				return errLacksMore
 			}
 			return nil
 		})
-		if !errors.Is(err, ErrDisturbed) || attempt == Attempts {
-			return err
+		disturbed := errors.Is(err, ErrDisturbed)
+		if err == nil {
+			stored, disturbed = &made, made.Disturbed
+		}
+		if !disturbed {
+			break
 		}
 	}
+	return stored, err
 }
+
+var errLacksMore = errors.New("the next attempt lacked more groups")
 
 type held struct {
 	bytes []byte

@@ -94,3 +94,33 @@ func TestAScheduleRepeatsADisturbedBackupAndReportsAnUnconfirmedOne(t *testing.T
 		})
 	}
 }
+
+func TestAScheduleKeepsADisturbedBackupUntilItHasABetterOne(t *testing.T) {
+	for name, second := range map[string]error{"the next attempt fails": errors.New("no quorum"), "it lacks more groups": nil} {
+		synctest.Test(t, func(t *testing.T) {
+			attempts := 0
+			s := &backup.Schedule{
+				Dir: t.TempDir(), Every: time.Hour, Keep: 2, Node: "a", Exec: exec.NewScope(exec.System), Log: slog.New(slog.DiscardHandler),
+				Fleet: func() backup.Fleet { return backup.Fleet{History: backup.History{Fleet: 1}} },
+				Create: func(_ context.Context, w io.Writer) (view.Backup, error) {
+					if attempts++; attempts > 1 {
+						return view.Backup{Missing: []view.MissingGroup{{Group: "g"}}}, second
+					}
+					made := view.Backup{Groups: 1, Unconfirmed: []string{"node b may have run"}, Disturbed: true}
+					return made, backup.WriteList(w, backup.Head{ID: head(1).ID, Fleet: 1}, nil)
+				},
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			go s.Run(ctx)
+			time.Sleep(time.Second)
+			files, err := os.ReadDir(s.Dir)
+			if err != nil || attempts != 2 || len(files) != 1 || !strings.HasSuffix(files[0].Name(), ".incomplete.backup") {
+				t.Errorf("%s: after %d attempts, the files are %v, %v", name, attempts, files, err)
+			}
+			if problems := s.Problems(); len(problems) != 1 || !strings.Contains(problems[0].Reason, "node b may have run") {
+				t.Errorf("%s: the problems are %v", name, problems)
+			}
+		})
+	}
+}

@@ -66,7 +66,7 @@ func (s *Schedule) Status() Status {
 	return Status{Last: later(s.plan.last.at, s.plan.empty), Bytes: s.plan.last.size, Took: s.plan.last.took}
 }
 
-// Problems says if a backup is late, has failed or lacks groups, and if old backups stay. It returns none before Run.
+// Problems says if a backup is late, has failed or is incomplete, and if old backups stay. It returns none before Run.
 func (s *Schedule) Problems() []view.Problem {
 	p := s.update(func(*plan) {})
 	if p.started.IsZero() {
@@ -134,41 +134,72 @@ var errEmpty = errors.New("there is nothing to back up")
 func (s *Schedule) backUp(ctx context.Context) {
 	p := s.update((*plan).begin)
 	defer s.watchClock(time.Minute)()
-	f := newFile(s.Node, p.running)
-	for slices.Contains(p.taken, f.stem) { // the clock has been here before
-		f = newFile(s.Node, f.began.Add(time.Second))
-	}
-	var made view.Backup
-	err := Repeat(func(keep func(view.Backup) error) error {
-		f.kind, f.size = complete, 0
-		create := func(w io.Writer) (err error) {
-			if made, err = s.Create(ctx, w); len(made.Missing)+len(made.Unconfirmed) > 0 {
-				f.kind = incomplete
-			} else if err == nil && made.Groups == 0 {
-				err = errEmpty
-			}
-			return cmp.Or(err, keep(made))
+	f := freeFile(s.Node, p.running, p.taken)
+	var kept file // by the last attempt that has stored one
+	made, err := Repeat(func(accept func(view.Backup) error) error {
+		if kept.stem == f.stem {
+			f = freeFile(s.Node, f.began.Add(time.Second), p.taken)
 		}
-		return s.folder().write(ctx, f.stem, func(w io.Writer) (_ string, err error) {
-			counted := progressWriter{w, func(n int) {
-				f.size += int64(n)
-				s.update(func(p *plan) { p.progress = p.clock })
-			}}
-			if s.Encrypter != nil {
-				err = s.Encrypter.Encrypt(counted, create)
-			} else {
-				err = create(counted)
+		if err := s.write(ctx, &f, accept); err != nil {
+			return err
+		}
+		if kept.stem != "" {
+			if err := s.folder().remove(ctx, kept); err != nil {
+				s.Log.Warn("a disturbed backup stays until rotation removes it", "file", s.folder().path(kept), "error", err)
 			}
-			return f.kind, err
-		})
+		}
+		kept = f
+		return nil
 	})
+	flaw := ""
+	if made != nil {
+		if err != nil {
+			s.Log.Warn("a disturbed backup is kept, because repeating it failed", "file", s.folder().path(kept), "error", err)
+		}
+		f, flaw, err = kept, flawOf(made), nil
+	}
 	empty := errors.Is(err, errEmpty) || errors.Is(err, ErrRestoring)
-	p = s.update(func(p *plan) { p.end(f, flawOf(&made), empty, err) })
+	p = s.update(func(p *plan) { p.end(f, flaw, empty, err) })
 	if err == nil {
 		s.Log.Info("a backup was made", "file", s.folder().path(f), "groups", made.Groups, "missing", len(made.Missing), "unconfirmed", len(made.Unconfirmed), "bytes", f.size, "took", p.last.took)
 	} else if !empty && ctx.Err() == nil {
 		s.Log.Error("no backup was made", "dir", s.location(), "error", err)
 	}
+}
+
+// freeFile returns the first file from a time on whose stem is not taken. The clock may have been at that time before.
+func freeFile(node string, from time.Time, taken []string) file {
+	f := newFile(node, from)
+	for slices.Contains(taken, f.stem) {
+		f = newFile(node, f.began.Add(time.Second))
+	}
+	return f
+}
+
+// write makes one attempt of Repeat, and sets the kind and size of the file.
+func (s *Schedule) write(ctx context.Context, f *file, accept func(view.Backup) error) error {
+	f.kind, f.size = complete, 0
+	create := func(w io.Writer) error {
+		made, err := s.Create(ctx, w)
+		if len(made.Missing)+len(made.Unconfirmed) > 0 {
+			f.kind = incomplete
+		} else if err == nil && made.Groups == 0 {
+			err = errEmpty
+		}
+		return cmp.Or(err, accept(made))
+	}
+	return s.folder().write(ctx, f.stem, func(w io.Writer) (_ string, err error) {
+		counted := progressWriter{w, func(n int) {
+			f.size += int64(n)
+			s.update(func(p *plan) { p.progress = p.clock })
+		}}
+		if s.Encrypter != nil {
+			err = s.Encrypter.Encrypt(counted, create)
+		} else {
+			err = create(counted)
+		}
+		return f.kind, err
+	})
 }
 
 // watchClock tells the plan the time at intervals, until stop is called. The plan measures a jump of the clock from the last time that it has

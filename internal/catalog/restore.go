@@ -22,7 +22,7 @@ type Restore struct {
 
 	Complete bool `json:"complete,omitempty"`
 	Paused   bool `json:"paused,omitempty"` // the effects of its groups
-	// Enforced lets the catalog refuse creations that were under way when the record was written. Release 4 would apply them, so
+	// Enforced lets the catalog refuse creations that were in flight when the record was written. Release 4 would apply them, so
 	// set it only if all nodes are newer.
 	Enforced bool `json:"enforced,omitempty"`
 }

@@ -32,7 +32,7 @@ func TestARestoreOfManyNamesFitsIntoSettings(t *testing.T) {
 }
 
 // The commands were made before the restore began, and reach the log after its record.
-func TestACreationUnderWayTakesNoNameOfARestore(t *testing.T) {
+func TestACreationInFlightTakesNoNameOfARestore(t *testing.T) {
 	for _, enforced := range []bool{true, false} {
 		f := newFixture(t, 1)
 		node := f.m.Nodes()[0].ID

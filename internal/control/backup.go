@@ -53,6 +53,7 @@ func (ctl *Control) Backup(ctx context.Context, w io.Writer, id string, o view.B
 		ctl.Log.Warn("a backup is unconfirmed", "backup", id, "reason", why)
 		ctl.Events.Add(view.Event{Kind: view.EventBackupUnconfirmed, Detail: "backup " + id + ": " + why})
 	}
+	b.head.Verdict.Checked = true
 	b.out.Verdict = b.head.Verdict
 	entries, err := b.out.Close()
 	return backup.Describe(b.head, entries), err

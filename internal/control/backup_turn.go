@@ -50,8 +50,7 @@ func (t *turn) advances() bool {
 
 // takeTurn returns when no other backup runs on the nodes that answer.
 func (ctl *Control) takeTurn(ctx context.Context, t *turn) error {
-	for tries := 0; !ctl.claimTurn(t) || ctl.othersHaveTurn(ctx); tries++ {
-		ctl.leaveTurn(t)
+	for tries := 0; !ctl.claimTurn(t) || ctl.yieldTurn(ctx, t); tries++ {
 		pause := turnPause << min(tries, 3)
 		if !ctl.Exec.Sleep(ctx, pause+time.Duration(ctl.Draw()%uint64(pause))) {
 			return cmp.Or(ctx.Err(), engine.ErrStopped)
@@ -86,10 +85,17 @@ func (ctl *Control) hasTurn() bool {
 	return slices.ContainsFunc(all.claimed, (*turn).advances)
 }
 
-// othersHaveTurn asks for hasTurn. Release 4 says instead whether it runs any backup.
-func (ctl *Control) othersHaveTurn(ctx context.Context) (have bool) {
+// yieldTurn withdraws a claim if another node says hasTurn, and reports whether it did. Release 4 says instead whether it runs any backup.
+// It withdraws at the first such answer: a claim that waited for a frozen node would make all other backups withdraw meanwhile.
+func (ctl *Control) yieldTurn(ctx context.Context, t *turn) (yielded bool) {
+	ctx, cancel := exec.WithCancel(ctx, ctl.Exec)
+	defer cancel()
 	rpc.AskAll(ctx, ctl.Client, ctl.Peers.Active(), []byte{byte(rpc.OpBacksUp), 1}, cutTimeout, func(_ ident.NodeID, has bool, _ error) {
-		have = have || has
+		if has {
+			yielded = true
+			ctl.leaveTurn(t)
+			cancel()
+		}
 	})
-	return have
+	return yielded
 }

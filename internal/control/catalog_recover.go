@@ -149,7 +149,8 @@ var errRecoveredAlready = fmt.Errorf("the catalog was recovered already, and thi
 
 // recoverCatalogHere replaces a catalog by one that begins with this node's copy. found is what the nodes said about theirs.
 func (ctl *Control) recoverCatalogHere(ctx context.Context, of ident.GroupID, found Replicas, r CatalogRecoverRequest) error {
-	id := of.NextCatalog(ctl.Draw())
+	own, _ := ctl.Host.Info(of) // without a member, the export below fails
+	id := of.NextCatalog(ident.RecoveryBits(own.Member, ctl.Draw()))
 	if id == 0 {
 		return fmt.Errorf("the catalog was recovered %d times, which is the limit: %w", ident.MaxRecoveries, catalog.ErrRefused)
 	}

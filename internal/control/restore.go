@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/backup"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/planner"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -45,6 +46,15 @@ func (ctl *Control) Restore(ctx context.Context, from io.Reader, o view.RestoreO
 			return none, err
 		}
 	}
+	// A refusal must come before the restore changes or holds anything.
+	ctl.awaitNewestRules(ctx)
+	var first ident.GroupID
+	if head.Fleet != ctl.Peers.Gossip.Self().Fleet {
+		first, err = firstAfterFormerGroups(head.NextGroup, ctl.Host.Now(), ctl.Host.KnowsTimeouts(), ctl.Host.KnowsRelease4Node())
+		if err != nil {
+			return none, err
+		}
+	}
 	if err := ctl.clearLingering(ctx, c, head, o); err != nil {
 		return none, err
 	}
@@ -53,12 +63,11 @@ func (ctl *Control) Restore(ctx context.Context, from io.Reader, o view.RestoreO
 			return none, err
 		}
 	}
-	ctl.awaitNewestRules(ctx)
 	held, err := ctl.holdRestore(ctx, c, head.ID, o)
 	if err != nil {
 		return none, err
 	}
-	done, err := ctl.addAll(ctx, chain, o)
+	done, err := ctl.addAll(ctx, chain, first, o)
 	if err == nil {
 		err = ctl.changeRestores(ctx, held, complete)
 	}
@@ -85,16 +94,16 @@ func (ctl *Control) addedAny(held []catalog.Restore) bool {
 	return c == nil || slices.ContainsFunc(held, c.HasRestored)
 }
 
-// addAll adds the selected groups of a backup, and with all of them the limits of balancing.
-func (ctl *Control) addAll(ctx context.Context, chain *backup.Chain, o view.RestoreOptions) (view.Restored, error) {
+// addAll adds the selected groups of a backup, and with all of them the limits of balancing. Unless first is 0, their GroupIDs begin there.
+func (ctl *Control) addAll(ctx context.Context, chain *backup.Chain, first ident.GroupID, o view.RestoreOptions) (view.Restored, error) {
 	head := &chain.Head
 	if o.All() {
 		if err := ctl.restoreLimits(ctx, head); err != nil {
 			return view.Restored{}, err
 		}
 	}
-	if head.Fleet != ctl.Peers.Gossip.Self().Fleet {
-		if err := ctl.skipFormerGroups(ctx, head.NextGroup); err != nil {
+	if first != 0 {
+		if _, err := ctl.Router.Propose(ctx, &catalog.SkipGroups{Next: first}); err != nil {
 			return view.Restored{}, err
 		}
 	}

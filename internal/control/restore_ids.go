@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/ident"
+	"github.com/raftfleet/raftfleet/internal/rpc"
 )
 
 // A fencing token begins with the GroupID of its lock. So a restored fleet must continue above all GroupIDs that other fleets have given since
@@ -28,16 +29,20 @@ func (ctl *Control) awaitNewestRules(ctx context.Context) {
 	}
 }
 
-// skipFormerGroups lets the fleet continue above the one that made a backup. next is the GroupID that this would have given next.
-func (ctl *Control) skipFormerGroups(ctx context.Context, next ident.GroupID) error {
-	first := firstRestored(next, ctl.Host.Now())
-	if !ctl.Host.KnowsTimeouts() {
-		if first = firstRestoredInRelease4(next, ctl.Host.Now()); first.IsTimed() {
-			return fmt.Errorf("a node runs an older release than the fleet that made the backup: upgrade all nodes first: %w", catalog.ErrRefused)
-		}
+// firstAfterFormerGroups returns the GroupID from which a fleet continues above the one that made a backup. next is the first GroupID that
+// the former fleet had not used. allNew says that all nodes are newer than release 4, and someOld that one is known not to be.
+func firstAfterFormerGroups(next ident.GroupID, now time.Time, allNew, someOld bool) (ident.GroupID, error) {
+	if allNew {
+		return firstRestored(next, now), nil
 	}
-	_, err := ctl.Router.Propose(ctx, &catalog.SkipGroups{Next: first})
-	return err
+	if !someOld { // the numbers of release 4 would be below those of an earlier restore
+		return 0, fmt.Errorf("the fleet has not confirmed yet which release all its nodes run: try again, and start or forget nodes that are down: %w", rpc.ErrNobodyToAsk)
+	}
+	first := firstRestoredInRelease4(next, now)
+	if first.IsTimed() {
+		return 0, fmt.Errorf("a node runs an older release than the fleet that made the backup: upgrade all nodes first: %w", catalog.ErrRefused)
+	}
+	return first, nil
 }
 
 func firstRestored(next ident.GroupID, now time.Time) ident.GroupID {

@@ -67,6 +67,10 @@ func (h *Host) KnowsImplicitSessions() bool {
 // KnowsTimeouts reports whether all nodes can read a command with a Proposal.Timeout.
 func (h *Host) KnowsTimeouts() bool { return h.fleetRules() >= rsm.StreamRules }
 
+// KnowsRelease4Node reports whether a node has said that it runs release 4 or an older one. While a node has not been heard yet, both this
+// and KnowsTimeouts can be false.
+func (h *Host) KnowsRelease4Node() bool { return h.knowsOlderNode(rsm.StreamRules) }
+
 // fleetRules returns the rules of the catalog, 0 if it has no member here.
 func (h *Host) fleetRules() uint32 { return uint32(h.RulesOf(ident.GroupID(h.newestCatalog.Load()))) }
 

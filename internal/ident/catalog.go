@@ -1,6 +1,9 @@
 package ident
 
-import "time"
+import (
+	"math/bits"
+	"time"
+)
 
 // A catalog that lost the majority of its voters can be recovered: it is replaced by a new group, with a new GroupID. The higher
 // GroupID wins, so two recoveries at the same time leave one catalog. It has these bits:
@@ -37,17 +40,26 @@ func (id GroupID) NextCatalog(random uint64) GroupID {
 	return recovered | GroupID(next)<<recoveryAt | GroupID(random>>(64-recoveryAt))
 }
 
+// RecoveryBits returns the argument of NextCatalog for a recovery on the node that has the given member of the previous catalog.
+//
+// The member's number, reversed, replaces the first 10 random bits, and the next bit is 0. So rivals on the two sides of a partition get
+// disjoint ranges from FirstGroup: in a restored fleet at least 2^19 GroupIDs, and 2^24 while the member numbers are below 32. Only if the numbers
+// differ by a multiple of 1,024 does chance decide, with the 9 bits that remain.
+func RecoveryBits(member MemberID, random uint64) uint64 {
+	return bits.Reverse64(uint64(member)%1024) | random>>11
+}
+
 // Generation returns the number from which a recovered catalog continues what it numbers in each group. It is higher than any number
 // that an earlier catalog has given, and 0 for the first catalog.
 func (id GroupID) Generation() uint64 { return uint64(id&^recovered) >> 32 << 20 }
 
-// FirstGroup returns the GroupID from which a recovered catalog continues. next is the one that its copy of the previous catalog would
-// have given. The result has these bits:
+// FirstGroup returns the GroupID from which a recovered catalog continues. next is the first one that its copy of the previous catalog
+// had not used. The result has these bits:
 //
 //	0 | 0 | recovery (10) | random (20) | 0 (32)
 //
 // It is higher than any GroupID before. Two recoveries at the same time give different ones because of the random bits, which are those
-// of the catalog. The number of the recovery is counted from next, since groups may have been restored from a fleet with more recoveries.
+// of the catalog: see RecoveryBits. The number of the recovery is counted from next, since groups may have been restored from a fleet with more recoveries.
 //
 // In a restored fleet the step is far smaller, so that the clock soon overtakes it, see GroupAt. The random bits give the place in the step.
 func (id GroupID) FirstGroup(next GroupID) GroupID {

@@ -18,3 +18,20 @@ func TestHazard64_GroupIDsRiseWithEachRecovery(t *testing.T) {
 		}
 	}
 }
+
+func TestRivalRecoveriesGiveDisjointGroupIDs(t *testing.T) {
+	for _, next := range []GroupID{7, GroupAt(timedEpoch.AddDate(30, 0, 0))} {
+		for members, room := range map[MemberID]GroupID{31: 1 << 24, 1024: 1 << 19} {
+			first := func(m MemberID, random uint64) GroupID {
+				return Catalog.NextCatalog(RecoveryBits(m, random)).FirstGroup(next)
+			}
+			for a := MemberID(1); a <= members; a++ {
+				for b := MemberID(1); b <= members; b++ {
+					if a != b && first(a, 0) <= first(b, 0) && first(a, 1<<64-1)+room > first(b, 0) {
+						t.Fatalf("after %s, member %d can reach the GroupIDs of member %d", next, a, b)
+					}
+				}
+			}
+		}
+	}
+}

@@ -52,6 +52,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, o view.BackupOptions) (v
 		out.Fail(err)
 		return v, err
 	}
+	head.Verdict.Checked = true
 	if len(n.Verdicts) > 0 {
 		head.Verdict, n.Verdicts = n.Verdicts[0], n.Verdicts[1:]
 	}
