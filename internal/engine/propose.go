@@ -305,7 +305,7 @@ func (m *member) proposeBatch(proposals []proposal, now int64) int {
 }
 
 // proposeEntry appends an entry to the log, or else refuses its proposals. They are its items from the position first on.
-func (m *member) proposeEntry(entry []byte, memory *buffer.Buffer, first int, proposals []proposal, runs map[int]rsm.Run) error {
+func (m *member) proposeEntry(entry []byte, memory *buffer.Buffer, first int, proposals []proposal, runs map[int]rsm.ItemRun) error {
 	index, term, err := m.core.Propose(entry)
 	if err != nil {
 		memory.Release()

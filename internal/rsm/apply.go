@@ -34,8 +34,7 @@ type Run struct {
 	Timer           *pending.Timer // that has fired, nil for the command of a caller
 	Command, Result []byte
 	Err             error
-	Unheard         bool  // it came in a message, and nobody gets its result
-	Steps           []Run // the commands of a transaction that this item commits, see rehearsal
+	Unheard         bool // it came in a message, and nobody gets its result
 }
 
 // A Consumer gets each Output in the order of the log. It must not keep it. Meanwhile the state can be queried and captured.

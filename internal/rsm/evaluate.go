@@ -39,7 +39,13 @@ type Evaluation struct {
 	Timers int    // the entry begins with so many results that nobody waits for, such as those of timers
 	Items  int    // so many of the given items follow them. The others had no room, or must wait
 	// Runs has the commands that ran, by their position in the entry: all of them if that was asked for, and otherwise those that failed.
-	Runs map[int]Run
+	Runs map[int]ItemRun
+}
+
+// An ItemRun is what ran for one item of an entry.
+type ItemRun struct {
+	Run         // its Command is nil if only Steps ran
+	Steps []Run // the commands of a transaction that the item commits, see rehearsal
 }
 
 // A Panic is the error of a command or query that panicked. It matches group.ErrPanicked.
@@ -157,6 +163,7 @@ type evaluator struct {
 
 	// Of the request that is served.
 	last       Run
+	committed  []Run // see endRehearsal
 	resultRoom int   // how many bytes of a result can be kept or sent on, 0 for all
 	broken     error // see commit
 }
@@ -390,11 +397,11 @@ func (e *evaluator) claim(it *Item) bool {
 }
 
 func (e *evaluator) appendResult(it Item, run *Run, answer []byte) {
-	if run.Command != nil && (e.allRuns || run.Err != nil) || run.Steps != nil {
+	if run.Command != nil && (e.allRuns || run.Err != nil) || e.committed != nil {
 		if e.Runs == nil {
-			e.Runs = make(map[int]Run)
+			e.Runs = make(map[int]ItemRun)
 		}
-		e.Runs[e.Timers+e.Items] = *run
+		e.Runs[e.Timers+e.Items], e.committed = ItemRun{*run, e.committed}, nil
 	}
 	e.body = append(appendBytes(e.body[:0], answer), e.requests...)
 	it.Kind, it.Body = itemResult, e.body

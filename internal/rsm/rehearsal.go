@@ -33,6 +33,6 @@ func (e *evaluator) noteRehearsal(l *Lock, steps typed.Steps) {
 func (e *evaluator) endRehearsal(l *Lock, commit bool) {
 	r := e.state.rehearsal
 	if e.state.rehearsal = nil; commit && r != nil && r.id == l.ID && r.token == l.Token && bytes.Equal(r.steps, l.Steps) {
-		e.last.Steps = r.runs
+		e.committed = r.runs
 	}
 }

@@ -122,15 +122,15 @@ func (a *Applier) commandRan(t *task, out *rsm.Output) {
 	if run, ran := t.Runs[out.Item]; ran {
 		if run.Timer != nil && run.Err != nil {
 			a.timerFailed(run.Timer.Operation, run.Err)
-			a.node.Troubles.NoteRefused(a.spec, &run, a.node.Exec.Monotonic())
+			a.node.Troubles.NoteRefused(a.spec, &run.Run, a.node.Exec.Monotonic())
 		}
-		a.noteUnheard(&run)
-		a.node.Troubles.NoteBeyondLimit(a.spec, &run, a.node.Exec.Monotonic())
+		a.noteUnheard(&run.Run)
+		a.node.Troubles.NoteBeyondLimit(a.spec, &run.Run, a.node.Exec.Monotonic())
 		for i := range run.Steps {
 			a.tellCommand(t.entry.Index, &run.Steps[i])
 		}
 		if run.Command != nil {
-			a.tellCommand(t.entry.Index, &run)
+			a.tellCommand(t.entry.Index, &run.Run)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 // Batch is a batch that this leader appended to its log. Its times are monotonic, and 0 until they are reached.
 type Batch struct {
 	Index, Term uint64
-	Waiters     []Waiter        // by the position of their items
-	Runs        map[int]rsm.Run // see rsm.Evaluation
+	Waiters     []Waiter            // by the position of their items
+	Runs        map[int]rsm.ItemRun // see rsm.Evaluation
 
 	Appended  int64
 	Synced    int64 // stays 0 if the followers alone have made the majority
