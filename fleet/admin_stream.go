@@ -209,6 +209,8 @@ func (n adminNode) failure(q *callstream.Request, err error) *callstream.Failure
 	case f.Outcome == group.Final, errors.Is(err, group.ErrAborted):
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, rpc.ErrClosed), errors.Is(err, rpc.ErrNotActive), n.Err() != nil:
 		f.Retry = true
+	case errors.Is(err, router.ErrYielded):
+		f.Retry = true // it waits in the client, where it takes no room from healthy calls
 	default:
 		// A client passes on a refusal for overload as a node does. But it goes on with a command that may have been applied.
 		f.Retry = router.Retriable(err) && (!errors.Is(err, ErrOverloaded) || q.Proposed || f.Outcome == group.Unknown)

@@ -21,7 +21,7 @@ type OnDemand struct {
 	MaxGroups int
 	// RemoveAfter ends every group of the type that nobody has used for this time, or up to a quarter longer. Commands,
 	// watches, and queries that ask the leader are use. A group with pending timers or effects stays, and so does one whose
-	// consumers lack items. Default 0: groups stay.
+	// consumers have not received all items. Default 0: groups stay.
 	RemoveAfter time.Duration
 	// MaxLingering is how many groups of the type may have ended and still keep keys, messages, effects or decisions. They have members, and do not count for
 	// MaxGroups. While there are so many, a call that needs another name fails with [ErrTooManyGroups]. Default: MaxGroups, and at least 100 000.

@@ -197,7 +197,7 @@ func newGroupShow(a *app) *cobra.Command {
 		Use:   "show GROUP",
 		Short: "Show a group, its members and its problems",
 		Long: "show describes a group as its leader sees it, including the progress of members that receive a large state.\n" +
-			"It loads a group that is on disk only just to list timers. Otherwise the keys and tables of such a group are\n" +
+			"It loads an unloaded group only to list its timers. Otherwise the keys and tables of such a group are\n" +
 			"left out: call the group first to see them.",
 	}, question.GroupStatus, a.printGroup)
 }

@@ -48,7 +48,7 @@ func newTop(a *app) *cobra.Command {
 	}
 	w.flags(cmd)
 	cmd.Flags().StringVar(&about.By, "by", about.By, "load, size or timers")
-	cmd.Flags().IntVar(&about.Limit, "limit", about.Limit, "maximum number of groups")
+	cmd.Flags().IntVar(&about.Limit, "limit", about.Limit, "maximum number of groups, and of slow operations")
 	cmd.Flags().BoolVar(&onlySlow, "slow", false, "print only the table of slow operations")
 	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"load", "size", "timers"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd

@@ -62,11 +62,13 @@ func (c *Client) Commands(ctx context.Context, name string, commands [][]byte, o
 		cause := fmt.Errorf("%d commands with the same id or key: send each in a call of its own: %w", len(commands), group.ErrInvalidArgument)
 		return slices.Repeat([]group.Result[[]byte]{{Err: &group.CallError{Op: "command", Group: name, Outcome: group.Final, Err: cause}}}, len(commands))
 	}
+	if len(commands) == 0 {
+		return []group.Result[[]byte]{}
+	}
 	a, err := c.admit("command", name, nil)
 	if err != nil {
 		return slices.Repeat([]group.Result[[]byte]{{Err: err}}, len(commands))
 	}
-	defer c.leave(&a, nil)
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
@@ -83,6 +85,7 @@ func (c *Client) Commands(ctx context.Context, name string, commands [][]byte, o
 		})
 	}
 	senders.Wait()
+	c.leave(&a, results[0].Err)
 	return results
 }
 

@@ -178,7 +178,7 @@ func TestSpansShowTheCodeAndTheRowsOfObjects(t *testing.T) {
 		id := request.SpanContext().TraceID()
 		for _, want := range []struct{ call, group, operation, read, written string }{
 			{"command", "alone", "put", "0", "1"}, {"query", "alone", "get", "1", "0"},
-			{"command", "a", "put", "0", "1"}, {"command", "b", "put,get", "1", "1"}, {"command", "c", "get", "1", "0"},
+			{"command", "a", "put", "0", "1"}, {"command", "b", "get,put", "1", "1"}, {"command", "c", "get", "1", "0"},
 		} {
 			awaitSpan(spans, id, want.call, want.group, want.operation)
 			s, has := awaitSpan(spans, id, "apply", want.group, want.operation, "rows.read")
@@ -187,7 +187,7 @@ func TestSpansShowTheCodeAndTheRowsOfObjects(t *testing.T) {
 			}
 		}
 		awaitSpan(spans, id, "quorum", "alone", "get")
-		awaitSpan(spans, id, "commit", "b", "put,get")
+		awaitSpan(spans, id, "commit", "b", "get,put")
 	}
 }
 

@@ -13,7 +13,7 @@ type SlowOperation struct {
 // SlowCall says where the time of one call went.
 type SlowCall struct {
 	Group   string  `json:"group"`
-	Node    string  `json:"node"` // that has measured it
+	Node    string  `json:"node"` // the node that measured the call
 	Seconds float64 `json:"seconds"`
 
 	Code   float64 `json:"code_seconds"`   // in the program's operation

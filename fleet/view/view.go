@@ -295,7 +295,7 @@ type Member struct {
 	Lag          uint64         `json:"lag"` // entries behind the leader's last
 	Unresponsive bool           `json:"unresponsive"`
 	Receiving    bool           `json:"receiving,omitempty" msgpack:",omitempty"` // it gets the group's state, or waits for its turn. A new member is Unresponsive until then
-	Copy         *Copy          `json:"copy,omitempty" msgpack:",omitempty"`      // how far it is with Receiving a large state
+	Copy         *Copy          `json:"copy,omitempty" msgpack:",omitempty"`      // the progress of receiving a large state
 	Failed       string         `json:"failed,omitempty"`                         // why the member was stopped, if it was
 }
 

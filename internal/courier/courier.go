@@ -36,7 +36,7 @@ type Courier struct {
 	NotLeading error
 	// ReportLife tells the catalog the life of a group, see rsm.State.Life.
 	ReportLife func(ctx context.Context, g ident.GroupID, life uint64) error
-	// Traces has those of the transactions that have begun here. It is nil if calls are not traced.
+	// Traces holds the traces of the transactions that have begun here. It is nil if calls are not traced.
 	Traces *tracing.Transactions
 
 	mu      sync.Mutex

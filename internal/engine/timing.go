@@ -70,10 +70,14 @@ func (h *Host) AfterGrant(ctx context.Context, g *ReadGrant) context.Context {
 		return ctx
 	}
 	r, w := h.Timing(), &g.waits
+	queued := time.Duration(exec.Elapsed(h.exec) - w.at)
+	if !r.Slow(10*(w.load+w.quorum+w.applied+queued)) && timing.ProgressOf(ctx) == nil {
+		return ctx
+	}
 	ctx = r.Waited(ctx, timing.Queue, w.load)
 	ctx = r.Waited(ctx, timing.Quorum, w.quorum)
 	ctx = r.Waited(ctx, inflight.WaitPhase(w.locked), w.applied)
-	return h.Waited(ctx, timing.Queue, w.at)
+	return r.Waited(ctx, timing.Queue, queued)
 }
 
 // Waited notes that a query has been in a phase since a monotonic time, see timing.Recorder.Waited.

@@ -38,9 +38,19 @@ func (in *Inspector) setup() setup {
 	return s
 }
 
-func (s setup) release() string {
+// versioned reports whether the program knows its version. One that was built without version control, or with a replace directive, does not.
+func (s setup) versioned() bool { return !strings.HasPrefix(s.Version, "(") }
+
+func (s setup) clusterVersion() string {
 	if s.Rules == 0 {
 		return "release 4 or older"
+	}
+	return fmt.Sprintf("cluster version %d", s.Rules)
+}
+
+func (s setup) release() string {
+	if s.Rules == 0 {
+		return s.clusterVersion()
 	}
 	return fmt.Sprintf("%s with cluster version %d", s.Version, s.Rules)
 }
@@ -93,7 +103,13 @@ const maxAlike = 5
 func releaseProblems(setups map[ident.NodeID]setup, ns catalog.Names, now time.Time) []view.Problem {
 	var uptimes []time.Duration
 	var parts []string
-	for _, a := range partition(setups, ns, setup.release) {
+	release := setup.release
+	for _, s := range setups {
+		if !s.versioned() { // it may run the same code as any other
+			release = setup.clusterVersion
+		}
+	}
+	for _, a := range partition(setups, ns, release) {
 		uptimes, parts = append(uptimes, a.uptime), append(parts, a.common+" on "+first(a.nodes, maxAlike))
 	}
 	slices.Sort(uptimes)

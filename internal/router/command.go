@@ -43,7 +43,7 @@ type commandCall struct {
 	registers   bool          // the group has refused the implicit session
 	tries       int
 	rounds      int       // tries, and lookups that found nobody to ask
-	resumed     time.Time // when the last pause between two rounds ended
+	resumed     time.Time // when the last pause between two rounds, or the wait for a new group, ended
 	revives     int
 	backoff     backoff
 	proposed    bool                 // some attempt may have been proposed
@@ -135,13 +135,6 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 	for {
 		c.backoff.probeWith(c.router) // the command may have waited for a lock, and have its answer by now
 		route, err := c.route(ctx)
-		if !o.Request { // the steps of a transaction go on
-			if err := c.router.yield(ctx, c.name, route, c.rounds, c.proposed); err != nil {
-				c.router.Table.Drop(c.name, route)
-				c.retain()
-				return nil, err
-			}
-		}
 		if err == nil && o.Group != 0 && route.Group != o.Group {
 			c.retain()
 			if c.proposed {
@@ -184,6 +177,12 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 				c.finish()
 			}
 			return nil, err
+		}
+		if !o.Request { // the steps of a transaction go on
+			if err := c.backoff.yield(ctx, c.rounds, c.proposed, err); err != nil {
+				c.retain()
+				return nil, err
+			}
 		}
 		last = err
 		if c.router.Exec.Now().After(c.deadline) {

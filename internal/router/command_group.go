@@ -69,6 +69,7 @@ func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, er
 	defer cancel()
 	c.rounds = 0
 	c.created, err = c.router.Create(ctx, c.name, o.Type, o.OnDemand)
+	c.resumed = c.router.Exec.Now()
 	return err
 }
 
@@ -86,6 +87,7 @@ func (c *commandCall) revive(ctx context.Context, o *calloption.OnDemand, typeNa
 		}
 	}
 	c.created, err = c.router.Revive(ctx, c.name, typeName, o)
+	c.resumed = c.router.Exec.Now()
 	return err
 }
 

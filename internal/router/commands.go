@@ -2,7 +2,9 @@ package router
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/rpc"
 	"github.com/raftfleet/raftfleet/internal/rsm"
+	"github.com/raftfleet/raftfleet/internal/timing"
 	"github.com/raftfleet/raftfleet/internal/tracing"
 )
 
@@ -55,6 +58,10 @@ func (r *Router) Commands(ctx context.Context, began time.Time, name string, bod
 		}
 	}
 	_ = r.Exec.Each(len(open), len(open), func(i int) error { open[i].goOn(ctx, o); return nil })
+	if i := slices.IndexFunc(calls, func(c oneOfMany) bool { return c.delayed(began) || errors.Is(c.err, context.DeadlineExceeded) }); i >= 0 {
+		c := &calls[i] // it stands for the whole batch
+		r.noteRetries(began, name, bodies[i], &o, ending{timing.Command, c.tries, c.delayed(began), c.err})
+	}
 	results := make([]group.Result[[]byte], len(calls))
 	for i := range calls {
 		c := &calls[i]

@@ -46,12 +46,6 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 	for rounds := 1; ; rounds++ { // also those that found nobody to ask
 		var result []byte
 		route, err := r.findRoute(ctx, name, &avoid)
-		if o.Read == calloption.Linearizable || rounds > 1 { // otherwise this node's member may answer
-			if err := r.yield(ctx, name, route, rounds-1, false); err != nil {
-				r.Table.Drop(name, route)
-				return nil, err
-			}
-		}
 		if err == nil {
 			err = cmp.Or(ctx.Err(), r.checkType(ctx, name, route, o.Type))
 		}
@@ -83,6 +77,9 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 			err = r.unlessHalted(ctx, name, err)
 		}
 		if !Retriable(err) || o.Read == calloption.Local && !errors.Is(err, rsm.ErrEnded) && !errors.Is(err, applier.ErrBusy) {
+			return nil, err
+		}
+		if err := avoid.yield(ctx, rounds-1, false, err); err != nil {
 			return nil, err
 		}
 		if r.Exec.Now().After(deadline) {

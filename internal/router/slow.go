@@ -2,13 +2,13 @@ package router
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/catalog"
 	"github.com/raftfleet/raftfleet/internal/exec"
+	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/timing"
 	"github.com/raftfleet/raftfleet/internal/typed"
@@ -27,7 +27,7 @@ type ending struct {
 
 // delayed reports whether a command has lost noticeable time before its last attempt. The first call of a new group often needs two.
 func (c *commandCall) delayed(began time.Time) bool {
-	return c.rounds > 0 && c.router.Host.Timing().Slow(4*c.resumed.Sub(began))
+	return !c.resumed.IsZero() && c.router.Host.Timing().Slow(4*c.resumed.Sub(began))
 }
 
 // noteRetries records a call if it was slow and its leader cannot tell why.
@@ -43,7 +43,7 @@ func (r *Router) noteRetries(began time.Time, name string, body []byte, o *callo
 	if answered && !e.repeated {
 		return
 	}
-	c := timing.Call{Group: name, Type: o.Type, Attempts: max(e.attempts, 1), Unanswered: e.err != nil && !answered}
+	c := timing.Call{Group: quote.Short(name, catalog.MaxName), Type: quote.Short(o.Type, catalog.MaxName), Attempts: max(e.attempts, 1), Unanswered: e.err != nil && !answered}
 	if c.Kind, c.Operation = r.describe(name, body, o); e.kind == timing.Query {
 		c.Kind = timing.Query
 	}
@@ -82,5 +82,5 @@ func operationsOf(name string, encoded []byte) string {
 			operations = append(operations, typed.Operation(step.Body))
 		}
 	}
-	return strings.Join(operations, ",")
+	return timing.Name(operations)
 }

@@ -94,6 +94,9 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 	}
 	e.meta = s.Meta(s.Index + 1)
 	e.meta.Time, e.meta.Rules = time.Unix(0, e.now).UTC(), max(e.meta.Rules, DeployRules)
+	if s.Holder() == (ID{}) {
+		s.rehearsal = nil
+	}
 	items = s.spareUnconsumed(items)
 	var head []byte
 	if int(rules) > e.meta.Rules && (len(items) == 0 || items[0].Kind != ItemEndUnused) { // that counts only as the first item

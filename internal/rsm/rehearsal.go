@@ -29,10 +29,10 @@ func (e *evaluator) noteRehearsal(l *Lock, steps typed.Steps) {
 	e.state.rehearsal = r
 }
 
-// endRehearsal passes the commands of a lock to the item that commits it.
+// endRehearsal passes the commands of a lock to the item that commits it. The rehearsal stays, since this evaluation may be discarded.
 func (e *evaluator) endRehearsal(l *Lock, commit bool) {
 	r := e.state.rehearsal
-	if e.state.rehearsal = nil; commit && r != nil && r.id == l.ID && r.token == l.Token && bytes.Equal(r.steps, l.Steps) {
+	if commit && r != nil && r.id == l.ID && r.token == l.Token && bytes.Equal(r.steps, l.Steps) {
 		e.committed = r.runs
 	}
 }

@@ -34,8 +34,8 @@ func WithCrowding(ctx context.Context, c Crowding) context.Context {
 	return context.WithValue(ctx, crowdingKey{}, c)
 }
 
-// MustYield reports whether a call that waits for an unavailable node or group must end now, to leave room for healthy calls.
-func MustYield(ctx context.Context, proposed bool) bool {
-	c, ok := ctx.Value(crowdingKey{}).(Crowding)
-	return ok && (!proposed || c.Repeats) && c.Crowded()
+// CrowdingOf returns what WithCrowding was given.
+func CrowdingOf(ctx context.Context) (c Crowding, ok bool) {
+	c, ok = ctx.Value(crowdingKey{}).(Crowding)
+	return c, ok
 }

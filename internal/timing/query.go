@@ -6,7 +6,7 @@ import (
 )
 
 // A query waits in several layers before it runs. Its context collects these waits, but only if it is traced or has waited for a
-// noticeable time. So an ordinary query allocates nothing.
+// noticeable time. So an ordinary query needs no context of its own.
 
 // Progress is what has happened to a query before it runs. Only the goroutine that handles the query may use it.
 type Progress struct {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -44,7 +45,23 @@ type Key struct {
 	Retried               bool // the caller's node has measured them. The leader may have measured the last attempt too
 }
 
-// Key returns that of the call.
+// maxNames is how many operations the name of a transaction's steps lists.
+const maxNames = 3
+
+// Name returns the Call.Operation of steps that run the given operations. It does not depend on their order or number, so that one kind of
+// transaction has one Key.
+func Name(operations []string) string {
+	if len(operations) == 1 {
+		return operations[0]
+	}
+	names := slices.Compact(slices.Sorted(slices.Values(operations)))
+	if len(names) > maxNames {
+		names = append(names[:maxNames], "…")
+	}
+	return strings.Join(names, ",")
+}
+
+// Key returns the key of the call.
 func (c *Call) Key() Key { return Key{c.Kind, c.Type, c.Operation, c.Attempts > 0} }
 
 // Operation sums up the slow calls with one Key.
@@ -156,10 +173,13 @@ func (r *Recorder) Slowest(limit int) (all []Operation) {
 	}
 	now := r.now()
 	r.mu.Lock()
-	for _, h := range r.operations {
+	for key, h := range r.operations {
 		h.advance(now)
 		sum := h.last
 		sum.Merge(h.present)
+		if key == (Key{}) {
+			sum.Slowest.Operation = "(others)"
+		}
 		if sum.Calls > 0 {
 			all = append(all, sum)
 		}

@@ -2,7 +2,9 @@ package wal
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"syscall"
 )
@@ -134,13 +136,16 @@ func (l *Log) Heaviest() []Member {
 }
 
 // Removed returns the path of a segment that another program has removed, or "". The log
-// can still use the open file, but the next Open will miss it. If the log's folder cannot be
-// listed, Removed returns the folder.
+// can still use the open file, but the next Open will miss it. If the log's folder is
+// gone, Removed returns the folder.
 func (l *Log) Removed() string {
 	before := l.needed()
 	names, err := l.fs.List(l.dir)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
 		return l.dir
+	}
+	if err != nil { // such as too many open files
+		return ""
 	}
 	after := l.needed() // without what the log itself has removed meanwhile
 	for _, name := range before {

@@ -2,7 +2,6 @@ package applier
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/engine/inflight"
@@ -25,7 +24,7 @@ func (a *Applier) Describe(kind string, operations ...string) *timing.Call {
 		c.Kind = ""
 	}
 	if typed.Of(a.typ) != nil { // the first bytes of a raw command are no name
-		c.Operation = strings.Join(operations, ",")
+		c.Operation = timing.Name(operations)
 	}
 	return c
 }

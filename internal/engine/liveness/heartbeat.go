@@ -12,7 +12,7 @@ type Heartbeat struct {
 	Synced       uint64 // how far the node's log is synced
 	Full         bool   // its disk is full
 	Short        bool   // of memory
-	Tight        bool   // its disk has no room for more rows. Only with one of these two does it have their byte
+	Tight        bool   // its disk has no room for more rows. The byte of these flags is left out unless one is set
 	RefusesLoads bool   // it has no memory for another member
 	Unheard      bool   // the sender does not hear the receiver. Release 4 ignores this
 	Rules        uint8  // the newest rules that its program knows

@@ -73,7 +73,7 @@ func (f *followed) Read(b []byte) (int, error) {
 		f.attempt = f.copies.begin(f.of, now)
 	}
 	f.attempt.read, f.attempt.whole = now, err == io.EOF
-	f.attempt.sent, f.attempt.size = f.bytes, max(f.size, f.bytes)
+	f.attempt.sent, f.attempt.size = f.bytes, max(f.size, f.bytes+f.bytes/50) // the size is an estimate, and only the end is 100%
 	if f.attempt.whole {
 		f.attempt.size = f.bytes
 	}
@@ -124,7 +124,7 @@ func (c *Copies) Requeue(of Copy) {
 	}
 }
 
-// Progress returns that of a copy at a monotonic time. It is nil unless the copy is large and has begun.
+// Progress returns the progress of a copy at a monotonic time. It is nil unless the copy is large and has begun.
 func (c *Copies) Progress(of Copy, now int64) *Progress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
