@@ -49,13 +49,13 @@ type Reply[A, R any] struct {
 	Result R
 	Error  string // the text of the error, empty if the command has succeeded
 	// ErrorID tells [Reply.Is] which errors the command's error has wrapped. It is opaque, and is empty in replies from before release 5.
-	ErrorID string `msgpack:",omitempty" json:",omitempty"`
+	ErrorID string `msgpack:",omitempty" json:",omitempty" raftfleet:"optional"`
 }
 
-// identityRules is the version of the rules from which on errors have an identity.
+// identityRules is the first version of the rules in which errors have an identity.
 const identityRules = 5
 
-// Is reports whether the command has returned target, however it has wrapped or joined that. Errors other than those of this package are
+// Is reports whether the command has returned target, however it has wrapped or joined it. Errors other than those of this package are
 // compared by their texts, and are also found if [Reply.Error] ends with a colon and their text.
 func (r Reply[A, R]) Is(target error) bool {
 	// Commands call this, so replicas of all releases must agree about a reply without an identity.

@@ -111,7 +111,7 @@ func pinsOf(s typed.Schema) (pins []pin) {
 			pins = append(pins, pin{owner: owner, name: name, shape: ownShape})
 			return
 		}
-		for path, shape := range c.Shapes() {
+		for path, shape := range c.OwnShapes() {
 			pins = append(pins, pin{owner: owner, name: name, path: path, shape: shape})
 		}
 	}

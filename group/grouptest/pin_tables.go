@@ -20,7 +20,7 @@ import (
 func tablePins(s *tables.Schema) (pins []pin) {
 	for _, t := range cmp.Or(s, new(tables.Schema)).Tables {
 		pins = append(pins, pin{owner: "table", name: t.Name, shape: keyShape(t)})
-		for path, shape := range t.Form.Codecs[t.Form.Version].Shapes() {
+		for path, shape := range t.Form.Codecs[t.Form.Version].OwnShapes() {
 			if !strings.HasPrefix(t.KeyShape, tables.ChangesShape) {
 				pins = append(pins, pin{owner: "rows", name: fmt.Sprintf("%d/%s", t.Form.Version, t.Name), path: path, shape: shape})
 			}

@@ -25,7 +25,7 @@ func (a *Answer) Doubt(q *Request) {
 	a.Body, a.Failure = nil, &Failure{
 		Text:    "an earlier attempt has no answer and may still be applied; the last one has failed: " + quote.Short(text, maxText),
 		Causes:  causesOf(refused) &^ causesOf(group.ErrAborted),
-		Outcome: group.Unknown, Identity: errorid.In(refused),
+		Outcome: group.Unknown,
 	}
 }
 

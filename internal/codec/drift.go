@@ -118,7 +118,7 @@ func (d *decoder) driftingFields(n int, l *layout, v reflect.Value) {
 		}
 	}
 	for i := range l.fields {
-		if f := &l.fields[i]; !seen[i] && (d.whole || !f.omitZero) {
+		if f := &l.fields[i]; !seen[i] && !f.omitted(d.whole) {
 			note(&d.drift.Missing, l, f.name)
 			if d.lists == 0 {
 				d.drift.defaults = append(d.drift.defaults, append(slices.Clone(d.indexes), f.index))

@@ -198,7 +198,7 @@ func (e *encoder) elements(l *layout, v reflect.Value) {
 func (e *encoder) fields(l *layout, v reflect.Value) {
 	n := len(l.fields)
 	for i := range l.fields {
-		if f := &l.fields[i]; f.omitZero && !e.whole && v.Field(f.index).IsZero() {
+		if f := &l.fields[i]; f.omitted(e.whole) && v.Field(f.index).IsZero() {
 			n--
 		}
 	}
@@ -211,7 +211,7 @@ func (e *encoder) fields(l *layout, v reflect.Value) {
 	for i := range l.fields {
 		f := &l.fields[i]
 		field := v.Field(f.index)
-		if f.omitZero && !e.whole && field.IsZero() {
+		if f.omitted(e.whole) && field.IsZero() {
 			continue
 		}
 		e.b = append(e.b, f.encoded...)

@@ -31,6 +31,9 @@ type field struct {
 	index    int
 	layout   *layout
 	omitZero bool
+	// optional is for a field that a release has added to one of the library's own types. While it is empty, a value has the bytes that it had
+	// before, also in AppendWhole. Its tag is `raftfleet:"optional"`, beside omitempty.
+	optional bool
 }
 
 // selfCoding says how a type encodes itself.
@@ -127,6 +130,9 @@ func (b *builder) layout(t reflect.Type, path string) (*layout, error) {
 	return l, err
 }
 
+// omitted reports whether the field is left out if it is zero.
+func (f *field) omitted(whole bool) bool { return f.omitZero && (!whole || f.optional) }
+
 func (b *builder) fields(l *layout, t reflect.Type, path string) error {
 	l.byName = make(map[string]int, t.NumField())
 	for i := range t.NumField() {
@@ -158,7 +164,7 @@ func (b *builder) fields(l *layout, t reflect.Type, path string) error {
 		// What is not written is the zero value after decoding. A struct may hold a time that is zero in another zone.
 		omit := option != "" && inner.kind != reflect.Struct && inner.kind != reflect.Array
 		l.byName[name] = len(l.fields)
-		l.fields = append(l.fields, field{name: name, encoded: string(e.b), index: i, layout: inner, omitZero: omit})
+		l.fields = append(l.fields, field{name: name, encoded: string(e.b), index: i, layout: inner, omitZero: omit, optional: omit && f.Tag.Get("raftfleet") == "optional"})
 	}
 	return nil
 }

@@ -11,14 +11,21 @@ import (
 // A shape describes the encoded form of one field, such as "map[string][]*struct". The fields of the struct at its end have shapes of their own.
 
 // Shapes returns the shape of each field by its path, see Drift. That of the whole value has the path "".
-func (c *Codec) Shapes() map[string]string {
+func (c *Codec) Shapes() map[string]string { return c.shapes(true) }
+
+// OwnShapes is Shapes without the optional fields of the library's types, which a program cannot change.
+func (c *Codec) OwnShapes() map[string]string { return c.shapes(false) }
+
+func (c *Codec) shapes(withOptional bool) map[string]string {
 	shapes := map[string]string{}
 	var walk func(path string, l *layout, around []*layout)
 	walk = func(path string, l *layout, around []*layout) {
 		shapes[path] = l.shape(0)
 		if inside := l.structInside(0); inside != nil && !slices.Contains(around, inside) {
 			for _, f := range inside.fields {
-				walk(strings.TrimPrefix(path+"."+f.name, "."), f.layout, append(around, inside))
+				if withOptional || !f.optional {
+					walk(strings.TrimPrefix(path+"."+f.name, "."), f.layout, append(around, inside))
+				}
 			}
 		}
 	}

@@ -62,7 +62,7 @@ func (q *forwardedQuery) ask(ctx context.Context, node ident.NodeID, request []b
 	}
 	a := answeredBy(node, w.result, w.err)
 	r.putWaiter(w)
-	if errors.Is(a.err, rpc.ErrNoAnswer) {
+	if errors.Is(a.err, rpc.ErrNoAnswer) || errors.Is(a.err, wire.ErrLost) {
 		q.cancel(node)
 	}
 	return a
@@ -96,7 +96,7 @@ func (q *forwardedQuery) await(ctx context.Context, w *waiter) error {
 	}
 }
 
-// cancel tells the leader that nobody waits for the answer. It takes the way of the query, so it does not overtake that.
+// cancel tells the leader that nobody waits for the answer. It uses the query's route, so it cannot arrive first.
 func (q *forwardedQuery) cancel(node ident.NodeID) {
 	if q.ticket == (giveup.Ticket{}) {
 		return
