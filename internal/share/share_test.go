@@ -146,7 +146,7 @@ func TestRefusalsAreCountedForAtMostAMinute(t *testing.T) {
 	now, shop := time.Unix(1e9, 0), User{"orders", "shop"}
 	r.Add(now, shop, Rate)
 	for i := range maxRefused + 1 {
-		r.Add(now, User{Group: fmt.Sprint(i)}, Memory)
+		r.Add(now.Add(time.Duration(i)*10*time.Millisecond), User{Group: fmt.Sprint(i)}, Memory) // too slowly for a sample
 	}
 	r.Add(now.Add(40*time.Second), shop, Rate)
 	r.Add(now.Add(40*time.Second), shop, Rate)
