@@ -175,6 +175,9 @@ func callError(err error, name string) error {
 	err = apiError(err)
 	if e, ok := err.(*admin.Error); ok && e.Kind == admin.KindUnavailable && (errors.Is(err, rpc.ErrNoLeader) || errors.Is(err, engine.ErrNotLeader) || errors.Is(err, rpc.ErrNoAnswer)) {
 		e.Remedy = "see which of its members are missing: fleetctl group show " + quote.Operand(name)
+		if errors.Is(err, rpc.ErrNoAnswer) {
+			e.Remedy = "look for a slow operation with fleetctl top --slow, or " + e.Remedy
+		}
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package fleet_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -75,6 +76,28 @@ func TestCallsWithoutALeaderYieldOnlyWhileRoomIsScarce(t *testing.T) {
 					t.Errorf("crowded %v: %v", crowded, err)
 				}
 			}
+		}
+	})
+}
+
+func TestSlowCommandsDoNotShareOneLongEntry(t *testing.T) {
+	fleettest.Synctest(t, func(t *testing.T) {
+		d, work := busyCounter()
+		node := fleettest.Start(t, 1, d).Node(0)
+		if _, err := work.Call(t.Context(), node, "a", 0); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		answered := 0
+		for _, r := range work.CallAll(ctx, node, "a", slices.Repeat([]time.Duration{20 * time.Millisecond}, 200)) {
+			if r.Err == nil {
+				answered++
+			}
+		}
+		applied, err := work.Call(t.Context(), node, "a", 0)
+		if err != nil || answered < 20 || applied > answered+10 {
+			t.Errorf("%d commands were answered in time, and %d applied: %v", answered, applied, err)
 		}
 	})
 }

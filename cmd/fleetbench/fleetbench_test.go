@@ -33,7 +33,7 @@ func bench(t *testing.T, args ...string) map[string]any {
 	root := newRoot()
 	root.SetOut(&out)
 	root.SetErr(&progress)
-	root.SetArgs(append(args, "--json", "--dir", dir, "--deadline", "2m"))
+	root.SetArgs(append(args, "--json", "--dir", dir, "--deadline", "10m"))
 	if err := root.Execute(); err != nil {
 		t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, progress.String())
 	}

@@ -95,7 +95,8 @@ func newBackupCreate(a *app) *cobra.Command {
 			"for example because the group has no quorum: the backup is then complete without this group.\n" +
 			"It is also 5 if the backup is unconfirmed, and may hold only a part of a message or transaction.\n" +
 			"create waits while another backup runs, and starts over if a restart disturbs it. It keeps the\n" +
-			"disturbed file until the next attempt replaces it.\n\n" +
+			"disturbed file until the next attempt replaces it. If the node that fleetctl talks to stops, no\n" +
+			"new file is written.\n\n" +
 			"With --since, the new backup has only what has changed since an earlier one. Keep both files in one\n" +
 			"folder: the new one cannot be restored without the other." + s3Help,
 		Example: "  fleetctl backup create monday.backup\n" +

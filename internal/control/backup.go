@@ -74,7 +74,11 @@ func (ctl *Control) attemptBackups(ctx context.Context, b *backupRun) (backup.Ve
 			v.Disturbed = false
 			return v, err
 		case b.out.Rewind():
-			ctl.Log.Info("a backup was disturbed, and starts over", "backup", b.id, "unconfirmed", v.Unconfirmed, "error", err)
+			why := []any{"backup", b.id, "unconfirmed", v.Unconfirmed}
+			if err != nil {
+				why = append(why, "error", err)
+			}
+			ctl.Log.Info("a backup was disturbed, and starts over", why...)
 			ctl.leaveTurn(t)
 			if !ctl.Exec.Sleep(ctx, retryPause) {
 				return backup.Verdict{}, cmp.Or(ctx.Err(), engine.ErrStopped)

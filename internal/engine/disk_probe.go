@@ -34,7 +34,10 @@ func (h *Host) ProbeDisk() {
 		if !h.wal.Full() && h.wal.SyncAge() == 0 {
 			h.writeProbe()
 		}
-		p.removed.Store(h.wal.Removed() != "")
+		file := h.wal.Removed()
+		if known := p.removed.Swap(file != ""); file != "" && !known {
+			h.log.Error("a file of the log was deleted: the node is not ready, and loses its data when it stops; see fleetctl doctor", "file", file)
+		}
 		p.next.Store(h.exec.Monotonic() + int64(probeInterval))
 	})
 }

@@ -155,8 +155,10 @@ func (h *Host) QueryAt(ctx context.Context, g ident.GroupID, index uint64, q []b
 	return withLoaded(ctx, h, g, func(m *member) ([]byte, error) {
 		m.stay.used.Store(true)
 		began := exec.Elapsed(h.exec)
-		if err := m.applier.AwaitApplied(ctx, index); err != nil {
-			return nil, err
+		if !m.applier.HasApplied(index) { // to wait takes the machine's lock, behind slow queries and ahead of all new ones
+			if err := m.applier.AwaitApplied(ctx, index); err != nil {
+				return nil, err
+			}
 		}
 		ctx := h.Waited(ctx, timing.Queue, began)
 		return m.applier.Query(ctx, q) // not QueryLocal: m may have been replaced by another member that is behind

@@ -40,6 +40,13 @@ func (e *evaluation) Evaluated(item int, used tables.Usage) {
 	e.timed[item] = inflight.Evaluated{Item: e.items[item], Began: began, Ended: e.at, Rows: applier.RowsOf(used)}
 }
 
+// longestEvaluation is the time after which an entry takes no more commands. Otherwise slow commands would be answered in ever larger batches, and
+// would still run after their deadlines.
+const longestEvaluation = 50 * time.Millisecond
+
+// Overdue implements rsm.Observer. It is called after the first item.
+func (e *evaluation) Overdue() bool { return time.Duration(e.at-e.timed[0].Began) > longestEvaluation }
+
 // reportDropped records a proposal whose caller has given up before its turn. An overloaded node drops very many, so only those count that are
 // traced or have waited for a transaction.
 func (m *member) reportDropped(p *proposal) {

@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/catalog"
+	"github.com/raftfleet/raftfleet/internal/errorid"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/rsm"
@@ -40,6 +41,7 @@ func (r *Router) noteRetries(began time.Time, name string, body []byte, o *callo
 		return
 	}
 	_, answered := errors.AsType[*group.MachineError](e.err)
+	answered = answered || errorid.In(e.err) != "" // such as an operation's ErrInvalidArgument
 	if answered && !e.repeated {
 		return
 	}

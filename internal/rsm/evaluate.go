@@ -113,7 +113,7 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 		l.Observer.Prepared()
 		e.fireTimers()
 	}
-	for ; e.Items < len(items) && (e.Items == 0 || !e.full()) && e.admits(&items[e.Items]); e.Items++ {
+	for ; e.Items < len(items) && (e.Items == 0 || !e.full() && !l.Observer.Overdue()) && e.admits(&items[e.Items]); e.Items++ {
 		e.evaluate(&items[e.Items])
 		l.Observer.Evaluated(e.Items, e.takeUsage())
 	}

@@ -5,17 +5,20 @@ import (
 	"github.com/raftfleet/raftfleet/internal/tables"
 )
 
-// An Observer is told when each part of an evaluation has ended, so that it can time the parts. It has no influence on the entry.
+// An Observer is told when each part of an evaluation has ended, so that it can time the parts.
 type Observer interface {
 	// Prepared is called before the first timer or item, after the upkeep of tables.
 	Prepared()
 	Fired(*pending.Timer, tables.Usage)
 	// Evaluated gets the position of an item among those that were given.
 	Evaluated(item int, u tables.Usage)
+	// Overdue reports whether the items so far have taken so long that the others must wait for the next entry.
+	Overdue() bool
 }
 
 type noObserver struct{}
 
+func (noObserver) Overdue() bool                      { return false }
 func (noObserver) Prepared()                          {}
 func (noObserver) Fired(*pending.Timer, tables.Usage) {}
 func (noObserver) Evaluated(int, tables.Usage)        {}

@@ -208,6 +208,15 @@ type awaited struct {
 // MaxAwaited is how many callers may wait for indexes of one member.
 const MaxAwaited = 4096
 
+// HasApplied reports whether the state that queries see includes an index. It does not wait, and returns false while a command runs.
+func (a *Applier) HasApplied(index uint64) bool {
+	if !a.machineMu.TryRLock() {
+		return false
+	}
+	defer a.machineMu.RUnlock()
+	return index > 0 && a.state.Ready() && index <= a.state.Index
+}
+
 // AwaitApplied returns once an index is applied.
 func (a *Applier) AwaitApplied(ctx context.Context, index uint64) error {
 	if err := a.Busy(); err != nil {

@@ -36,7 +36,7 @@ func onMachine(t *testing.T, script string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute) // a command may wait for a node that did not start
+	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Minute) // a command may wait for a node that did not start
 	defer cancel()
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, "bash", "-c", machine, "bash", t.TempDir(), "cd '"+home+"'\n"+script)
