@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin"
+	"github.com/raftfleet/raftfleet/internal/admission"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/callstream"
 	"github.com/raftfleet/raftfleet/internal/catalog"
@@ -15,7 +16,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/quote"
 	"github.com/raftfleet/raftfleet/internal/router"
 	"github.com/raftfleet/raftfleet/internal/rpc"
-	"github.com/raftfleet/raftfleet/internal/share"
 	"github.com/raftfleet/raftfleet/internal/typed"
 )
 
@@ -54,7 +54,7 @@ func (n adminNode) Answer(ctx context.Context, q *callstream.Request, rights adm
 		}
 	case callstream.SessionCommand:
 		began := n.exec.Now()
-		var place share.Claim
+		var place admission.Slot
 		if place, err = n.admit(ctx, began, "command", q.Name, nil, &n.metrics.command); err == nil {
 			a.Body, renew, err = n.router.SessionCommand(ctx, began, q)
 			n.metrics.command.observe(n.leave(&place, began, err), err)

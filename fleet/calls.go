@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admission"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/rpc"
@@ -68,7 +69,7 @@ func (n *Node) Query(ctx context.Context, name string, query []byte, opts ...gro
 }
 
 // admit refuses a call while the fleet is overloaded, see Config.OverloadDelay. Without an error, call leave when the call has ended.
-func (n *Node) admit(ctx context.Context, now time.Time, op, name string, opts []group.CallOption, m *callMetrics) (share.Claim, error) {
+func (n *Node) admit(ctx context.Context, now time.Time, op, name string, opts []group.CallOption, m *callMetrics) (admission.Slot, error) {
 	user := share.UserOf(ctx, name)
 	place, err := n.admission.Enter(now, user)
 	if err == nil {
@@ -85,7 +86,7 @@ func (n *Node) admit(ctx context.Context, now time.Time, op, name string, opts [
 }
 
 // leave returns how long a call took.
-func (n *Node) leave(place *share.Claim, began time.Time, err error) time.Duration {
+func (n *Node) leave(place *admission.Slot, began time.Time, err error) time.Duration {
 	took := exec.Since(n.exec, began)
 	answered := err == nil
 	if !answered {

@@ -4,13 +4,14 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admission"
 	"github.com/raftfleet/raftfleet/internal/calloption"
 	"github.com/raftfleet/raftfleet/internal/share"
 )
 
 // admitted is the slot of a call, see Config.OverloadDelay.
 type admitted struct {
-	slot  share.Claim
+	slot  admission.Slot
 	began time.Time
 }
 

@@ -16,6 +16,7 @@ func TestAnOverloadedClientRefusesCallsWithoutSendingThem(t *testing.T) {
 	f := start(t, 1, func(c *fleet.Config) { c.OverloadDelay = -1 })
 	c := connectWith(t, client.Config{Addresses: addresses(f), Token: walletToken, CallTimeout: patient, OverloadDelay: 10 * time.Millisecond})
 	ctx, stop := context.WithCancelCause(t.Context())
+	defer stop(nil)
 	var callers sync.WaitGroup
 	for range 3000 {
 		callers.Go(func() {

@@ -22,6 +22,8 @@ const DefaultDelay = 250 * time.Millisecond
 const (
 	// alwaysAdmitted is how many calls of one group may be in flight, however slow they are.
 	alwaysAdmitted = 1024
+	// busy is how many calls must be in flight before ages and answers are counted. Below it, a call costs only its claim.
+	busy = alwaysAdmitted / 2
 	// periods is how many periods the Delay has. The limit is set once in each, and an answer is slow if it took longer than one.
 	periods = 10
 	// probeEvery is how often a call is admitted beyond the limit. If those in flight hang, its answer ends the limit.
@@ -56,11 +58,19 @@ type period struct {
 
 func (p period) meanLatency() time.Duration { return p.latencies / time.Duration(p.answers) }
 
+// A Slot is what an admitted call holds.
+type Slot struct {
+	claim share.Claim
+	aged  bool // it counts in Control.ages
+}
+
 // Enter admits a call, or returns an error that matches group.ErrOverloaded. Without an error, call Leave when the call has ended.
-func (c *Control) Enter(now time.Time, u share.User) (share.Claim, error) {
-	slot := c.inFlight.For(u)
-	if slot.Take(1) {
-		c.ages.at(now).Add(1)
+func (c *Control) Enter(now time.Time, u share.User) (Slot, error) {
+	slot := Slot{claim: c.inFlight.For(u)}
+	if slot.claim.Take(1) {
+		if slot.aged = c.inFlight.Used() >= busy; slot.aged { // the others count as old
+			c.ages.at(now).Add(1)
+		}
 		return slot, nil
 	}
 	// Callers may come out of order, and a clock may be set back by any amount.
@@ -72,13 +82,13 @@ func (c *Control) Enter(now time.Time, u share.User) (share.Claim, error) {
 }
 
 // Leave ends a call. began is the time that Enter was given.
-func (c *Control) Leave(slot *share.Claim, began time.Time, took time.Duration, answered bool) {
-	if slot.Held() > 0 { // a probe holds nothing
+func (c *Control) Leave(slot *Slot, began time.Time, took time.Duration, answered bool) {
+	if slot.aged {
 		c.ages.at(began).Add(-1)
-		slot.Release()
 	}
+	slot.claim.Release()
 	switch {
-	case c.inFlight.Used() < alwaysAdmitted/2:
+	case c.inFlight.Used() < busy:
 		if c.inFlight.Limit() != 0 {
 			c.inFlight.SetLimit(0)
 		}

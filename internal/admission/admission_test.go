@@ -22,7 +22,7 @@ type offered struct {
 
 type offer struct {
 	began time.Time
-	place share.Claim
+	place Slot
 }
 
 func newOffered() *offered {

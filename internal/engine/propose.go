@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/buffer"
 	"github.com/raftfleet/raftfleet/internal/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/engine/inflight"
+	"github.com/raftfleet/raftfleet/internal/exec"
 	"github.com/raftfleet/raftfleet/internal/ident"
 	"github.com/raftfleet/raftfleet/internal/rsm"
 	"github.com/raftfleet/raftfleet/internal/timing"
@@ -64,7 +65,7 @@ func (h *Host) Propose(g ident.GroupID, c Proposal, done func(result []byte, err
 		kind = rsm.ItemRequest
 	}
 	p := proposal{item: rsm.Item{Kind: kind, Owner: c.Owner, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, trace: c.Trace}
-	p.received = h.exec.Monotonic()
+	p.received = exec.Elapsed(h.exec)
 	if c.Timeout > 0 {
 		p.deadline = p.received + int64(min(c.Timeout, longestTimeout))
 	}
@@ -262,9 +263,15 @@ var errLate = fmt.Errorf("the caller's time was over before the command had its 
 
 // dropLate refuses the waiting commands whose callers have given up, and reports whether that has left none. They must not be in an evaluation.
 func (m *member) dropLate() bool {
-	now, waited := m.loop.now(), len(m.waiting)
+	now, found := m.loop.now(), false
+	for i := range m.waiting {
+		found = found || m.waiting[i].isLate(now)
+	}
+	if !found {
+		return false
+	}
 	m.waiting = slices.DeleteFunc(m.waiting, func(p proposal) bool {
-		late := p.deadline != 0 && p.deadline < now
+		late := p.isLate(now)
 		if late {
 			m.waitingBytes -= len(p.item.Body) + rsm.ItemOverhead
 			m.reportDropped(&p)
@@ -272,8 +279,10 @@ func (m *member) dropLate() bool {
 		}
 		return late
 	})
-	return waited > 0 && len(m.waiting) == 0
+	return len(m.waiting) == 0
 }
+
+func (p *proposal) isLate(now int64) bool { return p.deadline != 0 && p.deadline < now }
 
 // fitting returns how many proposals, at least one, fit into a batch, and about how large it is.
 func fitting(proposals []proposal) (n, size int) {

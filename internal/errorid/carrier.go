@@ -10,6 +10,8 @@ type Carrier struct {
 
 func (c *Carrier) carrier() *Carrier { return c }
 
+var _ interface{ carrier() *Carrier } = new(Carrier)
+
 type carrying interface {
 	error
 	carrier() *Carrier

@@ -22,7 +22,7 @@ func TestACallerHasLeftOnlyAfterItsOwnTicket(t *testing.T) {
 		}
 		l.Add(own)
 		l.Add(Ticket{Sender: 3})
-		if left() != context.Canceled || left() != context.Canceled {
+		if first, second := left(), left(); first != context.Canceled || second != context.Canceled {
 			t.Errorf("after %d others, its own ticket is missed", others)
 		}
 	}
