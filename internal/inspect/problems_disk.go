@@ -38,7 +38,7 @@ func (in *Inspector) diskProblems() []view.Problem {
 		drain := "fleetctl node drain " + quote.Operand(in.name())
 		out = append(out, view.Problem{
 			Kind: "data_removed", Thing: in.name(), Reason: file + " was removed while the node uses it: the node loses its data when it stops",
-			Remedy: fmt.Sprintf("keep the node running, and stop whatever deletes files in %s; if no other node can take its members, start one; run %s; then stop the node, remove the folder, and start it again", in.Folder, drain), Command: drain,
+			Remedy: fmt.Sprintf("keep the node running, and stop whatever deletes files in %s; if no other node can take its members, start one; then drain this node: %s; finally stop it, remove the folder, and start it again", in.Folder, drain), Command: drain,
 		})
 	}
 	return out
