@@ -44,6 +44,9 @@ func (h handler) Connected(node ident.NodeID, boot uint64) {
 }
 func (h handler) Disconnected(ident.NodeID) {}
 
+// Calling implements wire.Witness.
+func (h handler) Calling(from ident.NodeID, boot uint64) { h.n.control.Heard(from, boot) }
+
 // Request serves one request. Commands are frequent and get no goroutine of their own: the host answers them when they
 // are applied.
 func (h handler) Request(from ident.NodeID, b []byte, reply func([]byte)) {

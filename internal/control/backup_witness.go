@@ -10,8 +10,8 @@ import (
 
 // A node that answers neither at the start nor at the end of a backup is usually down, but it may have run in between. Such a hidden process can
 // only harm the backup if an entry that it has proposed, or a request of its groups, gets into it. An entry must come in a message of Raft or in a
-// state, directly or through other nodes. So each node that knows of the backup is a witness: it records from which processes it gets any. A
-// request does not name its process, so a witness also records each process that it connects to. A node that is down completes no handshake.
+// state, directly or through other nodes. So each node that knows of the backup is a witness: it records from which processes it gets any. It
+// also records each process that sends it a request, or that it connects to. A node that is down completes no handshake.
 
 // A process is one start of a node.
 type process struct {
@@ -25,7 +25,7 @@ type witness struct {
 	heard  map[process]bool
 }
 
-// Heard must be called before this node uses the Raft messages or a state of another one, and when it connects to one. It costs nothing
+// Heard must be called before this node uses the Raft messages, a request or a state of another one, and when it connects to one. It costs nothing
 // unless a backup runs.
 func (ctl *Control) Heard(from ident.NodeID, boot uint64) {
 	number := ctl.Host.Cut()

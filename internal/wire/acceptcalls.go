@@ -6,7 +6,15 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/ident"
 )
+
+// A Witness is a Handler that must know which process sends requests.
+type Witness interface {
+	// Calling is called before the handler gets the requests of one frame. It must not block.
+	Calling(from ident.NodeID, boot uint64)
+}
 
 // caller is an accepted connection for calls. Answers have an outbox of their own.
 type caller struct {
@@ -52,12 +60,16 @@ func (t *Transport) receiveCalls(conn net.Conn, h hello) error {
 func (c *caller) read(h hello) error {
 	patient := &timeoutReader{conn: c.conn, silence: c.t.silence(), heard: c.pong}
 	frames := newFrameReader(patient, c.t.largestFrame())
+	witness, _ := c.t.cfg.Handler.(Witness)
 	for frames.fill() {
 		idle := true
 		for frames.next() {
 			switch kind, payload := frames.kind, frames.payload; {
 			case kind == kindRequests:
 				idle = false
+				if witness != nil {
+					witness.Calling(h.node, h.boot)
+				}
 				for len(payload) > 0 {
 					id, body, rest, ok := nextRequest(payload)
 					if !ok {
