@@ -226,7 +226,7 @@ func (p *placer) withMemory(nodes []placement.Node, replicas int) ([]placement.N
 		return short
 	})
 	if len(nodes) < need {
-		return nil, refusal.Errorf(refusal.ErrMemoryShort, "node %s has no memory to load it now", p.names.AllOf([]ident.NodeID{last})[0])
+		return nil, refusal.Errorf(refusal.ErrMemoryShort, "node %s has no memory to load it now", p.names.Of(last))
 	}
 	return nodes, nil
 }

@@ -113,10 +113,7 @@ func (t *Tally) Retract(group string) {
 	}
 }
 
-// Failed counts a call that was refused or has failed. The group is empty if it could not be created.
-func (t *Tally) Failed(group string, cause Cause, err error) { t.FailedTimes(group, 1, cause, err) }
-
-// FailedTimes is Failed for a sample that stands for several calls.
+// FailedTimes counts calls that were refused or have failed; a sample stands for several. The group is empty if it could not be created.
 func (t *Tally) FailedTimes(group string, times int64, cause Cause, err error) {
 	now := t.Now()
 	if group == "" || !t.failedIn(t.shardOf(group), group, now, times, cause, err) {

@@ -27,7 +27,7 @@ func (c *clocked) play(calls string, times int) {
 		for _, call := range calls {
 			switch c.now += time.Second; call {
 			case 'x':
-				c.Failed("g", Keys, errFull)
+				c.FailedTimes("g", 1, Keys, errFull)
 			case 'o':
 				c.Succeeded("g")
 			}
@@ -72,7 +72,7 @@ func TestTheCauseIsThatOfMostFailures(t *testing.T) {
 	c := newClocked()
 	for range 20 {
 		c.play("xx", 1)
-		c.Failed("g", NoAnswer, errors.New("late"))
+		c.FailedTimes("g", 1, NoAnswer, errors.New("late"))
 	}
 	if got := c.Failing(); len(got) != 1 || got[0].Cause != Keys || got[0].Error != "full" || got[0].For != 39*time.Second || got[0].Failed != got[0].Calls {
 		t.Errorf("%+v", got)
@@ -84,7 +84,7 @@ func TestManyNamesNeitherFillTheMemoryNorHideAGroup(t *testing.T) {
 	for range 40 {
 		c.play("x", 1)
 		for range 500 {
-			c.Failed(fmt.Sprint(random.Uint64()), NoAnswer, errFull)
+			c.FailedTimes(fmt.Sprint(random.Uint64()), 1, NoAnswer, errFull)
 		}
 	}
 	if got := c.Failing(); len(got) != 2 || got[0].Group != "" || got[1].Group != "g" || c.records.Load() > shards*perShard {
