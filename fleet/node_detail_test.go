@@ -21,8 +21,8 @@ func TestARestartedNodeIsLateUntilItHasEntered(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer node.Close()
-	if d, err := node.NodeDetail(t.Context(), "a"); err == nil && d.Late == 0 {
-		t.Errorf("before Activate: %+v", d)
+	if d, err := node.NodeDetail(t.Context(), "a"); err != nil || d.Late == 0 {
+		t.Errorf("before Activate: %+v, %v", d, err)
 	}
 	if err := node.Activate(t.Context(), "z"); err != nil {
 		t.Fatal(err)

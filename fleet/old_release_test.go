@@ -82,6 +82,12 @@ func TestHazard291_NodesOfRelease3AreRefused(t *testing.T) {
 				return p.Kind == kind && p.Thing == node && strings.Contains(p.Reason, text)
 			})
 		}
+		expectVersion := func(i, want int) {
+			t.Helper()
+			if s, err := nodes[i].Status(ctx); err != nil || s.ClusterVersion != want {
+				t.Errorf("the cluster version is %d, want %d (%v)", s.ClusterVersion, want, err)
+			}
+		}
 		for i := range nodes {
 			start(i, true)
 			noErrors(t, activate(i))
@@ -121,6 +127,7 @@ func TestHazard291_NodesOfRelease3AreRefused(t *testing.T) {
 		if !reports(1, "node_unreachable", "n0", "refused") {
 			t.Error("the old node does not count as down")
 		}
+		expectVersion(1, rsm.DeployRules)
 
 		if err := nodes[1].Forget(ctx, "n0", false); err == nil || !strings.Contains(err.Error(), "is alive") {
 			t.Errorf("Forget of a refused node that runs: %v", err)
@@ -134,5 +141,6 @@ func TestHazard291_NodesOfRelease3AreRefused(t *testing.T) {
 		if reports(1, "releases_differ", "n0", "") || reports(1, "node_unreachable", "n0", "") {
 			t.Error("the upgraded node is still refused")
 		}
+		expectVersion(1, rsm.StreamRules)
 	})
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/group/grouptest"
 )
 
 // Lobby is the state of the lobby of a game. Each lobby is a group, which exists while somebody is in it.
@@ -35,12 +35,7 @@ var (
 
 func ExampleDefinition_OnDemand() {
 	ctx := context.Background()
-	node, err := fleet.Activate(ctx, "zone", fleet.Config{Types: []group.Type{lobbies}, InMemory: true, Local: true})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer node.Close()
+	node := grouptest.NewFleet(t, lobbies) // in a program: a node of a fleet
 
 	fmt.Println(users.Call(ctx, node, "lobby/42"))        // there is no group, and the query creates none
 	fmt.Println(join.Call(ctx, node, "lobby/42", "eve"))  // creates the group

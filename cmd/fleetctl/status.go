@@ -55,6 +55,9 @@ func (a *app) printStatus(s view.Status) error {
 	facts := &grid{header: []string{"FACT", "VALUE"}}
 	facts.add("fleet", s.FleetID)
 	facts.add("asked", s.Node)
+	if s.ClusterVersion > 0 {
+		facts.add("cluster version", s.ClusterVersion)
+	}
 	facts.add("nodes", len(s.Nodes))
 	facts.add("groups", s.Groups)
 	if s.GroupsUnused > 0 {

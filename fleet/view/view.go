@@ -33,6 +33,9 @@ type Status struct {
 	MovesInFlight       int           `json:"moves_in_flight"`
 	Catalog             Catalog       `json:"catalog"`
 	Problems            []Problem     `json:"problems"`
+	// ClusterVersion numbers the formats and rules that the fleet uses. It rises once all nodes run a release that knows newer ones, and
+	// from then on no node can go back to an older release. It is 0 if the node that answers does not know it.
+	ClusterVersion int `json:"cluster_version"`
 	// Joining is set if the node has not joined a fleet yet. All other fields except Node, FleetID and Problems are empty then.
 	Joining *Joining `json:"joining,omitempty"`
 

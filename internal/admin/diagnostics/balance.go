@@ -93,6 +93,10 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report) view.Bal
 			Remedy: "a newer program set them: run it on every node, or set them anew"})
 	}
 	v.State, v.Why = balanceState(&v, r, helpless)
+	in.adviseUpgrade(v.Problems)
+	if refused := in.Peers.Refused(); len(refused) > 0 && (v.State == view.BalanceHeld || v.State == view.BalanceStuck) {
+		v.Why = refused[0].Error()
+	}
 	var gone []string
 	for _, node := range c.Nodes() {
 		if node.State == placement.Suspect && !slices.Contains(r.Returned, node.ID) {

@@ -150,6 +150,12 @@ func tokenProblems(setups map[ident.NodeID]setup, ns catalog.Names) []view.Probl
 	}}
 }
 
+// causedByMissingNodes are the kinds of problems whose remedy can be to give up on a node or a group.
+var causedByMissingNodes = []string{
+	"not_joined", "node_unreachable", "node_dead", "repair_held", "infeasible", "no_quorum", "no_leader", "catalog_no_leader", "groups_unknown",
+	"removal_pending",
+}
+
 // adviseUpgrade replaces the remedies that would take a refused node for lost. Such a node runs, and may serve groups together with
 // others of its release, so the mix of releases must end before anything is forgotten, recovered or removed.
 func (in *Inspector) adviseUpgrade(problems []view.Problem) {
@@ -159,7 +165,7 @@ func (in *Inspector) adviseUpgrade(problems []view.Problem) {
 	}
 	for i, p := range problems {
 		aboutRefused := slices.ContainsFunc(refused, func(old *peers.TooOld) bool { return old.Name == p.Thing })
-		if aboutRefused || p.Kind == "not_joined" || strings.Contains(p.Remedy, "forget") || strings.Contains(p.Remedy, "recover") {
+		if aboutRefused || slices.Contains(causedByMissingNodes, p.Kind) {
 			problems[i].Remedy, problems[i].Command = peers.TooOldRemedy, ""
 		}
 	}

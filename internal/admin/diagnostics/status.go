@@ -67,6 +67,7 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ api.A
 	}
 	leaderless := in.leaderless(ctx, c, table, in.minorities.suspects(c, table, in.Peers.Hears))
 	s.GroupsWithoutLeader = len(leaderless)
+	s.ClusterVersion = in.Versions.RulesOf(in.Catalog.Group())
 	s.Catalog.Voters = []string{}
 	var voters []ident.NodeID
 	if info, ok := in.Directory.Info(in.Catalog.Group()); ok {

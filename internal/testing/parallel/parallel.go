@@ -6,6 +6,8 @@ import (
 	"flag"
 	"os"
 	"strconv"
+
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 // Main runs the tests of a package, eight parallel ones at a time unless -parallel is given. Call it in TestMain.
@@ -14,8 +16,10 @@ func Main(m interface{ Run() int }) {
 	os.Exit(m.Run())
 }
 
-// Allow lets n parallel tests run at a time, unless -parallel is given. Call it in TestMain.
+// Allow lets n parallel tests run at a time, unless -parallel is given. Their garbage adds up, so it also calls [tuning.CollectLess].
+// Call it in TestMain.
 func Allow(n int) {
+	tuning.CollectLess()
 	flag.Parse()
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
 		if err := p.Value.Set(strconv.Itoa(n)); err != nil {

@@ -1,3 +1,5 @@
+//go:build powerfail
+
 package powerfail
 
 import (

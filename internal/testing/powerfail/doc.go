@@ -1,7 +1,7 @@
 // Package powerfail tests on a real file system what internal/storage/wal, internal/storage/store and internal/storage/rowstore guarantee
 // after a power failure. It has only tests, for Linux and root:
 //
-//	RAFTFLEET_POWERFAIL=1 go test -count=1 -v ./internal/testing/powerfail
+//	go test -tags powerfail -count=1 -v ./internal/testing/powerfail
 //
 // This takes two minutes. RAFTFLEET_POWERFAIL=10m runs it longer. RAFTFLEET_SEED chooses
 // the order of the writes, but not the times of the failures.

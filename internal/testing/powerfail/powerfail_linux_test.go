@@ -1,3 +1,5 @@
+//go:build powerfail
+
 package powerfail
 
 import (
@@ -20,14 +22,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
-const enable = "RAFTFLEET_POWERFAIL"
-
 // duration is how long all of it may take.
 func duration(t *testing.T) time.Duration {
-	value := os.Getenv(enable)
-	if value == "" {
-		t.Skip("needs root and cuts the power of a file system: run with " + enable + "=1")
-	}
 	if os.Geteuid() != 0 {
 		t.Skip("needs root, to mount a file system of its own")
 	}
@@ -36,7 +32,7 @@ func duration(t *testing.T) time.Duration {
 			t.Skipf("needs %s (packages e2fsprogs, mount): %v", tool, err)
 		}
 	}
-	if d, err := time.ParseDuration(value); err == nil {
+	if d, err := time.ParseDuration(os.Getenv("RAFTFLEET_POWERFAIL")); err == nil {
 		return d
 	}
 	return 90 * time.Second

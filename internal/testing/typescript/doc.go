@@ -3,5 +3,5 @@
 //
 // The test needs Node.js 20.19 or newer, and installs the npm packages of testdata/package-lock.json in a temporary folder:
 //
-//	RAFTFLEET_NPM=1 go test ./internal/testing/typescript
+//	go test -tags npm ./internal/testing/typescript
 package typescript

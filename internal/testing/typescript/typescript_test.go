@@ -1,3 +1,5 @@
+//go:build npm
+
 package typescript
 
 import (
@@ -34,9 +36,6 @@ func pages() group.Type {
 }
 
 func TestAGeneratedClient(t *testing.T) {
-	if os.Getenv("RAFTFLEET_NPM") == "" {
-		t.Skip("needs the npm packages that .ci/install downloads: run with RAFTFLEET_NPM=1")
-	}
 	config := fleet.Config{Types: append(builtin.Types(), pages()), Admin: "127.0.0.1:0", CallTimeout: time.Minute}
 	narrow := config
 	narrow.AdminMaxWatches = 1

@@ -1,4 +1,4 @@
-package group_test
+package fleet_test
 
 import (
 	"errors"
@@ -11,6 +11,7 @@ import (
 )
 
 func TestAQueryWhoseErrorPanicsFailsOnlyItsCall(t *testing.T) {
+	t.Parallel()
 	broken := map[string]error{"Error": (*fs.PathError)(nil), "Unwrap": (*net.OpError)(nil)}
 	for kind, define := range map[string]func(string, func() *int) *group.Definition[int]{"object": group.DefineObject[int], "state machine": group.Define[int]} {
 		t.Run(kind, func(t *testing.T) {

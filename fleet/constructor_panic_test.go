@@ -1,4 +1,4 @@
-package group_test
+package fleet_test
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 )
 
 func TestAPanicInTheConstructorOfAnObjectStopsNoMember(t *testing.T) {
+	t.Parallel()
 	var broken atomic.Bool
 	d := group.DefineObject("counter", func() *int {
 		if broken.Load() {

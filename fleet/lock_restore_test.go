@@ -1,4 +1,4 @@
-package lock_test
+package fleet_test
 
 import (
 	"testing"
@@ -9,6 +9,7 @@ import (
 )
 
 func TestTokensRiseAfterTheGroupIsRemovedOrRestored(t *testing.T) {
+	t.Parallel()
 	ctx, node := t.Context(), fleettest.Start(t, 1, lock.Type).Node(0)
 	add := func(opts ...fleet.GroupOption) {
 		t.Helper()

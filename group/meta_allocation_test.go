@@ -1,0 +1,21 @@
+package group
+
+import (
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+// Attach runs for every command. It takes an interface, so the Meta would move to the heap if the call were no longer inlined.
+func TestAttachKeepsTheMetaOnTheStack(t *testing.T) {
+	allocations := testing.AllocsPerRun(100, func() {
+		var meta Meta
+		typedef.Attach(&meta, typedef.Command{Strict: true})
+		if !meta.command().Strict {
+			t.Fatal("the Meta does not have the command")
+		}
+	})
+	if allocations != 0 {
+		t.Errorf("%v allocations, want none", allocations)
+	}
+}

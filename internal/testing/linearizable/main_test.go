@@ -1,0 +1,12 @@
+package linearizable
+
+import (
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
+)
+
+func TestMain(m *testing.M) {
+	tuning.CollectLess()
+	m.Run()
+}
