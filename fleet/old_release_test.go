@@ -29,118 +29,211 @@ func (w release3Wire) SendHeartbeat(to ident.NodeID, payload []byte) {
 	w.Wire.SendHeartbeat(to, payload[:min(len(payload), 26)])
 }
 
+// oldFleet is a fleet whose nodes can imitate earlier releases.
+type oldFleet struct {
+	*testing.T
+	ctx     context.Context
+	jars    *jars
+	network *memnet.Network
+	nodes   [4]*fleet.Node
+	dirs    [4]string
+	join    []string
+}
+
+const current = 0 // in place of a release
+
+// newOldFleet starts n nodes of a release, with the group "a".
+func newOldFleet(t *testing.T, n, release int) *oldFleet {
+	f := &oldFleet{T: t, ctx: patiently(t), jars: newJars(group.DefineObject, "jar", 0), network: memnet.New()}
+	t.Cleanup(f.network.Close)
+	for i := range f.dirs {
+		f.dirs[i] = t.TempDir()
+	}
+	for i := range n {
+		f.start(i, release)
+		noErrors(t, f.activate(i))
+		f.join = append(f.join, f.nodes[i].GossipAddr())
+	}
+	noErrors(t, f.nodes[0].AddConsensusGroup(f.ctx, "a", 3, f.jars))
+	f.add(0)
+	time.Sleep(10 * time.Second) // the catalog gets its voters
+	return f
+}
+
+func (f *oldFleet) start(i, release int) {
+	f.Helper()
+	if f.nodes[i] != nil {
+		noErrors(f.T, f.nodes[i].Close())
+	}
+	parts := deps.Node{Gossip: f.network.Gossip(i), Wire: f.network.Wire(i)}
+	if release == 3 {
+		parts.Wire = func(c wire.Config) (rpc.Wire, error) {
+			c.Gate = nil
+			w, err := f.network.Wire(i)(c)
+			return release3Wire{w}, err
+		}
+	}
+	if release != current {
+		parts.Host = func(c engine.HostConfig) (*engine.Host, error) {
+			c.Rules = uint8(release)
+			return engine.NewHost(c)
+		}
+	}
+	config := fleet.Config{DataDir: f.dirs[i], Name: fmt.Sprint("n", i), Join: f.join, Types: []group.Type{f.jars}, PurgeAfter: time.Minute}
+	n, err := fleet.OpenWith(f.ctx, config, parts)
+	noErrors(f.T, err)
+	f.Cleanup(func() { n.Close() })
+	f.nodes[i] = n
+}
+
+func (f *oldFleet) activate(i int) error {
+	ctx, cancel := context.WithTimeout(f.ctx, 15*time.Second)
+	defer cancel()
+	return f.nodes[i].Activate(ctx, f.nodes[i].Name())
+}
+
+// upgrade restarts nodes together with the current version.
+func (f *oldFleet) upgrade(nodes ...int) {
+	f.Helper()
+	for _, i := range nodes {
+		noErrors(f.T, f.nodes[i].Close())
+	}
+	for _, i := range nodes {
+		f.start(i, current)
+	}
+	for _, i := range nodes {
+		noErrors(f.T, f.activate(i))
+	}
+	time.Sleep(15 * time.Second)
+}
+
+func (f *oldFleet) add(i int) {
+	f.Helper()
+	_, err := f.jars.add.Call(f.ctx, f.nodes[i], "a", 1)
+	noErrors(f.T, err)
+}
+
+func (f *oldFleet) status(i int) view.Status {
+	f.Helper()
+	s, err := f.nodes[i].Status(f.ctx)
+	noErrors(f.T, err)
+	return s
+}
+
+func (f *oldFleet) reports(i int, kind, node, text string) bool {
+	f.Helper()
+	return slices.ContainsFunc(f.status(i).Problems, func(p view.Problem) bool {
+		return p.Kind == kind && p.Thing == node && strings.Contains(p.Reason, text)
+	})
+}
+
+func (f *oldFleet) expectNoAdviceToGiveUp(i int) {
+	f.Helper()
+	for _, p := range f.status(i).Problems {
+		if strings.Contains(p.Remedy, " forget ") || strings.Contains(p.Remedy, " recover ") {
+			f.Errorf("a remedy takes a running node for lost: %+v", p)
+		}
+	}
+}
+
+func (f *oldFleet) expectVersion(i, want int) {
+	f.Helper()
+	if got := f.status(i).ClusterVersion; got != want {
+		f.Errorf("the cluster version is %d, want %d", got, want)
+	}
+}
+
 func TestHazard291_NodesOfRelease3AreRefused(t *testing.T) {
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
-		j, ctx, network := newJars(group.DefineObject, "jar", 0), patiently(t), memnet.New()
-		t.Cleanup(network.Close)
-		var nodes [3]*fleet.Node
-		var join []string
-		dirs := [3]string{t.TempDir(), t.TempDir(), t.TempDir()}
-		start := func(i int, old bool) {
-			t.Helper()
-			if nodes[i] != nil {
-				noErrors(t, nodes[i].Close())
-			}
-			parts := deps.Node{Gossip: network.Gossip(i), Wire: network.Wire(i)}
-			if old {
-				parts.Wire = func(c wire.Config) (rpc.Wire, error) {
-					c.Gate = nil
-					w, err := network.Wire(i)(c)
-					return release3Wire{w}, err
-				}
-				parts.Host = func(c engine.HostConfig) (*engine.Host, error) {
-					c.Rules = rsm.DeployRules
-					return engine.NewHost(c)
-				}
-			}
-			n, err := fleet.OpenWith(ctx, fleet.Config{DataDir: dirs[i], Name: fmt.Sprint("n", i), Join: join, Types: []group.Type{j}}, parts)
-			noErrors(t, err)
-			t.Cleanup(func() { n.Close() })
-			nodes[i] = n
-		}
-		activate := func(i int) error {
-			ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
-			defer cancel()
-			return nodes[i].Activate(ctx, nodes[i].Name())
-		}
-		add := func(i int) {
-			t.Helper()
-			_, err := j.add.Call(ctx, nodes[i], "a", 1)
-			noErrors(t, err)
-		}
-		reports := func(i int, kind, node, text string) bool {
-			t.Helper()
-			s, err := nodes[i].Status(ctx)
-			noErrors(t, err)
-			for _, p := range s.Problems {
-				if i > 0 && (strings.Contains(p.Remedy, " forget ") || strings.Contains(p.Remedy, " recover ")) {
-					t.Errorf("a remedy takes a running node for lost: %+v", p)
-				}
-			}
-			return slices.ContainsFunc(s.Problems, func(p view.Problem) bool {
-				return p.Kind == kind && p.Thing == node && strings.Contains(p.Reason, text)
-			})
-		}
-		expectVersion := func(i, want int) {
-			t.Helper()
-			if s, err := nodes[i].Status(ctx); err != nil || s.ClusterVersion != want {
-				t.Errorf("the cluster version is %d, want %d (%v)", s.ClusterVersion, want, err)
-			}
-		}
-		for i := range nodes {
-			start(i, true)
-			noErrors(t, activate(i))
-			join = append(join, nodes[i].GossipAddr())
-		}
-		noErrors(t, nodes[0].AddConsensusGroup(ctx, "a", 3, j))
-		add(0)
-		time.Sleep(10 * time.Second) // all become voters of the catalog
+		f := newOldFleet(t, 3, 3)
 
 		// One node is upgraded by mistake, and goes back.
-		start(2, false)
-		if err := activate(2); err == nil || !strings.Contains(err.Error(), "runs release 3") || !strings.Contains(err.Error(), "release 4 first") {
+		f.start(2, current)
+		if err := f.activate(2); err == nil || !strings.Contains(err.Error(), "runs release 3") || !strings.Contains(err.Error(), "release 4 first") {
 			t.Fatalf("Activate among old nodes: %v", err)
 		}
-		if !reports(2, "releases_differ", "n0", "runs release 3") {
+		if !f.reports(2, "releases_differ", "n0", "runs release 3") {
 			t.Error("the status does not name the old node")
 		}
-		if reports(0, "identity", "n2", "") {
+		f.expectNoAdviceToGiveUp(2)
+		if f.reports(0, "identity", "n2", "") {
 			t.Error("an old node takes the refusal for a copied data directory")
 		}
 		// The old nodes still serve, so they must not be taken for lost.
-		if err := nodes[2].RecoverCatalog(ctx, "catalog", false); !errors.Is(err, fleet.ErrRefused) {
+		if err := f.nodes[2].RecoverCatalog(f.ctx, "catalog", false); !errors.Is(err, fleet.ErrRefused) {
 			t.Fatalf("RecoverCatalog beside old nodes: %v", err)
 		}
-		add(0)
-		start(2, true)
-		noErrors(t, activate(2))
-		add(2)
+		f.add(0)
+		f.start(2, 3)
+		noErrors(t, f.activate(2))
+		f.add(2)
 
 		// The upgraded majority works, and the node that was left out counts as down.
-		noErrors(t, nodes[1].Close(), nodes[2].Close())
-		start(1, false)
-		start(2, false)
-		noErrors(t, activate(1), activate(2))
-		time.Sleep(15 * time.Second)
-		add(1)
-		if !reports(1, "node_unreachable", "n0", "refused") {
+		f.upgrade(1, 2)
+		f.add(1)
+		if !f.reports(1, "node_unreachable", "n0", "refused") {
 			t.Error("the old node does not count as down")
 		}
-		expectVersion(1, rsm.DeployRules)
-
-		if err := nodes[1].Forget(ctx, "n0", false); err == nil || !strings.Contains(err.Error(), "is alive") {
+		f.expectNoAdviceToGiveUp(1)
+		f.expectVersion(1, 3)
+		if err := f.nodes[1].Forget(f.ctx, "n0", false); err == nil || !strings.Contains(err.Error(), "is alive") {
 			t.Errorf("Forget of a refused node that runs: %v", err)
 		}
 
-		// It is accepted as soon as it runs the new program, and then the rules rise.
-		start(0, false)
-		noErrors(t, activate(0))
-		time.Sleep(5 * time.Second)
-		add(0)
-		if reports(1, "releases_differ", "n0", "") || reports(1, "node_unreachable", "n0", "") {
+		// It is accepted as soon as it runs the new program, and then the cluster version rises.
+		f.upgrade(0)
+		f.add(0)
+		if f.reports(1, "releases_differ", "n0", "") || f.reports(1, "node_unreachable", "n0", "") {
 			t.Error("the upgraded node is still refused")
 		}
-		expectVersion(1, rsm.StreamRules)
+		f.expectVersion(1, rsm.NewestRules)
+	})
+}
+
+// The old node sends no heartbeats to a node that it has never heard of.
+func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		f := newOldFleet(t, 3, 3)
+		f.upgrade(1, 2)
+		f.start(3, current)
+		noErrors(t, f.activate(3))
+		if !f.reports(3, "releases_differ", "n0", "runs release 3") {
+			t.Error("the new node does not report the old one")
+		}
+		if d, err := f.nodes[3].NodeDetail(f.ctx, "n0"); err != nil || d.Alive || !strings.Contains(d.Reason, "runs release 3") {
+			t.Errorf("the new node describes the old one as %+v, %v", d.Node, err)
+		}
+		time.Sleep(70 * time.Second)
+		if d, err := f.nodes[1].NodeDetail(f.ctx, "n0"); err != nil || d.Members != 0 {
+			t.Errorf("the old node was not replaced: %+v, %v", d.Node, err)
+		}
+		f.expectVersion(1, rsm.NewestRules)
+		f.expectNoAdviceToGiveUp(3)
+		f.add(3)
+	})
+}
+
+func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		f := newOldFleet(t, 4, 4)
+		noErrors(t, f.nodes[3].Deactivate(f.ctx, nil))
+		noErrors(t, f.nodes[3].Close())
+		if f.reports(0, "releases_differ", "n3", "") {
+			t.Error("the drained node is reported before the upgrade")
+		}
+		f.upgrade(0, 1, 2)
+		f.expectVersion(0, 4)
+		if !f.reports(0, "releases_differ", "n3", "stays at 4") {
+			t.Errorf("the drained node is not reported: %+v", f.status(0).Problems)
+		}
+		noErrors(t, f.nodes[0].Forget(f.ctx, "n3", false))
+		time.Sleep(15 * time.Second)
+		f.expectVersion(0, rsm.NewestRules)
+		if problems := f.status(0).Problems; len(problems) > 0 {
+			t.Errorf("problems remain: %+v", problems)
+		}
 	})
 }

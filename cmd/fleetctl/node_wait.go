@@ -70,6 +70,8 @@ func (a *app) awaitNode(ctx context.Context, node string, limit time.Duration) (
 // lacks returns what awaitNode still waits for, or "" if nothing is missing.
 func lacks(d *view.NodeDetail) string {
 	switch {
+	case !d.Alive && d.Reason != "" && d.State != view.StateActive:
+		return "it is " + d.State + ": " + d.Reason
 	case !d.Alive:
 		return "it is not heard"
 	case d.State != view.StateActive && (!d.Drained || d.State == view.StateDead):

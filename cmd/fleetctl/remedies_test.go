@@ -184,6 +184,7 @@ var followedElsewhere = map[string]string{
 	"effectProblems: effect skip":            "TestAnOperatorSkipsOneItem",
 	"timerProblems: timer cancel":            "TestATimerThatIsRefusedIsReportedUntilItIsCanceled",
 	"awaitedProblem: node forget":            "TestHazard111_AHungNodeKeepsGroupsFromBeginningOnlyIfItMayHaveThem",
+	"heldVersionProblems: node forget":       "TestADrainedNodeThatHoldsBackTheClusterVersionIsReported",
 	"failedProblem: group release":           "TestAGroupThatKillsTheProcessIsSetAside",
 	"removalProblem: group recover":          "TestAGroupThatCannotBeArchivedIsRecovered",
 }

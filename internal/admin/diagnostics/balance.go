@@ -93,8 +93,10 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report) view.Bal
 			Remedy: "a newer program set them: run it on every node, or set them anew"})
 	}
 	v.State, v.Why = balanceState(&v, r, helpless)
-	in.adviseUpgrade(v.Problems)
-	if refused := in.Peers.Refused(); len(refused) > 0 && (v.State == view.BalanceHeld || v.State == view.BalanceStuck) {
+	refused := refusals(in.Peers.Refused())
+	refused.adviseUpgrade(v.Problems)
+	lacksQuorum := v.State == view.BalanceStuck && slices.ContainsFunc(r.Problems, func(p placement.Problem) bool { return p.Kind == placement.NoQuorum })
+	if len(refused) > 0 && (v.State == view.BalanceHeld || lacksQuorum) {
 		v.Why = refused[0].Error()
 	}
 	var gone []string

@@ -62,8 +62,9 @@ func (in *Inspector) groupStatus(ctx context.Context, c *catalog.Machine, about 
 	} else if v.Leader = ""; len(in.ledByNobody(ctx, []*catalog.Group{g})) == 0 {
 		v.ElectsWhenCalled = true
 	} else {
-		v.Problems = append(v.Problems, in.leaderlessProblem(g, ns, in.leaders(ctx)))
-		in.adviseUpgrade(v.Problems)
+		table := in.leaders(ctx)
+		v.Problems = append(v.Problems, in.leaderlessProblem(g, ns, table))
+		table.refused.adviseUpgrade(v.Problems)
 	}
 	if g.Lingers() && len(v.Problems) == 0 { // else an operator needs its members
 		return view.GroupStatus{}, fmt.Errorf("fleet: group %q has ended, and only keeps keys, messages or effects: %w", name, group.ErrNoGroup)

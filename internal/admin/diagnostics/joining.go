@@ -39,8 +39,9 @@ func (in *Inspector) statusAlone(last error) view.Status {
 		FleetID: in.Peers.Gossip.Self().Fleet, Node: in.name(), Nodes: []view.Node{}, Catalog: view.Catalog{Voters: []string{}},
 		Problems: []view.Problem{problem}, Joining: j,
 	}
-	s.Problems = slices.Concat(s.Problems, in.refusedProblems(), in.foreignProblems())
-	in.adviseUpgrade(s.Problems)
+	refused := refusals(in.Peers.Refused())
+	s.Problems = slices.Concat(s.Problems, refused.problems(), in.foreignProblems())
+	refused.adviseUpgrade(s.Problems)
 	return s
 }
 

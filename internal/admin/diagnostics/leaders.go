@@ -63,6 +63,7 @@ type leaderTable struct {
 	failing      map[ident.NodeID]effects.Causes
 	calls        map[ident.NodeID][]failurerate.Failing
 	setups       map[ident.NodeID]setup
+	refused      refusals
 	placement    []view.Problem // what no move can solve
 }
 
@@ -118,6 +119,7 @@ func (in *Inspector) leaders(ctx context.Context) leaderTable {
 		t.setups[node] = r.Setup
 		t.placement, t.leaderless = append(t.placement, r.Placement...), append(t.leaderless, r.Leaderless...)
 	})
+	t.refused = refusalsIn(t.setups)
 	return t
 }
 

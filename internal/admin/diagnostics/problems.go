@@ -37,7 +37,7 @@ const supersededShown = time.Hour
 const maxProblems = 20
 
 func (in *Inspector) problems(c *catalog.Machine, nodes []catalog.Node, ns catalog.Names, table leaderTable, leaderless []*catalog.Group, voters []ident.NodeID) []view.Problem {
-	out := in.refusedProblems()
+	out := table.refused.problems()
 	problem, starting := in.startingProblem(nodes, ns)
 	if starting {
 		out = append(out, problem)
@@ -61,7 +61,7 @@ func (in *Inspector) problems(c *catalog.Machine, nodes []catalog.Node, ns catal
 		}
 	}
 	out = append(out, effectProblems(failing)...)
-	out = append(out, in.setupProblems(table.setups, ns)...)
+	out = append(out, in.setupProblems(table.setups, nodes, ns)...)
 	recoverTogether(out)
 	return out
 }

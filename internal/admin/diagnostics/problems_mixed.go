@@ -11,9 +11,11 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/version"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/placement"
 )
 
 // upgradeTime is how long nodes may run different releases before that is reported.
@@ -27,10 +29,13 @@ type setup struct {
 	// Tokens is one digest of all tokens together, and is empty without tokens. It differs from fleet to fleet. Only nodes see it, and
 	// they can do all that a token allows anyway. It must never reach the admin API or a log.
 	Tokens []byte
+	// Refused has the processes that the node refuses. An old node gives itself away only to nodes with which it shares a group.
+	Refused []*peers.TooOld `msgpack:",omitempty"`
 }
 
 func (in *Inspector) setup() setup {
 	s := setup{Version: version.Version(), Rules: in.Versions.KnownRules(), Uptime: time.Duration(in.Exec.Monotonic() - in.Started)}
+	s.Refused = in.Peers.Refused()
 	if tokens := in.TokensDigest(); tokens != nil {
 		mac := hmac.New(sha256.New, tokens)
 		fmt.Fprint(mac, in.Store.Identity().Fleet)
@@ -57,7 +62,7 @@ func (s setup) release() string {
 }
 
 // setupProblems compares the nodes that have answered.
-func (in *Inspector) setupProblems(setups map[ident.NodeID]setup, ns catalog.Names) []view.Problem {
+func (in *Inspector) setupProblems(setups map[ident.NodeID]setup, nodes []catalog.Node, ns catalog.Names) []view.Problem {
 	now := in.Exec.Now()
 	for _, m := range in.Peers.Gossip.Members() {
 		if s, answered := setups[m.Node]; answered && s.Rules == 0 {
@@ -65,17 +70,8 @@ func (in *Inspector) setupProblems(setups map[ident.NodeID]setup, ns catalog.Nam
 			setups[m.Node] = s
 		}
 	}
-	return append(releaseProblems(setups, ns, now), tokenProblems(setups, ns)...)
-}
-
-// refusedProblems reports the nodes that this one refuses because of their release.
-func (in *Inspector) refusedProblems() (out []view.Problem) {
-	for _, old := range in.Peers.Refused() {
-		out = append(out, view.Problem{
-			Kind: "releases_differ", Thing: old.Name, Since: old.Since.UTC(), Reason: old.Reason() + ", so it counts as down", Remedy: peers.TooOldRemedy,
-		})
-	}
-	return out
+	version := in.Versions.RulesOf(in.Catalog.Group())
+	return slices.Concat(releaseProblems(setups, ns, now), heldVersionProblems(version, setups, nodes, ns), tokenProblems(setups, ns))
 }
 
 // alike are nodes that have something in common.
@@ -150,23 +146,24 @@ func tokenProblems(setups map[ident.NodeID]setup, ns catalog.Names) []view.Probl
 	}}
 }
 
-// causedByMissingNodes are the kinds of problems whose remedy can be to give up on a node or a group.
-var causedByMissingNodes = []string{
-	"not_joined", "node_unreachable", "node_dead", "repair_held", "infeasible", "no_quorum", "no_leader", "catalog_no_leader", "groups_unknown",
-	"removal_pending",
-}
-
-// adviseUpgrade replaces the remedies that would take a refused node for lost. Such a node runs, and may serve groups together with
-// others of its release, so the mix of releases must end before anything is forgotten, recovered or removed.
-func (in *Inspector) adviseUpgrade(problems []view.Problem) {
-	refused := in.Peers.Refused()
-	if len(refused) == 0 {
-		return
-	}
-	for i, p := range problems {
-		aboutRefused := slices.ContainsFunc(refused, func(old *peers.TooOld) bool { return old.Name == p.Thing })
-		if aboutRefused || slices.Contains(causedByMissingNodes, p.Kind) {
-			problems[i].Remedy, problems[i].Command = peers.TooOldRemedy, ""
+// heldVersionProblems reports drained nodes that keep the cluster version from rising, because they were stopped before the upgrade.
+// Other nodes that are missing are reported anyway.
+func heldVersionProblems(version int, setups map[ident.NodeID]setup, nodes []catalog.Node, ns catalog.Names) (out []view.Problem) {
+	for _, s := range setups {
+		if version == 0 || int(s.Rules) <= version {
+			return nil
 		}
 	}
+	for _, node := range nodes {
+		if _, answered := setups[node.ID]; answered || node.State != placement.Inactive {
+			continue
+		}
+		forget := "fleetctl node forget " + quote.Operand(ns.Of(node.ID))
+		out = append(out, view.Problem{
+			Kind: "releases_differ", Thing: ns.Of(node.ID), Command: forget,
+			Reason: fmt.Sprintf("it was drained and stopped before the upgrade, and the cluster version stays at %d in case it returns with the old program", version),
+			Remedy: "start it with the new program; if it will not return: " + forget,
+		})
+	}
+	return out
 }

@@ -82,6 +82,6 @@ func (in *Inspector) statusHere(ctx context.Context, c *catalog.Machine, _ api.A
 	s.Problems = append(s.Problems, in.problems(c, nodes, ns, table, leaderless, voters)...)
 	s.Problems = withoutFutileWaits(withoutExplainedTimers(append(s.Problems, failedMajorities(c, table, leaderless)...)))
 	s.Problems = append(s.Problems, callProblems(table.calls, ns, in.Exec.Now(), s.Problems, leaderless)...)
-	in.adviseUpgrade(s.Problems)
+	table.refused.adviseUpgrade(s.Problems)
 	return s, nil
 }

@@ -33,6 +33,8 @@ func (ctl *Nodes) setNodeState(ctx context.Context, c *catalog.Machine, r *State
 	drains := r.To == placement.Draining
 	from, reason := []placement.State{placement.Active, placement.Suspect, placement.Joining}, "its process is stopping, or has deactivated it"
 	switch {
+	case !drains && ctl.Peers.IsRefused(node.ID):
+		return fmt.Errorf("node %s runs a release that is too old: upgrade it first: %w", node.Name, catalog.ErrRefused)
 	case !drains && !ctl.Peers.Hears(node.ID):
 		return fmt.Errorf("node %s is not heard: start it first: %w", node.Name, catalog.ErrRefused)
 	case !drains:
