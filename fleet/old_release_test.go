@@ -220,11 +220,12 @@ func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		f := newOldFleet(t, 4, 4)
 		noErrors(t, f.nodes[3].Deactivate(f.ctx, nil))
-		noErrors(t, f.nodes[3].Close())
-		if f.reports(0, "releases_differ", "n3", "") {
-			t.Error("the drained node is reported before the upgrade")
-		}
 		f.upgrade(0, 1, 2)
+		if f.reports(0, "releases_differ", "n3", "stopped") {
+			t.Error("a drained node that runs is reported as stopped")
+		}
+		noErrors(t, f.nodes[3].Close())
+		time.Sleep(15 * time.Second)
 		f.expectVersion(0, 4)
 		if !f.reports(0, "releases_differ", "n3", "stays at 4") {
 			t.Errorf("the drained node is not reported: %+v", f.status(0).Problems)

@@ -102,11 +102,11 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 		out = append(out, awaitedProblem(awaited))
 	}
 	for _, node := range nodes {
-		switch alive := in.Peers.Hears(node.ID); {
+		switch alive := in.Peers.Hears(node.ID) && table.refused.of(ns.Of(node.ID)) == nil; {
 		case node.State == placement.Dead:
 			out = append(out, deadProblem(node, ns.Of(node.ID), alive, in.leftOnDead(c, node)))
 		case !alive && node.State != placement.Inactive && !in.Peers.Starting(&node):
-			out = append(out, in.unreachableProblem(node, ns, limits.PurgeAfter))
+			out = append(out, in.unreachableProblem(node, ns, limits.PurgeAfter, table.refused))
 		case alive && node.State == placement.Joining && in.Peers.Expected(node.ID) > joinsWithin:
 			out = append(out, in.joiningProblem(node.ID, ns.Of(node.ID)))
 		}

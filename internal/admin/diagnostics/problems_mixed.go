@@ -70,8 +70,7 @@ func (in *Inspector) setupProblems(setups map[ident.NodeID]setup, nodes []catalo
 			setups[m.Node] = s
 		}
 	}
-	version := in.Versions.RulesOf(in.Catalog.Group())
-	return slices.Concat(releaseProblems(setups, ns, now), heldVersionProblems(version, setups, nodes, ns), tokenProblems(setups, ns))
+	return slices.Concat(releaseProblems(setups, ns, now), in.heldVersionProblems(setups, nodes, ns), tokenProblems(setups, ns))
 }
 
 // alike are nodes that have something in common.
@@ -147,21 +146,23 @@ func tokenProblems(setups map[ident.NodeID]setup, ns catalog.Names) []view.Probl
 }
 
 // heldVersionProblems reports drained nodes that keep the cluster version from rising, because they were stopped before the upgrade.
-// Other nodes that are missing are reported anyway.
-func heldVersionProblems(version int, setups map[ident.NodeID]setup, nodes []catalog.Node, ns catalog.Names) (out []view.Problem) {
-	for _, s := range setups {
-		if version == 0 || int(s.Rules) <= version {
-			return nil
-		}
+// It reports nothing while any other node may be the cause.
+func (in *Inspector) heldVersionProblems(setups map[ident.NodeID]setup, nodes []catalog.Node, ns catalog.Names) (out []view.Problem) {
+	version := in.Versions.RulesOf(in.Catalog.Group())
+	mayBeOld := func(node catalog.Node) bool {
+		return node.State != placement.Inactive && node.State != placement.Dead && int(setups[node.ID].Rules) <= version
+	}
+	if version == 0 || int(in.Versions.KnownRules()) <= version || slices.ContainsFunc(nodes, mayBeOld) {
+		return nil
 	}
 	for _, node := range nodes {
-		if _, answered := setups[node.ID]; answered || node.State != placement.Inactive {
+		if node.State != placement.Inactive || in.Peers.Runs(node.ID) {
 			continue
 		}
 		forget := "fleetctl node forget " + quote.Operand(ns.Of(node.ID))
 		out = append(out, view.Problem{
 			Kind: "releases_differ", Thing: ns.Of(node.ID), Command: forget,
-			Reason: fmt.Sprintf("it was drained and stopped before the upgrade, and the cluster version stays at %d in case it returns with the old program", version),
+			Reason: fmt.Sprintf("it was drained and stopped before the upgrade was complete, and the cluster version stays at %d in case it returns with the old program", version),
 			Remedy: "start it with the new program; if it will not return: " + forget,
 		})
 	}

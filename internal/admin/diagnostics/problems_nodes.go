@@ -15,13 +15,13 @@ import (
 
 // unreachableProblem describes a node that gossip does not hear. If another node runs at its address, it has most likely lost
 // its data and will not return.
-func (in *Inspector) unreachableProblem(node catalog.Node, ns catalog.Names, purgeAfter time.Duration) view.Problem {
+func (in *Inspector) unreachableProblem(node catalog.Node, ns catalog.Names, purgeAfter time.Duration, refused refusals) view.Problem {
 	forget := "fleetctl node forget " + quote.Operand(ns.Of(node.ID))
 	p := view.Problem{
 		Kind: "node_unreachable", Thing: ns.Of(node.ID), Reason: "gossip does not hear it", Since: in.unreachableSince(node),
 		Remedy: fmt.Sprintf("start it again; after %s its members are replaced if there are enough nodes; if it never returns: %s", span(purgeAfter), forget), Command: forget,
 	}
-	if in.Peers.IsRefused(node.ID) {
+	if refused.of(p.Thing) != nil {
 		p.Reason = "it was refused, because its release is too old"
 	}
 	for _, s := range in.Peers.Gossip.Seeds() {

@@ -81,6 +81,9 @@ func (ctl *Nodes) forgetNode(ctx context.Context, c *catalog.Machine, r *ForgetR
 		return err
 	}
 	if ctl.Peers.Runs(node.ID) && !r.Force && node.State != placement.Inactive {
+		if ctl.Peers.IsRefused(node.ID) {
+			return fmt.Errorf("node %s is alive, with a release that is too old: upgrade it or stop it first: %w", node.Name, rpc.ErrNodeInUse)
+		}
 		return fmt.Errorf("node %s is alive: %w", node.Name, rpc.ErrNodeInUse)
 	}
 	if _, err = ctl.Router.Propose(ctx, &catalog.ForgetNode{ID: node.ID, Force: r.Force}); err != nil && !errors.Is(err, catalog.ErrNoNode) {
