@@ -281,7 +281,7 @@ func examineState(b *view.Balance, s *view.Status) check {
 		state.OK, covered, state.Remedy = false, "moves_paused", "when the cause is gone: fleetctl balance resume"
 	case view.BalanceHeld:
 		state.OK, covered, state.Remedy = false, "repair_held", "bring the nodes back, or fleetctl node forget those that will not return"
-		if i := slices.IndexFunc(s.Problems, func(p view.Problem) bool { return p.Kind == covered }); i >= 0 {
+		if i := slices.IndexFunc(s.Problems, func(p view.Problem) bool { return p.Kind == covered && p.Remedy != "" }); i >= 0 {
 			state.Remedy = s.Problems[i].Remedy // the node knows more, such as that it refuses the others
 		}
 	case view.BalanceUnknown:

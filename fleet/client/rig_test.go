@@ -16,7 +16,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/parallel"
 )
 
-func TestMain(m *testing.M) { parallel.Main(m) }
+func TestMain(m *testing.M) {
+	parallel.Allow(16)
+	m.Run()
+}
 
 var errEmpty = errors.New("not enough money")
 

@@ -80,6 +80,7 @@ func below(t *testing.T, child, parent sdk.ReadOnlySpan) {
 
 // A trace goes on at the leader, which is another node.
 func TestTraceOfACallToAnotherNode(t *testing.T) {
+	t.Parallel()
 	f, spans, provider, leader, other := traced(t, sdk.AlwaysSample())
 	ctx, request := provider.Tracer("shop").Start(t.Context(), "GET /orders")
 	id := request.SpanContext().TraceID()
@@ -107,6 +108,7 @@ func TestTraceOfACallToAnotherNode(t *testing.T) {
 
 // A call to the own node has the same spans.
 func TestTraceOfACallToTheLeader(t *testing.T) {
+	t.Parallel()
 	f, spans, provider, leader, _ := traced(t, sdk.AlwaysSample())
 	ctx, request := provider.Tracer("shop").Start(t.Context(), "GET /orders")
 	if _, err := add.Call(ctx, f.Node(leader), "orders", -1); err == nil {
@@ -122,6 +124,7 @@ func TestTraceOfACallToTheLeader(t *testing.T) {
 
 // What is not sampled leaves nothing on any node.
 func TestCallsThatAreNotSampled(t *testing.T) {
+	t.Parallel()
 	f, spans, _, leader, other := traced(t, sdk.NeverSample())
 	for _, n := range []int{leader, other} {
 		if _, err := add.Call(t.Context(), f.Node(n), "orders", 1); err != nil {
@@ -167,6 +170,7 @@ var (
 )
 
 func TestSpansShowTheCodeAndTheRowsOfObjects(t *testing.T) {
+	t.Parallel()
 	f, spans, provider, _, _ := traced(t, sdk.AlwaysSample())
 	for _, node := range f.Nodes() { // each call is once at its leader, and once at the other node
 		ctx, request := provider.Tracer("shop").Start(t.Context(), "request")
@@ -205,6 +209,7 @@ var (
 )
 
 func TestASpanShowsTheWaitForATransaction(t *testing.T) {
+	t.Parallel()
 	f, spans, provider, _, _ := traced(t, sdk.AlwaysSample())
 	for { // until the command arrives before the transaction goes on
 		ended := make(chan error, 1)

@@ -22,7 +22,7 @@ import (
 
 func (in *Inspector) balance(ctx context.Context, c *catalog.Machine, about api.About) (view.Balance, error) {
 	if r := in.Reconciler.Report(); r != nil && in.Reconciler.Leads(in.Catalog.Group()) {
-		return in.viewBalance(c, r), nil
+		return in.viewBalance(c, r, in.Peers.Refused()), nil
 	}
 	unknown := view.Balance{State: view.BalanceUnknown, Queue: []view.BalanceQueue{}, Holds: []view.BalanceHold{}, Problems: []view.Problem{}}
 	info, ok := in.Directory.Info(in.Catalog.Group())
@@ -45,10 +45,10 @@ func (in *Inspector) BalanceHere() ([]byte, error) {
 	if c == nil || r == nil {
 		return nil, fmt.Errorf("node %s plans no more: %w", in.name(), rpc.ErrNoLeader)
 	}
-	return msgpack.Marshal(in.viewBalance(c, r))
+	return msgpack.Marshal(in.viewBalance(c, r, in.Peers.Refused()))
 }
 
-func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report) view.Balance {
+func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused refusals) view.Balance {
 	ns := catalog.NamesOf(c.Nodes())
 	v := view.Balance{Planner: ns.Of(in.ID), At: r.At.UTC(), SafetyHold: r.SafetyHold, Moving: r.Moving, MoveLimit: r.MoveLimit, Leading: r.Leading,
 		Left: r.Left, Done: r.Done, DoneIn: r.DoneWithin.Seconds(), Queue: []view.BalanceQueue{}, Holds: []view.BalanceHold{}, Problems: []view.Problem{}}
@@ -93,7 +93,6 @@ func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report) view.Bal
 			Remedy: "a newer program set them: run it on every node, or set them anew"})
 	}
 	v.State, v.Why = balanceState(&v, r, helpless)
-	refused := refusals(in.Peers.Refused())
 	refused.adviseUpgrade(v.Problems)
 	lacksQuorum := v.State == view.BalanceStuck && slices.ContainsFunc(r.Problems, func(p placement.Problem) bool { return p.Kind == placement.NoQuorum })
 	if len(refused) > 0 && (v.State == view.BalanceHeld || lacksQuorum) {

@@ -59,7 +59,7 @@ func (r refusals) adviseUpgrade(problems []view.Problem) {
 		return
 	}
 	for i, p := range problems {
-		recovers := p.Kind == "infeasible" && strings.HasPrefix(p.Command, "fleetctl group recover ")
+		recovers := p.Kind == "infeasible" && strings.HasPrefix(p.Command, recoverGroup)
 		if recovers || r.of(p.Thing) != nil || slices.Contains(causedByMissingNodes, p.Kind) {
 			problems[i].Remedy, problems[i].Command = peers.TooOldRemedy, ""
 		}

@@ -9,6 +9,6 @@ import (
 
 func TestMain(m *testing.M) {
 	bufpool.OverwriteReleased()
-	parallel.Allow(16)
+	parallel.Allow(32)
 	m.Run()
 }

@@ -14,6 +14,7 @@ import (
 var theme = flag.String("theme", "", "let the builds of each case change only this")
 
 func TestHazard234_Deploys(t *testing.T) {
+	t.Parallel()
 	count, undecided := cmp.Or(*seedCount, tuning.Runs[uint64](3, 24)), uint64(0)
 	for s, first := uint64(0), seed.Of(t); s < count; s++ {
 		f := deploys.Try(sim.Deploys(nil), first+s, deploys.Theme(*theme))

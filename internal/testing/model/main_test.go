@@ -3,10 +3,10 @@ package model_test
 import (
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/testing/tuning"
+	"github.com/raftfleet/raftfleet/internal/testing/parallel"
 )
 
 func TestMain(m *testing.M) {
-	tuning.CollectLess()
+	parallel.Allow(4)
 	m.Run()
 }

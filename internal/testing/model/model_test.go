@@ -29,6 +29,7 @@ var (
 func init() { flag.Var(&focus, "features", "give each case just these features") }
 
 func runSeeds(t *testing.T, target model.Target, few, many uint64) {
+	t.Parallel()
 	var seeds []uint64
 	for i, first := uint64(0), seed.Of(t); i < cmp.Or(*seedCount, tuning.Runs(few, many)); i++ {
 		seeds = append(seeds, first+i)
