@@ -17,6 +17,7 @@
 //	fleetbench churn      what clients notice while nodes join, drain, die and return, and how soon the fleet is balanced
 //	fleetbench rows       updates, reads and inserts of rows in tables, through package client
 //	fleetbench postgres   the rates of three PostgreSQL processes on the same machine
+//	fleetbench compare    two commits on a short set of loads
 //	fleetbench report     runs the commands of docs/performance.md, and writes their figures into it
 //
 // It measures what users get: commands go through sessions, so that each is applied
@@ -63,6 +64,7 @@ func newRoot() *cobra.Command {
 		newLoadCommand("read", "Measure linearizable queries"),
 		newScaleCommand(), newIdleCommand(), newWakeCommand(), newColdCommand(), newStartCommand(), newCreateCommand(), newTimersCommand(), newWatchCommand(),
 		newFailoverCommand(), newPlacementCommand(), newChurnCommand(), newNeighborsCommand(), newRowsCommand(), newLargeCommand(), newPostgresCommand(), newReportCommand(),
+		newCompareCommand(),
 	)
 	return root
 }

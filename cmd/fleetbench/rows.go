@@ -154,7 +154,9 @@ func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Calle
 }
 
 // MeasureUse measures what the process uses while others call it.
-func (c *child) MeasureUse(m Measured, r *Report) error { return new(meter).measure(c.ctx, m, r) }
+func (c *child) MeasureUse(m Measured, r *Report) error {
+	return (&meter{idles: true}).measure(c.ctx, m, r) // it makes no calls, so it must not wait for one
+}
 
 func (b *rowsBench) print(w io.Writer) (err error) {
 	result := map[string]json.RawMessage{"rows": strconv.AppendInt(nil, b.rows, 10), "disk_bytes_per_row": strconv.AppendInt(nil, b.diskPerRow, 10)}
