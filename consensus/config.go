@@ -51,6 +51,11 @@ type Config struct {
 	// means no lease; it must be 0 on all members of a group or on none.
 	LeaseNanos int64
 
+	// ThriftyReads makes a leader confirm reads with only as many followers as a quorum needs: those that answered first the last
+	// time. If they have not answered by the next tick, it asks all. With three voters this halves the messages of a read, and a read
+	// may take up to one tick longer when a follower fails. Members of a group need not agree on it.
+	ThriftyReads bool
+
 	// Rand returns a random number in [0, n). Required. The core uses no other randomness.
 	Rand func(n int) int
 }

@@ -38,7 +38,9 @@ func (c *Core) startReads() {
 	for i := len(c.reads) - 1; i >= 0 && c.reads[i].round == 0; i-- {
 		c.reads[i].round, c.reads[i].index = round, c.state.Commit
 	}
-	c.sendHeartbeats()
+	if !c.askPrompt() {
+		c.sendHeartbeats()
+	}
 	c.confirmRounds()
 }
 
@@ -62,5 +64,6 @@ func (c *Core) confirmRounds() {
 	}
 	if done > 0 {
 		c.reads = append(c.reads[:0], c.reads[done:]...)
+		c.notePrompt(round)
 	}
 }

@@ -233,6 +233,8 @@ func (s *script) group(t *testing.T, d *datadriven.TestData) {
 			cfg.SleepTicks = number(arg)
 		case "lease":
 			cfg.LeaseNanos = int64(number(arg)) * testTick
+		case "thrifty":
+			cfg.ThriftyReads = true
 		case "uncommitted":
 			cfg.MaxUncommittedBytes = uint64(number(arg))
 		case "append":

@@ -54,6 +54,7 @@ func (c *Core) tickLeader() {
 		return
 	}
 	c.heartbeatElapsed++
+	c.giveUpOnPrompt()
 	switch {
 	case c.heartbeatElapsed < c.cfg.HeartbeatTicks:
 		c.sendCommits()

@@ -50,6 +50,7 @@ func (m *member) coreConfig(c group.Config) consensus.Config {
 		ElectionTicks:  ticks(c.ElectionTimeout),
 		HeartbeatTicks: ticks(c.HeartbeatInterval),
 		CacheBytes:     uint64(min(256<<10, c.SnapshotLeast)),
+		ThriftyReads:   true,
 		Rand:           h.config.Rand,
 		Gone:           h.Health.gone,
 	}

@@ -169,6 +169,18 @@ var consensusMutants = []Mutant{
 		CaughtBy: "./consensus -run ^TestHazard17_",
 	},
 	{
+		Name: "thrifty-read-waits-for-a-late-follower", Hazard: 292, File: "consensus/thrifty.go",
+		Level: ByTest, Why: "it only delays a read until the next heartbeat",
+		Old: "p.prompt, c.heartbeatElapsed = false, c.cfg.HeartbeatTicks", New: "p.prompt = false",
+		CaughtBy: "./consensus -run ^TestHazard292_",
+	},
+	{
+		Name: "thrifty-read-keeps-the-commit-from-a-follower", Hazard: 292, File: "consensus/thrifty.go",
+		Level: ByTest, Why: "it only delays a read at a follower until the next tick",
+		Old: "p.prompt || min(p.Match, c.state.Commit) > p.commitSent", New: "p.prompt",
+		CaughtBy: "./consensus -run ^TestHazard292_",
+	},
+	{
 		Name: "read-takes-the-first-index", Hazard: 18, File: "consensus/read.go",
 		Level: ByCore,
 		Old:   "Index: c.reads[done].index}", New: "Index: c.reads[0].index}",
