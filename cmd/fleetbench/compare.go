@@ -22,7 +22,7 @@ import (
 type comparedLoad struct {
 	name, command string
 	field         string // of the JSON result
-	delay         bool   // less is better
+	cost          bool   // less is better
 }
 
 var comparedLoads = []comparedLoad{
@@ -32,7 +32,7 @@ var comparedLoads = []comparedLoad{
 	{name: "row reads", command: "rows --rows 20000 --clients 4 --seconds 2 --loads read", field: "read.ops_per_s"},
 	{name: "row updates", command: "rows --rows 20000 --clients 4 --seconds 2 --loads update", field: "update.ops_per_s"},
 	{name: "watches", command: "watch --duration 2s", field: "ops_per_s"},
-	{name: "timer delay", command: "timers --every 1s --duration 3s", field: "p50_ms", delay: true},
+	{name: "timers", command: "timers --every 1s --duration 3s", field: "cpu_us_per_op", cost: true},
 	{name: "adding groups", command: "start --groups 200000 --used 0", field: "added_per_s"},
 }
 
@@ -164,7 +164,7 @@ func (l comparedLoad) compare(rounds int, run func(version int) ([]byte, error))
 		}
 		c.Old, c.New = append(c.Old, figures[0]), append(c.New, figures[1])
 		speed := figures[1] / figures[0]
-		if l.delay {
+		if l.cost {
 			speed = 1 / speed
 		}
 		speeds = append(speeds, speed)

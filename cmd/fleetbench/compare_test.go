@@ -23,18 +23,18 @@ func TestComparedLoadsHaveValidFlags(t *testing.T) {
 
 func TestALoadIsSlowerOnlyIfItLosesEveryRound(t *testing.T) {
 	for name, c := range map[string]struct {
-		delay  bool
+		cost   bool
 		new    []int // the old figure is always 100
 		speed  float64
 		slower bool
 	}{
-		"a lower rate":    {false, []int{50, 90, 80}, 0.8, true},
-		"one good round":  {false, []int{50, 100, 80}, 0.8, false},
-		"a longer delay":  {true, []int{200, 400, 125}, 0.5, true},
-		"a shorter delay": {true, []int{50, 50, 50}, 2, false},
+		"a lower rate":   {false, []int{50, 90, 80}, 0.8, true},
+		"one good round": {false, []int{50, 100, 80}, 0.8, false},
+		"a higher cost":  {true, []int{200, 400, 125}, 0.5, true},
+		"a lower cost":   {true, []int{50, 50, 50}, 2, false},
 	} {
 		var order []int
-		got, err := comparedLoad{name: name, field: "a.b", delay: c.delay}.compare(3, func(version int) ([]byte, error) {
+		got, err := comparedLoad{name: name, field: "a.b", cost: c.cost}.compare(3, func(version int) ([]byte, error) {
 			figure := [2]int{100, c.new[len(order)/2]}[version]
 			order = append(order, version)
 			return fmt.Appendf(nil, `{"a":{"b":%d}}`, figure), nil
