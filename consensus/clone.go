@@ -136,7 +136,7 @@ func (f *fingerprint) leading(c *Core) {
 	for i := range c.peers {
 		p := &c.peers[i]
 		f.numbers(uint64(p.id), p.Match, p.Next, uint64(p.State), p.Pending, uint64(p.vote), p.roundSeen, p.commitSent, p.beatMatch)
-		f.flags(p.Paused, p.voter, p.outgoing, p.leaving, p.active, p.probe, p.slept, p.prompt)
+		f.flags(p.Paused, p.voter, p.outgoing, p.leaving, p.active, p.probe, p.slept, p.fast)
 		f.counts(p.Inflights.Count())
 		for last, bytes := range p.Inflights.All() {
 			f.numbers(last, bytes)

@@ -53,7 +53,7 @@ type Config struct {
 
 	// ThriftyReads makes a leader confirm reads with only as many followers as a quorum needs: those that answered first the last
 	// time. If they have not answered by the next tick, it asks all. With three voters this halves the messages of a read, and a read
-	// may take up to one tick longer when a follower fails. Members of a group need not agree on it.
+	// may take up to one tick longer when a follower fails. Members of a group need not agree on it. See also Core.AskAll.
 	ThriftyReads bool
 
 	// Rand returns a random number in [0, n). Required. The core uses no other randomness.

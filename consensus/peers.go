@@ -20,7 +20,7 @@ type peer struct {
 	heardAt      int  // electionElapsed when it was last heard
 	probe        bool // send an append even without entries
 	slept        bool // answered the present MsgSleep
-	prompt       bool // it was in the quorum that confirmed the last reads, see askPrompt
+	fast         bool // it was in the quorum that confirmed the last reads, see askFastPeers
 	roundSeen    uint64
 	commitSent   uint64 // the highest commit index that was sent
 	beatMatch    uint64 // Match at the last heartbeat's answer

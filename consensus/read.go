@@ -38,7 +38,7 @@ func (c *Core) startReads() {
 	for i := len(c.reads) - 1; i >= 0 && c.reads[i].round == 0; i-- {
 		c.reads[i].round, c.reads[i].index = round, c.state.Commit
 	}
-	if !c.askPrompt() {
+	if !c.askFastPeers() {
 		c.sendHeartbeats()
 	}
 	c.confirmRounds()
@@ -64,6 +64,6 @@ func (c *Core) confirmRounds() {
 	}
 	if done > 0 {
 		c.reads = append(c.reads[:0], c.reads[done:]...)
-		c.notePrompt(round)
+		c.noteFastPeers(round)
 	}
 }

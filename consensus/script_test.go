@@ -122,6 +122,8 @@ func (s *script) carryOut(t *testing.T, n *testNode, d *datadriven.TestData) str
 		if err = n.core.Read(s.nextRead); err == nil {
 			n.reads[s.nextRead] = s.highest
 		}
+	case "ask-all":
+		n.core.AskAll()
 	case "wake":
 		n.wake()
 	case "persist-one":

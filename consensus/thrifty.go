@@ -2,24 +2,36 @@ package consensus
 
 import "github.com/raftfleet/raftfleet/consensus/quorum"
 
-// With Config.ThriftyReads, the round of a read goes only to the followers that are expected to answer first. Safety does not depend on that
-// choice, because a read still waits for a quorum of answers. To the other followers, the group looks idle.
+// With Config.ThriftyReads, the round of a read goes only to the followers that are expected to answer first.
+// Safety does not depend on that choice, because a read still waits for a quorum of answers.
 
-// notePrompt remembers the followers whose answers have confirmed a round.
-func (c *Core) notePrompt(round uint64) {
+// AskAll makes the next reads ask all followers, in spite of Config.ThriftyReads. Call it just before Read.
+//
+// The followers that are not asked see an idle group, and a quiet leader sends them nothing at all. So call it now
+// and then if they should stay awake. Also call it for a read that a follower will answer, since the heartbeat tells
+// that follower the commit index.
+func (c *Core) AskAll() {
+	for i := range c.peers {
+		c.peers[i].fast = false
+	}
+}
+
+// noteFastPeers remembers the followers whose answers have confirmed a round.
+func (c *Core) noteFastPeers(round uint64) {
 	if !c.cfg.ThriftyReads {
 		return
 	}
 	for i := range c.peers {
 		p := &c.peers[i]
-		p.prompt = (p.voter || p.outgoing) && p.roundSeen >= round
+		p.fast = (p.voter || p.outgoing) && p.roundSeen >= round
 	}
 }
 
-// askPrompt begins a round with the prompt followers. It returns false, and does nothing, unless they make a quorum with the leader.
-func (c *Core) askPrompt() bool {
+// askFastPeers begins a round with the fast followers. It does nothing and returns false unless they form a quorum
+// with the leader.
+func (c *Core) askFastPeers() bool {
 	asked := func(p *peer) vote {
-		if p.id == c.cfg.ID || p.prompt && !c.gone(p) {
+		if p.id == c.cfg.ID || p.fast && !c.gone(p) {
 			return voteYes
 		}
 		return voteNone
@@ -27,24 +39,23 @@ func (c *Core) askPrompt() bool {
 	if !c.cfg.ThriftyReads || c.tally(asked) != quorum.Won {
 		return false
 	}
-	c.openRound() // heartbeatElapsed goes on, since the others still need their heartbeats
+	c.openRound() // without resetting heartbeatElapsed, since the others may need their heartbeats
 	for i := range c.peers {
-		// A follower that does not know the commit index may be the one that reads, and would wait for it.
-		if p := &c.peers[i]; p.prompt || min(p.Match, c.state.Commit) > p.commitSent {
+		if p := &c.peers[i]; p.fast {
 			c.sendHeartbeat(p)
 		}
 	}
 	return true
 }
 
-// giveUpOnPrompt makes heartbeats due for all followers if a read still waits for the prompt ones. It is called at each tick.
-func (c *Core) giveUpOnPrompt() {
+// giveUpOnFastPeers makes heartbeats due for all followers if a read still waits. It is called at each tick.
+func (c *Core) giveUpOnFastPeers() {
 	if len(c.reads) == 0 || c.reads[0].round == 0 {
 		return
 	}
 	for i := range c.peers {
-		if p := &c.peers[i]; p.prompt {
-			p.prompt, c.heartbeatElapsed = false, c.cfg.HeartbeatTicks
+		if p := &c.peers[i]; p.fast {
+			p.fast, c.heartbeatElapsed = false, c.cfg.HeartbeatTicks
 		}
 	}
 }

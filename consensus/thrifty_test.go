@@ -2,4 +2,7 @@ package consensus
 
 import "testing"
 
-func TestHazard292_ThriftyReads(t *testing.T) { playStory(t, "thrifty_reads") }
+func TestHazard292_ThriftyReads(t *testing.T) {
+	playStory(t, "thrifty_reads")
+	playStory(t, "thrifty_reads_of_five")
+}

@@ -54,7 +54,7 @@ func (c *Core) tickLeader() {
 		return
 	}
 	c.heartbeatElapsed++
-	c.giveUpOnPrompt()
+	c.giveUpOnFastPeers()
 	switch {
 	case c.heartbeatElapsed < c.cfg.HeartbeatTicks:
 		c.sendCommits()

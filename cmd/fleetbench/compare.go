@@ -22,7 +22,7 @@ import (
 type comparedLoad struct {
 	name, command string
 	field         string // of the JSON result
-	cost          bool   // less is better
+	cost          bool   // lower is better
 }
 
 var comparedLoads = []comparedLoad{
@@ -43,8 +43,8 @@ type comparison struct {
 	Old    []float64 `json:"old"` // by round
 	New    []float64 `json:"new"`
 	Speed  float64   `json:"speed"` // the median of the rounds; above 1 if the new program is better
-	Least  float64   `json:"least"`
-	Most   float64   `json:"most"`
+	Min    float64   `json:"min"`
+	Max    float64   `json:"max"`
 	Slower bool      `json:"slower"`          // by more than 5% in every round
 	Error  string    `json:"error,omitempty"` // why the old program has no figures
 }
@@ -57,7 +57,7 @@ func newCompareCommand() *cobra.Command {
 		Use: "compare OLD [NEW]", Short: "Compare two commits on a short set of loads", Args: cobra.RangeArgs(1, 2),
 		Long: "OLD and NEW are commits of the repository in the current directory, or paths of fleetbench programs. NEW defaults to this program.\n" +
 			"The two take turns, because the speed of a machine varies. A load counts as slower if it loses more than 5% in every round, and then\n" +
-			"the command fails. Loads that the old program cannot run are skipped.",
+			"the command fails. A load is skipped if the old program lacks its command or flags.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			chosen, err := regexp.Compile(only)
 			if err != nil {
@@ -68,14 +68,14 @@ func newCompareCommand() *cobra.Command {
 				return errors.New("give 1 to 100 for --rounds, and for --only an expression that matches a load, such as 'watches|queries'")
 			}
 			results, err := compareVersions(cmd.Context(), args, loads, rounds, cmd.ErrOrStderr())
-			if err != nil {
+			if len(results) == 0 {
 				return err
 			}
-			return printComparisons(cmd.OutOrStdout(), asJSON, results)
+			return errors.Join(err, printComparisons(cmd.OutOrStdout(), asJSON, results))
 		},
 	}
 	c.Flags().StringVar(&only, "only", "", "run only the loads whose names match this regular expression")
-	c.Flags().IntVar(&rounds, "rounds", 5, "how often each program runs each load")
+	c.Flags().IntVar(&rounds, "rounds", 5, "how many times each program runs each load")
 	c.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
 	return c
 }
@@ -101,7 +101,7 @@ func compareVersions(ctx context.Context, versions []string, loads []comparedLoa
 			return output(ctx, "", programs[version], append(strings.Fields(l.command), "--json")...)
 		})
 		if err = errors.Join(ctx.Err(), err); err != nil {
-			return nil, fmt.Errorf("%s: %w", l.name, err)
+			return results, fmt.Errorf("%s: %w", l.name, err)
 		}
 		results = append(results, result)
 	}
@@ -132,17 +132,19 @@ func programOf(ctx context.Context, version, dir string, progress io.Writer) (st
 
 // output runs a program, and returns what it has printed. An error includes the last line of its standard error.
 func output(ctx context.Context, dir, program string, args ...string) ([]byte, error) {
-	var complaints bytes.Buffer
+	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir, &complaints, 10*time.Second
+	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir, &stderr, 10*time.Second
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that it stops its nodes
 	printed, err := cmd.Output()
 	if err != nil {
-		text := strings.TrimSpace(complaints.String())
+		text := strings.TrimSpace(stderr.String())
 		return nil, fmt.Errorf("%s: %w: %s", filepath.Base(program), err, text[strings.LastIndexByte(text, '\n')+1:])
 	}
 	return printed, nil
 }
+
+var lacksLoad = regexp.MustCompile("unknown (command|flag)")
 
 // compare runs the old program (0) and the new one (1) in turns. Each goes first in every other round.
 func (l comparedLoad) compare(rounds int, run func(version int) ([]byte, error)) (comparison, error) {
@@ -155,7 +157,10 @@ func (l comparedLoad) compare(rounds int, run func(version int) ([]byte, error))
 			if figures[version], _ = numberAt(printed, l.field); err == nil && figures[version] <= 0 {
 				err = fmt.Errorf("the result has no %s above 0", l.field)
 			}
-			if err != nil && round == 0 && version == 0 {
+			if failed, _ := numberAt(printed, "errors"); err == nil && failed > 0 {
+				err = fmt.Errorf("%.0f calls have failed", failed)
+			}
+			if err != nil && version == 0 && lacksLoad.MatchString(err.Error()) {
 				c.Error = err.Error()
 				return c, nil
 			} else if err != nil {
@@ -169,18 +174,18 @@ func (l comparedLoad) compare(rounds int, run func(version int) ([]byte, error))
 		}
 		speeds = append(speeds, speed)
 	}
-	c.Speed, c.Least, c.Most = middleOf(speeds), slices.Min(speeds), slices.Max(speeds)
-	c.Slower = c.Most < 0.95
+	c.Speed, c.Min, c.Max = median(speeds), slices.Min(speeds), slices.Max(speeds)
+	c.Slower = c.Max < 0.95
 	return c, nil
 }
 
-// middleOf returns the median.
-func middleOf(values []float64) float64 {
+// median returns the middle value, or the mean of the two in the middle.
+func median(values []float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
-// printComparisons returns an error if a load is slower.
+// printComparisons returns an error if a load is slower, or if all were skipped.
 func printComparisons(w io.Writer, asJSON bool, results []comparison) error {
 	var slower []string
 	rows := []row{{"", fmt.Sprintf("%10s %10s %6s  %s", "old", "new", "speed", "range")}}
@@ -189,7 +194,7 @@ func printComparisons(w io.Writer, asJSON bool, results []comparison) error {
 			rows = append(rows, row{c.Load, "skipped: " + c.Error})
 			continue
 		}
-		text := fmt.Sprintf("%10s %10s %6.2f  %.2f to %.2f", twoDigits(middleOf(c.Old)), twoDigits(middleOf(c.New)), c.Speed, c.Least, c.Most)
+		text := fmt.Sprintf("%10s %10s %6.2f  %.2f to %.2f", twoDigits(median(c.Old)), twoDigits(median(c.New)), c.Speed, c.Min, c.Max)
 		if c.Slower {
 			text, slower = text+"  slower", append(slower, c.Load)
 		}
@@ -197,6 +202,9 @@ func printComparisons(w io.Writer, asJSON bool, results []comparison) error {
 	}
 	if err := printResult(w, asJSON, map[string][]comparison{"loads": results}, "Medians. With a speed above 1, the new program is better.", rows); err != nil {
 		return err
+	}
+	if !slices.ContainsFunc(results, func(c comparison) bool { return c.Error == "" }) {
+		return errors.New("the old program has none of these loads: choose a later commit, or other loads")
 	}
 	if len(slower) > 0 {
 		return fmt.Errorf("slower in every round: %s", strings.Join(slower, ", "))

@@ -67,3 +67,16 @@ func TestCompareNamesAnUnknownVersion(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAComparisonDoesNotPassWithoutFigures(t *testing.T) {
+	l := comparedLoad{field: "n"}
+	if _, err := l.compare(1, func(int) ([]byte, error) { return nil, errors.New("exit status 1") }); err == nil {
+		t.Error("a crash of the old program is no error")
+	}
+	if _, err := l.compare(1, func(int) ([]byte, error) { return []byte(`{"n":1,"errors":2}`), nil }); err == nil {
+		t.Error("failed calls are no error")
+	}
+	if printComparisons(io.Discard, false, []comparison{{Error: "unknown flag"}}) == nil {
+		t.Error("it is no error that every load was skipped")
+	}
+}

@@ -24,7 +24,7 @@
 // exactly once, reads are linearizable, and settings are the defaults.
 //
 // The result goes to standard output: a table, or with --json one object whose names are stable. The progress goes to
-// standard error. --deadline limits the whole run. However the run ends, its processes end and their folders are
+// standard error. --deadline limits a measurement. However the run ends, its processes end and their folders are
 // removed.
 package main
 

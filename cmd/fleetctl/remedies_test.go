@@ -59,7 +59,7 @@ var scenarios = map[string]scenario{
 		c.Stop(1)
 		c.follow("no_quorum g", "")
 	}},
-	"many groups have lost their majority": {[]string{"recoverTogether: group recover", "a constant: group recover"}, 3, func(c *clinic) {
+	"many groups have lost their majority": {[]string{"recoverTogether: group recover"}, 3, func(c *clinic) {
 		for _, name := range []string{"a", "b", "c", "d"} {
 			c.add(name, 2, "--require", "pair=yes")
 		}

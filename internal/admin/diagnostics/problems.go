@@ -66,15 +66,12 @@ func (in *Inspector) problems(c *catalog.Machine, nodes []catalog.Node, ns catal
 	return out
 }
 
-// recoverGroup begins the command that recovers one group.
-const recoverGroup = "fleetctl group recover "
-
 // recoverTogether names one command for all groups without a majority, if they are more than a few.
 func recoverTogether(problems []view.Problem) {
-	const all = "fleetctl group recover --all"
+	const one, all = "fleetctl group recover ", "fleetctl group recover --all"
 	var lost []*view.Problem
 	for i := range problems {
-		if strings.HasPrefix(problems[i].Command, recoverGroup) {
+		if strings.HasPrefix(problems[i].Command, one) {
 			lost = append(lost, &problems[i])
 		}
 	}

@@ -29,7 +29,7 @@ type setup struct {
 	// Tokens is one digest of all tokens together, and is empty without tokens. It differs from fleet to fleet. Only nodes see it, and
 	// they can do all that a token allows anyway. It must never reach the admin API or a log.
 	Tokens []byte
-	// Refused has the processes that the node refuses. An old node gives itself away only to nodes with which it shares a group.
+	// Refused has the processes that the node refuses. An old node is recognized only by nodes with which it shares a group.
 	Refused []*peers.TooOld `msgpack:",omitempty"`
 }
 
@@ -149,14 +149,13 @@ func tokenProblems(setups map[ident.NodeID]setup, ns catalog.Names) []view.Probl
 // It reports nothing while any other node may be the cause.
 func (in *Inspector) heldVersionProblems(setups map[ident.NodeID]setup, nodes []catalog.Node, ns catalog.Names) (out []view.Problem) {
 	version := in.Versions.RulesOf(in.Catalog.Group())
-	mayBeOld := func(node catalog.Node) bool {
-		return node.State != placement.Inactive && node.State != placement.Dead && int(setups[node.ID].Rules) <= version
-	}
+	stopped := func(node catalog.Node) bool { return node.State == placement.Inactive && !in.Peers.Runs(node.ID) }
+	mayBeOld := func(node catalog.Node) bool { return !stopped(node) && int(setups[node.ID].Rules) <= version }
 	if version == 0 || int(in.Versions.KnownRules()) <= version || slices.ContainsFunc(nodes, mayBeOld) {
 		return nil
 	}
 	for _, node := range nodes {
-		if node.State != placement.Inactive || in.Peers.Runs(node.ID) {
+		if !stopped(node) {
 			continue
 		}
 		forget := "fleetctl node forget " + quote.Operand(ns.Of(node.ID))

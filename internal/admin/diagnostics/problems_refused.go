@@ -47,9 +47,15 @@ func (r refusals) problems() (out []view.Problem) {
 	return out
 }
 
-// causedByMissingNodes are the kinds of problems whose remedy can be to give up on a node or a group.
-var causedByMissingNodes = []string{
-	"not_joined", "node_unreachable", "node_dead", "repair_held", "no_quorum", "no_leader", "catalog_no_leader", "groups_unknown", "removal_pending",
+// givesUp reports whether the remedy of a problem may be to give up on a node or a group.
+func givesUp(p view.Problem) bool {
+	switch p.Kind {
+	case "not_joined", "node_unreachable", "node_dead", "repair_held", "no_quorum", "groups_unknown", "removal_pending", "archive_at_risk":
+		return true
+	case "no_leader", "catalog_no_leader", "infeasible": // these also have causes other than missing nodes
+		return strings.Contains(p.Remedy, " recover ")
+	}
+	return false
 }
 
 // adviseUpgrade replaces the remedies that would take a refused node for lost. Such a node runs, and may serve groups together with
@@ -59,8 +65,7 @@ func (r refusals) adviseUpgrade(problems []view.Problem) {
 		return
 	}
 	for i, p := range problems {
-		recovers := p.Kind == "infeasible" && strings.HasPrefix(p.Command, recoverGroup)
-		if recovers || r.of(p.Thing) != nil || slices.Contains(causedByMissingNodes, p.Kind) {
+		if r.of(p.Thing) != nil || givesUp(p) {
 			problems[i].Remedy, problems[i].Command = peers.TooOldRemedy, ""
 		}
 	}

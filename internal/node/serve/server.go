@@ -153,7 +153,7 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 		if err != nil {
 			return err
 		}
-		ask := s.Calls.Grant
+		ask := s.Calls.GrantToFollower
 		if rpc.IsProbe(confirms) {
 			ask = s.Calls.Probe
 		} else if len(confirms) > 0 {

@@ -217,6 +217,9 @@ func (l *eventLoop) handle(in *inbox) {
 			}
 			continue
 		}
+		if r.kind == readForPeer {
+			r.member.reads.allDue = 0
+		}
 		if r.kind == readProbe || r.kind == readConfirm && r.member.mayBeLocked() {
 			r.member.reads.startRound(r.member, []func(ReadGrant, error){r.done}, r.kind)
 		} else {

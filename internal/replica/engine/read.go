@@ -34,12 +34,18 @@ type readKind uint8
 
 const (
 	readQuery   readKind = iota // until the index is applied, and a transaction that holds the object is decided
+	readForPeer                 // as readQuery, but a follower answers
 	readConfirm                 // until the index is applied
 	readProbe                   // for nothing
 )
 
 // Grant calls done, once, when this node's member, which must lead, may answer a linearizable query.
 func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readQuery, done) }
+
+// GrantToFollower is Grant for a query that a follower answers. All followers are asked, so that one learns the commit index.
+func (h *Calls) GrantToFollower(g ident.GroupID, done func(ReadGrant, error)) {
+	h.grant(g, readForPeer, done)
+}
 
 // Confirm is Grant for callers that answer no query, and only need to know that the member leads and what is committed. It waits for no transaction.
 func (h *Calls) Confirm(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readConfirm, done) }
@@ -162,7 +168,12 @@ type reads struct {
 	arrived []func(ReadGrant, error) // to be asked in this iteration
 	rounds  []readRound
 	last    uint64 // id of the newest round
+	allDue  int64  // monotonic time from which a round asks all followers, see askAllEvery
 }
+
+// askAllEvery is how often the reads of a group ask all followers, and not only a majority. A follower that heard nothing would fall
+// asleep and be unloaded, and its load would delay the group when another member fails.
+const askAllEvery = 100 * time.Millisecond
 
 // readRound has the queries that arrived in one iteration of the event loop. They share a read index.
 type readRound struct {
@@ -207,6 +218,10 @@ func (rs *reads) startRound(m *member, waiters []func(ReadGrant, error), kind re
 	if err != nil && (len(rs.rounds) > 0 || kind == readProbe) { // they would wait without end, as those before them
 		answerAll(waiters, ReadGrant{}, err)
 		return
+	}
+	if now := m.loop.now(); now >= rs.allDue {
+		m.core.AskAll()
+		rs.allDue = now + int64(askAllEvery)
 	}
 	if err := m.core.Read(rs.last); err != nil {
 		answerAll(waiters, ReadGrant{}, m.refusal(err))

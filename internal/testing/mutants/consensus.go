@@ -171,14 +171,20 @@ var consensusMutants = []Mutant{
 	{
 		Name: "thrifty-read-waits-for-a-late-follower", Hazard: 292, File: "consensus/thrifty.go",
 		Level: ByTest, Why: "it only delays a read until the next heartbeat",
-		Old: "p.prompt, c.heartbeatElapsed = false, c.cfg.HeartbeatTicks", New: "p.prompt = false",
+		Old: "p.fast, c.heartbeatElapsed = false, c.cfg.HeartbeatTicks", New: "p.fast = false",
 		CaughtBy: "./consensus -run ^TestHazard292_",
 	},
 	{
-		Name: "thrifty-read-keeps-the-commit-from-a-follower", Hazard: 292, File: "consensus/thrifty.go",
-		Level: ByTest, Why: "it only delays a read at a follower until the next tick",
-		Old: "p.prompt || min(p.Match, c.state.Commit) > p.commitSent", New: "p.prompt",
-		CaughtBy: "./consensus -run ^TestHazard292_",
+		Name: "thrifty-read-keeps-the-commit-from-a-follower", Hazard: 292, File: "internal/replica/engine/loop.go",
+		Level: ByTest, Why: "it only delays a read at a follower, after a message was lost",
+		Old: "r.member.reads.allDue = 0", New: "_ = r",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard292_",
+	},
+	{
+		Name: "thrifty-reads-let-a-follower-fall-asleep", Hazard: 292, File: "internal/replica/engine/read.go",
+		Level: ByTest, Why: "it only costs the load of a follower",
+		Old: "rs.allDue = now + int64(askAllEvery)", New: "rs.allDue = now + int64(time.Hour)",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard292_",
 	},
 	{
 		Name: "read-takes-the-first-index", Hazard: 18, File: "consensus/read.go",
