@@ -13,7 +13,9 @@ import (
 
 func TestReleasesAndTokensThatDiffer(t *testing.T) {
 	const long = upgradeTime
-	five := func(uptime time.Duration, tokens string) setup { return setup{Version: "v0.5.0", Rules: 5, Uptime: uptime, Tokens: []byte(tokens)} }
+	five := func(uptime time.Duration, tokens string) setup {
+		return setup{Version: "v0.5.0", Rules: 5, Uptime: uptime, Tokens: []byte(tokens)}
+	}
 	for name, c := range map[string]struct {
 		a, b, c setup
 		want    string
