@@ -64,3 +64,11 @@ func (r Rested) Ignores(member MemberID, m *Message) bool {
 	}
 	return false
 }
+
+// SleepLeaderless puts a member to sleep that was just made from its disk, if its whole log is committed and applied. It is then like a member after
+// ForgetLeader. So a caller can look at the state of an idle group, and cause no election.
+func (c *Core) SleepLeaderless() {
+	if c.role == Follower && c.leader == 0 && !c.logDiscarded && c.applied == c.log.last && c.log.durable == c.log.last && c.stateDurable() {
+		c.asleep = true
+	}
+}

@@ -117,7 +117,7 @@ func (h *Directory) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, erro
 	v := h.members.View() // after the event loops: a member that has left its loop meanwhile is here
 	defer v.Close()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
-		all[g] = LogEnd{Last: n.Index, Config: n.ConfigIndex, Member: c.Member}
+		all[g] = LogEnd{Last: n.Last(), Config: n.ConfigIndex, Member: c.Member}
 	})
 	return all, nil
 }

@@ -57,7 +57,7 @@ func (h *Maintenance) Arrivals() uint64 { return h.arrivals.count.Load() }
 // LogEnd is LogEnds for one member, without what is durable. It returns the zero value for a member that LogEnds leaves out.
 func (h *Directory) LogEnd(ctx context.Context, g ident.GroupID) (end LogEnd) {
 	if m, u := h.find(g); u != nil {
-		end = LogEnd{Last: u.Index, Config: u.ConfigIndex, Member: u.Common.Member}
+		end = LogEnd{Last: u.Last(), Config: u.ConfigIndex, Member: u.Common.Member}
 	} else if m != nil {
 		end, _ = ask(ctx, m.loop, func() (LogEnd, error) {
 			if !m.running() {

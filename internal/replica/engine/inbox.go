@@ -53,7 +53,7 @@ type readRequest struct {
 }
 
 type inMessage struct {
-	member *member
+	member *member // nil if it is unloaded, see stepUnloaded
 	from   ident.NodeID
 	body   []byte
 	memory *bufpool.Buffer // that body is in, with a user for this message, or nil

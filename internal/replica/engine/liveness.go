@@ -95,6 +95,7 @@ func (h *Host) SendHeartbeats() {
 	h.loader.keepAppointments()
 	h.memory.NoteShortage()
 	h.loader.writeBackSome()
+	h.loader.foldTails()
 	if !h.config.Manual {
 		h.memory.WatchHeap(h.disk.Rows.Borrowed())
 	}

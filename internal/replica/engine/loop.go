@@ -59,6 +59,7 @@ type eventLoop struct {
 	down           []ident.NodeID // the nodes that are silent
 	wakes, unloads liveness.Turns // see visit
 	hand           int            // position in members, see makeRoom
+	open           []openEntry    // the oldest first
 
 	bytes atomic.Int64 // memory of the members, see weigh
 }
@@ -181,10 +182,17 @@ func (l *eventLoop) handle(in *inbox) {
 				t.member.persisted(t.number)
 			}
 		}
+		for _, a := range w.appends {
+			l.appended(a, true)
+		}
 		w.release()
 	}
 	for i := range in.messages {
-		l.step(&in.messages[i])
+		if msg := &in.messages[i]; msg.member != nil {
+			l.step(msg)
+		} else {
+			l.stepUnloaded(msg)
+		}
 	}
 	for _, a := range in.applied {
 		if a.member.running() {
@@ -233,6 +241,7 @@ func (l *eventLoop) handle(in *inbox) {
 	if in.tick {
 		l.tickAwake()
 		l.visitDue()
+		l.askForCommits()
 	}
 	l.flush()
 	if len(l.gathering) > 0 && !idle {

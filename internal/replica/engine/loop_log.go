@@ -23,13 +23,17 @@ type memberLog struct {
 type pendingWrites struct {
 	loop    *eventLoop
 	tickets []reached
+	appends []tailWrite
 	done    func(error) // complete, bound once
 }
 
 func (w *pendingWrites) release() {
-	w.tickets = emptied(w.tickets)
+	w.tickets, w.appends = emptied(w.tickets), emptied(w.appends)
 	w.loop.freeWrites.Put(w)
 }
+
+// awaited reports whether anybody waits until the batch is durable.
+func (w *pendingWrites) awaited() bool { return len(w.tickets)+len(w.appends) > 0 }
 
 // complete is called by the log when the batch is durable or has failed.
 func (w *pendingWrites) complete(err error) {
@@ -38,7 +42,7 @@ func (w *pendingWrites) complete(err error) {
 		l.host.logFailed(w, err)
 		return
 	}
-	if len(w.tickets) == 0 {
+	if !w.awaited() {
 		w.release()
 		return
 	}
@@ -75,16 +79,20 @@ func (l *eventLoop) write(m *member, w *consensus.Write) {
 	if m.log.unlogged {
 		l.beginLog(m)
 	}
-	for i := range w.Entries {
-		e := &w.Entries[i]
-		l.entries = append(l.entries, wal.Entry{Index: e.Index, Term: e.Term, Kind: uint8(e.Kind), Data: e.Data})
-	}
 	m.disk.NoteVote(w.State)
 	state := walState(w.State)
 	m.log.commitMoved = false
-	l.openBatch().Append(m.walKey(), &state, l.entries)
-	l.entries = emptied(l.entries)
+	l.appendEntries(m.walKey(), &state, w.Entries)
 	l.writes.tickets = append(l.writes.tickets, reached{m, w.Ticket})
+}
+
+func (l *eventLoop) appendEntries(key wal.Member, state *wal.State, entries []consensus.Entry) {
+	for i := range entries {
+		e := &entries[i]
+		l.entries = append(l.entries, wal.Entry{Index: e.Index, Term: e.Term, Kind: uint8(e.Kind), Data: e.Data})
+	}
+	l.openBatch().Append(key, state, l.entries)
+	l.entries = emptied(l.entries)
 }
 
 // writeCommit writes a commit index that has moved since the last write. Nothing waits for it.
@@ -101,7 +109,7 @@ func (l *eventLoop) writeCommit(m *member) {
 // iteration, which follows a tick or a completed write.
 func (l *eventLoop) submit() {
 	batch, writes := l.batch, l.writes
-	sync := len(writes.tickets) > 0
+	sync := writes.awaited()
 	err := l.host.submit(batch, sync, writes.done)
 	if errors.Is(err, wal.ErrOverloaded) || errors.Is(err, wal.ErrFull) {
 		if now := l.host.exec.Monotonic(); !l.blocked && now >= l.nextWarning {
@@ -157,6 +165,9 @@ func (h *shared) logFailed(w *pendingWrites, err error) {
 		w.loop.call(func() {
 			for _, t := range w.tickets {
 				t.member.fail(err)
+			}
+			for _, a := range w.appends {
+				w.loop.appended(a, false)
 			}
 		})
 	default:

@@ -200,7 +200,13 @@ func (h *loader) reopen(g ident.GroupID, u *residency.Unloaded) (m *member, smal
 		if info.Leader == 0 {
 			rested = consensus.Rested{} // its leader is gone. Go on as after a restart
 		}
+		if u.Open > 0 {
+			rested = consensus.Rested{} // only a member that is awake asks what became of its last entries
+		}
 		_, err = m.load(consensus.Start{Rested: rested, Applied: u.Index}, small, u.Common.Unlogged)
+	}
+	if err == nil && info.Leader == 0 && u.Tail > 0 && h.health.behind.Of(g) == nil {
+		m.core.SleepLeaderless() // to fold a tail needs no election
 	}
 	return m, small, err
 }
@@ -280,6 +286,7 @@ func (m *member) reloaded(err error) {
 	}
 	m.stay.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
 	m.begin(false, err)
+	m.checksums.resumeAudit(m)
 	for _, w := range waiters {
 		if w.Serve {
 			m.election.serve(m, w.Then)
@@ -360,11 +367,14 @@ type MemberCounts struct {
 	Bytes                   int64         // about how much memory those in memory need
 	Loads                   int64         // how many members were loaded again since the start
 	LoadTime                time.Duration // how long that took altogether
+	Appends                 int64         // how often a follower has appended entries without a load, since the start
+	Tails                   int64         // how many unloaded members have such entries behind their snapshots
 }
 
 // MemberCounts counts the members of this node.
 func (h *Reports) MemberCounts() MemberCounts {
 	c := MemberCounts{Bytes: h.memberBytes(), Loads: h.loader.loads.Load(), LoadTime: time.Duration(h.loader.loadTime.Load())}
+	c.Appends, c.Tails = h.loader.appends.Load(), h.members.Tails()
 	v := h.members.View()
 	defer v.Close()
 	all := v.Counts()

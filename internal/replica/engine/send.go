@@ -80,15 +80,14 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 			continue
 		}
 		g := ident.GroupID(binary.LittleEndian.Uint64(b))
-		m, u := v.Find(g)
-		if m == nil {
-			if u != nil && needs(u, b[messageHeader:]) {
-				unloaded = append(unloaded, b)
-			}
-			continue // the member was removed; the sender learns it from the catalog
-		}
 		i := h.loopOf(g).index // without a look at the member, which is not in the cache
-		perLoop[i] = append(perLoop[i], inMessage{m, from, b[messageHeader:], memory})
+		if m := v.Member(g); m != nil {
+			perLoop[i] = append(perLoop[i], inMessage{m, from, b[messageHeader:], memory})
+		} else if v.Follows(g) {
+			perLoop[i] = append(perLoop[i], inMessage{nil, from, b, memory})
+		} else if _, u := v.Find(g); u != nil && needs(u, b[messageHeader:]) { // without u, the member was removed; the sender learns it from the catalog
+			unloaded = append(unloaded, b)
+		}
 	}
 	v.Close()
 	for i, ms := range perLoop {
@@ -106,11 +105,13 @@ func (h *Host) Messages(from ident.NodeID, boot uint64, bodies [][]byte, memory 
 
 // deliver passes on a message when the member that it is for is loaded.
 func (h *loader) deliver(from ident.NodeID, g ident.GroupID, body []byte) {
-	h.load(g, false, len(body), func(error) {
-		if m := h.member(g); m != nil {
-			m.loop.deliver([]inMessage{{m, from, body, nil}})
-		}
-	})
+	h.load(g, false, len(body), func(error) { h.deliverLoaded(from, g, body) })
+}
+
+func (h *loader) deliverLoaded(from ident.NodeID, g ident.GroupID, body []byte) {
+	if m := h.member(g); m != nil {
+		m.loop.deliver([]inMessage{{m, from, body, nil}})
+	}
 }
 
 // needs reports whether an unloaded member must be loaded for a message. Checksums are lost: the next ones will tell the same.

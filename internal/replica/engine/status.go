@@ -228,7 +228,7 @@ func (h *Directory) unloadedStatus(g ident.GroupID, u *residency.Unloaded) (Stat
 		return Status{}, err
 	}
 	s.Size += h.rowBytes(g, k.Member)
-	info, last, lastTerm := h.infoOf(g, u), u.Index, s.Term
+	info, last, lastTerm := h.infoOf(g, u), u.Last(), s.Term
 	if last > s.Index { // the log has more
 		entries, err := h.wal.Entries(durable.LogKey(k), last, last+1, 1)
 		if err != nil {
@@ -239,7 +239,7 @@ func (h *Directory) unloadedStatus(g ident.GroupID, u *residency.Unloaded) (Stat
 	return Status{
 		Info: info, Config: settings, SnapshotSize: s.Size, Load: traffic.Load{Bytes: s.Size, Timers: int64(u.Timers)},
 		Core: consensus.Status{
-			ID: consensus.MemberID(info.Member), Role: info.Role, Term: info.Term, Leader: u.Rested().Leader, Commit: last, Applied: last, LastTerm: lastTerm,
+			ID: consensus.MemberID(info.Member), Role: info.Role, Term: info.Term, Leader: u.Rested().Leader, Commit: u.Index, Applied: u.Index, LastTerm: lastTerm,
 			First: s.Index + 1, Last: last, Durable: last, DurableTerm: lastTerm, Snapshot: s.Index, Config: config, ConfigIndex: u.ConfigIndex, Asleep: true, Behind: h.health.behind.Of(g),
 		},
 	}, nil

@@ -215,6 +215,9 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 			Sealed: info.Sealed, LeaseOver: rested.LeaseOver, Unlogged: m.log.unlogged,
 		},
 	}
+	if marked := m.disk.Mark().Index == rested.Index || deferred != nil && deferred.Header.Idle; m.followsUnloaded(rested, marked) {
+		u.Common.Follows, u.Common.Vote = true, m.core.HardState().Vote
+	}
 	if !m.disk.Mark().Recorded {
 		u.Origin = residency.OriginOf(&m.spec)
 	}
@@ -257,6 +260,8 @@ func (h *loader) keepAppointments() {
 	full := h.wal.Full() // timers need entries of the log. So only leaders are loaded then, for stepBack
 	turn := func(g ident.GroupID, u *residency.Unloaded) int {
 		switch leader, t := h.directory.infoOf(g, u).Leader, h.health.tally(u); {
+		case leader != 0 && u.Tail > 0 && !full: // its entries may have moved the due time
+			return 0
 		case leader != 0 && leader != h.node, !t.Quorum():
 			return -1
 		case full && (leader == 0 || 2*(t.Up-t.Here-t.Full) <= t.All): // the others have no majority with room

@@ -32,6 +32,8 @@ const (
 	// StreamRules tell the batches and positions of different streams apart, and can skip one item of a batch. They know the
 	// owners of sessions, and store the identity of an error with its text (see package errorid).
 	StreamRules = 5
+	// TailRules let unloaded followers keep Passive entries in their logs. A program with older rules would load all of them when it starts.
+	TailRules = StreamRules
 	// NewestRules is the newest version that this program knows.
 	NewestRules = StreamRules
 )

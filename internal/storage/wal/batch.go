@@ -133,7 +133,7 @@ func (b *Batch) Append(m Member, st *State, entries []Entry) {
 	}
 	flags := byte(0)
 	if st != nil {
-		flags = flagState
+		flags = flagState | st.flags()
 	}
 	q := b.begin(kindAppend, flags, m)
 	if st != nil {
@@ -170,7 +170,7 @@ func (b *Batch) base(kind byte, m Member, base, baseTerm uint64, st *State) {
 	if !b.grow(96) {
 		return
 	}
-	q := b.begin(kind, 0, m)
+	q := b.begin(kind, st.flags(), m)
 	if st != nil {
 		b.putState(*st)
 		q.hasState, q.state = true, *st

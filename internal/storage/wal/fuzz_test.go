@@ -21,9 +21,9 @@ func FuzzRecord(f *testing.F) {
 	}
 	f.Cleanup(func() { l.Close() })
 	b := l.NewBatch()
-	b.Append(Member{2, 1}, &State{1, 2, 3}, entries(4, 3, 5, 6))
+	b.Append(Member{2, 1}, &State{Term: 1, Vote: 2, Commit: 3}, entries(4, 3, 5, 6))
 	b.Append(Member{1 << 63, 1 << 40}, nil, entries(1<<61, 1, 1<<63, 0))
-	b.Reset(Member{2, 1}, 9, 8, State{7, 6, 5})
+	b.Reset(Member{2, 1}, 9, 8, State{Term: 7, Vote: 6, Commit: 5})
 	b.Compact(Member{2, 1}, 300, 70000)
 	b.Delete(Member{2, 1})
 	seeds := fuzzseeds.Seeds{}

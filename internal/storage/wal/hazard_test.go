@@ -142,10 +142,10 @@ func TestHazard25_TheBaseNeverGoesBack(t *testing.T) {
 	l = open(t, "wal", Options{FS: fs})
 	wantRecovered(t, l, m, want)
 	// An installed snapshot: state and base change together or not at all.
-	must(t, submit(l, func(b *Batch) { b.Reset(m, 50, 4, State{4, 0, 50}) }))
+	must(t, submit(l, func(b *Batch) { b.Reset(m, 50, 4, State{Term: 4, Vote: 0, Commit: 50}) }))
 	crash(fs, l)
 	l = open(t, "wal", Options{FS: fs})
-	wantRecovered(t, l, m, Recovered{State: State{4, 0, 50}, Base: 50, BaseTerm: 4, Last: 50})
+	wantRecovered(t, l, m, Recovered{State: State{Term: 4, Vote: 0, Commit: 50}, Base: 50, BaseTerm: 4, Last: 50})
 }
 
 // stubborn refuses to save checkpoints while it is told to.

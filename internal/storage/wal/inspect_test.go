@@ -13,10 +13,10 @@ func TestInspectAndVerifyReadWithoutChanging(t *testing.T) {
 	l := open(t, dir, Options{})
 	a, b := Member{2, 1}, Member{3, 4}
 	must(t, submit(l, func(w *Batch) {
-		w.Reset(a, 7, 2, State{3, 1, 7})
+		w.Reset(a, 7, 2, State{Term: 3, Vote: 1, Commit: 7})
 		w.Append(a, nil, entries(8, 2, 3, 5))
 	}))
-	must(t, submit(l, func(w *Batch) { w.Append(b, &State{1, 1, 0}, nil); w.Compact(a, 8, 3); w.Delete(b) }))
+	must(t, submit(l, func(w *Batch) { w.Append(b, &State{Term: 1, Vote: 1, Commit: 0}, nil); w.Compact(a, 8, 3); w.Delete(b) }))
 	closeLog(t, l)
 	before := contents(t, dir)
 	var got []string

@@ -97,15 +97,16 @@ type Log struct {
 	waitsSince  time.Duration // when the queue became urgent; only with Options.Manual
 	closed      bool
 	failed      error
-	full        error       // why the log cannot grow, nil if it can
-	lacksSpace  atomic.Bool // full is not nil
-	tight       bool        // the volume will be full soon, see measure
-	damaged     *memberLog  // one of its entries cannot be copied, which keeps the oldest segment
-	parked      bool        // the writer waits for space
-	retries     uint64      // attempts to find space; a parked writer tries again after each
-	segments    []*segment  // oldest first, the active one last
-	spares      []*segment  // prepared, in order of number
-	free        []*segment  // below the checkpoint, without readers: to be recycled or removed
+	full        error        // why the log cannot grow, nil if it can
+	lacksSpace  atomic.Bool  // full is not nil
+	volume      atomic.Int64 // see Volume
+	tight       bool         // the volume will be full soon, see measure
+	damaged     *memberLog   // one of its entries cannot be copied, which keeps the oldest segment
+	parked      bool         // the writer waits for space
+	retries     uint64       // attempts to find space; a parked writer tries again after each
+	segments    []*segment   // oldest first, the active one last
+	spares      []*segment   // prepared, in order of number
+	free        []*segment   // below the checkpoint, without readers: to be recycled or removed
 
 	active  *segment // this and all fields down to gaveUp are used only by the writer
 	round   uint64   // number of the next round

@@ -118,20 +118,20 @@ func TestEverythingIsThereAfterReopening(t *testing.T) {
 			l := open(t, dir, o)
 			a, b, c := Member{2, 1}, Member{3, 2}, Member{1 << 60, 9}
 			must(t, submit(l, func(w *Batch) {
-				w.Append(a, &State{1, 1, 0}, entries(1, 5, 1, 20))
-				w.Reset(b, 10, 3, State{3, 0, 10})
+				w.Append(a, &State{Term: 1, Vote: 1, Commit: 0}, entries(1, 5, 1, 20))
+				w.Reset(b, 10, 3, State{Term: 3, Vote: 0, Commit: 10})
 				w.Append(b, nil, entries(11, 2, 3, 0))
-				w.Append(c, &State{7, 8, 0}, nil)
+				w.Append(c, &State{Term: 7, Vote: 8, Commit: 0}, nil)
 			}))
 			must(t, submit(l, func(w *Batch) {
-				w.Append(a, &State{2, 2, 3}, entries(4, 3, 2, 30))
+				w.Append(a, &State{Term: 2, Vote: 2, Commit: 3}, entries(4, 3, 2, 30))
 				w.Compact(b, 11, 3)
 			}))
 			check := func(l *Log) {
 				t.Helper()
-				wantRecovered(t, l, a, Recovered{State: State{2, 2, 3}, Last: 6})
-				wantRecovered(t, l, b, Recovered{State: State{3, 0, 10}, Base: 11, BaseTerm: 3, Last: 12})
-				wantRecovered(t, l, c, Recovered{State: State{7, 8, 0}})
+				wantRecovered(t, l, a, Recovered{State: State{Term: 2, Vote: 2, Commit: 3}, Last: 6})
+				wantRecovered(t, l, b, Recovered{State: State{Term: 3, Vote: 0, Commit: 10}, Base: 11, BaseTerm: 3, Last: 12})
+				wantRecovered(t, l, c, Recovered{State: State{Term: 7, Vote: 8, Commit: 0}})
 				wantEntries(t, l, a, append(entries(1, 5, 1, 20)[:3:3], entries(4, 3, 2, 30)...))
 				wantEntries(t, l, b, entries(11, 2, 3, 0)[1:])
 			}
@@ -274,7 +274,7 @@ func TestSegmentsRollAndAreRecycled(t *testing.T) {
 		closeLog(t, l)
 		l = open(t, "wal", Options{FS: fs})
 		wantEntries(t, l, quiet, entries(4, 6, 4, 50))
-		wantRecovered(t, l, quiet, Recovered{State: State{4, 2, 5}, Base: 3, BaseTerm: 1, Last: 9})
+		wantRecovered(t, l, quiet, Recovered{State: State{Term: 4, Vote: 2, Commit: 5}, Base: 3, BaseTerm: 1, Last: 9})
 		r, _ := l.Load(busy)
 		wantEntries(t, l, busy, entries(r.Base+1, 3000-r.Base, 1, 1000))
 		if len(l.Members()) != 2 {

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"math"
 	"slices"
 	"sort"
 	"sync"
@@ -241,6 +242,7 @@ func (ml *memberLog) gap() uint64 {
 // table finds members. It has shards, so that event loops rarely wait for each other.
 type table struct {
 	shards [64]shard
+	turn   atomic.Uint32 // see some
 }
 
 type shard struct {
@@ -310,9 +312,17 @@ func (t *table) unuse(ml *memberLog) {
 }
 
 // all returns every index, including those of members that do not exist yet.
-func (t *table) all() []*memberLog {
+func (t *table) all() []*memberLog { return t.some(math.MaxInt) }
+
+// some is like all, but takes no further shard once it has enough. Then the next call begins with that shard.
+func (t *table) some(enough int) []*memberLog {
 	var all []*memberLog
+	first := int(t.turn.Load())
 	for i := range t.shards {
+		if i = (first + i) % len(t.shards); len(all) >= enough {
+			t.turn.Store(uint32(i))
+			break
+		}
 		s := &t.shards[i]
 		s.mu.RLock()
 		for _, ml := range s.members {

@@ -65,7 +65,7 @@ func (n naive) step(r *rand.Rand, b *Batch, term uint64) {
 		b.Delete(m)
 		return
 	case c == 1:
-		l = naiveLog{state: State{term, 1, 0}, base: l.last() + uint64(r.IntN(5)), baseTerm: term}
+		l = naiveLog{state: State{Term: term, Vote: 1, Commit: 0}, base: l.last() + uint64(r.IntN(5)), baseTerm: term}
 		b.Reset(m, l.base, l.baseTerm, l.state)
 	case c <= 6 && known:
 		base := l.base + uint64(r.IntN(len(l.entries)+2))
@@ -93,7 +93,7 @@ func (n naive) step(r *rand.Rand, b *Batch, term uint64) {
 		}
 		var st *State
 		if r.IntN(2) == 0 {
-			l.state = State{term, r.Uint64N(9), l.last()}
+			l.state = State{Term: term, Vote: r.Uint64N(9), Commit: l.last()}
 			st = &l.state
 		}
 		if len(add) == 0 && st == nil {

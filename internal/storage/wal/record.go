@@ -21,7 +21,11 @@ type Entry struct {
 }
 
 // State is what a member must remember besides its entries.
-type State struct{ Term, Vote, Commit uint64 }
+type State struct {
+	Term, Vote, Commit uint64
+	// Idle is a hint for the next start: the member's last entries give it nothing to do. It is a flag of the record, which readers that do not know it ignore.
+	Idle bool
+}
 
 // record is a decoded record. entries aliases the bytes it was read from.
 //
@@ -44,7 +48,21 @@ type record struct {
 	entries        []byte
 }
 
-const flagState = 1
+const (
+	flagState = 1
+	flagIdle  = 2
+)
+
+func (s *State) flags() byte {
+	if s != nil && s.Idle {
+		return flagIdle
+	}
+	return 0
+}
+
+func (c *cursor) state(flags byte) State {
+	return State{Term: c.uvarint(), Vote: c.uvarint(), Commit: c.uvarint(), Idle: flags&flagIdle != 0}
+}
 
 // minEntryBytes is the smallest size of an entry.
 const minEntryBytes = 3
@@ -65,7 +83,7 @@ func decodeRecord(b []byte) (r record, ok bool) {
 	switch r.kind {
 	case kindAppend:
 		if r.hasState = flags&flagState != 0; r.hasState {
-			r.state = State{c.uvarint(), c.uvarint(), c.uvarint()}
+			r.state = c.state(flags)
 		}
 		r.readEntries(&c)
 	case kindMove:
@@ -73,7 +91,7 @@ func decodeRecord(b []byte) (r record, ok bool) {
 		c.ok = c.ok && r.count > 0
 	case kindReset, kindMeta:
 		r.hasState = true
-		r.state = State{c.uvarint(), c.uvarint(), c.uvarint()}
+		r.state = c.state(flags)
 		r.base, r.baseTerm = c.uvarint(), c.uvarint()
 	case kindCompact:
 		r.base, r.baseTerm = c.uvarint(), c.uvarint()

@@ -19,6 +19,8 @@ const (
 	// minSegments is the number of segments that a log needs in addition to its live data:
 	// the active one, two spares, one to recycle, and some that are partly garbage.
 	minSegments = 6
+	// mostWeighed is about how many members Heaviest looks at.
+	mostWeighed = 32 << 10
 )
 
 // segmentBytesFor is the size of the segments on a volume of total bytes. 0 means that
@@ -86,8 +88,12 @@ func (l *Log) measure() {
 	}
 	// Segments are freed in order, so the log may be twice as large as its live data.
 	room := s.Log + s.Free - keptFree(s.Total)
+	l.volume.Store(s.Total)
 	l.tight = s.Total != 0 && 2*live+minSegments*l.options.SegmentBytes > room
 }
+
+// Volume returns Space.Total as it was when the log last grew or shrank. It does not ask the disk.
+func (l *Log) Volume() int64 { return l.volume.Load() }
 
 // Tight reports whether the log fills its volume, or soon will unless members compact
 // their logs. Heaviest returns the members that should.
@@ -98,7 +104,7 @@ func (l *Log) Tight() bool {
 }
 
 // Heaviest returns the members with the most live data. Together they have at least half of it. If a damaged entry keeps
-// the log from shrinking, its member comes first, and is the only one while there is space.
+// the log from shrinking, its member comes first, and is the only one while there is space. Of very many members, each call looks at another part.
 func (l *Log) Heaviest() []Member {
 	var heaviest []Member
 	l.mu.Lock()
@@ -115,7 +121,7 @@ func (l *Log) Heaviest() []Member {
 	}
 	var all []weighed
 	var sum int64
-	for _, ml := range l.members.all() {
+	for _, ml := range l.members.some(mostWeighed) {
 		ml.mu.Lock()
 		w := weighed{member: ml.member}
 		for i := range ml.extents {

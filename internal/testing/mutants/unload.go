@@ -25,6 +25,27 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./internal/testing/sim -run ^TestHazard217_",
 	},
 	{
+		Name: "unloaded-follower-acknowledges-too-early", Hazard: 293, File: "internal/replica/engine/follow.go",
+		Old: "l.writes.appends = append(l.writes.appends, tailWrite{f.Append, from, msg.To})", New: "l.appended(tailWrite{f.Append, from, msg.To}, true)",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard293_",
+	},
+	{
+		Name: "unloaded-follower-forgets-its-vote", Hazard: 293, File: "internal/replica/engine/unload.go",
+		Old: "= true, m.core.HardState().Vote", New: "= true, 0",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard293_",
+	},
+	{
+		Name: "unloaded-follower-forgets-its-log", Hazard: 293, File: "internal/replica/engine/residency/follow.go",
+		Old: "func(c *Common) { c.Unlogged = false }", New: "func(c *Common) {}",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard293_",
+	},
+	{
+		Name: "unloaded-follower-misses-an-earlier-timer", Hazard: 294, File: "internal/replica/engine/follow.go",
+		Old: " && u.Due <= passive.FirstTimer)", New: ")",
+		Level: ByTest, Why: "simulated objects have no timer that is far enough away for them to be unloaded",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard294_",
+	},
+	{
 		Name: "messages-load-no-member", Hazard: 71, File: "internal/replica/engine/send.go",
 		Old: "return err == nil && msg.To == consensus.MemberID(u.Common.Member) && !u.Rested().Ignores(msg.To, &msg)", New: "_ = msg\n\treturn false && err == nil",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard70_",

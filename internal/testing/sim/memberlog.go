@@ -100,7 +100,9 @@ func (d *disk) wrote(r *wal.Record) {
 			l.setState(r.State, false)
 		}
 		if len(r.Entries) > 0 {
-			l.append(r.Entries)
+			if l.append(r.Entries); r.State.Idle {
+				w.result.Counts["entries of unloaded followers"]++
+			}
 		}
 	case "reset":
 		l.setState(r.State, false)

@@ -44,6 +44,10 @@ func (t *Table[M]) Await(g ident.GroupID, w Waiter, admit func(Found[M]) error) 
 	if err = admit(f); err != nil || f.Stage == InMemory {
 		return f, false, err
 	}
+	if a := t.appending[g]; a != nil {
+		t.loading[g] = []Waiter{{Then: a.redeliver}}
+		delete(t.appending, g)
+	}
 	t.loading[g] = append(t.loading[g], w)
 	t.waitingBytes += w.Bytes
 	return f, f.Stage == OnDisk && t.writeBack.cancel(g), nil
@@ -74,7 +78,7 @@ func (t *Table[M]) Loaded(g ident.GroupID, m *M) (*Unloaded, []Waiter) {
 	return u, t.endWaiting(g)
 }
 
-// LoadFailed leaves a member OnDisk. It no longer leads.
+// LoadFailed leaves a member OnDisk. It no longer leads or Follows.
 func (t *Table[M]) LoadFailed(g ident.GroupID) []Waiter {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -82,6 +86,8 @@ func (t *Table[M]) LoadFailed(g ident.GroupID) []Waiter {
 		u.Common = new(*u.Common)
 		u.Common.Leader, u.Common.LeaderNode = 0, 0
 		t.setUnloaded(g, u)
+	} else if u != nil {
+		t.unloaded.change(t.unloaded.row(g), func(c *Common) { c.Follows = false })
 	}
 	return t.endWaiting(g)
 }

@@ -79,11 +79,11 @@ func (t *unloadedTable) add(g ident.GroupID, u *Unloaded) *unloadedRow {
 	return r
 }
 
-// saved notes that the member of a row has a new snapshot, and whether its log is deleted.
-func (t *unloadedTable) saved(r *unloadedRow, size int64, unlogged bool) {
+// change changes the part of a row that it shares with others.
+func (t *unloadedTable) change(r *unloadedRow, change func(*Common)) {
 	common, former := *t.commonOf(r), r.common
-	common.Unlogged = unlogged
-	r.Size, r.common = size, t.commons.add(common)
+	change(&common)
+	r.common = t.commons.add(common)
 	t.commons.remove(former)
 }
 

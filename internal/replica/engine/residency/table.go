@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
@@ -41,11 +42,16 @@ type Table[M any] struct {
 	waitingBytes int
 	agenda       agenda
 	writeBack    writeBack
+	appending    map[ident.GroupID]*Append
+	tails        atomic.Int64 // how many unloaded members have one
+	sweepAt      int          // see Sweep
+	sweepDue     float64
 }
 
 // Init must be the first call. Once closed is true, nothing begins any more. Both functions are called while the table is locked.
 func (t *Table[M]) Init(closed func() bool, listed func(m *M, inMemory bool)) {
 	t.closed, t.listed, t.writeBack.waiting = closed, listed, newWriteBackTree()
+	t.appending = make(map[ident.GroupID]*Append)
 	t.members, t.loading, t.stuck = make(map[ident.GroupID]*M), make(map[ident.GroupID][]Waiter), make(map[ident.GroupID]*Load)
 }
 
@@ -68,6 +74,9 @@ func (v View[M]) Find(g ident.GroupID) (*M, *Unloaded) {
 	}
 	return nil, v.t.unloaded.get(g)
 }
+
+// Member returns a member that is in memory, or nil.
+func (v View[M]) Member(g ident.GroupID) *M { return v.t.members[g] }
 
 // Loaded returns those in memory, in no order. The list stays valid after Close.
 func (v View[M]) Loaded() []*M {
@@ -153,6 +162,9 @@ func (t *Table[M]) setUnloaded(g ident.GroupID, u *Unloaded) {
 		if t.unloaded.commonOf(was).Serves() {
 			t.leaders--
 		}
+		if was.Tail > 0 {
+			t.tails.Add(-1)
+		}
 		if was.Due != 0 {
 			t.agenda.queue.Remove(was.ticket)
 		}
@@ -166,5 +178,8 @@ func (t *Table[M]) setUnloaded(g ident.GroupID, u *Unloaded) {
 	}
 	if u.Common.Serves() {
 		t.leaders++
+	}
+	if u.Tail > 0 {
+		t.tails.Add(1)
 	}
 }

@@ -22,7 +22,7 @@ type Unloaded struct {
 
 // Numbers is the part of an Unloaded that has no pointers.
 type Numbers struct {
-	Index       uint64 // of the last entry
+	Index       uint64 // of the last entry that is committed
 	Round       uint64 // see consensus.Rested
 	ConfigIndex uint64
 	Size        int64  // of the snapshot
@@ -30,19 +30,26 @@ type Numbers struct {
 	Created     int64  // as in the Spec, if there is an origin
 	LeftAt      uint32 // Memory.UnloadedEarly then
 	Timers      uint16 // see CountTimers
+	Tail        uint8  // the size of what it has appended while it was unloaded, see maxTail
+	Open        uint8  // how many of these entries come after Index
 }
+
+// Last returns the index of the last entry.
+func (n *Numbers) Last() uint64 { return n.Index + uint64(n.Open) }
 
 // Common is the part of an Unloaded that many others have too. It is in memory once.
 type Common struct {
 	Type       string
 	Member     ident.MemberID
 	Term       uint64
+	Vote       consensus.MemberID // in that term; known only if it Follows
 	Leader     consensus.MemberID // of the term, 0 if the group has to elect one
 	LeaderNode ident.NodeID
 	LeaderBoot uint64 // of the leader's process
 	Sealed     uint64
 	LeaseOver  bool // see consensus.Rested
 	Unlogged   bool // the snapshot has everything. The log may still be there, because its deletion is not written yet
+	Follows    bool // it may take messages of its leader without a load, see Table.Follow
 }
 
 // CountTimers returns the number of timers that an Unloaded reports.

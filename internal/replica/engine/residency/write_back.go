@@ -141,8 +141,12 @@ func (t *Table[M]) WroteBack(d *Deferred, saved, unlogged bool) *Unloaded {
 	defer t.mu.Unlock()
 	g := d.Key.Group
 	t.writeBack.remove(d)
-	if t.writeBack.writing--; saved {
-		t.unloaded.saved(t.unloaded.row(g), d.Header.Size, unlogged)
+	t.writeBack.writing--
+	if row := t.unloaded.row(g); saved {
+		row.Size = d.Header.Size
+		t.unloaded.change(row, func(c *Common) { c.Unlogged = unlogged })
+	} else if row != nil {
+		t.unloaded.change(row, func(c *Common) { c.Follows = false }) // the disk lacks its idle mark
 	}
 	if t.loading[g] == nil {
 		return nil

@@ -1,0 +1,156 @@
+package engine
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+)
+
+// sleepyObject is an object on three nodes, which node 1 leads and which is unloaded after each call. It has a timer in an hour.
+type sleepyObject struct {
+	*cluster
+	sum int
+}
+
+func newSleepyObject(t *testing.T) *sleepyObject {
+	d := group.DefineObject("tally", func() *int { return new(int) })
+	step := group.Command0(d, "step", func(n *int) (int, error) { *n++; return *n, nil })
+	for name, after := range map[string]time.Duration{"soon": 5 * time.Minute, "hour": time.Hour, "later": 2 * time.Hour} {
+		group.CommandWithMeta(d, name, func(m group.Meta, n *int, _ group.None) (int, error) {
+			*n++
+			return *n, step.Schedule(m, "", m.Time.Add(after))
+		})
+	}
+	group.Query(d, "get", func(n *int, _ group.None) (int, error) { return *n, nil })
+	o := &sleepyObject{cluster: newCluster(t, 3, d)}
+	o.add(g1, "tally", group.Config{ElectionTimeout: time.Second, HeartbeatInterval: 50 * time.Millisecond, SleepAfter: 50 * time.Millisecond, UnloadAfter: time.Millisecond}, 1, 2, 3)
+	o.eventually("the rules rise", func() bool {
+		o.call("hour")
+		o.awaitUnloaded(g1, 1, 2, 3)
+		_, u := o.host(2).find(g1)
+		return u != nil && u.Common.Follows
+	})
+	return o
+}
+
+func (o *sleepyObject) call(name string) {
+	o.t.Helper()
+	o.sum++
+	if got := int(o.commandAt(1, g1, behavingCommand(name))[0]); got != o.sum {
+		o.t.Fatalf("%s returns %d, want %d", name, got, o.sum)
+	}
+}
+
+func (o *sleepyObject) counts(id ident.NodeID) MemberCounts { return o.host(id).Reports.MemberCounts() }
+
+// growTails calls the object until both followers have taken the call without a load. A check of the checksums may load them.
+func (o *sleepyObject) growTails(name string) {
+	o.t.Helper()
+	o.eventually("both followers have a tail", func() bool {
+		loads := o.counts(2).Loads + o.counts(3).Loads
+		o.call(name)
+		o.awaitUnloaded(g1, 1, 2, 3)
+		return o.counts(2).Tails+o.counts(3).Tails == 2 && o.counts(2).Loads+o.counts(3).Loads == loads
+	})
+}
+
+func (o *sleepyObject) wantLocal(id ident.NodeID) {
+	o.t.Helper()
+	b, err := o.host(id).Calls.QueryLocal(o.t.Context(), g1, behavingCommand("get").Body)
+	if err != nil || int(b[0]) != o.sum {
+		o.t.Fatalf("node %d has %v, %v, want %d", id, b, err, o.sum)
+	}
+}
+
+func TestHazard293_UnloadedFollowersTakeCommandsAndQueries(t *testing.T) {
+	t.Parallel()
+	o := newSleepyObject(t)
+	o.growTails("step")
+	o.growTails("later")
+	loads := o.counts(2).Loads + o.counts(3).Loads
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if b, err := o.host(1).Calls.Query(ctx, g1, behavingCommand("get").Body); err != nil || int(b[0]) != o.sum {
+		t.Fatalf("the query returns %v, %v, want %d", b, err, o.sum)
+	}
+	if more := o.counts(2).Loads + o.counts(3).Loads - loads; more != 0 {
+		t.Errorf("a query has loaded %d followers", more)
+	}
+	o.wantLocal(2)
+	o.eventually("a snapshot replaces the tail", func() bool { return o.counts(2).Tails == 0 && !o.hasLog(2, g1) })
+	for range 12 {
+		o.call("step")
+		s, err := o.host(3).Directory.Status(ctx, g1)
+		if err == nil && s.Info.Unloaded && s.Core.Last > s.Core.Snapshot+4 {
+			t.Fatalf("the tail goes from %d to %d", s.Core.Snapshot, s.Core.Last)
+		}
+		o.awaitUnloaded(g1, 1, 2, 3)
+	}
+}
+
+func TestHazard293_TailsSurviveTheLeaderAndARestart(t *testing.T) {
+	t.Parallel()
+	o := newSleepyObject(t)
+	o.growTails("step")
+	for id := range ident.NodeID(3) {
+		o.stop(id + 1)
+	}
+	o.start(2)
+	o.start(3)
+	if c := o.counts(2); c.Unloaded != 1 || c.Tails != 1 {
+		t.Errorf("the start has not left the member on disk: %+v", c)
+	}
+	before, _ := o.host(2).Directory.Info(g1)
+	o.wantLocal(2)
+	o.awaitUnloaded(g1, 2)
+	if after, _ := o.host(2).Directory.Info(g1); after.Term != before.Term {
+		t.Errorf("to fold a tail has raised the term from %d to %d", before.Term, after.Term)
+	}
+	if got := int(o.commandAt(3, g1, behavingCommand("step"))[0]); got != o.sum+1 {
+		t.Errorf("the next leader counts %d, want %d", got, o.sum+1)
+	}
+}
+
+// Only the followers are left to fire a timer that the last command has moved forward.
+func TestHazard294_AnEarlierTimerLoadsTheFollowers(t *testing.T) {
+	t.Parallel()
+	o := newSleepyObject(t)
+	for range 3 { // a check of the checksums may hide it once
+		o.call("hour")
+		o.awaitUnloaded(g1, 1, 2, 3)
+		o.growTails("step")
+		o.call("soon")
+		o.awaitUnloaded(g1, 1, 2, 3)
+		if _, u := o.host(2).find(g1); u == nil || time.Until(time.Unix(0, u.Due)) > 10*time.Minute {
+			t.Fatalf("the follower does not know of the timer: %+v", u)
+		}
+	}
+}
+
+func TestHazard293_AFollowerAsksForACommitThatItMissed(t *testing.T) {
+	t.Parallel()
+	o := newSleepyObject(t)
+	o.growTails("step")
+	o.loses.Store(new(func(m *consensus.Message) bool { return m.Kind == consensus.MsgHeartbeat && m.Context == 0 }))
+	o.call("step")
+	leader, _, _ := o.host(1).Calls.Applied(g1)
+	o.eventually("the follower knows of the commit", func() bool {
+		index, _, _ := o.host(2).Calls.Applied(g1)
+		return index >= leader
+	})
+}
+
+func TestTailsAreFoldedWhenTheyNeedTooMuchMemory(t *testing.T) {
+	t.Parallel()
+	o := newSleepyObject(t)
+	o.growTails("step")
+	o.stop(2)
+	o.memory = 1
+	o.start(2)
+	o.eventually("a snapshot replaces the tail", func() bool { return o.counts(2).Tails == 0 && !o.hasLog(2, g1) })
+	o.wantLocal(2)
+}
