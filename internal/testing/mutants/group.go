@@ -246,7 +246,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "failed-write-counts", Hazard: 31, File: "internal/replica/engine/loop_log.go",
-		Old: "\tif err != nil {\n\t\tl.host.logFailed(w, err)\n\t\treturn\n\t}\n\tif len(w.tickets) == 0 {", New: "\tif len(w.tickets) == 0 {",
+		Old: "\tif err != nil {\n\t\tl.host.logFailed(w, err)\n\t\treturn\n\t}\n\tif !w.awaited() {", New: "\tif !w.awaited() {",
 		CaughtBy: simulated,
 	},
 	{
