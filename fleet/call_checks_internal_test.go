@@ -141,6 +141,16 @@ func TestKindsOfCallsAndTransfersThatFail(t *testing.T) {
 	}
 }
 
+func TestTooManyGroupsHasTheSameOutcomeOverHTTP(t *testing.T) {
+	for outcome, want := range map[group.Outcome]string{
+		group.NotProposed: httpapi.OutcomeNotDone, group.Unknown: httpapi.OutcomeUnknown, group.Final: httpapi.OutcomeFinal,
+	} {
+		if e := adminapi.Classify(&group.CallError{Op: "command", Outcome: outcome, Err: group.ErrTooManyGroups}); e.Outcome != want {
+			t.Errorf("%v becomes %s, want %s", outcome, e.Outcome, want)
+		}
+	}
+}
+
 // Other nodes ask the leader for a read index for each query that they answer. That is frequent, so it takes no
 // goroutine here.
 func TestAReadIndexTakesNoGoroutine(t *testing.T) {

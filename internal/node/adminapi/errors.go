@@ -92,6 +92,10 @@ func Classify(err error) *httpapi.Error {
 			e.CommandID = call.CommandID.String()
 		}
 		return e
+	case called && call.Outcome == group.NotProposed && errors.Is(err, group.ErrTooManyGroups):
+		e := httpapi.NewError(httpapi.KindRefused, remedy, err)
+		e.Outcome = httpapi.OutcomeNotDone // the same call succeeds once there is room
+		return e
 	}
 	for _, k := range apiKinds {
 		if errors.Is(err, k.err) {
