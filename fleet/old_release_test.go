@@ -206,12 +206,26 @@ func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
 			t.Errorf("the new node describes the old one as %+v, %v", d.Node, err)
 		}
 		time.Sleep(70 * time.Second)
-		if d, err := f.nodes[1].NodeDetail(f.ctx, "n0"); err != nil || d.Members != 0 {
-			t.Errorf("the old node was not replaced: %+v, %v", d.Node, err)
+		for range 30 { // it must not get back in through the new node
+			for i := 1; i <= 3; i++ {
+				if d, err := f.nodes[i].NodeDetail(f.ctx, "n0"); err != nil || d.State != "dead" || d.Alive || d.Members != 0 {
+					t.Fatalf("node %d does not show the old node as dead and replaced: %+v, %v", i, d.Node, err)
+				}
+			}
+			time.Sleep(time.Second)
 		}
 		f.expectVersion(1, rsm.NewestRules)
 		f.expectNoAdviceToGiveUp(3)
 		f.add(3)
+
+		// The refusal ends on every node when the old one is upgraded.
+		f.upgrade(0)
+		f.add(0)
+		for i := 1; i <= 3; i++ {
+			if d, err := f.nodes[i].NodeDetail(f.ctx, "n0"); err != nil || !d.Alive || f.reports(i, "releases_differ", "n0", "") {
+				t.Errorf("node %d still refuses the upgraded node: %+v, %v", i, d.Node, err)
+			}
+		}
 	})
 }
 
@@ -220,7 +234,15 @@ func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		f := newOldFleet(t, 4, 4)
 		noErrors(t, f.nodes[3].Deactivate(f.ctx, nil))
-		f.upgrade(0, 1, 2)
+		f.upgrade(0, 1)
+		if f.reports(0, "releases_differ", "n3", "") {
+			t.Error("the drained node is reported while an active one holds back the cluster version too")
+		}
+		f.upgrade(2)
+		f.expectVersion(0, 4)
+		if !f.reports(0, "releases_differ", "n3", "still runs the old program") {
+			t.Errorf("the drained node that runs is not reported: %+v", f.status(0).Problems)
+		}
 		if f.reports(0, "releases_differ", "n3", "stopped") {
 			t.Error("a drained node that runs is reported as stopped")
 		}

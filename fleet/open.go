@@ -135,6 +135,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	n.reconciler.Start()
 	n.exec.Background(n.bootstrap.KeepStarts)
 	n.exec.Background(n.bootstrap.KeepBuild)
+	n.exec.Background(n.bootstrap.ShareRefusals)
 	return n, ctx.Err()
 }
 

@@ -187,6 +187,8 @@ var followedElsewhere = map[string]string{
 	"heldVersionProblems: node forget":       "TestADrainedNodeThatHoldsBackTheClusterVersionIsReported",
 	"failedProblem: group release":           "TestAGroupThatKillsTheProcessIsSetAside",
 	"removalProblem: group recover":          "TestAGroupThatCannotBeArchivedIsRecovered",
+	"givesUp: group recover":                 "TestHazard291_NodesOfRelease3AreRefused", // withheld, not advised
+	"givesUp: catalog recover":               "TestHazard291_NodesOfRelease3AreRefused",
 }
 
 // onlyShows has the commands that change nothing.

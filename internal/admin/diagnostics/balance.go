@@ -22,7 +22,7 @@ import (
 
 func (in *Inspector) balance(ctx context.Context, c *catalog.Machine, about api.About) (view.Balance, error) {
 	if r := in.Reconciler.Report(); r != nil && in.Reconciler.Leads(in.Catalog.Group()) {
-		return in.viewBalance(c, r, in.Peers.Refused()), nil
+		return in.viewBalance(c, r, in.refused()), nil
 	}
 	unknown := view.Balance{State: view.BalanceUnknown, Queue: []view.BalanceQueue{}, Holds: []view.BalanceHold{}, Problems: []view.Problem{}}
 	info, ok := in.Directory.Info(in.Catalog.Group())
@@ -45,7 +45,7 @@ func (in *Inspector) BalanceHere() ([]byte, error) {
 	if c == nil || r == nil {
 		return nil, fmt.Errorf("node %s plans no more: %w", in.name(), rpc.ErrNoLeader)
 	}
-	return msgpack.Marshal(in.viewBalance(c, r, in.Peers.Refused()))
+	return msgpack.Marshal(in.viewBalance(c, r, in.refused()))
 }
 
 func (in *Inspector) viewBalance(c *catalog.Machine, r *planner.Report, refused refusals) view.Balance {

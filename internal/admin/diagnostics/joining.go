@@ -39,7 +39,7 @@ func (in *Inspector) statusAlone(last error) view.Status {
 		FleetID: in.Peers.Gossip.Self().Fleet, Node: in.name(), Nodes: []view.Node{}, Catalog: view.Catalog{Voters: []string{}},
 		Problems: []view.Problem{problem}, Joining: j,
 	}
-	refused := refusals(in.Peers.Refused())
+	refused := in.refused()
 	s.Problems = slices.Concat(s.Problems, refused.problems(), in.foreignProblems())
 	refused.adviseUpgrade(s.Problems)
 	return s

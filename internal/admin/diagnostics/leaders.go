@@ -119,7 +119,7 @@ func (in *Inspector) leaders(ctx context.Context) leaderTable {
 		t.setups[node] = r.Setup
 		t.placement, t.leaderless = append(t.placement, r.Placement...), append(t.leaderless, r.Leaderless...)
 	})
-	t.refused = refusalsIn(t.setups)
+	t.refused = in.refused()
 	return t
 }
 

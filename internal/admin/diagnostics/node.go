@@ -24,7 +24,7 @@ func (in *Inspector) viewNode(node catalog.Node, ns catalog.Names, members int, 
 	if node.State == placement.Suspect && v.Alive {
 		v.Reason = "it is back, and gets new members after a while (trust_after)"
 	}
-	if old := table.refused.of(v.Name); old != nil {
+	if old := table.refused.of(node.ID); old != nil {
 		v.Alive, v.Reason = false, old.Reason()
 	}
 	for _, m := range in.Peers.Gossip.Members() {

@@ -71,7 +71,7 @@ func recoverTogether(problems []view.Problem) {
 	const one, all = "fleetctl group recover ", "fleetctl group recover --all"
 	var lost []*view.Problem
 	for i := range problems {
-		if strings.HasPrefix(problems[i].Command, one) {
+		if strings.HasPrefix(problems[i].Command, one) && problems[i].Kind != "no_leader" { // failed members can often be fixed
 			lost = append(lost, &problems[i])
 		}
 	}
@@ -102,7 +102,7 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 		out = append(out, awaitedProblem(awaited))
 	}
 	for _, node := range nodes {
-		switch alive := in.Peers.Hears(node.ID) && table.refused.of(ns.Of(node.ID)) == nil; {
+		switch alive := in.Peers.Hears(node.ID); {
 		case node.State == placement.Dead:
 			out = append(out, deadProblem(node, ns.Of(node.ID), alive, in.leftOnDead(c, node)))
 		case !alive && node.State != placement.Inactive && !in.Peers.Starting(&node):

@@ -133,7 +133,8 @@ func withFailedMembers(group string, members int, failed, missing []string) view
 		p.Remedy = "bring " + missing[0] + " back, or " + p.Remedy
 	}
 	if len(failed)+len(missing) < members {
-		p.Remedy += "; only if their data is damaged or permanently lost, recover the group from its remaining members, " + mayLack + ": fleetctl group recover " + quote.Operand(group)
+		p.Command = "fleetctl group recover " + quote.Operand(group)
+		p.Remedy += "; only if their data is damaged or permanently lost, recover the group from its remaining members, " + mayLack + ": " + p.Command
 	}
 	return p
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/version"
-	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -29,13 +28,10 @@ type setup struct {
 	// Tokens is one digest of all tokens together, and is empty without tokens. It differs from fleet to fleet. Only nodes see it, and
 	// they can do all that a token allows anyway. It must never reach the admin API or a log.
 	Tokens []byte
-	// Refused has the processes that the node refuses. An old node is recognized only by nodes with which it shares a group.
-	Refused []*peers.TooOld `msgpack:",omitempty"`
 }
 
 func (in *Inspector) setup() setup {
 	s := setup{Version: version.Version(), Rules: in.Versions.KnownRules(), Uptime: time.Duration(in.Exec.Monotonic() - in.Started)}
-	s.Refused = in.Peers.Refused()
 	if tokens := in.TokensDigest(); tokens != nil {
 		mac := hmac.New(sha256.New, tokens)
 		fmt.Fprint(mac, in.Store.Identity().Fleet)
@@ -145,16 +141,29 @@ func tokenProblems(setups map[ident.NodeID]setup, ns catalog.Names) []view.Probl
 	}}
 }
 
-// heldVersionProblems reports drained nodes that keep the cluster version from rising, because they were stopped before the upgrade.
-// It reports nothing while any other node may be the cause.
+// heldVersionProblems reports drained nodes that keep the cluster version from rising, because they still run the old program or
+// were stopped before the upgrade. It reports nothing while any other node may be the cause.
 func (in *Inspector) heldVersionProblems(setups map[ident.NodeID]setup, nodes []catalog.Node, ns catalog.Names) (out []view.Problem) {
 	version := in.Versions.RulesOf(in.Catalog.Group())
 	stopped := func(node catalog.Node) bool { return node.State == placement.Inactive && !in.Peers.Runs(node.ID) }
-	mayBeOld := func(node catalog.Node) bool { return !stopped(node) && int(setups[node.ID].Rules) <= version }
+	// A drained node is not asked for its setup, but it sends heartbeats.
+	rules := func(node catalog.Node) int {
+		return int(cmp.Or(setups[node.ID].Rules, in.Versions.KnownRulesOf(node.ID)))
+	}
+	runsOld := func(node catalog.Node) bool {
+		return node.State == placement.Inactive && in.Peers.Hears(node.ID) && rules(node) != 0 && rules(node) <= version
+	}
+	mayBeOld := func(node catalog.Node) bool { return !stopped(node) && !runsOld(node) && rules(node) <= version }
 	if version == 0 || int(in.Versions.KnownRules()) <= version || slices.ContainsFunc(nodes, mayBeOld) {
 		return nil
 	}
 	for _, node := range nodes {
+		if runsOld(node) {
+			out = append(out, view.Problem{
+				Kind: "releases_differ", Thing: ns.Of(node.ID), Remedy: "restart it with the new program",
+				Reason: fmt.Sprintf("it is drained but still runs the old program, so the cluster version stays at %d", version),
+			})
+		}
 		if !stopped(node) {
 			continue
 		}

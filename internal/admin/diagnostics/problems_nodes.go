@@ -21,7 +21,7 @@ func (in *Inspector) unreachableProblem(node catalog.Node, ns catalog.Names, pur
 		Kind: "node_unreachable", Thing: ns.Of(node.ID), Reason: "gossip does not hear it", Since: in.unreachableSince(node),
 		Remedy: fmt.Sprintf("start it again; after %s its members are replaced if there are enough nodes; if it never returns: %s", span(purgeAfter), forget), Command: forget,
 	}
-	if refused.of(p.Thing) != nil {
+	if refused.of(node.ID) != nil {
 		p.Reason = "it was refused, because its release is too old"
 	}
 	for _, s := range in.Peers.Gossip.Seeds() {

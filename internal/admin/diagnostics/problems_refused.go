@@ -1,7 +1,7 @@
 package diagnostics
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -13,29 +13,31 @@ import (
 // refusals are the running processes that are refused because of their release.
 type refusals []*peers.TooOld
 
-// refusalsIn returns the processes that any of the nodes refuses, ordered by name.
-func refusalsIn(setups map[ident.NodeID]setup) refusals {
-	byName := make(map[string]*peers.TooOld)
-	for _, node := range slices.Sorted(maps.Keys(setups)) {
-		for _, old := range setups[node].Refused {
-			if old != nil {
-				byName[old.Name] = old
-			}
-		}
-	}
-	var all refusals
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		all = append(all, byName[name])
+// refused returns the processes that this node refuses, under the names that problems use for their nodes.
+func (in *Inspector) refused() (all refusals) {
+	for _, old := range in.Peers.Refused() {
+		named := *old
+		named.Name = cmp.Or(in.names()[old.Node], old.Name)
+		all = append(all, &named)
 	}
 	return all
 }
 
 // of returns the refusal of a node, or nil.
-func (r refusals) of(name string) *peers.TooOld {
-	if i := slices.IndexFunc(r, func(old *peers.TooOld) bool { return old.Name == name }); i >= 0 {
+func (r refusals) of(node ident.NodeID) *peers.TooOld {
+	if i := slices.IndexFunc(r, func(old *peers.TooOld) bool { return old.Node == node }); i >= 0 {
 		return r[i]
 	}
 	return nil
+}
+
+// causes reports whether a problem is about a refused node that does not take part in its groups. A group may have the same name.
+func (r refusals) causes(p view.Problem) bool {
+	switch p.Kind {
+	case "members_unresponsive", "members_late", "infeasible":
+		return slices.ContainsFunc(r, func(old *peers.TooOld) bool { return old.Name == p.Thing })
+	}
+	return false
 }
 
 func (r refusals) problems() (out []view.Problem) {
@@ -52,10 +54,8 @@ func givesUp(p view.Problem) bool {
 	switch p.Kind {
 	case "not_joined", "node_unreachable", "node_dead", "repair_held", "no_quorum", "groups_unknown", "removal_pending", "archive_at_risk":
 		return true
-	case "no_leader", "catalog_no_leader", "infeasible": // these also have causes other than missing nodes
-		return strings.Contains(p.Remedy, " recover ")
 	}
-	return false
+	return strings.HasPrefix(p.Command, "fleetctl group recover ") || strings.HasPrefix(p.Command, "fleetctl catalog recover ")
 }
 
 // adviseUpgrade replaces the remedies that would take a refused node for lost. Such a node runs, and may serve groups together with
@@ -65,7 +65,7 @@ func (r refusals) adviseUpgrade(problems []view.Problem) {
 		return
 	}
 	for i, p := range problems {
-		if r.of(p.Thing) != nil || givesUp(p) {
+		if r.causes(p) || givesUp(p) {
 			problems[i].Remedy, problems[i].Command = peers.TooOldRemedy, ""
 		}
 	}

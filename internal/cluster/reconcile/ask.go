@@ -69,9 +69,6 @@ func (r *Reconciler) missed(ctx context.Context, c *catalog.Machine, nodes []ide
 	others := r.Peers.Active()
 	var heard [][]ident.NodeID
 	askAll(ctx, r, others, rpc.EncodeRequest(rpc.OpObserve, nodes), func(_ ident.NodeID, hears []ident.NodeID) { heard = append(heard, hears) })
-	for i := range heard { // a node that shares no group with a refused one does not know of the refusal, and still hears it
-		heard[i] = slices.DeleteFunc(heard[i], r.Peers.IsRefused)
-	}
 	return missedBy(nodes, heard, min(limits.Observers, len(others)))
 }
 

@@ -87,3 +87,6 @@ func (h *Versions) fleetRules() uint32 {
 
 // KnownRules returns the newest version of the rules that this node knows.
 func (h *Versions) KnownRules() uint8 { return h.config.Rules }
+
+// KnownRulesOf returns the newest version of the rules that another node knows, or 0 if its heartbeats have not said so.
+func (h *Versions) KnownRulesOf(node ident.NodeID) uint8 { return h.health.peers.Of(node).Rules }

@@ -13,7 +13,8 @@ import (
 )
 
 // Nodes of releases 2 and 3 are refused. Their handshake and their gossip are those of release 4, so only a heartbeat gives them away. From
-// then on the wire has no connection to that process, and it counts as down although gossip hears it.
+// then on the wire has no connection to that process, and it counts as down although gossip hears it. An old node sends heartbeats only to
+// nodes that it knows, so nodes tell each other whom they refuse, see bootstrap.ShareRefusals.
 //
 // What it sends before its first heartbeat is served. That is safe, because the rules of groups rise only when the heartbeats of all nodes
 // allow it, and until then this node writes nothing that the old release cannot read. A request that the old node does not know just fails.
@@ -24,10 +25,11 @@ const TooOldRemedy = "if most nodes are upgraded, upgrade the rest; otherwise re
 
 // TooOld describes a process that is refused because of its release.
 type TooOld struct {
+	Node    ident.NodeID
+	Boot    uint64
 	Name    string
 	Release int
-	Since   time.Time
-	boot    uint64
+	Since   time.Time `msgpack:"-"` // when this node began to refuse it
 }
 
 // Reason says why the process is refused.
@@ -37,8 +39,13 @@ func (o *TooOld) Reason() string {
 
 func (o *TooOld) Error() string { return o.Reason() + ": " + TooOldRemedy }
 
-// refusals has the last refused process of each node. It is replaced as a whole, so that readers need no lock.
-type refusals map[ident.NodeID]*TooOld
+type process struct {
+	node ident.NodeID
+	boot uint64
+}
+
+// refusals has the refused processes. It is replaced as a whole, so that readers need no lock.
+type refusals map[process]*TooOld
 
 // Inspect implements wire.Gate.
 func (p *Peers) Inspect(node ident.NodeID, boot uint64, name string, heartbeat []byte) error {
@@ -46,17 +53,28 @@ func (p *Peers) Inspect(node ident.NodeID, boot uint64, name string, heartbeat [
 	if release == 0 {
 		return nil
 	}
-	old := &TooOld{Name: cmp.Or(name, node.String()), Release: release, Since: p.Exec.Now(), boot: boot}
-	all := make(refusals)
+	old := TooOld{Node: node, Boot: boot, Name: cmp.Or(name, node.String()), Release: release}
+	p.Refuse(old)
+	return &old
+}
+
+// Refuse refuses a process, and reports whether it was accepted until now. Later processes of its node are not affected.
+func (p *Peers) Refuse(old TooOld) bool {
 	p.mu.Lock()
+	defer p.mu.Unlock()
+	if old.Node == p.Self || p.tooOld(old.Node, old.Boot) != nil {
+		return false
+	}
+	all := make(refusals)
 	if before := p.refused.Load(); before != nil {
 		maps.Copy(all, *before)
 	}
-	all[node] = old
+	maps.DeleteFunc(all, func(_ process, other *TooOld) bool { return other.Node == old.Node && !p.stillRuns(other) })
+	old.Since = p.Exec.Now()
+	all[process{old.Node, old.Boot}] = &old
 	p.refused.Store(&all)
-	p.mu.Unlock()
 	p.Changes.Raise()
-	return old
+	return true
 }
 
 // Refusal implements wire.Gate.
@@ -69,9 +87,7 @@ func (p *Peers) Refusal(node ident.NodeID, boot uint64) error {
 
 func (p *Peers) tooOld(node ident.NodeID, boot uint64) *TooOld {
 	if all := p.refused.Load(); all != nil {
-		if old := (*all)[node]; old != nil && old.boot == boot {
-			return old
-		}
+		return (*all)[process{node, boot}]
 	}
 	return nil
 }
@@ -79,14 +95,20 @@ func (p *Peers) tooOld(node ident.NodeID, boot uint64) *TooOld {
 // Refused returns the refused processes that still run, ordered by name.
 func (p *Peers) Refused() (running []*TooOld) {
 	if all := p.refused.Load(); all != nil {
-		for node, old := range *all {
-			if p.IsRefused(node) {
+		for _, old := range *all {
+			if p.stillRuns(old) {
 				running = append(running, old)
 			}
 		}
 	}
-	slices.SortFunc(running, func(a, b *TooOld) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(running, func(a, b *TooOld) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Boot, b.Boot))
+	})
 	return running
+}
+
+func (p *Peers) stillRuns(old *TooOld) bool {
+	return slices.ContainsFunc(p.Processes(old.Node), func(m gossip.Member) bool { return m.Alive && m.Boot == old.Boot })
 }
 
 // Runs reports whether gossip hears a node, even if it is refused. A refused node may still serve groups together with others of its

@@ -82,6 +82,7 @@ const (
 	OpCopying                             // a duration: see engine.Snapshots.Copying
 	OpTicketQuery                         // group(8) ticket(16) body: an OpQuery that can be canceled
 	OpCancelQuery                         // ticket(16): nobody waits for that query any longer
+	OpRefuse                              // peers.TooOld, a list: the processes that the sender refuses because of their release
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -21,5 +21,6 @@ type Wire interface {
 	Call(ctx context.Context, to ident.NodeID, body []byte) ([]byte, error)
 	CallAsync(to ident.NodeID, body []byte, deadline time.Time, done func([]byte, error))
 	CallAddr(ctx context.Context, addr string, body []byte) ([]byte, ident.NodeID, error)
+	Expel(node ident.NodeID, boot uint64)
 	Close() error
 }

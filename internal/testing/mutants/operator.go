@@ -14,6 +14,12 @@ var operatorMutants = []Mutant{
 		CaughtBy: "./fleet -run ^TestHazard291_",
 	},
 	{
+		Name: "refusal-is-not-shared", Hazard: 291, File: "internal/cluster/bootstrap/refusals.go", Level: ByTest,
+		Why: "the simulator has its own wire, and no node of an old release",
+		Old: "if b.Peers.Refuse(old) {", New: "if false {",
+		CaughtBy: "./fleet -run ^TestARefusedNodeIsReplacedByOneThatJoinsLater$",
+	},
+	{
 		Name: "configuration-is-overwritten", Hazard: 241, File: "internal/state/catalog/command_config.go", Level: ByFleets,
 		Old: "if g.Config != string(s.Was) &&", New: "if false &&",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard241_",

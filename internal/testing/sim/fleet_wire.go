@@ -241,6 +241,9 @@ func (t *fleetWire) call(ctx context.Context, to ident.NodeID, body []byte) ([]b
 	return a.b, a.err
 }
 
+// Expel implements rpc.Wire. No simulated node runs a release that is refused.
+func (t *fleetWire) Expel(ident.NodeID, uint64) {}
+
 // CallAddr implements rpc.Wire. It reaches any node at the address, in a fleet or not.
 func (t *fleetWire) CallAddr(ctx context.Context, addr string, body []byte) ([]byte, ident.NodeID, error) {
 	f := t.m.f

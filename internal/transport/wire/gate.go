@@ -22,8 +22,16 @@ func (openGate) Refusal(ident.NodeID, uint64) error                 { return nil
 func (t *Transport) inspect(h *hello, heartbeat []byte) error {
 	err := t.cfg.Gate.Inspect(h.node, h.boot, h.name, heartbeat)
 	if err != nil {
-		t.cfg.Logger.Error("refused another node", "peer", h.node, "reason", err)
-		t.met(process{h.node, h.boot}, nil)
+		t.Expel(h.node, h.boot)
 	}
 	return err
+}
+
+// Expel closes the connections to a process that Config.Gate refuses. Call it if the gate has learned of the process by other means
+// than Inspect.
+func (t *Transport) Expel(node ident.NodeID, boot uint64) {
+	if err := t.cfg.Gate.Refusal(node, boot); err != nil {
+		t.cfg.Logger.Error("refused another node", "peer", node, "reason", err)
+		t.met(process{node, boot}, nil)
+	}
 }
