@@ -39,7 +39,7 @@ func (c *Core) AppendFingerprint(dst []byte) []byte {
 	f.counts(c.electionElapsed, c.electionTimeout, c.heartbeatElapsed, c.noVoteTicks)
 	f.numbers(c.termStart, c.matched, c.acked, c.leaderRound, c.round, c.uncommittedBytes, c.applied, c.handed, c.applyBytes)
 	if c.cfg.LeaseNanos > 0 {
-		f.numbers(uint64(c.now))
+		f.numbers(uint64(c.now), uint64(c.silentSince))
 	}
 	f.log(&c.log)
 	f.disk(c)

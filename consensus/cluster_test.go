@@ -272,6 +272,8 @@ func (c *cluster) compact(n *testNode) {
 
 // handle carries out the output of the core, except for writes and committed entries, which persist and apply handle.
 func (c *cluster) handle(n *testNode) {
+	n.core.AllowQuiet(n.cfg.TickNanos > 0)
+	n.core.SetTime(c.now)
 	for rounds := 0; n.core.HasOutput(); rounds++ {
 		if rounds > 1000 {
 			c.fail("member %d never ceases to have output", n.id)

@@ -50,6 +50,9 @@ type Config struct {
 	// answered. It must be shorter than ElectionTicks ticks, by more than two clocks can drift apart in that time. 0
 	// means no lease; it must be 0 on all members of a group or on none.
 	LeaseNanos int64
+	// TickNanos is the time between two ticks. With it, a member that has LeaseNanos may be quiet, and counts the time in which it got
+	// no ticks toward the end of its leader's lease. The caller must then call SetTime. 0 means that only ticks count.
+	TickNanos int64
 
 	// ThriftyReads makes a leader confirm reads with only as many followers as a quorum needs: those that answered first the last
 	// time. If they have not answered by the next tick, it asks all. With three voters this halves the messages of a read, and a read
@@ -96,6 +99,8 @@ func (c Config) Validate() error {
 		return fmt.Errorf("%w: MaxInflightMessages is %d; at least 1 is needed", ErrInvalidConfig, c.MaxInflightMessages)
 	case c.SleepTicks < 0:
 		return fmt.Errorf("%w: SleepTicks is %d; use 0 for never", ErrInvalidConfig, c.SleepTicks)
+	case c.TickNanos < 0:
+		return fmt.Errorf("%w: TickNanos is %d; use 0 if only ticks count", ErrInvalidConfig, c.TickNanos)
 	case c.LeaseNanos < 0:
 		return fmt.Errorf("%w: LeaseNanos is %d; use 0 for no lease", ErrInvalidConfig, c.LeaseNanos)
 	}

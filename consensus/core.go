@@ -23,7 +23,8 @@ type Core struct {
 	changed      bool
 	logDiscarded bool
 	quietness    quietness
-	now          int64 // monotonic nanoseconds at the last tick
+	now          int64 // monotonic nanoseconds at the last Tick or SetTime
+	silentSince  int64 // the first SetTime after the last message of a leader, or after Init; 0 until then
 
 	electionElapsed, electionTimeout int
 	heartbeatElapsed                 int

@@ -16,10 +16,12 @@ type leaseRound struct {
 	at    int64
 }
 
+// open notes when a round began. If there is no room, the round replaces the newest one: the older rounds may be answered soon, but in a quiet
+// group they may also have been sent to nobody.
 func (l *lease) open(round uint64, now, nanos int64) {
-	if nanos > 0 && !l.over && l.opened < len(l.rounds) {
-		l.rounds[l.opened] = leaseRound{round, now}
-		l.opened++
+	if nanos > 0 && !l.over {
+		l.opened = min(l.opened+1, len(l.rounds))
+		l.rounds[l.opened-1] = leaseRound{round, now}
 	}
 }
 
@@ -54,4 +56,44 @@ func (c *Core) LeaseIndex() uint64 {
 		return 0
 	}
 	return c.state.Commit
+}
+
+// UsesLeases reports whether the member was created with Config.LeaseNanos.
+func (c *Core) UsesLeases() bool { return c.cfg.LeaseNanos > 0 }
+
+// SetTime tells a member with Config.TickNanos the time, on the clock of Tick. Read the clock after the last Step, and call SetTime before the
+// next Output. A leader's lease counts from this time, and so does the silence of a follower's leader. Also call it before Suspect, Wake and
+// ForgetLeader, or the member waits longer than it must.
+func (c *Core) SetTime(now int64) {
+	if c.cfg.TickNanos == 0 {
+		return
+	}
+	c.now = now
+	if c.silentSince == 0 {
+		c.silentSince = now
+	}
+}
+
+// skippable returns how many of some ticks a follower may skip. With leases, these are only the ticks for which its own clock shows that it has
+// answered no leader. What the caller has heard of the leader's node proves nothing about the messages of this group. A new Core knows nothing
+// about earlier answers, so it counts from its start.
+func (c *Core) skippable(ticks int) int {
+	switch {
+	case !c.UsesLeases():
+		return ticks
+	case c.silentSince == 0:
+		return 0
+	}
+	return int(min(int64(ticks), (c.now-c.silentSince)/c.cfg.TickNanos))
+}
+
+// RenewLease makes a leader that holds a lease send heartbeats to all followers now. A quiet leader sends none by itself, so its lease expires
+// unless the caller renews it. Nothing is repeated if the heartbeats are lost: a Read then gets the next lease.
+func (c *Core) RenewLease() {
+	if c.LeaseUntil() == 0 {
+		return
+	}
+	c.stayAwake()
+	c.sendHeartbeats()
+	c.confirmRounds()
 }

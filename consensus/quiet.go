@@ -4,8 +4,8 @@ package consensus
 // a quiet follower trusts its leader until somebody gives it a reason not to, and a quiet leader knows that all members have its log. Unlike sleep,
 // this takes no messages to begin or to end. A member is quiet by its own decision, and any work ends it.
 //
-// Only liveness depends on this: a quiet member behaves like one whose ticks are late. Leases do depend on ticks, so members with leases are
-// never quiet.
+// Only liveness depends on this: a quiet member behaves like one whose ticks are late. Late ticks only make a follower keep its promise
+// to a leader with a lease for longer. But it must not make up for more ticks than it has missed, see skippable.
 
 // quietness is what a member needs to decide whether it is quiet.
 type quietness struct {
@@ -16,8 +16,10 @@ type quietness struct {
 }
 
 // AllowQuiet says whether the member may be quiet, see Settle. Allow it only if the programs of all members know Settle: others would
-// take a quiet leader for dead.
-func (c *Core) AllowQuiet(allowed bool) { c.quietness.allowed = allowed && c.cfg.LeaseNanos == 0 }
+// take a quiet leader for dead. A member with leases also needs Config.TickNanos.
+func (c *Core) AllowQuiet(allowed bool) {
+	c.quietness.allowed = allowed && (!c.UsesLeases() || c.cfg.TickNanos > 0)
+}
 
 // Settle reports whether the member is quiet: it is awake, and needs no ticks until the next call of another method. Call it when there is no
 // more Output.
@@ -79,7 +81,9 @@ func (c *Core) Quiet() bool { return c.quietness.quiet }
 
 // Suspect tells a member that its leader, or for a leader some of its followers, were not heard for some ticks. A follower that may be quiet continues as
 // if it had got these ticks, up to one election timeout. If it had another reason to doubt its leader, it campaigns at the next tick.
+// With leases, only those ticks count for which the follower itself has not heard its leader.
 func (c *Core) Suspect(ticks int) {
+	ticks = c.skippable(ticks)
 	switch {
 	case c.asleep:
 	case c.role == Leader:
@@ -93,6 +97,10 @@ func (c *Core) Suspect(ticks int) {
 		c.electionElapsed = max(c.electionElapsed, c.electionTimeout-1) // another member has noticed it first, and was refused
 	case c.quietness.allowed:
 		c.electionElapsed = max(c.electionElapsed, min(ticks, c.cfg.ElectionTicks))
+		if c.UsesLeases() && c.quietness.trusts {
+			// The caller notices silence a little later than ticks would have. Half of the random wait makes up for that.
+			c.electionTimeout = (c.electionTimeout + c.cfg.ElectionTicks) / 2
+		}
 		fallthrough
 	default:
 		c.quietness.trusts = false

@@ -26,7 +26,7 @@ func (c *cluster) unload(n *testNode) bool {
 	before := n.core.Clone(d)
 	// These do not matter to a sleeping member: they begin anew when it wakes up, or only say how much was done long ago.
 	before.electionElapsed, before.electionTimeout, before.heartbeatElapsed, before.now = core.electionElapsed, core.electionTimeout, core.heartbeatElapsed, core.now
-	before.logDiscarded = core.logDiscarded
+	before.logDiscarded, before.silentSince, before.quietness.allowed = core.logDiscarded, core.silentSince, false
 	if n := len(core.log.terms); n > 0 { // it may be compacted
 		before.log.terms = before.log.terms[len(before.log.terms)-n:]
 		before.log.terms[0].first = core.log.terms[0].first

@@ -70,6 +70,10 @@ func (s *script) obey(t *testing.T, d *datadriven.TestData) string {
 	case "stabilize":
 		s.stabilize(d)
 		return ""
+	case "pass": // time passes, and nobody gets ticks
+		ticks, _ := strconv.Atoi(d.CmdArgs[0].Key)
+		s.now += int64(ticks) * testTick
+		return ""
 	case "heal":
 		clear(s.cut)
 		return ""
@@ -94,7 +98,30 @@ func (s *script) obey(t *testing.T, d *datadriven.TestData) string {
 func (s *script) carryOut(t *testing.T, n *testNode, d *datadriven.TestData) string {
 	rest := d.CmdArgs[1:]
 	var err error
+	if n.up() {
+		n.core.SetTime(s.now)
+	}
 	switch d.Cmd {
+	case "settle":
+		if n.core.Settle() {
+			return "quiet"
+		}
+		return "needs ticks"
+	case "protects":
+		if n.core.protectsLeader() {
+			return "refuses votes"
+		}
+		return "may vote"
+	case "suspect":
+		n.core.Suspect(n.cfg.ElectionTicks)
+	case "renew":
+		n.core.RenewLease()
+	case "sleep-alone":
+		if !n.core.Settle() || !n.core.SleepAlone() {
+			return "cannot sleep"
+		}
+	case "forget-leader":
+		n.forgetLeader()
 	case "tick":
 		ticks := 1
 		if len(rest) > 0 {
@@ -235,6 +262,8 @@ func (s *script) group(t *testing.T, d *datadriven.TestData) {
 			cfg.SleepTicks = number(arg)
 		case "lease":
 			cfg.LeaseNanos = int64(number(arg)) * testTick
+		case "quiet":
+			cfg.TickNanos = testTick
 		case "thrifty":
 			cfg.ThriftyReads = true
 		case "uncommitted":

@@ -209,7 +209,7 @@ func (c *Core) wakeAlone() {
 
 // Wake ends sleep, for example because the leader's node died. A leader sends heartbeats. A follower tells its leader, which
 // answers if it lives. The caller has missed heartbeats of the node for a while already, so the follower waits only for that answer
-// and the random part of its election timeout. With leases it waits for the whole timeout.
+// and the random part of its election timeout. With leases it also waits until a whole timeout has passed since it heard its leader.
 func (c *Core) Wake() {
 	if c.role == Leader {
 		c.stayAwake()
@@ -218,10 +218,8 @@ func (c *Core) Wake() {
 	if c.asleep || c.quietness.quiet {
 		c.wakeUp()
 		c.quietness.trusts = false
-		if c.cfg.LeaseNanos == 0 {
-			answer := 1 + max(2*c.cfg.HeartbeatTicks, c.cfg.ElectionTicks/4)
-			c.electionElapsed = max(0, c.cfg.ElectionTicks-answer)
-		}
+		answer := 1 + max(2*c.cfg.HeartbeatTicks, c.cfg.ElectionTicks/4)
+		c.electionElapsed = c.skippable(max(0, c.cfg.ElectionTicks-answer))
 		c.wakeLeader()
 	}
 }
@@ -253,7 +251,7 @@ func (c *Core) ForgetLeader() {
 	c.becomeFollower(c.state.Term, 0)
 	c.asleep, c.behind = true, behind
 	if c.cfg.LeaseNanos > 0 {
-		c.noVoteTicks = c.cfg.ElectionTicks // the leader's lease may depend on this member's last answer
+		c.noVoteTicks = c.cfg.ElectionTicks - c.skippable(c.cfg.ElectionTicks) // the leader's lease may depend on this member's last answer
 	}
 }
 

@@ -164,7 +164,7 @@ func (c *Core) stepFromLeader(m *Message) error {
 	}
 	c.needed = false
 	if m.Kind != MsgTimeoutNow {
-		c.electionElapsed = 0
+		c.electionElapsed, c.silentSince = 0, 0
 		c.noVoteTicks, c.quietness.trusts = 0, true
 	}
 	c.leaderRound = max(c.leaderRound, m.Context)

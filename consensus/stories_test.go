@@ -39,3 +39,8 @@ func TestHazard44_LearnerRestartsInASleepingGroup(t *testing.T) {
 	playStory(t, "hazard_44_learner_restarts")
 }
 func TestHazard45_UncommittedTail(t *testing.T) { playStory(t, "hazard_45_uncommitted_tail") }
+func TestHazard295_QuietFollowersKeepTheirPromise(t *testing.T) {
+	playStory(t, "hazard_295_quiet_lease")
+	playStory(t, "hazard_295_loaded_again")
+}
+func TestHazard296_QuietLeadersGetALease(t *testing.T) { playStory(t, "hazard_296_lease_renewal") }

@@ -373,8 +373,15 @@ func (c Config) Validate() error {
 	if err := c.validateExposure(); err != nil {
 		return err
 	}
-	err := c.Defaults.Validate()
-	return failed(err, "Config.Defaults")
+	if err := c.Defaults.Validate(); err != nil {
+		return failed(err, "Config.Defaults")
+	}
+	for _, t := range c.Types {
+		if err := control.DefaultsOf(t, c.Defaults).Validate(); err != nil {
+			return failed(err, "Config.Defaults with the LeaseDrift of type %q", t.TypeName())
+		}
+	}
+	return nil
 }
 
 func isPort(text string) bool {

@@ -10,7 +10,7 @@ import (
 // position of the log.
 type Config struct {
 	// HeartbeatInterval is how often a leader contacts followers that need it. Default 200 ms, at least 50 ms. While the followers are up to
-	// date, the heartbeats between their nodes take its place, unless the group has a lease, never sleeps, or has an ElectionTimeout below 1 s.
+	// date, the heartbeats between their nodes take its place, unless the group never sleeps or has an ElectionTimeout below 1 s.
 	HeartbeatInterval time.Duration `msgpack:"hb,omitempty"`
 	// ElectionTimeout is how long a follower waits for its leader before it starts an election. Each wait is random, up to
 	// twice as long. Default 1 s, at least three heartbeats, at most 1 min. With a short timeout a dead leader is replaced
@@ -25,7 +25,7 @@ type Config struct {
 	UnloadAfter time.Duration `msgpack:"un,omitempty"`
 	// LeaseDrift lets the leader answer queries without asking its followers. It is how far two clocks may drift apart
 	// during one election timeout; if they drift further, a query may return an old state. Default 0: the leader asks. Do not
-	// use it on virtual machines that may be paused. It can only be set when the group is added.
+	// use it on virtual machines that may be paused. It can only be set when the group is added. See also [Definition.LeaseDrift].
 	LeaseDrift time.Duration `msgpack:"ld,omitempty"`
 	// SessionTTL is how long after a node's last command the group remembers which of its commands were applied. Default
 	// 1 h, at least 1 min. A command that is repeated later fails with [ErrSessionExpired].

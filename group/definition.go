@@ -29,6 +29,7 @@ type Definition[S any] struct {
 	behavior    int           // see Behavior
 	keyTime     time.Duration // see KeepKeys
 	maxKeys     int           // see KeepKeys
+	leaseDrift  time.Duration // see LeaseDrift
 
 	operations map[string]stateOperation[S]
 	actions    map[string]action

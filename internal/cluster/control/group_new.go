@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -192,10 +193,18 @@ func (ctl *Groups) complete(r *NewGroup) error {
 		return err
 	}
 	if r.Config == nil && !r.Restore { // an archive has its own
-		r.Config = rsm.EncodeConfig(ctl.defaults)
+		r.Config = rsm.EncodeConfig(DefaultsOf(ctl.types[r.Type], ctl.defaults))
 	}
 	_, err := rsm.DecodeConfig(r.Config)
 	return err
+}
+
+// DefaultsOf returns the configuration of a type's new groups: the node's defaults, with the lease that the type has chosen.
+func DefaultsOf(t group.Type, defaults group.Config) group.Config {
+	if d := typedef.Of(t); d != nil {
+		defaults.LeaseDrift = cmp.Or(d.Lease(), defaults.LeaseDrift)
+	}
+	return defaults
 }
 
 // Create creates the group of a command, see group.OnDemand.
@@ -233,7 +242,8 @@ func (ctl *Groups) creation(name, typeName string, o *calloption.OnDemand) (r Ad
 		return r, UnknownType(ctl.Name, ctl.types, typeName)
 	}
 	return AddRequest{
-		Type: typeName, Replicas: o.Replicas, Config: rsm.EncodeConfig(ctl.defaults), MaxOfType: o.MaxGroups, MaxLingering: o.MaxLingering,
+		Type: typeName, Replicas: o.Replicas, MaxOfType: o.MaxGroups, MaxLingering: o.MaxLingering,
+		Config: rsm.EncodeConfig(DefaultsOf(ctl.types[typeName], ctl.defaults)),
 		Labels: LabelsOf(&group.Placement{Require: o.Require, PreferLeader: o.PreferLeader}),
 	}, nil
 }

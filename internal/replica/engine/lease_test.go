@@ -7,6 +7,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // A lease ends before any member that answered the heartbeat may vote for another. Members count this time in ticks.
@@ -89,5 +92,54 @@ func TestNoLeaseUnlessAskedFor(t *testing.T) {
 	m := &member{host: &Host{shared: shared{tick: 50 * time.Millisecond}}}
 	if lease := m.coreConfig(group.Config{}).LeaseNanos; lease != 0 {
 		t.Errorf("a lease of %d ns", lease)
+	}
+}
+
+// quietLease lets a group with a lease be quiet.
+var quietLease = group.Config{SleepAfter: time.Hour, ElectionTimeout: time.Second, LeaseDrift: time.Millisecond}
+
+// leaseGrant asks until a grant comes under a lease.
+func (c *cluster) leaseGrant() (grant ReadGrant) {
+	c.t.Helper()
+	c.eventually("a query is granted under a lease", func() bool {
+		grant, _ = c.host(c.leader(g1)).Calls.awaitGrant(c.t.Context(), g1, readQuery)
+		return grant.LeaseUntil != 0
+	})
+	return grant
+}
+
+func TestHazard296_QueriesRenewTheLeaseOfAQuietGroup(t *testing.T) {
+	t.Parallel()
+	c, _ := quietGroup(t, quietLease)
+	c.eventually("a lease is renewed before it ends", func() bool {
+		first := c.leaseGrant()
+		h := first.member.host
+		for {
+			next, err := h.Calls.awaitGrant(t.Context(), g1, readQuery)
+			if err != nil || next.LeaseUntil != first.LeaseUntil {
+				return next.LeaseUntil != 0 && h.exec.Monotonic() < first.LeaseUntil
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
+}
+
+// A follower of release 4 would take a quiet leader for dead.
+func TestHazard297_LeasesNeedHeartbeatsUnderOlderRules(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, sumType)
+	c.stop(1)
+	c.rules = map[ident.NodeID]uint8{1: rsm.QuietLeaseRules - 1}
+	c.start(1)
+	for i, config := range []group.Config{quietLease, neverDue} {
+		c.add(ident.GroupID(i+1), "sum", config, 1)
+		c.command(ident.GroupID(i+1), Proposal{Body: number(1)})
+	}
+	c.eventually("the group without a lease is quiet", func() bool { return c.paceOf(1, 2) == liveness.Quiet })
+	for range 10 {
+		if p := c.paceOf(1, 1); p != liveness.Ticking {
+			t.Fatalf("the group with a lease has pace %d", p)
+		}
+		time.Sleep(10 * time.Millisecond)
 	}
 }

@@ -380,6 +380,7 @@ func (l *eventLoop) flush() {
 		if !m.running() || m.fenced != 0 {
 			continue
 		}
+		m.tellTime()
 		m.queue.proposeWaiting(m)
 		m.reads.startReads(m)
 		if m.inflight.Rare() {

@@ -121,8 +121,9 @@ func (l *eventLoop) visit(m *member) int64 {
 
 // allowQuiet tells the core whether heartbeats between nodes can take the place of the group's own.
 func (m *member) allowQuiet() {
-	c := m.applier.Config()
-	m.core.AllowQuiet(m.applier.Rules() >= rsm.DeployRules && c.SleepAfter > 0 && c.ElectionTimeout >= liveness.NodeTimeout && !m.spec.Group.IsCatalog())
+	c, rules := m.applier.Config(), m.applier.Rules()
+	known := rules >= rsm.QuietLeaseRules || rules >= rsm.DeployRules && !m.core.UsesLeases()
+	m.core.AllowQuiet(known && c.SleepAfter > 0 && c.ElectionTimeout >= liveness.NodeTimeout && !m.spec.Group.IsCatalog())
 }
 
 // needsTicks reports whether a member needs ticks although its core does not.
@@ -181,6 +182,7 @@ func (m *member) sleepAt() int64 {
 func (h *Health) suspect(silence time.Duration, concerned func(*member) bool) {
 	h.eachMember(func(m *member) {
 		l := m.loop
+		m.tellTime()
 		if m.core.Asleep() || !m.core.Quiet() && m.role == consensus.Leader {
 			if m.core.Asleep() && concerned(m) {
 				m.loseLeader()

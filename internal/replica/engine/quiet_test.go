@@ -116,7 +116,7 @@ func TestHazard97_UpkeepKeepsNoQuietMemberAwake(t *testing.T) {
 func TestSomeGroupsAreNeverQuiet(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, sumType)
-	for i, config := range []group.Config{{SleepAfter: -1}, {SleepAfter: time.Hour, ElectionTimeout: 900 * time.Millisecond}, {SleepAfter: time.Hour, LeaseDrift: 100 * time.Millisecond}, neverDue} {
+	for i, config := range []group.Config{{SleepAfter: -1}, {SleepAfter: time.Hour, ElectionTimeout: 900 * time.Millisecond}, {SleepAfter: -1, LeaseDrift: 100 * time.Millisecond}, neverDue} {
 		c.add(ident.GroupID(i+1), "sum", config, 1)
 		c.command(ident.GroupID(i+1), Proposal{Body: number(1)})
 	}

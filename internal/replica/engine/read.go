@@ -197,13 +197,9 @@ func (rs *reads) startReads(m *member) {
 	rs.arrived = nil
 	m.traffic.Add(m.loop.now(), 0, len(waiters))
 	m.upkeep.noteUse(m)
-	if until := m.core.LeaseUntil(); until > m.loop.now() {
-		if index := m.core.LeaseIndex(); index > 0 && index <= m.appliedAt && !m.applier.Ledger().ReadsWait {
-			answerAll(waiters, ReadGrant{Index: max(index, m.applier.Ledger().Since), LeaseUntil: until, member: m, term: m.core.Term(), waits: grantWaits{at: m.loop.now()}}, nil)
-			return
-		}
+	if !rs.grantUnderLease(m, waiters) {
+		rs.startRound(m, waiters, readQuery)
 	}
-	rs.startRound(m, waiters, readQuery)
 }
 
 func (rs *reads) startRound(m *member, waiters []func(ReadGrant, error), kind readKind) {

@@ -34,6 +34,8 @@ const (
 	StreamRules = 5
 	// TailRules let unloaded followers keep Passive entries in their logs. A program with older rules would load all of them when it starts.
 	TailRules = StreamRules
+	// QuietLeaseRules let a group with leases be quiet. Older followers would take its leader for dead.
+	QuietLeaseRules = StreamRules
 	// NewestRules is the newest version that this program knows.
 	NewestRules = StreamRules
 )

@@ -38,6 +38,8 @@ type Definition interface {
 	Tables() *tables.Schema
 	// OnDemand reports whether a command creates its group.
 	OnDemand() bool
+	// Lease returns the LeaseDrift of new groups, 0 if the type leaves that to the node's defaults.
+	Lease() time.Duration
 	// Options returns those of every call.
 	Options() []calloption.Option
 	// Reply returns the command with which an operation of a sender gets the result or error of its message. from is the group that has run it.

@@ -50,6 +50,7 @@ type member struct {
 	term, commit    uint64
 	applied         uint64
 	heard           uint64 // of its leader in this term: the highest round, where groups sleep
+	clock           clock
 }
 
 // logView is a log as the checks see it: for each entry from index 1 on its
@@ -137,6 +138,7 @@ func (m *member) key() string {
 	b := []byte{byte(m.id)}
 	b = m.core.AppendFingerprint(b)
 	b = binary.AppendUvarint(b, m.heard)
+	b = append(b, byte(m.clock.now), byte(m.clock.promisedUntil), byte(m.clock.promisedTo))
 	b = appendState(b, m.disk.state)
 	b = appendEntries(b, m.disk.log)
 	b = binary.AppendUvarint(b, uint64(len(m.writes)))

@@ -45,6 +45,8 @@ func (x *search) tell(actor int, a action, after *world) string {
 		what = "a tick passes"
 	case wake:
 		what = "its leader's node seems to be gone"
+	case lull:
+		what = lulls[a.of()].what
 	case crash:
 		what = "crash and restart"
 	}

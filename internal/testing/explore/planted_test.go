@@ -34,6 +34,9 @@ var planted = []struct{ mutant, scope string }{
 	{"vote-request-resets-the-timer", "timers"},
 	{"pre-vote-stops-a-transfer", "transfers"},
 	{"wakes-to-a-dead-leader-in-silence", "sleep"},
+	{"silent-node-ends-a-promise", "quiet-leases"},
+	{"promise-counts-from-the-first-heartbeat", "quiet-leases"},
+	{"loaded-member-forgets-its-promise", "quiet-leases"},
 }
 
 // TestPlantedBugs: a search that does not find a bug that is there is no search.

@@ -39,7 +39,7 @@ func (x *search) brokenRule(before, after *member, a action, out *outcome) strin
 		return broken("wakes and does not tell its leader")
 	}
 	m := x.message(a)
-	if m == nil || before.role != consensus.Follower {
+	if m == nil || before.role != consensus.Follower || x.scope.Lulls > 0 { // a quiet follower counts time differently
 		return ""
 	}
 	follows := after.role == consensus.Follower

@@ -23,6 +23,8 @@ type Scope struct {
 	Campaigns int
 	// Sleep has a leader put its group to sleep when a heartbeat finds nothing to do.
 	Sleep bool
+	// Lulls gives members leases, and is how often something happens to one between its messages, see lease.go. It needs PreVote.
+	Lulls int
 	// Changes are membership changes that a leader may be asked for, any of them
 	// at any time, ChangesAtOnce of them in all.
 	Changes     []consensus.Change
@@ -85,6 +87,7 @@ func Small() []Scope {
 		{Name: "reads", Members: 3, MaxTerm: 3, Campaigns: 2, Reads: 1},
 		{Name: "reads-behind", Members: 2, MaxTerm: 2, Campaigns: 1, Commands: 1, Reads: 2},
 		{Name: "sleep", Members: 2, MaxTerm: 2, Campaigns: 1, Commands: 1, Beats: 2, Wakes: 1, Sleep: true},
+		{Name: "quiet-leases", Members: 2, MaxTerm: 2, FirstLeader: true, PreVote: true, Campaigns: 1, Commands: 1, Reads: 1, Ticks: 1, Crashes: 1, Lulls: 2},
 		{Name: "change-crash", Members: 3, MaxTerm: 3, Crashes: 1, Changes: shrinking()[:1], ChangesMade: 1},
 		{Name: "change-transfer", Members: 3, MaxTerm: 2, Transfers: 2, Changes: shrinking()[:1], ChangesMade: 1},
 		{Name: "promotion", Members: 4, Voters: 3, Learners: true, FirstLeader: true, MaxTerm: 2, Campaigns: 1, Changes: replacing()[1:], ChangesMade: 1},
@@ -121,4 +124,6 @@ func replacing() []consensus.Change {
 }
 
 // crashes reports whether a member may crash.
-func (s *Scope) crashes(id consensus.MemberID) bool { return int(id) <= max(1, s.SlowDisks) }
+func (s *Scope) crashes(id consensus.MemberID) bool {
+	return int(id) <= max(1, s.SlowDisks) || s.Lulls > 0
+}

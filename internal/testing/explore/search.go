@@ -201,6 +201,9 @@ func (x *search) expandMember(n uint32, w *world, i int) error {
 	try(!leads && m.term < x.scope.MaxTerm && (counted < 0 || left(counted, x.scope.Campaigns)) && (n > 0 || i == 0 || !x.scope.alike()), timeout, counted)
 	try(x.scope.crashes(m.id) && left(usedCrashes, x.scope.Crashes), crash, usedCrashes)
 	if !leads {
+		for l := range lulls {
+			try(left(usedLulls, x.scope.Lulls), lull|action(l), usedLulls)
+		}
 		try(left(usedTicks, x.scope.Ticks), tick, usedTicks)
 		try(m.core.Asleep() && left(usedWakes, x.scope.Wakes), wake, usedWakes)
 		return err

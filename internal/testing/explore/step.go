@@ -23,6 +23,7 @@ const (
 	read                         // a client asks for an index to read at
 	tick                         // time passes for one that does not lead
 	wake                         // the node of a sleeping member's leader seems to be gone
+	lull                         // one of lulls happens
 
 	kindBits = 0xf << 28
 )
@@ -57,6 +58,9 @@ func (s *Scope) config(id consensus.MemberID) consensus.Config {
 	cfg := consensus.Config{ID: id, ElectionTicks: forever, HeartbeatTicks: 1, Rand: func(int) int { return 0 }}
 	if s.PreVote {
 		cfg.ElectionTicks = preVoteTicks
+	}
+	if s.Lulls > 0 {
+		cfg.LeaseNanos, cfg.TickNanos = preVoteTicks, 1
 	}
 	if s.Sleep {
 		cfg.SleepTicks = 1
@@ -98,6 +102,9 @@ func (m *member) start(s *Scope, leader consensus.MemberID) error {
 // do carries out an action on a copy of a member.
 func (x *search) do(from *member, a action) (outcome, error) {
 	m := &member{id: from.id, disk: from.disk, writes: slices.Clone(from.writes)}
+	if x.scope.Lulls > 0 {
+		m.clock = from.clock
+	}
 	r := runner{search: x, member: m}
 	if a.kind() == crash {
 		if err := m.start(&x.scope, 0); err != nil {
@@ -141,7 +148,7 @@ func (r *runner) act(a action) error {
 	case timeout:
 		return r.timeout()
 	case beat:
-		r.core.Tick(0)
+		r.advance()
 	case command:
 		// That something cannot be done now is no fault.
 		_, _, _ = r.core.Propose([]byte{byte(a.of())})
@@ -150,9 +157,11 @@ func (r *runner) act(a action) error {
 	case read:
 		_ = r.core.Read(uint64(a.of()))
 	case tick:
-		r.core.Tick(0)
+		r.advance()
 	case wake:
 		r.core.Wake()
+	case lull:
+		return lulls[a.of()].do(r)
 	case transfer:
 		_ = r.core.TransferLeader(consensus.MemberID(a.of()))
 	}
@@ -164,7 +173,7 @@ func (r *runner) act(a action) error {
 func (r *runner) timeout() error {
 	if r.scope.PreVote {
 		for range preVoteTicks {
-			r.core.Tick(0)
+			r.advance()
 		}
 		return nil
 	}
@@ -197,6 +206,7 @@ func (r *runner) persistOne() {
 // applied at once; a disk that is not slow writes at once.
 func (r *runner) settle() error {
 	var o consensus.Output
+	r.tellTime()
 	for range 100 {
 		if !r.core.HasOutput() {
 			if r.scope.slow(r.id) || len(r.writes) == 0 {
@@ -210,6 +220,9 @@ func (r *runner) settle() error {
 			return o.StorageErr
 		}
 		for i := range o.Messages {
+			if err := r.checkPromise(&o.Messages[i]); err != nil {
+				return err
+			}
 			r.send(&o.Messages[i])
 		}
 		r.out.reads = append(r.out.reads, o.Reads...)

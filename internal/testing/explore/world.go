@@ -21,7 +21,7 @@ type world struct {
 	members [maxMembers]uint32
 	network uint32
 	history uint32
-	used    [9]uint8
+	used    [10]uint8
 	asked   [maxReads]uint8 // by read: what was committed when it was asked for
 }
 
@@ -36,6 +36,7 @@ const (
 	usedTicks
 	usedWakes
 	usedCampaigns
+	usedLulls
 )
 
 func (w *world) hash() uint64 {

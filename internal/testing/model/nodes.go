@@ -45,6 +45,9 @@ func throughAdmin(name string, json bool) Target {
 			enter()
 			s := &nodes{ctx: ctx, background: background, network: memnet.New(), json: json, seed: seed}
 			s.defaults = group.Config{SleepAfter: time.Second, UnloadAfter: time.Second}
+			if seed%3 == 2 {
+				s.defaults.LeaseDrift = 100 * time.Millisecond
+			}
 			defer s.network.Close()
 			defer s.close()
 			if err = s.start(app); err == nil {

@@ -191,8 +191,8 @@ var groupMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "lease-read-before-its-index-is-applied", Hazard: 16, File: "internal/replica/engine/read.go",
-		Old: "index > 0 && index <= m.appliedAt", New: "index > 0",
+		Name: "lease-read-before-its-index-is-applied", Hazard: 16, File: "internal/replica/engine/lease.go",
+		Old: " || index > m.appliedAt", New: "",
 		CaughtBy: simulated,
 	},
 	{

@@ -3,6 +3,7 @@ package sim
 import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // view is the last known state of a member's core, to compare it with the next one.
@@ -42,6 +43,9 @@ func (n *node) inspect() {
 		}
 		if before.core == core {
 			n.compare(g, before, &after)
+		}
+		if core.UsesLeases() && core.Quiet() && n.rules == rsm.QuietLeaseRules-1 {
+			w.violate(Leased, "group %d: node %d is quiet under rules that need heartbeats for a lease", g.id, n.id)
 		}
 		if after.lease > 0 && after.term < g.newest {
 			g.checkLease(n, core)

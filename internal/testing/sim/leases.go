@@ -19,6 +19,9 @@ func (w *world) attackLease() {
 		return
 	}
 	w.result.Counts["attacked lease"]++
+	if core := leader.host.Core(g.id); core != nil && core.Quiet() && core.LeaseUntil() > leader.clock.monotonic(w.now) {
+		w.result.Counts["attacked lease of a quiet leader"]++
+	}
 	timeout := w.plan.config.ElectionTimeout
 	switch w.random.IntN(5) {
 	case 0:

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/rollback"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -114,6 +115,12 @@ func (n *node) open() error {
 	}
 	if w.plan.upgrade && w.now > int64(n.id)*int64(2*time.Second) {
 		n.rules = trialRules
+	}
+	if until := int64(w.plan.olderRulesFor); w.now < until {
+		n.rules = rsm.QuietLeaseRules - 1
+	} else if until != 0 && n.rules != 0 {
+		n.rules = 0
+		w.result.Counts["upgrades to quiet leases"]++
 	}
 	host, err := engine.NewHost(engine.HostConfig{
 		Node: n.id, Log: log, Store: n.disk.store, Transport: &transport{n, n.boot}, Types: n.types(),

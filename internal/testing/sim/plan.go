@@ -43,7 +43,8 @@ type Plan struct {
 	latency, sync  time.Duration // of a message and of a disk, about
 	pace           time.Duration // between two faults of one kind, about
 	tune           func(*consensus.Config)
-	upgrade        bool // nodes get a program with newer rules when they restart
+	upgrade        bool          // nodes get a program with newer rules when they restart
+	olderRulesFor  time.Duration // nodes that start before this time know only the rules of release 4
 
 	// Of fleets alone.
 	copyRate                int64 // rowstore.Options.CopyRate

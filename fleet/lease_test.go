@@ -1,0 +1,33 @@
+package fleet_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/group"
+)
+
+func TestATypeChoosesTheLeaseOfItsNewGroups(t *testing.T) {
+	t.Parallel()
+	const drift = 70 * time.Millisecond
+	d := group.DefineObject("leased", func() *int { return new(int) }).OnDemand(group.OnDemand{Replicas: 1}).LeaseDrift(drift)
+	add := group.Command0(d, "add", func(n *int) (int, error) { *n++; return *n, nil })
+	cfg := testConfig(t, "n1")
+	cfg.Types = append(cfg.Types, d)
+	n, ctx := activate(t, "z", cfg), patiently(t)
+	_, err := add.Call(ctx, n, "on demand")
+	noErrors(t, err, n.AddConsensusGroup(ctx, "added", 1, d), n.AddConsensusGroup(ctx, "other type", 1, counterType),
+		n.AddConsensusGroup(ctx, "own config", 1, d, fleet.WithConfig(group.Config{MaxSessions: 7})))
+	for name, want := range map[string]time.Duration{"on demand": drift, "added": drift, "other type": 0, "own config": 0} {
+		if got, err := n.GroupConfig(ctx, name); err != nil || got.LeaseDrift != want {
+			t.Errorf("%s: LeaseDrift is %v (%v), want %v", name, got.LeaseDrift, err, want)
+		}
+	}
+
+	cfg.Types = append(cfg.Types, group.DefineObject("wild", func() *int { return new(int) }).LeaseDrift(30*time.Second))
+	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), `"wild"`) {
+		t.Errorf("a drift beyond the election timeout: %v", err)
+	}
+}

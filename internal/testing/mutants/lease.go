@@ -1,0 +1,32 @@
+package mutants
+
+const promisesAreKept = "./consensus -run ^TestHazard295_"
+
+// leaseMutants are bugs of groups that have a lease and may be quiet.
+var leaseMutants = []Mutant{
+	{
+		Name: "silent-node-ends-a-promise", Hazard: 295, File: "consensus/quiet.go", Level: ByTest,
+		Old: "\tticks = c.skippable(ticks)\n", New: "",
+		Why: "a group's heartbeat also counts for its node, so the two differ only in a race", CaughtBy: promisesAreKept,
+	},
+	{
+		Name: "promise-counts-from-the-first-heartbeat", Hazard: 295, File: "consensus/step.go", Level: ByTest,
+		Old: "c.electionElapsed, c.silentSince = 0, 0", New: "c.electionElapsed = 0",
+		Why: "a group's heartbeat also counts for its node, so the two differ only in a race", CaughtBy: promisesAreKept,
+	},
+	{
+		Name: "loaded-member-forgets-its-promise", Hazard: 295, File: "consensus/sleep.go", Level: ByTest,
+		Old: "c.noVoteTicks = c.cfg.ElectionTicks - c.skippable(c.cfg.ElectionTicks)", New: "c.noVoteTicks = 0",
+		Why: "the engine forgets a leader only if its node is silent or has restarted, and then its lease is over", CaughtBy: promisesAreKept,
+	},
+	{
+		Name: "lost-renewals-block-the-next-lease", Hazard: 296, File: "consensus/lease.go", Level: ByTest,
+		Old: "if nanos > 0 && !l.over {", New: "if nanos > 0 && !l.over && l.opened < len(l.rounds) {",
+		Why: "it only costs a round", CaughtBy: "./consensus -run ^TestHazard296_",
+	},
+	{
+		Name: "lease-is-quiet-under-older-rules", Hazard: 297, File: "internal/replica/engine/pace.go",
+		Old: "rules >= rsm.DeployRules && !m.core.UsesLeases()", New: "rules >= rsm.DeployRules",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard295_",
+	},
+}
