@@ -99,6 +99,7 @@ type OpenArgs struct {
 	Gossip    string // the address; empty for any
 	Memory    Memory
 	Admin     bool
+	Lease     bool
 	RTT       time.Duration
 }
 
@@ -130,9 +131,13 @@ func (c *child) Open(o OpenArgs, gossip *string) (err error) {
 	if o.Admin {
 		admin = "127.0.0.1:0"
 	}
+	var defaults group.Config
+	if o.Lease {
+		defaults.LeaseDrift = 100 * time.Millisecond
+	}
 	c.node, err = activate(c.ctx, "zone-"+o.Name, o.RTT, fleet.Config{
 		DataDir: o.Dir, Name: o.Name, Join: o.Join, Gossip: o.Gossip, Types: types, MemberMemory: c.limitMemory(o.Memory),
-		Registerer: elections, Admin: admin,
+		Registerer: elections, Admin: admin, Defaults: defaults,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if err == nil {

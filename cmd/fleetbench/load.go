@@ -81,6 +81,9 @@ func newLoadCommand(kind, short string) *cobra.Command {
 		},
 	}
 	o.flags(c, 48)
+	if kind == "read" {
+		o.leaseFlag(c)
+	}
 	f := c.Flags()
 	f.IntVar(&l.Clients, "clients", 256, "closed-loop clients in each process; with --rate, the most calls under way there, by default 100000")
 	f.IntVar(&l.Payload, "payload", 16, "bytes of a command or query")

@@ -16,6 +16,7 @@ type options struct {
 	Groups    int           `json:"groups"`
 	Used      int           `json:"used"` // of the groups; the others are only added
 	RTT       time.Duration `json:"rtt_ns,omitempty"`
+	Lease     bool          `json:"lease,omitempty"`
 	Dir       string        `json:"-"`
 	Deadline  time.Duration `json:"-"`
 	JSON      bool          `json:"-"`
@@ -41,6 +42,11 @@ func (o *options) runFlags(c *cobra.Command) {
 	f.StringVar(&o.Dir, "dir", "", "where the processes' data folders are made (default: the system's place for temporary files)")
 	f.DurationVar(&o.Deadline, "deadline", 0, "give up after this time (default: two minutes more than the work should take)")
 	f.BoolVar(&o.JSON, "json", false, "print one JSON object")
+}
+
+// leaseFlag is for measurements of queries.
+func (o *options) leaseFlag(c *cobra.Command) {
+	c.Flags().BoolVar(&o.Lease, "lease", false, "give the groups leader leases, so that queries ask no followers")
 }
 
 // usedFlag is for measurements of groups that nobody calls.

@@ -29,7 +29,13 @@ var postgresLoads = []struct{ name, statement string }{
 	{"read", "SELECT * FROM account WHERE id = :a;"},
 	{"insert", "\\set a random(1000000000, 4000000000000000000)\nINSERT INTO account VALUES (:a, 1, repeat('x', 184));"},
 	{"history", "INSERT INTO history VALUES (:a % 48, nextval('line'), repeat('x', 184));"},
+	{"transfer_1000", "\\set a random(1, 1000)\n\\set b random(1, 1000)\n" + walletTransfer},
+	{"transfer_hot", "\\set a random(2, 1000)\n\\set b 1\n" + walletTransfer},
 }
+
+// walletTransfer moves money in a table of 1,000 rows. It locks the rows in order, because a deadlock would stop both clients for a second.
+const walletTransfer = "UPDATE wallet SET cents = cents + CASE WHEN id = :a THEN -1 ELSE 1 END " +
+	"WHERE id = ANY (ARRAY(SELECT id FROM wallet WHERE id IN (:a, :b) ORDER BY id FOR NO KEY UPDATE));"
 
 func newPostgresCommand() *cobra.Command {
 	r := postgresResult{OpsPerS: make(map[string]float64)}
@@ -40,7 +46,8 @@ func newPostgresCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "postgres", Short: "Measure PostgreSQL on this machine, for comparison", Args: cobra.NoArgs,
 		Long: "Starts a primary and two standbys on loopback. A commit waits for two disks. pgbench updates, reads and inserts random rows of 200 bytes with\n" +
-			"prepared statements; the best rate among the numbers of clients counts. Root runs the programs as the user nobody.",
+			"prepared statements; the best rate among the numbers of clients counts. transfer_1000 moves money between two of 1,000 rows, and in\n" +
+			"transfer_hot one of the two is always the same. Root runs the programs as the user nobody.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if r.Rows < 1 || r.Rows > 100_000_000 || seconds < 1 || seconds > 3600 {
 				return errors.New("give 1 to 100000000 for --rows, and 1 to 3600 for --seconds")
@@ -80,6 +87,8 @@ func (r *postgresResult) measure(ctx context.Context, programs, dir string, seco
 		"CREATE TABLE account (id bigint, cents bigint, rest text) WITH (fillfactor = 90)",
 		fmt.Sprintf("INSERT INTO account SELECT n, 0, repeat('x', 184) FROM generate_series(1, %d) n", r.Rows),
 		"CREATE SEQUENCE line", "CREATE TABLE history (owner int, line bigint, rest text, PRIMARY KEY (owner, line))",
+		"CREATE TABLE wallet (id bigint PRIMARY KEY, cents bigint, rest text) WITH (fillfactor = 50)",
+		"INSERT INTO wallet SELECT n, 0, repeat('x', 84) FROM generate_series(1, 1000) n",
 		"ALTER TABLE account ADD PRIMARY KEY (id)", "VACUUM ANALYZE",
 	); err != nil {
 		return err

@@ -44,7 +44,7 @@ func newRowsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rows", Short: "Measure tables with the loads of a database", Args: cobra.NoArgs,
 		Long: "Fills one table with accounts of 200 bytes. Callers in this process make one call through package client for each operation on a\n" +
-			"random account. The load history appends to tables in 48 other objects. The best number of callers counts.",
+			"random account. The load history appends to tables in 48 other objects. After one round that warms up, the best number of callers counts.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := b.check(); err != nil {
 				return err
@@ -56,6 +56,7 @@ func newRowsCommand() *cobra.Command {
 		},
 	}
 	b.runFlags(c)
+	b.leaseFlag(c)
 	f := c.Flags()
 	b.Profiles.flags(f)
 	f.Int64Var(&b.rows, "rows", 1_000_000, "rows of the table")
@@ -83,7 +84,7 @@ func (b *rowsBench) check() error {
 func (b *rowsBench) duration() time.Duration { return time.Duration(b.seconds * float64(time.Second)) }
 
 func (b *rowsBench) run(ctx context.Context, progress io.Writer) error {
-	ctx, cancel := b.bounded(ctx, 2*time.Duration(len(b.loads)*len(b.clients))*b.duration()+time.Duration(b.rows)*100*time.Microsecond)
+	ctx, cancel := b.bounded(ctx, 2*time.Duration(len(b.loads)*(len(b.clients)+1))*b.duration()+time.Duration(b.rows)*100*time.Microsecond)
 	defer cancel()
 	c, err := startChildren(ctx, &b.options, progress)
 	if err != nil {
@@ -110,12 +111,16 @@ func (b *rowsBench) run(ctx context.Context, progress io.Writer) error {
 	}
 	b.diskPerRow = diskUse(c.first().dir) / b.rows
 	for _, name := range b.loads {
-		for _, clients := range b.clients {
-			rate, err := b.measure(ctx, c, remote, name, clients)
+		for round, clients := range slices.Concat(b.clients[:1], b.clients) {
+			m := Measured{min(b.duration()/4, 2*time.Second), b.duration(), b.Profiles}
+			if round == 0 { // it warms up, as in the command postgres
+				m = Measured{Duration: b.duration()}
+			}
+			rate, err := b.measure(ctx, c, remote, name, clients, m)
 			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
-			if c.say("%s, %d callers: %.0f a second", name, clients, rate.OpsPerS); rate.OpsPerS > b.rates[name].OpsPerS {
+			if c.say("%s, %d callers: %.0f a second", name, clients, rate.OpsPerS); round > 0 && rate.OpsPerS > b.rates[name].OpsPerS {
 				b.rates[name] = rate
 			}
 		}
@@ -123,8 +128,8 @@ func (b *rowsBench) run(ctx context.Context, progress io.Writer) error {
 	return nil
 }
 
-func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Caller, name string, clients int) (rowsRate, error) {
-	call, m := rowLoads[name], Measured{Warmup: min(b.duration()/4, 2*time.Second), Duration: b.duration()}
+func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Caller, name string, clients int, m Measured) (rowsRate, error) {
+	call := rowLoads[name]
 	d := drive{groups: historyObjects, name: groupName, load: load{Target: "random"}}
 	d.call = func(ctx context.Context, history string) error { return call(ctx, remote, history, b.rows) }
 	var callers, meters sync.WaitGroup
@@ -133,8 +138,8 @@ func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Calle
 	}
 	var own Report
 	var ended error
-	meters.Go(func() { ended = d.measure(ctx, m, &own) })
-	nodes, err := askAll[Report](ctx, c, "MeasureUse", func(i int) any { return Measured{m.Warmup, m.Duration, b.Profiles}.in(i) })
+	meters.Go(func() { ended = d.measure(ctx, Measured{Warmup: m.Warmup, Duration: m.Duration}, &own) })
+	nodes, err := askAll[Report](ctx, c, "MeasureUse", func(i int) any { return m.in(i) })
 	meters.Wait()
 	d.stop.Store(true)
 	if err = errors.Join(err, ended); err != nil {
