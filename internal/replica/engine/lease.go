@@ -20,6 +20,19 @@ func (rs *reads) grantUnderLease(m *member, waiters []func(ReadGrant, error)) bo
 	return true
 }
 
+// awaitUnderLease lets queries wait until the commit index is applied, without asking a quorum, and reports whether it could. The lease holds
+// now, after the queries have arrived, so that index includes all that was acknowledged before them.
+func (rs *reads) awaitUnderLease(m *member, waiters []func(ReadGrant, error)) bool {
+	now := m.loop.now()
+	if until := m.core.LeaseUntil(); until == 0 || until <= now {
+		return false
+	}
+	rs.renewLease(m)
+	rs.rounds = append(rs.rounds, readRound{id: rs.last, index: m.core.LeaseIndex(), allowed: true, waiters: waiters, began: now, allowedAt: now})
+	rs.answerReads(m)
+	return true
+}
+
 // renewLease extends a lease that is in use before it ends, so that queries need not wait for a quorum. It also sends heartbeats if a follower
 // will answer a query, since that follower may have missed the commit index.
 func (rs *reads) renewLease(m *member) {

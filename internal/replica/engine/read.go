@@ -215,6 +215,9 @@ func (rs *reads) startRound(m *member, waiters []func(ReadGrant, error), kind re
 		answerAll(waiters, ReadGrant{}, err)
 		return
 	}
+	if kind == readQuery && rs.awaitUnderLease(m, waiters) {
+		return
+	}
 	if now := m.loop.now(); now >= rs.allDue {
 		m.core.AskAll()
 		rs.allDue = now + int64(askAllEvery)
