@@ -1,7 +1,9 @@
 package fleet_test
 
 import (
+	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,5 +31,31 @@ func TestATypeChoosesTheLeaseOfItsNewGroups(t *testing.T) {
 	cfg.Types = append(cfg.Types, group.DefineObject("wild", func() *int { return new(int) }).LeaseDrift(30*time.Second))
 	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), `"wild"`) {
 		t.Errorf("a drift beyond the election timeout: %v", err)
+	}
+}
+
+// watchedContext notes whether somebody waits for it.
+type watchedContext struct {
+	context.Context
+	awaited atomic.Bool
+}
+
+func (c *watchedContext) Done() <-chan struct{} { c.awaited.Store(true); return c.Context.Done() }
+
+// The admin API relies on this to answer such queries without a timer and without a worker.
+func TestAQueryUnderALeaseWaitsForNothing(t *testing.T) {
+	t.Parallel()
+	d := group.DefineObject("leased", func() *int { return new(int) }).LeaseDrift(time.Millisecond)
+	get := group.Query0(d, "get", func(n *int) (int, error) { return *n, nil })
+	cfg := testConfig(t, "n1")
+	cfg.Types = append(cfg.Types, d)
+	n, ctx := activate(t, "z", cfg), patiently(t)
+	noErrors(t, n.AddConsensusGroup(ctx, "g", 1, d))
+	for awaited := true; awaited; {
+		watched := &watchedContext{Context: ctx}
+		if _, err := get.Call(watched, n, "g"); err != nil {
+			t.Fatal(err)
+		}
+		awaited = watched.awaited.Load()
 	}
 }

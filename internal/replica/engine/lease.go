@@ -1,5 +1,40 @@
 package engine
 
+import "github.com/raftfleet/raftfleet/consensus"
+
+// A standingGrant is the last grant under a lease. Any goroutine may use it for further queries, without the event loop.
+//
+// It stands only while the event loop would give the same grant. The loop withdraws it before anybody can learn of a newer commit or of the end of
+// the lease. And it lapses after a short time, so that some queries reach the loop, which renews the lease and notes that the group is in use.
+type standingGrant struct {
+	ReadGrant
+	commit uint64
+	lapses int64 // monotonic time
+}
+
+// grantAtOnce returns the standing grant, if there is one. Any goroutine may call it.
+func (m *member) grantAtOnce() (ReadGrant, bool) {
+	s := m.reads.standing.Load()
+	if s == nil {
+		return ReadGrant{}, false
+	}
+	now := m.host.exec.Monotonic()
+	if now >= s.lapses || m.info.Load().Fenced != 0 || m.applier.Ledger().ReadsWait {
+		return ReadGrant{}, false
+	}
+	m.traffic.Add(now, 0, 1)
+	grant := s.ReadGrant
+	grant.waits.at = now
+	return grant, true
+}
+
+// checkStanding withdraws a grant that is out of date. It must run before the output of the core is carried out.
+func (rs *reads) checkStanding(core *consensus.Core) {
+	if s := rs.standing.Load(); s != nil && (core.Commit() != s.commit || core.LeaseUntil() < s.LeaseUntil) {
+		rs.standing.Store(nil)
+	}
+}
+
 // tellTime gives the core of a group with leases the time, which it gets from no tick while it is quiet.
 func (m *member) tellTime() {
 	if m.core.UsesLeases() {
@@ -16,6 +51,7 @@ func (rs *reads) grantUnderLease(m *member, waiters []func(ReadGrant, error)) bo
 	rs.last++ // it counts as work, so the member stays awake
 	rs.renewLease(m)
 	grant := ReadGrant{Index: max(index, ledger.Since), LeaseUntil: until, member: m, term: m.core.Term(), waits: grantWaits{at: m.loop.now()}}
+	rs.standing.Store(&standingGrant{grant, index, min(until, m.loop.now()+int64(askAllEvery))})
 	answerAll(waiters, grant, nil)
 	return true
 }

@@ -143,3 +143,43 @@ func TestHazard297_LeasesNeedHeartbeatsUnderOlderRules(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 	}
 }
+
+func TestHazard298_AStandingGrantEndsWithTheNextCommitOrATransfer(t *testing.T) {
+	t.Parallel()
+	c, _ := quietGroup(t, quietLease)
+	// stand makes the standing grant last for longer than the test.
+	stand := func() (m *member) {
+		c.eventually("a query is granted without the event loop", func() (atOnce bool) {
+			m = c.leaseGrant().member
+			m.loop.callWait(func() {
+				if s := m.reads.standing.Load(); s != nil {
+					m.reads.standing.Store(&standingGrant{s.ReadGrant, s.commit, 1 << 62})
+					m.host.Calls.Grant(g1, func(_ ReadGrant, err error) { atOnce = err == nil })
+				}
+			})
+			return atOnce
+		})
+		return m
+	}
+	m := stand()
+	c.command(g1, Proposal{Body: number(1)})
+	if _, ok := m.grantAtOnce(); ok {
+		t.Error("the grant stands after a commit")
+	}
+
+	m = stand()
+	lost := func(msg *consensus.Message) bool { return msg.Kind == consensus.MsgTimeoutNow }
+	c.loses.Store(&lost)
+	c.eventually("all members have the log", func() (all bool) {
+		m.loop.callWait(func() { all = m.core.MinMatch() == m.core.LastIndex() })
+		return all
+	})
+	m.loop.callWait(func() {
+		m.core.TransferLeader(m.core.ID()%3 + 1)
+		m.loop.touch(m)
+		m.loop.flush()
+		if _, ok := m.grantAtOnce(); ok && m.core.LeaseUntil() == 0 {
+			t.Error("the grant stands after the leader has asked another member to take over")
+		}
+	})
+}

@@ -388,6 +388,7 @@ func (l *eventLoop) flush() {
 		}
 		for m.running() && m.core.HasOutput() {
 			m.core.Output(&l.out)
+			m.reads.checkStanding(m.core)
 			l.dispatch(m)
 			m.queue.proposeWaiting(m) // some wait for a commit
 		}

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -39,7 +40,8 @@ const (
 	readProbe                   // for nothing
 )
 
-// Grant calls done, once, when this node's member, which must lead, may answer a linearizable query.
+// Grant calls done, once, when this node's member, which must lead, may answer a linearizable query. Under a lease, it usually does so
+// before it returns.
 func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readQuery, done) }
 
 // GrantToFollower is Grant for a query that a follower answers. All followers are asked, so that one learns the commit index.
@@ -56,6 +58,12 @@ func (h *Calls) Probe(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g,
 
 func (h *Calls) grant(g ident.GroupID, kind readKind, done func(ReadGrant, error)) {
 	m, err := h.leading(g)
+	if err == nil && kind == readQuery {
+		if grant, ok := m.grantAtOnce(); ok {
+			done(grant, nil)
+			return
+		}
+	}
 	if err == nil {
 		err = m.loop.read(readRequest{m, done, kind})
 	}
@@ -169,6 +177,8 @@ type reads struct {
 	rounds  []readRound
 	last    uint64 // id of the newest round
 	allDue  int64  // monotonic time from which a round asks all followers, see askAllEvery
+
+	standing atomic.Pointer[standingGrant] // any goroutine may read it
 }
 
 // askAllEvery is how often the reads of a group ask all followers, and not only a majority. A follower that heard nothing would fall
@@ -260,6 +270,7 @@ func answerAll(waiters []func(ReadGrant, error), grant ReadGrant, err error) {
 }
 
 func (rs *reads) failReads(err error) {
+	rs.standing.Store(nil)
 	for _, b := range append(rs.rounds, readRound{waiters: rs.arrived}) {
 		answerAll(b.waiters, ReadGrant{}, err)
 	}

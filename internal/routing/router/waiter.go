@@ -57,6 +57,12 @@ func (w *waiter) wait(ctx context.Context, x scheduler.Exec, deadline time.Time)
 		_, err := scheduler.Await(limited, x, w.ready)
 		return err
 	}
+	if len(w.ready) > 0 { // as for a query under a lease, which needs neither a timer nor ctx
+		if <-w.ready {
+			return nil
+		}
+		return context.DeadlineExceeded
+	}
 	_, own := ctx.Deadline()
 	if !own {
 		w.setDeadline(deadline)

@@ -29,4 +29,15 @@ var leaseMutants = []Mutant{
 		Old: "rules >= rsm.DeployRules && !m.core.UsesLeases()", New: "rules >= rsm.DeployRules",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard295_",
 	},
+	{
+		Name: "standing-grant-outlives-a-commit", Hazard: 298, File: "internal/replica/engine/lease.go",
+		Old: "core.Commit() != s.commit || ", New: "",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard295_",
+	},
+	{
+		Name: "standing-grant-outlives-a-transfer", Hazard: 298, File: "internal/replica/engine/lease.go", Level: ByTest,
+		Old: " || core.LeaseUntil() < s.LeaseUntil", New: "",
+		Why:      "the new leader would have to commit within 100 ms, while the old one hears nothing of it",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard298_",
+	},
 }

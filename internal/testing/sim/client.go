@@ -411,10 +411,14 @@ func (c *client) read(q *query) {
 	})
 	c.call(q.g, c.target(), func(n *node, answer func(func())) {
 		committed, core := q.g.committed, n.host.Core(q.g.id)
-		quiet := core != nil && core.Quiet()
+		quiet, atOnce := core != nil && core.Quiet(), true
+		defer func() { atOnce = false }()
 		n.host.Calls.Grant(q.g.id, func(grant engine.ReadGrant, err error) {
 			if grant.LeaseUntil != 0 && grant.Index < committed {
 				w.violate(Fresh, "group %d: node %d grants a query at %d under a lease, and %d was committed before", q.g.id, n.id, grant.Index, committed)
+			}
+			if grant.LeaseUntil != 0 && atOnce {
+				w.result.Counts["lease reads without the event loop"]++
 			}
 			if grant.LeaseUntil != 0 && quiet {
 				w.result.Counts["lease reads at a quiet leader"]++
