@@ -251,8 +251,16 @@ func (t *callStream) call(c streamCall) {
 	if q.Options.Transaction {
 		timeout += callstream.DecisionTime
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, timeout)
-	defer cancel()
+	var ctx context.Context
+	if q.Verb == callstream.Query {
+		lazy := newLazyTimeout(c.ctx, time.Now().Add(timeout))
+		defer lazy.end()
+		ctx = lazy
+	} else {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(c.ctx, timeout)
+		defer cancel()
+	}
 	a := t.answer(ctx, q)
 	if size := a.Size(); size > callstream.MaxAnswerBytes && q.Verb != callstream.Query {
 		a = callstream.Answer{Failure: callstream.Refusal(group.Unknown, fmt.Errorf("a client takes %d bytes, and this result has %d: %w", callstream.MaxAnswerBytes, size, group.ErrResultLost))}
