@@ -49,6 +49,13 @@ type callStream struct {
 	end     context.CancelFunc
 	tasks   sync.WaitGroup
 	answers *callstream.Queue
+	out     io.Writer // of the answers
+
+	// Only the goroutine that reads uses these.
+	body     *arrivingRequest
+	requests callstream.Reader
+
+	inline inlining
 
 	next        chan streamCall // to an idle worker
 	calls, idle atomic.Int32
@@ -70,6 +77,10 @@ func (s *Server) streamCalls(w http.ResponseWriter, r *http.Request) error {
 	defer context.AfterFunc(s.life, end)()
 	t := &callStream{server: s, node: node, request: r, who: callerOf(r), ctx: ctx, end: end, answers: callstream.NewQueue(ctx.Done()), next: make(chan streamCall)}
 	t.ctx = quota.WithCrowding(ctx, quota.Crowding{Crowded: t.crowded, Repeats: true})
+	t.out = flushing{r.Context(), w, control}
+	t.body = newArrivingRequest(r.Body, s.memory.For(t.user(routeCalls)), end)
+	t.requests = callstream.NewReader(t.body)
+	defer t.body.done()
 	defer t.tasks.Wait()
 	defer end()
 	w.Header().Set("Content-Type", callstream.ContentType)
@@ -78,14 +89,25 @@ func (s *Server) streamCalls(w http.ResponseWriter, r *http.Request) error {
 	t.send(&callstream.Request{}, node.Beat())
 	t.tasks.Go(t.beat)
 	t.tasks.Go(func() {
-		io.Copy(flushing{r.Context(), w, control}, t.answers) // an error means that the client has gone
+		t.answers.Drain(t.out) // an error means that the client has gone
 		end()
 		control.SetReadDeadline(time.Now()) // ends read
 	})
-	if err := t.read(); errors.Is(err, callstream.ErrMalformed) {
-		s.log.Warn("a client has sent a malformed call", "from", r.RemoteAddr, "error", err)
-	}
+	t.tasks.Go(t.serveRequests)
+	<-ctx.Done()
 	return nil
+}
+
+// serveRequests reads until the stream ends, or another goroutine takes over.
+func (t *callStream) serveRequests() {
+	defer t.endAfterPanic()
+	err := t.read()
+	if errors.Is(err, callstream.ErrMalformed) {
+		t.server.log.Warn("a client has sent a malformed call", "from", t.request.RemoteAddr, "error", err)
+	}
+	if err != nil {
+		t.end()
+	}
 }
 
 // crowded reports whether half of the room for the calls of this client is used.
@@ -126,17 +148,19 @@ func (t *callStream) beat() {
 	}
 }
 
-// read starts the requests of the client, until the stream ends.
+// read starts the requests of the client, until the stream ends. It returns nil if another goroutine has taken over.
 func (t *callStream) read() error {
-	body := newArrivingRequest(t.request.Body, t.server.memory.For(t.user(routeCalls)), t.end)
-	defer body.done()
-	in := callstream.NewReader(body)
 	for {
-		q, err := in.Request()
+		if _, whole := t.requests.Buffered(); !whole {
+			if err := t.answers.Flush(t.out); err != nil {
+				return err
+			}
+		}
+		q, err := t.requests.Request()
 		if err == nil {
 			err = t.answers.AwaitRoom(t.ctx) // a client that takes no answers gets no more work done
 		}
-		if body.done(); err != nil {
+		if t.body.done(); err != nil {
 			return err
 		}
 		if t.ctx.Err() != nil { // its token may have been taken away
@@ -152,7 +176,9 @@ func (t *callStream) read() error {
 		case callstream.Watch:
 			t.startWatch(q)
 		default:
-			t.startCall(q)
+			if reads := t.startCall(q); !reads {
+				return nil
+			}
 		}
 	}
 }
@@ -198,22 +224,27 @@ func (t *callStream) refuse(q *callstream.Request, why string, retry bool) {
 	t.send(q, callstream.Answer{Failure: f})
 }
 
-func (t *callStream) startCall(q *callstream.Request) {
+// startCall reports whether this goroutine still is the one that reads.
+func (t *callStream) startCall(q *callstream.Request) (reads bool) {
 	if t.calls.Load() >= callstream.MaxCalls {
 		t.refuse(q, fmt.Sprintf("the client has %d calls under way at this node", callstream.MaxCalls), true)
-		return
+		return true
 	}
 	bytes, ok := t.admit(q)
 	if !ok {
-		return
+		return true
 	}
 	t.calls.Add(1)
 	ctx := t.contextOf(q)
+	if t.answersInline(q) {
+		return t.query(streamCall{q, bytes, ctx}, true)
+	}
 	select {
 	case t.next <- streamCall{q, bytes, ctx}:
 	default:
 		t.tasks.Go(func() { t.work(streamCall{q, bytes, ctx}) })
 	}
+	return true
 }
 
 // contextOf lets a query go on after the Timeout of its request, until the client gives up.
@@ -230,7 +261,11 @@ func (t *callStream) contextOf(q *callstream.Request) context.Context {
 func (t *callStream) work(q streamCall) {
 	defer t.endAfterPanic()
 	for {
-		t.call(q)
+		if q.Verb == callstream.Query {
+			t.query(q, false)
+		} else {
+			t.call(q)
+		}
 		if t.idle.Add(1) > idleWorkers {
 			t.idle.Add(-1)
 			return
@@ -244,6 +279,27 @@ func (t *callStream) work(q streamCall) {
 	}
 }
 
+// query answers a query. If it does so inline, it reports whether this goroutine still is the one that reads.
+func (t *callStream) query(c streamCall, inline bool) (reads bool) {
+	defer c.bytes.Release()
+	began := time.Now()
+	ctx := newLazyTimeout(c.ctx, began.Add(min(c.Timeout, changeTimeout)))
+	if inline {
+		t.beginInline(ctx)
+		defer t.endInline(ctx) // after a panic, nobody must take over a stream that has ended
+	}
+	a := t.answer(ctx, c.Request)
+	t.inline.judge(time.Since(began), ctx.end())
+	t.calls.Add(-1) // before the client can send the next one
+	if reads = inline && t.endInline(ctx); reads && a.Size() <= callBytes {
+		a.Number = c.Number
+		t.answers.Hold(t.ctx, a.Append) // an error means that the stream has ended
+	} else {
+		t.send(c.Request, a)
+	}
+	return reads
+}
+
 func (t *callStream) call(c streamCall) {
 	defer c.bytes.Release()
 	q := c.Request
@@ -251,18 +307,10 @@ func (t *callStream) call(c streamCall) {
 	if q.Options.Transaction {
 		timeout += callstream.DecisionTime
 	}
-	var ctx context.Context
-	if q.Verb == callstream.Query {
-		lazy := newLazyTimeout(c.ctx, time.Now().Add(timeout))
-		defer lazy.end()
-		ctx = lazy
-	} else {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(c.ctx, timeout)
-		defer cancel()
-	}
+	ctx, cancel := context.WithTimeout(c.ctx, timeout)
+	defer cancel()
 	a := t.answer(ctx, q)
-	if size := a.Size(); size > callstream.MaxAnswerBytes && q.Verb != callstream.Query {
+	if size := a.Size(); size > callstream.MaxAnswerBytes {
 		a = callstream.Answer{Failure: callstream.Refusal(group.Unknown, fmt.Errorf("a client takes %d bytes, and this result has %d: %w", callstream.MaxAnswerBytes, size, group.ErrResultLost))}
 	}
 	t.calls.Add(-1) // before the client can send the next one

@@ -58,6 +58,8 @@ func (n *streamNode) Answer(ctx context.Context, q *callstream.Request, _ httpap
 		case <-n.release:
 		case <-ctx.Done():
 		}
+	case "probe", "probe waits", "probe hangs":
+		return n.probe(ctx, q.Name)
 	case "panic":
 		panic("a bug")
 	}

@@ -11,6 +11,7 @@ import (
 type lazyTimeout struct {
 	context.Context // the parent
 	deadline        time.Time
+	onWait          func(*lazyTimeout) // called by Done; may be nil
 
 	mu     sync.Mutex
 	timed  context.Context // nil until it is needed
@@ -27,7 +28,12 @@ func newLazyTimeout(parent context.Context, deadline time.Time) *lazyTimeout {
 
 func (c *lazyTimeout) Deadline() (time.Time, bool) { return c.deadline, true }
 
-func (c *lazyTimeout) Done() <-chan struct{} { return c.start().Done() }
+func (c *lazyTimeout) Done() <-chan struct{} {
+	if c.onWait != nil {
+		c.onWait(c)
+	}
+	return c.start().Done()
+}
 
 func (c *lazyTimeout) Err() error {
 	c.mu.Lock()

@@ -121,6 +121,15 @@ type Reader struct{ in *bufio.Reader }
 // NewReader returns a Reader of a stream.
 func NewReader(r io.Reader) Reader { return Reader{bufio.NewReaderSize(r, readBytes)} }
 
+// Buffered returns how many bytes have arrived and were not read yet, and whether they include a whole message.
+func (r Reader) Buffered() (bytes int, whole bool) {
+	if bytes = r.in.Buffered(); bytes < 4 {
+		return bytes, false
+	}
+	head, _ := r.in.Peek(4)
+	return bytes, binary.LittleEndian.Uint32(head) <= uint32(bytes-4)
+}
+
 // Request reads a request. The error is io.EOF if the stream has ended between two messages.
 func (r Reader) Request() (*Request, error) {
 	c, err := r.frame(MaxRequestBytes + fieldBytes)
