@@ -47,7 +47,7 @@ func (r *Reconciler) advanceGroups(ctx context.Context) {
 		now := r.Exec.Now()
 		ready, next := r.queue.take(now)
 		for _, l := range ready {
-			if r.hasNoStep(l.group) {
+			if r.hasNoStep(l.group) || r.movesInBatch(l.group) {
 				r.queue.done(l.group)
 				continue
 			}
@@ -117,6 +117,7 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 			}
 			limits, _ := planner.FromSettings(c.Settings(), r.Limits)
 			r.Snapshots.LimitSnapshots(snapshotlimit.Limit{Count: limits.SnapshotsOut, All: limits.FixedSnapshotsOut}, snapshotlimit.Limit{Count: limits.SnapshotsIn, All: limits.FixedSnapshotsIn})
+			r.snapshotsFixed.Store(limits.FixedSnapshotsOut || limits.FixedSnapshotsIn)
 			groups, nodes, index, complete := c.Changes(seen)
 			if !complete || len(nodes) > 0 && r.unsuited.Swap(false) { // a node may have published another build
 				groups = append(groups, r.mayHaveToMove(c)...)
@@ -146,6 +147,7 @@ func (r *Reconciler) followCatalog(ctx context.Context) {
 				groups = append(groups, r.Catalog.Group())
 			}
 			for _, g := range groups {
+				r.batches.forget(g)
 				if r.Leads(g) {
 					r.queue.add(g, r.Exec.Now())
 				} else if record, exists := c.GroupByID(g); exists && awaitsLeader(record) {
@@ -200,6 +202,8 @@ func (r *Reconciler) ask(c *catalog.Machine, id ident.GroupID, all bool) ask {
 		r.queue.add(id, r.Exec.Now())
 		return askNeedless
 	case !info.Asleep || info.Leader != 0 || !all && r.ID != r.firstOf(g) || !r.Directory.MayElect(id):
+		return askLater
+	case r.ID == r.firstOf(g) && r.movesInBatch(id):
 		return askLater
 	}
 	if r.Lifecycle.Campaign(id); !g.Unconfirmed {
@@ -442,6 +446,10 @@ func (r *Reconciler) reportSettled(ctx context.Context, l *ledGroup) {
 		r.queue.add(g.ID, r.Exec.Now().Add(stepRetry))
 		return
 	}
+	r.noteSettled(g)
+}
+
+func (r *Reconciler) noteSettled(g *catalog.Group) {
 	r.Events.Add(view.Event{Kind: "move_done", Node: r.Name, Group: g.Name, Detail: fmt.Sprintf("members are as targeted (epoch %d)", g.Epoch)})
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
-// Serve answers the requests of the node that plans.
+// Serve answers the requests of the node that plans, and of nodes that start new members.
 func (r *Reconciler) Serve(ctx context.Context, request []byte) ([]byte, error) {
 	switch rpc.Operation(request[0]) {
 	case rpc.OpObserve:
@@ -33,6 +33,8 @@ func (r *Reconciler) Serve(ctx context.Context, request []byte) ([]byte, error) 
 		return rpc.Handle(request[1:], rpc.Infallible(r.Directory.Usage))
 	case rpc.OpCopying:
 		return rpc.Handle(request[1:], rpc.Infallible(r.Snapshots.Copying))
+	case rpc.OpSeeds:
+		return rpc.Handle(request[1:], r.serveSeeds)
 	case rpc.OpSizes:
 		var groups []ident.GroupID
 		if err := rpc.DecodeBody(request[1:], &groups); err != nil {

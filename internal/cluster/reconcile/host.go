@@ -171,9 +171,20 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c *catalog.Machine, do to
 			return floor, err
 		}
 	}
-	return floor, r.Exec.Each(len(do.start), parallelStarts, func(i int) error {
-		spec := do.start[i]
-		err := r.Lifecycle.Start(spec)
+	return floor, r.startMembers(ctx, c, do.start)
+}
+
+// startMembers starts members, with their seeds if they can get any.
+func (r *Reconciler) startMembers(ctx context.Context, c *catalog.Machine, specs []engine.Spec) error {
+	defer r.started.Raise()
+	var seeds map[ident.GroupID]*engine.Seed
+	if sources := r.seedSources(c, specs); len(sources) > 0 && !c.Erases().Open() {
+		defer r.Lifecycle.ExpectSeeds()()
+		seeds = r.fetchSeeds(ctx, sources)
+	}
+	return r.Exec.Each(len(specs), max(parallelStarts, min(len(seeds), batchGroups)), func(i int) error {
+		spec := specs[i]
+		err := r.Lifecycle.StartFrom(spec, seeds[spec.Group])
 		if errors.Is(err, group.ErrUnknownType) {
 			if _, told := r.unhosted.LoadOrStore(spec.Group, true); !told {
 				r.Log.Error("a group cannot be hosted here", "group", spec.Name, "type", spec.Type, "error", err)

@@ -66,6 +66,10 @@ type Reconciler struct {
 	transferred    atomic.Int64 // see planner.View.Transferred
 	silent         silentVoters
 	rollCalls      rollCalls
+	batches        batchQueue
+	joined         joinedBatches
+	started        scheduler.Signal // members were started
+	snapshotsFixed atomic.Bool      // an operator limits small snapshots too, so there are no seeds
 	plan           atomic.Pointer[planner.Report]
 	leadersChanged scheduler.Signal // a member here began or ceased to lead, or its group changed
 	caughtUp       atomic.Bool      // the copy of the catalog is newer than the start of this node, see catchUpOnce
@@ -85,6 +89,7 @@ func (r *Reconciler) Start() {
 	r.Exec.Background(r.catchUpOnce)
 	r.Exec.Background(r.followCatalog)
 	r.Exec.Background(r.advanceGroups)
+	r.Exec.Background(r.runBatches)
 	r.Exec.Background(r.runPlanner)
 	r.Exec.Background(r.transferToPreferred)
 }

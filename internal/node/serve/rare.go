@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
@@ -53,8 +54,12 @@ func (s *Server) ServeRare(ctx context.Context, from ident.NodeID, b []byte) ([]
 			return rpc.Encoded(s.Router.LocateEnded(ctx, r.Name, group.CommandID{Session: r.Session, Sequence: r.Sequence}))
 		}
 		return rpc.Encoded(s.Router.ServeLocate(ctx, r))
-	case rpc.OpObserve, rpc.OpDamaged, rpc.OpTransferNext, rpc.OpSizes, rpc.OpCalls, rpc.OpUsage, rpc.OpCopying:
+	case rpc.OpObserve, rpc.OpDamaged, rpc.OpTransferNext, rpc.OpSizes, rpc.OpCalls, rpc.OpUsage, rpc.OpCopying, rpc.OpSeeds:
 		return s.Reconciler.Serve(ctx, b)
+	case rpc.OpBatch:
+		return rpc.Handle(body, func(r reconcile.BatchRequest) (reconcile.BatchAnswer, error) {
+			return s.Reconciler.ServeBatch(ctx, from, r)
+		})
 	case rpc.OpGivenUp:
 		g, _, err := rpc.DecodeGroup(b) // the request has a node id in place of the group id
 		return s.Bootstrap.ServeGivenUp(ident.NodeID(g)), err

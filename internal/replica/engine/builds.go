@@ -109,6 +109,16 @@ func (h *Versions) mixedBuilds() *appversion.Fleet {
 	return nil
 }
 
+// RunsOwnBuild reports whether a node has published the same build as this one, or all builds have the same types.
+func (h *Versions) RunsOwnBuild(node ident.NodeID) bool {
+	builds := h.mixedBuilds()
+	if builds == nil {
+		return true
+	}
+	p, ok := builds.Of(node)
+	return ok && p.ID() == h.build.ID()
+}
+
 // lacking returns another node with a member whose build lacks a command. What a node has published last counts, also while it is down. A node
 // without the type does not count: it runs no member, and the others can do without it.
 func (m *member) lacking(builds *appversion.Fleet, operation string) (appversion.Published, bool) {

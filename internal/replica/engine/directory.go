@@ -96,7 +96,7 @@ type LogEnd struct {
 	Boot uint64 `msgpack:"b,omitempty"`
 }
 
-// LogEnds returns how far the log of each member of this node goes. It wakes no group. A member that is still being loaded, or has
+// LogEnds returns how far the log of each member of this node goes. It wakes no group. A member that is still being loaded, is held, or has
 // failed, is left out.
 func (h *Directory) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, error) {
 	all := make(map[ident.GroupID]LogEnd)
@@ -117,7 +117,9 @@ func (h *Directory) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, erro
 	v := h.members.View() // after the event loops: a member that has left its loop meanwhile is here
 	defer v.Close()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
-		all[g] = LogEnd{Last: n.Last(), Config: n.ConfigIndex, Member: c.Member}
+		if !c.Changing {
+			all[g] = LogEnd{Last: n.Last(), Config: n.ConfigIndex, Member: c.Member}
+		}
 	})
 	return all, nil
 }

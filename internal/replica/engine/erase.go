@@ -39,7 +39,8 @@ var (
 // arrivals counts new members of old groups. Another node may fill them with what it has not erased yet.
 type arrivals struct {
 	below, count atomic.Uint64
-	marking      atomic.Bool // SaveEraseMark runs
+	expected     atomic.Int32 // see ExpectSeeds
+	marking      atomic.Bool  // SaveEraseMark runs
 }
 
 func (a *arrivals) note(g ident.GroupID) {
@@ -51,12 +52,17 @@ func (a *arrivals) note(g ident.GroupID) {
 // CountArrivals makes Arrivals count the members of the groups below a GroupID, and of catalogs.
 func (h *Maintenance) CountArrivals(below ident.GroupID) { h.arrivals.below.Store(uint64(below)) }
 
-// Arrivals grows when such a member starts: after Hosted lists it, and before it takes entries.
-func (h *Maintenance) Arrivals() uint64 { return h.arrivals.count.Load() }
+// Arrivals grows when such a member starts: after Hosted lists it, and before it takes entries. While seeds are expected, it grows with every call.
+func (h *Maintenance) Arrivals() uint64 {
+	if h.arrivals.expected.Load() > 0 {
+		return h.arrivals.count.Add(1)
+	}
+	return h.arrivals.count.Load()
+}
 
 // LogEnd is LogEnds for one member, without what is durable. It returns the zero value for a member that LogEnds leaves out.
 func (h *Directory) LogEnd(ctx context.Context, g ident.GroupID) (end LogEnd) {
-	if m, u := h.find(g); u != nil {
+	if m, u := h.find(g); u != nil && !u.Common.Changing {
 		end = LogEnd{Last: u.Last(), Config: u.ConfigIndex, Member: u.Common.Member}
 	} else if m != nil {
 		end, _ = ask(ctx, m.loop, func() (LogEnd, error) {

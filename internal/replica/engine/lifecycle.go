@@ -87,7 +87,10 @@ func (h *shared) mayHaveRecord(k wal.Member) bool {
 
 // Start records a member durably and runs it. It does nothing if the member runs already, and returns ErrGroupExists if
 // another member of the group does.
-func (h *Lifecycle) Start(spec Spec) error {
+func (h *Lifecycle) Start(spec Spec) error { return h.StartFrom(spec, nil) }
+
+// StartFrom is Start for a member that may begin with a seed, and then stays unloaded. seed may be nil.
+func (h *Lifecycle) StartFrom(spec Spec, seed *Seed) error {
 	if hosted, ok := h.directory.Info(spec.Group); ok {
 		return sameMember(&spec, hosted.Member)
 	}
@@ -102,6 +105,9 @@ func (h *Lifecycle) Start(spec Spec) error {
 	_, err := h.store.Member(r.Key())
 	if err := h.disk.Save(&r); err != nil {
 		return err
+	}
+	if seed != nil && errors.Is(err, store.ErrNotFound) && trust != TrustNone && h.plant(&r.Spec, seed) {
+		return nil
 	}
 	if !errors.Is(err, store.ErrNotFound) || trust != TrustNew && r.FirstLeader() == consensus.MemberID(r.Member) { // it may have led the first term already
 		return h.start(r, 0, 0)

@@ -104,6 +104,9 @@ func (h *loader) loaded(ctx context.Context, g ident.GroupID) (*member, error) {
 func (h *loader) onMember(g ident.GroupID, f func(*member)) (*member, error) {
 	for {
 		loaded := make(chan error, 1)
+		if h.config.Manual && h.isChanging(g) { // only another goroutine can end its hold
+			h.exec.Park(func() bool { return !h.isChanging(g) })
+		}
 		h.load(g, false, 0, func(err error) { loaded <- err })
 		for h.config.Manual && len(loaded) == 0 {
 			h.loadWorkers.Step()

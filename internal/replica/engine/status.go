@@ -241,6 +241,7 @@ func (h *Directory) unloadedStatus(g ident.GroupID, u *residency.Unloaded) (Stat
 		Core: consensus.Status{
 			ID: consensus.MemberID(info.Member), Role: info.Role, Term: info.Term, Leader: u.Rested().Leader, Commit: u.Index, Applied: u.Index, LastTerm: lastTerm,
 			First: s.Index + 1, Last: last, Durable: last, DurableTerm: lastTerm, Snapshot: s.Index, Config: config, ConfigIndex: u.ConfigIndex, Asleep: true, Behind: h.health.behind.Of(g),
+			ChangePending: u.Common.Changing,
 		},
 	}, nil
 }

@@ -83,6 +83,8 @@ const (
 	OpTicketQuery                         // group(8) ticket(16) body: an OpQuery that can be canceled
 	OpCancelQuery                         // ticket(16): nobody waits for that query any longer
 	OpRefuse                              // peers.TooOld, a list: the processes that the sender refuses because of their release
+	OpSeeds                               // groups: an engine.Seed for some of them
+	OpBatch                               // reconcile.BatchRequest: one round of a batch of moves
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -59,6 +59,7 @@ var commandTypes = [...]reflect.Type{
 	26: reflect.TypeFor[*SetLife](),
 	27: reflect.TypeFor[*SetDrain](),
 	28: reflect.TypeFor[*SwapConfig](),
+	29: reflect.TypeFor[*Reports](),
 }
 
 // Encode returns the bytes to propose. It refuses a command beyond the limits with

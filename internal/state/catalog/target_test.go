@@ -158,3 +158,14 @@ func TestTargetsAreRemembered(t *testing.T) {
 		t.Errorf("a rest below zero: %v", err)
 	}
 }
+
+func TestReportsSkipThoseThatAreRefused(t *testing.T) {
+	f := newFixture(t, 4)
+	a := f.add("a", 1, 2, 3)
+	f.must(&SetTargets{Targets: []Target{{Group: a.ID, IfEpoch: 1, Members: []ident.NodeID{1, 2, 4}}}})
+	members := []Member{{1, 1}, {2, 2}, {4, 4}}
+	f.must(&Reports{All: []Report{{Group: 99, Index: 5, Epoch: 2, Members: members}, {Group: a.ID, Index: 5, Epoch: 2, Members: members}}})
+	if g, _ := f.m.Group("a"); g.Settled != 2 || !slices.Equal(g.Configured(), members) {
+		t.Errorf("%+v", g)
+	}
+}

@@ -178,6 +178,15 @@ func ReadConfig(snapshot io.Reader) (group.Config, error) {
 	return *s.Config, err
 }
 
+// PassInSnapshot does to the snapshot of an index what Pass does to a state: the entries up to a later index have no commands, so nothing else changes.
+func PassInSnapshot(snapshot []byte, index, later uint64) error {
+	if len(snapshot) < fixedHead || snapshot[0] < plainSnapshot || snapshot[0] > rowsSnapshot || binary.LittleEndian.Uint64(snapshot[1:]) != index {
+		return fmt.Errorf("not a snapshot of index %d that this program reads: %w", index, ErrMalformed)
+	}
+	binary.LittleEndian.PutUint64(snapshot[1:], later)
+	return nil
+}
+
 // Transplant reads the head of any group's snapshot, and returns it as the head of the first snapshot of another group. That group has s's
 // index and configuration, no sessions, and the given seal. Its time continues from the later one of the two. The rest is left in r.
 func (s *State) Transplant(r io.Reader, seal uint64) (head []byte, err error) {

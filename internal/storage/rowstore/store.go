@@ -317,6 +317,9 @@ func (s *Store) setsOf(k store.Key) []*set {
 	return s.sets[k]
 }
 
+// Has reports whether a member has rows here, or has had some that are not deleted yet.
+func (s *Store) Has(k store.Key) bool { return s.setsOf(k) != nil }
+
 // Members returns those that have rows here, in order.
 func (s *Store) Members() []store.Key {
 	if s == nil {

@@ -46,7 +46,7 @@ func (f *fleetRun) busyNames() []*name {
 
 // callRarely calls a group about when it falls asleep or is unloaded, or a little later.
 func (f *fleetRun) callRarely(n *name) {
-	f.after(f.plan.config.SleepAfter+time.Duration(f.about(time.Second)), func() {
+	f.after(f.plan.config.SleepAfter+time.Duration(f.about(time.Second+f.plan.rarely)), func() {
 		switch m := f.anyServing(); {
 		case f.healing:
 		case m == nil || f.plan.slowDisks && f.now < f.idleUntil:

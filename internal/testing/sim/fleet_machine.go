@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
@@ -178,6 +179,9 @@ func (m *machine) parts(p *process) deps.Node {
 				c.Types[i] = f.watchCatalog(n, t)
 			}
 			c.Tick, c.Loops, c.ApplyWorkers, c.Exec, c.Rand, c.Manual = tick, f.plan.loops, 1, p, f.random.IntN, true
+			if n.place < f.plan.release4 {
+				c.Rules = rsm.AnswerRules
+			}
 			h, err := engine.NewHost(c)
 			n.host = h
 			n.busy()

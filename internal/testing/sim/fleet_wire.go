@@ -189,7 +189,7 @@ func (t *fleetWire) CallAsync(to ident.NodeID, body []byte, deadline time.Time, 
 	body = append([]byte(nil), body...)
 	from := t.n
 	f.at(at, peer.node, func() {
-		peer.wire.config.Handler.Request(from.id, body, peer.wire.answer(from, end, lost))
+		peer.wire.config.Handler.Request(from.id, body, f.watchBatch(from, peer.node, body, peer.wire.answer(from, end, lost)))
 		peer.node.busy()
 	})
 	boot := peer.node.boot

@@ -112,6 +112,7 @@ func (t *transport) SendSnapshot(_ context.Context, to ident.NodeID, header []by
 	}
 	state := control.IsState(header)
 	if !state {
+		w.result.Counts["snapshot streams"]++
 		w.checkMessage(from, header)
 	}
 	answered, outcome := false, errLost

@@ -49,17 +49,19 @@ type Plan struct {
 	// Of fleets alone.
 	copyRate                int64 // rowstore.Options.CopyRate
 	zones, founders         int
+	release4                int           // how many of the nodes know only the rules of that release; no seed draws it
 	round                   time.Duration // between two rounds of gossip
 	purgeAfter, settle      time.Duration
 	callTimeout, lateJoiner time.Duration
-	rooms                   bool // there are groups that are created on first use
-	bank                    bool // there are transactions and messages
-	rowsOnDisk              bool // tables go to the disk after a few rows
-	slowDisks               bool // see fleetRun.slowDisks; no seed draws it
-	oneMove                 bool // an operator allows one move at a time from the beginning
-	operates                bool // it ends with fleetRun.operate, whatever its seed
-	rivals                  bool // two operators recover each lost catalog, not only some
-	recovers                bool // the catalog loses the majority of its voters, and is recovered: every eighth seed
+	rarely                  time.Duration // added to the pauses of callRarely; no seed draws it
+	rooms                   bool          // there are groups that are created on first use
+	bank                    bool          // there are transactions and messages
+	rowsOnDisk              bool          // tables go to the disk after a few rows
+	slowDisks               bool          // see fleetRun.slowDisks; no seed draws it
+	oneMove                 bool          // an operator allows one move at a time from the beginning
+	operates                bool          // it ends with fleetRun.operate, whatever its seed
+	rivals                  bool          // two operators recover each lost catalog, not only some
+	recovers                bool          // the catalog loses the majority of its voters, and is recovered: every eighth seed
 }
 
 // Size says how many nodes, groups and clients a run has.

@@ -61,6 +61,11 @@ func (s *Spec) InitialMeta() consensus.SnapshotMeta {
 	return meta
 }
 
+// IsInitial reports whether the member is one of the InitialVoters.
+func (s *Spec) IsInitial() bool {
+	return slices.ContainsFunc(s.InitialVoters, func(p Peer) bool { return p.Member == s.Member })
+}
+
 // FirstLeader returns the member that leads the group's first term without an election, 0 if there is none.
 func (s *Spec) FirstLeader() consensus.MemberID {
 	voters := s.InitialMeta().Config.Voters

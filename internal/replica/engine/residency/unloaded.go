@@ -46,6 +46,7 @@ type Common struct {
 	Leader     consensus.MemberID // of the term, 0 if the group has to elect one
 	LeaderNode ident.NodeID
 	LeaderBoot uint64 // of the leader's process
+	Changing   bool   // its disk may be ahead of all this, see Table.Hold
 	Sealed     uint64
 	LeaseOver  bool // see consensus.Rested
 	Unlogged   bool // the snapshot has everything. The log may still be there, because its deletion is not written yet

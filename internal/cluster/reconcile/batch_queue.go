@@ -1,0 +1,124 @@
+package reconcile
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
+)
+
+const (
+	// batchGroups is how many groups move in one batch.
+	batchGroups = 256
+	// batchDelay is how long the first group waits for others. The nodes of the new members need at least as long to start them.
+	batchDelay = 10 * time.Millisecond
+)
+
+// batchQueue has the unloaded groups that this node moves in batches, see batch. A group gets one attempt for each version of its record. If that
+// fails, it moves like any other.
+type batchQueue struct {
+	mu      sync.Mutex
+	waiting []ident.GroupID
+	busy    map[ident.GroupID]bool // true while it waits or moves, and false after its attempt
+	added   scheduler.Signal
+}
+
+// offer reports whether a batch looks after a group. If the group has had no attempt yet and fits returns true, offer adds it.
+func (q *batchQueue) offer(g ident.GroupID, fits func() bool) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if busy, known := q.busy[g]; known || !fits() {
+		return busy
+	}
+	if q.busy == nil {
+		q.busy = make(map[ident.GroupID]bool)
+	}
+	q.busy[g], q.waiting = true, append(q.waiting, g)
+	q.added.Raise()
+	return true
+}
+
+// take removes the groups of the next batch. The caller must call done for each.
+func (q *batchQueue) take() (groups []ident.GroupID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n := min(len(q.waiting), batchGroups)
+	groups, q.waiting = q.waiting[:n:n], q.waiting[n:]
+	return groups
+}
+
+// done ends the attempt of a group.
+func (q *batchQueue) done(g ident.GroupID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.busy[g] = false
+}
+
+// forget allows a group another attempt.
+func (q *batchQueue) forget(g ident.GroupID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.busy[g] {
+		delete(q.busy, g)
+	}
+}
+
+// movesInBatch reports whether a batch moves a group. The caller then leaves the group alone.
+func (r *Reconciler) movesInBatch(id ident.GroupID) bool {
+	return r.batches.offer(id, func() bool {
+		c := r.Catalog.Current()
+		info, here := r.Directory.Info(id)
+		if c == nil || !here || !info.Unloaded || info.Leader != 0 && info.Leader != r.ID {
+			return false
+		}
+		g, exists := c.GroupByID(id)
+		return exists && r.fitsBatch(g) && suffice(g, &info, r.ID)
+	})
+}
+
+// fitsBatch reports whether a group has to get other members, and nothing in the fleet speaks against a batch. The program never sees the state on its way,
+// so all nodes of the target must run the same build as this one.
+func (r *Reconciler) fitsBatch(g *catalog.Group) bool {
+	if g.Settled == g.Epoch || g.Phase != catalog.Serving || g.Unconfirmed || slices.Equal(g.Target, g.Configured()) {
+		return false
+	}
+	return r.Versions.KnowsBatchMoves() && !r.snapshotsFixed.Load() && !slices.ContainsFunc(g.Target, func(m catalog.Member) bool {
+		return !r.answersSoon(m.Node) || r.Health.DiskFull(m.Node) || !r.Versions.RunsOwnBuild(m.Node)
+	})
+}
+
+// answersSoon reports whether other groups can afford to wait for a node.
+func (r *Reconciler) answersSoon(node ident.NodeID) bool {
+	return r.Peers.Hears(node) && !r.Health.IsGone(node) && !r.Health.Slow(node)
+}
+
+// suffice reports whether the member here and those that stay are a majority of a group. No other member takes part in a batch.
+func suffice(g *catalog.Group, here *engine.Info, self ident.NodeID) bool {
+	own, present := catalog.Member{ID: here.Member, Node: self}, 0
+	for _, m := range g.Configured() {
+		if m == own || slices.Contains(g.Target, m) {
+			present++
+		}
+	}
+	next, stays := catalog.MemberOn(g.Target, self)
+	return 2*present > len(g.Configured()) && slices.Contains(g.Configured(), own) && (!stays || next == own)
+}
+
+// runBatches moves one batch at a time. So the more groups move, the larger the batches become.
+func (r *Reconciler) runBatches(ctx context.Context) {
+	for number := uint64(r.Exec.Now().UnixNano()); ctx.Err() == nil; number++ {
+		added := r.batches.added.Wait()
+		if groups := r.batches.take(); len(groups) > 0 {
+			b := &batch{Reconciler: r, number: number, taken: groups, failed: make(map[ident.NodeID]bool)}
+			b.move(ctx)
+			r.Exec.Background(b.end)
+		} else if r.Exec.Await(ctx, 0, added) == nil {
+			r.Exec.Sleep(ctx, batchDelay)
+		}
+	}
+}

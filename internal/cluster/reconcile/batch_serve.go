@@ -1,0 +1,119 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
+)
+
+const (
+	// holdTimeout is how long members stay held after the last request of their batch.
+	holdTimeout = 2 * roundTimeout
+	// startTimeout is how long a batch waits until this node has started its new members.
+	startTimeout = 600 * time.Millisecond
+)
+
+// BatchRequest is the body of rpc.OpBatch. The first request of a batch has Hold, the last one End, and those in between Messages.
+type BatchRequest struct {
+	Number   uint64        `msgpack:"n"` // tells the batches of a node apart
+	Hold     []store.Key   `msgpack:"h,omitempty"`
+	Messages [][]byte      `msgpack:"m,omitempty"`
+	End      *engine.Moved `msgpack:"e,omitempty"`
+}
+
+// BatchAnswer is the answer to a BatchRequest.
+type BatchAnswer struct {
+	Held     []ident.GroupID `msgpack:"h,omitempty"`
+	Messages [][]byte        `msgpack:"m,omitempty"`
+}
+
+var errBatchOver = errors.New("the batch of moves has expired on this node")
+
+// ServeBatch does this node's part in a batch that another node drives.
+func (r *Reconciler) ServeBatch(ctx context.Context, from ident.NodeID, request BatchRequest) (answer BatchAnswer, _ error) {
+	key := batchKey{from, request.Number}
+	held := r.joined.take(key)
+	switch {
+	case held != nil:
+	case len(request.Hold) == 0:
+		return answer, errBatchOver
+	case len(request.Hold) > batchGroups:
+		return answer, rpc.ErrMalformedRequest
+	default:
+		r.awaitStarted(ctx, request.Hold)
+		held = r.Lifecycle.Hold(ctx, from, request.Hold)
+		answer.Held = held.Groups()
+	}
+	if request.End != nil {
+		held.Release(*request.End)
+		return answer, nil
+	}
+	defer r.await(key, held)
+	held.Step(from, request.Messages)
+	messages, err := held.Flush()
+	answer.Messages = messages[from]
+	return answer, err
+}
+
+// awaitStarted waits until this node has members of the groups. It hears of new ones from the catalog, at about the same time as the batch begins.
+func (r *Reconciler) awaitStarted(ctx context.Context, members []store.Key) {
+	ctx, cancel := r.Exec.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for len(members) > 0 {
+		started := r.started.Wait()
+		if _, here := r.Directory.Info(members[0].Group); here {
+			members = members[1:]
+		} else if r.Exec.Await(ctx, 0, started) != nil {
+			return
+		}
+	}
+}
+
+type batchKey struct {
+	driver ident.NodeID
+	number uint64
+}
+
+// joinedBatches has the members that this node holds for others, between two requests. Whoever stops the timer of a batch owns its members.
+type joinedBatches struct {
+	mu      sync.Mutex
+	waiting map[batchKey]joinedBatch
+}
+
+type joinedBatch struct {
+	held *engine.Held
+	stop func() bool
+}
+
+// await keeps the members of a batch for its next request, and releases them if none comes.
+func (r *Reconciler) await(key batchKey, held *engine.Held) {
+	j := &r.joined
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.waiting == nil {
+		j.waiting = make(map[batchKey]joinedBatch)
+	}
+	j.waiting[key] = joinedBatch{held, r.Exec.AfterFunc(holdTimeout, func() {
+		j.mu.Lock()
+		delete(j.waiting, key)
+		j.mu.Unlock()
+		r.Exec.Background(func(context.Context) { held.Release(engine.Moved{}) })
+	})}
+}
+
+// take returns the members of a batch, or nil if it has not begun or has expired.
+func (j *joinedBatches) take(key batchKey) *engine.Held {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	b, ok := j.waiting[key]
+	if delete(j.waiting, key); !ok || !b.stop() {
+		return nil
+	}
+	return b.held
+}

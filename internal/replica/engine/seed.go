@@ -1,0 +1,110 @@
+package engine
+
+import (
+	"io"
+
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
+)
+
+// A Seed is the small snapshot of an unloaded member, with which a new member of its group begins as an unloaded one. A snapshot has only what is
+// committed, so any member that has promised nothing may begin with it. The group's leader need not know.
+type Seed struct {
+	Group       ident.GroupID `msgpack:"g"`
+	Index       uint64        `msgpack:"i"`
+	Term        uint64        `msgpack:"t"`
+	Config      []byte        `msgpack:"c"`
+	ConfigIndex uint64        `msgpack:"x"`
+	Body        []byte        `msgpack:"b"`
+	CRC         uint32        `msgpack:"s"`
+	Mark        *store.Due    `msgpack:"m,omitempty"` // nil if the snapshot has no idle mark
+	Due         int64         `msgpack:"d,omitempty"` // this and Timers are as in residency.Numbers
+	Timers      uint16        `msgpack:"n,omitempty"`
+}
+
+// Seeds returns those of the groups whose members here are small and unloaded, and lead or know no leader. The snapshot of a follower may be older than
+// the leader's log.
+func (h *Lifecycle) Seeds(groups []ident.GroupID) (seeds []Seed) {
+	for _, g := range groups {
+		_, u := h.find(g)
+		if u == nil || u.Size > smallState || u.Common.Sealed != 0 || h.disk.Rows.Has(store.Key{Group: g, Member: u.Common.Member}) {
+			continue
+		}
+		if leader := h.directory.infoOf(g, u).Leader; leader != 0 && leader != h.node {
+			continue
+		}
+		if seed, ok := h.readSeed(g, u); ok {
+			seeds = append(seeds, seed)
+		}
+	}
+	return seeds
+}
+
+func (h *Lifecycle) readSeed(g ident.GroupID, u *residency.Unloaded) (Seed, bool) {
+	s, body, err := h.disk.OpenSnapshot(store.Key{Group: g, Member: u.Common.Member}, func() {}) // the load that follows finds the damage
+	if err != nil {
+		return Seed{}, false
+	}
+	defer body.Close()
+	if s.Size == 0 || s.Size > smallState || s.Index > u.Index { // one with rows on disk has no size
+		return Seed{}, false
+	}
+	seed := Seed{Group: g, Index: s.Index, Term: s.Term, Config: s.Config, ConfigIndex: s.ConfigIndex, Body: make([]byte, s.Size), CRC: s.CRC, Due: u.Due, Timers: u.Timers}
+	if s.Idle {
+		seed.Mark = new(s.Due)
+	}
+	_, err = io.ReadFull(body, seed.Body)
+	return seed, err == nil
+}
+
+// plant stores the seed of a member that was just recorded for the first time, and lists the member as unloaded. If it returns false, the caller starts
+// the member from what its disk has.
+func (h *Lifecycle) plant(spec *Spec, seed *Seed) bool {
+	config, err := consensus.DecodeConfiguration(seed.Config)
+	if err != nil || len(seed.Body) > smallState || spec.IsInitial() || h.hooks[spec.Type] != nil || !h.hasRoom() {
+		return false
+	}
+	s := store.Snapshot{Index: seed.Index, Term: seed.Term, Config: seed.Config, ConfigIndex: seed.ConfigIndex, VoteTerm: seed.Term, CRC: seed.CRC}
+	if seed.Mark != nil {
+		s.Idle, s.Due = true, *seed.Mark
+	}
+	w, err := h.createSmall(spec.Key(), seed.Body)
+	if err != nil {
+		return false
+	}
+	if h.disk.Note(w.Commit(s)) != nil {
+		w.Abort()
+		return false
+	}
+	h.health.peers.Count(h.others(&config), nil, h.exec.Monotonic)
+	h.members.AddUnloaded(spec.Group, &residency.Unloaded{
+		Numbers: residency.Numbers{Index: s.Index, ConfigIndex: s.ConfigIndex, Size: int64(len(seed.Body)), Due: seed.Due, Timers: seed.Timers, Created: spec.Created},
+		Name:    spec.Name, Nodes: residency.NodesOf(&config), Origin: residency.OriginOf(spec),
+		Common: &residency.Common{Type: spec.Type, Member: spec.Member, Term: s.Term, Unlogged: true},
+	})
+	h.maintenance.arrivals.note(spec.Group)
+	return true
+}
+
+// createSmall returns a snapshot that has its whole body, and is ready to be committed.
+func (h *shared) createSmall(k store.Key, body []byte) (store.SnapshotWriter, error) {
+	w, err := h.store.CreateSnapshot(k)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := w.Write(body); err != nil {
+		w.Abort()
+		return nil, err
+	}
+	return w, nil
+}
+
+// ExpectSeeds must be called before seeds are fetched, and end when they are planted. They may have what an erase has deleted elsewhere by now, so
+// no erase is complete meanwhile.
+func (h *Lifecycle) ExpectSeeds() (end func()) {
+	a := &h.maintenance.arrivals
+	a.expected.Add(1)
+	return func() { a.expected.Add(-1) }
+}

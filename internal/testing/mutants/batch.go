@@ -1,0 +1,36 @@
+package mutants
+
+// batchesUnderFaults are seeds of fleets whose idle groups move while nodes crash.
+const batchesUnderFaults = "./internal/testing/sim -run ^TestHazard305_BatchesOfMovesSurviveFaults -fleetseeds=30"
+
+// batchMutants are bugs of members that move without being loaded.
+var batchMutants = []Mutant{
+	{
+		Name: "held-member-answers-before-its-sync", Hazard: 305, File: "internal/replica/engine/held.go", Level: ByFleets,
+		Old:      "if err := h.submit(batch, true, func(err error) { done(struct{}{}, err) }); err != nil {",
+		New:      "defer done(struct{}{}, nil)\n\t\tif err := h.submit(batch, true, nil); err != nil {",
+		CaughtBy: batchesUnderFaults,
+	},
+	{
+		Name: "moved-member-forgets-its-vote", Hazard: 305, File: "internal/replica/engine/held_release.go", Level: ByFleets,
+		Old: "durable.VoteOf(core.HardState())", New: "m.disk.SavedVote()",
+		CaughtBy: batchesUnderFaults,
+	},
+	{
+		Name: "interrupted-batch-forgets-its-log", Hazard: 305, File: "internal/replica/engine/held_release.go", Level: ByFleets,
+		Old: "was.Unlogged && !m.logged", New: "was.Unlogged",
+		CaughtBy: batchesUnderFaults,
+	},
+	{
+		Name: "moved-member-skips-its-commands", Hazard: 305, File: "internal/replica/engine/held_release.go", Level: ByTest,
+		Old: "case m.commands:", New: "case false:",
+		Why:      "the states of the seeds are so small that each member takes a snapshot before it is unloaded",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard305_ABatchKeeps",
+	},
+	{
+		Name: "batches-ignore-release-4", Hazard: 306, File: "internal/replica/engine/rules.go", Level: ByTest,
+		Old: "h.fleetRules() >= rsm.BatchMoveRules", New: "true",
+		Why:      "all nodes of the seeds run the same release",
+		CaughtBy: "./internal/testing/sim -run ^TestHazard306_",
+	},
+}
