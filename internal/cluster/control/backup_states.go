@@ -212,17 +212,20 @@ func (s *states) committed(ctx context.Context, record *catalog.Group) (index ui
 	return index, err
 }
 
-// complete returns the nodes whose members have the last entry of their group, this one first. It returns none if that is not known.
+// complete returns the nodes whose members have the last entry of their group, this one first, and those last that would have to be loaded. It returns none if that is not known.
 func (s *states) complete(g *catalog.Group) (nodes []ident.NodeID) {
 	last := lastIndex(g, s.ends)
+	var costly []ident.NodeID
 	for _, m := range g.Configured() {
-		switch {
-		case last == 0 || s.ends[m.Node][g.ID].Last != last:
+		switch end := s.ends[m.Node][g.ID]; {
+		case last == 0 || end.Last != last:
+		case end.Tail:
+			costly = append(costly, m.Node)
 		case m.Node == s.ID:
 			nodes = slices.Insert(nodes, 0, m.Node)
 		default:
 			nodes = append(nodes, m.Node)
 		}
 	}
-	return nodes
+	return append(nodes, costly...)
 }

@@ -92,6 +92,7 @@ type LogEnd struct {
 	Durable     uint64         `msgpack:"d,omitempty"`
 	DurableTerm uint64         `msgpack:"t,omitempty"`
 	Member      ident.MemberID `msgpack:"m,omitempty"`
+	Tail        bool           `msgpack:"a,omitempty"` // the member is unloaded, and its snapshot lacks the last entries
 	// Boot is for the caller, which may add an entry that identifies the process.
 	Boot uint64 `msgpack:"b,omitempty"`
 }
@@ -118,7 +119,7 @@ func (h *Directory) LogEnds(ctx context.Context) (map[ident.GroupID]LogEnd, erro
 	defer v.Close()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
 		if !c.Changing {
-			all[g] = LogEnd{Last: n.Last(), Config: n.ConfigIndex, Member: c.Member}
+			all[g] = LogEnd{Last: n.Last(), Config: n.ConfigIndex, Member: c.Member, Tail: n.Tail > 0}
 		}
 	})
 	return all, nil

@@ -106,12 +106,10 @@ func (h *Maintenance) FilesRemoved() bool { return h.probe.removed.Load() }
 // long after tables have stopped growing.
 func (h *Maintenance) makeRoomForRows() {
 	level := h.disk.Rows.Level()
-	if h.logIsLarge() {
-		for _, k := range h.wal.Heaviest() {
-			h.loader.withMember(k, func(m *member) {
-				m.log.shrinkLogUnless(m, func() bool { return level.KeepsLogFor(m.log.fillsLearner(m)) })
-			})
-		}
+	for _, k := range h.largeLogs() {
+		h.loader.withMember(k, func(m *member) {
+			m.log.shrinkLogUnless(m, func() bool { return level.KeepsLogFor(m.log.fillsLearner(m)) })
+		})
 	}
 	for _, k := range h.disk.Rows.StoredTwice() {
 		h.loader.withMember(wal.Member{Group: uint64(k.Group), ID: uint64(k.Member)}, func(m *member) {
@@ -125,18 +123,21 @@ func (h *Maintenance) makeRoomForRows() {
 	}
 }
 
-// logIsLarge reports whether the entries in the log take a noticeable part of the space that tables leave free.
-func (h *Maintenance) logIsLarge() bool {
+// largeLogs returns the members with the most log, if their entries take a noticeable part of the space that tables leave free.
+func (h *Maintenance) largeLogs() []wal.Member {
 	space, err := h.wal.Space()
 	reserve := rowstore.Reserve(space.Total)
 	if err != nil || space.Log <= reserve/4 {
-		return false
+		return nil
 	}
-	var bytes int64
-	for _, k := range h.wal.Heaviest() {
+	heaviest, bytes := h.wal.Heaviest(), int64(0)
+	for _, k := range heaviest {
 		bytes += h.wal.Bytes(k)
 	}
-	return bytes > reserve/64
+	if bytes <= reserve/64 {
+		return nil
+	}
+	return heaviest
 }
 
 // withMember calls f with a member. It loads one that is unloaded, unless many are loading already.

@@ -173,11 +173,11 @@ func (h *loader) foldTails() {
 		share = 1
 	}
 	for _, g := range h.members.Sweep(share, foldsAtOnce-h.countLoading()) {
-		h.load(g, false, 0, func(error) {
+		h.await(g, residency.Waiter{Folds: true, Then: func(error) {
 			if m := h.member(g); m != nil {
 				m.whileRunning(m.leaveAtOnce)
 			}
-		})
+		}})
 	}
 }
 

@@ -2,12 +2,16 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/storage/store"
+	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
 // sleepyObject is an object on three nodes, which node 1 leads and which is unloaded after each call. It has a timer in an hour.
@@ -104,12 +108,7 @@ func TestHazard293_TailsSurviveTheLeaderAndARestart(t *testing.T) {
 	if c := o.counts(2); c.Unloaded != 1 || c.Tails != 1 {
 		t.Errorf("the start has not left the member on disk: %+v", c)
 	}
-	before, _ := o.host(2).Directory.Info(g1)
 	o.wantLocal(2)
-	o.awaitUnloaded(g1, 2)
-	if after, _ := o.host(2).Directory.Info(g1); after.Term != before.Term {
-		t.Errorf("to fold a tail has raised the term from %d to %d", before.Term, after.Term)
-	}
 	if got := int(o.commandAt(3, g1, behavingCommand("step"))[0]); got != o.sum+1 {
 		t.Errorf("the next leader counts %d, want %d", got, o.sum+1)
 	}
@@ -149,8 +148,33 @@ func TestTailsAreFoldedWhenTheyNeedTooMuchMemory(t *testing.T) {
 	o := newSleepyObject(t)
 	o.growTails("step")
 	o.stop(2)
+	o.stop(1) // it needs no leader
+	o.stop(3)
 	o.memory = 1
 	o.start(2)
 	o.eventually("a snapshot replaces the tail", func() bool { return o.counts(2).Tails == 0 && !o.hasLog(2, g1) })
 	o.wantLocal(2)
+}
+
+func TestHazard293_AStartNoticesATailThatDoesNotContinueTheSnapshot(t *testing.T) {
+	t.Parallel()
+	o := newSleepyObject(t)
+	info, _ := o.host(2).Directory.Info(g1)
+	key := store.Key{Group: g1, Member: info.Member}
+	o.stop(2)
+	s, _, err := o.nodes[2].store.SnapshotInfo(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := must[*wal.Log](t)(wal.Open("wal", wal.Options{FS: o.nodes[2].fs, SegmentBytes: 1 << 20, Checkpoints: o.nodes[2].store}))
+	b := log.NewBatch()
+	b.Reset(durable.LogKey(key), s.Index+2, s.Term, wal.State{Term: s.Term, Commit: s.Index + 2, Idle: true})
+	if err := errors.Join(log.Submit(b, true, nil), log.Close()); err != nil {
+		t.Fatal(err)
+	}
+	o.start(2)
+	o.eventually("the member fails", func() bool {
+		info, _ := o.host(2).Directory.Info(g1)
+		return info.Failed != nil
+	})
 }

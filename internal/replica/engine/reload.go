@@ -35,7 +35,12 @@ func (h *shared) find(g ident.GroupID) (*member, *residency.Unloaded) {
 // member first tries to get elected, see serve: nobody else in the group may have noticed. The caller keeps some bytes until then. If all callers have
 // more than maxQueuedBytes, it is refused, unless it has none. then is called from any goroutine, and must not block.
 func (h *loader) load(g ident.GroupID, serve bool, bytes int, then func(error)) {
-	found, begin, err := h.members.Await(g, residency.Waiter{Serve: serve, Bytes: bytes, Then: then}, func(f residency.Found[member]) error {
+	h.await(g, residency.Waiter{Serve: serve, Bytes: bytes, Then: then})
+}
+
+func (h *loader) await(g ident.GroupID, w residency.Waiter) {
+	serve, bytes, then := w.Serve, w.Bytes, w.Then
+	found, begin, err := h.members.Await(g, w, func(f residency.Found[member]) error {
 		switch {
 		case h.closed.Load():
 			return ErrStopped
@@ -208,9 +213,6 @@ func (h *loader) reopen(g ident.GroupID, u *residency.Unloaded) (m *member, smal
 		}
 		_, err = m.load(consensus.Start{Rested: rested, Applied: u.Index}, small, u.Common.Unlogged)
 	}
-	if err == nil && info.Leader == 0 && u.Tail > 0 && h.health.behind.Of(g) == nil {
-		m.core.SleepLeaderless() // to fold a tail needs no election
-	}
 	return m, small, err
 }
 
@@ -280,6 +282,11 @@ func (m *member) reloaded(err error) {
 	u, waiters := h.members.Loaded(g, m)
 	if err == nil && h.Directory.infoOf(g, u).Leader == 0 {
 		m.core.ForgetLeader() // its node was lost meanwhile, and this member was not told
+	}
+	if err == nil && u.Open > 0 {
+		m.core.AskForLeader()
+	} else if err == nil && len(waiters) == 1 && waiters[0].Folds && h.Health.behind.Of(g) == nil {
+		m.core.SleepLeaderless()
 	}
 	m.routes.peers = m.routes.inline[:0]
 	for node := range u.AllNodes() { // they were counted all the time

@@ -141,7 +141,8 @@ func (w *resumer) leave(stored *store.MemberRecord, hasLog bool) bool {
 	if !ok {
 		logged.State.Term, logged.Last = s.VoteTerm, s.Index
 	}
-	if logged.Last != mark.Index && !(logged.State.Idle && logged.Last > mark.Index) || mark.Index < s.Index {
+	tail, short := residency.TailOf(mark.Index, logged.Last)
+	if logged.Last != mark.Index && !(short && logged.State.Idle) || mark.Index < s.Index || logged.Base > s.Index { // as after a rollback of node.db
 		return false
 	}
 	if logged.Last > s.Index && logged.State.Commit < logged.Last {
@@ -160,7 +161,7 @@ func (w *resumer) leave(stored *store.MemberRecord, hasLog bool) bool {
 	w.latest = max(w.latest, mark.Due.Time)
 	numbers := residency.Numbers{
 		Index: logged.Last, ConfigIndex: s.ConfigIndex, Size: s.Size, Due: dueAfterStart(mark.Due, typ.removeAfter), Timers: residency.CountTimers(int64(mark.Due.Timers)),
-		Tail: residency.TailOf(logged.Last - mark.Index),
+		Tail: tail,
 	}
 	w.common = residency.Common{Type: r.Type, Member: r.Member, Term: logged.State.Term, Unlogged: !ok}
 	w.stays = residency.Unloaded{Numbers: numbers, Name: r.Name, Nodes: config.nodes, Common: &w.common}

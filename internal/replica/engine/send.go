@@ -120,7 +120,7 @@ func needs(u *residency.Unloaded, body []byte) bool {
 		return false
 	}
 	msg, err := consensus.DecodeMessage(body)
-	return err == nil && msg.To == consensus.MemberID(u.Common.Member) && !u.Rested().Ignores(msg.To, &msg)
+	return err == nil && msg.To == consensus.MemberID(u.Common.Member) && (u.Open > 0 || !u.Rested().Ignores(msg.To, &msg))
 }
 
 func appendUint64(dst []byte, v uint64) []byte { return binary.LittleEndian.AppendUint64(dst, v) }

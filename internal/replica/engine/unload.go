@@ -218,6 +218,9 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	if marked := m.disk.Mark().Index == rested.Index || deferred != nil && deferred.Header.Idle; m.followsUnloaded(rested, marked) {
 		u.Common.Follows, u.Common.Vote = true, m.core.HardState().Vote
 	}
+	if k := a.Kind(); deferred == nil && k != nil && k.Object && (h.wal.Full() || h.Health.StoreFull()) {
+		u.Tail, _ = residency.TailOf(m.disk.Mark().Index, rested.Index) // it is folded when there is space
+	}
 	if !m.disk.Mark().Recorded {
 		u.Origin = residency.OriginOf(&m.spec)
 	}

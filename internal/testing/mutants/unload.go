@@ -47,7 +47,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "messages-load-no-member", Hazard: 71, File: "internal/replica/engine/send.go",
-		Old: "return err == nil && msg.To == consensus.MemberID(u.Common.Member) && !u.Rested().Ignores(msg.To, &msg)", New: "_ = msg\n\treturn false && err == nil",
+		Old: "return err == nil && msg.To == consensus.MemberID(u.Common.Member) && (u.Open > 0 || !u.Rested().Ignores(msg.To, &msg))", New: "_ = msg\n\treturn false && err == nil",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard70_",
 	},
 	{

@@ -66,6 +66,11 @@ func TestHazard293_UnloadedFollowersAppend(t *testing.T) {
 		p.Faults |= Sleep
 		p.Steps, p.Size, p.members, p.think, p.pace, p.memory = 4*shortRun, Size{Nodes: 3, Groups: 3, Clients: 2}, 3, time.Second, 4*time.Second, 0
 		p.config.ElectionTimeout, p.config.LeaseDrift, p.config.SleepAfter, p.config.UnloadAfter = time.Second, 0, 100*time.Millisecond, time.Millisecond
+		if seed%3 == 1 {
+			p.config.LeaseDrift = 100 * time.Millisecond
+		} else if seed%6 == 2 { // snapshots are deferred, and only two members may have tails
+			p.config.UnloadAfter, p.memory = time.Hour, 1200
+		}
 		return p
 	})
 }

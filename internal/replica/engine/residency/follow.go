@@ -44,8 +44,13 @@ func (t *Table[M]) Tails() int64 { return t.tails.Load() }
 // TailBytes returns how much memory they need. Those beyond the limit do not count: they are being folded, and that needs loads.
 func (t *Table[M]) TailBytes(b *Memory) int64 { return tailOverhead * min(t.Tails(), b.MostTails(0)) }
 
-// TailOf returns the Tail of a member that has so many entries behind its idle mark.
-func TailOf(entries uint64) uint8 { return uint8(min(entries, maxTail)) }
+// TailOf returns the Tail of a member whose log goes on from its idle mark up to last. It returns 0 and false if no tail is so long.
+func TailOf(mark, last uint64) (uint8, bool) {
+	if last < mark || last-mark > maxTail {
+		return 0, false
+	}
+	return uint8(last - mark), true
+}
 
 // Follows reports whether the member of a group is unloaded, and may take messages as it is.
 func (v View[M]) Follows(g ident.GroupID) bool {
@@ -96,7 +101,8 @@ func (t *Table[M]) Follow(g ident.GroupID, m *consensus.Message, admit func(Unlo
 		return f, false
 	case end <= row.Last(): // the leader has missed an acknowledgment
 		f.State, f.Reply = t.commit(row, min(m.Commit, end)), acknowledgment(row, c)
-	case writing != nil && end <= writing.last: // it is impatient
+	case writing != nil && end <= writing.last: // it is impatient, and does not tell of this commit again
+		writing.commit = max(writing.commit, min(m.Commit, end))
 	case writing != nil || m.Index != row.Last() || int(row.Tail)+unitsOf(m.Entries) > maxTail:
 		return f, false
 	default:

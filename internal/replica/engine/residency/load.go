@@ -12,6 +12,7 @@ import (
 // A Waiter waits until a member is loaded.
 type Waiter struct {
 	Serve bool // it needs a leader
+	Folds bool // it only wants a snapshot of the member's tail, and that needs no election
 	Bytes int  // of its command or message
 	Then  func(error)
 }
