@@ -30,7 +30,7 @@ func TestABackupOfATenantHasEachAcknowledgedTransactionOrWarns(t *testing.T) {
 			n.LoseErrands(func(r rsm.Request) bool {
 				return r.Kind == rsm.RequestResolve && !(c.resolves && mended.Load()) || r.Kind == rsm.RequestInquire && !(c.inquires && mended.Load())
 			})
-			noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("acme/1", 3)))
+			noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("acme/1", 3)))        // the objects are new, so the first one coordinates
 			backUp(t, n, view.BackupOptions{Selection: view.Selection{Prefix: "other/"}}) // it has no reason to warn
 			defer time.AfterFunc(300*time.Millisecond, func() { mended.Store(true) }).Stop()
 			file, _ := backUp(t, n, view.BackupOptions{Selection: acme})
@@ -53,12 +53,16 @@ func TestABackupOfATenantHasEachAcknowledgedTransactionOrWarns(t *testing.T) {
 
 func TestABackupNamesAParticipantThatIsCutOffFromItsDecision(t *testing.T) {
 	t.Parallel()
-	for name, away := range map[string]int{"the coordinator is away": 1, "the participant is away": 2} {
+	for name, away := range map[string]int{"the coordinator is away": 2, "the participant is away": 1} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			skipWaits(t, func(t *testing.T) {
 				j, ctx := newJars(group.DefineObject, "jar", 0), patiently(t)
 				f := startApart(t, j, 3, map[string]int{"a": 1, "b": 2})
+				for !f.Node(0).TransactsDirectly() { // so the last name coordinates
+					time.Sleep(10 * time.Millisecond)
+				}
+				time.Sleep(time.Second) // the other nodes learn the cluster version too
 				for _, n := range f.Nodes() {
 					n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestResolve })
 				}
@@ -66,7 +70,7 @@ func TestABackupNamesAParticipantThatIsCutOffFromItsDecision(t *testing.T) {
 				noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("b", 3)))
 				f.Stop(away)
 				made, err := n.Backup(ctx, io.Discard, view.BackupOptions{})
-				if !slices.ContainsFunc(made.Unconfirmed, func(why string) bool { return strings.Contains(why, `"b"`) }) {
+				if !slices.ContainsFunc(made.Unconfirmed, func(why string) bool { return strings.Contains(why, `"a"`) }) {
 					t.Errorf("%+v, %v", made, err)
 				}
 			})

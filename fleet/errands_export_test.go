@@ -27,3 +27,21 @@ func (p lossyPoster) Post(ctx context.Context, to coordinator.Address, requests 
 	}
 	return p.Poster.Post(ctx, to, requests...)
 }
+
+// WrapErrands lets a function make each request of the courier, which then has no deadline. Call it while the courier has nothing to do.
+func (n *Node) WrapErrands(wrap func(r rsm.Request, post func())) {
+	n.courier.Poster = wrappedPoster{n.poster, wrap}
+}
+
+type wrappedPoster struct {
+	*poster.Poster
+	wrap func(rsm.Request, func())
+}
+
+func (p wrappedPoster) Post(_ context.Context, to coordinator.Address, requests ...rsm.Request) (results []group.Result[rsm.Answer]) {
+	p.wrap(requests[0], func() { results = p.Poster.Post(p.Exec.Context(), to, requests...) })
+	return results
+}
+
+// TransactsDirectly reports whether the node's transactions of two groups can be direct.
+func (n *Node) TransactsDirectly() bool { return n.poster.InFlight() != nil }

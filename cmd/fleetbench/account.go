@@ -86,8 +86,9 @@ func newAccountType(d *group.Definition[account], timed bool) accountType {
 	return t
 }
 
-// caller returns the call that the clients of a load repeat. other chooses the second group of a message or transaction.
-func (l load) caller(c group.Caller, other func() string) func(ctx context.Context, name string) error {
+// caller returns the call that the clients of a load repeat. other chooses the second group of a message or transaction, and last has the
+// last name.
+func (l load) caller(c group.Caller, other func() string, last string) func(ctx context.Context, name string) error {
 	t, typed := accountTypes[l.Type]
 	body := make([]byte, l.Payload)
 	transact := func(ctx context.Context, b booking, first, second string) error {
@@ -108,6 +109,8 @@ func (l load) caller(c group.Caller, other func() string) func(ctx context.Conte
 			err = transact(ctx, b, name, other())
 		case l.With == "hot":
 			err = transact(ctx, b, name, groupName(0))
+		case l.With == "hot-last":
+			err = transact(ctx, b, name, last)
 		case typed && l.Kind == "read":
 			_, err = t.count.Call(ctx, c, name, body)
 		case typed:
@@ -129,6 +132,6 @@ func (c *child) Fill(o DriveArgs, _ *bool) error {
 		return err
 	}
 	l.Kind, l.With = "write", "nothing"
-	call := l.caller(c.node, nil)
+	call := l.caller(c.node, nil, "")
 	return forEach(len(groups), func(i int) error { return call(c.ctx, groups[i].Name) })
 }

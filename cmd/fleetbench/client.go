@@ -34,7 +34,7 @@ func (c *child) Drive(o DriveArgs, r *Report) error {
 		caller = remote
 	}
 	d := drive{groups: o.Groups, name: groupName, load: o.Load}
-	d.call = o.Load.caller(caller, func() string { return d.name(rand.IntN(d.groups)) })
+	d.call = o.Load.caller(caller, func() string { return d.name(rand.IntN(d.groups)) }, groupName(o.Groups-1))
 	if o.Load.Via == "http" {
 		d.call = newWeb(o.Admins).caller(o.Load)
 	}

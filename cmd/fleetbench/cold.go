@@ -177,7 +177,7 @@ func (r *coldResult) fill(ctx context.Context, c *children, profiles Profiles) e
 
 // CallEach calls the groups that Pace would call, once.
 func (c *child) CallEach(a PaceArgs, _ *bool) error {
-	call := a.Load.caller(c.node, nil)
+	call := a.Load.caller(c.node, nil, "")
 	return forEach((a.Groups-a.First+a.Step-1)/a.Step, func(i int) error {
 		ctx, cancel := context.WithTimeout(c.ctx, useLimit)
 		defer cancel()

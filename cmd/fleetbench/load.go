@@ -90,7 +90,7 @@ func newLoadCommand(kind, short string) *cobra.Command {
 	f.StringVar(&l.Target, "target", "local", "local: a client calls a group that its own process leads; any: groups in turn, routed; random: each call goes to a random group; zipf: likewise, and few groups get most calls")
 	f.StringSliceVar(&kinds, "type", []string{"raw"}, "raw: a minimal Machine; machine, object: an account by Define or DefineObject; timed: an object with a timer. Several are measured one after the other")
 	f.StringSliceVar(&vias, "via", []string{"node"}, "node: the clients call the node of their process; client: they call all nodes through package fleet/client; http: they call them in turn with JSON. Several are measured one after the other")
-	f.StringSliceVar(&withs, "with", []string{"nothing"}, "what each command of an account comes with: nothing; a key; a message to a random group; a transaction with a random group; hot: a transaction with the first group. Several are measured one after the other")
+	f.StringSliceVar(&withs, "with", []string{"nothing"}, "what each command of an account comes with: nothing; a key; a message to a random group; a transaction with a random group; hot: a transaction with the first group; hot-last: one with the last group. Several are measured one after the other")
 	f.IntVar(&l.Span, "span", 2, "groups of each transaction; those beyond two are random")
 	f.IntVar(&l.State, "state", 100, "about how many bytes the encoded state of an account has")
 	f.Float64Var(&rate, "rate", 0, "calls a second that all clients offer together. Latencies count from when a call was due (default: each client calls as fast as it can)")
@@ -126,12 +126,16 @@ func checkVias(vias []string) error {
 	return nil
 }
 
+func isTransaction(with string) bool {
+	return with == "transaction" || with == "hot" || with == "hot-last"
+}
+
 func (l load) checkWiths(withs, types []string) error {
 	for _, with := range withs {
-		switch locks := with == "transaction" || with == "hot"; {
+		switch locks := isTransaction(with); {
 		case with == "nothing":
 		case !locks && with != "key" && with != "message":
-			return fmt.Errorf("--with %q: give nothing, key, message, transaction or hot", with)
+			return fmt.Errorf("--with %q: give nothing, key, message, transaction, hot or hot-last", with)
 		case locks && (l.Span < 2 || l.Span > 64):
 			return fmt.Errorf("--span %d: give 2 to 64", l.Span)
 		case l.Kind != "write" || slices.Contains(types, "raw") || locks && slices.Contains(types, "machine"):
@@ -139,7 +143,7 @@ func (l load) checkWiths(withs, types []string) error {
 		}
 	}
 	if len(withs) == 0 {
-		return errors.New("--with is empty: give nothing, key, message, transaction or hot")
+		return errors.New("--with is empty: give nothing, key, message, transaction, hot or hot-last")
 	}
 	return nil
 }
@@ -201,7 +205,7 @@ func (r loadResult) print(w io.Writer) error {
 	if r.With != "" && r.With != "nothing" {
 		title += ", with " + r.With
 	}
-	if r.Span > 2 && (r.With == "transaction" || r.With == "hot") {
+	if r.Span > 2 && isTransaction(r.With) {
 		title += fmt.Sprintf(" of %d groups", r.Span)
 	}
 	if r.RTT > 0 {

@@ -40,11 +40,11 @@ func (c *child) Pace(a PaceArgs, _ *bool) error {
 	for i := a.First; i < a.Groups; i += a.Step {
 		g := &paced{name: groupName(i)}
 		c.pacer.groups = append(c.pacer.groups, g)
-		go c.pace(g, a.Load.caller(c.node, nil), now.Add(a.Every*time.Duration(i)/time.Duration(a.Groups)), a.Every)
+		go c.pace(g, a.Load.caller(c.node, nil, ""), now.Add(a.Every*time.Duration(i)/time.Duration(a.Groups)), a.Every)
 	}
 	for range a.Clients {
 		go func() {
-			for call := a.Load.caller(c.node, nil); c.ctx.Err() == nil; {
+			for call := a.Load.caller(c.node, nil, ""); c.ctx.Err() == nil; {
 				c.callUntilDone(call, groupName(rand.IntN(a.Groups)), time.Now())
 			}
 		}()

@@ -14,16 +14,17 @@ func TestASilentParticipantAbortsATransactionOnce(t *testing.T) {
 	d, silence := group.DefineObject("silent", func() *int { return new(int) }), make(chan struct{})
 	begin := group.Command0(d, "begin", func(*int) (int, error) { return int(begun.Add(1)), nil })
 	hang := group.Command0(d, "hang", func(*int) (int, error) { <-silence; return 0, nil })
+	read := group.Query0(d, "read", func(n *int) (int, error) { return *n, nil })
 	f, ctx := start(t, 1, func(c *fleet.Config) { c.Types = append(c.Types, d) }), t.Context()
 	defer close(silence)
 	c := connect(t, adminToken, addresses(f)...)
-	for _, name := range []string{"a", "b"} {
+	for _, name := range []string{"a", "b", "c"} {
 		if err := f.Node(0).AddConsensusGroup(ctx, name, 1, d); err != nil {
 			t.Fatal(err)
 		}
 	}
 	is(t, 1)(begin.Call(ctx, c, "a"))
-	fails(t, group.Transact(ctx, c, begin.On("a"), hang.On("b")), group.ErrAborted, group.NotProposed)
+	fails(t, group.Transact(ctx, c, begin.On("a"), hang.On("b"), read.On("c")), group.ErrAborted, group.NotProposed)
 	is(t, 3)(begin.Call(ctx, c, "a"))
 }
 

@@ -56,7 +56,7 @@ type stamp struct {
 
 // Stamp gives a request the newest number of a backup that this node knows.
 func (ctl *Cuts) Stamp(r *rsm.Request) {
-	if r.Kind == rsm.RequestBegin || r.Kind == rsm.RequestCollect { // a caller has caused it, and no group
+	if r.Begins() || r.Kind == rsm.RequestCollect { // a caller has caused it, and no group
 		r.Cut = ctl.Clock.Cut()
 		return
 	}

@@ -31,6 +31,8 @@ type Poster struct {
 	Ready <-chan struct{} // closed once the node is open
 	Types map[string]group.Type
 	Parts // set before any member runs
+
+	inFlight coordinator.InFlight
 }
 
 // Parts are the parts of a node that are built after its courier.
@@ -46,6 +48,18 @@ func (p *Poster) WithTimeout(ctx context.Context, d time.Duration) (context.Cont
 	return p.Exec.WithTimeout(ctx, d)
 }
 
+// InFlight implements coordinator.DirectPoster.
+func (p *Poster) InFlight() *coordinator.InFlight {
+	select {
+	case <-p.Ready:
+		if p.Router.Versions.AllNewerThanRelease4() {
+			return &p.inFlight
+		}
+	default:
+	}
+	return nil
+}
+
 // Post implements coordinator.Poster.
 func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
 	if err := p.Exec.Await(ctx, 0, p.Ready); err != nil { // the first members lead before the node is open
@@ -57,13 +71,16 @@ func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...r
 		if deadline, limited := ctx.Deadline(); limited && r.Locks() {
 			left := deadline.Sub(p.Exec.Now())
 			if r.Kind == rsm.RequestPrepare {
-				left -= answerTime
+				left -= min(answerTime, left/3)
+			} else if r.Kind == rsm.RequestDirect {
+				r.Number = uint64(max(left, 0))
 			}
 			r.Stamp = uint64(p.Clock.Now().Add(left).UnixNano())
 		}
-		if r.Kind == rsm.RequestBegin {
+		if r.Begins() {
 			r.Name = httpapi.TokenOf(ctx)
 		}
+		p.Clock.RaiseCut(r.Cut)
 		p.Control.Cuts.Stamp(&r)
 		bodies[i] = r.Encode()
 	}
@@ -97,16 +114,18 @@ func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...r
 }
 
 // Within returns a poster that limits the time for the beginning of a transaction.
-func (p *Poster) Within(timeout time.Duration) coordinator.Poster { return beginsWithin{p, timeout} }
+func (p *Poster) Within(timeout time.Duration) coordinator.Poster {
+	return beginsWithin{p, p.Exec.Monotonic() + int64(timeout)}
+}
 
 type beginsWithin struct {
 	*Poster
-	timeout time.Duration
+	until int64 // monotonic
 }
 
 func (p beginsWithin) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
-	if requests[0].Kind == rsm.RequestBegin {
-		limited, cancel := p.WithTimeout(ctx, p.timeout)
+	if requests[0].Begins() {
+		limited, cancel := p.WithTimeout(ctx, time.Duration(p.until-p.Exec.Monotonic()))
 		defer cancel()
 		ctx = limited
 	}
@@ -129,8 +148,9 @@ func (p *Poster) NewCourier(traced bool) *coordinator.Courier {
 	}
 	return &coordinator.Courier{
 		Traces: traces, Exec: p.Exec, Poster: p, NotLeading: engine.ErrNotLeader,
-		Now:  func() time.Time { return p.Clock.Now() },
-		Read: func(g ident.GroupID, read func(*rsm.State)) error { return p.Calls.ReadLedger(g, read) },
+		Stamp: func(r *rsm.Request) { p.Control.Cuts.Stamp(r) },
+		Now:   func() time.Time { return p.Clock.Now() },
+		Read:  func(g ident.GroupID, read func(*rsm.State)) error { return p.Calls.ReadLedger(g, read) },
 		ReportLife: func(ctx context.Context, g ident.GroupID, life uint64) error {
 			if err := p.Exec.Await(ctx, 0, p.Ready); err != nil {
 				return err

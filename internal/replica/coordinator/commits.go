@@ -52,7 +52,7 @@ func (o OpenCommit) Finish(ctx context.Context, p Poster) error {
 		if err != nil || a.Number == 0 {
 			return unlessGone(err)
 		}
-		o.Token = a.Number
+		o.Token, o.Outcome = a.Number, a.Body
 	}
 	return Resolve(ctx, p, o.id, o.Participant)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -18,6 +19,8 @@ import (
 const (
 	// tick is how often the courier looks for errands that are due. It sleeps while no group has any.
 	tick = 100 * time.Millisecond
+	// lookPause is how long a look can wait if a group has nothing urgent. So a busy group's locks and decisions mostly end without one.
+	lookPause = 300 * time.Millisecond
 	// closePause is the time between two rounds in which streams are closed. Each receiver gets one request in a round. A stream is at least as old
 	// then, so that the receiver's horizon stays behind the stamps of new streams.
 	closePause = 5 * time.Second
@@ -36,6 +39,8 @@ type Courier struct {
 	NotLeading error
 	// ReportLife tells the catalog the life of a group, see rsm.Ledger.Life.
 	ReportLife func(ctx context.Context, g ident.GroupID, life uint64) error
+	// Stamp gives a request that is not posted the newest number of a backup, as the Poster does.
+	Stamp func(*rsm.Request)
 	// Traces holds the traces of the transactions that have begun here. It is nil if calls are not traced.
 	Traces *tracing.Transactions
 
@@ -46,21 +51,35 @@ type Courier struct {
 }
 
 // Changed is called after each entry of a group with errands, and when this node has begun to lead one. It does not wait.
-func (c *Courier) Changed(id ident.GroupID, name, typeName string) {
+// urgent is rsm.Summary.Urgent.
+func (c *Courier) Changed(id ident.GroupID, name, typeName string, urgent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a := c.agents[id]
-	if a == nil {
+	if a, isNew := c.agentLocked(id, Address{Name: name, Type: typeName}); urgent || isNew || a.wasUrgent.Load() {
+		c.wakeLocked(a)
+	} else {
+		c.lookSoonLocked(a)
+	}
+}
+
+func (c *Courier) lookSoonLocked(a *agent) {
+	at := c.Exec.Monotonic() + int64(lookPause)
+	a.due, a.soon = min(a.due, at), a.looking
+}
+
+func (c *Courier) agentLocked(id ident.GroupID, self Address) (a *agent, isNew bool) {
+	a = c.agents[id]
+	if isNew = a == nil; isNew {
 		if c.agents == nil {
 			c.agents = make(map[ident.GroupID]*agent)
 		}
-		a = &agent{courier: c, id: id, self: Address{Name: name, Type: typeName}, errands: make(map[errandKey]*errand)}
+		a = &agent{courier: c, id: id, self: self, due: math.MaxInt64, errands: make(map[errandKey]*errand)}
 		c.agents[id] = a
 	}
 	if !c.ticking {
 		c.ticking = c.Exec.Background(c.run)
 	}
-	c.wakeLocked(a)
+	return a, isNew
 }
 
 func (c *Courier) wake(a *agent) {
@@ -95,7 +114,9 @@ func (c *Courier) goesOn(a *agent, needed bool, due int64) bool {
 		a.again = false
 		return true
 	}
-	if a.looking, a.due = false, due; !needed {
+	if a.looking, a.due = false, due; a.soon { // the look may have missed a change
+		c.lookSoonLocked(a)
+	} else if !needed && a.directs == 0 {
 		delete(c.agents, a.id)
 	}
 	return false

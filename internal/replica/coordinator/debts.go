@@ -23,7 +23,7 @@ type Debts struct {
 func (c *Courier) Debts(id ident.GroupID, s *rsm.State, archived bool) (d Debts) {
 	for decision := range s.Ledger.Decisions() {
 		for _, to := range s.Ledger.Participants(decision) {
-			if to.Token == 0 {
+			if !to.MustHear() {
 				continue // a participant that finds no coordinator aborts too
 			}
 			d.errands = append(d.errands, func(ctx context.Context, p Poster) error {

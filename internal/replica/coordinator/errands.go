@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -41,6 +42,7 @@ type errandKey struct {
 
 type errand struct {
 	running, done bool
+	direct        bool  // Courier.runDirect takes care of this decision, which the ledger may not have yet
 	retryAt       int64 // monotonic, like the next
 	failedAt      int64 // 0 if the last attempt has succeeded
 	failures      int
@@ -55,8 +57,13 @@ type agent struct {
 	id      ident.GroupID
 	self    Address
 
-	looking, again bool // guarded by Courier.mu, like the next
+	// Guarded by Courier.mu.
+	looking, again bool
+	soon           bool // lookSoonLocked was called during the look
 	due            int64
+	directs        int // transactions between beginDirect and endDirect
+
+	wasUrgent atomic.Bool // at the last look. The entry that ends that can have a decision
 
 	mu             sync.Mutex
 	errands        map[errandKey]*errand
@@ -64,7 +71,8 @@ type agent struct {
 	now, next      int64 // of the look: its time, and when the next one is due
 	running, retry int   // deliveries, and those of them that have failed before
 	closedStreams  []rsm.ID
-	settleAt       int64 // 0 if there are no chores
+	resolved       []rsm.ID // see noteResolved
+	settleAt       int64    // 0 if there are no chores
 	settling       bool
 }
 
@@ -73,6 +81,8 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.looks++
+	summary := s.Summary()
+	a.wasUrgent.Store(summary.Urgent)
 	a.now = a.courier.Exec.Monotonic()
 	a.next = a.now + int64(closePause)
 	settles := a.settleAt != 0 && a.settleAt <= a.now && !a.settling
@@ -120,13 +130,13 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 	for _, r := range retries {
 		a.deliver(s, r.errand, r.pair)
 	}
-	maps.DeleteFunc(a.errands, func(_ errandKey, e *errand) bool { return e.look != a.looks })
+	maps.DeleteFunc(a.errands, func(_ errandKey, e *errand) bool { return e.look != a.looks && !e.direct })
 	if settles {
 		a.settle(chores)
 	} else if a.settleAt != 0 && !a.settling {
 		a.next = min(a.next, a.settleAt)
 	}
-	return s.Summary().Errands, a.next
+	return summary.Errands, a.next
 }
 
 // errand returns an errand that the ledger has. A new one begins after a pause.
@@ -204,8 +214,8 @@ func (a *agent) lookAtLock(s *rsm.State, known []rsm.ID) {
 // lookAtDecision reports whether all participants know a decision.
 func (a *agent) lookAtDecision(s *rsm.State, id rsm.ID) bool {
 	all := a.errand(errandKey{id: id, other: a.self.Name}, 0)
-	if all.done {
-		return true
+	if all.done || all.direct {
+		return all.done
 	}
 	all.done = true
 	for _, p := range s.Ledger.Participants(id) {

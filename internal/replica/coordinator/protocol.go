@@ -3,6 +3,8 @@
 //
 //	protocol.go   the requests of each errand, for a node and for package grouptest
 //	coordinate.go how a transaction locks its participants
+//	in_flight.go  which transactions are direct, and which group coordinates them
+//	direct.go     the requests of a direct transaction
 //	courier.go    which groups have errands
 //	errands.go    when each errand of a group runs
 //	debts.go      what a group must do before it is removed
@@ -154,8 +156,8 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 	if err != nil {
 		return failed("", group.Final, fmt.Errorf("%w: %w", group.ErrInvalidArgument, err))
 	}
-	name := steps.Groups()[0]
-	own, _ := steps.Of(name)
+	names := steps.Groups()
+	name := names[0]
 	begin, err := rsm.Keyed(rsm.RequestBegin, key, body)
 	if err != nil {
 		return failed(name, group.Final, err)
@@ -163,7 +165,13 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 	if begin.Brief && !slices.ContainsFunc(steps, func(s typedef.Step) bool { return !s.Query }) {
 		begin.ID, begin.Brief = rsm.ID{}, false // to read again does no harm
 	}
-	result := p.Post(ctx, Address{Name: name, Type: own[0].Type, Create: true}, begin)[0]
+	coordinator, result := transactDirectly(ctx, p, begin, steps, names)
+	if coordinator != "" {
+		name = coordinator
+	} else {
+		own, _ := steps.Of(name)
+		result = p.Post(ctx, Address{Name: name, Type: own[0].Type, Create: true}, begin)[0]
+	}
 	if errors.Is(result.Err, group.ErrSessionExpired) { // also from a brief key that has not kept the results
 		return failed(name, group.Unknown, result.Err)
 	}
@@ -231,7 +239,7 @@ func Coordinate(ctx context.Context, p Poster, each Each, coordinator string, l 
 
 // Resolve tells a participant the decision.
 func Resolve(ctx context.Context, p Poster, id rsm.ID, to rsm.Participant) error {
-	_, err := post(ctx, p, Address{Name: to.Name}, rsm.Request{Kind: rsm.RequestResolve, ID: id, Number: to.Token})
+	_, err := post(ctx, p, Address{Name: to.Name}, to.Resolve(id))
 	return unlessGone(err)
 }
 
@@ -250,5 +258,5 @@ func Inquire(ctx context.Context, p Poster, participant string, l rsm.Lock) erro
 		}
 		return ErrUndecided
 	}
-	return Resolve(ctx, p, l.ID, rsm.Participant{Name: participant, Token: a.Number})
+	return Resolve(ctx, p, l.ID, rsm.Participant{Name: participant, Token: a.Number, Outcome: a.Body})
 }

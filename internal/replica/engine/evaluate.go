@@ -66,6 +66,7 @@ func (q *proposalQueue) evaluate(m *member) bool {
 		})
 		return false
 	}
+	q.dropEarlierTerms(m)
 	if q.overtake(m); len(q.waiting) == 0 {
 		return true
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
+	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/crashloop"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
@@ -60,7 +61,9 @@ type HostConfig struct {
 	// OnElected is called when a member has become the leader of its group, before OnChange and like it.
 	OnElected func(Info)
 	// OnErrands is called when a group that is led here may have something new to send, see ReadLedger. It must not block.
-	OnErrands func(g ident.GroupID, name, typeName string)
+	OnErrands func(g ident.GroupID, name, typeName string, urgent bool)
+	// OnDirect gets the direct transactions that groups led here coordinate, and reports whether it takes them. It must not block.
+	OnDirect func(*coordinator.Parked) bool
 	// OnDiskFailure is called once if the node's log or store fails. The host has stopped all members, and the process
 	// should end.
 	OnDiskFailure func(error)

@@ -79,10 +79,11 @@ func (m *member) admit(p *proposal) error {
 		if err != nil || m.spec.Group.IsCatalog() {
 			return fmt.Errorf("group %q takes no such request: %w", m.spec.Name, group.ErrInvalidArgument)
 		}
-		if m.host.Clock.RaiseCut(r.Cut); r.Locks() {
-			p.request, p.expires = r.Kind, int64(r.Stamp)
+		m.host.Clock.RaiseCut(r.Cut)
+		if p.request, p.expires = r.Kind, 0; r.Locks() {
+			p.expires = int64(r.Stamp)
 		}
-		if command = nil; r.RunsCommand() || r.Kind == rsm.RequestBegin {
+		if command = nil; r.RunsCommand() || r.Begins() || r.Kind == rsm.RequestPrepare && rsm.Attempt(r.Number) == rsm.Direct {
 			command = r.Body
 		}
 		settles = !r.RunsCommand() && !r.Locks()
@@ -101,12 +102,16 @@ func (m *member) admit(p *proposal) error {
 		}
 		item.Kind, item.Body = rsm.ItemRequest, (&rsm.Request{Body: command}).Encode()
 	}
+	item.Body, p.hasTerms = m.terms().Item(item.Body), true
+	return nil
+}
+
+func (m *member) terms() rsm.Terms {
 	terms := rsm.TermsOf(typedef.Of(m.applier.Type()), m.host.Clock.Cut(), m.spec.Created)
 	if m.host.catalog() != nil && m.host.Versions.KnowsLives() {
 		terms.OnDemand = false // the catalog decides that
 	}
-	item.Body, p.hasTerms = terms.Item(item.Body), true
-	return nil
+	return terms
 }
 
 // checkRules returns why a request must not be proposed yet. It runs on the event loop.
@@ -123,20 +128,25 @@ func (q *proposalQueue) awaitsRelease(m *member) bool {
 	if l.Holder == (rsm.ID{}) || m.appliedAt != m.core.LastIndex() {
 		return false
 	}
+	all := true
 	for i := range q.waiting {
-		if rsm.Passes(&q.waiting[i].item, l.Holder) {
+		p := &q.waiting[i]
+		if rsm.Passes(&p.item, l.Holder) {
 			return false
 		}
-		q.waiting[i].locked = true
+		if p.locked = true; p.request == rsm.RequestVoted && m.givesUp(p, l) {
+			all = false
+		}
 	}
-	return true
+	return all
 }
 
-// overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, but see preferPrepare. It
-// refuses those that would lock the object for somebody who has given up: with each retry of their callers there would be more of them.
+// overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, but see preferPrepare
+// and preferVoted. It refuses those that would lock the object for somebody who has given up: with each retry of their callers there would be more of them.
 func (q *proposalQueue) overtake(m *member) {
 	holder := m.applier.Ledger().Holder
 	if holder == (rsm.ID{}) {
+		q.preferVoted(0, true)
 		return
 	}
 	now, first := m.host.Clock.Now().UnixNano(), 0
@@ -164,6 +174,7 @@ func (q *proposalQueue) overtake(m *member) {
 	}
 	advance(rsm.Collects) // so that the holder's caller gets the outcome with the entry that decides
 	preferPrepare(q.waiting[first:])
+	q.preferVoted(first, false)
 }
 
 // answerConflicts tells the prepares that do not wait that the object is busy. An entry for that would delay the holder's release. If the next entry
@@ -172,7 +183,7 @@ func (q *proposalQueue) answerConflicts(holder rsm.ID, mayBeFree bool) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
 		busy := !mayBeFree && p.request == rsm.RequestPrepare && rsm.Conflicts(&p.item, holder)
 		if busy {
-			p.done(rsm.BusyResult(), nil)
+			p.done(rsm.StatusResult(rsm.StatusBusy), nil)
 		}
 		mayBeFree = mayBeFree && p.request != rsm.RequestBegin && p.request != rsm.RequestPrepare
 		return busy

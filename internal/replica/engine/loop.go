@@ -58,6 +58,7 @@ type eventLoop struct {
 	nextWarning    int64          // monotonic time before which no warning about a blocked log is repeated
 	down           []ident.NodeID // the nodes that are silent
 	wakes, unloads liveness.Turns // see visit
+	directs        uint64         // counts the direct transactions, see park
 	hand           int            // position in members, see makeRoom
 	open           []openEntry    // the oldest first
 

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
+	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -33,6 +34,8 @@ type Proposal struct {
 	Timeout time.Duration
 	// Trace, if it is set, is told where the time of the command went, just before done is called. It is not told of most refusals.
 	Trace func(*timing.Call)
+	// Span is that of a traced caller. The prepare of a direct transaction continues it.
+	Span tracing.Context
 }
 
 // NotLeaderError is returned by a member that does not lead. It matches ErrNotLeader and names the leader if the member
@@ -66,6 +69,9 @@ func (h *Calls) Propose(g ident.GroupID, c Proposal, done func(result []byte, er
 	}
 	p := proposal{item: rsm.Item{Kind: kind, Owner: c.Owner, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, trace: c.Trace}
 	p.received = scheduler.Elapsed(h.exec)
+	if c.Request && len(c.Body) > 0 && rsm.RequestKind(c.Body[0]) == rsm.RequestDirect {
+		p.direct = &direct{parent: c.Span}
+	}
 	if c.Timeout > 0 {
 		p.deadline = p.received + int64(min(c.Timeout, longestTimeout))
 	}
@@ -195,11 +201,12 @@ func (h *Calls) refusalOf(g ident.GroupID) error {
 
 // proposalQueue has the proposals of a member that are not in its log yet.
 type proposalQueue struct {
-	waiting      []proposal  // to be proposed in this iteration
-	waitingBytes int         // at least those of waiting
-	evaluation   *evaluation // of the first ones in waiting, see evaluate.go
-	gathering    bool        // the member is in eventLoop.gathering
-	tooLarge     bool        // the group is too large to become an object
+	waiting      []proposal   // to be proposed in this iteration
+	waitingBytes int          // at least those of waiting
+	evaluation   *evaluation  // of the first ones in waiting, see evaluate.go
+	open         *openDirects // nil if there are none, see direct.go
+	gathering    bool         // the member is in eventLoop.gathering
+	tooLarge     bool         // the group is too large to become an object
 }
 
 // gatheredCommands is how many small commands gather while one entry of their group is not committed yet, see mustGather.
@@ -221,6 +228,9 @@ func (q *proposalQueue) mustGather(m *member) bool {
 
 // wait lets a proposal wait for the next entry. It refuses it if too many wait, as they may while a command of an object runs.
 func (q *proposalQueue) wait(m *member, p *proposal, size int) {
+	if q.intercepts(m, p) {
+		return
+	}
 	if len(q.waiting) == 0 {
 		q.waitingBytes = 0
 	}
@@ -337,6 +347,10 @@ func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, p
 	b.Runs, b.Appended = runs, m.loop.now()
 	for i := range proposals {
 		p := &proposals[i]
+		if p.direct != nil {
+			p.direct.proposed = true
+			m.queue.close(p.direct)
+		}
 		b.Waiters[first+i] = inflight.Waiter{Done: p.done, Received: p.received, Trace: p.trace, Evaluated: p.evaluated}
 	}
 	m.inflight.Push(b)

@@ -78,7 +78,7 @@ func (r *Router) ProposeHere(g ident.GroupID, c engine.Proposal, caller tracing.
 	}
 	v := &visit{router: r, caller: caller, group: g, received: r.Exec.Now()}
 	begins := c.Request && len(c.Body) > 0 && rsm.RequestKind(c.Body[0]) == rsm.RequestBegin
-	c.Trace = v.call.Store
+	c.Trace, c.Span = v.call.Store, caller
 	r.Calls.Propose(g, c, func(result []byte, err error) {
 		if begins && err == nil {
 			r.passOnTrace(caller, result)

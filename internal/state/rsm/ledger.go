@@ -218,6 +218,7 @@ type Summary struct {
 	Holder    ID     // the transaction that has locked the object, or zero
 	ReadsWait bool   // another group decides about the holder
 	Errands   bool   // the leader has something to send, see package coordinator
+	Urgent    bool   // among that is more than decisions and a participant's lock, which are mostly taken care of
 	Dormant   bool   // see linger
 	Life      uint64 // likewise
 	Inherited bool   // there are effects, and all are those of a group that had the name before
@@ -236,6 +237,7 @@ func (s *State) Summary() Summary {
 	sum := Summary{Holder: l.Holder(), Errands: (l.hasErrands() || s.Unreported() != 0) && s.Sealed == 0, Dormant: s.Ledger.Dormant(), Life: s.Ledger.Life()}
 	sum.Inherited = s.Effects.Len() > 0 && s.Effects.Attached() == 0
 	sum.ReadsWait = sum.Holder != ID{} && !l.decidesItself()
+	sum.Urgent = sum.Holder != ID{} && !sum.ReadsWait || l.count(recordPair)+l.count(recordClosing) > 0 || s.Unreported() != 0
 	if sum.Dormant && !l.awaitsOthers() && !s.owesEffects() {
 		until := s.owesUntil()
 		if s.Cut != nil && s.Cut.number%2 == 1 && until == s.Cut.until {

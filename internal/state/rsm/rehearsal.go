@@ -17,16 +17,19 @@ type rehearsal struct {
 
 // noteRehearsal keeps the steps of a new lock, if somebody wants to hear of them.
 func (e *evaluator) noteRehearsal(l *Lock, steps typedef.Steps) {
-	if !e.allRuns {
-		return
+	if e.allRuns {
+		e.state.rehearsal = &rehearsal{id: l.ID, token: l.Token, steps: bytes.Clone(l.Steps), runs: e.runsOf(steps, l.Results)}
 	}
-	r := &rehearsal{id: l.ID, token: l.Token, steps: bytes.Clone(l.Steps)}
+}
+
+// runsOf returns the commands among steps that have succeeded, if somebody wants to hear of them.
+func (e *evaluator) runsOf(steps typedef.Steps, results [][]byte) (runs []Run) {
 	for i, step := range steps {
-		if !step.Query {
-			r.runs = append(r.runs, Run{Command: bytes.Clone(step.Body), Result: bytes.Clone(l.Results[i])})
+		if e.allRuns && !step.Query {
+			runs = append(runs, Run{Command: bytes.Clone(step.Body), Result: bytes.Clone(results[i])})
 		}
 	}
-	e.state.rehearsal = r
+	return runs
 }
 
 // endRehearsal passes the commands of a lock to the item that commits it. The rehearsal stays, since this evaluation may be discarded.

@@ -27,7 +27,7 @@ const (
 	RequestDeliver                    // courier. ID and Stamp of a stream, Name and Type of its sender, Number, Previous, Reply, Brief, Body
 	RequestPrepare                    // courier. ID, Name of the deciding group, Number: an Attempt, Brief, Stamp: see Locks, Body: the steps
 	RequestDecide                     // courier. ID, Number: an Attempt, Body: a Decision
-	RequestResolve                    // courier. ID, Number: the token of the lock to commit, or 0
+	RequestResolve                    // courier. ID, Number: the token of the lock to commit, or 0, Body: see Participant.Outcome
 	RequestInquire                    // courier. ID, Name of a participant
 	RequestChores                     // courier. Body: requests of the kinds below, see Chores
 	RequestCancel                     // Name of a receiver, Number of a message or 0 for all
@@ -44,6 +44,10 @@ const (
 	RequestFallBack     // courier. ID, Name of the first participant that the parallel attempt has not locked
 	RequestRelease      // courier. ID, Number: the Attempt whose lock is dropped
 	RequestSkipItem     // Name of a consumer, Number and Stamp: the position of an item. It needs StreamRules
+
+	RequestDirect  // as RequestBegin, with Reply and Type of the participant, Number: how many ns the caller waits, or 0. It is in no entry
+	RequestVoted   // courier. See Request.Voted
+	RequestDecline // Number: the Status to answer
 	requestKinds
 )
 
@@ -94,9 +98,14 @@ func DecodeRequest(b []byte) (Request, error) {
 // RunsCommand reports whether the body is a command.
 func (r *Request) RunsCommand() bool { return r.Kind == RequestCommand || r.Kind == RequestDeliver }
 
-// Locks reports whether the request locks an object. Its Stamp is then the fleet's time at which its sender gives up, or 0. Only the leader's queue
-// looks at that: the time of a group can be ahead for long.
-func (r *Request) Locks() bool { return r.Kind == RequestBegin || r.Kind == RequestPrepare }
+// Locks reports whether the request runs steps, and so needs the lock of an object. Its Stamp is then the fleet's time at which its sender gives up,
+// or 0. Only the leader's queue looks at that: the time of a group can be ahead for long.
+func (r *Request) Locks() bool {
+	return r.Kind == RequestBegin || r.Kind == RequestPrepare || r.Kind == RequestDirect || r.Kind == RequestVoted
+}
+
+// Begins reports whether the request is a caller's transaction.
+func (r *Request) Begins() bool { return r.Kind == RequestBegin || r.Kind == RequestDirect }
 
 // NeedsNoSession reports whether an encoded request ends something, and does no harm if it is applied again at any later time. It goes without a
 // session, since callers can use up those of its group and the slots of its node.
@@ -160,11 +169,12 @@ func ReadItem(body []byte) (Terms, Request, error) {
 type Status uint8
 
 const (
-	StatusDone    Status = iota
-	StatusPending        // the transaction is not decided yet
-	StatusStale          // the stream's stamp is not above the horizon, which is the Number
-	StatusGap            // an earlier message has not arrived
-	StatusBusy           // the parallel attempt cannot lock the object now
+	StatusDone     Status = iota
+	StatusPending         // the transaction is not decided yet
+	StatusStale           // the stream's stamp is not above the horizon, which is the Number
+	StatusGap             // an earlier message has not arrived
+	StatusBusy            // the parallel attempt cannot lock the object now, or a direct transaction has given up and can be tried again
+	StatusDeclined        // nothing was done for a direct transaction, and it needs a RequestBegin
 )
 
 // An Answer is the result of all requests but RequestCommand, which has that of its command.
@@ -270,7 +280,14 @@ func (c *clerk) answer(r *Request) (Answer, error) {
 	case RequestCollect:
 		return c.collect(r.ID)
 	case RequestPrepare:
+		if Attempt(r.Number) == Direct {
+			return c.prepareDirect(r)
+		}
 		return c.prepare(r)
+	case RequestVoted:
+		return c.decideDirect(r)
+	case RequestDecline:
+		return Answer{Status: Status(r.Number)}, nil
 	case RequestDecide:
 		d, ok := decodeDecision(r.Body)
 		if !ok {
@@ -285,7 +302,7 @@ func (c *clerk) answer(r *Request) (Answer, error) {
 		c.releaseAttempt(r.ID, Attempt(r.Number))
 		return Answer{}, nil
 	case RequestResolve:
-		c.resolve(r.ID, r.Number)
+		c.resolve(r.ID, r.Number, r.Body)
 		return Answer{}, nil
 	case RequestInquire:
 		return c.inquire(r.ID, r.Name), nil
@@ -359,7 +376,7 @@ func Passes(it *Item, holder ID) bool {
 		return false
 	case ItemRequest:
 		switch r := peekItem(it.Body); r.Kind {
-		case RequestCommand, RequestBegin, RequestDeliver, RequestSkipItem:
+		case RequestCommand, RequestBegin, RequestDeliver, RequestSkipItem, RequestDirect, RequestVoted:
 			return false
 		case RequestCollect:
 			return r.ID != holder

@@ -38,6 +38,8 @@ const (
 	QuietLeaseRules = StreamRules
 	// BatchMoveRules, in the catalog, say that all nodes can move unloaded groups in batches, and know catalog.Reports.
 	BatchMoveRules = StreamRules
+	// DirectRules know direct transactions, see transaction_direct.go.
+	DirectRules = StreamRules
 	// NewestRules is the newest version that this program knows.
 	NewestRules = StreamRules
 )

@@ -21,6 +21,8 @@ import (
 //
 // Each lock of a participant has a token, and a decision commits only the locks whose tokens it names. So a late copy of a prepare, which makes another
 // lock, is never committed. A participant that waits for long asks the coordinator. If that has neither the lock nor the decision, it has aborted.
+//
+// Most transactions of two groups take a shorter way, see transaction_direct.go.
 
 const (
 	// maxHeldBytes limits what a lock holds back. An entry must have room for it.
@@ -38,8 +40,8 @@ type Lock struct {
 	Results     [][]byte // of the steps of this group
 	Change      []byte   // of the state, see package delta
 	Requests    []byte   // see requestSchedule
-	Steps       []byte   // all of them, in typedef.StepsFormat; like the following, only in the coordinator
-	Key         []byte   // its ID and the fingerprint, if the caller gave one, and one more byte if rememberBrief takes it
+	Steps       []byte   // all of them, in typedef.StepsFormat; only in the coordinator, like Conflict
+	Key         []byte   // its ID and the fingerprint, if the caller gave one, and one more byte if rememberBrief takes it. Only in the first group
 	KeyTime     time.Duration
 	Conflict    string // the participant at which the parallel attempt has ended, if it has
 }
@@ -56,6 +58,16 @@ type Decision struct {
 type Participant struct {
 	Name  string
 	Token uint64 // 0 if the transaction is aborted
+	// Outcome is the encoded one of a direct transaction, if the participant keeps the caller's key.
+	Outcome []byte
+}
+
+// MustHear reports whether the participant would lose something if it found no decision, and aborted.
+func (p Participant) MustHear() bool { return p.Token != 0 || len(p.Outcome) > 0 }
+
+// Resolve returns the request that tells the participant the decision.
+func (p Participant) Resolve(id ID) Request {
+	return Request{Kind: RequestResolve, ID: id, Number: p.Token, Body: p.Outcome}
 }
 
 var lockKey = keyOf(recordLock, "")
@@ -123,15 +135,20 @@ func (c *clerk) hold(l *Lock, steps typedef.Steps) typedef.Outcome {
 	}
 	outcome := c.object.rehearse(l, steps)
 	if !outcome.Failed {
-		id := c.newID("")
-		l.Results, l.Token = outcome.Results, binary.LittleEndian.Uint64(id[:])|1
-		if l.Coordinator == "" {
-			l.ID = id
-		}
-		c.set(lockKey, l.encode())
+		l.Results = outcome.Results
+		c.lock(l)
 		c.object.noteRehearsal(l, steps)
 	}
 	return outcome
+}
+
+// lock gives a lock its token, and stores it.
+func (c *clerk) lock(l *Lock) {
+	id := c.newID("")
+	if l.Token = binary.LittleEndian.Uint64(id[:]) | 1; l.Coordinator == "" {
+		l.ID = id
+	}
+	c.set(lockKey, l.encode())
 }
 
 // rehearse runs steps, puts what they did into a lock, and takes it back.
@@ -239,12 +256,7 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 		l.Attempt = Parallel
 	}
 	if r.ID != (ID{}) {
-		fingerprint, lookUp := fingerprintOf(r), c.lookUp
-		l.Key, l.KeyTime = append(bytes.Clone(r.ID[:]), fingerprint[:]...), c.keyTime(r)
-		if r.Brief && c.Rules >= AnswerRules {
-			l.Key, lookUp = append(l.Key, 1), c.lookUpBrief
-		}
-		if first, err := lookUp(r, fingerprint); err != nil || first != nil {
+		if first, err := c.takeKey(&l, r); err != nil || first != nil {
 			return Answer{Body: first}, err
 		}
 	}
@@ -265,6 +277,16 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 		c.release(&l, true)
 	}
 	return Answer{Body: c.conclude(&l, outcome)}, nil
+}
+
+// takeKey puts the key of a RequestBegin into a lock, and looks it up.
+func (c *clerk) takeKey(l *Lock, r *Request) (first []byte, err error) {
+	fingerprint, lookUp := fingerprintOf(r), c.lookUp
+	l.Key, l.KeyTime = append(bytes.Clone(r.ID[:]), fingerprint[:]...), c.keyTime(r)
+	if r.Brief && c.Rules >= AnswerRules {
+		l.Key, lookUp = append(l.Key, 1), c.lookUpBrief
+	}
+	return lookUp(r, fingerprint)
 }
 
 // conclude encodes the outcome, and remembers it for the caller's key. A transaction that failed for another reason than the answer of an operation can
@@ -345,13 +367,19 @@ func (c *clerk) collect(id ID) (Answer, error) {
 }
 
 // resolve ends a transaction in a participant.
-func (c *clerk) resolve(id ID, token uint64) {
+func (c *clerk) resolve(id ID, token uint64, outcome []byte) {
 	if l, held := c.Ledger.Lock(id); held && l.Coordinator != "" {
 		c.release(&l, l.Token == token)
+		if len(outcome) == 0 {
+			return
+		}
+		if o, err := typedef.OutcomeFormat.Decode(outcome); err == nil {
+			c.conclude(&l, o)
+		}
 	}
 }
 
-// inquire tells a participant the token for its RequestResolve. Before the decision, the body is the Conflict.
+// inquire tells a participant the token and the outcome for its RequestResolve. Before the decision, the body is the Conflict.
 func (c *clerk) inquire(id ID, participant string) Answer {
 	if c.Ledger.Holder() == id {
 		l, _ := c.Ledger.Lock(id)
@@ -359,7 +387,7 @@ func (c *clerk) inquire(id ID, participant string) Answer {
 	}
 	for _, p := range c.Ledger.Participants(id) {
 		if p.Name == participant {
-			return Answer{Number: p.Token}
+			return Answer{Number: p.Token, Body: p.Outcome}
 		}
 	}
 	return Answer{}

@@ -12,6 +12,8 @@ const (
 	Ordered Attempt = iota
 	// Parallel asks all groups at once. Its locks can be released, if their names come after the Conflict of the coordinator's lock.
 	Parallel
+	// Direct marks the prepare of a direct transaction. Its lock is an Ordered one.
+	Direct
 )
 
 // fallBack ends the parallel attempt in the coordinator. The first conflict counts, since its sender relies on the locks of earlier names. The answer is
@@ -40,5 +42,6 @@ func Conflicts(it *Item, holder ID) bool {
 	return r.Kind == RequestPrepare && r.Brief && r.ID != holder
 }
 
-// BusyResult returns the encoded answer to an item that Conflicts. It promises nothing, so a leader can give it without an entry.
-func BusyResult() []byte { return appendNumbers([]byte{resultOK}, uint64(StatusBusy), 0, 0) }
+// StatusResult returns an encoded answer that promises nothing, so that a leader can give it without an entry: StatusBusy for an item that Conflicts,
+// or StatusPending for an inquiry.
+func StatusResult(s Status) []byte { return appendNumbers([]byte{resultOK}, uint64(s), 0, 0) }

@@ -10,7 +10,7 @@ import (
 //
 //	lock         = transaction(16) flags(1) coordinator token change requests steps key keyTime [conflict] result*
 //	decision     = outcome forget participants
-//	participants = (name token)*
+//	participants = (name token ["" outcome])*, with an outcome only from DirectRules on
 
 const lockHead = len(ID{}) + 1
 
@@ -84,6 +84,9 @@ func decodeDecision(b []byte) (d Decision, ok bool) {
 func appendParticipants(dst []byte, all []Participant) []byte {
 	for _, p := range all {
 		dst = appendNumbers(appendStrings(dst, p.Name), p.Token)
+		if len(p.Outcome) > 0 {
+			dst = appendBytes(appendStrings(dst, ""), p.Outcome)
+		}
 	}
 	return dst
 }
@@ -91,7 +94,11 @@ func appendParticipants(dst []byte, all []Participant) []byte {
 func decodeParticipants(b []byte) (all []Participant, ok bool) {
 	in := reader{rest: b}
 	for len(in.rest) > 0 && !in.failed {
-		all = append(all, Participant{Name: in.text(), Token: in.uvarint()})
+		if name := in.text(); name == "" && len(all) > 0 {
+			all[len(all)-1].Outcome = in.next()
+		} else {
+			all = append(all, Participant{Name: name, Token: in.uvarint()})
+		}
 	}
 	return all, !in.failed
 }

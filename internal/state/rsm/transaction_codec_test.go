@@ -11,7 +11,7 @@ import (
 // What can be read is written so that it reads the same again.
 func FuzzLocksAndDecisions(f *testing.F) {
 	lock := Lock{ID: ID{1}, Coordinator: "a", Token: 3, Results: [][]byte{{4}, {}}, Change: []byte{5}, Requests: []byte{6}, Steps: []byte{7}, Key: []byte{8}, KeyTime: 9}
-	decision := Decision{Outcome: typedef.Outcome{Results: [][]byte{{1}}}, Participants: []Participant{{"b", 2}, {"c", 0}}, Forget: []ID{{3}, {4}}}
+	decision := Decision{Outcome: typedef.Outcome{Results: [][]byte{{1}}}, Participants: []Participant{{Name: "b", Token: 2}, {Name: "c", Token: 0}}, Forget: []ID{{3}, {4}}}
 	if got, ok := decodeLock(lock.encode()); !ok || !reflect.DeepEqual(got, lock) {
 		f.Fatalf("%+v, want %+v", got, lock)
 	}

@@ -82,6 +82,21 @@ func (s keyless) Do(jobs ...model.Job) {
 	}
 }
 
+func TestTheModelReachesDirectTransactionsUnderFaults(t *testing.T) {
+	t.Parallel()
+	var features model.Features
+	if err := features.Set("transactions,keys,faults"); err != nil {
+		t.Fatal(err)
+	}
+	votes := int64(0)
+	target := sim.CountingModel(nil, func(counts map[string]int64) { votes += counts[sim.DirectVotes] })
+	for s := uint64(0); votes == 0; s++ {
+		if f := model.Try(target, s, features); f.Violation != nil || s == 20 {
+			t.Fatalf("after %d votes: %v", votes, f)
+		}
+	}
+}
+
 func TestAFailureShrinksToAFewCalls(t *testing.T) {
 	broken := model.Target{Name: "keyless", Features: model.Keys | model.Timers | model.Effects | model.Messages, Start: func(app *model.App, seed uint64, use func(model.System)) error {
 		return model.Grouptest.Start(app, seed, func(s model.System) { use(keyless{s}) })

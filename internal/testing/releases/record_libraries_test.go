@@ -336,7 +336,7 @@ func (r *recorder) lockRows(prefixes ...string) {
 	added := []book{{1, "in a lock", "ann", 1, 2020}}
 	for _, prefix := range prefixes {
 		var steps []group.Step
-		for _, name := range []string{prefix + "a", prefix + "b unheard"} {
+		for _, name := range []string{prefix + "a", prefix + "b unheard", prefix + "c"} { // of only two, the last would decide
 			r.addLibrary(name, libraries)
 			steps = append(steps, editLibrary.On(name, edit{Books: added}))
 			for _, scan := range []string{`"books"`, `"books by title"`} {

@@ -8,7 +8,7 @@ import (
 // Transactions, messages and keys hold while whole nodes fail, and in a fleet that restores a backup of that time.
 func TestHazard233_ABankKeepsItsCoinsAndLetters(t *testing.T) {
 	t.Parallel()
-	holdUntil(t, 2, []string{"calls of the bank", "letters", "banks restored"}, func(seed uint64) Plan {
+	holdUntil(t, 2, []string{"calls of the bank", "letters", "banks restored", DirectVotes}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound) // neither rooms nor lost catalogs
 		p.Faults, p.pace, p.Duration, p.think = Backup|Crash|Delay|Partition|Transfer|Sleep, 2*time.Second, 20*time.Second, 100*time.Millisecond
 		p.config.SleepAfter, p.config.UnloadAfter, p.bank = time.Second, time.Millisecond, true

@@ -50,6 +50,7 @@ func (f *fleetRun) upsetCouriers() {
 
 // poster returns the coordinator.Poster of a process.
 func (f *fleetRun) poster(p *process, real coordinator.Poster) coordinator.Poster {
+	real = countingPoster{real, f}
 	if f.program == nil {
 		return real
 	}
@@ -58,6 +59,22 @@ func (f *fleetRun) poster(p *process, real coordinator.Poster) coordinator.Poste
 	}
 	f.couriers.posters[p] = real
 	return upsetPoster{real, f, p}
+}
+
+// DirectVotes names the count of the participants that direct transactions have locked.
+const DirectVotes = "votes in direct transactions"
+
+type countingPoster struct {
+	coordinator.Poster
+	f *fleetRun
+}
+
+func (c countingPoster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+	results := c.Poster.Post(ctx, to, requests...)
+	if r := requests[0]; r.Kind == rsm.RequestPrepare && rsm.Attempt(r.Number) == rsm.Direct && results[0].Value.Number != 0 {
+		c.f.result.Counts[DirectVotes]++
+	}
+	return results
 }
 
 type upsetPoster struct {

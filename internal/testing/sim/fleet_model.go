@@ -19,7 +19,10 @@ import (
 
 // Model returns the target that runs the cases of package model on simulated fleets. Faults happen where the case says so. The checks of logs, elections and the catalog apply too.
 // log, if not nil, gets a line for every event.
-func Model(log io.Writer) model.Target {
+func Model(log io.Writer) model.Target { return CountingModel(log, func(map[string]int64) {}) }
+
+// CountingModel is Model, and passes the Result.Counts of each case to count.
+func CountingModel(log io.Writer, count func(map[string]int64)) model.Target {
 	return model.Target{Name: "sim", Features: model.All, Slack: 2 * time.Second, Start: func(app *model.App, seed uint64, use func(model.System)) error {
 		s, p := &modeled{app: app}, modelPlan(seed)
 		defer s.destroy()
@@ -28,6 +31,7 @@ func Model(log io.Writer) model.Target {
 			return s.Err()
 		}
 		use(s)
+		count(s.result.Counts)
 		return nil
 	}}
 }

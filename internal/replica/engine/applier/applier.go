@@ -56,13 +56,13 @@ type Node struct {
 	Caller                   group.Caller
 	Watched                  *quota.Bound // bytes of the answers to watched queries
 
-	Rules        uint8                                        // the newest ones that this node knows
-	FleetRules   func() uint32                                // those of the catalog, or 0
-	Cut          func() uint64                                // the number of the newest backup
-	LacksMemory  func() bool                                  // whether the members stay above their bound
-	SavesAtClose func() bool                                  // whether snapshots go on although Ctx has ended
-	OnErrands    func(g ident.GroupID, name, typeName string) // nil outside of a fleet
-	HandOver     func(error) error                            // takes the error of a watched query, see Events.ExplainQuery
+	Rules        uint8                                                     // the newest ones that this node knows
+	FleetRules   func() uint32                                             // those of the catalog, or 0
+	Cut          func() uint64                                             // the number of the newest backup
+	LacksMemory  func() bool                                               // whether the members stay above their bound
+	SavesAtClose func() bool                                               // whether snapshots go on although Ctx has ended
+	OnErrands    func(g ident.GroupID, name, typeName string, urgent bool) // nil outside of a fleet
+	HandOver     func(error) error                                         // takes the error of a watched query, see Events.ExplainQuery
 	Propose      func(ident.GroupID, rsm.Item, func(answer []byte, err error))
 
 	keyChecks keyCheckMemory

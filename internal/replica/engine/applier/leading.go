@@ -123,7 +123,7 @@ func (ld *Leadership) Leading() uint64 { return ld.leads.Load() }
 // tellErrands runs on the apply worker, after entries or the beginning of a leadership. The machine's lock is free then.
 func (ld *Leadership) tellErrands() {
 	if ld.leading && ld.a.Ledger().Errands && ld.a.node.OnErrands != nil {
-		ld.a.node.OnErrands(ld.a.spec.Group, ld.a.spec.Name, ld.a.spec.Type)
+		ld.a.node.OnErrands(ld.a.spec.Group, ld.a.spec.Name, ld.a.spec.Type, ld.a.Ledger().Urgent)
 	}
 }
 

@@ -121,6 +121,17 @@ type Ledger struct {
 	LockedAt int64  // the group's time then
 	// These change in place, so that a command with a key allocates no new Ledger.
 	keys, messages atomic.Int32
+
+	lock   []byte
+	needed []string // see HolderNeeds
+}
+
+// HolderNeeds reports whether the holder may be waiting for a group. Only the event loop may call it, and only if there is a holder.
+func (l *Ledger) HolderNeeds(name string) bool {
+	if l.needed == nil {
+		l.needed = rsm.NeededGroups(l.lock)
+	}
+	return slices.Contains(l.needed, name)
 }
 
 // Counts returns the numbers of keys and of undelivered messages.
@@ -137,7 +148,7 @@ func (p *published) Ledger() *Ledger { return cmp.Or(p.ledger.Load(), &noLedger)
 // publishLedger is the part of publish for the ledger.
 func (p *published) publishLedger(s *rsm.State) {
 	if now, was := s.Summary(), p.Ledger(); now != was.Summary {
-		next := &Ledger{Summary: now, Since: was.Since, LockedAt: was.LockedAt}
+		next := &Ledger{Summary: now, Since: was.Since, LockedAt: was.LockedAt, lock: s.Ledger.EncodedLock()}
 		if now.Holder != was.Holder {
 			next.Since, next.LockedAt = s.Index, s.Time
 		}

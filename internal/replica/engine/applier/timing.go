@@ -39,7 +39,7 @@ func (a *Applier) DescribeItem(it *rsm.Item) *timing.Call {
 		}
 	case rsm.RequestDeliver:
 		kind = timing.Message
-	case rsm.RequestBegin, rsm.RequestPrepare:
+	case rsm.RequestBegin, rsm.RequestPrepare, rsm.RequestVoted:
 		kind = timing.Transaction
 	}
 	return a.Describe(kind, rsm.Operations(it, a.spec.Name)...)

@@ -1,0 +1,179 @@
+package fleet_test
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+)
+
+// awaitDirect waits for the cluster version, and creates two jars. Then their transactions are direct.
+func awaitDirect(t *testing.T, n *fleet.Node, j *jars, first, last string) {
+	for !n.TransactsDirectly() {
+		time.Sleep(10 * time.Millisecond)
+	}
+	noErrors(t, transact(patiently(t), n, j.add.On(first, 0), j.add.On(last, 0)))
+}
+
+// onFirstPrepare lets a function make the next direct prepare of a node.
+func onFirstPrepare(n *fleet.Node, f func(post func())) {
+	var seen atomic.Bool
+	n.WrapErrands(func(r rsm.Request, post func()) {
+		if r.Kind == rsm.RequestPrepare && rsm.Attempt(r.Number) == rsm.Direct && !seen.Swap(true) {
+			f(post)
+		} else {
+			post()
+		}
+	})
+}
+
+func (d distantJars) wantCoins(want ...int) {
+	d.t.Helper()
+	for i, coins := range want {
+		if got, err := d.get.Call(patiently(d.t), d.nodes[0], jarName(i)); got.Coins != coins || err != nil {
+			d.t.Errorf("jar %d has %d coins, %v; want %d", i, got.Coins, err, coins)
+		}
+	}
+}
+
+// withDirectJars is withDistantJars for jars that have 4 coins each, in a fleet whose transactions can be direct.
+func withDirectJars(t *testing.T, count int, test func(distantJars)) {
+	t.Parallel()
+	withDistantJars(t, rsm.NewestRules, count, test)
+}
+
+// Hazard 300: the participant asks for the decision while the coordinator has the transaction only in memory.
+func TestHazard300_AnInquiryDoesNotAbortAParkedTransaction(t *testing.T) {
+	withDirectJars(t, 2, func(d distantJars) {
+		onFirstPrepare(d.nodes[1], func(post func()) { post(); time.Sleep(1800 * time.Millisecond) })
+		d.transact(0, 0, 1)
+		d.wantCoins(5, 5)
+	})
+}
+
+// Hazard 301: a leader proposes a parked transaction in a later term, after another leader has aborted it.
+func TestHazard301_AParkedTransactionEndsWithItsTerm(t *testing.T) {
+	withDirectJars(t, 2, func(d distantJars) {
+		ctx := patiently(d.t)
+		calling, giveUp := context.WithCancel(ctx)
+		resume := make(chan struct{})
+		onFirstPrepare(d.nodes[1], func(post func()) { post(); giveUp(); <-resume })
+		_ = group.Transact(calling, d.nodes[0], d.add.On(jarName(0), 1), d.add.On(jarName(1), 1))
+		noErrors(d.t, d.nodes[0].TransferLeader(ctx, jarName(1), d.nodes[2].Name()))
+		d.wantCoins(4, 4) // it waits for the participant's inquiry
+		noErrors(d.t, d.nodes[0].TransferLeader(ctx, jarName(1), d.nodes[1].Name()))
+		close(resume)
+		time.Sleep(time.Second)
+		d.wantCoins(4, 4)
+	})
+}
+
+// Hazard 302: the caller's node repeats a transaction, and the participant commits the locks of both copies.
+func TestHazard302_ARepeatedTransactionCommitsOneLock(t *testing.T) {
+	withDirectJars(t, 2, func(d distantJars) {
+		resume := make(chan struct{})
+		onFirstPrepare(d.nodes[1], func(post func()) { <-resume; post() })
+		d.transact(0, 0, 1)
+		close(resume)
+		time.Sleep(time.Second)
+		d.wantCoins(5, 5)
+	})
+}
+
+// Hazard 303: the first group is only a participant, and does not learn the outcome for the caller's key.
+func TestHazard303_TheFirstGroupKeepsTheKeyOfADirectTransaction(t *testing.T) {
+	t.Parallel()
+	for name, lost := range map[string]bool{"it is told": false, "it inquires": true} {
+		t.Run(name, func(t *testing.T) {
+			fleettest.Synctest(t, func(t *testing.T) {
+				j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
+				errEmpty := errors.New("empty")
+				j.Errors(errEmpty)
+				take := group.Command0(j.Definition, "take", func(s *jar) (int, error) {
+					if s.Coins--; s.Coins < 0 {
+						return 0, errEmpty
+					}
+					return s.Coins, nil
+				})
+				n := fleettest.Start(t, 1, j).Node(0)
+				var inquired atomic.Bool
+				n.LoseErrands(func(r rsm.Request) bool {
+					if r.Kind == rsm.RequestInquire {
+						inquired.Store(true)
+					}
+					return lost && r.Kind == rsm.RequestResolve && !inquired.Swap(false)
+				})
+				awaitDirect(t, n, j, "a", "b")
+				for round := range 2 { // in the second round, all steps would succeed
+					for _, pair := range [][2]string{{"a", "b"}, {"b", "a"}} {
+						err := group.TransactWithKey(ctx, n, "from "+pair[1], j.add.On(pair[0], 1), take.On(pair[1]))
+						if failed, ok := errors.AsType[*group.StepError](err); !ok || failed.Step != 1 || !errors.Is(err, errEmpty) {
+							t.Errorf("round %d, from %s: %v", round, pair[1], err)
+						}
+					}
+					last, first := j.add.On("b", 5), j.add.On("a", 3)
+					if err := group.TransactWithKey(ctx, n, "fill", last, first); err != nil || first.Result() != 3 || last.Result() != 5 {
+						t.Errorf("round %d: %d and %d coins, %v", round, first.Result(), last.Result(), err)
+					}
+				}
+				if err := group.TransactWithKey(ctx, n, "fill", j.add.On("a", 1)); !errors.Is(err, group.ErrKeyReused) {
+					t.Errorf("the key for other steps: %v", err)
+				}
+			})
+		})
+	}
+}
+
+// Hazard 304: transactions wait for a hot coordinator against the order of names, and deadlock with others.
+func TestHazard304_AHotObjectDecidesManyTransactionsAtOnce(t *testing.T) {
+	const count, calls = 20, 8
+	withDirectJars(t, count, func(d distantJars) {
+		coins := slices.Repeat([]int{4}, count)
+		run := func(load func(caller int) []int) float64 {
+			var all sync.WaitGroup
+			began := time.Now()
+			for c := 1; c < count-1; c++ {
+				for _, i := range load(c) {
+					coins[i] += calls
+				}
+				all.Go(func() {
+					for range calls {
+						d.transact(c%3, load(c)...)
+					}
+				})
+			}
+			all.Wait()
+			return float64(time.Since(began)) / float64(roundTrip) / (count - 2) / calls
+		}
+		for _, hot := range []int{0, count - 1} {
+			each := run(func(c int) []int { return []int{hot, c} })
+			if d.t.Logf("jar %d: one ends every %.2f round trips", hot, each); each > 1 {
+				d.t.Error("they do not share entries")
+			}
+		}
+		each := run(func(c int) []int { return [][]int{{0, c}, {0, c}, {0, c}, {0, c - 1, c}, {c - 1, c}}[c%5] })
+		d.t.Logf("among others: one ends every %.2f round trips", each)
+		d.wantCoins(coins...)
+	})
+}
+
+func TestRoundTripsOfTwoGroups(t *testing.T) {
+	withDirectJars(t, 2, func(d distantJars) {
+		d.transact(1, 0, 1)
+		for node, most := range []float64{4, 3, 4} { // node 1 leads the coordinator
+			time.Sleep(5 * roundTrip)
+			if took := d.transact(node, 0, 1); math.Round(took) > most {
+				d.t.Errorf("from node %d: %.1f round trips, want %v", node, took, most)
+			}
+		}
+	})
+}

@@ -1,0 +1,156 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/base/tracing"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+// directTimeout limits each request of a direct transaction. A transaction that must wait longer falls back to a RequestBegin, which can tell its caller
+// that it has begun. With prepareTimeout, it must stay below the default timeout of a call.
+const directTimeout = 1500 * time.Millisecond
+
+// Parked is a direct transaction whose proposal the coordinator's leader keeps in memory.
+type Parked struct {
+	Group   ident.GroupID
+	Self    Address
+	ID      rsm.ID
+	Request rsm.Request // a RequestDirect
+	Parent  tracing.Context
+	// Resume proposes a request in place of the caller's. It must be called once. then gets the answer before the caller does, and must not block.
+	Resume func(next rsm.Request, then func(result []byte, err error, proposed bool))
+}
+
+// Direct takes a parked transaction to its end. It does not wait, and returns false if the node has stopped.
+func (c *Courier) Direct(t *Parked) bool {
+	return c.Exec.Background(func(ctx context.Context) {
+		a := c.beginDirect(t)
+		c.endDirect(a, t.ID, c.runDirect(ctx, a, t))
+	})
+}
+
+// runDirect prepares the participant, has the coordinator decide, and makes one attempt to release the participant. The agents of the two groups
+// repeat what fails. It returns false if the coordinator may have a decision that the participant lacks.
+func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked) (resolved bool) {
+	vote, err := c.prepareDirect(ctx, t)
+	locked, next := err == nil && vote.Status == rsm.StatusDone, rsm.Decline(rsm.StatusDeclined)
+	if locked {
+		next = t.Request.Voted(t.ID, vote, a.takeResolved())
+		c.Stamp(&next)
+	}
+	type ending struct {
+		result []byte
+		known  bool // the result tells whether this item has made a decision
+	}
+	ended := make(chan ending, 1)
+	t.Resume(next, func(result []byte, err error, proposed bool) {
+		ended <- ending{result, err == nil || !proposed || !locked}
+	})
+	if !locked && group.OutcomeOf(err) != group.Unknown {
+		return true
+	}
+	end, err := scheduler.Await(ctx, c.Exec.Exec, ended)
+	if err != nil {
+		return false
+	}
+	to := rsm.Participant{Name: t.Request.Reply}
+	if !end.known {
+		_ = Inquire(ctx, c.Poster, to.Name, rsm.Lock{ID: t.ID, Coordinator: t.Self.Name}) // else the participant asks
+		return false
+	}
+	// The session answers a repeated request with the first answer, which names the lock of another prepare.
+	answer, ok := answerIn(end.result)
+	if ok && locked && answer.Number == vote.Number {
+		to.Token = vote.Number
+		if t.Request.KeyIsWithParticipant(t.Self.Name) { // otherwise only commits are recorded
+			to.Outcome = answer.Body
+			if outcome, err := typedef.OutcomeFormat.Decode(answer.Body); err != nil || outcome.Failed {
+				to.Token = 0
+			}
+		}
+	}
+	ctx, cancel := c.Poster.WithTimeout(ctx, directTimeout)
+	defer cancel()
+	resolve := to.Resolve(t.ID)
+	resolve.Cut = answer.Cut // the coordinator may have got it under another leader
+	if err := c.Poster.Post(ctx, Address{Name: to.Name}, resolve)[0].Err; unlessGone(err) != nil {
+		return false
+	}
+	if to.MustHear() {
+		a.noteResolved(t.ID)
+	}
+	return true
+}
+
+func answerIn(result []byte) (a rsm.Answer, ok bool) {
+	body, err := rsm.DecodeResult(result)
+	if err == nil {
+		a, err = rsm.DecodeAnswer(body)
+	}
+	return a, err == nil
+}
+
+// prepareDirect asks for the vote. It leaves the caller half of its time to fall back. A group is created only after all earlier names have
+// succeeded, see coordination.prepare.
+func (c *Courier) prepareDirect(ctx context.Context, t *Parked) (rsm.Answer, error) {
+	r, timeout := &t.Request, directTimeout
+	if left := time.Duration(r.Number); left > 0 {
+		timeout = min(timeout, left/2)
+	}
+	if c.Traces != nil {
+		ctx = tracing.WithParent(ctx, t.Parent)
+	}
+	ctx, cancel := c.Poster.WithTimeout(ctx, timeout)
+	defer cancel()
+	result := c.Poster.Post(ctx, Address{Name: r.Reply, Type: r.Type, Create: r.Reply < t.Self.Name}, r.Prepare(t.ID, t.Self.Name))[0]
+	return result.Value, result.Err
+}
+
+// beginDirect returns the coordinator's agent, which stays and leaves the decision alone until endDirect.
+func (c *Courier) beginDirect(t *Parked) *agent {
+	c.mu.Lock()
+	a, _ := c.agentLocked(t.Group, t.Self)
+	a.directs++
+	c.lookSoonLocked(a)
+	c.mu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.errands[errandKey{id: t.ID, other: a.self.Name}] = &errand{direct: true}
+	return a
+}
+
+func (c *Courier) endDirect(a *agent, id rsm.ID, resolved bool) {
+	a.mu.Lock()
+	a.errands[errandKey{id: id, other: a.self.Name}].direct = false
+	a.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a.directs--; resolved {
+		c.lookSoonLocked(a)
+	} else {
+		c.wakeLocked(a)
+	}
+}
+
+// noteResolved lets the next direct transaction, or else a chore, forget a decision.
+func (a *agent) noteResolved(id rsm.ID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.errands[errandKey{id: id, other: a.self.Name}].done = true
+	a.resolved = append(a.resolved, id)
+	a.settleIn(forgetPause)
+}
+
+func (a *agent) takeResolved() (ids []rsm.ID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	n := min(len(a.resolved), mostChores)
+	ids, a.resolved = a.resolved[:n:n], a.resolved[n:]
+	return ids
+}

@@ -1,0 +1,27 @@
+package mutants
+
+// directMutants are bugs of transactions whose coordinator is never locked.
+var directMutants = []Mutant{
+	{
+		Name: "inquiry-aborts-a-parked-transaction", Hazard: 300, File: "internal/replica/engine/direct.go",
+		Old: "p.item.Body); q.isOpen(r.ID) {", New: "p.item.Body); q.isOpen(r.ID) && r.Name == \"\" {",
+		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard300_", Why: "the vote must take over a second, and still come before its timeout",
+	},
+	{
+		Name: "parked-transaction-outlives-its-term", Hazard: 301, File: "internal/replica/engine/direct.go",
+		Old: "p.direct.term != m.core.Term()", New: "p.direct.term > m.core.Term()",
+		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard301_", Why: "a member must lose and regain the leadership while one vote is in flight",
+	},
+	{
+		Name: "repeated-transaction-commits-another-lock", Hazard: 302, File: "internal/replica/coordinator/direct.go",
+		Old: "answer.Number == vote.Number {", New: "answer.Number != 0 {",
+		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard302_", Why: "the answer to a committed transaction without a key must be lost",
+	},
+	{
+		Name: "participant-forgets-the-key", Hazard: 303, File: "internal/state/rsm/transaction.go",
+		Old: "if len(outcome) == 0 {", New: "if len(outcome) >= 0 {",
+		Level: ByModel, Scope: inModel("Simulator", "transactions,keys"), CaughtBy: "./fleet -run ^TestHazard303_",
+	},
+	foundByModel("participant-commits-when-the-coordinator-fails", "internal/replica/coordinator/direct.go",
+		"ok && locked && answer.Number == vote.Number {", "ok && locked && answer.Status == rsm.StatusDone {", "Simulator", "transactions,errors"),
+}
