@@ -101,12 +101,14 @@ func (s *Server) streamCalls(w http.ResponseWriter, r *http.Request) error {
 // serveRequests reads until the stream ends, or another goroutine takes over.
 func (t *callStream) serveRequests() {
 	defer t.endAfterPanic()
-	err := t.read()
-	if errors.Is(err, callstream.ErrMalformed) {
+	err := io.ErrUnexpectedEOF // if a query ends this goroutine
+	defer func() {
+		if err != nil {
+			t.end()
+		}
+	}()
+	if err = t.read(); errors.Is(err, callstream.ErrMalformed) {
 		t.server.log.Warn("a client has sent a malformed call", "from", t.request.RemoteAddr, "error", err)
-	}
-	if err != nil {
-		t.end()
 	}
 }
 

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -182,4 +184,28 @@ func TestHazard298_AStandingGrantEndsWithTheNextCommitOrATransfer(t *testing.T) 
 			t.Error("the grant stands after the leader has asked another member to take over")
 		}
 	})
+}
+
+// The race detector fails this test if a watch begins on its caller's goroutine.
+func TestWatchesBeginOnTheEventLoopUnderALease(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, sumType)
+	c.add(g1, "sum", group.Config{LeaseDrift: time.Millisecond}, 1)
+	c.command(g1, Proposal{Body: number(5)})
+	c.eventually("a grant stands", func() bool {
+		c.query(g1)
+		_, stands := c.host(1).member(g1).grantAtOnce()
+		return stands
+	})
+	var all sync.WaitGroup
+	for range 8 {
+		all.Go(func() {
+			answered := make(chan error, 1)
+			c.host(1).Calls.Watch(g1, nil, watch.Known{}, func(_ watch.Answer, err error) { answered <- err })
+			if err := <-answered; err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	all.Wait()
 }

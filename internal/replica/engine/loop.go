@@ -389,7 +389,6 @@ func (l *eventLoop) flush() {
 		}
 		for m.running() && m.core.HasOutput() {
 			m.core.Output(&l.out)
-			m.reads.checkStanding(m.core)
 			l.dispatch(m)
 			m.queue.proposeWaiting(m) // some wait for a commit
 		}
@@ -423,6 +422,7 @@ func (l *eventLoop) flush() {
 
 // dispatch carries out the output of one member.
 func (l *eventLoop) dispatch(m *member) {
+	m.reads.checkStanding(m.core)
 	out := &l.out
 	if len(out.Messages) > 0 {
 		l.send(m, out.Messages)

@@ -34,10 +34,11 @@ type ReadGrant struct {
 type readKind uint8
 
 const (
-	readQuery   readKind = iota // until the index is applied, and a transaction that holds the object is decided
-	readForPeer                 // as readQuery, but a follower answers
-	readConfirm                 // until the index is applied
-	readProbe                   // for nothing
+	readQuery    readKind = iota // until the index is applied, and a transaction that holds the object is decided
+	readForPeer                  // as readQuery, but a follower answers
+	readForWatch                 // as readQuery, but always granted on the event loop
+	readConfirm                  // until the index is applied
+	readProbe                    // for nothing
 )
 
 // Grant calls done, once, when this node's member, which must lead, may answer a linearizable query. Under a lease, it usually does so

@@ -331,6 +331,9 @@ func (e *election) elects(m *member) bool {
 		m.takeTurn()
 		m.core.Wake() // if it may not campaign yet, it does so later
 		m.core.Campaign()
+		if m.core.UsesLeases() {
+			m.core.AskForLeader() // the others must be loaded, so that their promises run out at the same time
+		}
 		m.loop.touch(m)
 	}
 	if m.core.Role() == consensus.Follower {

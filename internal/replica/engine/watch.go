@@ -15,7 +15,7 @@ import (
 // done is called exactly once, from any goroutine, and must not block.
 func (h *Calls) Watch(g ident.GroupID, query []byte, known watch.Known, done func(watch.Answer, error)) {
 	if known.Index == 0 {
-		h.Grant(g, func(grant ReadGrant, err error) {
+		h.grant(g, readForWatch, func(grant ReadGrant, err error) {
 			if err != nil {
 				done(watch.Answer{}, err)
 				return

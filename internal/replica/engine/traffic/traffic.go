@@ -101,7 +101,7 @@ func (t *Counter) Add(now int64, commands, queries int) {
 // turn begins another window if the time has come. The caller holds mu.
 func (t *Counter) turn(now int64) {
 	window := now / int64(trafficWindow)
-	if window == t.window {
+	if window <= t.window { // callers read the clock before they lock
 		return
 	}
 	t.before = [2]uint32{}
