@@ -60,6 +60,47 @@ func TestHazard300_AnInquiryDoesNotAbortAParkedTransaction(t *testing.T) {
 	})
 }
 
+// Hazard 300: the coordinator gives up a transaction whose step still runs, and commits its result later.
+func TestHazard300_ASlowStepOfTheCoordinatorIsAppliedOnce(t *testing.T) {
+	t.Parallel()
+	j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
+	n := fleettest.Start(t, 1, j).Node(0)
+	leave := sync.OnceFunc(func() { close(j.leave) })
+	defer leave()
+	var hangs atomic.Bool
+	n.WrapErrands(func(r rsm.Request, post func()) {
+		if r.Kind == rsm.RequestPrepare && rsm.Attempt(r.Number) == rsm.Ordered && hangs.Load() { // it has fallen back
+			leave()
+		}
+		post()
+	})
+	awaitDirect(t, n, j, "a", "b")
+	hangs.Store(true)
+	noErrors(t, transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("b")))
+	if sum, err := j.total(ctx, n, []string{"a", "b"}); sum.Coins != 2 || err != nil {
+		t.Errorf("%d coins, %v", sum.Coins, err)
+	}
+}
+
+func TestTheFirstObjectAnswersWhileTheLastIsDown(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		j, ctx := newJars(group.DefineObject, "jar", 0), patiently(t)
+		f := startApart(t, j, 3, map[string]int{"a": 0, "b": 2})
+		n := f.Node(0)
+		awaitDirect(t, n, j, "a", "b")
+		transfer := func(key string) error { return group.TransactWithKey(ctx, n, key, j.add.On("a", 1), j.add.On("b", -1)) }
+		noErrors(t, transfer("known"))
+		time.Sleep(time.Second) // the participant hears the decision
+		f.Stop(2)
+		time.Sleep(2 * time.Second) // no request is sent on a connection that is about to break
+		noErrors(t, transfer("known"))
+		if err := transfer("new"); !errors.Is(err, group.ErrAborted) {
+			t.Errorf("a new key: %v", err)
+		}
+	})
+}
+
 // Hazard 301: a leader proposes a parked transaction in a later term, after another leader has aborted it.
 func TestHazard301_AParkedTransactionEndsWithItsTerm(t *testing.T) {
 	withDirectJars(t, 2, func(d distantJars) {

@@ -96,11 +96,12 @@ func (e *StepError) Unwrap() error { return e.Err }
 //
 // If an operation returns an error or panics, the error is a [StepError]. If several would, it is that of the first group by name. [ErrResultLost] means
 // that it was applied, and a result cannot be read. All other errors are a [CallError]: [ErrAborted] if a group did not answer within 7 s, and
-// [ErrInvalidArgument] for a state machine. If its outcome is [Unknown], the transaction goes on without its caller, and is still applied whole or not
-// at all; see [TransactWithKey].
+// [ErrInvalidArgument] for a state machine. The call times out instead if the group that decides does not answer. If the outcome is [Unknown], the
+// transaction goes on without its caller, and is still applied whole or not at all; see [TransactWithKey].
 //
-// Each group is locked from its steps to the decision, which takes three commits in a row, and after a conflict one more for each group. Its commands,
-// timers and linearizable queries wait meanwhile, in the order of their arrival. A step may run several times, and is applied at most once.
+// A transaction of two groups usually locks only one of them, and returns after two commits. Otherwise each group is locked from its steps to the
+// decision, which takes three commits in a row, and after a conflict one more for each group. The commands, timers and linearizable queries of a
+// locked group wait. A step may run several times, and is applied at most once.
 // Groups of [OnDemand] types are created, also for a query or if the transaction fails.
 //
 // A transaction has at most 1024 steps on 64 groups. All steps together count as one command for [Config.MaxCommandBytes], and their results have at most 1 MiB.
@@ -125,7 +126,7 @@ func transact(ctx context.Context, c Caller, key CallOption, steps []Step) (err 
 	if err := all.Check(); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalidArgument, err)
 	}
-	answer, err := c.Command(ctx, all.Groups()[0], typedef.StepsFormat.Append(nil, all), key, asTransaction)
+	answer, err := c.Command(ctx, all.Groups()[0], typedef.StepsFormat.Append(make([]byte, 0, 128*len(all)), all), key, asTransaction)
 	if call, ok := err.(*CallError); ok && errorid.In(err) != "" { // an operation has refused, and its type has the registered errors
 		if i := slices.IndexFunc(all, func(s typedef.Step) bool { return s.Group == call.Group }); i >= 0 {
 			return steps[i].settle(nil, err)

@@ -50,20 +50,27 @@ func (p *Poster) WithTimeout(ctx context.Context, d time.Duration) (context.Cont
 
 // InFlight implements coordinator.DirectPoster.
 func (p *Poster) InFlight() *coordinator.InFlight {
-	select {
-	case <-p.Ready:
-		if p.Router.Versions.AllNewerThanRelease4() {
-			return &p.inFlight
-		}
-	default:
+	if p.isReady() && p.Router.Versions.AllNewerThanRelease4() {
+		return &p.inFlight
 	}
 	return nil
 }
 
+func (p *Poster) isReady() bool {
+	select {
+	case <-p.Ready:
+		return true
+	default:
+		return false
+	}
+}
+
 // Post implements coordinator.Poster.
 func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
-	if err := p.Exec.Await(ctx, 0, p.Ready); err != nil { // the first members lead before the node is open
-		return slices.Repeat([]group.Result[rsm.Answer]{{Err: err}}, len(requests))
+	if !p.isReady() { // the first members lead before the node is open
+		if err := p.Exec.Await(ctx, 0, p.Ready); err != nil {
+			return slices.Repeat([]group.Result[rsm.Answer]{{Err: err}}, len(requests))
+		}
 	}
 	answers := make([]group.Result[rsm.Answer], len(requests))
 	bodies := make([][]byte, len(requests))

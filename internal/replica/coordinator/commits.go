@@ -7,9 +7,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
-// An OpenCommit is a transaction that may be committed, and whose participant may not know that.
+// An OpenCommit is a transaction that may be committed, or have an outcome for a key, and whose participant may not know that.
 type OpenCommit struct {
-	rsm.Participant // its Token is 0 if only the coordinator knows the decision
+	rsm.Participant // only its Name is set if only the coordinator knows the decision
 	id              rsm.ID
 	coordinator     string
 }
@@ -36,7 +36,7 @@ func (c *Courier) OpenCommits(g ident.GroupID, s *rsm.State) (open []OpenCommit)
 			continue
 		}
 		for _, to := range s.Ledger.Participants(id) {
-			if to.Token != 0 && !done(id, to.Name) {
+			if to.MustHear() && !done(id, to.Name) {
 				open = append(open, OpenCommit{to, id, s.Name})
 			}
 		}
@@ -47,12 +47,12 @@ func (c *Courier) OpenCommits(g ident.GroupID, s *rsm.State) (open []OpenCommit)
 // Finish returns nil if the participant has applied the transaction, or if that was not committed before the call. It never aborts one, so a member
 // with an old state may call it.
 func (o OpenCommit) Finish(ctx context.Context, p Poster) error {
-	if o.Token == 0 {
+	if !o.MustHear() {
 		a, err := post(ctx, p, Address{Name: o.coordinator}, rsm.Request{Kind: rsm.RequestInquire, ID: o.id, Name: o.Name})
-		if err != nil || a.Number == 0 {
+		o.Token, o.Outcome = a.Number, a.Body
+		if err != nil || a.Status == rsm.StatusPending || !o.MustHear() {
 			return unlessGone(err)
 		}
-		o.Token, o.Outcome = a.Number, a.Body
 	}
 	return Resolve(ctx, p, o.id, o.Participant)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
-// directTimeout limits each request of a direct transaction. A transaction that must wait longer falls back to a RequestBegin, which can tell its caller
+// directTimeout limits the prepare of a direct transaction. A transaction that must wait longer falls back to a RequestBegin, which can tell its caller
 // that it has begun. With prepareTimeout, it must stay below the default timeout of a call.
 const directTimeout = 1500 * time.Millisecond
 
@@ -35,23 +35,14 @@ func (c *Courier) Direct(t *Parked) bool {
 	})
 }
 
-// runDirect prepares the participant, has the coordinator decide, and makes one attempt to release the participant. The agents of the two groups
-// repeat what fails. It returns false if the coordinator may have a decision that the participant lacks.
+// runDirect prepares the participant, has the coordinator decide, and releases the participant. The agents of the two groups repeat what fails.
+// It returns false if the coordinator may have a decision that the participant lacks.
+//
+// Each request is built in a function of its own. With all of them in this frame, the goroutine's stack would have to grow in most transactions.
 func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked) (resolved bool) {
 	vote, err := c.prepareDirect(ctx, t)
-	locked, next := err == nil && vote.Status == rsm.StatusDone, rsm.Decline(rsm.StatusDeclined)
-	if locked {
-		next = t.Request.Voted(t.ID, vote, a.takeResolved())
-		c.Stamp(&next)
-	}
-	type ending struct {
-		result []byte
-		known  bool // the result tells whether this item has made a decision
-	}
-	ended := make(chan ending, 1)
-	t.Resume(next, func(result []byte, err error, proposed bool) {
-		ended <- ending{result, err == nil || !proposed || !locked}
-	})
+	locked := err == nil && vote.Status == rsm.StatusDone
+	ended := c.resumeDirect(a, t, vote, locked)
 	if !locked && group.OutcomeOf(err) != group.Unknown {
 		return true
 	}
@@ -75,17 +66,40 @@ func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked) (resolved 
 			}
 		}
 	}
-	ctx, cancel := c.Poster.WithTimeout(ctx, directTimeout)
-	defer cancel()
-	resolve := to.Resolve(t.ID)
-	resolve.Cut = answer.Cut // the coordinator may have got it under another leader
-	if err := c.Poster.Post(ctx, Address{Name: to.Name}, resolve)[0].Err; unlessGone(err) != nil {
-		return false
+	for c.resolveDirect(ctx, t.ID, to, answer.Cut) != nil {
+		// An abort is in no ledger, and a coordinator that hangs answers no inquiry.
+		if !locked || to.MustHear() || !c.Exec.Sleep(ctx, inquireAfter) {
+			return false
+		}
 	}
 	if to.MustHear() {
 		a.noteResolved(t.ID)
 	}
 	return true
+}
+
+// An ending is what has become of the item of a direct transaction.
+type ending struct {
+	result []byte
+	known  bool // the result tells whether this item has made a decision
+}
+
+func (c *Courier) resumeDirect(a *agent, t *Parked, vote rsm.Answer, locked bool) <-chan ending {
+	next := rsm.Decline(rsm.StatusDeclined)
+	if locked {
+		next = t.Request.Voted(t.ID, vote, a.takeResolved())
+		c.Stamp(&next)
+	}
+	ended := make(chan ending, 1)
+	t.Resume(next, func(result []byte, err error, proposed bool) { ended <- ending{result, err == nil || !proposed} })
+	return ended
+}
+
+// resolveDirect needs no context of its own, since the node's call timeout ends it.
+func (c *Courier) resolveDirect(ctx context.Context, id rsm.ID, to rsm.Participant, cut uint64) error {
+	resolve := to.Resolve(id)
+	resolve.Cut = cut // the coordinator may have got it under another leader
+	return unlessGone(c.Poster.Post(ctx, Address{Name: to.Name}, resolve)[0].Err)
 }
 
 func answerIn(result []byte) (a rsm.Answer, ok bool) {

@@ -23,6 +23,11 @@ import (
 // So any inquiry in the log comes after the item, or else the item is never committed.
 
 const (
+	// parkTimeout is how long a transaction may take until its item is proposed. The refusal must reach the caller's node within its attempt
+	// timeout of 2 s, or the outcome is unknown there.
+	parkTimeout = 1800 * time.Millisecond
+	// confirmAfter is the time without an entry after which a leader confirms that it still has a majority, see confirm.
+	confirmAfter = 500 * time.Millisecond
 	// lockTimeout is how long an item waits behind one holder of the coordinator's lock, while it keeps its participant locked.
 	lockTimeout = time.Second
 	// deadlockTimeout is that for a coordinator whose name comes first. Its item waits against the order of names, perhaps in a circle.
@@ -33,38 +38,72 @@ const (
 
 // A direct is the state of a direct transaction in its coordinator's leader.
 type direct struct {
+	member      *member // nil unless the transaction is open
 	parent      tracing.Context
 	id          rsm.ID
 	participant string
 	term        uint64
 	size        int
-	proposed    bool
-
-	holder    rsm.ID // the last one that the item has waited for
-	timedOut  bool   // behind that holder
-	stopTimer func() bool
+	proposed    bool   // as a RequestVoted, so it may commit
+	holder      rsm.ID // the last one that the item has waited for
+	givesUpAt   int64  // behind that holder. It is monotonic, like the next
+	expiresAt   int64
 }
 
-// openDirects are the open transactions of a member.
-type openDirects struct {
-	byID  map[rsm.ID]*direct
-	bytes int
+func (m *member) isOpen(id rsm.ID) bool {
+	return m.queue.openBytes > 0 && slices.ContainsFunc(m.loop.parked, func(d *direct) bool { return d.member == m && d.id == id })
 }
-
-func (q *proposalQueue) isOpen(id rsm.ID) bool { return q.open != nil && q.open.byID[id] != nil }
 
 // close ends the time in which a transaction is open.
-func (q *proposalQueue) close(d *direct) {
-	if d.stopTimer != nil {
-		d.stopTimer()
+func (d *direct) close() {
+	if d.member != nil {
+		d.member.queue.openBytes -= d.size
+		d.member = nil
 	}
-	if !q.isOpen(d.id) {
+}
+
+// checkParked runs at each tick, so that no transaction needs a timer.
+func (l *eventLoop) checkParked() {
+	l.parked = slices.DeleteFunc(l.parked, func(d *direct) bool { return d.member == nil })
+	for _, d := range l.parked {
+		if l.now() >= d.expiresAt {
+			d.expiresAt = l.now() + int64(parkTimeout) // in case the item has not come back from the courier yet
+			d.member.queue.expire(d.member, d)
+		}
+		if d.givesUpAt != 0 && l.now() >= d.givesUpAt {
+			l.touch(d.member)
+		}
+	}
+}
+
+// expire refuses the item of a transaction, which then frees its participant. A decline would need an entry, and the apply worker may hang.
+func (q *proposalQueue) expire(m *member, d *direct) {
+	i := slices.IndexFunc(q.waiting, func(p proposal) bool { return p.direct == d })
+	if i < 0 {
 		return
 	}
-	delete(q.open.byID, d.id)
-	if q.open.bytes -= d.size; len(q.open.byID) == 0 {
-		q.open = nil
+	p := q.waiting[i]
+	q.waiting, q.waitingBytes = slices.Delete(q.waiting, i, i+1), q.waitingBytes-len(p.item.Body)-rsm.ItemOverhead
+	if e := q.evaluation; e != nil {
+		e.intact = min(e.intact, i)
 	}
+	q.reportDropped(m, &p)
+	p.done(nil, fmt.Errorf("group %q: a transaction has waited too long for its turn: %w", m.spec.Name, group.ErrOverloaded))
+	m.loop.touch(m)
+}
+
+// confirm holds back all proposals until a majority has answered, if the leader may have lost it. An item that is proposed without a majority
+// keeps its participant locked until there is one again. The round runs beside the prepare, which takes longer.
+func (q *proposalQueue) confirm(m *member) {
+	l := m.loop
+	if q.confirming || l.now()-m.inflight.ProposedAt() < int64(confirmAfter) && !l.halfDown(m.core.Configuration().Voters) {
+		return
+	}
+	q.confirming = true
+	m.reads.startRound(m, []func(ReadGrant, error){func(ReadGrant, error) { // a member that no longer leads refuses the proposals
+		q.confirming = false
+		l.touch(m)
+	}}, readProbe)
 }
 
 // intercepts takes the proposals that do not join the queue because of direct transactions.
@@ -73,12 +112,12 @@ func (q *proposalQueue) intercepts(m *member, p *proposal) bool {
 	case rsm.RequestDirect:
 		return q.park(m, p)
 	case rsm.RequestVoted:
-		if p.direct == nil || !q.isOpen(p.direct.id) { // another member has opened it
+		if p.direct == nil || p.direct.member != m { // another member has opened it
 			p.done(nil, m.notLeader())
 			return true
 		}
 	case rsm.RequestInquire:
-		if _, r, _ := rsm.ReadItem(p.item.Body); q.isOpen(r.ID) {
+		if _, r, _ := rsm.ReadItem(p.item.Body); m.isOpen(r.ID) {
 			p.done(rsm.StatusResult(rsm.StatusPending), nil)
 			return true
 		}
@@ -94,10 +133,7 @@ func (q *proposalQueue) park(m *member, arrived *proposal) bool {
 		m.decline(arrived, rsm.StatusDeclined)
 		return false
 	}
-	if q.open == nil {
-		q.open = &openDirects{byID: make(map[rsm.ID]*direct)}
-	}
-	if q.open.bytes > maxQueuedBytes {
+	if q.openBytes > maxQueuedBytes {
 		arrived.done(nil, fmt.Errorf("group %q: too many of its transactions wait for other groups: %w", m.spec.Name, group.ErrOverloaded))
 		return true
 	}
@@ -107,12 +143,14 @@ func (q *proposalQueue) park(m *member, arrived *proposal) bool {
 	// The count begins again with the process, which may go on in the same term.
 	d.id = rsm.DirectID(uint64(m.spec.Group), m.core.Term(), m.loop.directs, uint64(h.exec.Now().UnixNano()), uint64(h.config.Rand(1<<30)))
 	d.participant, d.term, d.size = r.Reply, m.core.Term(), len(p.item.Body)+parkedOverhead
-	q.open.byID[d.id], q.open.bytes = d, q.open.bytes+d.size
+	d.member, d.expiresAt = m, m.loop.now()+int64(parkTimeout)
+	m.loop.parked, q.openBytes = append(m.loop.parked, d), q.openBytes+d.size
+	q.confirm(m)
 	resume := func(next rsm.Request, then func(result []byte, err error, proposed bool)) {
 		answer := p.done
 		p.done = func(result []byte, err error) {
 			if !d.proposed {
-				m.loop.call(func() { q.close(d) })
+				m.loop.call(d.close)
 			}
 			then(result, err, d.proposed)
 			answer(result, err)
@@ -122,7 +160,7 @@ func (q *proposalQueue) park(m *member, arrived *proposal) bool {
 	}
 	self := coordinator.Address{Name: m.spec.Name, Type: m.spec.Type}
 	if !h.config.OnDirect(&coordinator.Parked{Group: m.spec.Group, Self: self, ID: d.id, Request: r, Parent: d.parent, Resume: resume}) {
-		q.close(d)
+		d.close()
 		p.done(nil, ErrStopped)
 	}
 	return true
@@ -141,29 +179,19 @@ func (m *member) givesUp(p *proposal, l *applier.Ledger) bool {
 	if againstOrder {
 		timeout, status = deadlockTimeout, rsm.StatusBusy
 	}
-	switch {
-	case d.holder == l.Holder && !d.timedOut:
-		return false
-	case d.holder == l.Holder, againstOrder && l.HolderNeeds(d.participant):
+	if d.holder != l.Holder {
+		d.holder, d.givesUpAt = l.Holder, m.loop.now()+int64(timeout)
+	}
+	if m.loop.now() >= d.givesUpAt || againstOrder && l.HolderNeeds(d.participant) {
 		m.decline(p, status)
 		return true
 	}
-	if d.stopTimer != nil {
-		d.stopTimer()
-	}
-	d.holder, d.timedOut = l.Holder, false
-	d.stopTimer = m.host.exec.AfterFunc(timeout, func() {
-		m.whileRunning(func() {
-			d.timedOut = d.timedOut || d.holder == l.Holder
-			m.loop.touch(m)
-		})
-	})
 	return false
 }
 
 // dropEarlierTerms refuses the voted items that were opened in an earlier term. Another leader may have told their participants to abort.
 func (q *proposalQueue) dropEarlierTerms(m *member) {
-	if q.open == nil {
+	if q.openBytes == 0 {
 		return
 	}
 	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
@@ -178,7 +206,7 @@ func (q *proposalQueue) dropEarlierTerms(m *member) {
 // preferVoted moves the voted items ahead of the next transaction that locks the object. They take no lock, so it can follow them in the same entry. If
 // the object is free and it has had no room in several entries, it keeps its place.
 func (q *proposalQueue) preferVoted(from int, free bool) {
-	if q.open == nil {
+	if q.openBytes == 0 {
 		return
 	}
 	waiting := q.waiting[from:]

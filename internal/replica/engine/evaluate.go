@@ -26,6 +26,7 @@ type evaluation struct {
 	member *member
 	items  []rsm.Item
 	timed  []inflight.Evaluated // by item
+	intact int                  // so many of the first items are still in their places in the queue, see expire
 	at     int64                // see lap
 }
 
@@ -40,7 +41,7 @@ func (q *proposalQueue) awaitsState(m *member) bool {
 		return false // they are refused
 	}
 	k := m.applier.Kind()
-	if k == nil || q.evaluation != nil || q.awaitsRelease(m) {
+	if k == nil || q.evaluation != nil || q.confirming || q.awaitsRelease(m) {
 		return true
 	}
 	return k.Evaluates() && (k.Object || !q.tooLarge && m.reachesRules(rsm.DeployRules)) && max(m.handedOver, m.appliedAt) < m.core.LastIndex()
@@ -71,7 +72,7 @@ func (q *proposalQueue) evaluate(m *member) bool {
 		return true
 	}
 	n, _ := fitting(q.waiting)
-	e, now, rules := &evaluation{member: m, items: make([]rsm.Item, n), timed: make([]inflight.Evaluated, n)}, m.stamp(), m.nextRules()
+	e, now, rules := &evaluation{member: m, items: make([]rsm.Item, n), timed: make([]inflight.Evaluated, n), intact: n}, m.stamp(), m.nextRules()
 	for i := range e.items {
 		e.items[i] = q.waiting[i].item
 	}
@@ -94,6 +95,9 @@ func (q *proposalQueue) evaluated(m *member, e *evaluation, done *rsm.Evaluation
 	}
 	q.evaluation = nil
 	m.loop.touch(m)
+	if e.intact < len(e.items) && (offers != nil || err == nil && done.Items > e.intact) {
+		return // one of its items was refused meanwhile, so the others run again
+	}
 	if offers != nil {
 		q.passOn(m, offers)
 		return

@@ -83,7 +83,10 @@ func (m *member) admit(p *proposal) error {
 		if p.request, p.expires = r.Kind, 0; r.Locks() {
 			p.expires = int64(r.Stamp)
 		}
-		if command = nil; r.RunsCommand() || r.Begins() || r.Kind == rsm.RequestPrepare && rsm.Attempt(r.Number) == rsm.Direct {
+		if r.Kind == rsm.RequestPrepare && rsm.Attempt(r.Number) == rsm.Direct {
+			p.request = rsm.RequestBegin // it holds no other group either, see preferPrepare
+		}
+		if command = nil; r.RunsCommand() || r.Begins() || p.request == rsm.RequestBegin {
 			command = r.Body
 		}
 		settles = !r.RunsCommand() && !r.Locks()

@@ -59,6 +59,7 @@ type eventLoop struct {
 	down           []ident.NodeID // the nodes that are silent
 	wakes, unloads liveness.Turns // see visit
 	directs        uint64         // counts the direct transactions, see park
+	parked         []*direct      // those that are open, or were at the last tick
 	hand           int            // position in members, see makeRoom
 	open           []openEntry    // the oldest first
 
@@ -243,6 +244,7 @@ func (l *eventLoop) handle(in *inbox) {
 		l.tickAwake()
 		l.visitDue()
 		l.askForCommits()
+		l.checkParked()
 	}
 	l.flush()
 	if len(l.gathering) > 0 && !idle {

@@ -201,12 +201,13 @@ func (h *Calls) refusalOf(g ident.GroupID) error {
 
 // proposalQueue has the proposals of a member that are not in its log yet.
 type proposalQueue struct {
-	waiting      []proposal   // to be proposed in this iteration
-	waitingBytes int          // at least those of waiting
-	evaluation   *evaluation  // of the first ones in waiting, see evaluate.go
-	open         *openDirects // nil if there are none, see direct.go
-	gathering    bool         // the member is in eventLoop.gathering
-	tooLarge     bool         // the group is too large to become an object
+	waiting      []proposal  // to be proposed in this iteration
+	waitingBytes int         // at least those of waiting
+	evaluation   *evaluation // of the first ones in waiting, see evaluate.go
+	openBytes    int         // of the open transactions, see direct.go
+	confirming   bool        // see confirm
+	gathering    bool        // the member is in eventLoop.gathering
+	tooLarge     bool        // the group is too large to become an object
 }
 
 // gatheredCommands is how many small commands gather while one entry of their group is not committed yet, see mustGather.
@@ -348,8 +349,8 @@ func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, p
 	for i := range proposals {
 		p := &proposals[i]
 		if p.direct != nil {
-			p.direct.proposed = true
-			m.queue.close(p.direct)
+			p.direct.proposed = p.request == rsm.RequestVoted
+			p.direct.close()
 		}
 		b.Waiters[first+i] = inflight.Waiter{Done: p.done, Received: p.received, Trace: p.trace, Evaluated: p.evaluated}
 	}

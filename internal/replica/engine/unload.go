@@ -74,7 +74,7 @@ func (m *member) idle() bool { return m.idleUntilDue() && m.mayLeaveUntilDue() }
 // idleUntilDue is like idle for a member that may have something to do at a later time, see nextDue.
 func (m *member) idleUntilDue() bool {
 	return m.fenced == 0 && m.handover.transfer == nil && !m.campaigns && len(m.election.electing) == 0 &&
-		len(m.queue.waiting)+len(m.reads.arrived)+len(m.reads.rounds) == 0 && m.queue.open == nil && m.inflight.Len() == 0 &&
+		len(m.queue.waiting)+len(m.reads.arrived)+len(m.reads.rounds) == 0 && m.queue.openBytes == 0 && m.queue.evaluation == nil && m.inflight.Len() == 0 &&
 		!m.applier.Leadership.HasEffects() && m.applier.Leadership.Effects().Runs() == 0 && !m.isWatched() && len(m.applier.Leadership.RunningHooks()) == 0
 }
 

@@ -18,11 +18,17 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
+// directRetryTime is how long a direct transaction is retried while nothing is proposed. Then its caller asks the first group, which can abort it.
+const directRetryTime = time.Second
+
 func (r *Router) command(ctx context.Context, began time.Time, name string, body []byte, opts []group.CallOption, span tracing.Context) ([]byte, error) {
 	call := commandCall{router: r, name: name, span: span, deadline: r.deadlineFrom(ctx, began), backoff: backoff{exec: r.Exec, began: began}}
 	o := calloption.Resolve(opts)
 	if err := call.setBody(body, &o); err != nil {
 		return call.answer(nil, err)
+	}
+	if o.Request && rsm.RequestKind(body[0]) == rsm.RequestDirect {
+		call.fallBackAt = began.Add(min(directRetryTime, call.deadline.Sub(began)/2))
 	}
 	result, err := call.run(ctx, o)
 	r.noteRetries(began, name, body, &o, ending{timing.Command, call.tries, call.delayed(began), err})
@@ -36,6 +42,7 @@ type commandCall struct {
 	name        string
 	span        tracing.Context // of the call, zero if it is not traced
 	deadline    time.Time
+	fallBackAt  time.Time // zero unless it is a direct transaction
 	command     engine.Proposal
 	group       ident.GroupID // of the session in command.ID
 	prepared    bool          // command has its id, and group is set
@@ -167,7 +174,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 				continue
 			}
 		}
-		if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) {
+		if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) || c.fallsBack() {
 			if c.proposed && !errors.Is(err, group.ErrSessionExpired) {
 				c.retain()
 			} else {
@@ -192,6 +199,11 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 			return nil, fmt.Errorf("%w; last: %w", err, noLeader(c.name, last))
 		}
 	}
+}
+
+// fallsBack reports whether a failed attempt ends the call, see directRetryTime.
+func (c *commandCall) fallsBack() bool {
+	return !c.fallBackAt.IsZero() && !c.proposed && c.router.Exec.Now().After(c.fallBackAt)
 }
 
 // limitWait tells the leader for how long the caller waits, so that it proposes nothing after that. The fleet's own requests have no limit:
@@ -281,7 +293,7 @@ func (c *commandCall) establish(ctx context.Context, s *sessionclient.Client, g 
 			}
 			// If the answer to a registration is lost, the group may have a session that nobody uses. It expires, and
 			// has applied no command.
-			if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) {
+			if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) || c.fallsBack() {
 				return 0, err
 			}
 			if c.router.Exec.Now().After(c.deadline) {

@@ -197,7 +197,7 @@ func (e *evaluator) admits(it *Item) bool {
 // nextCut returns the number to which the cut must move before an item, or 0. Saved rows cost more with each change, so any item gives them up.
 func (e *evaluator) nextCut(it *Item) uint64 {
 	s := e.state
-	if it.Kind == ItemRequest {
+	if in := (reader{rest: it.Body}); it.Kind == ItemRequest && in.uvarint() > s.Cut.Number() { // the terms begin with the cut
 		if terms, r, err := ReadItem(it.Body); err == nil && s.Cut.passesCut(terms, &r) {
 			return terms.Cut
 		}

@@ -57,6 +57,8 @@ type Ledger struct {
 	tallies [recordKinds]struct{ count, bytes int }
 	brief   int                   // how many of the bytes of recordOutcome are those of brief keys
 	lock    []byte                // the one of recordLock
+	dormant bool                  // counterDormant, which is read after each entry
+	life    uint64                // counterLife, likewise
 	answers [2]answers            // of recordKey and recordOutcome
 	records *btree.BTreeG[record] // of the other kinds, nil before the first one
 }
@@ -94,6 +96,12 @@ func (s *State) put(key string, value []byte) []byte {
 		old, _ = l.records.ReplaceOrInsert(recordOf(key, value))
 	case tally.count > 0:
 		old, _ = l.records.Delete(recordOf(key, nil))
+	}
+	switch key {
+	case counterDormant:
+		l.dormant = value != nil
+	case counterLife:
+		l.life, _ = binary.Uvarint(value)
 	}
 	if value != nil {
 		tally.count, tally.bytes = tally.count+1, tally.bytes+len(key)+len(value)

@@ -20,10 +20,15 @@ import (
 const horizonTime = time.Minute
 
 // Dormant reports whether the group has ended and lingers.
-func (l *Ledger) Dormant() bool { return l.get(counterDormant) != nil }
+func (l *Ledger) Dormant() bool { return l != nil && l.dormant }
 
 // Life returns how often the group has become dormant and was woken.
-func (l *Ledger) Life() uint64 { return l.number(counterLife) + uint64(byteOf(l.Dormant())) }
+func (l *Ledger) Life() uint64 {
+	if l == nil {
+		return 0
+	}
+	return l.life + uint64(byteOf(l.dormant))
+}
 
 // Gone returns an error if a dormant group answers no queries. rules is the newest version that the reader knows.
 func (s *State) Gone(rules int) error {

@@ -44,6 +44,11 @@ type Lock struct {
 	Key         []byte   // its ID and the fingerprint, if the caller gave one, and one more byte if rememberBrief takes it. Only in the first group
 	KeyTime     time.Duration
 	Conflict    string // the participant at which the parallel attempt has ended, if it has
+
+	// A transient lock is never stored. So it can keep a small state, and the machine that has it, in place of a Change.
+	transient bool
+	data      []byte
+	next      *decoded
 }
 
 // A Decision ends a transaction.
@@ -183,7 +188,10 @@ func (e *evaluator) rehearse(l *Lock, steps typedef.Steps) typedef.Outcome {
 			return SummarizeResults(results) // it fails
 		}
 	}
-	if l.Requests = bytes.Clone(e.requests[before.requests:]); !bytes.Equal(before.data, e.data) {
+	l.Requests = bytes.Clone(e.requests[before.requests:])
+	if l.transient && len(e.data) <= BatchBytes {
+		l.data, l.next = e.data, e.next
+	} else if !bytes.Equal(before.data, e.data) {
 		l.Change = delta.Append(nil, before.data, e.data)
 	}
 	if changes := e.changedRows(before); len(changes) > 0 {
@@ -230,7 +238,10 @@ func (c *clerk) release(l *Lock, commit bool) {
 // commit carries out what rehearse has put into a lock. The state, the timers and the backlog have not grown since.
 func (e *evaluator) commit(l *Lock) {
 	var err error
-	if len(l.Change) > 0 {
+	if len(l.data) > 0 {
+		e.setData(l.data, false)
+		e.next = l.next
+	} else if len(l.Change) > 0 {
 		var data []byte
 		if data, err = delta.Apply(e.data, l.Change, maxObjectBytes); err == nil {
 			e.setData(data, false)
@@ -242,7 +253,7 @@ func (e *evaluator) commit(l *Lock) {
 }
 
 func outcomeAnswer(o typedef.Outcome) Answer {
-	return Answer{Body: typedef.OutcomeFormat.Append(nil, o)}
+	return Answer{Body: typedef.OutcomeFormat.Append(make([]byte, 0, 64), o)}
 }
 
 // begin locks the coordinator. The answer has the outcome, or else the transaction's ID for a RequestCollect.
@@ -292,7 +303,7 @@ func (c *clerk) takeKey(l *Lock, r *Request) (first []byte, err error) {
 // conclude encodes the outcome, and remembers it for the caller's key. A transaction that failed for another reason than the answer of an operation can
 // be tried again.
 func (c *clerk) conclude(l *Lock, o typedef.Outcome) []byte {
-	encoded := typedef.OutcomeFormat.Append(nil, o)
+	encoded := outcomeAnswer(o).Body
 	switch {
 	case len(l.Key) < 2*len(ID{}) || !isAnswered(o):
 	case len(l.Key) > 2*len(ID{}):

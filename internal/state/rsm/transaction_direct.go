@@ -110,7 +110,7 @@ func (c *clerk) decideDirect(r *Request) (Answer, error) {
 	if err != nil || outcome.Step < 0 || outcome.Step >= len(theirs) || !outcome.Failed && len(outcome.Results) != len(theirs) {
 		return Answer{}, errBadRequest
 	}
-	var l Lock // it is never stored
+	l := Lock{transient: true}
 	if !c.knowsDirect() || c.Ledger.Dormant() || first && keyed && !c.claimKey(&l, r.ID, r.Brief, r.Body) {
 		return declined, nil
 	}

@@ -28,7 +28,7 @@ type Step struct {
 // Steps are those of a transaction.
 type Steps []Step
 
-// Groups returns the names of the groups in the order in which they are locked. The first one holds the decision.
+// Groups returns the sorted names of the groups. The first one keeps the caller's key, and holds the decision unless the transaction is direct.
 func (all Steps) Groups() []string {
 	names := make([]string, len(all))
 	for i := range all {
@@ -53,8 +53,8 @@ func (all Steps) Check() error {
 	if len(all) == 0 || len(all) > MaxSteps {
 		return fmt.Errorf("a transaction has 1 to %d steps, this one has %d", MaxSteps, len(all))
 	}
-	if n := len(all.Groups()); n > MaxGroups {
-		return fmt.Errorf("a transaction has at most %d groups, this one has %d", MaxGroups, n)
+	if len(all) > MaxGroups && len(all.Groups()) > MaxGroups {
+		return fmt.Errorf("a transaction has at most %d groups, this one has %d", MaxGroups, len(all.Groups()))
 	}
 	return nil
 }

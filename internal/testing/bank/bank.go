@@ -156,6 +156,19 @@ func (c *Call) Try(ctx context.Context, through group.Caller) (over bool, violat
 	return true, violation
 }
 
+// Repeat sends a transfer that is over once more, with its key, and reports whether it got an answer. That must be the first one.
+func (c *Call) Repeat(ctx context.Context, through group.Caller) (answered bool, violation error) {
+	if c.kind != transfer {
+		return false, nil
+	}
+	again := *c
+	again.bank, again.refused = &Bank{Now: c.bank.Now}, false
+	if answered, violation = again.Try(ctx, through); answered && violation == nil && (again.seen != c.seen || again.refused != c.refused) {
+		violation = fmt.Errorf("the key of a transfer gets the answer %+v, and first got %+v", again, *c)
+	}
+	return answered, violation
+}
+
 func readAll(ctx context.Context, through group.Caller) (all [Accounts]account, err error) {
 	steps := make([]group.Step, Accounts)
 	for i := range steps {

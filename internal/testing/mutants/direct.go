@@ -4,7 +4,7 @@ package mutants
 var directMutants = []Mutant{
 	{
 		Name: "inquiry-aborts-a-parked-transaction", Hazard: 300, File: "internal/replica/engine/direct.go",
-		Old: "p.item.Body); q.isOpen(r.ID) {", New: "p.item.Body); q.isOpen(r.ID) && r.Name == \"\" {",
+		Old: "p.item.Body); m.isOpen(r.ID) {", New: "p.item.Body); m.isOpen(r.ID) && r.Name == \"\" {",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard300_", Why: "the vote must take over a second, and still come before its timeout",
 	},
 	{
@@ -21,6 +21,11 @@ var directMutants = []Mutant{
 		Name: "participant-forgets-the-key", Hazard: 303, File: "internal/state/rsm/transaction.go",
 		Old: "if len(outcome) == 0 {", New: "if len(outcome) >= 0 {",
 		Level: ByModel, Scope: inModel("Simulator", "transactions,keys"), CaughtBy: "./fleet -run ^TestHazard303_",
+	},
+	{
+		Name: "refused-transaction-is-committed", Hazard: 300, File: "internal/replica/engine/direct.go",
+		Old: "e.intact = min(e.intact, i)", New: "e.intact = max(e.intact, i)",
+		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard300_", Why: "a step of the coordinator must take two seconds, and then return",
 	},
 	foundByModel("participant-commits-when-the-coordinator-fails", "internal/replica/coordinator/direct.go",
 		"ok && locked && answer.Number == vote.Number {", "ok && locked && answer.Status == rsm.StatusDone {", "Simulator", "transactions,errors"),

@@ -15,9 +15,10 @@ type tellers struct {
 	f          *fleetRun
 	bank       bank.Bank
 	names      []*name
-	void       bool // an operator has removed an account that could never begin
-	incomplete bool // the newest backup says that it lacks groups, or is unconfirmed
-	unsettled  bool // transactions from the backup may still be under way
+	early      []*bank.Call // the first ones that ended while a node ran release 4
+	void       bool         // an operator has removed an account that could never begin
+	incomplete bool         // the newest backup says that it lacks groups, or is unconfirmed
+	unsettled  bool         // transactions from the backup may still be under way
 }
 
 func (f *fleetRun) newTellers() *tellers {
@@ -33,6 +34,9 @@ const tellerCount = 4
 // open starts the tellers. In a restored fleet, the transactions that were undecided at the cut go on, and move coins without a call in this
 // history. They are over when an audit has held the locks of all accounts. So the first calls are checked only for sums and letters.
 func (t *tellers) open() {
+	if t.f.plan.rollsOut {
+		t.upgradeNext()
+	}
 	if t.f.restoring == nil {
 		t.serve()
 		return
@@ -49,6 +53,37 @@ func (t *tellers) open() {
 	t.later(t.bank.NewAudit, settle)
 	for range tellerCount {
 		t.later(t.draw, settle)
+	}
+}
+
+// earlyCalls is how many calls end before the first node is upgraded.
+const earlyCalls = 20
+
+// upgradeNext restarts one node after another with the present release. The one that has founded the fleet comes last, so the rules cannot rise
+// before an older node has joined.
+func (t *tellers) upgradeNext() {
+	f := t.f
+	if f.healing || f.plan.release4 == 0 {
+		return
+	}
+	if len(t.early) == earlyCalls && len(f.serving()) == len(f.machines) {
+		f.plan.release4--
+		f.machines[f.plan.release4].close()
+	}
+	f.after(time.Second, t.upgradeNext)
+}
+
+// repeatEarly repeats the keys of the early transfers, if all nodes are upgraded.
+func (t *tellers) repeatEarly(ctx context.Context, api *fleet.Node) {
+	if t.f.plan.release4 > 0 {
+		return
+	}
+	for _, c := range t.early {
+		if repeated, violation := c.Repeat(ctx, api); violation != nil {
+			t.f.violate(Serial, "%v", violation)
+		} else if repeated {
+			t.f.result.Counts["transfers repeated after the upgrade"]++
+		}
 	}
 }
 
@@ -82,6 +117,9 @@ func (t *tellers) try(c *bank.Call, then func()) {
 		}
 		f.open--
 		f.result.Counts["calls of the bank"]++
+		if f.plan.release4 > 0 && len(t.early) < earlyCalls {
+			t.early = append(t.early, c)
+		}
 		then()
 	}
 	m := f.anyServing()
@@ -113,6 +151,7 @@ func (t *tellers) close() error {
 		f.violate(Serial, "%v", err)
 	}
 	return f.through(f.machines[:1], func(ctx context.Context, m *machine, api *fleet.Node) error {
+		t.repeatEarly(ctx, api)
 		letters, err := bank.AwaitLetters(ctx, api, func() error { return scheduler.Sleep(ctx, m.node.process, time.Second) })
 		if f.result.Counts["letters"] += int64(letters); f.restoring != nil {
 			f.result.Counts["banks restored"]++

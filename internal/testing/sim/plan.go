@@ -50,6 +50,7 @@ type Plan struct {
 	copyRate                int64 // rowstore.Options.CopyRate
 	zones, founders         int
 	release4                int           // how many of the nodes know only the rules of that release; no seed draws it
+	rollsOut                bool          // they are upgraded during a run with a bank, see upgradeNext; no seed draws it
 	round                   time.Duration // between two rounds of gossip
 	purgeAfter, settle      time.Duration
 	callTimeout, lateJoiner time.Duration

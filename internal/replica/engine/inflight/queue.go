@@ -24,6 +24,9 @@ func (q *Queue) Proposed(now int64, tick time.Duration) {
 	q.rare, q.proposedAt = now-q.proposedAt >= int64(tick), now
 }
 
+// ProposedAt returns the monotonic time of the last entry, or 0.
+func (q *Queue) ProposedAt() int64 { return q.proposedAt }
+
 // Rare reports whether the last two entries were at least a tick apart. Then the next one will hardly take the commit index along.
 func (q *Queue) Rare() bool { return q.rare }
 
