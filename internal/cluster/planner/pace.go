@@ -9,6 +9,7 @@ import (
 
 // A few groups of any size may always move, see Limits.MovesFor. Unless an operator has set that number, small groups move beside them. Each takes
 // some places, by its bytes. The number of places grows while moves end and callers do not notice them, and shrinks when calls become slow.
+// The same holds for the rate of the groups that move in batches, see lumps.
 
 const (
 	// placeBytes is how much of a group's state needs another place.
@@ -16,6 +17,8 @@ const (
 	// There are firstPlaces when moves begin, and at most maxPlaces.
 	firstPlaces = 16
 	maxPlaces   = 1024
+	// noPlace stands for the places of a group that moves in a batch. With these groups too, at most maxPlaces small ones move.
+	noPlace = -1
 	// Groups that begin together take each step together, and calls wait meanwhile. So one decision gives places to at most one group for
 	// every startShare of them, or to firstPlaces groups.
 	startShare = 8
@@ -47,6 +50,8 @@ type Calls struct{ All, Slow int }
 // pace decides how many small groups move.
 type pace struct {
 	places   float64
+	least    float64 // see leastPlaces. It stays while nothing moves, as between two lumps
+	lumps    lumps
 	ended    int     // places of the moves that have ended since the last View.Calls
 	budget   float64 // for slow calls, see budgetViews
 	shrunkAt time.Time
@@ -62,33 +67,48 @@ func (p *pace) follow(d *decision, t *tracker) room {
 	if len(t.moving)+t.done+d.Transferred > 0 {
 		p.movedAt = d.Now
 	} else if d.Now.Sub(p.movedAt) > doneApart {
-		p.places, p.budget, p.ended = firstPlaces, 0, 0
+		p.places, p.budget, p.ended, p.lumps = firstPlaces, 0, 0, lumps{rate: lumpGroups}
+	}
+	if p.taken == nil {
+		p.taken = make(map[ident.GroupID]int)
 	}
 	for id, places := range p.taken {
-		if t.moving[id] == nil {
-			p.ended += places - 1
-			delete(p.taken, id)
+		if t.moving[id] != nil {
+			continue
 		}
+		if places == noPlace {
+			p.lumps.ended++
+		}
+		p.ended += max(places, 0) - 1
+		delete(p.taken, id)
 	}
 	if p.ended += t.done + d.Transferred; len(d.Calls) > 0 {
 		p.adapt(slowPart(d.Calls)/slowShare, d.Now)
 	}
 	limit := d.limits.MovesFor(len(d.nodes))
-	p.places = min(max(p.places, leastPlaces(t)), maxPlaces)
+	if len(t.moving) > 0 {
+		p.least = leastPlaces(t)
+	}
+	p.places = min(max(p.places, p.least, 1), maxPlaces)
 	p.noteSizes(d)
 
-	r := room{pace: p, limit: limit, any: limit}
+	r, batched := room{pace: p, limit: limit, any: limit, fixed: d.limits.Moves > 0}, 0
 	if d.limits.Moves == 0 {
 		r.places = int(p.places)
 	}
 	r.members, r.leads = d.onTheMove(t, func(id ident.GroupID) {
-		if places := p.taken[id]; places > 0 && d.limits.Moves == 0 {
+		switch places := p.taken[id]; {
+		case places == 0 || r.fixed:
+			r.any--
+		case places == noPlace:
+			batched++
+		default:
 			r.places -= places
 			r.small++
-		} else {
-			r.any--
 		}
 	})
+	r.small += batched
+	r.lump = p.lumps.due(d.Now, batched, p.least == firstPlaces)
 	r.atOnce = max(firstPlaces, int(p.places)/startShare)
 	return r
 }
@@ -103,19 +123,22 @@ func leastPlaces(t *tracker) float64 {
 	return 1
 }
 
-// adapt changes the places. slow is the part of the calls that were slow, in units of slowShare.
+// adapt changes the places, and the rate of the lumps. slow is the part of the calls that were slow, in units of slowShare.
 func (p *pace) adapt(slow float64, now time.Time) {
 	p.budget = min(max(p.budget+1-slow, -budgetViews), budgetViews)
+	p.lumps.slow += (slow*slowShare - p.lumps.slow) / slowViews
 	switch {
 	case slow > 1 && p.budget < 0 && now.Sub(p.shrunkAt) >= shrinkPause:
-		p.places, p.shrunkAt = p.places*shrinkage, now
+		by := shrinkage
 		if slow*slowShare > 0.5 { // most calls
-			p.places /= 2
+			by /= 2
 		}
+		p.places, p.lumps.rate, p.shrunkAt = p.places*by, p.lumps.rate*by, now
 	case slow <= 1 && p.budget >= 0:
-		p.places += min(float64(p.ended), p.places) * min(1, max(slowGrowth, quickGrowth/p.places))
+		p.places += min(float64(max(p.ended, 0)), p.places) * min(1, max(slowGrowth, quickGrowth/p.places))
+		p.lumps.rate += float64(p.lumps.ended) * rateGrowth
 	}
-	p.ended = 0
+	p.ended, p.lumps.ended = 0, 0
 }
 
 // slowPart returns the part of the calls that were slow.
@@ -140,7 +163,9 @@ func (p *pace) noteSizes(d *decision) {
 	p.needs, p.needsAt = make(map[ident.GroupID]int, len(p.asked)), d.Now
 	for _, id := range p.asked {
 		p.needs[id] = 0
-		if size, known := d.Sizes[id]; known && size >= 0 {
+		if size, known := d.Sizes[id]; known && size == InBatch {
+			p.needs[id] = noPlace
+		} else if size > 0 {
 			p.needs[id] = 1 + int(min(size/placeBytes, maxPlaces))
 		}
 	}
@@ -150,12 +175,15 @@ func (p *pace) noteSizes(d *decision) {
 // room is how many more moves may begin in one decision.
 type room struct {
 	*pace
-	members, leads int // groups that were moving before the decision, see onTheMove
-	small          int // groups that have places
-	limit          int // of the groups of any size
-	any            int // how many more of them may begin
-	places         int // that are free
-	atOnce         int // how many more small groups may begin, see startShare
+	members, leads int  // groups that were moving before the decision, see onTheMove
+	small          int  // groups that have places, or move in batches
+	limit          int  // of the groups of any size
+	any            int  // how many more of them may begin
+	places         int  // that are free
+	atOnce         int  // how many more small groups may begin, see startShare
+	lump           int  // how many more may begin that move in batches
+	awaitsLump     bool // the first group that waits is one of those
+	fixed          bool // an operator has set the limit, so small groups count like any others
 	full           bool
 	next           []ident.GroupID // groups that wait for room, in their order
 }
@@ -164,10 +192,15 @@ type room struct {
 func (r *room) take(id ident.GroupID) bool {
 	switch places := r.needs[id]; {
 	case r.full:
-	case places > 0 && places <= r.places && r.atOnce > 0:
-		if r.taken == nil {
-			r.taken = make(map[ident.GroupID]int)
-		}
+	case places == noPlace && !r.fixed && (r.lump == 0 || r.small >= maxPlaces):
+		r.awaitsLump = true // among the groups of any size, it would have a batch to itself
+	case places == noPlace && !r.fixed:
+		r.taken[id] = places
+		r.lumps.begin()
+		r.small++
+		r.lump--
+		return true
+	case places > 0 && places <= r.places && r.atOnce > 0 && r.small < maxPlaces:
 		r.taken[id] = places
 		r.places -= places
 		r.small++
@@ -194,11 +227,14 @@ func (r *room) await(id ident.GroupID) bool {
 // finish asks for the sizes of the groups that wait, and reports the limits.
 func (r *room) finish(d *decision) {
 	d.report.Moving, d.report.Leading, d.report.MoveLimit, d.report.TransfersAtNode = r.members, r.leads, r.limit, 1
-	d.report.InBulk = r.small > 0 && len(r.next) > 0
+	d.report.InBulk = r.small > 0 && len(r.next) > 0 || r.awaitsLump
+	if r.awaitsLump && r.lumps.nextAt.After(d.Now) {
+		d.wakeAt(r.lumps.nextAt)
+	}
 	if !d.limits.FixedTransfers {
 		d.report.TransfersAtNode = max(1, int(r.pace.places)/firstPlaces)
 	}
-	if d.limits.Moves > 0 {
+	if r.fixed {
 		return
 	}
 	if r.small > 0 {

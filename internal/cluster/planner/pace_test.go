@@ -127,3 +127,61 @@ func TestRepairsKeepSomePlacesWhileCallsAreSlow(t *testing.T) {
 		}
 	}
 }
+
+// lumpsOf lets the moves of a fleet end after the next decision, for some time. It returns how many began, and in how many decisions.
+func (f *fleet) lumpsOf(d time.Duration) (groups, lumps int) {
+	var before []catalog.Target
+	defer f.settle()
+	for range d / (20 * time.Millisecond) {
+		f.after(20 * time.Millisecond)
+		begun := f.do().Targets
+		if groups += len(begun); len(begun) > 0 {
+			lumps++
+		}
+		for _, target := range before {
+			g, _ := f.c.GroupByID(target.Group)
+			f.apply(&catalog.Report{Group: g.ID, Index: g.ConfiguredIndex + 1, Epoch: g.Epoch, Members: g.Target})
+		}
+		before = begun
+	}
+	return groups, lumps
+}
+
+func TestHazard200_BatchesBeginInLumpsAndYieldToCalls(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		repair      bool
+		slow        int // of 1,000 calls
+		least, most int // groups in the second second
+	}{
+		{"a drain while calls are fast", false, 0, 1500, 4000},
+		{"a drain while some calls are slow", false, 50, 50, 500},
+		{"a repair while some calls are slow", true, 50, 4 * lumpGroups, 5 * lumpGroups},
+		{"a repair while most calls are slow", true, 600, lumpGroups, 5 * lumpGroups / 4},
+	} {
+		f := drainOf(t, InBatch)
+		if f.calls = []Calls{{1000, c.slow}}; c.repair {
+			f.apply(&catalog.SetNodeState{ID: 1, To: placement.Dead})
+			f.set("safety_hold_percent", "100")
+			f.silence(1)
+		}
+		f.lumpsOf(time.Second)
+		if groups, lumps := f.lumpsOf(time.Second); groups < c.least || groups > c.most || lumps > max(5, groups/lumpGroups) {
+			t.Errorf("%s: %d groups begin in %d lumps", c.name, groups, lumps)
+		}
+	}
+}
+
+func TestHazard200_BatchesKeepToTheLimits(t *testing.T) {
+	f := drainOf(t, InBatch)
+	for range 30 {
+		f.after(100 * time.Millisecond)
+		f.do()
+	}
+	if got, bulk := f.moving(), f.do().Report.InBulk; got != 4+2*lumpGroups || !bulk {
+		t.Errorf("%d groups move while none ends; in bulk: %v", got, bulk)
+	}
+	if f.set("moves", "7"); f.movingAfter(1) != 7 {
+		t.Errorf("%d groups move, and an operator allows 7", f.moving())
+	}
+}

@@ -25,7 +25,7 @@ type View struct {
 	Lag map[ident.GroupID]uint64
 	// Copying has those of the same groups whose new members are getting a snapshot, or wait behind one that makes progress.
 	Copying map[ident.GroupID]bool
-	// Sizes are the bytes of the groups of the last Decision.Measure, as far as their nodes answered.
+	// Sizes are the bytes of the groups of the last Decision.Measure, as far as their nodes answered. See also InBatch.
 	Sizes map[ident.GroupID]int64
 	// Calls has what the nodes have counted while groups moved. It is empty if they were not asked since the last view.
 	Calls []Calls

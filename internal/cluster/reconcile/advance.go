@@ -196,8 +196,10 @@ func (r *Reconciler) ask(c *catalog.Machine, id ident.GroupID, all bool) ask {
 	g, exists := c.GroupByID(id)
 	info, here := r.Directory.Info(id)
 	switch {
-	case !here || !exists || !awaitsLeader(g):
+	case !exists || !awaitsLeader(g) || !here && !g.HostedBy(r.ID):
 		return askNeedless
+	case !here: // it starts soon, and may become the only voter
+		return askLater
 	case info.Role == consensus.Leader: // a quorum has returned, so that this member leads on without an election
 		r.queue.add(id, r.Exec.Now())
 		return askNeedless

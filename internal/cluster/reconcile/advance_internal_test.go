@@ -114,3 +114,16 @@ func TestHazard107_AnUnreadableMemberFailsSoThatTheCatalogHearsOfIt(t *testing.T
 		time.Sleep(time.Millisecond)
 	}
 }
+
+// The only voter of a group may remove itself in a batch, and its report may be lost. Then only the node of the new member can finish the move.
+func TestHazard305_ANodeLooksAgainAtAMemberThatHasNotStarted(t *testing.T) {
+	r, c, g, _ := leadAlone(t, group.Config{}, func(info engine.Info) bool { return info.Role == consensus.Leader })
+	if err := r.Lifecycle.Destroy(g); err != nil {
+		t.Fatal(err)
+	}
+	for node, want := range map[ident.NodeID]ask{2: askLater, 3: askNeedless} {
+		if r.ID = node; r.ask(c, g, false) != want {
+			t.Errorf("node %d has no member, and does not answer %d", node, want)
+		}
+	}
+}

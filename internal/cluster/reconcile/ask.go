@@ -6,12 +6,14 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/cluster/replicastatus"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // Serve answers the requests of the node that plans, and of nodes that start new members.
@@ -42,8 +44,11 @@ func (r *Reconciler) Serve(ctx context.Context, request []byte) ([]byte, error) 
 		}
 		sizes := make([]int64, len(groups))
 		for i, g := range groups {
-			var known bool
-			if sizes[i], known = r.Directory.Size(g); !known {
+			if r.Lifecycle.MayHold(g) {
+				sizes[i] = planner.InBatch
+			} else if size, known := r.Directory.Size(g); known {
+				sizes[i] = max(size, 1)
+			} else {
 				sizes[i] = -1
 			}
 		}
@@ -84,14 +89,22 @@ func missedBy(nodes []ident.NodeID, heard [][]ident.NodeID, enough int) map[iden
 	return missed
 }
 
-// sizes asks the nodes of groups how large these are. The largest answer counts, because a member may lag.
+// sizes asks the nodes of groups how large these are. The largest answer counts, because a member may lag. So a group is planner.InBatch only
+// if all of its members are.
 func (r *Reconciler) sizes(ctx context.Context, c *catalog.Machine, groups []ident.GroupID) map[ident.GroupID]int64 {
 	if len(groups) == 0 {
 		return nil
 	}
-	on := make(map[ident.NodeID][]ident.GroupID)
+	on, leases := make(map[ident.NodeID][]ident.GroupID), make(map[ident.GroupID]bool)
+	var encoded string // most groups have the same configuration
+	var config group.Config
 	for _, id := range groups {
 		if g, ok := c.GroupByID(id); ok {
+			if g.FirstConfig != encoded {
+				encoded = g.FirstConfig
+				config, _ = rsm.DecodeConfig([]byte(encoded)) // no member of such a group starts
+			}
+			leases[id] = config.LeaseDrift > 0
 			for _, m := range g.Configured() {
 				on[m.Node] = append(on[m.Node], id)
 			}
@@ -108,8 +121,13 @@ func (r *Reconciler) sizes(ctx context.Context, c *catalog.Machine, groups []ide
 	})
 	sizes := make(map[ident.GroupID]int64, len(groups))
 	for i, node := range nodes {
+		batches := r.joinsBatches(node)
 		for at, size := range answers[i] {
-			if g := on[node][at]; size >= 0 {
+			g := on[node][at]
+			if size == planner.InBatch && (!batches || leases[g]) {
+				size = 1
+			}
+			if size >= 0 {
 				sizes[g] = max(sizes[g], size)
 			}
 		}

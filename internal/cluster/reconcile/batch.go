@@ -39,14 +39,9 @@ func (b *batch) move(ctx context.Context) {
 	ctx, cancel := b.Exec.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	b.hold(ctx)
-	b.step(ctx, campaign)
-	for _, change := range []batchStep{addLearners, changeVoters} {
-		// As in advance, a leader must not change members by an old target.
-		if len(b.moving) > 0 && b.Router.CatchUp(ctx) != nil {
-			b.moving = nil
-		}
-		b.step(ctx, change)
-	}
+	b.step(ctx, func(l *ledGroup) bool { return b.held.Lead(l.id) })
+	b.step(ctx, func(l *ledGroup) bool { return addLearners(b.held.Core(l.id), l.target.voters) })
+	b.step(ctx, func(l *ledGroup) bool { return changeVoters(b.held.Core(l.id), l.target.voters) })
 	b.keep(func(l *ledGroup) bool {
 		core := b.held.Core(l.id)
 		config := core.Configuration()
@@ -61,9 +56,16 @@ func (b *batch) keep(goesOn func(*ledGroup) bool) {
 
 // hold holds the members here and on the nodes of the targets. A group goes on only if all of them are held.
 func (b *batch) hold(ctx context.Context) {
+	// As in advance, the target must be newer than the configuration that it changes. The catalog may not answer for seconds, so nothing is held yet.
+	configs := make(map[ident.GroupID]uint64, len(b.taken))
+	for _, id := range b.taken {
+		info, _ := b.Directory.Info(id)
+		configs[id] = info.ConfigIndex
+	}
+	caughtUp := b.Router.CatchUp(ctx) == nil
 	c := b.Catalog.Current()
 	records, own := make(map[ident.GroupID]*catalog.Group, len(b.taken)), make([]store.Key, 0, len(b.taken))
-	for i := 0; i < len(b.taken) && c != nil; i++ {
+	for i := 0; i < len(b.taken) && caughtUp && c != nil; i++ {
 		if g, exists := c.GroupByID(b.taken[i]); exists && b.fitsBatch(g) {
 			m, _ := g.MemberOn(b.ID)
 			b.catalog, records[g.ID], own = c.ID(), g, append(own, store.Key{Group: g.ID, Member: m.ID})
@@ -72,6 +74,9 @@ func (b *batch) hold(ctx context.Context) {
 	b.held = b.Lifecycle.Hold(ctx, b.ID, own)
 	wanted, missing := make(map[ident.NodeID][]store.Key), make(map[ident.GroupID]int, len(own))
 	for _, id := range b.held.Groups() {
+		if info, _ := b.Directory.Info(id); info.ConfigIndex != configs[id] {
+			continue
+		}
 		g := records[id]
 		b.moving = append(b.moving, &ledGroup{id: id, of: b.catalog, name: g.Name, record: g, target: targetOf(g)})
 		for _, m := range g.Target {
@@ -112,12 +117,9 @@ func (b *batch) send(ctx context.Context, node ident.NodeID, request BatchReques
 	return rpc.Decoded[BatchAnswer](b.Client.AskFor(ctx, node, rpc.EncodeRequest(rpc.OpBatch, request), roundTimeout))
 }
 
-// A batchStep begins a step of one group. It returns false if the group cannot take it.
-type batchStep func(core *consensus.Core, target []consensus.Member) bool
-
-// step begins a step of all groups, and carries their messages until there are none left.
-func (b *batch) step(ctx context.Context, begin batchStep) {
-	b.keep(func(l *ledGroup) bool { return b.isCurrent(l) && begin(b.held.Core(l.id), l.target.voters) })
+// step begins a step of all groups, and carries their messages until there are none left. begin returns false if a group cannot take the step.
+func (b *batch) step(ctx context.Context, begin func(*ledGroup) bool) {
+	b.keep(func(l *ledGroup) bool { return b.isCurrent(l) && begin(l) })
 	for range mostRounds {
 		messages, err := b.held.Flush()
 		if err != nil {
@@ -132,13 +134,6 @@ func (b *batch) step(ctx context.Context, begin batchStep) {
 		}
 	}
 	b.moving = nil
-}
-
-func campaign(core *consensus.Core, _ []consensus.Member) bool {
-	if core.Leader() == 0 {
-		core.Campaign()
-	}
-	return true
 }
 
 // addLearners appends the entry that serves as the roll call. It is empty if the group only loses members.

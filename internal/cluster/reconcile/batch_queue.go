@@ -81,20 +81,17 @@ func (r *Reconciler) movesInBatch(id ident.GroupID) bool {
 	})
 }
 
-// fitsBatch reports whether a group has to get other members, and nothing in the fleet speaks against a batch. The program never sees the state on its way,
-// so all nodes of the target must run the same build as this one.
+// fitsBatch reports whether a group has to get other members, and all nodes of its target take part in batches.
 func (r *Reconciler) fitsBatch(g *catalog.Group) bool {
-	if g.Settled == g.Epoch || g.Phase != catalog.Serving || g.Unconfirmed || slices.Equal(g.Target, g.Configured()) {
-		return false
-	}
-	return r.Versions.KnowsBatchMoves() && !r.snapshotsFixed.Load() && !slices.ContainsFunc(g.Target, func(m catalog.Member) bool {
-		return !r.answersSoon(m.Node) || r.Health.DiskFull(m.Node) || !r.Versions.RunsOwnBuild(m.Node)
-	})
+	return g.Settled != g.Epoch && g.Phase == catalog.Serving && !g.Unconfirmed && !slices.Equal(g.Target, g.Configured()) &&
+		!slices.ContainsFunc(g.Target, func(m catalog.Member) bool { return !r.joinsBatches(m.Node) })
 }
 
-// answersSoon reports whether other groups can afford to wait for a node.
-func (r *Reconciler) answersSoon(node ident.NodeID) bool {
-	return r.Peers.Hears(node) && !r.Health.IsGone(node) && !r.Health.Slow(node)
+// joinsBatches reports whether nothing speaks against a batch with a node. The program never sees the state on its way, so the node must run the same
+// build as this one.
+func (r *Reconciler) joinsBatches(node ident.NodeID) bool {
+	return r.Versions.AllNewerThanRelease4() && !r.snapshotsFixed.Load() && r.Versions.RunsOwnBuild(node) &&
+		r.Peers.Hears(node) && !r.Health.IsGone(node) && !r.Health.Slow(node) && !r.Health.DiskFull(node)
 }
 
 // suffice reports whether the member here and those that stay are a majority of a group. No other member takes part in a batch.

@@ -23,14 +23,14 @@ const (
 type BatchRequest struct {
 	Number   uint64        `msgpack:"n"` // tells the batches of a node apart
 	Hold     []store.Key   `msgpack:"h,omitempty"`
-	Messages [][]byte      `msgpack:"m,omitempty"`
+	Messages []byte        `msgpack:"m,omitempty"`
 	End      *engine.Moved `msgpack:"e,omitempty"`
 }
 
 // BatchAnswer is the answer to a BatchRequest.
 type BatchAnswer struct {
 	Held     []ident.GroupID `msgpack:"h,omitempty"`
-	Messages [][]byte        `msgpack:"m,omitempty"`
+	Messages []byte          `msgpack:"m,omitempty"`
 }
 
 var errBatchOver = errors.New("the batch of moves has expired on this node")
@@ -65,9 +65,10 @@ func (r *Reconciler) ServeBatch(ctx context.Context, from ident.NodeID, request 
 func (r *Reconciler) awaitStarted(ctx context.Context, members []store.Key) {
 	ctx, cancel := r.Exec.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	for len(members) > 0 {
+	for len(members) > 0 && r.Lifecycle.HasRoom() { // without room, none of them is held
 		started := r.started.Wait()
-		if _, here := r.Directory.Info(members[0].Group); here {
+		_, unhosted := r.unhosted.Load(members[0].Group)
+		if _, here := r.Directory.Info(members[0].Group); here || unhosted {
 			members = members[1:]
 		} else if r.Exec.Await(ctx, 0, started) != nil {
 			return

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -171,17 +172,20 @@ func (r *Reconciler) hostAsListed(ctx context.Context, c *catalog.Machine, do to
 			return floor, err
 		}
 	}
-	return floor, r.startMembers(ctx, c, do.start)
-}
-
-// startMembers starts members, with their seeds if they can get any.
-func (r *Reconciler) startMembers(ctx context.Context, c *catalog.Machine, specs []engine.Spec) error {
-	defer r.started.Raise()
+	// The first members of new groups do not wait for the seeds of the others.
+	joining := slices.DeleteFunc(slices.Clone(do.start), func(s engine.Spec) bool { return s.IsInitial() })
+	err = r.startMembers(slices.DeleteFunc(do.start, func(s engine.Spec) bool { return !s.IsInitial() }), nil)
 	var seeds map[ident.GroupID]*engine.Seed
-	if sources := r.seedSources(c, specs); len(sources) > 0 && !c.Erases().Open() {
+	if sources := r.seedSources(c, joining); len(sources) > 0 {
 		defer r.Lifecycle.ExpectSeeds()()
 		seeds = r.fetchSeeds(ctx, sources)
 	}
+	return floor, errors.Join(err, r.startMembers(joining, seeds))
+}
+
+// startMembers starts members, with their seeds if they have any.
+func (r *Reconciler) startMembers(specs []engine.Spec, seeds map[ident.GroupID]*engine.Seed) error {
+	defer r.started.Raise()
 	return r.Exec.Each(len(specs), max(parallelStarts, min(len(seeds), batchGroups)), func(i int) error {
 		spec := specs[i]
 		err := r.Lifecycle.StartFrom(spec, seeds[spec.Group])

@@ -94,7 +94,7 @@ func (r *Reconciler) Start() {
 	r.Exec.Background(r.transferToPreferred)
 }
 
-// MemberChanged handles a change of a member on this node. The engine calls it on an event loop, so it does not block.
+// MemberChanged handles a change of a member on this node. The engine usually calls it on an event loop, so it does not block.
 func (r *Reconciler) MemberChanged(info engine.Info) {
 	name := info.Name
 	if !info.Unloaded || info.Leader == 0 { // else the route is right, and only takes memory

@@ -25,15 +25,12 @@ const (
 func (r *Reconciler) seedSources(c *catalog.Machine, starts []engine.Spec) map[ident.NodeID][]ident.GroupID {
 	sources := make(map[ident.NodeID][]ident.GroupID)
 	for i := range starts {
-		if starts[i].IsInitial() {
-			continue
-		}
 		g, exists := c.GroupByID(starts[i].Group)
 		if !exists || slices.Contains(g.ConfiguredNodes(), r.ID) || !r.fitsBatch(g) {
 			continue
 		}
 		for _, m := range g.Configured() {
-			if r.answersSoon(m.Node) && r.Versions.RunsOwnBuild(m.Node) {
+			if r.joinsBatches(m.Node) {
 				sources[m.Node] = append(sources[m.Node], g.ID)
 			}
 		}
@@ -62,7 +59,7 @@ func (r *Reconciler) fetchSeeds(ctx context.Context, sources map[ident.NodeID][]
 	newest := make(map[ident.GroupID]*engine.Seed)
 	for _, seeds := range answers {
 		for i := range seeds {
-			if seed, other := &seeds[i], newest[seeds[i].Group]; other == nil || other.Index < seed.Index {
+			if seed, other := &seeds[i], newest[seeds[i].Group]; other == nil || other.Snapshot.Index < seed.Snapshot.Index {
 				newest[seed.Group] = seed
 			}
 		}

@@ -173,12 +173,17 @@ func (h *loader) foldTails() {
 		share = 1
 	}
 	for _, g := range h.members.Sweep(share, foldsAtOnce-h.countLoading()) {
-		h.await(g, residency.Waiter{Folds: true, Then: func(error) {
-			if m := h.member(g); m != nil {
-				m.whileRunning(m.leaveAtOnce)
-			}
-		}})
+		h.fold(g)
 	}
+}
+
+// fold loads a member only so that it applies its log and takes a snapshot. That causes no election.
+func (h *loader) fold(g ident.GroupID) {
+	h.await(g, residency.Waiter{Folds: true, Then: func(error) {
+		if m := h.member(g); m != nil {
+			m.whileRunning(m.leaveAtOnce)
+		}
+	}})
 }
 
 // leaveAtOnce unloads a member that sleeps, without waiting for UnloadAfter.

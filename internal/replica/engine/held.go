@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"iter"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -38,16 +39,19 @@ type heldMember struct {
 	*member
 	was      *residency.Unloaded
 	snapshot *durable.SmallSnapshot
-	sender   consensus.Member // of the last message. Its own entry may have removed it from the configuration
-	used     bool             // its core may have changed
-	logged   bool             // a write has reached the log
-	commands bool             // its snapshot may lack some that are committed
+	sender   consensus.Member    // of the last message. Its own entry may have removed it from the configuration
+	used     bool                // its core may have changed
+	logged   bool                // a write has reached the log
+	commands bool                // its snapshot may lack some that are committed
+	setBack  bool                // it lacks entries that it has acknowledged, and takes no further part
+	stays    *residency.Unloaded // after it has moved
+	saveErr  error               // of its new snapshot
 }
 
 // Hold holds those of the wanted members that are small and unloaded. driver is the node whose members lead, or are about to. The caller must call Release.
 func (h *Lifecycle) Hold(ctx context.Context, driver ident.NodeID, wanted []store.Key) *Held {
 	b := &Held{host: h.loader.host, driverBoot: h.health.peers.Of(driver).Boot, byGroup: make(map[ident.GroupID]*heldMember, len(wanted))}
-	if b.writer.host = b.host; !h.hasRoom() {
+	if b.writer.host = b.host; !h.HasRoom() {
 		return b
 	}
 	rows := make([]*residency.Unloaded, len(wanted))
@@ -70,9 +74,20 @@ func (h *Lifecycle) Hold(ctx context.Context, driver ident.NodeID, wanted []stor
 	return b
 }
 
-// hasRoom reports whether the disk is well enough for work that could also wait.
-func (h *Lifecycle) hasRoom() bool {
-	return !h.wal.Full() && !h.health.StoreFull() && !h.disk.Rows.Tight() && h.health.mayBeHeard()
+// MayHold reports whether the member of a group is small and unloaded.
+func (h *Lifecycle) MayHold(g ident.GroupID) bool {
+	_, u := h.find(g)
+	return h.isSmall(g, u)
+}
+
+func (h *shared) isSmall(g ident.GroupID, u *residency.Unloaded) bool {
+	return u != nil && u.Size <= smallState && u.Common.Sealed == 0 && !h.disk.Rows.Has(store.Key{Group: g, Member: u.Common.Member})
+}
+
+// HasRoom reports whether the disk is well enough for held members and seeds. Held members count as loading, so they would hold up the loads that shrink
+// a tight log.
+func (h *Lifecycle) HasRoom() bool {
+	return !h.wal.Tight() && !h.health.StoreFull() && !h.disk.Rows.Tight() && h.health.mayBeHeard()
 }
 
 // submitAll reports whether the log has got everything that the event loops have written so far.
@@ -108,34 +123,58 @@ func (b *Held) Groups() []ident.GroupID {
 	return groups
 }
 
-// Core returns the core of a held member. The caller may campaign, and propose entries without commands.
+// Lead makes a held member campaign if its group has no leader. It returns false if another member leads.
+func (b *Held) Lead(g ident.GroupID) bool {
+	core := b.byGroup[g].core
+	if core.Leader() == 0 {
+		b.Core(g).Campaign()
+	}
+	return core.Leader() == 0 || core.Leader() == core.ID()
+}
+
+// Core returns the core of a held member. The caller may propose entries without commands.
 func (b *Held) Core(g ident.GroupID) *consensus.Core {
 	m := b.byGroup[g]
 	m.used = true
 	return m.core
 }
 
-// Step passes on the messages that Flush has returned on another node. It drops those that no held member can take.
-func (b *Held) Step(from ident.NodeID, messages [][]byte) {
-	for _, body := range messages {
-		if len(body) < messageHeader {
-			continue
+// EachMessage yields the messages that Flush has returned for a node. Each follows its length in 4 bytes.
+func EachMessage(all []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for len(all) >= 4 {
+			end := 4 + uint64(binary.LittleEndian.Uint32(all))
+			if end < 4+messageHeader || end > uint64(len(all)) || !yield(all[4:end:end]) {
+				return
+			}
+			all = all[end:]
 		}
+	}
+}
+
+// Step passes on the messages that Flush has returned on another node. It drops those that no held member can take.
+func (b *Held) Step(from ident.NodeID, messages []byte) {
+	for body := range EachMessage(messages) {
 		m := b.byGroup[ident.GroupID(binary.LittleEndian.Uint64(body))]
 		msg, err := consensus.DecodeMessage(body[messageHeader:])
-		if m != nil && err == nil && msg.Snapshot == nil && m.routes.speaksFor(m.member, from, msg.From) {
-			m.used, m.sender = true, consensus.Member{ID: msg.From, Node: uint64(from)}
-			_ = m.core.Step(msg) // after an error the move does not finish, and the member is loaded
+		if m == nil || m.setBack || err != nil || msg.Snapshot != nil || !m.routes.speaksFor(m.member, from, msg.From) {
+			continue
+		}
+		m.used, m.sender = true, consensus.Member{ID: msg.From, Node: uint64(from)}
+		// After an error the move does not finish, and the member is loaded. The heartbeats of tellRemoval have no round, and prove nothing.
+		if m.core.Step(msg) == nil && msg.Context != 0 && m.lacksAcknowledged(&msg) {
+			m.setBack = true
+			b.host.loader.deliver(from, m.spec.Group, body[messageHeader:]) // so that it fails when it is loaded
 		}
 	}
 }
 
 // Flush makes the writes of all cores durable, with one sync, and returns their messages by node. After an error, only Release is of use.
-func (b *Held) Flush() (map[ident.NodeID][][]byte, error) {
-	messages := make(map[ident.NodeID][][]byte)
+func (b *Held) Flush() (map[ident.NodeID][]byte, error) {
+	messages := make(map[ident.NodeID][]byte)
 	for b.failed == nil {
 		for _, m := range b.members {
-			if m.used {
+			if m.used && !m.setBack {
 				b.collect(m, messages)
 			}
 		}
@@ -148,7 +187,7 @@ func (b *Held) Flush() (map[ident.NodeID][][]byte, error) {
 }
 
 // collect takes the output of a core.
-func (b *Held) collect(m *heldMember, messages map[ident.NodeID][][]byte) {
+func (b *Held) collect(m *heldMember, messages map[ident.NodeID][]byte) {
 	out := &b.writer.out
 	send := func(msg *consensus.Message) {
 		node := ident.NodeID(m.sender.Node)
@@ -156,7 +195,10 @@ func (b *Held) collect(m *heldMember, messages map[ident.NodeID][][]byte) {
 			node = m.routes.nodeOf(m.member, msg.To)
 		}
 		if node != 0 {
-			messages[node] = append(messages[node], appendMessage(make([]byte, 0, 96), m.spec.Group, msg))
+			at := len(messages[node])
+			all := appendMessage(append(messages[node], 0, 0, 0, 0), m.spec.Group, msg)
+			binary.LittleEndian.PutUint32(all[at:], uint32(len(all)-at-4))
+			messages[node] = all
 		}
 	}
 	if m.hasNewVoters() {

@@ -18,33 +18,25 @@ type Moved struct {
 	Leaderless []ident.GroupID `msgpack:"n,omitempty"` // the next call elects a leader
 }
 
-// finishedMember is a held member that has moved, and what stays of it from now on.
-type finishedMember struct {
-	*heldMember
-	stays *residency.Unloaded
-	err   error // of its new snapshot
-}
-
 // Release ends the batch, and returns when the new snapshots are durable. A member that has moved gets its old state as a snapshot at the new index, and
 // stays unloaded. Only if its log has commands, it is loaded to apply them. Any other member whose core was used is loaded as after a restart.
 func (b *Held) Release(moved Moved) {
-	var finished []*finishedMember
+	var finished []*heldMember
 	for _, m := range b.members {
 		g, led := m.spec.Group, slices.Contains(moved.Led, m.spec.Group)
-		var stays *residency.Unloaded
 		if led || slices.Contains(moved.Leaderless, g) {
-			stays = b.finish(m, led)
+			m.stays = b.finish(m, led)
 		}
 		switch {
 		case !m.used:
 			b.release(g, m.was)
-		case stays == nil:
+		case m.stays == nil:
 			b.release(g, m.withoutLeader())
 		case m.commands:
-			stays.Tail = max(stays.Tail, 1) // so that its load causes no election
-			b.release(g, stays)
+			b.host.loader.fold(g)
+			b.release(g, m.stays)
 		default:
-			finished = append(finished, &finishedMember{heldMember: m, stays: stays})
+			finished = append(finished, m)
 		}
 	}
 	b.save(finished)
@@ -60,7 +52,7 @@ func (m *heldMember) withoutLeader() *residency.Unloaded {
 // finish puts a core to sleep that has committed its whole change, and returns what stays of the member. It returns nil if something is left to do.
 func (b *Held) finish(m *heldMember, led bool) *residency.Unloaded {
 	h, core, last := b.host, m.core, m.core.LastIndex()
-	if b.failed != nil || !m.hasNewVoters() || core.HasOutput() || core.Commit() != last || core.Durable() != last {
+	if b.failed != nil || m.setBack || !m.hasNewVoters() || core.HasOutput() || core.Commit() != last || core.Durable() != last {
 		return nil
 	}
 	u := m.withoutLeader()
@@ -91,11 +83,11 @@ func (b *Held) finish(m *heldMember, led bool) *residency.Unloaded {
 }
 
 // save writes the new snapshots, deletes the logs that they replace, and releases their members.
-func (b *Held) save(finished []*finishedMember) {
+func (b *Held) save(finished []*heldMember) {
 	h, ended := b.host, make(chan struct{}, len(finished))
-	for _, m := range finished {
-		m.writeSnapshot(func(err error) {
-			m.err = err
+	for i, m := range finished {
+		m.writeSnapshot(i < len(finished)-1, func(err error) { // they share a transaction, and calls may wait for it
+			m.saveErr = err
 			ended <- struct{}{}
 		})
 	}
@@ -106,13 +98,13 @@ func (b *Held) save(finished []*finishedMember) {
 	}
 	var logs []wal.Member
 	for _, m := range finished {
-		if h.disk.Note(m.err) == nil {
+		if h.disk.Note(m.saveErr) == nil {
 			logs = append(logs, m.walKey())
 		}
 	}
 	deleted := len(logs) > 0 && h.deleteLogs(logs, false) == nil
 	for _, m := range finished {
-		if m.err == nil {
+		if m.saveErr == nil {
 			m.stays.Common.Changing, m.stays.Common.Unlogged = false, deleted
 		}
 		if h.config.OnChange != nil {
@@ -123,11 +115,11 @@ func (b *Held) save(finished []*finishedMember) {
 }
 
 // writeSnapshot stores the member's state again, with the new index, configuration and vote.
-func (m *finishedMember) writeSnapshot(done func(error)) {
+func (m *heldMember) writeSnapshot(patient bool, done func(error)) {
 	core, k := m.core, m.spec.Key()
 	meta := consensus.SnapshotMeta{Index: core.LastIndex(), Config: *core.Configuration(), ConfigIndex: core.ConfigIndex()}
 	meta.Term, _ = core.TermOf(meta.Index)
-	s := durable.Written{Patient: true}
+	s := durable.Written{Patient: patient}
 	if mark := m.disk.Mark(); mark.Index == m.was.Index {
 		s.Mark = durable.IdleMark{Index: meta.Index, Due: mark.Due}
 	}

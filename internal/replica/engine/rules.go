@@ -76,9 +76,6 @@ func (h *Versions) KnowsImplicitSessions() bool {
 // AllNewerThanRelease4 reports whether all nodes run a release after 4, and so can read a Proposal.Timeout or a Proposal.Owner, for example.
 func (h *Versions) AllNewerThanRelease4() bool { return h.fleetRules() >= rsm.StreamRules }
 
-// KnowsBatchMoves reports whether all nodes know seeds and held members.
-func (h *Versions) KnowsBatchMoves() bool { return h.fleetRules() >= rsm.BatchMoveRules }
-
 // KnowsRelease4Node reports whether a node has said that it runs release 4 or an older one. While a node has not been heard yet, both this
 // and AllNewerThanRelease4 can be false.
 func (h *Versions) KnowsRelease4Node() bool { return h.knowsOlderNode(rsm.StreamRules) }

@@ -135,9 +135,6 @@ func (h *loader) unloadedWithLog() (groups []ident.GroupID) {
 	logged := make(map[store.Key]uint64)
 	v := h.members.View()
 	v.EachUnloaded(func(g ident.GroupID, n *residency.Numbers, c *residency.Common) {
-		if c.Changing {
-			return
-		}
 		if !c.Unlogged && n.Tail == 0 && !v.HasDeferred(g) { // only objects have tails
 			logged[store.Key{Group: g, Member: c.Member}] = n.Index
 		}

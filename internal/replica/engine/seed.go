@@ -12,16 +12,11 @@ import (
 // A Seed is the small snapshot of an unloaded member, with which a new member of its group begins as an unloaded one. A snapshot has only what is
 // committed, so any member that has promised nothing may begin with it. The group's leader need not know.
 type Seed struct {
-	Group       ident.GroupID `msgpack:"g"`
-	Index       uint64        `msgpack:"i"`
-	Term        uint64        `msgpack:"t"`
-	Config      []byte        `msgpack:"c"`
-	ConfigIndex uint64        `msgpack:"x"`
-	Body        []byte        `msgpack:"b"`
-	CRC         uint32        `msgpack:"s"`
-	Mark        *store.Due    `msgpack:"m,omitempty"` // nil if the snapshot has no idle mark
-	Due         int64         `msgpack:"d,omitempty"` // this and Timers are as in residency.Numbers
-	Timers      uint16        `msgpack:"n,omitempty"`
+	Group    ident.GroupID  `msgpack:"g"`
+	Snapshot store.Snapshot `msgpack:"s"`
+	Body     []byte         `msgpack:"b"`
+	Due      int64          `msgpack:"d,omitempty"` // this and Timers are as in residency.Numbers
+	Timers   uint16         `msgpack:"n,omitempty"`
 }
 
 // Seeds returns those of the groups whose members here are small and unloaded, and lead or know no leader. The snapshot of a follower may be older than
@@ -29,7 +24,7 @@ type Seed struct {
 func (h *Lifecycle) Seeds(groups []ident.GroupID) (seeds []Seed) {
 	for _, g := range groups {
 		_, u := h.find(g)
-		if u == nil || u.Size > smallState || u.Common.Sealed != 0 || h.disk.Rows.Has(store.Key{Group: g, Member: u.Common.Member}) {
+		if !h.isSmall(g, u) {
 			continue
 		}
 		if leader := h.directory.infoOf(g, u).Leader; leader != 0 && leader != h.node {
@@ -51,10 +46,7 @@ func (h *Lifecycle) readSeed(g ident.GroupID, u *residency.Unloaded) (Seed, bool
 	if s.Size == 0 || s.Size > smallState || s.Index > u.Index { // one with rows on disk has no size
 		return Seed{}, false
 	}
-	seed := Seed{Group: g, Index: s.Index, Term: s.Term, Config: s.Config, ConfigIndex: s.ConfigIndex, Body: make([]byte, s.Size), CRC: s.CRC, Due: u.Due, Timers: u.Timers}
-	if s.Idle {
-		seed.Mark = new(s.Due)
-	}
+	seed := Seed{Group: g, Snapshot: s, Body: make([]byte, s.Size), Due: u.Due, Timers: u.Timers}
 	_, err = io.ReadFull(body, seed.Body)
 	return seed, err == nil
 }
@@ -62,14 +54,12 @@ func (h *Lifecycle) readSeed(g ident.GroupID, u *residency.Unloaded) (Seed, bool
 // plant stores the seed of a member that was just recorded for the first time, and lists the member as unloaded. If it returns false, the caller starts
 // the member from what its disk has.
 func (h *Lifecycle) plant(spec *Spec, seed *Seed) bool {
-	config, err := consensus.DecodeConfiguration(seed.Config)
-	if err != nil || len(seed.Body) > smallState || spec.IsInitial() || h.hooks[spec.Type] != nil || !h.hasRoom() {
+	s := seed.Snapshot
+	config, err := consensus.DecodeConfiguration(s.Config)
+	if err != nil || len(seed.Body) > smallState || spec.IsInitial() || h.hooks[spec.Type] != nil || !h.HasRoom() {
 		return false
 	}
-	s := store.Snapshot{Index: seed.Index, Term: seed.Term, Config: seed.Config, ConfigIndex: seed.ConfigIndex, VoteTerm: seed.Term, CRC: seed.CRC}
-	if seed.Mark != nil {
-		s.Idle, s.Due = true, *seed.Mark
-	}
+	s.VoteTerm, s.Vote = s.Term, 0 // the vote is that of another member
 	w, err := h.createSmall(spec.Key(), seed.Body)
 	if err != nil {
 		return false

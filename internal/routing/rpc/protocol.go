@@ -67,7 +67,7 @@ const (
 	OpHalt                                // control.haltRequest: where the member there has stopped
 	OpEffects                             // diagnostics.Effects: the oldest effects of the groups led there
 	OpChangeEffects                       // control.effectsRequest: retry or cancel effects of the groups led there
-	OpSizes                               // groups: the bytes of their members there, -1 for none
+	OpSizes                               // groups: the bytes of their members there, -1 for none, 0 for one that can move in a batch
 	OpCalls                               // whether nothing has moved since the last one: planner.Calls of the program there
 	OpRequest                             // as OpCommand, with an rsm.Request as its body
 	OpCut                                 // the number of a backup: the newest one that is known there

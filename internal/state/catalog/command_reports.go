@@ -2,7 +2,7 @@ package catalog
 
 import "github.com/raftfleet/raftfleet/group"
 
-// Reports applies many reports, each as if it were a command of its own. One that is refused is skipped. Only nodes that know rsm.BatchMoveRules can
+// Reports applies many reports, each as if it were a command of its own. One that is refused is skipped. Only nodes newer than release 4 can
 // read it. It has no result, and is refused only with group.ErrInvalidArgument.
 type Reports struct{ All []Report }
 

@@ -18,6 +18,7 @@ func FuzzApply(f *testing.F) {
 		"remove-group": &RemoveGroup{Name: "b", Keep: true}, "update-group": &UpdateGroup{Name: "b"},
 		"set-targets": &SetTargets{Targets: []Target{{Group: 2, IfEpoch: 1, Members: []ident.NodeID{1}}}},
 		"report":      &Report{Group: 2, Index: 2, Members: []Member{{1, 1}}}, "drop-archive": &DropArchive{Name: "a"},
+		"reports":      &Reports{All: []Report{{Group: 2, Index: 2, Members: []Member{{1, 1}}}}},
 		"set-settings": &SetSettings{Settings: map[string]string{"a": "b"}},
 		"set-build":    &SetBuild{ID: 1, Boot: 2, Build: buildWith("add")},
 		"set-drain":    &SetDrain{ID: 1, Drained: true}, "swap-config": &SwapConfig{UpdateGroup{Name: "b", Config: []byte("c")}, nil},

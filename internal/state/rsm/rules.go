@@ -36,8 +36,6 @@ const (
 	TailRules = StreamRules
 	// QuietLeaseRules let a group with leases be quiet. Older followers would take its leader for dead.
 	QuietLeaseRules = StreamRules
-	// BatchMoveRules, in the catalog, say that all nodes can move unloaded groups in batches, and know catalog.Reports.
-	BatchMoveRules = StreamRules
 	// DirectRules know direct transactions, see transaction_direct.go.
 	DirectRules = StreamRules
 	// NewestRules is the newest version that this program knows.

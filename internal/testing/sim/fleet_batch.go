@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
+	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 )
 
@@ -37,9 +38,11 @@ func (f *fleetRun) watchBatch(from, to *node, body []byte, reply func([]byte)) f
 	}
 }
 
-func (f *fleetRun) checkBatched(sender *node, messages [][]byte) {
-	for i := 0; i < len(messages) && !sender.disk.dying; i++ {
-		f.checkMessage(sender, messages[i])
+func (f *fleetRun) checkBatched(sender *node, messages []byte) {
+	for message := range engine.EachMessage(messages) {
+		if !sender.disk.dying {
+			f.checkMessage(sender, message)
+		}
 	}
 }
 

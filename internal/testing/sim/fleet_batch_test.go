@@ -62,7 +62,7 @@ func newIdle(t *testing.T, size float64, release4 int) *weighed {
 }
 
 // moveWork is what moves have cost on all nodes, until their members were unloaded again.
-type moveWork struct{ moves, loads, streams, snapshots, entries, requests, catalogCommands int64 }
+type moveWork struct{ moves, loads, streams, snapshots, entries, requests, catalogCommands, terms int64 }
 
 func (w *weighed) work() moveWork {
 	counts := w.result.Counts
@@ -74,6 +74,16 @@ func (w *weighed) work() moveWork {
 		if n.host != nil {
 			sum.loads += n.host.Reports.MemberCounts().Loads
 		}
+	}
+	for g := range w.catalog.machine.EachGroup() {
+		var term uint64
+		for _, n := range w.nodes {
+			if n.host != nil {
+				info, _ := n.host.Directory.Info(g.ID)
+				term = max(term, info.Term)
+			}
+		}
+		sum.terms += int64(term)
 	}
 	for _, g := range w.groups {
 		if !g.id.IsCatalog() {
@@ -115,7 +125,7 @@ func (w *weighed) empty(drain bool) moveWork {
 	}
 	work := moveWork{
 		is.moves - was.moves, is.loads - was.loads, is.streams - was.streams, is.snapshots - was.snapshots, is.entries - was.entries,
-		is.requests - was.requests, is.catalogCommands - was.catalogCommands,
+		is.requests - was.requests, is.catalogCommands - was.catalogCommands, is.terms - was.terms,
 	}
 	w.t.Logf("%+v", work)
 	return work
@@ -155,7 +165,14 @@ func TestHazard305_ABatchKeepsTheCommandsBehindASnapshot(t *testing.T) {
 		})
 	}
 	w.Wait(10 * time.Second)
-	if work := w.empty(false); work.loads == 0 || work.streams > 0 {
-		t.Errorf("members with commands must be loaded, and need no stream: %+v", work)
+	victim, orphans := w.nodes[len(w.nodes)-1], int64(0)
+	for g := range w.catalog.machine.EachGroup() {
+		if info, _ := victim.host.Directory.Info(g.ID); info.Leader == victim.id {
+			orphans++
+		}
+	}
+	// Only the groups of the lost leader need another term, for the batch itself.
+	if work := w.empty(false); work.loads == 0 || work.streams > 0 || work.terms > orphans {
+		t.Errorf("members with commands must be loaded, and need no stream and no election; %d groups lost their leader: %+v", orphans, work)
 	}
 }
