@@ -12,7 +12,7 @@ const (
 	// A lump has at most lumpGroups. Its groups take each step together, and calls wait meanwhile.
 	lumpGroups = 256
 	// The rate is the number of groups that begin in lumpPause. It is lumpGroups when moves begin, and stays between leastRate and maxRate.
-	lumpPause = 220 * time.Millisecond
+	lumpPause = 150 * time.Millisecond
 	leastRate = 16
 	maxRate   = 2048
 	// While calls are fast, the rate grows by rateGrowth for each move that ends.

@@ -178,7 +178,7 @@ func (r *retirement) fill(l *Log) error {
 func (r *retirement) look(ml *memberLog) {
 	ml.mu.Lock()
 	meta, _ := ml.needs(r.segment)
-	state, base, baseTerm, metas := ml.state, ml.base, ml.baseTerm, ml.metas
+	state, base, baseTerm, metas := ml.state(), ml.base, ml.baseTerm, ml.metas
 	r.owner, r.version, r.extents = ml, ml.cuts, nil
 	for _, e := range ml.extents {
 		if e.segment == r.segment {

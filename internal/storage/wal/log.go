@@ -184,7 +184,7 @@ func (l *Log) Load(m Member) (Recovered, bool) {
 	}
 	ml.mu.Lock()
 	defer ml.mu.Unlock()
-	return Recovered{State: ml.state, Base: ml.base, BaseTerm: ml.baseTerm, Last: ml.last}, ml.exists
+	return Recovered{State: ml.state(), Base: ml.base, BaseTerm: ml.baseTerm, Last: ml.last}, ml.exists
 }
 
 // Submit queues a batch for the writer and returns at once. done is called with nil when the

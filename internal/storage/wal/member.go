@@ -32,20 +32,21 @@ const mergeBytes = 32 << 10
 type memberLog struct {
 	member Member
 
-	mu             sync.Mutex
-	state          State
-	base, baseTerm uint64
-	last           uint64
-	extents        []extent // by index, without gaps once recovery is over
-	stateSegment   uint32   // where the newest state was written, 0 never
-	baseSegment    uint32   // where the newest base was written, 0 never
-	cuts           uint32   // changes other than growth: a copied entry may be out of date
-	metas          uint32   // changes of state or base: a copied one may be out of date
+	mu                 sync.Mutex
+	term, vote, commit uint64 // with idle, a State. That has padding, and there may be a million of these
+	base, baseTerm     uint64
+	last               uint64
+	extents            []extent // by index, without gaps once recovery is over
+	stateSegment       uint32   // where the newest state was written, 0 never
+	baseSegment        uint32   // where the newest base was written, 0 never
+	cuts               uint32   // changes other than growth: a copied entry may be out of date
+	metas              uint32   // changes of state or base: a copied one may be out of date
 
 	nextBase, nextLast  uint64
 	nextCuts, nextMetas uint32
 	nextExists          bool
 
+	idle   bool
 	exists bool
 	open   bool         // the last extent ends with the newest record, so it may grow
 	uses   atomic.Int32 // batches that point here; it stays in its shard while there are any
@@ -88,12 +89,13 @@ func (ml *memberLog) apply(r *queued, at place) {
 	case kindDelete:
 		ml.dropAll()
 		ml.exists = false
-		ml.state, ml.base, ml.baseTerm, ml.last = State{}, 0, 0, 0
+		ml.putState(State{})
+		ml.base, ml.baseTerm, ml.last = 0, 0, 0
 		ml.stateSegment, ml.baseSegment = 0, 0
 		ml.metas++
 	case kindMeta:
 		ml.exists = true
-		ml.state = r.state
+		ml.putState(r.state)
 		if r.base > ml.base {
 			ml.compact(r.base, r.baseTerm)
 		}
@@ -105,8 +107,16 @@ func (ml *memberLog) apply(r *queued, at place) {
 	}
 }
 
+func (ml *memberLog) state() State {
+	return State{Term: ml.term, Vote: ml.vote, Commit: ml.commit, Idle: ml.idle}
+}
+
+func (ml *memberLog) putState(s State) {
+	ml.term, ml.vote, ml.commit, ml.idle = s.Term, s.Vote, s.Commit, s.Idle
+}
+
 func (ml *memberLog) setState(s State, at place) {
-	ml.state = s
+	ml.putState(s)
 	ml.stateSegment = uint32(at.segment.number)
 	ml.metas++
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -41,6 +42,9 @@ func (g *groupModel) tryQuiet(disturbance int) {
 	wait(time.Second)
 	if core := leader.host.Core(g.id); core == nil || core.Role() != consensus.Leader || !core.Quiet() {
 		return
+	}
+	if slices.ContainsFunc(g.replicas, func(r *replica) bool { return !r.removed && r.node.host != nil && r.node.host.Core(g.id) == nil }) {
+		return // followers that have stayed unloaded elect a leader only when they are called
 	}
 	w.result.Counts["quiet groups disturbed"]++
 	term, follower, patience := g.newest, g.another(leader), time.Second+8*w.plan.config.ElectionTimeout

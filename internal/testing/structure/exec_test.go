@@ -43,6 +43,7 @@ var rawAllowed = map[string]string{
 	"fleet/admin.go closeAdmin":                   "the HTTP server is the machine's; a simulated node has none",
 	"internal/node/machine/parts.go Parts":        "these are the machine's parts",
 	"internal/routing/router/waiter.go receive":   "blocks only on scheduler.System, with a timer that is used again: there is one for each command",
+	"internal/routing/router/waiter.go wait":      "receives only what has arrived already",
 	"internal/routing/router/waiter.go newWaiter": "that timer",
 	"internal/routing/router/waiter.go init":      "that timer",
 	"internal/routing/router/waiter.go fireAt":    "that timer",

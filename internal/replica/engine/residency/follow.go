@@ -19,7 +19,7 @@ const (
 	maxTail  = 4
 	tailUnit = 512
 	// tailOverhead is about how much memory the log needs for the index of a tail.
-	tailOverhead = 288
+	tailOverhead = 272
 	// maxTails limits the members with tails, and so the log that a start must read.
 	maxTails = 1 << 20
 	// volumeShare is the inverse of the part of the volume that tails may fill.
