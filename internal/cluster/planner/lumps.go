@@ -10,7 +10,7 @@ const InBatch = 0
 
 const (
 	// A lump has at most lumpGroups. Its groups take each step together, and calls wait meanwhile.
-	lumpGroups = 256
+	lumpGroups = 128
 	// The rate is the number of groups that begin in lumpPause. It is lumpGroups when moves begin, and stays between leastRate and maxRate.
 	lumpPause = 150 * time.Millisecond
 	leastRate = 16
