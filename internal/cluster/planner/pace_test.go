@@ -148,6 +148,7 @@ func (f *fleet) lumpsOf(d time.Duration) (groups, lumps int) {
 }
 
 func TestHazard200_BatchesBeginInLumpsAndYieldToCalls(t *testing.T) {
+	const pauses = int(time.Second / lumpPause)
 	for _, c := range []struct {
 		name        string
 		repair      bool
@@ -156,8 +157,8 @@ func TestHazard200_BatchesBeginInLumpsAndYieldToCalls(t *testing.T) {
 	}{
 		{"a drain while calls are fast", false, 0, 1500, 4000},
 		{"a drain while some calls are slow", false, 50, 50, 500},
-		{"a repair while some calls are slow", true, 50, 4 * lumpGroups, 5 * lumpGroups},
-		{"a repair while most calls are slow", true, 600, lumpGroups, 5 * lumpGroups / 4},
+		{"a repair while some calls are slow", true, 50, pauses * lumpGroups, (pauses + 1) * lumpGroups},
+		{"a repair while most calls are slow", true, 600, pauses * lumpGroups / 4, (pauses + 1) * lumpGroups / 4},
 	} {
 		f := drainOf(t, InBatch)
 		if f.calls = []Calls{{1000, c.slow}}; c.repair {
@@ -166,7 +167,7 @@ func TestHazard200_BatchesBeginInLumpsAndYieldToCalls(t *testing.T) {
 			f.silence(1)
 		}
 		f.lumpsOf(time.Second)
-		if groups, lumps := f.lumpsOf(time.Second); groups < c.least || groups > c.most || lumps > max(5, groups/lumpGroups) {
+		if groups, lumps := f.lumpsOf(time.Second); groups < c.least || groups > c.most || lumps > max(pauses+1, groups/lumpGroups) {
 			t.Errorf("%s: %d groups begin in %d lumps", c.name, groups, lumps)
 		}
 	}
