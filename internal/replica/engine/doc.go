@@ -25,6 +25,7 @@
 //	loop.go loop_log.go send.go    the event loop, its writes to the log, its messages
 //	apply.go evaluate.go           what passes between the event loop and the applier
 //	pace.go unload.go reload.go    when a member sleeps, leaves the memory and comes back
+//	follow.go                      how unloaded members of objects take entries without being loaded
 //	held.go seed.go                how unloaded members move without being loaded
 //	builds.go handover.go          what a leader refuses or hands over while builds differ
 //	state.go export_unsafe.go      the state as a stream, also of a group without a quorum

@@ -16,11 +16,13 @@ import (
 )
 
 // A call to an unloaded object loads only its leader. The followers append its entry as they are, see residency.Table.Follow. They take only entries that
-// leave their idle marks true, see rsm.Passive. So the agenda still knows when to look at them, and a start leaves them on disk.
+// leave their idle marks true, see rsm.Passive. So the agenda still knows when to look at them, and a start leaves them on disk. If memory is short,
+// the leader then leaves with the same tail, and no member writes a snapshot.
 
 const (
-	// commitPatience is how long an unloaded follower waits for the news of a commit. Then it is loaded, and asks.
-	commitPatience = liveness.NodeTimeout
+	// commitPatience is how long an unloaded follower waits for the news of a commit. Then it is loaded, and asks. If the
+	// leader's node has died, that is known by then.
+	commitPatience = liveness.NodeTimeout + 2*liveness.HeartbeatInterval
 	// sweepTime is about how long a tail stays if its group is not called again.
 	sweepTime = time.Hour
 	// foldsAtOnce is how many members are loaded with a heartbeat, only to fold their tails into snapshots.
@@ -37,12 +39,32 @@ type openEntry struct {
 // followsUnloaded reports whether a member that leaves the memory may follow its leader without a load. marked says that the disk has, or is about to
 // get, its idle mark. A large state is loaded with its leader's, so that it is ready to take over.
 func (m *member) followsUnloaded(rested consensus.Rested, marked bool) bool {
-	a, config := &m.applier, m.core.Configuration()
-	kind, ledger := a.Kind(), a.Ledger()
 	lastTerm, _ := m.core.TermOf(rested.Index)
-	return marked && rested.Leader != 0 && m.role == consensus.Follower && lastTerm == rested.Term && len(rested.Behind) == 0 &&
-		kind != nil && kind.Object && a.Rules() >= rsm.TailRules && a.Sealed() == 0 && !ledger.Dormant && !ledger.Errands &&
-		a.Config().ElectionTimeout >= liveness.NodeTimeout && a.Snapshots.SnapshotSize() <= durable.LongSnapshot && config.IsVoter(m.core.ID())
+	return marked && rested.Leader != 0 && m.role == consensus.Follower && lastTerm == rested.Term && len(rested.Behind) == 0 && m.mayHaveTail() &&
+		m.applier.Config().ElectionTimeout >= liveness.NodeTimeout && m.core.Configuration().IsVoter(m.core.ID())
+}
+
+// mayHaveTail reports whether the member is a small object in which nothing goes on.
+func (m *member) mayHaveTail() bool {
+	a := &m.applier
+	kind, ledger := a.Kind(), a.Ledger()
+	return kind != nil && kind.Object && a.Rules() >= rsm.TailRules && a.Sealed() == 0 && !ledger.Dormant && !ledger.Errands &&
+		a.Snapshots.SnapshotSize() <= durable.LongSnapshot
+}
+
+// keepsTail reports whether a leader that makes room after a call may do without a snapshot, as its followers do. The idle mark on its disk must still be
+// true, which it is unless the group has become due earlier. mark is the one that a snapshot would have.
+func (m *member) keepsTail(mark durable.IdleMark) bool {
+	h, a, stored := m.host, &m.applier, m.disk.Mark().IdleMark
+	if !m.stay.called || !m.stay.early.Load() || m.role != consensus.Leader || !m.mayHaveTail() || h.members.Tails() >= h.loader.mostTails.Load() {
+		return false
+	}
+	saved, _ := m.core.SnapshotIndex()
+	tail, _ := residency.TailOf(stored.Index, mark.Index)
+	removeAfter := time.Duration(a.RemoveAfter())
+	due, storedDue := dueAfterStart(mark.Due, removeAfter), dueAfterStart(stored.Due, removeAfter)
+	return tail > 0 && stored.Index == saved && a.Snapshots.LogBytes() <= residency.MaxTailBytes && m.replaysQuickly() &&
+		!m.disk.Damaged() && !a.Reconfigured() && (due == 0 || storedDue != 0 && storedDue <= due)
 }
 
 // stepUnloaded handles a message for a member that was unloaded when it came. The body still has its header.
@@ -131,7 +153,6 @@ func (l *eventLoop) appended(w tailWrite, durable bool) {
 	if f, last := h.members.Appended(w.Append, durable, h.memory.UnloadedEarly()); last != 0 {
 		l.carryOut(w.Group, w.leader, w.member, &f)
 		l.open = append(l.open, openEntry{w.Group, last, l.now() + int64(commitPatience)})
-		h.loader.appends.Add(1)
 	}
 }
 
@@ -153,7 +174,9 @@ func (l *eventLoop) askForCommits() {
 		waits := v.AwaitsCommit(e.group, e.index)
 		v.Close()
 		if l.open = l.open[1:]; waits {
-			l.host.loader.load(e.group, false, 0, func(error) {}) // after an error the next message loads it
+			// If the leader is gone, it campaigns at once: calls cause no election in a member that is awake.
+			info, _ := l.host.Directory.Info(e.group)
+			l.host.loader.load(e.group, info.Leader == 0, 0, func(error) {}) // after an error the next message loads it
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -21,6 +22,15 @@ type sleepyObject struct {
 }
 
 func newSleepyObject(t *testing.T) *sleepyObject {
+	return newObjectWith(t, group.Config{ElectionTimeout: time.Second, UnloadAfter: time.Millisecond}, 0)
+}
+
+// newCrampedObject is a sleepyObject that is unloaded because the nodes have no memory for it.
+func newCrampedObject(t *testing.T) *sleepyObject {
+	return newObjectWith(t, group.Config{ElectionTimeout: time.Second, UnloadAfter: time.Hour}, 4<<10)
+}
+
+func newObjectWith(t *testing.T, config group.Config, memory int64) *sleepyObject {
 	d := group.DefineObject("tally", func() *int { return new(int) })
 	step := group.Command0(d, "step", func(n *int) (int, error) { *n++; return *n, nil })
 	for name, after := range map[string]time.Duration{"soon": 5 * time.Minute, "hour": time.Hour, "later": 2 * time.Hour} {
@@ -31,7 +41,14 @@ func newSleepyObject(t *testing.T) *sleepyObject {
 	}
 	group.Query(d, "get", func(n *int, _ group.None) (int, error) { return *n, nil })
 	o := &sleepyObject{cluster: newCluster(t, 3, d)}
-	o.add(g1, "tally", group.Config{ElectionTimeout: time.Second, HeartbeatInterval: 50 * time.Millisecond, SleepAfter: 50 * time.Millisecond, UnloadAfter: time.Millisecond}, 1, 2, 3)
+	if o.memory = memory; memory > 0 {
+		for id := range ident.NodeID(3) {
+			o.stop(id + 1)
+			o.start(id + 1)
+		}
+	}
+	config.HeartbeatInterval, config.SleepAfter = 50*time.Millisecond, 50*time.Millisecond
+	o.add(g1, "tally", config, 1, 2, 3)
 	o.eventually("the rules rise", func() bool {
 		o.call("hour")
 		o.awaitUnloaded(g1, 1, 2, 3)
@@ -140,6 +157,78 @@ func TestHazard293_AFollowerAsksForACommitThatItMissed(t *testing.T) {
 	o.eventually("the follower knows of the commit", func() bool {
 		index, _, _ := o.host(2).Calls.Applied(g1)
 		return index >= leader
+	})
+}
+
+// growLeadersTail calls the object until its leader has left without a snapshot.
+func (o *sleepyObject) growLeadersTail() {
+	o.t.Helper()
+	o.eventually("the leader has a tail", func() bool {
+		o.call("step")
+		o.awaitUnloaded(g1, 1, 2, 3)
+		return o.counts(1).Tails == 1
+	})
+}
+
+func TestHazard293_ALeaderWithoutMemoryLeavesWithATail(t *testing.T) {
+	t.Parallel()
+	o := newCrampedObject(t)
+	o.growLeadersTail()
+	for id := range ident.NodeID(3) {
+		o.stop(id + 1)
+	}
+	o.start(1)
+	if c := o.counts(1); c.Unloaded != 1 || c.Tails != 1 {
+		t.Errorf("the start has not left the member on disk: %+v", c)
+	}
+	o.wantLocal(1)
+}
+
+// A start knows only the timer in the stored mark, so a leader must not leave an earlier one in its tail.
+func TestHazard294_AnEarlierTimerMakesTheLeaderTakeASnapshot(t *testing.T) {
+	t.Parallel()
+	o := newCrampedObject(t)
+	for range 3 { // a full tail or a check of the checksums may hide it once
+		o.call("hour")
+		o.awaitUnloaded(g1, 1, 2, 3)
+		o.eventually("the snapshot has the late timer", func() bool {
+			o.call("step")
+			o.awaitUnloaded(g1, 1, 2, 3)
+			return o.counts(1).Tails == 0
+		})
+		o.call("soon")
+		o.awaitUnloaded(g1, 1, 2, 3)
+		if o.counts(1).Tails != 0 {
+			t.Fatal("the leader has left the earlier timer in its tail")
+		}
+	}
+}
+
+// Followers that have waited for a commit in vain would otherwise wait for another election timeout, which is a minute here.
+func TestHazard293_AFollowerCampaignsIfTheLeaderDiedBeforeTheNewsOfACommit(t *testing.T) {
+	t.Parallel()
+	start := time.Now().Add(time.Hour)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(start)) // see memnet.PrepareBubble
+		o := newObjectWith(t, group.Config{ElectionTimeout: time.Minute, UnloadAfter: time.Millisecond}, 0)
+		o.growTails("step")
+		o.loses.Store(new(func(m *consensus.Message) bool { return m.Kind == consensus.MsgHeartbeat && m.Context == 0 }))
+		o.eventually("both followers wait for a commit", func() bool {
+			o.call("step")
+			synctest.Wait()
+			_, a := o.host(2).find(g1)
+			_, b := o.host(3).find(g1)
+			if a != nil && b != nil && a.Open > 0 && b.Open > 0 {
+				return true
+			}
+			o.awaitUnloaded(g1, 1, 2, 3)
+			return false
+		})
+		o.cutOff(1, true)
+		time.Sleep(10 * time.Second)
+		if info, _ := o.host(2).Directory.Info(g1); info.Leader <= 1 {
+			t.Errorf("the followers have elected no leader: %+v", info)
+		}
 	})
 }
 

@@ -68,13 +68,7 @@ func (b *Held) finish(m *heldMember, led bool) *residency.Unloaded {
 		u.Round, u.Common.Leader, u.Common.LeaderNode, u.Common.LeaderBoot = rested.Round, rested.Leader, m.routes.nodeOf(m.member, rested.Leader), b.driverBoot
 	}
 	u.Index, u.ConfigIndex, u.Nodes, u.Common.Term = last, core.ConfigIndex(), residency.NodesOf(core.Configuration()), core.Term()
-	var before []ident.NodeID
-	for node := range m.was.AllNodes() {
-		if node != h.node {
-			before = append(before, node)
-		}
-	}
-	h.Health.peers.Count(h.others(core.Configuration()), before, h.exec.Monotonic)
+	h.Health.peers.Count(h.others(core.Configuration()), m.was.AppendOthers(nil, h.node), h.exec.Monotonic)
 	h.Health.behind.Set(m.spec.Group, nil, h.Health.gone)
 	if u.Common.Leads() && u.Common.Term > m.was.Common.Term && h.config.OnElected != nil {
 		h.config.OnElected(h.Directory.infoOf(m.spec.Group, u))

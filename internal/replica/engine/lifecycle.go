@@ -29,8 +29,9 @@ func (h *Lifecycle) Resume() error {
 	if err := h.disk.Rows.Resume(); err != nil {
 		return err
 	}
-	orphans := make(map[wal.Member]bool)
-	for _, k := range h.wal.Members() {
+	logs := h.wal.Members()
+	orphans := make(map[wal.Member]bool, len(logs))
+	for _, k := range logs {
 		orphans[k] = k.Group != 0 // group 0 is the node's own
 	}
 	records, err := h.leaveOnDisk(orphans)
@@ -45,7 +46,7 @@ func (h *Lifecycle) Resume() error {
 	for _, d := range h.directory.Deaths() {
 		h.log.Error("a call of the program has killed an earlier process of this node", "group", d.Name, "call", d.Call.String(), "cause", d.Cause, "set_aside", d.Aside, "stack", d.Stack)
 	}
-	h.orphans = slices.DeleteFunc(h.wal.Members(), func(k wal.Member) bool { return !orphans[k] })
+	h.orphans = slices.DeleteFunc(logs, func(k wal.Member) bool { return !orphans[k] })
 	if h.Trust() == TrustNone {
 		return nil // their records may be written again
 	}

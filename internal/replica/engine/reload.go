@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -205,11 +206,8 @@ func (h *loader) reopen(g ident.GroupID, u *residency.Unloaded) (m *member, smal
 		}
 		rested := u.Rested()
 		rested.Behind = h.health.behind.Of(g)
-		if info.Leader == 0 {
-			rested = consensus.Rested{} // its leader is gone. Go on as after a restart
-		}
-		if u.Open > 0 {
-			rested = consensus.Rested{} // only a member that is awake asks what became of its last entries
+		if info.Leader == 0 || u.Open > 0 {
+			rested = consensus.Rested{} // go on as after a restart: its leader is gone, or it must ask what became of its last entries
 		}
 		_, err = m.load(consensus.Start{Rested: rested, Applied: u.Index}, small, u.Common.Unlogged)
 	}
@@ -288,13 +286,9 @@ func (m *member) reloaded(err error) {
 	} else if err == nil && len(waiters) == 1 && waiters[0].Folds && h.Health.behind.Of(g) == nil {
 		m.core.SleepLeaderless()
 	}
-	m.routes.peers = m.routes.inline[:0]
-	for node := range u.AllNodes() { // they were counted all the time
-		if node != h.node {
-			m.routes.peers = append(m.routes.peers, node)
-		}
-	}
+	m.routes.peers = u.AppendOthers(m.routes.inline[:0], h.node) // they were counted all the time
 	m.stay.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
+	m.stay.called = slices.ContainsFunc(waiters, func(w residency.Waiter) bool { return w.Serve })
 	m.begin(false, err)
 	m.checksums.resumeAudit(m)
 	for _, w := range waiters {
@@ -380,14 +374,13 @@ type MemberCounts struct {
 	Bytes                   int64         // about how much memory those in memory need
 	Loads                   int64         // how many members were loaded again since the start
 	LoadTime                time.Duration // how long that took altogether
-	Appends                 int64         // how often a follower has appended entries without a load, since the start
-	Tails                   int64         // how many unloaded members have such entries behind their snapshots
+	Tails                   int64         // how many unloaded members of objects have a few entries behind their snapshots
 }
 
 // MemberCounts counts the members of this node.
 func (h *Reports) MemberCounts() MemberCounts {
 	c := MemberCounts{Bytes: h.memberBytes(), Loads: h.loader.loads.Load(), LoadTime: time.Duration(h.loader.loadTime.Load())}
-	c.Appends, c.Tails = h.loader.appends.Load(), h.members.Tails()
+	c.Tails = h.members.Tails()
 	v := h.members.View()
 	defer v.Close()
 	all := v.Counts()

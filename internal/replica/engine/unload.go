@@ -43,6 +43,7 @@ type residence struct {
 	used     atomic.Bool // by local queries, which do not wake the group
 	early    atomic.Bool // memory is short, so it does not wait for UnloadAfter
 	passing  bool        // it leaves the memory when its calls end, see residency.Memory.Churns
+	called   bool        // it was loaded for a call, and not for a snapshot
 }
 
 const (
@@ -167,14 +168,16 @@ func (l *eventLoop) unload(m *member) {
 	stored := m.replaysQuickly() && (saved == m.core.LastIndex() || a.Snapshots.SnapshotSize() >= a.Config().SnapshotLeast)
 	mark := m.markAt(m.core.LastIndex())
 	startLoads := mark.Index == 0 || m.recallsBehind()
-	full := h.wal.Full()
+	full, tail := h.wal.Full(), false
 	if (full || h.Health.StoreFull()) && m.replaysQuickly() {
 		stored, startLoads = true, true // nothing is written, so that queries cannot fill the memory
 	} else if full {
 		l.putOff(m, liveness.Asleep, after) // see shrinkLog
 		return
+	} else {
+		tail = !startLoads && m.keepsTail(mark)
 	}
-	if !stored || !startLoads && m.disk.Mark().IdleMark != mark {
+	if !tail && (!stored || !startLoads && m.disk.Mark().IdleMark != mark) {
 		switch {
 		case !a.Snapshots.MaySnapshot(l.now()):
 		case !m.core.Asleep(): // a message of this iteration has woken it, and its last entries may never be committed
@@ -194,6 +197,11 @@ func (l *eventLoop) unload(m *member) {
 	if !full && !m.log.unlogged && saved == rested.Index && m.disk.SavedVote() == durable.VoteOf(m.core.HardState()) {
 		l.openBatch().Delete(m.walKey())
 		m.log.unlogged = true
+	}
+	if tail {
+		state := walState(m.core.HardState())
+		state.Idle = true
+		l.openBatch().Append(m.walKey(), &state, nil)
 	}
 	l.leave(m, rested, nil)
 }
@@ -218,8 +226,8 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	if marked := m.disk.Mark().Index == rested.Index || deferred != nil && deferred.Header.Idle; m.followsUnloaded(rested, marked) {
 		u.Common.Follows, u.Common.Vote = true, m.core.HardState().Vote
 	}
-	if k := a.Kind(); deferred == nil && k != nil && k.Object && (h.wal.Full() || h.Health.StoreFull()) {
-		u.Tail, _ = residency.TailOf(m.disk.Mark().Index, rested.Index) // it is folded when there is space
+	if k := a.Kind(); deferred == nil && k != nil && k.Object {
+		u.Tail, _ = residency.TailOf(m.disk.Mark().Index, rested.Index)
 	}
 	if !m.disk.Mark().Recorded {
 		u.Origin = residency.OriginOf(&m.spec)

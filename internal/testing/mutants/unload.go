@@ -46,6 +46,16 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./internal/replica/engine -run ^TestHazard294_",
 	},
 	{
+		Name: "leader-leaves-an-earlier-timer-in-its-tail", Hazard: 294, File: "internal/replica/engine/follow.go",
+		Old: "storedDue != 0 && storedDue <= due)", New: "storedDue != 0)",
+		Level: ByTest, Why: "simulated objects have no timer that is far enough away for them to be unloaded",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard294_",
+	},
+	foundByModel("unloaded-follower-begins-its-log-again", "internal/replica/engine/residency/follow.go",
+		"stateOf(row, c), c.Unlogged, f.Append", "stateOf(row, c), true, f.Append", "Simulator", "moves,faults"),
+	foundByModel("load-overlooks-a-tail", "internal/replica/engine/reload.go",
+		"Applied: u.Index}, small, u.Common.Unlogged)", "Applied: u.Index}, small, u.Common.Unlogged || u.Tail > 0)", "Simulator", "moves,faults"),
+	{
 		Name: "messages-load-no-member", Hazard: 71, File: "internal/replica/engine/send.go",
 		Old: "return err == nil && msg.To == consensus.MemberID(u.Common.Member) && (u.Open > 0 || !u.Rested().Ignores(msg.To, &msg))", New: "_ = msg\n\treturn false && err == nil",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard70_",
@@ -53,7 +63,7 @@ var unloadMutants = []Mutant{
 	{
 		// It looks before and after the load, each is enough.
 		Name: "loaded-follower-trusts-a-dead-leader", Hazard: 71, File: "internal/replica/engine/reload.go",
-		Old: "if info.Leader == 0 {", New: "if false {",
+		Old: "if info.Leader == 0 || u.Open > 0 {", New: "if u.Open > 0 {",
 		Also:     []Change{{Old: "if err == nil && h.Directory.infoOf(g, u).Leader == 0 {", New: "if false {"}},
 		CaughtBy: "./internal/replica/engine -run ^TestHazard71_",
 	},

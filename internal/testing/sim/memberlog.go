@@ -99,6 +99,9 @@ func (d *disk) wrote(r *wal.Record) {
 		if r.HasState {
 			l.setState(r.State, false)
 		}
+		if r.State.Idle && r.State.Vote == r.Member.ID {
+			w.result.Counts["tails of leaders"]++
+		}
 		if len(r.Entries) > 0 {
 			if l.append(r.Entries); r.State.Idle {
 				w.result.Counts["entries of unloaded followers"]++

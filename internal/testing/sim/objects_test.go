@@ -61,7 +61,7 @@ func TestHazard217_MembersLeaveBeforeTheirSnapshots(t *testing.T) {
 // Followers of objects append entries while they are unloaded, and nodes crash, lose power and are cut off at any moment.
 func TestHazard293_UnloadedFollowersAppend(t *testing.T) {
 	t.Parallel()
-	holdUntil(t, tuning.Runs[uint64](24, 100), []string{"entries of unloaded followers"}, func(seed uint64) Plan {
+	holdUntil(t, tuning.Runs[uint64](24, 100), []string{"entries of unloaded followers", "tails of leaders"}, func(seed uint64) Plan {
 		p := NewPlan(Groups, 10*seed+6, Deploy|Sleep|Crash|Power|Partition|Transfer|Reorder|Duplicate, Sound)
 		p.Faults |= Sleep
 		p.Steps, p.Size, p.members, p.think, p.pace, p.memory = 4*shortRun, Size{Nodes: 3, Groups: 3, Clients: 2}, 3, time.Second, 4*time.Second, 0

@@ -9,7 +9,7 @@ import (
 )
 
 // An unloaded follower of an object answers its leader's heartbeats, and appends small entries that give it nothing to do, without being loaded. These
-// entries are its tail. The next load applies the tail, and the next snapshot replaces it.
+// entries are its tail. The next load applies the tail, and the next snapshot replaces it. A leader may be unloaded with a tail too.
 //
 // This covers only the simplest case of Raft: the known leader, in the known term, continues the log where it ends. Any other message loads the member,
 // so only a core ever votes, truncates a log or changes its term.
@@ -18,6 +18,8 @@ const (
 	// maxTail limits the tail of a member. An entry counts once for each tailUnit bytes that it has begun.
 	maxTail  = 4
 	tailUnit = 512
+	// MaxTailBytes is the size of the largest tail.
+	MaxTailBytes = maxTail * tailUnit
 	// tailOverhead is about how much memory the log needs for the index of a tail.
 	tailOverhead = 272
 	// maxTails limits the members with tails, and so the log that a start must read.
@@ -33,7 +35,7 @@ func (b *Memory) MostTails(volume int64) int64 {
 		most = min(most, (b.Limit-b.cut.Load())/2/tailOverhead)
 	}
 	if volume > 0 {
-		most = min(most, volume/volumeShare/(maxTail*tailUnit))
+		most = min(most, volume/volumeShare/MaxTailBytes)
 	}
 	return most
 }

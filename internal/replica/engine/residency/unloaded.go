@@ -30,7 +30,7 @@ type Numbers struct {
 	Created     int64  // as in the Spec, if there is an origin
 	LeftAt      uint32 // Memory.UnloadedEarly then
 	Timers      uint16 // see CountTimers
-	Tail        uint8  // the size of what it has appended while it was unloaded, see maxTail
+	Tail        uint8  // the size of the entries behind its idle mark, see maxTail
 	Open        uint8  // how many of these entries come after Index
 }
 
@@ -76,6 +76,16 @@ func (u *Unloaded) AppendVoters(voters []consensus.Member) []consensus.Member {
 		}
 	}
 	return voters
+}
+
+// AppendOthers appends the nodes of the configuration, except one.
+func (u *Unloaded) AppendOthers(nodes []ident.NodeID, except ident.NodeID) []ident.NodeID {
+	for node := range u.AllNodes() {
+		if node != except {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // NodesOf encodes the nodes of a configuration, nine bytes for each: the node, and 1 if its member votes. Most groups share theirs with
