@@ -219,6 +219,8 @@ func (s *states) complete(g *catalog.Group) (nodes []ident.NodeID) {
 	for _, m := range g.Configured() {
 		switch end := s.ends[m.Node][g.ID]; {
 		case last == 0 || end.Last != last:
+		case end.Tail && m.Node == s.ID:
+			costly = slices.Insert(costly, 0, m.Node)
 		case end.Tail:
 			costly = append(costly, m.Node)
 		case m.Node == s.ID:

@@ -63,8 +63,20 @@ func (m *member) keepsTail(mark durable.IdleMark) bool {
 	tail, _ := residency.TailOf(stored.Index, mark.Index)
 	removeAfter := time.Duration(a.RemoveAfter())
 	due, storedDue := dueAfterStart(mark.Due, removeAfter), dueAfterStart(stored.Due, removeAfter)
+	if storedDue != 0 && !h.members.MayLeaveUntil(storedDue, h.Clock.RoughNow()) {
+		return false // a start would load it for a timer that has fired
+	}
 	return tail > 0 && stored.Index == saved && a.Snapshots.LogBytes() <= residency.MaxTailBytes && m.replaysQuickly() &&
 		!m.disk.Damaged() && !a.Reconfigured() && (due == 0 || storedDue != 0 && storedDue <= due)
+}
+
+// logIdle tells the next start that the tail of a member gives it nothing to do. After a query, the log says so already.
+func (l *eventLoop) logIdle(m *member) {
+	state := walState(m.core.HardState())
+	state.Idle = true
+	if logged, _ := l.host.wal.Load(m.walKey()); logged.State != state {
+		l.openBatch().Append(m.walKey(), &state, nil)
+	}
 }
 
 // stepUnloaded handles a message for a member that was unloaded when it came. The body still has its header.
@@ -174,9 +186,7 @@ func (l *eventLoop) askForCommits() {
 		waits := v.AwaitsCommit(e.group, e.index)
 		v.Close()
 		if l.open = l.open[1:]; waits {
-			// If the leader is gone, it campaigns at once: calls cause no election in a member that is awake.
-			info, _ := l.host.Directory.Info(e.group)
-			l.host.loader.load(e.group, info.Leader == 0, 0, func(error) {}) // after an error the next message loads it
+			l.host.loader.load(e.group, false, 0, func(error) {}) // after an error the next message loads it
 		}
 	}
 }

@@ -207,29 +207,38 @@ func TestHazard294_AnEarlierTimerMakesTheLeaderTakeASnapshot(t *testing.T) {
 // Followers that have waited for a commit in vain would otherwise wait for another election timeout, which is a minute here.
 func TestHazard293_AFollowerCampaignsIfTheLeaderDiedBeforeTheNewsOfACommit(t *testing.T) {
 	t.Parallel()
-	start := time.Now().Add(time.Hour)
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(start)) // see memnet.PrepareBubble
-		o := newObjectWith(t, group.Config{ElectionTimeout: time.Minute, UnloadAfter: time.Millisecond}, 0)
-		o.growTails("step")
-		o.loses.Store(new(func(m *consensus.Message) bool { return m.Kind == consensus.MsgHeartbeat && m.Context == 0 }))
-		o.eventually("both followers wait for a commit", func() bool {
-			o.call("step")
-			synctest.Wait()
-			_, a := o.host(2).find(g1)
-			_, b := o.host(3).find(g1)
-			if a != nil && b != nil && a.Open > 0 && b.Open > 0 {
-				return true
-			}
-			o.awaitUnloaded(g1, 1, 2, 3)
-			return false
+	for name, deaf := range map[string]consensus.MemberID{"both have the entry": 0, "only node 3 has it": 2} {
+		t.Run(name, func(t *testing.T) {
+			start := time.Now().Add(time.Hour)
+			synctest.Test(t, func(t *testing.T) {
+				time.Sleep(time.Until(start)) // see memnet.PrepareBubble
+				loseLeaderBeforeCommit(t, deaf)
+			})
 		})
-		o.cutOff(1, true)
-		time.Sleep(10 * time.Second)
-		if info, _ := o.host(2).Directory.Info(g1); info.Leader <= 1 {
-			t.Errorf("the followers have elected no leader: %+v", info)
-		}
+	}
+}
+
+// loseLeaderBeforeCommit cuts the leader off when it has committed an entry. The member deaf has not received that entry.
+func loseLeaderBeforeCommit(t *testing.T, deaf consensus.MemberID) {
+	o := newObjectWith(t, group.Config{ElectionTimeout: time.Minute, UnloadAfter: time.Millisecond}, 0)
+	o.eventually("node 3 waits for a commit", func() bool {
+		o.loses.Store(nil)
+		o.growTails("step")
+		o.loses.Store(new(func(m *consensus.Message) bool {
+			return m.From == 1 && m.To == deaf || m.Kind == consensus.MsgHeartbeat && m.Context == 0
+		}))
+		o.call("step")
+		synctest.Wait()
+		_, u := o.host(3).find(g1)
+		return u != nil && u.Open > 0
 	})
+	o.cutOff(1, true)
+	o.eventually("node 2 has noticed it", func() bool { return o.host(2).Health.gone(1) })
+	o.host(2).loader.load(g1, true, 0, func(error) {}) // as for a call
+	time.Sleep(10 * time.Second)
+	if info, _ := o.host(2).Directory.Info(g1); info.Leader <= 1 {
+		t.Errorf("the followers have elected no leader: %+v", info)
+	}
 }
 
 func TestTailsAreFoldedWhenTheyNeedTooMuchMemory(t *testing.T) {

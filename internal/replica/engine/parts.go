@@ -62,7 +62,7 @@ type loader struct {
 	lastConfig  atomic.Pointer[decodedConfig] // see decodeConfig
 	loads       atomic.Int64
 	loadTime    atomic.Int64   // ns
-	mostTails   atomic.Int64   // how many of them may have a tail now
+	mostTails   atomic.Int64   // how many unloaded members may have a tail now
 	saving      atomic.Int64   // shares of the members that wait for a snapshot, see maxSaving
 	writingBack sync.WaitGroup // see commitDeferred
 	closeSaves  atomic.Bool    // Close is taking snapshots, or is about to

@@ -93,12 +93,18 @@ func (h *loader) afterLoad(g ident.GroupID, bytes int, err error, again func(), 
 
 // loaded returns this node's member of a group, which it loads if necessary.
 func (h *loader) loaded(ctx context.Context, g ident.GroupID) (*member, error) {
+	return h.loadedFor(ctx, g, residency.Waiter{})
+}
+
+// loadedFor is loaded with the purpose that w describes.
+func (h *loader) loadedFor(ctx context.Context, g ident.GroupID, w residency.Waiter) (*member, error) {
 	for {
 		if m := h.member(g); m != nil {
 			return m, nil
 		}
 		if _, err := workers.Await(ctx, h.exec, func(done func(struct{}, error)) {
-			h.load(g, false, 0, func(err error) { done(struct{}{}, err) })
+			w.Then = func(err error) { done(struct{}{}, err) }
+			h.await(g, w)
 		}); err != nil {
 			return nil, err
 		}
@@ -278,7 +284,8 @@ func (h *Directory) recordOf(g ident.GroupID, u *residency.Unloaded) (durable.Re
 func (m *member) reloaded(err error) {
 	h, g := m.host, m.spec.Group
 	u, waiters := h.members.Loaded(g, m)
-	if err == nil && h.Directory.infoOf(g, u).Leader == 0 {
+	leaderless := err == nil && h.Directory.infoOf(g, u).Leader == 0
+	if leaderless {
 		m.core.ForgetLeader() // its node was lost meanwhile, and this member was not told
 	}
 	if err == nil && u.Open > 0 {
@@ -291,6 +298,9 @@ func (m *member) reloaded(err error) {
 	m.stay.called = slices.ContainsFunc(waiters, func(w residency.Waiter) bool { return w.Serve })
 	m.begin(false, err)
 	m.checksums.resumeAudit(m)
+	if leaderless && u.Open > 0 {
+		m.election.elects(m) // it is awake, so no call would make it campaign before its election timeout
+	}
 	for _, w := range waiters {
 		if w.Serve {
 			m.election.serve(m, w.Then)

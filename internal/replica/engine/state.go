@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -44,8 +45,11 @@ func (h *Snapshots) OpenState(ctx context.Context, g ident.GroupID) (applier.Sta
 		if err != nil || found && have.Index == u.Index {
 			return h.openSnapshot(k)
 		}
-		if m, err = h.loader.loaded(ctx, g); err != nil { // the log has more
+		if m, err = h.loader.loadedFor(ctx, g, residency.Waiter{Folds: true}); err != nil { // the log has more
 			return applier.StateInfo{}, nil, err
+		}
+		if u.Tail > 0 {
+			defer m.whileRunning(m.leaveAtOnce) // a backup may load very many
 		}
 	}
 	if m == nil {

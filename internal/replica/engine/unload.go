@@ -44,6 +44,7 @@ type residence struct {
 	early    atomic.Bool // memory is short, so it does not wait for UnloadAfter
 	passing  bool        // it leaves the memory when its calls end, see residency.Memory.Churns
 	called   bool        // it was loaded for a call, and not for a snapshot
+	tail     bool        // it leaves without a snapshot, see keepsTail
 }
 
 const (
@@ -198,10 +199,8 @@ func (l *eventLoop) unload(m *member) {
 		l.openBatch().Delete(m.walKey())
 		m.log.unlogged = true
 	}
-	if tail {
-		state := walState(m.core.HardState())
-		state.Idle = true
-		l.openBatch().Append(m.walKey(), &state, nil)
+	if m.stay.tail = tail; tail {
+		l.logIdle(m)
 	}
 	l.leave(m, rested, nil)
 }
@@ -226,8 +225,8 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	if marked := m.disk.Mark().Index == rested.Index || deferred != nil && deferred.Header.Idle; m.followsUnloaded(rested, marked) {
 		u.Common.Follows, u.Common.Vote = true, m.core.HardState().Vote
 	}
-	if k := a.Kind(); deferred == nil && k != nil && k.Object {
-		u.Tail, _ = residency.TailOf(m.disk.Mark().Index, rested.Index)
+	if k := a.Kind(); m.stay.tail || deferred == nil && k != nil && k.Object && (h.wal.Full() || h.Health.StoreFull()) {
+		u.Tail, _ = residency.TailOf(m.disk.Mark().Index, rested.Index) // on a full disk, it is folded when there is space
 	}
 	if !m.disk.Mark().Recorded {
 		u.Origin = residency.OriginOf(&m.spec)

@@ -99,7 +99,7 @@ func (d *disk) wrote(r *wal.Record) {
 		if r.HasState {
 			l.setState(r.State, false)
 		}
-		if r.State.Idle && r.State.Vote == r.Member.ID {
+		if r.State.Idle && g.leaders[r.State.Term] == ident.MemberID(r.Member.ID) {
 			w.result.Counts["tails of leaders"]++
 		}
 		if len(r.Entries) > 0 {
