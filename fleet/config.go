@@ -24,8 +24,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/node/machine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/admission"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // Config configures a node. All fields are optional, except that either DataDir or InMemory must be set.
@@ -376,9 +378,11 @@ func (c Config) Validate() error {
 	if err := c.Defaults.Validate(); err != nil {
 		return failed(err, "Config.Defaults")
 	}
+	timeout := c.Defaults.WithDefaults().ElectionTimeout
 	for _, t := range c.Types {
-		if err := control.DefaultsOf(t, c.Defaults).Validate(); err != nil {
-			return failed(err, "Config.Defaults with the LeaseDrift of type %q", t.TypeName())
+		if d := typedef.Of(t); d != nil && d.Lease() > 0 && d.Lease() >= timeout-engine.LeaseMargin {
+			return fmt.Errorf("fleet: the LeaseDrift of type %q is %v, which leaves no time for a lease: keep it more than %v below "+
+				"Config.Defaults.ElectionTimeout (%v)", t.TypeName(), d.Lease(), engine.LeaseMargin, timeout)
 		}
 	}
 	return nil

@@ -27,10 +27,34 @@ func TestATypeChoosesTheLeaseOfItsNewGroups(t *testing.T) {
 			t.Errorf("%s: LeaseDrift is %v (%v), want %v", name, got.LeaseDrift, err, want)
 		}
 	}
+}
 
-	cfg.Types = append(cfg.Types, group.DefineObject("wild", func() *int { return new(int) }).LeaseDrift(30*time.Second))
-	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), `"wild"`) {
-		t.Errorf("a drift beyond the election timeout: %v", err)
+func TestATypeMustLeaveTimeForItsLease(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		drift    time.Duration // of the type
+		defaults group.Config
+		valid    bool
+	}{
+		{drift: 849 * ms, valid: true},
+		{drift: 850 * ms},
+		{drift: 30 * time.Second},
+		{drift: 850 * ms, defaults: group.Config{ElectionTimeout: 2 * time.Second}, valid: true},
+		{drift: ms, defaults: group.Config{HeartbeatInterval: 50 * ms, ElectionTimeout: 150 * ms}},
+		// Release 4 accepted these configurations.
+		{defaults: group.Config{LeaseDrift: 999 * ms}, valid: true},
+		{defaults: group.Config{HeartbeatInterval: 50 * ms, ElectionTimeout: 150 * ms}, valid: true},
+	} {
+		d := group.DefineObject("leased", func() *int { return new(int) })
+		if c.drift > 0 {
+			d.LeaseDrift(c.drift)
+		}
+		cfg := testConfig(t, "n1")
+		cfg.Types, cfg.Defaults = append(cfg.Types, d), c.defaults
+		if err := cfg.Validate(); (err == nil) != c.valid || err != nil && !strings.Contains(err.Error(), `LeaseDrift of type "leased"`) {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }
 

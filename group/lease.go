@@ -13,8 +13,8 @@ import (
 // they run. So adding, changing or removing this call does not affect existing groups. A group that is added with a configuration of its
 // own, or restored, has the LeaseDrift of that configuration.
 //
-// Call it in package variables. It panics unless drift is positive and below one minute. A node does not start unless drift is also below the
-// default ElectionTimeout of its groups. It returns d.
+// Call it in package variables. It panics unless drift is positive and below one minute. A node does not start unless drift is also more than
+// 150 ms below the default ElectionTimeout of its groups, since no time would be left for a lease. It returns d.
 func (d *Definition[S]) LeaseDrift(drift time.Duration) *Definition[S] {
 	d.mustBeOpen()
 	if drift <= 0 || drift >= maxElectionTimeout {

@@ -152,11 +152,10 @@ func (t *callStream) beat() {
 
 // read starts the requests of the client, until the stream ends. It returns nil if another goroutine has taken over.
 func (t *callStream) read() error {
+	writing := new(lazyTimeout) // stands for the writes of this goroutine in inlining.running
 	for {
-		if _, whole := t.requests.Buffered(); !whole {
-			if err := t.answers.Flush(t.out); err != nil {
-				return err
-			}
+		if reads, err := t.flushInline(writing); !reads || err != nil {
+			return err
 		}
 		q, err := t.requests.Request()
 		if err == nil {
@@ -287,6 +286,7 @@ func (t *callStream) query(c streamCall, inline bool) (reads bool) {
 	began := time.Now()
 	ctx := newLazyTimeout(c.ctx, began.Add(min(c.Timeout, changeTimeout)))
 	if inline {
+		ctx.onWait = t.takeOver
 		t.beginInline(ctx)
 		defer t.endInline(ctx) // after a panic, nobody must take over a stream that has ended
 	}
@@ -294,7 +294,7 @@ func (t *callStream) query(c streamCall, inline bool) (reads bool) {
 	t.inline.judge(time.Since(began), ctx.end())
 	t.calls.Add(-1) // before the client can send the next one
 	if reads = inline && t.endInline(ctx); reads && a.Size() <= callBytes {
-		a.Number = c.Number
+		a.Number, t.inline.held = c.Number, true
 		t.answers.Hold(t.ctx, a.Append) // an error means that the stream has ended
 	} else {
 		t.send(c.Request, a)

@@ -9,8 +9,8 @@ import (
 )
 
 // A query under a lease takes less time than waking a worker and then the writer. So while a client has few calls, and its queries are quick
-// and do not wait, the goroutine that reads a query also answers it and writes the answer. If a query waits or is slow after all, another
-// goroutine takes over the reading.
+// and do not wait, the goroutine that reads a query also answers it and writes the answer. If a query waits or is slow after all, or the client is
+// slow to take the answer, another goroutine takes over the reading.
 
 const (
 	// quickQuery is about what handing a query over costs. Slower ones gain more from running in parallel.
@@ -26,6 +26,7 @@ const (
 // inlining is the state of a stream's inline queries.
 type inlining struct {
 	score atomic.Int32
+	held  bool // answers wait for flushInline. Only the goroutine that reads uses it
 
 	mu      sync.Mutex
 	running *lazyTimeout // the context of the query that the reading goroutine answers
@@ -53,10 +54,9 @@ func (t *callStream) answersInline(q *callstream.Request) bool {
 	return q.Verb == callstream.Query && t.inline.score.Load() >= inlineScore && t.calls.Load() <= inlineCalls && unread < inlineBytes
 }
 
-// beginInline makes sure that another goroutine takes over the reading if a query waits, or runs for too long.
+// beginInline makes sure that another goroutine takes over the reading if a query or a write runs for too long.
 func (t *callStream) beginInline(ctx *lazyTimeout) {
 	in := &t.inline
-	ctx.onWait = t.takeOver
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.running = ctx
@@ -66,6 +66,17 @@ func (t *callStream) beginInline(ctx *lazyTimeout) {
 		in.guard.Reset(inlineLimit)
 	}
 	in.guarded = true
+}
+
+// flushInline writes the answers of inline queries before the next request is awaited. It reports whether this goroutine still reads.
+func (t *callStream) flushInline(writing *lazyTimeout) (reads bool, err error) {
+	if _, whole := t.requests.Buffered(); whole || !t.inline.held {
+		return true, nil
+	}
+	t.inline.held = false
+	t.beginInline(writing)
+	err = t.answers.Flush(t.out)
+	return t.endInline(writing), err
 }
 
 // guardInline takes over from whichever query runs now. If that has only just begun, this costs one goroutine.

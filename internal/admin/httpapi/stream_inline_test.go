@@ -2,10 +2,14 @@ package httpapi_test
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"runtime/debug"
 	"strings"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/admin/httpapi/admintest"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -62,6 +66,67 @@ func TestHazard299_AnInlineQueryHoldsUpNoOtherCall(t *testing.T) {
 		n.release <- struct{}{}
 		if a := <-answers; string(a.Body) != "inline" {
 			t.Fatalf("%s: %+v", name, a)
+		}
+	}
+}
+
+// stallingWriter is the connection of a client that takes no more answers once the goroutine that reads has written one.
+type stallingWriter struct {
+	http.ResponseWriter
+	stalled chan struct{}
+	resume  <-chan struct{}
+}
+
+func (w stallingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w stallingWriter) Write(b []byte) (int, error) {
+	if strings.Contains(string(debug.Stack()), "serveRequests(") {
+		select {
+		case w.stalled <- struct{}{}:
+			<-w.resume
+		case <-w.resume:
+		}
+	}
+	return w.ResponseWriter.Write(b)
+}
+
+func TestHazard299_AnAnswerThatCannotBeWrittenHoldsUpNoRequest(t *testing.T) {
+	t.Parallel()
+	n := &streamNode{Node: admintest.New(), id: 1, watches: make(chan bool, 2)}
+	server, err := httpapi.NewServer(n, httpapi.Options{Addr: "127.0.0.1:0", Logger: quiet})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stalled, resume := make(chan struct{}), make(chan struct{})
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		server.Handler().ServeHTTP(stallingWriter{w, stalled, resume}, r)
+	}))
+	t.Cleanup(web.Close)
+	n.addr = web.Listener.Addr().String()
+	s := openRawStream(t, n)
+	answers := make(chan *callstream.Answer, 2)
+	go func() {
+		defer close(answers)
+		for a := s.next(); a != nil; a = s.next() {
+			answers <- a
+		}
+	}()
+	number := uint64(0)
+	for blocked := false; !blocked; {
+		number++
+		s.query(number, "probe")
+		select {
+		case <-answers:
+		case <-stalled:
+			blocked = true
+		}
+	}
+	s.out.Write((&callstream.Request{Number: number + 1, Verb: callstream.Watch, Name: "g"}).Append(nil))
+	<-n.watches
+	close(resume)
+	for _, want := range []uint64{number, number + 1} {
+		if a := <-answers; a == nil || a.Number != want {
+			t.Fatalf("%+v, want the answer to request %d", a, want)
 		}
 	}
 }

@@ -193,14 +193,14 @@ func (ctl *Groups) complete(r *NewGroup) error {
 		return err
 	}
 	if r.Config == nil && !r.Restore { // an archive has its own
-		r.Config = rsm.EncodeConfig(DefaultsOf(ctl.types[r.Type], ctl.defaults))
+		r.Config = rsm.EncodeConfig(defaultsOf(ctl.types[r.Type], ctl.defaults))
 	}
 	_, err := rsm.DecodeConfig(r.Config)
 	return err
 }
 
-// DefaultsOf returns the configuration of a type's new groups: the node's defaults, with the lease that the type has chosen.
-func DefaultsOf(t group.Type, defaults group.Config) group.Config {
+// defaultsOf returns the configuration of a type's new groups: the node's defaults, with the lease that the type has chosen.
+func defaultsOf(t group.Type, defaults group.Config) group.Config {
 	if d := typedef.Of(t); d != nil {
 		defaults.LeaseDrift = cmp.Or(d.Lease(), defaults.LeaseDrift)
 	}
@@ -243,7 +243,7 @@ func (ctl *Groups) creation(name, typeName string, o *calloption.OnDemand) (r Ad
 	}
 	return AddRequest{
 		Type: typeName, Replicas: o.Replicas, MaxOfType: o.MaxGroups, MaxLingering: o.MaxLingering,
-		Config: rsm.EncodeConfig(DefaultsOf(ctl.types[typeName], ctl.defaults)),
+		Config: rsm.EncodeConfig(defaultsOf(ctl.types[typeName], ctl.defaults)),
 		Labels: LabelsOf(&group.Placement{Require: o.Require, PreferLeader: o.PreferLeader}),
 	}, nil
 }

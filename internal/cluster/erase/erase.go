@@ -102,7 +102,7 @@ func (e *Eraser) Serve(ctx context.Context, body []byte) (any, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now := e.report
-	now.Done = now.Done && now.Arrivals == e.Maintenance.Arrivals()
+	now.Done = now.Done && !e.Maintenance.ExpectsSeeds() && now.Arrivals == e.Maintenance.Arrivals()
 	return now, nil
 }
 

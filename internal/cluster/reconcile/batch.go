@@ -40,8 +40,8 @@ func (b *batch) move(ctx context.Context) {
 	defer cancel()
 	b.hold(ctx)
 	b.step(ctx, func(l *ledGroup) bool { return b.held.Lead(l.id) })
-	b.step(ctx, func(l *ledGroup) bool { return addLearners(b.held.Core(l.id), l.target.voters) })
-	b.step(ctx, func(l *ledGroup) bool { return changeVoters(b.held.Core(l.id), l.target.voters) })
+	b.step(ctx, func(l *ledGroup) bool { return addLearners(b.held.Core(l.id), l.target) })
+	b.step(ctx, func(l *ledGroup) bool { return changeVoters(b.held.Core(l.id), l.target) })
 	b.keep(func(l *ledGroup) bool {
 		core := b.held.Core(l.id)
 		config := core.Configuration()
@@ -137,14 +137,14 @@ func (b *batch) step(ctx context.Context, begin func(*ledGroup) bool) {
 }
 
 // addLearners appends the entry that serves as the roll call. It is empty if the group only loses members.
-func addLearners(core *consensus.Core, target []consensus.Member) bool {
+func addLearners(core *consensus.Core, t target) bool {
 	config := core.Configuration()
 	if len(config.Learners) > 0 {
 		return false
 	}
 	var err error
-	if add := slices.DeleteFunc(slices.Clone(target), func(m consensus.Member) bool { return config.Contains(m.ID) }); len(add) > 0 {
-		_, err = core.ProposeChange(consensus.Change{AddLearners: add}, core.ConfigIndex())
+	if change := t.nextChange(config, 0); len(change.AddLearners) > 0 {
+		_, err = core.ProposeChange(change, core.ConfigIndex())
 	} else {
 		_, err = core.ProposeEmpty()
 	}
@@ -153,23 +153,13 @@ func addLearners(core *consensus.Core, target []consensus.Member) bool {
 
 // changeVoters begins the joint change, if every member of the target has stored the whole log. A leader that leaves removes itself with the
 // others: no caller is waiting for a successor.
-func changeVoters(core *consensus.Core, target []consensus.Member) bool {
+func changeVoters(core *consensus.Core, t target) bool {
 	s := core.Status()
-	var next step
-	for _, m := range target {
-		if next.voters = append(next.voters, m.ID); s.Config.IsLearner(m.ID) {
-			next.change.Promote = append(next.change.Promote, m.ID)
-		}
-	}
-	for _, m := range s.Config.Voters {
-		if !slices.Contains(target, m) {
-			next.change.Remove = append(next.change.Remove, m.ID)
-		}
-	}
-	if next.required = next.voters; !next.answered(&s, s.Last) {
+	change := t.nextChange(&s.Config, 0)
+	if voters := votersAfter(&s.Config, change); !(step{voters: voters, required: voters}).answered(&s, s.Last) {
 		return false
 	}
-	_, err := core.ProposeChange(next.change, s.ConfigIndex)
+	_, err := core.ProposeChange(change, s.ConfigIndex)
 	return err == nil
 }
 

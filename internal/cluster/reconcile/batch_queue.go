@@ -35,9 +35,6 @@ func (q *batchQueue) offer(g ident.GroupID, fits func() bool) bool {
 	if busy, known := q.busy[g]; known || !fits() {
 		return busy
 	}
-	if q.busy == nil {
-		q.busy = make(map[ident.GroupID]bool)
-	}
 	q.busy[g], q.waiting = true, append(q.waiting, g)
 	q.added.Raise()
 	return true

@@ -3,7 +3,6 @@ package reconcile
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -38,7 +37,7 @@ var errBatchOver = errors.New("the batch of moves has expired on this node")
 // ServeBatch does this node's part in a batch that another node drives.
 func (r *Reconciler) ServeBatch(ctx context.Context, from ident.NodeID, request BatchRequest) (answer BatchAnswer, _ error) {
 	key := batchKey{from, request.Number}
-	held := r.joined.take(key)
+	held := r.takeJoined(key)
 	switch {
 	case held != nil:
 	case len(request.Hold) == 0:
@@ -81,12 +80,7 @@ type batchKey struct {
 	number uint64
 }
 
-// joinedBatches has the members that this node holds for others, between two requests. Whoever stops the timer of a batch owns its members.
-type joinedBatches struct {
-	mu      sync.Mutex
-	waiting map[batchKey]joinedBatch
-}
-
+// joinedBatch has the members that this node holds for another, between two requests. Whoever stops its timer owns the members.
 type joinedBatch struct {
 	held *engine.Held
 	stop func() bool
@@ -94,27 +88,17 @@ type joinedBatch struct {
 
 // await keeps the members of a batch for its next request, and releases them if none comes.
 func (r *Reconciler) await(key batchKey, held *engine.Held) {
-	j := &r.joined
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.waiting == nil {
-		j.waiting = make(map[batchKey]joinedBatch)
-	}
-	j.waiting[key] = joinedBatch{held, r.Exec.AfterFunc(holdTimeout, func() {
-		j.mu.Lock()
-		delete(j.waiting, key)
-		j.mu.Unlock()
+	r.joined.Store(key, joinedBatch{held, r.Exec.AfterFunc(holdTimeout, func() {
+		r.joined.Delete(key)
 		r.Exec.Background(func(context.Context) { held.Release(engine.Moved{}) })
-	})}
+	})})
 }
 
-// take returns the members of a batch, or nil if it has not begun or has expired.
-func (j *joinedBatches) take(key batchKey) *engine.Held {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	b, ok := j.waiting[key]
-	if delete(j.waiting, key); !ok || !b.stop() {
-		return nil
+// takeJoined returns the members of a batch, or nil if it has not begun or has expired.
+func (r *Reconciler) takeJoined(key batchKey) *engine.Held {
+	stored, _ := r.joined.LoadAndDelete(key)
+	if b, ok := stored.(joinedBatch); ok && b.stop() {
+		return b.held
 	}
-	return b.held
+	return nil
 }

@@ -188,7 +188,7 @@ func (r *Reconciler) startMembers(specs []engine.Spec, seeds map[ident.GroupID]*
 	defer r.started.Raise()
 	return r.Exec.Each(len(specs), max(parallelStarts, min(len(seeds), batchGroups)), func(i int) error {
 		spec := specs[i]
-		err := r.Lifecycle.StartFrom(spec, seeds[spec.Group])
+		err := r.Lifecycle.Start(spec, seeds[spec.Group])
 		if errors.Is(err, group.ErrUnknownType) {
 			if _, told := r.unhosted.LoadOrStore(spec.Group, true); !told {
 				r.Log.Error("a group cannot be hosted here", "group", spec.Name, "type", spec.Type, "error", err)

@@ -67,7 +67,7 @@ type Reconciler struct {
 	silent         silentVoters
 	rollCalls      rollCalls
 	batches        batchQueue
-	joined         joinedBatches
+	joined         sync.Map         // batchKey → joinedBatch
 	started        scheduler.Signal // members were started
 	snapshotsFixed atomic.Bool      // an operator limits small snapshots too, so there are no seeds
 	plan           atomic.Pointer[planner.Report]
@@ -80,7 +80,9 @@ type Reconciler struct {
 }
 
 // New returns a reconciler that does nothing yet.
-func New(c Config) *Reconciler { return &Reconciler{Config: c, queue: newQueue()} }
+func New(c Config) *Reconciler {
+	return &Reconciler{Config: c, queue: newQueue(), batches: batchQueue{busy: make(map[ident.GroupID]bool)}}
+}
 
 // Start begins all work. It ends with the scope Config.Exec.
 func (r *Reconciler) Start() {

@@ -35,6 +35,27 @@ func (t target) replicated(s *consensus.Status) bool {
 	})
 }
 
+// nextChange adds the members that a configuration lacks as learners. If it lacks none, the change gives all members their roles in the target,
+// except that the voter keep remains a voter. keep may be 0.
+func (t target) nextChange(cfg *consensus.Configuration, keep consensus.MemberID) (change consensus.Change) {
+	if add := slices.DeleteFunc(slices.Concat(t.voters, t.learners), func(m consensus.Member) bool { return cfg.Contains(m.ID) }); len(add) > 0 {
+		return consensus.Change{AddLearners: add}
+	}
+	wantVoter, wantLearner := ids(t.voters), ids(t.learners)
+	for _, m := range slices.Concat(cfg.Learners, cfg.Voters) {
+		switch votes := cfg.IsVoter(m.ID); {
+		case votes && (wantVoter[m.ID] || m.ID == keep):
+		case wantVoter[m.ID]:
+			change.Promote = append(change.Promote, m.ID)
+		case !wantLearner[m.ID]:
+			change.Remove = append(change.Remove, m.ID)
+		case votes:
+			change.Demote = append(change.Demote, m.ID)
+		}
+	}
+	return change
+}
+
 type stepKind uint8
 
 const (
@@ -83,45 +104,20 @@ func nextStep(s *consensus.Status, t target, self ident.NodeID, mayLead, hears f
 	case len(t.voters) == 0:
 		return step{}
 	}
-	wantVoter, wantLearner := ids(t.voters), ids(t.learners)
 	// 1. Missing members are added as learners.
-	var add []consensus.Member
-	for _, m := range append(slices.Clone(t.voters), t.learners...) {
-		if !cfg.Contains(m.ID) {
-			add = append(add, m)
-		}
-	}
-	if len(add) > 0 {
-		return step{kind: stepChange, change: consensus.Change{AddLearners: add}, reason: "add learners on " + nodesOf(add, name)}
+	change := t.nextChange(cfg, s.ID) // the leader leads the change, so it leaves after the others
+	if len(change.AddLearners) > 0 {
+		return step{kind: stepChange, change: change, reason: "add learners on " + nodesOf(change.AddLearners, name)}
 	}
 	// 2. Learners that become voters must have caught up.
-	var promote, remove, demote []consensus.MemberID
-	for _, l := range cfg.Learners {
-		switch {
-		case wantVoter[l.ID]:
-			if behind, ok := replicastatus.Lag(s, l.ID); !ok || behind > replicastatus.CaughtUpEntries {
-				return step{kind: stepWait, reason: fmt.Sprintf("the learner on node %s is %d entries behind", name(ident.NodeID(l.Node)), behind)}
-			}
-			promote = append(promote, l.ID)
-		case !wantLearner[l.ID]:
-			remove = append(remove, l.ID)
+	promote, remove, demote := change.Promote, change.Remove, change.Demote
+	for _, id := range promote {
+		if behind, ok := replicastatus.Lag(s, id); !ok || behind > replicastatus.CaughtUpEntries {
+			l, _ := cfg.Member(id)
+			return step{kind: stepWait, reason: fmt.Sprintf("the learner on node %s is %d entries behind", name(ident.NodeID(l.Node)), behind)}
 		}
 	}
-	selfLeaves := false
-	for _, v := range cfg.Voters {
-		if wantVoter[v.ID] {
-			continue
-		}
-		if v.ID == s.ID {
-			selfLeaves = true // it leads the change, so it leaves after the others
-			continue
-		}
-		if wantLearner[v.ID] {
-			demote = append(demote, v.ID)
-		} else {
-			remove = append(remove, v.ID)
-		}
-	}
+	selfLeaves := cfg.IsVoter(s.ID) && !ids(t.voters)[s.ID]
 	if selfLeaves && len(promote) > 0 {
 		// Transfer leadership first if a member that stays can lead. The new leader then promotes and removes in one change,
 		// and the group never has a voter too many.
@@ -134,8 +130,8 @@ func nextStep(s *consensus.Status, t target, self ident.NodeID, mayLead, hears f
 	}
 	if len(promote)+len(remove)+len(demote) > 0 {
 		next := step{
-			kind: stepChange, change: consensus.Change{Promote: promote, Remove: remove, Demote: demote},
-			reason: describeChange(cfg, promote, remove, demote, name), voters: votersAfter(cfg, promote, slices.Concat(remove, demote)), required: promote,
+			kind: stepChange, change: change, reason: describeChange(cfg, promote, remove, demote, name),
+			voters: votersAfter(cfg, change), required: promote,
 		}
 		if t.sizedByNodes && len(t.voters) > len(cfg.Voters) {
 			next.required = next.voters // a voter that has just died must not raise the quorum
@@ -210,10 +206,10 @@ func nodesOf(ms []consensus.Member, name func(ident.NodeID) string) string {
 }
 
 // votersAfter returns the voters after a change.
-func votersAfter(cfg *consensus.Configuration, promote, leave []consensus.MemberID) []consensus.MemberID {
-	voters := slices.Clone(promote)
+func votersAfter(cfg *consensus.Configuration, change consensus.Change) []consensus.MemberID {
+	voters := slices.Clone(change.Promote)
 	for _, v := range cfg.Voters {
-		if !slices.Contains(leave, v.ID) {
+		if !slices.Contains(change.Remove, v.ID) && !slices.Contains(change.Demote, v.ID) {
 			voters = append(voters, v.ID)
 		}
 	}

@@ -52,7 +52,7 @@ func TestHazard139_AMemberWithoutARecordIsTrustedAsTold(t *testing.T) {
 	}{TrustNew: {leads: true}, TrustNoLead: {}, TrustNone: {failed: ErrSetBack}} {
 		h := newByHand(t)
 		h.Lifecycle.SetTrust(trust)
-		if err := h.Lifecycle.Start(oneOfThree); err != nil {
+		if err := h.Lifecycle.Start(oneOfThree, nil); err != nil {
 			t.Fatal(err)
 		}
 		failed := h.failure()
@@ -75,7 +75,7 @@ func TestHazard139_TheOnlyMemberOfANewGroupStartsAfterASetBack(t *testing.T) {
 		alone.InitialVoters = alone.InitialVoters[:1]
 		h.Lifecycle.SetWitness(newFrom(first))
 		h.Lifecycle.SetTrust(TrustNone)
-		if err := h.Lifecycle.Start(alone); err != nil {
+		if err := h.Lifecycle.Start(alone, nil); err != nil {
 			t.Fatal(err)
 		}
 		if failed := h.failure(); !errors.Is(failed, want) {

@@ -52,13 +52,11 @@ func (a *arrivals) note(g ident.GroupID) {
 // CountArrivals makes Arrivals count the members of the groups below a GroupID, and of catalogs.
 func (h *Maintenance) CountArrivals(below ident.GroupID) { h.arrivals.below.Store(uint64(below)) }
 
-// Arrivals grows when such a member starts: after Hosted lists it, and before it takes entries. While seeds are expected, it grows with every call.
-func (h *Maintenance) Arrivals() uint64 {
-	if h.arrivals.expected.Load() > 0 {
-		return h.arrivals.count.Add(1)
-	}
-	return h.arrivals.count.Load()
-}
+// Arrivals grows when such a member starts: after Hosted lists it, and before it takes entries.
+func (h *Maintenance) Arrivals() uint64 { return h.arrivals.count.Load() }
+
+// ExpectsSeeds reports whether members are about to arrive with seeds, see ExpectSeeds. Ask it before Arrivals, which has them once it is false.
+func (h *Maintenance) ExpectsSeeds() bool { return h.arrivals.expected.Load() > 0 }
 
 // LogEnd is LogEnds for one member, without what is durable. It returns the zero value for a member that LogEnds leaves out.
 func (h *Directory) LogEnd(ctx context.Context, g ident.GroupID) (end LogEnd) {

@@ -41,6 +41,7 @@ type heldMember struct {
 	snapshot *durable.SmallSnapshot
 	sender   consensus.Member    // of the last message. Its own entry may have removed it from the configuration
 	used     bool                // its core may have changed
+	elected  bool                // it has won an election
 	logged   bool                // a write has reached the log
 	commands bool                // its snapshot may lack some that are committed
 	setBack  bool                // it lacks entries that it has acknowledged, and takes no further part
@@ -200,6 +201,11 @@ func (b *Held) collect(m *heldMember, messages map[ident.NodeID][]byte) {
 			binary.LittleEndian.PutUint32(all[at:], uint32(len(all)-at-4))
 			messages[node] = all
 		}
+	}
+	// An election is reported at once, since its winner may have left the group when the batch ends.
+	if report := b.host.config.OnElected; report != nil && !m.elected && m.core.Role() == consensus.Leader && m.core.Term() > m.was.Common.Term {
+		m.elected = true
+		report(Info{Group: m.spec.Group, Name: m.spec.Name, Type: m.spec.Type, Member: m.spec.Member, Role: consensus.Leader, Leader: b.host.node, Term: m.core.Term()})
 	}
 	if m.hasNewVoters() {
 		m.core.TellCommit()

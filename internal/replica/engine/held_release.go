@@ -70,9 +70,6 @@ func (b *Held) finish(m *heldMember, led bool) *residency.Unloaded {
 	u.Index, u.ConfigIndex, u.Nodes, u.Common.Term = last, core.ConfigIndex(), residency.NodesOf(core.Configuration()), core.Term()
 	h.Health.peers.Count(h.others(core.Configuration()), m.was.AppendOthers(nil, h.node), h.exec.Monotonic)
 	h.Health.behind.Set(m.spec.Group, nil, h.Health.gone)
-	if u.Common.Leads() && u.Common.Term > m.was.Common.Term && h.config.OnElected != nil {
-		h.config.OnElected(h.Directory.infoOf(m.spec.Group, u))
-	}
 	return u
 }
 

@@ -10,12 +10,13 @@ type standingGrant struct {
 	ReadGrant
 	commit uint64
 	lapses int64 // monotonic time
+	told   bool  // heartbeats have taken the commit index to all live followers
 }
 
-// grantAtOnce returns the standing grant, if there is one. Any goroutine may call it.
-func (m *member) grantAtOnce() (ReadGrant, bool) {
+// grantAtOnce returns the standing grant, if there is one that serves a kind of read. Any goroutine may call it.
+func (m *member) grantAtOnce(kind readKind) (ReadGrant, bool) {
 	s := m.reads.standing.Load()
-	if s == nil {
+	if s == nil || kind != readQuery && (kind != readForPeer || !s.told) {
 		return ReadGrant{}, false
 	}
 	now := m.host.exec.Monotonic()
@@ -49,9 +50,10 @@ func (rs *reads) grantUnderLease(m *member, waiters []func(ReadGrant, error)) bo
 		return false
 	}
 	rs.last++ // it counts as work, so the member stays awake
+	told := rs.allDue == 0 && m.core.MinMatch() >= index
 	rs.renewLease(m)
 	grant := ReadGrant{Index: max(index, ledger.Since), LeaseUntil: until, member: m, term: m.core.Term(), waits: grantWaits{at: m.loop.now()}}
-	rs.standing.Store(&standingGrant{grant, index, min(until, m.loop.now()+int64(askAllEvery))})
+	rs.standing.Store(&standingGrant{grant, index, min(until, m.loop.now()+int64(askAllEvery)), told})
 	answerAll(waiters, grant, nil)
 	return true
 }

@@ -2,7 +2,7 @@ package engine
 
 import (
 	"slices"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -97,6 +97,14 @@ func TestNoLeaseUnlessAskedFor(t *testing.T) {
 	}
 }
 
+func TestLeaseMarginIsThatOfTheDefaultTick(t *testing.T) {
+	m := &member{host: newByHand(t).Host}
+	config := group.Config{ElectionTimeout: time.Second, LeaseDrift: time.Second - LeaseMargin - time.Millisecond}
+	if lease := time.Duration(m.coreConfig(config).LeaseNanos); lease != time.Millisecond {
+		t.Errorf("a lease of %v, want 1ms", lease)
+	}
+}
+
 // quietLease lets a group with a lease be quiet.
 var quietLease = group.Config{SleepAfter: time.Hour, ElectionTimeout: time.Second, LeaseDrift: time.Millisecond}
 
@@ -108,6 +116,23 @@ func (c *cluster) leaseGrant() (grant ReadGrant) {
 		return grant.LeaseUntil != 0
 	})
 	return grant
+}
+
+// withStandingGrant makes a grant stand for longer than the test, and then calls f on the event loop of the leader, which it returns.
+func (c *cluster) withStandingGrant(f func(*member)) (m *member) {
+	c.t.Helper()
+	c.eventually("a grant stands", func() (stands bool) {
+		m = c.leaseGrant().member
+		m.loop.callWait(func() {
+			s := m.reads.standing.Load()
+			if stands = s != nil; stands {
+				m.reads.standing.Store(&standingGrant{s.ReadGrant, s.commit, 1 << 62, true})
+				f(m)
+			}
+		})
+		return stands
+	})
+	return m
 }
 
 func TestHazard296_QueriesRenewTheLeaseOfAQuietGroup(t *testing.T) {
@@ -149,23 +174,18 @@ func TestHazard297_LeasesNeedHeartbeatsUnderOlderRules(t *testing.T) {
 func TestHazard298_AStandingGrantEndsWithTheNextCommitOrATransfer(t *testing.T) {
 	t.Parallel()
 	c, _ := quietGroup(t, quietLease)
-	// stand makes the standing grant last for longer than the test.
-	stand := func() (m *member) {
-		c.eventually("a query is granted without the event loop", func() (atOnce bool) {
-			m = c.leaseGrant().member
-			m.loop.callWait(func() {
-				if s := m.reads.standing.Load(); s != nil {
-					m.reads.standing.Store(&standingGrant{s.ReadGrant, s.commit, 1 << 62})
-					m.host.Calls.Grant(g1, func(_ ReadGrant, err error) { atOnce = err == nil })
-				}
-			})
-			return atOnce
+	stand := func() *member {
+		return c.withStandingGrant(func(m *member) {
+			var atOnce atomic.Bool
+			m.host.Calls.Grant(g1, func(_ ReadGrant, err error) { atOnce.Store(err == nil) })
+			if !atOnce.Load() {
+				t.Error("a query waits for the event loop although a grant stands")
+			}
 		})
-		return m
 	}
 	m := stand()
 	c.command(g1, Proposal{Body: number(1)})
-	if _, ok := m.grantAtOnce(); ok {
+	if _, ok := m.grantAtOnce(readQuery); ok {
 		t.Error("the grant stands after a commit")
 	}
 
@@ -180,32 +200,56 @@ func TestHazard298_AStandingGrantEndsWithTheNextCommitOrATransfer(t *testing.T) 
 		m.core.TransferLeader(m.core.ID()%3 + 1)
 		m.loop.touch(m)
 		m.loop.flush()
-		if _, ok := m.grantAtOnce(); ok && m.core.LeaseUntil() == 0 {
+		if _, ok := m.grantAtOnce(readQuery); ok && m.core.LeaseUntil() == 0 {
 			t.Error("the grant stands after the leader has asked another member to take over")
 		}
 	})
 }
 
-// The race detector fails this test if a watch begins on its caller's goroutine.
-func TestWatchesBeginOnTheEventLoopUnderALease(t *testing.T) {
+// A follower that answers a query must learn the commit index. It need not hear the same index again for each query.
+func TestHazard292_ALeaseTellsFollowersOfEachCommitOnce(t *testing.T) {
+	t.Parallel()
+	c, _ := quietGroup(t, quietLease)
+	var sent atomic.Int64
+	c.loses.Store(new(func(m *consensus.Message) bool {
+		if m.Kind == consensus.MsgHeartbeat && m.Context != 0 {
+			sent.Add(1)
+		}
+		return false
+	}))
+	// heartbeats returns how many the leader sends for the query of a follower.
+	heartbeats := func(m *member) int64 {
+		before := sent.Load()
+		if _, err := m.host.Calls.awaitGrant(t.Context(), g1, readForPeer); err != nil {
+			t.Fatal(err)
+		}
+		m.loop.callWait(func() {})
+		return sent.Load() - before
+	}
+	c.leaseGrant()
+	for range 3 {
+		c.command(g1, Proposal{Body: number(1)})
+		m := c.leaseGrant().member
+		if n := heartbeats(m); n < 2 {
+			t.Errorf("the first query after a commit sends %d heartbeats, want one for each follower", n)
+		}
+		c.eventually("a further query sends no heartbeat", func() bool { return heartbeats(m) == 0 })
+	}
+}
+
+// Only the event loop may begin a watch, so a watch must not use the standing grant.
+func TestHazard298_WatchesBeginOnTheEventLoopUnderALease(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, sumType)
 	c.add(g1, "sum", group.Config{LeaseDrift: time.Millisecond}, 1)
 	c.command(g1, Proposal{Body: number(5)})
-	c.eventually("a grant stands", func() bool {
-		c.query(g1)
-		_, stands := c.host(1).member(g1).grantAtOnce()
-		return stands
+	var answer <-chan polled
+	c.withStandingGrant(func(m *member) {
+		if answer = c.poll(watch.Known{}); m.applier.Queries.Watched() != nil {
+			t.Error("the watch has begun while the event loop was busy")
+		}
 	})
-	var all sync.WaitGroup
-	for range 8 {
-		all.Go(func() {
-			answered := make(chan error, 1)
-			c.host(1).Calls.Watch(g1, nil, watch.Known{}, func(_ watch.Answer, err error) { answered <- err })
-			if err := <-answered; err != nil {
-				t.Error(err)
-			}
-		})
+	if n := (<-answer).value(t); n != 5 {
+		t.Errorf("the watch begins with %d, want 5", n)
 	}
-	all.Wait()
 }

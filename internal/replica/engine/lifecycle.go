@@ -87,11 +87,8 @@ func (h *shared) mayHaveRecord(k wal.Member) bool {
 }
 
 // Start records a member durably and runs it. It does nothing if the member runs already, and returns ErrGroupExists if
-// another member of the group does.
-func (h *Lifecycle) Start(spec Spec) error { return h.StartFrom(spec, nil) }
-
-// StartFrom is Start for a member that may begin with a seed, and then stays unloaded. seed may be nil.
-func (h *Lifecycle) StartFrom(spec Spec, seed *Seed) error {
+// another member of the group does. A new member that begins with a seed stays unloaded. seed may be nil.
+func (h *Lifecycle) Start(spec Spec, seed *Seed) error {
 	if hosted, ok := h.directory.Info(spec.Group); ok {
 		return sameMember(&spec, hosted.Member)
 	}

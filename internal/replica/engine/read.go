@@ -45,7 +45,8 @@ const (
 // before it returns.
 func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readQuery, done) }
 
-// GrantToFollower is Grant for a query that a follower answers. All followers are asked, so that one learns the commit index.
+// GrantToFollower is Grant for a query that a follower answers. All followers get a heartbeat with the commit index, unless the leader
+// has a lease and has just sent them that index.
 func (h *Calls) GrantToFollower(g ident.GroupID, done func(ReadGrant, error)) {
 	h.grant(g, readForPeer, done)
 }
@@ -59,13 +60,11 @@ func (h *Calls) Probe(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g,
 
 func (h *Calls) grant(g ident.GroupID, kind readKind, done func(ReadGrant, error)) {
 	m, err := h.leading(g)
-	if err == nil && kind == readQuery {
-		if grant, ok := m.grantAtOnce(); ok {
+	if err == nil {
+		if grant, ok := m.grantAtOnce(kind); ok {
 			done(grant, nil)
 			return
 		}
-	}
-	if err == nil {
 		err = m.loop.read(readRequest{m, done, kind})
 	}
 	if err != nil {
@@ -185,6 +184,9 @@ type reads struct {
 // askAllEvery is how often the reads of a group ask all followers, and not only a majority. A follower that heard nothing would fall
 // asleep and be unloaded, and its load would delay the group when another member fails.
 const askAllEvery = 100 * time.Millisecond
+
+// LeaseMargin is how much shorter a lease is than ElectionTimeout less LeaseDrift, with the default tick. See coreConfig.
+const LeaseMargin = 150 * time.Millisecond
 
 // readRound has the queries that arrived in one iteration of the event loop. They share a read index.
 type readRound struct {

@@ -14,7 +14,7 @@ import (
 
 // Nodes of releases 2 and 3 are refused. Their handshake and their gossip are those of release 4, so only a heartbeat gives them away. From
 // then on the wire has no connection to that process, and it counts as down although gossip hears it. An old node sends heartbeats only to
-// nodes that it knows, so nodes tell each other whom they refuse, see bootstrap.ShareRefusals.
+// nodes that it knows, so nodes share the list of refused nodes, see bootstrap.ShareRefusals.
 //
 // What it sends before its first heartbeat is served. That is safe, because the rules of groups rise only when the heartbeats of all nodes
 // allow it, and until then this node writes nothing that the old release cannot read. A request that the old node does not know just fails.

@@ -33,4 +33,16 @@ var batchMutants = []Mutant{
 		Why:      "all nodes of the seeds run the same release",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard306_",
 	},
+	{
+		Name: "held-member-hides-its-rollback", Hazard: 305, File: "internal/replica/engine/held.go", Level: ByTest,
+		Old: "msg.Context != 0 && m.lacksAcknowledged(&msg)", New: "false",
+		Why:      "a member would have to be rolled back unnoticed, and stay unloaded until its group moves",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard305_",
+	},
+	{
+		Name: "erase-ignores-seeds-on-their-way", Hazard: 290, File: "internal/cluster/erase/erase.go", Level: ByTest,
+		Old: " && !e.Maintenance.ExpectsSeeds()", New: "",
+		Why:      "a whole erase would have to pass while one seed is fetched",
+		CaughtBy: "./internal/cluster/erase -run ^TestHazard290_",
+	},
 }

@@ -90,7 +90,7 @@ var fleetMutants = []Mutant{
 	},
 	{
 		Name: "promoted-before-it-has-caught-up", Hazard: 7, File: "internal/cluster/reconcile/step.go", Level: ByFleets,
-		Old: "behind, ok := replicastatus.Lag(s, l.ID); !ok || behind > replicastatus.CaughtUpEntries {\n\t\t\t\treturn step{kind: stepWait", New: "behind, ok := replicastatus.Lag(s, l.ID); !ok && behind > replicastatus.CaughtUpEntries {\n\t\t\t\treturn step{kind: stepWait",
+		Old: "replicastatus.Lag(s, id); !ok || behind", New: "replicastatus.Lag(s, id); !ok && behind",
 		Also:     []Change{{"} else if slices.Contains(s.required, id) {", "} else if false {"}},
 		CaughtBy: fleetSeeds,
 	},

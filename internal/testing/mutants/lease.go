@@ -40,4 +40,15 @@ var leaseMutants = []Mutant{
 		Why:      "the new leader would have to commit within 100 ms, while the old one hears nothing of it",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard298_",
 	},
+	{
+		Name: "watch-begins-off-the-event-loop", Hazard: 298, File: "internal/replica/engine/lease.go", Level: ByTest,
+		Old: "kind != readForPeer || ", New: "kind != readForPeer && kind != readForWatch || ",
+		Why:      "the simulator runs one goroutine at a time, so it has no data races",
+		CaughtBy: "./internal/replica/engine -run ^TestHazard298_",
+	},
+	{
+		Name: "lease-tells-no-follower-of-the-commit", Hazard: 292, File: "internal/replica/engine/lease.go", Level: ByTest,
+		Old: " || !s.told", New: "",
+		Why: "it only delays a query", CaughtBy: "./internal/replica/engine -run ^TestHazard292_",
+	},
 }

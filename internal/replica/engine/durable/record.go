@@ -68,11 +68,10 @@ func (s *Spec) IsInitial() bool {
 
 // FirstLeader returns the member that leads the group's first term without an election, 0 if there is none.
 func (s *Spec) FirstLeader() consensus.MemberID {
-	voters := s.InitialMeta().Config.Voters
-	if s.Loaded || !slices.ContainsFunc(voters, func(v consensus.Member) bool { return v.ID == consensus.MemberID(s.Member) }) {
+	if s.Loaded || !s.IsInitial() {
 		return 0
 	}
-	return voters[0].ID
+	return s.InitialMeta().Config.Voters[0].ID
 }
 
 // An IdleMark on disk says that a member had nothing to do when its log ended at an index, at least until something was due. If the log still ends
