@@ -1,6 +1,7 @@
 package fleet_test
 
 import (
+	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -59,11 +60,8 @@ func TestABackupNamesAParticipantThatIsCutOffFromItsDecision(t *testing.T) {
 			skipWaits(t, func(t *testing.T) {
 				j, ctx := newJars(group.DefineObject, "jar", 0), patiently(t)
 				f := startApart(t, j, 3, map[string]int{"a": 1, "b": 2})
-				for !f.Node(0).TransactsDirectly() { // so the last name coordinates
-					time.Sleep(10 * time.Millisecond)
-				}
-				time.Sleep(time.Second) // the other nodes learn the cluster version too
 				for _, n := range f.Nodes() {
+					eventually(t, "transactions are direct", n.TransactsDirectly) // so the last name coordinates
 					n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestResolve })
 				}
 				n := f.Node(0)
@@ -76,4 +74,23 @@ func TestABackupNamesAParticipantThatIsCutOffFromItsDecision(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestABackupNamesAParticipantThatLacksTheFailureForItsKey(t *testing.T) {
+	t.Parallel()
+	skipWaits(t, func(t *testing.T) {
+		j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
+		refuse := group.Command0(j.Definition, "refuse", func(*jar) (int, error) { return 0, errors.New("refused") })
+		n := fleettest.Start(t, 1, j).Node(0)
+		n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestResolve && len(r.Body) > 0 })
+		awaitDirect(t, n, j, "a", "b") // the objects are new, so this decision has no outcome
+		err := group.TransactWithKey(ctx, n, "key", j.add.On("a", 3), refuse.On("b"))
+		if _, failed := errors.AsType[*group.StepError](err); !failed {
+			t.Fatalf("the error is %v", err)
+		}
+		made, err := n.Backup(ctx, io.Discard, view.BackupOptions{})
+		if !slices.ContainsFunc(made.Unconfirmed, func(why string) bool { return strings.Contains(why, `"a"`) }) {
+			t.Errorf("%+v, %v", made, err)
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/node/poster"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -41,6 +42,25 @@ type wrappedPoster struct {
 func (p wrappedPoster) Post(_ context.Context, to coordinator.Address, requests ...rsm.Request) (results []group.Result[rsm.Answer]) {
 	p.wrap(requests[0], func() { results = p.Poster.Post(p.Exec.Context(), to, requests...) })
 	return results
+}
+
+// SendDirect sends copies of a direct transaction with one command ID, each after the answer to the last.
+func (n *Node) SendDirect(ctx context.Context, coordinator string, r rsm.Request, copies int) (a rsm.Answer, err error) {
+	router := n.poster.Router
+	route, err := router.Route(ctx, coordinator)
+	if err != nil {
+		return a, err
+	}
+	id, _, err := router.NewID(route.Group, true)
+	for ; copies > 0 && err == nil; copies-- {
+		var result []byte
+		result, err = router.Command(ctx, n.poster.Exec.Now(), coordinator, r.Encode(), func(o calloption.Options) calloption.Options {
+			o.Request, o.CommandID = true, id
+			return o
+		})
+		a, _ = rsm.DecodeAnswer(result)
+	}
+	return a, err
 }
 
 // TransactsDirectly reports whether the node's transactions of two groups can be direct.

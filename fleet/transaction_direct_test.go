@@ -18,22 +18,38 @@ import (
 
 // awaitDirect waits for the cluster version, and creates two jars. Then their transactions are direct.
 func awaitDirect(t *testing.T, n *fleet.Node, j *jars, first, last string) {
-	for !n.TransactsDirectly() {
-		time.Sleep(10 * time.Millisecond)
-	}
+	eventually(t, "transactions are direct", n.TransactsDirectly)
 	noErrors(t, transact(patiently(t), n, j.add.On(first, 0), j.add.On(last, 0)))
 }
 
-// onFirstPrepare lets a function make the next direct prepare of a node.
-func onFirstPrepare(n *fleet.Node, f func(post func())) {
-	var seen atomic.Bool
+// onFirstPrepare lets a function make the next direct prepare of a node. The channel is closed when that node has resolved the prepare.
+func onFirstPrepare(n *fleet.Node, f func(post func())) <-chan struct{} {
+	var first atomic.Pointer[rsm.ID]
+	resolved := make(chan struct{})
+	resolve := sync.OnceFunc(func() { close(resolved) })
 	n.WrapErrands(func(r rsm.Request, post func()) {
-		if r.Kind == rsm.RequestPrepare && rsm.Attempt(r.Number) == rsm.Direct && !seen.Swap(true) {
+		if r.PreparesDirect() && first.CompareAndSwap(nil, &r.ID) {
 			f(post)
-		} else {
-			post()
+			return
+		}
+		post()
+		if id := first.Load(); id != nil && *id == r.ID && r.Kind == rsm.RequestResolve {
+			resolve()
 		}
 	})
+	return resolved
+}
+
+// paceHolds lets the next runs of the command hold take these times. Later ones return at once, and stay in j.entered.
+func (j *jars) paceHolds(times ...time.Duration) {
+	go func() {
+		defer close(j.leave)
+		for _, d := range times {
+			<-j.entered
+			time.Sleep(d)
+			j.leave <- struct{}{}
+		}
+	}()
 }
 
 func (d distantJars) wantCoins(want ...int) {
@@ -54,31 +70,118 @@ func withDirectJars(t *testing.T, count int, test func(distantJars)) {
 // Hazard 300: the participant asks for the decision while the coordinator has the transaction only in memory.
 func TestHazard300_AnInquiryDoesNotAbortAParkedTransaction(t *testing.T) {
 	withDirectJars(t, 2, func(d distantJars) {
-		onFirstPrepare(d.nodes[1], func(post func()) { post(); time.Sleep(1800 * time.Millisecond) })
+		answered := make(chan struct{})
+		answer := sync.OnceFunc(func() { close(answered) })
+		d.nodes[0].WrapErrands(func(r rsm.Request, post func()) {
+			if post(); r.Kind == rsm.RequestInquire {
+				answer()
+			}
+		})
+		onFirstPrepare(d.nodes[1], func(post func()) { post(); <-answered })
 		d.transact(0, 0, 1)
 		d.wantCoins(5, 5)
 	})
 }
 
+// withSlowJars is withDirectJars for one node and the real clock, since that of a bubble stands still while anything waits for a running step.
+func withSlowJars(t *testing.T, test func(distantJars)) {
+	j := newJars(group.DefineObject, "jar", 1)
+	d := distantJars{jars: j, t: t, nodes: fleettest.Start(t, 1, j).Nodes()}
+	awaitDirect(t, d.nodes[0], j, jarName(0), jarName(1))
+	d.wantCoins(0, 0)
+	test(d)
+}
+
 // Hazard 300: the coordinator gives up a transaction whose step still runs, and commits its result later.
-func TestHazard300_ASlowStepOfTheCoordinatorIsAppliedOnce(t *testing.T) {
+func TestHazard300_ACoordinatorThatHangsAbortsAndFreesItsParticipant(t *testing.T) {
 	t.Parallel()
 	j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
 	n := fleettest.Start(t, 1, j).Node(0)
 	leave := sync.OnceFunc(func() { close(j.leave) })
 	defer leave()
-	var hangs atomic.Bool
-	n.WrapErrands(func(r rsm.Request, post func()) {
-		if r.Kind == rsm.RequestPrepare && rsm.Attempt(r.Number) == rsm.Ordered && hangs.Load() { // it has fallen back
-			leave()
-		}
-		post()
+	var losesAbort atomic.Bool // the coordinator answers no inquiry, so it must repeat the abort
+	n.LoseErrands(func(r rsm.Request) bool {
+		return r.Kind == rsm.RequestResolve && r.Number == 0 && losesAbort.Swap(false)
 	})
 	awaitDirect(t, n, j, "a", "b")
-	hangs.Store(true)
-	noErrors(t, transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("b")))
-	if sum, err := j.total(ctx, n, []string{"a", "b"}); sum.Coins != 2 || err != nil {
+	losesAbort.Store(true)
+	err := group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("b"))
+	if !errors.Is(err, group.ErrAborted) || group.OutcomeOf(err) != group.NotProposed {
+		t.Errorf("the error is %v", err)
+	}
+	if got, err := j.get.Call(ctx, n, "a"); got.Coins != 0 || err != nil {
+		t.Errorf("the participant has %d coins, %v", got.Coins, err)
+	}
+	leave()
+	if sum, err := j.total(ctx, n, []string{"a", "b"}); sum.Coins != 0 || err != nil {
 		t.Errorf("%d coins, %v", sum.Coins, err)
+	}
+}
+
+// Hazard 311: the caller repeats a transaction while a slow step runs, and the step runs again.
+func TestHazard311_SlowStepsRunOnce(t *testing.T) {
+	t.Parallel()
+	a, b := jarName(0), jarName(1)
+	var all sync.WaitGroup // the cases only wait, so they share one of the slots for parallel tests
+	defer all.Wait()
+	run := func(name string, times []time.Duration, test func(distantJars)) {
+		all.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				withSlowJars(t, func(d distantJars) {
+					d.paceHolds(times...)
+					test(d)
+					d.wantCoins(1, 1)
+					if again := len(d.entered); again > 0 {
+						t.Errorf("%d steps ran again", again)
+					}
+				})
+			})
+		})
+	}
+	for name, times := range map[string][]time.Duration{
+		"first": {7500 * time.Millisecond, 0}, "last": {0, 5 * time.Second}, "both": {3 * time.Second, 4500 * time.Millisecond},
+	} {
+		run(name, times, func(d distantJars) {
+			noErrors(d.t, group.Transact(patiently(d.t), d.nodes[0], d.add.On(a, 1), d.hold.On(a), d.add.On(b, 1), d.hold.On(b)))
+		})
+	}
+	run("the first coordinates, and the last is too slow", []time.Duration{0, 8 * time.Second}, func(d distantJars) {
+		r := d.directRequest(1, d.add.On(a, 1), d.add.On(b, 1), d.hold.On(b))
+		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != rsm.StatusAborted || err != nil {
+			d.t.Errorf("%+v, %v", got, err)
+		}
+	})
+}
+
+func TestACoordinatorWithoutAQuorumProposesNoDecision(t *testing.T) {
+	t.Parallel()
+	for name, duringPrepare := range map[string]bool{"before the transaction": false, "during a slow prepare": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fleettest.Synctest(t, func(t *testing.T) {
+				j, ctx := newJars(group.DefineObject, "jar", 0), patiently(t)
+				f := startApart(t, j, 3, map[string]int{"a": 0})
+				n := f.Node(0)
+				noErrors(t, n.AddConsensusGroup(ctx, "b", 3, j))
+				awaitDirect(t, n, j, "a", "b")
+				noErrors(t, n.TransferLeader(ctx, "b", n.Name()))
+				_, err := j.total(ctx, n, []string{"a", "b"})
+				noErrors(t, err)
+				if duringPrepare {
+					onFirstPrepare(n, func(post func()) { post(); time.Sleep(2500 * time.Millisecond); f.Stop(1); f.Stop(2) })
+				} else {
+					time.Sleep(time.Second) // the coordinator is idle
+					f.Stop(1)
+					f.Stop(2)
+				}
+				if err := group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1)); !errors.Is(err, group.ErrAborted) {
+					t.Errorf("the error is %v", err)
+				}
+				if coins, err := j.add.Call(ctx, n, "a", 0); coins != 0 || err != nil {
+					t.Errorf("the participant has %d coins, %v", coins, err)
+				}
+			})
+		})
 	}
 }
 
@@ -91,9 +194,13 @@ func TestTheFirstObjectAnswersWhileTheLastIsDown(t *testing.T) {
 		awaitDirect(t, n, j, "a", "b")
 		transfer := func(key string) error { return group.TransactWithKey(ctx, n, key, j.add.On("a", 1), j.add.On("b", -1)) }
 		noErrors(t, transfer("known"))
-		time.Sleep(time.Second) // the participant hears the decision
+		_, err := j.get.Call(ctx, n, "a") // it waits for the decision
+		noErrors(t, err)
 		f.Stop(2)
-		time.Sleep(2 * time.Second) // no request is sent on a connection that is about to break
+		eventually(t, "no request is sent on the broken connection", func() bool {
+			_, err := j.add.Call(briefly(t), n, "b", 0)
+			return group.OutcomeOf(err) == group.NotProposed
+		})
 		noErrors(t, transfer("known"))
 		if err := transfer("new"); !errors.Is(err, group.ErrAborted) {
 			t.Errorf("a new key: %v", err)
@@ -107,13 +214,13 @@ func TestHazard301_AParkedTransactionEndsWithItsTerm(t *testing.T) {
 		ctx := patiently(d.t)
 		calling, giveUp := context.WithCancel(ctx)
 		resume := make(chan struct{})
-		onFirstPrepare(d.nodes[1], func(post func()) { post(); giveUp(); <-resume })
+		resolved := onFirstPrepare(d.nodes[1], func(post func()) { post(); giveUp(); <-resume })
 		_ = group.Transact(calling, d.nodes[0], d.add.On(jarName(0), 1), d.add.On(jarName(1), 1))
 		noErrors(d.t, d.nodes[0].TransferLeader(ctx, jarName(1), d.nodes[2].Name()))
 		d.wantCoins(4, 4) // it waits for the participant's inquiry
 		noErrors(d.t, d.nodes[0].TransferLeader(ctx, jarName(1), d.nodes[1].Name()))
 		close(resume)
-		time.Sleep(time.Second)
+		<-resolved
 		d.wantCoins(4, 4)
 	})
 }
@@ -121,13 +228,29 @@ func TestHazard301_AParkedTransactionEndsWithItsTerm(t *testing.T) {
 // Hazard 302: the caller's node repeats a transaction, and the participant commits the locks of both copies.
 func TestHazard302_ARepeatedTransactionCommitsOneLock(t *testing.T) {
 	withDirectJars(t, 2, func(d distantJars) {
-		resume := make(chan struct{})
-		onFirstPrepare(d.nodes[1], func(post func()) { <-resume; post() })
-		d.transact(0, 0, 1)
-		close(resume)
-		time.Sleep(time.Second)
-		d.wantCoins(5, 5)
+		r := d.directRequest(0, d.add.On(jarName(0), 1), d.add.On(jarName(1), 1))
+		if a, err := d.nodes[0].SendDirect(patiently(d.t), jarName(1), r, 2); a.Status != rsm.StatusDone || err != nil {
+			d.t.Errorf("%+v, %v", a, err)
+		}
+		d.wantCoins(6, 6)
 	})
+}
+
+// directRequest runs a transaction of the first two jars, and returns a request that runs it again with the given participant.
+func (d distantJars) directRequest(participant int, steps ...group.Step) rsm.Request {
+	recorder := &stepsRecorder{Caller: d.nodes[0]}
+	noErrors(d.t, group.Transact(patiently(d.t), recorder, steps...))
+	return rsm.Request{Kind: rsm.RequestDirect, Reply: jarName(participant), Type: "jar", Body: recorder.steps}
+}
+
+type stepsRecorder struct {
+	group.Caller
+	steps []byte
+}
+
+func (r *stepsRecorder) Command(ctx context.Context, name string, steps []byte, opts ...group.CallOption) ([]byte, error) {
+	r.steps = steps
+	return r.Caller.Command(ctx, name, steps, opts...)
 }
 
 // Hazard 303: the first group is only a participant, and does not learn the outcome for the caller's key.
@@ -211,7 +334,7 @@ func TestRoundTripsOfTwoGroups(t *testing.T) {
 	withDirectJars(t, 2, func(d distantJars) {
 		d.transact(1, 0, 1)
 		for node, most := range []float64{4, 3, 4} { // node 1 leads the coordinator
-			time.Sleep(5 * roundTrip)
+			d.wantCoins(5 + node) // it waits for the last decision
 			if took := d.transact(node, 0, 1); math.Round(took) > most {
 				d.t.Errorf("from node %d: %.1f round trips, want %v", node, took, most)
 			}

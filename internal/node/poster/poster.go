@@ -75,7 +75,7 @@ func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...r
 	answers := make([]group.Result[rsm.Answer], len(requests))
 	bodies := make([][]byte, len(requests))
 	for i, r := range requests {
-		if deadline, limited := ctx.Deadline(); limited && r.Locks() {
+		if deadline, limited := ctx.Deadline(); limited && r.Locks() && !r.PreparesDirect() {
 			left := deadline.Sub(p.Exec.Now())
 			if r.Kind == rsm.RequestPrepare {
 				left -= min(answerTime, left/3)

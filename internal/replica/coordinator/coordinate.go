@@ -137,7 +137,7 @@ func release(ctx context.Context, p Poster, id rsm.ID, participant string) error
 
 // await prepares a participant, and waits for its lock. One that has a lock although its answer was lost asks for the decision by itself.
 func (c *coordination) await(ctx context.Context, p *part) {
-	ctx, cancel := c.poster.WithTimeout(ctx, prepareTimeout)
+	ctx, cancel := c.poster.WithTimeout(ctx, PrepareTimeout)
 	defer cancel()
 	if err := c.prepare(ctx, p, true); err != nil {
 		p.vote, p.outcome = voteFailed, rsm.Failure(0, abortReason(err))

@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -12,9 +14,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
-// directTimeout limits the prepare of a direct transaction. A transaction that must wait longer falls back to a RequestBegin, which can tell its caller
-// that it has begun. With prepareTimeout, it must stay below the default timeout of a call.
-const directTimeout = 1500 * time.Millisecond
+// directWait limits how long the prepare of a direct transaction waits for a leader or in the queue for the lock. The transaction then falls back to a
+// RequestBegin. Steps that have begun get as much time as they would after a RequestBegin, since to fall back would run them again.
+const directWait = time.Second
 
 // Parked is a direct transaction whose proposal the coordinator's leader keeps in memory.
 type Parked struct {
@@ -42,7 +44,7 @@ func (c *Courier) Direct(t *Parked) bool {
 func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked) (resolved bool) {
 	vote, err := c.prepareDirect(ctx, t)
 	locked := err == nil && vote.Status == rsm.StatusDone
-	ended := c.resumeDirect(a, t, vote, locked)
+	ended := c.resumeDirect(a, t, vote, err)
 	if !locked && group.OutcomeOf(err) != group.Unknown {
 		return true
 	}
@@ -84,9 +86,11 @@ type ending struct {
 	known  bool // the result tells whether this item has made a decision
 }
 
-func (c *Courier) resumeDirect(a *agent, t *Parked, vote rsm.Answer, locked bool) <-chan ending {
+func (c *Courier) resumeDirect(a *agent, t *Parked, vote rsm.Answer, err error) <-chan ending {
 	next := rsm.Decline(rsm.StatusDeclined)
-	if locked {
+	if errors.Is(err, context.DeadlineExceeded) && t.Request.Reply > t.Self.Name { // see PrepareTimeout
+		next = rsm.Decline(rsm.StatusAborted)
+	} else if err == nil && vote.Status == rsm.StatusDone {
 		next = t.Request.Voted(t.ID, vote, a.takeResolved())
 		c.Stamp(&next)
 	}
@@ -110,19 +114,22 @@ func answerIn(result []byte) (a rsm.Answer, ok bool) {
 	return a, err == nil
 }
 
-// prepareDirect asks for the vote. It leaves the caller half of its time to fall back. A group is created only after all earlier names have
+// prepareDirect asks for the vote. It leaves the caller most of its time to fall back. A group is created only after all earlier names have
 // succeeded, see coordination.prepare.
 func (c *Courier) prepareDirect(ctx context.Context, t *Parked) (rsm.Answer, error) {
-	r, timeout := &t.Request, directTimeout
-	if left := time.Duration(r.Number); left > 0 {
-		timeout = min(timeout, left/2)
+	r, timeout := &t.Request, PrepareTimeout
+	left, first := cmp.Or(time.Duration(r.Number), Timeout), r.Reply < t.Self.Name
+	if first {
+		timeout = max(left, Timeout) // a client's next attempt finds the outcome by its key
 	}
+	prepare := r.Prepare(t.ID, t.Self.Name)
+	prepare.Stamp = uint64(c.Now().Add(min(directWait, left/3)).UnixNano())
 	if c.Traces != nil {
 		ctx = tracing.WithParent(ctx, t.Parent)
 	}
 	ctx, cancel := c.Poster.WithTimeout(ctx, timeout)
 	defer cancel()
-	result := c.Poster.Post(ctx, Address{Name: r.Reply, Type: r.Type, Create: r.Reply < t.Self.Name}, r.Prepare(t.ID, t.Self.Name))[0]
+	result := c.Poster.Post(ctx, Address{Name: r.Reply, Type: r.Type, Create: first}, prepare)[0]
 	return result.Value, result.Err
 }
 

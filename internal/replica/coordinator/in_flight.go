@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -70,6 +71,9 @@ func transactDirectly(ctx context.Context, p Poster, r rsm.Request, steps typede
 		switch err := result.Err; {
 		case err == nil && result.Value.Status == rsm.StatusBusy:
 			continue
+		case err == nil && result.Value.Status == rsm.StatusAborted:
+			result.Err = fmt.Errorf("an object has not run its steps within %v: %w", PrepareTimeout, group.ErrAborted)
+			return names[1], result
 		case err == nil && result.Value.Status == rsm.StatusDone,
 			group.OutcomeOf(err) == group.Unknown,
 			errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

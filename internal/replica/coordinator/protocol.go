@@ -43,8 +43,8 @@ type Poster interface {
 const (
 	// Timeout limits each request of an errand.
 	Timeout = 10 * time.Second
-	// prepareTimeout is how long a participant may take before its transaction is aborted. A caller with the default timeout of 10 s must hear of that.
-	prepareTimeout = 7 * time.Second
+	// PrepareTimeout is how long a participant may take before its transaction is aborted. A caller with the default timeout of 10 s must hear of that.
+	PrepareTimeout = 7 * time.Second
 )
 
 func post(ctx context.Context, p Poster, to Address, r rsm.Request) (rsm.Answer, error) {

@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -23,9 +25,8 @@ import (
 // So any inquiry in the log comes after the item, or else the item is never committed.
 
 const (
-	// parkTimeout is how long a transaction may take until its item is proposed. The refusal must reach the caller's node within its attempt
-	// timeout of 2 s, or the outcome is unknown there.
-	parkTimeout = 1800 * time.Millisecond
+	// queueTimeout is how long an item waits for its entry while no step or command runs. Its caller then has the time for a RequestBegin that is aborted.
+	queueTimeout = 1800 * time.Millisecond
 	// confirmAfter is the time without an entry after which a leader confirms that it still has a majority, see confirm.
 	confirmAfter = 500 * time.Millisecond
 	// lockTimeout is how long an item waits behind one holder of the coordinator's lock, while it keeps its participant locked.
@@ -47,11 +48,49 @@ type direct struct {
 	proposed    bool   // as a RequestVoted, so it may commit
 	holder      rsm.ID // the last one that the item has waited for
 	givesUpAt   int64  // behind that holder. It is monotonic, like the next
-	expiresAt   int64
+	parkedAt    int64
+	queuedAt    int64 // 0 until the item has come back from the courier
+	command     group.CommandID
+
+	mu      sync.Mutex
+	callers []func([]byte, error) // one for each copy of the request, nil once they are answered
 }
 
-func (m *member) isOpen(id rsm.ID) bool {
-	return m.queue.openBytes > 0 && slices.ContainsFunc(m.loop.parked, func(d *direct) bool { return d.member == m && d.id == id })
+// findOpen returns an open transaction of the member, or nil.
+func (m *member) findOpen(wanted func(*direct) bool) *direct {
+	for i := 0; m.queue.openBytes > 0 && i < len(m.loop.parked); i++ {
+		if d := m.loop.parked[i]; d.member == m && wanted(d) {
+			return d
+		}
+	}
+	return nil
+}
+
+// join lets a copy of the request wait for the same answer, and reports whether it does. A caller sends copies while a slow step runs, and each
+// would run the participant's steps again.
+func (d *direct) join(done func([]byte, error)) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.callers != nil {
+		d.callers = append(d.callers, done)
+	}
+	return d.callers != nil
+}
+
+// answer answers all copies. An error would not tell their caller that the earlier ones were dropped too, so it becomes an rsm.Refusal if they were.
+func (d *direct) answer(result []byte, err error) {
+	d.mu.Lock()
+	callers := d.callers
+	d.callers = nil
+	d.mu.Unlock()
+	if errors.Is(err, group.ErrAborted) && !d.proposed {
+		result, err = rsm.Refusal(rsm.StatusAborted, len(callers)), nil
+	} else if err != nil && !d.proposed {
+		result, err = rsm.Refusal(rsm.StatusDeclined, len(callers)), nil
+	}
+	for _, done := range callers {
+		done(result, err)
+	}
 }
 
 // close ends the time in which a transaction is open.
@@ -66,9 +105,12 @@ func (d *direct) close() {
 func (l *eventLoop) checkParked() {
 	l.parked = slices.DeleteFunc(l.parked, func(d *direct) bool { return d.member == nil })
 	for _, d := range l.parked {
-		if l.now() >= d.expiresAt {
-			d.expiresAt = l.now() + int64(parkTimeout) // in case the item has not come back from the courier yet
-			d.member.queue.expire(d.member, d)
+		switch q, waited := &d.member.queue, time.Duration(l.now()-d.queuedAt); {
+		case d.queuedAt == 0:
+		case waited >= coordinator.PrepareTimeout:
+			q.expire(d.member, d, group.ErrAborted)
+		case waited >= queueTimeout && q.evaluation == nil:
+			q.expire(d.member, d, group.ErrOverloaded)
 		}
 		if d.givesUpAt != 0 && l.now() >= d.givesUpAt {
 			l.touch(d.member)
@@ -77,7 +119,7 @@ func (l *eventLoop) checkParked() {
 }
 
 // expire refuses the item of a transaction, which then frees its participant. A decline would need an entry, and the apply worker may hang.
-func (q *proposalQueue) expire(m *member, d *direct) {
+func (q *proposalQueue) expire(m *member, d *direct, why error) {
 	i := slices.IndexFunc(q.waiting, func(p proposal) bool { return p.direct == d })
 	if i < 0 {
 		return
@@ -88,7 +130,7 @@ func (q *proposalQueue) expire(m *member, d *direct) {
 		e.intact = min(e.intact, i)
 	}
 	q.reportDropped(m, &p)
-	p.done(nil, fmt.Errorf("group %q: a transaction has waited too long for its turn: %w", m.spec.Name, group.ErrOverloaded))
+	p.done(nil, why)
 	m.loop.touch(m)
 }
 
@@ -111,13 +153,16 @@ func (q *proposalQueue) intercepts(m *member, p *proposal) bool {
 	switch p.request {
 	case rsm.RequestDirect:
 		return q.park(m, p)
-	case rsm.RequestVoted:
+	case rsm.RequestVoted, rsm.RequestDecline:
 		if p.direct == nil || p.direct.member != m { // another member has opened it
 			p.done(nil, m.notLeader())
 			return true
 		}
+		if p.direct.queuedAt = m.loop.now(); p.direct.queuedAt-p.direct.parkedAt >= int64(confirmAfter) {
+			q.confirm(m) // the majority may have been lost during a slow prepare
+		}
 	case rsm.RequestInquire:
-		if _, r, _ := rsm.ReadItem(p.item.Body); m.isOpen(r.ID) {
+		if _, r, _ := rsm.ReadItem(p.item.Body); m.findOpen(func(d *direct) bool { return d.id == r.ID }) != nil {
 			p.done(rsm.StatusResult(rsm.StatusPending), nil)
 			return true
 		}
@@ -127,6 +172,15 @@ func (q *proposalQueue) intercepts(m *member, p *proposal) bool {
 
 // park opens a transaction and passes it to the courier. If it returns false, it has declined the proposal, which must join the queue.
 func (q *proposalQueue) park(m *member, arrived *proposal) bool {
+	command := group.CommandID{Session: arrived.item.Session, Sequence: arrived.item.Sequence}
+	first := m.findOpen(func(d *direct) bool { return d.command == command && d.term == m.core.Term() })
+	if first != nil && !command.IsZero() && first.join(arrived.done) {
+		return true
+	}
+	if err := m.applier.Busy(); err != nil {
+		arrived.done(nil, err)
+		return true
+	}
 	h, k := m.host, m.applier.Kind()
 	if h.config.OnDirect == nil || arrived.direct == nil || m.core.Role() != consensus.Leader || k != nil && !k.Evaluates() ||
 		m.applier.Ledger().Dormant || m.applier.Sealed() != 0 {
@@ -143,17 +197,16 @@ func (q *proposalQueue) park(m *member, arrived *proposal) bool {
 	// The count begins again with the process, which may go on in the same term.
 	d.id = rsm.DirectID(uint64(m.spec.Group), m.core.Term(), m.loop.directs, uint64(h.exec.Now().UnixNano()), uint64(h.config.Rand(1<<30)))
 	d.participant, d.term, d.size = r.Reply, m.core.Term(), len(p.item.Body)+parkedOverhead
-	d.member, d.expiresAt = m, m.loop.now()+int64(parkTimeout)
+	d.member, d.parkedAt, d.command, d.callers = m, m.loop.now(), command, append(d.callers, p.done)
 	m.loop.parked, q.openBytes = append(m.loop.parked, d), q.openBytes+d.size
 	q.confirm(m)
 	resume := func(next rsm.Request, then func(result []byte, err error, proposed bool)) {
-		answer := p.done
 		p.done = func(result []byte, err error) {
 			if !d.proposed {
 				m.loop.call(d.close)
 			}
 			then(result, err, d.proposed)
-			answer(result, err)
+			d.answer(result, err)
 		}
 		p.item.Body, p.hasTerms = next.Encode(), false // the terms must have the cut of the vote
 		h.Calls.offer(m.spec.Group, &p)

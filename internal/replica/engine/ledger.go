@@ -83,7 +83,7 @@ func (m *member) admit(p *proposal) error {
 		if p.request, p.expires = r.Kind, 0; r.Locks() {
 			p.expires = int64(r.Stamp)
 		}
-		if r.Kind == rsm.RequestPrepare && rsm.Attempt(r.Number) == rsm.Direct {
+		if r.PreparesDirect() {
 			p.request = rsm.RequestBegin // it holds no other group either, see preferPrepare
 		}
 		if command = nil; r.RunsCommand() || r.Begins() || p.request == rsm.RequestBegin {

@@ -150,7 +150,7 @@ func (h *Calls) offer(g ident.GroupID, p *proposal) {
 		h.loader.afterLoad(g, len(item.Body)+rsm.ItemOverhead, err, func() { h.offer(g, &again) }, func(err error) { done(nil, err) })
 		return
 	}
-	if err = m.admit(p); err == nil {
+	if err = m.admit(p); err == nil && p.request != rsm.RequestDirect { // a copy of that may wait for the slow step, see park
 		err = m.applier.Busy()
 	}
 	if k := m.applier.Kind(); err == nil && k != nil && !k.Evaluates() && item.Kind != rsm.ItemRequest {

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
+	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -51,6 +52,7 @@ type commandCall struct {
 	rounds      int       // tries, and lookups that found nobody to ask
 	resumed     time.Time // when the last pause between two rounds, or the wait for a new group, ended
 	revives     int
+	unsettled   int // attempts that may have been proposed
 	backoff     backoff
 	proposed    bool                 // some attempt may have been proposed
 	repeated    bool                 // the id was given by the application
@@ -174,7 +176,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 				continue
 			}
 		}
-		if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) || c.fallsBack() {
+		if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) || c.fallsBack(err) {
 			if c.proposed && !errors.Is(err, group.ErrSessionExpired) {
 				c.retain()
 			} else {
@@ -201,8 +203,14 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 	}
 }
 
-// fallsBack reports whether a failed attempt ends the call, see directRetryTime.
-func (c *commandCall) fallsBack() bool {
+// fallsBack reports whether a failed attempt ends the call, see directRetryTime. The prepare of a direct transaction ends at its Stamp, unless its steps
+// may be running.
+func (c *commandCall) fallsBack(err error) bool {
+	if c.command.Request && (!c.proposed || errors.Is(err, retryable.ErrLocked)) {
+		if r, _ := rsm.DecodeRequest(c.command.Body); r.PreparesDirect() {
+			return c.router.Clock.Now().UnixNano() > int64(r.Stamp)
+		}
+	}
 	return !c.fallBackAt.IsZero() && !c.proposed && c.router.Exec.Now().After(c.fallBackAt)
 }
 
@@ -217,6 +225,11 @@ func (c *commandCall) limitWait(route cache.Route, o *calloption.Options) {
 
 // settle takes the outcome of an attempt. It returns nil if the group has answered.
 func (c *commandCall) settle(route cache.Route, a *attempt) error {
+	if a.err == nil && c.proposed && !c.fallBackAt.IsZero() {
+		if copies := rsm.RefusedCopies(a.result); copies > 0 && copies <= c.unsettled { // an attempt that the leader has not counted may commit
+			return fmt.Errorf("group %q has dropped the transaction: %w", c.name, group.ErrOverloaded)
+		}
+	}
 	if a.err == nil {
 		c.finish()
 		return nil
@@ -227,7 +240,9 @@ func (c *commandCall) settle(route cache.Route, a *attempt) error {
 	}
 	c.unreadable = errors.Is(a.err, group.ErrUnknownOperation) || errors.Is(a.err, group.ErrInvalidArgument)
 	// ErrSessionExpired means that this attempt applied nothing.
-	c.proposed = c.proposed || a.sent && !c.sessionless && !errors.Is(a.err, group.ErrSessionExpired)
+	if a.sent && !c.sessionless && !errors.Is(a.err, group.ErrSessionExpired) {
+		c.proposed, c.unsettled = true, c.unsettled+1
+	}
 	c.learn(route, a.err)
 	return a.err
 }
@@ -293,7 +308,7 @@ func (c *commandCall) establish(ctx context.Context, s *sessionclient.Client, g 
 			}
 			// If the answer to a registration is lost, the group may have a session that nobody uses. It expires, and
 			// has applied no command.
-			if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) || c.fallsBack() {
+			if err = c.router.unlessHalted(ctx, c.name, err); !c.retriable(err) || c.fallsBack(err) {
 				return 0, err
 			}
 			if c.router.Exec.Now().After(c.deadline) {

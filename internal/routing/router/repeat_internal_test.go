@@ -2,8 +2,10 @@ package router
 
 import (
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/cache"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // Two callers may repeat the same command at the same time. Only one of them frees its slot: freed twice, it would be
@@ -41,5 +43,15 @@ func TestOnlyOneRepetitionOwnsTheSlot(t *testing.T) {
 	}
 	if s.Retain(live); !s.Resume(live) {
 		t.Error("a command has lost its slot while it was under way")
+	}
+}
+
+// Hazard 310: a leader drops the copies of a direct transaction that it has, and the caller begins again although another copy is committed.
+func TestHazard310_ARefusalMustCoverAllAttempts(t *testing.T) {
+	for copies, proven := range map[int]bool{1: false, 2: false, 3: true} {
+		c := commandCall{fallBackAt: time.Unix(1, 0), proposed: true, unsettled: 2}
+		if err := c.settle(cache.Route{}, &attempt{result: rsm.Refusal(rsm.StatusDeclined, copies)}); (err == nil) != proven {
+			t.Errorf("%d of 3 copies are refused: %v", copies, err)
+		}
 	}
 }

@@ -211,7 +211,9 @@ func validRecord(key string, value []byte) bool {
 	switch key[0] {
 	case recordKey, recordOutcome:
 		return len(key) == 1+len(ID{}) && (value == nil || len(value) >= rememberedHead)
-	case recordClosing, recordSender, recordDecision:
+	case recordDecision: // one of an unknown format must not be taken for an abort
+		return len(key) == 1+len(ID{}) && (len(value) < 2 || value[0] != 0 || value[1] == outcomesVersion)
+	case recordClosing, recordSender:
 		return len(key) == 1+len(ID{})
 	case recordLock:
 		return len(key) == 1

@@ -175,6 +175,7 @@ const (
 	StatusGap             // an earlier message has not arrived
 	StatusBusy            // the parallel attempt cannot lock the object now, or a direct transaction has given up and can be tried again
 	StatusDeclined        // nothing was done for a direct transaction, and it needs a RequestBegin
+	StatusAborted         // nothing was done for a direct transaction, since one of its groups took too long
 )
 
 // An Answer is the result of all requests but RequestCommand, which has that of its command.

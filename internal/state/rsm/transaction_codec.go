@@ -1,6 +1,8 @@
 package rsm
 
 import (
+	"bytes"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
@@ -10,9 +12,15 @@ import (
 //
 //	lock         = transaction(16) flags(1) coordinator token change requests steps key keyTime [conflict] result*
 //	decision     = outcome forget participants
-//	participants = (name token ["" outcome])*, with an outcome only from DirectRules on
+//	participants = (name token)* | 0 version(1) (name token outcome)*
+//
+// Format 1 of the participants has no version, and never begins with 0, since no name is empty.
 
-const lockHead = len(ID{}) + 1
+const (
+	lockHead = len(ID{}) + 1
+	// outcomesVersion is the format of participants of which one has an outcome. It needs DirectRules.
+	outcomesVersion = 2
+)
 
 // The flags of a lock. All but the first need AnswerRules.
 const (
@@ -82,23 +90,27 @@ func decodeDecision(b []byte) (d Decision, ok bool) {
 }
 
 func appendParticipants(dst []byte, all []Participant) []byte {
+	outcomes := slices.ContainsFunc(all, func(p Participant) bool { return len(p.Outcome) > 0 })
+	if outcomes {
+		dst = append(dst, 0, outcomesVersion)
+	}
 	for _, p := range all {
-		dst = appendNumbers(appendStrings(dst, p.Name), p.Token)
-		if len(p.Outcome) > 0 {
-			dst = appendBytes(appendStrings(dst, ""), p.Outcome)
+		if dst = appendNumbers(appendStrings(dst, p.Name), p.Token); outcomes {
+			dst = appendBytes(dst, p.Outcome)
 		}
 	}
 	return dst
 }
 
 func decodeParticipants(b []byte) (all []Participant, ok bool) {
+	b, outcomes := bytes.CutPrefix(b, []byte{0, outcomesVersion})
 	in := reader{rest: b}
 	for len(in.rest) > 0 && !in.failed {
-		if name := in.text(); name == "" && len(all) > 0 {
-			all[len(all)-1].Outcome = in.next()
-		} else {
-			all = append(all, Participant{Name: name, Token: in.uvarint()})
+		p := Participant{Name: in.text(), Token: in.uvarint()}
+		if outcomes {
+			p.Outcome = in.next()
 		}
+		all, in.failed = append(all, p), in.failed || p.Name == ""
 	}
 	return all, !in.failed
 }

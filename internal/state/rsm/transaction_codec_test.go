@@ -34,3 +34,17 @@ func FuzzLocksAndDecisions(f *testing.F) {
 		}
 	})
 }
+
+func TestTheFormatsOfParticipants(t *testing.T) {
+	for stored, all := range map[string][]Participant{
+		"\x01a\x03":                 {{Name: "a", Token: 3}},
+		"\x00\x02\x01a\x03\x01\x07": {{Name: "a", Token: 3, Outcome: []byte{7}}},
+	} {
+		if got, ok := decodeParticipants([]byte(stored)); !ok || !reflect.DeepEqual(got, all) || string(appendParticipants(nil, all)) != stored {
+			t.Errorf("%q is read as %+v, and written as %q", stored, got, appendParticipants(nil, all))
+		}
+	}
+	if validRecord(ID{}.key(recordDecision), []byte("\x00\x03\x01a\x03")) {
+		t.Error("a decision of an unknown format is accepted")
+	}
+}

@@ -20,8 +20,28 @@ import (
 // DirectID returns the ID of a direct transaction, for numbers that no other one has.
 func DirectID(unique ...uint64) ID { return hashOf(appendNumbers([]byte("direct"), unique...)) }
 
-// Decline returns the request that takes the place of a RequestDirect for which nothing is done. status is StatusDeclined or StatusBusy.
+// Decline returns the request that takes the place of a RequestDirect for which nothing is done. The caller gets the status.
 func Decline(status Status) Request { return Request{Kind: RequestDecline, Number: uint64(status)} }
+
+// Refusal returns the result that a leader gives without an entry, if it has dropped so many copies of a RequestDirect. It proves that nothing was
+// done only to a caller that has sent no other copy.
+func Refusal(status Status, copies int) []byte {
+	return appendNumbers([]byte{resultOK}, uint64(status), 0, uint64(copies))
+}
+
+// RefusedCopies returns the number in a Refusal, or 0 for any other result of a RequestDirect.
+func RefusedCopies(result []byte) int {
+	body, _ := DecodeResult(result)
+	if a, _ := DecodeAnswer(body); a.Status != StatusDone {
+		return int(a.Number)
+	}
+	return 0
+}
+
+// PreparesDirect reports whether the request is the prepare of a direct transaction.
+func (r *Request) PreparesDirect() bool {
+	return r.Kind == RequestPrepare && Attempt(r.Number) == Direct
+}
 
 // KeyIsWithParticipant reports whether a RequestDirect has a key that its coordinator does not keep.
 func (r *Request) KeyIsWithParticipant(coordinator string) bool {

@@ -4,7 +4,7 @@ package mutants
 var directMutants = []Mutant{
 	{
 		Name: "inquiry-aborts-a-parked-transaction", Hazard: 300, File: "internal/replica/engine/direct.go",
-		Old: "p.item.Body); m.isOpen(r.ID) {", New: "p.item.Body); m.isOpen(r.ID) && r.Name == \"\" {",
+		Old: "return d.id == r.ID }", New: "return d.id == r.ID && r.Name == \"\" }",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard300_", Why: "the vote must take over a second, and still come before its timeout",
 	},
 	{
@@ -25,7 +25,17 @@ var directMutants = []Mutant{
 	{
 		Name: "refused-transaction-is-committed", Hazard: 300, File: "internal/replica/engine/direct.go",
 		Old: "e.intact = min(e.intact, i)", New: "e.intact = max(e.intact, i)",
-		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard300_", Why: "a step of the coordinator must take two seconds, and then return",
+		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard300_", Why: "a step of the coordinator must take seven seconds, and then return",
+	},
+	{
+		Name: "refusal-of-one-copy-counts-for-all", Hazard: 310, File: "internal/routing/router/command.go",
+		Old: "copies <= c.unsettled {", New: "copies < c.unsettled {",
+		Level: ByTest, CaughtBy: "./internal/routing/router -run ^TestHazard310_", Why: "an answer must be lost, and the next attempt be dropped without an entry",
+	},
+	{
+		Name: "copy-of-a-transaction-runs-its-steps", Hazard: 311, File: "internal/replica/engine/direct.go",
+		Old: "!command.IsZero() && first.join", New: "command.IsZero() && first.join",
+		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard311_", Why: "a step must take over two seconds, and to run it again breaks no history",
 	},
 	foundByModel("participant-commits-when-the-coordinator-fails", "internal/replica/coordinator/direct.go",
 		"ok && locked && answer.Number == vote.Number {", "ok && locked && answer.Status == rsm.StatusDone {", "Simulator", "transactions,errors"),

@@ -38,6 +38,9 @@ type holdingPoster struct {
 func (p holdingPoster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
 	for _, r := range requests {
 		if isHeld(to.Name, r) {
+			if r.PreparesDirect() { // only its answer is held
+				p.Poster.Post(ctx, to, r)
+			}
 			must(p.t, os.WriteFile(heldFile(p.work, r.Kind, to.Name), nil, 0o600))
 			if r.Kind != rsm.RequestResolve && r.Kind != rsm.RequestInquire {
 				select {}
@@ -54,7 +57,7 @@ func isHeld(to string, r rsm.Request) bool {
 	case rsm.RequestDeliver:
 		return r.Brief || bytes.Contains(r.Body, []byte("held")) // all replies, and the messages that say so
 	case rsm.RequestPrepare:
-		return strings.HasSuffix(to, "unasked")
+		return strings.HasSuffix(to, "unasked") || r.PreparesDirect() && strings.HasSuffix(to, "unanswered")
 	case rsm.RequestResolve:
 		return strings.HasSuffix(to, "unheard")
 	case rsm.RequestChores:

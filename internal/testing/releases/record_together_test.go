@@ -164,6 +164,30 @@ func (r *recorder) leaveTransactions(prefix string) {
 		r.awaitHeld(rsm.RequestResolve, write.Parts[1].Group)
 		r.always(read, write, read)
 	}
+	r.leaveDirectTransactions(prefix + "direct/")
+}
+
+// leaveDirectTransactions leaves transactions of two objects. The last one decides, and the lock of the first one holds the caller's key.
+func (r *recorder) leaveDirectTransactions(prefix string) {
+	// The participant is locked, and the coordinator has stored nothing. The caller is gone.
+	write, read := r.transfer(prefix+"undecided/", part{"a unanswered", -30}, part{"b", 30})
+	ctx, cancel := context.WithCancel(r.t.Context())
+	go write.call(ctx, r.node)
+	r.awaitHeld(rsm.RequestPrepare, write.Parts[0].Group)
+	cancel()
+	r.endsWhole(write, read, `[100,100]`, `[70,130]`)
+
+	// The decision has the outcome for the key, and the participant has not heard it.
+	for _, c := range []struct {
+		name     string
+		last     int
+		balances string
+	}{{"committed/", 30, `[70,130]`}, {"failed/", -101, `[100,100]`}} {
+		write, read = r.transfer(prefix+c.name, part{"a unheard", -30}, part{"b", c.last})
+		write, read.Want = r.answered(write), json.RawMessage(c.balances)
+		r.awaitHeld(rsm.RequestResolve, write.Parts[0].Group) // in the general protocol, the first object gets no such request
+		r.always(read, write, read)
+	}
 }
 
 // transferDuringBackup returns a function that makes two groups save their states for the backup that runs.

@@ -71,7 +71,7 @@ type countingPoster struct {
 
 func (c countingPoster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
 	results := c.Poster.Post(ctx, to, requests...)
-	if r := requests[0]; r.Kind == rsm.RequestPrepare && rsm.Attempt(r.Number) == rsm.Direct && results[0].Value.Number != 0 {
+	if r := requests[0]; r.PreparesDirect() && results[0].Value.Number != 0 {
 		c.f.result.Counts[DirectVotes]++
 	}
 	return results
