@@ -11,12 +11,12 @@ import (
 
 func TestASilentParticipantAbortsATransactionOnce(t *testing.T) {
 	t.Parallel()
-	t.Run("two objects", func(t *testing.T) { abortsOnce(t, 2, 2) }) // directly, and then with the general protocol
-	t.Run("three objects", func(t *testing.T) { abortsOnce(t, 3, 1) })
+	t.Run("two objects", func(t *testing.T) { abortsOnce(t, 2) })
+	t.Run("three objects", func(t *testing.T) { abortsOnce(t, 3) })
 }
 
-// abortsOnce lets the second object of a transaction hang. The step of the first one may run so many times.
-func abortsOnce(t *testing.T, objects, runs int) {
+// abortsOnce lets the second object of a transaction hang.
+func abortsOnce(t *testing.T, objects int) {
 	var begun atomic.Int32
 	d, silence := group.DefineObject("silent", func() *int { return new(int) }), make(chan struct{})
 	begin := group.Command0(d, "begin", func(*int) (int, error) { return int(begun.Add(1)), nil })
@@ -33,9 +33,7 @@ func abortsOnce(t *testing.T, objects, runs int) {
 	is(t, 1)(begin.Call(ctx, c, "a"))
 	steps := []group.Step{begin.On("a"), hang.On("b"), read.On("c")}
 	fails(t, group.Transact(ctx, c, steps[:objects]...), group.ErrAborted, group.NotProposed)
-	if got, err := begin.Call(ctx, c, "a"); got < 3 || got > 2+runs || err != nil {
-		t.Errorf("the step has run %d times, %v", got-2, err)
-	}
+	is(t, 3)(begin.Call(ctx, c, "a"))
 }
 
 func TestARefusalAfterALostAttemptIsUnknown(t *testing.T) {

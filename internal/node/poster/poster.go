@@ -4,6 +4,7 @@ package poster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -131,12 +132,39 @@ type beginsWithin struct {
 }
 
 func (p beginsWithin) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+	left := time.Duration(p.until - p.Exec.Monotonic())
+	if requests[0].Kind == rsm.RequestDirect && left > 4*probeTime { // a caller with less time makes no other attempt
+		return p.postDirect(ctx, to, requests[0], left)
+	}
 	if requests[0].Begins() {
-		limited, cancel := p.WithTimeout(ctx, time.Duration(p.until-p.Exec.Monotonic()))
+		limited, cancel := p.WithTimeout(ctx, left)
 		defer cancel()
 		ctx = limited
 	}
 	return p.Poster.Post(ctx, to, requests...)
+}
+
+// probeTime is how long before its limit a direct transaction checks that its coordinator has a leader.
+const probeTime = 500 * time.Millisecond
+
+// postDirect ignores the limit if the coordinator has a leader by then. A direct transaction does not report that it has begun, so that must do as a sign.
+func (p beginsWithin) postDirect(ctx context.Context, to coordinator.Address, r rsm.Request, limit time.Duration) []group.Result[rsm.Answer] {
+	limited, cancel := scheduler.WithCancel(ctx, p.Exec.Exec)
+	defer cancel()
+	stop := p.Exec.AfterFunc(limit-probeTime, func() {
+		p.Exec.Background(func(context.Context) {
+			if !p.Router.ReachesLeader(limited, to.Name, probeTime) {
+				p.Exec.Sleep(limited, max(time.Duration(p.until-p.Exec.Monotonic()), 1))
+				cancel()
+			}
+		})
+	})
+	defer stop()
+	results := p.Poster.Post(limited, to, r)
+	if call, ok := errors.AsType[*group.CallError](results[0].Err); ok && errors.Is(call, context.Canceled) && ctx.Err() == nil {
+		call.Err = fmt.Errorf("its leader does not answer: %w", context.DeadlineExceeded)
+	}
+	return results
 }
 
 // OnDemandOf returns how the groups of a type are created, nil if they must be added.

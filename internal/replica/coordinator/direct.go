@@ -120,7 +120,7 @@ func (c *Courier) prepareDirect(ctx context.Context, t *Parked) (rsm.Answer, err
 	r, timeout := &t.Request, PrepareTimeout
 	left, first := cmp.Or(time.Duration(r.Number), Timeout), r.Reply < t.Self.Name
 	if first {
-		timeout = max(left, Timeout) // a client's next attempt finds the outcome by its key
+		timeout = max(left, Timeout) // if the caller gives up, its retry finds the outcome by the key
 	}
 	prepare := r.Prepare(t.ID, t.Self.Name)
 	prepare.Stamp = uint64(c.Now().Add(min(directWait, left/3)).UnixNano())

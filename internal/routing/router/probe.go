@@ -57,6 +57,14 @@ func (r *Router) probe(route cache.Route) *probe {
 	return p
 }
 
+// ReachesLeader reports whether the leader of a group confirms its majority to this node within a time.
+func (r *Router) ReachesLeader(ctx context.Context, name string, within time.Duration) bool {
+	ctx, cancel := r.Exec.WithTimeout(ctx, within)
+	defer cancel()
+	route, err := r.Route(ctx, name)
+	return err == nil && r.leads(ctx, route, r.Exec.Now().Add(within))
+}
+
 func (r *Router) leads(ctx context.Context, route cache.Route, deadline time.Time) bool {
 	if route.Leader != r.ID {
 		return r.ask(ctx, route, rpc.AppendProbe(nil, route.Group), deadline).err == nil
