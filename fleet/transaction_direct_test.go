@@ -83,10 +83,12 @@ func TestHazard300_AnInquiryDoesNotAbortAParkedTransaction(t *testing.T) {
 	})
 }
 
-// withSlowJars is withDirectJars for one node and the real clock, since that of a bubble stands still while anything waits for a running step.
+// withSlowJars is withDirectJars with the real clock, since that of a bubble stands still while anything waits for a running step. The jars are on
+// the second node, so the first one repeats a request that takes long.
 func withSlowJars(t *testing.T, test func(distantJars)) {
 	j := newJars(group.DefineObject, "jar", 1)
-	d := distantJars{jars: j, t: t, nodes: fleettest.Start(t, 1, j).Nodes()}
+	d := distantJars{jars: j, t: t, nodes: startApart(t, j, 2, map[string]int{jarName(0): 1, jarName(1): 1}).Nodes()}
+	eventually(t, "transactions are direct", d.nodes[1].TransactsDirectly)
 	awaitDirect(t, d.nodes[0], j, jarName(0), jarName(1))
 	d.wantCoins(0, 0)
 	test(d)
@@ -145,6 +147,13 @@ func TestHazard311_SlowStepsRunOnce(t *testing.T) {
 			noErrors(d.t, group.Transact(patiently(d.t), d.nodes[0], d.add.On(a, 1), d.hold.On(a), d.add.On(b, 1), d.hold.On(b)))
 		})
 	}
+	run("the first coordinates, and is slow", []time.Duration{0, 7500 * time.Millisecond}, func(d distantJars) {
+		r := d.directRequest(1, d.hold.On(a), d.add.On(b, 0))
+		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != rsm.StatusDone || err != nil {
+			d.t.Errorf("%+v, %v", got, err)
+		}
+		noErrors(d.t, transact(patiently(d.t), d.nodes[0], d.add.On(a, 1), d.add.On(b, 1)))
+	})
 	run("the first coordinates, and the last is too slow", []time.Duration{0, 8 * time.Second}, func(d distantJars) {
 		r := d.directRequest(1, d.add.On(a, 1), d.add.On(b, 1), d.hold.On(b))
 		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != rsm.StatusAborted || err != nil {

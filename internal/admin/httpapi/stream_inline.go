@@ -29,7 +29,7 @@ type inlining struct {
 	held  bool // answers wait for flushInline. Only the goroutine that reads uses it
 
 	mu      sync.Mutex
-	running *lazyTimeout // the context of the query that the reading goroutine answers
+	running *lazyTimeout // the context of the query or write that occupies the reading goroutine
 	guard   *time.Timer  // it is not stopped after each query, since that would cost as much as inlining saves
 	guarded bool         // guard is running
 }
@@ -75,11 +75,12 @@ func (t *callStream) flushInline(writing *lazyTimeout) (reads bool, err error) {
 	}
 	t.inline.held = false
 	t.beginInline(writing)
+	defer t.endInline(writing) // also after a panic
 	err = t.answers.Flush(t.out)
 	return t.endInline(writing), err
 }
 
-// guardInline takes over from whichever query runs now. If that has only just begun, this costs one goroutine.
+// guardInline takes over from whichever query or write runs now. If that has only just begun, this costs one goroutine.
 func (t *callStream) guardInline() {
 	t.inline.mu.Lock()
 	running := t.inline.running
@@ -88,7 +89,7 @@ func (t *callStream) guardInline() {
 	t.takeOver(running)
 }
 
-// takeOver starts another goroutine that reads, if the present one still answers the query of a context.
+// takeOver starts another goroutine that reads, if the present one is still occupied with the query or write of a context.
 func (t *callStream) takeOver(ctx *lazyTimeout) {
 	in := &t.inline
 	in.mu.Lock()
@@ -99,7 +100,7 @@ func (t *callStream) takeOver(ctx *lazyTimeout) {
 	}
 }
 
-// endInline reports whether the goroutine that has answered a query still is the one that reads.
+// endInline reports whether the goroutine that has finished a query or write still is the one that reads.
 func (t *callStream) endInline(ctx *lazyTimeout) (reads bool) {
 	in := &t.inline
 	in.mu.Lock()

@@ -114,20 +114,26 @@ func answerIn(result []byte) (a rsm.Answer, ok bool) {
 	return a, err == nil
 }
 
+// StepTime returns how long a group of a direct transaction may take for its steps. As in the general protocol, the group whose name sorts first has
+// the caller's time. If the caller gives up, its retry finds the outcome by the key.
+func StepTime(r *rsm.Request, first bool) time.Duration {
+	if first {
+		return max(time.Duration(r.Number), Timeout)
+	}
+	return PrepareTimeout
+}
+
 // prepareDirect asks for the vote. It leaves the caller most of its time to fall back. A group is created only after all earlier names have
 // succeeded, see coordination.prepare.
 func (c *Courier) prepareDirect(ctx context.Context, t *Parked) (rsm.Answer, error) {
-	r, timeout := &t.Request, PrepareTimeout
+	r := &t.Request
 	left, first := cmp.Or(time.Duration(r.Number), Timeout), r.Reply < t.Self.Name
-	if first {
-		timeout = max(left, Timeout) // if the caller gives up, its retry finds the outcome by the key
-	}
 	prepare := r.Prepare(t.ID, t.Self.Name)
 	prepare.Stamp = uint64(c.Now().Add(min(directWait, left/3)).UnixNano())
 	if c.Traces != nil {
 		ctx = tracing.WithParent(ctx, t.Parent)
 	}
-	ctx, cancel := c.Poster.WithTimeout(ctx, timeout)
+	ctx, cancel := c.Poster.WithTimeout(ctx, StepTime(r, first))
 	defer cancel()
 	result := c.Poster.Post(ctx, Address{Name: r.Reply, Type: r.Type, Create: first}, prepare)[0]
 	return result.Value, result.Err

@@ -72,7 +72,7 @@ func transactDirectly(ctx context.Context, p Poster, r rsm.Request, steps typede
 		case err == nil && result.Value.Status == rsm.StatusBusy:
 			continue
 		case err == nil && result.Value.Status == rsm.StatusAborted:
-			result.Err = fmt.Errorf("an object has not run its steps within %v: %w", PrepareTimeout, group.ErrAborted)
+			result.Err = fmt.Errorf("an object has not run its steps in time: %w", group.ErrAborted)
 			return names[1], result
 		case err == nil && result.Value.Status == rsm.StatusDone,
 			group.OutcomeOf(err) == group.Unknown,

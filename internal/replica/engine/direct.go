@@ -3,12 +3,14 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
@@ -49,21 +51,30 @@ type direct struct {
 	holder      rsm.ID // the last one that the item has waited for
 	givesUpAt   int64  // behind that holder. It is monotonic, like the next
 	parkedAt    int64
-	queuedAt    int64 // 0 until the item has come back from the courier
-	command     group.CommandID
+	queuedAt    int64         // 0 until the item has come back from the courier
+	patience    time.Duration // how long the item may wait from then on
 
 	mu      sync.Mutex
 	callers []func([]byte, error) // one for each copy of the request, nil once they are answered
 }
 
-// findOpen returns an open transaction of the member, or nil.
-func (m *member) findOpen(wanted func(*direct) bool) *direct {
-	for i := 0; m.queue.openBytes > 0 && i < len(m.loop.parked); i++ {
-		if d := m.loop.parked[i]; d.member == m && wanted(d) {
-			return d
-		}
-	}
-	return nil
+// A directKey is the same for all copies of a request that reach a leader.
+type directKey struct {
+	group   ident.GroupID
+	term    uint64
+	owner   uint32
+	command group.CommandID
+}
+
+// isOpen reports whether the member has an open transaction with an ID.
+func (m *member) isOpen(id rsm.ID) bool {
+	return m.queue.openBytes > 0 && slices.ContainsFunc(m.loop.parked, func(d *direct) bool { return d.member == m && d.id == id })
+}
+
+func (d *direct) answered() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.callers == nil
 }
 
 // join lets a copy of the request wait for the same answer, and reports whether it does. A caller sends copies while a slow step runs, and each
@@ -104,10 +115,11 @@ func (d *direct) close() {
 // checkParked runs at each tick, so that no transaction needs a timer.
 func (l *eventLoop) checkParked() {
 	l.parked = slices.DeleteFunc(l.parked, func(d *direct) bool { return d.member == nil })
+	maps.DeleteFunc(l.joinable, func(_ directKey, d *direct) bool { return d.answered() })
 	for _, d := range l.parked {
 		switch q, waited := &d.member.queue, time.Duration(l.now()-d.queuedAt); {
 		case d.queuedAt == 0:
-		case waited >= coordinator.PrepareTimeout:
+		case waited >= d.patience:
 			q.expire(d.member, d, group.ErrAborted)
 		case waited >= queueTimeout && q.evaluation == nil:
 			q.expire(d.member, d, group.ErrOverloaded)
@@ -162,7 +174,7 @@ func (q *proposalQueue) intercepts(m *member, p *proposal) bool {
 			q.confirm(m) // the majority may have been lost during a slow prepare
 		}
 	case rsm.RequestInquire:
-		if _, r, _ := rsm.ReadItem(p.item.Body); m.findOpen(func(d *direct) bool { return d.id == r.ID }) != nil {
+		if _, r, _ := rsm.ReadItem(p.item.Body); m.isOpen(r.ID) {
 			p.done(rsm.StatusResult(rsm.StatusPending), nil)
 			return true
 		}
@@ -172,9 +184,9 @@ func (q *proposalQueue) intercepts(m *member, p *proposal) bool {
 
 // park opens a transaction and passes it to the courier. If it returns false, it has declined the proposal, which must join the queue.
 func (q *proposalQueue) park(m *member, arrived *proposal) bool {
-	command := group.CommandID{Session: arrived.item.Session, Sequence: arrived.item.Sequence}
-	first := m.findOpen(func(d *direct) bool { return d.command == command && d.term == m.core.Term() })
-	if first != nil && !command.IsZero() && first.join(arrived.done) {
+	item := &arrived.item
+	key := directKey{m.spec.Group, m.core.Term(), item.Owner, group.CommandID{Session: item.Session, Sequence: item.Sequence}}
+	if first := m.loop.joinable[key]; first != nil && first.join(arrived.done) {
 		return true
 	}
 	if err := m.applier.Busy(); err != nil {
@@ -197,7 +209,11 @@ func (q *proposalQueue) park(m *member, arrived *proposal) bool {
 	// The count begins again with the process, which may go on in the same term.
 	d.id = rsm.DirectID(uint64(m.spec.Group), m.core.Term(), m.loop.directs, uint64(h.exec.Now().UnixNano()), uint64(h.config.Rand(1<<30)))
 	d.participant, d.term, d.size = r.Reply, m.core.Term(), len(p.item.Body)+parkedOverhead
-	d.member, d.parkedAt, d.command, d.callers = m, m.loop.now(), command, append(d.callers, p.done)
+	d.member, d.parkedAt, d.callers = m, m.loop.now(), append(d.callers, p.done)
+	d.patience = coordinator.StepTime(&r, m.spec.Name < d.participant)
+	if !key.command.IsZero() {
+		m.loop.joinable[key] = d
+	}
 	m.loop.parked, q.openBytes = append(m.loop.parked, d), q.openBytes+d.size
 	q.confirm(m)
 	resume := func(next rsm.Request, then func(result []byte, err error, proposed bool)) {
@@ -214,7 +230,7 @@ func (q *proposalQueue) park(m *member, arrived *proposal) bool {
 	self := coordinator.Address{Name: m.spec.Name, Type: m.spec.Type}
 	if !h.config.OnDirect(&coordinator.Parked{Group: m.spec.Group, Self: self, ID: d.id, Request: r, Parent: d.parent, Resume: resume}) {
 		d.close()
-		p.done(nil, ErrStopped)
+		d.answer(nil, ErrStopped)
 	}
 	return true
 }

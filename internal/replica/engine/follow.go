@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -217,6 +218,11 @@ func (h *loader) fold(g ident.GroupID) {
 			m.whileRunning(m.leaveAtOnce)
 		}
 	}})
+}
+
+// onlyFolds reports whether a member was loaded for nothing but a snapshot.
+func onlyFolds(waiters []residency.Waiter) bool {
+	return len(waiters) > 0 && !slices.ContainsFunc(waiters, func(w residency.Waiter) bool { return !w.Folds })
 }
 
 // leaveAtOnce unloads a member that sleeps, without waiting for UnloadAfter.

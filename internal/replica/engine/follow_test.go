@@ -234,7 +234,9 @@ func loseLeaderBeforeCommit(t *testing.T, deaf consensus.MemberID) {
 	})
 	o.cutOff(1, true)
 	o.eventually("node 2 has noticed it", func() bool { return o.host(2).Health.gone(1) })
-	o.host(2).loader.load(g1, true, 0, func(error) {}) // as for a call
+	if deaf != 0 {
+		o.host(2).loader.load(g1, true, 0, func(error) {}) // as for a call
+	}
 	time.Sleep(10 * time.Second)
 	if info, _ := o.host(2).Directory.Info(g1); info.Leader <= 1 {
 		t.Errorf("the followers have elected no leader: %+v", info)

@@ -131,6 +131,7 @@ func (q *proposalQueue) awaitsRelease(m *member) bool {
 	if l.Holder == (rsm.ID{}) || m.appliedAt != m.core.LastIndex() {
 		return false
 	}
+	q.dropExpired(m, l.Holder)
 	all := true
 	for i := range q.waiting {
 		p := &q.waiting[i]
@@ -144,15 +145,9 @@ func (q *proposalQueue) awaitsRelease(m *member) bool {
 	return all
 }
 
-// overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, but see preferPrepare
-// and preferVoted. It refuses those that would lock the object for somebody who has given up: with each retry of their callers there would be more of them.
-func (q *proposalQueue) overtake(m *member) {
-	holder := m.applier.Ledger().Holder
-	if holder == (rsm.ID{}) {
-		q.preferVoted(0, true)
-		return
-	}
-	now, first := m.host.Clock.Now().UnixNano(), 0
+// dropExpired refuses the proposals that would lock the object for somebody who has given up: with each retry of their callers there would be more of them.
+func (q *proposalQueue) dropExpired(m *member, holder rsm.ID) {
+	now := m.host.Clock.Now().UnixNano()
 	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
 		expired := p.expires != 0 && p.expires < now && !rsm.Passes(&p.item, holder)
 		if expired {
@@ -161,6 +156,18 @@ func (q *proposalQueue) overtake(m *member) {
 		}
 		return expired
 	})
+}
+
+// overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, but see preferPrepare
+// and preferVoted.
+func (q *proposalQueue) overtake(m *member) {
+	holder := m.applier.Ledger().Holder
+	if holder == (rsm.ID{}) {
+		q.preferVoted(0, true)
+		return
+	}
+	q.dropExpired(m, holder)
+	first := 0
 	advance := func(wanted func(*rsm.Item) bool) {
 		for i := first; i < len(q.waiting); i++ {
 			if wanted(&q.waiting[i].item) {

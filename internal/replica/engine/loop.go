@@ -53,25 +53,27 @@ type eventLoop struct {
 	// blocked is set while the log accepts no batch. The batch is kept and offered again in every iteration. Meanwhile
 	// entries of leaders and most proposals are refused, so that it stays small.
 	blocked        bool
-	held           int            // bytes of the proposals that wait for the log
-	drawn          int            // bytes of this iteration's commands, while the disk is full
-	nextWarning    int64          // monotonic time before which no warning about a blocked log is repeated
-	down           []ident.NodeID // the nodes that are silent
-	wakes, unloads liveness.Turns // see visit
-	directs        uint64         // counts the direct transactions, see park
-	parked         []*direct      // those that are open, or were at the last tick
-	hand           int            // position in members, see makeRoom
-	open           []openEntry    // the oldest first
+	held           int                   // bytes of the proposals that wait for the log
+	drawn          int                   // bytes of this iteration's commands, while the disk is full
+	nextWarning    int64                 // monotonic time before which no warning about a blocked log is repeated
+	down           []ident.NodeID        // the nodes that are silent
+	wakes, unloads liveness.Turns        // see visit
+	directs        uint64                // counts the direct transactions, see park
+	parked         []*direct             // those that are open, or were at the last tick
+	joinable       map[directKey]*direct // those that are not answered, or were not at the last tick
+	hand           int                   // position in members, see makeRoom
+	open           []openEntry           // the oldest first
 
 	bytes atomic.Int64 // memory of the members, see weigh
 }
 
 func newLoop(h *Host, index int) *eventLoop {
 	l := &eventLoop{
-		host:  h,
-		index: index,
-		wake:  make(chan struct{}, 1),
-		done:  make(chan struct{}),
+		joinable: make(map[directKey]*direct),
+		host:     h,
+		index:    index,
+		wake:     make(chan struct{}, 1),
+		done:     make(chan struct{}),
 	}
 	l.sender.encode = func(dst []byte) []byte { return appendMessage(dst, l.sender.group, l.sender.message) }
 	return l

@@ -290,7 +290,7 @@ func (m *member) reloaded(err error) {
 	}
 	if err == nil && u.Open > 0 {
 		m.core.AskForLeader()
-	} else if err == nil && len(waiters) == 1 && waiters[0].Folds && h.Health.behind.Of(g) == nil {
+	} else if err == nil && onlyFolds(waiters) && h.Health.behind.Of(g) == nil {
 		m.core.SleepLeaderless()
 	}
 	m.routes.peers = u.AppendOthers(m.routes.inline[:0], h.node) // they were counted all the time

@@ -226,7 +226,7 @@ func (c *commandCall) limitWait(route cache.Route, o *calloption.Options) {
 // settle takes the outcome of an attempt. It returns nil if the group has answered.
 func (c *commandCall) settle(route cache.Route, a *attempt) error {
 	if a.err == nil && c.proposed && !c.fallBackAt.IsZero() {
-		if copies := rsm.RefusedCopies(a.result); copies > 0 && copies <= c.unsettled { // an attempt that the leader has not counted may commit
+		if copies := rsm.RefusedCopies(a.result); copies > 0 && (c.repeated || copies <= c.unsettled) { // an attempt that the leader has not counted may commit
 			return fmt.Errorf("group %q has dropped the transaction: %w", c.name, group.ErrOverloaded)
 		}
 	}

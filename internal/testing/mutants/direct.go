@@ -29,12 +29,12 @@ var directMutants = []Mutant{
 	},
 	{
 		Name: "refusal-of-one-copy-counts-for-all", Hazard: 310, File: "internal/routing/router/command.go",
-		Old: "copies <= c.unsettled {", New: "copies < c.unsettled {",
+		Old: "copies <= c.unsettled) {", New: "copies < c.unsettled) {",
 		Level: ByTest, CaughtBy: "./internal/routing/router -run ^TestHazard310_", Why: "an answer must be lost, and the next attempt be dropped without an entry",
 	},
 	{
 		Name: "copy-of-a-transaction-runs-its-steps", Hazard: 311, File: "internal/replica/engine/direct.go",
-		Old: "!command.IsZero() && first.join", New: "command.IsZero() && first.join",
+		Old: "if !key.command.IsZero() {", New: "if key.command.IsZero() {",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard311_", Why: "a step must take over two seconds, and to run it again breaks no history",
 	},
 	foundByModel("participant-commits-when-the-coordinator-fails", "internal/replica/coordinator/direct.go",
