@@ -127,7 +127,7 @@ type Config struct {
 
 	// Labels are facts about this node, such as its kind of disk or the address of its own HTTP service. All nodes know them, see
 	// [Node.Labels], and groups can require them, see [group.Placement]. To change them, restart the node. At most 16; keys and
-	// values have up to 200 bytes. The label "zone" is always the zone of the node.
+	// values have up to 200 bytes. Placement rules also see the label "zone", which is always the zone of the node.
 	Labels map[string]string
 	// Weight is this node's share of members relative to others. Default 1.
 	Weight int

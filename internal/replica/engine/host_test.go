@@ -107,6 +107,7 @@ func TestSnapshotsCompactTheLogAndFeedTheLate(t *testing.T) {
 		c.command(g1, Proposal{Body: number(1)})
 	}
 	c.eventually("the leader's log is compacted", func() bool {
+		c.command(g1, Proposal{Body: number(0)}) // the first snapshot may have outlasted the commands, and only a command begins the next
 		s, err := c.host(c.leader(g1)).Directory.Status(t.Context(), g1)
 		return err == nil && s.Core.First > 100
 	})
