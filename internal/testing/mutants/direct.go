@@ -4,7 +4,7 @@ package mutants
 var directMutants = []Mutant{
 	{
 		Name: "inquiry-aborts-a-parked-transaction", Hazard: 300, File: "internal/replica/engine/direct.go",
-		Old: "return d.id == r.ID }", New: "return d.id == r.ID && r.Name == \"\" }",
+		Old: "d.member == m && d.id == id }", New: "d.member == m && d.id == id && false }",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard300_", Why: "the vote must take over a second, and still come before its timeout",
 	},
 	{
