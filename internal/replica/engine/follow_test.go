@@ -196,6 +196,7 @@ func TestHazard294_AnEarlierTimerMakesTheLeaderTakeASnapshot(t *testing.T) {
 			o.awaitUnloaded(g1, 1, 2, 3)
 			return o.counts(1).Tails == 0
 		})
+		o.eventually("the snapshot is durable", func() bool { return !o.hasLog(1, g1) })
 		o.call("soon")
 		o.awaitUnloaded(g1, 1, 2, 3)
 		if o.counts(1).Tails != 0 {
