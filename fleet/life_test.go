@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -273,6 +274,11 @@ func TestRecoverAfterTheQuorumIsLost(t *testing.T) {
 			t.Fatal(err)
 		}
 		gone := map[string]bool{s.Members[0].Node: true, s.Members[1].Node: true}
+		survivor := nodes[slices.IndexFunc(nodes, func(n *fleet.Node) bool { return n.Name() == s.Members[2].Node })]
+		eventually(t, "the survivor has the command, which only a majority needed", func() bool {
+			got, _ := get.Call(t.Context(), survivor, "g", group.Local())
+			return got == 4
+		})
 		var left []*fleet.Node
 		for _, n := range nodes {
 			if gone[n.Name()] {
