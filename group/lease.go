@@ -18,7 +18,7 @@ import (
 func (d *Definition[S]) LeaseDrift(drift time.Duration) *Definition[S] {
 	d.mustBeOpen()
 	if drift <= 0 || drift >= maxElectionTimeout {
-		panic(fmt.Sprintf("group: type %q: LeaseDrift is %v: give more than 0, and less than the election timeout", d.name, drift))
+		panic(fmt.Sprintf("group: type %q: LeaseDrift is %v: give more than 0 and less than %v, such as 100ms", d.name, drift, maxElectionTimeout))
 	}
 	d.leaseDrift = drift
 	return d

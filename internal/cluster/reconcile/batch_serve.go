@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -86,18 +87,40 @@ type joinedBatch struct {
 	stop func() bool
 }
 
+// joinedBatches has the batches of other nodes that wait for their next request.
+type joinedBatches struct {
+	mu    sync.Mutex
+	byKey map[batchKey]joinedBatch
+}
+
+func (j *joinedBatches) put(key batchKey, b joinedBatch) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.byKey == nil {
+		j.byKey = make(map[batchKey]joinedBatch)
+	}
+	j.byKey[key] = b
+}
+
+func (j *joinedBatches) take(key batchKey) (joinedBatch, bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	b, ok := j.byKey[key]
+	delete(j.byKey, key)
+	return b, ok
+}
+
 // await keeps the members of a batch for its next request, and releases them if none comes.
 func (r *Reconciler) await(key batchKey, held *engine.Held) {
-	r.joined.Store(key, joinedBatch{held, r.Exec.AfterFunc(holdTimeout, func() {
-		r.joined.Delete(key)
+	r.joined.put(key, joinedBatch{held, r.Exec.AfterFunc(holdTimeout, func() {
+		r.joined.take(key)
 		r.Exec.Background(func(context.Context) { held.Release(engine.Moved{}) })
 	})})
 }
 
 // takeJoined returns the members of a batch, or nil if it has not begun or has expired.
 func (r *Reconciler) takeJoined(key batchKey) *engine.Held {
-	stored, _ := r.joined.LoadAndDelete(key)
-	if b, ok := stored.(joinedBatch); ok && b.stop() {
+	if b, ok := r.joined.take(key); ok && b.stop() {
 		return b.held
 	}
 	return nil

@@ -67,7 +67,7 @@ type Reconciler struct {
 	silent         silentVoters
 	rollCalls      rollCalls
 	batches        batchQueue
-	joined         sync.Map         // batchKey → joinedBatch
+	joined         joinedBatches
 	started        scheduler.Signal // members were started
 	snapshotsFixed atomic.Bool      // an operator limits small snapshots too, so there are no seeds
 	plan           atomic.Pointer[planner.Report]

@@ -167,7 +167,7 @@ type shared struct {
 // NewHost returns a host without members. Resume starts those in the store.
 func NewHost(c HostConfig) (*Host, error) {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	c.Tick = cmp.Or(c.Tick, 50*time.Millisecond)
+	c.Tick = cmp.Or(c.Tick, defaultTick)
 	c.Loops = cmp.Or(max(c.Loops, 0), runtime.GOMAXPROCS(0))
 	c.ApplyWorkers = cmp.Or(max(c.ApplyWorkers, 0), runtime.GOMAXPROCS(0))
 	c.Exec = cmp.Or(c.Exec, scheduler.System)

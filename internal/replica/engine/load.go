@@ -58,9 +58,7 @@ func (m *member) coreConfig(c group.Config) consensus.Config {
 		cc.SleepTicks = ticks(c.SleepAfter)
 	}
 	if c.LeaseDrift > 0 {
-		// Followers count in ticks how long they elect no other leader. The first tick may come right after the
-		// heartbeat, and two ticks may have been late when the heartbeat came.
-		cc.LeaseNanos = max(1, int64(c.ElectionTimeout-c.LeaseDrift-3*h.tick))
+		cc.LeaseNanos = max(1, int64(c.ElectionTimeout-c.LeaseDrift-leaseMarginTicks*h.tick))
 		cc.TickNanos = int64(h.tick)
 	}
 	if h.config.Tune != nil {

@@ -185,8 +185,14 @@ type reads struct {
 // asleep and be unloaded, and its load would delay the group when another member fails.
 const askAllEvery = 100 * time.Millisecond
 
-// LeaseMargin is how much shorter a lease is than ElectionTimeout less LeaseDrift, with the default tick. See coreConfig.
-const LeaseMargin = 150 * time.Millisecond
+const (
+	defaultTick = 50 * time.Millisecond
+	// leaseMarginTicks is how much shorter a lease is than ElectionTimeout less LeaseDrift. Followers count in ticks how long they elect no
+	// other leader. The first tick may come right after the heartbeat, and two ticks may have been late when the heartbeat came.
+	leaseMarginTicks = 3
+	// LeaseMargin is that margin with the default tick.
+	LeaseMargin = leaseMarginTicks * defaultTick
+)
 
 // readRound has the queries that arrived in one iteration of the event loop. They share a read index.
 type readRound struct {

@@ -44,7 +44,6 @@ type residence struct {
 	early    atomic.Bool // memory is short, so it does not wait for UnloadAfter
 	passing  bool        // it leaves the memory when its calls end, see residency.Memory.Churns
 	called   bool        // it was loaded for a call, and not for a snapshot
-	tail     bool        // it leaves without a snapshot, see keepsTail
 }
 
 const (
@@ -199,14 +198,14 @@ func (l *eventLoop) unload(m *member) {
 		l.openBatch().Delete(m.walKey())
 		m.log.unlogged = true
 	}
-	if m.stay.tail = tail; tail {
+	if tail {
 		l.logIdle(m)
 	}
-	l.leave(m, rested, nil)
+	l.leave(m, rested, nil, tail)
 }
 
-// leave replaces a member that has stopped by what stays of it. deferred may be nil.
-func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residency.Deferred) {
+// leave replaces a member that has stopped by what stays of it. deferred may be nil. With tail, it leaves without a snapshot, see keepsTail.
+func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residency.Deferred, tail bool) {
 	h, a, info := l.host, &m.applier, m.info.Load()
 	if m.stay.early.Load() {
 		h.memory.LeftEarly()
@@ -225,7 +224,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	if marked := m.disk.Mark().Index == rested.Index || deferred != nil && deferred.Header.Idle; m.followsUnloaded(rested, marked) {
 		u.Common.Follows, u.Common.Vote = true, m.core.HardState().Vote
 	}
-	if k := a.Kind(); m.stay.tail || deferred == nil && k != nil && k.Object && (h.wal.Full() || h.Health.StoreFull()) {
+	if k := a.Kind(); tail || deferred == nil && k != nil && k.Object && (h.wal.Full() || h.Health.StoreFull()) {
 		u.Tail, _ = residency.TailOf(m.disk.Mark().Index, rested.Index) // on a full disk, it is folded when there is space
 	}
 	if !m.disk.Mark().Recorded {

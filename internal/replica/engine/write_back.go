@@ -29,7 +29,7 @@ func (r *residence) leaveBefore(m *member, s durable.Written, meta consensus.Sna
 	if !ok || !m.applier.StopIdle(true) {
 		return false
 	}
-	m.loop.leave(m, rested, &residency.Deferred{Key: m.spec.Key(), Writer: s.Writer, Header: s.Header(meta, voted)})
+	m.loop.leave(m, rested, &residency.Deferred{Key: m.spec.Key(), Writer: s.Writer, Header: s.Header(meta, voted)}, false)
 	return true
 }
 

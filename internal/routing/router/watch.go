@@ -110,6 +110,9 @@ func (w *watcher) tellNew(ctx context.Context, gone error) error {
 func (w *watcher) watchGroup(ctx context.Context, first watch.Answer) error {
 	s := w.subscribe(w.name, subscriptionKey{w.group, string(w.query)}, first)
 	defer w.unsubscribe(s)
+	// A wait locks each channel that it waits for, so the watchers share only that of the subscription. It also ends when the node closes.
+	ctx, cancel := scheduler.WithCancel(ctx, w.Exec)
+	defer cancel()
 	for seen := uint64(0); ; {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -125,7 +128,7 @@ func (w *watcher) watchGroup(ctx context.Context, first watch.Answer) error {
 		case err != nil:
 			return err
 		default:
-			if err := w.Exec.Await(ctx, 0, changed); err != nil {
+			if _, err := scheduler.Await(ctx, w.Exec, changed); err != nil {
 				return err
 			}
 		}

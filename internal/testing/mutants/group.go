@@ -235,7 +235,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "lease-as-long-as-the-timeout", Hazard: 19, File: "internal/replica/engine/load.go",
-		Old: "cc.LeaseNanos = max(1, int64(c.ElectionTimeout-c.LeaseDrift-3*h.tick))", New: "cc.LeaseNanos = int64(c.ElectionTimeout + c.LeaseDrift)",
+		Old: "cc.LeaseNanos = max(1, int64(c.ElectionTimeout-c.LeaseDrift-leaseMarginTicks*h.tick))", New: "cc.LeaseNanos = int64(c.ElectionTimeout + c.LeaseDrift)",
 		CaughtBy: "./internal/replica/engine -run ^TestLeaseEndsBeforeMembersMayVote$",
 	},
 	{
