@@ -2,6 +2,7 @@ package fleet_test
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -54,6 +55,19 @@ func TestATypeMustLeaveTimeForItsLease(t *testing.T) {
 		cfg.Types, cfg.Defaults = append(cfg.Types, d), c.defaults
 		if err := cfg.Validate(); (err == nil) != c.valid || err != nil && !strings.Contains(err.Error(), `LeaseDrift of type "leased"`) {
 			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestADefaultDriftThatGivesNoLeaseIsLogged(t *testing.T) {
+	t.Parallel()
+	for drift, want := range map[time.Duration]bool{100 * time.Millisecond: false, 900 * time.Millisecond: true} {
+		var log syncBuffer
+		cfg := testConfig(t, "n1")
+		cfg.Defaults, cfg.Logger = group.Config{ElectionTimeout: time.Second, LeaseDrift: drift}, slog.New(slog.NewTextHandler(&log, nil))
+		activate(t, "z", cfg)
+		if got := strings.Contains(log.String(), "no time for a lease"); got != want {
+			t.Errorf("a drift of %v is logged: %v", drift, got)
 		}
 	}
 }
