@@ -40,7 +40,7 @@ var numbers = []struct{ document, source string }{
 	{"at most 16,384 commands in flight", "SlotBits = 14"},
 	{"at most 1,024 unknown outcomes", "maxRetained = 1024"},
 	{"entries of up to 512 KiB", "BatchBytes = 512 << 10"},
-	{"A tick is 50 ms", "cmp.Or(c.Tick, 50*time.Millisecond)"},
+	{"A tick is 50 ms", "defaultTick = 50 * time.Millisecond"},
 	{"one heartbeat every 200 ms", "HeartbeatInterval = 200 * time.Millisecond"},
 	{"silent for 1 s", "NodeTimeout = time.Second"},
 	{"first waits 5 s", "listenFirst = 5 * time.Second"},
