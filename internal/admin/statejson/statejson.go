@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/state/projection"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
@@ -26,12 +27,6 @@ const (
 
 // ErrTooLarge is returned for a state that exceeds MaxBytes or MaxJSON.
 var ErrTooLarge = errors.New("the state is too large to show: it has more than 8 MiB, or more than 32 MiB as JSON; read parts of it with a query")
-
-// The first bytes of what the machines of package group store, see state_machine.go there. They never change.
-const (
-	formatFields  = 1
-	formatVersion = 3 // the version and the format follow
-)
 
 // defined is a machine of group.Define or group.DefineObject.
 type defined interface {
@@ -75,7 +70,7 @@ func Show(t group.Type, stored []byte) (view.GroupState, error) {
 // fill returns why the state has no JSON form.
 func fill(v *view.GroupState, t group.Type, stored []byte) (err error) {
 	defer caught(&err)
-	version, fields := fieldsOf(stored)
+	version, fields := projection.StoredFields(stored)
 	if t == nil {
 		if v.State, _, err = codec.ToJSON(fields, nil, nil, MaxJSON); errors.Is(err, codec.ErrMalformed) {
 			return errors.New("this node lacks the type: ask one that has it")
@@ -106,18 +101,6 @@ func fill(v *view.GroupState, t group.Type, stored []byte) (err error) {
 	}
 	v.State, v.UnknownFields, err = codec.ToJSON(fields, c, reflect.TypeOf(inner.State()).Elem(), MaxJSON)
 	return err
-}
-
-// fieldsOf returns the part of a state that package codec has written, nil if there is none.
-func fieldsOf(stored []byte) (version int, fields []byte) {
-	version = 1
-	if len(stored) > 2 && stored[0] == formatVersion {
-		version, stored = int(stored[1]), stored[2:]
-	}
-	if len(stored) > 1 && stored[0] == formatFields {
-		fields = stored[1:]
-	}
-	return version, fields
 }
 
 // marshal restores a new machine, and returns the JSON of what state then returns.

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
 // ErrLongJSON is returned by ToJSON for a value whose JSON exceeds the limit.
@@ -64,6 +66,10 @@ type jsonWriter struct {
 	encoder *json.Encoder // to out
 	limit   int
 	lacking []string
+
+	// exact is for the cells of a Projector, which Assign must be able to read back. Fields then keep their stored names.
+	exact   bool
+	drifted bool // a struct has other fields than its type
 }
 
 func (w *jsonWriter) write(h hint) {
@@ -99,11 +105,21 @@ func (w *jsonWriter) scalar(v any, h hint) {
 	case float64:
 		w.float(x, 64)
 		return
+	case string:
+		if w.exact {
+			w.out.Write(relation.AppendQuoted(w.out.AvailableBuffer(), []byte(x)))
+			return
+		}
 	case time.Time:
+		if w.exact {
+			w.plain(relation.FormatTime(x, time.RFC3339Nano))
+			return
+		}
 		v = x.Format(time.RFC3339Nano) // encoding/json refuses years after 9999
 	case []byte:
-		if text, ok := asTextOf(x, h); ok {
-			v = text
+		if text, ok := asTextOf(x, h); ok && (!w.exact || readsText(h.goType)) {
+			w.scalar(text, hint{})
+			return
 		}
 	}
 	w.plain(v)
@@ -164,6 +180,7 @@ func (w *jsonWriter) object(n int, h hint) {
 	if h.is(reflect.Map) {
 		key, elem = hint{h.key, h.goType.Key()}, hint{h.elem, h.goType.Elem()}
 	}
+	w.drifted = w.drifted || h.is(reflect.Struct) && n != len(h.fields)
 	w.out.WriteByte('{')
 	for i := 0; i < n && w.err == nil; i++ {
 		if i > 0 {
@@ -184,6 +201,7 @@ func (w *jsonWriter) object(n int, h hint) {
 func (w *jsonWriter) fieldName(of hint) hint {
 	stored := string(w.next(w.length(w.code(), textLength, 1)))
 	i, known := of.byName[stored]
+	w.drifted = w.drifted || !known || of.fields[i].name != stored
 	if !known {
 		if !slices.Contains(of.dropped, stored) {
 			note(&w.lacking, of.layout, stored)
@@ -192,12 +210,19 @@ func (w *jsonWriter) fieldName(of hint) hint {
 		return hint{}
 	}
 	f := of.goType.Field(of.fields[i].index)
-	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-	if name == "" || name == "-" {
-		name = f.Name
+	if w.exact {
+		w.plain(stored)
+	} else {
+		w.plain(jsonName(f))
 	}
-	w.plain(name)
 	return hint{of.fields[i].layout, f.Type}
+}
+
+func jsonName(f reflect.StructField) string {
+	if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
+		return name
+	}
+	return f.Name
 }
 
 func (w *jsonWriter) mapKey(h hint) {

@@ -23,6 +23,9 @@ type Form struct {
 	Codecs  map[int]*codec.Codec // by version
 	Types   map[int]reflect.Type // likewise
 
+	// Current returns the fields of a stored row as this build would write them. It runs code of the program.
+	Current func(row []byte) ([]byte, error)
+
 	table   string
 	history codec.History
 	needs   []string // marks of the builds that read what this one writes, if it converts rows
@@ -40,7 +43,15 @@ func NewFormat[R any](table string) (*Format[R], error) {
 	c, err := codec.New(t, true)
 	form := Form{Version: 1, Codecs: map[int]*codec.Codec{1: c}, Types: map[int]reflect.Type{1: t}, table: table}
 	form.history.Add(c)
-	return &Format[R]{form, map[int]func([]byte) (R, Extra, error){}}, err
+	f := &Format[R]{form, map[int]func([]byte) (R, Extra, error){}}
+	f.Current = func(b []byte) ([]byte, error) {
+		row, _, err := f.Decode(b)
+		if err != nil {
+			return nil, err
+		}
+		return f.Codecs[f.Version].AppendWhole(nil, &row, nil)
+	}
+	return f, err
 }
 
 // Rename is codec.History.Rename.

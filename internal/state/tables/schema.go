@@ -35,7 +35,9 @@ type Table struct {
 	Name     string
 	KeyShape string // see KeyFormat, or one of the shapes of streams
 	Form     *Form
-	Dropped  []string // names of indexes or consumers
+	// KeyFields are the stored names of the fields that make up the key, in order. It is nil unless the program declares them.
+	KeyFields []string
+	Dropped   []string // names of indexes or consumers
 
 	// KeysOf decodes a row of a table. It runs code of the program.
 	KeysOf  func(row []byte) (Keys, error)
