@@ -13,6 +13,9 @@
 //	fleetctl call  GROUP OP [JSON]
 //	fleetctl query GROUP OP [JSON]
 //	fleetctl watch GROUP OP [JSON]       the result, and each new one
+//	fleetctl sql [QUERY]                 on all objects, or on a backup
+//	fleetctl export | import
+//	fleetctl row get|put|delete
 //	fleetctl log inspect|verify DIR      of a stopped node
 //	fleetctl top | events [-f] | doctor | version | completion
 //

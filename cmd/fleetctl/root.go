@@ -98,6 +98,8 @@ func newRoot(a *app) *cobra.Command {
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{outputTable, outputJSON}, cobra.ShellCompDirectiveNoFileComp))
 	root.AddCommand(
 		newStatus(a), newTop(a), newEvents(a), newDoctor(a), newVersion(a), newCompletion(a), newCerts(a), newCall(a), newQuery(a), newWatch(a), newErase(a),
+		newSQL(a), newExport(a), newImport(a),
+		parent("row", "Read and edit one row or one state", newRowGet(a), newRowPut(a), newRowDelete(a)),
 		parent("node", "Inspect and change nodes", newNodeList(a), newNodeShow(a), newNodeDrain(a), newNodeUndrain(a), newNodeScrub(a), newNodeForget(a),
 			newNodeCheck(a), newNodeWait(a)),
 		parent("group", "Inspect and change groups", newGroupList(a), newGroupShow(a), newGroupMembers(a), newGroupState(a), newGroupRows(a), newGroupConfig(a), newGroupAdd(a), newGroupScale(a), newGroupPlace(a), newGroupRemove(a), newGroupTransfer(a), newGroupRecover(a), newGroupSkip(a), newGroupRelease(a)),

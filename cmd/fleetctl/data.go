@@ -1,0 +1,154 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// dataFlags say what sql and export read.
+type dataFlags struct {
+	backups  []string
+	identity string
+	partial  bool
+}
+
+func (f *dataFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&f.backups, "backup", nil, "read this backup, a file or an S3 URL, instead of the running fleet")
+	identityFlag(cmd, &f.identity)
+	cmd.Flags().BoolVar(&f.partial, "partial", false, "leave out groups that cannot be read, and name them, instead of failing")
+}
+
+// read calls do with the source that the flags name, and its tables.
+func (f *dataFlags) read(cmd *cobra.Command, a *app, do func(context.Context, relation.Source, []relation.Table) error) error {
+	if len(f.backups) == 0 && f.identity != "" {
+		return usagef("add --backup, or leave it out", "--identity is for an encrypted backup")
+	}
+	if len(f.backups) == 0 {
+		schema, err := a.schema(cmd.Context())
+		if err != nil {
+			return err
+		}
+		return a.long(cmd, func(ctx context.Context, c *httpapi.Client) error { return do(ctx, reported{c, a}, schema.Tables) })
+	}
+	source, closeSource, err := a.backupSource(cmd.Context(), f.backups, f.identity, f.partial)
+	if err != nil {
+		return err
+	}
+	defer closeSource()
+	a.progress("reading the backup")
+	schema, err := source.Schema(cmd.Context())
+	if a.progress(""); err != nil {
+		return err
+	}
+	return do(cmd.Context(), reported{source, a}, schema.Tables)
+}
+
+func (a *app) schema(ctx context.Context) (relation.Schema, error) {
+	return fetch(ctx, a, func(ctx context.Context, c *httpapi.Client) (relation.Schema, error) { return c.Schema(ctx) })
+}
+
+func findTable(tables []relation.Table, name string) (*relation.Table, error) {
+	if t := relation.Find(tables, name); t != nil {
+		return t, nil
+	}
+	var names []string
+	for _, t := range tables {
+		names = append(names, t.Name)
+	}
+	return nil, failure(fmt.Sprintf("there is no table %q", name), "use one of "+firstOf(names, 20), httpapi.KindNotFound)
+}
+
+// reported is a source that shows its progress and its warnings.
+type reported struct {
+	relation.Source
+	app *app
+}
+
+// namedSkips is how many of the groups that a scan leaves out are named.
+const namedSkips = 100
+
+func (r reported) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Batch, error] {
+	return func(yield func(relation.Batch, error) bool) {
+		a, rows, skipped := r.app, 0, 0
+		line := meter{app: a, next: time.Now().Add(time.Second)}
+		defer func() {
+			if line.clear(); skipped > 0 {
+				a.warn("the result is partial: %s could not be read", plural(skipped, "group"))
+			}
+		}()
+		for b, err := range r.Source.Scan(ctx, s) {
+			if b.Skipped != "" {
+				if skipped++; skipped <= namedSkips {
+					a.warn("%s is left out: %s", b.Object, inWords(b.Skipped))
+				}
+			}
+			if b.Note != "" {
+				a.warn("%s", b.Note)
+			}
+			rows += b.Rows
+			line.show(func() string { return plural(rows, "row") + " read" })
+			if !yield(b, err) {
+				return
+			}
+		}
+	}
+}
+
+func (a *app) warn(format string, args ...any) {
+	a.progress("")
+	fmt.Fprintln(a.errs, "warning: "+quote.Line(fmt.Sprintf(format, args...)))
+}
+
+// A meter shows progress a few times a second.
+type meter struct {
+	app   *app
+	next  time.Time
+	shown bool
+}
+
+func (m *meter) show(line func() string) {
+	if now := time.Now(); now.After(m.next) {
+		m.next, m.shown = now.Add(250*time.Millisecond), true
+		m.app.progress(line())
+	}
+}
+
+func (m *meter) clear() {
+	if m.shown {
+		m.app.progress("")
+	}
+}
+
+// columnNames returns the names of all columns that a table has in SQL, and their types.
+func columnNames(t *relation.Table) (names []string, types []relation.Type) {
+	names, types = []string{relation.ObjectColumn}, []relation.Type{relation.Text}
+	for _, c := range t.Columns {
+		names, types = append(names, c.Name), append(types, c.Type)
+	}
+	return names, types
+}
+
+// eachRow calls do with each row of a batch, which begins with its object.
+func eachRow(b relation.Batch, t *relation.Table, do func([]relation.Value) error) (err error) {
+	row := make([]relation.Value, 1+len(t.Columns))
+	row[0] = relation.TextOf(b.Object)
+	for ; b.Rows > 0 && err == nil; b.Rows-- {
+		if b.Cells, err = relation.ReadRow(row[1:], b.Cells); err == nil {
+			err = do(row)
+		}
+	}
+	return err
+}
+
+func describeSource(t *relation.Table) string {
+	return strings.TrimSpace(fmt.Sprintf("%s of %s %s", t.Kind, t.Type, t.Source))
+}

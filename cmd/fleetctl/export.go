@@ -1,0 +1,176 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/admin/sqlquery"
+	"github.com/raftfleet/raftfleet/internal/admin/tabular"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+const formatSQLite = "sqlite"
+
+func newExport(a *app) *cobra.Command {
+	var from dataFlags
+	var format, prefix string
+	var only []string
+	cmd := &cobra.Command{
+		Use:   "export PATH",
+		Short: "Write all data to a SQLite file, or to CSV or JSON Lines files",
+		Long: "export writes the tables that fleetctl sql shows. By default, PATH becomes a SQLite file. In the other\n" +
+			"formats, it becomes a directory with one file for each table. PATH appears only when it is complete.\n\n" +
+			"The format csv is exact, so a spreadsheet may run a user's text as a formula. The format spreadsheet\n" +
+			"prevents that with an apostrophe before such text, which an import would keep.\n\n" +
+			"Different objects are read at different moments. For a consistent export, use --backup.\n" +
+			"Your token needs the role \"state\" or \"all\".",
+		Example: "  fleetctl export shop.sqlite\n  fleetctl export posts --format csv --table channel_posts --prefix channel/",
+		Args:    arguments("PATH"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			path := filepath.Clean(args[0])
+			if !slices.Contains([]string{formatSQLite, string(tabular.CSV), string(tabular.JSONLines), string(tabular.Spreadsheet)}, format) {
+				return usagef("use sqlite, csv, jsonl or spreadsheet", "--format is %q", format)
+			}
+			if ext := strings.ToLower(filepath.Ext(path)); path == "-" || ext == ".csv" || ext == ".jsonl" || ext == ".json" {
+				return usagef("give --format and the name of a directory, or get one file from fleetctl sql --output csv", "an export is not a single text file such as %s", path)
+			}
+			if _, err := os.Lstat(path); err == nil {
+				return usagef("give another name, or remove it first", "%s exists", path)
+			}
+			return from.read(cmd, a, func(ctx context.Context, source relation.Source, tables []relation.Table) error {
+				scan, err := wholeTables(tables, only, prefix)
+				if err != nil {
+					return err
+				}
+				scan.Partial = from.partial
+				counted := &countedSource{Source: source}
+				if err := export(ctx, path, format, counted, scan); err != nil {
+					return err
+				}
+				done := map[string]any{"path": path, "tables": len(scan.Parts), "rows": counted.rows}
+				return a.say(done, "exported %s of %s to %s", plural(counted.rows, "row"), plural(len(scan.Parts), "table"), path)
+			})
+		},
+	}
+	from.add(cmd)
+	cmd.Flags().StringVar(&format, "format", formatSQLite, "sqlite, csv, jsonl, or spreadsheet for CSV that is safe to open")
+	cmd.Flags().StringVar(&prefix, "prefix", "", "only groups whose names start with this prefix")
+	cmd.Flags().StringArrayVar(&only, "table", nil, "only this table; can be repeated")
+	return cmd
+}
+
+// wholeTables returns the scan of the named tables, or of all.
+func wholeTables(tables []relation.Table, only []string, prefix string) (scan relation.Scan, err error) {
+	for _, name := range only {
+		if _, err := findTable(tables, name); err != nil {
+			return scan, err
+		}
+	}
+	for _, t := range tables {
+		if len(only) == 0 || slices.ContainsFunc(only, func(name string) bool { return strings.EqualFold(name, t.Name) }) {
+			scan.Parts = append(scan.Parts, relation.Part{Table: t, Objects: relation.Objects{Prefix: prefix}})
+		}
+	}
+	if len(scan.Parts) == 0 {
+		return scan, failure("there are no tables to export", "", httpapi.KindNotFound)
+	}
+	return scan, nil
+}
+
+type countedSource struct {
+	relation.Source
+	rows int
+}
+
+func (c *countedSource) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Batch, error] {
+	return func(yield func(relation.Batch, error) bool) {
+		for b, err := range c.Source.Scan(ctx, s) {
+			if c.rows += b.Rows; !yield(b, err) {
+				return
+			}
+		}
+	}
+}
+
+// export writes into a directory whose name says that it is incomplete, and gives the result its path when all is on disk.
+func export(ctx context.Context, path, format string, from relation.Source, scan relation.Scan) error {
+	dir, err := os.MkdirTemp(filepath.Dir(path), filepath.Base(path)+".incomplete-")
+	if err != nil {
+		return usagef("give a path in a directory that exists and can be written", "%v", err)
+	}
+	defer os.RemoveAll(dir)
+	result := dir
+	if format == formatSQLite {
+		result = filepath.Join(dir, "incomplete")
+		if err = os.WriteFile(result, nil, 0o600); err == nil {
+			err = sqlquery.Export(ctx, result, from, scan)
+		}
+	} else {
+		err = exportFiles(ctx, dir, tabular.Format(format), from, scan)
+	}
+	if err == nil {
+		err = syncPath(result)
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := os.Lstat(path); err == nil {
+		return usagef("give another name", "%s was created during the export", path)
+	}
+	if err := os.Rename(result, path); err != nil {
+		return err
+	}
+	return syncPath(filepath.Dir(path))
+}
+
+func syncPath(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+func exportFiles(ctx context.Context, dir string, format tabular.Format, from relation.Source, scan relation.Scan) error {
+	extension := format
+	if format == tabular.Spreadsheet {
+		extension = tabular.CSV
+	}
+	files, writers := make([]*os.File, len(scan.Parts)), make([]*tabular.Writer, len(scan.Parts))
+	for i, p := range scan.Parts {
+		f, err := os.OpenFile(filepath.Join(dir, fmt.Sprintf("%s.%s", p.Table.Name, extension)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		names, types := columnNames(&p.Table)
+		files[i], writers[i] = f, tabular.NewWriter(f, format)
+		writers[i].Types = types
+		if err := writers[i].Begin(names); err != nil {
+			return err
+		}
+	}
+	for b, err := range from.Scan(ctx, scan) {
+		if err == nil && b.Rows > 0 {
+			err = eachRow(b, &scan.Parts[b.Part].Table, writers[b.Part].Row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for i, w := range writers {
+		if err := errors.Join(w.End(), files[i].Sync()); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,250 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+	_ "time/tzdata" // for --zone on a machine without zone files
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
+	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// importFlags has those of import.
+type importFlags struct {
+	dataimport.Options
+	mode, zone, decimal, separator string
+	columns                        []string
+	dryRun, restart, yes           bool
+}
+
+func newImport(a *app) *cobra.Command {
+	var f importFlags
+	cmd := &cobra.Command{
+		Use:   "import [TABLE] PATH",
+		Short: "Write CSV, JSON Lines or an export into tables and states",
+		Long: "import writes the rows of a file into a table, as fleetctl sql names it. The file is CSV with a heading,\n" +
+			"JSON Lines or SQLite, and - stands for standard input. Without a TABLE, PATH is an export, and all its\n" +
+			"tables and states are imported. Objects are created as needed.\n\n" +
+			"The mode insert fails at a row whose key is taken by a different row. The mode replace overwrites that\n" +
+			"row. The mode update changes only the given columns of rows that exist.\n\n" +
+			"An import is not atomic. If it is interrupted, run the same command again: it continues, and applies\n" +
+			"no row twice. It bypasses your program's checks, so your token needs the role \"edit\" or \"all\".",
+		Example: "  fleetctl import channel_posts posts.csv --object-column channel --object-prefix channel/ --dry-run\n" +
+			"  fleetctl import shop.sqlite",
+		Args: arguments("PATH", "[PATH]"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.parse(); err != nil {
+				return err
+			}
+			return a.importFiles(cmd.Context(), &f, args[:len(args)-1], args[len(args)-1])
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.mode, "mode", string(relation.Insert), "insert, replace or update")
+	flags.StringVar(&f.ObjectColumn, "object-column", "", "column of the file that names the object of each row (default object)")
+	flags.StringVar(&f.ObjectPrefix, "object-prefix", "", "text to put before the value of that column, such as channel/")
+	flags.StringVar(&f.Object, "object", "", "put all rows into this object")
+	flags.StringArrayVar(&f.columns, "column", nil, "FROM=TO reads a column of the file into one of another name, and FROM= leaves it out; can be repeated")
+	flags.StringVar(&f.zone, "zone", "", "zone of times that have none, such as UTC or Europe/Berlin")
+	flags.StringVar(&f.decimal, "decimal", "", "decimal mark of numbers: . or ,")
+	flags.StringVar(&f.separator, "separator", "", "separator of CSV, if it is not a comma, a semicolon, a tab or |")
+	flags.BoolVar(&f.RawText, "raw-text", false, "keep text that is not UTF-8 as it is, instead of failing")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "check the format and the types of the whole file, and change nothing")
+	flags.BoolVar(&f.restart, "restart", false, "begin at the first row, even if an import of this file was interrupted")
+	yesFlag(cmd, &f.yes)
+	return cmd
+}
+
+func (f *importFlags) parse() (err error) {
+	switch {
+	case !slices.Contains([]relation.Mode{relation.Insert, relation.Replace, relation.Update}, relation.Mode(f.mode)):
+		return usagef("use insert, replace or update", "--mode is %q", f.mode)
+	case f.Object != "" && f.ObjectColumn+f.ObjectPrefix != "":
+		return usagef("give one or the other", "--object excludes --object-column and --object-prefix")
+	case f.decimal != "" && f.decimal != "." && f.decimal != ",":
+		return usagef("use . or ,", "--decimal is %q", f.decimal)
+	case len(f.separator) > 1 || strings.ContainsAny(f.separator, "\" \r\n") || f.separator > "~":
+		return usagef("use one ASCII character other than a quote or a space", "--separator is %q", f.separator)
+	}
+	f.Parser.Decimal, f.Separator = (f.decimal + "\x00")[0], (f.separator + "\x00")[0]
+	if f.zone != "" {
+		if f.Parser.Zone, err = time.LoadLocation(f.zone); err != nil {
+			return usagef("use a name such as UTC or America/New_York", "--zone is %q", f.zone)
+		}
+	}
+	f.Columns = make(map[string]string)
+	for _, pair := range f.columns {
+		i := strings.LastIndexByte(pair, '=')
+		if i < 0 {
+			return usagef("use FROM=TO, or FROM= to leave the column out", "--column is %q", pair)
+		}
+		f.Columns[pair[:i]] = pair[i+1:]
+	}
+	return nil
+}
+
+// shownProblems is how many problems are printed, except in a dry run.
+const shownProblems = 20
+
+// importFiles checks all files before it imports any.
+func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, path string) error {
+	schema, err := a.schema(ctx)
+	if err != nil {
+		return err
+	}
+	in, err := a.openInputs(schema.Tables, table, path, f.Options)
+	defer in.close()
+	if err != nil {
+		return err
+	}
+	imports, rows, problems := make([]*dataimport.Import, len(in.all)), 0, 0
+	for i, one := range in.all {
+		imports[i] = a.newImport(one.table, relation.Mode(f.mode), one.rows)
+		line := meter{app: a}
+		s, err := imports[i].Check(ctx, f.dryRun, func(p *dataimport.Problem) {
+			if problems++; f.dryRun || problems <= shownProblems {
+				a.printProblem(one.name, p)
+			}
+		}, func(rows int) { line.show(func() string { return one.name + ": " + plural(rows, "row") + " checked" }) })
+		if line.clear(); err != nil {
+			return err
+		}
+		rows += s.Rows
+		for c, n := range s.Zeroed {
+			if n > 0 {
+				a.warn("%s: in %s, the column %s has no value, so its field gets the default", one.name, plural(n, "row"), one.table.Columns[c].Name)
+			}
+		}
+	}
+	switch {
+	case problems > 0:
+		return usagef("correct the file; --dry-run lists all problems", "%s in %s: nothing was imported", plural(problems, "problem"), path)
+	case f.dryRun:
+		return a.say(map[string]any{"rows": rows, "dry_run": true}, "%s can be read; keys and unique indexes are checked by the import itself", plural(rows, "row"))
+	}
+	if !slices.ContainsFunc(in.all, func(one input) bool { return one.table.Kind == relation.States }) && f.mode != string(relation.Update) {
+		a.warn("importing rows does not change the state of their objects: if a counter there numbers new rows, raise it with fleetctl import --mode update")
+	}
+	question := fmt.Sprintf("This will %s %s, without the checks of your program.", f.mode, plural(rows, "row"))
+	if err := a.proceed(ctx, f.yes, true, question); err != nil {
+		return err
+	}
+	identity := sha256.Sum256(fmt.Appendf(nil, "%q %x %q", schema.Fleet, in.sum.Sum(nil),
+		[]any{table, f.mode, f.Object, f.ObjectColumn, f.ObjectPrefix, f.columns, f.zone, f.decimal, f.separator, describeTables(in.all)}))
+	return a.runImports(ctx, imports, in.all, fmt.Sprintf("import-%x", identity[:16]), f.restart)
+}
+
+// describeTables returns what decides the batches of inputs, beside their files.
+func describeTables(all []input) (texts []string) {
+	for _, one := range all {
+		texts = append(texts, fmt.Sprint(*one.table))
+	}
+	return texts
+}
+
+func (a *app) printProblem(file string, p *dataimport.Problem) {
+	a.progress("")
+	fmt.Fprintln(a.errs, quote.Line(file+": "+inWords(p.Error())))
+}
+
+func (a *app) newImport(t *relation.Table, mode relation.Mode, rows dataimport.Rows) *dataimport.Import {
+	passing := []string{httpapi.KindUnavailable, httpapi.KindOverloaded, httpapi.KindUnknownOutcome, httpapi.KindUnreachable}
+	return &dataimport.Import{Sink: editor{a}, Table: t, Mode: mode, Rows: rows, Patience: a.timeout,
+		Retriable: func(err error) bool { return slices.Contains(passing, httpapi.KindOf(err)) }}
+}
+
+// editor gives each edit the time of --timeout.
+type editor struct{ *app }
+
+func (e editor) Edit(ctx context.Context, edit relation.Edit) ([]relation.Outcome, error) {
+	return fetch(ctx, e.app, func(ctx context.Context, c *httpapi.Client) ([]relation.Outcome, error) { return c.Edit(ctx, edit) })
+}
+
+// runImports notes its progress in a file, from which the same command continues.
+func (a *app) runImports(ctx context.Context, imports []*dataimport.Import, inputs []input, identity string, restart bool) error {
+	file := a.cacheFile(identity)
+	if file == "" {
+		return usagef("set $HOME or $XDG_CACHE_HOME to a directory that can be written", "an import needs a place to note its progress")
+	}
+	progress, err := loadProgress(file, len(imports), restart)
+	if err == nil {
+		err = saveProgress(file, progress)
+	}
+	if err != nil {
+		return usagef("set $XDG_CACHE_HOME to a directory that can be written, or add --restart", "the progress of the import cannot be noted: %v", err)
+	}
+	rows, unchanged := 0, 0
+	for i, im := range imports {
+		p, name, line := &progress[i], inputs[i].name, meter{app: a}
+		if p.Rows > 0 {
+			a.warn("%s: continuing after line %d, where an earlier import stopped; --restart begins again", name, p.Line)
+		}
+		err := im.Run(ctx, p, func() error {
+			line.show(func() string { return name + ": " + plural(p.Rows, "row") + " imported" })
+			return saveProgress(file, progress)
+		})
+		if line.clear(); err != nil {
+			return a.stoppedImport(name, p, err)
+		}
+		rows, unchanged = rows+p.Rows, unchanged+p.Unchanged
+	}
+	if err := os.Remove(file); err != nil {
+		return err
+	}
+	done := map[string]any{"rows": rows, "unchanged": unchanged}
+	return a.say(done, "imported %s%s", plural(rows, "row"), textIf(unchanged > 0, fmt.Sprintf(", of which %d needed no change", unchanged)))
+}
+
+func (a *app) stoppedImport(name string, p *dataimport.Progress, err error) error {
+	problems, refused := errors.AsType[dataimport.Problems](err)
+	for _, problem := range problems[:min(len(problems), shownProblems)] {
+		a.printProblem(name, problem)
+	}
+	fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: %s imported, through line %d. Of the lines through %d, some more may be. To continue, run the same command again.",
+		name, plural(p.Rows, "row"), p.Line, max(p.Line, p.Tried))))
+	if refused {
+		return failure("the import has stopped at "+plural(len(problems), "problem"), "correct the file or the stored rows; --mode replace overwrites rows", httpapi.KindRefused)
+	}
+	return err
+}
+
+func loadProgress(file string, imports int, restart bool) (progress []dataimport.Progress, err error) {
+	text, err := os.ReadFile(file)
+	if restart || errors.Is(err, os.ErrNotExist) {
+		for range imports {
+			progress = append(progress, dataimport.Progress{ID: rand.Text()})
+		}
+		return progress, os.MkdirAll(filepath.Dir(file), 0o700)
+	}
+	if err == nil && (json.Unmarshal(text, &progress) != nil || len(progress) != imports) {
+		err = fmt.Errorf("%s is damaged", file)
+	}
+	return progress, err
+}
+
+func saveProgress(file string, progress []dataimport.Progress) error {
+	text, err := json.Marshal(progress)
+	if err == nil {
+		err = os.WriteFile(file+".new", text, 0o600)
+	}
+	if err == nil {
+		err = syncPath(file + ".new")
+	}
+	if err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
+}

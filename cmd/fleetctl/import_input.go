@@ -1,0 +1,179 @@
+package main
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"hash"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
+	"github.com/raftfleet/raftfleet/internal/admin/sqlquery"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// An input has the rows for one table.
+type input struct {
+	name  string // for messages
+	table *relation.Table
+	rows  dataimport.Rows
+}
+
+// inputs has the open files of an import.
+type inputs struct {
+	*app
+	tables  []relation.Table
+	options dataimport.Options
+
+	all   []input
+	sum   hash.Hash // of the files
+	files []io.Closer
+}
+
+// openInputs opens a file for a table, or an export if table is empty. Close the result, also after an error.
+func (a *app) openInputs(tables []relation.Table, table []string, path string, o dataimport.Options) (in *inputs, err error) {
+	in = &inputs{app: a, tables: tables, options: o, sum: sha256.New()}
+	var only *relation.Table
+	if len(table) > 0 {
+		if only, err = findWritable(tables, table[0]); err != nil {
+			return in, err
+		}
+	}
+	if info, statErr := os.Stat(path); statErr == nil && info.IsDir() {
+		err = in.addDirectory(path, only)
+	} else {
+		err = in.addFile(path, only)
+	}
+	if err == nil && len(in.all) == 0 {
+		err = usagef("check the names with fleetctl sql .tables", "%s has nothing to import", path)
+	}
+	return in, err
+}
+
+func (in *inputs) close() {
+	for _, f := range in.files {
+		f.Close()
+	}
+}
+
+func findWritable(tables []relation.Table, name string) (*relation.Table, error) {
+	t, err := findTable(tables, name)
+	if err == nil && !t.Writable {
+		return nil, usagef("change it with the operations of its type", "%s has the %s, and only the tables and states of objects can be edited", t.Name, describeSource(t))
+	}
+	return t, err
+}
+
+// exported returns the table for one of an export, or nil if that is not to be imported.
+func (in *inputs) exported(name string, only *relation.Table) (*relation.Table, error) {
+	if only != nil && !strings.EqualFold(name, only.Name) {
+		return nil, nil
+	}
+	t, err := findTable(in.tables, name)
+	if err == nil && !t.Writable {
+		in.warn("%s is left out: it has the %s, and only the tables and states of objects can be imported", t.Name, describeSource(t))
+		return nil, nil
+	}
+	return t, err
+}
+
+func (in *inputs) addDirectory(dir string, only *relation.Table) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return usagef("give a directory that can be read", "%v", err)
+	}
+	if strings.Contains(filepath.Base(dir), ".incomplete-") {
+		return usagef("export again", "%s is what an interrupted export has left", dir)
+	}
+	for _, e := range entries {
+		extension := filepath.Ext(e.Name())
+		if !slices.Contains([]string{".csv", ".jsonl"}, strings.ToLower(extension)) || strings.HasPrefix(e.Name(), ".") {
+			continue
+		}
+		t, err := in.exported(strings.TrimSuffix(e.Name(), extension), only)
+		if t != nil {
+			err = in.addFile(filepath.Join(dir, e.Name()), t)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (in *inputs) addFile(path string, t *relation.Table) error {
+	f, err := in.open(path)
+	var size int64
+	if err == nil {
+		size, err = io.Copy(in.sum, io.NewSectionReader(f, 0, 1<<62))
+	}
+	if err != nil {
+		return usagef("give a file that can be read", "%v", err)
+	}
+	fmt.Fprint(in.sum, size)
+	head := make([]byte, len(sqlquery.Magic))
+	if n, _ := f.ReadAt(head, 0); string(head[:n]) == sqlquery.Magic {
+		return in.addDatabase(path, t)
+	}
+	if t == nil {
+		return usagef("use fleetctl import TABLE PATH", "%s is no export, so its table must be named", path)
+	}
+	in.all = append(in.all, input{path, t, func(yield func(*dataimport.Row, error) bool) {
+		dataimport.Text(io.NewSectionReader(f, 0, size), t, in.options)(yield)
+	}})
+	return nil
+}
+
+// open copies a stream into a file without a name, since an import reads its rows more than once.
+func (in *inputs) open(path string) (*os.File, error) {
+	stream := in.in
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		in.files = append(in.files, f)
+		if info, err := f.Stat(); err != nil || info.Mode().IsRegular() {
+			return f, err
+		}
+		stream = f
+	}
+	f, err := os.CreateTemp("", "fleetctl-import-")
+	if err != nil {
+		return nil, err
+	}
+	in.files = append(in.files, f)
+	if err = os.Remove(f.Name()); err == nil {
+		_, err = io.Copy(f, stream)
+	}
+	return f, err
+}
+
+func (in *inputs) addDatabase(path string, only *relation.Table) error {
+	db, err := sqlquery.OpenFile(path)
+	var names []string
+	if err == nil {
+		in.files = append(in.files, db)
+		names, err = db.Tables()
+	}
+	if err != nil {
+		return usagef("give the path of an intact SQLite file", "%s: %v", path, err)
+	}
+	o := in.options
+	o.Parser.Zone, o.Parser.Decimal = cmp.Or(o.Parser.Zone, time.UTC), cmp.Or(o.Parser.Decimal, '.') // as SQLite has them
+	for _, name := range names {
+		t, err := in.exported(name, only)
+		if err != nil {
+			return err
+		}
+		if t != nil {
+			in.all = append(in.all, input{path + ", table " + name, t, dataimport.Values(db.Rows(name), t, o)})
+		}
+	}
+	return nil
+}

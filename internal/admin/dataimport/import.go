@@ -1,0 +1,216 @@
+package dataimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// An Import writes the rows of a file into a table.
+type Import struct {
+	Sink  relation.Sink
+	Table *relation.Table
+	Mode  relation.Mode
+	Rows  Rows // each loop reads the file from its beginning
+	// Retriable reports whether an error of the Sink may pass.
+	Retriable func(error) bool
+	// Patience is for how long a batch is repeated while none of its changes succeeds.
+	Patience time.Duration
+}
+
+// A Summary is what Check has found.
+type Summary struct {
+	Rows     int
+	Problems int
+	// Zeroed counts for each column the rows in which it gets its zero value, because the file has NULL or nothing there.
+	Zeroed []int
+}
+
+// Check reads the whole file, and reports each problem. It changes nothing. With ask, the sink also checks that each value fits its field.
+func (im *Import) Check(ctx context.Context, ask bool, report func(*Problem), progress func(rows int)) (s Summary, err error) {
+	s.Zeroed = make([]int, len(im.Table.Columns))
+	found := func(p *Problem) {
+		s.Problems++
+		report(p)
+	}
+	valid := func(yield func(*Row, error) bool) {
+		for row, err := range im.Rows {
+			if p, is := errors.AsType[*Problem](err); is && ctx.Err() == nil {
+				found(p)
+			} else if !yield(row, errors.Join(ctx.Err(), err)) {
+				return
+			} else {
+				im.count(&s, row)
+			}
+		}
+	}
+	for b, err := range batches(valid) {
+		if err == nil && ask {
+			var problems []*Problem
+			_, problems, err = im.send(ctx, b, relation.Edit{DryRun: true})
+			for _, p := range problems {
+				found(p)
+			}
+		}
+		if err != nil {
+			return s, err
+		}
+		progress(s.Rows)
+	}
+	return s, nil
+}
+
+func (im *Import) count(s *Summary, row *Row) {
+	s.Rows++
+	for i, v := range row.Cells {
+		if v.Class == relation.NullClass && !im.Table.Columns[i].Null || v.Class == relation.AbsentClass && im.Mode != relation.Update {
+			s.Zeroed[i]++
+		}
+	}
+}
+
+// Progress says how far an import has come. The same file always gives the same batches.
+type Progress struct {
+	// ID begins the idempotency keys of the batches. So the one that was in flight when an import was interrupted is not applied twice.
+	ID        string `json:"id"`
+	Batches   int    `json:"batches"`
+	Rows      int    `json:"rows"`
+	Unchanged int    `json:"unchanged"` // of Rows
+	Line      int    `json:"line"`      // of the last of Rows
+	Tried     int    `json:"tried"`     // the last line that was sent. Some of the rows after Line may be applied
+}
+
+// Problems are those of the batch at which an import has stopped.
+type Problems []*Problem
+
+func (p Problems) Error() string { return p[0].Error() }
+
+// Run sends the batches that follow those of p, one after another. After each, it updates p and calls save.
+func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error {
+	n := 0
+	for b, err := range batches(im.Rows) {
+		if n++; err != nil {
+			return err
+		} else if n <= p.Batches {
+			continue
+		}
+		p.Tried = b.lastLine
+		unchanged, problems, err := im.send(ctx, b, relation.Edit{Key: fmt.Sprintf("import/%s/%d", p.ID, n)})
+		if err != nil {
+			return err
+		} else if len(problems) > 0 {
+			return problems
+		}
+		p.Batches, p.Rows, p.Unchanged, p.Line = n, p.Rows+b.rows, p.Unchanged+unchanged, b.lastLine
+		if err := save(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// send repeats the changes of a batch that may still succeed.
+func (im *Import) send(ctx context.Context, b *batch, e relation.Edit) (unchanged int, problems Problems, err error) {
+	e.Table, e.Mode = *im.Table, im.Mode
+	lines, giveUp := b.lines, time.Now().Add(im.Patience)
+	e.Changes = b.changes
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+		outcomes, err := im.Sink.Edit(ctx, e)
+		patient := time.Now().Before(giveUp)
+		if err != nil && (!patient || ctx.Err() != nil || !im.Retriable(err)) {
+			return 0, nil, err
+		}
+		if err == nil && len(outcomes) != len(e.Changes) {
+			return 0, nil, fmt.Errorf("the node has answered %d of %d changes", len(outcomes), len(e.Changes))
+		}
+		if err == nil {
+			sent, sentLines := e.Changes, lines
+			e.Changes, lines = nil, nil
+			for i, o := range outcomes {
+				if len(o.Problems) > 0 && o.Problems[0].Retry && patient {
+					e.Changes, lines = append(e.Changes, sent[i]), append(lines, sentLines[i])
+					continue
+				}
+				unchanged, giveUp = unchanged+o.Unchanged, time.Now().Add(im.Patience)
+				for _, p := range o.Problems {
+					problems = append(problems, &Problem{sentLines[i][min(max(p.Row, 0), len(sentLines[i])-1)], p.Column, p.Message})
+				}
+			}
+		}
+		if len(e.Changes) == 0 {
+			slices.SortStableFunc(problems, func(a, b *Problem) int { return a.Line - b.Line })
+			return unchanged, problems, nil
+		}
+		if err := scheduler.Sleep(ctx, scheduler.System, pause); err != nil {
+			return 0, nil, err
+		}
+	}
+}
+
+// maxBatchBytes keeps a batch within relation.MaxEditBytes, also with a last row of the largest size.
+const maxBatchBytes = 2 << 20
+
+// A batch has consecutive rows of a file, with one change for each of their objects.
+type batch struct {
+	changes               []relation.Change
+	lines                 [][]int // of the rows of each change
+	byObject              map[string]int
+	rows, bytes, lastLine int
+}
+
+// batches ends with the first error.
+func batches(rows Rows) iter.Seq2[*batch, error] {
+	return func(yield func(*batch, error) bool) {
+		b := new(batch)
+		var cells []byte
+		for row, err := range rows {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			cells = cells[:0]
+			for _, v := range row.Cells {
+				cells = v.Append(cells)
+			}
+			if !b.fits(row, len(cells)) {
+				if !yield(b, nil) {
+					return
+				}
+				b = new(batch)
+			}
+			b.add(row, cells)
+		}
+		if b.rows > 0 {
+			yield(b, nil)
+		}
+	}
+}
+
+func (b *batch) fits(row *Row, size int) bool {
+	i, has := b.byObject[row.Object]
+	if !has {
+		return len(b.changes) < relation.MaxChanges && b.bytes < maxBatchBytes
+	}
+	c := &b.changes[i]
+	return b.bytes < maxBatchBytes && c.Rows < relation.MaxChangeRows && len(c.Cells)+size <= relation.MaxChangeBytes && c.Version == "" && row.Version == ""
+}
+
+func (b *batch) add(row *Row, cells []byte) {
+	i, has := b.byObject[row.Object]
+	if !has {
+		if i = len(b.changes); i == 0 {
+			b.byObject = make(map[string]int)
+		}
+		b.byObject[row.Object] = i
+		b.changes, b.lines = append(b.changes, relation.Change{Object: row.Object, Version: row.Version}), append(b.lines, nil)
+	}
+	c := &b.changes[i]
+	c.Rows, c.Cells, b.lines[i] = c.Rows+1, append(c.Cells, cells...), append(b.lines[i], row.Line)
+	b.rows, b.bytes, b.lastLine = b.rows+1, b.bytes+len(cells), row.Line
+}

@@ -1,0 +1,158 @@
+package dataimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+	"unicode/utf16"
+
+	"github.com/raftfleet/raftfleet/internal/admin/tabular"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+var posts = &relation.Table{Name: "posts", Key: []string{"ID"}, Columns: []relation.Column{
+	{Name: "id", Field: "ID", Type: relation.Integer}, {Name: "body", Field: "Body", Type: relation.Text}, {Name: "is_draft", Field: "IsDraft", Type: relation.Boolean},
+}}
+
+func read(text string, o Options) (lines []string) {
+	for row, err := range Text(strings.NewReader(text), posts, o) {
+		if err != nil {
+			lines = append(lines, err.Error())
+			continue
+		}
+		line := row.Object
+		for i, v := range row.Cells {
+			line += "|" + map[relation.Class]string{relation.NullClass: "NULL", relation.AbsentClass: "?"}[v.Class] + string(tabular.AppendText(nil, posts.Columns[i].Type, v))
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+func TestFilesAsPeopleSaveThem(t *testing.T) {
+	const clean = "object,id,body,is_draft\nc/1,1,\"a \"\"b\"\"\",t\nc/2,2,,f\nc/1,3,\"\",\n"
+	want := []string{`c/1|1|a "b"|true`, "c/2|2|NULL|false", "c/1|3||NULL"}
+	wide := "\xff\xfe"
+	for _, unit := range utf16.Encode([]rune(strings.ReplaceAll(clean, ",", "\t"))) {
+		wide += string([]byte{byte(unit), byte(unit >> 8)})
+	}
+	for name, text := range map[string]string{
+		"clean": clean, "semicolons": "sep=;\n" + strings.ReplaceAll(clean, ",", ";"), "bars": strings.ReplaceAll(clean, ",", "|"), "UTF-16": wide,
+		"byte order mark": "\ufeff" + clean, "CRLF": strings.ReplaceAll(clean, "\n", "\r\n"), "CR": strings.ReplaceAll(clean, "\n", "\r"),
+		"headings": strings.Replace(clean, "object,id,body,is_draft", `OBJECT, Id ,"Body",Is Draft`, 1), "no last line end": strings.TrimSpace(clean),
+		"empty lines": "\n" + strings.ReplaceAll(clean, "\n", "\n\n,,,\n \n"), "title": "Body\nAll posts, as of today,,\n,,,\n" + clean,
+		"spare columns": strings.ReplaceAll(clean, "\n", ",,\n"),
+		"JSON Lines": "\ufeff" + `{"object":"c/1","id":1,"body":"a \"b\"","isDraft":true}` + "\r\n\n" + `{"ID":"2","object":"c/2","body":null,"is_draft":false}` + "\n" +
+			`{"object":"c/1","id":3.0,"body":"","is_draft":null}`,
+	} {
+		if got := read(text, Options{}); !slices.Equal(got, want) {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
+
+func TestOptionsNameObjectsAndColumns(t *testing.T) {
+	o := Options{ObjectColumn: "id", ObjectPrefix: "post/", Columns: map[string]string{"text": "body", "Note": ""}}
+	if got := read("ID,Text,note\n7,\"a\r\nb\",x\n", o); !slices.Equal(got, []string{"post/7|7|a\r\nb|?"}) {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestProblemsNameTheirPlace(t *testing.T) {
+	for text, want := range map[string][]string{
+		"object,id,body\nc,1,\"a\nb\"\nc,x,\xe4\n,3,c\nc,,c\nc,5\nc,6,a,b\nobject,id,body\nc,7,\"open\n": {
+			"c|1|a\nb|?", `line 4, column id: "x" is not an integer`, "line 4, column body: the text is not UTF-8", "line 5, column object: it does not name",
+			"line 6, column id: it is part of the key", "line 7: it has 2 fields", "line 8: it has 4 fields", "line 9: it repeats", "line 10: field 3 begins with a quote",
+		},
+		"object,id,bdy\nc,1,a\n": {`line 1: posts has no column "bdy"`}, "id,body\n1,a\n": {`line 1: the heading has no column "object"`},
+		"object,id,ID\n": {"line 1: the heading has the column"}, "c,1,a\n": {"the file has no heading"}, "[{}]": {"the file is a JSON array"},
+		"object,id,\nc,1,x\n": {"line 2: field 3 has no heading"}, "PK\x03\x04": {"the file is a workbook"},
+		`{"object":"c","id":1,"id":2}` + "\n{\n" + `{"object":"c","id":[]}`: {"line 1, column id: it occurs twice", "line 2: this is not one whole", "line 3, column id: [] does not fit"},
+	} {
+		if got := read(text, Options{}); !slices.EqualFunc(got, want, strings.HasPrefix) {
+			t.Errorf("%q gives %q, want %q", text, got, want)
+		}
+	}
+}
+
+func FuzzText(f *testing.F) {
+	f.Add("t\nobject;id;body\nc;1;\"a\"\"\"\n")
+	f.Add(`{"object":"c","id":1,"_version":"a"}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		for row, err := range Text(strings.NewReader(text), posts, Options{}) {
+			if err == nil && (row.Object == "" || row.Cells[0].Class == relation.AbsentClass) {
+				t.Errorf("%+v", row)
+			}
+		}
+	})
+}
+
+var errLost = errors.New("the answer is lost")
+
+// flakySink applies each change once for each key, and fails at random before and after that.
+type flakySink struct {
+	random  *rand.Rand
+	keys    map[string]bool
+	applied map[string][]int64 // by object
+}
+
+func (s *flakySink) Edit(_ context.Context, e relation.Edit) (outcomes []relation.Outcome, err error) {
+	busy := relation.Outcome{Problems: []relation.Problem{{Row: -1, Retry: true}}}
+	for _, c := range e.Changes {
+		if c.Rows > relation.MaxChangeRows || len(e.Changes) > relation.MaxChanges {
+			return nil, errors.New("too large")
+		}
+		skips := s.random.IntN(4) == 0
+		for row := make([]relation.Value, len(posts.Columns)); !skips && !s.keys[e.Key+c.Object] && len(c.Cells) > 0; {
+			c.Cells, _ = relation.ReadRow(row, c.Cells)
+			s.applied[c.Object] = append(s.applied[c.Object], row[0].Int)
+		}
+		s.keys[e.Key+c.Object] = s.keys[e.Key+c.Object] || !skips
+		if outcomes = append(outcomes, relation.Outcome{}); skips || s.random.IntN(4) == 0 {
+			outcomes[len(outcomes)-1] = busy
+		}
+	}
+	if s.random.IntN(8) == 0 {
+		return nil, errLost
+	}
+	return outcomes, nil
+}
+
+func TestAnInterruptedImportAppliesEachRowOnceAndInOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var text strings.Builder
+		text.WriteString("object,id\n")
+		want := make(map[string][]int64)
+		for id := range int64(12_000) {
+			object := fmt.Sprint("c/", id%3, "/", id/9000*id) // at first three objects, and then one for each row
+			fmt.Fprintf(&text, "%s,%d\n", object, id)
+			want[object] = append(want[object], id)
+		}
+		sink := &flakySink{rand.New(rand.NewPCG(1, 2)), map[string]bool{}, map[string][]int64{}}
+		im := Import{Sink: sink, Table: posts, Mode: relation.Insert, Patience: time.Hour, Retriable: func(error) bool { return sink.random.IntN(2) == 0 }}
+		im.Rows = func(yield func(*Row, error) bool) { Text(strings.NewReader(text.String()), posts, Options{})(yield) }
+		saved, runs := Progress{ID: "x"}, 0
+		for err := errLost; err != nil; runs++ {
+			p := saved
+			err = im.Run(t.Context(), &p, func() error {
+				if sink.random.IntN(3) == 0 { // it is killed before it has saved
+					return errLost
+				}
+				saved = p
+				return nil
+			})
+			if err != nil && err != errLost {
+				t.Fatal(err)
+			}
+		}
+		if runs < 3 || saved.Rows != 12_000 || saved.Line != 12_001 || fmt.Sprint(sink.applied) != fmt.Sprint(want) {
+			t.Errorf("after %d runs: %+v, %d objects", runs, saved, len(sink.applied))
+		}
+	})
+}

@@ -1,0 +1,107 @@
+package sqlquery
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// open opens a database that is of no use after a crash. For "", it is a temporary file without a name.
+func open(ctx context.Context, file string) (*sqlite3.Conn, error) {
+	conn, err := sqlite3.OpenFlags(file, sqlite3.OPEN_READWRITE|sqlite3.OPEN_CREATE)
+	if err != nil {
+		return nil, err
+	}
+	conn.SetInterrupt(ctx)
+	if err := conn.Exec("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA temp_store = FILE; PRAGMA cache_size = -32768"); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+func quoted(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+// declared has the types of columns in SQLite. Others have none, since INTEGER would round the text of a large number.
+var declared = map[relation.Type]string{
+	relation.Integer: " INTEGER", relation.Boolean: " INTEGER", relation.Real: " REAL", relation.Blob: " BLOB",
+	relation.Text: " TEXT", relation.Time: " TEXT", relation.List: " TEXT", relation.JSON: " TEXT",
+}
+
+func columnList(t *relation.Table) string {
+	list := "(" + quoted(relation.ObjectColumn) + " TEXT"
+	for _, c := range t.Columns {
+		list += ", " + quoted(c.Name) + declared[c.Type]
+	}
+	return list + ")"
+}
+
+// fill creates tables, and copies the result of a scan into them.
+func fill(ctx context.Context, conn *sqlite3.Conn, from relation.Source, tables []relation.Table, scan relation.Scan) error {
+	ddl := "BEGIN;"
+	for _, t := range tables {
+		ddl += "CREATE TABLE " + quoted(t.Name) + " " + columnList(&t) + ";"
+	}
+	if err := conn.Exec(ddl); err != nil {
+		return err
+	}
+	inserts := make([]*sqlite3.Stmt, len(scan.Parts))
+	for i, p := range scan.Parts {
+		names := quoted(relation.ObjectColumn)
+		for _, c := range p.Table.Columns {
+			names += "," + quoted(c.Name)
+		}
+		stmt, _, err := conn.Prepare(fmt.Sprintf("INSERT INTO %s (%s) VALUES (?%s)", quoted(p.Table.Name), names, strings.Repeat(",?", len(p.Table.Columns))))
+		if err != nil {
+			return err
+		}
+		defer stmt.Close()
+		inserts[i] = stmt
+	}
+	for b, err := range from.Scan(ctx, scan) {
+		if err != nil {
+			return err
+		}
+		if b.Rows > 0 {
+			err = insert(inserts[b.Part], b)
+		}
+		if err != nil {
+			return fmt.Errorf("the rows cannot be written to a SQLite file: %w", err)
+		}
+	}
+	return conn.Exec("COMMIT")
+}
+
+func insert(stmt *sqlite3.Stmt, b relation.Batch) error {
+	row := make([]relation.Value, stmt.BindCount()-1)
+	err := stmt.BindText(1, b.Object)
+	for ; b.Rows > 0 && err == nil; b.Rows-- {
+		b.Cells, err = relation.ReadRow(row, b.Cells)
+		for i := 0; i < len(row) && err == nil; i++ {
+			err = bind(stmt, i+2, &row[i])
+		}
+		if err == nil {
+			err = stmt.Exec()
+		}
+	}
+	return err
+}
+
+// bind needs a value of relation.ReadRow, in which empty bytes are not nil.
+func bind(stmt *sqlite3.Stmt, n int, v *relation.Value) error {
+	switch v.Class {
+	case relation.IntegerClass:
+		return stmt.BindInt64(n, v.Int)
+	case relation.RealClass:
+		return stmt.BindFloat(n, v.Float)
+	case relation.TextClass:
+		return stmt.BindRawText(n, v.Bytes)
+	case relation.BlobClass:
+		return stmt.BindBlob(n, v.Bytes)
+	}
+	return stmt.BindNull(n)
+}

@@ -1,0 +1,176 @@
+// Package tabular writes and reads rows as CSV and as JSON Lines.
+//
+// Its CSV is that of PostgreSQL's COPY: NULL is an empty field, an empty text is "", and a blob is \x and hexadecimal digits. Package encoding/csv
+// cannot tell the first two apart, and changes line ends inside of fields.
+//
+//	write.go  both formats
+//	csv.go    splitting CSV into fields
+//	parse.go  turning what people and programs write into values
+package tabular
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"io"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/textfile"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// Format is that of a file.
+type Format string
+
+// The formats. The first two are also the extensions of files.
+const (
+	CSV       Format = "csv"
+	JSONLines Format = "jsonl"
+	// Spreadsheet is CSV with a byte order mark, and with an apostrophe before each text that a spreadsheet would run as a formula.
+	Spreadsheet Format = "spreadsheet"
+)
+
+// A Writer writes one table. Call Begin, Row for each row, and End.
+type Writer struct {
+	// Types says what the columns mean. Without it, values are written as SQL has them.
+	Types     []relation.Type
+	NoHeading bool
+
+	out    *bufio.Writer
+	format Format
+	names  []string
+	line   []byte
+}
+
+// NewWriter returns a writer.
+func NewWriter(to io.Writer, format Format) *Writer {
+	return &Writer{out: bufio.NewWriterSize(to, 32<<10), format: format}
+}
+
+// Begin takes the names of the columns.
+func (w *Writer) Begin(names []string) error {
+	if w.names = names; w.format == Spreadsheet {
+		w.out.WriteString(textfile.BOM)
+	}
+	if w.format == JSONLines || w.NoHeading {
+		return nil
+	}
+	var line []byte
+	for _, name := range names {
+		line = append(w.appendField(line, []byte(name)), ',')
+	}
+	return w.endLine(line)
+}
+
+// Row writes a row.
+func (w *Writer) Row(values []relation.Value) error {
+	line := w.line[:0]
+	if w.format == JSONLines {
+		line = append(line, '{')
+	}
+	for i, v := range values {
+		t := relation.Any
+		if w.Types != nil {
+			t = w.Types[i]
+		}
+		if w.format == JSONLines {
+			line = appendJSON(append(relation.AppendQuoted(line, []byte(w.names[i])), ':'), t, v)
+		} else {
+			line = w.appendCSV(line, t, v)
+		}
+		line = append(line, ',')
+	}
+	if w.format == JSONLines {
+		line = append(line[:len(line)-1], '}', ',')
+	}
+	w.line = line
+	return w.endLine(line)
+}
+
+// endLine writes a line in which each field ends with a comma.
+func (w *Writer) endLine(line []byte) error {
+	line[len(line)-1] = '\n'
+	_, err := w.out.Write(line)
+	return err
+}
+
+// End writes what is buffered.
+func (w *Writer) End() error { return w.out.Flush() }
+
+func (w *Writer) appendCSV(dst []byte, t relation.Type, v relation.Value) []byte {
+	if v.Class != relation.TextClass {
+		return AppendText(dst, t, v)
+	}
+	if t == relation.Time {
+		return w.appendField(dst, AppendText(nil, t, v))
+	}
+	return w.appendField(dst, v.Bytes)
+}
+
+func (w *Writer) appendField(dst, text []byte) []byte {
+	if w.format == Spreadsheet && isFormula(text) {
+		text = append([]byte{'\''}, text...)
+	}
+	// A reader may take other separators, may trim, and PostgreSQL stops at a line with \.
+	if len(text) > 0 && !bytes.ContainsAny(text, ",;\t|\"\r\n"+textfile.BOM) && len(bytes.TrimSpace(text)) == len(text) && string(text) != `\.` {
+		return append(dst, text...)
+	}
+	return append(append(append(dst, '"'), bytes.ReplaceAll(text, []byte(`"`), []byte(`""`))...), '"')
+}
+
+func isFormula(text []byte) bool {
+	return bytes.IndexAny(text, "\t\r\n") == 0 || bytes.IndexAny(bytes.TrimSpace(text), "=+-@＝＋－＠") == 0
+}
+
+func appendJSON(dst []byte, t relation.Type, v relation.Value) []byte {
+	switch {
+	case v.Class == relation.NullClass:
+		return append(dst, "null"...)
+	case v.Class == relation.IntegerClass, v.Class == relation.RealClass && !math.IsInf(v.Float, 0):
+		return AppendText(dst, t, v)
+	case v.Class != relation.TextClass, t == relation.Time:
+		return relation.AppendQuoted(dst, AppendText(nil, t, v))
+	case (t == relation.List || t == relation.JSON || t == relation.Unsigned) && json.Valid(v.Bytes):
+		return append(dst, v.Bytes...)
+	}
+	return relation.AppendQuoted(dst, v.Bytes)
+}
+
+// AppendText appends a value of a column without any quotes. It appends nothing for NULL.
+func AppendText(dst []byte, t relation.Type, v relation.Value) []byte {
+	switch v.Class {
+	case relation.IntegerClass:
+		if t == relation.Boolean {
+			return strconv.AppendBool(dst, v.Int != 0)
+		}
+		return strconv.AppendInt(dst, v.Int, 10)
+	case relation.RealClass:
+		return appendReal(dst, v.Float)
+	case relation.BlobClass:
+		return hex.AppendEncode(append(dst, `\x`...), v.Bytes)
+	}
+	if t == relation.Time {
+		if at, err := relation.ParseTime(string(v.Bytes)); err == nil {
+			return append(dst, relation.FormatTime(at, time.RFC3339Nano)...)
+		}
+	}
+	return append(dst, v.Bytes...)
+}
+
+// appendReal writes the fewest digits that give the same number again, and never the text of an integer.
+func appendReal(dst []byte, f float64) []byte {
+	switch size := math.Abs(f); {
+	case math.IsInf(f, 1):
+		return append(dst, "Infinity"...)
+	case math.IsInf(f, -1):
+		return append(dst, "-Infinity"...)
+	case size >= 1e15 || size != 0 && size < 1e-4:
+		return strconv.AppendFloat(dst, f, 'e', -1, 64)
+	case f == math.Trunc(f):
+		return strconv.AppendFloat(dst, f, 'f', 1, 64)
+	}
+	return strconv.AppendFloat(dst, f, 'f', -1, 64)
+}
