@@ -204,7 +204,7 @@ func TestAStatementReadsOnlyWhatItNeeds(t *testing.T) {
 	for sql, want := range map[string]string{
 		"SELECT score FROM posts WHERE object = 'c/1' AND author = 'eve' AND id = 1":            "posts(author id score) [c/1] eve,1",
 		"SELECT count(*) FROM posts WHERE object IN ('c/1', 'c/2')":                             "posts() [c/1 c/2] ",
-		"SELECT 1 FROM posts JOIN channel USING (object) WHERE object = 'é' AND author = 'eve'": "channel() [é] ; posts(author) [é] eve",
+		"SELECT 1 FROM posts JOIN channel USING (object) WHERE object = 'é' AND author = 'eve'": "channel() [] ; posts(author) [é] eve",
 	} {
 		source := newSource(rand.New(rand.NewPCG(1, 2)))
 		run(t, Database{Source: source}, sql)

@@ -168,7 +168,7 @@ func (c *cursor) Column(result sqlite3.Context, n int) error {
 	case relation.IntegerClass:
 		result.ResultInt64(v.Int)
 	case relation.RealClass:
-		result.ResultFloat(v.Float + 0) // a real table does not keep the sign of zero either
+		result.ResultFloat(v.Float)
 	case relation.TextClass:
 		result.ResultRawText(v.Bytes)
 	case relation.BlobClass:

@@ -13,7 +13,7 @@ import (
 func TestSnake(t *testing.T) {
 	for name, want := range map[string]string{
 		"UserID": "user_id", "userId": "user_id", " User  Id ": "user_id", "user-id": "user_id", "HTTPServer": "http_server", "TagIDs": "tag_ids",
-		"URLIsSet": "url_is_set", "Line2": "line2", "S3Key": "s3_key", "Größe": "größe", "名前": "名前", "_x_": "x", "../..": "",
+		"URLsByHost": "urls_by_host", "XMLAsset": "xml_asset", "Line2": "line2", "S3Key": "s3_key", "Größe": "größe", "名前": "名前", "_x_": "x", "../..": "",
 	} {
 		if got := Snake(name); got != want {
 			t.Errorf("%q becomes %q, want %q", name, got, want)
