@@ -39,14 +39,12 @@ func (f *dataFlags) read(cmd *cobra.Command, a *app, do func(context.Context, re
 		}
 		return a.long(cmd, func(ctx context.Context, c *httpapi.Client) error { return do(ctx, reported{c, a}, schema.Tables) })
 	}
-	source, closeSource, err := a.backupSource(cmd.Context(), f.backups, f.identity, f.partial)
+	source, err := a.backupSource(cmd.Context(), f.backups, f.identity)
 	if err != nil {
 		return err
 	}
-	defer closeSource()
-	a.progress("reading the backup")
 	schema, err := source.Schema(cmd.Context())
-	if a.progress(""); err != nil {
+	if err != nil {
 		return err
 	}
 	return do(cmd.Context(), reported{source, a}, schema.Tables)

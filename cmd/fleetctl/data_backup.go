@@ -3,11 +3,44 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
+	"iter"
 
+	"github.com/raftfleet/raftfleet/internal/admin/backupsource"
+	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
-// backupSource opens the backup in some files. With partial, it accepts one that is damaged or lacks groups.
-func (a *app) backupSource(ctx context.Context, files []string, identity string, partial bool) (_ relation.Source, close func(), _ error) {
-	return nil, nil, errors.ErrUnsupported
+// backupSource opens the backup in some files, which it reads once for that.
+func (a *app) backupSource(ctx context.Context, given []string, identity string) (relation.Source, error) {
+	in := a.storage(ctx)
+	if err := in.decryptWith(identity); err != nil {
+		return nil, err
+	}
+	files, err := in.files(given)
+	if err != nil {
+		return nil, in.suggestOlder(err)
+	}
+	a.progress("reading the backup")
+	source, err := backupsource.Open(ctx, func() io.ReadCloser { return in.join(files) })
+	if a.progress(""); err != nil {
+		return nil, in.suggestOlder(backupError(err))
+	}
+	return explainedBackup{source}, nil
+}
+
+// explainedBackup gives the errors of scans their exit codes and remedies.
+type explainedBackup struct{ *backupsource.Source }
+
+func (e explainedBackup) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Batch, error] {
+	return func(yield func(relation.Batch, error) bool) {
+		for b, err := range e.Source.Scan(ctx, s) {
+			if errors.Is(err, backupsource.ErrIncomplete) {
+				err = httpapi.NewError(httpapi.KindUnhealthy, "use another backup, or leave out what is lost with --partial", err)
+			}
+			if !yield(b, err) {
+				return
+			}
+		}
+	}
 }

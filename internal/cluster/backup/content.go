@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
 // The formats. A backup has the lowest one that can express it, so that older programs read as many as possible.
@@ -40,10 +41,22 @@ type Head struct {
 	Limits map[string]string `json:"limits,omitempty"`
 	// Processes identifies the processes of the nodes that said how far their logs go.
 	Processes map[ident.NodeID]uint64 `json:"processes,omitempty"`
+	// Program is nil in backups of release 4 and older, in the envelope of an encrypted one, and if it is too large.
+	Program *Program `json:"program,omitempty"`
 
 	// Verdict is stored at the end of the backup, so a reader sets it only there.
 	Verdict Verdict `json:"-"`
 }
+
+// Program is what the writing node knows of the types. It serves queries of the backup, and a restore ignores it.
+type Program struct {
+	Tables []relation.Table `json:"tables"`
+	// NewStates has the snapshot of a new machine, by type. It may lack any type.
+	NewStates map[string][]byte `json:"new_states,omitempty"`
+}
+
+// maxProgram is the size of Head.Program as JSON, so that the head fits into a record.
+const maxProgram = 1 << 20
 
 // Verdict is what the writer of a backup knows only at its end. See view.Backup for the fields.
 type Verdict struct {

@@ -59,6 +59,10 @@ func newWriter(to io.Writer, head Head, format int) (*Writer, error) {
 	if len(head.ID) != len(zeroID) {
 		return nil, fmt.Errorf("backup: the id %q is not sixteen digits long", head.ID)
 	}
+	// Anybody can read an envelope, and the names of fields and the states of new groups are part of what it protects.
+	if program, _ := json.Marshal(head.Program); format == formatEncrypted || len(program) > maxProgram {
+		head.Program = nil
+	}
 	line := []byte(firstLine(format, head.ID))
 	w := &Writer{Verdict: head.Verdict, to: to, format: format, seed: crc32.Checksum(line, castagnoli), sum: sha256.New(), state: sha256.New()}
 	w.deflate, _ = flate.NewWriter(&w.packed, flate.BestSpeed) // the level is valid

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
@@ -25,6 +26,7 @@ type Backups struct {
 	states     *States
 	courier    *coordinator.Courier
 	purgeAfter time.Duration
+	types      map[string]group.Type
 	turns      turns
 }
 
@@ -157,6 +159,7 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 		}
 	}
 	if b.out == nil {
+		head.Program = describeProgram(ctl.types, &head, unused)
 		if b.out, err = backup.NewWriterOn(b.to, head, b.base); err != nil {
 			return v, err
 		}

@@ -73,7 +73,7 @@ func New(d *Deps, c Config) *Control {
 	ctl.Removals = &Removals{Deps: d, groups: ctl.Groups, effects: ctl.Effects, courier: c.Courier}
 	ctl.Recoveries = &Recoveries{Deps: d, groups: ctl.Groups, states: ctl.States}
 	ctl.CatalogRecovery = &CatalogRecovery{Deps: d, follower: c.Follower}
-	ctl.Backups = &Backups{Deps: d, cuts: ctl.Cuts, states: ctl.States, courier: c.Courier, purgeAfter: c.Limits.PurgeAfter}
+	ctl.Backups = &Backups{Deps: d, types: c.Types, cuts: ctl.Cuts, states: ctl.States, courier: c.Courier, purgeAfter: c.Limits.PurgeAfter}
 	ctl.Restores = &Restores{Deps: d, groups: ctl.Groups, removals: ctl.Removals, tempDir: c.TempDir}
 	return ctl
 }

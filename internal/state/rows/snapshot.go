@@ -179,11 +179,21 @@ func (m *Memory) Read(r io.Reader, open Opener, afterFrame func(bytes int) error
 }
 
 // Skip reads past a snapshot.
-func Skip(r io.Reader) (err error) {
-	var b []byte
-	for word := uint32(frameMark); err == nil && word != frameEnd; {
-		if word, b, err = readFrame(r, b); word == frameDelta {
-			return ErrMalformed
+func Skip(r io.Reader) error { return Frames(r, func([]byte) error { return nil }) }
+
+// Frames reads a snapshot without keeping it. It passes on the changes in each frame, which are valid until each returns, and nil for each mark.
+func Frames(r io.Reader, each func(changes []byte) error) (err error) {
+	var word uint32
+	for b := []byte(nil); err == nil; {
+		switch word, b, err = readFrame(r, b); {
+		case err != nil, word == frameEnd:
+			return err
+		case word == frameDelta:
+			err = ErrMalformed
+		case word <= maxFrameBytes:
+			err = each(b[4:])
+		default:
+			err = each(nil)
 		}
 	}
 	return err

@@ -99,6 +99,18 @@ func decodeRecord(name string, b []byte) (*record, error) {
 	return r, nil
 }
 
+// StoredShape returns the KeyShape of a table or stream if a stored value is its record, and otherwise "". It needs no declaration.
+func StoredShape(space string, key, value []byte) (string, error) {
+	if space != recordSpace || value == nil {
+		return "", nil
+	}
+	r, err := decodeRecord(string(key), value)
+	if err != nil {
+		return "", err
+	}
+	return r.KeyShape, nil
+}
+
 // record returns what is stored about the table. Its KeyShape is empty if the table was never written.
 func (t *Table) record(from rows.Reader) (*record, error) {
 	b := from.Get(recordSpace, []byte(t.Name))

@@ -170,4 +170,16 @@ var backupMutants = append([]Mutant{
 		Why:      "the simulator has neither S3 nor encryption",
 		CaughtBy: "./fleet/fleets3 -run ^TestCleanSparesTheUploadsOfOthers$",
 	},
+	{
+		Name: "query-of-a-backup-ignores-committed-locks", Hazard: 63, File: "internal/admin/backupsource/scan.go", Level: ByTest,
+		Old: "if err == nil && c.moment.committed(name) {", New: "if false {",
+		Why:      "only fleetctl queries backups",
+		CaughtBy: "./internal/admin/backupsource -run ^TestHazard63_TransactionsOfEarlierReleases$",
+	},
+	{
+		Name: "query-of-a-backup-applies-undecided-locks", Hazard: 63, File: "internal/admin/backupsource/moment.go", Level: ByTest,
+		Old: "return held && m.commits[l.vote]", New: "return held && l.token != 0",
+		Why:      "only fleetctl queries backups",
+		CaughtBy: "./internal/admin/backupsource -run ^TestHazard63_ABackupShowsOneMoment$",
+	},
 }, scheduleMutants...)

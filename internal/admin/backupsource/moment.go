@@ -1,0 +1,122 @@
+package backupsource
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+)
+
+// A vote names one lock of a participant. The same transaction can have locked it before, with another token.
+type vote struct {
+	coordinator, participant string
+	transaction              rsm.ID
+	token                    uint64
+}
+
+type lock struct {
+	vote
+	messages int // that it holds back
+}
+
+// work is what one group has in flight. Its votes lack the group's own name.
+type work struct {
+	prepared bool
+	lock     lock
+	commits  []vote
+	sent     map[rsm.ID][]uint64 // the numbers of the messages that are not acknowledged, by stream
+	received map[rsm.ID]uint64
+}
+
+func workOf(head *rsm.Stored) work {
+	w := work{sent: make(map[rsm.ID][]uint64), received: maps.Collect(head.Received())}
+	if l, held := head.Prepared(); held {
+		w.prepared, w.lock.vote = true, vote{coordinator: l.Coordinator, transaction: l.ID, token: l.Token}
+	}
+	for id := range head.Decisions() {
+		for _, p := range head.Participants(id) {
+			w.commits = append(w.commits, vote{participant: p.Name, transaction: id, token: p.Token})
+		}
+	}
+	for p := range head.Pairs() {
+		for m := range head.Messages(p.To, 0) {
+			w.sent[p.ID] = append(w.sent[p.ID], m.Number)
+		}
+	}
+	return w
+}
+
+// A moment has the work of all groups.
+type moment struct {
+	locks    map[string]lock // by participant
+	commits  map[vote]bool   // an abort has the token 0, which no lock has
+	sent     map[rsm.ID][]uint64
+	received map[rsm.ID]uint64
+}
+
+func newMoment() moment {
+	return moment{make(map[string]lock), make(map[vote]bool), make(map[rsm.ID][]uint64), make(map[rsm.ID]uint64)}
+}
+
+func (m *moment) add(name string, w work) {
+	if w.prepared {
+		w.lock.participant = name
+		m.locks[name] = w.lock
+	}
+	for _, v := range w.commits {
+		v.coordinator = name
+		m.commits[v] = true
+	}
+	maps.Copy(m.sent, w.sent)
+	maps.Copy(m.received, w.received)
+}
+
+// committed reports whether a group has a lock that its coordinator had committed.
+func (m *moment) committed(name string) bool {
+	l, held := m.locks[name]
+	return held && m.commits[l.vote]
+}
+
+// undelivered counts the messages that were sent and not applied. A sender also keeps those whose acknowledgment is on its way.
+func (m *moment) undelivered() (n int) {
+	for stream, numbers := range m.sent {
+		applied, _ := slices.BinarySearch(numbers, m.received[stream]+1)
+		n += len(numbers) - applied
+	}
+	for name, l := range m.locks {
+		if m.committed(name) {
+			n += l.messages
+		}
+	}
+	return n
+}
+
+// notes returns what keeps the backup from showing all effects of all calls.
+func (s *Source) notes() (all []string) {
+	if s.unlisted {
+		all = append(all, "the end of the backup is damaged or missing, so the result may lack groups")
+	}
+	for _, why := range s.head.Verdict.Unconfirmed {
+		all = append(all, "the backup is unconfirmed, so it may have only part of a message or transaction: "+why)
+	}
+	if s.head.Verdict.Disturbed {
+		all = append(all, "the backup was disturbed, so its groups may show different moments")
+	}
+	if n := s.moment.undelivered(); n > 0 {
+		all = append(all, fmt.Sprintf("the result lacks the effects of messages that were not delivered yet: the backup has %d", n))
+	}
+	var unknown []string
+	for name, l := range s.moment.locks {
+		// A coordinator that a complete backup lacks has ended, and it does so only after all participants have heard its commits.
+		if g := s.groups[l.coordinator]; g == nil && (s.head.Partial || s.unlisted) || g != nil && g.problem != nil {
+			unknown = append(unknown, name)
+		}
+	}
+	if len(unknown) > 0 {
+		first := slices.Min(unknown)
+		all = append(all, fmt.Sprintf("transactions whose coordinator is not in the backup count as aborted: it has %d, such as one of %s with %s",
+			len(unknown), first, s.moment.locks[first].coordinator))
+	}
+	return all
+}
