@@ -57,7 +57,7 @@
 // # Store rows
 //
 //   - [Table] adds a table to an object. [TableOf.In] returns its [Rows] inside a command or query.
-//   - [Index] finds rows by other fields, and [IndexOf.Unique] rejects duplicates.
+//   - [Index] finds rows by other fields, and [IndexOf.Unique] rejects duplicates. [MultiIndex] gives a row several keys, such as its tags.
 //   - [Range] selects rows by key, and [Range.Page] returns them a page at a time.
 //
 // # Observe changes

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -11,7 +12,8 @@ import (
 type IndexOf[K, R any] struct {
 	of    *rowType[R]
 	index *tables.Index
-	key   func(R) K
+	key   func(R) K // nil for a MultiIndex
+	multi func(R) []K
 	keys  *tables.KeyFormat[K]
 	where func(R) bool // nil for all rows
 }
@@ -25,10 +27,32 @@ type IndexOf[K, R any] struct {
 //
 // Call Index in package variables. It panics like Table, and if the table has 16 indexes.
 func Index[K, Primary, R any](t *TableOf[Primary, R], name string, key func(R) K) *IndexOf[K, R] {
+	return addIndex(t, name, &IndexOf[K, R]{key: key})
+}
+
+// MultiIndex is [Index] for rows that have any number of keys, such as their tags. A row without keys is left out, and a key that keys returns
+// twice counts once. With [IndexOf.Unique], no two rows can share any key.
+//
+// A [Range] of the index has a row once for each of its keys that is in the range. So [Range.Only] has no row twice, but a wider range may, and
+// [Range.Count], [Range.Skip] and [Range.Take] count each appearance. [Range.DeleteFirst] counts a row once.
+//
+// A row has at most 256 keys in one index. These have at most 64 KiB together, where each counts with the row's own key. Beyond that, [Rows.Put] returns
+// [ErrTableLimit], and an index that is added later is not ready until the row is changed or deleted.
+//
+// A build may replace an Index with a MultiIndex of the same name, or the reverse. That has the effect of a new [IndexOf.Version].
+func MultiIndex[K, Primary, R any](t *TableOf[Primary, R], name string, keys func(R) []K) *IndexOf[K, R] {
+	return addIndex(t, name, &IndexOf[K, R]{multi: keys})
+}
+
+func addIndex[K, Primary, R any](t *TableOf[Primary, R], name string, x *IndexOf[K, R]) *IndexOf[K, R] {
 	keys, err := tables.NewKeyFormat[K]()
-	t.must(errors.Join(err, checkDefinition(name, maxTableName, key == nil)))
+	t.must(errors.Join(err, checkDefinition(name, maxTableName, x.key == nil && x.multi == nil)))
 	t.must(checkFree(name, t.hasPart(name), len(t.indexes), tables.MaxIndexes))
-	x := &IndexOf[K, R]{of: &t.rowType, key: key, keys: keys, index: &tables.Index{Name: name, IndexForm: tables.IndexForm{Version: 1, KeyShape: keys.Shape}}}
+	x.of, x.keys = &t.rowType, keys
+	x.index = &tables.Index{Name: name, IndexForm: tables.IndexForm{Version: 1, KeyShape: keys.Shape}}
+	if x.multi != nil {
+		x.index.KeyShape += tables.MultiKeyShape
+	}
 	t.table.Indexes, t.indexes = append(t.table.Indexes, x.index), append(t.indexes, x.indexed)
 	return x
 }
@@ -68,9 +92,24 @@ func (x *IndexOf[K, R]) In(meta Meta) Range[K, R] {
 	return Range[K, R]{tx: x.of.access(meta), of: x.of, keys: x.keys, index: x, selection: tables.Selection{Table: x.of.table, Index: x.index}}
 }
 
-func (x *IndexOf[K, R]) indexed(row R) []byte {
-	if x.where != nil && !x.where(row) {
+// indexed returns the keys of a row. It puts them into an empty buffer if they fit.
+func (x *IndexOf[K, R]) indexed(row R, buffer [][]byte) tables.KeySet {
+	switch {
+	case x.where != nil && !x.where(row):
 		return nil
+	case x.multi == nil:
+		return append(buffer, x.keys.Encode(x.key(row)))
 	}
-	return x.keys.Encode(x.key(row))
+	for _, key := range x.multi(row) {
+		buffer = append(buffer, x.keys.Encode(key))
+	}
+	return tables.NewKeySet(buffer)
+}
+
+// finds reports whether a row has a key.
+func (x *IndexOf[K, R]) finds(row R, key []byte) bool {
+	if x.multi != nil {
+		return x.indexed(row, nil).Has(key)
+	}
+	return (x.where == nil || x.where(row)) && bytes.Equal(x.keys.Encode(x.key(row)), key)
 }

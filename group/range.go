@@ -1,7 +1,7 @@
 package group
 
 import (
-	"bytes"
+	"fmt"
 	"iter"
 	"math"
 
@@ -12,6 +12,9 @@ import (
 // A Range is some rows of a table, in the order of its key or of an index. The methods that return a Range narrow it, and read nothing:
 //
 //	page, err := posts.In(meta).Before(seq).Reverse().Page(cursor, 50)
+//
+// Bounds, [Range.Reverse] and [Range.Filter] can come in any order. [Range.Skip] and [Range.Take] must come after them: otherwise, using the range
+// returns [ErrInvalidArgument].
 type Range[K, R any] struct {
 	tx        *tables.Tx
 	of        *rowType[R]
@@ -45,19 +48,70 @@ func (r Range[K, R]) Prefix(key K) Range[K, R] { return r.prefix(r.keys.Prefix(k
 // Reverse returns the same rows in the opposite order.
 func (r Range[K, R]) Reverse() Range[K, R] {
 	r.selection.Range.Reverse = !r.selection.Range.Reverse
+	return r.beforeWindow()
+}
+
+// Filter keeps the rows for which keep returns true. With several filters, a row must pass all. keep should change nothing, and may be called more than
+// once for a row.
+//
+// The rows that it passes over count toward the limit of 100,000 that a command or query reads. So narrow the range with bounds first, or use
+// [Range.Page], which works for a range of any size.
+func (r Range[K, R]) Filter(keep func(R) bool) Range[K, R] {
+	if keep == nil {
+		return r.refuse("the function of Filter is nil")
+	}
+	before := r
+	r.selection.Keep = func(stored tables.Row) (bool, error) {
+		if earlier := before.selection.Keep; earlier != nil {
+			if kept, err := earlier(stored); err != nil || !kept {
+				return false, err
+			}
+		}
+		row, err := before.decode(stored)
+		return err == nil && keep(row), err
+	}
+	return r.beforeWindow()
+}
+
+// Skip leaves out the first n rows. They count as read, so a cursor of [Range.Page] is the cheaper way to get far into a range. If n is negative, using the
+// range returns [ErrInvalidArgument].
+func (r Range[K, R]) Skip(n int) Range[K, R] { return r.window("Skip", tables.Window.Skip, n) }
+
+// Take keeps the first n rows, and reads no further. Skip and Take apply in the order of their calls: Skip(2).Take(5) has five rows, and Take(5).Skip(2)
+// has three. If n is negative, using the range returns [ErrInvalidArgument].
+func (r Range[K, R]) Take(n int) Range[K, R] { return r.window("Take", tables.Window.Take, n) }
+
+func (r Range[K, R]) window(method string, to func(tables.Window, int) tables.Window, n int) Range[K, R] {
+	if n < 0 {
+		return r.refuse(fmt.Sprintf("%s(%d): the number must not be negative", method, n))
+	}
+	r.selection.Window = to(r.selection.Window, n)
+	return r
+}
+
+// beforeWindow refuses a call such as Take(5).Reverse(), which one reader takes for the first five rows and another for the last five.
+func (r Range[K, R]) beforeWindow() Range[K, R] {
+	if r.selection.Window.IsSet() {
+		return r.refuse("call Skip and Take after the bounds, Reverse and Filter")
+	}
+	return r
+}
+
+func (r Range[K, R]) refuse(why string) Range[K, R] {
+	r.tx = tables.Refusing(fmt.Errorf("table %q: %w: %s", r.of.table.Name, ErrInvalidArgument, why))
 	return r
 }
 
 func (r Range[K, R]) narrow(to func(rows.Range, []byte) rows.Range, key K) Range[K, R] {
 	r.selection.Range = to(r.selection.Range, r.keys.Encode(key))
-	return r
+	return r.beforeWindow()
 }
 
 func (r Range[K, R]) prefix(prefix []byte, err error) Range[K, R] {
 	if r.selection.Range = r.selection.Range.Prefix(prefix); err != nil {
 		r.tx = tables.Refusing(err)
 	}
-	return r
+	return r.beforeWindow()
 }
 
 // All yields the rows. An error is the last thing that it yields, so check it.
@@ -79,7 +133,7 @@ func (r Range[K, R]) All() iter.Seq2[R, error] {
 
 func (r Range[K, R]) decode(stored tables.Row) (R, error) {
 	row, _, err := r.of.decode(stored.Key, stored.Value)
-	if x := r.index; x != nil && (stored.Value == nil || err == nil && !bytes.Equal(x.indexed(row), stored.Indexed)) {
+	if x := r.index; x != nil && (stored.Value == nil || err == nil && !x.finds(row, stored.Indexed)) {
 		err = r.of.table.ErrOtherEntry(x.index, stored)
 	}
 	if err != nil {
@@ -102,21 +156,26 @@ func (r Range[K, R]) First() (R, bool, error) {
 // Get is Only(key).First().
 func (r Range[K, R]) Get(key K) (R, bool, error) { return r.Only(key).First() }
 
-// Count returns the number of rows. For a whole table or index it takes constant time. Otherwise each row counts as one that is read.
+// Count returns the number of rows that [Range.All] yields. For a whole table or index it takes constant time. With bounds it looks only at keys, of which
+// a command or query may count 5,000,000, apart from the rows that it reads. With a [Range.Filter], it reads the rows like All.
 func (r Range[K, R]) Count() (int, error) { return r.tx.Count(r.selection) }
 
 // A Page is a part of a [Range]. A query can return it as it is.
 type Page[R any] struct {
 	Rows []R `json:"rows"`
-	// Next is the cursor for the following page. It is empty if no row follows.
+	// Next is the cursor for the following page. It is empty if no row follows. After a [Range.Filter] or [Range.Skip], that page may turn out empty.
 	Next string `json:"next"`
 }
 
 // Page returns up to limit rows after a cursor, or from the beginning for "". It ends early at 512 KiB, but has at least one row if any is left.
 //
-// A cursor is text that fits into a URL. It has the keys of the last row, unencrypted, and stays valid when rows change. So a row that keeps its
-// keys is on exactly one page. A cursor never leads out of the range. The error is [ErrInvalidArgument] if limit is not positive, or if
-// the cursor is damaged, or from another table, index, [IndexOf.Version] or direction.
+// With [Range.Filter] or [Range.Skip], a page also ends early once it has read 10,000 rows or 8 MiB, and may then have no rows. Go on until Next is empty.
+// Skip and Take apply to all pages together: the cursor remembers how many rows they have counted.
+//
+// A cursor is text that fits into a URL. It has the keys of the last row that was returned or passed over, unencrypted, and stays valid when rows change.
+// So a row that keeps its keys is on exactly one page, or on one for each key in a [MultiIndex]. A cursor never leads past the bounds or a filter, but a
+// forged one can evade Skip and Take. The error is [ErrInvalidArgument] if limit is not positive, or if the cursor is damaged, or from another table,
+// index, [IndexOf.Version], direction, Skip or Take.
 func (r Range[K, R]) Page(cursor string, limit int) (Page[R], error) {
 	stored, next, err := r.tx.Page(r.selection, cursor, limit)
 	page := Page[R]{make([]R, len(stored)), next}
@@ -131,6 +190,9 @@ func (r Range[K, R]) Page(cursor string, limit int) (Page[R], error) {
 
 // DeleteAll removes the rows in their order, and returns how many. It stops when the command has used five sixths of what it may read or
 // change, see [Table]. Then more is true, and another command must go on, such as that of a timer.
+//
+// That command applies [Range.Filter], [Range.Skip] and [Range.Take] anew. If the limit is used up by rows that are passed over before any is
+// deleted, the error is [ErrTableLimit]: find the rows with [Range.Page] instead.
 func (r Range[K, R]) DeleteAll() (deleted int, more bool, err error) {
 	return r.DeleteFirst(math.MaxInt)
 }

@@ -20,7 +20,7 @@ const maxTableName = 80
 type TableOf[K, R any] struct {
 	rowType[R]
 	keys    *tables.KeyFormat[K]
-	indexes []func(R) []byte
+	indexes []func(R, [][]byte) tables.KeySet
 }
 
 // rowType is the part of a table that does not depend on the type of its key.
@@ -60,9 +60,10 @@ func (t *TableOf[K, R]) keysOf(b []byte) (tables.Keys, error) {
 	if err != nil {
 		return tables.Keys{}, err
 	}
-	keys := tables.Keys{Primary: t.primary(row), Indexed: make([][]byte, len(t.indexes)), Extra: extra}
+	keys := tables.Keys{Primary: t.primary(row), Indexed: make([]tables.KeySet, len(t.indexes)), Extra: extra}
+	buffer := make([][]byte, len(t.indexes))
 	for i, indexed := range t.indexes {
-		keys.Indexed[i] = indexed(row)
+		keys.Indexed[i] = indexed(row, buffer[i:i:i+1])
 	}
 	return keys, nil
 }

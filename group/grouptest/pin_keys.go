@@ -1,7 +1,6 @@
 package grouptest
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/base64"
 	"fmt"
@@ -18,6 +17,8 @@ import (
 //
 //	key "posts/SHAPE" .ROW = KEY
 //	index "posts/author/FORM" .ROW = KEY
+//
+// The keys of a multi-key index are separated by commas.
 
 const (
 	sampleRows = 4
@@ -42,9 +43,9 @@ func keyPins(s *tables.Schema, old []pin) (pins []pin) {
 		for variant := range sampleRows {
 			row := sampleRow(t.Form, variant)
 			keys, ok := keysOf(t, row)
-			add := func(owner, name string, key []byte) {
+			add := func(owner, name string, keys ...[]byte) {
 				if !slices.ContainsFunc(old, func(p pin) bool { return p.owner == owner && p.name == name && p.isReadBy(t) }) {
-					pins = append(pins, pin{owner: owner, name: name, path: pinEncoding.EncodeToString(row), shape: keyText(key)})
+					pins = append(pins, pin{owner: owner, name: name, path: pinEncoding.EncodeToString(row), shape: keyText(keys...)})
 				}
 			}
 			if !ok {
@@ -52,14 +53,20 @@ func keyPins(s *tables.Schema, old []pin) (pins []pin) {
 			}
 			add("key", keyPinName(t), keys.Primary)
 			for i, x := range t.Indexes {
-				add("index", indexPinName(t, x), keys.Indexed[i])
+				add("index", indexPinName(t, x), keys.Indexed[i]...)
 			}
 		}
 	}
 	return pins
 }
 
-func keyText(key []byte) string { return cmp.Or(pinEncoding.EncodeToString(key), leftOut) }
+func keyText(keys ...[]byte) string {
+	texts := make([]string, len(keys))
+	for i, key := range keys {
+		texts[i] = pinEncoding.EncodeToString(key)
+	}
+	return cmp.Or(strings.Join(texts, ","), leftOut)
+}
 
 func (p pin) row() []byte {
 	row, _ := pinEncoding.DecodeString(p.path) // what is left of a damaged line cannot be read
@@ -86,26 +93,29 @@ func (p pin) checkKey(s *tables.Schema) string {
 			continue
 		}
 		keys, ok := keysOf(t, p.row())
-		was, _ := pinEncoding.DecodeString(p.shape)
 		switch {
 		case !ok:
-		case p.owner == "key" && !bytes.Equal(keys.Primary, was):
+		case p.owner == "key" && keyText(keys.Primary) != p.shape:
 			return fmt.Sprintf("the key function of table %q has changed, so objects would refuse to use it: a sample row had %s. Keep the key, and add an index or another table",
-				t.Name, describeChange(t.KeyShape, was, keys.Primary))
-		case p.owner == "index" && keyText(keys.Indexed[i]) != p.shape:
+				t.Name, describeChange(t.KeyShape, p.shape, keyText(keys.Primary)))
+		case p.owner == "index" && keyText(keys.Indexed[i]...) != p.shape:
 			return fmt.Sprintf("the function of index %q of table %q has changed: a sample row had %s. Give the index a new Version",
-				t.Indexes[i].Name, t.Name, describeChange(t.Indexes[i].KeyShape, was, keys.Indexed[i]))
+				t.Indexes[i].Name, t.Name, describeChange(t.Indexes[i].KeyShape, p.shape, keyText(keys.Indexed[i]...)))
 		}
 	}
 	return ""
 }
 
-func describeChange(shape string, was, is []byte) string {
-	show := func(key []byte) string {
-		if len(key) == 0 {
-			return "no key"
+// describeChange compares two results of keyText.
+func describeChange(shape, was, is string) string {
+	show := func(text string) string {
+		var keys []string
+		for part := range strings.SplitSeq(text, ",") {
+			if key, _ := pinEncoding.DecodeString(part); len(key) > 0 {
+				keys = append(keys, fmt.Sprintf("the key (%.200s)", tables.ShowKey(shape, key)))
+			}
 		}
-		return fmt.Sprintf("the key (%.200s)", tables.ShowKey(shape, key))
+		return cmp.Or(strings.Join(keys, ", "), "no key")
 	}
 	return show(was) + " and now has " + show(is)
 }

@@ -153,6 +153,25 @@ func TestPinOfKeyFunctions(t *testing.T) {
 	}
 }
 
+func TestPinOfAMultiIndex(t *testing.T) {
+	type article struct {
+		ID   int
+		Tags []string
+	}
+	build := func(most int) *group.Definition[int] {
+		d := pinned[int, int]("sell")
+		articles := group.Table(d, "articles", func(a article) int { return a.ID })
+		group.MultiIndex(articles, "tag", func(a article) []string { return a.Tags[:min(most, len(a.Tags))] })
+		return d
+	}
+	file, got := filepath.Join(t.TempDir(), "till.pin"), &complaints{TB: t}
+	Pin(t, build(9), file)
+	Pin(t, build(9), file)
+	if Pin(got, build(1), file); len(got.all) != 1 || !strings.Contains(got.all[0], "new Version") {
+		t.Errorf("a function that drops a key: %q", got.all)
+	}
+}
+
 func FuzzPins(f *testing.F) {
 	f.Add("# a comment\nstate \"1\" .Sales.Price = int32\ncommand \"a b\" . = struct\n")
 	f.Fuzz(func(t *testing.T, text string) {

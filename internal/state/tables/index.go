@@ -10,6 +10,7 @@ import (
 )
 
 // An entry of an index has the indexed key followed by the row's key. Its value is the length of the first, as a uvarint.
+// A row has one entry for each key in its KeySet.
 
 // One step of upkeep reads and writes about so much for a table. A table within these bounds is small.
 const (
@@ -45,7 +46,7 @@ func (t *Table) declared(s *storedIndex) int {
 	return slices.IndexFunc(t.Indexes, func(x *Index) bool { return x.Name == s.Name && x.IndexForm == s.Form })
 }
 
-func (k *Keys) indexed(i int) []byte {
+func (k *Keys) indexed(i int) KeySet {
 	if k == nil || k.Indexed == nil {
 		return nil
 	}
@@ -83,37 +84,47 @@ func (tx *Tx) reindexOne(t *Table, s *storedIndex, key []byte, was, is *Keys) er
 		return nil
 	}
 	old, now := was.indexed(i), is.indexed(i)
-	if s.Form.Unique && !s.Built && now != nil && isSmall(tx.rows.Size(t.Name)) {
+	if s.Form.Unique && !s.Built && len(now) > 0 && isSmall(tx.rows.Size(t.Name)) {
 		_ = tx.build(t, s) // upkeep reports a failure
 	}
-	if old != nil {
-		entry := slices.Concat(old, key)
-		switch found := tx.rows.Get(space, entry) != nil; {
+	for _, indexed := range old {
+		switch found := tx.rows.Get(space, slices.Concat(indexed, key)) != nil; {
 		case !found && s.covers(key):
 			return &Misfit{table: t, index: t.Indexes[i], space: t.Name, key: key}
-		case found && !bytes.Equal(old, now):
-			if tx.set(space, entry, nil); s.Duplicates > 0 && tx.has(space, old) {
-				s.Duplicates--
-				if left, _ := fetch(nil, tx.rows, space, everything.Prefix(old), 2); len(left) == 1 {
-					tx.set(duplicateSpace(space), old, nil)
-				}
-				s.noteReady()
-			}
+		case found && !now.Has(indexed):
+			tx.removeEntry(s, space, indexed, key)
 		}
 	}
-	switch {
-	case now == nil || bytes.Equal(old, now):
+	if slices.EqualFunc(old, now, bytes.Equal) {
 		return nil
-	case s.Form.Unique && tx.has(space, now):
-		return fmt.Errorf("table %q, index %q: %w", t.Name, s.Name, ErrDuplicate)
-	case s.Enforced && !s.Built && !bytes.Equal(tx.moved.indexed(i), now):
-		return fmt.Errorf("table %q: the unique index %q is being rebuilt: %w", t.Name, s.Name, ErrIndexNotReady)
 	}
-	tx.set(space, slices.Concat(now, key), entryValue(now))
-	if len(now) > MaxKeyBytes {
-		return fmt.Errorf("table %q, index %q: a key of %d bytes, the limit is %d: %w", t.Name, s.Name, len(now), MaxKeyBytes, ErrLimit)
+	if err := now.check(key); err != nil {
+		return fmt.Errorf("table %q, index %q: %w", t.Name, s.Name, err)
+	}
+	for _, indexed := range now {
+		switch {
+		case old.Has(indexed):
+		case s.Form.Unique && tx.has(space, indexed):
+			return fmt.Errorf("table %q, index %q: %w", t.Name, s.Name, ErrDuplicate)
+		case s.Enforced && !s.Built && !tx.moved.indexed(i).Has(indexed):
+			return fmt.Errorf("table %q: the unique index %q is being rebuilt: %w", t.Name, s.Name, ErrIndexNotReady)
+		default:
+			tx.set(space, slices.Concat(indexed, key), entryValue(indexed))
+		}
 	}
 	return nil
+}
+
+func (tx *Tx) removeEntry(s *storedIndex, space string, indexed, key []byte) {
+	tx.set(space, slices.Concat(indexed, key), nil)
+	if s.Duplicates == 0 || !tx.has(space, indexed) {
+		return
+	}
+	s.Duplicates--
+	if left, _ := fetch(nil, tx.rows, space, everything.Prefix(indexed), 2); len(left) == 1 {
+		tx.set(duplicateSpace(space), indexed, nil)
+	}
+	s.noteReady()
 }
 
 // reset makes an index stale. A leader whose build has it builds it again.
@@ -156,14 +167,20 @@ func (t *Table) buildStep(s *storedIndex, from rows.Reader, into rows.Store) err
 			return nil
 		}
 		keys, err := t.keysAt(row.key, row.value)
-		indexed := keys.indexed(i)
-		if err == nil && t.checkKey(indexed) != nil { // no fault of the operation that needs the index, so it is a refusal
-			err = fmt.Errorf("%w: %w", t.checkKey(indexed), ErrIndexNotReady)
+		if refused := keys.indexed(i).check(row.key); err == nil && refused != nil { // no fault of the operation that needs the index, so it is a refusal
+			err = fmt.Errorf("table %q: %w: %w", t.Name, refused, ErrIndexNotReady)
 		}
 		if err != nil {
 			return fmt.Errorf("index %q, row %s: %w", s.Name, ShowKey(t.KeyShape, row.key), err)
 		}
-		if entry := slices.Concat(indexed, row.key); indexed != nil && into.Get(space, entry) == nil {
+		for nth, indexed := range keys.indexed(i) {
+			entry := slices.Concat(indexed, row.key)
+			if nth > 0 { // stepRows limits only the first entries of the rows
+				read += len(space) + len(entry)
+			}
+			if into.Get(space, entry) != nil {
+				continue
+			}
 			if s.Form.Unique && hasPrefix(into, space, indexed) {
 				s.Duplicates++
 				into.Set(duplicateSpace(space), indexed, []byte{})
@@ -191,8 +208,10 @@ func (tx *Tx) entriesOf(t *Table, r *record, x *Index) (scratch rows.Reader, err
 		if s, scratch = t.begun(x), entries; tx.scratch == nil {
 			tx.scratch = make(map[*Index]rows.Reader)
 		}
-		if err := t.buildStep(s, tx.rows, entries); err != nil {
-			return nil, err
+		for !s.Built { // only a multi-key index can take more than one step
+			if err := t.buildStep(s, tx.rows, entries); err != nil {
+				return nil, err
+			}
 		}
 	}
 	notReady := func(why string) error {

@@ -213,7 +213,7 @@ func (tx *Tx) checkKeys(t *Table, r *record, uses func(*Index) bool) error {
 func (t *Table) checkedSpaces(r *record) []string {
 	spaces := []string{t.Name}
 	for i := range r.Indexes {
-		if s := &r.Indexes[i]; t.declared(s) >= 0 && (s.Form.Partial || !s.Built) {
+		if s := &r.Indexes[i]; t.declared(s) >= 0 && (s.Form.Partial || s.Form.multiKey() || !s.Built) {
 			spaces = append(spaces, indexSpace(t.Name, s.Name))
 		}
 	}
@@ -222,8 +222,9 @@ func (t *Table) checkedSpaces(r *record) []string {
 
 func (c *keyCheck) sample(from rows.Reader, r *record) {
 	size := from.Size(c.table.Name)
-	if c.sampled = size.Rows; isSmall(size) {
-		c.left = nil
+	if c.sampled = size.Rows; isSmall(size) { // only a multi-key index can have more entries than the sample takes
+		c.left = slices.DeleteFunc(c.left, func(space string) bool { return from.Size(space).Rows <= stepRows })
+		c.cursor = nil
 	}
 	for _, space := range c.table.checkedSpaces(r) {
 		some := sampleOf(from, space, isSmall(size))
@@ -314,8 +315,9 @@ func (t *Table) compare(from rows.Reader, r *record, space string, p pair, repor
 		if i < 0 {
 			continue
 		}
-		indexed := keys.indexed(i)
-		missing := indexed != nil && s.covers(p.key) && from.Get(entries, slices.Concat(indexed, p.key)) == nil
+		missing := s.covers(p.key) && slices.ContainsFunc(keys.indexed(i), func(indexed []byte) bool {
+			return from.Get(entries, slices.Concat(indexed, p.key)) == nil
+		})
 		if missing || space == entries && t.checkEntry(t.Indexes[i], t.rowOf(from, p)) != nil {
 			report(&Misfit{t, t.Indexes[i], space, p.key})
 		}
@@ -324,7 +326,7 @@ func (t *Table) compare(from rows.Reader, r *record, space string, p pair, repor
 
 // checkEntry returns an error if a row that was found through an index does not belong there. A row that this build cannot read passes.
 func (t *Table) checkEntry(x *Index, row Row) error {
-	if keys, err := t.keysAt(row.Key, row.Value); row.Value == nil || err == nil && !bytes.Equal(keys.indexed(slices.Index(t.Indexes, x)), row.Indexed) {
+	if keys, err := t.keysAt(row.Key, row.Value); row.Value == nil || err == nil && !keys.indexed(slices.Index(t.Indexes, x)).Has(row.Indexed) {
 		return t.ErrOtherEntry(x, row)
 	}
 	return nil

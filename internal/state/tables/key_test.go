@@ -76,7 +76,7 @@ func FuzzStoredBytesAndCursors(f *testing.F) {
 	table := &Table{Name: "t", KeyShape: "bytes", Form: &Form{Version: 1}}
 	schema, some := &Schema{Tables: []*Table{table}}, Selection{Table: table, Range: rows.Range{}.From([]byte("b"))}
 	valid, _ := recordCodec.Append(nil, &record{KeyShape: "bytes", Indexes: []storedIndex{{Name: "x"}}, Consumers: []consumer{{Name: "c"}}})
-	f.Add(valid, []byte("a"), some.cursorAt(nil))
+	f.Add(valid, []byte("a"), some.cursorAt(bookmark{}))
 	f.Fuzz(func(t *testing.T, record, key []byte, cursor string) {
 		store := new(rows.Memory)
 		store.Set(recordSpace, []byte("t"), record)

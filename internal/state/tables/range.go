@@ -1,25 +1,22 @@
 package tables
 
 import (
-	"encoding/base64"
-	"encoding/binary"
+	"cmp"
 	"errors"
-	"fmt"
-	"hash/crc32"
 	"iter"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/state/rows"
 )
 
-// PageBytes is the size at which a page of rows or items ends early.
-const PageBytes = 512 << 10
-
-// A Selection is some rows of a table in an order.
+// A Selection is some rows of a table in an order: those of Range that Keep accepts, and of these the ones in Window. A multi-key index has a row once for
+// each of its keys.
 type Selection struct {
-	Table *Table
-	Index *Index // nil for the table's own key
-	Range rows.Range
+	Table  *Table
+	Index  *Index // nil for the table's own key
+	Range  rows.Range
+	Keep   func(Row) (bool, error) // nil for all rows. It runs code of the program
+	Window Window
 }
 
 // A Row is one that was read. Nobody may change its bytes.
@@ -71,15 +68,40 @@ func (tx *Tx) openSelection(s *Selection) (scratch rows.Reader, err error) {
 // Scan yields the rows as they are when the loop begins, whatever it changes. An error ends it.
 func (tx *Tx) Scan(s Selection) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
-		if err := tx.scan(s, func(row Row) bool { return yield(row, nil) }); err != nil {
+		if err := tx.scan(s, func(row Row, is fate) bool { return is != selected || yield(row, nil) }); err != nil {
 			yield(Row{}, err)
 		}
 	}
 }
 
-func (tx *Tx) scan(s Selection, yield func(Row) bool) error {
+// A fate is what a selection does with a row of its range.
+type fate uint8
+
+const (
+	selected fate = iota
+	filtered
+	skipped
+)
+
+// judge decides about the next row of the range, and moves the window past it.
+func (s *Selection) judge(row Row) (fate, error) {
+	if s.Keep != nil {
+		if keep, err := s.Keep(row); err != nil || !keep {
+			return filtered, err
+		}
+	}
+	is := selected
+	if s.Window.skip > 0 {
+		is = skipped
+	}
+	s.Window = s.Window.after(1)
+	return is, nil
+}
+
+// scan also visits the rows that the selection passes over, so that the caller can stop among them. They count as read.
+func (tx *Tx) scan(s Selection, visit func(Row, fate) bool) error {
 	scratch, err := tx.openSelection(&s)
-	if err != nil {
+	if err != nil || s.Window.empty() {
 		return err
 	}
 	from, order := tx.rows, &scratch
@@ -97,7 +119,10 @@ func (tx *Tx) scan(s Selection, yield func(Row) bool) error {
 			if s.Index != nil {
 				row = s.Table.rowOf(from, p)
 			}
-			if err := tx.count(row.Value); err != nil || !yield(row) {
+			if err := tx.count(row.Value); err != nil {
+				return err
+			}
+			if is, err := s.judge(row); err != nil || !visit(row, is) || s.Window.empty() {
 				return err
 			}
 			if tx.closed != nil {
@@ -111,8 +136,17 @@ func (tx *Tx) scan(s Selection, yield func(Row) bool) error {
 	}
 }
 
-// Count returns the number of rows. For a whole table or index it reads none.
+// Count returns the number of rows. Without Keep it looks only at keys, and for a whole table or index not even at those.
 func (tx *Tx) Count(s Selection) (n int, err error) {
+	if s.Keep != nil {
+		for _, err := range tx.Scan(s) {
+			if err != nil {
+				return 0, err
+			}
+			n++
+		}
+		return n, nil
+	}
 	from, err := tx.openSelection(&s)
 	if err != nil {
 		return 0, err
@@ -121,78 +155,57 @@ func (tx *Tx) Count(s Selection) (n int, err error) {
 		from = tx.rows
 	}
 	if len(s.Range.Low) == 0 && s.Range.High == nil {
-		return int(from.Size(s.space()).Rows), nil
+		return s.Window.of(int(from.Size(s.space()).Rows)), nil
 	}
 	for range from.Scan(s.space(), s.Range) {
-		if err := tx.count(nil); err != nil {
+		if s.Window.after(n).empty() {
+			break
+		}
+		if err := tx.countKey(); err != nil {
 			return 0, err
 		}
 		n++
 	}
-	return n, nil
+	return s.Window.of(n), nil
 }
 
-// DeleteRange removes at most limit rows, and reports whether more remain. It leaves a sixth of the limits for the rest of the command.
+// DeleteRange removes at most limit rows, and reports whether more may remain. It leaves a sixth of the limits for the rest of the command.
 func (tx *Tx) DeleteRange(s Selection, limit int) (n int, more bool, err error) {
 	if _, err := tx.openToWrite(s.Table); err != nil {
 		return 0, false, err
 	}
-	for row, err := range tx.Scan(s) {
-		if err == nil && s.Index != nil {
-			err = tx.Note(s.Table.checkEntry(s.Index, row))
+	passed := false
+	unread := tx.scan(s, func(row Row, is fate) bool {
+		if is == selected && s.Index != nil {
+			if err = tx.Note(s.Table.checkEntry(s.Index, row)); err != nil {
+				return false
+			}
 		}
-		if err != nil {
-			return n, true, err
+		// The next command passes over the same rows. If this one stopped among them before it has deleted any, none would ever get further.
+		if more = tx.nearLimits() && (n > 0 || !passed); more {
+			return false
 		}
-		if n >= limit || tx.nearLimits() {
-			return n, true, nil
+		if is != selected || s.Index != nil && s.Index.multiKey() && tx.rows.Get(s.Table.Name, row.Key) == nil {
+			passed = true
+			return true
 		}
-		if _, err := tx.Delete(s.Table, row.Key); errors.Is(err, errChangesTooMuch) && n > 0 {
-			return n, true, nil
-		} else if err != nil {
-			return n, true, err
+		if more = n >= limit; more {
+			return false
 		}
-		n++
+		if _, err = tx.Delete(s.Table, row.Key); err == nil {
+			n++
+		}
+		return err == nil
+	})
+	if errors.Is(err, errChangesTooMuch) && n > 0 {
+		return n, true, nil
 	}
-	return n, false, nil
+	err = cmp.Or(err, unread)
+	return n, more || err != nil, err
 }
 
 // nearLimits also leaves room for the last batches of the consumers, in case the command goes on to end the object.
 func (tx *Tx) nearLimits() bool {
 	return tx.changed() > MaxChangedBytes/6*5 || tx.changed()+tx.batched > 2*MaxChangedBytes ||
 		tx.read.Rows > MaxReadRows/6*5 || max(tx.read.Bytes, int64(tx.replaced())) > MaxReadBytes/6*5
-}
-
-// Page returns at most limit rows after a cursor, and the cursor for the next ones. That is empty at the beginning, and if no more follow.
-func (tx *Tx) Page(s Selection, cursor string, limit int) (page []Row, next string, err error) {
-	if limit < 1 {
-		return nil, "", fmt.Errorf("table %q: %w: a page of %d rows: ask for at least one", s.Table.Name, ErrInvalid, limit)
-	}
-	if cursor != "" {
-		b, err := base64.RawURLEncoding.DecodeString(cursor)
-		if err != nil || len(b) < 4 || s.cursorAt(b[4:]) != cursor {
-			return nil, "", fmt.Errorf("table %q: %w: the cursor is malformed, or belongs to another table, index version or direction: start again with an empty cursor", s.Table.Name, ErrInvalid)
-		}
-		s.Range = s.Range.Rest(b[4:])
-	}
-	size := 0
-	err = tx.scan(s, func(row Row) bool {
-		if size += len(row.Key) + len(row.Value); len(page) == limit || size > PageBytes && len(page) > 0 {
-			next = s.cursorAt(page[len(page)-1].place)
-			return false
-		}
-		page = append(page, row)
-		return true
-	})
-	return page, next, err
-}
-
-// cursorAt returns a place after a checksum that also covers the order.
-func (s *Selection) cursorAt(place []byte) string {
-	order := fmt.Appendf(nil, "%q %t ", s.space(), s.Range.Reverse)
-	if x := s.Index; x != nil {
-		order = fmt.Appendf(order, "%d %s ", x.Version, x.KeyShape)
-	}
-	sum := crc32.ChecksumIEEE(append(order, place...))
-	return base64.RawURLEncoding.EncodeToString(append(binary.BigEndian.AppendUint32(nil, sum), place...))
 }

@@ -4,8 +4,8 @@
 //	schema.go record.go  what a build declares; what an object has stored about a table
 //	key.go format.go     the bytes of keys and of rows
 //	tx.go                one command or query, and its limits
-//	write.go range.go    changing and reading a table
-//	index.go             indexes
+//	write.go range.go    changing and reading a table; window.go has Skip and Take, and page.go the cursors
+//	index.go key_set.go  indexes
 //	key_check.go         whether this build gives the stored rows their keys; rekey.go moves them if not
 //	stream.go            streams; retention.go trims them
 //	consumer.go          their consumers; batch.go has what these get, and unkeyed.go the batches of release 4
@@ -59,7 +59,7 @@ const (
 // Keys is what a change must know of a row.
 type Keys struct {
 	Primary []byte
-	Indexed [][]byte // for each of Table.Indexes, nil where the row is left out
+	Indexed []KeySet // for each of Table.Indexes
 	Extra
 }
 
@@ -79,9 +79,14 @@ type Index struct {
 // IndexForm is what decides the entries of an index, beside the version of the rows. If it changes, the index is built again.
 type IndexForm struct {
 	Version         int
-	KeyShape        string
+	KeyShape        string // see KeyFormat and MultiKeyShape
 	Unique, Partial bool
 }
+
+// MultiKeyShape ends the KeyShape of an index that can have several keys for one row. A field in its place would make release 4 refuse the record.
+const MultiKeyShape = ",multi"
+
+func (f IndexForm) multiKey() bool { return strings.HasSuffix(f.KeyShape, MultiKeyShape) }
 
 // Table returns the table or stream of a name, or nil.
 func (s *Schema) Table(name string) *Table {

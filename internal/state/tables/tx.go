@@ -20,6 +20,11 @@ const (
 	MaxTables       = 100 // and streams, of a type
 	MaxIndexes      = 16  // of a table, or consumers of a stream
 	MaxFeeds        = 4   // of a table. With more, no command could delete its largest row
+
+	MaxCountedKeys = 5_000_000 // by one command or query, apart from MaxReadRows
+	// The entries of one row in one index. With more, no command could delete a row that has them in all indexes.
+	MaxRowEntries    = 256
+	MaxRowEntryBytes = 64 << 10
 )
 
 // Effects are the pending effects of a group. The batch of a consumer is one.
@@ -74,6 +79,7 @@ type Tx struct {
 	began   int // the length of the journal
 	others  int // its replaced bytes
 	read    rows.Size
+	counted int                    // keys, see Count
 	scans   []*rows.Reader         // of the loops that read the store itself
 	scratch map[*Index]rows.Reader // see entriesOf
 	decoded decodedRow
@@ -120,7 +126,7 @@ func (tx *Tx) Begin(s *Schema) *Tx {
 // Close ends the access.
 func (tx *Tx) Close() {
 	if u := tx.usage; u != nil && tx.closed == nil {
-		u.Read += int(tx.read.Rows)
+		u.Read += int(tx.read.Rows) + tx.counted
 		u.Written += tx.written
 	}
 	tx.closed = ErrOutside
@@ -185,6 +191,18 @@ func (tx *Tx) count(row []byte) error {
 	if tx.read.Rows, tx.read.Bytes = tx.read.Rows+1, tx.read.Bytes+int64(len(row)); tx.read.Rows > MaxReadRows || tx.read.Bytes > MaxReadBytes {
 		return fmt.Errorf("an operation reads at most %d rows and %d MiB: read a page at a time: %w", MaxReadRows, MaxReadBytes>>20, ErrLimit)
 	}
+	return tx.callerLeft()
+}
+
+// countKey counts a key whose row is not read.
+func (tx *Tx) countKey() error {
+	if tx.counted++; tx.counted > MaxCountedKeys {
+		return fmt.Errorf("an operation counts at most %d keys: narrow the range, or keep a counter: %w", MaxCountedKeys, ErrLimit)
+	}
+	return tx.callerLeft()
+}
+
+func (tx *Tx) callerLeft() error {
 	if u := tx.usage; u != nil && u.Left != nil {
 		return u.Left()
 	}

@@ -26,6 +26,8 @@ type App struct {
 	shared  map[string]int
 
 	hasTables bool
+	// MultiKeyReads counts how often a multi-key index was checked during a deploy that adds it, or gives it several keys.
+	MultiKeyReads atomic.Int64
 
 	start    time.Time
 	outage   atomic.Bool

@@ -20,6 +20,8 @@ type tableSet struct {
 	log       *group.TableOf[bool, logRow]
 	tag, code *group.IndexOf[int, Row] // nil if the build lacks it
 	tagOf     func(Row) int
+	labels    *group.IndexOf[int, Row] // likewise
+	labelsOf  func(Row) []int
 	appended  *group.StreamOf[Row]
 	streams   []textStream
 	inspect   func(context.Context, group.Caller, string, Probes, ...group.CallOption) (Inspection, error)
@@ -60,6 +62,7 @@ func declareTables[S any](a *App, d *group.Definition[S], s Schema, upgraded boo
 	if upgraded || !s.AddsUnique {
 		t.code = group.Index(t.rows, "code", codeOf).Unique().Where(hasCode)
 	}
+	t.declareLabels(upgraded)
 	if s.Streams {
 		t.appended = group.Stream[Row](d, streamNames[appended])
 		addStream(t, t.appended, Row.String)
@@ -199,16 +202,23 @@ func (t *tableSet) isUnique(m group.Meta) bool {
 
 func (t *tableSet) rangeOf(m group.Meta, s Span) group.Range[int, Row] {
 	r := t.rows.In(m).Range
-	if s.ByTag {
+	if s.ByLabel {
+		r = t.labels.In(m)
+	} else if s.ByTag {
 		r = t.tag.In(m)
 	}
 	if s.Reverse {
 		r = r.Reverse()
 	}
 	if s.Open {
-		return r.After(s.Low).Before(s.High)
+		r = r.After(s.Low).Before(s.High)
+	} else {
+		r = r.From(s.Low).Through(s.High)
 	}
-	return r.From(s.Low).Through(s.High)
+	if s.Sieved {
+		r = r.Filter(hasTag).Skip(1).Take(sievedRows)
+	}
+	return r
 }
 
 // readAll reads a range in pages that grow.
@@ -249,9 +259,12 @@ func (t *tableSet) survey(m group.Meta, st state) (in Inspection) {
 			in.NotReady = err.Error()
 		} else if note(err); err == nil && !slices.EqualFunc(got, want, Row.equal) {
 			note(fmt.Errorf("an index has %s", brief(got)))
+		} else {
+			t.noteLabels(len(got), len(rows))
 		}
 	}
 	compare(t.tag, t.AddsIndex || t.ChangesIndex, ordered(rows, t.tagOf, anyRow))
+	compare(t.labels, t.AddsIndex || t.ChangesIndex, t.labeled(rows))
 	compare(t.code, t.AddsUnique, ordered(rows, codeOf, hasCode))
 	var last [streams]int
 	for i, s := range t.streams {

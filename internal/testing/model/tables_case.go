@@ -9,7 +9,7 @@ import (
 
 // Schema says what the objects of a type have beside their state.
 type Schema struct {
-	Table     bool // with a plain and a unique index. All else needs it
+	Table     bool // with a plain, a multi-key and a unique index. All else needs it
 	LogInRow  bool // so most commands leave the state as it is
 	Streams   bool // one for appends, and one with the changes of the table
 	Consumers bool // one for each stream
@@ -61,7 +61,11 @@ const (
 type Span struct {
 	Low, High, Limit     int
 	Open, ByTag, Reverse bool // an open range lacks both of its bounds
+	ByLabel              bool // the multi-key index takes the place of the plain one
+	Sieved               bool // of the rows with a tag, it skips one and takes sievedRows
 }
+
+const sievedRows = 3
 
 // stores returns what a put, an insert or a fill stores.
 func (w Write) stores() (all []Row) {
@@ -207,5 +211,6 @@ func (g *generator) write(s Schema, script int) Write {
 	if w.Span.ByTag = !s.AddsIndex && !s.ChangesIndex && g.chance(40); s.Streams && g.chance(25) {
 		w.Verb = appendItem
 	}
+	w.Span.ByLabel, w.Span.Sieved = w.Span.ByTag && script%2 == 0, script%5 == 0
 	return w
 }

@@ -72,16 +72,16 @@ func (w writer) carryOut() (n int) {
 	case deleteRow:
 		return w.delete(w.Row.Key)
 	case deleteSpan, shift:
-		all := w.Span.of(w.rows)
-		for _, r := range all[:min(len(all), w.Span.Limit)] {
-			if w.Verb == shift {
+		for _, r := range w.Span.of(w.rows) {
+			switch _, found := w.find(r.Key); {
+			case w.Verb == shift && n < w.Span.Limit:
 				n += w.put(w.shifted(r))
-			} else {
+			case w.Verb == shift, !found: // a multi-key index may have a deleted row again
+			case n == w.Span.Limit:
+				return -n
+			default:
 				n += w.delete(r.Key)
 			}
-		}
-		if w.Verb == deleteSpan && n < len(all) {
-			return -n
 		}
 	default:
 		for _, r := range w.stores() {
@@ -138,6 +138,7 @@ func keyOf(r Row) int    { return r.Key }
 func tagOf(r Row) int    { return r.Tag }
 func codeOf(r Row) int   { return r.Code }
 func hasCode(r Row) bool { return r.Code != 0 }
+func hasTag(r Row) bool  { return r.Tag != 0 }
 func anyRow(Row) bool    { return true }
 
 // ordered returns what an index has. Rows with equal keys are in the order of the table.
@@ -153,12 +154,18 @@ func (s Span) of(rows []Row) []Row {
 	if s.ByTag {
 		key = tagOf
 	}
-	rows = ordered(rows, key, func(r Row) bool {
-		k := key(r)
-		return s.Low < k && k < s.High || !s.Open && (k == s.Low || k == s.High)
-	})
+	within := func(k int) bool { return s.Low < k && k < s.High || !s.Open && (k == s.Low || k == s.High) }
+	if s.ByLabel {
+		rows = orderedByEach(rows, labelsOf, within)
+	} else {
+		rows = ordered(rows, key, func(r Row) bool { return within(key(r)) })
+	}
 	if s.Reverse {
 		slices.Reverse(rows)
+	}
+	if s.Sieved {
+		rows = slices.DeleteFunc(rows, func(r Row) bool { return !hasTag(r) })
+		rows = rows[min(1, len(rows)):min(1+sievedRows, len(rows))]
 	}
 	return rows
 }

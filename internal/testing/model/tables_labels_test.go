@@ -1,0 +1,27 @@
+package model_test
+
+import (
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/model"
+	"github.com/raftfleet/raftfleet/internal/testing/sim"
+)
+
+func TestTheModelReachesAMultiKeyIndexDuringDeploys(t *testing.T) {
+	t.Parallel()
+	var features model.Features
+	if err := features.Set("tables,builds,keys,ending,faults"); err != nil {
+		t.Fatal(err)
+	}
+	target, reads := sim.Model(nil).WithTables(), int64(0)
+	start := target.Start
+	target.Start = func(app *model.App, seed uint64, use func(model.System)) error {
+		defer func() { reads += app.MultiKeyReads.Load() }()
+		return start(app, seed, use)
+	}
+	for s := uint64(0); reads == 0; s++ {
+		if f := model.Try(target, s, features); f.Violation != nil || s == 20 {
+			t.Fatalf("after %d reads: %v", reads, f)
+		}
+	}
+}
