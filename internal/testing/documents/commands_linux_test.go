@@ -55,7 +55,7 @@ type part struct {
 var parts = []part{learnPages, guidePages, operationPages, referencePages}
 
 // endless matches commands that run until they are stopped. They go on in the background, as in a terminal of their own.
-var endless = regexp.MustCompile(`^(bin/)?fleetd run |^(bin/)?fleetctl (watch|top -w)|^curl -N|^go run ./examples/(rooms|chat)`)
+var endless = regexp.MustCompile(`^(bin/)?fleetd run |^(bin/)?fleetctl (watch|top -w)|^curl -N|^go run ./examples/(rooms|chat|conduit)`)
 
 func TestEveryDocumentIsOnAMachine(t *testing.T) {
 	var known []string

@@ -26,6 +26,9 @@ var guidePages = part{
 		"chat": {{path: "examples/chat/main.go", before: map[string]string{
 			"curl localhost:8080/users -d": "until curl -s localhost:8080; do sleep 0.2; done",
 		}}},
+		"conduit": {{path: "examples/conduit/main.go", before: map[string]string{
+			"curl localhost:8080/api/users": "until curl -s localhost:8080; do sleep 0.2; done",
+		}}},
 	},
 	notRun: map[string][]string{
 		"only names a command, or leaves something to fill in": {
