@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/contents"
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -83,6 +84,7 @@ type Node struct {
 	server       *serve.Server
 	poster       *poster.Poster
 	contents     *contents.Reader
+	scanner      *scan.Scanner
 	drainer      *drain.Drainer
 	events       *events.Log
 	elections    *events.Log           // won by this node

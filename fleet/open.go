@@ -177,6 +177,9 @@ func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
 	}
 	n.build(hasFolder)
 	n.tie()
+	if parts.Scanner != nil {
+		parts.Scanner(n.scanner)
+	}
 	if err := n.bootstrap.MarkSetBack(); err != nil {
 		return err
 	}

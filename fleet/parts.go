@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/contents"
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
+	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
@@ -61,6 +62,7 @@ func (n *Node) build(hasFolder bool) {
 		CallTimes: &n.metrics.Times, AllRecorded: n.bootstrap.AllRecorded,
 	})
 	n.contents = &contents.Reader{Router: n.router, Client: n.client, States: n.control.States, Types: n.types}
+	n.scanner = &scan.Scanner{Exec: n.exec, Calls: &n.host.Calls, Router: n.router, Client: n.client, Types: n.types, Draw: n.bootstrap.NewID}
 	n.drainer = &drain.Drainer{
 		ID: n.id, Name: n.cfg.Name, Exec: n.exec, Log: n.log, Directory: &n.host.Directory, Peers: n.peers, Catalog: n.catalog, Router: n.router,
 		Nodes: n.control.Nodes, Bootstrap: n.bootstrap, Questions: n.questions,
@@ -102,7 +104,7 @@ func (n *Node) tie() {
 	n.server.Parts = serve.Parts{
 		Deliver: n.host.Messages, Calls: &n.host.Calls, Snapshots: &n.host.Snapshots, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions,
 		Catalog: n.catalog, Router: n.router, Members: n.members, Control: n.control, Reconciler: n.reconciler,
-		Bootstrap: n.bootstrap, Scrubber: n.scrubber, Eraser: n.eraser, Inspector: n.inspector, Questions: n.questions,
+		Bootstrap: n.bootstrap, Scrubber: n.scrubber, Eraser: n.eraser, Inspector: n.inspector, Scanner: n.scanner, Questions: n.questions,
 	}
 	// The admin API listens before the log is read, so the metrics and the inspector exist before what they show.
 	n.metrics.Sources = metrics.Sources{

@@ -28,6 +28,8 @@ type rowType[R any] struct {
 	declaration
 	format  *tables.Format[R]
 	primary func(R) []byte
+
+	checkKeyFields func(R) // nil unless they are declared
 }
 
 // Table adds a table to a type of objects. Unlike the state, it can be large: a command costs only what it touches. key returns the key of a row,
@@ -59,6 +61,9 @@ func (t *TableOf[K, R]) keysOf(b []byte) (tables.Keys, error) {
 	row, extra, err := t.format.Decode(b)
 	if err != nil {
 		return tables.Keys{}, err
+	}
+	if t.checkKeyFields != nil {
+		t.checkKeyFields(row)
 	}
 	keys := tables.Keys{Primary: t.primary(row), Indexed: make([]tables.KeySet, len(t.indexes)), Extra: extra}
 	buffer := make([][]byte, len(t.indexes))

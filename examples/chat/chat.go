@@ -65,7 +65,7 @@ type Post struct {
 
 var (
 	channels = group.DefineObject("channel", func() *Channel { return new(Channel) }).OnDemand(group.OnDemand{}).Errors(errNotFound)
-	posts    = group.Table(channels, "posts", func(p Post) uint64 { return p.Seq })
+	posts    = group.Table(channels, "posts", func(p Post) uint64 { return p.Seq }).KeyFields("Seq")
 	byAuthor = group.Index(posts, "author", func(p Post) string { return p.Author })
 	changes  = group.Changes(channels, "changes", posts).KeepFor(time.Hour)
 	_        = group.Consume(changes, "export", export)

@@ -1,19 +1,80 @@
 package httpapi
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"iter"
+	"net/http"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
+// scanSilence is how long a client waits for more of a scan. The node sends heartbeats.
+const scanSilence = time.Minute
+
 // Schema implements relation.Source.
 func (c *Client) Schema(ctx context.Context) (relation.Schema, error) {
-	return relation.Schema{}, errors.ErrUnsupported
+	schema, err := fetch[relation.Schema](ctx, c, request{route: routeSchema})
+	return schema, c.unlessTooOld(err)
+}
+
+// unlessTooOld explains the error of a node whose release lacks the routes of scans.
+func (c *Client) unlessTooOld(err error) error {
+	if e, is := errors.AsType[*Error](err); is && e.Status == http.StatusNotFound && e.Kind == KindNotFound {
+		return newError(KindRefused, "upgrade all nodes", fmt.Sprintf("the node at %s runs an older release, which cannot scan tables", c.base))
+	}
+	return err
 }
 
 // Scan implements relation.Source.
 func (c *Client) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Batch, error] {
-	return func(yield func(relation.Batch, error) bool) { yield(relation.Batch{}, errors.ErrUnsupported) }
+	return func(yield func(relation.Batch, error) bool) {
+		if len(s.Parts) == 0 {
+			return
+		}
+		asking, cancel := context.WithCancel(ctx)
+		defer cancel()
+		silence := time.AfterFunc(scanSilence, cancel)
+		defer silence.Stop()
+		receive := func(r io.Reader) error {
+			frames := frameReader{from: bufio.NewReaderSize(audible{r, silence}, scanBuffer), parts: s.Parts}
+			for {
+				b, err := frames.next()
+				switch _, sent := errors.AsType[*Error](err); {
+				case err == io.EOF, err == nil && !yield(b, nil):
+					return nil
+				case err == nil:
+				case sent:
+					return err
+				case ctx.Err() != nil:
+					return ctx.Err()
+				default:
+					return NewError(KindUnreachable, "run it again, through any node", fmt.Errorf("the scan through the node at %s broke off: %w", c.base, err))
+				}
+			}
+		}
+		body, err := encode(s)
+		if err == nil {
+			_, err = c.do(asking, request{route: routeScan, body: body, receive: receive})
+		}
+		if err != nil {
+			yield(relation.Batch{}, c.unlessTooOld(err))
+		}
+	}
+}
+
+// audible runs a timer only while it waits for bytes, so a slow caller is not taken for a silent node.
+type audible struct {
+	io.Reader
+	silence *time.Timer
+}
+
+func (a audible) Read(p []byte) (int, error) {
+	a.silence.Reset(scanSilence)
+	defer a.silence.Stop()
+	return a.Reader.Read(p)
 }

@@ -42,7 +42,7 @@ func bodyLimit(route string) int {
 	case routeCall, routeQuery, routeTypedCall, routeTypedQuery, routeTransact:
 		return MaxBodyBytes
 	}
-	if writes[route].long || route == string(api.WhatIf) {
+	if writes[route].long || route == string(api.WhatIf) || route == routeScan {
 		return maxListBytes
 	}
 	return maxSettingsBytes

@@ -35,6 +35,7 @@ func (s *Server) addInside(add func(route string, e endpoint) *path) {
 	state := add(routeState, s.groupState)
 	state.secret, state.shows, state.slots = true, true, newRoom(maxStates, "states")
 	s.addTables(add, state.slots)
+	s.addScans(add)
 	add(routeConfig, s.groupConfig)
 	names := add(routeNames, s.groupNames)
 	names.narrows, names.slots = true, s.calls // they wait if the catalog has no leader

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
 // description is what the OpenAPI description says about a route.
@@ -69,6 +70,8 @@ var descriptions = []description{
 	asks(api.Effects, "the oldest pending effects, also of groups that have ended"),
 	{route: routeState, summary: "the state of a group as JSON, up to 8 MiB encoded; needs the role state or all", answer: reflect.TypeFor[view.GroupState]()},
 	{route: routeRows, query: []string{"table", "after", "reverse", "limit"}, summary: "the tables and streams of a group, or a page of one; needs the role state or all", answer: reflect.TypeFor[view.GroupRows]()},
+	{route: routeSchema, summary: "the tables and columns that a scan can read; needs the role state or all", answer: reflect.TypeFor[relation.Schema]()},
+	{route: routeScan, summary: "the rows of tables in all selected groups, as a binary stream for fleetctl; changes nothing, and needs the role state or all", body: reflect.TypeFor[relation.Scan](), answer: bytesType},
 	{route: routeConfig, summary: "the configuration of a group", answer: reflect.TypeFor[[]view.GroupSetting]()},
 	{route: routeNames, query: []string{"prefix", "type", "used", "after", "limit"}, summary: "up to 1000 names of groups, sorted; unlike /v1/groups, it knows all that were added before the request", answer: reflect.TypeFor[[]string]()},
 	{route: routeTypes, summary: "the types that this node knows, with their operations", answer: reflect.TypeFor[[]view.GroupType]()},

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
@@ -60,6 +61,7 @@ type Backend interface {
 	// AwaitFleet waits briefly until the node knows its fleet.
 	AwaitFleet(ctx context.Context) error
 	Router() *router.Router
+	Scanner() *scan.Scanner
 }
 
 // Questions returns the node's answers, which fail early if the node is in no fleet.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -38,6 +39,8 @@ type Node struct {
 	Rows func(defaults rowstore.Options) rowstore.Options
 	// Admin is optional. It gets the admin API of a node with a Registerer, to serve it on a network of its own.
 	Admin func(http.Handler)
+	// Scanner is optional. It gets what scans the fleet, which programs reach only through the admin API.
+	Scanner func(*scan.Scanner)
 	// Poster is optional. It wraps what carries the requests between groups.
 	Poster func(coordinator.Poster) coordinator.Poster
 	// AsksItself is optional. It is called before the node serves a request of its own, which passes no network, and may delay it.

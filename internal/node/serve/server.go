@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
+	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -53,6 +54,7 @@ type Parts struct {
 	Scrubber   *scrub.Scrubber
 	Eraser     *erase.Eraser
 	Inspector  *diagnostics.Inspector
+	Scanner    *scan.Scanner
 	Questions  api.Answers
 }
 

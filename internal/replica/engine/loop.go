@@ -34,6 +34,8 @@ type eventLoop struct {
 	closed bool
 	queued int // bytes of proposals, reads and messages in the inbox
 
+	calledAt atomic.Int64 // monotonic time of the last command or query, see noteCall
+
 	// The rest belongs to the loop's goroutine.
 	taken      inbox // the other half of the double buffer
 	members    liveness.Schedule[*member]
@@ -216,6 +218,7 @@ func (l *eventLoop) handle(in *inbox) {
 			p.done(nil, fmt.Errorf("group %q: the log of node %s is behind: %w", m.spec.Name, l.host.node, group.ErrOverloaded))
 		default:
 			m.queue.wait(m, p, size)
+			l.noteCall(m)
 			l.touch(m)
 		}
 	}
@@ -232,10 +235,11 @@ func (l *eventLoop) handle(in *inbox) {
 		if r.kind == readForPeer {
 			r.member.reads.allDue = 0
 		}
-		if r.kind == readProbe || r.kind == readConfirm && r.member.mayBeLocked() {
+		if r.kind == readProbe || r.kind == readForScan || r.kind == readConfirm && r.member.mayBeLocked() {
 			r.member.reads.startRound(r.member, []func(ReadGrant, error){r.done}, r.kind)
 		} else {
 			r.member.reads.arrived = append(r.member.reads.arrived, r.done)
+			l.noteCall(r.member)
 		}
 		l.touch(r.member)
 	}

@@ -37,6 +37,7 @@ const (
 	readQuery    readKind = iota // until the index is applied, and a transaction that holds the object is decided
 	readForPeer                  // as readQuery, but a follower answers
 	readForWatch                 // as readQuery, but always granted on the event loop
+	readForScan                  // as readQuery, but it is no use of the group, and always asks a majority
 	readConfirm                  // until the index is applied
 	readProbe                    // for nothing
 )
@@ -227,7 +228,7 @@ func (rs *reads) startRound(m *member, waiters []func(ReadGrant, error), kind re
 	if c := m.applier.Stuck(); kind == readProbe && c != nil && c.Kind == watchdog.Waiting {
 		err = nil // the commands may wait for the very query that the probe is for
 	}
-	if len(rs.rounds) >= applier.MaxAwaited && kind == readQuery && m.applier.Ledger().ReadsWait {
+	if len(rs.rounds) >= applier.MaxAwaited && (kind == readQuery || kind == readForScan) && m.applier.Ledger().ReadsWait {
 		err = retryable.Errorf(retryable.ErrLocked, "group %q waits for the decision of a transaction", m.spec.Name)
 	}
 	if err != nil && (len(rs.rounds) > 0 || kind == readProbe) { // they would wait without end, as those before them

@@ -85,6 +85,8 @@ const (
 	OpRefuse                              // peers.TooOld, a list: the processes that the sender refuses because of their release
 	OpSeeds                               // groups: an engine.Seed for some of them
 	OpBatch                               // reconcile.BatchRequest: one round of a batch of moves
+	OpScanList                            // scan.listRequest: which groups a scan reads
+	OpScan                                // scan.request: the next rows of some groups that are led there
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.

@@ -7,6 +7,7 @@
 //	write.go range.go    changing and reading a table; window.go has Skip and Take, and page.go the cursors
 //	index.go key_set.go  indexes
 //	key_check.go         whether this build gives the stored rows their keys; rekey.go moves them if not
+//	key_fields.go        which rows a scan can skip
 //	stream.go            streams; retention.go trims them
 //	consumer.go          their consumers; batch.go has what these get, and unkeyed.go the batches of release 4
 //	upkeep.go            what a leader does by itself
@@ -47,7 +48,8 @@ type Table struct {
 	Keep      Retention
 	Consumers []string // each is also the name of an action
 
-	last atomic.Pointer[decodedRecord]
+	keyFields *keyFields // nil without KeyFields
+	last      atomic.Pointer[decodedRecord]
 }
 
 // The KeyShape of a stream. That of changes is followed by the name of their table.

@@ -126,6 +126,7 @@ type Part struct {
 	Name    Name
 	Script  *Script
 	Scrawls bool // the query changes the state that it gets
+	Scans   bool // it is a scan, and so no use of the group
 }
 
 func (c *Call) transaction() bool { return c.Transaction || c.Wrapped }
@@ -146,6 +147,7 @@ type Step struct {
 	For    time.Duration // of wait
 	Nodes  int           // that run the new build after deploy
 	Seed   uint64        // for the choices of the target
+	Scans  bool          // Name is scanned beside the calls
 	Extra  bool          // it may not change anything
 }
 
@@ -271,6 +273,9 @@ func (s *Step) String() string {
 	var all []string
 	for _, c := range s.Calls {
 		all = append(all, c.String())
+	}
+	if s.Scans {
+		all = append(all, "scan "+s.Name.String())
 	}
 	named := s.Do == add || s.Do == watch || s.Do == Move || s.Do == Transfer
 	return words(" ", string(s.Do), when(named, "%v", s.Name), when(s.Do == follow, "%v", source{s.Name, s.Stream}),

@@ -41,13 +41,14 @@ const (
 	Streams
 	Consumers
 	LargeTables
+	Scans
 
 	All       = LongWaits<<1 - 1
-	AllTables = Tables | Streams | Consumers | LargeTables
+	AllTables = Tables | Streams | Consumers | LargeTables | Scans
 )
 
 var featureNames = strings.Fields(`ending removeafter keys timers effects messages asks transactions watches errors refusals limits aliasing results
-	machines added hooks together builds restores faults moves alone longwaits tables streams consumers largetables`)
+	machines added hooks together builds restores faults moves alone longwaits tables streams consumers largetables scans`)
 
 // String lists the names, separated by commas.
 func (f Features) String() string {

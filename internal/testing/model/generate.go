@@ -66,6 +66,7 @@ func generate(seed uint64, allowed, focus Features) *Case {
 	}
 	if allowed&AllTables != 0 {
 		g.addTables(seed)
+		g.addScans(seed)
 	}
 	return &g.Case
 }

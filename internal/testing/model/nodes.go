@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/client"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -68,6 +69,7 @@ type nodes struct {
 	defaults group.Config // of groups
 	all      []*fleet.Node
 	admins   []string
+	scanners []*scan.Scanner
 	client   *client.Client
 	http     *http.Client
 	calls    int
@@ -119,7 +121,8 @@ func (s *nodes) startNode(i int, app *App) error {
 			c.Loops = 1
 			return engine.NewHost(c)
 		},
-		Gossip: s.network.Gossip(i),
+		Gossip:  s.network.Gossip(i),
+		Scanner: func(own *scan.Scanner) { s.scanners = append(s.scanners, own) },
 		Admin: func(h http.Handler) {
 			l, server := s.network.ListenAdmin(i), &http.Server{Handler: h}
 			s.admins, s.ends = append(s.admins, l.Addr().String()), append(s.ends, server.Close)
@@ -145,6 +148,7 @@ func (s *nodes) close() {
 func (s *nodes) port() Port {
 	s.calls++
 	p := NodePort(s.all[s.calls%Nodes])
+	p.Scan = s.scanners[s.calls%Nodes].Scan
 	if s.json {
 		p.web = &web{s.http, "http://" + s.admins[s.calls%Nodes]}
 	} else {

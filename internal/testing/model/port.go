@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
 // A Port is one way to reach the groups of a target.
@@ -14,6 +15,8 @@ type Port struct {
 	group.Caller // it is a group.Lister too
 	// Add adds a group, and reports whether the name was free.
 	Add func(ctx context.Context, name string, replicas int, t group.Type) (bool, error)
+	// Scan is that of scan.Scanner. It is nil in a target without nodes.
+	Scan func(ctx context.Context, s relation.Scan, emit func(relation.Batch) error) error
 
 	web *web // if it is set, calls and watches use it
 }

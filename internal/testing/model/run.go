@@ -61,6 +61,8 @@ type Report struct {
 	Undecided bool       // the model had too many worlds, and ended the run
 	Trace     []string
 	Calls     int
+	// ScansWithRows counts the scans that have shown rows of a table.
+	ScansWithRows int
 
 	observed []string // all that must be the same in the plain form of the case
 }
@@ -179,6 +181,9 @@ func (r *runner) step(s *Step) {
 	var jobs []Job
 	for _, c := range s.Calls {
 		jobs = append(jobs, r.job(c, 0))
+	}
+	if s.Scans {
+		jobs = append(jobs, r.scan(s.Name))
 	}
 	nodes, replaceable := r.System.(Replaceable)
 	disturbable, _ := r.System.(Disturbable)

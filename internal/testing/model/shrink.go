@@ -31,6 +31,7 @@ func (f *Finding) Shrink(runs int) {
 		}
 		for _, step := range c.Steps {
 			drop(&s, &step.Calls, 0)
+			unset(&s, &step.Scans)
 			for _, call := range step.Calls {
 				s.call(call)
 			}

@@ -214,7 +214,9 @@ func (m *model) single(w *world, c *Call, at time.Duration) (outcome Outcome, an
 		if m.upgraded == 0 && w.groups[n].shape == newShape {
 			return unfit, false
 		}
-		m.read(w, n, at)
+		if !c.Parts[0].Scans {
+			m.read(w, n, at)
+		}
 		return m.sight(w, n), false
 	}
 	if refusal := m.refusal(w, n, s, s.Needs); refusal != "" {

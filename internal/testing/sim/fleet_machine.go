@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
@@ -35,11 +36,12 @@ type machine struct {
 	later map[ident.NodeID]uint64 // the newest start of each other node that it has accepted
 
 	// of the current process
-	api    *fleet.Node // nil while it opens
-	wire   *fleetWire
-	gossip *fleetGossip
-	ending bool // it is shutting down
-	tasks  []*task
+	api     *fleet.Node // nil while it opens
+	scanner *scan.Scanner
+	wire    *fleetWire
+	gossip  *fleetGossip
+	ending  bool // it is shutting down
+	tasks   []*task
 }
 
 func (f *fleetRun) newMachine(n *node) *machine {
@@ -147,6 +149,7 @@ func (m *machine) parts(p *process) deps.Node {
 	f, n := m.f, m.node
 	return deps.Node{
 		Exec: p, Rand: f.random.IntN, ID: f.draw, Rows: m.rowOptions,
+		Scanner:    func(own *scan.Scanner) { m.scanner = own },
 		Poster:     func(real coordinator.Poster) coordinator.Poster { return f.poster(p, real) },
 		AsksItself: func(ctx context.Context, request []byte) { f.delayRead(ctx, p, request) },
 		Storage: func() (store.Store, *wal.Log, error) {

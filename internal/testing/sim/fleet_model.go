@@ -150,14 +150,20 @@ func (s *modeled) launch(all ...func(context.Context, *fleet.Node)) (wait func()
 	}
 }
 
-func throughPorts(jobs []model.Job) (all []func(context.Context, *fleet.Node)) {
+func (s *modeled) throughPorts(jobs []model.Job) (all []func(context.Context, *fleet.Node)) {
 	for _, job := range jobs {
-		all = append(all, func(ctx context.Context, api *fleet.Node) { job(ctx, model.NodePort(api)) })
+		all = append(all, func(ctx context.Context, api *fleet.Node) {
+			port := model.NodePort(api)
+			if i := slices.IndexFunc(s.machines, func(m *machine) bool { return m.api == api }); i >= 0 {
+				port.Scan = s.machines[i].scanner.Scan
+			}
+			job(ctx, port)
+		})
 	}
 	return all
 }
 
-func (s *modeled) Do(jobs ...model.Job) { s.operate(throughPorts(jobs)...) }
+func (s *modeled) Do(jobs ...model.Job) { s.operate(s.throughPorts(jobs)...) }
 
 func (s *modeled) Go(job func(context.Context, model.Port) bool) {
 	s.background = append(s.background, job)
@@ -243,7 +249,7 @@ func (s *modeled) Restore(jobs []model.Job, lost func()) {
 		whole = err == nil && len(made.Missing) == 0
 	}
 	if s.chance(40) {
-		s.operate(append(throughPorts(jobs), backUp)...)
+		s.operate(append(s.throughPorts(jobs), backUp)...)
 	} else { // the calls come between the reads, which begin when the head of the file is written
 		wait := s.launch(backUp)
 		s.runUntil(s.now+int64(5*time.Second), func() bool { return file.Len() > 0 })

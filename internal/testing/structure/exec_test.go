@@ -15,7 +15,7 @@ import (
 // and ask of the clock goes through a scheduler.Exec, and chance is given to them.
 var onExec = []string{
 	"cache", "fleet", "internal/routing/router", "internal/cluster/replicastatus", "internal/cluster/control", "internal/cluster/reconcile", "internal/cluster/bootstrap", "internal/admin/diagnostics", "internal/node/adminapi",
-	"internal/node/machine", "internal/node/certificates", "internal/node/metrics", "internal/node/serve", "internal/node/poster", "internal/node/drain", "internal/admin/contents",
+	"internal/node/machine", "internal/node/certificates", "internal/node/metrics", "internal/node/serve", "internal/node/poster", "internal/node/drain", "internal/admin/contents", "internal/admin/scan",
 	"internal/routing/peers", "internal/cluster/events", "internal/replica/watch",
 }
 

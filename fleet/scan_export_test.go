@@ -1,0 +1,12 @@
+package fleet
+
+import "github.com/raftfleet/raftfleet/internal/admin/scan"
+
+// Scanner returns what the admin API scans with.
+func (n *Node) Scanner() *scan.Scanner { return n.scanner }
+
+// MembersInMemory counts the loaded members, with that of the catalog.
+func (n *Node) MembersInMemory() int {
+	c := n.host.Reports.MemberCounts()
+	return c.Awake + c.Asleep
+}

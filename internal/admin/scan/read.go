@@ -1,0 +1,236 @@
+package scan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin/statejson"
+	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/state/projection"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+const (
+	// parallelGroups is how many groups a cursor loads and holds at a time.
+	parallelGroups = 8
+	// momentTimeout is how long a group may hold up the others in one attempt.
+	momentTimeout = 2 * time.Second
+	// groupWork is about what a moment costs other goroutines.
+	groupWork = 100 * time.Microsecond
+	// A step of work ends after stepRows, or when it has read stepBytes.
+	stepRows, stepBytes = 256, 32 << 10
+	// maxRowBytes limits the cells of one row, so that its page fits into a frame.
+	maxRowBytes = 32 << 20
+)
+
+// A reader makes the cells of one part, with the build of this node.
+type reader struct {
+	*projection.Reader
+	table *tables.Table // nil for states and entries
+	keyed bool          // the part has bounds on the key fields that this build declares
+	err   error
+}
+
+func (s *Scanner) newReader(p *relation.Part) (r reader) {
+	t := s.Types[p.Table.Type]
+	if t == nil {
+		return reader{err: fmt.Errorf("node %s lacks the type %q: %w", s.Router.Name, p.Table.Type, group.ErrUnknownType)}
+	}
+	if r.Reader, r.err = projection.NewReader(&p.Table, t); r.err == nil && p.Table.Source != "" {
+		r.table = typedef.Of(t).Tables().Table(p.Table.Source)
+		bounded := len(p.Key.Equal) > 0 || p.Key.Low.Class != relation.NullClass || p.Key.High.Class != relation.NullClass
+		r.keyed = bounded && r.table.KeyFields != nil && slices.Equal(r.table.KeyFields, p.Table.Key)
+	}
+	return r
+}
+
+// readUnused sends the state of a new group, for one that has no members yet.
+func (r *run) readUnused(ctx context.Context, g *pending) error {
+	i := slices.IndexFunc(g.Parts, func(i int) bool { return r.query.Parts[i].Table.Kind == relation.States })
+	if i < 0 {
+		return nil
+	}
+	part := g.Parts[i]
+	if r.newStates[part] == nil {
+		own := r.newReader(&r.query.Parts[part])
+		if own.err != nil {
+			return own.err
+		}
+		state, err := statejson.New(r.Types[g.Type])
+		if err == nil {
+			r.newStates[part], err = own.State([]byte{}, state)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	r.send(ctx, relation.Batch{Part: part, Object: g.Name, Rows: 1, Cells: r.newStates[part]})
+	return nil
+}
+
+// run reads all groups, and ends each with a piece that says how that went.
+func (c *cursor) run(ctx context.Context, groups []target) {
+	c.pageBegan = c.Exec.Monotonic()
+	for i := range c.parts {
+		c.readers = append(c.readers, c.newReader(&c.parts[i]))
+	}
+	for first := 0; first < len(groups); first += parallelGroups {
+		some := groups[first:min(len(groups), first+parallelGroups)]
+		moments, errs := make([]*applier.Moment, len(some)), make([]error, len(some))
+		_ = c.Exec.Each(len(some), len(some), func(i int) error {
+			moments[i], errs[i] = c.moment(ctx, &some[i])
+			return nil
+		})
+		c.resumed = c.Exec.Monotonic()
+		for i, g := range some {
+			for _, part := range g.Parts {
+				if errs[i] == nil {
+					errs[i] = c.readPart(ctx, moments[i], piece{Group: first + i, Part: part})
+				}
+			}
+			end := piece{Group: first + i, End: rpc.AnswerBody(nil)}
+			if moments[i] = nil; errs[i] != nil {
+				end.End = rpc.ExactAnswerFor(errs[i])
+			}
+			if c.add(ctx, end, groupWork) != nil {
+				return
+			}
+		}
+	}
+	_ = c.endPage(ctx, true) // it fails only if nobody waits for it
+}
+
+func (c *cursor) moment(ctx context.Context, g *target) (*applier.Moment, error) {
+	var want applier.Wanted
+	for _, part := range g.Parts {
+		if uint(part) >= uint(len(c.readers)) {
+			return nil, rpc.ErrMalformedRequest
+		}
+		switch r := &c.readers[part]; {
+		case r.err != nil:
+			return nil, r.err
+		case r.table == nil:
+			want.State = want.State || !countsStates(&c.parts[part])
+		case r.keyed:
+			want.Keyed = append(want.Keyed, r.table.Name)
+		}
+	}
+	ctx, cancel := c.Exec.WithTimeout(ctx, momentTimeout)
+	defer cancel()
+	m, err := c.Calls.Moment(ctx, g.ID, want)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("it is busy, waits for a transaction, or lacks a quorum: %w", group.ErrOverloaded)
+	}
+	return m, err
+}
+
+func countsStates(p *relation.Part) bool {
+	return p.Table.Kind == relation.States && len(p.Table.Columns) == 0
+}
+
+// readPart adds the rows of one part, in steps.
+func (c *cursor) readPart(ctx context.Context, m *applier.Moment, p piece) (err error) {
+	r, part := &c.readers[p.Part], &c.parts[p.Part]
+	begin, read := len(c.cells), 0
+	defer func() { c.cells = c.cells[:begin] }() // after an error, some cells may belong to no piece
+	endStep := func() error {
+		if err := m.Rows.Err(); err != nil { // rows may have seemed to be missing
+			return fmt.Errorf("its rows: %v: %w", err, engine.ErrStopped)
+		}
+		p.Bytes = len(c.cells) - begin
+		err := c.add(ctx, p, 0)
+		begin, read, p.Rows = len(c.cells), 0, 0
+		return err
+	}
+	addRow := func(stored int, cells []byte, err error) error {
+		if err != nil {
+			return err
+		}
+		if len(cells)-len(c.cells) > maxRowBytes {
+			return fmt.Errorf("a row of %s has more than %d MiB: select fewer columns", part.Table.Name, maxRowBytes>>20)
+		}
+		c.cells, read, p.Rows = cells, read+stored, p.Rows+1
+		if p.Rows < stepRows && read < stepBytes {
+			return nil
+		}
+		return endStep()
+	}
+	switch kind := part.Table.Kind; {
+	case countsStates(part):
+		p.Rows = 1
+	case kind == relation.States:
+		var state []byte
+		if state, err = m.State(); err == nil {
+			cells, unread := r.State(c.cells, state)
+			err = addRow(len(state), cells, unread)
+		}
+	case kind == relation.Entries:
+		state := pull(m.WriteState)
+		defer state.stop()
+		err = r.Entries(state, func(cells []byte) error { return addRow(len(cells), append(c.cells, cells...), nil) })
+	default:
+		if err := r.table.Readable(m.Rows); err != nil {
+			return err
+		}
+		var keys rows.Range
+		if slices.Contains(m.Keyed, r.table.Name) {
+			keys = r.table.KeyRange(part.Key)
+		}
+		for key, value := range m.Rows.Scan(r.table.Name, keys) {
+			cells, err := r.Row(c.cells, tables.StoredRow{Key: key, Value: value})
+			if err := addRow(len(value), cells, err); err != nil {
+				return err
+			}
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return endStep()
+}
+
+// pulled reads what a function writes. Unlike an io.Pipe, it blocks no goroutine that the simulator would have to know.
+type pulled struct {
+	next func() ([]byte, error, bool)
+	stop func()
+	rest []byte
+}
+
+type yieldWriter func([]byte, error) bool
+
+func (yield yieldWriter) Write(b []byte) (int, error) {
+	if !yield(b, nil) {
+		return 0, errors.New("the scan has ended")
+	}
+	return len(b), nil
+}
+
+func pull(write func(io.Writer) error) *pulled {
+	p := new(pulled)
+	p.next, p.stop = iter.Pull2(func(yield func([]byte, error) bool) { yield(nil, write(yieldWriter(yield))) })
+	return p
+}
+
+func (p *pulled) Read(b []byte) (n int, err error) {
+	for more := true; len(p.rest) == 0; {
+		if p.rest, err, more = p.next(); err != nil {
+			return 0, err
+		} else if !more {
+			return 0, io.EOF
+		}
+	}
+	n = copy(b, p.rest)
+	p.rest = p.rest[n:]
+	return n, nil
+}

@@ -1,0 +1,98 @@
+package applier
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
+	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+)
+
+// MaxMomentState limits a state that a Moment holds or returns as a whole, in bytes. Every object fits.
+const MaxMomentState = 16 << 20
+
+// A Moment is a group between two entries. It can be read at any pace and without a lock, also after the member has stopped. It holds memory and disk
+// space until it is garbage.
+type Moment struct {
+	Rows *rows.Memory
+	// Keyed has those of Wanted.Keyed whose declared key fields hold for all rows.
+	Keyed []string
+	// Checking says that the member is still comparing keys, so a later Moment may have more in Keyed.
+	Checking bool
+
+	write func(io.Writer) error
+}
+
+// Wanted says what a Moment needs beside the rows.
+type Wanted struct {
+	State bool
+	Keyed []string // names of tables
+}
+
+// Moment returns what the member has applied. It fails if the group is closed or has ended.
+func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
+	return Between(ctx, sn.a, func(*Worker) (m *Moment, err error) {
+		s := &sn.a.state
+		switch {
+		case !s.Ready():
+			return nil, sn.a.Ended()
+		case s.Sealed != 0: // it may be an archive, and another group may have the name
+			return nil, s.SealedError()
+		case s.Ledger.Dormant():
+			return nil, rsm.ErrDormant
+		}
+		defer sn.a.guard.slot.Wait()
+		m = &Moment{Rows: s.PinnedRows()}
+		for _, table := range want.Keyed {
+			if s.ProveKeyFields(table) {
+				m.Keyed = append(m.Keyed, table)
+			}
+		}
+		if err := sn.a.Unread(s); err != nil {
+			return nil, err
+		}
+		if len(m.Keyed) < len(want.Keyed) {
+			sn.a.Leadership.followKeyChecks()
+			m.Checking, _ = s.Object.KeyStatus()
+		}
+		if want.State {
+			sn.a.guard.slot.Set(watchdog.Snapshot, nil, 0)
+			err = safely("captured", func() error { return m.capture(s, sn.a.ReadableRules()) })
+		}
+		return m, err
+	})
+}
+
+func (m *Moment) capture(s *rsm.State, rules int) (err error) {
+	inPlace := false
+	if m.write, inPlace, err = s.CaptureMachine(rules); err != nil || !inPlace {
+		return err
+	}
+	encoded, err := m.State()
+	m.write = func(w io.Writer) error { _, err := w.Write(encoded); return err }
+	return err
+}
+
+// WriteState writes the snapshot of the machine, whatever its size. Call it or State only once.
+func (m *Moment) WriteState(w io.Writer) error {
+	return safely("written", func() error { return m.write(w) })
+}
+
+// State returns the snapshot of the machine.
+func (m *Moment) State() ([]byte, error) {
+	var b limitedState
+	err := m.WriteState(&b)
+	return b.all.Bytes(), err
+}
+
+type limitedState struct{ all bytes.Buffer }
+
+func (b *limitedState) Write(p []byte) (int, error) {
+	if b.all.Len()+len(p) > MaxMomentState {
+		return 0, fmt.Errorf("a scan shows states of at most %d MiB: read this one with a query", MaxMomentState>>20)
+	}
+	return b.all.Write(p)
+}

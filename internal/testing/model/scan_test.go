@@ -1,0 +1,22 @@
+package model_test
+
+import (
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/model"
+	"github.com/raftfleet/raftfleet/internal/testing/sim"
+)
+
+func TestTheModelReachesScansUnderFaults(t *testing.T) {
+	t.Parallel()
+	var features model.Features
+	if err := features.Set("tables,streams,scans,faults,builds,ending,restores,transactions"); err != nil {
+		t.Fatal(err)
+	}
+	for s, scans := uint64(0), 0; scans == 0; s++ {
+		f := model.Try(sim.Model(nil).WithTables(), s, features)
+		if scans = f.ScansWithRows; f.Violation != nil || s == 20 {
+			t.Fatal(f)
+		}
+	}
+}
