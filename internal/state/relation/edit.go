@@ -11,7 +11,7 @@ type Sink interface {
 // Mode says what an edit does with each row.
 type Mode string
 
-// The modes. The state of an object counts as missing while it is that of a new object.
+// The modes. For Insert, the state of an object counts as missing while it is that of a new object. Update and Version need only the object.
 const (
 	// Insert adds the row. It fails if there is another row with its key, and does nothing if the same row is there.
 	Insert Mode = "insert"
