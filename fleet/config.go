@@ -84,7 +84,8 @@ type Config struct {
 	//
 	// AdminToken is one token that allows everything, or a line NAME ROLE TOKEN for each caller. The role read sees the fleet, and the keys
 	// of the timers and effects of groups, but not their states; call:TYPE,TYPE may also call groups of these types; state, or state:TYPE,TYPE,
-	// may also see the states of groups and query them, but run no commands; all may do everything. Changes are logged with the name.
+	// may also see the states of groups and query them, but run no commands; edit, or edit:TYPE,TYPE, may also edit and import rows
+	// and states; all may do everything. Changes are logged with the name.
 	// After the token, prefix=TEXT limits it to the groups whose names begin so, and rate=N to N calls a second at this node.
 	Admin         string
 	AdminToken    string

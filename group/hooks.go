@@ -31,7 +31,8 @@ type Hooks struct {
 	OnRestored func(group string, index uint64)
 	// OnCommand is called on the leader for every command that it has applied, with what the caller gets. It is called
 	// once for a command that is sent repeatedly, and for the commands of a transaction when that commits. For an object, only the
-	// leader that has run a command calls it, so a change of the leader can leave out a call.
+	// leader that has run a command calls it, so a change of the leader can leave out a call. An operator's edit or import
+	// counts as a command of an operation named "(edit)", whose bytes have no stable format.
 	OnCommand func(group string, meta Meta, command, result []byte, err error)
 	// OnQuery is called on the node that has answered a query.
 	OnQuery func(group string, query, result []byte, err error)

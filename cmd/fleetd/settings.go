@@ -94,7 +94,7 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.StringVar(&s.Admin, "admin", s.Admin, "address of the admin API; an empty value turns it off")
 	f.StringVar(&s.AdvertiseGossip, "advertise-gossip", s.AdvertiseGossip, "address at which other nodes reach --gossip, if it differs")
 	f.StringVar(&s.AdvertiseListen, "advertise-listen", s.AdvertiseListen, "address at which other nodes reach --listen, if it differs")
-	f.StringVar(&s.AdminTokenFile, "admin-token-file", s.AdminTokenFile, "file with the token for the admin API, or with lines of the form NAME ROLE TOKEN [prefix=TEXT] [rate=N], where ROLE is read, state, state:TYPE,TYPE, call:TYPE,TYPE or all; required for a non-loopback address")
+	f.StringVar(&s.AdminTokenFile, "admin-token-file", s.AdminTokenFile, "file with the token for the admin API, or with lines of the form NAME ROLE TOKEN [prefix=TEXT] [rate=N], where ROLE is read, state, state:TYPE,TYPE, edit, edit:TYPE,TYPE, call:TYPE,TYPE or all; required for a non-loopback address")
 	f.BoolVar(&s.AdminTLS, "admin-tls", s.AdminTLS, "serve the admin API over HTTPS, using --tls-cert; fleetctl then needs --ca")
 	f.Var(&s.AdminHosts, "admin-hosts", "comma-separated host `names` to accept besides localhost when the admin API has no token, such as the name of a proxy")
 	f.IntVar(&s.AdminMaxWatches, "admin-max-watches", s.AdminMaxWatches, "maximum number of open watches and waiting commands on the admin API")

@@ -212,7 +212,7 @@ func (g *Group) beginAnew(name string) {
 
 // itemOf returns the item for one of n commands, as a node and the leader make it.
 func (g *Group) itemOf(name string, command []byte, o *calloption.Options, n int) (rsm.Item, error) {
-	r, err := rsm.Keyed(rsm.RequestCommand, o.Key, command)
+	r, err := rsm.CommandRequest(command, o)
 	switch {
 	case o.Transaction:
 		err = fmt.Errorf("%w: a transaction needs a grouptest.Fleet", group.ErrInvalidArgument)
@@ -223,7 +223,7 @@ func (g *Group) itemOf(name string, command []byte, o *calloption.Options, n int
 		return rsm.Item{}, &group.CallError{Op: "command", Group: name, Outcome: group.Final, Err: err}
 	}
 	item := rsm.Item{Body: command}
-	if r.Name = o.Token; o.Key != "" || o.Token != "" || g.live.Ledger.Dormant() {
+	if o.Key != "" || o.Token != "" || o.Edit || g.live.Ledger.Dormant() {
 		item = g.requestItem(&r)
 	}
 	item.Session, item.Sequence = o.CommandID.Session, o.CommandID.Sequence

@@ -2,12 +2,15 @@ package httpapi
 
 import (
 	"context"
-	"errors"
 
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
 // Edit implements relation.Sink.
 func (c *Client) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, error) {
-	return nil, errors.ErrUnsupported
+	body, err := encode(e)
+	if err != nil {
+		return nil, err
+	}
+	return fetch[[]relation.Outcome](ctx, c, request{route: routeEdit, body: body, changes: !e.DryRun})
 }

@@ -33,6 +33,9 @@ func checkStrings(v reflect.Value) (err error) {
 			err = checkStrings(v.Field(i))
 		}
 	case reflect.Slice, reflect.Map:
+		if v.Type() == bytesType {
+			return nil
+		}
 		for key, element := range v.Seq2() {
 			if err := cmp.Or(checkStrings(key), checkStrings(element)); err != nil {
 				return err

@@ -41,6 +41,8 @@ func bodyLimit(route string) int {
 	switch route {
 	case routeCall, routeQuery, routeTypedCall, routeTypedQuery, routeTransact:
 		return MaxBodyBytes
+	case routeEdit:
+		return maxEditBody
 	}
 	if writes[route].long || route == string(api.WhatIf) || route == routeScan {
 		return maxListBytes

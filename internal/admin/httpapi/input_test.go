@@ -73,7 +73,7 @@ func TestEveryRouteRefusesBadBodiesInFewWords(t *testing.T) {
 	for _, route := range routesWithBodies(t, s) {
 		bodies := map[string]string{"{\"j\xfcrg\":1}": "line 1, column 4: byte 0xFC", `{"by":"\ud83d"}`: "surrogate"}
 		if !strings.Contains(route[1], "/call/") && !strings.Contains(route[1], "/query/") {
-			if route[1] != "/v1/transactions" { // it has room for arguments
+			if route[1] != "/v1/transactions" && route[1] != "/v1/data/edit" { // they have room for arguments and rows
 				bodies[strings.Repeat(" ", 2<<20+1)] = "larger than"
 			}
 			bodies[`{"add":[`+strings.Repeat("{},", 30_000)+"{}]}"] = "more than 25000 JSON values"

@@ -75,6 +75,7 @@ var descriptions = []description{
 	{route: routeConfig, summary: "the configuration of a group", answer: reflect.TypeFor[[]view.GroupSetting]()},
 	{route: routeNames, query: []string{"prefix", "type", "used", "after", "limit"}, summary: "up to 1000 names of groups, sorted; unlike /v1/groups, it knows all that were added before the request", answer: reflect.TypeFor[[]string]()},
 	{route: routeTypes, summary: "the types that this node knows, with their operations", answer: reflect.TypeFor[[]view.GroupType]()},
+	{routeEdit, nil, "change rows or states of objects without the checks of their commands; needs the role edit or all", reflect.TypeFor[relation.Edit](), reflect.TypeFor[[]relation.Outcome]()},
 	asks(api.Messages, "the messages between groups that cannot be delivered"),
 	{routeTimers, []string{"operation", "after", "limit"}, "up to 1000 timers of a group, by operation and key; after is next of the previous answer", nil, reflect.TypeFor[view.Timers]()},
 

@@ -30,7 +30,7 @@ type Options struct {
 	// Token is the bearer token that all requests need, except those for health. It has at least 16 bytes. Without TLS it is sent in
 	// clear text. To give callers different rights, write a line NAME ROLE TOKEN for each: the role read sees the fleet, and the keys of
 	// the timers and effects of groups, but not their states; call:TYPE,TYPE may also run commands and queries of groups of these types;
-	// state, or state:TYPE,TYPE, may also see the states of groups and query them;
+	// state, or state:TYPE,TYPE, may also see the states of groups and query them; edit, or edit:TYPE,TYPE, may also edit and import rows and states;
 	// all may do everything. prefix=TEXT after the token limits it to the groups whose names begin so, and rate=N to N calls a second. Changes are logged with the name. Lines that begin with # are comments.
 	Token string
 	// TLS makes the server use HTTPS. With ClientAuth RequireAndVerifyClientCert, requests need a client certificate.

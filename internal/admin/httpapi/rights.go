@@ -47,7 +47,7 @@ func (r Rights) Narrow(f group.Filter) (group.Filter, bool) {
 func (c *caller) mayNot(p *path, r *http.Request) error {
 	remedy := "use a token with the role all"
 	switch {
-	case c.Prefix != "" && !p.operates && !p.shows && !p.narrows:
+	case c.Prefix != "" && !p.operates && !p.shows && !p.narrows && !p.edits:
 		remedy = "use a token without a prefix"
 	case c.all, !p.secret && !p.changes(r):
 		return nil
@@ -56,6 +56,10 @@ func (c *caller) mayNot(p *path, r *http.Request) error {
 			return c.AllowName(name)
 		}
 		return nil
+	case p.edits && c.edit:
+		return nil
+	case p.edits:
+		remedy += ", edit, or edit:TYPE with the type of the objects"
 	case p.operates:
 		remedy += ", or call:TYPE with the type of the group"
 	case p.shows:
@@ -114,7 +118,7 @@ func (s *Server) replaceGuard(g *guard) {
 
 func (a *accepted) endUnless(g *guard) {
 	for _, now := range g.tokens {
-		if was := a.who; now == was || now.sum == was.sum && now.all == was.all && now.state == was.state && now.Prefix == was.Prefix && slices.Equal(now.Types, was.Types) {
+		if was := a.who; now == was || now.sum == was.sum && now.all == was.all && now.state == was.state && now.edit == was.edit && now.Prefix == was.Prefix && slices.Equal(now.Types, was.Types) {
 			if now != was {
 				was.successor.Store(now)
 				a.who = now

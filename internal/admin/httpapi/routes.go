@@ -32,6 +32,7 @@ type path struct {
 	keyed     bool  // takes the header Idempotency-Key
 	secret    bool  // shows more than the state of the fleet, so that a token for reading is not enough
 	shows     bool  // shows the state of a group
+	edits     bool  // changes rows or states, past the program's checks
 	reads     bool  // changes nothing, whatever its method
 	noTimeout bool  // the endpoint limits its own time
 	streams   bool  // the endpoint reads the body, which can be long
@@ -88,6 +89,7 @@ func (s *Server) paths() map[string]*path {
 		watch.operates, watch.secret, watch.noTimeout, watch.events, watch.slots = true, true, true, true, s.watches
 	}
 	s.addInside(add)
+	s.addEdits(add)
 	calls := add(routeCalls, s.streamCalls)
 	calls.operates, calls.noTimeout, calls.streams, calls.slots = true, true, true, s.watches
 	add(routeTimers, s.timers).slots = s.calls // it waits if the group has no leader

@@ -25,6 +25,7 @@ const (
 	roleRead  = "read"  // see the fleet, but not the states of its groups
 	roleCall  = "call:" // with types, separated by commas: also run commands and queries of their groups
 	roleState = "state" // also see the states of groups, and run their queries; after a colon, only of some types
+	roleEdit  = "edit"  // what state allows, and also edit and import rows and states; likewise
 	roleAll   = "all"   // everything
 )
 
@@ -34,8 +35,9 @@ type caller struct {
 	sum       [sha256.Size]byte // of the token, so that comparing always takes the same time
 	token     bool              // there is one
 	all       bool
-	state     bool                   // the role is state, so they may run no commands
-	Rights                           // Types is nil for the roles read and all, and for state without types
+	state     bool                   // the role is state or edit, so they may run no commands
+	edit      bool                   // the role is edit
+	Rights                           // Types is nil for the roles read and all, and for state and edit without types
 	sharer    string                 // the name for which requests count in the node's bounds; empty unless there are several tokens
 	rate      *rate.Limiter          // nil if there is none
 	opens     *rate.Limiter          // the same for the sessions of a client: they can create groups, and their commands count too
@@ -51,7 +53,7 @@ func (c *caller) newest() *caller {
 }
 
 // columns matches NAME ROLE TOKEN as a spreadsheet saves it. As a token alone, that would allow everything, whatever the role.
-var columns = regexp.MustCompile(`^[^,;]+[,;]"?(read|all|state|(call|state):.+)"?[,;].`)
+var columns = regexp.MustCompile(`^[^,;]+[,;]"?(read|all|state|edit|(call|state|edit):.+)"?[,;].`)
 
 // parseTokens reads the tokens of Options.Token. A word alone is a token that allows everything. Errors quote no word, since each may be
 // a token in the wrong place.
@@ -91,8 +93,12 @@ func parseTokens(text string) (all []*caller, err error) {
 			c.state, c.Types, c.role = true, strings.Split(types, ","), roleState+":"
 		} else if role == roleState {
 			c.state = true
+		} else if types, ok := strings.CutPrefix(role, roleEdit+":"); ok && types != "" {
+			c.state, c.edit, c.Types, c.role = true, true, strings.Split(types, ","), roleEdit+":"
+		} else if role == roleEdit {
+			c.state, c.edit = true, true
 		} else if role != roleAll && role != roleRead {
-			return nil, fmt.Errorf("line %d of the tokens has an unknown role: write NAME ROLE TOKEN, with the role state, state:TYPE,TYPE, read, call:TYPE,TYPE or all", number)
+			return nil, fmt.Errorf("line %d of the tokens has an unknown role: write NAME ROLE TOKEN, with the role edit, edit:TYPE,TYPE, state, state:TYPE,TYPE, read, call:TYPE,TYPE or all", number)
 		}
 		if err := c.limit(fields[3:]); err != nil {
 			return nil, fmt.Errorf("line %d of the tokens %w", number, err)

@@ -40,6 +40,8 @@ type Options struct {
 	Transaction bool
 	// Request says that the command is an encoded rsm.Request. Only a node itself sets it.
 	Request bool
+	// Edit says that the command is one of package edit. Only a node itself sets it, for a caller who may edit.
+	Edit bool
 	// Token is the name of the token that the node has checked, see group.TokenName. It is never read from a client.
 	Token string
 }

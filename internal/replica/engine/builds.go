@@ -31,6 +31,9 @@ func (m *member) check(k *applier.Kind, it *rsm.Item) error {
 		if r.Kind == rsm.RequestCancelTimers && !m.reachesRules(rsm.AnswerRules) {
 			return errOlderTimers
 		}
+		if r.Edits() {
+			return rsm.ErrEditOfMachine
+		}
 		command, runs, message = r.Body, r.RunsCommand(), r.Kind == rsm.RequestDeliver
 	}
 	if k.Definition == nil || !runs || m.applier.Sealed() == rsm.EndedSeal { // that group runs nothing, and has a better reason

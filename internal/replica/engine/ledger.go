@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/state/edit"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
@@ -72,7 +73,7 @@ func (h *Health) IsGone(node ident.NodeID) bool { return h.peers.Gone(uint64(nod
 // admit checks a command or request of a caller. It adds the leader's terms to a request, and makes one of a command for a dormant group.
 func (m *member) admit(p *proposal) error {
 	item, a := &p.item, &m.applier
-	command, settles := item.Body, false
+	command, settles, limit := item.Body, false, a.Config().MaxCommandBytes
 	switch {
 	case item.Kind == rsm.ItemRequest && !p.hasTerms:
 		r, err := rsm.DecodeRequest(item.Body)
@@ -90,10 +91,13 @@ func (m *member) admit(p *proposal) error {
 			command = r.Body
 		}
 		settles = !r.RunsCommand() && !r.Locks()
+		if r.Edits() { // a row or a state can be larger than the commands that have made it
+			limit, settles = edit.MaxBytes, len(command) <= maxFreeingBytes && edit.Deletes(command)
+		}
 	case item.Kind != rsm.ItemCommand:
 		return nil
 	}
-	if limit := a.Config().MaxCommandBytes; len(command) > limit {
+	if len(command) > limit {
 		return fmt.Errorf("group %q: a command of %d bytes, the limit is %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)
 	}
 	if err := m.checkSpace(command, settles); err != nil {

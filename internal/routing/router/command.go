@@ -72,15 +72,14 @@ type commandCall struct {
 
 // setBody makes the proposal for a command with its options.
 func (c *commandCall) setBody(body []byte, o *calloption.Options) error {
-	c.command.Body, c.command.Request = body, o.Request || o.Key != ""
+	c.command.Body, c.command.Request = body, o.Request || o.Key != "" || o.Edit
 	switch {
 	case o.Transaction:
 		return fmt.Errorf("%w: a transaction needs a call of its own", group.ErrInvalidArgument)
 	case o.Request:
 		c.sessionless = rsm.NeedsNoSession(body)
-	case o.Key != "":
-		r, err := rsm.Keyed(rsm.RequestCommand, o.Key, body)
-		r.Name = o.Token
+	case o.Key != "" || o.Edit:
+		r, err := rsm.CommandRequest(body, o)
 		c.command.Body = r.Encode()
 		return err
 	default:

@@ -100,10 +100,14 @@ func (v Voters) Serves(t *Type, s Stored, operations []string) bool {
 	return has && queries && (!writes || commands && v.MayWrite(t, s))
 }
 
+// EditOperation names the command of package edit. Every type has it, and none lists it.
+const EditOperation = "(edit)"
+
 // Has reports whether the type lists all these operations, and whether one of them is a command.
 func (t *Type) Has(operations []string) (all, writes bool) {
 	for _, name := range operations {
 		_, command := slices.BinarySearch(t.Commands, name)
+		command = command || name == EditOperation
 		if _, query := slices.BinarySearch(t.Queries, name); !command && !query {
 			return false, false
 		}

@@ -165,6 +165,7 @@ type evaluator struct {
 	committed  []Run // see endRehearsal
 	resultRoom int   // how many bytes of a result can be kept or sent on, 0 for all
 	broken     error // see commit
+	edits      bool  // its command is an edit
 }
 
 // admits reports whether an item can be the next one of the entry. It cannot while it waits for a transaction. And the state must be saved for a backup
@@ -429,7 +430,7 @@ func (e *evaluator) try(command []byte) (result []byte, err error) {
 	}
 	e.noRoom = nil
 	meta, before := withCommand(e.meta, typedef.Command{Outbox: &e.trial, Strict: true, Tables: e.access()}), e.mark()
-	if result, err = work.apply(&meta, command, &e.trial); err != nil {
+	if result, err = e.carryOut(work, &meta, command); err != nil {
 		return nil, e.failure(err)
 	}
 	if e.resultRoom > 0 && len(result) > e.resultRoom {

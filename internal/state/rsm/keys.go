@@ -104,6 +104,9 @@ func (c *clerk) command(r *Request) ([]byte, error) {
 	if r.Number != 0 {
 		return c.giveUp(r), nil
 	}
+	if r.Edits() {
+		return c.edit(r)
+	}
 	keyed, fingerprint := r.ID != ID{}, ID{}
 	if keyed {
 		fingerprint = fingerprintOf(r)

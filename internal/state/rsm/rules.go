@@ -38,6 +38,8 @@ const (
 	QuietLeaseRules = StreamRules
 	// DirectRules know direct transactions, see transaction_direct.go.
 	DirectRules = StreamRules
+	// EditRules know the edits of operators, see edit.go.
+	EditRules = StreamRules
 	// NewestRules is the newest version that this program knows.
 	NewestRules = StreamRules
 )

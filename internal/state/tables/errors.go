@@ -32,3 +32,13 @@ func (e *Elsewhere) Unwrap() error { return e.error }
 func mismatch(table, mark, detail string) *Elsewhere {
 	return &Elsewhere{error: fmt.Errorf("table %q: %s: %w", table, detail, ErrMismatch), Table: table, Mark: mark}
 }
+
+// LacksTable returns the error for an edit of a table that this build does not have.
+func LacksTable(table string) error {
+	return mismatch(table, "", "this build has no such table: finish the deploy")
+}
+
+// LacksField is LacksTable for a field of the rows.
+func LacksField(table, field string) error {
+	return mismatch(table, fieldMark(field), fmt.Sprintf("the rows of this build have no field %q: finish the deploy", field))
+}

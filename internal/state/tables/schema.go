@@ -22,6 +22,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/state/appversion"
 	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/state/edit"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
 // A Schema has the tables and streams of a type. Like all its parts, it does not change once it is used.
@@ -44,6 +46,9 @@ type Table struct {
 	KeysOf  func(row []byte) (Keys, error)
 	Indexes []*Index
 	Feeds   []*Table // the streams of its changes
+
+	// Edit returns the function that carries out an operator's edit for one row, and reports whether that was already as it should be. It is nil in a stream.
+	Edit func(*Tx, edit.Form) func(cells []relation.Value) (same bool, err error)
 
 	Keep      Retention
 	Consumers []string // each is also the name of an action

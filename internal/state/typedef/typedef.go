@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/state/appversion"
 	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/state/edit"
 	"github.com/raftfleet/raftfleet/internal/state/outbox"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
 )
@@ -36,6 +37,8 @@ type Definition interface {
 	Keys() (keep time.Duration, most int)
 	// Tables returns the tables and streams, nil if there are none.
 	Tables() *tables.Schema
+	// EditForm returns an error unless this build has the table and all columns of an edit.
+	EditForm(*edit.Command) (edit.Form, error)
 	// OnDemand reports whether a command creates its group.
 	OnDemand() bool
 	// Lease returns the LeaseDrift of new groups, 0 if the type leaves that to the node's defaults.
@@ -71,6 +74,8 @@ type Machine interface {
 	LoadObject(b []byte) (drift *Drift)
 	// AppendObject appends the state, with the fields that LoadObject carries along.
 	AppendObject(dst []byte) ([]byte, error)
+	// Edit runs an encoded edit.Command, and returns as a uvarint how many rows it has left unchanged. After an error, the machine must not be used.
+	Edit(shared *tables.Tx, command []byte) ([]byte, error)
 	// Renew makes the state what LoadObject would make of the bytes that AppendObject has just written, if there is a quicker way to that.
 	Renew() bool
 	// KeepFields makes the state what it would be after a snapshot of a build whose Definition.Fields are those for which keep returns true.

@@ -55,7 +55,7 @@ func filled[T any]() *T {
 // This test also fails if calloption.Options gets a field that a request does not carry.
 func TestEveryFieldArrives(t *testing.T) {
 	request, answer := filled[Request](), filled[Answer]()
-	request.Options.Request = false // see TestOnlyNodesSendRequestsOfGroups
+	request.Options.Request, request.Options.Edit = false, false // see TestOnlyNodesSendRequestsOfGroups
 	answer.Body = bytes.Repeat([]byte("large"), readBytes)
 	in := NewReader(bytes.NewReader(answer.Append(request.Append(nil))))
 	request.Options.Token = "" // a client must not be able to claim a name
@@ -71,7 +71,7 @@ func TestEveryFieldArrives(t *testing.T) {
 }
 
 func TestOnlyNodesSendRequestsOfGroups(t *testing.T) {
-	if got, err := NewReader(bytes.NewReader(filled[Request]().Append(nil))).Request(); err != nil || got.Options.Request {
+	if got, err := NewReader(bytes.NewReader(filled[Request]().Append(nil))).Request(); err != nil || got.Options.Request || got.Options.Edit {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -1,0 +1,126 @@
+// Package dataedit carries out a relation.Edit on the node that was asked. It checks the whole edit, and then sends each change to its object as a command of
+// package edit. The caller checks the rights.
+package dataedit
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/state/edit"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/state/retryable"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+const (
+	// parallelChanges is how many changes of one edit are in flight.
+	parallelChanges = 64
+	// maxProblems is how many problems a dry run lists. Beyond that, each change has only its first.
+	maxProblems = 100_000
+)
+
+// An Editor is a relation.Sink for the objects of one type.
+type Editor struct {
+	Caller group.Caller // a node
+	Type   group.Type   // as that node's build has it
+	// Each calls f for 0 to count-1, at most limit at a time. See scheduler.Scope.
+	Each func(count, limit int, f func(i int) error) error
+}
+
+// Edit implements relation.Sink. After an error, it has called no object.
+func (ed *Editor) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, error) {
+	d := typedef.Of(ed.Type)
+	if err := cmp.Or(checkType(d, e.Table.Type), checkTable(&e.Table), checkChanges(&e)); err != nil {
+		return nil, fmt.Errorf("%w: %w", group.ErrInvalidArgument, err)
+	}
+	if e.DryRun {
+		return dryRun(d, &e)
+	}
+	outcomes := make([]relation.Outcome, len(e.Changes))
+	return outcomes, ed.Each(len(e.Changes), parallelChanges, func(i int) error {
+		outcomes[i] = ed.send(ctx, d, e.Changes[i].Object, e.Key, commandOf(&e, &e.Changes[i]))
+		return nil
+	})
+}
+
+func commandOf(e *relation.Edit, c *relation.Change) *edit.Command {
+	return &edit.Command{Source: e.Table.Source, Columns: e.Table.Columns, Mode: e.Mode, Rows: c.Rows, Version: c.Version, Cells: c.Cells}
+}
+
+func dryRun(d typedef.Definition, e *relation.Edit) ([]relation.Outcome, error) {
+	f, err := d.EditForm(commandOf(e, new(relation.Change)))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %v", group.ErrInvalidArgument, err)
+	}
+	outcomes, room := make([]relation.Outcome, len(e.Changes)), maxProblems
+	for i := range e.Changes {
+		f.Command = commandOf(e, &e.Changes[i])
+		if _, err := encode(f.Command); err != nil {
+			outcomes[i] = failure(f.Command, err)
+		} else {
+			outcomes[i].Problems = f.Check(max(room, 1))
+		}
+		room -= len(outcomes[i].Problems)
+	}
+	return outcomes, nil
+}
+
+func encode(c *edit.Command) ([]byte, error) {
+	b, err := c.Encode()
+	if len(b) > edit.MaxBytes {
+		return nil, retryable.Errorf(group.ErrCommandTooLarge, "row 0: its cells have %d bytes, and an edit allows %d MiB for one row or state", len(c.Cells), edit.MaxBytes>>20)
+	}
+	return b, err
+}
+
+func (ed *Editor) send(ctx context.Context, d typedef.Definition, object, key string, c *edit.Command) relation.Outcome {
+	if ctx.Err() != nil {
+		return relation.Outcome{Problems: []relation.Problem{{Row: -1, Message: "the time ran out while other objects were changed", Retry: true}}}
+	}
+	b, err := encode(c)
+	if err != nil {
+		return failure(c, err)
+	}
+	o := calloption.Resolve(d.Options())
+	o.Edit, o.Key = true, key
+	if !c.Creates() {
+		o.OnDemand = nil
+	} else if o.OnDemand == nil {
+		// It has the replicas of fleetctl group add. Only with a MaxGroups does the catalog protect an archive of the name, and wake a group that lingers.
+		o.OnDemand = &calloption.OnDemand{Replicas: 3, MaxGroups: math.MaxInt32, Object: true}
+	}
+	result, err := ed.Caller.Command(ctx, object, b, func(calloption.Options) calloption.Options { return o })
+	switch missing := errors.Is(err, group.ErrNoGroup) && group.OutcomeOf(err) == group.Final && !c.Creates(); {
+	case missing && c.Version != "":
+		return failure(c, retryable.Errorf(group.ErrNoGroup, "row 0: there is no object %q, so %v", object, edit.ErrChanged))
+	case missing && c.Mode == relation.Delete:
+		return relation.Outcome{Unchanged: c.Rows}
+	case missing:
+		return failure(c, retryable.Errorf(group.ErrNoGroup, "row 0: there is no object %q: check its name, or use the mode replace", object))
+	case err != nil:
+		return failure(c, err)
+	}
+	unchanged, _ := binary.Uvarint(result)
+	return relation.Outcome{Unchanged: int(unchanged)}
+}
+
+// lasting are the refusals that end only when somebody acts, so that to wait would only hide them.
+var lasting = []error{group.ErrTablesFull, group.ErrStateTooLarge, group.ErrPanicked, group.ErrCannotEncode, group.ErrTooManyGroups}
+
+func failure(c *edit.Command, err error) relation.Outcome {
+	outcome, cause := group.OutcomeOf(err), err
+	if call, is := errors.AsType[*group.CallError](err); is && outcome == group.Final && call.Err != nil {
+		cause = call.Err
+	}
+	p := c.Place(cause.Error())
+	lasts := slices.ContainsFunc(lasting, func(target error) bool { return errors.Is(err, target) }) || errors.Is(err, group.ErrInvalidArgument)
+	p.Retry = outcome == group.Unknown || !lasts && (outcome == group.NotProposed || retryable.Is(err))
+	return relation.Outcome{Problems: []relation.Problem{p}}
+}

@@ -1,0 +1,12 @@
+package admintest
+
+import (
+	"context"
+
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// Edit implements relation.Sink. Every change succeeds.
+func (n *Node) Edit(_ context.Context, e relation.Edit) ([]relation.Outcome, error) {
+	return make([]relation.Outcome, len(e.Changes)), nil
+}

@@ -1,0 +1,26 @@
+package adminapi
+
+import (
+	"context"
+
+	"github.com/raftfleet/raftfleet/internal/admin/dataedit"
+	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+)
+
+var _ relation.Sink = (*Node)(nil)
+
+// Edit implements relation.Sink.
+func (n *Node) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, error) {
+	return inFleet(ctx, n, "", func() ([]relation.Outcome, error) {
+		t, r := n.GroupTypes[e.Table.Type], n.Router()
+		if t == nil {
+			return nil, n.unknownType(e.Table.Type)
+		}
+		if !e.DryRun && !r.Versions.AllNewerThanRelease4() && r.Versions.KnowsRelease4Node() {
+			return nil, httpapi.NewError(httpapi.KindRefused, "see fleetctl node ls", rsm.ErrEditTooEarly)
+		}
+		return (&dataedit.Editor{Caller: n.Caller, Type: t, Each: r.Exec.Each}).Edit(ctx, e)
+	})
+}

@@ -1,0 +1,100 @@
+package edit
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// The errors of a row that is not as the command expects.
+var (
+	ErrChanged = errors.New("it has changed since it was read: get it again")
+	ErrMissing = errors.New("there is no row with this key: give all columns of the key, or use the mode replace")
+	ErrTaken   = errors.New("it exists already, with other values: use the mode replace or update")
+)
+
+// A Form is a Command together with the Go type that a build has for its rows or its state. The values that its methods take are addressable ones of that type.
+type Form struct {
+	*Command
+	Codec *codec.Codec
+	Type  reflect.Type
+}
+
+// Lacking returns the first column for which the type has no field, or nil.
+func (f Form) Lacking() *relation.Column {
+	scratch := reflect.New(f.Type).Elem()
+	for i := range f.Columns {
+		if f.Codec.Assign(scratch, f.Columns[i].Field, relation.Value{}) != nil {
+			return &f.Columns[i]
+		}
+	}
+	return nil
+}
+
+// Check returns a problem for each cell that does not fit its field, up to a number.
+func (f Form) Check(most int) (problems []relation.Problem) {
+	scratch, row := reflect.New(f.Type).Elem(), 0
+	_ = f.Each(func(cells []relation.Value) error { // the caller has refused malformed cells
+		for i := 0; i < len(cells) && len(problems) < most; i++ {
+			if err := f.Codec.Assign(scratch, f.Columns[i].Field, cells[i]); err != nil {
+				problems = append(problems, relation.Problem{Row: row, Column: f.Columns[i].Name, Message: err.Error()})
+			}
+		}
+		row++
+		return nil
+	})
+	return problems
+}
+
+// Set sets the fields of v whose cells are not absent.
+func (f Form) Set(v reflect.Value, cells []relation.Value) error {
+	for i := range cells {
+		if err := f.Codec.Assign(v, f.Columns[i].Field, cells[i]); err != nil {
+			return fmt.Errorf("column %d: %v", i, err)
+		}
+	}
+	return nil
+}
+
+// Bytes returns the encoding of v, without the fields that only other builds know.
+func (f Form) Bytes(v reflect.Value) ([]byte, error) {
+	return f.Codec.AppendWhole(nil, v.Addr().Interface(), nil)
+}
+
+// Project returns the cells that a scan shows for a result of Bytes.
+func (f Form) Project(encoded []byte) ([]byte, error) {
+	cells, _, err := codec.NewProjector(f.Columns, f.Codec, f.Type).Append(nil, encoded)
+	return cells, err
+}
+
+// Expect returns the Bytes of a stored value, or ErrChanged unless that has the command's version.
+func (f Form) Expect(stored reflect.Value) ([]byte, error) {
+	encoded, err := f.Bytes(stored)
+	if err != nil || f.Version == "" {
+		return encoded, err
+	}
+	cells, err := f.Project(encoded)
+	if err == nil && relation.Version(cells) != f.Version {
+		err = ErrChanged
+	}
+	return encoded, err
+}
+
+// Merge changes a stored value whose Bytes were before, and reports whether it is still the same. Except in an update, an absent cell gets its default.
+// Fields without a column keep their values, since the caller has taken the columns from a build that does not know them.
+func (f Form) Merge(stored reflect.Value, before []byte, cells, defaults []relation.Value) (same bool, err error) {
+	for i := range cells {
+		if cells[i].Class == relation.AbsentClass && f.Mode != relation.Update {
+			cells[i] = defaults[i]
+		}
+	}
+	if err := f.Set(stored, cells); err != nil {
+		return false, err
+	}
+	after, err := f.Bytes(stored)
+	return bytes.Equal(before, after), err
+}
