@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,6 +29,8 @@ type App struct {
 	hasTables bool
 	// MultiKeyReads counts how often a multi-key index was checked during a deploy that adds it, or gives it several keys.
 	MultiKeyReads atomic.Int64
+	// FillsDisks says that the case has a step FillDisks.
+	FillsDisks bool
 
 	start    time.Time
 	outage   atomic.Bool
@@ -152,6 +155,7 @@ func (o *operations) of(s *Script) *group.Operation[oldState, Arg, Answer] {
 
 func newApp(c *Case) *App {
 	a := &App{scripts: c.scripts(), thens: make(map[int]*Script), shared: map[string]int{"quota": sharedQuota}, times: make(map[int]time.Duration)}
+	a.FillsDisks = slices.ContainsFunc(c.Steps, func(s *Step) bool { return s.Do == FillDisks })
 	for _, s := range a.scripts {
 		for _, act := range s.Acts {
 			if act.Then != nil {

@@ -48,6 +48,7 @@ type Script struct {
 	Always bool    // it fails in any state
 	Needs  Need
 	Result Result
+	Edit   *Edit // in place of all the above
 }
 
 // An Act is one thing that a command does.
@@ -171,6 +172,8 @@ const (
 	Unload   Deed = "unload"
 	Move     Deed = "move"
 	Transfer Deed = "transfer"
+	// FillDisks is a fault too.
+	FillDisks Deed = "fill disks"
 )
 
 // walk calls visit for the script and all that follow from it.
@@ -236,7 +239,7 @@ func (t Type) String() string {
 }
 
 func (s *Script) String() string {
-	var all []string
+	all := []string{when(s.Edit != nil, "%v", s.Edit)}
 	for _, w := range s.Writes {
 		all = append(all, w.String())
 	}

@@ -29,8 +29,9 @@ type model struct {
 	abandoned [names]bool           // a call or message may have come to the name while the fleet was shaken
 	acted     map[int]time.Duration // when the effect of a script has last succeeded
 
-	contents    map[string]*contents  // by the log that leads to them
-	firstCalled map[int]time.Duration // when the first call began that leads to a script
+	contents    map[string]*contents   // has those of a new object, under the empty log
+	byLog       map[string][]*contents // see reached
+	firstCalled map[int]time.Duration  // when the first call began that leads to a script
 	receipts    map[receipt]bool
 	sightings   [names][streams]sightings
 }
@@ -96,6 +97,9 @@ func (m *model) events(w *world) []event {
 			continue
 		}
 		served(func(w *world) Outcome { return m.serve(w, c, at) })
+		if m.mayEditEmpty(w, c) {
+			served(func(w *world) Outcome { return m.editEmpty(w, c, at) })
+		}
 		for _, refusal := range m.mayRefuse(w, c) {
 			served(func(*world) Outcome { return refusal })
 		}

@@ -42,13 +42,14 @@ const (
 	Consumers
 	LargeTables
 	Scans
+	Edits // and imports
 
 	All       = LongWaits<<1 - 1
-	AllTables = Tables | Streams | Consumers | LargeTables | Scans
+	AllTables = Tables | Streams | Consumers | LargeTables | Scans | Edits
 )
 
 var featureNames = strings.Fields(`ending removeafter keys timers effects messages asks transactions watches errors refusals limits aliasing results
-	machines added hooks together builds restores faults moves alone longwaits tables streams consumers largetables scans`)
+	machines added hooks together builds restores faults moves alone longwaits tables streams consumers largetables scans edits`)
 
 // String lists the names, separated by commas.
 func (f Features) String() string {

@@ -67,6 +67,7 @@ func generate(seed uint64, allowed, focus Features) *Case {
 	if allowed&AllTables != 0 {
 		g.addTables(seed)
 		g.addScans(seed)
+		g.addEdits(seed)
 	}
 	return &g.Case
 }

@@ -85,6 +85,9 @@ func (m *model) mayRefuse(w *world, c *Call) (all []Outcome) {
 			all = append(all, noGroup)
 		}
 	}
+	if s := c.Parts[0].Script; !known && c.edits() && !s.creates() && !w.groups[c.first()].exists { // even if the name has too many keys
+		all = append(all, withoutObject(s.Edit))
+	}
 	if !known && c.transaction() && c.returns(huge) {
 		all = append(all, tooLarge)
 	}

@@ -159,7 +159,7 @@ func (s *nodes) port() Port {
 
 // NodePort returns the way through a node.
 func NodePort(n *fleet.Node) Port {
-	return Port{Caller: n, Add: func(ctx context.Context, name string, replicas int, t group.Type) (bool, error) {
+	return Port{Caller: n, node: n, Add: func(ctx context.Context, name string, replicas int, t group.Type) (bool, error) {
 		err := n.AddConsensusGroup(ctx, name, replicas, t)
 		if errors.Is(err, fleet.ErrGroupExists) {
 			return false, nil

@@ -18,7 +18,8 @@ type Port struct {
 	// Scan is that of scan.Scanner. It is nil in a target without nodes.
 	Scan func(ctx context.Context, s relation.Scan, emit func(relation.Batch) error) error
 
-	web *web // if it is set, calls and watches use it
+	node group.Caller // if it is set, edits use it
+	web  *web         // if it is set, calls and watches use it
 }
 
 var refusals = []struct {
@@ -27,6 +28,7 @@ var refusals = []struct {
 }{
 	{group.ErrNoGroup, noGroup}, {group.ErrKeyReused, keyReused}, {group.ErrTooManyPending, tooManyPending}, {group.ErrTooManyMessages, tooManySent},
 	{group.ErrTooManyKeys, tooManyKeys}, {group.ErrTooManyGroups, tooManyGroups}, {group.ErrOverloaded, overloaded}, {group.ErrPanicked, panicked},
+	{group.ErrNoSpace, overloaded},
 	{group.ErrStateTooLarge, tooLarge}, {group.ErrCannotEncode, unencodable},
 	{group.ErrUnknownOperation, unfit}, {group.ErrInvalidArgument, unfit}, {group.ErrStateMismatch, unfit}, {group.ErrIndexNotReady, unfit},
 }
@@ -79,6 +81,9 @@ func told(err error) Outcome {
 
 // call makes a call, and returns the view of each part.
 func (a *App) call(ctx context.Context, p Port, c *Call) (views []string, err error) {
+	if c.edits() {
+		return a.edit(ctx, p, c)
+	}
 	if p.web != nil {
 		return p.web.call(ctx, c)
 	}

@@ -63,6 +63,7 @@ type Report struct {
 	Calls     int
 	// ScansWithRows counts the scans that have shown rows of a table.
 	ScansWithRows int
+	Edits         map[string]int // by outcome, and those that have succeeded by their kind and circumstances
 
 	observed []string // all that must be the same in the plain form of the case
 }
@@ -100,6 +101,8 @@ type runner struct {
 	began    map[int]int    // how often each script was part of a call
 	ids      map[string]int // the script of each effect's id
 	watching [names]bool
+	doing    Deed // the last step that was no call
+	restored bool
 }
 
 var process sync.RWMutex // see Target.Exclusive
@@ -176,6 +179,7 @@ func (r *runner) step(s *Step) {
 	r.observe(func(now time.Duration) {
 		if r.extra = s.Extra; s.Do != call && s.Do != add {
 			r.trace(now, "%v", s)
+			r.doing = s.Do
 		}
 	})
 	var jobs []Job
@@ -212,7 +216,7 @@ func (r *runner) step(s *Step) {
 		}
 	default:
 		if disturbable != nil {
-			if s.Do == Fault {
+			if s.Do == Fault || s.Do == FillDisks {
 				r.change(shake)
 			}
 			disturbable.Disturb(s.Do, s.Name.String(), s.Seed)
@@ -281,6 +285,7 @@ func (r *runner) returned(number int, outcome Outcome, err error, noJSON bool) {
 			r.lost++
 		}
 		r.report.Calls++
+		r.countEdit(c, outcome)
 		r.trace(now, "%s%s: %s%s", when(c == nil, "add %v", r.model.names[number]), when(c != nil, "%v", c), outcome, when(outcome == unknown || outcome == notDone, " (%v)", err))
 		if r.model.returned(now, number, outcome, noJSON); c != nil && !r.extra {
 			if c.Wrapped && outcome == rejectedIn(0) {
@@ -382,6 +387,7 @@ func (r *runner) restore(nodes Replaceable, jobs []Job) {
 			m.worlds, r.lost = m.saved, r.lost+len(jobs)
 			m.explore(m.calm)
 			m.setBack()
+			r.restored = true
 			clear(r.ids) // what was lost may be done again, under another id
 		})
 	})

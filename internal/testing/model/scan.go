@@ -136,7 +136,7 @@ func (r *runner) observeScan(number int, n Name, got *scanned, err *error) {
 
 // scannedItems checks the streams against the log of the same scan, and returns their last numbers, which no row shows if all items are trimmed.
 func (m *model) scannedItems(now time.Duration, n Name, got *scanned) (last [streams]int) {
-	c := m.contents[got.log]
+	c := m.scannedContents(n, got)
 	if c == nil { // the type has no tables, or no world has this log
 		return last
 	}

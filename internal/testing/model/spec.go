@@ -23,6 +23,7 @@ type world struct {
 type object struct {
 	exists  bool
 	log     string // the commands that were applied
+	edits   string // the edits, each after the log that it has found
 	blocked bool
 	quota   int
 	shape   shape
@@ -218,6 +219,9 @@ func (m *model) single(w *world, c *Call, at time.Duration) (outcome Outcome, an
 			m.read(w, n, at)
 		}
 		return m.sight(w, n), false
+	}
+	if s.Edit != nil {
+		return m.edit(w, n, s, at)
 	}
 	if refusal := m.refusal(w, n, s, s.Needs); refusal != "" {
 		return refusal, false

@@ -85,7 +85,7 @@ func (w Write) stores() (all []Row) {
 func (w Write) shifted(r Row) Row { return Row{Key: r.Key + 1, Tag: r.Tag, Script: w.Row.Script} }
 
 func (s *Script) puts() bool {
-	return s != nil && slices.ContainsFunc(s.Writes, func(w Write) bool { return w.Verb != deleteRow && w.Verb != deleteSpan && w.Verb != appendItem })
+	return s != nil && (s.Edit != nil || slices.ContainsFunc(s.Writes, func(w Write) bool { return w.Verb != deleteRow && w.Verb != deleteSpan && w.Verb != appendItem }))
 }
 
 func (r Row) String() string {

@@ -229,7 +229,7 @@ func (m *model) inspected(now time.Duration, n Name, in Inspection, probes Probe
 		m.violate("an index is not built", "%v: %s", n, in.NotReady)
 	}
 	for stream, st := range in.Streams {
-		s, c := source{n, stream}, m.contents[in.Log]
+		s, c := source{n, stream}, m.inspectedContents(now, source{n, stream}, in)
 		switch m.saw(s, st.Kept...); {
 		case !c.has(stream, st.Kept...) || len(st.Kept) > 0 && st.Kept[len(st.Kept)-1].Position != st.Last:
 			m.violate("a stream has the wrong items", "%v has %s up to %v, and the model has %s", s, brief(st.Kept), st.Last, brief(c.items[stream]))

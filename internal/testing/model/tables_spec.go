@@ -53,7 +53,7 @@ func (m *model) write(o *object, t Schema, s *Script) {
 	}
 	o.contents = was.next[s.ID]
 	o.log += o.contents.results
-	m.contents[o.log] = o.contents
+	m.reached(o)
 }
 
 // A writer changes contents that no world has yet.

@@ -34,7 +34,7 @@ func (w *world) identity() string {
 		o := &w.groups[n]
 		b = b.add(int64(o.quota), int64(o.shape), int64(o.used), int64(len(o.timers)), int64(len(o.keys)), int64(len(o.watcher.unseen)))
 		b = b.text(o.log, o.exists, o.blocked, o.ended, o.visited).text(string(o.watcher.seen), o.watcher.on, o.watcher.attached)
-		b = b.add(int64(len(o.former)))
+		b = b.text(o.edits).add(int64(len(o.former)))
 		for _, c := range o.former {
 			b = b.add(int64(c.sum))
 		}
@@ -134,7 +134,7 @@ func (c *Call) returns(r Result) bool {
 
 // creates reports whether a fleet needs a group of the name for the call, which may be nil.
 func (c *Call) creates(n Name) bool {
-	return c != nil && slices.ContainsFunc(c.Parts, func(p Part) bool { return p.Name == n && (p.Script != nil || c.transaction()) })
+	return c != nil && slices.ContainsFunc(c.Parts, func(p Part) bool { return p.Name == n && (p.Script != nil && p.Script.creates() || c.transaction()) })
 }
 
 // A watcher gets the states of a name in their order. It may miss any but the newest, and the last one of a group of which it has seen another.

@@ -27,6 +27,9 @@ func CountingModel(log io.Writer, count func(map[string]int64)) model.Target {
 		s, p := &modeled{app: app}, modelPlan(seed)
 		defer s.destroy()
 		p.Log, p.rowsOnDisk = log, app.RowsOnDisk(seed)
+		if app.FillsDisks {
+			p.Faults |= Full
+		}
 		if s.found(newWorld(p), model.Nodes); s.Err() != nil {
 			return s.Err()
 		}
@@ -197,6 +200,9 @@ func (s *modeled) Disturb(what model.Deed, name string, seed uint64) {
 				s.after(10*time.Second, s.endPowerCuts)
 			}
 		})
+	case model.FillDisks: // one or two, for some seconds
+		s.fillDisk()
+		s.fillDisk()
 	case model.Unload:
 		s.Wait(5 * time.Second)
 	case model.Transfer:
