@@ -127,11 +127,12 @@ func main() {
 	web := flag.String("http", "127.0.0.1:8080", "address of the service")
 	gossip := flag.String("gossip", "127.0.0.1:0", "address for the other processes")
 	join := flag.String("join", "", "gossip addresses of the first processes, separated by commas")
+	admin := flag.String("admin", "", "address for fleetctl, such as 127.0.0.1:7900; empty: none")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	node, err := fleet.Activate(ctx, "home", fleet.Config{
-		DataDir: *data, InMemory: *data == "", Gossip: *gossip, Listen: "127.0.0.1:0", Types: []group.Type{directories, channels},
+		DataDir: *data, InMemory: *data == "", Gossip: *gossip, Listen: "127.0.0.1:0", Admin: *admin, Types: []group.Type{directories, channels},
 		Join: strings.Fields(strings.ReplaceAll(*join, ",", " ")),
 	})
 	if err != nil {

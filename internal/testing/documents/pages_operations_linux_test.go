@@ -37,6 +37,16 @@ var operationPages = part{
 				},
 			},
 		},
+		"sql": {
+			{path: "docs/operations/sql.md", before: map[string]string{
+				"curl localhost:8080/users": "until curl -s localhost:8080; do sleep 0.2; done",
+			}},
+			{path: "docs/operations/edit.md"},
+			{
+				path:  "docs/operations/import.md",
+				start: `printf 'channel,seq,author,text\nrust,1,bob,hello\nrust,2,eve,"one, two"\n' > posts.csv`,
+			},
+		},
 		"loss": {{
 			path: "docs/operations/lost-nodes.md",
 			start: "nodes a b c; for g in orders stock; do fleetctl group add $g --type counter -y; done; " +
@@ -75,6 +85,7 @@ var operationPages = part{
 	notRun: map[string][]string{
 		"only names a command, or leaves something to fill in": {
 			"fleetctl certs", "fleetctl group show", "fleetctl archive rm NAME",
+			"fleetctl sql", "fleetctl export", "fleetctl import", "fleetctl row",
 			"fleetctl --addr https://HOST/fleet --token-file secrets/admin.token doctor",
 		},
 		"is a step of .ci/run": {"go run ./cmd/fleetd demo --for 10m"},

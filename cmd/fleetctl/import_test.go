@@ -1,0 +1,130 @@
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/saved"
+)
+
+// exportedLines returns the rows and states of objects.
+func (f *insideFleet) exportedLines() (lines []string) {
+	dir := f.t.TempDir() + "/export"
+	f.ok("export", dir, "--format", "jsonl")
+	for _, table := range []string{"depot", "depot_items", "depot_empty"} {
+		text, err := os.ReadFile(dir + "/" + table + ".jsonl")
+		f.must(err)
+		lines = append(lines, sortedLines(string(text))...)
+	}
+	return lines
+}
+
+func TestAnExportCanBeImported(t *testing.T) {
+	t.Parallel()
+	from := newDepots(t)
+	from.generate(rand.New(rand.NewPCG(4, 46)))
+	want := from.exportedLines()
+	for _, format := range []string{"sqlite", "csv", "jsonl"} {
+		t.Run(format, func(t *testing.T) {
+			path, to := t.TempDir()+"/export", newDepots(t)
+			to.ok("export", path, "--format", format, "--addr", from.host.AdminAddr())
+			to.exits(exitDone, "can be read", "import", path, "--dry-run")
+			to.exits(exitUsage, "-y", "import", path)
+			to.queries("SELECT count(*) FROM depot", "0\n")
+			to.exits(exitDone, "kv is left out", "import", path, "-y")
+			if got := to.exportedLines(); !slices.Equal(got, want) {
+				t.Errorf("%d lines, want %d: %s", len(got), len(want), firstDifference(got, want))
+			}
+			to.exits(exitDone, fmt.Sprintf("of which %d needed no change", len(want)), "import", path, "-y")
+		})
+	}
+}
+
+// copySample is in the format of PostgreSQL's COPY … CSV HEADER.
+const copySample = `depot,id,name,count,price,sold,photo,added_at,note,tags,sizes
+a,1,"Smith, ""Al""",18446744073709551615,1.5,t,\x00ff,2026-01-31 09:30:00.25+01,,"{go,""a b""}","{""xl"": 2}"
+a,2,"two
+lines",0,-Infinity,f,\x,2026-06-01 00:00:00+05:30,"",{},
+b,1,żółw,7,1e-07,t,,1999-12-31 23:59:59+00,NULL,,{}
+`
+
+func TestImportFromPostgreSQL(t *testing.T) {
+	t.Parallel()
+	f := newDepots(t)
+	load := func(code int, says, text string, more ...string) {
+		t.Helper()
+		f.exits(code, says, append([]string{"import", "depot_items", f.file("items.csv", text), "--object-column", "depot", "--object-prefix", "depot/", "-y"}, more...)...)
+	}
+	load(exitUsage, "line 5", strings.Replace(copySample, "1999-12-31", "12/31/1999", 1), "--dry-run")
+	load(exitUsage, "secret", "depot,id,secret\na,1,300\n", "--dry-run")
+	load(exitDone, "counter", copySample)
+	f.queries("SELECT object, id, name, count, price, sold, photo, added_at, note, tags, sizes FROM depot_items ORDER BY 1, 2",
+		`depot/a,1,"Smith, ""Al""",18446744073709551615,1.5,1,\x00ff,2026-01-31 08:30:00.25,,"[""go"",""a b""]","{""xl"":2}"
+depot/a,2,"two
+lines",0,-Infinity,0,\x,2026-05-31 18:30:00,"",[],
+depot/b,1,żółw,7,1e-07,1,,1999-12-31 23:59:59,NULL,,{}
+`)
+	for _, text := range saved.Forms(strings.Replace(copySample, "a,2,\"two\nlines\"", "c,2,one", 1)) {
+		load(exitDone, "imported 3 rows", text)
+	}
+	load(exitRefused, "line 2", "depot,id,name\na,1,other\n")
+	load(exitRefused, "line 2", "depot,id,name\na,9,other\n", "--mode", "update")
+	load(exitDone, "imported 1 row", "depot,id,name\na,1,other\n", "--mode", "update")
+	f.queries("SELECT name, price FROM depot_items WHERE object = 'depot/a' AND id = 1", "other,1.5\n")
+	f.queries("SELECT change, count(*) FROM depot_changes GROUP BY 1", "insert,4\nupdate,1\n")
+}
+
+func TestAnInterruptedImportContinues(t *testing.T) {
+	t.Parallel()
+	f, text := newDepots(t), []byte("id,name\n")
+	for id := range 2500 {
+		text = fmt.Appendf(text, "%d,imported\n", id)
+	}
+	args := []string{"import", "depot_items", f.file("items.csv", string(text)), "--object", "depot/a", "--mode", "replace", "-y"}
+	if code, errs := f.interrupted(2, args...); code != exitInterrupted || !strings.Contains(errs, "through line 1001") {
+		t.Fatalf("exit %d, %s", code, errs)
+	}
+	// Users change a row of the batch that was acknowledged, and one of the batch whose answer was lost.
+	f.queries("SELECT count(*) FROM depot_items", "2000\n")
+	_, err := stock.Call(t.Context(), f.host, "depot/a", []item{{ID: 5, Name: "newer"}, {ID: 1500, Name: "newer"}})
+	f.must(err)
+	f.exits(exitDone, "continuing after line 1001", args...)
+	f.queries("SELECT name, count(*) FROM depot_items GROUP BY 1", "imported,2498\nnewer,2\n")
+}
+
+func TestEditOneRow(t *testing.T) {
+	t.Parallel()
+	f := newDepots(t)
+	r := rand.New(rand.NewPCG(5, 46))
+	for id := range 20 { // what get prints can be put
+		i := randomItem(r)
+		i.ID = id
+		_, err := stock.Call(t.Context(), f.host, "depot/a", []item{i})
+		f.must(err)
+		f.exits(exitDone, "needed no change", "row", "put", "depot_items", "-y", f.ok("row", "get", "depot_items", "depot/a", fmt.Sprint("id=", id)))
+	}
+	f.ok("row", "put", "depot_items", "-y", "--mode", "update", `{"object": "depot/a", "id": 1, "name": "helo"}`)
+	read := f.ok("row", "get", "depot_items", "depot/a", "id=1")
+	f.in = strings.Replace(read, "helo", "hello", 1)
+	f.exits(exitUsage, "-y", "row", "put", "depot_items")
+	f.ok("row", "put", "depot_items", "-y")
+	f.exits(exitRefused, "changed", "row", "put", "depot_items", "-y", strings.Replace(read, "helo", "stale", 1))
+	f.queries("SELECT name FROM depot_items WHERE id = 1", "hello\n")
+
+	_, version, _ := strings.Cut(strings.TrimSuffix(read, "\"}\n"), `"_version":"`)
+	f.exits(exitRefused, "changed", "row", "delete", "depot_items", "depot/a", "id=1", "-y", "--if-version", version)
+	f.exits(exitDone, "hello", "row", "delete", "depot_items", "depot/a", "id=1", "-y")
+	f.exits(exitNotFound, "no such row", "row", "get", "depot_items", "depot/a", "id=1")
+	f.exits(exitNotFound, "no such row", "row", "get", "depot_items", "depot/none", "id=1")
+	f.exits(exitUsage, "more than one", "row", "get", "depot_items", "depot/a")
+	f.exits(exitUsage, "can be edited", "row", "delete", "depot_visits", "depot/a", "item=1", "-y")
+
+	f.ok("row", "put", "depot", "-y", strings.Replace(f.ok("row", "get", "depot", "depot/a"), `"puts":20`, `"puts":100`, 1))
+	f.queries("SELECT object, puts FROM depot", "depot/a,100\n")
+	f.exits(exitDone, "was deleted", "row", "delete", "depot", "depot/a", "-y")
+	f.queries("SELECT puts, owner, (SELECT count(*) FROM depot_items) FROM depot", "0,nobody,19\n")
+}
