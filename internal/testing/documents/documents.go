@@ -31,7 +31,7 @@ func Read(tb testing.TB, root string) map[string]string {
 var (
 	// A command line stands alone in an indented line, or in backquotes.
 	commandLine = regexp.MustCompile("(?m)(?:^ {4}|`)(?:bin/)?(fleet[a-z]+ [^`\n]*)")
-	word        = regexp.MustCompile(`'[^']*'|\S+`)
+	word        = regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
 )
 
 // Commands returns the arguments of every command line that calls a program in the documents below root.
@@ -49,7 +49,7 @@ func Commands(tb testing.TB, root, program string) [][]string {
 			var args []string
 			for _, w := range words[1:] {
 				if w != "…" {
-					args = append(args, strings.Trim(w, "'"))
+					args = append(args, strings.Trim(w, `'"`))
 				}
 			}
 			all = append(all, args)
