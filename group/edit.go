@@ -98,9 +98,13 @@ func (m *stateMachine[S]) editState(f edit.Form, cells []relation.Value) (same b
 func (t *TableOf[K, R]) editor(tx *tables.Tx, f edit.Form) func([]relation.Value) (bool, error) {
 	rows, row, zeros := Rows[K, R]{Range[K, R]{tx: tx, of: &t.rowType}}, new(R), make([]relation.Value, len(f.Columns))
 	value := reflect.ValueOf(row).Elem()
+	checkKey := f.KeyCheck(func(v reflect.Value) []byte { return t.primary(*v.Addr().Interface().(*R)) })
 	return func(cells []relation.Value) (same bool, err error) {
 		value.SetZero()
 		if err := f.Set(value, cells); err != nil {
+			return false, err
+		}
+		if err := checkKey(value, cells); err != nil {
 			return false, err
 		}
 		var duplicate error

@@ -150,7 +150,7 @@ func (f *Fleet) Commands(ctx context.Context, name string, commands [][]byte, op
 		defer f.mu.Unlock()
 		var g *Group
 		o := calloption.Resolve(opts)
-		r, _ := rsm.Keyed(rsm.RequestCommand, o.Key, nil) // the group refuses a key that is not valid
+		r, _ := rsm.CommandRequest(nil, &o) // the group refuses a key that is not valid
 		if g, err = f.find("command", name, o, &r); err == nil {
 			return g.Commands(ctx, name, commands, opts...)
 		}

@@ -37,7 +37,11 @@ type Editor struct {
 // Edit implements relation.Sink. After an error, it has called no object.
 func (ed *Editor) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, error) {
 	d := typedef.Of(ed.Type)
-	if err := cmp.Or(checkType(d, e.Table.Type), checkTable(&e.Table), checkChanges(&e)); err != nil {
+	err := cmp.Or(checkType(d, e.Table.Type), e.Table.CheckSize(), checkTable(&e.Table))
+	if err == nil {
+		err = checkChanges(&e)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", group.ErrInvalidArgument, err)
 	}
 	if e.DryRun {
@@ -51,7 +55,7 @@ func (ed *Editor) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome
 }
 
 func commandOf(e *relation.Edit, c *relation.Change) *edit.Command {
-	return &edit.Command{Source: e.Table.Source, Columns: e.Table.Columns, Mode: e.Mode, Rows: c.Rows, Version: c.Version, Cells: c.Cells}
+	return &edit.Command{Source: e.Table.Source, Columns: e.Table.Columns, Mode: e.Mode, Batch: e.Batch, Rows: c.Rows, Version: c.Version, Cells: c.Cells}
 }
 
 func dryRun(d typedef.Definition, e *relation.Edit) ([]relation.Outcome, error) {

@@ -41,6 +41,10 @@ func TestModesOfRows(t *testing.T) {
 		{relation.Replace, change("b", row{1, "c", absent}), changed, "[{1 c } {2 b }] 3"},
 		{relation.Update, change("b", row{2, absent, "y"}), changed, "[{1 c } {2 b y}] 4"},
 		{relation.Update, change("b", row{2, "b", absent}), unchanged, ""},
+		{relation.Insert, change("b", row{5, "e", "x"}, row{absent, "f", "x"}), "{1 id the key of the row needs", ""},
+		{relation.Replace, change("b", row{absent, "f", "x"}), "{0 id the key of the row needs", ""},
+		{relation.Update, change("b", row{absent, absent, "x"}), "{0 id the key of the row needs", ""},
+		{relation.Delete, change("b", row{absent, "b", absent}), "{0 id the key of the row needs", ""},
 		{relation.Update, change("b", row{3, absent, "y"}), "{0  there is no row with this key", ""},
 		{relation.Replace, ifStill(change("b", row{2, "b", "z"}), row{2, "b", "x"}), "changed since", ""},
 		{relation.Replace, ifStill(change("b", row{3, "d", "z"}), row{2, "b", "y"}), "changed since", ""},
@@ -133,6 +137,34 @@ func TestAKeyHoldsThroughAllNodesAndKeepsNoFailure(t *testing.T) {
 	r.edit(0, editOf(posts, relation.Replace, "1", change("b", row{1, "b", "x"})), "the key was used for another call")
 }
 
+func TestAnImportTakesNoKeysOfTheApplication(t *testing.T) {
+	b := newBlogs[post]("blog")
+	b.KeepKeys(time.Hour, 1)
+	r, posts := start(t, []group.Type{b}), tableOf(b, "blog_posts")
+	for i, n := range []int{1, 2, 3, 3, 2, 4, 1} {
+		e := editOf(posts, relation.Replace, "import", change("b", row{1, "a", fmt.Sprint(n)}))
+		e.Batch = uint64(n)
+		if r.edit(0, e, changed); i == 1 {
+			_, err := b.remind.Call(t.Context(), r.Node(0), "b", group.WithKey("own"))
+			r.must(err)
+		}
+	}
+	r.shows(b.show.Call, "b", "{new 0} [{1 a 4}] 4")
+}
+
+func TestARateCountsEachObject(t *testing.T) {
+	b := newBlogs[post]("blog")
+	r, e := start(t, []group.Type{b}), editOf(tableOf(b, "blog_posts"), relation.Delete, "")
+	for i := range relation.MaxChanges {
+		e.Changes = append(e.Changes, change(fmt.Sprint("b", i), row{1, absent, absent}))
+	}
+	_, err := r.admin(0, "slow").Edit(t.Context(), e)
+	r.must(err)
+	if _, err := r.admin(0, "slow").Edit(t.Context(), e); httpapi.KindOf(err) != httpapi.KindOverloaded {
+		t.Error(err)
+	}
+}
+
 func TestBuildsThatDifferDropNothing(t *testing.T) {
 	old, starred := newBlogs[post]("blog"), newBlogs[starredPost]("blog")
 	r := start(t, []group.Type{starred}, []group.Type{old}, []group.Type{old})
@@ -207,6 +239,9 @@ func TestLimitsAndBadInput(t *testing.T) {
 		"256 KiB":           editOf(posts, relation.Insert, "", good, change("b", row{1, "a", strings.Repeat("x", 256<<10)}, row{2, "b", "x"})),
 		"for a state":       editOf(states, relation.Insert, "", change("b", row{"t", 1}, row{"t", 1})),
 		"1000 changes":      editOf(posts, relation.Insert, "", slices.Repeat([]relation.Change{good}, 1001)...),
+		"JSON values":       editOf(posts, relation.Insert, "", make([]relation.Change, 30_000)...),
+		"2000 columns":      editOf(relation.Table{Type: "blog", Columns: make([]relation.Column, 2001)}, relation.Insert, "", good),
+		"KiB of names":      editOf(relation.Table{Type: "blog", Columns: []relation.Column{{Name: strings.Repeat("n", 1<<20)}}}, relation.Insert, "", good),
 		"object is missing": editOf(posts, relation.Insert, "", good, change("", row{1, "a", "x"})),
 		"idempotency key":   editOf(posts, relation.Insert, "\x00k", good),
 		"only states":       editOf(tableOf(b, "blog_changes"), relation.Insert, "", good),
@@ -278,7 +313,7 @@ func TestOnlyTheRolesEditAndAllMayEdit(t *testing.T) {
 	r.shows(b.show.Call, "b", "{new 0} [{1 a x}] 1")
 }
 
-func TestTheLogHasEachEditAndSumsUpAnImport(t *testing.T) {
+func TestTheLogHasEachEdit(t *testing.T) {
 	b := newBlogs[post]("blog")
 	r, posts := start(t, []group.Type{b}), tableOf(b, "blog_posts")
 	r.edit(0, editOf(posts, relation.Replace, "", change("b", row{0, "a", "secret"})), changed)
@@ -291,7 +326,6 @@ func TestTheLogHasEachEditAndSumsUpAnImport(t *testing.T) {
 	}) {
 		t.Errorf("the events are %v, %v", events, err)
 	}
-	r.Stop(0)
 	lines, written := r.logged(), 0
 	for _, line := range lines {
 		var n int
@@ -301,7 +335,7 @@ func TestTheLogHasEachEditAndSumsUpAnImport(t *testing.T) {
 		}
 		written += n
 	}
-	if written != 21 || len(lines) > 20 {
+	if written != 21 || len(lines) != 21 || !strings.Contains(lines[20], "objects=1 first=b last=b") {
 		t.Errorf("the log has %d rows: %v", written, lines)
 	}
 }

@@ -106,6 +106,7 @@ ed edit token-of-ed-1234567
 acme edit:blog token-of-acme-1234567 prefix=acme/
 other edit:other token-of-other-1234567
 app call:blog token-of-app-1234567
+slow edit token-of-slow-1234567 rate=2
 sam state token-of-sam-1234567
 screen read token-of-screen-1234567`
 

@@ -101,7 +101,7 @@ func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error
 			continue
 		}
 		p.Tried = b.lastLine
-		unchanged, problems, err := im.send(ctx, b, relation.Edit{Key: fmt.Sprintf("import/%s/%d", p.ID, n)})
+		unchanged, problems, err := im.send(ctx, b, relation.Edit{Key: "import/" + p.ID, Batch: uint64(n)})
 		if err != nil {
 			return err
 		} else if len(problems) > 0 {

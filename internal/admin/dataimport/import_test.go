@@ -109,11 +109,11 @@ func (s *flakySink) Edit(_ context.Context, e relation.Edit) (outcomes []relatio
 			return nil, errors.New("too large")
 		}
 		skips := s.random.IntN(4) == 0
-		for row := make([]relation.Value, len(posts.Columns)); !skips && !s.keys[e.Key+c.Object] && len(c.Cells) > 0; {
+		for row := make([]relation.Value, len(posts.Columns)); !skips && !s.keys[fmt.Sprint(e.Key, e.Batch, c.Object)] && len(c.Cells) > 0; {
 			c.Cells, _ = relation.ReadRow(row, c.Cells)
 			s.applied[c.Object] = append(s.applied[c.Object], row[0].Int)
 		}
-		s.keys[e.Key+c.Object] = s.keys[e.Key+c.Object] || !skips
+		s.keys[fmt.Sprint(e.Key, e.Batch, c.Object)] = s.keys[fmt.Sprint(e.Key, e.Batch, c.Object)] || !skips
 		if outcomes = append(outcomes, relation.Outcome{}); skips || s.random.IntN(4) == 0 {
 			outcomes[len(outcomes)-1] = busy
 		}

@@ -43,7 +43,6 @@ type Server struct {
 	turns       turns
 	underWay    underWay
 	pages       *live
-	edits       editLog
 
 	life context.Context // ends with Shutdown, which ends the waits for events
 	end  context.CancelFunc
@@ -174,7 +173,6 @@ func (s *Server) Addr() string {
 // Shutdown refuses new requests, ends the waits for events, and waits for other requests until ctx ends. It may be called more than
 // once.
 func (s *Server) Shutdown(ctx context.Context) error {
-	defer s.edits.flush(s.log)
 	s.mu.Lock()
 	first := !s.stopped
 	s.stopped = true

@@ -62,8 +62,8 @@ func (s *Scanner) serveList(ctx context.Context, r listRequest) (out listing, er
 	out.Fleet = strings.TrimSuffix(s.Router.Peers.Gossip.Self().Fleet.String()+"/"+c.Restored(), "/")
 	out.Restoring = len(c.Restores().Incomplete()) > 0
 	for examined, from := 0, r.From; ; examined++ {
-		if from = r.lowest(from); from == afterAll {
-			return out, nil
+		if from = r.lowest(from); from == afterAll || ctx.Err() != nil {
+			return out, ctx.Err()
 		}
 		if len(out.Groups) == mostListed || examined == mostExamined {
 			out.Next = from
@@ -79,6 +79,9 @@ func (s *Scanner) serveList(ctx context.Context, r listRequest) (out listing, er
 		}
 		t := target{Name: g.Name, Type: g.Type}
 		for i, p := range r.Parts {
+			if at, _ := slices.BinarySearch(p.Objects.Names, g.Name); len(p.Objects.Names) > 0 { // Has would compare all of them
+				p.Objects.Names = p.Objects.Names[min(at, len(p.Objects.Names)-1):][:1]
+			}
 			if p.Type == g.Type && p.Objects.Has(g.Name) && !g.Lingers() {
 				t.Parts = append(t.Parts, i)
 			}

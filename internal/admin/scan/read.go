@@ -26,8 +26,8 @@ const (
 	parallelGroups = 8
 	// momentTimeout is how long a group may hold up the others in one attempt.
 	momentTimeout = 2 * time.Second
-	// groupWork is about what a moment costs other goroutines.
-	groupWork = 100 * time.Microsecond
+	// groupWork is about what a moment costs other goroutines, and byteWork what they need for each byte that it copies.
+	groupWork, byteWork = 100 * time.Microsecond, 5 * time.Nanosecond
 	// A step of work ends after stepRows, or when it has read stepBytes.
 	stepRows, stepBytes = 256, 32 << 10
 	// maxRowBytes limits the cells of one row, so that its page fits into a frame.
@@ -85,8 +85,12 @@ func (c *cursor) run(ctx context.Context, groups []target) {
 	for i := range c.parts {
 		c.readers = append(c.readers, c.newReader(&c.parts[i]))
 	}
-	for first := 0; first < len(groups); first += parallelGroups {
-		some := groups[first:min(len(groups), first+parallelGroups)]
+	var some []target
+	for first := 0; first < len(groups); first += len(some) {
+		some = groups[first:min(len(groups), first+parallelGroups)]
+		if i := slices.IndexFunc(some, c.copiesState); i >= 0 {
+			some = some[:i+1]
+		}
 		moments, errs := make([]*applier.Moment, len(some)), make([]error, len(some))
 		_ = c.Exec.Each(len(some), len(some), func(i int) error {
 			moments[i], errs[i] = c.moment(ctx, &some[i])
@@ -99,16 +103,28 @@ func (c *cursor) run(ctx context.Context, groups []target) {
 					errs[i] = c.readPart(ctx, moments[i], piece{Group: first + i, Part: part})
 				}
 			}
-			end := piece{Group: first + i, End: rpc.AnswerBody(nil)}
+			end, work := piece{Group: first + i, End: rpc.AnswerBody(nil)}, groupWork
+			if moments[i] != nil {
+				work += time.Duration(moments[i].Copied) * byteWork
+			}
 			if moments[i] = nil; errs[i] != nil {
 				end.End = rpc.ExactAnswerFor(errs[i])
 			}
-			if c.add(ctx, end, groupWork) != nil {
+			if c.add(ctx, end, work) != nil {
 				return
 			}
 		}
 	}
 	_ = c.endPage(ctx, true) // it fails only if nobody waits for it
+}
+
+// copiesState reports whether the moment of a group may be a copy of its whole state. A cursor holds only one of those at a time.
+func (c *cursor) copiesState(g target) bool {
+	object := false
+	if d := typedef.Of(c.Types[g.Type]); d != nil {
+		object, _ = d.Object()
+	}
+	return !object && slices.ContainsFunc(g.Parts, func(i int) bool { return uint(i) < uint(len(c.parts)) && !countsStates(&c.parts[i]) })
 }
 
 func (c *cursor) moment(ctx context.Context, g *target) (*applier.Moment, error) {

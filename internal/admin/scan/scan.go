@@ -30,8 +30,12 @@ import (
 // ErrUnreadable is returned for a group that a scan would leave out with relation.Scan.Partial.
 var ErrUnreadable = errors.New("cannot be read")
 
-// parallelNodes is how many leaders work for one scan at a time.
-const parallelNodes = 8
+const (
+	// parallelNodes is how many leaders work for one scan at a time.
+	parallelNodes = 8
+	// maxParts is how many tables one scan reads. A listing has the positions of the parts for each group.
+	maxParts = 500
+)
 
 // A Scanner is one node's part in scans. It is safe for concurrent use.
 type Scanner struct {
@@ -101,9 +105,15 @@ func (s *Scanner) Scan(ctx context.Context, q relation.Scan, emit func(relation.
 
 // validate refuses what would read a table or a column twice, since that makes the work for one row unbounded.
 func validate(parts []relation.Part) error {
+	if len(parts) > maxParts {
+		return fmt.Errorf("a scan reads at most %d tables: name fewer", maxParts)
+	}
 	seen := make(map[[2]string]bool)
 	for _, p := range parts {
 		t, columns := &p.Table, make(map[relation.Column]bool)
+		if err := t.CheckSize(); err != nil {
+			return err
+		}
 		kinds := []relation.Kind{relation.Rows, relation.Stream, relation.Changes}
 		if t.Source == "" {
 			kinds = []relation.Kind{relation.States, relation.Entries}
@@ -215,8 +225,7 @@ func (r *run) attempt(ctx context.Context, groups []*pending) {
 		}
 		for _, g := range byNode[nodes[i]] {
 			if !g.done {
-				g.err = cmp.Or(g.err, err, rpc.ErrMalformedRequest)
-				g.search.Failed(g.route, g.err)
+				g.err = g.search.Failed(ctx, g.route, cmp.Or(g.err, err, rpc.ErrMalformedRequest))
 			}
 		}
 		return nil

@@ -1,9 +1,13 @@
 package router
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"github.com/raftfleet/raftfleet/cache"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // A Search finds the leader of one group, for a caller that sends and repeats its requests itself, since each is for many groups. It begins no group.
@@ -27,8 +31,17 @@ func (s *Search) Route(ctx context.Context) (cache.Route, error) {
 	return route, s.router.checkType(ctx, s.name, route, s.typeName)
 }
 
-// Failed learns from an attempt that has failed.
-func (s *Search) Failed(route cache.Route, err error) {
+// Failed learns from an attempt that has failed, and returns its error. That is retriable if the route led to a group that lingers beside its successor.
+func (s *Search) Failed(ctx context.Context, route cache.Route, err error) error {
 	s.avoid.note(route, err)
 	s.router.learn(s.name, route, err)
+	if errors.Is(err, rsm.ErrDormant) {
+		ctx, cancel := s.router.Exec.WithTimeout(ctx, rpc.ServeTimeout)
+		defer cancel()
+		if now, unknown := s.router.LocateNow(ctx, s.name); unknown != nil || now.Group != route.Group && !now.Lingers {
+			s.router.Table.Drop(s.name, route)
+			return cmp.Or(unknown, errStaleRoute(s.name))
+		}
+	}
+	return err
 }

@@ -23,6 +23,7 @@ type Command struct {
 	Source  string // the name of the table, or empty for the state
 	Columns []relation.Column
 	Mode    relation.Mode
+	Batch   uint64
 	Rows    int
 	Version string
 	Cells   []byte

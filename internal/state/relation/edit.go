@@ -35,8 +35,10 @@ const (
 type Edit struct {
 	Table Table `json:"table"`
 	Mode  Mode  `json:"mode"`
-	// Key is an idempotency key. An object that has applied its change under this key does not apply it again. It does not remember a failure.
-	Key string `json:"key,omitempty"`
+	// Key is an idempotency key. For 24 hours, an object remembers the last Batch that it has applied under the key, and takes that one and all lower
+	// ones for repetitions. So send a batch only after all of the one before has succeeded. An object does not remember a failure.
+	Key   string `json:"key,omitempty"`
+	Batch uint64 `json:"batch,omitempty"`
 	// DryRun only checks that each cell fits its field. It calls no object.
 	DryRun  bool     `json:"dry_run,omitempty"`
 	Changes []Change `json:"changes"` // at most one for each object

@@ -77,6 +77,19 @@ func (t *Table) Column(name string) int {
 	return slices.IndexFunc(t.Columns, func(c Column) bool { return c.Name == name })
 }
 
+// CheckSize refuses a table from a caller that is too large to be copied into each request for a group.
+func (t *Table) CheckSize() error {
+	const maxColumns, maxNames = 2000, 128 << 10
+	size := len(t.Name) + len(t.Type) + len(t.Source)
+	for _, c := range t.Columns {
+		size += len(c.Name) + len(c.Field) + len(c.Type)
+	}
+	if len(t.Columns) > maxColumns || size > maxNames {
+		return fmt.Errorf("table %.100q has more than %d columns, or %d KiB of names: use fewer columns", t.Name, maxColumns, maxNames>>10)
+	}
+	return nil
+}
+
 // Find returns the table with a name, which may be in any letter case, or nil.
 func Find(tables []Table, name string) *Table {
 	if i := slices.IndexFunc(tables, func(t Table) bool { return strings.EqualFold(t.Name, name) }); i >= 0 {

@@ -1,10 +1,13 @@
 package rsm
 
 import (
+	"encoding/binary"
 	"fmt"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/state/edit"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 )
 
@@ -27,7 +30,13 @@ func CommandRequest(command []byte, o *calloption.Options) (Request, error) {
 // Edits reports whether the body is a command of package edit.
 func (r *Request) Edits() bool { return r.Kind == RequestCommand && r.Previous != 0 }
 
-// edit serves such a request. Its key does not keep a failure, so that the operator can fix the cause and go on.
+// editKeyTime is how long the key of an edit lasts, whatever the type says about those of its commands.
+const editKeyTime = 24 * time.Hour
+
+// edit serves such a request. Its key does not keep a failure, so that the operator can fix the cause and go on. All batches of an import share one
+// record, which is among the brief keys and so takes no room of the application.
+//
+//	answer of the record = last batch(uvarint) its answer
 func (c *clerk) edit(r *Request) ([]byte, error) {
 	switch {
 	case c.object == nil: // no leader proposes this
@@ -35,12 +44,22 @@ func (c *clerk) edit(r *Request) ([]byte, error) {
 	case c.Rules < EditRules:
 		return nil, ErrEditTooEarly
 	}
-	keyed, fingerprint := r.ID != ID{}, ID{}
-	if keyed {
-		fingerprint = fingerprintOf(r)
-		if first, err := c.lookUp(r, fingerprint); err != nil || first != nil {
-			return first, err
+	command, err := edit.Decode(r.Body)
+	if err != nil {
+		return nil, err
+	}
+	keyed, key, fingerprint := r.ID != ID{}, r.ID.key(recordOutcome), fingerprintOf(r)
+	if first := c.recall(key); keyed && first != nil {
+		switch last, n := binary.Uvarint(first.answer()); {
+		case first.fingerprint() == fingerprint:
+			return first.answer()[n:], nil
+		case command.Batch == last:
+			return nil, group.ErrKeyReused
+		case command.Batch < last:
+			return EncodeAnswer(nil, nil, int(c.Rules)), nil
 		}
+	} else if keyed && c.Ledger.briefBytes() >= maxBriefBytes {
+		return nil, fmt.Errorf("it remembers too many edits and transactions: %w", group.ErrOverloaded)
 	}
 	if c.staysDormant() {
 		return nil, errDormant
@@ -50,7 +69,7 @@ func (c *clerk) edit(r *Request) ([]byte, error) {
 	c.object.edits = false
 	answer := EncodeAnswer(result, err, int(c.Rules))
 	if keyed && err == nil {
-		c.remember(r.ID.key(recordKey), c.keyTime(r), fingerprint, answer)
+		c.remember(key, editKeyTime, fingerprint, append(binary.AppendUvarint(nil, command.Batch), answer...))
 	}
 	return answer, nil
 }

@@ -104,7 +104,7 @@ func (c *clerk) command(r *Request) ([]byte, error) {
 	if r.Number != 0 {
 		return c.giveUp(r), nil
 	}
-	if r.Edits() {
+	if r.Edits() && (c.object != nil || c.Rules >= EditRules) { // in the log of a state machine, release 4 takes it for a command
 		return c.edit(r)
 	}
 	keyed, fingerprint := r.ID != ID{}, ID{}
@@ -132,5 +132,9 @@ func (c *clerk) command(r *Request) ([]byte, error) {
 
 // HasKey reports whether the key of a request has an answer at a time, in ns since 1970.
 func (s *State) HasKey(r *Request, now int64) bool {
-	return r.ID != ID{} && books{State: s, now: now}.recall(r.ID.key(recordKey)) != nil
+	key := r.ID.key(recordKey)
+	if r.Edits() {
+		key = r.ID.key(recordOutcome)
+	}
+	return r.ID != ID{} && books{State: s, now: now}.recall(key) != nil
 }

@@ -16,7 +16,7 @@ import (
 const (
 	recordCounter  = iota // name of the counter → number
 	recordKey             // hash of a caller's key → see remembered
-	recordOutcome         // transaction, or hash of a brief key → see remembered
+	recordOutcome         // transaction, or hash of a brief key or of that of an edit → see remembered
 	recordPair            // receiver → see Pair
 	recordMessage         // receiver 0 number(8) → see Message
 	recordClosing         // stream → see Closing

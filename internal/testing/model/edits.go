@@ -41,6 +41,9 @@ func (c *Call) edits() bool {
 	return c != nil && c.Parts[0].Script != nil && c.Parts[0].Script.Edit != nil
 }
 
+// editKey begins the keys of edits.
+const editKey = "import"
+
 func editedLog(s *Script) string { return "e" + strconv.Itoa(s.ID) }
 
 // addEdits puts edits among the calls of a finished case. Those with a key come again later, as when an import is run again.
@@ -109,7 +112,7 @@ func (g *generator) newEdit(n Name, stored map[Name][]Row) *Call {
 		}
 	}
 	stored[n] = append(stored[n], e.Rows...)
-	return &Call{Parts: []Part{{Name: n, Script: &Script{ID: g.scripts, Edit: e}}}, Key: when(g.has(Keys, 70), "import%d", g.scripts)}
+	return &Call{Parts: []Part{{Name: n, Script: &Script{ID: g.scripts, Edit: e}}}, Key: when(g.has(Keys, 70), editKey+"%d", g.scripts)}
 }
 
 // edit applies all of an edit or nothing. A key keeps only a success.

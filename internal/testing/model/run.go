@@ -387,6 +387,13 @@ func (r *runner) restore(nodes Replaceable, jobs []Job) {
 			m.worlds, r.lost = m.saved, r.lost+len(jobs)
 			m.explore(m.calm)
 			m.setBack()
+			for _, w := range m.worlds {
+				for n := range Name(names) {
+					if o := &w.groups[n]; o.exists && o.log == "" && o.edits == "" { // the build that made the backup has made its state
+						o.shape = max(o.shape, min(m.written(n, oldShape), eitherShape))
+					}
+				}
+			}
 			r.restored = true
 			clear(r.ids) // what was lost may be done again, under another id
 		})

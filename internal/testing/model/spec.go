@@ -195,7 +195,11 @@ func (m *model) serve(w *world, c *Call, at time.Duration) Outcome {
 	} else if i >= 0 {
 		return keyReused
 	}
-	if c.key() != "" && most > 0 && len(o.keys) >= most {
+	own := len(o.keys) // the keys of edits come last, and do not count
+	for own > 0 && strings.HasPrefix(o.keys[own-1].key, editKey) {
+		own--
+	}
+	if c.key() != "" && !c.edits() && most > 0 && own >= most {
 		return tooManyKeys
 	}
 	carryOut := m.single
@@ -203,8 +207,10 @@ func (m *model) serve(w *world, c *Call, at time.Duration) Outcome {
 		carryOut = m.transact
 	}
 	outcome, answer := carryOut(w, c, at)
-	if answer && c.key() != "" {
-		o.keys = append(o.keys, key{c.key(), c.String(), outcome, at + keepKeys})
+	if answer && c.key() != "" && c.edits() {
+		o.keys = append(o.keys, key{c.key(), c.String(), outcome, at + 24*time.Hour})
+	} else if answer && c.key() != "" {
+		o.keys = slices.Insert(o.keys, own, key{c.key(), c.String(), outcome, at + keepKeys})
 	}
 	return outcome
 }

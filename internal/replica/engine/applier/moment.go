@@ -22,6 +22,8 @@ type Moment struct {
 	Keyed []string
 	// Checking says that the member is still comparing keys, so a later Moment may have more in Keyed.
 	Checking bool
+	// Copied is the size of the state, if the apply worker had to encode it.
+	Copied int
 
 	write func(io.Writer) error
 }
@@ -72,6 +74,7 @@ func (m *Moment) capture(s *rsm.State, rules int) (err error) {
 		return err
 	}
 	encoded, err := m.State()
+	m.Copied = len(encoded)
 	m.write = func(w io.Writer) error { _, err := w.Write(encoded); return err }
 	return err
 }

@@ -1,0 +1,68 @@
+package edit
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+var errNoKey = errors.New("the key of the row needs a value that is not given: give all columns of the key")
+
+// KeyCheck returns a function that refuses a row whose cells do not give its whole key, since the edit would reach the row with a zero in that place.
+// A key function is opaque, so the check looks whether sample values in the other fields change the key. It skips a row that gives the same columns as
+// the row before.
+func (f Form) KeyCheck(key func(reflect.Value) []byte) func(row reflect.Value, cells []relation.Value) error {
+	var checked []relation.Value
+	absent := func(v relation.Value) bool { return v.Class == relation.AbsentClass }
+	return func(row reflect.Value, cells []relation.Value) error {
+		if checked != nil && slices.EqualFunc(checked, cells, func(a, b relation.Value) bool { return absent(a) == absent(b) }) {
+			return nil
+		}
+		checked = slices.Clone(cells)
+		want, sample := key(row), reflect.New(f.Type).Elem()
+		setSample(sample, 5)
+		if err := f.Set(sample, cells); err != nil || bytes.Equal(key(sample), want) {
+			return err
+		}
+		for i, c := range f.Columns {
+			if absent(cells[i]) && f.Codec.Assign(sample, c.Field, relation.Value{}) == nil && bytes.Equal(key(sample), want) {
+				return fmt.Errorf("column %d: %w", i, errNoKey)
+			}
+		}
+		return errNoKey
+	}
+}
+
+// setSample makes v and its exported parts other than zero, down to a depth.
+func setSample(v reflect.Value, depth int) {
+	const n = 0x0123456789abcdef
+	switch kind := v.Kind(); {
+	case depth == 0:
+	case kind == reflect.Struct && v.Type() != reflect.TypeFor[time.Time]():
+		for i := range v.NumField() {
+			setSample(v.Field(i), depth-1)
+		}
+	case !v.CanSet():
+	case kind == reflect.Struct:
+		v.Set(reflect.ValueOf(time.Unix(0, n).UTC()))
+	case v.CanInt(), v.CanUint(), v.CanFloat():
+		v.Set(reflect.ValueOf(int64(n)).Convert(v.Type()))
+	case kind == reflect.Bool:
+		v.SetBool(true)
+	case kind == reflect.String:
+		v.SetString("Sample 1")
+	case kind == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		setSample(v.Elem(), depth-1)
+	case kind == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fallthrough
+	case kind == reflect.Array && v.Len() > 0:
+		setSample(v.Index(0), depth-1)
+	}
+}
