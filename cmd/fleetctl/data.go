@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -86,7 +85,7 @@ func (r reported) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.
 		for b, err := range r.Source.Scan(ctx, s) {
 			if b.Skipped != "" {
 				if skipped++; skipped <= namedSkips {
-					a.warn("%s is left out: %s", b.Object, inWords(b.Skipped))
+					a.warn("some or all rows of %s are left out: %s", b.Object, inWords(b.Skipped))
 				}
 			}
 			if b.Note != "" {
@@ -148,5 +147,5 @@ func eachRow(b relation.Batch, t *relation.Table, do func([]relation.Value) erro
 }
 
 func describeSource(t *relation.Table) string {
-	return strings.TrimSpace(fmt.Sprintf("%s of %s %s", t.Kind, t.Type, t.Source))
+	return fmt.Sprintf("%s of type %s", t.Kind, t.Type)
 }

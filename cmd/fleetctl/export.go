@@ -56,8 +56,9 @@ func newExport(a *app) *cobra.Command {
 				if err := export(ctx, path, format, counted, scan); err != nil {
 					return err
 				}
-				done := map[string]any{"path": path, "tables": len(scan.Parts), "rows": counted.rows}
-				return a.say(done, "exported %s of %s to %s", plural(counted.rows, "row"), plural(len(scan.Parts), "table"), path)
+				done := map[string]any{"path": path, "tables": len(scan.Parts), "rows": counted.rows, "skipped_groups": counted.skipped}
+				return a.say(done, "exported %s of %s to %s%s", plural(counted.rows, "row"), plural(len(scan.Parts), "table"), path,
+					textIf(counted.skipped > 0, "; the export is partial"))
 			})
 		},
 	}
@@ -88,12 +89,15 @@ func wholeTables(tables []relation.Table, only []string, prefix string) (scan re
 
 type countedSource struct {
 	relation.Source
-	rows int
+	rows, skipped int
 }
 
 func (c *countedSource) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Batch, error] {
 	return func(yield func(relation.Batch, error) bool) {
 		for b, err := range c.Source.Scan(ctx, s) {
+			if b.Skipped != "" {
+				c.skipped++
+			}
 			if c.rows += b.Rows; !yield(b, err) {
 				return
 			}

@@ -1,14 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -111,6 +109,7 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 		return err
 	}
 	imports, rows, problems := make([]*dataimport.Import, len(in.all)), 0, 0
+	var places []string
 	for i, one := range in.all {
 		imports[i] = a.newImport(one.table, relation.Mode(f.mode), one.rows)
 		line := meter{app: a}
@@ -122,7 +121,12 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 		if line.clear(); err != nil {
 			return err
 		}
-		rows += s.Rows
+		if rows += s.Rows; s.Rows == 0 && problems == 0 && len(table) > 0 {
+			a.warn("%s has no rows", one.name)
+		}
+		if s.Rows > 0 {
+			places = append(places, fmt.Sprintf("%s (first in the object %s)", one.table.Name, s.Object))
+		}
 		for c, n := range s.Zeroed {
 			if n > 0 {
 				a.warn("%s: in %s, the column %s has no value, so its field gets the default", one.name, plural(n, "row"), one.table.Columns[c].Name)
@@ -131,28 +135,25 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 	}
 	switch {
 	case problems > 0:
-		return usagef("correct the file; --dry-run lists all problems", "%s in %s: nothing was imported", plural(problems, "problem"), path)
+		return usagef("correct the file"+textIf(!f.dryRun, "; --dry-run lists all problems"), "%s in %s: nothing was imported", plural(problems, "problem"), path)
 	case f.dryRun:
-		return a.say(map[string]any{"rows": rows, "dry_run": true}, "%s can be read; keys and unique indexes are checked by the import itself", plural(rows, "row"))
+		return a.say(map[string]any{"rows": rows, "dry_run": true}, "%s can be read for %s; keys and unique indexes are checked by the import itself",
+			plural(rows, "row"), firstOf(places, 5))
 	}
 	if !slices.ContainsFunc(in.all, func(one input) bool { return one.table.Kind == relation.States }) && f.mode != string(relation.Update) {
 		a.warn("importing rows does not change the state of their objects: if a counter there numbers new rows, raise it with fleetctl import --mode update")
 	}
-	question := fmt.Sprintf("This will %s %s, without the checks of your program.", f.mode, plural(rows, "row"))
+	question := fmt.Sprintf("This will %s %s in %s, without the checks of your program.", f.mode, plural(rows, "row"), firstOf(places, 5))
 	if err := a.proceed(ctx, f.yes, true, question); err != nil {
 		return err
 	}
-	identity := sha256.Sum256(fmt.Appendf(nil, "%q %x %q", schema.Fleet, in.sum.Sum(nil),
-		[]any{table, f.mode, f.Object, f.ObjectColumn, f.ObjectPrefix, f.columns, f.zone, f.decimal, f.separator, describeTables(in.all)}))
-	return a.runImports(ctx, imports, in.all, fmt.Sprintf("import-%x", identity[:16]), f.restart)
-}
-
-// describeTables returns what decides the batches of inputs, beside their files.
-func describeTables(all []input) (texts []string) {
-	for _, one := range all {
-		texts = append(texts, fmt.Sprint(*one.table))
+	identity := sha256.Sum256(fmt.Appendf(nil, "%q %x %q %q %q", schema.Fleet, in.sum.Sum(nil), table, f.columns,
+		[]string{f.mode, f.Object, f.ObjectColumn, f.ObjectPrefix, f.zone, f.decimal, f.separator}))
+	notes, err := a.openImportNotes(fmt.Sprintf("import-%x", identity[:16]), in.all, f.restart)
+	if err != nil {
+		return err
 	}
-	return texts
+	return a.runImports(ctx, imports, in.all, notes)
 }
 
 func (a *app) printProblem(file string, p *dataimport.Problem) {
@@ -173,35 +174,31 @@ func (e editor) Edit(ctx context.Context, edit relation.Edit) ([]relation.Outcom
 	return fetch(ctx, e.app, func(ctx context.Context, c *httpapi.Client) ([]relation.Outcome, error) { return c.Edit(ctx, edit) })
 }
 
-// runImports notes its progress in a file, from which the same command continues.
-func (a *app) runImports(ctx context.Context, imports []*dataimport.Import, inputs []input, identity string, restart bool) error {
-	file := a.cacheFile(identity)
-	if file == "" {
-		return usagef("set $HOME or $XDG_CACHE_HOME to a directory that can be written", "an import needs a place to note its progress")
-	}
-	progress, err := loadProgress(file, len(imports), restart)
-	if err == nil {
-		err = saveProgress(file, progress)
-	}
-	if err != nil {
-		return usagef("set $XDG_CACHE_HOME to a directory that can be written, or add --restart", "the progress of the import cannot be noted: %v", err)
+func (a *app) runImports(ctx context.Context, imports []*dataimport.Import, inputs []input, notes *importNotes) error {
+	for i, im := range imports {
+		lost, err := im.Lost(ctx, a.connected, &notes.Progress[i])
+		if err != nil {
+			return err
+		} else if lost != "" {
+			return usagef("add --restart to begin again", "an interrupted import of %s gave rows to %s, which has none now", inputs[i].name, lost)
+		}
 	}
 	rows, unchanged := 0, 0
 	for i, im := range imports {
-		p, name, line := &progress[i], inputs[i].name, meter{app: a}
+		p, name, line := &notes.Progress[i], inputs[i].name, meter{app: a}
 		if p.Rows > 0 {
 			a.warn("%s: continuing after line %d, where an earlier import stopped; --restart begins again", name, p.Line)
 		}
 		err := im.Run(ctx, p, func() error {
 			line.show(func() string { return name + ": " + plural(p.Rows, "row") + " imported" })
-			return saveProgress(file, progress)
+			return notes.save()
 		})
 		if line.clear(); err != nil {
-			return a.stoppedImport(name, p, err)
+			return a.stoppedImport(name, p, cmp.Or(ctx.Err(), err))
 		}
 		rows, unchanged = rows+p.Rows, unchanged+p.Unchanged
 	}
-	if err := os.Remove(file); err != nil {
+	if err := os.Remove(notes.file); err != nil {
 		return err
 	}
 	done := map[string]any{"rows": rows, "unchanged": unchanged}
@@ -213,38 +210,14 @@ func (a *app) stoppedImport(name string, p *dataimport.Progress, err error) erro
 	for _, problem := range problems[:min(len(problems), shownProblems)] {
 		a.printProblem(name, problem)
 	}
-	fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: %s imported, through line %d. Of the lines through %d, some more may be. To continue, run the same command again.",
-		name, plural(p.Rows, "row"), p.Line, max(p.Line, p.Tried))))
-	if refused {
-		return failure("the import has stopped at "+plural(len(problems), "problem"), "correct the file or the stored rows; --mode replace overwrites rows", httpapi.KindRefused)
+	fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: %s imported%s.%s%s", name, plural(p.Rows, "row"),
+		textIf(p.Rows > 0, fmt.Sprintf(", through line %d", p.Line)),
+		textIf(p.Tried > p.Line, fmt.Sprintf(" Some rows up to line %d may be imported too.", p.Tried)),
+		textIf(!problems.Final(), " To continue, run the same command again."))))
+	if refused && !problems.Final() {
+		return failure("the fleet does not take the rows now", "see fleetctl doctor", httpapi.KindUnknownOutcome)
+	} else if refused {
+		return failure("the import has stopped at "+plural(len(problems), "problem"), "correct the stored rows and run the same command again, or correct the file, which is then imported from its first line", httpapi.KindRefused)
 	}
 	return err
-}
-
-func loadProgress(file string, imports int, restart bool) (progress []dataimport.Progress, err error) {
-	text, err := os.ReadFile(file)
-	if restart || errors.Is(err, os.ErrNotExist) {
-		for range imports {
-			progress = append(progress, dataimport.Progress{ID: rand.Text()})
-		}
-		return progress, os.MkdirAll(filepath.Dir(file), 0o700)
-	}
-	if err == nil && (json.Unmarshal(text, &progress) != nil || len(progress) != imports) {
-		err = fmt.Errorf("%s is damaged", file)
-	}
-	return progress, err
-}
-
-func saveProgress(file string, progress []dataimport.Progress) error {
-	text, err := json.Marshal(progress)
-	if err == nil {
-		err = os.WriteFile(file+".new", text, 0o600)
-	}
-	if err == nil {
-		err = syncPath(file + ".new")
-	}
-	if err != nil {
-		return err
-	}
-	return os.Rename(file+".new", file)
 }

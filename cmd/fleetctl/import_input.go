@@ -155,6 +155,9 @@ func (in *inputs) open(path string) (*os.File, error) {
 }
 
 func (in *inputs) addDatabase(path string, only *relation.Table) error {
+	if log, err := os.Stat(path + "-wal"); err == nil && log.Size() > 0 {
+		return usagef("close the program that has it open", "%s has changes in its write-ahead log", path)
+	}
 	db, err := sqlquery.OpenFile(path)
 	var names []string
 	if err == nil {

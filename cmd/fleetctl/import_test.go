@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -94,6 +95,34 @@ func TestAnInterruptedImportContinues(t *testing.T) {
 	f.must(err)
 	f.exits(exitDone, "continuing after line 1001", args...)
 	f.queries("SELECT name, count(*) FROM depot_items GROUP BY 1", "imported,2498\nnewer,2\n")
+}
+
+func TestAnImportDoesNotContinueIfThatIsUnsafe(t *testing.T) {
+	t.Parallel()
+	f, text := newDepots(t), []byte("id,name\n")
+	for id := range 1500 {
+		text = fmt.Appendf(text, "%d,imported\n", id)
+	}
+	args := []string{"import", "depot_items", f.file("items.csv", string(text)), "--object", "depot/a", "-y"}
+	if code, errs := f.interrupted(2, args...); code != exitInterrupted {
+		t.Fatalf("exit %d, %s", code, errs)
+	}
+	files, err := filepath.Glob(filepath.Join(f.env["XDG_CACHE_HOME"], "raftfleet", "import-*"))
+	f.must(err)
+	notes, err := os.ReadFile(files[0])
+	f.must(err)
+	for why, changed := range map[string]string{
+		"23 hours": strings.Replace(string(notes), `"saved":"2`, `"saved":"1`, 1),
+		"a deploy": strings.Replace(string(notes), `"tables":"`, `"tables":"0`, 1),
+	} {
+		f.must(os.WriteFile(files[0], []byte(changed), 0o600))
+		f.exits(exitUsage, why, args...)
+	}
+	f.must(os.WriteFile(files[0], notes, 0o600))
+	f.must(f.host.RemoveConsensusGroup(t.Context(), "depot/a"))
+	f.exits(exitUsage, "has none now", args...)
+	f.exits(exitDone, "", append(args, "--restart")...)
+	f.queries("SELECT count(*) FROM depot_items", "1500\n")
 }
 
 func TestEditOneRow(t *testing.T) {

@@ -229,13 +229,18 @@ func (a *app) editRow(ctx context.Context, t *relation.Table, mode relation.Mode
 	}
 	p := dataimport.Progress{ID: rand.Text()}
 	err := a.newImport(t, mode, func(yield func(*dataimport.Row, error) bool) { yield(row, nil) }).Run(ctx, &p, func() error { return nil })
-	if problems, is := errors.AsType[dataimport.Problems](err); is {
-		return failure(textIf(problems[0].Column != "", problems[0].Column+": ")+problems[0].Message, "", httpapi.KindRefused)
+	if problems, is := errors.AsType[dataimport.Problems](err); is && !problems.Final() {
+		return failure(problems[0].Message, "check with fleetctl row get whether the edit was applied", httpapi.KindUnknownOutcome)
+	} else if is {
+		return failure(what+": "+textIf(problems[0].Column != "", problems[0].Column+": ")+problems[0].Message, "", httpapi.KindRefused)
 	} else if err != nil {
 		return err
 	}
 	if p.Unchanged > 0 {
 		return a.say(map[string]any{"changed": false}, "%s needed no change", what)
 	}
-	return a.say(map[string]any{"changed": true}, "%s was %sed", what, strings.TrimSuffix(string(mode), "e"))
+	if mode == relation.Delete {
+		return a.say(map[string]any{"changed": true}, "%s was deleted", what)
+	}
+	return a.say(map[string]any{"changed": true}, "%s was stored", what)
 }

@@ -88,13 +88,13 @@ func (s *sqlSession) run(ctx context.Context, text string) error {
 func (s *sqlSession) describe(words []string) error {
 	var rows [][]string
 	switch {
-	case len(words) == 1 && (words[0] == ".tables" || words[0] == ".schema"):
-		rows = [][]string{{"table", "has", "columns"}}
+	case len(words) == 1 && words[0] == ".tables":
+		rows = [][]string{{"table", "source", "columns"}}
 		for _, t := range s.db.Tables {
 			names, _ := columnNames(&t)
 			rows = append(rows, []string{t.Name, describeSource(&t), strings.Join(names, ", ")})
 		}
-	case len(words) == 2 && (words[0] == ".columns" || words[0] == ".schema"):
+	case len(words) == 2 && words[0] == ".columns":
 		t, err := findTable(s.db.Tables, words[1])
 		if err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -79,9 +80,15 @@ func (s *sqlSession) shell(ctx context.Context) error {
 		}
 		line, err := screen.ReadLine()
 		switch open += line + "\n"; {
-		case err != nil && err != term.ErrPasteIndicator, strings.TrimRight(open, "; \n") == ".quit":
+		case err != nil && err != term.ErrPasteIndicator:
+			screen.SetPrompt("")
+			fmt.Fprintln(screen)
 			return ctx.Err()
 		case keys.dropped.Swap(false):
+		case slices.Contains([]string{".quit", ".exit", "quit", "exit", `\q`}, strings.TrimRight(open, "; \n")):
+			return nil
+		case slices.Contains([]string{".help", "help", `\?`}, strings.TrimRight(open, "; \n")):
+			fmt.Fprintln(screen, sqlHelp)
 		case !isComplete(open):
 			continue
 		default:
@@ -167,9 +174,10 @@ func (h *history) Add(line string) {
 	if strings.TrimSpace(line) == "" || h.Len() > 0 && h.At(0) == line {
 		return
 	}
-	h.lines = append(h.lines[max(0, len(h.lines)-historyLines):], line)
+	h.lines = append(h.lines, line)
 	if h.file != "" && os.MkdirAll(filepath.Dir(h.file), 0o700) == nil {
-		_ = os.WriteFile(h.file, []byte(strings.Join(h.lines, "\n")+"\n"), 0o600)
+		saved := append(loadHistory(h.file).lines, line) // with those of other shells
+		_ = os.WriteFile(h.file, []byte(strings.Join(saved[max(0, len(saved)-historyLines):], "\n")+"\n"), 0o600)
 	}
 }
 

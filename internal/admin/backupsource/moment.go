@@ -106,17 +106,15 @@ func (s *Source) notes() (all []string) {
 	if n := s.moment.undelivered(); n > 0 {
 		all = append(all, fmt.Sprintf("the result lacks the effects of messages that were not delivered yet: the backup has %d", n))
 	}
-	var unknown []string
-	for name, l := range s.moment.locks {
-		// A coordinator that a complete backup lacks has ended, and it does so only after all participants have heard its commits.
-		if g := s.groups[l.coordinator]; g == nil && (s.head.Partial || s.unlisted) || g != nil && g.problem != nil {
-			unknown = append(unknown, name)
-		}
-	}
-	if len(unknown) > 0 {
-		first := slices.Min(unknown)
-		all = append(all, fmt.Sprintf("transactions whose coordinator is not in the backup count as aborted: it has %d, such as one of %s with %s",
-			len(unknown), first, s.moment.locks[first].coordinator))
-	}
 	return all
+}
+
+// problem returns why a group has no known state. That is also so while it takes part in a transaction whose outcome the backup lacks.
+func (s *Source) problem(name string) error {
+	l, held := s.moment.locks[name]
+	// A coordinator that a complete backup lacks has ended, and it does so only after all participants have heard its commits.
+	if g := s.groups[l.coordinator]; held && (g == nil && (s.head.Partial || s.unlisted) || g != nil && g.problem != nil) {
+		return fmt.Errorf("it is in a transaction whose coordinator %q is not in the backup", l.coordinator)
+	}
+	return s.groups[name].problem
 }

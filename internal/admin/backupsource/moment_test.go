@@ -210,8 +210,8 @@ func checkWithoutCoordinator(t *testing.T, whole []byte, participant, coordinato
 		if g.Name != coordinator {
 			write(t, w, g, state)
 		}
-	})), false)
-	if got := all.of("account", participant); len(got) != 1 || got[0]["cents"] != "100" || !all.notes("coordinator is not in the backup") {
-		t.Errorf("without its coordinator, %s is %v, and the notes are %q", participant, got, all.noted)
+	})), true)
+	if got := all.of("account", participant); len(got) != 0 || !slices.Contains(all.skipped, participant) {
+		t.Errorf("without its coordinator, %s is %v, and %q are skipped", participant, got, all.skipped)
 	}
 }

@@ -84,9 +84,9 @@ func (c *scan) run() error {
 	for _, name := range slices.Sorted(maps.Keys(c.groups)) {
 		switch g := c.groups[name]; {
 		case c.partsOf(name, g.typ) == nil:
-		case g.problem == nil:
+		case c.problem(name) == nil:
 			left++
-		case c.skip(name, g.problem) != nil:
+		case c.skip(name, c.problem(name)) != nil:
 			return c.failed
 		}
 	}
@@ -100,7 +100,7 @@ func (c *scan) run() error {
 			return c.unused(g)
 		}
 		known, parts := c.groups[g.Name], c.partsOf(g.Name, g.Type)
-		if parts == nil || known == nil || known.problem != nil || known.nth != nth {
+		if parts == nil || known == nil || c.problem(g.Name) != nil || known.nth != nth {
 			return nil
 		}
 		left--

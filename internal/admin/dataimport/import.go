@@ -1,10 +1,12 @@
 package dataimport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -26,8 +28,9 @@ type Import struct {
 
 // A Summary is what Check has found.
 type Summary struct {
-	Rows     int
-	Problems int
+	Rows int
+	// Object is that of the first row.
+	Object string
 	// Zeroed counts for each column the rows in which it gets its zero value, because the file has NULL or nothing there.
 	Zeroed []int
 }
@@ -35,14 +38,10 @@ type Summary struct {
 // Check reads the whole file, and reports each problem. It changes nothing. With ask, the sink also checks that each value fits its field.
 func (im *Import) Check(ctx context.Context, ask bool, report func(*Problem), progress func(rows int)) (s Summary, err error) {
 	s.Zeroed = make([]int, len(im.Table.Columns))
-	found := func(p *Problem) {
-		s.Problems++
-		report(p)
-	}
 	valid := func(yield func(*Row, error) bool) {
 		for row, err := range im.Rows {
 			if p, is := errors.AsType[*Problem](err); is && ctx.Err() == nil {
-				found(p)
+				report(p)
 			} else if !yield(row, errors.Join(ctx.Err(), err)) {
 				return
 			} else {
@@ -55,7 +54,7 @@ func (im *Import) Check(ctx context.Context, ask bool, report func(*Problem), pr
 			var problems []*Problem
 			_, problems, err = im.send(ctx, b, relation.Edit{DryRun: true})
 			for _, p := range problems {
-				found(p)
+				report(p)
 			}
 		}
 		if err != nil {
@@ -67,7 +66,7 @@ func (im *Import) Check(ctx context.Context, ask bool, report func(*Problem), pr
 }
 
 func (im *Import) count(s *Summary, row *Row) {
-	s.Rows++
+	s.Rows, s.Object = s.Rows+1, cmp.Or(s.Object, row.Object)
 	for i, v := range row.Cells {
 		if v.Class == relation.NullClass && !im.Table.Columns[i].Null || v.Class == relation.AbsentClass && im.Mode != relation.Update {
 			s.Zeroed[i]++
@@ -91,6 +90,11 @@ type Problems []*Problem
 
 func (p Problems) Error() string { return p[0].Error() }
 
+// Final reports whether the fleet has refused a row. Otherwise it has only not taken them yet.
+func (p Problems) Final() bool {
+	return slices.ContainsFunc(p, func(one *Problem) bool { return !one.Unknown })
+}
+
 // Run sends the batches that follow those of p, one after another. After each, it updates p and calls save.
 func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error {
 	n := 0
@@ -113,6 +117,39 @@ func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error
 		}
 	}
 	return nil
+}
+
+// Lost returns an object that has no rows in the table any more, although the batches of p gave it some, or "". That is so if somebody has
+// cleaned up after an interrupted import, which must then begin again.
+func (im *Import) Lost(ctx context.Context, from relation.Source, p *Progress) (object string, err error) {
+	given, n := make(map[string]bool), 0
+	for b, err := range batches(im.Rows) {
+		if n++; err != nil {
+			return "", err
+		} else if n > p.Batches {
+			break
+		}
+		for _, c := range b.changes {
+			given[c.Object] = true
+		}
+	}
+	if len(given) == 0 {
+		return "", nil
+	}
+	names := slices.Sorted(maps.Keys(given))
+	part := relation.Part{Table: *im.Table, Objects: relation.Objects{From: names[0], Through: names[len(names)-1]}}
+	part.Table.Columns = nil
+	for b, err := range from.Scan(ctx, relation.Scan{Parts: []relation.Part{part}, Partial: true}) {
+		if err != nil {
+			return "", err
+		} else if b.Rows > 0 || b.Skipped != "" {
+			delete(given, b.Object)
+		}
+		if len(given) == 0 {
+			return "", nil
+		}
+	}
+	return slices.Min(slices.Collect(maps.Keys(given))), nil
 }
 
 // send repeats the changes of a batch that may still succeed.
@@ -139,7 +176,7 @@ func (im *Import) send(ctx context.Context, b *batch, e relation.Edit) (unchange
 				}
 				unchanged, giveUp = unchanged+o.Unchanged, time.Now().Add(im.Patience)
 				for _, p := range o.Problems {
-					problems = append(problems, &Problem{sentLines[i][min(max(p.Row, 0), len(sentLines[i])-1)], p.Column, p.Message})
+					problems = append(problems, &Problem{sentLines[i][min(max(p.Row, 0), len(sentLines[i])-1)], p.Column, p.Message, p.Retry})
 				}
 			}
 		}

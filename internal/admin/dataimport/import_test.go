@@ -68,9 +68,10 @@ func TestProblemsNameTheirPlace(t *testing.T) {
 	for text, want := range map[string][]string{
 		"object,id,body\nc,1,\"a\nb\"\nc,x,\xe4\n,3,c\nc,,c\nc,5\nc,6,a,b\nobject,id,body\nc,7,\"open\n": {
 			"c|1|a\nb|?", `line 4, column id: "x" is not an integer`, "line 4, column body: the text is not UTF-8", "line 5, column object: it does not name",
-			"line 6, column id: it is part of the key", "line 7: it has 2 fields", "line 8: it has 4 fields", "line 9: it repeats", "line 10: field 3 begins with a quote",
+			"line 6, column id: it is part of the key", "line 7: the heading has 3 fields", "line 8: the heading has 3 fields", "line 9: it repeats", "line 10: field 3 begins with a quote",
 		},
-		"object,id,bdy\nc,1,a\n": {`line 1: posts has no column "bdy"`}, "id,body\n1,a\n": {`line 1: the heading has no column "object"`},
+		"object\tid\tbody\nc\t1\t\\N\nc\t2\ta\\nb\n": {"line 2, column body: its backslash", "line 3, column body: its backslash"},
+		"object,id,bdy\nc,1,a\n":                     {`line 1: posts has no column "bdy"`}, "id,body\n1,a\n": {`line 1: the heading has no column "object"`},
 		"object,id,ID\n": {"line 1: the heading has the column"}, "c,1,a\n": {"the file has no heading"}, "[{}]": {"the file is a JSON array"},
 		"object,id,\nc,1,x\n": {"line 2: field 3 has no heading"}, "PK\x03\x04": {"the file is a workbook"},
 		`{"object":"c","id":1,"id":2}` + "\n{\n" + `{"object":"c","id":[]}`: {"line 1, column id: it occurs twice", "line 2: this is not one whole", "line 3, column id: [] does not fit"},

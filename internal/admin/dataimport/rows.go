@@ -44,9 +44,10 @@ type Rows = iter.Seq2[*Row, error]
 
 // A Problem is what is wrong with a line.
 type Problem struct {
-	Line    int    `json:"line,omitempty"`
-	Column  string `json:"column,omitempty"`
-	Message string `json:"message"`
+	Line    int
+	Column  string
+	Message string
+	Unknown bool // the fleet has not answered in time, so the row may have been applied
 }
 
 func (p *Problem) Error() string {
@@ -74,6 +75,8 @@ type reader struct {
 	failed bool // the row has had a problem
 	yield  func(*Row, error) bool
 	ended  bool // yield wants no more
+
+	mayEscape bool // the file may have the text format of COPY
 }
 
 func newReader(t *relation.Table, o Options, yield func(*Row, error) bool) *reader {
@@ -157,7 +160,7 @@ func (r *reader) send(row *Row, err error) { r.ended = r.ended || !r.yield(row, 
 
 func (r *reader) problem(column, message string) {
 	r.failed = true
-	r.send(nil, &Problem{r.row.Line, column, message})
+	r.send(nil, &Problem{Line: r.row.Line, Column: column, Message: message})
 }
 
 // set takes a field. parse returns its value for a type.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -154,7 +155,7 @@ func (r *reader) readCSV(in io.Reader, head []byte) {
 		r.problem("", fmt.Sprintf("the file has no heading that names columns of %s (%s): add one, as COPY does with HEADER", r.table.Name, r.columnNames()))
 		return
 	}
-	r.Parser.Points = separator != ';'
+	r.Parser.Points, r.mayEscape = separator != ';', separator == '\t' && r.Separator == 0
 	records := tabular.NewCSVReader(in, separator)
 	var names []string
 	var targets []target
@@ -179,11 +180,14 @@ func (r *reader) readCSV(in io.Reader, head []byte) {
 	}
 }
 
+// copyEscape matches what COPY writes for NULL and for special characters, unless it is asked for CSV.
+var copyEscape = regexp.MustCompile(`^\\N$|\\[\\bfnrtv]`)
+
 func hasContent(f tabular.Field) bool { return f.Quoted || len(bytes.TrimSpace(f.Text)) > 0 }
 
 func (r *reader) readRecord(names []string, targets []target, fields []tabular.Field) {
 	if len(fields) < len(names) && names[len(fields)] != "" || slices.ContainsFunc(fields[min(len(names), len(fields)):], hasContent) {
-		r.problem("", fmt.Sprintf("it has %d fields, and the heading has %d: put quotes around text that contains the separator", len(fields), len(names)))
+		r.problem("", fmt.Sprintf("the heading has %d fields, and this line has %d: check its separators and quotes", len(names), len(fields)))
 		return
 	}
 	if slices.EqualFunc(names, fields, func(name string, f tabular.Field) bool { return name == string(f.Text) }) {
@@ -196,6 +200,9 @@ func (r *reader) readRecord(names []string, targets []target, fields []tabular.F
 		}
 		if targets[i].object || targets[i].column >= 0 {
 			r.checkText(names[i], f.Text)
+			if r.mayEscape && !f.Quoted && copyEscape.Match(f.Text) {
+				r.problem(names[i], "its backslash looks like PostgreSQL's text format: write the file with CSV HEADER, or give a tab as --separator to keep backslashes")
+			}
 		}
 		r.set(targets[i], names[i], func(t relation.Type) (relation.Value, error) {
 			if f.Empty() {

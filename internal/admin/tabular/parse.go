@@ -109,7 +109,7 @@ func (p *Parser) Value(t relation.Type, v relation.Value) (relation.Value, error
 var (
 	// ambiguous is a number whose one mark may be the decimal mark, or may group thousands.
 	ambiguous = regexp.MustCompile(`^[-+]?[1-9]\d{0,2}[.,]\d{3}$`)
-	grouped   = regexp.MustCompile(`^[-+]?\d{1,3}(_\d{3})+$`)
+	grouped   = regexp.MustCompile(`^[-+]?[1-9]\d{0,2}(_\d{3})+$`)
 	// groupMarks never are decimal marks.
 	groupMarks = strings.NewReplacer(" ", "_", "\u00a0", "_", "\u202f", "_", "'", "_", "’", "_", "−", "-")
 )
@@ -158,6 +158,9 @@ func (p *Parser) integer(text string) (relation.Value, error) {
 
 func (p *Parser) real(text string) (v relation.Value, err error) {
 	simple := strings.Count(text, ".") <= 1 && !strings.ContainsFunc(text, func(r rune) bool { return r > 'z' || strings.ContainsRune(", '_", r) })
+	if p.Decimal == 0 && p.Points && strings.LastIndex(text, ",") > strings.LastIndex(text, ".") { // then a point elsewhere may group thousands
+		return v, errors.New("has a comma: say what it means with --decimal . or --decimal ,")
+	}
 	if !simple || p.Decimal == ',' || p.Decimal == 0 && !p.Points {
 		if text, err = plainNumber(text, p.Decimal); err != nil {
 			return v, err
@@ -230,7 +233,8 @@ var arrayEscape = regexp.MustCompile(`(?s)\\(.)`)
 
 // arrayAsJSON converts an array as PostgreSQL writes it, such as {go,"two words",NULL}. Its elements become strings.
 func arrayAsJSON(array []byte) (text []byte) {
-	for _, part := range arrayPart.FindAll(array, -1) {
+	const maxParts = 2 << 20 // more than a row has room for. An array that is cut off is no JSON
+	for _, part := range arrayPart.FindAll(array, maxParts) {
 		switch i := strings.Index(`{},"`, string(part)); {
 		case len(part) == 1 && i >= 0:
 			text = append(text, "[],!"[i]) // a quote that is not closed must not give valid JSON

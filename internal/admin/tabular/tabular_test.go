@@ -27,6 +27,7 @@ func TestParse(t *testing.T) {
 		{none, integer, "1.23457E+15", "!rounded"}, {none, integer, "1.5", "!not an integer"}, {none, integer, "12,34,56", "!groups"},
 		{points, real, "1.234", "1.234"}, {none, real, "1.234", "!--decimal"}, {points, real, "1,234", "!--decimal"}, {none, real, "0,125", "0.125"},
 		{none, real, "1.234,5", "1234.5"}, {points, real, "1,234.5", "1234.5"}, {comma, real, "1,234", "1.234"}, {comma, real, "1.5", "!groups"},
+		{points, real, "12,5", "!--decimal"}, {comma, real, "0.125", "!groups"},
 		{points, real, "-Infinity", "-Infinity"}, {none, real, "NaN", "NaN"}, {none, real, "1e-07", "1e-07"}, {points, real, "5%", "!not a number"},
 		{none, relation.Boolean, "t", "true"}, {none, relation.Boolean, "FALSE", "false"}, {none, relation.Boolean, "2", "!true or false"},
 		{none, at, "2026-01-31 09:30:00.25+01", "2026-01-31T08:30:00.25Z"}, {none, at, "1890-01-31 09:30:00-00:53:28", "1890-01-31T10:23:28Z"},
@@ -60,6 +61,7 @@ func TestSpreadsheetsGetNoFormulas(t *testing.T) {
 func FuzzWhatIsWrittenIsReadBack(f *testing.F) {
 	f.Add([]byte("a,\"b\"\r\n\xff"), uint64(math.MaxUint64), 1e21)
 	f.Add([]byte(""), uint64(1000), 1.234)
+	f.Add([]byte("0"), uint64(1<<63), 0.0)
 	f.Add([]byte("\ufeff \\."), uint64(1<<50), math.Inf(-1))
 	f.Fuzz(func(t *testing.T, text []byte, n uint64, x float64) {
 		types := []relation.Type{relation.Text, relation.Blob, relation.Unsigned, relation.Real, relation.Time, relation.Boolean, relation.Text}

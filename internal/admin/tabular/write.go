@@ -104,7 +104,7 @@ func (w *Writer) appendCSV(dst []byte, t relation.Type, v relation.Value) []byte
 	if v.Class != relation.TextClass {
 		return AppendText(dst, t, v)
 	}
-	if t == relation.Time {
+	if t == relation.Time || t == relation.Unsigned {
 		return w.appendField(dst, AppendText(nil, t, v))
 	}
 	return w.appendField(dst, v.Bytes)
@@ -129,11 +129,11 @@ func appendJSON(dst []byte, t relation.Type, v relation.Value) []byte {
 	switch {
 	case v.Class == relation.NullClass:
 		return append(dst, "null"...)
-	case v.Class == relation.IntegerClass, v.Class == relation.RealClass && !math.IsInf(v.Float, 0):
+	case v.Class == relation.IntegerClass, v.Class == relation.RealClass && !math.IsInf(v.Float, 0), v.Class == relation.TextClass && t == relation.Unsigned:
 		return AppendText(dst, t, v)
 	case v.Class != relation.TextClass, t == relation.Time:
 		return relation.AppendQuoted(dst, AppendText(nil, t, v))
-	case (t == relation.List || t == relation.JSON || t == relation.Unsigned) && json.Valid(v.Bytes):
+	case (t == relation.List || t == relation.JSON) && json.Valid(v.Bytes):
 		return append(dst, v.Bytes...)
 	}
 	return relation.AppendQuoted(dst, v.Bytes)
@@ -151,6 +151,9 @@ func AppendText(dst []byte, t relation.Type, v relation.Value) []byte {
 		return appendReal(dst, v.Float)
 	case relation.BlobClass:
 		return hex.AppendEncode(append(dst, `\x`...), v.Bytes)
+	}
+	if t == relation.Unsigned {
+		return append(dst, bytes.TrimPrefix(v.Bytes, []byte("0"))...)
 	}
 	if t == relation.Time {
 		if at, err := relation.ParseTime(string(v.Bytes)); err == nil {

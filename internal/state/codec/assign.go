@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
@@ -63,6 +64,9 @@ func (e *encoder) cell(h hint, v relation.Value) error {
 		text(e, v.Bytes)
 	case isText && t == relation.Time:
 		at, err := relation.ParseTime(string(v.Bytes))
+		if e.depth > 0 && len(v.Bytes) > 10 && v.Bytes[10] == ' ' {
+			at, err = nestedTime(string(v.Bytes))
+		}
 		e.byMethods(h.layout, reflect.ValueOf(&at).Elem())
 		return err
 	case v.Class == relation.BlobClass && (t == relation.Blob || h.itself == asBinary):
@@ -80,6 +84,16 @@ func (e *encoder) cell(h hint, v relation.Value) error {
 		return fmt.Errorf("the value does not fit the type %s", h.goType)
 	}
 	return e.err
+}
+
+// nestedTime reads a time as PostgreSQL writes it in an array. Unlike that of a cell, it is not known to be in UTC.
+func nestedTime(text string) (time.Time, error) {
+	for _, zone := range [...]string{"Z07", "Z07:00", "Z07:00:00"} {
+		if at, err := time.Parse(time.DateTime+zone, text); err == nil {
+			return at, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("%.40q is inside a list or JSON, so it needs its zone, as in 2026-01-31T09:30:00Z", text)
 }
 
 func (e *encoder) digits(number string) error {
@@ -115,15 +129,20 @@ func (e *encoder) real(h hint, v relation.Value) (err error) {
 	return nil
 }
 
+// nestedBytes reads base64, or \x and hexadecimal digits.
+func nestedBytes(text []byte) ([]byte, error) {
+	if digits, isHex := bytes.CutPrefix(text, []byte(`\x`)); isHex {
+		return hex.AppendDecode(nil, digits)
+	}
+	return base64.StdEncoding.AppendDecode(nil, text)
+}
+
 // binaryOfText encodes a type such as a UUID from its text. An export of a backup has its bytes instead: in hexadecimal, or in base64 inside JSON.
 func (e *encoder) binaryOfText(h hint, s []byte) error {
 	v := reflect.New(h.goType)
 	err := v.Interface().(encoding.TextUnmarshaler).UnmarshalText(bytes.Clone(s))
 	if err != nil {
-		b, bad := base64.StdEncoding.AppendDecode(nil, s)
-		if digits, isHex := bytes.CutPrefix(s, []byte(`\x`)); isHex {
-			b, bad = hex.AppendDecode(nil, digits)
-		}
+		b, bad := nestedBytes(s)
 		v = reflect.New(h.goType)
 		if bad != nil || e.depth == 0 && !bytes.HasPrefix(s, []byte(`\x`)) || v.Interface().(encoding.BinaryUnmarshaler).UnmarshalBinary(b) != nil {
 			return fmt.Errorf("%.40q is no %s: %w", s, h.goType, err)
@@ -153,7 +172,7 @@ func (e *encoder) json(h hint, b []byte) (err error) {
 	case b[0] == '"' && t != relation.List && t != relation.JSON:
 		if cell.Bytes, err = relation.Unquote(b); err == nil && t == relation.Blob {
 			cell.Class = relation.BlobClass
-			cell.Bytes, err = base64.StdEncoding.AppendDecode(nil, cell.Bytes)
+			cell.Bytes, err = nestedBytes(cell.Bytes)
 		} else if truth, bad := strconv.ParseBool(string(cell.Bytes)); bad == nil && t == relation.Boolean { // from an array of PostgreSQL
 			cell = relation.BooleanOf(truth)
 		}

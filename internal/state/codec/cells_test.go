@@ -137,11 +137,20 @@ func TestAssignSaysWhatIsWrong(t *testing.T) {
 		{"Ratio", relation.RealOf(1e300), "too large"}, {"On", relation.IntegerOf(2), "does not fit"}, {"Hash", relation.BlobOf([]byte{1}), "1 elements"},
 		{"Host", relation.TextOf("here"), "is no netip.Addr"}, {"Tags", relation.TextOf("[1]"), "does not fit"}, {"Tags", relation.TextOf("[,"), "not JSON"},
 		{"Place", relation.TextOf(`{"Nmae":""}`), `"Nmae": codec.cellPlace has no such field`}, {"Place", relation.TextOf(`{"label":"","name":""}`), "twice"},
-		{"Nothing", relation.Value{}, "no field"},
+		{"Place", relation.TextOf(`{"since":"2026-01-31 09:30:00"}`), "needs its zone"}, {"Nothing", relation.Value{}, "no field"},
 	} {
 		if err := c.Assign(reflect.ValueOf(new(cellRow)).Elem(), test.field, test.cell); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v, want %q", test.field, err, test.want)
 		}
+	}
+}
+
+func TestAssignReadsNestedValuesOfPostgreSQL(t *testing.T) {
+	c, _ := cellCodec(t)
+	var row cellRow
+	err := c.Assign(reflect.ValueOf(&row).Elem(), "Place", relation.TextOf(`{"since":"2026-01-31 09:30:00.5+01","secret":"\\x0a"}`))
+	if want := time.Date(2026, 1, 31, 8, 30, 0, 5e8, time.UTC); err != nil || !row.Place.Since.Equal(want) || string(row.Place.Secret) != "\n" {
+		t.Errorf("%+v, %v", row.Place, err)
 	}
 }
 

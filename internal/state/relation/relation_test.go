@@ -59,6 +59,12 @@ func TestTimesSortAsTextAndComeBack(t *testing.T) {
 	}
 }
 
+func TestLargeIntegersSortAsText(t *testing.T) {
+	if low, high := UnsignedOf(1<<63), UnsignedOf(1e19); bytes.Compare(low.Bytes, high.Bytes) >= 0 {
+		t.Errorf("%s does not sort before %s", low.Bytes, high.Bytes)
+	}
+}
+
 func FuzzReadRow(f *testing.F) {
 	var cells []byte
 	for _, v := range []Value{{}, IntegerOf(-7), RealOf(0.5), TextOf(""), BlobOf([]byte{0}), Absent} {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -56,10 +55,10 @@ func BooleanOf(b bool) Value {
 	return IntegerOf(0)
 }
 
-// UnsignedOf returns an integer, or its digits if it exceeds int64.
+// UnsignedOf returns an integer, or text if it exceeds int64. The text always has 20 digits, so that all such values sort by their size.
 func UnsignedOf(n uint64) Value {
 	if n > math.MaxInt64 {
-		return TextOf(strconv.AppendUint(nil, n, 10))
+		return TextOf(fmt.Appendf(nil, "%020d", n))
 	}
 	return IntegerOf(int64(n))
 }
