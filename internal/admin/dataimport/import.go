@@ -76,7 +76,7 @@ func (im *Import) count(s *Summary, row *Row) {
 
 // Progress says how far an import has come. The same file always gives the same batches.
 type Progress struct {
-	// ID begins the idempotency keys of the batches. So the one that was in flight when an import was interrupted is not applied twice.
+	// ID is in the idempotency key of the batches. So one that was in flight when an import was interrupted is not applied twice.
 	ID        string `json:"id"`
 	Batches   int    `json:"batches"`
 	Rows      int    `json:"rows"`

@@ -80,6 +80,9 @@ func (s *Server) auditEdit(r *http.Request, e *relation.Edit, outcomes []relatio
 		"objects", len(e.Changes), "first", first, "last", last, "written", written, "unchanged", unchanged, "failed", failed, "from", r.RemoteAddr)
 	if written+unchanged+failed == 1 {
 		detail := fmt.Sprintf("%s in %s of type %s, by %s", e.Mode, cmp.Or(e.Table.Source, "the states"), e.Table.Type, who)
+		if failed > 0 {
+			detail += "; it has failed, or its outcome is unknown"
+		}
 		s.node.Note(view.Event{Kind: view.EventOperator + "edit", Group: first, Detail: detail})
 	}
 }

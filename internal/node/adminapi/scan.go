@@ -23,7 +23,7 @@ func (n *Node) Scan(ctx context.Context, s relation.Scan, emit func(relation.Bat
 	}
 	err := n.Scanner().Scan(ctx, s, emit)
 	if errors.Is(err, scan.ErrUnreadable) {
-		return httpapi.NewError(httpapi.KindUnavailable, "see fleetctl doctor; fleetctl sql and export leave such groups out with --partial", err)
+		return httpapi.NewError(httpapi.KindUnavailable, "try again, and see fleetctl doctor; fleetctl sql and export go on without such groups with --partial", err)
 	}
 	return APIError(err)
 }

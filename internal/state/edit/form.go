@@ -14,7 +14,7 @@ import (
 var (
 	ErrChanged = errors.New("it has changed since it was read: get it again")
 	ErrMissing = errors.New("there is no row with this key: give all columns of the key, or use the mode replace")
-	ErrTaken   = errors.New("it exists already, with other values: use the mode replace or update")
+	ErrTaken   = errors.New("it exists already with other values, stored or in an earlier line: to overwrite it, use the mode replace or update")
 )
 
 // A Form is a Command together with the Go type that a build has for its rows or its state. The values that its methods take are addressable ones of that type.
