@@ -59,7 +59,7 @@ func TestSQLGivesTheSameResultsEverywhere(t *testing.T) {
 	f.generate(r)
 	_, err := f.host.AddConsensusGroups(t.Context(), slices.Values([]string{"depot/unused"}), 1, depots)
 	f.must(err)
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	f.must(err)
 	public, private := f.file("public", key.Recipient().String()), f.file("private", key.String())
 	f.ok("backup", "create", dir+"/full.backup", "--recipients", public)

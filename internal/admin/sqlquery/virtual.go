@@ -21,6 +21,7 @@ func (s *statement) openVirtual() (*sqlite3.Conn, error) {
 		n, _ := strconv.Atoi(args[0])
 		return &virtualTable{s, n}, conn.DeclareVTab("CREATE TABLE x " + columnList(&s.Tables[n]))
 	}
+	//lint:ignore SA1019 The method that replaces it needs Go 1.27.
 	err = sqlite3.CreateModule(conn, "fleet", connect, connect)
 	for i := 0; i < len(s.Tables) && err == nil; i++ {
 		err = conn.Exec("CREATE VIRTUAL TABLE " + quoted(s.Tables[i].Name) + " USING fleet(" + strconv.Itoa(i) + ")")
