@@ -16,7 +16,11 @@ const year = int64(365 * 24 * time.Hour)
 // logTime returns how far a group's time is ahead of the true time.
 func (c *cluster) logTime(g ident.GroupID) time.Duration {
 	c.t.Helper()
-	c.command(g, Proposal{Body: number(1)})
+	// The command has no session. If one expired with a jump of the clocks, an attempt whose outcome is unknown could never be repeated.
+	c.eventually("a command is acknowledged", func() bool {
+		_, err := c.try(c.leader(g), g, Proposal{Body: number(1)})
+		return err == nil
+	})
 	_, at, err := c.host(c.leader(g)).Calls.Applied(g)
 	if err != nil {
 		c.t.Fatal(err)
