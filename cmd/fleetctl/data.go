@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -36,7 +38,9 @@ func (f *dataFlags) read(cmd *cobra.Command, a *app, do func(context.Context, re
 		if err != nil {
 			return err
 		}
-		return a.long(cmd, func(ctx context.Context, c *httpapi.Client) error { return do(ctx, reported{c, a}, schema.Tables) })
+		return a.long(cmd, func(ctx context.Context, c *httpapi.Client) error {
+			return do(ctx, reported{byType{c}, a}, schema.Tables)
+		})
 	}
 	source, err := a.backupSource(cmd.Context(), f.backups, f.identity)
 	if err != nil {
@@ -62,6 +66,26 @@ func findTable(tables []relation.Table, name string) (*relation.Table, error) {
 		names = append(names, t.Name)
 	}
 	return nil, failure(fmt.Sprintf("there is no table %q", name), "use one of "+firstOf(names, 20), httpapi.KindNotFound)
+}
+
+// byType is a source that scans one type after another, since a node limits the tables of a request. An object still shows one moment.
+type byType struct{ relation.Source }
+
+func (t byType) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Batch, error] {
+	return func(yield func(relation.Batch, error) bool) {
+		parts, positions := make(map[string][]relation.Part), make(map[string][]int)
+		for i, p := range s.Parts {
+			name := p.Table.Type
+			parts[name], positions[name] = append(parts[name], p), append(positions[name], i)
+		}
+		for _, name := range slices.Sorted(maps.Keys(parts)) {
+			for b, err := range t.Source.Scan(ctx, relation.Scan{Parts: parts[name], Partial: s.Partial}) {
+				if b.Part = positions[name][b.Part]; !yield(b, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
 }
 
 // reported is a source that shows its progress and its warnings.
