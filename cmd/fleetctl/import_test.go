@@ -97,6 +97,28 @@ func TestAnInterruptedImportContinues(t *testing.T) {
 	f.queries("SELECT name, count(*) FROM depot_items GROUP BY 1", "imported,2498\nnewer,2\n")
 }
 
+func TestAnUpdateOfLargeRowsIsSplitAndAppliesNoRowTwice(t *testing.T) {
+	t.Parallel()
+	f, text, photo := newDepots(t), []byte("id,name\n"), make([]byte, 600<<10)
+	for id := range 8 { // with the stream of changes, a command can update three of these rows
+		_, err := stock.Call(t.Context(), f.host, "depot/a", []item{{ID: id, Photo: photo}})
+		f.must(err)
+		text = fmt.Appendf(text, "%d,imported\n", id)
+	}
+	args := []string{"import", "depot_items", f.file("items.csv", string(text)), "--object", "depot/a", "--mode", "update", "-y"}
+	if code, errs := f.interrupted(6, args...); code != exitInterrupted { // after requests with 8, 4, 2, 2, 4 and 2 rows
+		t.Fatalf("exit %d, %s", code, errs)
+	}
+	f.queries("SELECT count(*) FROM depot_items WHERE name = 'imported'", "6\n")
+	// Users make these rows so small that the whole file would now fit into one command.
+	for id := range 6 {
+		_, err := stock.Call(t.Context(), f.host, "depot/a", []item{{ID: id, Name: "newer"}})
+		f.must(err)
+	}
+	f.exits(exitDone, "imported 8 rows", args...)
+	f.queries("SELECT name, count(*) FROM depot_items GROUP BY 1", "imported,2\nnewer,6\n")
+}
+
 func TestAnImportDoesNotContinueIfThatIsUnsafe(t *testing.T) {
 	t.Parallel()
 	f, text := newDepots(t), []byte("id,name\n")

@@ -125,6 +125,7 @@ func failure(c *edit.Command, err error) relation.Outcome {
 	}
 	p := c.Place(cause.Error())
 	lasts := slices.ContainsFunc(lasting, func(target error) bool { return errors.Is(err, target) }) || errors.Is(err, group.ErrInvalidArgument)
+	p.Split = errors.Is(err, group.ErrTableLimit) && !errors.Is(err, group.ErrTablesFull) || errors.Is(err, group.ErrKeyReused)
 	p.Retry = outcome == group.Unknown || !lasts && (outcome == group.NotProposed || retryable.Is(err))
 	return relation.Outcome{Problems: []relation.Problem{p}}
 }

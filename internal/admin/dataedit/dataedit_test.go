@@ -34,10 +34,10 @@ func TestModesOfRows(t *testing.T) {
 		{relation.Insert, change("b", row{1, "a", "x"}, row{2, "b", absent}), changed, "[{1 a x} {2 b }] 2"},
 		{relation.Insert, change("b", row{1, "a", "x"}, row{2, "b", nil}), "[{2 []}]", ""},
 		{relation.Insert, change("b", row{3, "c", "x"}, row{1, "a", "y"}), "{1  it exists already", ""},
-		{relation.Insert, change("b", row{3, "a", "x"}), "another row has this key false}", ""},
+		{relation.Insert, change("b", row{3, "a", "x"}), "another row has this key false false}", ""},
 		{relation.Insert, change("b", row{3, "c", "x"}, row{4, 4, "x"}), "{1 slug the value does not fit", ""},
 		{relation.Replace, change("b", row{1, "a", "x"}), unchanged, ""},
-		{relation.Replace, change("b", row{1, "b", "x"}), "another row has this key false}", ""},
+		{relation.Replace, change("b", row{1, "b", "x"}), "another row has this key false false}", ""},
 		{relation.Replace, change("b", row{1, "c", absent}), changed, "[{1 c } {2 b }] 3"},
 		{relation.Update, change("b", row{2, absent, "y"}), changed, "[{1 c } {2 b y}] 4"},
 		{relation.Update, change("b", row{2, "b", absent}), unchanged, ""},
@@ -265,7 +265,7 @@ func TestLimitsAndBadInput(t *testing.T) {
 	wide := strings.Repeat("x", 1<<20-40)
 	r.edit(0, editOf(posts, relation.Insert, "", change("b", row{1, "a", wide})), changed)
 	r.edit(0, editOf(posts, relation.Insert, "", change("b", row{2, "b", wide + wide[:40]})), "the limit is 1048576")
-	r.edit(0, editOf(posts, relation.Insert, "", change("b", row{2, "b", wide})), "raise MaxTableBytes: beyond a limit of tables: see docs/tables.md false}")
+	r.edit(0, editOf(posts, relation.Insert, "", change("b", row{2, "b", wide})), "raise MaxTableBytes: beyond a limit of tables: see docs/tables.md false false}")
 	r.edit(0, editOf(states, relation.Replace, "k", change("b", row{strings.Repeat(wide, 8), 1})), changed)
 	r.edit(0, editOf(states, relation.Replace, "", change("b", row{strings.Repeat(wide, 17), 1})), "allows 16 MiB")
 }

@@ -105,7 +105,7 @@ func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error
 			continue
 		}
 		p.Tried = b.lastLine
-		unchanged, problems, err := im.send(ctx, b, relation.Edit{Key: "import/" + p.ID, Batch: uint64(n)})
+		unchanged, problems, err := im.send(ctx, b, relation.Edit{Key: "import/" + p.ID, Batch: uint64(n) * relation.MaxChangeRows})
 		if err != nil {
 			return err
 		} else if len(problems) > 0 {
@@ -174,6 +174,13 @@ func (im *Import) send(ctx context.Context, b *batch, e relation.Edit) (unchange
 					e.Changes, lines = append(e.Changes, sent[i]), append(lines, sentLines[i])
 					continue
 				}
+				if len(o.Problems) > 0 && o.Problems[0].Split && sent[i].Rows > 1 {
+					same, refused, err := im.sendHalves(ctx, sent[i], sentLines[i], e)
+					if err != nil {
+						return 0, nil, err
+					}
+					o, problems = relation.Outcome{Unchanged: same}, append(problems, refused...)
+				}
 				unchanged, giveUp = unchanged+o.Unchanged, time.Now().Add(im.Patience)
 				for _, p := range o.Problems {
 					problems = append(problems, &Problem{sentLines[i][min(max(p.Row, 0), len(sentLines[i])-1)], p.Column, p.Message, p.Retry})
@@ -188,6 +195,24 @@ func (im *Import) send(ctx context.Context, b *batch, e relation.Edit) (unchange
 			return 0, nil, err
 		}
 	}
+}
+
+// sendHalves sends a change as two. The first half keeps the key and the batch number, so once it is applied, the object refuses the whole change, and a
+// rerun splits that in the same way. The second half must not replace that record, so it has another key, under which its position orders it.
+func (im *Import) sendHalves(ctx context.Context, c relation.Change, lines []int, e relation.Edit) (int, Problems, error) {
+	n, rest, row := c.Rows/2, c.Cells, make([]relation.Value, len(im.Table.Columns))
+	for range n {
+		rest, _ = relation.ReadRow(row, rest) // batches has written these cells
+	}
+	half := func(cells []byte, lines []int) *batch {
+		return &batch{changes: []relation.Change{{Object: c.Object, Rows: len(lines), Cells: cells}}, lines: [][]int{lines}}
+	}
+	first, problems, err := im.send(ctx, half(c.Cells[:len(c.Cells)-len(rest)], lines[:n]), e)
+	if err != nil || len(problems) > 0 {
+		return 0, problems, err
+	}
+	second, problems, err := im.send(ctx, half(rest, lines[n:]), relation.Edit{Key: e.Key + "+", Batch: e.Batch + uint64(n)})
+	return first + second, problems, err
 }
 
 // maxBatchBytes keeps a batch within relation.MaxEditBytes, also with a last row of the largest size.

@@ -96,11 +96,16 @@ func FuzzText(f *testing.F) {
 
 var errLost = errors.New("the answer is lost")
 
-// flakySink applies each change once for each key, and fails at random before and after that.
+// flakySink remembers the last batch of each key, as an object does. At random, it fails before or after a change, or finds the change too large.
 type flakySink struct {
 	random  *rand.Rand
-	keys    map[string]bool
-	applied map[string][]int64 // by object
+	keys    map[string]lastBatch // by key and object
+	applied map[string][]int64   // by object
+}
+
+type lastBatch struct {
+	number uint64
+	rows   int
 }
 
 func (s *flakySink) Edit(_ context.Context, e relation.Edit) (outcomes []relation.Outcome, err error) {
@@ -109,12 +114,16 @@ func (s *flakySink) Edit(_ context.Context, e relation.Edit) (outcomes []relatio
 		if c.Rows > relation.MaxChangeRows || len(e.Changes) > relation.MaxChanges {
 			return nil, errors.New("too large")
 		}
-		skips := s.random.IntN(4) == 0
-		for row := make([]relation.Value, len(posts.Columns)); !skips && !s.keys[fmt.Sprint(e.Key, e.Batch, c.Object)] && len(c.Cells) > 0; {
+		skips, last := s.random.IntN(4) == 0, s.keys[e.Key+c.Object]
+		if e.Batch == last.number && c.Rows != last.rows || e.Batch > last.number && c.Rows > 100 && s.random.IntN(3) > 0 {
+			outcomes = append(outcomes, relation.Outcome{Problems: []relation.Problem{{Split: true}}})
+			continue
+		}
+		for row := make([]relation.Value, len(posts.Columns)); !skips && e.Batch > last.number && len(c.Cells) > 0; {
 			c.Cells, _ = relation.ReadRow(row, c.Cells)
 			s.applied[c.Object] = append(s.applied[c.Object], row[0].Int)
+			s.keys[e.Key+c.Object] = lastBatch{e.Batch, c.Rows}
 		}
-		s.keys[fmt.Sprint(e.Key, e.Batch, c.Object)] = s.keys[fmt.Sprint(e.Key, e.Batch, c.Object)] || !skips
 		if outcomes = append(outcomes, relation.Outcome{}); skips || s.random.IntN(4) == 0 {
 			outcomes[len(outcomes)-1] = busy
 		}
@@ -135,7 +144,7 @@ func TestAnInterruptedImportAppliesEachRowOnceAndInOrder(t *testing.T) {
 			fmt.Fprintf(&text, "%s,%d\n", object, id)
 			want[object] = append(want[object], id)
 		}
-		sink := &flakySink{rand.New(rand.NewPCG(1, 2)), map[string]bool{}, map[string][]int64{}}
+		sink := &flakySink{rand.New(rand.NewPCG(1, 2)), map[string]lastBatch{}, map[string][]int64{}}
 		im := Import{Sink: sink, Table: posts, Mode: relation.Insert, Patience: time.Hour, Retriable: func(error) bool { return sink.random.IntN(2) == 0 }}
 		im.Rows = func(yield func(*Row, error) bool) { Text(strings.NewReader(text.String()), posts, Options{})(yield) }
 		saved, runs := Progress{ID: "x"}, 0

@@ -67,6 +67,8 @@ type Problem struct {
 	Row     int    `json:"row"`              // position in the change, or -1 if the problem is not one of a row
 	Column  string `json:"column,omitempty"` // its name, if the problem is one of a cell
 	Message string `json:"message"`
+	// Split says that fewer rows may succeed: the change exceeds a limit of one command, or its Key and Batch were used for other rows.
+	Split bool `json:"split,omitempty"`
 	// Retry says that the same change may succeed later. It may even have been applied, so only an Edit with a Key can be repeated safely.
 	Retry bool `json:"retry,omitempty"`
 }
