@@ -62,6 +62,8 @@ func TestImportFromPostgreSQL(t *testing.T) {
 	}
 	load(exitUsage, "line 5", strings.Replace(copySample, "1999-12-31", "12/31/1999", 1), "--dry-run")
 	load(exitUsage, "secret", "depot,id,secret\na,1,300\n", "--dry-run")
+	load(exitUsage, "line 2, column tags: the array has a NULL", "depot,id,tags\na,1,\"{a,NULL}\"\n", "--dry-run")
+	load(exitRefused, "line 2, column tags: the array has a NULL", "depot,id,tags\na,1,\"[null]\"\n")
 	load(exitDone, "counter", copySample)
 	f.queries("SELECT object, id, name, count, price, sold, photo, added_at, note, tags, sizes FROM depot_items ORDER BY 1, 2",
 		`depot/a,1,"Smith, ""Al""",18446744073709551615,1.5,1,\x00ff,2026-01-31 08:30:00.25,,"[""go"",""a b""]","{""xl"":2}"

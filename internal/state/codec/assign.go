@@ -206,6 +206,9 @@ func (e *encoder) container(h hint, b []byte) error {
 			}
 			seen[string(key)] = true
 		}
+		if name == nil && value[0] == 'n' && !slices.Contains([]reflect.Kind{reflect.Pointer, reflect.Slice, reflect.Map, reflect.Interface}, inner.goType.Kind()) {
+			return fmt.Errorf("the array has a NULL, which an element of type %s cannot hold: remove or replace it", inner.goType)
+		}
 		if err == nil {
 			err = e.json(inner, value)
 		}
