@@ -74,6 +74,9 @@ depot/b,1,żółw,7,1e-07,1,,1999-12-31 23:59:59,NULL,,{}
 	for _, text := range saved.Forms(strings.Replace(copySample, "a,2,\"two\nlines\"", "c,2,one", 1)) {
 		load(exitDone, "imported 3 rows", text)
 	}
+	lacking := []string{"import", "depot_items", f.file("names.csv", "object,id,name\ndepot/a,1,x\n"), "--mode", "replace"}
+	f.exits(exitDone, "the column price has no value", append(lacking, "--dry-run")...)
+	f.exits(exitUsage, "the column price has no value", lacking...) // it ends at the confirmation
 	load(exitRefused, "line 2", "depot,id,name\na,1,other\n")
 	load(exitRefused, "line 2", "depot,id,name\na,9,other\n", "--mode", "update")
 	load(exitDone, "imported 1 row", "depot,id,name\na,1,other\n", "--mode", "update")
