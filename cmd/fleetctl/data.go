@@ -94,12 +94,12 @@ type reported struct {
 	app *app
 }
 
-// namedSkips is how many of the groups that a scan leaves out are named.
+// namedSkips is how many of the groups that a scan leaves out are named. Incomplete groups always are.
 const namedSkips = 100
 
 func (r reported) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Batch, error] {
 	return func(yield func(relation.Batch, error) bool) {
-		a, rows, skipped := r.app, 0, 0
+		a, rows, skipped, begun := r.app, 0, 0, make(map[string]bool)
 		line := meter{app: a, next: time.Now().Add(time.Second)}
 		defer func() {
 			if line.clear(); skipped > 0 {
@@ -108,9 +108,13 @@ func (r reported) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.
 		}()
 		for b, err := range r.Source.Scan(ctx, s) {
 			if b.Skipped != "" {
-				if skipped++; skipped <= namedSkips {
-					a.warn("some or all rows of %s are left out: %s", b.Object, inWords(b.Skipped))
+				if skipped++; begun[b.Object] {
+					a.warn("%s is incomplete, with only some of its rows in the result: %s", b.Object, inWords(b.Skipped))
+				} else if skipped <= namedSkips {
+					a.warn("%s is left out: %s", b.Object, inWords(b.Skipped))
 				}
+			} else if s.Partial && b.Rows > 0 {
+				begun[b.Object] = true
 			}
 			if b.Note != "" {
 				a.warn("%s", b.Note)
