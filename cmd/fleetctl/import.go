@@ -38,8 +38,9 @@ func newImport(a *app) *cobra.Command {
 			"tables and states are imported. Objects are created as needed.\n\n" +
 			"The mode insert fails at a row whose key is taken by a different row. The mode replace overwrites that\n" +
 			"row. The mode update changes only the given columns of rows that exist.\n\n" +
-			"An import is not atomic. If it is interrupted, run the same command again: it continues, and applies\n" +
-			"no row twice. It bypasses your program's checks, so your token needs the role \"edit\" or \"all\".",
+			"An import is not atomic. If it is interrupted, run the same command with the same file and cache\n" +
+			"directory within 23 hours: it continues, and applies no row twice.\n" +
+			"It bypasses your program's checks, so your token needs the role \"edit\" or \"all\".",
 		Example: "  fleetctl import channel_posts posts.csv --object-column channel --object-prefix channel/ --dry-run\n" +
 			"  fleetctl import shop.sqlite",
 		Args: arguments("PATH", "[PATH]"),
