@@ -171,8 +171,7 @@ func TestBuildsThatDifferDropNothing(t *testing.T) {
 	oldPosts, newPosts := tableOf(old, "blog_posts"), tableOf(starred, "blog_posts")
 	lead := func(node int) {
 		for r.Leader("b") != node {
-			_ = r.Node(0).TransferLeader(t.Context(), "b", r.Node(node).Name()) // the loop tries again
-			time.Sleep(20 * time.Millisecond)
+			_ = r.Node(0).TransferLeader(t.Context(), "b", r.Node(node).Name()) // it waits for the transfer, and the loop tries again
 		}
 	}
 	r.edit(1, editOf(oldPosts, relation.Insert, "1", change("b", row{1, "a", "x"})), changed)

@@ -176,7 +176,6 @@ func (r *rig) edit(node int, e relation.Edit, want string) {
 			r.Fatalf("%s: got %.500s, want %s", e.Mode, got, want)
 		}
 		r.Logf("again after %s", got)
-		time.Sleep(50 * time.Millisecond)
 	}
 }
 
