@@ -25,7 +25,7 @@ func (f Form) KeyCheck(key func(reflect.Value) []byte) func(row reflect.Value, c
 		}
 		checked = slices.Clone(cells)
 		want, sample := key(row), reflect.New(f.Type).Elem()
-		setSample(sample, 5)
+		SetSample(sample, 0x0123456789abcdef, 5)
 		if err := f.Set(sample, cells); err != nil || bytes.Equal(key(sample), want) {
 			return err
 		}
@@ -38,31 +38,35 @@ func (f Form) KeyCheck(key func(reflect.Value) []byte) func(row reflect.Value, c
 	}
 }
 
-// setSample makes v and its exported parts other than zero, down to a depth.
-func setSample(v reflect.Value, depth int) {
-	const n = 0x0123456789abcdef
+// SetSample gives v and its exported parts, down to a depth, values that trimming, rounding and the like would change. If n is 0, it does nothing.
+func SetSample(v reflect.Value, n int64, depth int) {
+	text := fmt.Sprintf(" Aé/bÉ %d ", n)
 	switch kind := v.Kind(); {
-	case depth == 0:
+	case depth == 0, n == 0:
 	case kind == reflect.Struct && v.Type() != reflect.TypeFor[time.Time]():
 		for i := range v.NumField() {
-			setSample(v.Field(i), depth-1)
+			SetSample(v.Field(i), n, depth-1)
 		}
 	case !v.CanSet():
 	case kind == reflect.Struct:
 		v.Set(reflect.ValueOf(time.Unix(0, n).UTC()))
 	case v.CanInt(), v.CanUint(), v.CanFloat():
-		v.Set(reflect.ValueOf(int64(n)).Convert(v.Type()))
+		v.Set(reflect.ValueOf(n).Convert(v.Type()))
 	case kind == reflect.Bool:
 		v.SetBool(true)
 	case kind == reflect.String:
-		v.SetString("Sample 1")
+		v.SetString(text)
 	case kind == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		setSample(v.Elem(), depth-1)
+		SetSample(v.Elem(), n, depth-1)
+	case kind == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
+		v.SetBytes([]byte(text))
+	case kind == reflect.Array && v.Type().Elem().Kind() == reflect.Uint8:
+		copy(v.Bytes(), text)
 	case kind == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fallthrough
 	case kind == reflect.Array && v.Len() > 0:
-		setSample(v.Index(0), depth-1)
+		SetSample(v.Index(0), n, depth-1)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/state/edit"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
 )
@@ -52,7 +53,7 @@ func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (chec
 	for _, part := range parts {
 		for _, sample := range []int64{0, 1, -2, 0x0123456789abcdef} {
 			var row R
-			setSample(reflect.ValueOf(&row).Elem().FieldByIndex(part.path), part.kind, sample)
+			edit.SetSample(reflect.ValueOf(&row).Elem().FieldByIndex(part.path), sample, 1)
 			if !fits(row) {
 				return nil, fmt.Errorf("the key function does not return just %s, unchanged and in this order, for the row %+v", strings.Join(names, ", "), row)
 			}
@@ -64,28 +65,6 @@ func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (chec
 			declared.refuted.Store(true)
 		}
 	}, nil
-}
-
-// setSample gives a field a value that the usual conversions, such as trimming and rounding, would change.
-func setSample(field reflect.Value, kind string, n int64) {
-	text := fmt.Sprintf(" Aé/bÉ %d ", n)
-	switch {
-	case n == 0:
-	case kind == "int":
-		field.SetInt(n)
-	case kind == "uint":
-		field.SetUint(uint64(n))
-	case kind == "bool":
-		field.SetBool(true)
-	case kind == "time":
-		field.Set(reflect.ValueOf(time.Unix(0, n).UTC()))
-	case field.Kind() == reflect.String:
-		field.SetString(text)
-	case field.Kind() == reflect.Slice:
-		field.SetBytes([]byte(text))
-	default:
-		copy(field.Bytes(), text)
-	}
 }
 
 // ProveKeyFields reports whether every stored row has the key that its KeyFields give. It begins the checks of the table, as a query does.
