@@ -67,7 +67,9 @@ type scan struct {
 }
 
 func (c *scan) run() error {
-	for _, p := range c.request.Parts {
+	c.request.Parts = slices.Clone(c.request.Parts)
+	for i, p := range c.request.Parts {
+		c.request.Parts[i].Objects.Names = slices.Sorted(slices.Values(p.Objects.Names))
 		r, err := projection.NewReader(&p.Table, nil)
 		if err != nil {
 			return err

@@ -324,6 +324,10 @@ func TestDamageAndCancellation(t *testing.T) {
 	scan.Parts[0].Objects.Prefix = "s"
 	all, err := collect(t.Context(), s, scan)
 	expect(t, []any{len(all.rows["kv"]), err}, "[8 <nil>]")
+	named := everything(s)
+	named.Parts[0].Objects.Names = []string{"small", "none", "large"}
+	all, err = collect(t.Context(), s, named)
+	expect(t, []any{len(all.rows["kv"]), named.Parts[0].Objects.Names, err}, "[16 [small none large] <nil>]")
 
 	// No damage goes unnoticed.
 	for at := len(flawed) / 4; at < len(flawed); at += len(flawed) / 10 {

@@ -79,9 +79,6 @@ func (s *Scanner) serveList(ctx context.Context, r listRequest) (out listing, er
 		}
 		t := target{Name: g.Name, Type: g.Type}
 		for i, p := range r.Parts {
-			if at, _ := slices.BinarySearch(p.Objects.Names, g.Name); len(p.Objects.Names) > 0 { // Has would compare all of them
-				p.Objects.Names = p.Objects.Names[min(at, len(p.Objects.Names)-1):][:1]
-			}
 			if p.Type == g.Type && p.Objects.Has(g.Name) && !g.Lingers() {
 				t.Parts = append(t.Parts, i)
 			}

@@ -46,10 +46,11 @@ type Objects struct {
 	Through string   `json:"through,omitempty"` // the highest name
 }
 
-// Has reports whether a group is selected.
+// Has reports whether a group is selected. Names must be sorted, which a Source does itself.
 func (o *Objects) Has(name string) bool {
+	_, named := slices.BinarySearch(o.Names, name)
 	return strings.HasPrefix(name, o.Prefix) && name >= o.From && (o.Through == "" || name <= o.Through) &&
-		len(name) >= len(o.Like) && strings.EqualFold(name[:len(o.Like)], o.Like) && (len(o.Names) == 0 || slices.Contains(o.Names, name))
+		len(name) >= len(o.Like) && strings.EqualFold(name[:len(o.Like)], o.Like) && (len(o.Names) == 0 || named)
 }
 
 // Bounds narrow the rows of a group by the fields in Table.Key. They only save work: a source may ignore them, and the reader checks each row.
