@@ -161,7 +161,7 @@ func (t *table) columns() []relation.Column {
 		}
 		if c.Field == "" {
 			f.typ = t.whole
-		} else if f.null || f.present < t.complete {
+		} else if f.null || f.present < t.complete && !c.Optional {
 			c.Null = true
 		}
 		if f.typ != "" && !(isInteger(f.typ) && isInteger(c.Type)) {

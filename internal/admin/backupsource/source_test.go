@@ -273,6 +273,22 @@ func TestColumnsOfTwoBuilds(t *testing.T) {
 	expect(t, all.notes("nobody had used"), "true")
 }
 
+func TestAnEmptyOptionalFieldIsZero(t *testing.T) {
+	t.Parallel()
+	type reply = group.Reply[int, int]
+	inboxes := group.DefineObject("inbox", func() *reply { return new(reply) }).OnDemand(group.OnDemand{Replicas: 1})
+	replies := group.Table(inboxes, "replies", func(r reply) string { return r.From })
+	keep := group.CommandWithMeta(inboxes, "keep", func(m group.Meta, _ *reply, r reply) (group.None, error) {
+		return group.None{}, replies.In(m).Put(r)
+	})
+	node := fleettest.Start(t, 1, inboxes).Node(0)
+	_, err := keep.Call(t.Context(), node, "a", reply{From: "b"})
+	must(t, err)
+	all := dump(t, open(t, backupOf(t, node)), false)
+	expect(t, all.rows["inbox"], "[map[arg:0 error: error_id: from: object:a result:0]]")
+	expect(t, all.rows["inbox_replies"], "[map[arg:0 error: error_id: from:b object:a result:0]]")
+}
+
 func TestAnEnvelopeHidesTheTables(t *testing.T) {
 	head := backup.Head{ID: "0123456789abcdef", Program: &backup.Program{Tables: []relation.Table{{Name: "secret"}}}}
 	same := func(b []byte) ([]byte, error) { return b, nil }

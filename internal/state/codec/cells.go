@@ -21,6 +21,7 @@ func (c *Codec) Columns(t reflect.Type) []relation.Column {
 	columns := []relation.Column{}
 	for i, f := range root.fields {
 		columns = append(columns, root.field(i).column(f.name))
+		columns[i].Optional = f.optional
 	}
 	return columns
 }

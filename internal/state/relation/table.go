@@ -68,6 +68,8 @@ type Column struct {
 	Field string `json:"field,omitempty"`
 	Type  Type   `json:"type"`
 	Null  bool   `json:"null,omitempty"` // cells may be NULL
+	// Optional says that the field is not stored while it is zero, so a backup cannot take its absence for NULL.
+	Optional bool `json:"optional,omitempty"`
 	// Builtin says that the column is no field. Its name says what it is.
 	Builtin bool `json:"builtin,omitempty"`
 }
