@@ -53,6 +53,7 @@ func (c *caller) newest() *caller {
 }
 
 // columns matches NAME ROLE TOKEN as a spreadsheet saves it. As a token alone, that would allow everything, whatever the role.
+// That holds for the role edit too, so such a line is refused although release 4 took it for a token.
 var columns = regexp.MustCompile(`^[^,;]+[,;]"?(read|all|state|edit|(call|state|edit):.+)"?[,;].`)
 
 // parseTokens reads the tokens of Options.Token. A word alone is a token that allows everything. Errors quote no word, since each may be
@@ -75,7 +76,8 @@ func parseTokens(text string) (all []*caller, err error) {
 		case textfile.Skips(line):
 			continue
 		case len(fields) == 1 && columns.MatchString(fields[0]):
-			return nil, fmt.Errorf("line %d of the tokens has commas or semicolons between its columns: write NAME ROLE TOKEN with spaces or tabs", number)
+			return nil, fmt.Errorf("line %d of the tokens has commas or semicolons between its columns: write NAME ROLE TOKEN with spaces or tabs; "+
+				"if the whole line is one token with all rights, put the words admin all before it", number)
 		case len(fields) == 1:
 			fields = []string{"admin", roleAll, fields[0]}
 		case len(fields) == 2:
