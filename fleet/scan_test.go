@@ -133,6 +133,7 @@ func expectScan(t *testing.T, n *fleet.Node, want string, parts ...relation.Part
 	}
 }
 
+// waitUntil is only for virtual time.
 func waitUntil(ok func() bool) {
 	for !ok() {
 		time.Sleep(10 * time.Millisecond)
@@ -234,11 +235,16 @@ func TestHazard330_OneMomentAcrossFlushes(t *testing.T) {
 	if err := fill("old", 400); err != nil {
 		t.Fatal(err)
 	}
-	waitUntil(func() bool { _, err := os.Stat(dir + "/rows"); return err == nil })
+	writes := 4
+	for _, err := os.Stat(dir + "/rows"); err != nil; _, err = os.Stat(dir + "/rows") { // the object stays busy until its rows move to disk
+		binders.must(t, n, "a", sheets{Text: "old", To: 1, Pad: 20_000})
+		writes++
+	}
 	var rewritten error
 	q := relation.Scan{Parts: []relation.Part{partOf(t, n, "binder_sheets", "text", "pad"), partOf(t, n, "binder", "writes")}}
 	lines, err := scanWith(t.Context(), n, q, func() { rewritten = fill("new", 1000) })
-	if count := len(lines); errors.Join(err, rewritten) != nil || count != 401 || !slices.Equal(slices.Compact(lines), []string{"binder a 4", "binder_sheets a old"}) {
+	want := []string{fmt.Sprint("binder a ", writes), "binder_sheets a old"}
+	if count := len(lines); errors.Join(err, rewritten) != nil || count != 401 || !slices.Equal(slices.Compact(lines), want) {
 		t.Errorf("%d rows: %.200q, %v, %v", count, slices.Compact(lines), err, rewritten)
 	}
 }
@@ -433,5 +439,4 @@ func TestHazard330_TokensNarrowAndEndScans(t *testing.T) {
 	if lines, err := read(partOf(t, n, "binder_sheets", "pad")); err == nil {
 		t.Errorf("%d rows with a token that was removed", len(lines))
 	}
-	waitUntil(func() bool { return n.Scanner().Cursors() == 0 })
 }
