@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
@@ -20,6 +21,25 @@ func TestTheLimitsOfAScan(t *testing.T) {
 	for name, bad := range map[string][]relation.Part{"many": parts, "twice": {parts[0], parts[0]}, "wide": {wide}} {
 		if validate(bad) == nil {
 			t.Errorf("%s: it is accepted", name)
+		}
+	}
+}
+
+func TestOnlyTheStatesOfStateMachinesAreCopied(t *testing.T) {
+	newState := func() *int { return new(int) }
+	types := map[string]group.Type{"machine": group.Define("machine", newState), "object": group.DefineObject("object", newState)}
+	const counted, read = 0, 1
+	c := &cursor{Scanner: &Scanner{Types: types}, parts: []relation.Part{
+		counted: {Table: relation.Table{Kind: relation.States}},
+		read:    {Table: relation.Table{Kind: relation.States, Columns: []relation.Column{{Name: "value"}}}},
+	}}
+	for _, test := range []struct {
+		typ    string
+		part   int
+		copies bool
+	}{{"machine", read, true}, {"unknown", read, true}, {"machine", counted, false}, {"object", read, false}, {"machine", 2, false}} {
+		if c.copiesState(target{Type: test.typ, Parts: []int{test.part}}) != test.copies {
+			t.Errorf("want %+v", test)
 		}
 	}
 }
