@@ -224,7 +224,7 @@ func TestScansShowRowsAsTheLeadersBuildSeesThem(t *testing.T) {
 
 func TestHazard330_OneMomentAcrossFlushes(t *testing.T) {
 	t.Parallel()
-	binders, dir := newBinders(group.OnDemand{Replicas: 1}, false), t.TempDir()
+	binders, dir := newBinders(group.OnDemand{Replicas: 1}, true), t.TempDir()
 	n := fleettest.StartWith(t, fleet.Config{DataDir: dir, Types: []group.Type{binders}}).Node(0)
 	fill := func(text string, to int) (err error) {
 		for from := 0; from < to && err == nil; from += 100 {
@@ -242,9 +242,10 @@ func TestHazard330_OneMomentAcrossFlushes(t *testing.T) {
 	}
 	var rewritten error
 	q := relation.Scan{Parts: []relation.Part{partOf(t, n, "binder_sheets", "text", "pad"), partOf(t, n, "binder", "writes")}}
-	lines, err := scanWith(t.Context(), n, q, func() { rewritten = fill("new", 1000) })
-	want := []string{fmt.Sprint("binder a ", writes), "binder_sheets a old"}
-	if count := len(lines); errors.Join(err, rewritten) != nil || count != 401 || !slices.Equal(slices.Compact(lines), want) {
+	q.Parts = append(q.Parts, partOf(t, n, "binder_notes", "value")) // its read begins after the rows have changed
+	lines, err := scanWith(t.Context(), n, q, func() { rewritten = fill("new", 500) })
+	want := []string{fmt.Sprint("binder a ", writes), "binder_notes a old", "binder_sheets a old"}
+	if count := len(lines); errors.Join(err, rewritten) != nil || count != 402 || !slices.Equal(slices.Compact(lines), want) {
 		t.Errorf("%d rows: %.200q, %v, %v", count, slices.Compact(lines), err, rewritten)
 	}
 }

@@ -68,25 +68,40 @@ func findTable(tables []relation.Table, name string) (*relation.Table, error) {
 	return nil, failure(fmt.Sprintf("there is no table %q", name), "use one of "+firstOf(names, 20), httpapi.KindNotFound)
 }
 
-// byType is a source that scans one type after another, since a node limits the tables of a request. An object still shows one moment.
+// byType is a source that splits a scan with more tables than a node takes. It keeps those of a type together, so an object still shows one moment.
 type byType struct{ relation.Source }
 
 func (t byType) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Batch, error] {
-	return func(yield func(relation.Batch, error) bool) {
-		parts, positions := make(map[string][]relation.Part), make(map[string][]int)
-		for i, p := range s.Parts {
-			name := p.Table.Type
-			parts[name], positions[name] = append(parts[name], p), append(positions[name], i)
+	ofType := make(map[string][]int)
+	for i, p := range s.Parts {
+		ofType[p.Table.Type] = append(ofType[p.Table.Type], i)
+	}
+	var requests [][]int // positions in s.Parts
+	for _, name := range slices.Sorted(maps.Keys(ofType)) {
+		if last := len(requests) - 1; last >= 0 && len(requests[last])+len(ofType[name]) <= tablesPerScan {
+			requests[last] = append(requests[last], ofType[name]...)
+		} else {
+			requests = append(requests, ofType[name])
 		}
-		for _, name := range slices.Sorted(maps.Keys(parts)) {
-			for b, err := range t.Source.Scan(ctx, relation.Scan{Parts: parts[name], Partial: s.Partial}) {
-				if b.Part = positions[name][b.Part]; !yield(b, err) || err != nil {
+	}
+	return func(yield func(relation.Batch, error) bool) {
+		for _, positions := range requests {
+			some := s
+			some.Parts = nil
+			for _, i := range positions {
+				some.Parts = append(some.Parts, s.Parts[i])
+			}
+			for b, err := range t.Source.Scan(ctx, some) {
+				if b.Part = positions[b.Part]; !yield(b, err) || err != nil {
 					return
 				}
 			}
 		}
 	}
 }
+
+// tablesPerScan is well below a node's limit for tables, since it also limits the columns of a request.
+const tablesPerScan = 100
 
 // reported is a source that shows its progress and its warnings.
 type reported struct {

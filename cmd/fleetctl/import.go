@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
@@ -168,20 +169,33 @@ func (a *app) newImport(t *relation.Table, mode relation.Mode, rows dataimport.R
 		Retriable: func(err error) bool { return slices.Contains(passing, httpapi.KindOf(err)) }}
 }
 
-// editor gives each edit the time of --timeout.
+// editor gives each edit the time of --timeout. It waits for as long as the node rejects the whole request, as it does to keep a token to its rate.
 type editor struct{ *app }
 
 func (e editor) Edit(ctx context.Context, edit relation.Edit) ([]relation.Outcome, error) {
-	return fetch(ctx, e.app, func(ctx context.Context, c *httpapi.Client) ([]relation.Outcome, error) { return c.Edit(ctx, edit) })
+	for {
+		outcomes, err := fetch(ctx, e.app, func(ctx context.Context, c *httpapi.Client) ([]relation.Outcome, error) { return c.Edit(ctx, edit) })
+		if err == nil || httpapi.KindOf(err) != httpapi.KindOverloaded {
+			return outcomes, err
+		}
+		e.progress("waiting: " + err.Error())
+		if scheduler.Sleep(ctx, scheduler.System, time.Second) != nil {
+			return nil, err
+		}
+	}
 }
 
 func (a *app) runImports(ctx context.Context, imports []*dataimport.Import, inputs []input, notes *importNotes) error {
-	for i, im := range imports {
-		lost, err := im.Lost(ctx, a.connected, &notes.Progress[i])
-		if err != nil {
+	checkLost := func(i int) error {
+		lost, err := imports[i].Lost(ctx, a.connected, &notes.Progress[i])
+		if err == nil && lost != "" {
+			err = usagef("add --restart to begin again", "an interrupted import of %s gave rows to %s, which has none now", inputs[i].name, lost)
+		}
+		return err
+	}
+	for i := range imports {
+		if err := checkLost(i); err != nil {
 			return err
-		} else if lost != "" {
-			return usagef("add --restart to begin again", "an interrupted import of %s gave rows to %s, which has none now", inputs[i].name, lost)
 		}
 	}
 	rows, unchanged := 0, 0
@@ -196,6 +210,11 @@ func (a *app) runImports(ctx context.Context, imports []*dataimport.Import, inpu
 		})
 		if line.clear(); err != nil {
 			return a.stoppedImport(name, p, cmp.Or(ctx.Err(), err))
+		}
+		if notes.continues { // objects that had applied the interrupted batch have only repeated their answers
+			if err := checkLost(i); err != nil {
+				return err
+			}
 		}
 		rows, unchanged = rows+p.Rows, unchanged+p.Unchanged
 	}

@@ -22,7 +22,8 @@ type importNotes struct {
 	Saved    time.Time             `json:"saved"`
 	Progress []dataimport.Progress `json:"progress"` // for each input
 
-	file string
+	file      string
+	continues bool // an earlier run has written the file
 }
 
 // openImportNotes refuses to continue an import whose last batch could be applied twice.
@@ -43,7 +44,7 @@ func (a *app) openImportNotes(name string, inputs []input, restart bool) (*impor
 		}
 		return fresh, nil
 	}
-	old, why := &importNotes{file: fresh.file}, ""
+	old, why := &importNotes{file: fresh.file, continues: true}, ""
 	switch {
 	case err != nil || json.Unmarshal(text, old) != nil:
 		return nil, usagef("add --restart to begin again", "%s, which has the progress of this import, cannot be read", old.file)

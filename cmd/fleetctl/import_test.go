@@ -152,6 +152,18 @@ func TestAnImportDoesNotContinueIfThatIsUnsafe(t *testing.T) {
 	f.queries("SELECT count(*) FROM depot_items", "1500\n")
 }
 
+func TestAnImportNoticesRowsThatItsFirstBatchHasLost(t *testing.T) {
+	t.Parallel()
+	f := newDepots(t)
+	f.exits(exitDone, "", "import", "depot_items", f.file("first.csv", "object,id,name\ndepot/b,1,taken\n"), "-y")
+	args := []string{"import", "depot_items", f.file("items.csv", "object,id,name\ndepot/a,1,new\ndepot/b,1,new\n"), "-y"}
+	f.exits(exitRefused, "line 3", args...)
+	for _, object := range []string{"depot/a", "depot/b"} {
+		f.exits(exitDone, "was deleted", "row", "delete", "depot_items", object, "id=1", "-y")
+	}
+	f.exits(exitUsage, "depot/a, which has none now", args...)
+}
+
 func TestEditOneRow(t *testing.T) {
 	t.Parallel()
 	f := newDepots(t)

@@ -2,6 +2,7 @@ package edit
 
 import (
 	"bytes"
+	"encoding"
 	"errors"
 	"fmt"
 	"reflect"
@@ -44,6 +45,9 @@ func SetSample(v reflect.Value, n int64, depth int) {
 	switch kind := v.Kind(); {
 	case depth == 0, n == 0:
 	case kind == reflect.Struct && v.Type() != reflect.TypeFor[time.Time]():
+		if v.CanSet() && parsesSample(v, n) {
+			return
+		}
 		for i := range v.NumField() {
 			SetSample(v.Field(i), n, depth-1)
 		}
@@ -69,4 +73,13 @@ func SetSample(v reflect.Value, n int64, depth int) {
 	case kind == reflect.Array && v.Len() > 0:
 		SetSample(v.Index(0), n, depth-1)
 	}
+}
+
+// parsesSample sets a value that has only a text form, such as a big number or an IP address.
+func parsesSample(v reflect.Value, n int64) bool {
+	parser, is := reflect.TypeAssert[encoding.TextUnmarshaler](v.Addr())
+	address := fmt.Sprintf("10.0.0.%d", byte(n))
+	return is && slices.ContainsFunc([]string{fmt.Sprint(n), address, address + ":80", address + "/32"}, func(text string) bool {
+		return parser.UnmarshalText([]byte(text)) == nil
+	})
 }
