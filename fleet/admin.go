@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/admin/statejson"
+	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/node/adminapi"
 	"github.com/raftfleet/raftfleet/internal/node/machine"
@@ -24,6 +25,7 @@ type adminNode struct{ *Node }
 
 func (n adminNode) Router() *router.Router { return n.router }
 func (n adminNode) Scanner() *scan.Scanner { return n.scanner }
+func (n adminNode) Undoer() *undo.Undoer   { return n.undoer }
 
 func (n adminNode) GroupState(ctx context.Context, name string, allow func(typeName string) error) (view.GroupState, error) {
 	v, err := n.contents.State(ctx, name, allow)

@@ -158,6 +158,10 @@ type Config struct {
 	// EraseEvery is the time from the beginning of one erase of the fleet to the next, see [Node.Erase]. Give all nodes the same: that of the
 	// catalog's leader counts. Restarts do not put it off. Default, or negative: never by itself.
 	EraseEvery time.Duration
+	// EraseHistory makes each of these erases first drop the history of the objects whose names begin with EraseHistoryPrefix, see [Node.DropHistory].
+	// Default: history stays until it leaves its window.
+	EraseHistory       bool
+	EraseHistoryPrefix string
 
 	// Backups makes this node back up the whole fleet regularly.
 	Backups Backups

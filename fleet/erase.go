@@ -20,7 +20,7 @@ const (
 // meanwhile. It may take minutes, so Config.CallTimeout limits only each request. Calls that overlap share their work.
 //
 // It does not reach backups, archives, the blocks of the device, or what is still live, such as the answers of keys and sessions, undelivered
-// messages and change streams. docs/operations/erase.md has the list.
+// messages, change streams and history; see [Node.DropHistory]. docs/operations/erase.md has the list.
 //
 // The error is ErrEraseIncomplete if a node is down or cannot go on. Then, and if ctx ends, the erase continues by itself: see
 // [Node.EraseProgress].
@@ -45,6 +45,17 @@ func (n *Node) Erase(ctx context.Context) error {
 		}
 	}
 	return fmt.Errorf("fleet: wait for erase %d, which goes on: %w", number, err)
+}
+
+// DropHistory deletes the history of all objects whose names begin with a prefix, or of all objects for "". Their past can then no longer be read or
+// restored, and they keep history again from now on. Call [Node.Erase] afterwards to remove the bytes from the disks.
+//
+// It needs an active node, and loads each object. If one fails or ctx ends, the others may have dropped theirs: call it again.
+func (n *Node) DropHistory(ctx context.Context, prefix string) error {
+	if _, err := n.undoer.Drop(ctx, prefix); err != nil {
+		return fmt.Errorf("fleet: drop history: %w", err)
+	}
+	return nil
 }
 
 // EraseProgress returns up to when the fleet has erased, and how far each node is with an erase that is not complete.

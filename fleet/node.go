@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
+	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -85,6 +86,7 @@ type Node struct {
 	poster       *poster.Poster
 	contents     *contents.Reader
 	scanner      *scan.Scanner
+	undoer       *undo.Undoer
 	drainer      *drain.Drainer
 	events       *events.Log
 	elections    *events.Log           // won by this node

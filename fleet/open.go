@@ -132,6 +132,7 @@ func open(ctx context.Context, cfg Config, parts *deps.Node) (_ *Node, err error
 	}
 	n.exec.Background(n.scrubber.Run)
 	n.eraser.Start()
+	n.undoer.Start()
 	close(n.ready)
 	n.exec.Background(n.bootstrap.FollowGossip)
 	n.exec.Background(n.bootstrap.KeepAddresses)
@@ -169,7 +170,7 @@ func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
 	n.host, err = parts.Host(engine.HostConfig{
 		Node: n.id, Log: n.wal, Store: n.store, Transport: n.wire, Types: types, Logger: n.log, Caller: hookCaller{n}, Program: n.bootstrap.Build.Number(), MemberMemory: n.cfg.MemberMemory,
 		OnChange: func(i engine.Info) { n.reconciler.MemberChanged(i) }, OnElected: n.elected, OnDiskFailure: n.broken, OnSynced: n.bootstrap.Starts.Heard,
-		Build: n.bootstrap.Build, Builds: n.catalog.Builds, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
+		Build: n.bootstrap.Build, Builds: n.catalog.Builds, History: n.catalog.HistoryPolicy, SaveOnClose: n.cfg.SnapshotOnClose, SlowCall: n.cfg.SlowCallThreshold,
 		BeforeSubmit: n.bootstrap.Guard.Vouch, Deaths: n.deaths, OnErrands: n.courier.Changed, OnDirect: n.courier.Direct, Rows: n.rowOptions(parts),
 	})
 	if err != nil {
@@ -179,6 +180,9 @@ func (n *Node) openHost(parts *deps.Node, hasFolder bool) error {
 	n.tie()
 	if parts.Scanner != nil {
 		parts.Scanner(n.scanner)
+	}
+	if parts.Undoer != nil {
+		parts.Undoer(n.undoer)
 	}
 	if err := n.bootstrap.MarkSetBack(); err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/contents"
 	"github.com/raftfleet/raftfleet/internal/admin/diagnostics"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
+	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
@@ -39,7 +40,7 @@ func (n *Node) build(hasFolder bool) {
 		ID: n.id, Name: n.cfg.Name, Tracer: n.cfg.Tracer, Exec: n.exec, Rand: n.rand, Log: n.log,
 		Calls: &n.host.Calls, Directory: &n.host.Directory, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions,
 		Wire: n.wire, Client: n.client, Peers: n.peers, Catalog: n.catalog,
-		Timeout: n.cfg.CallTimeout, Table: cache.New(), Transactions: n.courier.Traces,
+		Timeout: n.cfg.CallTimeout, Table: cache.New(), Transactions: n.courier.Traces, Histories: undo.Declared(n.types),
 	}
 	n.members = &replicastatus.Members{
 		Snapshots: &n.host.Snapshots, Directory: &n.host.Directory,
@@ -63,6 +64,7 @@ func (n *Node) build(hasFolder bool) {
 	})
 	n.contents = &contents.Reader{Router: n.router, Client: n.client, States: n.control.States, Types: n.types}
 	n.scanner = &scan.Scanner{Exec: n.exec, Calls: &n.host.Calls, Router: n.router, Client: n.client, Types: n.types, Draw: n.bootstrap.NewID}
+	n.undoer = &undo.Undoer{Exec: n.exec, Events: n.events, Router: n.router, Scanner: n.scanner}
 	n.drainer = &drain.Drainer{
 		ID: n.id, Name: n.cfg.Name, Exec: n.exec, Log: n.log, Directory: &n.host.Directory, Peers: n.peers, Catalog: n.catalog, Router: n.router,
 		Nodes: n.control.Nodes, Bootstrap: n.bootstrap, Questions: n.questions,
@@ -82,6 +84,9 @@ func (n *Node) build(hasFolder bool) {
 	n.eraser = &erase.Eraser{
 		Boot: n.boot, Every: max(n.cfg.EraseEvery, 0), Exec: n.exec, Log: n.log, Events: n.events, Store: n.store, Wal: n.wal,
 		Maintenance: &n.host.Maintenance, Directory: &n.host.Directory, Clock: &n.host.Clock, Versions: &n.host.Versions, Client: n.client, Router: n.router, Catalog: n.catalog,
+	}
+	if prefix := n.cfg.EraseHistoryPrefix; n.cfg.EraseHistory {
+		n.eraser.DropHistory = func(ctx context.Context) error { return n.DropHistory(ctx, prefix) }
 	}
 	if hasFolder {
 		n.eraser.Calls, n.eraser.RemoveDamagedRows = filepath.Join(n.cfg.DataDir, store.CallsName), n.rowFolder().RemoveDamaged

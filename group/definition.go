@@ -11,25 +11,28 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
 )
 
 // A Definition is a [Type] whose state is an S. [Command] and [Query] add operations to it. Once the program's package
 // variables are initialized, it is safe for concurrent use.
 type Definition[S any] struct {
-	name        string
-	newState    func() *S
-	codec       *codec.Codec  // of snapshots; nil if *S is a Snapshotter
-	version     int           // of S, see Migrate
-	typed       []CallOption  // of every call
-	removeAfter time.Duration // see OnDemand
-	maxGroups   int           // see OnDemand
-	object      bool          // see DefineObject
-	maxBytes    int           // see MaxStateBytes
-	behavior    int           // see Behavior
-	keyTime     time.Duration // see KeepKeys
-	maxKeys     int           // see KeepKeys
-	leaseDrift  time.Duration // see LeaseDrift
+	name            string
+	kept            history.Policy
+	declaresHistory bool
+	newState        func() *S
+	codec           *codec.Codec  // of snapshots; nil if *S is a Snapshotter
+	version         int           // of S, see Migrate
+	typed           []CallOption  // of every call
+	removeAfter     time.Duration // see OnDemand
+	maxGroups       int           // see OnDemand
+	object          bool          // see DefineObject
+	maxBytes        int           // see MaxStateBytes
+	behavior        int           // see Behavior
+	keyTime         time.Duration // see KeepKeys
+	maxKeys         int           // see KeepKeys
+	leaseDrift      time.Duration // see LeaseDrift
 
 	operations map[string]stateOperation[S]
 	actions    map[string]action

@@ -140,7 +140,7 @@ func OutcomeOf(err error) Outcome {
 		return other.Outcome()
 	case isAny(ErrOverloaded, ErrTooManySessions, ErrTooManyGroups, ErrTooManyKeys, ErrAborted):
 		return NotProposed
-	case isAny(ErrNoGroup, ErrNoMember, ErrUnknownOperation, ErrUnknownType, ErrWrongType, ErrNoJSON, ErrInvalidArgument, ErrCommandTooLarge, ErrKeyReused):
+	case isAny(ErrNoGroup, ErrNoMember, ErrUnknownOperation, ErrUnknownType, ErrWrongType, ErrNoJSON, ErrInvalidArgument, ErrCommandTooLarge, ErrKeyReused, ErrNoHistory):
 		return Final
 	}
 	return Unknown

@@ -84,7 +84,7 @@ func (e *refusedByOperation) Is(target error) bool {
 var libraryErrors = [...]error{
 	ErrPanicked, ErrStateTooLarge, ErrCannotEncode, ErrStateMismatch, ErrTooManyMessages, ErrTooManyPending,
 	ErrTooManyKeys, ErrTooManyGroups, ErrOverloaded,
-	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken, ErrNoSpace, ErrTablesFull,
+	ErrTableLimit, ErrNoMemory, ErrIndexNotReady, ErrDuplicate, ErrTrimmed, ErrStreamBroken, ErrNoSpace, ErrTablesFull, ErrNoHistory,
 }
 
 func init() {
@@ -99,6 +99,6 @@ func init() {
 		"ErrCannotEncode": ErrCannotEncode, "ErrStateMismatch": ErrStateMismatch, "ErrTablesFull": ErrTablesFull,
 		"ErrNoMemory": ErrNoMemory, "ErrNoSpace": ErrNoSpace, "ErrIndexNotReady": ErrIndexNotReady,
 		"ErrDuplicate": ErrDuplicate, "ErrTableLimit": ErrTableLimit, "ErrTrimmed": ErrTrimmed,
-		"ErrStreamBroken": ErrStreamBroken,
+		"ErrStreamBroken": ErrStreamBroken, "ErrNoHistory": ErrNoHistory,
 	})
 }

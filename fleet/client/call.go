@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -65,6 +66,9 @@ type call struct {
 
 func (c *Client) newCall(op string, verb callstream.Verb, name string, body []byte, opts []group.CallOption) *call {
 	o := calloption.Resolve(opts)
+	if verb == callstream.Query || verb == callstream.Watch {
+		body = typedef.AsOf(body, o.AsOf)
+	}
 	k := &call{client: c, op: op, request: callstream.Request{Verb: verb, Name: name, Options: o, OnDemand: o.OnDemand != nil, Body: body, ReadsIdentity: true}}
 	if verb != callstream.Command {
 		k.request.Options.Key, k.request.Options.CommandID = "", group.CommandID{}

@@ -96,7 +96,7 @@ func (f *Fleet) find(op, name string, o calloption.Options, r *rsm.Request) (*Gr
 	g, typ, err := f.groups[name], f.types[o.Type], error(nil)
 	same := g != nil && g.typ.TypeName() == o.Type
 	switch {
-	case g != nil && (g.exists() || r != nil && g.answers(r)):
+	case g != nil && (g.exists() || o.AsOf != 0 && same || r != nil && g.answers(r)):
 		return g, nil
 	case g != nil && r != nil && r.Kind != rsm.RequestCommand && r.Kind != rsm.RequestDeliver && o.Type == "":
 		return g, nil // it settles what it owes

@@ -13,6 +13,7 @@
 //   - To test messages and transactions between groups, use [NewFleet] and [Fleet.Deliver].
 //   - To fire timers, use [Group.Advance]. To run effects, use [Group.Effects] and [Group.RunEffects].
 //   - To test a deploy, use [Group.Deploy], [NewWithState] or [Group.SetBehavior].
+//   - To read the past, note [Group.Now], call [Group.Advance], and pass [group.AsOf] to a query.
 //   - To catch a change of a type that would lose stored data, use [Pin].
 //
 // # What is checked
@@ -47,6 +48,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // A Group is a group of one type, for one test. It is a [group.Caller] that answers for every name. Its methods are safe for
@@ -276,7 +278,10 @@ func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...gr
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if err := g.refuse(ctx, "query", name, query, opts); err != nil {
+	o, err := calloption.Resolve(opts), g.refuse(ctx, "query", name, query, opts)
+	if o.AsOf != 0 && (err == nil || errors.Is(err, group.ErrNoGroup)) {
+		return g.askPast(name, query, &o)
+	} else if err != nil {
 		return nil, err
 	}
 	if g.ended() {
@@ -317,6 +322,8 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 	switch want := calloption.Resolve(opts).Type; {
 	case ctx.Err() != nil:
 		refused.Outcome, refused.Err = group.NotProposed, ctx.Err()
+	case op == "watch" && rsm.CheckWatch(body, new(calloption.Resolve(opts))) != nil:
+		refused.Err = rsm.CheckWatch(body, new(calloption.Resolve(opts)))
 	case g.ended() && !onDemand(opts), (op == "query" || op == "watch") && g.live.Gone(rsm.DeployRules) != nil:
 		refused.Err = group.ErrNoGroup
 	case want != "" && want != g.typ.TypeName():
@@ -347,6 +354,7 @@ func answer(op, name string, encoded []byte) ([]byte, error) {
 // name remembers what runs, for messages.
 func (g *Group) name(kind string, b []byte) {
 	g.operation = ""
+	b, _ = typedef.CutAsOf(b)
 	if len(b) > 0 && int(b[0]) < len(b) {
 		operation := string(b[1 : 1+b[0]])
 		if slices.ContainsFunc(group.Operations(g.typ), func(o group.OperationInfo) bool { return o.Name == operation }) {

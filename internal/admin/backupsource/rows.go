@@ -3,11 +3,12 @@ package backupsource
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/projection"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
@@ -49,19 +50,21 @@ func (o overlay) Drop(space string) func() {
 	return nil
 }
 
-func isIndex(space string) bool { return strings.Contains(space, "\x00") }
+// isIndex reports whether no scan needs a space.
+func isIndex(space string) bool { return tables.IsIndex(space) || history.Grows(space) }
 
 // A rowFunc takes a row of a table or stream. In the first pass it also gets a nil value for each record, so that empty tables are known.
 type rowFunc func(source string, kind relation.Kind, key, value []byte) error
 
 // A walk reads the rows of a snapshot, except for indexes.
 type walk struct {
-	set   func(space string, run int, key, value []byte) error
-	drop  func(space string)
-	marks int
-	drops map[string]int
-	kinds map[string]relation.Kind
-	err   error
+	set     func(space string, run int, key, value []byte) error
+	drop    func(space string)
+	marks   int
+	drops   map[string]int
+	kinds   map[string]relation.Kind
+	err     error
+	present bool // it passes on only the present version
 }
 
 func newWalk() *walk {
@@ -96,6 +99,9 @@ func (w *walk) Drop(space string) func() {
 
 // pass gives a row to each. The records come before the rows that they describe.
 func (w *walk) pass(each rowFunc, space string, key, value []byte) error {
+	if r := history.RecordIn(space, value); w.present && r != nil && r.Rewind.Runs() {
+		return errors.New("it was being rewound when the backup was made: restore it, or use another backup")
+	}
 	shape, err := tables.StoredShape(space, key, value)
 	if shape != "" {
 		w.kinds[string(key)] = projection.KindOf(shape)
@@ -137,6 +143,7 @@ func surveyRows(snapshot io.Reader, hasRows bool, held []byte, each rowFunc) (ov
 // readRows passes on the present rows with the changes of a lock, those of each space in key order.
 func readRows(snapshot io.Reader, hasRows bool, versions overlay, held []byte, each rowFunc) error {
 	w, patches, waiting := newWalk(), make(overlay), make(map[string][]string)
+	w.present = true
 	for space, p := range versions {
 		patches[space] = &patch{p.run, maps.Clone(p.edits)}
 	}

@@ -42,6 +42,8 @@ type request struct {
 	Parts       []relation.Part
 	Groups      []target
 	Keep, Close bool
+	AsOf        int64
+	Question    *question
 }
 
 // A target is a group, and the positions of the parts that select it.
@@ -93,6 +95,8 @@ type cursor struct {
 
 	// These belong to the goroutine.
 	parts              []relation.Part
+	asOf               int64
+	question           *question
 	readers            []reader // for the parts
 	page               page
 	cells              []byte
@@ -131,7 +135,7 @@ func (s *Scanner) findCursor(r *request) (*cursor, error) {
 		return nil, fmt.Errorf("its leader serves %d scans already: %w", maxCursors, group.ErrOverloaded)
 	default:
 		ctx, cancel := scheduler.WithCancel(s.Exec.Context(), s.Exec)
-		c = &cursor{Scanner: s, ready: make(chan []byte, 1), room: scheduler.NewLock(), close: cancel, parts: r.Parts}
+		c = &cursor{Scanner: s, ready: make(chan []byte, 1), room: scheduler.NewLock(), close: cancel, parts: r.Parts, asOf: r.AsOf, question: r.Question}
 		s.Exec.Background(func(context.Context) { c.run(ctx, r.Groups) }) // else the node has stopped
 		if s.cursors == nil {
 			s.cursors = make(map[uint64]*cursor)

@@ -18,6 +18,7 @@ const mostListed, mostExamined = 1000, 20_000
 type listRequest struct {
 	Parts []selection
 	From  string
+	Ended bool // also those that linger
 }
 
 type selection struct {
@@ -79,7 +80,7 @@ func (s *Scanner) serveList(ctx context.Context, r listRequest) (out listing, er
 		}
 		t := target{Name: g.Name, Type: g.Type}
 		for i, p := range r.Parts {
-			if p.Type == g.Type && p.Objects.Has(g.Name) && !g.Lingers() {
+			if p.Type == g.Type && p.Objects.Has(g.Name) && (r.Ended || !g.Lingers()) {
 				t.Parts = append(t.Parts, i)
 			}
 		}

@@ -11,12 +11,12 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/statejson"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/projection"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
@@ -99,8 +99,12 @@ func (c *cursor) run(ctx context.Context, groups []target) {
 		c.resumed = c.Exec.Monotonic()
 		for i, g := range some {
 			for _, part := range g.Parts {
-				if errs[i] == nil {
-					errs[i] = c.readPart(ctx, moments[i], piece{Group: first + i, Part: part})
+				switch p := (piece{Group: first + i, Part: part}); {
+				case errs[i] != nil || moments[i] == nil:
+				case c.question != nil:
+					errs[i] = c.answer(ctx, moments[i].History, &g, p)
+				default:
+					errs[i] = c.readPart(ctx, moments[i], p)
 				}
 			}
 			end, work := piece{Group: first + i, End: rpc.AnswerBody(nil)}, groupWork
@@ -127,8 +131,9 @@ func (c *cursor) copiesState(g target) bool {
 	return !object && slices.ContainsFunc(g.Parts, func(i int) bool { return uint(i) < uint(len(c.parts)) && !countsStates(&c.parts[i]) })
 }
 
+// moment returns nil for an object that did not exist at the time of the scan.
 func (c *cursor) moment(ctx context.Context, g *target) (*applier.Moment, error) {
-	var want applier.Wanted
+	want := applier.Wanted{AsOf: c.asOf, History: c.question != nil}
 	for _, part := range g.Parts {
 		if uint(part) >= uint(len(c.readers)) {
 			return nil, rpc.ErrMalformedRequest
@@ -145,6 +150,16 @@ func (c *cursor) moment(ctx context.Context, g *target) (*applier.Moment, error)
 	ctx, cancel := c.Exec.WithTimeout(ctx, momentTimeout)
 	defer cancel()
 	m, err := c.Calls.Moment(ctx, g.ID, want)
+	for rsm.Says(err, rsm.ErrUnsettled) {
+		if err = c.Router.Settle(ctx, g.Name, g.ID, c.asOf); err == nil {
+			m, err = c.Calls.Moment(ctx, g.ID, want)
+		}
+	}
+	if rsm.Says(err, rsm.ErrAbsent) {
+		return nil, nil
+	} else if err != nil {
+		m = nil
+	}
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("it is busy, waits for a transaction, or lacks a quorum: %w", group.ErrOverloaded)
 	}
@@ -161,8 +176,8 @@ func (c *cursor) readPart(ctx context.Context, m *applier.Moment, p piece) (err 
 	begin, read := len(c.cells), 0
 	defer func() { c.cells = c.cells[:begin] }() // after an error, some cells may belong to no piece
 	endStep := func() error {
-		if err := m.Rows.Err(); err != nil { // rows may have seemed to be missing
-			return fmt.Errorf("its rows: %v: %w", err, engine.ErrStopped)
+		if err := m.Err(); err != nil {
+			return err
 		}
 		p.Bytes = len(c.cells) - begin
 		err := c.add(ctx, p, 0)

@@ -5,6 +5,7 @@
 //	list.go    a node with the catalog: which groups a scan reads
 //	cursor.go  a leader: the pages of one request, and their pace
 //	read.go    a leader: the cells of one group
+//	history.go the changes of an object, and what a rewind would do to it
 package scan
 
 import (
@@ -25,6 +26,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/projection"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // ErrUnreadable is returned for a group that a scan would leave out with relation.Scan.Partial.
@@ -75,16 +77,26 @@ func (s *Scanner) Schema(ctx context.Context) (relation.Schema, error) {
 
 // Scan is that of relation.Source. It calls emit with one batch at a time, from any goroutine, and returns its first error.
 func (s *Scanner) Scan(ctx context.Context, q relation.Scan, emit func(relation.Batch) error) error {
+	return s.scan(ctx, q, nil, emit)
+}
+
+func (s *Scanner) scan(ctx context.Context, q relation.Scan, asked *question, emit func(relation.Batch) error) error {
 	if err := validate(q.Parts); err != nil {
 		return fmt.Errorf("%w: %w", group.ErrInvalidArgument, err)
 	}
 	ctx, cancel := scheduler.WithCancel(ctx, s.Exec)
 	defer cancel()
-	r := &run{Scanner: s, query: q, emit: emit, cancel: cancel, newStates: make([][]byte, len(q.Parts)), turn: scheduler.NewLock()}
-	var next listRequest
+	r := &run{Scanner: s, query: q, question: asked, emit: emit, cancel: cancel, newStates: make([][]byte, len(q.Parts)), turn: scheduler.NewLock()}
+	if !q.AsOf.IsZero() {
+		r.asOf = typedef.Moment(q.AsOf)
+	}
+	next := listRequest{Ended: r.readsHistory()}
 	for _, p := range q.Parts {
 		p.Objects.Names = slices.Sorted(slices.Values(p.Objects.Names))
 		next.Parts = append(next.Parts, selection{p.Table.Type, p.Objects})
+	}
+	if err := r.checkPast(ctx, next.Parts); err != nil {
+		return err
 	}
 	for warned := false; ; {
 		found, err := s.list(ctx, next)
@@ -96,11 +108,44 @@ func (s *Scanner) Scan(ctx context.Context, q relation.Scan, emit func(relation.
 			r.send(ctx, relation.Batch{Note: "A restore is not complete, so groups may be missing."})
 		}
 		r.readAll(ctx, found.Groups)
-		if err := cmp.Or(r.err, ctx.Err()); err != nil || found.Next == "" {
+		if err := cmp.Or(r.err, ctx.Err()); err != nil {
 			return err
+		} else if found.Next == "" {
+			return r.checkPast(ctx, next.Parts) // an object may have gone meanwhile
 		}
 		next.From = found.Next
 	}
+}
+
+func (r *run) readsHistory() bool { return r.asOf != 0 || r.question != nil }
+
+// checkPast fails unless the catalog lists all selected objects that existed at the time of the scan. A partial scan reports each of the others once.
+func (r *run) checkPast(ctx context.Context, parts []selection) error {
+	if r.asOf == 0 {
+		return nil
+	}
+	lost := make(map[string][]string) // by type
+	for i, p := range parts {
+		if _, asked := lost[p.Type]; !asked {
+			asking, cancel := r.Router.WithTimeout(ctx)
+			names, err := r.Router.LostAt(asking, p.Type, r.asOf)
+			if cancel(); err != nil {
+				return err
+			}
+			lost[p.Type] = names
+		}
+		for _, name := range lost[p.Type] {
+			switch {
+			case !p.Objects.Has(name) || slices.Contains(r.lost, name):
+			case !r.query.Partial:
+				return router.ErrLost(name)
+			default:
+				r.lost = append(r.lost, name)
+				r.send(ctx, relation.Batch{Part: i, Object: name, Skipped: router.ErrLost(name).Error()})
+			}
+		}
+	}
+	return r.err
 }
 
 // validate refuses what would read a table or a column twice, since that makes the work for one row unbounded.
@@ -135,9 +180,12 @@ func validate(parts []relation.Part) error {
 // A run is one scan at the node that was asked.
 type run struct {
 	*Scanner
-	query  relation.Scan
-	emit   func(relation.Batch) error
-	cancel func()
+	query    relation.Scan
+	asOf     int64     // of the query, or 0
+	question *question // nil in a scan of rows
+	lost     []string  // see checkPast
+	emit     func(relation.Batch) error
+	cancel   func()
 
 	newStates [][]byte // the cells of unused groups, by part
 
@@ -177,6 +225,9 @@ func (r *run) send(ctx context.Context, b relation.Batch) {
 func (r *run) readAll(ctx context.Context, groups []listed) {
 	var left []*pending
 	for _, g := range groups {
+		if g.Unused && r.readsHistory() || slices.Contains(r.lost, g.Target.Name) {
+			continue
+		}
 		left = append(left, &pending{target: g.Target, unused: g.Unused, search: r.Router.Search(g.Target.Name, g.Target.Type)})
 	}
 	var waited time.Duration // in rounds that have read nothing, so that neither large groups nor a slow reader count
@@ -208,6 +259,8 @@ func (r *run) attempt(ctx context.Context, groups []*pending) {
 	for _, g := range groups {
 		switch g.ID = g.route.Group; {
 		case g.err != nil:
+		case g.ID == 0 && r.readsHistory():
+			g.done = true
 		case g.ID == 0:
 			g.err = r.readUnused(ctx, g)
 			g.done = g.err == nil
@@ -249,6 +302,9 @@ func (r *run) settle(ctx context.Context, g *pending, late bool) bool {
 		if r.query.Partial {
 			return r.emit(relation.Batch{Part: g.Parts[0], Object: g.Name, Skipped: err.Error()})
 		}
+		if errors.Is(err, group.ErrNoHistory) {
+			return fmt.Errorf("object %q: %w", g.Name, err)
+		}
 		return fmt.Errorf("group %q %w: %v", g.Name, ErrUnreadable, err)
 	})
 	return true
@@ -259,7 +315,7 @@ func (r *run) fetch(ctx context.Context, node ident.NodeID, groups []*pending) e
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	next := request{Cursor: r.Draw(), Parts: slices.Clone(r.query.Parts)}
+	next := request{Cursor: r.Draw(), Parts: slices.Clone(r.query.Parts), AsOf: r.asOf, Question: r.question}
 	for i := range next.Parts {
 		next.Parts[i].Objects = relation.Objects{} // the targets say it all
 	}

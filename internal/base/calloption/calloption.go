@@ -26,6 +26,7 @@ const (
 type Options struct {
 	Read     ReadMode      // ignored by commands
 	MaxStale time.Duration // of Stale
+	AsOf     int64         // the time that a query reads, in ns since 1970, or 0 for the present
 	// CommandID repeats an earlier command; see group.CommandID. It is ignored by queries.
 	CommandID struct{ Session, Sequence uint64 }
 	// Type is the name of the type whose operation is called, empty if any type will do.

@@ -205,9 +205,10 @@ func (ctl *Groups) wake(ctx context.Context, g *catalog.Group, life uint64) erro
 	return err
 }
 
-// roomToEnd refuses a new group while too many of its type linger. It is not exact: groups that exist may end at any time.
+// roomToEnd refuses a new group while too many of its type linger. It is not exact: groups that exist may end at any time. With history all of them
+// linger, and that must not make a command fail.
 func roomToEnd(c *catalog.Machine, r *AddRequest) error {
-	if n := c.NumLingering(r.Type); r.MaxLingering > 0 && n >= r.MaxLingering {
+	if n := c.NumLingering(r.Type); r.MaxLingering > 0 && n >= r.MaxLingering && !c.History(r.Type).Kept() {
 		return fmt.Errorf("%d groups of type %q have ended and still keep keys or messages, and OnDemand.MaxLingering allows %d: raise it, or shorten KeepKeys: %w",
 			n, r.Type, r.MaxLingering, group.ErrTooManyGroups)
 	}

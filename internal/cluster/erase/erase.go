@@ -41,9 +41,10 @@ const (
 // Eraser is one node's part. Set all exported fields before the first call.
 type Eraser struct {
 	Boot              uint64
-	Every             time.Duration // from the beginning of an erase to the next, while this node leads the catalog; 0: only when asked
-	Calls             string        // the folder of package crashloop, empty if there is none
-	RemoveDamagedRows func() error  // nil without a data folder
+	Every             time.Duration               // from the beginning of an erase to the next, while this node leads the catalog; 0: only when asked
+	Calls             string                      // the folder of package crashloop, empty if there is none
+	RemoveDamagedRows func() error                // nil without a data folder
+	DropHistory       func(context.Context) error // before each erase that Every begins; it may be nil
 	Exec              *scheduler.Scope
 	Log               *slog.Logger
 	Events            *events.Log

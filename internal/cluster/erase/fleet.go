@@ -52,6 +52,9 @@ func (e *Eraser) Progress(ctx context.Context) (view.Erase, error) {
 	}
 	s := c.Erases()
 	p := view.Erase{Begun: s.Begun.Number, Completed: s.Completed.Number, Running: s.Wanted}
+	if all := c.HistoryPolicies(e.Clock.Now()); len(all) > 0 {
+		p.History = all
+	}
 	if p.Completed > 0 {
 		p.ErasedBefore = time.Unix(0, s.Completed.Time).UTC()
 	}
@@ -135,14 +138,18 @@ func (e *Eraser) lead(ctx context.Context) {
 
 // isDue reports whether another erase should begin. A time far in the future is that of a wrong clock.
 func (e *Eraser) isDue(s catalog.Erases) bool {
-	return s.Wanted || e.Every > 0 && e.since(s.Begun).Abs() >= e.Every && e.Versions.KnowsLives()
+	return s.Wanted || e.isScheduled(s)
+}
+
+func (e *Eraser) isScheduled(s catalog.Erases) bool {
+	return e.Every > 0 && e.since(s.Begun).Abs() >= e.Every && e.Versions.KnowsLives()
 }
 
 var errBlocked = errors.New("the erase is blocked")
 
 // decide takes the next step of the catalog's leader, if there is one.
-func (e *Eraser) decide(ctx context.Context) error {
-	ctx, cancel := e.Exec.WithTimeout(ctx, 2*rpc.ServeTimeout)
+func (e *Eraser) decide(life context.Context) error {
+	ctx, cancel := e.Exec.WithTimeout(life, 2*rpc.ServeTimeout)
 	defer cancel()
 	c, err := e.current(ctx)
 	if err != nil {
@@ -177,5 +184,12 @@ func (e *Eraser) decide(ctx context.Context) error {
 		return err
 	}
 	next := catalog.Erase{Number: s.Begun.Number + 1, Time: e.Clock.Now().UnixNano()}
+	if e.DropHistory != nil && e.isScheduled(s) {
+		if err := e.DropHistory(life); err != nil {
+			e.Log.Error("the scheduled erase begins although some history was not dropped; the next one tries again", "error", err)
+		}
+		ctx, cancel = e.Exec.WithTimeout(life, rpc.ServeTimeout)
+		defer cancel()
+	}
 	return record(next.Begin(), "erase_begun", next.Number)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
+	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -41,6 +42,8 @@ type Node struct {
 	Admin func(http.Handler)
 	// Scanner is optional. It gets what scans the fleet, which programs reach only through the admin API.
 	Scanner func(*scan.Scanner)
+	// Undoer is optional. It likewise gets what rewinds objects.
+	Undoer func(*undo.Undoer)
 	// Poster is optional. It wraps what carries the requests between groups.
 	Poster func(coordinator.Poster) coordinator.Poster
 	// AsksItself is optional. It is called before the node serves a request of its own, which passes no network, and may delay it.

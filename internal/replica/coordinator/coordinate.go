@@ -197,5 +197,11 @@ func (c *coordination) outcome(all typedef.Steps) typedef.Outcome {
 			results[p.positions[i]] = result
 		}
 	}
-	return rsm.SummarizeResults(results)
+	outcome := rsm.SummarizeResults(results)
+	for _, p := range c.parts {
+		if !outcome.Failed {
+			outcome.Time = max(outcome.Time, p.outcome.Time)
+		}
+	}
+	return outcome
 }

@@ -61,7 +61,7 @@ func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked) (resolved 
 	answer, ok := answerIn(end.result)
 	if ok && locked && answer.Number == vote.Number {
 		to.Token = vote.Number
-		if t.Request.KeyIsWithParticipant(t.Self.Name) { // otherwise only commits are recorded
+		if t.Request.KeyIsWithParticipant(t.Self.Name) || asksForTime(vote) { // otherwise only commits are recorded
 			to.Outcome = answer.Body
 			if outcome, err := typedef.OutcomeFormat.Decode(answer.Body); err != nil || outcome.Failed {
 				to.Token = 0
@@ -78,6 +78,12 @@ func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked) (resolved 
 		a.noteResolved(t.ID)
 	}
 	return true
+}
+
+// asksForTime reports whether a participant keeps history, and so needs the time of the commit.
+func asksForTime(vote rsm.Answer) bool {
+	o, _ := typedef.OutcomeFormat.Decode(vote.Body)
+	return o.Time != 0
 }
 
 // An ending is what has become of the item of a direct transaction.

@@ -78,12 +78,12 @@ func Deliver(ctx context.Context, p Poster, from Address, pair rsm.Pair, message
 		if m.Type != first.Type || m.IsReply != first.IsReply {
 			break
 		}
-		r := rsm.Request{Kind: rsm.RequestDeliver, ID: pair.ID, Stamp: pair.Stamp, Number: m.Number, Brief: m.IsReply, Body: m.Command}
+		r := rsm.Request{Kind: rsm.RequestDeliver, ID: pair.ID, Stamp: pair.Stamp, Number: m.Number, Brief: m.IsReply, Name: from.Name, Body: m.Command}
 		if i > 0 {
 			r.Previous = messages[i-1].Number
 		}
 		if m.Reply != "" {
-			r.Name, r.Type, r.Reply = from.Name, from.Type, m.Reply
+			r.Type, r.Reply = from.Type, m.Reply
 		}
 		requests = append(requests, r)
 	}
@@ -190,7 +190,9 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 	if err != nil || outcome.Step < 0 || outcome.Step >= len(steps) {
 		return failed(name, group.Unknown, rsm.ErrMalformed)
 	}
-	if !outcome.Failed {
+	if !outcome.Failed && outcome.Time != 0 {
+		return typedef.OutcomeFormat.Append(nil, typedef.Outcome{Results: outcome.Results}), nil
+	} else if !outcome.Failed {
 		return result.Value.Body, nil
 	}
 	_, err = rsm.DecodeResult(outcome.Failure)

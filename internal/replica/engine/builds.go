@@ -33,6 +33,8 @@ func (m *member) check(k *applier.Kind, it *rsm.Item) error {
 		}
 		if r.Edits() {
 			return rsm.ErrEditOfMachine
+		} else if r.Kind == rsm.RequestHistory {
+			return fmt.Errorf("group %q is still a state machine: see fleetctl doctor: %w", m.spec.Name, group.ErrNoHistory)
 		}
 		command, runs, message = r.Body, r.RunsCommand(), r.Kind == rsm.RequestDeliver
 	}

@@ -32,6 +32,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/appversion"
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -101,6 +102,8 @@ type HostConfig struct {
 	// because of another node, and no group switches its behavior.
 	Build  *appversion.Build
 	Builds func() *appversion.Fleet
+	// History returns what the fleet says about the history of a type, or nil. It may be nil, and must not lock.
+	History func(typeName string) *history.Policy
 	// SaveOnClose is how long Close may take snapshots, see save_applied.go. 0 or less: it takes none.
 	SaveOnClose time.Duration
 	// Deaths knows which groups have killed earlier processes, and learns what runs in this one. It may be nil.

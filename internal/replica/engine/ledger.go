@@ -91,11 +91,19 @@ func (m *member) admit(p *proposal) error {
 			command = r.Body
 		}
 		settles = !r.RunsCommand() && !r.Locks()
+		if r.Kind == rsm.RequestHistory {
+			settles = !r.NeedsSpace()
+		}
+		if !settles && r.Kind != rsm.RequestHistory && a.Ledger().Frozen {
+			return fmt.Errorf("group %q: %w", m.spec.Name, rsm.ErrFrozen)
+		}
 		if r.Edits() { // a row or a state can be larger than the commands that have made it
 			limit, settles = edit.MaxBytes, len(command) <= maxFreeingBytes && edit.Deletes(command)
 		}
 	case item.Kind != rsm.ItemCommand:
 		return nil
+	case a.Ledger().Frozen:
+		return fmt.Errorf("group %q: %w", m.spec.Name, rsm.ErrFrozen)
 	}
 	if len(command) > limit {
 		return fmt.Errorf("group %q: a command of %d bytes, the limit is %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)

@@ -61,12 +61,15 @@ func (m *member) readRows(s *rsm.State, r RowsRequest) (out StoredRows, err erro
 		return out, fmt.Errorf("group %q: %w", m.spec.Name, s.SealedError())
 	}
 	m.examineTables(s, math.MaxInt64)
+	if s.Ledger.Dormant() { // its history may not have taken its rows yet
+		return StoredRows{Index: s.Index}, nil
+	}
 	if out.Index, out.Tables = s.Index, s.Tables(); r.State && len(out.Tables) > 0 {
 		out.State = s.Object.Data()
 	}
 	for _, info := range out.Tables {
 		if info.Name == r.Table {
-			out.Page, out.More, err = info.Page(s.Object.Rows(), r.After, r.Reverse, r.Limit)
+			out.Page, out.More, err = info.Page(rsm.Shown(s.Object.Rows()), r.After, r.Reverse, r.Limit)
 		}
 	}
 	return out, cmp.Or(m.applier.Unread(s), err)
@@ -78,7 +81,7 @@ func (m *member) readRows(s *rsm.State, r RowsRequest) (out StoredRows, err erro
 const consumerBehindAfter = 5 * time.Minute
 
 func (m *member) examineTables(s *rsm.State, before int64) {
-	m.host.troubles.SetFindings(m.spec.Group, trouble.Examine(s, before))
+	m.host.troubles.SetFindings(m.spec.Group, trouble.Examine(s, before, m.host.Clock.Now().UnixNano()))
 }
 
 // examineAsleep runs on the event loop of a leader that sleeps. It keeps any lag of a consumer, since that grows older meanwhile.
@@ -126,7 +129,9 @@ func (h *Reports) TableFindings() (all []trouble.Finding) {
 			all = append(all, some...)
 		}
 	}
-	all = slices.DeleteFunc(all, func(f trouble.Finding) bool { return f.Kind == trouble.ConsumerBehind && f.Since >= before })
+	all = slices.DeleteFunc(all, func(f trouble.Finding) bool {
+		return f.Kind == trouble.ConsumerBehind && f.Since >= before || f.Kind == trouble.HistoryShort && f.Since+f.Limit < h.clock.Now().UnixNano()
+	})
 	slices.SortStableFunc(all, func(a, b trouble.Finding) int { return cmp.Compare(a.Group, b.Group) })
 	return all
 }

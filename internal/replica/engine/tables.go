@@ -83,7 +83,11 @@ func (m *member) asLeader(s *rsm.State, rules uint8) rsm.Leader {
 	if s.Cut.KeepsRowsForBackup() {
 		m.host.Clock.RaiseCut(s.Cut.Number()) // all nodes may have forgotten the backup, and nobody would end it
 	}
-	return rsm.Leader{Rules: rules, Created: m.spec.Created, Cut: m.host.Clock.Cut(), Members: (*tableMembers)(m), DiskFull: m.tablesLackDisk()}
+	l := rsm.Leader{Rules: rules, Created: m.spec.Created, Cut: m.host.Clock.Cut(), Members: (*tableMembers)(m), DiskFull: m.tablesLackDisk()}
+	if policyOf := m.host.config.History; policyOf != nil {
+		l.History = policyOf(m.spec.Type)
+	}
+	return l
 }
 
 // tablesLackDisk reports whether upkeep would use up the reserve that is for commands which free space.

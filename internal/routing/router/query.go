@@ -19,12 +19,19 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 func (r *Router) query(ctx context.Context, began time.Time, name string, query []byte, opts []group.CallOption, span tracing.Context) ([]byte, error) {
 	o := calloption.Resolve(opts)
-	tries := 0
-	result, err := r.tryQuery(ctx, r.deadlineFrom(ctx, began), name, query, o, span, &tries)
+	tries, try := 0, (*Router).tryQuery
+	if inner, at := typedef.CutAsOf(query); at != 0 { // from a client
+		query, o.AsOf = inner, at
+	}
+	if o.AsOf != 0 {
+		try = (*Router).queryPast
+	}
+	result, err := try(r, ctx, r.deadlineFrom(ctx, began), name, query, o, span, &tries)
 	r.noteRetries(began, name, query, &o, ending{timing.Query, tries, tries > 1, err})
 	if err == nil {
 		return result, nil
@@ -43,6 +50,9 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 		route, err := r.findRoute(ctx, name, &avoid)
 		if err == nil {
 			err = cmp.Or(ctx.Err(), r.checkType(ctx, name, route, o.Type))
+		}
+		if err == nil && route.Group == 0 && o.AsOf != 0 {
+			return nil, rsm.ErrAbsent
 		}
 		if err == nil && route.Group == 0 {
 			if result, known, err := r.Calls.QueryUnused(name, route.Type, query); known {

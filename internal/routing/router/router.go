@@ -27,6 +27,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -63,6 +64,8 @@ type Router struct {
 	Timeout   time.Duration  // of calls whose context has no deadline
 	Tracer    tracing.Tracer // nil: calls are not traced
 	Table     *cache.Table
+	// Histories has the policies that this build declares, by type.
+	Histories map[string]history.Policy
 	// Transactions gets the traces of the transactions that begin here. It is needed with a Tracer.
 	Transactions *tracing.Transactions
 	// Groups uses the router itself, so it is set afterwards, before the first call.

@@ -24,7 +24,10 @@ import (
 func (r *Router) Watch(ctx context.Context, name string, query []byte, opts ...group.CallOption) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		w := watcher{Router: r, name: name, query: query, options: calloption.Resolve(opts), yield: yield}
-		err := w.run(ctx)
+		err := rsm.CheckWatch(query, &w.options)
+		if err == nil {
+			err = w.run(ctx)
+		}
 		if errors.Is(err, errLeft) {
 			return
 		}

@@ -87,6 +87,7 @@ const (
 	OpBatch                               // reconcile.BatchRequest: one round of a batch of moves
 	OpScanList                            // scan.listRequest: which groups a scan reads
 	OpScan                                // scan.request: the next rows of some groups that are led there
+	OpPast                                // router.PastRequest: whether the catalog knows all objects of a time
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
@@ -267,7 +268,7 @@ var remoteErrors = [...]error{
 	catalog.ErrRefused, catalog.ErrNoArchive, ErrNodeInUse, rsm.ErrEnded, rsm.ErrRemoved, ErrNobodyToAsk, ErrNoLeader,
 	group.ErrTooManyGroups,
 	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed, rsm.ErrDormant,
-	retryable.ErrDiskFull, retryable.ErrMemoryShort, retryable.ErrLocked,
+	retryable.ErrDiskFull, retryable.ErrMemoryShort, retryable.ErrLocked, group.ErrNoHistory,
 }
 
 // release4Errors is how many of remoteErrors release 4 knows.

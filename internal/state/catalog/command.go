@@ -60,6 +60,10 @@ var commandTypes = [...]reflect.Type{
 	27: reflect.TypeFor[*SetDrain](),
 	28: reflect.TypeFor[*SwapConfig](),
 	29: reflect.TypeFor[*Reports](),
+	30: reflect.TypeFor[*SetHistory](),
+	31: reflect.TypeFor[*PassTime](),
+	32: reflect.TypeFor[*BeginRewind](),
+	33: reflect.TypeFor[*AdvanceRewind](),
 }
 
 // Encode returns the bytes to propose. It refuses a command beyond the limits with

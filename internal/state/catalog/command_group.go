@@ -211,6 +211,7 @@ func (r *RemoveGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		return nil, err
 	}
 	if !r.Keep {
+		m.noteLoss(g, at)
 		m.dropGroup(g)
 		return groupResult(g), nil
 	}
@@ -219,6 +220,7 @@ func (r *RemoveGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	} else if len(m.archives) >= MaxArchives {
 		return nil, refuse(ErrLimit, "%d groups are archived: drop some first", len(m.archives))
 	}
+	m.noteLoss(g, at)
 	kept := g.copy()
 	kept.changePhase(Archived, at)
 	m.putGroup(kept)

@@ -61,7 +61,7 @@ func (s *SetPhase) apply(m *Machine, at moment) (func(*coder), error) {
 	case g.Phase == Archived, s.To == Loading, g.Phase == Loading && s.To != Serving:
 		return nil, refuse(ErrPhaseMoved, "group %q, %s, is archived or does not serve yet: look at the group again", g.Name, g.ID)
 	case g.Phase == Loading:
-		if err := m.replace(next); err != nil {
+		if err := m.replace(next, at); err != nil {
 			return nil, err
 		}
 		next.changePhase(Serving, at)
@@ -84,7 +84,7 @@ func (g *Group) ClosedBy() uint64 { return g.PhaseEpoch - 1 }
 
 // replace removes the group whose place a loaded group takes. Its state must not have changed since it was read. While it is recovered, an
 // operator can change how many members it should have, and where. The new group has what was decided last.
-func (m *Machine) replace(g *Group) error {
+func (m *Machine) replace(g *Group, at moment) error {
 	if err := m.nameFree(g.Name, g.Replaces); err != nil || g.Replaces == 0 {
 		return err
 	}
@@ -95,6 +95,7 @@ func (m *Machine) replace(g *Group) error {
 	if old.Phase == Recovering && !old.Lingers() {
 		g.Replicas, g.Labels = old.Replicas, old.Labels
 	}
+	m.noteLoss(old, at)
 	m.dropGroup(old)
 	return nil
 }

@@ -15,9 +15,10 @@ import (
 // Machine is the catalog's state. Apply, AppliedUpTo and Restore must be called one at a time,
 // in the order of the log. The other methods may be called at any time.
 type Machine struct {
-	restores atomic.Pointer[decodedRestores]  // a cache, see Restores
-	usage    atomic.Pointer[Usage]            // likewise, see Usage
-	builds   atomic.Pointer[appversion.Fleet] // derived from nodes, see Builds
+	restores  atomic.Pointer[decodedRestores]     // a cache, see Restores
+	usage     atomic.Pointer[Usage]               // likewise, see Usage
+	builds    atomic.Pointer[appversion.Fleet]    // derived from nodes, see Builds
+	published atomic.Pointer[map[string]*History] // histories, see History
 
 	mu sync.RWMutex
 	tables
@@ -40,10 +41,12 @@ type tables struct {
 	unused     *btree.BTreeG[unusedGroup] // by name
 	settings   map[string]string          // replaced, never changed
 	nextGroup  uint64
-	nextMember uint64  // of the catalog's own group
-	origin     origin  // zero in the first catalog of the fleet
-	hasLives   bool    // a SetLife or SetDrain was applied, so all nodes can read lives and drains
-	drains     []drain // the oldest first
+	nextMember uint64              // of the catalog's own group
+	origin     origin              // zero in the first catalog of the fleet
+	hasLives   bool                // a SetLife or SetDrain was applied, so all nodes can read lives and drains
+	drains     []drain             // the oldest first
+	histories  map[string]*History // by type; replaced, never changed
+	rewind     Rewind
 
 	// Derived from the state.
 	archives  map[string]*Group
@@ -81,7 +84,7 @@ func (m *Machine) clear() {
 	m.apart = btree.NewG(degree, func(a, b *Group) bool { return a.ID < b.ID })
 	m.ended, m.endedByID, m.ofType = newEnded(), make(map[ident.GroupID]*Ended), make(map[string]int)
 	m.archives, m.lingering, m.hasLives = make(map[string]*Group), make(map[string]int), false
-	m.unused, m.drains = newUnused(), nil
+	m.unused, m.drains, m.histories, m.rewind = newUnused(), nil, nil, Rewind{}
 	m.settings = make(map[string]string)
 	m.hosted, m.members, m.census = make(map[ident.NodeID]int), make(map[ident.NodeID]int), newCensus()
 	m.unsettled, m.shared = btree.NewG(degree, func(a, b *Group) bool { return compareNames(a, b) < 0 }), shared{}

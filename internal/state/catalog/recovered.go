@@ -162,6 +162,7 @@ func (m *Machine) continueAs(r *RecoverCatalog, at moment) {
 	lost := append(slices.Clone(m.origin.lost), idRange{m.nextGroup, next})
 	m.origin = origin{id: r.ID, from: r.From, lost: lost, gone: m.origin.gone}
 	m.nextGroup = next
+	m.forgetObjects(at)
 	m.nextMember = uint64(FirstMember) + 1
 	for _, known := range m.nodes {
 		next := *known

@@ -16,7 +16,9 @@ import (
 )
 
 const (
-	snapshotVersion = 15
+	snapshotVersion = 16
+	// versionWithoutHistory is the format of release 4. It is written until a type keeps history, see SetHistory.
+	versionWithoutHistory = 15
 	// versionWithoutLives is the format of release 3. It is written until a group has lingered or a node was drained, see SetLife and SetDrain.
 	versionWithoutLives = 14
 	// versionWithoutBuilds is the format of release 2. It is written until a node has published its build, see SetBuild.
@@ -39,6 +41,8 @@ type image struct {
 	unused                       *btree.BTreeG[unusedGroup]
 	settings                     []setting // by key
 	drains                       []drain
+	histories                    []*History // by type
+	rewind                       Rewind
 	shared                       shared // of an image that was read: the parts that its groups share
 }
 
@@ -54,8 +58,11 @@ func (m *Machine) image() *image {
 	img := &image{index: m.index, time: m.time, nextGroup: m.nextGroup, nextMember: m.nextMember, origin: m.origin, groups: m.groups.clone(), apartTree: m.apart.Clone(),
 		endedTree: m.ended.Clone(), unused: m.unused.Clone(), settings: sortedSettings(m.settings), drains: slices.Clone(m.drains)}
 	img.nodes = slices.SortedFunc(maps.Values(m.nodes), func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
-	if img.version = versionWithoutBuilds; m.hasLives {
+	img.histories, img.rewind = m.sortedHistories(), m.rewind
+	if img.version = versionWithoutBuilds; len(m.histories) > 0 || m.rewind.Number != 0 {
 		img.version = snapshotVersion
+	} else if m.hasLives {
+		img.version = versionWithoutHistory
 	} else if hasBuilds(img.nodes) {
 		img.version = versionWithoutLives
 	}
@@ -127,6 +134,10 @@ func (img *image) tail(c *coder) {
 	if img.version > versionWithoutLives {
 		list(c, &img.drains, maxDrains, drainFields)
 	}
+	if img.version > versionWithoutHistory {
+		list(c, &img.histories, maxHistories, record[History])
+		img.rewind.fields(c)
+	}
 }
 
 // record visits the record that *p points to. When reading, it first creates the record.
@@ -153,6 +164,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	defer m.mu.Unlock()
 	m.tables = next.tables
 	m.builds.Store(next.builds.Load())
+	m.published.Store(next.published.Load())
 	m.ring.reset(m.index)
 	m.announce()
 	return nil
@@ -185,6 +197,11 @@ func (m *Machine) take(img *image) {
 	for _, n := range img.nodes {
 		m.nodes[n.ID] = n
 	}
+	m.histories, m.rewind = make(map[string]*History), img.rewind
+	for _, h := range img.histories {
+		m.histories[h.Type] = h
+	}
+	m.published.Store(new(m.histories))
 	m.drains = img.drains
 	for _, d := range m.drains {
 		if n := m.nodes[d.node]; n != nil {
@@ -227,6 +244,7 @@ func (img *image) check() error {
 	ascend := slices.IsSortedFunc(img.nodes, func(a, b *Node) int { return order(a.ID, b.ID) }) &&
 		slices.IsSortedFunc(img.ended, compareEnded) &&
 		slices.IsSortedFunc(img.apart, func(a, b *Group) int { return order(a.ID, b.ID) }) &&
+		slices.IsSortedFunc(img.histories, func(a, b *History) int { return order(a.Type, b.Type) }) &&
 		slices.IsSortedFunc(img.settings, func(a, b setting) int { return order(a.key, b.key) })
 	if !ascend {
 		return errOutOfOrder

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A Source has data: a fleet, or a backup.
@@ -28,6 +29,8 @@ type Scan struct {
 	Parts []Part `json:"parts"` // at most one for each table
 	// Partial allows a source to leave out groups that it cannot read. It reports each with Batch.Skipped.
 	Partial bool `json:"partial,omitempty"`
+	// AsOf asks a fleet for the objects as they were at a time, which is one consistent cut of them all. Each type must keep history.
+	AsOf time.Time `json:"as_of,omitzero"`
 }
 
 // A Part asks for rows of one table.

@@ -2,6 +2,7 @@ package rows
 
 import (
 	"encoding/binary"
+	"iter"
 	"slices"
 )
 
@@ -94,13 +95,14 @@ type undoing struct {
 	offset  int
 	space   string
 	was     former
+	old     []byte
 	dropped func()
 }
 
 // Set implements Store. It keeps the key.
 func (j *Journal) Set(space string, key, value []byte) []byte {
 	old, was := j.swap(space, key, value)
-	j.begin(undoing{space: space, was: was})
+	j.begin(undoing{space: space, was: was, old: old})
 	j.replaced += len(old)
 	j.changes = appendSet(j.changes, key, value)
 	return old
@@ -124,6 +126,28 @@ func (j *Journal) begin(u undoing) {
 
 // Len returns the size of the encoded changes.
 func (j *Journal) Len() int { return len(j.changes) }
+
+// Count returns the number of changes.
+func (j *Journal) Count() int { return len(j.undo) }
+
+// A Change is one in a journal.
+type Change struct {
+	Space    string
+	Dropped  bool // the whole space. Then the other fields are not set
+	Key, Old []byte
+	Before   Size // of the space
+}
+
+// Changes yields those since the journal had a Count. It must not change meanwhile.
+func (j *Journal) Changes(count int) iter.Seq[Change] {
+	return func(yield func(Change) bool) {
+		for i := count; i < len(j.undo); i++ {
+			if u := &j.undo[i]; !yield(Change{u.space, u.dropped != nil, slices.Clip(u.was.row.key), u.old, u.was.size}) {
+				return
+			}
+		}
+	}
+}
 
 // Replaced returns the bytes of all values that were overwritten or deleted. They had to be read, so RollBack does not lower it.
 func (j *Journal) Replaced() int { return j.replaced }

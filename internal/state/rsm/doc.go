@@ -12,6 +12,8 @@
 //	state.go apply.go outbox.go     the state, entries, and what commands ask for
 //	object.go evaluate.go           objects
 //	tables.go snapshot_rows.go      their tables
+//	history.go as_of.go             writing and reading their history
+//	rewind.go changes.go            rewinding them; what operators see of the history
 //	sessions.go                     each command is applied once
 //	ledger.go request.go linger.go  what a group owes to others, and how they ask for it
 //	inherit.go                      how the next group of a name takes that over

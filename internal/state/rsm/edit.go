@@ -65,7 +65,7 @@ func (c *clerk) edit(r *Request) ([]byte, error) {
 		return nil, errDormant
 	}
 	c.object.edits = true
-	result, _, err := c.run(r.Body)
+	result, _, err := c.runFor(r.Name, r.Body)
 	c.object.edits = false
 	answer := EncodeAnswer(result, err, int(c.Rules))
 	if keyed && err == nil {

@@ -81,6 +81,9 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 		l.Observer = noObserver{}
 	}
 	e := evaluator{leader: l, trial: trial{state: s, now: max(s.Time, now)}, allRuns: allRuns, closed: s.Sealed != 0}
+	if e.wall = e.now; onlySettles(items) {
+		e.now = s.Time
+	}
 	var base []byte
 	if o := s.Object; o != nil {
 		base, e.data, o.evaluated = o.data, o.data, true
@@ -97,7 +100,7 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 	if s.Ledger.Holder() == (ID{}) {
 		s.rehearsal = nil
 	}
-	items = s.Object.spareUnconsumed(items)
+	items = s.spareUnconsumed(items)
 	var head []byte
 	if int(rules) > e.meta.Rules && (len(items) == 0 || items[0].Kind != ItemEndUnused) { // that counts only as the first item
 		head, e.meta.Rules, e.Timers, e.item = AppendItem(nil, &Item{Kind: ItemRules, Body: []byte{rules}}), int(rules), 1, 1
@@ -108,6 +111,7 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 	}
 	if head == nil || !s.Ledger.Dormant() {
 		e.staysFree = e.heldUp()
+		e.openHistory(items)
 		e.keepUp(items)
 		e.takeUsage()
 		l.Observer.Prepared()
@@ -116,6 +120,9 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 	for ; e.Items < len(items) && (e.Items == 0 || !e.full() && !l.Observer.Overdue()) && e.admits(&items[e.Items]); e.Items++ {
 		e.evaluate(&items[e.Items])
 		l.Observer.Evaluated(e.Items, e.takeUsage())
+	}
+	if e.history != nil {
+		e.history.Save()
 	}
 	if err := s.Object.RowsErr(); err != nil {
 		return nil, err
@@ -150,6 +157,7 @@ type evaluator struct {
 	shared  *tables.Tx     // likewise
 	usage   tables.Usage   // see takeUsage
 	allRuns bool
+	wall    int64 // the leader's time, which the entry may not have, see onlySettles
 
 	items   []byte
 	body    []byte // memory for the body of an item
@@ -178,6 +186,9 @@ func (e *evaluator) admits(it *Item) bool {
 	if holder := s.Ledger.Holder(); holder != (ID{}) && !Passes(it, holder) {
 		return false
 	}
+	if e.history != nil && e.history.Burying && wakes(it) {
+		return false
+	}
 	if e.staysFree && s.Ledger.Holder() == (ID{}) && it.Kind == ItemRequest {
 		if kind := peekItem(it.Body).Kind; kind == RequestBegin || kind == RequestPrepare {
 			return false
@@ -189,8 +200,7 @@ func (e *evaluator) admits(it *Item) bool {
 	}
 	if len(e.items) == 0 {
 		e.moveCut(number)
-		e.appendResult(Item{}, &Run{}, nil)
-		e.Timers++
+		e.appendUpkeep()
 	}
 	return false
 }
@@ -300,7 +310,7 @@ func (w *limitedWriter) Write(b []byte) (int, error) {
 
 func (e *evaluator) fireTimers() {
 	s := e.state
-	if s.Ledger.count(recordLock) > 0 {
+	if s.Ledger.count(recordLock) > 0 || s.Ledger.Frozen() {
 		return
 	}
 	for t := range s.Timers.Firing(e.now) {
@@ -344,7 +354,7 @@ func (e *evaluator) fireTimers() {
 func (e *evaluator) evaluate(it *Item) {
 	switch it.Kind {
 	case ItemCommand, ItemRequest:
-		if e.closed || e.ended || it.Kind == ItemCommand && e.state.Ledger.Dormant() || !e.claim(it) {
+		if e.closed || e.ended || it.Kind == ItemCommand && e.state.Ledger.Dormant() || e.state.Ledger.Frozen() && WaitsForRewind(it) || !e.claim(it) {
 			// Apply finds the stored answer, or the reason to refuse it.
 			e.items = AppendItem(e.items, &Item{Owner: it.Owner, Session: it.Session, Sequence: it.Sequence, Slots: it.Slots})
 			return
@@ -362,7 +372,10 @@ func (e *evaluator) evaluate(it *Item) {
 		e.appendResult(*it, &run, EncodeAnswer(run.Result, run.Err, e.meta.Rules))
 		return
 	case ItemSeal, ItemUnseal, ItemEndUnused:
-		e.closed = true
+		if e.closed = true; e.history != nil && e.endsUnused(it) {
+			e.history.label.Operation = OperationEnd
+			e.record(&Run{}, 0, true)
+		}
 	case ItemEffectDone:
 		e.removals = append(e.removals, it.Body)
 	case ItemBuild:
@@ -390,6 +403,9 @@ func (e *evaluator) claim(it *Item) bool {
 }
 
 func (e *evaluator) appendResult(it Item, run *Run, answer []byte) {
+	if e.history != nil {
+		e.record(run, len(answer), e.ended)
+	}
 	if run.Command != nil && (e.allRuns || run.Err != nil) || e.committed != nil {
 		if e.Runs == nil {
 			e.Runs = make(map[int]ItemRun)

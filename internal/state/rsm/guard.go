@@ -1,5 +1,9 @@
 package rsm
 
+import (
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
 // A Guard is told before each command runs, so that it can name one that never returns.
 type Guard interface {
 	// Before gets the index of the command's entry, 0 in an evaluation. The operation is empty for raw machines, and is valid until the
@@ -11,6 +15,7 @@ type Guard interface {
 
 // Operation returns the name of the operation in a command or query. It is empty for raw machines.
 func (b *Build) Operation(command []byte) []byte {
+	command, _ = typedef.CutAsOf(command)
 	if b.definition == nil || len(command) == 0 || int(command[0]) >= len(command) {
 		return nil
 	}

@@ -115,5 +115,8 @@ func (c *clerk) cancelTimers(r *Request) uint64 {
 	for _, key := range keys {
 		c.runner.CancelTimer(r.Name, key)
 	}
+	if c.recorder != nil { // the request passes locks, so it has no place in the history. No rewind undoes it
+		c.object.nextResult()
+	}
 	return uint64(len(keys))
 }

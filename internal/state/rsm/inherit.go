@@ -82,7 +82,7 @@ func (s *State) joinLedger(old *State) {
 	for r := (reader{rest: old.Ledger.appendTo(nil)}); len(r.rest) > 0; {
 		s.put(r.text(), r.bytes())
 	}
-	for _, counter := range []string{counterDormant, counterLife, counterReported, counterHorizon} {
+	for _, counter := range []string{counterDormant, counterLife, counterReported, counterHorizon, counterFrozen} {
 		s.put(counter, nil)
 	}
 	if horizon != 0 {

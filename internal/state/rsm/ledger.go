@@ -32,6 +32,7 @@ const (
 	counterDormant  = "\x00d" // see linger
 	counterLife     = "\x00l" // see Life, which is one more in a dormant group
 	counterReported = "\x00r" // see report
+	counterFrozen   = "\x00f" // see Frozen
 	ownerKey        = "\x00o" // no counter: the name under which other groups know this one
 )
 
@@ -58,6 +59,7 @@ type Ledger struct {
 	brief   int                   // how many of the bytes of recordOutcome are those of brief keys
 	lock    []byte                // the one of recordLock
 	dormant bool                  // counterDormant, which is read after each entry
+	frozen  bool                  // counterFrozen, likewise
 	life    uint64                // counterLife, likewise
 	answers [2]answers            // of recordKey and recordOutcome
 	records *btree.BTreeG[record] // of the other kinds, nil before the first one
@@ -100,6 +102,8 @@ func (s *State) put(key string, value []byte) []byte {
 	switch key {
 	case counterDormant:
 		l.dormant = value != nil
+	case counterFrozen:
+		l.frozen = value != nil
 	case counterLife:
 		l.life, _ = binary.Uvarint(value)
 	}
@@ -231,6 +235,7 @@ type Summary struct {
 	Urgent    bool   // among that is more than decisions and a participant's lock, which are mostly taken care of
 	Dormant   bool   // see linger
 	Life      uint64 // likewise
+	Frozen    bool   // see Ledger.Frozen
 	Inherited bool   // there are effects, and all are those of a group that had the name before
 	// EndsAt is a time at which a dormant group can end, in ns since 1970. It is 0 while the group waits for other groups.
 	EndsAt int64
@@ -245,10 +250,10 @@ func (s *State) Summary() Summary {
 		return Summary{}
 	}
 	sum := Summary{Holder: l.Holder(), Errands: (l.hasErrands() || s.Unreported() != 0) && s.Sealed == 0, Dormant: s.Ledger.Dormant(), Life: s.Ledger.Life()}
-	sum.Inherited = s.Effects.Len() > 0 && s.Effects.Attached() == 0
+	sum.Inherited, sum.Frozen = s.Effects.Len() > 0 && s.Effects.Attached() == 0, l.Frozen()
 	sum.ReadsWait = sum.Holder != ID{} && !l.decidesItself()
 	sum.Urgent = sum.Holder != ID{} && !sum.ReadsWait || l.count(recordPair)+l.count(recordClosing) > 0 || s.Unreported() != 0
-	if sum.Dormant && !l.awaitsOthers() && !s.owesEffects() {
+	if sum.Dormant && !sum.Frozen && !l.awaitsOthers() && !s.owesEffects() {
 		until := s.owesUntil()
 		if s.Cut != nil && s.Cut.number%2 == 1 && until == s.Cut.until {
 			until, sum.Cut = min(until, s.Time+int64(cutPause)), s.Cut.number

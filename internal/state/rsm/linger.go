@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/state/rows"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -51,13 +52,19 @@ func (s *State) linger() (last *State) {
 	if !s.Ledger.Dormant() {
 		last = &State{Identity: s.Identity, Index: s.begun, Time: s.Time, Rules: s.Rules, Behavior: s.Behavior, machine: s.machine, Object: s.Object, Build: Build{definition: s.Build.definition}}
 	}
-	if s.Object.RowsOnDisk() != nil { // the next snapshot deletes them
+	var kept *rows.Memory
+	if s.historyUntil() != 0 { // the next entries move the rows into the history, see bury
+		kept = s.Object.rows
+	}
+	if s.Object.RowsOnDisk() != nil || kept != nil { // the next snapshot deletes them
 		s.Object.rows = s.Object.rows.Pinned()
 		s.Object.Forget()
 	}
 	s.Sealed = 0
 	s.put(counterDormant, []byte{1})
-	s.forgetLife()
+	if s.forgetLife(); kept != nil {
+		s.Object.rows = kept
+	}
 	return last
 }
 
@@ -85,7 +92,7 @@ func (l *Ledger) hasAnswers(now int64) bool {
 
 // owesUntil returns until when the group must last, apart from its answers, if it waits for no other group.
 func (s *State) owesUntil() int64 {
-	until := int64(1)
+	until := max(1, s.historyUntil())
 	if horizon := s.Ledger.number(counterHorizon); horizon != 0 {
 		until = max(until, int64(horizon)+int64(horizonTime))
 	}

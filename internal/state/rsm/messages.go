@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/outbox"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // The messages of a sender to one receiver form a stream, which lasts until all are acknowledged. Their numbers rise. The receiver keeps the number of
@@ -149,6 +150,10 @@ func (b books) enqueue(m *outbox.Message) {
 		p.ID, p.Stamp = b.newID(m.To), uint64(b.now)
 	}
 	p.last = max(p.last+1, uint64(b.now)) // by the clock, so that they also rise after the group was set back to a backup
+	if h := b.recorder; h != nil {        // the receiver's change is at or after the number
+		p.last = max(p.last, uint64(h.at))
+		h.notePeer(m.To)
+	}
 	p.Count, p.Bytes = p.Count+1, p.Bytes+len(value)
 	b.setPair(p)
 	b.set(messagesOf(m.To)+sortable(p.last), value)
@@ -238,6 +243,10 @@ func (c *clerk) runMessage(r *Request) error {
 	}
 	if r.Reply != "" && c.object != nil {
 		c.object.resultRoom = maxMessageCommand
+	}
+	if h := c.recorder; h != nil {
+		h.at = max(h.at, typedef.Moment(timeOf(int64(r.Number))))
+		h.notePeer(r.Name)
 	}
 	result, refused, err := c.run(r.Body)
 	if refused {

@@ -39,16 +39,22 @@ type decoded struct {
 
 // decode returns a machine for the data of an object. Its drift says whether it can be used.
 func (s *State) decode(data []byte) *decoded {
-	d := &decoded{instance: newInstance(s.Type.NewMachine())}
+	d := load(s.Type, data)
+	if s.Object != nil {
+		s.Object.drift.Store(d.drift)
+	}
+	return d
+}
+
+// load is decode for data that need not be the present state.
+func load(t group.Type, data []byte) *decoded {
+	d := &decoded{instance: newInstance(t.NewMachine())}
 	if d.typed == nil {
-		detail := fmt.Sprintf("the group is an object, and this build has raw machines for type %q: use group.DefineObject", s.Type.TypeName())
+		detail := fmt.Sprintf("the group is an object, and this build has raw machines for type %q: use group.DefineObject", t.TypeName())
 		err := fmt.Errorf("%s: %w", detail, group.ErrStateMismatch)
 		d.drift = &typedef.Drift{Detail: detail, Commands: err, Queries: err}
 	} else if len(data) > 0 {
 		d.drift = d.typed.LoadObject(data)
-	}
-	if s.Object != nil {
-		s.Object.drift.Store(d.drift)
 	}
 	return d
 }
@@ -88,7 +94,7 @@ func (s *State) view() *decoded {
 	v := s.Object.view.Load()
 	if v == nil { // queries that come together may each decode one
 		v = s.decode(s.Object.data)
-		v.at(s.queryMeta(s.Meta(max(s.Index, s.begun)), s.Object.Rows(), nil))
+		v.at(s.queryMeta(s.Meta(max(s.Index, s.begun)), Shown(s.Object.Rows()), nil))
 		s.Object.view.Store(v)
 	}
 	return v
@@ -104,7 +110,11 @@ func (s *State) queryObject(meta group.Meta, query []byte, used *tables.Usage) (
 	if v.drift != nil && v.drift.Queries != nil {
 		return nil, v.drift.Queries
 	}
-	return v.query(s.queryMeta(meta, s.Object.Rows(), used), query)
+	shown := Shown(s.Object.Rows())
+	if result, err = v.query(s.queryMeta(meta, shown, used), query); Gap(shown) != nil {
+		return nil, fmt.Errorf("the object is being rewound: %w", group.ErrIndexNotReady)
+	}
+	return result, err
 }
 
 // Forget frees the machine of an object. The next query decodes the state again.

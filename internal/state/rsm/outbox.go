@@ -109,7 +109,7 @@ func (c *command) stopped(e *timers.Effect) {
 func (c *command) Send(m *outbox.Message) error { return c.books().send(m) }
 
 func (c *command) books() books {
-	return books{c.state, c, c.state.Time, c.index, c.out.Item, c.state.Rules}
+	return books{c.state, c, c.state.Time, c.index, c.out.Item, c.state.Rules, nil}
 }
 func (c *command) put(key string, value []byte)   { c.state.put(key, value) }
 func (c *command) setTimer(t *timers.Timer) error { return c.state.Timers.Set(t) }

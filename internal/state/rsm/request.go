@@ -48,6 +48,7 @@ const (
 	RequestDirect  // as RequestBegin, with Reply and Type of the participant, Number: how many ns the caller waits, or 0. It is in no entry
 	RequestVoted   // courier. See Request.Voted
 	RequestDecline // Number: the Status to answer
+	RequestHistory // see HistoryRequest. It needs HistoryRules
 	requestKinds
 )
 
@@ -111,7 +112,7 @@ func (r *Request) Begins() bool { return r.Kind == RequestBegin || r.Kind == Req
 // session, since callers can use up those of its group and the slots of its node.
 func NeedsNoSession(request []byte) bool {
 	switch RequestKind(request[0]) {
-	case RequestDecide, RequestResolve, RequestInquire, RequestChores, RequestFallBack, RequestRelease:
+	case RequestDecide, RequestResolve, RequestInquire, RequestChores, RequestFallBack, RequestRelease, RequestHistory:
 		return true
 	}
 	return false
@@ -219,6 +220,8 @@ type books struct {
 	item  int
 	// Rules hides the state's version, which is behind while a leader evaluates the entry that raises it.
 	Rules uint8
+
+	recorder *recorder // nil unless a leader evaluates an object with history
 }
 
 func (b books) set(key string, value []byte) { b.to.put(key, value) }
@@ -274,6 +277,8 @@ func (c *clerk) answer(r *Request) (Answer, error) {
 		return Answer{Number: c.cancelTimers(r)}, nil
 	case RequestSkipItem:
 		return c.skipItem(r)
+	case RequestHistory:
+		return c.serveHistory(r)
 	case RequestChores:
 		return Answer{}, c.chores(r.Body)
 	case RequestBegin:
@@ -377,7 +382,7 @@ func Passes(it *Item, holder ID) bool {
 		return false
 	case ItemRequest:
 		switch r := peekItem(it.Body); r.Kind {
-		case RequestCommand, RequestBegin, RequestDeliver, RequestSkipItem, RequestDirect, RequestVoted:
+		case RequestCommand, RequestBegin, RequestDeliver, RequestSkipItem, RequestDirect, RequestVoted, RequestHistory:
 			return false
 		case RequestCollect:
 			return r.ID != holder

@@ -43,6 +43,7 @@ var refusals = [...]error{
 	group.ErrTooManyKeys,
 	group.ErrTooManyMessages,
 	group.ErrAborted,
+	group.ErrNoHistory,
 }
 
 // commandRefusals are those of the refusals that a command can have.

@@ -40,6 +40,8 @@ const (
 	DirectRules = StreamRules
 	// EditRules know the edits of operators, see edit.go.
 	EditRules = StreamRules
+	// HistoryRules know the history of objects, and the commit times of transactions. See history.go.
+	HistoryRules = StreamRules
 	// NewestRules is the newest version that this program knows.
 	NewestRules = StreamRules
 )

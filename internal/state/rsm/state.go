@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // EndedSeal is the seal of a group that has ended itself. No removal has such a number, so nothing opens the group again.
@@ -17,6 +18,7 @@ const EndedSeal = math.MaxUint64
 type Identity struct {
 	Group      ident.GroupID
 	Name       string
+	Created    int64 // when the group was added, in ns since 1970
 	Type       group.Type
 	Guard      Guard        // may be nil
 	Clock      func() int64 // times the reads of rows on disk, see tables.Usage. It may be nil
@@ -104,8 +106,10 @@ func (s *State) SealedError() error {
 
 // Meta returns what the commands of the entry at an index get, while it is applied.
 func (s *State) Meta(index uint64) group.Meta {
-	return group.Meta{Group: s.Group, Name: s.Name, Index: index, Time: time.Unix(0, s.Time).UTC(), Behavior: s.Behavior, Rules: int(s.Rules)}
+	return group.Meta{Group: s.Group, Name: s.Name, Index: index, Time: timeOf(s.Time), Behavior: s.Behavior, Rules: int(s.Rules)}
 }
+
+func timeOf(ns int64) time.Time { return time.Unix(0, ns).UTC() }
 
 // Query answers from the state. rules is the newest version that the reader of the answer knows.
 func (s *State) Query(query []byte, rules int) ([]byte, error) {
@@ -116,6 +120,9 @@ func (s *State) Query(query []byte, rules int) ([]byte, error) {
 func (s *State) QueryMetered(query []byte, rules int, used *tables.Usage) ([]byte, error) {
 	meta := s.Meta(max(s.Index, s.begun))
 	meta.Rules = rules
+	if query, at := typedef.CutAsOf(query); at != 0 {
+		return s.queryAsOf(meta, at, query, used)
+	}
 	if s.Object != nil {
 		return s.queryObject(meta, query, used)
 	}

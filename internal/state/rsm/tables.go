@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
@@ -28,7 +29,8 @@ type Leader struct {
 	Members tables.Members
 	// DiskFull leaves out upkeep: there is only room for the small entries that free space.
 	DiskFull bool
-	Observer Observer // may be nil
+	Observer Observer        // may be nil
+	History  *history.Policy // what the fleet says about the type, nil if nothing
 }
 
 // Rows returns the rows of the group's tables.
@@ -59,15 +61,23 @@ func (s *State) Tables() []tables.Info {
 func (s *State) hasEffect(action, key string) bool { return s.Effects.Find(action, key) != nil }
 
 func (s *State) keepsUp() bool {
-	return s.Object != nil && s.Object.rows != nil && s.Sealed == 0 && s.Build.Schema() != nil
+	return s.Object != nil && s.Object.rows != nil && s.Sealed == 0 && s.Build.Schema() != nil && !s.Ledger.Dormant() && !s.Ledger.Frozen()
 }
 
-// UpkeepDue returns when the tables need an entry, by the group's time. It is 0 for never, and depends on the build.
+// UpkeepDue returns when the tables or the history need an entry, by the group's time. It is 0 for never, and depends on the build.
 func (s *State) UpkeepDue() int64 {
 	if !s.keepsUp() {
-		return 0
+		return s.historyDue()
 	}
-	return s.Build.Schema().Due(s.Object.rows, s.Time, s.hasEffect)
+	return earliest(s.historyDue(), s.Build.Schema().Due(s.Object.rows, s.Time, s.hasEffect))
+}
+
+// earliest returns the earlier of two times, of which 0 is never.
+func earliest(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return a + b
+	}
+	return min(a, b)
 }
 
 // TablesBehind reports whether the next entry would begin something that the builds have added or dropped.
@@ -77,11 +87,10 @@ func (s *State) TablesBehind(members tables.Members) bool {
 
 // NextDue returns when the first timer fires or the tables need an entry, 0 for never.
 func (s *State) NextDue() int64 {
-	timer, upkeep := s.Timers.Next(), s.UpkeepDue()
-	if timer == 0 || upkeep == 0 {
-		return timer + upkeep
+	if s.Ledger.Frozen() {
+		return s.UpkeepDue()
 	}
-	return min(timer, upkeep)
+	return earliest(s.Timers.Next(), s.UpkeepDue())
 }
 
 // CheckOrder returns an error if an effect is the batch of a consumer, and an older one is pending, which an ended group of the name has left.
@@ -108,10 +117,17 @@ func IsBatch(d typedef.Definition, e *timers.Effect) bool {
 
 // queryMeta lets a query read rows. It adds them to used, unless that is nil.
 func (s *State) queryMeta(meta group.Meta, from rows.Reader, used *tables.Usage) group.Meta {
+	if _, past := from.(*history.Past); past { // the checks of keys hold only for the present rows
+		return s.readingMeta(meta, from, nil, used)
+	}
+	return s.readingMeta(meta, from, s.keyChecks(), used)
+}
+
+func (s *State) readingMeta(meta group.Meta, from rows.Reader, keys *tables.KeyChecks, used *tables.Usage) group.Meta {
 	if s.Build.Schema() == nil {
 		return meta
 	}
-	typedef.Attach(&meta, typedef.Command{Tables: s.metered(tables.Reading(from, s.keyChecks()), used)})
+	typedef.Attach(&meta, typedef.Command{Tables: s.metered(tables.Reading(from, keys), used)})
 	return meta
 }
 
@@ -199,7 +215,7 @@ func (e *evaluator) writing() *tables.Tx {
 	s := e.state
 	if e.tables == nil {
 		e.tables = &tables.Leader{Journal: e.journal(), Members: e.leader.Members, Effects: &e.trial, Group: s.Name, Now: e.now}
-		e.tables.NamesStreams, e.tables.Keys = e.meta.Rules >= StreamRules, s.keyChecks()
+		e.tables.NamesStreams, e.tables.Keys, e.tables.KeepsHistory = e.meta.Rules >= StreamRules, s.keyChecks(), e.history != nil
 		e.shared = s.metered(tables.Writing(e.tables), &e.usage)
 		// A command may run just before it wakes its group. Any later life than the last one will do for it.
 		id := hashOf(appendNumbers(nil, uint64(s.Group), uint64(e.leader.Created), (s.Ledger.Life()+1)/2))
@@ -229,15 +245,20 @@ func (e *evaluator) keepUp(items []Item) {
 		return
 	}
 	_ = s.before(0, upkeepOperation)
-	if e.writing().Begin(s.Build.Schema()).Upkeep(s.Index); e.rows.Len() > 0 {
-		e.appendResult(Item{}, &Run{}, nil)
-		e.Timers++
+	before := e.journal().Len()
+	if e.writing().Begin(s.Build.Schema()).Upkeep(s.Index); e.rows.Len() == before {
+		return
 	}
+	if e.history != nil {
+		e.history.label.Operation = OperationUpkeep
+	}
+	e.appendUpkeep()
 }
 
 // spareUnconsumed turns the end of an unused object into a use while a consumer lacks items. The leader's timers know only the streams of its own build.
-func (o *Object) spareUnconsumed(items []Item) []Item {
-	if len(items) == 0 || items[0].Kind != ItemEndUnused || !tables.Unconsumed(o.Rows()) {
+// It does the same while the object is frozen.
+func (s *State) spareUnconsumed(items []Item) []Item {
+	if len(items) == 0 || items[0].Kind != ItemEndUnused || !s.Ledger.Frozen() && !tables.Unconsumed(s.Object.Rows()) {
 		return items
 	}
 	return append([]Item{{Kind: ItemTime}}, items[1:]...)

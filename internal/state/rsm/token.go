@@ -28,7 +28,9 @@ func (m *tokenRunner) runCommand(command []byte) ([]byte, bool, error) {
 // runFor is run for the caller with a token, whose name may be empty.
 func (c *clerk) runFor(token string, command []byte) (result []byte, refused bool, err error) {
 	if c.object != nil {
-		c.object.token = token
+		if c.object.token = token; c.recorder != nil {
+			c.recorder.label.Token = token
+		}
 		defer func() { c.object.token = "" }()
 	} else if token != "" {
 		c.runner = &tokenRunner{c.runner.(*machineRunner), token}

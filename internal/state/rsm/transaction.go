@@ -44,6 +44,9 @@ type Lock struct {
 	Key         []byte   // its ID and the fingerprint, if the caller gave one, and one more byte if rememberBrief takes it. Only in the first group
 	KeyTime     time.Duration
 	Conflict    string // the participant at which the parallel attempt has ended, if it has
+	// Time and Label are only in an object that keeps history: the earliest time at which it can commit, and an encoded history.Label.
+	Time  int64
+	Label []byte
 
 	// A transient lock is never stored. So it can keep a small state, and the machine that has it, in place of a Change.
 	transient bool
@@ -63,7 +66,7 @@ type Decision struct {
 type Participant struct {
 	Name  string
 	Token uint64 // 0 if the transaction is aborted
-	// Outcome is the encoded one of a direct transaction, if the participant keeps the caller's key.
+	// Outcome is the encoded one of a direct transaction, if the participant keeps the caller's key. It is also there if it has a Time.
 	Outcome []byte
 }
 
@@ -141,6 +144,7 @@ func (c *clerk) hold(l *Lock, steps typedef.Steps) typedef.Outcome {
 	outcome := c.object.rehearse(l, steps)
 	if !outcome.Failed {
 		l.Results = outcome.Results
+		c.recorder.labelLock(l, steps, c.Name)
 		c.lock(l)
 		c.object.noteRehearsal(l, steps)
 	}
@@ -223,9 +227,11 @@ func (e *evaluator) ask(query []byte) (result []byte, err error) {
 	return work.query(meta, query)
 }
 
-// release removes a lock. With commit, what it has held back takes effect.
-func (c *clerk) release(l *Lock, commit bool) {
-	c.remove(lockKey)
+// release removes a lock. With commit, what it has held back takes effect. at is the Time of the transaction's outcome.
+func (c *clerk) release(l *Lock, commit bool, at int64) {
+	if c.remove(lockKey); commit {
+		c.recorder.commitAt(l, at)
+	}
 	if c.object != nil {
 		c.object.endRehearsal(l, commit)
 	}
@@ -285,7 +291,7 @@ func (c *clerk) begin(r *Request) (Answer, error) {
 	case len(own) < len(steps):
 		return Answer{Status: StatusPending, Body: l.ID[:]}, nil
 	default:
-		c.release(&l, true)
+		c.release(&l, true, 0)
 	}
 	return Answer{Body: c.conclude(&l, outcome)}, nil
 }
@@ -346,9 +352,15 @@ func (c *clerk) prepare(r *Request) (Answer, error) {
 		l = Lock{ID: r.ID, Coordinator: r.Name, Attempt: attempt}
 		outcome = c.hold(&l, steps)
 	}
-	a := outcomeAnswer(outcome)
+	return voteOf(&l, outcome), nil
+}
+
+// voteOf returns the answer to a prepare.
+func voteOf(l *Lock, o typedef.Outcome) Answer {
+	o.Time = l.Time
+	a := outcomeAnswer(o)
 	a.Number = l.Token
-	return a, nil
+	return a
 }
 
 // decide ends a transaction in its coordinator, unless that has happened before, or the attempt is over.
@@ -360,7 +372,12 @@ func (c *clerk) decide(id ID, d Decision) {
 	if !held || l.Coordinator != "" || l.Attempt != d.Attempt {
 		return
 	}
-	c.release(&l, !d.Outcome.Failed)
+	at := c.recorder.commitTime(d.Outcome.Time)
+	if c.release(&l, !d.Outcome.Failed, at); d.Outcome.Time != 0 {
+		for i := range d.Participants {
+			d.Participants[i].Outcome = outcomeAnswer(typedef.Outcome{Time: at}).Body
+		}
+	}
 	c.remember(id.key(recordOutcome), briefTime, ID{}, c.conclude(&l, d.Outcome))
 	if len(d.Participants) > 0 {
 		c.set(id.key(recordDecision), appendParticipants(nil, d.Participants))
@@ -380,11 +397,12 @@ func (c *clerk) collect(id ID) (Answer, error) {
 // resolve ends a transaction in a participant.
 func (c *clerk) resolve(id ID, token uint64, outcome []byte) {
 	if l, held := c.Ledger.Lock(id); held && l.Coordinator != "" {
-		c.release(&l, l.Token == token)
 		if len(outcome) == 0 {
+			c.release(&l, l.Token == token, 0)
 			return
 		}
-		if o, err := typedef.OutcomeFormat.Decode(outcome); err == nil {
+		o, err := typedef.OutcomeFormat.Decode(outcome)
+		if c.release(&l, l.Token == token, o.Time); err == nil {
 			c.conclude(&l, o)
 		}
 	}

@@ -29,7 +29,7 @@ func (c *clerk) fallBack(id ID, conflict string) Answer {
 // releaseAttempt drops a participant's lock, unless another attempt has it.
 func (c *clerk) releaseAttempt(id ID, attempt Attempt) {
 	if l, held := c.Ledger.Lock(id); held && l.Coordinator != "" && l.Attempt == attempt {
-		c.release(&l, false)
+		c.release(&l, false, 0)
 	}
 }
 

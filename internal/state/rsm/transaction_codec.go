@@ -10,7 +10,7 @@ import (
 
 // Each transaction writes and reads these several times, so they do without reflection. Numbers are uvarints, and strings have their length before them.
 //
-//	lock         = transaction(16) flags(1) coordinator token change requests steps key keyTime [conflict] result*
+//	lock         = transaction(16) flags(1) coordinator token change requests steps key keyTime [conflict] [time label] result*
 //	decision     = outcome forget participants
 //	participants = (name token)* | 0 version(1) (name token outcome)*
 //
@@ -27,15 +27,20 @@ const (
 	lockDecides = 1 << iota
 	lockParallel
 	lockHasConflict
+	lockHasTime // it needs HistoryRules
 )
 
 func (l *Lock) encode() []byte {
-	flags := lockDecides*byteOf(l.Coordinator == "") | lockParallel*byteOf(l.Attempt == Parallel) | lockHasConflict*byteOf(l.Conflict != "")
+	flags := lockDecides*byteOf(l.Coordinator == "") | lockParallel*byteOf(l.Attempt == Parallel) | lockHasConflict*byteOf(l.Conflict != "") |
+		lockHasTime*byteOf(l.Time != 0)
 	b := make([]byte, 0, 96+len(l.Coordinator)+len(l.Change)+len(l.Requests)+len(l.Steps))
 	b = appendNumbers(appendStrings(append(append(b, l.ID[:]...), flags), l.Coordinator), l.Token)
 	b = appendNumbers(appendBytes(appendBytes(appendBytes(appendBytes(b, l.Change), l.Requests), l.Steps), l.Key), uint64(l.KeyTime))
 	if l.Conflict != "" {
 		b = appendStrings(b, l.Conflict)
+	}
+	if l.Time != 0 {
+		b = appendBytes(appendNumbers(b, uint64(l.Time)), l.Label)
 	}
 	for _, result := range l.Results {
 		b = appendBytes(b, result)
@@ -59,6 +64,9 @@ func decodeLock(b []byte) (Lock, bool) {
 	}
 	if flags&lockHasConflict != 0 {
 		l.Conflict = in.text()
+	}
+	if flags&lockHasTime != 0 {
+		l.Time, l.Label = int64(in.uvarint()), in.next()
 	}
 	for len(in.rest) > 0 && !in.failed {
 		l.Results = append(l.Results, in.next())

@@ -111,9 +111,7 @@ func (c *clerk) prepareDirect(r *Request) (Answer, error) {
 		l.Change, l.Requests = nil, nil
 		c.lock(&l)
 	}
-	a := outcomeAnswer(outcome)
-	a.Number = l.Token
-	return a, nil
+	return voteOf(&l, outcome), nil
 }
 
 // decideDirect serves a RequestVoted. The answer has the outcome, and the vote's token if the decision was recorded.
@@ -146,7 +144,7 @@ func (c *clerk) decideDirect(r *Request) (Answer, error) {
 	if !outcome.Failed {
 		to.Token = r.Number
 	}
-	if keyed && !first {
+	if keyed && !first || outcome.Time != 0 {
 		to.Outcome = a.Body
 	}
 	if to.MustHear() {
@@ -179,6 +177,12 @@ func (c *clerk) runOwnSteps(l *Lock, all typedef.Steps, token string, vote typed
 	}
 	outcome := SummarizeResults(results)
 	if !outcome.Failed {
+		c.recorder.labelLock(l, own, c.Name)
+		c.recorder.commitAt(l, vote.Time)
+		c.recorder.notePeer(all[theirs[0]].Group)
+		if vote.Time != 0 {
+			outcome.Time = c.recorder.commitTime(vote.Time)
+		}
 		c.object.commit(l)
 		c.object.committed = c.object.runsOf(own, ran.Results)
 	}

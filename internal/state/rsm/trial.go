@@ -20,6 +20,7 @@ type trial struct {
 	requests []byte // of the command that runs, see requestSchedule
 	undo     []func()
 	rows     *rows.Journal // nil until tables are used
+	history  *recorder     // nil unless the object keeps it
 	ended    bool
 	now      int64
 	item     int    // counts the results of the entry
@@ -74,7 +75,7 @@ func (t *trial) rollBack(to mark) {
 }
 
 func (t *trial) books() books {
-	return books{t.state, t, t.now, t.state.Index + 1, t.item, max(t.rules, t.state.Rules)}
+	return books{t.state, t, t.now, t.state.Index + 1, t.item, max(t.rules, t.state.Rules), t.history}
 }
 
 func (t *trial) put(key string, value []byte) {
@@ -115,6 +116,7 @@ func (t *trial) setTimer(timer *timers.Timer) error {
 		t.noRoom = group.ErrTooManyPending
 		return err
 	}
+	t.noteTimer(timer.Operation, timer.Key, old)
 	t.requests = appendSchedule(t.requests, timer)
 	t.undo = append(t.undo, func() {
 		if timers.Cancel(timer.Operation, timer.Key); old != nil {
@@ -127,6 +129,7 @@ func (t *trial) setTimer(timer *timers.Timer) error {
 func (t *trial) CancelTimer(operation, key string) {
 	timers := &t.state.Timers
 	if old := timers.Get(operation, key); old != nil {
+		t.noteTimer(operation, key, old)
 		timers.Cancel(operation, key)
 		t.requests = appendStrings(append(t.requests, requestCancelTimer), operation, key)
 		t.undo = append(t.undo, func() { _ = timers.Set(old) })

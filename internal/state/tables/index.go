@@ -104,6 +104,12 @@ func (tx *Tx) reindexOne(t *Table, s *storedIndex, key []byte, was, is *Keys) er
 	for _, indexed := range now {
 		switch {
 		case old.Has(indexed):
+		case tx.rewinds:
+			if s.Form.Unique && tx.has(space, indexed) {
+				s.Duplicates++
+				tx.set(duplicateSpace(space), indexed, []byte{})
+			}
+			tx.set(space, slices.Concat(indexed, key), entryValue(indexed))
 		case s.Form.Unique && tx.has(space, indexed):
 			return fmt.Errorf("table %q, index %q: %w", t.Name, s.Name, ErrDuplicate)
 		case s.Enforced && !s.Built && !tx.moved.indexed(i).Has(indexed):

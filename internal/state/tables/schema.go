@@ -11,6 +11,7 @@
 //	stream.go            streams; retention.go trims them
 //	consumer.go          their consumers; batch.go has what these get, and unkeyed.go the batches of release 4
 //	upkeep.go            what a leader does by itself
+//	rewind.go            putting old rows back
 //	describe.go          what operators see
 package tables
 

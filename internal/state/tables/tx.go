@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
 )
 
@@ -52,6 +53,7 @@ type Leader struct {
 	// NamesStreams says that no node runs release 4, which knows a batch only by the name of its consumer, and has no salts.
 	NamesStreams bool
 	Keys         *KeyChecks // may be nil if there are no rows
+	KeepsHistory bool       // the entry also has what a command overwrites
 
 	firstOwn map[string]uint64 // see NewCommand
 }
@@ -73,7 +75,8 @@ type Tx struct {
 	usage   *Usage // nil unless it is Metered
 	written int    // rows and items
 
-	moved *Keys // of the row that Rekey has just removed and now puts; else nil
+	moved   *Keys // of the row that Rekey has just removed and now puts; else nil
+	rewinds bool  // see PutBack
 
 	batched int // about what the items of this command would take in the batches of their consumers
 	began   int // the length of the journal
@@ -240,8 +243,8 @@ var errChangesTooMuch = fmt.Errorf("a command changes at most %d MiB of rows and
 func (tx *Tx) mayHaveGrown(from int64) error {
 	switch size, limit := tx.rows.Total().Bytes, cmp.Or(tx.schema.MaxBytes, DefaultMaxBytes); {
 	case size <= from:
-	case size > limit:
-		return fmt.Errorf("the tables would have %d bytes, and the limit is %d: %w", size, limit, ErrFull)
+	case size > limit && size-history.Bytes(tx.rows) > limit:
+		return fmt.Errorf("the tables would have %d bytes, and the limit is %d: %w", size-history.Bytes(tx.rows), limit, ErrFull)
 	case tx.leader.Members.ShortOfMemory():
 		return ErrNoMemory
 	case tx.leader.Members.ShortOfSpace():

@@ -68,6 +68,9 @@ type Outcome struct {
 	Failed  bool   `msgpack:"x"`
 	// Answered says that the failure is the operation's own error, and no refusal. Only groups get it, from version 4 of the rules on.
 	Answered bool `msgpack:"a,omitempty"`
+	// Time is 0 unless a participant keeps history, and only groups get it. In a vote it is the earliest time at which the participant can commit,
+	// and in a decision the time at which all do, in ns since 1970.
+	Time int64 `msgpack:"t,omitempty"`
 }
 
 // ForCaller returns a failed outcome as a caller gets it. The identity of the error takes the place of the results, which the callers of all

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/appversion"
 	"github.com/raftfleet/raftfleet/internal/state/codec"
 	"github.com/raftfleet/raftfleet/internal/state/edit"
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/outbox"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
 )
@@ -39,6 +40,8 @@ type Definition interface {
 	Tables() *tables.Schema
 	// EditForm returns an error unless this build has the table and all columns of an edit.
 	EditForm(*edit.Command) (edit.Form, error)
+	// History returns how much of it objects keep, and whether the build says so.
+	History() (p history.Policy, declared bool)
 	// OnDemand reports whether a command creates its group.
 	OnDemand() bool
 	// Lease returns the LeaseDrift of new groups, 0 if the type leaves that to the node's defaults.
@@ -131,6 +134,7 @@ const Discard = "\x00discard"
 
 // Operation returns the name of the operation in a command or query, "" if there is none.
 func Operation(command []byte) string {
+	command, _ = CutAsOf(command)
 	if len(command) == 0 || int(command[0]) >= len(command) {
 		return ""
 	}

@@ -20,7 +20,7 @@ var causes = [...]error{
 	group.ErrUnknownOperation, group.ErrInvalidArgument, group.ErrNoJSON, group.ErrPanicked, group.ErrStateTooLarge, group.ErrCannotEncode,
 	group.ErrStateMismatch, group.ErrTooManyMessages, group.ErrKeyReused, group.ErrTooManyKeys, group.ErrAborted, group.ErrResultLost,
 	group.ErrTableLimit, group.ErrNoMemory, group.ErrIndexNotReady, group.ErrDuplicate, group.ErrTrimmed, group.ErrStreamBroken, group.ErrNoSpace,
-	group.ErrTablesFull,
+	group.ErrTablesFull, group.ErrNoHistory,
 }
 
 // maxText limits the text of an error that is not a machine's. It may repeat what the client has sent.

@@ -129,7 +129,7 @@ func (ld *Leadership) tellErrands() {
 
 // tellUsed runs on the apply worker, or while machineMu is held.
 func (ld *Leadership) tellUsed() {
-	if ld.leading && ld.a.state.Build.Schema() != nil {
+	if ld.leading && (ld.a.state.Build.Schema() != nil || ld.a.state.Object.KeepsHistory()) {
 		ld.followKeyChecks()
 		ld.a.events.Used(&ld.a.state)
 	}

@@ -2,6 +2,7 @@ package applier
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -17,7 +18,9 @@ const MaxMomentState = 16 << 20
 // A Moment is a group between two entries. It can be read at any pace and without a lock, also after the member has stopped. It holds memory and disk
 // space until it is garbage.
 type Moment struct {
-	Rows *rows.Memory
+	Rows rows.Reader // ask Err after reading
+	// History is set in place of all other fields, if it is wanted.
+	History *rsm.History
 	// Keyed has those of Wanted.Keyed whose declared key fields hold for all rows.
 	Keyed []string
 	// Checking says that the member is still comparing keys, so a later Moment may have more in Keyed.
@@ -25,13 +28,24 @@ type Moment struct {
 	// Copied is the size of the state, if the apply worker had to encode it.
 	Copied int
 
-	write func(io.Writer) error
+	pinned *rows.Memory
+	write  func(io.Writer) error
+}
+
+// Err returns an error if rows may have seemed to be missing.
+func (m *Moment) Err() error {
+	if err := m.pinned.Err(); err != nil {
+		return fmt.Errorf("its rows: %v: %w", err, ErrStopped)
+	}
+	return rsm.Gap(m.Rows)
 }
 
 // Wanted says what a Moment needs beside the rows.
 type Wanted struct {
-	State bool
-	Keyed []string // names of tables
+	State   bool
+	Keyed   []string // names of tables
+	AsOf    int64    // a time in the past, or 0. See rsm.State.AsOf for its errors
+	History bool
 }
 
 // Moment returns what the member has applied. It fails if the group is closed or has ended.
@@ -43,13 +57,20 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 			return nil, sn.a.Ended()
 		case s.Sealed != 0: // it may be an archive, and another group may have the name
 			return nil, s.SealedError()
+		case want.History:
+			h, err := s.PinnedHistory(want.AsOf)
+			return &Moment{History: h}, cmp.Or(sn.a.Unread(s), err)
+		case want.AsOf != 0:
+			m, err := pastMoment(s, want.AsOf)
+			return m, cmp.Or(sn.a.Unread(s), err)
 		case s.Ledger.Dormant():
 			return nil, rsm.ErrDormant
 		}
 		defer sn.a.guard.slot.Wait()
-		m = &Moment{Rows: s.PinnedRows()}
+		m = &Moment{pinned: s.PinnedRows()}
+		m.Rows = rsm.Shown(m.pinned)
 		for _, table := range want.Keyed {
-			if s.ProveKeyFields(table) {
+			if !s.Ledger.Frozen() && s.ProveKeyFields(table) {
 				m.Keyed = append(m.Keyed, table)
 			}
 		}
@@ -66,6 +87,12 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 		}
 		return m, err
 	})
+}
+
+func pastMoment(s *rsm.State, at int64) (*Moment, error) {
+	pinned := s.PinnedRows()
+	past, state, err := s.AsOf(pinned, at)
+	return &Moment{Rows: past, pinned: pinned, write: func(w io.Writer) error { _, err := w.Write(state); return err }}, err
 }
 
 func (m *Moment) capture(s *rsm.State, rules int) (err error) {

@@ -35,6 +35,7 @@ type Kind struct {
 	Translates       bool               // see rsm.Build.MayTranslate
 	Object, Pristine bool               // as in rsm.State
 	Behavior         int                // likewise
+	History          bool               // the object keeps one
 }
 
 var sharedKinds intern.Recent[Kind]
@@ -65,7 +66,7 @@ func (p *published) publish(s *rsm.State) {
 	if s.Time != p.time.Load() {
 		p.publishSettings(s)
 	}
-	now := Kind{Definition: s.Build.Definition(), Translates: s.Build.MayTranslate(), Object: s.IsObject(), Pristine: s.Pristine(), Behavior: s.Behavior}
+	now := Kind{Definition: s.Build.Definition(), Translates: s.Build.MayTranslate(), Object: s.IsObject(), Pristine: s.Pristine(), Behavior: s.Behavior, History: s.Object.KeepsHistory()}
 	if was := p.kind.Load(); was == nil || *was != now {
 		p.kind.Store(sharedKinds.Of(now))
 	}
@@ -89,7 +90,7 @@ var lastTimerOperations atomic.Pointer[TimerOperations]
 // publishTimers is the part of publish for the timers.
 func (p *published) publishTimers(s *rsm.State) {
 	timers, was := &s.Timers, p.timerOperations.Load()
-	if timers.Len()+len(timers.Held()) == 0 && was == nil && s.Build.Schema() == nil {
+	if timers.Len()+len(timers.Held()) == 0 && was == nil && s.Build.Schema() == nil && !s.Object.KeepsHistory() && p.nextTimer.Load() == 0 {
 		return // nothing to publish, as in most groups
 	}
 	switch now := (TimerOperations{timers.Operations(), s.Unrunnable(), timers.Held(), timers.WaitingOperations()}); {
@@ -197,10 +198,10 @@ func (p *published) Comparable() bool { return p.comparable.Load() }
 // Unloaded reports whether StopIdle has succeeded. Another member may be loaded in place of this one.
 func (p *published) Unloaded() bool { return p.unloaded.Load() }
 
-// DeclaresTables reports whether the group is an object whose type has tables in this build.
+// DeclaresTables reports whether the group is an object whose type has tables in this build, or that has rows for its history.
 func (p *published) DeclaresTables() bool {
 	k := p.Kind()
-	return k != nil && k.Object && k.Definition != nil && k.Definition.Tables() != nil
+	return k != nil && k.Object && (k.History || k.Definition != nil && k.Definition.Tables() != nil)
 }
 
 // ForgetDrift makes the next command or query report the drift again.

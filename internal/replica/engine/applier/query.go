@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // Queries answers the queries and watches of a member, and lists what is pending. Callers run them on their own goroutines.
@@ -50,7 +51,8 @@ func (qs *Queries) Query(ctx context.Context, q []byte) ([]byte, error) {
 		return nil, err
 	}
 	result, answered, err := qs.queryInTurn(ctx, q)
-	if h := qs.a.hooks; answered && h != nil && h.OnQuery != nil {
+	if h := qs.a.hooks; answered && h != nil && h.OnQuery != nil && !rsm.Says(err, rsm.ErrUnsettled) && !rsm.Says(err, rsm.ErrAbsent) {
+		q, _ := typedef.CutAsOf(q)
 		qs.a.node.Calls.Run(qs.a.spec.Group, qs.a.spec.Name, &qs.slowQueries, func(slot *watchdog.Slot) {
 			slot.Set(watchdog.Hook, []byte("OnQuery"), 0)
 			defer qs.a.catchPanic("OnQuery") // the answer still counts
@@ -76,7 +78,9 @@ func (qs *Queries) queryMachine(ctx context.Context, q []byte) (result []byte, a
 		return nil, false, fmt.Errorf("group %q: %w", qs.a.spec.Name, qs.a.state.SealedError())
 	}
 	if err := qs.a.state.Gone(qs.a.ReadableRules()); err != nil {
-		return nil, false, fmt.Errorf("group %q: %w", qs.a.spec.Name, err)
+		if _, at := typedef.CutAsOf(q); at == 0 {
+			return nil, false, fmt.Errorf("group %q: %w", qs.a.spec.Name, err)
+		}
 	}
 	result, answered, err = qs.queryLocked(ctx, q)
 	if qs.a.state.Build.Schema() != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
 )
@@ -37,6 +38,7 @@ const (
 	TablesFull      FindingKind = "tables_full"
 	ConsumerUnknown FindingKind = "consumer_unknown"
 	ConsumerBehind  FindingKind = "consumer_behind"
+	HistoryShort    FindingKind = "history_short" // Part has the cause, Since the beginning, and Limit the window
 )
 
 // TableBytes returns how many bytes the tables of an object have, and may have.
@@ -44,17 +46,24 @@ func TableBytes(s *rsm.State) (used, limit int64) {
 	if schema := s.Build.Schema(); schema != nil {
 		limit = schema.MaxBytes
 	}
-	return s.Object.Rows().Total().Bytes, cmp.Or(limit, tables.DefaultMaxBytes)
+	return s.Object.Rows().Total().Bytes - history.Bytes(s.Object.Rows()), cmp.Or(limit, tables.DefaultMaxBytes)
 }
 
 // Examine returns the findings of a state. A consumer is behind if it has not taken an item from before a time.
-func Examine(s *rsm.State, before int64) (all []Finding) {
+func Examine(s *rsm.State, before, now int64) (all []Finding) {
 	if s.Object.Rows().Total().Rows == 0 {
 		return nil
 	}
 	add := func(kind FindingKind, table, part string, count int64) *Finding {
 		all = append(all, Finding{Subject: Subject{kind, s.Type.TypeName(), table, part}, Group: s.Name, Count: count})
 		return &all[len(all)-1]
+	}
+	if r := s.Object.History(); r != nil && r.Shortened(now) {
+		f := add(HistoryShort, "", r.Cause.String(), 0)
+		f.Since, f.Limit = r.Since, int64(r.Policy.Keep)
+	}
+	if s.Ledger.Dormant() {
+		return all
 	}
 	if used, limit := TableBytes(s); s.Build.Schema() != nil && used >= limit-limit/10 {
 		add(TablesFull, "", "", used).Limit = limit

@@ -1,0 +1,48 @@
+package grouptest
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+// askPast answers a query with group.AsOf as a fleet does, but refuses every time after the group's. The caller holds the lock.
+func (g *Group) askPast(name string, query []byte, o *calloption.Options) ([]byte, error) {
+	refuse := func(err error) ([]byte, error) {
+		return nil, &group.CallError{Op: "query", Group: name, Outcome: group.Final, Err: err}
+	}
+	at, policy := time.Unix(0, o.AsOf).UTC(), history.Policy{}
+	if d := typedef.Of(g.typ); d != nil {
+		policy, _ = d.History()
+	}
+	if r := g.live.Object.History(); r != nil {
+		policy = r.Policy
+	}
+	switch {
+	case policy.Keep == 0:
+		return refuse(fmt.Errorf("type %q keeps none: use KeepHistory: %w", g.typ.TypeName(), group.ErrNoHistory))
+	case at.After(g.now):
+		return refuse(fmt.Errorf("%s is in the future: %w", history.Format(o.AsOf), group.ErrNoHistory))
+	}
+	if !g.ended() {
+		vacant, used := g.vacant, g.used
+		g.propose(g.requestItem(new(rsm.HistoryRequest(rsm.HistorySettle, history.Rewind{To: o.AsOf}))))
+		g.vacant, g.used = vacant, used
+		if result, err := g.ask("query", name, typedef.AsOf(query, o.AsOf)); !rsm.Says(err, rsm.ErrAbsent) {
+			return result, err
+		}
+	}
+	switch {
+	case g.now.Sub(at) > policy.Keep:
+		return refuse(fmt.Errorf("%s has left the window: %w", history.Format(o.AsOf), group.ErrNoHistory))
+	case o.OnDemand == nil:
+		return refuse(fmt.Errorf("it did not exist at %s: %w", history.Format(o.AsOf), group.ErrNoGroup))
+	}
+	result, err := rsm.QueryNew(g.typ, name, at, query)
+	return answer("query", name, rsm.EncodeAnswer(result, err, rsm.NewestRules))
+}

@@ -1,0 +1,65 @@
+package group
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+// ErrNoHistory means that a query with [AsOf] cannot be answered for its time. The type keeps no history, the time is in the future or before the
+// history begins, an index was not ready then, or the object has since been removed, restored or recovered. The text says which.
+var ErrNoHistory = history.ErrUnknown
+
+// KeepHistory makes each object of the type keep what its commands overwrite, for a window of 1 second to 10 years. Queries can then read the past
+// with [AsOf], and operators can list the changes and rewind the object. An object that ends keeps its history until the window has passed.
+//
+// History takes disk space and holds deleted data. It never makes a command fail: if it reaches [Definition.MaxHistoryBytes] or a disk runs short,
+// the window shrinks, and fleetctl doctor reports that.
+//
+// The fleet follows the build that has started last. A build without this call changes nothing, so history survives a rollback. To turn it off
+// and delete it, give a window of 0. An operator's setting overrides the call.
+//
+// Call it in package variables. It panics for another window, or if d is not from [DefineObject]. It returns d.
+func (d *Definition[S]) KeepHistory(window time.Duration) *Definition[S] {
+	d.kept.Keep, d.declaresHistory = window, true
+	return d.checkHistory("KeepHistory")
+}
+
+// MaxHistoryBytes limits the history of one object: up to 64 GiB, and 1 GiB by default or for 0. Beyond it, the oldest changes are dropped.
+// History does not count toward [Definition.MaxTableBytes].
+//
+// Call it in package variables, beside [Definition.KeepHistory]. It panics like that. It returns d.
+func (d *Definition[S]) MaxHistoryBytes(n int64) *Definition[S] {
+	d.kept.Limit = n
+	return d.checkHistory("MaxHistoryBytes")
+}
+
+func (d *Definition[S]) checkHistory(method string) *Definition[S] {
+	if d.mustBeOpen(); !d.object {
+		panic(fmt.Sprintf("group: type %q: %s: only objects have a history: use group.DefineObject", d.name, method))
+	}
+	if err := d.kept.Check(); err != nil {
+		panic(fmt.Sprintf("group: type %q: %s: %v", d.name, method, err))
+	}
+	return d
+}
+
+func (t *typedDefinition[S]) History() (history.Policy, bool) { return t.kept, t.declaresHistory }
+
+// AsOf runs a query on an object as it was at a time, with the state, tables, indexes and streams that it had then. The type needs
+// [Definition.KeepHistory]. Old values go through today's renames and migrations. The query's [Meta] has that time, and no Index.
+//
+// The same time always gives the same answer. Across objects with history, no time shows half of a transaction, or a message that has
+// arrived and was not yet sent. To guarantee that, a query may wait for a transaction, and the first one of an idle object writes to its log.
+//
+// Before its first successful command and after its end, an object does not exist: the error is [ErrNoGroup], or a type with [OnDemand] answers from a
+// new state. If the past is not known, the error is [ErrNoHistory]. That includes times more than 2 s in the future.
+//
+// Commands ignore the option, and a watch fails with [ErrInvalidArgument].
+func AsOf(t time.Time) CallOption {
+	at := typedef.Moment(t)
+	return func(o calloption.Options) calloption.Options { o.AsOf = at; return o }
+}

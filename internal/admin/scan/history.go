@@ -1,0 +1,267 @@
+package scan
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/projection"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+// A scan can also put a question to the history of each object. The answer is one row, whose cells are JSON.
+
+const (
+	// The limits of a page of changes. It ends early once it has so many bytes.
+	defaultChanges, mostChanges, changesBytes = 100, 1000, 2 << 20
+	// maxShownBytes limits one value in a change.
+	maxShownBytes = 64 << 10
+	// The limits of the plan for one object.
+	plannedChanges, plannedTimers, plannedPeers = 10, 100, 10_000
+)
+
+// A question asks for a page of changes or, without a filter, for the plan of a rewind to the time of the scan.
+type question struct {
+	Filter     *view.HistoryFilter
+	FireTimers bool
+}
+
+// A Plan is what a rewind would do to one object.
+type Plan struct {
+	view.ObjectRewind
+	Peers   []string // see history.Label
+	Problem string
+}
+
+// History returns a page of the changes of an object.
+func (s *Scanner) History(ctx context.Context, name, typeName string, f view.HistoryFilter) (h view.History, err error) {
+	if _, err := parsePosition(f.Before); err != nil || f.Limit < 0 || f.Limit > mostChanges {
+		return h, fmt.Errorf("%w: give a limit of at most %d, and the cursor of an earlier page or none", group.ErrInvalidArgument, mostChanges)
+	}
+	q := relation.Scan{Parts: []relation.Part{statesOf(typeName, relation.Objects{Names: []string{name}})}}
+	err = s.scan(ctx, q, &question{Filter: &f}, func(b relation.Batch) error {
+		if b.Rows == 0 {
+			return nil
+		}
+		return json.Unmarshal(b.Cells, &h)
+	})
+	if err == nil && h.Group == "" {
+		err = fmt.Errorf("object %q has never been used, or is gone: %w", name, group.ErrNoHistory)
+	}
+	return h, err
+}
+
+// Plans calls emit with the plan of each object that is selected. An object that cannot be read has only a Problem.
+func (s *Scanner) Plans(ctx context.Context, types []string, objects relation.Objects, to time.Time, fireTimers bool, emit func(Plan)) error {
+	q := relation.Scan{AsOf: to, Partial: true}
+	for _, name := range types {
+		q.Parts = append(q.Parts, statesOf(name, objects))
+	}
+	return s.scan(ctx, q, &question{FireTimers: fireTimers}, func(b relation.Batch) (err error) {
+		p := Plan{Problem: b.Skipped}
+		if b.Rows > 0 {
+			err = json.Unmarshal(b.Cells, &p)
+		}
+		if p.Name = b.Object; p.Name != "" {
+			emit(p)
+		}
+		return err
+	})
+}
+
+func statesOf(typeName string, objects relation.Objects) relation.Part {
+	return relation.Part{Table: relation.Table{Type: typeName, Kind: relation.States}, Objects: objects}
+}
+
+// answer adds the answer to the cursor's question.
+func (c *cursor) answer(ctx context.Context, h *rsm.History, g *target, p piece) (err error) {
+	a := answering{cursor: c, ctx: ctx, History: h, values: projection.NewValues(c.Types[g.Type])}
+	var text []byte
+	if c.question.Filter != nil {
+		page := view.History{Group: g.Name, Type: g.Type}
+		if err = a.list(&page, c.question.Filter); err == nil {
+			text, err = json.Marshal(page)
+		}
+	} else {
+		var plan Plan
+		if err = a.plan(&plan); err == nil {
+			text, err = json.Marshal(plan)
+		}
+	}
+	if unread := h.Rows.Err(); unread != nil {
+		return fmt.Errorf("its rows: %v: %w", unread, engine.ErrStopped)
+	} else if err != nil {
+		return err
+	}
+	c.cells, p.Rows, p.Bytes = append(c.cells, text...), 1, len(text)
+	return c.add(ctx, p, 0)
+}
+
+// answering is the work on one object.
+type answering struct {
+	*rsm.History
+	cursor *cursor
+	ctx    context.Context
+	values *projection.Values
+	steps  int
+}
+
+// step counts some work, and keeps the pace of scans.
+func (a *answering) step() error {
+	if a.steps++; a.steps%stepRows != 0 {
+		return nil
+	}
+	return a.cursor.add(a.ctx, piece{}, 0)
+}
+
+func parsePosition(cursor string) (p history.Position, err error) {
+	if cursor != "" {
+		_, err = fmt.Sscanf(cursor, "%d-%d", &p.Time, &p.Number)
+	}
+	return p, err
+}
+
+func (a *answering) list(page *view.History, f *view.HistoryFilter) error {
+	page.Keep, page.Bytes, page.Changes = a.Policy.Keep.Seconds(), history.Bytes(a.Rows), []view.Change{}
+	if a.Since != 0 {
+		page.Since, page.Cause = time.Unix(0, a.Since).UTC(), a.Cause.String()
+	}
+	keep := func(space, key string) bool {
+		return (f.Table == "" || f.Table == tableOf(space)) && (f.Key == "" || key == f.Key || key == strconv.Quote(f.Key))
+	}
+	var from history.Position
+	if !f.Since.IsZero() {
+		from.Time = typedef.Moment(f.Since)
+	}
+	before, _ := parsePosition(f.Before)
+	size := 0
+	for c := range history.Changes(a.Rows, from, before, true) {
+		if len(page.Changes) >= cmp.Or(f.Limit, defaultChanges) || size > changesBytes {
+			page.Next = fmt.Sprintf("%d-%d", c.Time, c.Number+1)
+			return nil
+		}
+		if err := a.step(); err != nil {
+			return err
+		}
+		if f.Operation != "" && !slices.Contains(strings.Split(c.Operation, ", "), f.Operation) {
+			continue
+		}
+		for d, err := range a.Differences(c, keep) {
+			if err = cmp.Or(err, a.step()); err != nil {
+				return err
+			}
+			change := a.show(&d)
+			change.Time, change.Operation, change.Token = time.Unix(0, c.Time).UTC(), c.Operation, c.Token
+			page.Changes, size = append(page.Changes, change), size+len(change.Old)+len(change.New)
+		}
+	}
+	return nil
+}
+
+func (a *answering) plan(p *Plan) error {
+	to := a.cursor.asOf
+	p.Changes = []view.Change{}
+	for d, problem := range a.Rewinding(to, a.cursor.question.FireTimers, a.cursor.Router.Clock.Now().UnixNano()) {
+		if problem != nil {
+			p.Problem = problem.Error()
+			return nil
+		}
+		if err := a.step(); err != nil {
+			return err
+		}
+		if d.Fired {
+			if p.Fired++; len(p.FiredTimers) < plannedTimers {
+				p.FiredTimers = append(p.FiredTimers, d.Key)
+			}
+		}
+		if d.Fired = false; !d.Differs() {
+			continue
+		}
+		if *countOf(&p.RewindCounts, &d)++; len(p.Changes) < plannedChanges {
+			p.Changes = append(p.Changes, a.show(&d))
+		}
+		if d.Space == history.StateSpace && a.Dormant {
+			p.Revived = 1
+		} else if d.Space == history.StateSpace && len(d.New) == 0 {
+			p.Emptied = 1
+		}
+	}
+	peers := make(map[string]bool)
+	for c := range history.Changes(a.Rows, history.After(to), history.Position{}, false) {
+		for _, name := range c.Peers {
+			if !peers[name] && len(peers) < plannedPeers {
+				peers[name], p.Peers = true, append(p.Peers, name)
+			}
+		}
+		if err := a.step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func countOf(counts *view.RewindCounts, d *rsm.Difference) *int {
+	switch {
+	case d.Space == history.StateSpace:
+		return &counts.States
+	case d.Space == history.TimerSpace:
+		return &counts.Timers
+	case len(d.Old) == 0:
+		return &counts.Inserted
+	case len(d.New) == 0:
+		return &counts.Deleted
+	}
+	return &counts.Updated
+}
+
+func tableOf(space string) string {
+	switch space {
+	case history.StateSpace:
+		return view.StateTable
+	case history.TimerSpace:
+		return view.TimersTable
+	}
+	return space
+}
+
+func (a *answering) show(d *rsm.Difference) view.Change {
+	c := view.Change{Table: tableOf(d.Space), Key: d.Key, Kind: "update"}
+	switch c.Old, c.New = a.value(d.Space, d.Old, d.OldTimer), a.value(d.Space, d.New, d.NewTimer); {
+	case d.Fired:
+		c.Kind = "fire"
+	case c.Old == nil:
+		c.Kind = "insert"
+	case c.New == nil:
+		c.Kind = "delete"
+	}
+	return c
+}
+
+func (a *answering) value(space string, stored []byte, t *timers.Timer) (text json.RawMessage) {
+	switch {
+	case t != nil && t.Every != 0:
+		text = fmt.Appendf(nil, `{"at":%q,"every":%q}`, history.Format(t.At), time.Duration(t.Every))
+	case t != nil:
+		text = fmt.Appendf(nil, `{"at":%q}`, history.Format(t.At))
+	case len(stored) == 0:
+	case len(stored) > maxShownBytes:
+		text = fmt.Appendf(nil, `"(%d bytes)"`, len(stored))
+	case space == history.StateSpace:
+		text = a.values.JSON("", stored)
+	default:
+		text = a.values.JSON(space, stored)
+	}
+	return text
+}

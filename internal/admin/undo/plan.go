@@ -1,0 +1,120 @@
+package undo
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin/scan"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+)
+
+// listed is the length of the lists in a plan.
+const listed = 100
+
+// serves reports whether a group has its name.
+func serves(g *catalog.Group) bool { return g.Phase != catalog.Loading && g.Phase != catalog.Archived }
+
+func selects(r *catalog.Rewind, name string) bool {
+	return (r.Name == "" || name == r.Name) && strings.HasPrefix(name, r.Prefix)
+}
+
+// objectsOf returns the groups of a rewind. One that has begun leaves out those that were added later.
+func objectsOf(c *catalog.Machine, r *catalog.Rewind) []*catalog.Group {
+	return c.AllGroupsIf(func(g *catalog.Group) bool {
+		return serves(g) && selects(r, g.Name) && (r.Type == "" || g.Type == r.Type) && (r.Below == 0 || g.ID < r.Below)
+	})
+}
+
+// selected returns the groups of a rewind and their types. It fails unless each type has a history for the time, and for an object that has lost its.
+func (u *Undoer) selected(ctx context.Context, c *catalog.Machine, r *catalog.Rewind) (all []*catalog.Group, types []string, err error) {
+	if r.Name == "" && r.Prefix == "" && r.Type == "" {
+		return nil, nil, fmt.Errorf("%w: give the name of an object, a prefix or a type", group.ErrInvalidArgument)
+	}
+	if err := rsm.ErrFuture(r.To, u.Router.Clock.Now().UnixNano()); err != nil {
+		return nil, nil, err
+	}
+	all = objectsOf(c, r)
+	examples := make(map[string]string) // by type
+	for _, g := range all {
+		examples[g.Type] = cmp.Or(examples[g.Type], g.Name)
+	}
+	for _, h := range c.Histories() { // a type whose selected objects are all gone
+		for _, l := range h.Losses {
+			if (r.Type == "" || h.Type == r.Type) && selects(r, l.Name) && l.From <= r.To && r.To <= l.To {
+				return nil, nil, router.ErrLost(l.Name)
+			}
+		}
+	}
+	if len(all) == 0 {
+		return nil, nil, fmt.Errorf("no object that has been used matches: %w", group.ErrNoGroup)
+	}
+	ctx, cancel := u.Router.WithTimeout(ctx)
+	defer cancel()
+	types = slices.Sorted(maps.Keys(examples))
+	for _, name := range types {
+		if _, err := u.Router.LostAt(ctx, name, r.To); err != nil {
+			return nil, nil, fmt.Errorf("group %q: %w", examples[name], err)
+		}
+	}
+	return all, types, nil
+}
+
+// Plan returns what a rewind would do. It changes nothing.
+func (u *Undoer) Plan(ctx context.Context, o view.RewindOptions) (view.RewindPlan, error) {
+	c, err := u.catalog(ctx)
+	if err != nil {
+		return view.RewindPlan{}, err
+	}
+	return u.plan(ctx, c, new(rewindOf(o)))
+}
+
+func (u *Undoer) plan(ctx context.Context, c *catalog.Machine, r *catalog.Rewind) (view.RewindPlan, error) {
+	all, types, err := u.selected(ctx, c, r)
+	plan := view.RewindPlan{Selected: len(all), Objects: []view.ObjectRewind{}, Problems: []string{}}
+	if err != nil {
+		return plan, err
+	}
+	objects, outside := relation.Objects{Prefix: r.Prefix}, make(map[string]bool)
+	if r.Name != "" {
+		objects.Names = []string{r.Name}
+	}
+	err = u.Scanner.Plans(ctx, types, objects, time.Unix(0, r.To), r.FireTimers, func(p scan.Plan) {
+		if p.Problem != "" {
+			if plan.ProblemCount++; len(plan.Problems) < listed {
+				plan.Problems = append(plan.Problems, fmt.Sprintf("%s: %s", p.Name, p.Problem))
+			}
+			return
+		}
+		for _, name := range p.Peers {
+			if g, exists := c.Group(name); !selects(r, name) || r.Type != "" && exists && g.Type != r.Type {
+				outside[name] = true
+			}
+		}
+		add(&plan, p.ObjectRewind)
+	})
+	slices.SortFunc(plan.Objects, func(a, b view.ObjectRewind) int { return cmp.Compare(a.Name, b.Name) })
+	names := slices.Sorted(maps.Keys(outside))
+	plan.Outside, plan.OutsideCount = append([]string{}, names[:min(len(names), listed)]...), len(names)
+	return plan, err
+}
+
+func add(plan *view.RewindPlan, o view.ObjectRewind) {
+	if len(o.Changes) > 0 {
+		plan.Changed++
+	}
+	if len(plan.Objects) < listed && o.RewindCounts != (view.RewindCounts{}) {
+		plan.Objects = append(plan.Objects, o)
+	}
+	plan.States, plan.Inserted, plan.Updated, plan.Deleted = plan.States+o.States, plan.Inserted+o.Inserted, plan.Updated+o.Updated, plan.Deleted+o.Deleted
+	plan.Timers, plan.Fired, plan.Emptied, plan.Revived = plan.Timers+o.Timers, plan.Fired+o.Fired, plan.Emptied+o.Emptied, plan.Revived+o.Revived
+}

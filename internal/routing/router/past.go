@@ -1,0 +1,199 @@
+package router
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/base/tracing"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+// queryPast is tryQuery for a time. If the object did not exist then, the catalog must confirm that no other one had its name.
+func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string, query []byte, o calloption.Options, span tracing.Context, tries *int) ([]byte, error) {
+	at, onDemand := o.AsOf, o.OnDemand
+	if err := rsm.ErrFuture(at, r.Clock.Now().UnixNano()); err != nil {
+		return nil, err
+	}
+	ctx, cancel := scheduler.WithDeadline(ctx, r.Exec, deadline)
+	defer cancel()
+	o.OnDemand = nil
+	for round := 0; ; round++ {
+		result, err := r.tryQuery(ctx, deadline, name, typedef.AsOf(query, at), o, span, tries)
+		if errors.Is(err, group.ErrUnknownOperation) && r.Versions.KnowsRelease4Node() {
+			return nil, rsm.ErrHistoryTooEarly
+		}
+		if rsm.Says(err, rsm.ErrUnsettled) {
+			if err = r.Settle(ctx, name, 0, at); err == nil {
+				err = r.Backoff(ctx, round, nil) // a follower must hear of it, or a transaction has come in between
+			}
+			if err == nil {
+				continue
+			}
+		}
+		if !rsm.Says(err, rsm.ErrAbsent) && !errors.Is(err, group.ErrNoGroup) {
+			return result, err
+		}
+		if err := r.confirmAbsent(ctx, name, o.Type, at); err != nil {
+			return nil, err
+		}
+		if onDemand == nil {
+			return nil, fmt.Errorf("it did not exist at %s: %w", history.Format(at), group.ErrNoGroup)
+		}
+		return r.Calls.QueryNew(name, func(name string, _ time.Time, q []byte) ([]byte, error) {
+			return onDemand.Query(name, time.Unix(0, at).UTC(), q)
+		}, query)
+	}
+}
+
+func (r *Router) confirmAbsent(ctx context.Context, name, typeName string, at int64) error {
+	if typeName == "" {
+		reply, err := r.Locate(ctx, name)
+		if errors.Is(err, group.ErrNoGroup) {
+			return fmt.Errorf("it has no group now, and only its type can tell whether it had one: give the type: %w", group.ErrNoHistory)
+		} else if err != nil {
+			return err
+		}
+		typeName = reply.Type
+	}
+	lost, err := r.LostAt(ctx, typeName, at)
+	if slices.Contains(lost, name) {
+		return ErrLost(name)
+	}
+	return err
+}
+
+// ErrLost returns the error for one of the names that LostAt returns.
+func ErrLost(name string) error {
+	return fmt.Errorf("object %q was removed, restored or recovered after that time, so only a backup has it: %w", name, group.ErrNoHistory)
+}
+
+// Settle returns once nothing can commit at or before a time in an object. g is the only group that it may ask, or 0.
+func (r *Router) Settle(ctx context.Context, name string, g ident.GroupID, at int64) error {
+	for round := 0; ; round++ {
+		a, err := r.Request(ctx, name, g, rsm.HistoryRequest(rsm.HistorySettle, history.Rewind{To: at}))
+		if err != nil || a.Status == rsm.StatusDone {
+			return err
+		}
+		if err := r.Backoff(ctx, round, nil); err != nil {
+			return fmt.Errorf("%w; that time has not come for its leader, or a rewind is running", err)
+		}
+	}
+}
+
+// Request sends a request to a group, as Settle does. The error has no *group.CallError, since the request is not the caller's.
+func (r *Router) Request(ctx context.Context, name string, g ident.GroupID, request rsm.Request) (rsm.Answer, error) {
+	request.Cut = r.Clock.Cut()
+	result, err := r.Command(ctx, r.Exec.Now(), name, request.Encode(), func(calloption.Options) calloption.Options {
+		return calloption.Options{Request: true, Group: g}
+	})
+	if call, is := errors.AsType[*group.CallError](err); is {
+		err = call.Err
+	}
+	if err != nil {
+		return rsm.Answer{}, err
+	}
+	return rsm.DecodeAnswer(result)
+}
+
+// PastRequest is the body of rpc.OpPast.
+type PastRequest struct {
+	Type string
+	At   int64
+}
+
+// PastReply answers a PastRequest.
+type PastReply struct {
+	Lost    []string
+	Unknown []byte // see rsm.EncodeRefusal
+}
+
+// LostAt is catalog.Machine.LostAt, from any node. Afterwards, no new group can have a change at or before the time.
+func (r *Router) LostAt(ctx context.Context, typeName string, at int64) ([]string, error) {
+	reply, err := rpc.Decoded[PastReply](r.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpPast, PastRequest{typeName, at}), true, rpc.ServeTimeout))
+	if rpc.IsUnknownOperation(err) {
+		err = rsm.ErrHistoryTooEarly
+	} else if reply.Unknown != nil {
+		_, err = rsm.DecodeResult(reply.Unknown)
+	}
+	return reply.Lost, err
+}
+
+// ServePast serves a PastRequest on a node with the catalog.
+func (r *Router) ServePast(ctx context.Context, q PastRequest) (reply PastReply, err error) {
+	if reply.Lost, err = r.lostHere(ctx, q); errors.Is(err, group.ErrNoHistory) {
+		return PastReply{Unknown: rsm.EncodeRefusal(err)}, nil
+	}
+	return reply, err
+}
+
+func (r *Router) lostHere(ctx context.Context, q PastRequest) ([]string, error) {
+	if err := cmp.Or(rsm.ErrFuture(q.At, r.Clock.Now().UnixNano()), r.Groups.AllTold(ctx)); err != nil {
+		return nil, err
+	}
+	for round := 0; ; round++ {
+		c, err := r.HistoryCatalog(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if len(c.Restores().Incomplete()) > 0 {
+			return nil, fmt.Errorf("a restore is not complete, so objects may be missing: %w", group.ErrNoHistory)
+		}
+		if c.Time() > q.At {
+			return c.LostAt(q.Type, q.At, r.Clock.Now().UnixNano())
+		}
+		if round > 0 {
+			err = r.Backoff(ctx, round, nil)
+		}
+		if err == nil {
+			_, err = r.Propose(ctx, &catalog.PassTime{})
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// HistoryCatalog is CurrentCatalog for those who need its histories. A new fleet may not have heard yet which types have one.
+func (r *Router) HistoryCatalog(ctx context.Context) (*catalog.Machine, error) {
+	c, err := r.CurrentCatalog(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case !r.Versions.AllNewerThanRelease4() && r.Versions.KnowsRelease4Node():
+		return nil, rsm.ErrHistoryTooEarly
+	case !r.Versions.AllNewerThanRelease4():
+		return nil, fmt.Errorf("not all nodes have said yet that they know history: %w", rpc.ErrNobodyToAsk)
+	}
+	return c, r.DeclareHistories(ctx, c, false)
+}
+
+// DeclareHistories tells the catalog the policies of this build. Without replace, it leaves out the types for which the catalog has any.
+func (r *Router) DeclareHistories(ctx context.Context, c *catalog.Machine, replace bool) error {
+	told := false
+	for _, name := range slices.Sorted(maps.Keys(r.Histories)) {
+		own, known := r.Histories[name], c.History(name)
+		if known == nil && own.Keep != 0 || known != nil && replace && known.Declared != own {
+			if _, err := r.Propose(ctx, &catalog.SetHistory{Type: name, Policy: own}); err != nil {
+				return err
+			}
+			told = true
+		}
+	}
+	if !told {
+		return nil
+	}
+	return r.CatchUp(ctx)
+}

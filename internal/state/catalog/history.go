@@ -1,0 +1,236 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+)
+
+// An object knows its own past. But only the catalog can tell that a name had no other object at some time. An object that ends stays for as long as
+// its history, so the catalog needs to remember only those that were removed or replaced.
+//
+// Propose the commands of this file and of rewind.go only when all nodes know version 5 of the rules.
+
+const (
+	maxHistories = 10_000 // types
+	maxLosses    = 1000   // of one type
+)
+
+// A History says how much history the objects of a type keep.
+type History struct {
+	Type       string
+	Declared   history.Policy // by the build that has started last
+	Override   history.Policy
+	Overridden bool
+	// Since is the log time from which the catalog knows every object of the type that has existed.
+	Since  int64
+	Losses []Loss // the oldest first
+}
+
+// A Loss is an object whose history is gone. It had its name between two log times.
+type Loss struct {
+	Name     string
+	From, To int64
+}
+
+// Policy returns the one that is in force.
+func (h *History) Policy() history.Policy {
+	if h.Overridden {
+		return h.Override
+	}
+	return h.Declared
+}
+
+// Kept reports whether the type keeps any. h may be nil.
+func (h *History) Kept() bool { return h != nil && h.Policy().Keep != 0 }
+
+// Begins returns the earliest time for which the catalog knows the objects.
+func (h *History) Begins(now int64) int64 { return max(h.Since, now-int64(h.Policy().Keep)) }
+
+func policyFields(c *coder, p *history.Policy) {
+	keep := int64(p.Keep)
+	if c.int64(&keep); c.dec != nil {
+		p.Keep = time.Duration(keep)
+	}
+	c.int64(&p.Limit)
+}
+
+func (h *History) fields(c *coder) {
+	c.string(&h.Type, MaxName)
+	policyFields(c, &h.Declared)
+	policyFields(c, &h.Override)
+	c.bool(&h.Overridden)
+	c.int64(&h.Since)
+	list(c, &h.Losses, maxLosses, func(c *coder, l *Loss) {
+		c.string(&l.Name, MaxName)
+		c.int64(&l.From)
+		c.int64(&l.To)
+	})
+}
+
+// A Setter says whose policy a SetHistory has.
+type Setter uint8
+
+// The setters.
+const (
+	ByBuild    Setter = iota
+	ByOperator        // it overrides that of builds
+	ByNobody          // the operator's policy ends
+	ByErase           // no policy changes, and all objects of the type are about to drop their history
+)
+
+// SetHistory changes the policy of a type. Errors: group.ErrInvalidArgument and ErrLimit.
+type SetHistory struct {
+	Type   string
+	By     Setter
+	Policy history.Policy
+}
+
+func (s *SetHistory) fields(c *coder) {
+	c.string(&s.Type, MaxName)
+	enum(c, &s.By)
+	policyFields(c, &s.Policy)
+}
+
+func (s *SetHistory) check() error {
+	if err := s.Policy.Check(); err != nil || s.By > ByErase {
+		return refuse(group.ErrInvalidArgument, "type %q: %v", s.Type, cmp.Or(err, ErrBadCommand))
+	}
+	return checkName("type", s.Type)
+}
+
+func (s *SetHistory) apply(m *Machine, at moment) (func(*coder), error) {
+	next := History{Type: s.Type}
+	if old := m.histories[s.Type]; old != nil {
+		next = *old
+	} else if len(m.histories) == maxHistories {
+		return nil, refuse(ErrLimit, "%d types have a history", maxHistories)
+	}
+	if !m.hasAllGroupsEver() { // a longer window does not bring back those that are gone
+		next.Since = next.Begins(at.time)
+	}
+	switch s.By {
+	case ByBuild:
+		next.Declared = s.Policy
+	case ByErase:
+		next.Since = at.time
+	default:
+		next.Override, next.Overridden = s.Policy, s.By == ByOperator
+	}
+	m.putHistory(&next, at)
+	return nothing, nil
+}
+
+func (m *Machine) hasAllGroupsEver() bool {
+	return m.nextGroup == uint64(ident.Catalog)+1+uint64(m.groups.count)
+}
+
+// putHistory also forgets the losses that no read can reach.
+func (m *Machine) putHistory(h *History, at moment) {
+	if over := len(h.Losses) - maxLosses; over > 0 {
+		h.Since = max(h.Since, h.Losses[over-1].To+1)
+	}
+	if h.Losses = slices.DeleteFunc(slices.Clone(h.Losses), func(l Loss) bool { return l.To < h.Begins(at.time) }); len(h.Losses) == 0 {
+		h.Losses = nil
+	}
+	all := maps.Clone(m.histories)
+	if all == nil {
+		all = make(map[string]*History)
+	}
+	all[h.Type] = h
+	m.histories, m.hasLives = all, true
+	m.published.Store(&all)
+}
+
+// noteLoss is called when a group loses its name in another way than by ending.
+func (m *Machine) noteLoss(g *Group, at moment) {
+	if old := m.histories[g.Type]; old.Kept() && g.Phase.named() {
+		next := *old
+		next.Losses = append(slices.Clip(next.Losses), Loss{g.Name, g.Created, at.time})
+		m.putHistory(&next, at)
+	}
+}
+
+// forgetObjects is for a recovered catalog, which may lack the last losses.
+func (m *Machine) forgetObjects(at moment) {
+	for _, h := range m.sortedHistories() {
+		next := *h
+		next.Since = max(next.Since, at.time)
+		m.putHistory(&next, at)
+	}
+}
+
+func (m *Machine) sortedHistories() []*History { return sortHistories(m.histories) }
+
+func sortHistories(all map[string]*History) []*History {
+	return slices.SortedFunc(maps.Values(all), func(a, b *History) int { return cmp.Compare(a.Type, b.Type) })
+}
+
+// PassTime only moves the catalog's time, so that all later groups are created after it.
+type PassTime struct{}
+
+func (*PassTime) fields(*coder)                                {}
+func (*PassTime) check() error                                 { return nil }
+func (*PassTime) apply(*Machine, moment) (func(*coder), error) { return nothing, nil }
+
+// History returns that of a type, or nil. It takes no lock.
+func (m *Machine) History(typeName string) *History {
+	if all := m.published.Load(); all != nil {
+		return (*all)[typeName]
+	}
+	return nil
+}
+
+// Histories returns those of the types that keep any, by type.
+func (m *Machine) Histories() []*History {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.DeleteFunc(m.sortedHistories(), func(h *History) bool { return !h.Kept() })
+}
+
+// HistoryPolicies describes the Histories.
+func (m *Machine) HistoryPolicies(now time.Time) []view.HistoryPolicy {
+	all := []view.HistoryPolicy{}
+	for _, h := range m.Histories() {
+		p := h.Policy()
+		all = append(all, view.HistoryPolicy{
+			Type: h.Type, Keep: p.Keep.Seconds(), MaxBytes: p.MaxBytes(), Overridden: h.Overridden, Since: time.Unix(0, h.Begins(now.UnixNano())).UTC(),
+		})
+	}
+	return all
+}
+
+// HistoryPolicy returns the policy of a type in this node's copy, nil if that has none. It takes no lock.
+func (l *Local) HistoryPolicy(typeName string) *history.Policy {
+	if m := l.Load(); m != nil {
+		if h := m.History(typeName); h != nil {
+			return new(h.Policy())
+		}
+	}
+	return nil
+}
+
+// LostAt returns the names of the objects of a type that existed at a time and have lost their history. It fails if the catalog cannot know them all.
+// The catalog's time must be after at.
+func (m *Machine) LostAt(typeName string, at, now int64) (names []string, err error) {
+	h := m.History(typeName)
+	if !h.Kept() {
+		return nil, fmt.Errorf("type %q keeps none: use KeepHistory, or see fleetctl history keep --help: %w", typeName, group.ErrNoHistory)
+	}
+	if begins := h.Begins(max(now, m.Time())); at < begins {
+		return nil, fmt.Errorf("the history of type %q begins at %s: %w", typeName, history.Format(begins), group.ErrNoHistory)
+	}
+	for _, l := range h.Losses {
+		if l.From <= at && at <= l.To {
+			names = append(names, l.Name)
+		}
+	}
+	return names, nil
+}

@@ -1,0 +1,159 @@
+package history
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/state/rows"
+)
+
+// object changes rows and a state as an evaluation does, and remembers every version.
+type object struct {
+	*Writer
+	state  []byte
+	rows   map[int64]rows.Reader
+	states map[int64][]byte
+}
+
+func newObject(p Policy) *object {
+	return &object{Writer: NewWriter(&rows.Journal{Memory: new(rows.Memory)}, Record{Policy: p}), rows: map[int64]rows.Reader{}, states: map[int64][]byte{}}
+}
+
+func (o *object) change(at int64, state []byte, write func(j *rows.Journal)) {
+	from := o.journal.Count()
+	write(o.journal)
+	versions := o.Overwritten(nil, from, at, nil)
+	if !bytes.Equal(state, o.state) {
+		versions = append(versions, o.StateVersion(o.state, state))
+	}
+	if len(versions) > 0 {
+		o.Add(at, Label{Operation: "put", Token: "ann", Peers: []string{"b"}}, versions, math.MaxInt)
+	}
+	o.state, o.rows[at], o.states[at] = state, o.journal.Version(), state
+}
+
+func listOf(from rows.Source, space string, r rows.Range) (all []string) {
+	for key, value := range from.Scan(space, r) {
+		all = append(all, fmt.Sprintf("%q=%q", key, value))
+	}
+	return all
+}
+
+func TestHazard340_ThePastIsWhatTheRowsWere(t *testing.T) {
+	keys := []string{"", "\x00", "\x00\x00", "\x00\x01", "\x00\xff", "a", "a\x00", "a\x00\x01b", "ab", "\xff", "\xff\xff"}
+	spaces := []string{"", "t", "t\x00i"}
+	for seed := range uint64(20) {
+		random, o := rand.New(rand.NewPCG(seed, 0)), newObject(Policy{Keep: 150, Limit: int64(seed%2) * 30_000})
+		key := func() []byte { return []byte(keys[random.IntN(1+random.IntN(len(keys)))]) }
+		for at := int64(1); at < 300; at += random.Int64N(2) {
+			state := bytes.Clone(o.state)
+			if random.IntN(2) == 0 {
+				state = fmt.Appendf(make([]byte, 200*min(random.IntN(200), 1)), "%d", random.Int())
+			}
+			o.Trim(at)
+			o.change(at, state, func(j *rows.Journal) {
+				for range random.IntN(4) {
+					j.Set(spaces[random.IntN(3)], key(), [][]byte{nil, {}, fmt.Append(nil, at)}[random.IntN(3)])
+				}
+			})
+		}
+		if o.Since < 100 || changeBytes(o.journal) > o.Policy.MaxBytes()+1000 || o.Shortened(300) != (seed%2 == 1) {
+			t.Fatalf("seed %d: %d bytes since %d, because %v", seed, changeBytes(o.journal), o.Since, o.Cause)
+		}
+		for _, at := range slices.Sorted(maps.Keys(o.rows)) {
+			if o.Covers(at) != nil {
+				continue
+			}
+			past, want, space := Before(o.journal, After(at)), o.rows[at], spaces[random.IntN(3)]
+			if state, err := past.State(o.state); err != nil || !bytes.Equal(state, o.states[at]) {
+				t.Fatalf("seed %d, time %d: the state is %q, %v", seed, at, state, err)
+			}
+			for _, r := range []rows.Range{{}, {Reverse: true}, {Low: key(), High: key()}, {Low: key(), Reverse: true}, {High: key(), Reverse: true}} {
+				if got := listOf(past, space, r); !slices.Equal(got, listOf(want, space, r)) {
+					t.Fatalf("seed %d, time %d, range %v:\n got %v\nwant %v", seed, at, r, got, listOf(want, space, r))
+				}
+			}
+			k := key()
+			if got, is := past.Get(space, k), want.Get(space, k); !bytes.Equal(got, is) || (got == nil) != (is == nil) || past.Size(space).Rows != want.Size(space).Rows {
+				t.Fatalf("seed %d, time %d: key %q has %q among %d rows", seed, at, k, got, past.Size(space).Rows)
+			}
+		}
+		if o.Trim(1000); changeBytes(o.journal) != 0 || o.Oldest != 0 {
+			t.Fatalf("seed %d: %d bytes outlast the window", seed, changeBytes(o.journal))
+		}
+	}
+}
+
+func TestASpaceThatWasDroppedHasNoPast(t *testing.T) {
+	o := newObject(Policy{Keep: time.Hour})
+	o.change(1, nil, func(j *rows.Journal) { j.Set("t", []byte("k"), []byte("v")) })
+	o.change(2, nil, func(j *rows.Journal) { j.Drop("t") })
+	for at, unknown := range map[int64]bool{1: true, 2: false} {
+		past := Before(o.journal, After(at))
+		if past.Get("t", []byte("k")); errors.Is(past.Err(), ErrUnknown) != unknown {
+			t.Errorf("time %d: %v", at, past.Err())
+		}
+	}
+}
+
+func TestAChangeThatDoesNotFitBeginsTheHistoryAnew(t *testing.T) {
+	o := newObject(Policy{Keep: time.Hour})
+	o.change(1, []byte("a"), func(*rows.Journal) {})
+	o.Add(2, Label{}, []Version{{"t", []byte("k"), make([]byte, 100)}}, 50)
+	if o.Covers(1) == nil || o.Covers(2) != nil || !o.Shortened(3) || changeBytes(o.journal) != 0 {
+		t.Errorf("%+v", o.Record)
+	}
+}
+
+// counting counts the rows that are read.
+type counting struct {
+	rows.Reader
+	read int
+}
+
+func (c *counting) Scan(space string, r rows.Range) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		for key, value := range c.Reader.Scan(space, r) {
+			if c.read++; !yield(key, value) {
+				return
+			}
+		}
+	}
+}
+
+func TestReadingOneOldRowIgnoresTheOthers(t *testing.T) {
+	o := newObject(Policy{Keep: time.Hour})
+	for at := range int64(5000) {
+		o.change(at+1, fmt.Appendf(make([]byte, 200), "%d", at), func(j *rows.Journal) { j.Set("t", fmt.Append(nil, at%100), fmt.Append(nil, at)) })
+	}
+	present := &counting{Reader: o.journal}
+	past := Before(present, After(200))
+	_, err := past.State(o.state)
+	for range past.Scan("t", rows.Range{Low: []byte("7")}) {
+		break
+	}
+	if row := past.Get("t", []byte("7")); err != nil || string(row) != "107" || present.read > maxDeltas+longRun+5 {
+		t.Errorf("row %q after reading %d, %v", row, present.read, err)
+	}
+}
+
+func FuzzStoredBytes(f *testing.F) {
+	f.Add(Label{Operation: "put", Peers: []string{"a"}}.Append(nil))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		label, keys := CutLabel(b)
+		for range (&Change{keys: keys}).Keys() {
+		}
+		if again, rest := CutLabel(label.Append(nil)); len(rest) > 0 || again.Operation != label.Operation || !slices.Equal(again.Peers, label.Peers) {
+			t.Errorf("%+v became %+v", label, again)
+		}
+		RecordIn(recordSpace, b)
+	})
+}

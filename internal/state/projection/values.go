@@ -1,0 +1,64 @@
+package projection
+
+import (
+	"encoding/json"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// Values shows whole rows and states of one type as JSON. It is not safe for concurrent use.
+type Values struct {
+	program group.Type
+	readers map[string]*Reader // by table; nil if the program lacks it
+}
+
+// NewValues returns those of a type.
+func NewValues(program group.Type) *Values {
+	return &Values{program: program, readers: make(map[string]*Reader)}
+}
+
+// JSON returns a stored row of a table, or a state for "". What the program cannot read is shown as it is stored, or else as bytes.
+func (v *Values) JSON(table string, stored []byte) json.RawMessage {
+	described := &relation.Table{Source: table, Kind: relation.Rows}
+	r, known := v.readers[table]
+	if !known {
+		r, _ = NewReader(described, v.program)
+		v.readers[table] = r
+	}
+	text, ok := r.wholeValue(table == "", stored)
+	if !ok {
+		r, _ = NewReader(described, nil)
+		text, ok = r.wholeValue(table == "", stored)
+	}
+	if !ok {
+		text, _ = json.Marshal(stored)
+	}
+	return text
+}
+
+// wholeValue allows a nil reader.
+func (r *Reader) wholeValue(state bool, stored []byte) (text json.RawMessage, ok bool) {
+	var cells []byte
+	var err error
+	defer caught(&err)
+	_, fields := StoredFields(stored)
+	switch {
+	case r == nil, state && fields == nil:
+		return nil, false
+	case !state:
+		cells, err = r.project(r.whole, nil, stored)
+	case r.codec != nil:
+		if fields, err = r.currentState(stored); err != nil {
+			return nil, false
+		}
+		fallthrough
+	default:
+		cells, _, err = r.whole.Append(nil, fields)
+	}
+	var value [1]relation.Value
+	if err == nil {
+		_, err = relation.ReadRow(value[:], cells)
+	}
+	return value[0].Bytes, err == nil && json.Valid(value[0].Bytes)
+}

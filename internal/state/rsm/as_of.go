@@ -1,0 +1,124 @@
+package rsm
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+// Any member can answer for the past: its state alone shows whether a time is settled.
+
+// The answers to a read of the past that its caller must act on. They travel as text, see Says.
+var (
+	// ErrUnsettled means that something may still commit at or before the time. A HistorySettle ends that.
+	ErrUnsettled = errors.New("the object has not yet settled that time")
+	// ErrAbsent means that the object had no state. The catalog knows whether an earlier group of its name had.
+	ErrAbsent = errors.New("the object did not exist at that time")
+)
+
+var errKeepsNone = fmt.Errorf("it keeps none: use KeepHistory in its type, or see fleetctl history keep --help: %w", history.ErrUnknown)
+
+// Says reports whether an error is ErrUnsettled or ErrAbsent, also as the answer of a query.
+func Says(err, answer error) bool {
+	m, is := errors.AsType[*group.MachineError](err)
+	return err == answer || is && m.Text == answer.Error()
+}
+
+// settled returns the record of the history if it covers a time, and nothing can commit at or before that any more. 0 stands for no time.
+func (s *State) settled(at int64) (*history.Record, error) {
+	if s.Object == nil {
+		if d := s.Build.definition; d == nil {
+			return nil, errKeepsNone
+		} else if wanted, _ := d.Object(); !wanted {
+			return nil, errKeepsNone
+		}
+	}
+	r := s.Object.History()
+	if r == nil || r.Owner != s.owner() {
+		return nil, ErrUnsettled
+	}
+	if at == 0 {
+		return r, nil
+	}
+	if err := r.Covers(at); err != nil {
+		return nil, err
+	}
+	l, locked := s.Ledger.Lock(s.Ledger.Holder())
+	if at >= max(s.Time, r.Floor) || locked && l.Coordinator != "" && at >= l.Time || r.Rewind.Pending() && at >= r.Rewind.At {
+		return nil, ErrUnsettled
+	}
+	return r, nil
+}
+
+// AsOf returns the rows and the encoded state that the object had at a time. present is its rows, or a version of them.
+func (s *State) AsOf(present rows.Reader, at int64) (*history.Past, []byte, error) {
+	if _, err := s.settled(at); err != nil {
+		return nil, nil, err
+	}
+	past := history.Before(present, history.After(at))
+	data, err := past.State(s.Object.data)
+	if err == nil && len(data) == 0 {
+		err = ErrAbsent
+	}
+	return past, data, err
+}
+
+func (s *State) queryAsOf(meta group.Meta, at int64, query []byte, used *tables.Usage) (result []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			result, err = nil, newPanic(query, p)
+		}
+	}()
+	past, data, err := s.AsOf(s.Object.Rows(), at)
+	if err != nil {
+		return nil, err
+	}
+	if _, misfit := s.Object.KeyStatus(); misfit != nil {
+		return nil, misfit
+	}
+	old := load(s.Type, data)
+	if old.drift != nil && old.drift.Queries != nil {
+		return nil, old.drift.Queries
+	}
+	meta.Index, meta.Time = 0, timeOf(at)
+	meta = s.queryMeta(meta, past, used)
+	old.at(meta)
+	if result, err = old.query(meta, query); errors.Is(err, tables.ErrIndexNotReady) {
+		err = fmt.Errorf("the query uses an index that was not ready at that time: %w", history.ErrUnknown)
+	}
+	if err = cmp.Or(past.Err(), err); err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+// Shown returns the rows as callers see them. That is as they were before a rewind, until it is complete. present is the rows, or a version of them.
+func Shown(present rows.Reader) rows.Reader {
+	if r := history.Read(present); r != nil && r.Rewind.Runs() {
+		return history.Before(present, history.After(r.Rewind.At-1))
+	}
+	return present
+}
+
+// Gap returns an error if what was read from the result of Shown or AsOf must be dropped.
+func Gap(shown rows.Reader) error {
+	if past, is := shown.(*history.Past); is {
+		return past.Err()
+	}
+	return nil
+}
+
+// CheckWatch refuses a watch of the past.
+func CheckWatch(query []byte, o *calloption.Options) error {
+	if _, at := typedef.CutAsOf(query); at != 0 || o.AsOf != 0 {
+		return fmt.Errorf("%w: the past does not change, so AsOf is only for queries", group.ErrInvalidArgument)
+	}
+	return nil
+}

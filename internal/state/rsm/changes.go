@@ -1,0 +1,164 @@
+package rsm
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"iter"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
+)
+
+// A History is that of an object at one moment. It can be read at any pace and without a lock. Ask Rows.Err afterwards.
+type History struct {
+	history.Record
+	Rows    *rows.Memory
+	Dormant bool
+
+	data   []byte
+	timers map[string]*timers.Timer // by the keys of their versions
+	typ    group.Type
+	schema *tables.Schema
+	misfit *tables.Misfit
+}
+
+// PinnedHistory returns the history, which must cover a time unless that is 0.
+func (s *State) PinnedHistory(at int64) (*History, error) {
+	r, err := s.settled(at)
+	if err != nil {
+		return nil, err
+	}
+	h := &History{
+		Record: *r, Rows: s.PinnedRows(), Dormant: s.Ledger.Dormant(), data: s.Object.data, timers: make(map[string]*timers.Timer),
+		typ: s.Type, schema: cmp.Or(s.Build.Schema(), new(tables.Schema)),
+	}
+	_, h.misfit = s.Object.KeyStatus()
+	for t := range s.Timers.All() {
+		h.timers[string(appendStrings(nil, t.Operation, t.Key))] = t
+	}
+	return h, nil
+}
+
+// A Difference is that of one row, one timer or the state. The zero value only shows that the reader has done some work.
+type Difference struct {
+	Space string // the name of a table, history.StateSpace or history.TimerSpace
+	Key   string // as people read it
+
+	Old, New           []byte // empty if there is none
+	OldTimer, NewTimer *timers.Timer
+	Fired              bool // the timer has fired
+}
+
+// Differences yields those of a change for which keep returns true. It leaves out indexes and streams.
+func (h *History) Differences(c *history.Change, keep func(space, key string) bool) iter.Seq2[Difference, error] {
+	before, after := history.Before(h.Rows, c.Position), history.Before(h.Rows, c.Next())
+	first := func(p *history.Past, space string, key []byte) ([]byte, bool) {
+		for v := range p.Versions(space, key) {
+			return v, true
+		}
+		return nil, false
+	}
+	return func(yield func(Difference, error) bool) {
+		last, shape, isTable := "", "", false
+		for space, key := range c.Keys() {
+			if space != last {
+				last = space
+				shape, isTable = tables.TableShape(before, space)
+			}
+			d, err := Difference{Space: space}, error(nil)
+			switch {
+			case space == history.TimerSpace:
+				d.Key = showTimer(timerNamed(key))
+			case isTable:
+				d.Key = tables.ShowKey(shape, key)
+			case space != history.StateSpace:
+				continue
+			}
+			if !keep(space, d.Key) {
+				continue
+			}
+			old, _ := first(before, space, key)
+			now, changedAgain := first(after, space, key)
+			switch space {
+			case history.StateSpace:
+				if d.Old, err = before.State(h.data); err == nil {
+					d.New, err = after.State(h.data)
+				}
+			case history.TimerSpace:
+				if d.OldTimer, d.NewTimer, d.Fired = timerIn(old), timerIn(now), len(old) > 0 && old[0] == timerFired; !changedAgain {
+					d.NewTimer = h.timers[string(key)]
+				}
+			default:
+				if d.Old, d.New = old, now; !changedAgain {
+					d.New = h.Rows.Get(space, key)
+				}
+			}
+			if (err != nil || d.Differs() || d.Fired) && !yield(d, err) {
+				return
+			}
+		}
+	}
+}
+
+// Differs reports whether the old and the new value do.
+func (d *Difference) Differs() bool {
+	return !bytes.Equal(d.Old, d.New) || !sameTimer(d.OldTimer, d.NewTimer)
+}
+
+func showTimer(operation, key string) string { return fmt.Sprintf("%s %q", operation, key) }
+
+// Rewinding yields what a rewind to a time would change, and the timers that have fired since. An error says why it cannot be done, and ends it.
+// It runs code of the program.
+func (h *History) Rewinding(to int64, fireTimers bool, now int64) iter.Seq2[Difference, error] {
+	return func(yield func(Difference, error) bool) {
+		past := history.Before(h.Rows, history.After(to))
+		data, err := h.oldState(past)
+		if err == nil && h.Dormant && len(data) == 0 {
+			return
+		}
+		all, unfit := h.schema.Rewound(past)
+		if err = cmp.Or(err, unfit); !yield(Difference{Space: history.StateSpace, Old: h.data, New: data}, err) || err != nil {
+			return
+		}
+		for _, t := range all {
+			for w, err := range t.CheckRewind(past) {
+				var d Difference
+				if w.Changed {
+					d = Difference{Space: t.Name, Key: tables.ShowKey(t.KeyShape, w.Key), Old: h.Rows.Get(t.Name, w.Key), New: w.Old}
+				}
+				if !yield(d, err) || err != nil {
+					return
+				}
+			}
+		}
+		for w := range past.Written(history.TimerSpace, rows.Range{}) {
+			d := Difference{Space: history.TimerSpace, Key: showTimer(timerNamed(w.Key)), OldTimer: h.timers[string(w.Key)]}
+			if d.NewTimer, d.Fired = rewoundTimer(past, w, d.OldTimer, fireTimers, now); !yield(d, nil) {
+				return
+			}
+		}
+	}
+}
+
+// oldState returns the state of the past, if this build can run commands on it.
+func (h *History) oldState(past *history.Past) (data []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = newPanic(nil, p)
+		}
+	}()
+	if h.misfit != nil {
+		return nil, h.misfit
+	}
+	if data, err = past.State(h.data); err != nil {
+		return nil, err
+	}
+	if drift := load(h.typ, data).drift; drift != nil && drift.Commands != nil {
+		return nil, fmt.Errorf("its old state: %w", drift.Commands)
+	}
+	return data, nil
+}
