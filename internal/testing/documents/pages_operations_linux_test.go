@@ -46,6 +46,7 @@ var operationPages = part{
 				path:  "docs/operations/import.md",
 				start: `printf 'channel,seq,author,text\nrust,1,bob,hello\nrust,2,eve,"one, two"\n' > posts.csv`,
 			},
+			{path: "docs/operations/undo.md"},
 		},
 		"loss": {{
 			path: "docs/operations/lost-nodes.md",
