@@ -64,7 +64,7 @@ func (n *Node) build(hasFolder bool) {
 	})
 	n.contents = &contents.Reader{Router: n.router, Client: n.client, States: n.control.States, Types: n.types}
 	n.scanner = &scan.Scanner{Exec: n.exec, Calls: &n.host.Calls, Router: n.router, Client: n.client, Types: n.types, Draw: n.bootstrap.NewID}
-	n.undoer = &undo.Undoer{Exec: n.exec, Events: n.events, Router: n.router, Scanner: n.scanner}
+	n.undoer = &undo.Undoer{Exec: n.exec, Events: n.events, Router: n.router, Scanner: n.scanner, Maintenance: &n.host.Maintenance}
 	n.drainer = &drain.Drainer{
 		ID: n.id, Name: n.cfg.Name, Exec: n.exec, Log: n.log, Directory: &n.host.Directory, Peers: n.peers, Catalog: n.catalog, Router: n.router,
 		Nodes: n.control.Nodes, Bootstrap: n.bootstrap, Questions: n.questions,

@@ -183,6 +183,22 @@ func TestHazard340_ThePastOfAName(t *testing.T) {
 	})
 }
 
+func TestAnObjectThatIsAddedAgainKeepsItsHistory(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		d := newDiaries(group.OnDemand{}, false)
+		n, times := fleettest.Start(t, 1, d).Node(0), []time.Time{}
+		for _, title := range []string{"a", "b"} {
+			if err := n.AddConsensusGroup(t.Context(), "d", 1, d); err != nil {
+				t.Fatal(err)
+			}
+			times = append(times, d.must(t, n, "d", titles(title)))
+			d.must(t, n, "d", diaryEdit{End: true})
+		}
+		d.expect(t, n, "d", "1 writes, 0 rings, 1: a0", group.AsOf(times[0]))
+		d.expect(t, n, "d", "1 writes, 0 rings, 1: b0", group.AsOf(times[1]))
+	})
+}
+
 func TestHazard342_ARewindIsWholeAndCanBeUndone(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		d := newDiaries(group.OnDemand{}, true)

@@ -8,7 +8,7 @@ import (
 // HistoryPolicy says how much history the objects of a type keep.
 type HistoryPolicy struct {
 	Type       string    `json:"type"`
-	Keep       float64   `json:"keep_seconds"`
+	Keep       float64   `json:"keep_seconds"`         // 0 if history was turned off, and idle objects may still have some
 	MaxBytes   int64     `json:"max_bytes"`            // of each object
 	Overridden bool      `json:"overridden,omitempty"` // an operator has set it, so the program's setting does not count
 	Since      time.Time `json:"since"`                // the earliest time that a scan can read. An object may have less
@@ -89,6 +89,8 @@ type RewindCounts struct {
 	Fired    int `json:"fired"`   // timers that have fired since then
 	Emptied  int `json:"emptied"` // objects that did not exist then
 	Revived  int `json:"revived"` // objects that have ended since then
+	// InFlight counts messages that were sent before the time and have arrived since. The rewind undoes their effect, and they are not sent again.
+	InFlight int `json:"in_flight"`
 }
 
 // ObjectRewind is what a rewind would do to one object.

@@ -34,9 +34,9 @@ var (
 	_        = group.Index(bookings, "cents", func(b booking) int { return b.Cents })
 	journal  = group.Stream[booking](wallets, "journal")
 
-	add     = group.CommandWithMeta(wallets, "add", book)
-	history = group.Query0(wallets, "history", func(w *wallet) ([]int, error) { return w.History, nil })
-	give    = group.CommandWithMeta(wallets, "give", func(m group.Meta, w *wallet, to string) (group.None, error) {
+	add      = group.CommandWithMeta(wallets, "add", book)
+	payments = group.Query0(wallets, "history", func(w *wallet) ([]int, error) { return w.History, nil })
+	give     = group.CommandWithMeta(wallets, "give", func(m group.Meta, w *wallet, to string) (group.None, error) {
 		none, err := book(m, w, -1)
 		return none, errors.Join(err, add.Send(m, to, 1))
 	})
@@ -167,7 +167,7 @@ func TestHazard63_ABackupShowsOneMoment(t *testing.T) {
 	_, err := restored.Restore(t.Context(), bytes.NewReader(last), view.RestoreOptions{})
 	must(t, err)
 	for name, shown := range histories {
-		got, err := history.Call(t.Context(), restored, name)
+		got, err := payments.Call(t.Context(), restored, name)
 		if must(t, err); !strings.HasPrefix(name, "v/") && !slices.Equal(got[:min(len(got), len(shown))], shown) {
 			t.Errorf("%s has the history %v, and the backup shows %v", name, got, shown)
 		}

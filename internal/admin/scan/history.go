@@ -200,6 +200,9 @@ func (a *answering) plan(p *Plan) error {
 	}
 	peers := make(map[string]bool)
 	for c := range history.Changes(a.Rows, history.After(to), history.Position{}, false) {
+		if c.Sent != 0 && c.Sent <= to {
+			p.InFlight++
+		}
 		for _, name := range c.Peers {
 			if !peers[name] && len(peers) < plannedPeers {
 				peers[name], p.Peers = true, append(p.Peers, name)

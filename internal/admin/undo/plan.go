@@ -117,4 +117,5 @@ func add(plan *view.RewindPlan, o view.ObjectRewind) {
 	}
 	plan.States, plan.Inserted, plan.Updated, plan.Deleted = plan.States+o.States, plan.Inserted+o.Inserted, plan.Updated+o.Updated, plan.Deleted+o.Deleted
 	plan.Timers, plan.Fired, plan.Emptied, plan.Revived = plan.Timers+o.Timers, plan.Fired+o.Fired, plan.Emptied+o.Emptied, plan.Revived+o.Revived
+	plan.InFlight += o.InFlight
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -70,6 +71,7 @@ func (u *Undoer) advance(ctx context.Context) error {
 		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error { return u.apply(ctx, &r, g) })
 		next.Stage, next.Failure = catalog.Releasing, lostSince(c, &r)
 	case catalog.Releasing:
+		all = slices.DeleteFunc(all, func(g *catalog.Group) bool { return c.History(g.Type) == nil })
 		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error {
 			_, err := u.repeat(ctx, &r, g, rsm.RewindRelease)
 			return err
@@ -160,7 +162,7 @@ func (u *Undoer) repeat(ctx context.Context, r *catalog.Rewind, g *catalog.Group
 	return rsm.Answer{}, errSuperseded
 }
 
-// ask sends one request. A group that is gone has nothing to do for it.
+// ask sends one request. A group that is gone has nothing to do for it, and a state machine has nothing to drop or release.
 func (u *Undoer) ask(ctx context.Context, g *catalog.Group, request rsm.Request) (a rsm.Answer, err error) {
 	ctx, cancel := u.Exec.WithTimeout(ctx, objectTimeout)
 	defer cancel()
@@ -174,18 +176,34 @@ func (u *Undoer) ask(ctx context.Context, g *catalog.Group, request rsm.Request)
 		a, err = u.Router.Request(ctx, g.Name, g.ID, request)
 		return nil, err
 	})
-	if errors.Is(err, group.ErrNoGroup) {
+	if errors.Is(err, group.ErrNoGroup) || errors.Is(err, group.ErrNoHistory) && !request.NeedsSpace() {
 		return rsm.Answer{}, nil
 	}
 	return a, err
 }
 
-// eachOf is each for a stage of a rewind. While that is freezing, the first failure ends it.
+// stageDone has the groups that need no further request in a stage.
+type stageDone struct {
+	number int64
+	stage  catalog.RewindStage
+	groups *sync.Map // by ident.GroupID
+}
+
+// eachOf is each for the groups that have not finished the stage of a rewind. While that is freezing, the first failure ends it.
 func (u *Undoer) eachOf(ctx context.Context, r *catalog.Rewind, all []*catalog.Group, do func(context.Context, *catalog.Group) error) error {
 	ctx, cancel := scheduler.WithCancel(ctx, u.Exec)
 	defer cancel()
+	if u.done.number != r.Number || u.done.stage != r.Stage || r.Stage == catalog.Freezing { // that needs all answers
+		u.done = stageDone{r.Number, r.Stage, new(sync.Map)}
+	}
 	return u.each(ctx, all, func(ctx context.Context, g *catalog.Group) error {
+		if _, done := u.done.groups.Load(g.ID); done {
+			return nil
+		}
 		err := do(ctx, g)
+		if err == nil {
+			u.done.groups.Store(g.ID, nil)
+		}
 		if ctx.Err() != nil {
 			return nil // only the first failure counts, and the caller looks at its own context
 		}

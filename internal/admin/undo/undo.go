@@ -4,6 +4,7 @@
 //	undo.go    the requests of operators
 //	plan.go    the dry run of a rewind, which is also its check
 //	rewind.go  how the catalog's leader carries out a rewind
+//	space.go   dropping history when a disk is short
 package undo
 
 import (
@@ -19,6 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
+	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -29,10 +31,13 @@ import (
 
 // An Undoer is one node's part. Set all fields before the first call. Except for History, its methods need an active node. The caller checks the rights.
 type Undoer struct {
-	Exec    *scheduler.Scope
-	Events  *events.Log
-	Router  *router.Router
-	Scanner *scan.Scanner
+	Exec        *scheduler.Scope
+	Events      *events.Log
+	Router      *router.Router
+	Scanner     *scan.Scanner
+	Maintenance *engine.Maintenance
+
+	done stageDone // belongs to lead
 }
 
 // Declared returns the policies of the types that declare one, for router.Router.Histories.
@@ -54,6 +59,7 @@ func (u *Undoer) Start() {
 		u.Exec.Background(u.declare)
 	}
 	u.Exec.Background(u.lead)
+	u.Exec.Background(u.freeSpace)
 }
 
 func (u *Undoer) declare(ctx context.Context) {
@@ -158,9 +164,7 @@ func (u *Undoer) Drop(ctx context.Context, prefix string) (int, error) {
 		defer cancel()
 		for round := 0; ; round++ {
 			a, err := u.ask(ctx, g, rsm.HistoryRequest(rsm.HistoryDrop, history.Rewind{}))
-			if errors.Is(err, group.ErrNoHistory) { // a state machine
-				return nil
-			} else if err != nil || a.Status == rsm.StatusDone {
+			if err != nil || a.Status == rsm.StatusDone {
 				return err
 			}
 			if u.Router.Backoff(ctx, round, nil) != nil {
@@ -198,7 +202,8 @@ func (u *Undoer) Status(ctx context.Context) (view.Rewind, error) {
 	return describe(new(c.Rewind())), nil
 }
 
-// Cancel releases the objects of the rewind that began at a time. If that is applying already, some of them stay rewound.
+// Cancel releases the objects of the rewind that began at a time. If that is applying already, some of them stay rewound. If it is releasing
+// them already, it gives up those that it cannot reach.
 func (u *Undoer) Cancel(ctx context.Context, began time.Time) error {
 	for {
 		c, err := u.catalog(ctx)
@@ -206,10 +211,13 @@ func (u *Undoer) Cancel(ctx context.Context, began time.Time) error {
 			return err
 		}
 		r := c.Rewind()
-		if r.Number != typedef.Moment(began) || r.Stage != catalog.Freezing && r.Stage != catalog.Applying {
-			return fmt.Errorf("that rewind has ended, or only has to release its objects: %w", catalog.ErrRefused)
+		if r.Number != typedef.Moment(began) || r.Stage == catalog.RewindOver || r.Stage == catalog.Releasing && r.Waits == "" {
+			return fmt.Errorf("that rewind has ended, or is releasing its objects: %w", catalog.ErrRefused)
 		}
 		next := catalog.RewindProgress{Stage: catalog.Releasing, At: r.At, Objects: r.Objects, Failure: "it was canceled"}
+		if r.Stage == catalog.Releasing {
+			next.Stage, next.Failure = catalog.RewindOver, "it was canceled before all objects were released, so one that returns takes no commands until it is rewound again: "+r.Waits
+		}
 		if _, err := u.Router.Propose(ctx, &catalog.AdvanceRewind{Number: r.Number, From: r.Stage, To: next}); !errors.Is(err, catalog.ErrPhaseMoved) {
 			return err
 		}

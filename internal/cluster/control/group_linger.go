@@ -23,7 +23,8 @@ import (
 // ReuseRequest asks for the name of a group that may linger.
 type ReuseRequest struct {
 	AddRequest
-	Wake bool // the group may be woken, if it is as the request says
+	Wake  bool // the group may be woken, if it is as the request says
+	Blank bool // the next group has no state to begin with
 }
 
 // lifeTimeout is how long a group's leader has to say that it has just ended.
@@ -128,12 +129,15 @@ func (ctl *Groups) claimName(ctx context.Context, r *ReuseRequest) (*catalog.Gro
 	if err != nil {
 		return nil, err
 	}
+	keepsHistory := false // which a group loses if it is replaced
 	if c := ctl.Catalog.Load(); c != nil && r.Recovered == "" {
+		keepsHistory = c.History(g.Type).Kept()
 		if err := awaitRestore(c, r.Name, r.Type); err != nil {
 			return nil, err
 		}
 	}
-	wakes := r.Wake && g.Type == r.Type && g.Replicas == r.Replicas && g.Labels == r.Labels && g.Config == string(r.Config)
+	alike := g.Replicas == r.Replicas && g.Labels == r.Labels && g.Config == string(r.Config)
+	wakes := g.Type == r.Type && (r.Wake && (alike || keepsHistory) || r.Blank && alike && keepsHistory)
 	set := &catalog.SetLife{Group: g.ID, Life: life, MaxOfType: r.MaxOfType, Replace: !wakes}
 	if wakes {
 		set.Life++

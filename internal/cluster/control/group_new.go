@@ -66,7 +66,7 @@ func (ctl *Groups) addWith(ctx context.Context, r *NewGroup) error {
 	defer cancel()
 	r.MadeHere = true
 	add := func() error { return ctl.Do(ctx, Request{Add: &r.AddRequest}) }
-	return ctl.addOrReuse(ctx, ReuseRequest{AddRequest: r.AddRequest}, add, newState(ctl.types[r.Type]))
+	return ctl.addOrReuse(ctx, ReuseRequest{AddRequest: r.AddRequest, Blank: true}, add, newState(ctl.types[r.Type]))
 }
 
 // AwaitExisting returns when a group of a type serves.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
@@ -77,4 +78,18 @@ func (h *loader) lendMemory() {
 	default:
 		h.exec.Go(func() { h.disk.Rows.Lend(-h.memory.Excess()) }) // heartbeats must not wait
 	}
+}
+
+// CrowdingGroups returns the groups that have rows on this node's disk while that is short of space, the largest first.
+func (h *Maintenance) CrowdingGroups() (all []ident.GroupID) {
+	if !h.disk.Rows.Tight() {
+		return nil
+	}
+	sizes := make(map[ident.GroupID]int64)
+	for _, k := range h.disk.Rows.Members() {
+		sizes[k.Group], _ = h.disk.Rows.Bytes(k)
+		all = append(all, k.Group)
+	}
+	slices.SortStableFunc(all, func(a, b ident.GroupID) int { return cmp.Compare(sizes[b], sizes[a]) })
+	return all
 }

@@ -3,9 +3,11 @@ package catalog
 import (
 	"bytes"
 	"testing"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
 )
 
@@ -22,6 +24,8 @@ func FuzzApply(f *testing.F) {
 		"set-settings": &SetSettings{Settings: map[string]string{"a": "b"}},
 		"set-build":    &SetBuild{ID: 1, Boot: 2, Build: buildWith("add")},
 		"set-drain":    &SetDrain{ID: 1, Drained: true}, "swap-config": &SwapConfig{UpdateGroup{Name: "b", Config: []byte("c")}, nil},
+		"set-history": &SetHistory{Type: "t", By: ByOperator, Policy: history.Policy{Keep: time.Hour}}, "pass-time": &PassTime{},
+		"begin-rewind": &BeginRewind{Rewind{Prefix: "b", To: 5}}, "advance-rewind": &AdvanceRewind{Number: 1, From: Freezing},
 		"set-phase": &SetPhase{Name: "b", IfID: 3, To: Archiving},
 		"end-group": &EndGroup{Group: 3}, "drop-ended": &DropEnded{By: 9}, "change-groups": &ChangeGroups{Names: []string{"b", "c"}, Replicas: 5},
 		"add-groups":    &AddGroups{Names: []string{"x", "y"}, Type: "t", Replicas: 3, Config: []byte("c")},
@@ -71,6 +75,8 @@ func FuzzRestore(f *testing.F) {
 	published := full(f)
 	published.must(&SetBuild{ID: 2, Boot: 3, Build: buildWith("add")})
 	seeds.Add("builds", snapshotOf(f, published.m))
+	published.must(&SetHistory{Type: "t", Policy: history.Policy{Keep: time.Hour}})
+	seeds.Add("history", snapshotOf(f, published.m))
 	seeds.Add("later-version", fuzzseeds.With(state, 0, snapshotVersion+1))
 	seeds.Add("huge-list", append(fresh[:4:4], 0xdd, 0xff, 0xff, 0xff, 0xff))
 	seeds.Add("long-list", append(fresh[:4:4], 0xdd, 0, 0, 0x03, 0xff))

@@ -29,6 +29,8 @@ type History struct {
 	Declared   history.Policy // by the build that has started last
 	Override   history.Policy
 	Overridden bool
+	Epoch      int64 // see history.Policy
+	Lasts      int64 // the log time until which objects may have what earlier policies have kept
 	// Since is the log time from which the catalog knows every object of the type that has existed.
 	Since  int64
 	Losses []Loss // the oldest first
@@ -42,10 +44,12 @@ type Loss struct {
 
 // Policy returns the one that is in force.
 func (h *History) Policy() history.Policy {
+	p := h.Declared
 	if h.Overridden {
-		return h.Override
+		p = h.Override
 	}
-	return h.Declared
+	p.Epoch = h.Epoch
+	return p
 }
 
 // Kept reports whether the type keeps any. h may be nil.
@@ -67,6 +71,8 @@ func (h *History) fields(c *coder) {
 	policyFields(c, &h.Declared)
 	policyFields(c, &h.Override)
 	c.bool(&h.Overridden)
+	c.int64(&h.Epoch)
+	c.int64(&h.Lasts)
 	c.int64(&h.Since)
 	list(c, &h.Losses, maxLosses, func(c *coder, l *Loss) {
 		c.string(&l.Name, MaxName)
@@ -116,6 +122,8 @@ func (s *SetHistory) apply(m *Machine, at moment) (func(*coder), error) {
 	if !m.hasAllGroupsEver() { // a longer window does not bring back those that are gone
 		next.Since = next.Begins(at.time)
 	}
+	keep := int64(next.Policy().Keep)
+	next.Epoch, next.Lasts = max(next.Epoch+1, at.time), max(next.Lasts, at.time+keep+keep/8)
 	switch s.By {
 	case ByBuild:
 		next.Declared = s.Policy
@@ -158,8 +166,13 @@ func (m *Machine) noteLoss(g *Group, at moment) {
 	}
 }
 
-// forgetObjects is for a recovered catalog, which may lack the last losses.
+// forgetObjects is for a recovered catalog, which may lack the last losses. It may also lack a rewind, so it releases all objects.
 func (m *Machine) forgetObjects(at moment) {
+	if len(m.histories) > 0 && m.rewind.Stage == RewindOver {
+		m.rewind = Rewind{Number: max(m.rewind.Number+1, at.time), Below: ident.GroupID(m.nextGroup), RewindProgress: RewindProgress{
+			Stage: Releasing, Failure: "the catalog was recovered, so a rewind that was running then may be incomplete",
+		}}
+	}
 	for _, h := range m.sortedHistories() {
 		next := *h
 		next.Since = max(next.Since, at.time)
@@ -167,10 +180,8 @@ func (m *Machine) forgetObjects(at moment) {
 	}
 }
 
-func (m *Machine) sortedHistories() []*History { return sortHistories(m.histories) }
-
-func sortHistories(all map[string]*History) []*History {
-	return slices.SortedFunc(maps.Values(all), func(a, b *History) int { return cmp.Compare(a.Type, b.Type) })
+func (m *Machine) sortedHistories() []*History {
+	return slices.SortedFunc(maps.Values(m.histories), func(a, b *History) int { return cmp.Compare(a.Type, b.Type) })
 }
 
 // PassTime only moves the catalog's time, so that all later groups are created after it.
@@ -195,10 +206,15 @@ func (m *Machine) Histories() []*History {
 	return slices.DeleteFunc(m.sortedHistories(), func(h *History) bool { return !h.Kept() })
 }
 
-// HistoryPolicies describes the Histories.
+// HistoryPolicies describes the types whose objects may have history, also if it was turned off lately.
 func (m *Machine) HistoryPolicies(now time.Time) []view.HistoryPolicy {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
 	all := []view.HistoryPolicy{}
-	for _, h := range m.Histories() {
+	for _, h := range m.sortedHistories() {
+		if !h.Kept() && h.Lasts <= now.UnixNano() {
+			continue
+		}
 		p := h.Policy()
 		all = append(all, view.HistoryPolicy{
 			Type: h.Type, Keep: p.Keep.Seconds(), MaxBytes: p.MaxBytes(), Overridden: h.Overridden, Since: time.Unix(0, h.Begins(now.UnixNano())).UTC(),

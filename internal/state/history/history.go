@@ -71,6 +71,8 @@ const (
 type Policy struct {
 	Keep  time.Duration `msgpack:"k"`           // 0 for none
 	Limit int64         `msgpack:"l,omitempty"` // in bytes, 0 for DefaultLimit
+	// Epoch rises with each policy that the catalog has for a type, and is 0 in that of a build. A node that has just started may know only an older one.
+	Epoch int64 `msgpack:"e,omitempty"`
 }
 
 // Check returns an error for a policy beyond the limits.

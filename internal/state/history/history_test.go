@@ -51,7 +51,7 @@ func TestHazard340_ThePastIsWhatTheRowsWere(t *testing.T) {
 	keys := []string{"", "\x00", "\x00\x00", "\x00\x01", "\x00\xff", "a", "a\x00", "a\x00\x01b", "ab", "\xff", "\xff\xff"}
 	spaces := []string{"", "t", "t\x00i"}
 	for seed := range uint64(20) {
-		random, o := rand.New(rand.NewPCG(seed, 0)), newObject(Policy{Keep: 150, Limit: int64(seed%2) * 30_000})
+		random, o := rand.New(rand.NewPCG(seed, 0)), newObject(Policy{Keep: 150, Limit: int64(seed%2) * 15_000})
 		key := func() []byte { return []byte(keys[random.IntN(1+random.IntN(len(keys)))]) }
 		for at := int64(1); at < 300; at += random.Int64N(2) {
 			state := bytes.Clone(o.state)

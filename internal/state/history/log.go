@@ -11,7 +11,7 @@ import (
 //
 //	position = time(8) number(8), big-endian
 //	change   = label (space key)*
-//	label    = operation token count(uvarint) peer*
+//	label    = operation token sent(uvarint) count(uvarint) peer*
 
 // A Position orders the changes of an object. Several can have the same time.
 type Position struct {
@@ -44,11 +44,13 @@ func After(at int64) Position { return Position{Time: at + 1} }
 type Label struct {
 	Operation, Token string
 	Peers            []string // the groups that shared its transaction, or sent or got its messages
+	Sent             int64    // about when the message was sent that it comes from, or 0
 }
 
 // Append appends the label's bytes.
 func (l Label) Append(dst []byte) []byte {
-	dst = binary.AppendUvarint(appendString(appendString(dst, l.Operation), l.Token), uint64(len(l.Peers)))
+	dst = binary.AppendUvarint(appendString(appendString(dst, l.Operation), l.Token), uint64(l.Sent))
+	dst = binary.AppendUvarint(dst, uint64(len(l.Peers)))
 	for _, peer := range l.Peers {
 		dst = appendString(dst, peer)
 	}
@@ -59,7 +61,8 @@ func (l Label) Append(dst []byte) []byte {
 func CutLabel(b []byte) (l Label, rest []byte) {
 	operation, b := cutString(b)
 	token, b := cutString(b)
-	l = Label{Operation: string(operation), Token: string(token)}
+	sent, n := binary.Uvarint(b)
+	l, b = Label{Operation: string(operation), Token: string(token), Sent: int64(sent)}, b[max(n, 0):]
 	count, n := binary.Uvarint(b)
 	for b = b[max(n, 0):]; count > 0 && len(b) > 0; count-- {
 		var peer []byte

@@ -54,14 +54,17 @@ func decodeVersion(b []byte) []byte {
 // A Past is a rows.Reader for the rows as they were before a position. Its Spaces and Total are those of the present. Ask Err after reading.
 type Past struct {
 	rows.Reader // the present
-	from        Position
-	gap         atomic.Pointer[error]
+	// Skip may be nil. Scan calls it for each key that it passes over because that had no row then, and stops at an error.
+	Skip func() error
+
+	from Position
+	gap  atomic.Pointer[error]
 }
 
 // Before returns the rows without the changes from a position on. The caller must check that the history covers it.
 func Before(present rows.Reader, from Position) *Past { return &Past{Reader: present, from: from} }
 
-// Err returns an error if a space was read that has changed without versions. What was read of it must be dropped.
+// Err returns an error if Skip has, or if a space was read that has changed without versions. What was read must then be dropped.
 func (p *Past) Err() error {
 	if err := p.gap.Load(); err != nil {
 		return *err
@@ -203,12 +206,19 @@ func (p *Past) Scan(space string, r rows.Range) iter.Seq2[[]byte, []byte] {
 		next, stop := iter.Pull(p.Written(space, r))
 		defer stop()
 		w, more := next()
-		passGone := func() bool { // the key is not in the present
-			return !w.Changed || w.Old == nil || yield(w.Key, w.Old)
+		pass := func(key, value []byte) bool {
+			if value != nil || p.Skip == nil {
+				return value == nil || yield(key, value)
+			}
+			err := p.Skip()
+			if err != nil {
+				p.gap.Store(&err)
+			}
+			return err == nil
 		}
 		for key, value := range p.Reader.Scan(space, r) {
 			for ; more && !bytes.Equal(w.Key, key) && bytes.Compare(w.Key, key) > 0 == r.Reverse; w, more = next() {
-				if !passGone() {
+				if !pass(w.Key, w.Old) { // the key is not in the present
 					return
 				}
 			}
@@ -216,14 +226,14 @@ func (p *Past) Scan(space string, r rows.Range) iter.Seq2[[]byte, []byte] {
 			if same && w.Changed {
 				value = w.Old
 			}
-			if value != nil && !yield(key, value) {
+			if !pass(key, value) {
 				return
 			}
 			if same {
 				w, more = next()
 			}
 		}
-		for ; more && passGone(); w, more = next() {
+		for ; more && pass(w.Key, w.Old); w, more = next() {
 		}
 	}
 }

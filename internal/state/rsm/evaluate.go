@@ -100,7 +100,7 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 	if s.Ledger.Holder() == (ID{}) {
 		s.rehearsal = nil
 	}
-	items = s.spareUnconsumed(items)
+	items = e.spareForHistory(s.spareUnconsumed(items))
 	var head []byte
 	if int(rules) > e.meta.Rules && (len(items) == 0 || items[0].Kind != ItemEndUnused) { // that counts only as the first item
 		head, e.meta.Rules, e.Timers, e.item = AppendItem(nil, &Item{Kind: ItemRules, Body: []byte{rules}}), int(rules), 1, 1
@@ -186,9 +186,6 @@ func (e *evaluator) admits(it *Item) bool {
 	if holder := s.Ledger.Holder(); holder != (ID{}) && !Passes(it, holder) {
 		return false
 	}
-	if e.history != nil && e.history.Burying && wakes(it) {
-		return false
-	}
 	if e.staysFree && s.Ledger.Holder() == (ID{}) && it.Kind == ItemRequest {
 		if kind := peekItem(it.Body).Kind; kind == RequestBegin || kind == RequestPrepare {
 			return false
@@ -196,7 +193,7 @@ func (e *evaluator) admits(it *Item) bool {
 	}
 	number := e.nextCut(it)
 	if number == 0 {
-		return true
+		return e.history == nil || !e.history.Burying || !wakes(it)
 	}
 	if len(e.items) == 0 {
 		e.moveCut(number)

@@ -76,6 +76,17 @@ func (e *evaluator) historyPolicy() (history.Policy, bool) {
 	return history.Policy{}, false
 }
 
+// spareForHistory turns the end of an unused object into a use if its rules are too old for the history that it should leave behind.
+func (e *evaluator) spareForHistory(items []Item) []Item {
+	if len(items) == 0 || items[0].Kind != ItemEndUnused || e.meta.Rules >= HistoryRules || e.leader.Rules < HistoryRules || e.state.Ledger.Dormant() {
+		return items
+	}
+	if policy, _ := e.historyPolicy(); policy.Keep == 0 {
+		return items
+	}
+	return append([]Item{{Kind: ItemTime}}, items[1:]...)
+}
+
 // openHistory begins, continues or removes the history, and does one step of its upkeep.
 func (e *evaluator) openHistory(items []Item) {
 	s := e.state
@@ -94,7 +105,7 @@ func (e *evaluator) openHistory(items []Item) {
 	if e.history, e.owned = h, false; h.Owner != s.owner() {
 		e.adoptHistory()
 	}
-	if asked && !s.Ledger.Frozen() {
+	if asked && policy.Epoch >= h.Policy.Epoch && !s.Ledger.Frozen() {
 		h.Policy = policy
 	}
 	if h.Policy.Keep == 0 {
@@ -104,7 +115,7 @@ func (e *evaluator) openHistory(items []Item) {
 		return
 	}
 	if !h.Rewind.Pending() {
-		h.Paused = !onlySettles(items) && (e.leader.DiskFull || e.leader.Members.ShortOfSpace())
+		h.Paused = !s.Ledger.Frozen() && !slices.ContainsFunc(items, isForHistory) && (e.leader.DiskFull || e.leader.Members.ShortOfSpace())
 		if h.Paused && h.Oldest != 0 {
 			h.Restart(h.Floor, history.NoSpace)
 		} else if !e.leader.DiskFull {
@@ -132,7 +143,7 @@ func (e *evaluator) appendUpkeep() {
 func (e *evaluator) adoptHistory() {
 	h, s := e.history, e.state
 	h.Floor = max(h.Floor, s.Created)
-	h.Owner, h.Since, h.Cause = s.owner(), h.Floor, history.Restored
+	h.Owner, h.Since, h.Cause, h.Policy.Epoch = s.owner(), h.Floor, history.Restored, 0
 	if h.Rewind.Runs() {
 		h.Rewind.Orphan = true
 		e.books().setNumber(counterFrozen, 1)
@@ -353,7 +364,7 @@ func (s *State) historyDue() int64 {
 		return 0
 	case full:
 		return s.Time
-	case s.Ledger.Dormant(), after != 0 && after/8 < r.Policy.Keep: // each entry would count as a use. The history goes with the object
+	case !s.Ledger.Dormant() && after != 0 && after/8 < r.Policy.Keep: // each entry would count as a use. The history goes with the object
 		return 0
 	}
 	return max(at+int64(r.Policy.Keep/16), s.Time)

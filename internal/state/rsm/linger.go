@@ -34,7 +34,7 @@ func (l *Ledger) Life() uint64 {
 // Gone returns an error if a dormant group answers no queries. rules is the newest version that the reader knows.
 func (s *State) Gone(rules int) error {
 	switch {
-	case s.Ledger == nil || !s.Ledger.Dormant():
+	case !s.Ledger.Dormant() && !s.Reviving():
 		return nil
 	case rules >= AnswerRules:
 		return ErrDormant

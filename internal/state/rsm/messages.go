@@ -245,7 +245,8 @@ func (c *clerk) runMessage(r *Request) error {
 		c.object.resultRoom = maxMessageCommand
 	}
 	if h := c.recorder; h != nil {
-		h.at = max(h.at, typedef.Moment(timeOf(int64(r.Number))))
+		h.label.Sent = typedef.Moment(timeOf(int64(r.Number)))
+		h.at = max(h.at, h.label.Sent)
 		h.notePeer(r.Name)
 	}
 	result, refused, err := c.run(r.Body)

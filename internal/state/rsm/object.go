@@ -112,7 +112,7 @@ func (s *State) queryObject(meta group.Meta, query []byte, used *tables.Usage) (
 	}
 	shown := Shown(s.Object.Rows())
 	if result, err = v.query(s.queryMeta(meta, shown, used), query); Gap(shown) != nil {
-		return nil, fmt.Errorf("the object is being rewound: %w", group.ErrIndexNotReady)
+		return nil, fmt.Errorf("the object is being rewound (%v): %w", Gap(shown), group.ErrIndexNotReady)
 	}
 	return result, err
 }

@@ -25,6 +25,7 @@ type HistoryVerb uint64
 const (
 	HistorySettle HistoryVerb = iota // makes the time To readable
 	HistoryDrop                      // drops all changes
+	HistoryFree                      // likewise, for a disk that is short of space
 	RewindRelease
 	RewindFreeze // its answer has the earliest At
 	RewindApply  // its answer has the failure of a step, or StatusDeclined and the life of an object that must first be woken
@@ -60,6 +61,15 @@ func ErrFuture(at, now int64) error {
 // Frozen reports whether a rewind holds the object.
 func (l *Ledger) Frozen() bool { return l != nil && l.frozen }
 
+// Reviving reports whether a rewind has woken the object, and has not yet given it its state. Callers must still find that it has ended.
+func (s *State) Reviving() bool {
+	if !s.Ledger.Frozen() || s.Ledger.Life() == 0 || !s.Object.Blank() {
+		return false
+	}
+	r := s.Object.History()
+	return r != nil && r.Rewind.Pending()
+}
+
 // WaitsForRewind reports whether an item must not run while its object is frozen.
 func WaitsForRewind(it *Item) bool {
 	if it.Kind != ItemRequest {
@@ -69,13 +79,17 @@ func WaitsForRewind(it *Item) bool {
 	return r.RunsCommand() || r.Locks()
 }
 
+func isForHistory(it Item) bool {
+	return it.Kind == ItemRequest && peekItem(it.Body).Kind == RequestHistory
+}
+
 // onlySettles reports whether items only read or drop history. Their entry does not move the group's time, so it is no use of the object.
 func onlySettles(items []Item) bool {
 	for i := range items {
-		if items[i].Kind != ItemRequest || peekItem(items[i].Body).Kind != RequestHistory {
+		if !isForHistory(items[i]) {
 			return false
 		}
-		if _, r, _ := ReadItem(items[i].Body); HistoryVerb(r.Number) > HistoryDrop {
+		if _, r, _ := ReadItem(items[i].Body); HistoryVerb(r.Number) > HistoryFree {
 			return false
 		}
 	}
@@ -101,12 +115,16 @@ func (c *clerk) serveHistory(request *Request) (Answer, error) {
 	switch h := e.history; verb {
 	case HistorySettle:
 		return e.settle(r.To)
-	case HistoryDrop:
+	case HistoryDrop, HistoryFree:
 		if h.Rewind.Pending() {
 			return pending, nil
 		}
+		why := history.Dropped
+		if verb == HistoryFree {
+			why = history.NoSpace
+		}
 		if e.dropRemains(); h.Oldest != 0 || h.Ended > h.Since {
-			h.Restart(h.Floor, history.Dropped)
+			h.Restart(h.Floor, why)
 		}
 		e.nextResult()
 		return Answer{}, nil
@@ -144,7 +162,7 @@ func (e *evaluator) freeze(r history.Rewind) (Answer, error) {
 	if err := h.Covers(r.To); err != nil {
 		return Answer{}, err
 	}
-	h.Floor, h.Paused = max(h.Floor, r.To+1), false
+	h.Floor = max(h.Floor, r.To+1)
 	h.Rewind = &history.Rewind{Number: r.Number, To: r.To, At: max(e.now, h.Floor) + 1}
 	e.books().setNumber(counterFrozen, 1)
 	return Answer{Number: uint64(h.Rewind.At)}, nil

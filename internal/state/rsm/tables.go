@@ -117,7 +117,10 @@ func IsBatch(d typedef.Definition, e *timers.Effect) bool {
 
 // queryMeta lets a query read rows. It adds them to used, unless that is nil.
 func (s *State) queryMeta(meta group.Meta, from rows.Reader, used *tables.Usage) group.Meta {
-	if _, past := from.(*history.Past); past { // the checks of keys hold only for the present rows
+	if past, is := from.(*history.Past); is { // the checks of keys hold only for the present rows
+		if used != nil {
+			past.Skip = used.Skipper()
+		}
 		return s.readingMeta(meta, from, nil, used)
 	}
 	return s.readingMeta(meta, from, s.keyChecks(), used)

@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"fmt"
 	"iter"
 	"time"
 
@@ -23,6 +24,22 @@ func (tx *Tx) Metered(u *Usage, clock func() int64) *Tx {
 		tx.rows = &timedReader{tx.rows, u, clock}
 	}
 	return tx
+}
+
+// MaxSkippedKeys is how many keys a query of the past may pass over because they had no row at its time.
+const MaxSkippedKeys = 1_000_000
+
+// Skipper returns the history.Past.Skip of one query.
+func (u *Usage) Skipper() func() error {
+	skipped := 0
+	return func() error {
+		if skipped++; skipped > MaxSkippedKeys {
+			return fmt.Errorf("a query of the past passes over at most %d rows of other times: narrow its range: %w", MaxSkippedKeys, ErrLimit)
+		} else if u.Left != nil {
+			return u.Left()
+		}
+		return nil
+	}
 }
 
 type timedReader struct {

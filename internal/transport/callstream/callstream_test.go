@@ -59,6 +59,7 @@ func TestEveryFieldArrives(t *testing.T) {
 	answer.Body = bytes.Repeat([]byte("large"), readBytes)
 	in := NewReader(bytes.NewReader(answer.Append(request.Append(nil))))
 	request.Options.Token = "" // a client must not be able to claim a name
+	request.Options.AsOf = 0   // it is in the body, so that a node which does not know it refuses the query
 	if got, err := in.Request(); err != nil || !reflect.DeepEqual(got, request) {
 		t.Errorf("sent %+v, got %+v, %v", request, got, err)
 	}

@@ -63,7 +63,7 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 		case want.AsOf != 0:
 			m, err := pastMoment(s, want.AsOf)
 			return m, cmp.Or(sn.a.Unread(s), err)
-		case s.Ledger.Dormant():
+		case s.Ledger.Dormant() || s.Reviving():
 			return nil, rsm.ErrDormant
 		}
 		defer sn.a.guard.slot.Wait()

@@ -1,0 +1,55 @@
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+)
+
+func TestHazard340_TheCatalogKnowsWhichObjectsAreLost(t *testing.T) {
+	f := newFixture(t, 3)
+	typeName := f.add("stays", 1).Type
+	if _, err := f.m.LostAt(typeName, f.m.Time(), 0); !errors.Is(err, group.ErrNoHistory) || snapshotOf(t, f.m)[0] == snapshotVersion {
+		t.Fatalf("without history: %v, format %d", err, snapshotOf(t, f.m)[0])
+	}
+	f.must(&SetHistory{Type: typeName, Policy: history.Policy{Keep: time.Hour}})
+	before, existed := f.m.Time(), f.add("a", 1).Created
+	f.must(&RemoveGroup{Name: "a", Keep: true})
+	f.must(&BeginRewind{Rewind{Prefix: "a", To: existed}})
+	f.refused(&BeginRewind{Rewind{Prefix: "b"}}, ErrRefused)
+	restored := New()
+	if err := restored.Restore(pipe(t, f.m)); err != nil || restored.Rewind() != f.m.Rewind() {
+		t.Fatal(restored.Rewind(), err)
+	}
+	for at, want := range map[int64][]string{before: nil, existed: {"a"}, f.m.Time(): nil} {
+		if lost, err := restored.LostAt(typeName, at, 0); err != nil || !slices.Equal(lost, want) {
+			t.Errorf("time %d: %q, %v", at, lost, err)
+		}
+	}
+	for i := range maxLosses {
+		f.must(&RemoveGroup{Name: f.add(fmt.Sprint(i), 1).Name})
+	}
+	if _, err := f.m.LostAt(typeName, existed, 0); !errors.Is(err, group.ErrNoHistory) || len(f.m.History(typeName).Losses) != maxLosses {
+		t.Errorf("a loss that was forgotten: %v", err)
+	}
+}
+
+func TestAnOperatorsPolicyOverridesThatOfBuilds(t *testing.T) {
+	f, epoch := newFixture(t, 1), int64(0)
+	for _, step := range []struct {
+		by         Setter
+		keep, want time.Duration
+	}{{ByBuild, time.Hour, time.Hour}, {ByOperator, 0, 0}, {ByBuild, time.Minute, 0}, {ByNobody, 0, time.Minute}} {
+		f.must(&SetHistory{Type: "t", By: step.by, Policy: history.Policy{Keep: step.keep}})
+		p := f.m.History("t").Policy()
+		if listed := f.m.HistoryPolicies(time.Unix(0, f.m.Time())); p.Keep != step.want || p.Epoch <= epoch || len(listed) != 1 {
+			t.Errorf("after %+v: %+v, and an erase lists %v", step, p, listed)
+		}
+		epoch = p.Epoch
+	}
+}

@@ -1,0 +1,176 @@
+package rsm
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+var (
+	albums   = group.DefineObject("album", func() *int { return new(int) }).KeepHistory(time.Hour)
+	photos   = group.Table(albums, "photos", func(n int) int { return n })
+	addPhoto = group.CommandWithMeta(albums, "add", func(m group.Meta, count *int, n int) (_ int, err error) {
+		for ; n > 0 && err == nil; n-- {
+			*count++
+			err = photos.In(m).Put(*count)
+		}
+		return *count, err
+	})
+	endAlbum = group.Command0WithMeta(albums, "end", func(m group.Meta, _ *int) (int, error) { group.End(m); return 0, nil })
+)
+
+// album is a leader without followers. Each entry is a second after the last.
+type album struct {
+	group.Caller
+	t *testing.T
+	State
+	leader  Leader
+	now     int64
+	answers [][]byte
+}
+
+func newAlbum(t *testing.T, rules uint8) *album {
+	a := &album{t: t, leader: Leader{Rules: rules}, now: int64(time.Hour)}
+	a.Init(Identity{Group: 9, Name: "a", Type: albums, KnownRules: NewestRules, InFleet: true}, group.Config{}, 1, a.now)
+	a.Begin()
+	return a
+}
+
+func (a *album) Release(out *Output) { a.answers = append(a.answers, out.Answer) }
+
+// run returns the answer to an item, however many entries that takes.
+func (a *album) run(it Item) []byte {
+	a.t.Helper()
+	for {
+		a.now += int64(time.Second)
+		e, err := a.EvaluateAs(a.leader, a.now, []Item{it}, false)
+		if err != nil || e.Entry == nil {
+			a.t.Fatalf("there is no entry: %v", err)
+		}
+		if err := a.Apply(a.Index+1, e.Entry, a); err != nil {
+			a.t.Fatal(err)
+		}
+		if e.Items == 1 {
+			return a.answers[len(a.answers)-1]
+		}
+	}
+}
+
+func (a *album) Command(_ context.Context, _ string, command []byte, _ ...group.CallOption) ([]byte, error) {
+	return DecodeResult(a.run(Item{Body: command}))
+}
+
+// Query is only there because State has a method of that name.
+func (a *album) Query(context.Context, string, []byte, ...group.CallOption) ([]byte, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// add returns the time of the change.
+func (a *album) add(n int) int64 {
+	a.t.Helper()
+	if _, err := addPhoto.Call(a.t.Context(), a, "a", n); err != nil {
+		a.t.Fatal(err)
+	}
+	return a.now
+}
+
+func (a *album) request(r Request, cut uint64) Answer {
+	a.t.Helper()
+	body, err := DecodeResult(a.run(Item{Kind: ItemRequest, Body: TermsOf(typedef.Of(albums), cut, 0).Item(r.Encode())}))
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	answer, _ := DecodeAnswer(body)
+	return answer
+}
+
+func (a *album) expectPhotos(at, want int64) {
+	a.t.Helper()
+	a.request(HistoryRequest(HistorySettle, history.Rewind{To: at}), 0)
+	if past, _, err := a.AsOf(a.Object.Rows(), at); err != nil || past.Size("photos").Rows != want {
+		a.t.Fatalf("at that time there were not %d photos: %v", want, err)
+	}
+}
+
+func TestAnObjectOfRelease4LeavesItsHistoryWhenItExpires(t *testing.T) {
+	a := newAlbum(t, AnswerRules)
+	used := a.add(2)
+	a.leader.Rules = NewestRules
+	for !a.Ledger.Dormant() && a.Sealed == 0 {
+		a.run(Item{Kind: ItemEndUnused, Body: binary.LittleEndian.AppendUint64(nil, a.Index)})
+	}
+	a.expectPhotos(used+int64(time.Second), 2)
+}
+
+func TestAnOlderPolicyDoesNotReplaceANewerOne(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	a.leader.History = &history.Policy{Keep: 24 * time.Hour, Epoch: 5}
+	first := a.add(1)
+	for _, a.leader.History = range []*history.Policy{nil, {Epoch: 4}} {
+		a.add(1)
+		a.now += int64(2 * time.Hour)
+	}
+	a.add(1)
+	a.expectPhotos(first, 1)
+}
+
+type shortOfSpace struct{ tables.Alone }
+
+func (shortOfSpace) ShortOfSpace() bool { return true }
+
+func TestHazard342_AShortDiskKeepsWhatARewindNeeds(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	r := history.Rewind{Number: 1, To: a.add(1)}
+	bad := a.add(3)
+	a.leader.Members = shortOfSpace{}
+	for _, verb := range []HistoryVerb{RewindFreeze, RewindApply, RewindRelease} {
+		if answer := a.request(HistoryRequest(verb, r), 0); answer.Status != StatusDone {
+			t.Fatalf("verb %d: %+v", verb, answer)
+		}
+	}
+	a.expectPhotos(a.now, 1)
+	a.expectPhotos(bad, 4)
+	a.add(0)
+	if r := a.Object.History(); r.Cause != history.NoSpace || r.Oldest != 0 {
+		t.Errorf("a command has not freed the space: %+v", r)
+	}
+}
+
+func TestHazard342_AnObjectComesBackWhole(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	r := history.Rewind{Number: 1, To: a.add(30_000)}
+	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
+		t.Fatal(err)
+	}
+	for a.request(HistoryRequest(RewindFreeze, r), 0).Status == StatusPending {
+	}
+	a.request(Request{Kind: RequestWake, Number: a.request(HistoryRequest(RewindApply, r), 0).Number + 1}, 0)
+	steps := 0
+	for done := false; !done; steps++ {
+		if a.Gone(NewestRules) == nil || Shown(a.Object.Rows()).Size("photos").Rows != 0 {
+			t.Fatalf("callers find the object after %d steps", steps)
+		}
+		done = a.request(HistoryRequest(RewindApply, r), 0).Status == StatusDone
+	}
+	if rows := Shown(a.Object.Rows()).Size("photos").Rows; a.Gone(NewestRules) != nil || rows != 30_000 || steps < 2 {
+		t.Errorf("%d rows after %d steps", rows, steps)
+	}
+}
+
+func TestTheNextLifeWaitsForTheBurialAlsoDuringABackup(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	full := a.add(3 * buriedRows)
+	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
+		t.Fatal(err)
+	}
+	a.request(Request{Kind: RequestWake, Number: 2}, 1)
+	a.expectPhotos(a.add(1), 1)
+	a.expectPhotos(full, 3*buriedRows)
+}
