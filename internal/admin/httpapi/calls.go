@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"time"
 )
 
 // Operation is an operation of a group, with its argument.
@@ -18,6 +19,8 @@ type Operation struct {
 	Rights Rights
 	// Key is the key of a command, see group.WithKey, or empty.
 	Key string
+	// AsOf is the time of a query of the past, see group.AsOf, or zero.
+	AsOf time.Time
 	// BeginWait is called by the node before a command waits, at most once. An error ends the command. It may be nil.
 	BeginWait func() error
 }
@@ -76,8 +79,8 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) query(w http.ResponseWriter, r *http.Request) error {
-	q := readQuery(r, "type", "local", "stale")
-	local, stale := q.flag("local"), q.duration("stale")
+	q := readQuery(r, "type", "local", "stale", "as_of")
+	local, stale, asOf := q.flag("local"), q.duration("stale"), q.time("as_of")
 	if local && stale > 0 {
 		q.fail("choose one", "local and stale exclude each other")
 	}
@@ -88,6 +91,7 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	o.AsOf = asOf
 	result, err := s.node.QueryJSON(r.Context(), o, local, stale)
 	if stayOf(r).leaveTurn(); err != nil {
 		return err

@@ -88,7 +88,7 @@ func segment(s string) string {
 // request is an HTTP request. changes says whether it can change something.
 type request struct {
 	route   string // "POST /v1/groups/{name}/call/{op}"
-	thing   string // {node} or {name}
+	thing   string // {node}, {name} or {type}
 	op      string
 	query   url.Values
 	key     string // of a command
@@ -105,7 +105,7 @@ func (c *Client) do(ctx context.Context, o request) ([]byte, error) {
 	method, path, _ := strings.Cut(o.route, " ")
 	for _, s := range strings.Split(path, "/")[1:] {
 		switch s {
-		case "{node}", "{name}":
+		case "{node}", "{name}", "{type}":
 			s = o.thing
 		case "{op}":
 			s = o.op

@@ -19,6 +19,22 @@ func fetch[T any](ctx context.Context, c *Client, r request) (v T, err error) {
 	return v, err
 }
 
+// post is fetch for a request with a JSON body.
+func post[T any](ctx context.Context, c *Client, r request, body any) (v T, err error) {
+	if r.body, err = encode(body); err != nil {
+		return v, err
+	}
+	return fetch[T](ctx, c, r)
+}
+
+// timeText formats the value of a parameter for queryOf. It is empty for the zero time.
+func timeText(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339Nano)
+}
+
 // queryOf returns parameters from pairs of a name and a value. It leaves out those whose value is empty.
 func queryOf(pairs ...string) url.Values {
 	q := url.Values{}
@@ -54,7 +70,7 @@ func (c *Client) Call(ctx context.Context, o Operation, commandID string) ([]byt
 // Query runs a query. By default it is linearizable. With local it reads the state of the node, however old; with stale > 0, a state
 // that is at most this old.
 func (c *Client) Query(ctx context.Context, o Operation, local bool, stale time.Duration) ([]byte, error) {
-	q := queryOf("type", o.Type, "local", ifSet(local), "stale", ifSet(max(stale, 0)))
+	q := queryOf("type", o.Type, "local", ifSet(local), "stale", ifSet(max(stale, 0)), "as_of", timeText(o.AsOf))
 	return c.do(ctx, request{route: "POST /v1/groups/{name}/query/{op}", thing: o.Group, op: o.Name, query: q, body: o.Argument})
 }
 

@@ -217,3 +217,14 @@ func (q *query) duration(name string) time.Duration {
 	}
 	return v
 }
+
+func (q *query) time(name string) time.Time {
+	if !q.values.Has(name) {
+		return time.Time{}
+	}
+	v, err := time.Parse(time.RFC3339, q.values.Get(name))
+	if err != nil || v.Unix() < 0 {
+		q.fail("use a time such as 2026-12-29T09:30:00Z, and write a + as %2B", "%s is %q, which is no RFC 3339 time since 1970", name, q.values.Get(name))
+	}
+	return v
+}

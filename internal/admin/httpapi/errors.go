@@ -40,7 +40,7 @@ type Error struct {
 	Kind    string `json:"kind"`
 	Remedy  string `json:"remedy,omitempty"`
 	Outcome string `json:"outcome"`
-	// Code names an error of tables or streams, such as duplicate. It is empty for others.
+	// Code names an error of tables, streams or history, such as duplicate. It is empty for others.
 	Code string `json:"code,omitempty"`
 	// Causes are what the error of an operation matches: the texts of registered errors, and names such as group.ErrDuplicate.
 	Causes []string `json:"causes,omitempty"`

@@ -36,6 +36,7 @@ func (s *Server) addInside(add func(route string, e endpoint) *path) {
 	state.secret, state.shows, state.slots = true, true, newRoom(maxStates, "states")
 	s.addTables(add, state.slots)
 	s.addScans(add)
+	s.addHistories(add, state.slots)
 	add(routeConfig, s.groupConfig)
 	names := add(routeNames, s.groupNames)
 	names.narrows, names.slots = true, s.calls // they wait if the catalog has no leader

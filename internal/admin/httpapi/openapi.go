@@ -58,10 +58,10 @@ var descriptions = []description{
 	asks(api.Explain, "why a group is on its nodes"),
 	asks(api.Top, "the groups with the most load, state or timers"),
 	{routeCall, []string{"type", "command_id"}, "run a command of a group", nil, nil},
-	{routeQuery, []string{"type", "local", "stale"}, "run a query of a group", nil, nil},
+	{routeQuery, []string{"type", "local", "stale", "as_of"}, "run a query of a group", nil, nil},
 	{routeWatch, []string{"type", "arg"}, "the result of a query, and each new one, as server-sent events", nil, nil},
 	{routeTypedCall, []string{"command_id"}, "run a command of a group of a type", nil, nil},
-	{routeTypedQuery, []string{"local", "stale"}, "run a query of a group of a type", nil, nil},
+	{routeTypedQuery, []string{"local", "stale", "as_of"}, "run a query of a group of a type", nil, nil},
 	{routeTransact, nil, "run commands and queries of several objects, all or none", reflect.TypeFor[transactionBody](), reflect.TypeFor[transactionAnswer]()},
 	{routeTypedWatch, []string{"arg"}, "the result of a query of a group of a type, and each new one, as server-sent events", nil, nil},
 	{routeItems, []string{"type", "after"}, "the items of a stream after a position, and each new one, as server-sent events", nil, nil},
@@ -78,6 +78,13 @@ var descriptions = []description{
 	{routeEdit, nil, "change rows or states of objects without the checks of their commands; needs the role edit or all", reflect.TypeFor[relation.Edit](), reflect.TypeFor[[]relation.Outcome]()},
 	asks(api.Messages, "the messages between groups that cannot be delivered"),
 	{routeTimers, []string{"operation", "after", "limit"}, "up to 1000 timers of a group, by operation and key; after is next of the previous answer", nil, reflect.TypeFor[view.Timers]()},
+
+	{routeChanges, []string{"table", "key", "operation", "since", "before", "limit"}, "a page of the changes of an object, the newest first; needs the role state or all", nil, reflect.TypeFor[view.History]()},
+	{routePolicies, nil, "how much history the objects of each type keep", nil, reflect.TypeFor[[]view.HistoryPolicy]()},
+	{routePlanRewind, nil, "what a rewind would do; changes nothing, and needs the role state or all", reflect.TypeFor[view.RewindOptions](), reflect.TypeFor[view.RewindPlan]()},
+	{routeLastRewind, nil, "the rewind that is running, or else the last one; needs the role state or all", nil, reflect.TypeFor[view.Rewind]()},
+	{routeBeginRewind, nil, "start to put objects back to a time; needs the role edit or all", reflect.TypeFor[view.RewindOptions](), reflect.TypeFor[view.Rewind]()},
+	{routeCancelRewind, nil, "stop a rewind, whose rewound objects stay so; needs the role edit or all", reflect.TypeFor[CancelRewindBody](), reflect.TypeFor[struct{}]()},
 
 	asks(api.Balance, "the state of balancing"),
 	asks(api.Plan, "moves that have not started"),
@@ -108,7 +115,7 @@ var bytesType = reflect.TypeFor[[]byte]()
 var parameters = map[string]string{
 	"name": "of the group", "node": "name or id of the node", "op": "name of the command or query",
 	"ask":    "the path of a question with its parameters, such as /v1/status; repeat it to follow several",
-	"action": "of the effects", "id": "of an effect", "operation": "of the timers",
+	"action": "of the effects", "id": "of an effect", "operation": "of the timers or changes",
 	"by":     "load, size or timers",
 	"prefix": "of the names", "after": "the last one of the previous answer", "limit": "of the answer's length",
 	"used":  "true leaves out groups that nobody has used yet",
@@ -117,6 +124,9 @@ var parameters = map[string]string{
 	"keep_existing": "true leaves a group out if the fleet has one of its name",
 
 	"stream": "name of the stream", "table": "name of a table or stream", "reverse": "true goes from the highest key down",
+
+	"as_of": "an RFC 3339 time: the query runs on the object as it was then", "since": "an RFC 3339 time: leaves out earlier changes",
+	"key": "of a row or timer, as a change shows it", "before": "next of the previous answer",
 
 	"drop_lingering": "true first removes the selected groups that have ended and linger",
 

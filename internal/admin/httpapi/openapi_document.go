@@ -173,7 +173,7 @@ func (d *describer) add(route description, id string, body, answer object) objec
 			"default": object{"description": "another error; its outcome says whether anything was done", "content": failure},
 		},
 	}
-	if method == http.MethodPost || method == http.MethodPatch {
+	if method == http.MethodPost || method == http.MethodPatch || method == http.MethodPut {
 		// The guard wants the content type of JSON, which generated clients send only with a body.
 		operation["requestBody"] = object{"required": route.route != routeBackup, "content": object{sent: object{"schema": body}}}
 	}

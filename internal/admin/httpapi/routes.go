@@ -76,8 +76,13 @@ func (s *Server) paths() map[string]*path {
 		add(route, answer(ask, names)).reads = strings.HasPrefix(route, http.MethodPost)
 	}
 	for _, bound := range s.node.Writes() {
-		serve := writes[bound.Route].serve
-		add(bound.Route, func(w http.ResponseWriter, r *http.Request) error { return serve(s, bound, w, r) })
+		write := writes[bound.Route]
+		serve := func(w http.ResponseWriter, r *http.Request) error { return write.serve(s, bound, w, r) }
+		if write.untimed {
+			add(bound.Route, s.untimed(serve)).noTimeout = true
+		} else {
+			add(bound.Route, serve)
+		}
 	}
 	for _, call := range []*path{add(routeCall, s.call), add(routeTypedCall, s.call), add(routeTransact, s.transact)} {
 		call.operates, call.keyed, call.slots = true, true, s.calls
@@ -224,6 +229,17 @@ func (s *Server) dispatch(p *path, w http.ResponseWriter, r *http.Request) error
 		r = r.WithContext(ctx)
 	}
 	return do(w, r)
+}
+
+// untimed lets the endpoint of a path with noTimeout work until its caller leaves or the server stops.
+func (s *Server) untimed(e endpoint) endpoint {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		ctx, cancel := context.WithCancel(r.Context())
+		defer cancel()
+		defer context.AfterFunc(s.life, cancel)()
+		http.NewResponseController(w).SetWriteDeadline(time.Now().Add(longestChange)) // the server's deadline would drop the answer
+		return e(w, r.WithContext(ctx))
+	}
 }
 
 // answered records the status of the answer.

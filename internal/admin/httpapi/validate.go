@@ -41,13 +41,15 @@ func notUTF8(what, s string) error {
 	return newError(KindInvalid, "use UTF-8", fmt.Sprintf("%s %q is not UTF-8, but perhaps Windows-1252", what, quote.Short(s, maxQuoted)))
 }
 
-// thingOf returns the node or the group that the path names, if it names one.
+// thingOf returns the node, group or type that the path names, if it names one.
 func thingOf(r *http.Request) (string, error) {
 	switch {
 	case strings.Contains(r.Pattern, "{node}"):
 		return r.PathValue("node"), checkName("the name of the node", r.PathValue("node"))
 	case strings.Contains(r.Pattern, "{name}"):
 		return r.PathValue("name"), checkName("the name of the group", r.PathValue("name"))
+	case strings.Contains(r.Pattern, "{type}"):
+		return r.PathValue("type"), checkName("the name of the type", r.PathValue("type"))
 	}
 	return "", nil
 }

@@ -29,6 +29,8 @@ type Write[B, A any] struct {
 	toQuery   func(B) url.Values
 	// long allows a body with a list of groups.
 	long bool
+	// untimed lifts the time limit, for a write that visits every object.
+	untimed bool
 }
 
 // audit is what the log and the event say about a write.
@@ -41,8 +43,8 @@ type audit struct {
 // declaredWrite is a Write without its type parameters.
 type declaredWrite struct {
 	description
-	long  bool
-	serve func(*Server, Binding, http.ResponseWriter, *http.Request) error
+	long, untimed bool
+	serve         func(*Server, Binding, http.ResponseWriter, *http.Request) error
 }
 
 // writes has all declarations by route.
@@ -55,7 +57,7 @@ func declare[B, A any](w Write[B, A]) *Write[B, A] {
 		d.body = nil
 	}
 	w.route = d.route
-	writes[w.route] = declaredWrite{d, w.long, w.serve}
+	writes[w.route] = declaredWrite{d, w.long, w.untimed, w.serve}
 	return &w
 }
 
@@ -129,6 +131,9 @@ func (s *Server) audit(r *http.Request, event string, a audit) {
 		s.log.Info(a.message, slices.Concat([]any{"by", who}, a.attrs, []any{"from", r.RemoteAddr})...)
 	} else {
 		s.log.Info("changed through the admin API", append([]any{"by", who, "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr}, a.attrs...)...)
+	}
+	if typeName := r.PathValue("type"); typeName != "" {
+		a.detail = "type " + typeName + ": " + a.detail
 	}
 	if a.detail != "" {
 		a.detail += ", "

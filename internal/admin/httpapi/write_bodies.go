@@ -164,3 +164,30 @@ func checkEffects(_ string, f view.EffectFilter) error {
 	}
 	return nil
 }
+
+// KeepBody has either Default, or Keep and perhaps MaxBytes. Keep has no default, because 0 deletes the history.
+type KeepBody struct {
+	Keep     *float64 `json:"keep_seconds,omitempty"`
+	MaxBytes int64    `json:"max_bytes,omitempty"`
+	Default  bool     `json:"default,omitempty"`
+}
+
+func checkKeep(_ string, b KeepBody) error {
+	switch {
+	case b.Default == (b.Keep != nil), b.MaxBytes != 0 && (b.Default || *b.Keep == 0):
+		return newError(KindInvalid, "give a window, perhaps with a limit of bytes; or only a window of 0; or only default", "the policy is incomplete or contradicts itself")
+	case !b.Default && *b.Keep != 0 && (*b.Keep < 1 || *b.Keep > 1e9): // it must not be rounded to 0, or overflow
+		return newError(KindInvalid, "give 1s to 10 years", fmt.Sprintf("history cannot be kept for %v seconds", *b.Keep))
+	}
+	return nil
+}
+
+// DropHistoryBody selects objects. Without a prefix, it selects all.
+type DropHistoryBody struct {
+	Prefix string `json:"prefix,omitempty"`
+}
+
+// DroppedAnswer says how many objects have dropped their history.
+type DroppedAnswer struct {
+	Objects int `json:"objects"`
+}

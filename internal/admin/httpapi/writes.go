@@ -185,3 +185,26 @@ var (
 		},
 	})
 )
+
+// The writes for the history of objects.
+var (
+	KeepHistory = declare(Write[KeepBody, struct{}]{
+		route: "PUT /v1/history/policies/{type}", event: "keep_history",
+		summary: "set how much history the objects of a type keep, or with default, let the program decide again",
+		check:   checkKeep,
+		audit: func(b KeepBody, _ struct{}) audit {
+			detail := "the program's policy"
+			if !b.Default {
+				detail = fmt.Sprintf("keep %v seconds, max_bytes %d", *b.Keep, b.MaxBytes)
+			}
+			return audit{detail: detail, attrs: []any{"policy", detail}}
+		},
+	})
+	DropHistory = declare(Write[DropHistoryBody, DroppedAnswer]{
+		route: "POST /v1/history/drop", event: "drop_history", untimed: true,
+		summary: "delete the history of the objects with a prefix, or of all; an erase then removes it from the files",
+		audit: func(b DropHistoryBody, a DroppedAnswer) audit {
+			return audit{detail: fmt.Sprintf("%d objects with the prefix %q", a.Objects, b.Prefix), attrs: withBody(b)}
+		},
+	})
+)

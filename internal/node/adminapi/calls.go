@@ -76,6 +76,9 @@ func (n *Node) QueryJSON(ctx context.Context, o httpapi.Operation, local bool, s
 	case stale > 0:
 		opts = append(opts, group.Stale(stale))
 	}
+	if !o.AsOf.IsZero() {
+		opts = append(opts, group.AsOf(o.AsOf))
+	}
 	return n.operate(ctx, o, true, opts)
 }
 

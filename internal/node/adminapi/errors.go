@@ -78,6 +78,8 @@ func Classify(err error) *httpapi.Error {
 	switch {
 	case errors.Is(err, group.ErrResultLost):
 		return httpapi.NewError(httpapi.KindInternal, "it was applied: do not send it again, and read the state", err)
+	case errors.Is(err, group.ErrNoHistory): // it can come as a MachineError, but the program has no part in it
+		return withCode(httpapi.NewError(httpapi.KindRefused, remedy, err))
 	case errors.As(err, &machine):
 		return withCode(httpapi.NewError(httpapi.KindRejected, remedy, err))
 	case errors.Is(err, group.ErrKeyReused):

@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
+	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
@@ -62,6 +63,7 @@ type Backend interface {
 	AwaitFleet(ctx context.Context) error
 	Router() *router.Router
 	Scanner() *scan.Scanner
+	Undoer() *undo.Undoer
 }
 
 // Questions returns the node's answers, which fail early if the node is in no fleet.

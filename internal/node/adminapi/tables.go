@@ -68,7 +68,7 @@ var apiCodes = []struct {
 	passes bool
 }{
 	{group.ErrDuplicate, "duplicate", false}, {group.ErrTrimmed, "trimmed", false}, {group.ErrStreamBroken, "stream_broken", false},
-	{group.ErrStateMismatch, "state_mismatch", false},
+	{group.ErrStateMismatch, "state_mismatch", false}, {group.ErrNoHistory, "no_history", false},
 	{group.ErrTablesFull, "table_limit", true},
 	{group.ErrTableLimit, "table_limit", false}, {group.ErrNoMemory, "no_memory", true}, {group.ErrNoSpace, "no_space", true}, {group.ErrIndexNotReady, "index_not_ready", true},
 }
