@@ -36,6 +36,7 @@ type app struct {
 	tokenFile     string
 	ca, cert, key string
 	connected     *httpapi.Client
+	turn          int // which of several addresses is tried first
 }
 
 func (a *app) checkFlags() error {
@@ -52,7 +53,7 @@ func (a *app) checkFlags() error {
 
 func (a *app) json() bool { return a.output == outputJSON }
 
-// client returns a client for the node that the flags name.
+// client returns a client for the node that the flags name. Of several, it takes the first that is ready.
 func (a *app) client() (*httpapi.Client, error) {
 	if a.connected != nil {
 		return a.connected, nil
@@ -72,8 +73,30 @@ func (a *app) client() (*httpapi.Client, error) {
 	if o.TLS, err = a.tls(strings.HasPrefix(addr, "https://")); err != nil {
 		return nil, err
 	}
-	a.connected, err = httpapi.NewClient(addr, o)
+	all := strings.Split(addr, ",")
+	if strings.Contains(strings.ReplaceAll(addr, "://", ""), "/") { // the path of a proxy may have commas
+		all = []string{addr}
+	}
+	for range all {
+		if a.connected, err = httpapi.NewClient(strings.TrimSpace(all[a.turn%len(all)]), o); err != nil || len(all) == 1 || isReady(a.connected) {
+			break
+		}
+		a.turn++
+	}
 	return a.connected, err
+}
+
+func isReady(c *httpapi.Client) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	defer c.Close()
+	return c.Ready(ctx) == nil
+}
+
+// nextAddress makes the next request prefer another node, if there are several.
+func (a *app) nextAddress() {
+	a.close()
+	a.connected, a.turn = nil, a.turn+1
 }
 
 // readToken returns the first line of a file that is no comment. The file of a node may have more.

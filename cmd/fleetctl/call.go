@@ -97,6 +97,7 @@ func newQuery(a *app) *cobra.Command {
 	var typeName string
 	var local bool
 	var stale time.Duration
+	var asOf time.Time
 	var all allGroups
 	cmd := &cobra.Command{
 		Use:   "query GROUP OP [JSON]",
@@ -116,16 +117,19 @@ func newQuery(a *app) *cobra.Command {
 				return usagef("use a duration such as 2s", "--stale is %s", stale)
 			case local && stale > 0:
 				return usagef("choose one", "--local and --stale cannot be used together")
+			case all.on && !asOf.IsZero():
+				return usagef("name a group, or use fleetctl sql --as-of", "--all lists the groups of the present, so it cannot be used with --as-of")
 			case all.on:
 				return a.queryAll(cmd.Context(), typeName, all.filter, args, local, stale)
 			}
 			return a.operate(cmd.Context(), args, func(ctx context.Context, c *httpapi.Client, argument []byte) ([]byte, error) {
-				return c.Query(ctx, httpapi.Operation{Group: args[0], Name: args[1], Type: typeName, Argument: argument}, local, stale)
+				return c.Query(ctx, httpapi.Operation{Group: args[0], Name: args[1], Type: typeName, Argument: argument, AsOf: asOf}, local, stale)
 			})
 		},
 	}
 	addType(cmd, &typeName)
 	all.flags(cmd)
+	timeFlag(cmd, &asOf, "as-of", "query the object as it was at")
 	cmd.Flags().BoolVar(&local, "local", false, "read the member on the node that you are connected to, however stale it is")
 	cmd.Flags().DurationVar(&stale, "stale", 0, "accept a result that is at most this old")
 	return cmd

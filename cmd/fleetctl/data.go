@@ -20,11 +20,13 @@ type dataFlags struct {
 	backups  []string
 	identity string
 	partial  bool
+	asOf     time.Time
 }
 
 func (f *dataFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&f.backups, "backup", nil, "read this backup, a file or an S3 URL, instead of the running fleet")
 	identityFlag(cmd, &f.identity)
+	timeFlag(cmd, &f.asOf, "as-of", "read all objects as they were at")
 	cmd.Flags().BoolVar(&f.partial, "partial", false, "leave out groups that cannot be read, and name them, instead of failing")
 }
 
@@ -33,13 +35,18 @@ func (f *dataFlags) read(cmd *cobra.Command, a *app, do func(context.Context, re
 	if len(f.backups) == 0 && f.identity != "" {
 		return usagef("add --backup, or leave it out", "--identity is for an encrypted backup")
 	}
+	if len(f.backups) > 0 && !f.asOf.IsZero() {
+		return usagef("choose one", "--as-of and --backup cannot be used together")
+	} else if !f.asOf.IsZero() {
+		fmt.Fprintln(a.errs, "as of", exactTime(f.asOf))
+	}
 	if len(f.backups) == 0 {
 		schema, err := a.schema(cmd.Context())
 		if err != nil {
 			return err
 		}
 		return a.long(cmd, func(ctx context.Context, c *httpapi.Client) error {
-			return do(ctx, reported{byType{c}, a}, schema.Tables)
+			return do(ctx, reported{byType{c, f.asOf}, a}, schema.Tables)
 		})
 	}
 	source, err := a.backupSource(cmd.Context(), f.backups, f.identity)
@@ -69,7 +76,10 @@ func findTable(tables []relation.Table, name string) (*relation.Table, error) {
 }
 
 // byType is a source that splits a scan with more tables than a node takes. It keeps those of a type together, so an object still shows one moment.
-type byType struct{ relation.Source }
+type byType struct {
+	relation.Source
+	asOf time.Time // of all its scans
+}
 
 func (t byType) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Batch, error] {
 	ofType := make(map[string][]int)
@@ -87,7 +97,7 @@ func (t byType) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.Ba
 	return func(yield func(relation.Batch, error) bool) {
 		for _, positions := range requests {
 			some := s
-			some.Parts = nil
+			some.Parts, some.AsOf = nil, t.asOf
 			for _, i := range positions {
 				some.Parts = append(some.Parts, s.Parts[i])
 			}

@@ -12,24 +12,39 @@ import (
 )
 
 func newErase(a *app) *cobra.Command {
-	var yes, status bool
+	var yes, status, history bool
+	var prefix string
 	cmd := &cobra.Command{
 		Use:   "erase",
 		Short: "Erase deleted data from the files of all nodes; the exit code is 5 if the erase is incomplete",
 		Long: "erase removes the remains of deleted and overwritten data from the data directories of all nodes,\n" +
 			"and returns when it has finished. The fleet keeps serving in the meantime.\n\n" +
 			"It does not touch backups, archives, the raw blocks of the storage device, or data that is still in\n" +
-			"use, such as the old rows in a change stream.\n\n" +
+			"use, such as the old rows in a change stream. The history of objects remains too, unless you add\n" +
+			"--history. Their past can then no longer be read or rewound.\n\n" +
 			"If you interrupt the command, the erase continues. A node that is down erases its files when it\n" +
 			"returns.",
 		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			if status {
+			switch {
+			case cmd.Flags().Changed("prefix") && (!history || prefix == ""):
+				return usagef("add --history and a prefix, or leave out --prefix", "--prefix selects the objects whose history is dropped")
+			case status && history:
+				return usagef("choose one", "--status and --history cannot be used together")
+			case status:
 				return a.showErase(ctx)
 			}
-			if err := a.proceed(ctx, yes, true, "All nodes will rewrite their files, and delete logs that were set aside as damaged."); err != nil {
+			whose := "all objects" + textIf(prefix != "", fmt.Sprintf(" with the prefix %q", prefix))
+			dropping := textIf(history, "The history of "+whose+" will be deleted, so their past cannot be read or rewound. ")
+			if err := a.proceed(ctx, yes, true, dropping+"All nodes will rewrite their files, and delete logs that were set aside as damaged."); err != nil {
 				return err
+			}
+			if history {
+				if err := a.long(cmd, sending(httpapi.DropHistory, "", httpapi.DropHistoryBody{Prefix: prefix})); err != nil {
+					return err
+				}
+				fmt.Fprintln(a.errs, "dropped the history of", whose)
 			}
 			requested, err := write(ctx, a, httpapi.Erase, httpapi.NothingBody{})
 			if err != nil {
@@ -39,6 +54,8 @@ func newErase(a *app) *cobra.Command {
 		},
 	}
 	yesFlag(cmd, &yes)
+	cmd.Flags().BoolVar(&history, "history", false, "first delete the history of objects, which holds deleted data")
+	cmd.Flags().StringVar(&prefix, "prefix", "", "with --history: only that of objects whose names start with this prefix")
 	cmd.Flags().BoolVar(&status, "status", false, "show the progress of the last erase instead of starting a new one")
 	return cmd
 }
@@ -88,9 +105,15 @@ func (a *app) awaitErase(ctx context.Context, wait *httpapi.EraseWait) error {
 }
 
 func (a *app) printErase(p view.Erase) error {
-	switch {
-	case a.json():
+	if a.json() {
 		return a.printJSON(p)
+	}
+	defer func() {
+		for _, h := range p.History {
+			a.say(nil, "history remains: objects of type %s may hold what was deleted or overwritten since %s; fleetctl erase --history drops it", h.Type, moment(h.Since))
+		}
+	}()
+	switch {
 	case len(p.Nodes) == 0 && p.Completed == 0:
 		return a.say(nil, "the fleet has not erased yet")
 	case len(p.Nodes) == 0:

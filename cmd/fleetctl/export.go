@@ -31,7 +31,7 @@ func newExport(a *app) *cobra.Command {
 			"formats, it becomes a directory with one file for each table. PATH appears only when it is complete.\n\n" +
 			"The format csv is exact, so a spreadsheet may run a user's text as a formula. The format spreadsheet\n" +
 			"prevents that with an apostrophe before such text, which an import would keep.\n\n" +
-			"Different objects are read at different moments. For a consistent export, use --backup.\n" +
+			"Different objects are read at different moments. For a consistent export, use --as-of or --backup.\n" +
 			"Your token needs the role \"state\" or \"all\".",
 		Example: "  fleetctl export shop.sqlite\n  fleetctl export posts --format csv --table channel_posts --prefix channel/",
 		Args:    arguments("PATH"),

@@ -87,7 +87,7 @@ func newRoot(a *app) *cobra.Command {
 		return usagef(remedy, "%v", err)
 	})
 	f := root.PersistentFlags()
-	f.StringVar(&a.addr, "addr", "", "admin address of a node, or the URL of a proxy (default $FLEET_ADDR or "+httpapi.DefaultAddr+")")
+	f.StringVar(&a.addr, "addr", "", "admin address of a node, several with commas between them, or the URL of a proxy (default $FLEET_ADDR or "+httpapi.DefaultAddr+")")
 	f.StringVarP(&a.output, "output", "o", outputTable, "output format: table or json")
 	f.BoolVar(&a.noHeaders, "no-headers", false, "do not print column headings")
 	f.DurationVar(&a.timeout, "timeout", 30*time.Second, "timeout for each request")
@@ -98,7 +98,7 @@ func newRoot(a *app) *cobra.Command {
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{outputTable, outputJSON}, cobra.ShellCompDirectiveNoFileComp))
 	root.AddCommand(
 		newStatus(a), newTop(a), newEvents(a), newDoctor(a), newVersion(a), newCompletion(a), newCerts(a), newCall(a), newQuery(a), newWatch(a), newErase(a),
-		newSQL(a), newExport(a), newImport(a),
+		newSQL(a), newExport(a), newImport(a), newHistory(a), newRewind(a),
 		parent("row", "Read and edit one row or one state", newRowGet(a), newRowPut(a), newRowDelete(a)),
 		parent("node", "Inspect and change nodes", newNodeList(a), newNodeShow(a), newNodeDrain(a), newNodeUndrain(a), newNodeScrub(a), newNodeForget(a),
 			newNodeCheck(a), newNodeWait(a)),

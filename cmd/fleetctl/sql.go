@@ -24,7 +24,8 @@ func newSQL(a *app) *cobra.Command {
 		Long: "sql runs a read-only query in SQLite's dialect. Without a QUERY, it opens a shell, or reads queries\n" +
 			"from standard input. The query .tables lists the tables, and .columns TABLE describes one.\n\n" +
 			"Each object is read at one moment, but different objects are read at different moments. A backup\n" +
-			"shows all objects at the same moment.\n\n" +
+			"shows all objects at the same moment. So does --as-of for types that keep history, and all queries of a\n" +
+			"shell then use the same time.\n\n" +
 			"--output also takes csv here, and json prints one object on each line.\n" +
 			"Your token needs the role \"state\" or \"all\".",
 		Example: "  fleetctl sql \"SELECT author, count(*) FROM channel_posts GROUP BY 1 ORDER BY 2 DESC LIMIT 10\"\n" +

@@ -18,56 +18,59 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
 	"github.com/raftfleet/raftfleet/internal/daemon/builtin"
+	"github.com/raftfleet/raftfleet/internal/daemon/cli"
 	"github.com/raftfleet/raftfleet/internal/transport/credentials"
 )
 
 // settings configure a node. Each is a flag, an environment variable and a key of the configuration file. A flag overrides
 // a variable, and a variable overrides the file.
 type settings struct {
-	Name                string    `toml:"name"`
-	Zone                string    `toml:"zone"`
-	Data                string    `toml:"data"`
-	InMemory            bool      `toml:"in-memory"`
-	Restored            string    `toml:"restored"`
-	Gossip              string    `toml:"gossip"`
-	Listen              string    `toml:"listen"`
-	Insecure            bool      `toml:"insecure"`
-	Admin               string    `toml:"admin"`
-	AdvertiseGossip     string    `toml:"advertise-gossip"`
-	AdvertiseListen     string    `toml:"advertise-listen"`
-	AdminTokenFile      string    `toml:"admin-token-file"`
-	AdminTLS            bool      `toml:"admin-tls"`
-	AdminHosts          addresses `toml:"admin-hosts"`
-	AdminMaxWatches     int       `toml:"admin-max-watches"`
-	TLSCert             string    `toml:"tls-cert"`
-	TLSKey              string    `toml:"tls-key"`
-	TLSCA               string    `toml:"tls-ca"`
-	TLSShared           bool      `toml:"tls-shared"`
-	GossipKeysFile      string    `toml:"gossip-keys-file"`
-	Join                addresses `toml:"join"`
-	Weight              int       `toml:"weight"`
-	Label               labels    `toml:"label"`
-	MemberMemory        byteCount `toml:"member-memory"`
-	PurgeAfter          duration  `toml:"purge-after"`
-	StabilizationWindow duration  `toml:"stabilization-window"`
-	BackupDir           string    `toml:"backup-dir"`
-	BackupEvery         duration  `toml:"backup-every"`
-	BackupKeep          int       `toml:"backup-keep"`
-	BackupRate          byteCount `toml:"backup-rate"`
-	BackupRecipients    string    `toml:"backup-recipients"`
-	S3CredentialsFile   string    `toml:"s3-credentials-file"`
-	S3PartMiB           int       `toml:"s3-part-mib"`
-	ScrubEvery          duration  `toml:"scrub-every"`
-	EraseEvery          duration  `toml:"erase-every"`
-	OverloadDelay       duration  `toml:"overload-delay"`
-	SlowCallThreshold   duration  `toml:"slow-call-threshold"`
-	SnapshotOnClose     duration  `toml:"snapshot-on-close"`
-	Local               bool      `toml:"local"`
-	DrainTimeout        duration  `toml:"drain-timeout"`
-	LogLevel            logLevel  `toml:"log-level"`
-	LogFormat           logFormat `toml:"log-format"`
-	Founders            int       `toml:"founders"` // deprecated
-	Settle              duration  `toml:"settle"`   // deprecated
+	Name                string        `toml:"name"`
+	Zone                string        `toml:"zone"`
+	Data                string        `toml:"data"`
+	InMemory            bool          `toml:"in-memory"`
+	Restored            string        `toml:"restored"`
+	Gossip              string        `toml:"gossip"`
+	Listen              string        `toml:"listen"`
+	Insecure            bool          `toml:"insecure"`
+	Admin               string        `toml:"admin"`
+	AdvertiseGossip     string        `toml:"advertise-gossip"`
+	AdvertiseListen     string        `toml:"advertise-listen"`
+	AdminTokenFile      string        `toml:"admin-token-file"`
+	AdminTLS            bool          `toml:"admin-tls"`
+	AdminHosts          addresses     `toml:"admin-hosts"`
+	AdminMaxWatches     int           `toml:"admin-max-watches"`
+	TLSCert             string        `toml:"tls-cert"`
+	TLSKey              string        `toml:"tls-key"`
+	TLSCA               string        `toml:"tls-ca"`
+	TLSShared           bool          `toml:"tls-shared"`
+	GossipKeysFile      string        `toml:"gossip-keys-file"`
+	Join                addresses     `toml:"join"`
+	Weight              int           `toml:"weight"`
+	Label               labels        `toml:"label"`
+	MemberMemory        cli.ByteCount `toml:"member-memory"`
+	PurgeAfter          duration      `toml:"purge-after"`
+	StabilizationWindow duration      `toml:"stabilization-window"`
+	BackupDir           string        `toml:"backup-dir"`
+	BackupEvery         duration      `toml:"backup-every"`
+	BackupKeep          int           `toml:"backup-keep"`
+	BackupRate          cli.ByteCount `toml:"backup-rate"`
+	BackupRecipients    string        `toml:"backup-recipients"`
+	S3CredentialsFile   string        `toml:"s3-credentials-file"`
+	S3PartMiB           int           `toml:"s3-part-mib"`
+	ScrubEvery          duration      `toml:"scrub-every"`
+	EraseEvery          duration      `toml:"erase-every"`
+	EraseHistory        bool          `toml:"erase-history"`
+	EraseHistoryPrefix  string        `toml:"erase-history-prefix"`
+	OverloadDelay       duration      `toml:"overload-delay"`
+	SlowCallThreshold   duration      `toml:"slow-call-threshold"`
+	SnapshotOnClose     duration      `toml:"snapshot-on-close"`
+	Local               bool          `toml:"local"`
+	DrainTimeout        duration      `toml:"drain-timeout"`
+	LogLevel            logLevel      `toml:"log-level"`
+	LogFormat           logFormat     `toml:"log-format"`
+	Founders            int           `toml:"founders"` // deprecated
+	Settle              duration      `toml:"settle"`   // deprecated
 }
 
 func defaultSettings() settings {
@@ -120,6 +123,8 @@ func (s *settings) bind(f *pflag.FlagSet) {
 	f.Var(&s.BackupRate, "backup-rate", "maximum bytes per second for backups, restores and recoveries through this node; 0 means no limit")
 	f.Var(&s.ScrubEvery, "scrub-every", "interval between checks of all this node's data for damage; 0s turns them off")
 	f.Var(&s.EraseEvery, "erase-every", "interval between erases of deleted data from the files of all nodes; use the same value on all nodes; 0s turns them off")
+	f.BoolVar(&s.EraseHistory, "erase-history", s.EraseHistory, "let each erase of --erase-every first delete the history of objects; use the same value on all nodes")
+	f.StringVar(&s.EraseHistoryPrefix, "erase-history-prefix", s.EraseHistoryPrefix, "with --erase-history: only the history of objects whose names start with this prefix")
 	f.Var(&s.OverloadDelay, "overload-delay", "target latency under overload; calls that would exceed it are rejected immediately; with 0s they wait instead")
 	f.Var(&s.SlowCallThreshold, "slow-call-threshold", "log calls that take at least this long, and list them in fleetctl top; 0s turns this off")
 	f.Var(&s.SnapshotOnClose, "snapshot-on-close", "how long a stopping node may spend on snapshots, which save it from replaying commands at its next start; 0s turns them off")
@@ -249,9 +254,9 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 		DataDir: s.Data, InMemory: s.InMemory, Restored: s.Restored, Name: s.Name, Types: builtin.Types(), Join: s.Join,
 		Gossip: s.Gossip, Listen: s.Listen, AdvertiseGossip: s.AdvertiseGossip, AdvertiseListen: s.AdvertiseListen,
 		SharedCertificate: s.TLSShared, Insecure: s.Insecure, Admin: s.Admin, Weight: s.Weight, Labels: s.Label, MemberMemory: int64(s.MemberMemory), PurgeAfter: time.Duration(s.PurgeAfter), StabilizationWindow: time.Duration(s.StabilizationWindow),
-		Backups:       fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep, Rate: cmp.Or(int64(s.BackupRate), -1)},
-		ScrubEvery:    cmp.Or(time.Duration(s.ScrubEvery), -1),
-		EraseEvery:    time.Duration(s.EraseEvery),
+		Backups:    fleet.Backups{Dir: s.BackupDir, Every: time.Duration(s.BackupEvery), Keep: s.BackupKeep, Rate: cmp.Or(int64(s.BackupRate), -1)},
+		ScrubEvery: cmp.Or(time.Duration(s.ScrubEvery), -1),
+		EraseEvery: time.Duration(s.EraseEvery), EraseHistory: s.EraseHistory, EraseHistoryPrefix: s.EraseHistoryPrefix,
 		OverloadDelay: cmp.Or(time.Duration(s.OverloadDelay), -1), SnapshotOnClose: cmp.Or(time.Duration(s.SnapshotOnClose), -1),
 		SlowCallThreshold: cmp.Or(time.Duration(s.SlowCallThreshold), -1),
 		Local:             s.Local, AdminHosts: s.AdminHosts, AdminMaxWatches: s.AdminMaxWatches, Logger: log,
@@ -259,6 +264,10 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 	switch {
 	case s.Data == "" && !s.InMemory:
 		return c, usageError{errors.New("no data folder: give --data DIR, or --in-memory to keep nothing on disk")}
+	case s.EraseHistoryPrefix != "" && !s.EraseHistory:
+		return c, usageError{errors.New("--erase-history-prefix has no effect: add --erase-history, or leave it out")}
+	case s.EraseHistory && s.EraseEvery <= 0:
+		return c, usageError{errors.New("--erase-history has no effect: add --erase-every, or leave it out")}
 	case s.Data != "" && s.InMemory:
 		return c, usageError{fmt.Errorf("--data %s and --in-memory cannot be used together", s.Data)}
 	case s.Weight < 1:

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/internal/daemon/cli"
 )
 
 // load reads settings from flags, an environment and the text of a file.
@@ -86,8 +87,8 @@ func TestEverySettingIsAKeyOfTheFile(t *testing.T) {
 }
 
 func TestSizesAreWrittenLikeGOMEMLIMIT(t *testing.T) {
-	for text, want := range map[string]byteCount{"0": 0, "1000": 1000, "1000B": 1000, "512MiB": 512 << 20, "3TiB": 3 << 40} {
-		var size, again byteCount
+	for text, want := range map[string]cli.ByteCount{"0": 0, "1000": 1000, "1000B": 1000, "512MiB": 512 << 20, "3TiB": 3 << 40} {
+		var size, again cli.ByteCount
 		if err := size.Set(text); err != nil || size != want {
 			t.Errorf("%s is %d: %v", text, size, err)
 		}
@@ -96,7 +97,7 @@ func TestSizesAreWrittenLikeGOMEMLIMIT(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "GiB", "-1", "1.5GiB", "2G", "2 GiB", "2GiBGiB", "9999999TiB"} {
-		if err := new(byteCount).Set(text); err == nil {
+		if err := new(cli.ByteCount).Set(text); err == nil {
 			t.Errorf("%q is a size", text)
 		}
 	}

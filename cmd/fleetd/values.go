@@ -1,13 +1,10 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -81,35 +78,6 @@ func (d *duration) Set(text string) error {
 
 // UnmarshalText is Set.
 func (d *duration) UnmarshalText(b []byte) error { return d.Set(string(b)) }
-
-// byteCount is a number of bytes. Its text is that of GOMEMLIMIT.
-type byteCount int64
-
-var byteUnits = []string{"B", "KiB", "MiB", "GiB", "TiB"}
-
-func (n byteCount) String() string {
-	unit := 0
-	for ; n != 0 && n%1024 == 0 && unit < len(byteUnits)-1; unit++ {
-		n /= 1024
-	}
-	return strconv.FormatInt(int64(n), 10) + byteUnits[unit]
-}
-func (n *byteCount) Type() string { return "size" }
-
-// Set reads a size.
-func (n *byteCount) Set(text string) error {
-	digits := strings.TrimRight(text, "BKMGTi")
-	unit := max(0, slices.Index(byteUnits, text[len(digits):]))
-	v, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || v < 0 || v > math.MaxInt64>>(10*unit) || digits+byteUnits[unit] != text && digits != text {
-		return errors.New("want a size such as 512MiB or 2GiB")
-	}
-	*n = byteCount(v << (10 * unit))
-	return nil
-}
-
-// UnmarshalText is Set.
-func (n *byteCount) UnmarshalText(b []byte) error { return n.Set(string(b)) }
 
 type logLevel slog.Level
 
