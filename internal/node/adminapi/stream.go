@@ -122,7 +122,11 @@ func (n *Node) accept(ctx context.Context, q *callstream.Request, rights httpapi
 			return n.failure(q, notSent(err))
 		}
 	}
-	return n.acceptStep(typedef.Step{Group: q.Name, Type: o.Type, Body: q.Body}, rights)
+	body := q.Body
+	if q.Verb != callstream.Command {
+		body, _ = typedef.CutAsOf(body) // the router refuses a watch of the past
+	}
+	return n.acceptStep(typedef.Step{Group: q.Name, Type: o.Type, Body: body}, rights)
 }
 
 func (n *Node) acceptTransaction(q *callstream.Request, rights httpapi.Rights) *callstream.Failure {
