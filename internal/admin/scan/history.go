@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -88,16 +89,18 @@ func statesOf(typeName string, objects relation.Objects) relation.Part {
 // answer adds the answer to the cursor's question.
 func (c *cursor) answer(ctx context.Context, h *rsm.History, g *target, p piece) (err error) {
 	a := answering{cursor: c, ctx: ctx, History: h, values: projection.NewValues(c.Types[g.Type])}
-	var text []byte
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false) // people read the values
 	if c.question.Filter != nil {
 		page := view.History{Group: g.Name, Type: g.Type}
 		if err = a.list(&page, c.question.Filter); err == nil {
-			text, err = json.Marshal(page)
+			err = e.Encode(page)
 		}
 	} else {
 		var plan Plan
 		if err = a.plan(&plan); err == nil {
-			text, err = json.Marshal(plan)
+			err = e.Encode(plan)
 		}
 	}
 	if unread := h.Rows.Err(); unread != nil {
@@ -105,7 +108,7 @@ func (c *cursor) answer(ctx context.Context, h *rsm.History, g *target, p piece)
 	} else if err != nil {
 		return err
 	}
-	c.cells, p.Rows, p.Bytes = append(c.cells, text...), 1, len(text)
+	c.cells, p.Rows, p.Bytes = append(c.cells, text.Bytes()...), 1, text.Len()
 	return c.add(ctx, p, 0)
 }
 
