@@ -192,7 +192,9 @@ var followedElsewhere = map[string]string{
 }
 
 // onlyShows has the commands that change nothing.
-var onlyShows = []string{"effect ls", "message ls", "group ls", "group show", "group rows", "balance status", "balance moves", "balance limits", "node check", "node show"}
+var onlyShows = []string{"effect ls", "message ls", "group ls", "group show", "group rows", "balance status", "balance moves", "balance limits", "node check", "node show",
+	"history", "rewind", // see TestTheRemediesOfHistoryCanBeFollowed
+}
 
 func TestRemediesOfDoctorCostNothing(t *testing.T) {
 	integration.Only(t)
@@ -258,7 +260,7 @@ func commandsIn(t *testing.T, name string) func(yield func(function, command str
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := regexp.MustCompile(`fleetctl ([a-z]+ [a-z][a-z-]*)`)
+	command := regexp.MustCompile(`fleetctl ([a-z]+ [a-z][a-z-]*|history|rewind)`)
 	return func(yield func(function, command string) bool) {
 		for _, d := range file.Decls {
 			function := "a constant"

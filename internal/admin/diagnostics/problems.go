@@ -111,6 +111,12 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 			out = append(out, in.joiningProblem(node.ID, ns.Of(node.ID)))
 		}
 	}
+	if r := c.Rewind(); r.Stage != catalog.RewindOver && r.Waits != "" {
+		out = append(out, view.Problem{
+			Kind: "rewind_waits", Thing: "fleet", Reason: "a rewind does not go on, and its objects may take no commands: " + r.Waits,
+			Remedy: "fix that object, and the rewind continues by itself; to follow it: fleetctl rewind --status", Command: "fleetctl rewind --status",
+		})
+	}
 	if pause := planner.PauseIn(settings); pause != nil {
 		out = append(out, pausedProblem(pause))
 	}

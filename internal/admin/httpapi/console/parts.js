@@ -85,7 +85,7 @@ export async function copy(button, changed) {
 }
 
 // urgent are the kinds of problems that stop commands or endanger data.
-const urgent = new Set(['no_quorum', 'no_leader', 'catalog_no_leader', 'member_failed', 'members_differ', 'disk_full', 'data_removed', 'identity', 'not_joined', 'calls_failing']);
+const urgent = new Set(['no_quorum', 'no_leader', 'catalog_no_leader', 'member_failed', 'members_differ', 'disk_full', 'data_removed', 'identity', 'not_joined', 'calls_failing', 'rewind_waits']);
 
 export const isUrgent = (problem) => urgent.has(problem.kind);
 
