@@ -1,4 +1,4 @@
-// Shows the state and the rows of a group, and runs its queries. These wake the group and need a right of their own, so they wait for a click.
+// Shows the state, the rows and the history of a group, and runs its queries. These wake the group and need a right of their own, so they wait for a click.
 
 import { h } from './dom.js';
 import { command, quiet, segment, table, tag } from './parts.js';
@@ -10,7 +10,7 @@ const mostOfRow = 2000; // characters
 const patience = 20_000; // milliseconds; the node gives up after 15 s
 
 let session = null; // {token, changed}, see connect
-let seen = {}; // of the open group: {name, types, state, query, result, tables, paging, rows}
+let seen = {}; // of the open group: {name, types, state, query, result, tables, paging, rows, filter, changes, older}
 
 // connect says where the token is, and what to call when there is more to show.
 export function connect(token, changed) {
@@ -89,12 +89,22 @@ export function turnPage(to) {
   else if (seen.rows.next) readRows(name, reverse, [...trail, seen.rows.next]);
 }
 
+// readHistory shows the newest changes that match a form. Without a form, it adds the next older page.
+export function readHistory(form) {
+  const shown = form ? null : seen.changes;
+  if (form) seen.filter = [...new FormData(form)].filter(([, value]) => value !== '');
+  const query = new URLSearchParams([...seen.filter, ['limit', pageRows], ...(shown ? [['before', shown.next]] : [])]);
+  seen.older = shown;
+  request('changes', `groups/${segment(seen.name)}/history?${query}`, (page) => ({ ...page, changes: [...(shown?.changes ?? []), ...page.changes] }));
+  session.changed();
+}
+
 // inside returns the panels for a group.
 export function inside(g) {
   if (['catalog', '.', '..'].includes(g.name)) return false; // a browser removes . and .. from a path
   seen.name = g.name;
   if (!seen.types || seen.types.error && now() - seen.types.at > 5000) request('types', 'types', (all) => ({ all }));
-  return [h('div', { class: 'columns', 'data-key': 'inside' }, statePanel(g), queryPanel(g)), tablesPanel(g), rowsPanel()];
+  return [h('div', { class: 'columns', 'data-key': 'inside' }, statePanel(g), queryPanel(g)), tablesPanel(g), rowsPanel(), historyPanel(g)];
 }
 
 const section = (title, aside, ...body) => h('section', { class: 'panel inside', 'data-key': title, 'aria-label': title },
@@ -177,4 +187,35 @@ function rowsPanel() {
       quiet(`Page ${paging.trail.length + 1} of ${paging.name}, at index ${number(page.index)}, read at ${clock(page.at)}.`),
       page.rows.length > 0 ? table(timed ? ['Number', 'Time', 'Value'] : ['Key', 'Value'], page.rows.map(row), true) : quiet('There are no rows.'),
     ] : outcome(page));
+}
+
+const isRecord = (value) => value?.constructor === Object;
+
+// marked shows a value of a change, and marks the fields in which the other value differs.
+function marked(value, other) {
+  if (value === undefined) return '';
+  if (!isRecord(value) || !isRecord(other)) return h('code', {}, shortened(JSON.stringify(value)));
+  const field = ([name, one], i) => {
+    const text = JSON.stringify(one);
+    return [i > 0 && ', ', h(text === JSON.stringify(other[name]) ? 'span' : 'mark', {}, `${JSON.stringify(name)}: ${shortened(text)}`)];
+  };
+  return h('code', {}, '{', Object.entries(value).map(field), '}');
+}
+
+function historyPanel(g) {
+  const page = seen.changes?.changes ? seen.changes : seen.older; // the newer changes stay while older ones load
+  const filter = (name, label) => h('input', { name, 'data-key': name, 'aria-label': label, placeholder: label, autocomplete: 'off', spellcheck: 'false' });
+  const row = (c, i) => ({
+    key: String(i),
+    cells: [h('time', { datetime: c.time }, c.time), c.operation ?? '', c.token ?? '', c.table, h('code', {}, c.key ?? ''), c.kind, marked(c.old, c.new), marked(c.new, c.old)],
+  });
+  return section('History', command(`fleetctl history ${g.name === 'keep' ? '-- keep' : operand(g.name)}`),
+    h('form', { id: 'history' }, filter('table', 'Table'), filter('key', 'Key'), filter('operation', 'Operation'), h('button', { type: 'submit', 'data-key': 'show' }, 'Show')),
+    !seen.changes && quiet('The changes of an object whose type keeps history.'),
+    page && [
+      quiet(page.since ? `The history begins at ${page.since}, because ${page.cause}.` : 'The history is as old as the object.', ` It has ${bytes(page.bytes)}.`),
+      page.changes.length > 0 ? table(['Time', 'Operation', 'Token', 'Table', 'Key', 'Change', 'Old', 'New'], page.changes.map(row), true) : quiet('No change matches.'),
+    ],
+    !seen.changes?.changes && outcome(seen.changes),
+    seen.changes?.next && h('button', { type: 'button', id: 'read-older' }, 'Older changes'));
 }

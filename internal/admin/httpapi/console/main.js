@@ -91,6 +91,7 @@ function login() {
 document.addEventListener('submit', (event) => {
   event.preventDefault();
   if (event.target.id === 'query') return inside.runQuery(event.target);
+  if (event.target.id === 'history') return inside.readHistory(event.target);
   inside.forget();
   sessionStorage.setItem(stored, new FormData(event.target).get('token').trim());
   stream.reconnect();
@@ -102,6 +103,7 @@ document.addEventListener('click', (event) => {
   if (button?.dataset.path) act(button, sessionStorage.getItem(stored));
   if (button?.id === 'read-state') inside.readState();
   if (button?.id === 'read-tables') inside.readTables();
+  if (button?.id === 'read-older') inside.readHistory();
   if (button?.dataset.table) inside.openTable(button.dataset.table);
   if (button?.dataset.turn) inside.turnPage(button.dataset.turn);
 });
