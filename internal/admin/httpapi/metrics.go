@@ -76,7 +76,7 @@ func (m *metrics) unregister() {
 
 func (m *metrics) observe(pattern, method string, status int, took time.Duration) {
 	switch method {
-	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPatch, http.MethodDelete:
+	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
 	default:
 		method = "other" // callers must not be able to create series
 	}

@@ -40,7 +40,7 @@ func start(t *testing.T, o httpapi.Options) (*admintest.Node, *httpapi.Server, *
 	if o.Logger == nil {
 		o.Logger = quiet
 	}
-	s, err := httpapi.NewServer(n, o)
+	s, err := httpapi.NewServer(withHistory{n, new(fakeUndoer)}, o)
 	if err != nil {
 		t.Fatal(err)
 	}
