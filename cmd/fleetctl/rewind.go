@@ -40,7 +40,7 @@ func newRewind(a *app) *cobra.Command {
 			case (status || cancel) && (status == cancel || dryRun || o != view.RewindOptions{}):
 				return usagef("give one of them alone", "--status and --cancel are about the last rewind")
 			case status || cancel:
-				return a.lastRewind(ctx, cancel, yes)
+				return a.showOrCancelRewind(ctx, cancel, yes)
 			case o.To.IsZero() || o.Name+o.Prefix+o.Type == "":
 				return usagef("see fleetctl rewind --help", "fleetctl rewind needs --to, and NAME, --prefix or --type")
 			}
@@ -142,6 +142,10 @@ func (a *app) printRewindPlan(o view.RewindOptions, p view.RewindPlan) {
 	a.say(nil, "Effects, messages, idempotency keys and streams do not go back.")
 }
 
+func lastRewind(ctx context.Context, c *httpapi.Client) (view.Rewind, error) {
+	return c.LastRewind(ctx)
+}
+
 // lostChecks is how many checks in a row may fail before fleetctl stops following a rewind. Nodes may restart meanwhile.
 const lostChecks = 12 * failedChecks
 
@@ -149,7 +153,7 @@ const lostChecks = 12 * failedChecks
 func (a *app) followRewind(ctx context.Context, done func(view.Rewind) bool) (r view.Rewind, err error) {
 	failed := 0
 	err = a.wait(ctx, 0, func() (bool, error) {
-		r, err = fetch(ctx, a, func(ctx context.Context, c *httpapi.Client) (view.Rewind, error) { return c.LastRewind(ctx) })
+		r, err = fetch(ctx, a, lastRewind)
 		if failed = counted(failed, err != nil); isTemporary(err) && failed < lostChecks {
 			a.progress("no answer: " + inWords(err.Error()))
 			a.nextAddress()
@@ -199,9 +203,8 @@ func (a *app) awaitRewind(ctx context.Context, ours view.Rewind) error {
 	return a.printRewind(r)
 }
 
-// lastRewind shows the last rewind, or cancels it.
-func (a *app) lastRewind(ctx context.Context, cancel, yes bool) error {
-	r, err := fetch(ctx, a, func(ctx context.Context, c *httpapi.Client) (view.Rewind, error) { return c.LastRewind(ctx) })
+func (a *app) showOrCancelRewind(ctx context.Context, cancel, yes bool) error {
+	r, err := fetch(ctx, a, lastRewind)
 	switch {
 	case err != nil:
 		return err

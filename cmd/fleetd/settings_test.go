@@ -160,6 +160,8 @@ func TestSettingsThatCannotBeAreUsageErrors(t *testing.T) {
 	}
 	tests := map[string][]string{
 		"--data":                  nil,
+		"add --erase-every":       {"--in-memory", "--erase-history"},
+		"add --erase-history":     {"--in-memory", "--erase-every", "1h", "--erase-history-prefix", "a/"},
 		"cannot be used together": {"--data", "x", "--in-memory"},
 		"--weight":                {"--in-memory", "--weight", "0"},
 		"--label: label is empty": {"--in-memory", "--label", "=x"},
