@@ -52,7 +52,7 @@ func TestHistoryInABrowser(t *testing.T) {
 	click := func(what string, rows int) {
 		p.await(what, `document.querySelector('`+what+`')`)
 		p.run(`document.querySelector('` + what + `').click()`)
-		p.await(fmt.Sprint(rows, " changes"), fmt.Sprint(`document.querySelectorAll('[aria-label=History] tbody tr').length === `, rows))
+		p.await(fmt.Sprint(rows, " changes"), fmt.Sprint(`document.querySelectorAll('[aria-label=Changes] tbody tr').length === `, rows))
 	}
 	click("#history button", 20)
 	p.picture("console-history", 1240, 1900, "light")

@@ -209,7 +209,7 @@ function historyPanel(g) {
     key: String(i),
     cells: [h('time', { datetime: c.time }, c.time), c.operation ?? '', c.token ?? '', c.table, h('code', {}, c.key ?? ''), c.kind, marked(c.old, c.new), marked(c.new, c.old)],
   });
-  return section('History', command(`fleetctl history ${g.name === 'keep' ? '-- keep' : operand(g.name)}`),
+  return section('Changes', command(`fleetctl history ${g.name === 'keep' ? '-- keep' : operand(g.name)}`),
     h('form', { id: 'history' }, filter('table', 'Table'), filter('key', 'Key'), filter('operation', 'Operation'), h('button', { type: 'submit', 'data-key': 'show' }, 'Show')),
     !seen.changes && quiet('The changes of an object whose type keeps history.'),
     page && [
