@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -110,7 +111,8 @@ func (a *app) printErase(p view.Erase) error {
 	}
 	defer func() {
 		for _, h := range p.History {
-			a.say(nil, "history remains: objects of type %s may hold what was deleted or overwritten since %s; fleetctl erase --history drops it", h.Type, moment(h.Since))
+			when := cmp.Or(textIf(h.Keep == 0, "before their history was turned off"), "since "+moment(h.Since))
+			a.say(nil, "history remains: objects of type %s may hold what was deleted or overwritten %s; fleetctl erase --history drops it", h.Type, when)
 		}
 	}()
 	switch {

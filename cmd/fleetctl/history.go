@@ -180,7 +180,7 @@ func (a *app) printPolicies(all []view.HistoryPolicy) error {
 	}
 	g := &grid{header: []string{"TYPE", "KEEP", "MAX BYTES", "SET BY", "SINCE"}}
 	for _, p := range all {
-		g.add(p.Type, span(p.Keep), byteSize(p.MaxBytes), cmp.Or(textIf(p.Overridden, "operator"), "program"), exactTime(p.Since))
+		g.add(p.Type, cmp.Or(textIf(p.Keep == 0, "off"), span(p.Keep)), byteSize(p.MaxBytes), cmp.Or(textIf(p.Overridden, "operator"), "program"), exactTime(p.Since))
 	}
 	return a.printGrid(g)
 }

@@ -285,6 +285,9 @@ func TestTheEndsOfARewind(t *testing.T) {
 		"--to 2026-12-29T09:30:00.000000005Z -- '-a b'\nfleetctl: the rewind is incomplete, and objects may have changed": {
 			exitUnhealthy, func(r *view.Rewind, _ func()) { r.Stage, r.Failure, r.Undo = view.RewindOver, "it was canceled", at },
 		},
+		"fleetctl: the catalog was recovered": {exitUnhealthy, func(r *view.Rewind, _ func()) {
+			r.Name, r.Stage, r.Failure = "", view.RewindOver, "the catalog was recovered"
+		}},
 		"only the waiting was interrupted": {exitInterrupted, func(_ *view.Rewind, interrupt func()) { interrupt() }},
 		"another one":                      {exitUnknown, func(r *view.Rewind, _ func()) { r.Began = at.Add(1) }},
 	} {
@@ -321,9 +324,8 @@ func TestTheRemediesOfHistoryCanBeFollowed(t *testing.T) {
 
 	f.ok("history", "keep", "board", "off")
 	f.ok("history", "keep", "purse", "default")
-	if out := f.ok("history", "keep", "--no-headers"); out != "" {
-		t.Errorf("policies remain: %s", out)
-	}
+	f.says(f.ok("history", "keep"), "board\toff\t1 GiB\toperator", "purse\toff\t1 GiB\tprogram")
+	f.exits(0, "type purse may hold what was deleted or overwritten before their history was turned off", "erase", "--status")
 	f.ok("history", "keep", "board", "default")
 	f.says(f.ok("history", "keep"), "board\t1h\t1 GiB\tprogram")
 	f.exits(exitNotFound, "absent", "history", "keep", "absent", "1h")

@@ -237,6 +237,8 @@ func (a *app) printRewind(r view.Rewind) error {
 		a.say(nil, "the fleet has not rewound anything yet")
 	case r.To.IsZero():
 		a.say(nil, "The rewind that began at %s is %s. Your token does not reach all of its objects.", moment(r.Began), r.Stage)
+	case r.Name+r.Prefix+r.Type == "":
+		a.say(nil, "The release of all objects began at %s, and is %s.", moment(r.Began), r.Stage)
 	default:
 		a.say(nil, "Began at %s%s: %s", moment(r.Began), textIf(r.By != "", " by "+r.By), rewindCommand(r.RewindOptions))
 		if r.Stage != view.RewindOver {
@@ -251,6 +253,8 @@ func (a *app) printRewind(r view.Rewind) error {
 	switch {
 	case r.Failure == "":
 		return nil
+	case r.Name+r.Prefix+r.Type == "": // a recovered catalog knows nothing more
+		return failure(r.Failure, "if one was running, repeat it", httpapi.KindUnhealthy)
 	case r.Undo.IsZero():
 		return failure("the rewind has failed, and changed nothing: "+r.Failure, "", httpapi.KindUnhealthy)
 	}
