@@ -101,6 +101,7 @@ type OpenArgs struct {
 	Admin     bool
 	Lease     bool
 	RTT       time.Duration
+	Keep      time.Duration // the window of the banks' history
 }
 
 // Memory limits a process. 0 means the default.
@@ -134,6 +135,9 @@ func (c *child) Open(o OpenArgs, gossip *string) (err error) {
 	var defaults group.Config
 	if o.Lease {
 		defaults.LeaseDrift = 100 * time.Millisecond
+	}
+	if o.Keep != 0 {
+		bankType.KeepHistory(o.Keep)
 	}
 	c.node, err = activate(c.ctx, "zone-"+o.Name, o.RTT, fleet.Config{
 		DataDir: o.Dir, Name: o.Name, Join: o.Join, Gossip: o.Gossip, Types: types, MemberMemory: c.limitMemory(o.Memory),

@@ -34,6 +34,7 @@ type children struct {
 	admin    bool
 	lease    bool
 	rtt      time.Duration
+	keep     time.Duration
 	used     int // groups
 }
 
@@ -44,7 +45,7 @@ func startChildren(ctx context.Context, o *options, progress io.Writer) (*childr
 	if err != nil {
 		return nil, fmt.Errorf("make a folder for the data: %w; see --dir", err)
 	}
-	c := &children{dir: dir, progress: progress, memory: o.memory, admin: o.admin, lease: o.Lease, rtt: o.RTT}
+	c := &children{dir: dir, progress: progress, memory: o.memory, admin: o.admin, lease: o.Lease, rtt: o.RTT, keep: o.keep}
 	began := time.Now()
 	for i := range o.Processes {
 		name := fmt.Sprintf("n%d", i+1)
@@ -76,7 +77,9 @@ func (c *children) addresses() (all []string) {
 func (c *children) launch(ctx context.Context, name, dir string, join []string) (*process, error) {
 	p, err := c.spawn(name, dir)
 	if err == nil {
-		p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{Name: name, Dir: dir, Join: join, Memory: c.memory, Admin: c.admin, Lease: c.lease, RTT: c.rtt})
+		p.gossip, err = ask[string](ctx, p, "Open", OpenArgs{
+			Name: name, Dir: dir, Join: join, Memory: c.memory, Admin: c.admin, Lease: c.lease, RTT: c.rtt, Keep: c.keep,
+		})
 	}
 	return p, err
 }

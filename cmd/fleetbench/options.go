@@ -22,7 +22,8 @@ type options struct {
 	JSON      bool          `json:"-"`
 	Profiles  Profiles      `json:"-"`
 	memory    Memory
-	admin     bool // the nodes serve the admin API
+	admin     bool          // the nodes serve the admin API
+	keep      time.Duration // the window of the banks' history
 }
 
 func (o *options) flags(c *cobra.Command, groups int) {

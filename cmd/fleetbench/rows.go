@@ -30,7 +30,7 @@ type rowsRate struct {
 // rowsBench is one run of the command.
 type rowsBench struct {
 	options
-	rows    int64
+	bankTable
 	seconds float64
 	loads   []string
 	clients []int
@@ -44,7 +44,8 @@ func newRowsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rows", Short: "Measure tables with the loads of a database", Args: cobra.NoArgs,
 		Long: "Fills one table with accounts of 200 bytes. Callers in this process make one call through package client for each operation on a\n" +
-			"random account. The load history appends to tables in 48 other objects. After one round that warms up, the best number of callers counts.",
+			"random account. The load history appends to tables in 48 other objects. After one round that warms up, the best number of callers counts.\n" +
+			"The load past reads accounts as of the time before the first load. It needs a --keep-history that is longer than the run.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := b.check(); err != nil {
 				return err
@@ -64,6 +65,7 @@ func newRowsCommand() *cobra.Command {
 	f.Float64Var(&b.seconds, "seconds", 8, "measured time of each load and number of callers")
 	f.StringSliceVar(&b.loads, "loads", []string{"update", "transfer", "read", "insert", "history"}, "what to measure")
 	f.IntSliceVar(&b.clients, "clients", []int{256, 1024}, "numbers of callers")
+	f.DurationVar(&b.keep, "keep-history", 0, "the objects keep history for this window; a short one also measures trimming")
 	return c
 }
 
@@ -76,7 +78,11 @@ func (b *rowsBench) check() error {
 	case len(b.clients) == 0 || slices.Min(b.clients) < 1 || slices.Max(b.clients) > 1024:
 		return errors.New("give numbers from 1 to 1024 for --clients")
 	case slices.ContainsFunc(b.loads, func(name string) bool { return rowLoads[name] == nil }):
-		return errors.New("give update, transfer, read, insert or history for --loads")
+		return errors.New("give update, transfer, read, past, insert or history for --loads")
+	case b.keep != 0 && b.keep < time.Second || b.keep > 24*time.Hour:
+		return errors.New("give 0, or 1s to 24h, for --keep-history")
+	case b.keep == 0 && slices.Contains(b.loads, "past"):
+		return errors.New("the load past needs --keep-history")
 	}
 	return b.validate(3)
 }
@@ -110,6 +116,7 @@ func (b *rowsBench) run(ctx context.Context, progress io.Writer) error {
 		}
 	}
 	b.diskPerRow = diskUse(c.first().dir) / b.rows
+	b.filled = time.Now()
 	for _, name := range b.loads {
 		for round, clients := range slices.Concat(b.clients[:1], b.clients) {
 			m := Measured{min(b.duration()/4, 2*time.Second), b.duration(), b.Profiles}
@@ -131,7 +138,7 @@ func (b *rowsBench) run(ctx context.Context, progress io.Writer) error {
 func (b *rowsBench) measure(ctx context.Context, c *children, remote group.Caller, name string, clients int, m Measured) (rowsRate, error) {
 	call := rowLoads[name]
 	d := drive{groups: historyObjects, name: groupName, load: load{Target: "random"}}
-	d.call = func(ctx context.Context, history string) error { return call(ctx, remote, history, b.rows) }
+	d.call = func(ctx context.Context, history string) error { return call(ctx, remote, history, b.bankTable) }
 	var callers, meters sync.WaitGroup
 	for i := range clients {
 		callers.Go(func() { d.client(i) })

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
+	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 )
@@ -78,21 +79,34 @@ var accountsObject = groupName(historyObjects)
 
 func onlyError[R any](_ R, err error) error { return err }
 
+// A bankTable describes the accounts before the first load.
+type bankTable struct {
+	rows   int64
+	filled time.Time // all accounts were empty then
+}
+
 // rowLoads make one call each. history is a random one of those objects.
-var rowLoads = map[string]func(ctx context.Context, c group.Caller, history string, rows int64) error{
-	"update": func(ctx context.Context, c group.Caller, _ string, rows int64) error {
-		return onlyError(bankUpdate.Call(ctx, c, accountsObject, rand.N(rows)))
+var rowLoads = map[string]func(ctx context.Context, c group.Caller, history string, t bankTable) error{
+	"update": func(ctx context.Context, c group.Caller, _ string, t bankTable) error {
+		return onlyError(bankUpdate.Call(ctx, c, accountsObject, rand.N(t.rows)))
 	},
-	"transfer": func(ctx context.Context, c group.Caller, _ string, rows int64) error {
-		return onlyError(bankMove.Call(ctx, c, accountsObject, [2]int64{rand.N(rows), rand.N(rows)}))
+	"transfer": func(ctx context.Context, c group.Caller, _ string, t bankTable) error {
+		return onlyError(bankMove.Call(ctx, c, accountsObject, [2]int64{rand.N(t.rows), rand.N(t.rows)}))
 	},
-	"read": func(ctx context.Context, c group.Caller, _ string, rows int64) error {
-		return onlyError(bankRead.Call(ctx, c, accountsObject, rand.N(rows)))
+	"read": func(ctx context.Context, c group.Caller, _ string, t bankTable) error {
+		return onlyError(bankRead.Call(ctx, c, accountsObject, rand.N(t.rows)))
 	},
-	"insert": func(ctx context.Context, c group.Caller, _ string, rows int64) error {
-		return onlyError(bankInsert.Call(ctx, c, accountsObject, newBankRow(rows+rand.Int64N(1<<62))))
+	"past": func(ctx context.Context, c group.Caller, _ string, t bankTable) error {
+		row, err := bankRead.Call(ctx, c, accountsObject, rand.N(t.rows), group.AsOf(t.filled))
+		if err == nil && row.Cents != 0 {
+			err = errors.New("a read of the past shows a later change")
+		}
+		return err
 	},
-	"history": func(ctx context.Context, c group.Caller, history string, _ int64) error {
+	"insert": func(ctx context.Context, c group.Caller, _ string, t bankTable) error {
+		return onlyError(bankInsert.Call(ctx, c, accountsObject, newBankRow(t.rows+rand.Int64N(1<<62))))
+	},
+	"history": func(ctx context.Context, c group.Caller, history string, _ bankTable) error {
 		return onlyError(bankNote.Call(ctx, c, history, newBankRow(0)))
 	},
 }
