@@ -17,6 +17,10 @@ import (
 // Three fleets run at a time, or one under heavy load, unless -parallel is given. Tests that bound an outage or forbid an election
 // are not parallel.
 func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "run" { // localfleet has started this binary in place of fleetd
+		runLedgerNode(os.Args[2:])
+		return
+	}
 	if err := flag.Set("test.parallel", orMore("3", "1")); err != nil {
 		panic(err)
 	}
