@@ -58,7 +58,7 @@ var (
 	escapes     = regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`)
 	jobNotice   = regexp.MustCompile(`(?m)^.*\d+ Killed .*\n`)
 	// Times, sizes and IDs vary, and so do the roles of the nodes in a table.
-	varying = regexp.MustCompile(`\b(\d+\.\d+s|[\d.]+ (bytes|KiB)|[0-9a-f]{16})\b|(?m:( +n\d,?)+ *$)`)
+	varying = regexp.MustCompile(`\b(\d+\.\d+s|[\d.]+ (bytes|KiB)|[0-9a-f]{16}|[\d-]{10}T[\d:.]+Z)\b|(?m:( +n\d,?)+ *$)`)
 )
 
 // onScreen returns the text that stays on a terminal, without the shell's notices.
