@@ -138,6 +138,7 @@ func (a *app) printRewindPlan(o view.RewindOptions, p view.RewindPlan) {
 	list("Objects that did not exist then, and will be emptied", p.Emptied, emptied)
 	list("Objects that have ended since then, and will be revived", p.Revived, revived)
 	list("Warning: groups that have exchanged messages or transactions with these objects since then, and are not rewound", p.OutsideCount, p.Outside)
+	list("Warning: messages that were in flight then, whose effect is undone and which are not sent again", p.InFlight, nil)
 	list("Problems", p.ProblemCount, p.Problems)
 	a.say(nil, "Effects, messages, idempotency keys and streams do not go back.")
 }
