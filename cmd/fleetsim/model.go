@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	"github.com/raftfleet/raftfleet/internal/testing/model/deploys"
+	"github.com/raftfleet/raftfleet/internal/testing/model/past"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 )
 
@@ -56,6 +57,9 @@ func modelTallies(events io.Writer, features model.Features) (all []*modelTally)
 	return append(all, &modelTally{name: "deploys", try: func(seed uint64) modelOutcome {
 		f := deploys.Try(sim.Deploys(events), seed, "")
 		return modelOutcome{f, f.Violation != nil, f.Undecided, f.Calls}
+	}}, &modelTally{name: "history", try: func(seed uint64) modelOutcome {
+		f := past.Try(sim.Past(events), seed, "")
+		return modelOutcome{f, f.Violation != nil, f.Undecided != "", f.Calls}
 	}})
 }
 
@@ -68,7 +72,7 @@ func runModel(ctx context.Context, s *settings, stdout, stderr io.Writer) int {
 	}
 	search.tallies = slices.DeleteFunc(modelTallies(events, s.features), func(t *modelTally) bool { return s.target != "all" && s.target != t.name })
 	if len(search.tallies) == 0 || s.json {
-		fmt.Fprintln(stderr, "fleetsim: --level model takes --target grouptest, sim, client, http, grouptest-tables, sim-tables, client-tables, deploys or all, and has no --json")
+		fmt.Fprintln(stderr, "fleetsim: --level model takes --target grouptest, sim, client, http, grouptest-tables, sim-tables, client-tables, deploys, history or all, and has no --json")
 		return 2
 	}
 	var workers sync.WaitGroup

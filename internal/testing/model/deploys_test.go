@@ -11,7 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
-var theme = flag.String("theme", "", "let the builds of each case change only this")
+var theme = flag.String("theme", "", "give each case of deploys or history only this theme")
 
 func TestHazard234_Deploys(t *testing.T) {
 	t.Parallel()

@@ -14,21 +14,27 @@ import (
 func Deploys(log io.Writer) deploys.Target {
 	return func(seed uint64, types func(node int) []group.Type, names []string, use func(deploys.Fleet)) error {
 		p := modelPlan(seed)
-		p.Log, p.rowsOnDisk = log, seed%7 < 5
-		f := newWorld(p).newFleet()
-		f.program, f.twoBuilds = func(n *node) []group.Type { return types(n.place) }, true
-		for _, text := range names {
-			f.names = append(f.names, &name{text: text})
-		}
-		s := deployed{&modeled{fleetRun: f}}
-		defer s.destroy()
-		if s.startNodes(); s.Err() != nil {
-			return s.Err()
-		}
-		f.restoring = &restoring{begun: true, complete: true, runs: true} // the case restores single groups, and checks them itself
-		use(s)
-		return nil
+		p.Log = log
+		return runDeployed(p, types, names, func(s deployed) { use(s) })
 	}
+}
+
+// runDeployed starts a fleet whose nodes ask for their types whenever they start, calls use, and ends the fleet.
+func runDeployed(p Plan, types func(node int) []group.Type, names []string, use func(deployed)) error {
+	p.rowsOnDisk = p.Seed%7 < 5
+	f := newWorld(p).newFleet()
+	f.program, f.twoBuilds = func(n *node) []group.Type { return types(n.place) }, true
+	for _, text := range names {
+		f.names = append(f.names, &name{text: text})
+	}
+	s := deployed{&modeled{fleetRun: f}}
+	defer s.destroy()
+	if s.startNodes(); s.Err() != nil {
+		return s.Err()
+	}
+	f.restoring = &restoring{begun: true, complete: true, runs: true} // the case restores single groups, and checks them itself
+	use(s)
+	return nil
 }
 
 // deployed is a fleet as a deploys.Fleet.

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
+	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
@@ -38,6 +39,7 @@ type machine struct {
 	// of the current process
 	api     *fleet.Node // nil while it opens
 	scanner *scan.Scanner
+	undoer  *undo.Undoer
 	wire    *fleetWire
 	gossip  *fleetGossip
 	ending  bool // it is shutting down
@@ -150,6 +152,7 @@ func (m *machine) parts(p *process) deps.Node {
 	return deps.Node{
 		Exec: p, Rand: f.random.IntN, ID: f.draw, Rows: m.rowOptions,
 		Scanner:    func(own *scan.Scanner) { m.scanner = own },
+		Undoer:     func(own *undo.Undoer) { m.undoer = own },
 		Poster:     func(real coordinator.Poster) coordinator.Poster { return f.poster(p, real) },
 		AsksItself: func(ctx context.Context, request []byte) { f.delayRead(ctx, p, request) },
 		Storage: func() (store.Store, *wal.Log, error) {

@@ -63,6 +63,9 @@ func (w *world) newNode(place int) *node {
 	// start starts a process of the node.
 	start := 1 + w.random.Int64N(int64(time.Hour))
 	n.clock = newClock(start, trueRate, epoch+w.set-start+w.random.Int64N(int64(time.Second)))
+	if w.plan.trueClocks {
+		n.clock.shift = epoch + w.set - start
+	}
 	w.byID[n.id] = n
 	w.nodes[place] = n
 	return n

@@ -58,6 +58,7 @@ type Plan struct {
 	rooms                   bool          // there are groups that are created on first use
 	bank                    bool          // there are transactions and messages
 	rowsOnDisk              bool          // tables go to the disk after a few rows
+	trueClocks              bool          // nodes start with the true time
 	slowDisks               bool          // see fleetRun.slowDisks; no seed draws it
 	oneMove                 bool          // an operator allows one move at a time from the beginning
 	operates                bool          // it ends with fleetRun.operate, whatever its seed

@@ -1,0 +1,168 @@
+// Package past is the part of the model that checks history: reads of the past, and rewinds. It remembers every version that each object has had.
+//
+//	case.go    the case of a seed
+//	app.go     the program, in its builds
+//	spec.go    what a change does, and the versions of an object
+//	check.go   whether the versions explain all answers
+//	run.go     takes a fleet through a case
+//	write.go   commands, transactions, imports and restores
+//	read.go    queries and scans, and the errors that they may have
+//	rewind.go  rewinds, and what runs beside them
+//
+// Each command appends its number to a stream, which a rewind does not put back. So the present shows the order of an object's changes, and the
+// specification needs no search. It takes nothing from the history that it checks, except suggestions for times to read.
+package past
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Nodes is how many nodes a case needs.
+const Nodes = 3
+
+// A rewind selects one of these, the prefix of the first three, or all.
+var objectNames = []string{"in/a", "in/b", "in/c", "out"}
+
+const typeName, prefix = "account", "in/"
+
+type verb string
+
+// The steps of a case.
+const (
+	write   verb = "write" // several calls at once, with reads beside them
+	read    verb = "read"
+	fill    verb = "fill" // more rows than one step of a rewind or burial takes
+	end     verb = "end"
+	edit    verb = "import"
+	rewind  verb = "rewind"
+	wait    verb = "wait"
+	deploy  verb = "deploy"
+	move    verb = "move"
+	clock   verb = "clock"
+	fault   verb = "fault"
+	noSpace verb = "fill disks"
+	restore verb = "restore"
+	drop    verb = "drop history"
+)
+
+// A step draws its details from its own seed, so it stays much the same when others are left out.
+type step struct {
+	do   verb
+	seed uint64
+}
+
+// settings are what all builds of a case share.
+type settings struct {
+	Keep, RemoveAfter time.Duration
+	MaxBytes          int64
+	Faults            bool // also during rewinds
+}
+
+// A Theme is what a case has much of.
+type Theme string
+
+// The themes.
+const (
+	Clocks  Theme = "clocks"
+	Rewinds Theme = "rewinds"
+	Lives   Theme = "lives"
+	Deploys Theme = "deploys"
+	Limits  Theme = "limits"
+	Faults  Theme = "faults"
+	Large   Theme = "large"
+)
+
+var themes = []Theme{Clocks, Rewinds, Lives, Deploys, Limits, Faults, Large}
+
+var favored = map[Theme][]verb{
+	Clocks: {clock, clock, write, write}, Rewinds: {rewind, rewind, write, wait}, Lives: {end, end, restore, wait}, Deploys: {deploy, deploy, edit},
+	Limits: {wait, wait, drop, noSpace, write}, Faults: {fault, fault, noSpace, move, rewind}, Large: {fill, fill, rewind, end},
+}
+
+func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+// generate returns the case of a seed. Unless only is empty, that is its one theme.
+func generate(seed uint64, only Theme) (s settings, steps []step) {
+	r := rand.New(rand.NewPCG(seed, 0x70617374))
+	chosen := []Theme{only}
+	if only == "" {
+		chosen = []Theme{pick(r, themes...), pick(r, themes[:len(themes)-1]...), pick(r, themes[:len(themes)-1]...)}
+	}
+	verbs, count := []verb{write, write, write, read, read, rewind, end, edit}, 30
+	for _, t := range chosen {
+		verbs = append(verbs, favored[t]...)
+	}
+	s = settings{Keep: time.Hour, Faults: slices.Contains(chosen, Faults)}
+	if slices.Contains(chosen, Limits) {
+		s.Keep, s.MaxBytes = pick(r, 20*time.Second, time.Minute, time.Hour), pick[int64](r, 0, 0, 6000)
+	}
+	if slices.Contains(chosen, Lives) {
+		s.RemoveAfter = pick(r, 0, time.Minute)
+	}
+	steps = []step{{write, r.Uint64()}}
+	if chosen[0] == Large {
+		steps, count = append(steps, step{fill, r.Uint64()}), 12
+	}
+	for range count {
+		steps = append(steps, step{pick(r, verbs...), r.Uint64()})
+	}
+	return s, append(steps, step{read, r.Uint64()})
+}
+
+// A Violation is something that the specification does not allow.
+type Violation struct{ Kind, Detail string }
+
+// A Finding is a case and how it went.
+type Finding struct {
+	Violation *Violation // nil if all was right
+	Undecided string     // why the model has lost track, which ended the run
+	Calls     int
+	Counts    map[string]int // of what the case has reached
+
+	target   Target
+	seed     uint64
+	theme    Theme
+	settings settings
+	steps    []step
+	trace    []string
+}
+
+// Try runs the case of a seed. Unless only is empty, that is its one theme.
+func Try(t Target, seed uint64, only Theme) *Finding {
+	f := &Finding{target: t, seed: seed, theme: only}
+	f.settings, f.steps = generate(seed, only)
+	f.run()
+	return f
+}
+
+// Shrink leaves out steps for as long as the case fails in the same way. It runs it at most so many times.
+func (f *Finding) Shrink(runs int) {
+	for size := len(f.steps) / 2; size > 0; size /= 2 {
+		for from := len(f.steps) - size; from >= 0 && runs > 0; from = min(from-size, len(f.steps)-size) {
+			smaller := &Finding{target: f.target, seed: f.seed, theme: f.theme, settings: f.settings}
+			smaller.steps = slices.Delete(slices.Clone(f.steps), from, from+size)
+			smaller.run()
+			if runs--; smaller.Violation != nil && smaller.Violation.Kind == f.Violation.Kind {
+				*f = *smaller
+			}
+		}
+	}
+}
+
+// String has the violation, what was observed, and the command that repeats it.
+func (f *Finding) String() string {
+	verdict, repeat := "nothing is wrong", fmt.Sprintf("go run ./cmd/fleetsim --level model --target history --seed %d", f.seed)
+	if f.Violation != nil {
+		verdict = f.Violation.Kind + ": " + f.Violation.Detail
+	} else if f.Undecided != "" {
+		verdict = "undecided: " + f.Undecided
+	}
+	if f.theme != "" {
+		repeat = fmt.Sprintf("RAFTFLEET_SEED=%d go test ./internal/testing/model -run Hazard340 -theme %s -seeds 1", f.seed, f.theme)
+	}
+	return fmt.Sprintf("history, seed %d: %s\n  settings: %+v\n  observed:\n    %s\n  repeat: %s\n", f.seed, verdict, f.settings, strings.Join(f.trace, "\n    "), repeat)
+}

@@ -1,0 +1,187 @@
+package past
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/projection"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+var readOptions = map[string][]group.CallOption{
+	"leader": nil, "any member": {group.AnyMember()}, "local": {group.Local()}, "stale": {group.Stale(time.Minute)},
+}
+
+// lags reports whether a read option may be served by a member that is behind.
+func lags(how string) bool { return how == "local" || how == "stale" }
+
+// anyTime prefers recent ones.
+func (r *runner) anyTime() int64 {
+	return r.times[max(r.IntN(len(r.times)), r.IntN(len(r.times)))]
+}
+
+// query records an answer. at is 0 for the present.
+func (r *runner) query(ctx context.Context, n Node, o *object, at int64, how string, byValue bool) (*reading, error) {
+	g, opts := &reading{at: at, real: span{from: r.now()}, how: how, erased: o.erased}, slices.Clip(readOptions[how])
+	if at != 0 {
+		opts = append(opts, group.AsOf(time.Unix(0, at)))
+	}
+	var err error
+	if g.picture, err = r.programs[0].look.Call(ctx, n.Node, o.name, byValue, opts...); err != nil {
+		return nil, err
+	}
+	g.real.to, o.readings = r.now(), append(o.readings, g)
+	if at != 0 {
+		r.Counts["answers"]++
+	}
+	return g, nil
+}
+
+// present returns the object as it is now, and notes if it has ended for being unused.
+func (r *runner) present(o *object) (v picture) {
+	r.insist("query of "+o.name, func(ctx context.Context, n Node) error {
+		g, err := r.query(ctx, n, o, 0, "leader", false)
+		if err == nil {
+			v = g.picture
+		}
+		return err
+	})
+	if now := o.last(); r.mayHaveExpired() && v.Count == 0 && v.Trail == "" && len(v.Log) == 0 && (!now.blank() || len(now.log) > 0) {
+		if slices.ContainsFunc(r.ops[1:], func(p *op) bool { return p.object == o && p.place == nil && p.call != nil && !p.call.fails() }) {
+			r.giveUp("an object may have ended in the middle of a step")
+		}
+		o.add(contents{}, "RemoveAfter", span{r.synced, r.now()}, r.skew())
+		r.Counts["expiries"]++
+	}
+	return v
+}
+
+// asOf returns the answer for a time, or nil if there is a reason to refuse it.
+func (r *runner) asOf(o *object, at int64) (g *reading) {
+	r.insist("query of "+o.name+" as of "+r.clock(at), func(ctx context.Context, n Node) (err error) {
+		began := r.now()
+		if g, err = r.query(ctx, n, o, at, "leader", false); errors.Is(err, group.ErrNoHistory) {
+			r.refused(err, span{began, r.now()}, at, o)
+			return nil
+		}
+		return err
+	})
+	return g
+}
+
+// reads returns jobs that read all objects as of one time.
+func (r *runner) reads(at int64) (jobs []Job) {
+	if r.Calls++; r.chance(25) {
+		return []Job{func(ctx context.Context, n Node) {
+			began := r.now()
+			err := r.scan(ctx, n, at)
+			r.refused(err, span{began, r.now()}, at, r.objects...)
+		}}
+	}
+	for _, o := range r.objects {
+		how, byValue := pick(r.Rand, "leader", "leader", "any member", "local", "stale"), r.chance(30)
+		r.Calls++
+		jobs = append(jobs, func(ctx context.Context, n Node) {
+			began := r.now()
+			_, err := r.query(ctx, n, o, at, how, byValue)
+			if byValue && err != nil && (strings.Contains(err.Error(), `index "value"`) || strings.Contains(err.Error(), "not ready")) {
+				r.Counts["refusals for an index"]++
+				return
+			}
+			r.refused(err, span{began, r.now()}, at, o)
+		})
+	}
+	return jobs
+}
+
+// refused checks the error of a call that needs the past of some objects.
+func (r *runner) refused(err error, call span, at int64, of ...*object) {
+	switch {
+	case err == nil:
+	case errors.Is(err, group.ErrNoHistory):
+		if r.Counts["refusals"]++; !r.mayLack(err.Error(), call, at, of) {
+			r.failOn(of[0], "history is missing without a reason", "as of %s: %v", r.clock(at), err)
+		}
+	case r.calm(call):
+		r.failOn(of[0], "a read fails without a fault", "as of %s: %v", r.clock(at), err)
+	default:
+		r.note("  as of %s: %v", r.clock(at), err)
+	}
+}
+
+// calm reports whether nothing can have held up a call.
+func (r *runner) calm(call span) bool {
+	return call.from > r.shaken+int64(time.Minute) && r.Skew() < 2*time.Second
+}
+
+// mayLack reports whether there is a reason for an error that says that the past is not known.
+func (r *runner) mayLack(text string, call span, at int64, of []*object) bool {
+	skew := 2 * int64(r.skew())
+	switch {
+	case strings.Contains(text, "in the future"):
+		return at+skew > call.from+int64(2*time.Second)
+	case strings.Contains(text, "size limit"):
+		return r.settings.MaxBytes != 0
+	case r.settings.MaxBytes != 0 && strings.Contains(text, "more rows than could be kept"):
+		return true
+	}
+	return at-skew < max(r.began, call.to-int64(r.settings.Keep)) || slices.ContainsFunc(of, func(o *object) bool { return at-skew <= o.excused })
+}
+
+func (r *runner) relation(source string) relation.Table {
+	all := projection.Describe(map[string]group.Type{typeName: r.programs[0].Type})
+	return all[slices.IndexFunc(all, func(t relation.Table) bool { return t.Source == source })]
+}
+
+// scan records the states and rows of all objects.
+func (r *runner) scan(ctx context.Context, n Node, at int64) error {
+	q := relation.Scan{Parts: []relation.Part{{Table: r.relation("")}, {Table: r.relation("rows")}}, AsOf: time.Unix(0, at)}
+	states, rows, began := make(map[string]state), make(map[string][]row), r.now()
+	err := n.Scanner.Scan(ctx, q, func(b relation.Batch) (err error) {
+		v, cells := make([]relation.Value, len(q.Parts[b.Part].Table.Columns)), b.Cells
+		for range b.Rows {
+			if cells, err = relation.ReadRow(v, cells); err != nil {
+				return err
+			}
+			if b.Part == 0 {
+				states[b.Object] = state{int(v[0].Int), string(v[1].Bytes)}
+			} else {
+				rows[b.Object] = append(rows[b.Object], row{int(v[0].Int), int(v[1].Int), int(v[2].Int), int(v[3].Int) / r.programs[0].scale()})
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, o := range r.objects {
+		shown := picture{state: states[o.name], Rows: digest(rows[o.name])}
+		o.readings = append(o.readings, &reading{picture: shown, at: at, real: span{began, r.now()}, how: "a scan", scanned: true, erased: o.erased})
+	}
+	r.Counts["scans"]++
+	return nil
+}
+
+// read reads all objects at some times. The list of an object's changes suggests those at which a cut would be torn.
+func (r *runner) read(o *object) {
+	var changes []int64
+	r.operate(func(ctx context.Context, n Node) {
+		h, _ := n.Undoer.History(ctx, o.name, view.HistoryFilter{Table: view.StateTable, Limit: 12}, func(string) error { return nil }) // it may have none
+		for _, c := range h.Changes {
+			changes = append(changes, c.Time.UnixNano())
+		}
+	})
+	times := []int64{r.anyTime(), pick(r.Rand, r.times...)}
+	for _, i := range r.Perm(len(changes))[:min(len(changes), 4)] {
+		times = append(times, changes[i]-1, changes[i])
+	}
+	for _, at := range times {
+		r.operate(r.reads(at)...)
+	}
+	r.times = append(r.times, pick(r.Rand, times...))
+}

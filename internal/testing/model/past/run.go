@@ -1,0 +1,253 @@
+package past
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin/scan"
+	"github.com/raftfleet/raftfleet/internal/admin/undo"
+)
+
+// A Node is one of the fleet.
+type Node struct {
+	*fleet.Node
+	Scanner *scan.Scanner
+	Undoer  *undo.Undoer
+}
+
+// A Job runs on any node. If that crashes, the job stops where it is.
+type Job func(context.Context, Node)
+
+// A Fleet is the product under test. It runs one job or method at a time.
+type Fleet interface {
+	Now() time.Time // the true time
+	Wait(time.Duration)
+	// Err returns an error if a check of the fleet itself has failed.
+	Err() error
+	// Start begins jobs at about the same time.
+	Start(...Job) (wait func())
+	// Restart stops or kills nodes, and waits until they serve again.
+	Restart(nodes ...int)
+	// Lead tries to make a node the leader of a group.
+	Lead(name string, node int)
+	// Move replaces most members of a group.
+	Move(name string, seed uint64)
+	// Fail begins a crash, a partition or the like, which ends by itself.
+	Fail(seed uint64)
+	// FillDisks fills one or two, for less than fullFor.
+	FillDisks()
+	// SetClock makes a node's clock wrong by so much.
+	SetClock(node int, by time.Duration)
+	// Skew returns the most by which a clock has been wrong so far.
+	Skew() time.Duration
+}
+
+const fullFor = 30 * time.Second
+
+// A Target starts a fleet, calls use, and ends the fleet. Each node asks for its types whenever it starts. names are those of the groups.
+type Target func(seed uint64, types func(node int) []group.Type, names []string, use func(Fleet)) error
+
+// A runner takes a fleet through the steps of a case.
+type runner struct {
+	Fleet
+	*Finding
+	*rand.Rand // of the step
+
+	programs [Nodes]*program
+	objects  []*object
+	links    []link
+	ops      []*op   // by ID
+	times    []int64 // that are worth reading
+	began    int64
+	synced   int64 // when the last catchUp began
+	shaken   int64 // when the last fault began
+	rewinds  rewinds
+}
+
+func (f *Finding) run() {
+	f.Counts = make(map[string]int)
+	r := &runner{Finding: f, ops: []*op{nil}}
+	for i := range r.programs {
+		r.programs[i] = newProgram(f.settings, build{})
+	}
+	for _, name := range objectNames {
+		r.objects = append(r.objects, &object{name: name})
+		r.objects[len(r.objects)-1].add(contents{}, "nothing", span{}, 0)
+	}
+	types := func(node int) []group.Type { return []group.Type{r.programs[node].Type} }
+	err := f.target(f.seed, types, objectNames, func(fleet Fleet) {
+		r.Fleet = fleet
+		r.began, r.synced, r.times = r.now(), r.now(), []int64{r.now()}
+		for _, s := range f.steps {
+			if r.goesOn() {
+				r.Rand = rand.New(rand.NewPCG(s.seed, 0))
+				r.note("%s", s.do)
+				r.do(s.do)
+				r.check()
+			}
+		}
+		r.awaitTimers(r.objects...)
+		r.check()
+	})
+	if err != nil {
+		f.Violation = &Violation{"the fleet does not start", err.Error()}
+	}
+}
+
+func (r *runner) now() int64              { return r.Now().UnixNano() }
+func (r *runner) chance(percent int) bool { return r.IntN(100) < percent }
+func (r *runner) operate(jobs ...Job)     { r.Start(jobs...)() }
+func (r *runner) anyObject() *object {
+	return pick(r.Rand, r.objects[0], pick(r.Rand, r.objects...), pick(r.Rand, r.objects...))
+}
+
+// skew has a little more, since changes at the same time are told apart by nanoseconds.
+func (r *runner) skew() time.Duration { return r.Skew() + time.Millisecond }
+
+// clock returns a time in seconds since the case began.
+func (r *runner) clock(at int64) string {
+	if at == 0 {
+		return "now"
+	}
+	return fmt.Sprintf("%.9f", time.Duration(at-r.began).Seconds())
+}
+
+func (r *runner) note(format string, args ...any) {
+	r.trace = append(r.trace, fmt.Sprintf("%.7s %.400s", r.clock(r.now()), fmt.Sprintf(format, args...)))
+}
+
+func (r *runner) fail(kind, format string, args ...any) {
+	if r.Violation == nil && r.Undecided == "" {
+		r.Violation = &Violation{kind, fmt.Sprintf(format, args...)}
+	}
+}
+
+func (r *runner) giveUp(why string) {
+	if r.goesOn() {
+		r.Undecided = why
+	}
+}
+
+func (r *runner) goesOn() bool {
+	if err := r.Err(); err != nil {
+		r.fail("a check of the fleet has failed", "%v", err)
+	}
+	return r.Violation == nil && r.Undecided == ""
+}
+
+// insist repeats a job until it succeeds, as it must once the faults have passed.
+func (r *runner) insist(what string, job func(context.Context, Node) error) {
+	for tries := 0; r.goesOn(); tries++ {
+		err := errCrashed
+		r.operate(func(ctx context.Context, n Node) { err = job(ctx, n) })
+		if r.Calls++; err == nil {
+			return
+		}
+		if r.note("  %s: %v", what, err); tries == 12 {
+			r.fail("a call fails for good", "%s: %v", what, err)
+		}
+		r.Wait(time.Duration(tries) * time.Second)
+	}
+}
+
+func (r *runner) do(v verb) {
+	switch o := r.anyObject(); v {
+	case write:
+		r.write()
+	case read:
+		r.read(o)
+	case fill:
+		r.call(r.newCall(r.newOp(r.objects[0], change{Fill: pick(r.Rand, 1100, 1100, 2100)})))
+	case end:
+		r.end(o)
+	case edit:
+		r.edit(o)
+	case rewind:
+		r.rewind(o)
+	case wait:
+		r.wait()
+	case deploy:
+		r.deploy()
+	case move:
+		r.shaken = r.now()
+		r.Move(o.name, r.Uint64())
+	case clock:
+		node, by := r.IntN(Nodes), pick[time.Duration](r.Rand, -1, 1)*pick(r.Rand, 0, 30*time.Millisecond, 700*time.Millisecond, 1500*time.Millisecond, 8*time.Second)
+		r.note("  node %d leads %s, and is wrong by %v", node, o.name, by)
+		r.SetClock(node, by)
+		r.Lead(o.name, node)
+	case fault:
+		r.disturb()
+		r.write()
+	case noSpace:
+		r.fillDisks()
+		r.write()
+	case restore:
+		r.restore(o)
+	case drop:
+		r.drop(o)
+	}
+	r.catchUp()
+}
+
+func (r *runner) disturb() {
+	if r.shaken = r.now(); r.chance(25) {
+		r.Lead(pick(r.Rand, "catalog", r.anyObject().name), r.IntN(Nodes))
+	} else {
+		r.Fail(r.Uint64())
+	}
+}
+
+func (r *runner) fillDisks() {
+	r.FillDisks()
+	r.shaken = r.now()
+	for _, o := range r.objects {
+		o.excused = max(o.excused, r.now()+int64(fullFor))
+	}
+}
+
+// wait lets objects unload, timers fire, history be trimmed, or unused objects end.
+func (r *runner) wait() {
+	d := pick(r.Rand, 4*time.Second, 4*time.Second, 25*time.Second)
+	if after := r.settings.RemoveAfter; after != 0 && r.chance(50) {
+		d = after * pick[time.Duration](r.Rand, 3, 3, 6) / 2
+	}
+	r.Wait(d)
+	r.operate(r.reads(r.anyTime())...) // before anything wakes the objects
+}
+
+// deploy changes some or all nodes, which is a rollback if it takes something away. A migration reaches all, and stays.
+func (r *runner) deploy() {
+	b, nodes := r.programs[0].build, r.Perm(Nodes)
+	b.Index, b.Forgets = r.chance(60), r.chance(30)
+	if !b.Migrates && r.chance(25) {
+		b.Migrates = true
+	} else {
+		nodes = nodes[:pick(r.Rand, 1, 2, 3, 3)]
+	}
+	r.note("  %+v on %v", b, nodes)
+	for _, node := range nodes {
+		r.programs[node] = newProgram(r.settings, b)
+	}
+	r.Restart(nodes...)
+	r.shaken = r.now()
+}
+
+func (r *runner) drop(o *object) {
+	selected := pick(r.Rand, "", prefix, o.name)
+	r.insist("drop", func(ctx context.Context, n Node) error { return n.DropHistory(ctx, selected) })
+	for _, o := range r.withPrefix(selected) {
+		o.excused, o.erased = max(o.excused, r.now()), len(o.versions)-1
+	}
+	r.operate(r.reads(r.anyTime())...)
+}
+
+func (r *runner) withPrefix(p string) []*object {
+	return slices.DeleteFunc(slices.Clone(r.objects), func(o *object) bool { return !strings.HasPrefix(o.name, p) })
+}

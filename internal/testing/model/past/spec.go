@@ -1,0 +1,154 @@
+package past
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// The keys of picture.Part.
+const partFrom, partBefore = 2, 110
+
+func markOf(id int) string   { return fmt.Sprintf("change %04d;", id) }
+func timerKey(id int) string { return fmt.Sprintf("%04d", id) }
+
+func digest(rows []row) string {
+	if len(rows) <= 8 {
+		return fmt.Sprint(rows)
+	}
+	var sum uint64
+	for _, r := range rows {
+		for _, n := range [...]int{r.Key, r.Code, r.Tag, r.Value} {
+			sum = (sum ^ uint64(n)) * 0x100000001b3
+		}
+	}
+	return fmt.Sprintf("%d rows %x", len(rows), sum)
+}
+
+// contents are all that an object has. Their maps and slices do not change.
+type contents struct {
+	state
+	rows   map[int]row
+	timers map[int]int64 // when each is due
+	log    []entry
+}
+
+func (c contents) blank() bool { return c.Trail == "" && len(c.rows) == 0 }
+
+func (c contents) timerKeys() string {
+	var keys []string
+	for _, id := range slices.Sorted(maps.Keys(c.timers)) {
+		keys = append(keys, timerKey(id))
+	}
+	return fmt.Sprint(keys)
+}
+
+// withRows returns the contents after the part of a change that is about rows.
+func (c contents) withRows(ch change) contents {
+	rows, holders := make(map[int]row), make(map[int]int)
+	for key, r := range c.rows {
+		if !slices.Contains(ch.Delete, key) {
+			rows[key], holders[r.Code] = r, key
+		}
+	}
+	for _, r := range ch.rows() {
+		if key, taken := holders[r.Code]; taken && rows[key].Code == r.Code {
+			delete(rows, key)
+		}
+		rows[r.Key], holders[r.Code] = r, r.Key
+	}
+	c.rows = rows
+	return c
+}
+
+// after returns the contents after a command, which has appended e.
+func (c contents) after(ch change, e entry) contents {
+	if ch.Ends {
+		return contents{}
+	}
+	timers := make(map[int]int64)
+	maps.Copy(timers, c.timers)
+	delete(timers, ch.Cancel)
+	delete(timers, ch.ID)
+	if ch.Timer != 0 {
+		timers[ch.Timer] = ch.At
+	}
+	return contents{state{c.Cents + ch.Cents, c.Trail + markOf(ch.ID)}, c.withRows(ch).rows, timers, append(slices.Clip(c.log), e)}
+}
+
+func (c contents) picture() picture {
+	all := slices.SortedFunc(maps.Values(c.rows), func(a, b row) int { return cmp.Compare(a.Key, b.Key) })
+	view := func(keep func(row) bool, order func(row) int) string {
+		some := slices.DeleteFunc(slices.Clone(all), func(r row) bool { return keep != nil && !keep(r) })
+		slices.SortStableFunc(some, func(a, b row) int { return cmp.Compare(order(a), order(b)) })
+		return digest(some)
+	}
+	return picture{
+		state: c.state, Count: len(all), Rows: digest(all), Replayed: digest(all), Log: c.log,
+		ByCode:  view(nil, func(r row) int { return -r.Code }),
+		ByTag:   view(func(r row) bool { return r.Tag == 1 }, func(r row) int { return r.Key }),
+		ByValue: view(nil, func(r row) int { return r.Value }),
+		Part:    view(func(r row) bool { return r.Key >= partFrom && r.Key < partBefore }, func(r row) int { return -r.Key }),
+	}
+}
+
+// A span is the true time in which something has happened, in ns since 1970.
+type span struct{ from, to int64 }
+
+// A version is what an object has had from some moment on.
+type version struct {
+	contents
+	shown picture
+	cause string
+	fired int  // the timer that has made it
+	real  span // in which callers began to see it
+	timed span // in which its time must be
+}
+
+// An object is a name with all its versions, the first of which is blank.
+type object struct {
+	name     string
+	versions []*version
+	readings []*reading
+	// excused is the time up to which its history may be missing.
+	excused int64
+	// erased is the first version that reads may show since its history was dropped.
+	erased int
+}
+
+func (o *object) last() *version { return o.versions[len(o.versions)-1] }
+
+// add appends a version. The clocks have been wrong by at most skew.
+func (o *object) add(c contents, cause string, real span, skew time.Duration) place {
+	timed := span{real.from - int64(skew), real.to + int64(skew)}
+	o.versions = append(o.versions, &version{contents: c, shown: c.picture(), cause: cause, real: real, timed: timed})
+	return place{o, len(o.versions) - 1}
+}
+
+// rewound returns the contents after a rewind to a version. Streams do not go back, and a timer that has fired since stays as it is.
+func (o *object) rewound(to int, fireTimers bool) contents {
+	c, now := o.versions[to].contents, o.last()
+	c.log, c.timers = now.log, maps.Clone(c.timers)
+	for _, v := range o.versions[to+1:] {
+		if _, pending := now.timers[v.fired]; !pending && !fireTimers {
+			delete(c.timers, v.fired)
+		}
+	}
+	return c
+}
+
+// A place is one version of an object.
+type place struct {
+	*object
+	index int
+}
+
+func (p place) version() *version { return p.versions[p.index] }
+
+// A link says that no time shows effect without cause.
+type link struct {
+	cause, effect place
+	broken        string // the kind of the violation
+}
