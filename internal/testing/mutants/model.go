@@ -48,7 +48,7 @@ var modelMutants = []Mutant{
 	foundByModel("refusal-uses-a-try-of-a-timer", "internal/state/rsm/evaluate.go",
 		"case retryable.Is(run.Err):", "case retryable.Is(run.Err) && t.Key == \"\":", "Grouptest", "timers,refusals,longwaits"),
 	foundByModel("coordinator-commits-a-failed-transaction", "internal/state/rsm/transaction.go",
-		"c.release(&l, !d.Outcome.Failed)", "c.release(&l, true)", "Grouptest", "transactions,errors"),
+		"c.release(&l, !d.Outcome.Failed, at)", "c.release(&l, true, at)", "Grouptest", "transactions,errors"),
 	foundByModel("participant-commits-a-failed-transaction", "internal/replica/coordinator/protocol.go",
 		"d.Participants[i].Token = 0", "_ = d.Participants[i].Token", "Grouptest", "transactions,errors"),
 	foundByModel("transaction-loses-its-messages", "internal/state/rsm/trial.go",

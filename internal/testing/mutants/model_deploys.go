@@ -33,5 +33,5 @@ var deployMutants = []Mutant{
 	foundByDeploys("fixed-limit-is-a-refusal", "internal/state/retryable/retryable.go",
 		"range reasons {", "range append(reasons[:], group.ErrTableLimit) {", "limits"),
 	foundByDeploys("full-object-uses-up-a-message", "internal/state/tables/tx.go",
-		"size, limit, ErrFull)", "size, limit, ErrLimit)", "limits"),
+		"limit, ErrFull)", "limit, ErrLimit)", "limits"),
 }

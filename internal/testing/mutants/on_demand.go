@@ -124,7 +124,7 @@ var onDemandMutants = []Mutant{
 	},
 	{
 		Name: "unused-object-ends-before-its-consumers", Hazard: 234, File: "internal/state/rsm/tables.go", Level: ByTest,
-		Old: " || !tables.Unconsumed(o.Rows()) {", New: " || !tables.Unconsumed(o.Rows()) || true {",
+		Old: "!tables.Unconsumed(s.Object.Rows()) {", New: "!tables.Unconsumed(s.Object.Rows()) || true {",
 		Why:      "a build that lacks the stream must write a row, and then lead for the whole time without use",
 		CaughtBy: "./group -run ^TestAnUnusedObjectWaitsForTheConsumersOfAnotherBuild",
 	},

@@ -32,7 +32,8 @@ var togetherMutants = []Mutant{
 	{
 		Name: "decision-commits-the-lock-of-a-late-prepare", Hazard: 230, File: "internal/state/rsm/transaction.go",
 		Level: ByModel, Scope: inModel("Simulator", "transactions,faults"),
-		Old: "c.release(&l, l.Token == token)", New: "c.release(&l, token != 0)", CaughtBy: moneyIsConserved,
+		Old: "c.release(&l, l.Token == token, 0)", New: "c.release(&l, token != 0, 0)", CaughtBy: moneyIsConserved,
+		Also: []Change{{"c.release(&l, l.Token == token, o.Time)", "c.release(&l, token != 0, o.Time)"}},
 	},
 	{
 		Name: "participant-aborts-before-the-decision", Hazard: 230, File: "internal/state/rsm/transaction.go",

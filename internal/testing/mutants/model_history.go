@@ -1,0 +1,53 @@
+package mutants
+
+import "fmt"
+
+// foundInThePast returns a bug that the model's cases of history find, with only one theme.
+func foundInThePast(name string, hazard int, file, old, new, theme string) Mutant {
+	search := fmt.Sprintf("./internal/testing/model -run ^TestHazard340_History$ -theme %s -seeds 60", theme)
+	return Mutant{Name: "history-" + name, Hazard: hazard, File: file, Old: old, New: new, Level: ByModel, Scope: search, CaughtBy: search}
+}
+
+// historyMutants are bugs in reads of the past and in rewinds.
+var historyMutants = []Mutant{
+	foundInThePast("count-has-no-versions", 340, "internal/state/history/write.go",
+		"c.Before.Rows != w.journal.Size(c.Space).Rows {", "c.Before.Rows < w.journal.Size(c.Space).Rows {", "rewinds"),
+	foundInThePast("trimming-leaves-the-beginning", 340, "internal/state/history/write.go",
+		"w.begin(c.Time, why)", "w.begin(w.Since, why)", "limits"),
+	foundInThePast("backward-scan-takes-the-newest-version", 340, "internal/state/history/past.go",
+		"(r.Reverse || !w.Changed)", "!w.Changed", "rewinds"),
+	foundInThePast("deltas-are-applied-forward", 340, "internal/state/history/past.go",
+		"deltas = append(deltas, v[1:])", "deltas = slices.Insert(deltas, 0, v[1:])", "rewinds"),
+	foundInThePast("unsettled-time-is-answered", 340, "internal/state/rsm/as_of.go",
+		"at >= max(s.Time, r.Floor) || locked", "locked", "clocks"),
+	foundInThePast("absence-is-not-asked-again", 340, "internal/routing/router/past.go",
+		"confirmed := 0, false;", "confirmed := 0, true;", "lives"),
+	foundInThePast("removal-is-forgotten", 340, "internal/state/catalog/history.go",
+		"old.Kept() && g.Phase.named()", "old.Kept() && !g.Phase.named()", "lives"),
+	foundInThePast("burial-has-its-own-time", 340, "internal/state/rsm/history.go",
+		"h.Burying = h.Ended, OperationEnd,", "h.Burying = h.Ended-1, OperationEnd,", "lives"),
+	foundInThePast("participant-commits-at-its-own-time", 341, "internal/state/rsm/history.go",
+		"\t\th.at = at\n", "\t\th.at = max(h.at, at)\n", "clocks"),
+	foundInThePast("coordinator-ignores-the-votes", 341, "internal/state/rsm/history.go",
+		"return max(h.at, voted)", "return h.at", "clocks"),
+	foundInThePast("locked-object-answers", 341, "internal/state/rsm/as_of.go",
+		"l.Coordinator != \"\" && at >= l.Time", "l.Coordinator != \"\" && at < l.Time && at == 0", "clocks"),
+	foundInThePast("message-carries-no-time", 341, "internal/state/rsm/messages.go",
+		"h.at = max(h.at, typedef.Moment(", "_ = max(h.at, typedef.Moment(", "clocks"),
+	foundInThePast("object-is-not-frozen", 342, "internal/state/rsm/rewind.go",
+		"return l != nil && l.frozen", "return l != nil && l.frozen && l.dormant", "rewinds"),
+	foundInThePast("rewind-is-seen-half-done", 342, "internal/state/rsm/as_of.go",
+		"r != nil && r.Rewind.Runs() {", "r != nil && r.Rewind.Runs() && r.Burying {", "large"),
+	foundInThePast("rewind-stops-after-a-step", 342, "internal/state/tables/rewind.go",
+		"last && more || !last && tx.StepIsFull()", "!last && more && tx.StepIsFull()", "large"),
+	foundInThePast("rewind-skips-the-change-stream", 342, "internal/state/tables/rewind.go",
+		"return tx.feed(t, r, present, row)", "return nil", "rewinds"),
+	foundInThePast("rewind-fires-timers-again", 342, "internal/state/rsm/rewind.go",
+		"case !fired || again:", "case !fired || again || present == nil:", "rewinds"),
+	foundInThePast("rewind-keeps-newer-timers", 342, "internal/state/rsm/rewind.go",
+		"\tcase old == nil:\n\t\treturn nil, false", "\tcase old == nil:\n\t\treturn present, false", "rewinds"),
+	foundInThePast("objects-rewind-at-their-own-times", 342, "internal/state/rsm/rewind.go",
+		"max(own.At, r.At)", "own.At", "rewinds"),
+	foundInThePast("drop-keeps-the-changes", 343, "internal/state/rsm/rewind.go",
+		"h.Restart(h.Floor, history.Dropped)", "_ = h.Floor", "limits"),
+}
