@@ -125,6 +125,8 @@ func (r *runner) mayLack(text string, call span, at int64, of []*object) bool {
 	switch {
 	case strings.Contains(text, "in the future"):
 		return at+skew > call.from+int64(2*time.Second)
+	case strings.Contains(text, "index") && r.programs[0].Migrates: // a migration builds all indexes again
+		return true
 	case strings.Contains(text, "size limit"):
 		return r.settings.MaxBytes != 0
 	case r.settings.MaxBytes != 0 && strings.Contains(text, "more rows than could be kept"):
