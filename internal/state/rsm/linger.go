@@ -53,7 +53,7 @@ func (s *State) linger() (last *State) {
 		last = &State{Identity: s.Identity, Index: s.begun, Time: s.Time, Rules: s.Rules, Behavior: s.Behavior, machine: s.machine, Object: s.Object, Build: Build{definition: s.Build.definition}}
 	}
 	var kept *rows.Memory
-	if s.historyUntil() != 0 { // the next entries move the rows into the history, see bury
+	if s.Object.KeepsHistory() { // the next entries move the rows into the history, see bury. Even an empty history knows which times are settled
 		kept = s.Object.rows
 	}
 	if s.Object.RowsOnDisk() != nil || kept != nil { // the next snapshot deletes them

@@ -22,6 +22,8 @@ var historyMutants = []Mutant{
 		"at >= max(s.Time, r.Floor) || locked", "locked", "clocks"),
 	foundInThePast("absence-is-not-asked-again", 340, "internal/routing/router/past.go",
 		"confirmed := 0, false;", "confirmed := 0, true;", "lives"),
+	foundInThePast("empty-history-is-lost-at-the-end", 340, "internal/state/rsm/linger.go",
+		"if s.Object.KeepsHistory() {", "if s.historyUntil() != 0 {", "lives"),
 	foundInThePast("removal-is-forgotten", 340, "internal/state/catalog/history.go",
 		"old.Kept() && g.Phase.named()", "old.Kept() && !g.Phase.named()", "lives"),
 	foundInThePast("burial-has-its-own-time", 340, "internal/state/rsm/history.go",
