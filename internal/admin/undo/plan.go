@@ -15,7 +15,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // listed is the length of the lists in a plan.
@@ -40,7 +39,7 @@ func (u *Undoer) selected(ctx context.Context, c *catalog.Machine, r *catalog.Re
 	if r.Name == "" && r.Prefix == "" && r.Type == "" {
 		return nil, nil, fmt.Errorf("%w: give the name of an object, a prefix or a type", group.ErrInvalidArgument)
 	}
-	if err := rsm.ErrFuture(r.To, u.Router.Clock.Now().UnixNano()); err != nil {
+	if err := u.Router.CheckPast(r.To); err != nil {
 		return nil, nil, err
 	}
 	all = objectsOf(c, r)

@@ -24,13 +24,13 @@ import (
 // queryPast is tryQuery for a time. If the object did not exist then, the catalog must confirm that no other one had its name.
 func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string, query []byte, o calloption.Options, span tracing.Context, tries *int) ([]byte, error) {
 	at, onDemand := o.AsOf, o.OnDemand
-	if err := rsm.ErrFuture(at, r.Clock.Now().UnixNano()); err != nil {
+	if err := r.CheckPast(at); err != nil {
 		return nil, err
 	}
 	ctx, cancel := scheduler.WithDeadline(ctx, r.Exec, deadline)
 	defer cancel()
 	o.OnDemand = nil
-	for round := 0; ; round++ {
+	for round, confirmed := 0, false; ; round++ {
 		result, err := r.tryQuery(ctx, deadline, name, typedef.AsOf(query, at), o, span, tries)
 		if errors.Is(err, group.ErrUnknownOperation) && r.Versions.KnowsRelease4Node() {
 			return nil, rsm.ErrHistoryTooEarly
@@ -49,6 +49,10 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 		if err := r.confirmAbsent(ctx, name, o.Type, at); err != nil {
 			return nil, err
 		}
+		if !confirmed { // until now, a new group could still begin before that time
+			confirmed = true
+			continue
+		}
 		if onDemand == nil {
 			return nil, fmt.Errorf("it did not exist at %s: %w", history.Format(at), group.ErrNoGroup)
 		}
@@ -56,6 +60,11 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 			return onDemand.Query(name, time.Unix(0, at).UTC(), q)
 		}, query)
 	}
+}
+
+// CheckPast refuses a time in the future. It also asks the node's own clock, since late heartbeats can set the groups' time back by seconds.
+func (r *Router) CheckPast(at int64) error {
+	return rsm.ErrFuture(at, max(r.Clock.Now().UnixNano(), r.Exec.Now().UnixNano()))
 }
 
 func (r *Router) confirmAbsent(ctx context.Context, name, typeName string, at int64) error {
@@ -140,7 +149,7 @@ func (r *Router) ServePast(ctx context.Context, q PastRequest) (reply PastReply,
 }
 
 func (r *Router) lostHere(ctx context.Context, q PastRequest) ([]string, error) {
-	if err := cmp.Or(rsm.ErrFuture(q.At, r.Clock.Now().UnixNano()), r.Groups.AllTold(ctx)); err != nil {
+	if err := cmp.Or(r.CheckPast(q.At), r.Groups.AllTold(ctx)); err != nil {
 		return nil, err
 	}
 	for round := 0; ; round++ {

@@ -30,6 +30,15 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	}
 }
 
+func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{2, 27} {
+		if f := past.Try(sim.Past(nil), seed, ""); f.Violation != nil {
+			t.Error(f)
+		}
+	}
+}
+
 func TestHazard340_History(t *testing.T) {
 	t.Parallel()
 	for s, first := uint64(0), seed.Of(t); s < cmp.Or(*seedCount, tuning.Runs[uint64](2, 24)); s++ {
