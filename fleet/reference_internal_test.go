@@ -183,6 +183,7 @@ var (
 		{"group.ErrCommandTooLarge", group.ErrCommandTooLarge, "No", "The command exceeds `MaxCommandBytes`"},
 		{"group.ErrNoJSON", group.ErrNoJSON, "No", "A type that takes raw bytes was called with JSON"},
 		{"group.ErrKeyReused", group.ErrKeyReused, "No", "The idempotency key was used for a different call"},
+		{"group.ErrNoHistory", group.ErrNoHistory, "No", "The past is not known for that time; the code is `no_history`"},
 		{"group.ErrSessionExpired", group.ErrSessionExpired, "Read the state first", "The group no longer knows whether it applied the command"},
 		{"group.ErrResultLost", group.ErrResultLost, "Only with its key", "The command was applied, but its result cannot be delivered"},
 		{"fleet.ErrGroupExists", ErrGroupExists, "No", "A group with this name already exists"},

@@ -171,7 +171,12 @@ func TestHazard340_ThePastOfAName(t *testing.T) {
 		d.expect(t, n, "a", "1 writes, 0 rings, 1: z0", group.AsOf(time.Now().Add(time.Second)))
 		d.expect(t, n, "never", noDiary, group.AsOf(first))
 		d.expectUnknown(t, n, "a", time.Now().Add(time.Minute), "future")
-		d.expectUnknown(t, n, "never", time.Now().Add(-2*time.Hour), "begins at")
+		d.expectUnknown(t, n, "never", empty.Add(-time.Minute), "begins at") // before the fleet began
+		for _, err := range d.read.Each(t.Context(), n, group.Filter{}, group.None{}, group.AsOf(first)) {
+			if !errors.Is(err, group.ErrInvalidArgument) {
+				t.Errorf("Each reads the past of only the groups that exist now: %v", err)
+			}
+		}
 		if err := n.RemoveConsensusGroup(t.Context(), "a"); err != nil {
 			t.Fatal(err)
 		}
@@ -181,6 +186,20 @@ func TestHazard340_ThePastOfAName(t *testing.T) {
 			t.Errorf("a scan that needs a removed object: %v", err)
 		}
 	})
+}
+
+func TestHazard340_AChangeAfterARestartIsNotDatedBack(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		fleettest.Synctest(t, func(t *testing.T) {
+			d := newDiaries(group.OnDemand{Replicas: 1}, false)
+			f := fleettest.Start(t, nodes, d)
+			before, host := d.must(t, f.Node(0), "a", titles("good")), f.Leader("a")
+			time.Sleep(10 * time.Minute)
+			f.Deploy(host, d)
+			d.must(t, f.Node(host), "a", titles("bad"))
+			d.expect(t, f.Node(host), "a", "1 writes, 0 rings, 1: good0", group.AsOf(before))
+		})
+	}
 }
 
 func TestAnObjectThatIsAddedAgainKeepsItsHistory(t *testing.T) {
@@ -284,6 +303,11 @@ func TestHazard343_HistoryStaysOutOfTheWay(t *testing.T) {
 		first := d.must(t, n, "full", wide)
 		d.must(t, n, "full", wide, wide, wide, wide)
 		d.expectUnknown(t, n, "full", first, "size limit")
+		small := d.must(t, n, "small", titles("a"))
+		d.must(t, n, "small", diaryEdit{Titles: slices.Repeat([]string{"a"}, 130)})
+		if plan, err := n.Undoer().Plan(ctx, view.RewindOptions{Name: "small", To: small}); plan.Lasting != 1 {
+			t.Errorf("the plan does not warn of the size limit: %+v, %v", plan, err)
+		}
 		if s, err := n.Status(ctx); !slices.ContainsFunc(s.Problems, func(p view.Problem) bool { return p.Kind == "history_short" }) {
 			t.Errorf("the problems are %v, %v", s.Problems, err)
 		}
@@ -312,7 +336,7 @@ func TestOperatorsTurnHistoryOnAndDropIt(t *testing.T) {
 		n, ctx := fleettest.Start(t, 3, d).Node(0), t.Context()
 		early := d.must(t, n, "a/1", titles("a"))
 		d.must(t, n, "b/1", titles("a"))
-		d.expectUnknown(t, n, "a/1", early, "keeps none")
+		d.expectUnknown(t, n, "a/1", early, "keeps no history")
 		late := d.must(t, n, "a/1", titles("b"))
 		if err := n.Undoer().Keep(ctx, "diary", &history.Policy{Keep: 5 * time.Minute}); err != nil {
 			t.Fatal(err)

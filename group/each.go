@@ -64,6 +64,8 @@ func (o *Operation[S, A, R]) Each(ctx context.Context, c Caller, f Filter, arg A
 		switch {
 		case !o.info.Query:
 			err = fmt.Errorf("%w: it is a command, and Each takes only queries", ErrInvalidArgument)
+		case calloption.Resolve(opts).AsOf != 0:
+			err = fmt.Errorf("%w: Each knows only the groups that exist now, so it cannot read the past: use fleetctl sql --as-of", ErrInvalidArgument)
 		case err != nil:
 			err = fmt.Errorf("%w: %w", ErrInvalidArgument, err)
 		case !lists:

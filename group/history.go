@@ -58,7 +58,7 @@ func (t *typedDefinition[S]) History() (history.Policy, bool) { return t.kept, t
 // Before its first successful command and after its end, an object does not exist: the error is [ErrNoGroup], or a type with [OnDemand] answers from a
 // new state. If the past is not known, the error is [ErrNoHistory]. That includes times more than 2 s in the future.
 //
-// Commands ignore the option, and a watch fails with [ErrInvalidArgument].
+// Commands ignore the option, and a watch or [Operation.Each] fails with [ErrInvalidArgument].
 func AsOf(t time.Time) CallOption {
 	at := typedef.Moment(t)
 	return func(o calloption.Options) calloption.Options { o.AsOf = at; return o }

@@ -112,7 +112,7 @@ func (a *app) printErase(p view.Erase) error {
 	defer func() {
 		for _, h := range p.History {
 			when := cmp.Or(textIf(h.Keep == 0, "before their history was turned off"), "since "+moment(h.Since))
-			a.say(nil, "history remains: objects of type %s may hold what was deleted or overwritten %s; fleetctl erase --history drops it", h.Type, when)
+			a.say(nil, "history remains: objects of type %s may hold what was deleted or overwritten %s, except where fleetctl erase --history has dropped it", h.Type, when)
 		}
 	}()
 	switch {

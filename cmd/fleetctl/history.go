@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,13 +23,21 @@ import (
 // timeFlag adds a flag for a time of the past. A duration is resolved once, so that all requests of a command use the same time.
 func timeFlag(cmd *cobra.Command, t *time.Time, name, usage string) {
 	cmd.Flags().Func(name, usage+" this `time`, such as 2026-12-29T09:30:00Z, or 10m for that long ago", func(text string) (err error) {
-		if ago, notDuration := time.ParseDuration(text); notDuration == nil && ago >= 0 {
+		if ago, notDuration := parseSpan(text); notDuration == nil && ago >= 0 {
 			*t = time.Now().Add(-ago).UTC()
 		} else if *t, err = time.Parse(time.RFC3339, text); err != nil || t.Unix() < 0 {
 			return errors.New("want a time with its zone, such as 2026-12-29T09:30:00Z, or a duration such as 10m")
 		}
 		return nil
 	})
+}
+
+// parseSpan is time.ParseDuration, and also reads whole days, such as 7d.
+func parseSpan(text string) (time.Duration, error) {
+	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 15); err == nil && strings.HasSuffix(text, "d") {
+		return time.Duration(days) * 24 * time.Hour, nil
+	}
+	return time.ParseDuration(text)
 }
 
 // exactTime formats a time so that a flag reads the same time back.
@@ -153,7 +163,7 @@ func newHistoryKeep(a *app) *cobra.Command {
 				}
 			}
 			body, done := httpapi.KeepBody{Keep: new(0.0), MaxBytes: int64(maxBytes)}, "keeps no history"
-			switch window, err := time.ParseDuration(args[1]); {
+			switch window, err := parseSpan(args[1]); {
 			case args[1] == "default":
 				body.Keep, body.Default, done = nil, true, "keeps the history that its program asks for"
 			case err == nil && window > 0:
@@ -162,7 +172,7 @@ func newHistoryKeep(a *app) *cobra.Command {
 				return usagef("use a duration such as 24h, off or default", "%q is no time to keep history for", args[1])
 			}
 			if now.Keep > 0 && (body.Default || *body.Keep < now.Keep || body.MaxBytes < now.MaxBytes) {
-				if err := a.proceed(ctx, yes, false, fmt.Sprintf("The objects of type %s will delete the history beyond the new limits.", quote.Shell(args[0]))); err != nil {
+				if err := a.proceed(ctx, yes, true, fmt.Sprintf("The objects of type %s will delete the history beyond the new limits.", quote.Shell(args[0]))); err != nil {
 					return err
 				}
 			}

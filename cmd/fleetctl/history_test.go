@@ -109,7 +109,7 @@ func TestOverwrittenTitlesAreRepairedFromThePast(t *testing.T) {
 	}
 	f.exits(0, "exported 3 rows", "export", t.TempDir()+"/past", "--format", "csv", "--table", "board_notices", "--as-of", good)
 	f.exits(0, "exported 3 rows", "export", t.TempDir()+"/past.sqlite", "--table", "board_notices", "--as-of", good)
-	f.exits(exitRefused, "keeps none", "export", t.TempDir()+"/all", "--as-of", good)
+	f.exits(exitRefused, "keeps no history", "export", t.TempDir()+"/all", "--as-of", good)
 	f.exits(exitRefused, "begins at", "sql", "--as-of", "2h", "SELECT * FROM board")
 	f.exits(exitUsage, "--backup", "sql", "--as-of", "1m", "--backup", "file", "SELECT 1")
 	for _, wrong := range []string{"", "2026-12-29T09:30:00", "-5m", "0001-01-01T00:00:00Z"} {
@@ -140,7 +140,7 @@ func TestQueriesOfThePast(t *testing.T) {
 			t.Errorf("with %q: %q", args, out)
 		}
 	}
-	f.exits(exitRefused, "keeps none", "query", "--as-of", "0s", "p", "cents")
+	f.exits(exitRefused, "keeps no history", "query", "--as-of", "0s", "p", "cents")
 	f.exits(exitRefused, "begins at", "query", "--as-of", "2h", "b", "puts", "--type", "board")
 	f.exits(exitUsage, "--all", "query", "--as-of", first, "--all", "--type", "board", "puts")
 
@@ -315,21 +315,22 @@ func TestTheRemediesOfHistoryCanBeFollowed(t *testing.T) {
 	f.exits(exitRefused, "fleetctl history keep --help", "history", "p")
 	f.exits(0, "fleetctl history keep channel 24h", "history", "keep", "--help")
 	f.ok("history", "keep", "purse", "24h", "--max-bytes", "2GiB")
-	f.ok("history", "keep", "purse", "48h")
+	f.ok("history", "keep", "purse", "2d")
 	f.ok("call", "p", "pay", "1")
 	f.says(f.ok("history", "p"), "begins at ", "because ", "\tpay\tann\t(state)")
 	f.says(f.ok("history", "keep"), "purse\t2d\t2 GiB\toperator")
 	f.says(f.ok("events"), "type purse: keep 86400 seconds")
 	f.ok("rewind", "--status")
 
-	f.ok("history", "keep", "board", "off")
-	f.ok("history", "keep", "purse", "default")
+	f.exits(exitUsage, "add -y", "history", "keep", "board", "off")
+	f.ok("history", "keep", "board", "off", "-y")
+	f.ok("history", "keep", "purse", "default", "-y")
 	f.says(f.ok("history", "keep"), "board\toff\t1 GiB\toperator", "purse\toff\t1 GiB\tprogram")
 	f.exits(0, "type purse may hold what was deleted or overwritten before their history was turned off", "erase", "--status")
 	f.ok("history", "keep", "board", "default")
 	f.says(f.ok("history", "keep"), "board\t1h\t1 GiB\tprogram")
 	f.exits(exitNotFound, "absent", "history", "keep", "absent", "1h")
-	for _, wrong := range [][]string{{"board"}, {"board", "0s"}, {"board", "1ms"}, {"board", "off", "--max-bytes", "1GiB"}, {"board", "1h", "--max-bytes", "1TiB"}} {
+	for _, wrong := range [][]string{{"board"}, {"board", "0s"}, {"board", "1ms", "-y"}, {"board", "off", "--max-bytes", "1GiB"}, {"board", "1h", "--max-bytes", "1TiB"}} {
 		f.exits(exitUsage, "", append([]string{"history", "keep"}, wrong...)...)
 	}
 }

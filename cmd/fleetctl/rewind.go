@@ -91,7 +91,7 @@ func (a *app) planRewind(cmd *cobra.Command, o view.RewindOptions, dryRun bool) 
 		text.printRewindPlan(o, plan)
 	}
 	if plan.ProblemCount > 0 {
-		err = failure(plural(plan.ProblemCount, "object")+" cannot be rewound, so nothing was changed", "select other objects or another time", httpapi.KindRefused)
+		err = failure(plural(plan.ProblemCount, "object")+" cannot be rewound, so nothing was changed", "fix the problems above, or select other objects or another time", httpapi.KindRefused)
 	}
 	return plan, err
 }
@@ -139,6 +139,7 @@ func (a *app) printRewindPlan(o view.RewindOptions, p view.RewindPlan) {
 	list("Objects that have ended since then, and will be revived", p.Revived, revived)
 	list("Warning: groups that have exchanged messages or transactions with these objects since then, and are not rewound", p.OutsideCount, p.Outside)
 	list("Warning: messages that were in flight then, whose effect is undone and which are not sent again", p.InFlight, nil)
+	list("Warning: objects whose history may be too small to undo this rewind, so make a backup first", p.Lasting, nil)
 	list("Problems", p.ProblemCount, p.Problems)
 	a.say(nil, "Effects, messages, idempotency keys and streams do not go back.")
 }

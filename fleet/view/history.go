@@ -89,6 +89,8 @@ type RewindCounts struct {
 	Fired    int `json:"fired"`   // timers that have fired since then
 	Emptied  int `json:"emptied"` // objects that did not exist then
 	Revived  int `json:"revived"` // objects that have ended since then
+	// Lasting counts objects in which the rewind may overwrite more than their history can hold. It could then not be undone.
+	Lasting int `json:"lasting"`
 	// InFlight counts messages that were sent before the time and have arrived since. The rewind undoes their effect, and they are not sent again.
 	InFlight int `json:"in_flight"`
 }

@@ -317,7 +317,7 @@ const ProblemStarting = "starting"
 
 // Problem is something that an operator should know, with a remedy.
 type Problem struct {
-	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ, effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, starting, certificate, address_unresolved, udp_blocked, releases_differ, tokens_differ, index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind
+	Kind   string `json:"kind"`  // no_leader, no_quorum, too_few_members, member_failed, node_unreachable, node_joining, node_dead, repair_held, rewind_waits, catalog_no_leader, catalog_replaced, catalog_recovered_twice, groups_unknown, disk_full, disk_low, disk_slow, node_slow, members_unresponsive, members_late, members_differ, effect_failing, effect_stuck, timers_late, calls_failing, memory_short, call_stuck, process_killed, data_removed, removal_pending, archive_at_risk, infeasible, not_joined, other_fleet, starting, certificate, address_unresolved, udp_blocked, releases_differ, tokens_differ, index_duplicates, index_unknown, table_failing, table_unknown, tables_full, consumer_unknown, consumer_behind, history_short
 	Thing  string `json:"thing"` // the group or node concerned
 	Reason string `json:"reason"`
 	Remedy string `json:"remedy,omitempty"`

@@ -25,7 +25,7 @@ func (g *Group) askPast(name string, query []byte, o *calloption.Options) ([]byt
 	}
 	switch {
 	case policy.Keep == 0:
-		return refuse(fmt.Errorf("type %q keeps none: use KeepHistory: %w", g.typ.TypeName(), group.ErrNoHistory))
+		return refuse(fmt.Errorf("type %q keeps no history: use KeepHistory: %w", g.typ.TypeName(), group.ErrNoHistory))
 	case at.After(g.now):
 		return refuse(fmt.Errorf("%s is in the future: %w", history.Format(o.AsOf), group.ErrNoHistory))
 	}

@@ -30,6 +30,7 @@ const (
 type Editor struct {
 	Caller group.Caller // a node
 	Type   group.Type   // as that node's build has it
+	Token  string       // the name of the operator's token, for the history of objects
 	// Each calls f for 0 to count-1, at most limit at a time. See scheduler.Scope.
 	Each func(count, limit int, f func(i int) error) error
 }
@@ -93,7 +94,7 @@ func (ed *Editor) send(ctx context.Context, d typedef.Definition, object, key st
 		return failure(c, err)
 	}
 	o := calloption.Resolve(d.Options())
-	o.Edit, o.Key = true, key
+	o.Edit, o.Key, o.Token = true, key, ed.Token
 	if !c.Creates() {
 		o.OnDemand = nil
 	} else if o.OnDemand == nil {

@@ -113,8 +113,8 @@ func (in *Inspector) fleetProblems(c *catalog.Machine, nodes []catalog.Node, ns 
 	}
 	if r := c.Rewind(); r.Stage != catalog.RewindOver && r.Waits != "" {
 		out = append(out, view.Problem{
-			Kind: "rewind_waits", Thing: "fleet", Reason: "a rewind does not go on, and its objects may take no commands: " + r.Waits,
-			Remedy: "fix that object, and the rewind continues by itself; to follow it: fleetctl rewind --status", Command: "fleetctl rewind --status",
+			Kind: "rewind_waits", Thing: "fleet", Reason: "a rewind is stuck, and its objects may take no commands: " + r.Waits,
+			Remedy: "fix that object and the rewind continues, or give up with fleetctl rewind --cancel; to follow it: fleetctl rewind --status", Command: "fleetctl rewind --status",
 		})
 	}
 	if pause := planner.PauseIn(settings); pause != nil {

@@ -29,6 +29,8 @@ const (
 	defaultChanges, mostChanges, changesBytes = 100, 1000, 2 << 20
 	// maxShownBytes limits one value in a change.
 	maxShownBytes = 64 << 10
+	// changeOverhead is about what a history needs for a row with a few indexes, beside the old value.
+	changeOverhead = 400
 	// The limits of the plan for one object.
 	plannedChanges, plannedTimers, plannedPeers = 10, 100, 10_000
 )
@@ -51,6 +53,9 @@ func (s *Scanner) History(ctx context.Context, name, typeName string, f view.His
 	if _, err := parsePosition(f.Before); err != nil || f.Limit < 0 || f.Limit > mostChanges {
 		return h, fmt.Errorf("%w: give a limit of at most %d, and the cursor of an earlier page or none", group.ErrInvalidArgument, mostChanges)
 	}
+	if known := s.tablesOf(typeName); f.Table != "" && !slices.Contains(known, f.Table) {
+		return h, fmt.Errorf("%w: type %q has no table %.100q: give one of %s", group.ErrInvalidArgument, typeName, f.Table, strings.Join(known, ", "))
+	}
 	q := relation.Scan{Parts: []relation.Part{statesOf(typeName, relation.Objects{Names: []string{name}})}}
 	err = s.scan(ctx, q, &question{Filter: &f}, func(b relation.Batch) error {
 		if b.Rows == 0 {
@@ -62,6 +67,17 @@ func (s *Scanner) History(ctx context.Context, name, typeName string, f view.His
 		err = fmt.Errorf("object %q has never been used, or is gone: %w", name, group.ErrNoHistory)
 	}
 	return h, err
+}
+
+// tablesOf returns what the Table of a change can be.
+func (s *Scanner) tablesOf(typeName string) (names []string) {
+	s.described.Do(func() { s.tables = projection.Describe(s.Types) })
+	for _, t := range s.tables {
+		if t.Type == typeName && t.Kind == relation.Rows {
+			names = append(names, t.Source)
+		}
+	}
+	return append(names, view.StateTable, view.TimersTable)
 }
 
 // Plans calls emit with the plan of each object that is selected. An object that cannot be read has only a Problem.
@@ -158,7 +174,7 @@ func (a *answering) list(page *view.History, f *view.HistoryFilter) error {
 		if err := a.step(); err != nil {
 			return err
 		}
-		if f.Operation != "" && !slices.Contains(strings.Split(c.Operation, ", "), f.Operation) {
+		if f.Operation != "" && !slices.Contains(strings.Split(c.Operation, ", "), f.Operation) && c.Operation != "("+f.Operation+")" {
 			continue
 		}
 		for d, err := range a.Differences(c, keep) {
@@ -174,7 +190,7 @@ func (a *answering) list(page *view.History, f *view.HistoryFilter) error {
 }
 
 func (a *answering) plan(p *Plan) error {
-	to := a.cursor.asOf
+	to, room := a.cursor.asOf, a.Policy.MaxBytes()*15/16
 	p.Changes = []view.Change{}
 	for d, problem := range a.Rewinding(to, a.cursor.question.FireTimers, a.cursor.Router.Clock.Now().UnixNano()) {
 		if problem != nil {
@@ -191,6 +207,9 @@ func (a *answering) plan(p *Plan) error {
 		}
 		if d.Fired = false; !d.Differs() {
 			continue
+		}
+		if room -= int64(len(d.Old)) + changeOverhead; room < 0 {
+			p.Lasting = 1
 		}
 		if *countOf(&p.RewindCounts, &d)++; len(p.Changes) < plannedChanges {
 			p.Changes = append(p.Changes, a.show(&d))

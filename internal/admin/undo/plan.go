@@ -55,7 +55,7 @@ func (u *Undoer) selected(ctx context.Context, c *catalog.Machine, r *catalog.Re
 		}
 	}
 	if len(all) == 0 {
-		return nil, nil, fmt.Errorf("no object that has been used matches: %w", group.ErrNoGroup)
+		return nil, nil, fmt.Errorf("the selection has no object that was ever called: %w", group.ErrNoGroup)
 	}
 	ctx, cancel := u.Router.WithTimeout(ctx)
 	defer cancel()
@@ -116,5 +116,5 @@ func add(plan *view.RewindPlan, o view.ObjectRewind) {
 	}
 	plan.States, plan.Inserted, plan.Updated, plan.Deleted = plan.States+o.States, plan.Inserted+o.Inserted, plan.Updated+o.Updated, plan.Deleted+o.Deleted
 	plan.Timers, plan.Fired, plan.Emptied, plan.Revived = plan.Timers+o.Timers, plan.Fired+o.Fired, plan.Emptied+o.Emptied, plan.Revived+o.Revived
-	plan.InFlight += o.InFlight
+	plan.InFlight, plan.Lasting = plan.InFlight+o.InFlight, plan.Lasting+o.Lasting
 }

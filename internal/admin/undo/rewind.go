@@ -21,7 +21,7 @@ import (
 const (
 	parallelObjects = 32
 	// objectTimeout is how long one object may hold up a stage before that counts as a failure.
-	objectTimeout = 30 * time.Second
+	objectTimeout = 15 * time.Second
 	// pause is the time between two attempts at a stage.
 	pause = 500 * time.Millisecond
 )
@@ -58,6 +58,13 @@ func (u *Undoer) advance(ctx context.Context) error {
 		return err
 	}
 	r := c.Rewind()
+	ctx, stop := scheduler.WithCancel(ctx, u.Exec)
+	defer stop()
+	u.Exec.Background(func(context.Context) { // so that a canceled rewind does not wait for an object that is down
+		for u.Exec.Sleep(ctx, pause) && u.leads(r) {
+		}
+		stop()
+	})
 	next, all := r.RewindProgress, objectsOf(c, &r)
 	switch next.Waits = ""; r.Stage {
 	case catalog.RewindOver:

@@ -212,7 +212,7 @@ func (u *Undoer) Cancel(ctx context.Context, began time.Time) error {
 		}
 		r := c.Rewind()
 		if r.Number != typedef.Moment(began) || r.Stage == catalog.RewindOver || r.Stage == catalog.Releasing && r.Waits == "" {
-			return fmt.Errorf("that rewind has ended, or is releasing its objects: %w", catalog.ErrRefused)
+			return fmt.Errorf("that rewind has ended, or is releasing its objects; if it still runs in 20 seconds, try again: %w", catalog.ErrRefused)
 		}
 		next := catalog.RewindProgress{Stage: catalog.Releasing, At: r.At, Objects: r.Objects, Failure: "it was canceled"}
 		if r.Stage == catalog.Releasing {

@@ -21,6 +21,6 @@ func (n *Node) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, e
 		if !e.DryRun && !r.Versions.AllNewerThanRelease4() && r.Versions.KnowsRelease4Node() {
 			return nil, httpapi.NewError(httpapi.KindRefused, "see fleetctl node ls", rsm.ErrEditTooEarly)
 		}
-		return (&dataedit.Editor{Caller: n.Caller, Type: t, Each: r.Exec.Each}).Edit(ctx, e)
+		return (&dataedit.Editor{Caller: n.Caller, Type: t, Token: httpapi.TokenOf(ctx), Each: r.Exec.Each}).Edit(ctx, e)
 	})
 }

@@ -20,8 +20,9 @@ import (
 // Clock has the two times that heartbeats spread: that of the groups, and the number of the newest backup.
 type Clock struct {
 	*shared
-	agreed liveness.Clock
-	cut    atomic.Uint64
+	agreed  liveness.Clock
+	cut     atomic.Uint64
+	started int64 // monotonic
 }
 
 // Health knows which nodes are up, slow or full, including this one.
@@ -125,7 +126,7 @@ type Reports struct {
 // connect makes the parts, once the shared state has its configuration.
 func (h *Host) connect() *Host {
 	s, clock, health, directory, l := &h.shared, &h.Clock, &h.Health, &h.Directory, &h.loader
-	h.Clock = Clock{shared: s}
+	h.Clock = Clock{shared: s, started: s.exec.Monotonic()}
 	h.Health = Health{shared: s, clock: clock, gone: health.peers.Gone}
 	h.Versions = Versions{shared: s, clock: clock, health: health, build: s.config.Build, builds: s.config.Builds}
 	h.Directory = Directory{shared: s, health: health, roster: roster{active: make(map[ident.GroupID]*member)}}

@@ -178,7 +178,7 @@ func (h *Calls) leading(g ident.GroupID) (*member, error) {
 		return nil, applier.ErrUnloaded // as if it were: load elects a leader
 	case info.Role != consensus.Leader:
 		return nil, &NotLeaderError{Group: m.spec.Name, Leader: info.Leader, Term: info.Term}
-	case !info.OnlyVoter && !h.clock.agreed.Certain() && m.timeIsOld():
+	case !h.clock.agreed.Certain() && (!info.OnlyVoter || m.awaitsClock()) && m.timeIsOld():
 		return nil, &NotLeaderError{Group: m.spec.Name, Term: info.Term} // within a heartbeat this node hears other clocks
 	}
 	return m, nil

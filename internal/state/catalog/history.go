@@ -121,6 +121,11 @@ func (s *SetHistory) apply(m *Machine, at moment) (func(*coder), error) {
 	}
 	if !m.hasAllGroupsEver() { // a longer window does not bring back those that are gone
 		next.Since = next.Begins(at.time)
+	} else if next.Since == 0 { // a backup may bring objects from before the fleet began
+		next.Since = at.time
+		for _, n := range m.nodes {
+			next.Since = min(next.Since, n.Since)
+		}
 	}
 	keep := int64(next.Policy().Keep)
 	next.Epoch, next.Lasts = max(next.Epoch+1, at.time), max(next.Lasts, at.time+keep+keep/8)
@@ -238,7 +243,7 @@ func (l *Local) HistoryPolicy(typeName string) *history.Policy {
 func (m *Machine) LostAt(typeName string, at, now int64) (names []string, err error) {
 	h := m.History(typeName)
 	if !h.Kept() {
-		return nil, fmt.Errorf("type %q keeps none: use KeepHistory, or see fleetctl history keep --help: %w", typeName, group.ErrNoHistory)
+		return nil, fmt.Errorf("type %q keeps no history: use KeepHistory, or see fleetctl history keep --help: %w", typeName, group.ErrNoHistory)
 	}
 	if begins := h.Begins(max(now, m.Time())); at < begins {
 		return nil, fmt.Errorf("the history of type %q begins at %s: %w", typeName, history.Format(begins), group.ErrNoHistory)

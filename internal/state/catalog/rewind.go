@@ -70,7 +70,7 @@ func (b *BeginRewind) check() error {
 
 func (b *BeginRewind) apply(m *Machine, at moment) (func(*coder), error) {
 	if m.rewind.Stage != RewindOver {
-		return nil, refuse(ErrRefused, "another rewind is running: see fleetctl rewind --status")
+		return nil, refuse(ErrRefused, "another rewind is running: see fleetctl rewind --status, or stop it with --cancel")
 	}
 	next := b.Rewind
 	next.Number, next.Below, next.RewindProgress = max(m.rewind.Number+1, at.time), ident.GroupID(m.nextGroup), RewindProgress{Stage: Freezing}

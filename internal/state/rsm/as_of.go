@@ -23,7 +23,7 @@ var (
 	ErrAbsent = errors.New("the object did not exist at that time")
 )
 
-var errKeepsNone = fmt.Errorf("it keeps none: use KeepHistory in its type, or see fleetctl history keep --help: %w", history.ErrUnknown)
+var errKeepsNone = fmt.Errorf("its type keeps no history: use KeepHistory, or see fleetctl history keep --help: %w", history.ErrUnknown)
 
 // Says reports whether an error is ErrUnsettled or ErrAbsent, also as the answer of a query.
 func Says(err, answer error) bool {
@@ -92,6 +92,8 @@ func (s *State) queryAsOf(meta group.Meta, at int64, query []byte, used *tables.
 	old.at(meta)
 	if result, err = old.query(meta, query); errors.Is(err, tables.ErrIndexNotReady) {
 		err = fmt.Errorf("the query uses an index that was not ready at that time: %w", history.ErrUnknown)
+	} else if _, is := errors.AsType[*tables.Misfit](err); is {
+		err = fmt.Errorf("rows had other keys at that time, so only fleetctl sql --as-of can read them: %w", history.ErrUnknown)
 	}
 	if err = cmp.Or(past.Err(), err); err != nil {
 		return nil, err

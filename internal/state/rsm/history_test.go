@@ -121,6 +121,36 @@ func TestAnOlderPolicyDoesNotReplaceANewerOne(t *testing.T) {
 	a.expectPhotos(first, 1)
 }
 
+func TestHazard341_ALockedParticipantDoesNotAnswerForTheTimeOfItsVote(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	before := a.add(1)
+	var sent recordedCommand
+	if _, err := addPhoto.Call(t.Context(), &sent, "a", 2); err != nil {
+		t.Fatal(err)
+	}
+	steps := typedef.StepsFormat.Encode(typedef.Steps{{Group: "a", Body: sent.body}})
+	vote := a.request(Request{Kind: RequestPrepare, ID: ID{1}, Name: "coordinator", Body: steps}, 0)
+	voted := a.now
+	a.request(HistoryRequest(HistorySettle, history.Rewind{To: voted}), 0)
+	if _, _, err := a.AsOf(a.Object.Rows(), voted); err != ErrUnsettled || a.Time <= voted {
+		t.Fatalf("the transaction may still commit at that time, and the read has the error %v", err)
+	}
+	a.expectPhotos(before, 1)
+	a.request(Participant{Token: vote.Number, Outcome: outcomeAnswer(typedef.Outcome{Time: voted}).Body}.Resolve(ID{1}), 0)
+	a.expectPhotos(voted, 3)
+}
+
+// recordedCommand keeps a command in place of running it.
+type recordedCommand struct {
+	group.Caller
+	body []byte
+}
+
+func (r *recordedCommand) Command(_ context.Context, _ string, command []byte, _ ...group.CallOption) ([]byte, error) {
+	r.body = command
+	return []byte{0}, nil
+}
+
 type shortOfSpace struct{ tables.Alone }
 
 func (shortOfSpace) ShortOfSpace() bool { return true }

@@ -60,7 +60,7 @@ func (r *runner) rewind(one *object) {
 func (r *runner) refusedRewind(why string, real span, to int64, selected []*object) {
 	err := errors.New(why)
 	switch {
-	case strings.Contains(why, "no object that has been used matches") && !slices.ContainsFunc(selected, func(o *object) bool { return !o.last().blank() }):
+	case strings.Contains(why, "no object that was ever called") && !slices.ContainsFunc(selected, func(o *object) bool { return !o.last().blank() }):
 		return
 	case strings.Contains(why, group.ErrNoHistory.Error()):
 		err = errors.Join(err, group.ErrNoHistory)
