@@ -35,7 +35,7 @@ var historyMutants = []Mutant{
 	foundInThePast("locked-object-answers", 341, "internal/state/rsm/as_of.go",
 		"l.Coordinator != \"\" && at >= l.Time", "l.Coordinator != \"\" && at < l.Time && at == 0", "clocks"),
 	foundInThePast("message-carries-no-time", 341, "internal/state/rsm/messages.go",
-		"h.at = max(h.at, typedef.Moment(", "_ = max(h.at, typedef.Moment(", "clocks"),
+		"h.at = max(h.at, h.label.Sent", "_ = max(h.at, h.label.Sent", "clocks"),
 	foundInThePast("object-is-not-frozen", 342, "internal/state/rsm/rewind.go",
 		"return l != nil && l.frozen", "return l != nil && l.frozen && l.dormant", "rewinds"),
 	foundInThePast("rewind-is-seen-half-done", 342, "internal/state/rsm/as_of.go",
@@ -51,5 +51,5 @@ var historyMutants = []Mutant{
 	foundInThePast("objects-rewind-at-their-own-times", 342, "internal/state/rsm/rewind.go",
 		"max(own.At, r.At)", "own.At", "rewinds"),
 	foundInThePast("drop-keeps-the-changes", 343, "internal/state/rsm/rewind.go",
-		"h.Restart(h.Floor, history.Dropped)", "_ = h.Floor", "limits"),
+		"h.Restart(h.Floor, why)", "_ = why", "limits"),
 }
