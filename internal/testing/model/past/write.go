@@ -225,6 +225,10 @@ func (r *runner) apply(o *object, e entry) {
 		r.failOn(o, "a change is applied again, or after its failure", "%d", p.ID)
 	case p.call != nil:
 		real = span{p.call.real.from, cmp.Or(p.call.real.to, r.now())}
+	case p.Rings: // its entry may have had its time before the last query, which did not show it yet
+		real.from = min(real.from, now.timers[p.ID])
+	default:
+		real.from = p.sender.call.real.from
 	}
 	p.place = new(o.add(now.after(p.change, e), fmt.Sprint("change ", p.ID), real, r.skew()))
 	if p.Rings {
