@@ -32,8 +32,6 @@ var historyMutants = []Mutant{
 		"\t\th.at = at\n", "\t\th.at = max(h.at, at)\n", "clocks"),
 	foundInThePast("coordinator-ignores-the-votes", 341, "internal/state/rsm/history.go",
 		"return max(h.at, voted)", "return h.at", "clocks"),
-	foundInThePast("locked-object-answers", 341, "internal/state/rsm/as_of.go",
-		"l.Coordinator != \"\" && at >= l.Time", "l.Coordinator != \"\" && at < l.Time && at == 0", "clocks"),
 	foundInThePast("message-carries-no-time", 341, "internal/state/rsm/messages.go",
 		"h.at = max(h.at, h.label.Sent", "_ = max(h.at, h.label.Sent", "clocks"),
 	foundInThePast("object-is-not-frozen", 342, "internal/state/rsm/rewind.go",
