@@ -101,6 +101,7 @@ func TestOverwrittenTitlesAreRepairedFromThePast(t *testing.T) {
 
 	titles := f.exits(0, "as of "+good, "sql", "--as-of", good, "-o", "csv", "SELECT object, id, title FROM board_notices")
 	f.exits(0, "", "import", "board_notices", f.file("titles.csv", titles), "--mode", "update", "-y")
+	f.says(f.ok("history", "board/1", "--operation", "edit"), "\t(edit)\tann\t")
 	f.queries("SELECT * FROM board_notices ORDER BY 1, 2", "board/1,1,\"Hello, world\",5\nboard/1,2,\"two\nlines\",6\nboard/1,3,New,7\nboard/2,1,Prices,8\n")
 
 	f.in = "SELECT count(*) FROM board_notices;\nSELECT sum(puts), count(*) FROM board JOIN board_notices USING (object);\n"

@@ -128,9 +128,13 @@ func TestHazard341_ALockedParticipantDoesNotAnswerForTheTimeOfItsVote(t *testing
 	if _, err := addPhoto.Call(t.Context(), &sent, "a", 2); err != nil {
 		t.Fatal(err)
 	}
-	steps := typedef.StepsFormat.Encode(typedef.Steps{{Group: "a", Body: sent.body}})
+	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "a", Type: "album", Body: sent.body}})
 	vote := a.request(Request{Kind: RequestPrepare, ID: ID{1}, Name: "coordinator", Body: steps}, 0)
-	voted := a.now
+	outcome, err := typedef.OutcomeFormat.Decode(vote.Body)
+	if err != nil || outcome.Failed {
+		t.Fatalf("the vote is %+v: %v", outcome, err)
+	}
+	voted := outcome.Time
 	a.request(HistoryRequest(HistorySettle, history.Rewind{To: voted}), 0)
 	if _, _, err := a.AsOf(a.Object.Rows(), voted); err != ErrUnsettled || a.Time <= voted {
 		t.Fatalf("the transaction may still commit at that time, and the read has the error %v", err)

@@ -32,6 +32,12 @@ var historyMutants = []Mutant{
 		"\t\th.at = at\n", "\t\th.at = max(h.at, at)\n", "clocks"),
 	foundInThePast("coordinator-ignores-the-votes", 341, "internal/state/rsm/history.go",
 		"return max(h.at, voted)", "return h.at", "clocks"),
+	{
+		Name: "history-locked-object-answers", Hazard: 341, File: "internal/state/rsm/as_of.go", Level: ByTest,
+		Old: `l.Coordinator != "" && at >= l.Time`, New: `l.Coordinator != "" && at > l.Time+1<<40`,
+		Why:      "the model hardly ever reads between a vote and its decision",
+		CaughtBy: "./internal/state/rsm -run ^TestHazard341_ALockedParticipant",
+	},
 	foundInThePast("message-carries-no-time", 341, "internal/state/rsm/messages.go",
 		"h.at = max(h.at, h.label.Sent", "_ = max(h.at, h.label.Sent", "clocks"),
 	foundInThePast("object-is-not-frozen", 342, "internal/state/rsm/rewind.go",
