@@ -129,17 +129,20 @@ func TestHazard341_ALockedParticipantDoesNotAnswerForTheTimeOfItsVote(t *testing
 		t.Fatal(err)
 	}
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "a", Type: "album", Body: sent.body}})
-	vote := a.request(Request{Kind: RequestPrepare, ID: ID{1}, Name: "coordinator", Body: steps}, 0)
+	prepare := Request{Kind: RequestPrepare, ID: ID{1}, Name: "coordinator", Body: steps}
+	vote := a.request(prepare, 0)
 	outcome, err := typedef.OutcomeFormat.Decode(vote.Body)
 	if err != nil || outcome.Failed {
 		t.Fatalf("the vote is %+v: %v", outcome, err)
 	}
 	voted := outcome.Time
-	a.request(HistoryRequest(HistorySettle, history.Rewind{To: voted}), 0)
+	a.request(prepare, 0) // a retry moves the time on
 	if _, _, err := a.AsOf(a.Object.Rows(), voted); err != ErrUnsettled || a.Time <= voted {
 		t.Fatalf("the transaction may still commit at that time, and the read has the error %v", err)
 	}
-	a.expectPhotos(before, 1)
+	if _, _, err := a.AsOf(a.Object.Rows(), before); err != nil {
+		t.Errorf("the lock holds up a read of an earlier time: %v", err)
+	}
 	a.request(Participant{Token: vote.Number, Outcome: outcomeAnswer(typedef.Outcome{Time: voted}).Body}.Resolve(ID{1}), 0)
 	a.expectPhotos(voted, 3)
 }
