@@ -127,7 +127,7 @@ func (w *Writer) Add(at int64, label Label, versions []Version, room int) {
 	clear(w.seen)
 	var change []byte
 	endPart := func() {
-		w.journal.Set(logSpace, Position{at, w.Count}.appendTo(nil), change)
+		w.journal.Insert(logSpace, Position{at, w.Count}.appendTo(nil), change)
 		w.Count, change = w.Count+1, nil
 	}
 	for _, v := range versions {
@@ -143,7 +143,7 @@ func (w *Writer) Add(at int64, label Label, versions []Version, room int) {
 			w.Restart(at, TooLarge)
 			return
 		}
-		w.journal.Set(versionSpace, Position{at, w.Count}.appendTo(key), encodeVersion(v.Old))
+		w.journal.Insert(versionSpace, Position{at, w.Count}.appendTo(key), encodeVersion(v.Old))
 		if change == nil {
 			change = label.Append(make([]byte, 0, 96))
 		}

@@ -101,7 +101,14 @@ type undoing struct {
 
 // Set implements Store. It keeps the key.
 func (j *Journal) Set(space string, key, value []byte) []byte {
-	old, was := j.swap(space, key, value)
+	return j.set(space, key, value, false)
+}
+
+// Insert is Set for a key that the space does not have. It saves a read from the disk.
+func (j *Journal) Insert(space string, key, value []byte) { j.set(space, key, value, true) }
+
+func (j *Journal) set(space string, key, value []byte, isNew bool) []byte {
+	old, was := j.swap(space, key, value, isNew)
 	j.begin(undoing{space: space, was: was, old: old})
 	j.replaced += len(old)
 	j.changes = appendSet(j.changes, key, value)

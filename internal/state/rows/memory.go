@@ -158,7 +158,7 @@ func (m *Memory) Total() Size { return m.total }
 
 // Set implements Store.
 func (m *Memory) Set(space string, key, value []byte) []byte {
-	old, _ := m.swap(space, key, value)
+	old, _ := m.swap(space, key, value, false)
 	return old
 }
 
@@ -171,7 +171,8 @@ type former struct {
 	had      bool
 }
 
-func (m *Memory) swap(space string, key, value []byte) (old []byte, was former) {
+// swap does not read the disk for a key that is known to be new.
+func (m *Memory) swap(space string, key, value []byte, isNew bool) (old []byte, was former) {
 	s := m.spaces[space]
 	if s == nil {
 		s = m.add(space, false)
@@ -179,7 +180,7 @@ func (m *Memory) swap(space string, key, value []byte) (old []byte, was former) 
 	was = former{in: s, size: s.size, buffered: s.buffered}
 	if was.row, was.had = s.set(key, value); was.had {
 		old = was.row.value()
-	} else if was.row = rowAt(key); s.inherits {
+	} else if was.row = rowAt(key); s.inherits && !isNew {
 		old = m.below.source().Get(space, key)
 	}
 	m.grow(space, s, sizeOf(space, key, value).minus(sizeOf(space, key, old)))
