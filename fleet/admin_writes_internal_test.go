@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/node/adminapi"
 )
 
 func TestEveryWriteIsBoundOnce(t *testing.T) {
 	var bound []string
-	for _, b := range (adminNode{new(Node)}).Writes() {
+	for _, b := range (&adminapi.Node{Backend: adminNode{new(Node)}}).Writes() {
 		bound = append(bound, b.Route)
 	}
 	slices.Sort(bound)

@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -159,7 +160,7 @@ type Config struct {
 	// catalog's leader counts. Restarts do not put it off. Default, or negative: never by itself.
 	EraseEvery time.Duration
 	// EraseHistory makes each of these erases first drop the history of the objects whose names begin with EraseHistoryPrefix, see [Node.DropHistory].
-	// Default: history stays until it leaves its window.
+	// If manual erases put these off, one of those drops it in each period. Default: history stays until it leaves its window.
 	EraseHistory       bool
 	EraseHistoryPrefix string
 
@@ -355,6 +356,12 @@ func (c Config) Validate() error {
 		if d.value < 0 {
 			return bad(d.field, d.value, "give a positive duration, or 0 for the default")
 		}
+	}
+	if c.EraseHistoryPrefix != "" && !c.EraseHistory {
+		return errors.New("fleet: Config.EraseHistoryPrefix has no effect: add Config.EraseHistory, or leave it out")
+	}
+	if c.EraseHistory && c.EraseEvery <= 0 {
+		return errors.New("fleet: Config.EraseHistory has no effect: add Config.EraseEvery, or leave it out")
 	}
 	if c.Backups.Every != 0 && c.Backups.Every < time.Minute {
 		return bad("Backups.Every", c.Backups.Every, "give at least 1m, or 0 for the default")

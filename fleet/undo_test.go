@@ -273,6 +273,55 @@ func TestHazard342_ARewindIsWholeAndCanBeUndone(t *testing.T) {
 	})
 }
 
+func TestHazard342_ARewindUndoesWhatAMistakeDidToTimers(t *testing.T) {
+	type bill struct{ Paid int }
+	bills := group.DefineObject("bill", func() *bill { return new(bill) }).OnDemand(group.OnDemand{}).KeepHistory(24 * time.Hour)
+	charge := group.Command(bills, "charge", func(b *bill, cents int) (int, error) { b.Paid += cents; return 0, nil })
+	paid := group.Query0(bills, "paid", func(b *bill) (int, error) { return b.Paid, nil })
+	type step struct { // without cents, it cancels the timer
+		Cents     int
+		In, Every time.Duration
+	}
+	plan := group.CommandWithMeta(bills, "plan", func(m group.Meta, _ *bill, s step) (int, error) {
+		switch {
+		case s.Cents == 0:
+			charge.Cancel(m, "k")
+			return 0, nil
+		case s.Every > 0:
+			return 0, charge.ScheduleEvery(m, "k", m.Time.Add(s.In), s.Every, s.Cents)
+		}
+		return 0, charge.Schedule(m, "k", m.Time.Add(s.In), s.Cents)
+	})
+	inVirtualTime(t, func(t *testing.T) {
+		n := fleettest.Start(t, 1, bills).Node(0)
+		for _, c := range []struct {
+			name  string
+			steps []step // a minute apart. The rewind goes back to after the first
+			want  int
+		}{
+			{"recurring", []step{{1, 90 * time.Second, time.Hour}, {1000, time.Second, time.Minute}}, 1},
+			{"set again", []step{{1, 30 * time.Second, 0}, {1000, 30 * time.Minute, 0}}, 0},
+			{"canceled", []step{{1, 30 * time.Minute, 0}, {}, {1000, time.Second, 0}}, 1},
+		} {
+			var to time.Time
+			for i, s := range c.steps {
+				if _, err := plan.Call(t.Context(), n, c.name, s); err != nil {
+					t.Fatal(err)
+				}
+				if time.Sleep(time.Second); i == 0 {
+					to = time.Now()
+				}
+				time.Sleep(time.Minute)
+			}
+			rewind(t, n, view.RewindOptions{Name: c.name, To: to})
+			time.Sleep(time.Hour)
+			if got, err := paid.Call(t.Context(), n, c.name); got != c.want || err != nil {
+				t.Errorf("%s: paid %d in the hour after the rewind, want %d: %v", c.name, got, c.want, err)
+			}
+		}
+	})
+}
+
 func TestHazard342_ANewerUniqueIndexRefusesARewind(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		d := newDiaries(group.OnDemand{}, false)

@@ -51,7 +51,7 @@ func newHistory(a *app) *cobra.Command {
 		Long: "history lists what has changed in an object whose type keeps history: rows, timers and the state.\n" +
 			"For an update, OLD and NEW have only the fields that differ. --output json has the whole values.\n\n" +
 			"You can pass a TIME to rewind --to and to --as-of. Both keep the changes at that very time, so to undo\n" +
-			"a change, give the time of the change before it, or any time in between.\n\n" +
+			"a change, give an earlier time. Changes that have the same time can only go back together.\n\n" +
 			"For an object with the name keep, write fleetctl history -- keep.\n" +
 			"Your token needs the role \"state\" or \"all\".",
 		Example: "  fleetctl history channel/7\n  fleetctl history channel/7 --table posts --key 12 --since 1h",

@@ -264,10 +264,6 @@ func (s *settings) config(log *slog.Logger) (fleet.Config, error) {
 	switch {
 	case s.Data == "" && !s.InMemory:
 		return c, usageError{errors.New("no data folder: give --data DIR, or --in-memory to keep nothing on disk")}
-	case s.EraseHistoryPrefix != "" && !s.EraseHistory:
-		return c, usageError{errors.New("--erase-history-prefix has no effect: add --erase-history, or leave it out")}
-	case s.EraseHistory && s.EraseEvery <= 0:
-		return c, usageError{errors.New("--erase-history has no effect: add --erase-every, or leave it out")}
 	case s.Data != "" && s.InMemory:
 		return c, usageError{fmt.Errorf("--data %s and --in-memory cannot be used together", s.Data)}
 	case s.Weight < 1:

@@ -81,6 +81,10 @@ func (k *call) run(ctx context.Context, do func(context.Context) ([]byte, error)
 	if err := k.checkSize(); err != nil {
 		return nil, k.failed(err)
 	}
+	if o := &k.request.Options; o.AsOf != 0 && o.Type == "" && k.request.Verb == callstream.Query { // release 4 could answer with the present state
+		k.final = true
+		return nil, k.failed(fmt.Errorf("%w: a client can use AsOf only with the queries of a type", group.ErrInvalidArgument))
+	}
 	now := time.Now()
 	deadline, ok := ctx.Deadline()
 	if !ok {

@@ -21,7 +21,7 @@ type HistoryFilter struct {
 	Operation string
 	Since     time.Time
 	Before    string // the Next of an earlier page
-	Limit     int    // at most 1,000. A page can have some more, since it ends only between commands
+	Limit     int    // at most 1,000. A page can have some more, since it splits only very large commands
 }
 
 // The Table of a Change that is not that of a row.

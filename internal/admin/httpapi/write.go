@@ -110,6 +110,9 @@ func (w *Write[B, A]) serve(s *Server, bound Binding, out http.ResponseWriter, r
 		answer, _ = v.(A)
 		return err
 	}); err != nil {
+		if w.untimed && KindOf(err) == KindUnknownOutcome { // it has changed some objects
+			s.audit(r, w.event, audit{detail: "incomplete", attrs: withBody(body, "error", err)})
+		}
 		return err
 	}
 	if w.audit != nil {

@@ -189,7 +189,7 @@ var (
 // The writes for the history of objects.
 var (
 	KeepHistory = declare(Write[KeepBody, struct{}]{
-		route: "PUT /v1/history/policies/{type}", event: "keep_history",
+		route: "POST /v1/history/policies/{type}", event: "keep_history",
 		summary: "set how much history the objects of a type keep, or with default, let the program decide again",
 		check:   checkKeep,
 		audit: func(b KeepBody, _ struct{}) audit {

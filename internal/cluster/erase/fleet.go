@@ -184,7 +184,8 @@ func (e *Eraser) decide(life context.Context) error {
 		return err
 	}
 	next := catalog.Erase{Number: s.Begun.Number + 1, Time: e.Clock.Now().UnixNano()}
-	if e.DropHistory != nil && e.isScheduled(s) {
+	// Manual erases put the scheduled one off, so the first erase of each period stands in for it.
+	if every := int64(e.Every); e.DropHistory != nil && every > 0 && (e.isScheduled(s) || next.Time/every != s.Begun.Time/every) {
 		if err := e.DropHistory(life); err != nil {
 			e.Log.Error("the scheduled erase begins although some history was not dropped; the next one tries again", "error", err)
 		}

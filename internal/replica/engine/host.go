@@ -183,7 +183,7 @@ func NewHost(c HostConfig) (*Host, error) {
 		config: c, node: c.Node, wal: c.Log, store: c.Store, log: c.Logger, limited: loglimit.New(c.Logger), exec: c.Exec, tick: c.Tick,
 		types: make(map[string]group.Type), hooks: make(map[string]*group.Hooks), applyWorkers: workers.NewPool(), snapshotWorkers: workers.NewPool(),
 	}}
-	h.connect()
+	h.connect().Clock.started = c.Exec.Monotonic()
 	for _, t := range c.Types {
 		if h.types[t.TypeName()] != nil {
 			return nil, fmt.Errorf("group: two types are named %q: give each its own name", t.TypeName())

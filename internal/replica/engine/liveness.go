@@ -187,8 +187,8 @@ func (m *member) timeIsOld() bool {
 }
 
 // awaitsClock reports whether a group's only voter should wait until its node knows the time, which takes a heartbeat after the start. Its commands would
-// get the time at which the node stopped. If other nodes stay away, only an object with history goes on waiting, since that would date its changes back.
+// get the time at which the node stopped. If other nodes stay away, it serves after a second all the same.
 func (m *member) awaitsClock() bool {
-	c, k := &m.host.Clock, m.applier.Kind()
-	return c.agreed.Ahead() == 0 && !m.spec.Group.IsCatalog() && (c.exec.Monotonic()-c.started < int64(time.Second) || k != nil && k.History)
+	c := &m.host.Clock
+	return c.agreed.Ahead() == 0 && !m.spec.Group.IsCatalog() && c.exec.Monotonic()-c.started < int64(time.Second)
 }

@@ -126,7 +126,7 @@ type Reports struct {
 // connect makes the parts, once the shared state has its configuration.
 func (h *Host) connect() *Host {
 	s, clock, health, directory, l := &h.shared, &h.Clock, &h.Health, &h.Directory, &h.loader
-	h.Clock = Clock{shared: s, started: s.exec.Monotonic()}
+	h.Clock = Clock{shared: s}
 	h.Health = Health{shared: s, clock: clock, gone: health.peers.Gone}
 	h.Versions = Versions{shared: s, clock: clock, health: health, build: s.config.Build, builds: s.config.Builds}
 	h.Directory = Directory{shared: s, health: health, roster: roster{active: make(map[ident.GroupID]*member)}}

@@ -27,6 +27,9 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 	if err := r.CheckPast(at); err != nil {
 		return nil, err
 	}
+	if !r.Versions.AllNewerThanRelease4() && r.Versions.KnowsRelease4Node() { // a state machine there could answer with its present state
+		return nil, rsm.ErrHistoryTooEarly
+	}
 	ctx, cancel := scheduler.WithDeadline(ctx, r.Exec, deadline)
 	defer cancel()
 	o.OnDemand = nil

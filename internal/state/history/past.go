@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/raftfleet/raftfleet/internal/state/delta"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/delta"
 )
 
 // The versions of a key lie together, the oldest first, and keys keep their order. So a key is found with one search, however many changes there are.

@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/state/delta"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/delta"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/state/delta"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/delta"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/delta"
 	"github.com/raftfleet/raftfleet/internal/state/outbox"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/delta"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 	"github.com/raftfleet/raftfleet/internal/state/typedef"

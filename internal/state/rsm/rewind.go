@@ -294,7 +294,7 @@ func sameTimer(a, b *timers.Timer) bool {
 }
 
 // rewoundTimer returns the timer that a key has after a rewind, or nil, and whether its old one has fired since. Unless it may fire again, the key then
-// stays as it is. So a timer that sets itself again goes on. A recurring one that was canceled comes back for its next time.
+// gets what that firing has left: nothing, or the next one of a timer that sets itself again. A recurring one keeps its old schedule and argument.
 func rewoundTimer(past *history.Past, w history.Written, present *timers.Timer, again bool, now int64) (want *timers.Timer, fired bool) {
 	old := timerIn(w.Old)
 	switch {
@@ -303,16 +303,27 @@ func rewoundTimer(past *history.Past, w history.Written, present *timers.Timer, 
 	case old == nil:
 		return nil, false
 	}
+	// held says that the key has want, maybe put off or changed. After a cancel, it has another timer, whose firing does not count.
+	want, held, justFired := old, true, false
 	for v := range past.Versions(history.TimerSpace, w.Key) {
-		if fired = len(v) > 0 && v[0] == timerFired; fired {
-			break
+		t := timerIn(v)
+		if justFired {
+			want = t
+		}
+		held = t != nil && (held || sameTimer(t, want))
+		if justFired = held && v[0] == timerFired; justFired {
+			if fired = true; again || old.Every != 0 {
+				break
+			}
 		}
 	}
 	switch {
 	case !fired || again:
 		return old, fired
-	case present == nil:
+	case old.Every != 0:
 		return old.Following(now), true
+	case justFired, want == nil && sameTimer(present, old): // an earlier rewind has let it fire again
+		return present, true
 	}
-	return present, true
+	return want, true
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/delta"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/delta"
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 

@@ -115,7 +115,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "leader-that-knows-no-clock-serves", Hazard: 58, File: "internal/replica/engine/propose.go",
-		Old: "case !info.OnlyVoter && !h.clock.agreed.Certain() && m.timeIsOld()", New: "case false", Level: ByTest,
+		Old: "case !h.clock.agreed.Certain() && (!info.OnlyVoter || m.awaitsClock()) && m.timeIsOld()", New: "case false", Level: ByTest,
 		Why:      "a group must be idle for long, and called within a heartbeat after a restart: one seed in thousands",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard58_ALeaderThatKnowsNoTimeWaits$",
 	},

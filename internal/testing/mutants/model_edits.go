@@ -5,7 +5,7 @@ var editMutants = []Mutant{
 	foundByModel("key-keeps-a-failed-edit", "internal/state/rsm/edit.go",
 		"if keyed && err == nil {", "if keyed {", "GrouptestTables", "edits,keys"),
 	foundByModel("repeated-import-is-applied-again", "internal/admin/dataedit/dataedit.go",
-		"o.Edit, o.Key = true, key", "o.Edit, _ = true, key", "GrouptestTables", "edits,keys"),
+		"o.Edit, o.Key, o.Token = true, key,", "o.Edit, _, o.Token = true, key,", "GrouptestTables", "edits,keys"),
 	foundByModel("insert-overwrites-a-row", "group/edit.go",
 		"case f.Mode == relation.Insert:", "case false:", "GrouptestTables", "edits"),
 	foundByModel("edit-ignores-the-version", "internal/state/edit/form.go",
