@@ -296,12 +296,12 @@ func TestHazard342_ARewindUndoesWhatAMistakeDidToTimers(t *testing.T) {
 		n := fleettest.Start(t, 1, bills).Node(0)
 		for _, c := range []struct {
 			name  string
-			steps []step // a minute apart. The rewind goes back to after the first
+			steps []step // 3 s apart. The rewind goes back to after the first
 			want  int
 		}{
-			{"recurring", []step{{1, 90 * time.Second, time.Hour}, {1000, time.Second, time.Minute}}, 1},
-			{"set again", []step{{1, 30 * time.Second, 0}, {1000, 30 * time.Minute, 0}}, 0},
-			{"canceled", []step{{1, 30 * time.Minute, 0}, {}, {1000, time.Second, 0}}, 1},
+			{"recurring", []step{{1, 4 * time.Second, 20 * time.Second}, {1000, time.Second, time.Second}}, 1},
+			{"set again", []step{{1, 2 * time.Second, 0}, {1000, 15 * time.Second, 0}}, 0},
+			{"canceled", []step{{1, 20 * time.Second, 0}, {}, {1000, time.Second, 0}}, 1},
 		} {
 			var to time.Time
 			for i, s := range c.steps {
@@ -311,14 +311,57 @@ func TestHazard342_ARewindUndoesWhatAMistakeDidToTimers(t *testing.T) {
 				if time.Sleep(time.Second); i == 0 {
 					to = time.Now()
 				}
-				time.Sleep(time.Minute)
+				time.Sleep(2 * time.Second)
 			}
 			rewind(t, n, view.RewindOptions{Name: c.name, To: to})
-			time.Sleep(time.Hour)
+			time.Sleep(20 * time.Second)
 			if got, err := paid.Call(t.Context(), n, c.name); got != c.want || err != nil {
-				t.Errorf("%s: paid %d in the hour after the rewind, want %d: %v", c.name, got, c.want, err)
+				t.Errorf("%s: paid %d after the rewind, want %d: %v", c.name, got, c.want, err)
 			}
 		}
+	})
+}
+
+func TestHazard340_AChangedIndexFunctionGivesNoWrongAnswer(t *testing.T) {
+	build := func(key func(string) string) (d diaryType) {
+		d.Definition = group.DefineObject("diary", func() *diary { return new(diary) }).OnDemand(group.OnDemand{}).KeepHistory(time.Hour)
+		pages := group.Table(d.Definition, "pages", func(p diaryPage) int { return p.N })
+		byTitle := group.Index(pages, "title", func(p diaryPage) string { return key(p.Title) })
+		d.write = group.CommandWithMeta(d.Definition, "write", func(m group.Meta, _ *diary, e diaryEdit) (_ int, err error) {
+			if _, err = pages.In(m).Delete(0); e.Titles[0] != "" {
+				err = pages.In(m).Put(diaryPage{Title: e.Titles[0]})
+			}
+			return 0, err
+		})
+		d.read = group.QueryWithMeta(d.Definition, "read", func(m group.Meta, _ *diary, _ group.None) (string, error) {
+			for p, err := range byTitle.In(m).Only(key("good")).All() {
+				return p.Title, err
+			}
+			return "", nil
+		})
+		return d
+	}
+	inVirtualTime(t, func(t *testing.T) {
+		d := build(strings.ToLower)
+		f := fleettest.Start(t, 1, d)
+		d.must(t, f.Node(0), "emptied", titles("good"))
+		good := d.must(t, f.Node(0), "changed", titles("good"))
+		d.must(t, f.Node(0), "emptied", titles(""))
+		d.must(t, f.Node(0), "changed", titles("bad"))
+
+		d = build(strings.ToUpper)
+		f.Deploy(0, d)
+		n := f.Node(0)
+		d.expectUnknown(t, n, "changed", good, "other keys")
+		d.expectUnknown(t, n, "emptied", good, "other keys")
+		if _, err := n.Undoer().Begin(t.Context(), view.RewindOptions{Name: "changed", To: good}, ""); err != nil {
+			t.Fatal(err)
+		}
+		if r := awaitRewind(t, n, func() {}); !strings.Contains(r.Failure, "function has changed") {
+			t.Errorf("the rewind was not refused: %+v", r)
+		}
+		rewind(t, n, view.RewindOptions{Name: "emptied", To: good})
+		d.expect(t, n, "emptied", "good")
 	})
 }
 

@@ -3,10 +3,12 @@ package main
 import (
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/seaweed"
 )
 
 func TestLarge(t *testing.T) {
+	integration.OnlyMore(t)
 	for name, value := range seaweed.Start(t).Env {
 		t.Setenv(name, value)
 	}

@@ -64,6 +64,9 @@ type Past struct {
 // Before returns the rows without the changes from a position on. The caller must check that the history covers it.
 func Before(present rows.Reader, from Position) *Past { return &Past{Reader: present, from: from} }
 
+// Again returns the same rows, with an Err of their own.
+func (p *Past) Again() *Past { return Before(p.Reader, p.from) }
+
 // Err returns an error if Skip has, or if a space was read that has changed without versions. What was read must then be dropped.
 func (p *Past) Err() error {
 	if err := p.gap.Load(); err != nil {

@@ -80,9 +80,6 @@ func (s *State) queryAsOf(meta group.Meta, at int64, query []byte, used *tables.
 	if err != nil {
 		return nil, err
 	}
-	if _, misfit := s.Object.KeyStatus(); misfit != nil {
-		return nil, misfit
-	}
 	old := load(s.Type, data)
 	if old.drift != nil && old.drift.Queries != nil {
 		return nil, old.drift.Queries
@@ -90,10 +87,11 @@ func (s *State) queryAsOf(meta group.Meta, at int64, query []byte, used *tables.
 	meta.Index, meta.Time = 0, timeOf(at)
 	meta = s.queryMeta(meta, past, used)
 	old.at(meta)
-	if result, err = old.query(meta, query); errors.Is(err, tables.ErrIndexNotReady) {
+	result, err = old.query(meta, query)
+	if _, is := errors.AsType[*tables.Misfit](err); is {
+		err = fmt.Errorf("this build gives the rows other keys than they had at that time, so only fleetctl sql --as-of can read them: %w", history.ErrUnknown)
+	} else if errors.Is(err, tables.ErrIndexNotReady) {
 		err = fmt.Errorf("the query uses an index that was not ready at that time: %w", history.ErrUnknown)
-	} else if _, is := errors.AsType[*tables.Misfit](err); is {
-		err = fmt.Errorf("rows had other keys at that time, so only fleetctl sql --as-of can read them: %w", history.ErrUnknown)
 	}
 	if err = cmp.Or(past.Err(), err); err != nil {
 		return nil, err

@@ -117,20 +117,18 @@ func IsBatch(d typedef.Definition, e *timers.Effect) bool {
 
 // queryMeta lets a query read rows. It adds them to used, unless that is nil.
 func (s *State) queryMeta(meta group.Meta, from rows.Reader, used *tables.Usage) group.Meta {
-	if past, is := from.(*history.Past); is { // the checks of keys hold only for the present rows
-		if used != nil {
-			past.Skip = used.Skipper()
-		}
-		return s.readingMeta(meta, from, nil, used)
-	}
-	return s.readingMeta(meta, from, s.keyChecks(), used)
-}
-
-func (s *State) readingMeta(meta group.Meta, from rows.Reader, keys *tables.KeyChecks, used *tables.Usage) group.Meta {
 	if s.Build.Schema() == nil {
 		return meta
 	}
-	typedef.Attach(&meta, typedef.Command{Tables: s.metered(tables.Reading(from, keys), used)})
+	var tx *tables.Tx
+	if past, is := from.(*history.Past); is {
+		if tx = tables.ReadingPast(past, s.keyChecks()); used != nil {
+			past.Skip = used.Skipper()
+		}
+	} else {
+		tx = tables.Reading(from, s.keyChecks())
+	}
+	typedef.Attach(&meta, typedef.Command{Tables: s.metered(tx, used)})
 	return meta
 }
 

@@ -180,6 +180,9 @@ func (c *keyCheck) add(m *Misfit) {
 
 // checkKeys returns a *Misfit if the key of a table has changed, or that of an index which the operation uses.
 func (tx *Tx) checkKeys(t *Table, r *record, uses func(*Index) bool) error {
+	if tx.past != nil && tx.fits != t {
+		return tx.checkPastKeys(t, uses)
+	}
 	k := tx.keys
 	if k == nil || t.KeysOf == nil || tx.fits == t {
 		return nil

@@ -142,9 +142,13 @@ func (t *Table) oldKeys(key, row []byte) (*Keys, error) {
 func (t *Table) CheckRewind(past *history.Past) iter.Seq2[history.Written, error] {
 	return func(yield func(history.Written, error) bool) {
 		newer, err := t.newerUniqueIndexes(past)
+		present, _ := t.record(past.Reader) // newerUniqueIndexes has reported its error
 		for w := range past.Written(t.Name, everything) {
 			if err == nil && w.Changed && w.Old != nil {
 				_, err = t.oldKeys(w.Key, w.Old)
+			}
+			if row := past.Reader.Get(t.Name, w.Key); err == nil && w.Changed && row != nil { // putBack must find its index entries
+				t.compare(past.Reader, present, t.Name, pair{w.Key, row}, func(m *Misfit) { err = m })
 			}
 			if !yield(w, err) || err != nil {
 				return

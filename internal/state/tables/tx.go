@@ -71,6 +71,7 @@ type Tx struct {
 	closed error
 	keys   *KeyChecks // nil if nothing is checked
 	fits   *Table     // the last one in which the check has found nothing
+	past   *pastRows  // nil unless the rows are earlier ones
 
 	usage   *Usage // nil unless it is Metered
 	written int    // rows and items
@@ -119,7 +120,7 @@ func Refusing(why error) *Tx { return &Tx{closed: why} }
 
 // Begin returns a new Tx with the access of another one, which is shared and stays as it is.
 func (tx *Tx) Begin(s *Schema) *Tx {
-	own := &Tx{schema: s, rows: tx.rows, leader: tx.leader, closed: tx.closed, keys: tx.keys, usage: tx.usage}
+	own := &Tx{schema: s, rows: tx.rows, leader: tx.leader, closed: tx.closed, keys: tx.keys, usage: tx.usage, past: tx.past}
 	if tx.leader != nil {
 		own.began, own.others = tx.leader.Journal.Len(), tx.leader.Journal.Replaced()
 	}

@@ -10,7 +10,7 @@ import (
 // What is left of a failing plan has less of everything, fails in the same way, and is
 // what its seed gives when it is drawn with no more than that.
 func TestShrink(t *testing.T) {
-	integration.Only(t)
+	integration.OnlyMore(t)
 	t.Parallel()
 	for seed := range uint64(40) {
 		p := NewPlan(Fleets, seed, AllFaults, NoSync)

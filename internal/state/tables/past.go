@@ -1,0 +1,36 @@
+package tables
+
+import (
+	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/rows"
+)
+
+type pastRows struct {
+	*history.Past
+	checks *KeyChecks // of the present rows
+}
+
+// ReadingPast is Reading for earlier rows. checks are those of the present rows.
+func ReadingPast(from *history.Past, checks *KeyChecks) *Tx {
+	return &Tx{rows: from, past: &pastRows{from, checks}}
+}
+
+// checkPastKeys is checkKeys for earlier rows. The present ones show as well whether a key function has changed, and their checks are
+// remembered. Only if there are none does a read through an index take a sample of the past.
+func (tx *Tx) checkPastKeys(t *Table, uses func(*Index) bool) error {
+	var from rows.Reader = tx.past.Reader
+	checks := tx.past.checks
+	if from.Size(t.Name).Rows == 0 && slices.ContainsFunc(t.Indexes, uses) {
+		from, checks = tx.past.Again(), new(KeyChecks) // a gap in another index must not fail the read
+	}
+	r, err := t.record(from)
+	if err != nil {
+		return err
+	}
+	checking := Reading(from, checks)
+	err = checking.checkKeys(t, r, uses)
+	tx.fits = checking.fits
+	return err
+}
