@@ -34,6 +34,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 1014105694}, // a late pre-vote woke a third member, which the one that had forgotten its leader elected
 		{Groups, 2421363901}, // the deletion of a log was reported after a later snapshot, and the next log not at all
 		{Fleets, 1787432972}, // the check expected a node whose database was set back to remember a later start of another
+		{Groups, 5103105},    // all clocks were set forward by an hour during a pause, and the check took an earlier time for a wrong one
 		{Groups, 562},        // a node went on after its log had failed to delete an orphan
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {

@@ -319,7 +319,8 @@ func (w *world) noteClock(from *node, at int64) {
 func (g *groupModel) checkTime(n *node, index uint64, at time.Time) {
 	w := g.w
 	wrong := time.Duration(at.UnixNano() - epoch - w.set - w.now)
-	if wrong.Abs() < time.Hour || slices.ContainsFunc(g.configs, func(c configEntry) bool { return len(c.config.Voters) == 1 }) {
+	// An entry may have its time from before all clocks were set forward.
+	if wrong < time.Hour && wrong > -time.Hour-time.Duration(w.set) || slices.ContainsFunc(g.configs, func(c configEntry) bool { return len(c.config.Voters) == 1 }) {
 		return
 	}
 	w.violate(Timely, "group %d: node %d applies entry %d, whose time is wrong by %v", g.id, n.id, index, wrong)
