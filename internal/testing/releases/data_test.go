@@ -192,6 +192,10 @@ func (s step) call(ctx context.Context, node *fleet.Node) ([]byte, error) {
 
 func (s step) check(ctx context.Context, node *fleet.Node) error {
 	have, err := s.call(ctx, node)
+	// A node may still send a command to the ended group of a name that has begun anew. Its key makes it safe to send again.
+	if failed, is := errors.AsType[*group.CallError](err); is && s.Key != "" && failed.Outcome == group.Unknown && errors.Is(err, group.ErrNoGroup) {
+		have, err = s.call(ctx, node)
+	}
 	switch {
 	case s.TooLarge && errors.Is(err, group.ErrCommandTooLarge), s.Error != "" && errors.Is(err, errUser) && strings.Contains(err.Error(), s.Error):
 		return nil
