@@ -44,7 +44,7 @@ type Eraser struct {
 	Every             time.Duration               // from the beginning of an erase to the next, while this node leads the catalog; 0: only when asked
 	Calls             string                      // the folder of package crashloop, empty if there is none
 	RemoveDamagedRows func() error                // nil without a data folder
-	DropHistory       func(context.Context) error // before each erase that Every begins; it may be nil
+	DropHistory       func(context.Context) error // before an erase, about once in Every; it may be nil
 	Exec              *scheduler.Scope
 	Log               *slog.Logger
 	Events            *events.Log

@@ -187,7 +187,7 @@ func (m *member) timeIsOld() bool {
 }
 
 // awaitsClock reports whether a group's only voter should wait until its node knows the time, which takes a heartbeat after the start. Its commands would
-// get the time at which the node stopped. If other nodes stay away, it serves after a second all the same.
+// get the time at which the node stopped. It waits for at most one second, since the other nodes may be down.
 func (m *member) awaitsClock() bool {
 	c := &m.host.Clock
 	return c.agreed.Ahead() == 0 && !m.spec.Group.IsCatalog() && c.exec.Monotonic()-c.started < int64(time.Second)
