@@ -1,6 +1,7 @@
 package fleet_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -53,7 +54,7 @@ func newDiaries(o group.OnDemand, unique bool, more ...func(*group.Definition[di
 	d.write = group.CommandWithMeta(d.Definition, "write", func(m group.Meta, s *diary, e diaryEdit) (_ int, err error) {
 		for i, title := range e.Titles {
 			if _, err = pages.In(m).Delete(e.From + i); title != "" {
-				err = pages.In(m).Put(diaryPage{e.From + i, title, make([]byte, e.Pad)})
+				err = pages.In(m).Put(diaryPage{e.From + i, title, bytes.Repeat([]byte{byte(s.Writes)}, e.Pad)})
 			}
 			if err != nil {
 				return 0, err

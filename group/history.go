@@ -28,7 +28,7 @@ func (d *Definition[S]) KeepHistory(window time.Duration) *Definition[S] {
 	return d.checkHistory("KeepHistory")
 }
 
-// MaxHistoryBytes limits the history of one object: up to 64 GiB, and 1 GiB by default or for 0. Beyond it, the oldest changes are dropped.
+// MaxHistoryBytes limits the history of one object: up to 64 GiB, and 1 GiB by default or for 0. Beyond it, the oldest quarter is dropped.
 // History does not count toward [Definition.MaxTableBytes].
 //
 // Call it in package variables, beside [Definition.KeepHistory]. It panics like that. It returns d.

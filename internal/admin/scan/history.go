@@ -160,13 +160,13 @@ func (a *answering) list(page *view.History, f *view.HistoryFilter) error {
 	keep := func(space, key string) bool {
 		return (f.Table == "" || f.Table == tableOf(space)) && (f.Key == "" || key == f.Key || key == strconv.Quote(f.Key))
 	}
-	var from history.Position
+	var from int64
 	if !f.Since.IsZero() {
-		from.Time = typedef.Moment(f.Since)
+		from = typedef.Moment(f.Since)
 	}
 	before, _ := parsePosition(f.Before)
 	size := 0
-	for c := range history.Changes(a.Rows, from, before, true) {
+	for c := range a.Changes(a.Rows, from, before) {
 		if len(page.Changes) >= cmp.Or(f.Limit, defaultChanges) || size > changesBytes {
 			page.Next = fmt.Sprintf("%d-%d", c.Time, c.Number+1)
 			return nil
@@ -190,7 +190,7 @@ func (a *answering) list(page *view.History, f *view.HistoryFilter) error {
 }
 
 func (a *answering) plan(p *Plan) error {
-	to, room := a.cursor.asOf, a.Policy.MaxBytes()*15/16
+	to, room := a.cursor.asOf, a.Policy.MaxBytes()*3/4
 	p.Changes = []view.Change{}
 	for d, problem := range a.Rewinding(to, a.cursor.question.FireTimers, a.cursor.Router.Clock.Now().UnixNano()) {
 		if problem != nil {
@@ -221,7 +221,7 @@ func (a *answering) plan(p *Plan) error {
 		}
 	}
 	peers := make(map[string]bool)
-	for c := range history.Changes(a.Rows, history.After(to), history.Position{}, false) {
+	for c := range a.Changes(a.Rows, to+1, history.Position{}) {
 		if c.Sent != 0 && c.Sent <= to {
 			p.InFlight++
 		}

@@ -128,7 +128,7 @@ func (s *SetHistory) apply(m *Machine, at moment) (func(*coder), error) {
 		}
 	}
 	keep := int64(next.Policy().Keep)
-	next.Epoch, next.Lasts = max(next.Epoch+1, at.time), max(next.Lasts, at.time+keep+keep/8)
+	next.Epoch, next.Lasts = max(next.Epoch+1, at.time), max(next.Lasts, at.time+keep+keep/4)
 	switch s.By {
 	case ByBuild:
 		next.Declared = s.Policy

@@ -2,8 +2,11 @@
 // moves and backs up rows does the same for history. Only a leader writes it. The package is pure. DESIGN.md explains the times and the limits.
 //
 //	history.go  the spaces, and the record that says which times can be read
-//	write.go    adding changes, and trimming them
+//	write.go    adding changes
+//	segment.go  where they are stored, and trimming them
+//	version.go  what a change has overwritten in one key
 //	past.go     the rows and the state as of a time
+//	scan.go     ranges of those rows
 //	log.go      the list of changes
 package history
 
@@ -24,10 +27,8 @@ var ErrUnknown = errors.New("no history for that time")
 
 // The names of these spaces begin with a byte that no table has in its name.
 const (
-	recordSpace  = "\x01r" // recordKey → a Record
-	logSpace     = "\x01l" // position → a Label, and the keys that the change has written
-	versionSpace = "\x01v" // space, key, position → what the change has overwritten
-	gapSpace     = "\x01g" // space → the time of its last change that has no versions
+	recordSpace = "\x01r" // recordKey → a Record
+	gapSpace    = "\x01g" // space → the time of its last change that has no versions
 
 	// These name versions of what is not in a space.
 	StateSpace = "\x01s"
@@ -35,11 +36,7 @@ const (
 	sizeSpace  = "\x01z" // under the name of a space, its number of rows and their bytes
 )
 
-var (
-	recordKey = []byte{1} // its format
-	// changeSpaces are all that can grow.
-	changeSpaces = [...]string{logSpace, versionSpace, gapSpace}
-)
+var recordKey = []byte{1} // its format
 
 // Owns reports whether a space belongs to the history.
 func Owns(space string) bool { return strings.HasPrefix(space, "\x01") }
@@ -49,16 +46,6 @@ func Grows(space string) bool { return Owns(space) && space != recordSpace }
 
 // Kept reports whether rows have a history.
 func Kept(from rows.Reader) bool { return from.Size(recordSpace).Rows > 0 }
-
-// Bytes returns the part of the rows that is history.
-func Bytes(from rows.Reader) int64 { return from.Size(recordSpace).Bytes + changeBytes(from) }
-
-func changeBytes(from rows.Reader) (n int64) {
-	for _, space := range changeSpaces {
-		n += from.Size(space).Bytes
-	}
-	return n
-}
 
 // The limits of a Policy.
 const (
@@ -127,13 +114,16 @@ type Record struct {
 	Since int64 `msgpack:"s,omitempty"`
 	Cause Cause `msgpack:"w,omitempty"`
 	// Floor is the earliest time that the next change can have.
-	Floor  int64  `msgpack:"f"`
-	Count  uint64 `msgpack:"n"`           // of all changes so far
-	Oldest int64  `msgpack:"a,omitempty"` // the time of the first change that is kept
-	Deltas int    `msgpack:"d,omitempty"` // versions of the state since the last whole one
+	Floor int64  `msgpack:"f"`
+	Count uint64 `msgpack:"n"` // of all changes so far
+
+	// Segments has the oldest first. First is its slot, and Opened is when the newest began.
+	Segments []Segment `msgpack:"g,omitempty"`
+	First    uint8     `msgpack:"i,omitempty"`
+	Opened   int64     `msgpack:"b,omitempty"`
 
 	Ended   int64 `msgpack:"e,omitempty"` // when the object has last ended
-	Burying bool  `msgpack:"b,omitempty"` // its rows are still being moved into the history
+	Burying bool  `msgpack:"u,omitempty"` // its rows are still being moved into the history
 
 	Rewind *Rewind `msgpack:"r,omitempty"` // the last one
 }
@@ -192,6 +182,9 @@ func RecordIn(space string, value []byte) *Record {
 	}
 	return r
 }
+
+// Empty reports whether the history has no changes.
+func (r *Record) Empty() bool { return len(r.Segments) == 0 }
 
 // Covers returns an error if a time is before the history begins.
 func (r *Record) Covers(at int64) error {

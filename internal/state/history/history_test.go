@@ -32,13 +32,22 @@ func (o *object) change(at int64, state []byte, write func(j *rows.Journal)) {
 	write(o.journal)
 	versions := o.Overwritten(nil, from, at, nil)
 	if !bytes.Equal(state, o.state) {
-		versions = append(versions, o.StateVersion(o.state, state))
+		versions = append(versions, Version{Space: StateSpace, Old: o.state, New: state})
 	}
 	if len(versions) > 0 {
 		o.Add(at, Label{Operation: "put", Token: "ann", Peers: []string{"b"}}, versions, math.MaxInt)
 	}
+	o.Save()
+	entry, sum := append(bytes.Clone(o.journal.Since(0)), o.journal.Sizes()...), o.journal.Total().Sum
+	o.journal.RollBack(0)
+	if err := o.journal.Replay(entry); err != nil || o.journal.Total().Sum != sum {
+		panic(fmt.Sprint("the entry gives other rows: ", err))
+	}
 	o.state, o.rows[at], o.states[at] = state, o.journal.Version(), state
 }
+
+// wide returns a value whose versions are deltas.
+func wide(n int64) []byte { return fmt.Append(make([]byte, 200), n) }
 
 func listOf(from rows.Source, space string, r rows.Range) (all []string) {
 	for key, value := range from.Scan(space, r) {
@@ -61,18 +70,18 @@ func TestHazard340_ThePastIsWhatTheRowsWere(t *testing.T) {
 			o.Trim(at)
 			o.change(at, state, func(j *rows.Journal) {
 				for range random.IntN(4) {
-					j.Set(spaces[random.IntN(3)], key(), [][]byte{nil, {}, fmt.Append(nil, at)}[random.IntN(3)])
+					j.Set(spaces[random.IntN(3)], key(), [][]byte{nil, {}, fmt.Append(nil, at), wide(at), wide(at), wide(at)}[random.IntN(3+3*int(seed/2%2))])
 				}
 			})
 		}
-		if o.Since < 100 || changeBytes(o.journal) > o.Policy.MaxBytes()+1000 || o.Shortened(300) != (seed%2 == 1) {
-			t.Fatalf("seed %d: %d bytes since %d, because %v", seed, changeBytes(o.journal), o.Since, o.Cause)
+		if o.Since < 100 || Bytes(o.journal) > o.Policy.MaxBytes()+1000 || o.Shortened(300) != (seed%2 == 1) {
+			t.Fatalf("seed %d: %d bytes since %d, because %v", seed, Bytes(o.journal), o.Since, o.Cause)
 		}
 		for _, at := range slices.Sorted(maps.Keys(o.rows)) {
 			if o.Covers(at) != nil {
 				continue
 			}
-			past, want, space := Before(o.journal, After(at)), o.rows[at], spaces[random.IntN(3)]
+			past, want, space := o.Before(o.journal, After(at)), o.rows[at], spaces[random.IntN(3)]
 			if state, err := past.State(o.state); err != nil || !bytes.Equal(state, o.states[at]) {
 				t.Fatalf("seed %d, time %d: the state is %q, %v", seed, at, state, err)
 			}
@@ -86,9 +95,44 @@ func TestHazard340_ThePastIsWhatTheRowsWere(t *testing.T) {
 				t.Fatalf("seed %d, time %d: key %q has %q among %d rows", seed, at, k, got, past.Size(space).Rows)
 			}
 		}
-		if o.Trim(1000); changeBytes(o.journal) != 0 || o.Oldest != 0 {
-			t.Fatalf("seed %d: %d bytes outlast the window", seed, changeBytes(o.journal))
+		if o.Trim(1000); len(o.journal.Spaces()) > len(spaces)+1 || Bytes(o.journal) > 200 || !o.Empty() {
+			t.Fatalf("seed %d: %d bytes outlast the window", seed, Bytes(o.journal))
 		}
+	}
+}
+
+func TestTheLogHasEachChangeOnce(t *testing.T) {
+	o := newObject(Policy{Keep: 40})
+	const changes = 30
+	for at := range int64(changes) { // several share a row of the log, and a large one has parts
+		versions := []Version{{Space: "t", Key: fmt.Append(nil, at)}}
+		for i := 0; at == 7 && i < 3; i++ {
+			versions = append(versions, Version{Space: "t", Key: make([]byte, partBytes+i)})
+		}
+		if o.Add(at+1, Label{}, versions, math.MaxInt); at%4 == 3 {
+			o.change(at+1, nil, func(*rows.Journal) {})
+		}
+	}
+	o.change(changes, nil, func(*rows.Journal) {})
+	all := slices.Collect(o.Changes(o.journal, 0, Position{}))
+	if len(all) != changes+2 || len(o.Segments) != 3 {
+		t.Fatalf("%d changes in %d segments", len(all), len(o.Segments))
+	}
+	for i, c := range all {
+		older := slices.DeleteFunc(slices.Clone(all[i+1:]), func(c *Change) bool { return c.Time < 6 })
+		if got := slices.Collect(o.Changes(o.journal, 6, c.Position)); c.Number != uint64(len(all)-1-i) || len(got) != len(older) {
+			t.Errorf("%d changes are before %v, want %d", len(got), c.Position, len(older))
+		}
+	}
+}
+
+func TestASmallChangeOfAWideRowCostsLittle(t *testing.T) {
+	o := newObject(Policy{Keep: time.Hour})
+	for at := range int64(1000) {
+		o.change(at+1, nil, func(j *rows.Journal) { j.Set("t", nil, fmt.Append(make([]byte, 2000), at)) })
+	}
+	if each := Bytes(o.journal) / 1000; each > 300 {
+		t.Errorf("a change needs %d bytes", each)
 	}
 }
 
@@ -97,7 +141,7 @@ func TestASpaceThatWasDroppedHasNoPast(t *testing.T) {
 	o.change(1, nil, func(j *rows.Journal) { j.Set("t", []byte("k"), []byte("v")) })
 	o.change(2, nil, func(j *rows.Journal) { j.Drop("t") })
 	for at, unknown := range map[int64]bool{1: true, 2: false} {
-		past := Before(o.journal, After(at))
+		past := o.Before(o.journal, After(at))
 		if past.Get("t", []byte("k")); errors.Is(past.Err(), ErrUnknown) != unknown {
 			t.Errorf("time %d: %v", at, past.Err())
 		}
@@ -107,8 +151,8 @@ func TestASpaceThatWasDroppedHasNoPast(t *testing.T) {
 func TestAChangeThatDoesNotFitBeginsTheHistoryAnew(t *testing.T) {
 	o := newObject(Policy{Keep: time.Hour})
 	o.change(1, []byte("a"), func(*rows.Journal) {})
-	o.Add(2, Label{}, []Version{{"t", []byte("k"), make([]byte, 100)}}, 50)
-	if o.Covers(1) == nil || o.Covers(2) != nil || !o.Shortened(3) || changeBytes(o.journal) != 0 {
+	o.Add(2, Label{}, []Version{{Space: "t", Old: make([]byte, 100)}}, 50)
+	if o.Covers(1) == nil || o.Covers(2) != nil || !o.Shortened(3) || !o.Empty() {
 		t.Errorf("%+v", o.Record)
 	}
 }
@@ -135,12 +179,12 @@ func TestReadingOneOldRowIgnoresTheOthers(t *testing.T) {
 		o.change(at+1, fmt.Appendf(make([]byte, 200), "%d", at), func(j *rows.Journal) { j.Set("t", fmt.Append(nil, at%100), fmt.Append(nil, at)) })
 	}
 	present := &counting{Reader: o.journal}
-	past := Before(present, After(200))
+	past := o.Before(present, After(200))
 	_, err := past.State(o.state)
 	for range past.Scan("t", rows.Range{Low: []byte("7")}) {
 		break
 	}
-	if row := past.Get("t", []byte("7")); err != nil || string(row) != "107" || present.read > maxDeltas+longRun+5 {
+	if row := past.Get("t", []byte("7")); err != nil || string(row) != "107" || present.read > 8*wholeEvery {
 		t.Errorf("row %q after reading %d, %v", row, present.read, err)
 	}
 }
@@ -155,5 +199,7 @@ func FuzzStoredBytes(f *testing.F) {
 			t.Errorf("%+v became %+v", label, again)
 		}
 		RecordIn(recordSpace, b)
+		logRow{changes: b}.decode()
+		_, _ = resolve(slices.Values([][]byte{b}), func() []byte { return b })
 	})
 }

@@ -3,6 +3,7 @@ package history
 import (
 	"encoding/binary"
 	"iter"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/state/rows"
 )
@@ -10,6 +11,7 @@ import (
 // Each string has its length before it, as a uvarint.
 //
 //	position = time(8) number(8), big-endian
+//	row      = (time(varint) change(string))*; the row's key is the first position. Times count from that, and numbers follow each other
 //	change   = label (space key)*
 //	label    = operation token sent(uvarint) count(uvarint) peer*
 
@@ -105,17 +107,44 @@ func (c *Change) Keys() iter.Seq2[string, []byte] {
 	}
 }
 
-// Changes yields those from a position on and before another, unless that is zero. The rows must not change meanwhile.
-func Changes(in rows.Source, from, before Position, newestFirst bool) iter.Seq[*Change] {
-	within := rows.Range{Low: from.appendTo(nil), Reverse: newestFirst}
+// A logRow has consecutive changes.
+type logRow struct {
+	first   Position
+	changes []byte
+}
+
+func (r *logRow) add(p Position, change []byte) {
+	if len(r.changes) == 0 {
+		r.first = p
+	}
+	r.changes = appendString(binary.AppendVarint(r.changes, p.Time-r.first.Time), change)
+}
+
+func (r logRow) decode() (all []*Change) {
+	for rest := r.changes; len(rest) > 0; {
+		later, n := binary.Varint(rest)
+		c := &Change{Position: Position{r.first.Time + later, r.first.Number + uint64(len(all))}}
+		c.keys, rest = cutString(rest[max(n, 0):])
+		c.Label, c.keys = CutLabel(c.keys)
+		all = append(all, c)
+	}
+	return all
+}
+
+// Changes yields those from a time on, the newest first. Unless before is zero, it begins below that. The rows must not change meanwhile.
+func (r *Record) Changes(in rows.Source, from int64, before Position) iter.Seq[*Change] {
+	within := rows.Range{Reverse: true}
 	if before != (Position{}) {
 		within.High = before.appendTo(nil)
 	}
 	return func(yield func(*Change) bool) {
-		for key, value := range in.Scan(logSpace, within) {
-			c := Change{Position: positionIn(key)}
-			if c.Label, c.keys = CutLabel(value); !yield(&c) {
-				return
+		for _, s := range slices.Backward(r.segmentsFrom(from)) {
+			for key, value := range in.Scan(s.log, within) {
+				for _, c := range slices.Backward(logRow{positionIn(key), value}.decode()) {
+					if c.Time < from || (within.High == nil || c.Number < before.Number) && !yield(c) {
+						return
+					}
+				}
 			}
 		}
 	}

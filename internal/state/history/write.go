@@ -5,33 +5,11 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/raftfleet/raftfleet/internal/state/delta"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
 )
 
-const (
-	// maxVersionBytes leaves room for a version in a frame of a snapshot.
-	maxVersionBytes = 7 << 20
-	// partBytes is the size of the keys at which a change is continued in another one. Trimming removes whole changes.
-	partBytes = 64 << 10
-	// One step of trimming writes and reads about so much.
-	trimBytes, trimReadBytes = 512 << 10, 8 << 20
-
-	// A version of the state is a delta from the next one. It is whole if it is small, and after maxDeltas, so that a read applies few deltas.
-	smallState, maxDeltas = 128, 64
-)
-
-// The first byte of a version of the state.
-const (
-	wholeState = iota
-	deltaState
-)
-
-// A Version is what a key had before a change. Old is nil if it had nothing.
-type Version struct {
-	Space    string
-	Key, Old []byte
-}
+// partBytes is the size at which a row of the log is complete, and at which a change is continued in another one.
+const partBytes = 64 << 10
 
 // A Writer changes a history during one evaluation.
 type Writer struct {
@@ -39,8 +17,10 @@ type Writer struct {
 	// Paused says that there is no room for history. Each change then only moves its beginning.
 	Paused bool
 
-	journal *rows.Journal
-	seen    map[string]bool // the keys of one change
+	journal         *rows.Journal
+	seen            map[string]bool // the keys of one change
+	log             logRow          // the changes that are not stored yet
+	change, version []byte          // memory
 }
 
 // NewWriter returns a writer that continues a record.
@@ -48,8 +28,9 @@ func NewWriter(j *rows.Journal, r Record) *Writer {
 	return &Writer{Record: r, journal: j, seen: make(map[string]bool)}
 }
 
-// Save stores the record if it has changed.
+// Save ends the evaluation. It stores the rest of the log, and the record if that has changed.
 func (w *Writer) Save() {
+	w.storeLog()
 	b, _ := recordCodec.Append(make([]byte, 0, 128), &w.Record) // it has nothing that can fail
 	if !bytes.Equal(b, w.journal.Get(recordSpace, recordKey)) {
 		w.journal.Set(recordSpace, recordKey, b)
@@ -64,12 +45,14 @@ func (w *Writer) Remove() {
 
 // Restart drops all changes. The object is then known from a time on, which must not be before its last change.
 func (w *Writer) Restart(at int64, why Cause) {
-	for _, space := range changeSpaces {
-		if w.journal.Size(space).Rows > 0 {
-			w.journal.Drop(space)
-		}
+	w.log = logRow{}
+	for !w.Empty() {
+		w.dropOldest(why)
 	}
-	w.Floor, w.Oldest, w.Deltas = max(w.Floor, at), 0, 0
+	if w.journal.Size(gapSpace).Rows > 0 {
+		w.journal.Drop(gapSpace)
+	}
+	w.Floor = max(w.Floor, at)
 	w.begin(at, why)
 }
 
@@ -91,11 +74,15 @@ func (w *Writer) Overwritten(all []Version, from int, at int64, skips func(space
 				gaps = append(gaps, c.Space)
 			}
 		default:
-			if all = append(all, Version{c.Space, c.Key, c.Old}); slices.Contains(spaces, c.Space) {
+			v := Version{Space: c.Space, Key: c.Key, Old: c.Old}
+			if len(v.Old) > smallValue {
+				v.New = w.journal.Get(c.Space, c.Key)
+			}
+			if all = append(all, v); slices.Contains(spaces, c.Space) {
 				continue
 			}
 			if spaces = append(spaces, c.Space); c.Before.Rows != w.journal.Size(c.Space).Rows {
-				all = append(all, Version{sizeSpace, []byte(c.Space), binary.AppendVarint(binary.AppendVarint(nil, c.Before.Rows), c.Before.Bytes)})
+				all = append(all, Version{Space: sizeSpace, Key: []byte(c.Space), Old: binary.AppendVarint(binary.AppendVarint(nil, c.Before.Rows), c.Before.Bytes)})
 			}
 		}
 	}
@@ -106,111 +93,54 @@ func (w *Writer) Overwritten(all []Version, from int, at int64, skips func(space
 	return all
 }
 
-// StateVersion returns the version for a change of the encoded state.
-func (w *Writer) StateVersion(old, now []byte) Version {
-	v := Version{Space: StateSpace}
-	if w.Deltas++; len(old) >= maxVersionBytes || len(old) > smallState && len(now) > 0 && w.Deltas <= maxDeltas {
-		v.Old = delta.Append([]byte{deltaState}, now, old)
-		return v
-	}
-	v.Old, w.Deltas = append([]byte{wholeState}, old...), 0
-	return v
-}
-
 // Add records a change. Of several versions of a key, the first counts. If they need more than room bytes of the entry, the history begins anew.
 func (w *Writer) Add(at int64, label Label, versions []Version, room int) {
 	if w.Paused {
 		w.Restart(at, NoSpace)
 		return
 	}
-	began := w.journal.Len()
+	in, began := w.place(at, versions), w.journal.Len()
 	clear(w.seen)
-	var change []byte
-	endPart := func() {
-		w.journal.Insert(logSpace, Position{at, w.Count}.appendTo(nil), change)
-		w.Count, change = w.Count+1, nil
-	}
-	for _, v := range versions {
-		key := versionKey(v.Space, v.Key)
-		if len(versions) > 1 {
+	for len(versions) > 0 {
+		position := Position{at, w.Count}
+		for w.change = label.Append(w.change[:0]); len(versions) > 0 && len(w.change) < partBytes; versions = versions[1:] {
+			v := &versions[0]
+			key := versionKey(v.Space, v.Key)
 			if w.seen[string(key)] {
 				continue
+			} else if len(versions) > 1 {
+				w.seen[string(key)] = true
 			}
-			w.seen[string(key)] = true
-		}
-		if len(v.Old) > maxVersionBytes || w.journal.Len()-began+len(v.Old) > room {
-			w.journal.RollBack(began)
-			w.Restart(at, TooLarge)
-			return
-		}
-		w.journal.Insert(versionSpace, Position{at, w.Count}.appendTo(key), encodeVersion(v.Old))
-		if change == nil {
-			change = label.Append(make([]byte, 0, 96))
-		}
-		if change = appendString(appendString(change, v.Space), v.Key); len(change) > partBytes {
-			endPart()
-		}
-	}
-	if change != nil {
-		endPart()
-	}
-	if w.Floor = max(w.Floor, at); w.Oldest == 0 {
-		w.Oldest = at
-	}
-}
-
-// TrimDue returns when an idle object should call Trim, 0 for never. It waits a little longer than the policy asks, so that one step removes much.
-func (r *Record) TrimDue(from rows.Reader) (at int64, full bool) {
-	if r.Oldest == 0 {
-		return 0, false
-	}
-	return r.Oldest + int64(r.Policy.Keep+r.Policy.Keep/16), changeBytes(from) > r.Policy.MaxBytes()
-}
-
-// Trim removes some of the oldest changes, if they have left the window or the history is over its limit.
-func (w *Writer) Trim(now int64) {
-	due, full := w.TrimDue(w.journal)
-	if due == 0 || due > now && !full {
-		return
-	}
-	limit, began, read := w.Policy.MaxBytes(), w.journal.Len(), w.journal.Replaced()
-	if changeBytes(w.journal) > 2*limit+64<<20 { // the steps do not keep up with very large commands
-		w.Restart(w.Floor, Full)
-		return
-	}
-	if full {
-		limit -= min(limit/16, trimBytes)
-	}
-	for from := (Position{Time: w.Oldest}); ; {
-		some := w.oldest(from)
-		if len(some) == 0 {
-			w.Oldest = 0
-			return
-		}
-		for _, c := range some {
-			why := Aged
-			if c.Time > now-int64(w.Policy.Keep) {
-				why = Full
-			}
-			if w.Oldest = c.Time; why == Full && changeBytes(w.journal) <= limit || w.journal.Len()-began > trimBytes || w.journal.Replaced()-read > trimReadBytes {
+			left := min(maxVersionBytes, room-(w.journal.Len()-began)-len(w.log.changes))
+			key = position.appendTo(key)
+			if w.version = v.appendTo(w.version[:0], key, left); len(w.version) > left {
+				w.journal.RollBack(began)
+				w.Restart(at, TooLarge)
 				return
 			}
-			for space, key := range c.Keys() {
-				w.journal.Set(versionSpace, c.appendTo(versionKey(space, key)), nil)
-			}
-			w.journal.Set(logSpace, c.appendTo(nil), nil)
-			w.begin(c.Time, why)
-			from = c.Next()
+			w.insert(in.versions, key, w.version)
+			w.change = appendString(appendString(w.change, v.Space), v.Key)
 		}
+		if w.log.add(position, w.change); len(w.log.changes) >= partBytes {
+			w.storeLog()
+		}
+		w.Count++
+	}
+	w.Floor = max(w.Floor, at)
+}
+
+func (w *Writer) storeLog() {
+	if len(w.log.changes) > 0 {
+		w.insert(w.slot(len(w.Segments)-1).log, w.log.first.appendTo(nil), w.log.changes)
+		w.log = logRow{}
 	}
 }
 
-// oldest returns a few changes from a position on.
-func (w *Writer) oldest(from Position) (some []*Change) {
-	for c := range Changes(w.journal, from, Position{}, false) {
-		if some = append(some, c); len(some) == 64 {
-			break
-		}
+// insert adds a row. Only a rewind reads the history in the evaluation that writes it.
+func (w *Writer) insert(space string, key, value []byte) {
+	if w.Rewind.Pending() {
+		w.journal.Set(space, key, value)
+	} else {
+		w.journal.InsertUnseen(space, key, value)
 	}
-	return some
 }

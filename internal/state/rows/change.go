@@ -101,18 +101,19 @@ type undoing struct {
 
 // Set implements Store. It keeps the key.
 func (j *Journal) Set(space string, key, value []byte) []byte {
-	return j.set(space, key, value, false)
-}
-
-// Insert is Set for a key that the space does not have. It saves a read from the disk.
-func (j *Journal) Insert(space string, key, value []byte) { j.set(space, key, value, true) }
-
-func (j *Journal) set(space string, key, value []byte, isNew bool) []byte {
-	old, was := j.swap(space, key, value, isNew)
+	old, was := j.swap(space, key, value)
 	j.begin(undoing{space: space, was: was, old: old})
 	j.replaced += len(old)
 	j.changes = appendSet(j.changes, key, value)
 	return old
+}
+
+// InsertUnseen is Set for a key that the space does not have, and that nobody reads before the journal is rolled back. Only the changes and the size have it.
+func (j *Journal) InsertUnseen(space string, key, value []byte) {
+	s := j.open(space)
+	j.begin(undoing{space: space, was: former{in: s, size: s.size, buffered: s.buffered, unseen: true}})
+	j.grow(space, s, sizeOf(space, key, value))
+	j.changes = appendSet(j.changes, key, value)
 }
 
 // Drop implements Store.

@@ -158,7 +158,7 @@ func (m *Memory) Total() Size { return m.total }
 
 // Set implements Store.
 func (m *Memory) Set(space string, key, value []byte) []byte {
-	old, _ := m.swap(space, key, value, false)
+	old, _ := m.swap(space, key, value)
 	return old
 }
 
@@ -169,18 +169,23 @@ type former struct {
 	buffered int64
 	row      row // only its key unless had
 	had      bool
+	unseen   bool // the tree has not changed
 }
 
-// swap does not read the disk for a key that is known to be new.
-func (m *Memory) swap(space string, key, value []byte, isNew bool) (old []byte, was former) {
-	s := m.spaces[space]
-	if s == nil {
-		s = m.add(space, false)
+// open returns a space, and adds it if it has no rows.
+func (m *Memory) open(space string) *keySpace {
+	if s := m.spaces[space]; s != nil {
+		return s
 	}
+	return m.add(space, false)
+}
+
+func (m *Memory) swap(space string, key, value []byte) (old []byte, was former) {
+	s := m.open(space)
 	was = former{in: s, size: s.size, buffered: s.buffered}
 	if was.row, was.had = s.set(key, value); was.had {
 		old = was.row.value()
-	} else if was.row = rowAt(key); s.inherits && !isNew {
+	} else if was.row = rowAt(key); s.inherits {
 		old = m.below.source().Get(space, key)
 	}
 	m.grow(space, s, sizeOf(space, key, value).minus(sizeOf(space, key, old)))
@@ -192,7 +197,7 @@ func (m *Memory) putBack(space string, was former) {
 	s := was.in
 	if was.had {
 		s.tree.ReplaceOrInsert(was.row)
-	} else {
+	} else if !was.unseen {
 		s.tree.Delete(was.row)
 	}
 	s.endGapsAt(was.row.key)

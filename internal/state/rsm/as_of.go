@@ -59,10 +59,11 @@ func (s *State) settled(at int64) (*history.Record, error) {
 
 // AsOf returns the rows and the encoded state that the object had at a time. present is its rows, or a version of them.
 func (s *State) AsOf(present rows.Reader, at int64) (*history.Past, []byte, error) {
-	if _, err := s.settled(at); err != nil {
+	r, err := s.settled(at)
+	if err != nil {
 		return nil, nil, err
 	}
-	past := history.Before(present, history.After(at))
+	past := r.Before(present, history.After(at))
 	data, err := past.State(s.Object.data)
 	if err == nil && len(data) == 0 {
 		err = ErrAbsent
@@ -102,7 +103,7 @@ func (s *State) queryAsOf(meta group.Meta, at int64, query []byte, used *tables.
 // Shown returns the rows as callers see them. That is as they were before a rewind, until it is complete. present is the rows, or a version of them.
 func Shown(present rows.Reader) rows.Reader {
 	if r := history.Read(present); r != nil && r.Rewind.Runs() {
-		return history.Before(present, history.After(r.Rewind.At-1))
+		return r.Before(present, history.After(r.Rewind.At-1))
 	}
 	return present
 }

@@ -53,14 +53,14 @@ type Difference struct {
 	Fired              bool // the timer has fired
 }
 
-// Differences yields those of a change for which keep returns true. It leaves out indexes and streams.
+// Differences yields those of a change for which keep returns true. It leaves out indexes, streams, and tables that were dropped since.
 func (h *History) Differences(c *history.Change, keep func(space, key string) bool) iter.Seq2[Difference, error] {
-	before, after := history.Before(h.Rows, c.Position), history.Before(h.Rows, c.Next())
-	first := func(p *history.Past, space string, key []byte) ([]byte, bool) {
-		for v := range p.Versions(space, key) {
-			return v, true
+	before, after := h.Before(h.Rows, c.Position), h.Before(h.Rows, c.Next())
+	timerBefore := func(p *history.Past, key []byte) (t *timers.Timer, fired bool) {
+		for v := range p.Versions(history.TimerSpace, key) {
+			return timerIn(v), len(v) > 0 && v[0] == timerFired
 		}
-		return nil, false
+		return h.timers[string(key)], false
 	}
 	return func(yield func(Difference, error) bool) {
 		last, shape, isTable := "", "", false
@@ -68,8 +68,9 @@ func (h *History) Differences(c *history.Change, keep func(space, key string) bo
 			if space != last {
 				last = space
 				shape, isTable = tables.TableShape(before, space)
+				isTable = isTable && !before.Lacks(space)
 			}
-			d, err := Difference{Space: space}, error(nil)
+			d := Difference{Space: space}
 			switch {
 			case space == history.TimerSpace:
 				d.Key = showTimer(timerNamed(key))
@@ -81,22 +82,17 @@ func (h *History) Differences(c *history.Change, keep func(space, key string) bo
 			if !keep(space, d.Key) {
 				continue
 			}
-			old, _ := first(before, space, key)
-			now, changedAgain := first(after, space, key)
 			switch space {
 			case history.StateSpace:
-				if d.Old, err = before.State(h.data); err == nil {
-					d.New, err = after.State(h.data)
-				}
+				d.Old, _ = before.State(h.data)
+				d.New, _ = after.State(h.data)
 			case history.TimerSpace:
-				if d.OldTimer, d.NewTimer, d.Fired = timerIn(old), timerIn(now), len(old) > 0 && old[0] == timerFired; !changedAgain {
-					d.NewTimer = h.timers[string(key)]
-				}
+				d.OldTimer, d.Fired = timerBefore(before, key)
+				d.NewTimer, _ = timerBefore(after, key)
 			default:
-				if d.Old, d.New = old, now; !changedAgain {
-					d.New = h.Rows.Get(space, key)
-				}
+				d.Old, d.New = before.Get(space, key), after.Get(space, key)
 			}
+			err := cmp.Or(before.Err(), after.Err())
 			if (err != nil || d.Differs() || d.Fired) && !yield(d, err) {
 				return
 			}
@@ -115,7 +111,7 @@ func showTimer(operation, key string) string { return fmt.Sprintf("%s %q", opera
 // It runs code of the program.
 func (h *History) Rewinding(to int64, fireTimers bool, now int64) iter.Seq2[Difference, error] {
 	return func(yield func(Difference, error) bool) {
-		past := history.Before(h.Rows, history.After(to))
+		past := h.Before(h.Rows, history.After(to))
 		data, err := h.oldState(past)
 		if err == nil && h.Dormant && len(data) == 0 {
 			return
@@ -127,7 +123,7 @@ func (h *History) Rewinding(to int64, fireTimers bool, now int64) iter.Seq2[Diff
 		for _, t := range all {
 			for w, err := range t.CheckRewind(past) {
 				var d Difference
-				if w.Changed {
+				if err = cmp.Or(err, past.Err()); w.Changed {
 					d = Difference{Space: t.Name, Key: tables.ShowKey(t.KeyShape, w.Key), Old: h.Rows.Get(t.Name, w.Key), New: w.Old}
 				}
 				if !yield(d, err) || err != nil {

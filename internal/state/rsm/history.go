@@ -116,7 +116,7 @@ func (e *evaluator) openHistory(items []Item) {
 	}
 	if !h.Rewind.Pending() {
 		h.Paused = !s.Ledger.Frozen() && !slices.ContainsFunc(items, isForHistory) && (e.leader.DiskFull || e.leader.Members.ShortOfSpace())
-		if h.Paused && h.Oldest != 0 {
+		if h.Paused && !h.Empty() {
 			h.Restart(h.Floor, history.NoSpace)
 		} else if !e.leader.DiskFull {
 			h.Trim(e.wall)
@@ -186,7 +186,7 @@ func (e *evaluator) record(run *Run, answer int, ends bool) {
 		}
 	}
 	if (ends || !h.endDone) && !bytes.Equal(h.data, data) {
-		all = append(all, h.StateVersion(h.data, data))
+		all = append(all, history.Version{Space: history.StateSpace, Old: h.data, New: data})
 	}
 	switch {
 	case h.unknown:
@@ -198,7 +198,7 @@ func (e *evaluator) record(run *Run, answer int, ends bool) {
 	case h.orders:
 		h.Floor = max(h.Floor, h.at)
 	}
-	if ends && (h.Oldest != 0 || h.Since != 0) {
+	if ends && (!h.Empty() || h.Since != 0) {
 		h.Ended, h.Burying = h.at, len(e.remains()) > 0
 	}
 	h.versions = all
@@ -307,6 +307,7 @@ func (e *evaluator) bury(awaited bool) {
 	h, j := e.history, e.rows
 	if left := j.Total().Bytes - history.Bytes(j); h.Since >= h.Ended || h.Paused {
 		e.dropRemains()
+		h.Restart(h.Since, h.Cause) // older changes may be deltas from those rows
 	} else if left > h.Policy.MaxBytes() || awaited && left > maxAwaitedBurial {
 		e.dropRemains()
 		h.Restart(h.Ended, history.EndedLarge)
@@ -367,7 +368,7 @@ func (s *State) historyDue() int64 {
 	case !s.Ledger.Dormant() && after != 0 && after/8 < r.Policy.Keep: // each entry would count as a use. The history goes with the object
 		return 0
 	}
-	return max(at+int64(r.Policy.Keep/16), s.Time)
+	return max(at, s.Time)
 }
 
 // historyUntil returns until when an object that has ended must linger for its history, 0 if it need not.

@@ -175,7 +175,7 @@ func TestHazard342_AShortDiskKeepsWhatARewindNeeds(t *testing.T) {
 	a.expectPhotos(a.now, 1)
 	a.expectPhotos(bad, 4)
 	a.add(0)
-	if r := a.Object.History(); r.Cause != history.NoSpace || r.Oldest != 0 {
+	if r := a.Object.History(); r.Cause != history.NoSpace || !r.Empty() {
 		t.Errorf("a command has not freed the space: %+v", r)
 	}
 }

@@ -123,7 +123,7 @@ func (c *clerk) serveHistory(request *Request) (Answer, error) {
 		if verb == HistoryFree {
 			why = history.NoSpace
 		}
-		if e.dropRemains(); h.Oldest != 0 || h.Ended > h.Since {
+		if e.dropRemains(); !h.Empty() || h.Ended > h.Since {
 			h.Restart(h.Floor, why)
 		}
 		e.nextResult()
@@ -175,7 +175,7 @@ func (e *evaluator) applyRewind(r history.Rewind) (Answer, error) {
 	}
 	if own.Stage == history.Frozen {
 		if l := e.state.Ledger; l.Dormant() {
-			if data, err := history.Before(e.rows, history.After(own.To)).State(nil); err != nil || len(data) > 0 {
+			if data, err := h.Before(e.rows, history.After(own.To)).State(nil); err != nil || len(data) > 0 {
 				return Answer{Status: StatusDeclined, Number: l.Life()}, err
 			}
 			own.Stage = history.Applied
@@ -211,7 +211,7 @@ func (e *evaluator) stepRewind() {
 	r := *h.Rewind
 	h.at, h.label = r.At, history.Label{Operation: OperationRewind, Token: r.By}
 	_ = e.state.before(0, upkeepOperation)
-	past := history.Before(e.rows, history.After(r.To))
+	past := h.Before(e.rows, history.After(r.To))
 	var err error
 	for more := false; err == nil && !more && r.Pending() && (r.Stage != history.PuttingState || !e.full()); {
 		switch r.Stage {
@@ -229,7 +229,7 @@ func (e *evaluator) stepRewind() {
 			r.Stage, r.Table, r.Cursor = r.Stage+1, "", nil
 		}
 	}
-	if r.Failure = ""; err != nil {
+	if r.Failure, err = "", cmp.Or(err, past.Err()); err != nil {
 		e.rollBack(before)
 		h.Rewind.Failure = fmt.Sprintf("%.1000s", err)
 		return
