@@ -274,6 +274,24 @@ func TestHazard342_ARewindIsWholeAndCanBeUndone(t *testing.T) {
 	})
 }
 
+func TestThePlanNamesTheReceiverOfACommandThatOnlySends(t *testing.T) {
+	relays := group.DefineObject("relay", func() *int { return new(int) }).OnDemand(group.OnDemand{}).KeepHistory(time.Hour)
+	count := group.Command0(relays, "count", func(n *int) (int, error) { *n++; return *n, nil })
+	tell := group.CommandWithMeta(relays, "tell", func(m group.Meta, _ *int, to string) (int, error) { return 0, count.Send(m, to) })
+	inVirtualTime(t, func(t *testing.T) {
+		n := fleettest.Start(t, 1, relays).Node(0)
+		_, err := count.Call(t.Context(), n, "sender")
+		time.Sleep(time.Second)
+		before := time.Now()
+		time.Sleep(time.Second)
+		_, sending := tell.Call(t.Context(), n, "sender", "receiver")
+		plan, planning := n.Undoer().Plan(t.Context(), view.RewindOptions{Name: "sender", To: before})
+		if err = errors.Join(err, sending, planning); err != nil || !slices.Equal(plan.Outside, []string{"receiver"}) {
+			t.Errorf("the groups outside are %v: %v", plan.Outside, err)
+		}
+	})
+}
+
 func TestHazard342_ARewindUndoesWhatAMistakeDidToTimers(t *testing.T) {
 	type bill struct{ Paid int }
 	bills := group.DefineObject("bill", func() *bill { return new(bill) }).OnDemand(group.OnDemand{}).KeepHistory(24 * time.Hour)

@@ -18,7 +18,7 @@ func (n *Node) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, e
 		if t == nil {
 			return nil, n.unknownType(e.Table.Type)
 		}
-		if !e.DryRun && !r.Versions.AllNewerThanRelease4() && r.Versions.KnowsRelease4Node() {
+		if !e.DryRun && r.Versions.KnowsRelease4Node() {
 			return nil, httpapi.NewError(httpapi.KindRefused, "see fleetctl node ls", rsm.ErrEditTooEarly)
 		}
 		return (&dataedit.Editor{Caller: n.Caller, Type: t, Token: httpapi.TokenOf(ctx), Each: r.Exec.Each}).Edit(ctx, e)

@@ -78,7 +78,9 @@ func (h *Versions) AllNewerThanRelease4() bool { return h.fleetRules() >= rsm.St
 
 // KnowsRelease4Node reports whether a node has said that it runs release 4 or an older one. While a node has not been heard yet, both this
 // and AllNewerThanRelease4 can be false.
-func (h *Versions) KnowsRelease4Node() bool { return h.knowsOlderNode(rsm.StreamRules) }
+func (h *Versions) KnowsRelease4Node() bool {
+	return !h.AllNewerThanRelease4() && h.knowsOlderNode(rsm.StreamRules)
+}
 
 // fleetRules returns the rules of the catalog, 0 if it has no member here.
 func (h *Versions) fleetRules() uint32 {

@@ -27,7 +27,7 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 	if err := r.CheckPast(at); err != nil {
 		return nil, err
 	}
-	if !r.Versions.AllNewerThanRelease4() && r.Versions.KnowsRelease4Node() { // a state machine there could answer with its present state
+	if r.Versions.KnowsRelease4Node() { // a state machine there could answer with its present state
 		return nil, rsm.ErrHistoryTooEarly
 	}
 	ctx, cancel := scheduler.WithDeadline(ctx, r.Exec, deadline)
@@ -184,7 +184,7 @@ func (r *Router) HistoryCatalog(ctx context.Context) (*catalog.Machine, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !r.Versions.AllNewerThanRelease4() && r.Versions.KnowsRelease4Node():
+	case r.Versions.KnowsRelease4Node():
 		return nil, rsm.ErrHistoryTooEarly
 	case !r.Versions.AllNewerThanRelease4():
 		return nil, fmt.Errorf("not all nodes have said yet that they know history: %w", rpc.ErrNobodyToAsk)

@@ -101,7 +101,7 @@ func (w *Writer) Add(at int64, label Label, versions []Version, room int) {
 	}
 	in, began := w.place(at, versions), w.journal.Len()
 	clear(w.seen)
-	for len(versions) > 0 {
+	for more := true; more; more = len(versions) > 0 {
 		position := Position{at, w.Count}
 		for w.change = label.Append(w.change[:0]); len(versions) > 0 && len(w.change) < partBytes; versions = versions[1:] {
 			v := &versions[0]

@@ -44,6 +44,7 @@ type recorder struct {
 	at      int64 // its time
 	label   history.Label
 	orders  bool // later changes must not be before it, even if it changes nothing
+	sends   bool // a message
 	unknown bool // it is a part of a transaction whose time it cannot have
 
 	timers   []history.Version // of the whole evaluation
@@ -160,7 +161,7 @@ func (e *evaluator) adoptHistory() {
 func (e *evaluator) nextResult() {
 	h := e.history
 	h.rowsDone, h.timersDone, h.data, e.owned = e.rows.Count(), len(h.timers), e.data, false
-	h.at, h.label, h.orders, h.unknown = max(e.now, h.Floor), history.Label{}, false, false
+	h.at, h.label, h.orders, h.sends, h.unknown = max(e.now, h.Floor), history.Label{}, false, false, false
 }
 
 // record adds what has changed since the last result. ends says that the object ends with this one.
@@ -188,12 +189,14 @@ func (e *evaluator) record(run *Run, answer int, ends bool) {
 	if (ends || !h.endDone) && !bytes.Equal(h.data, data) {
 		all = append(all, history.Version{Space: history.StateSpace, Old: h.data, New: data})
 	}
+	// A command that only sends is a change too, so that a rewind can warn of its receiver.
+	sent := h.sends && run.Command != nil && run.Err == nil && s.Ledger.Holder() == (ID{}) && !s.Ledger.Dormant()
 	switch {
 	case h.unknown:
 		h.Restart(h.at, history.TurnedOn)
 	case len(all) > 0 && h.Rewind.Runs(): // its steps are small enough, and the next ones need the history
 		h.Add(h.at, h.label, all, math.MaxInt)
-	case len(all) > 0:
+	case len(all) > 0 || sent:
 		h.Add(h.at, h.label, all, maxEndBytes-e.rows.Len()-len(e.items)-len(e.requests)-len(e.data)-answer)
 	case h.orders:
 		h.Floor = max(h.Floor, h.at)

@@ -151,7 +151,7 @@ func (b books) enqueue(m *outbox.Message) {
 	}
 	p.last = max(p.last+1, uint64(b.now)) // by the clock, so that they also rise after the group was set back to a backup
 	if h := b.recorder; h != nil {        // the receiver's change is at or after the number
-		p.last = max(p.last, uint64(h.at))
+		p.last, h.sends = max(p.last, uint64(h.at)), true
 		h.notePeer(m.To)
 	}
 	p.Count, p.Bytes = p.Count+1, p.Bytes+len(value)

@@ -53,7 +53,7 @@ var (
 // ErrFuture returns an error if a time is too far ahead of a clock.
 func ErrFuture(at, now int64) error {
 	if at > now+int64(FutureTolerance) {
-		return fmt.Errorf("%s is in the future: %w", history.Format(at), history.ErrUnknown)
+		return fmt.Errorf("that time is in the future, since it is now %s: %w", history.Format(now), history.ErrUnknown)
 	}
 	return nil
 }
