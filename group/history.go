@@ -28,7 +28,8 @@ func (d *Definition[S]) KeepHistory(window time.Duration) *Definition[S] {
 	return d.checkHistory("KeepHistory")
 }
 
-// MaxHistoryBytes limits the history of one object: up to 64 GiB, and 1 GiB by default or for 0. Beyond it, the oldest quarter is dropped.
+// MaxHistoryBytes limits the history of one object: up to 64 GiB, and 1 GiB by default or for 0. Beyond it, the oldest changes are dropped,
+// a quarter of the limit at a time. So a lower limit can drop all of a history that was collected under a higher one.
 // History does not count toward [Definition.MaxTableBytes].
 //
 // Call it in package variables, beside [Definition.KeepHistory]. It panics like that. It returns d.

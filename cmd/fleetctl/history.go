@@ -172,7 +172,7 @@ func newHistoryKeep(a *app) *cobra.Command {
 				return usagef("use a duration such as 24h, off or default", "%q is no time to keep history for", args[1])
 			}
 			if now.Keep > 0 && (body.Default || *body.Keep < now.Keep || body.MaxBytes < now.MaxBytes) {
-				if err := a.proceed(ctx, yes, true, fmt.Sprintf("The objects of type %s will delete the history beyond the new limits.", quote.Shell(args[0]))); err != nil {
+				if err := a.proceed(ctx, yes, true, fmt.Sprintf("The objects of type %s will delete the history beyond the new limits, and perhaps more.", quote.Shell(args[0]))); err != nil {
 					return err
 				}
 			}

@@ -95,7 +95,7 @@ func TestHazard340_ThePastIsWhatTheRowsWere(t *testing.T) {
 				t.Fatalf("seed %d, time %d: key %q has %q among %d rows", seed, at, k, got, past.Size(space).Rows)
 			}
 		}
-		if o.Trim(1000); len(o.journal.Spaces()) > len(spaces)+1 || Bytes(o.journal) > 200 || !o.Empty() {
+		if o.Trim(1000); Bytes(o.journal) > o.journal.Size(recordSpace).Bytes+o.journal.Size(gapSpace).Bytes || !o.Empty() {
 			t.Fatalf("seed %d: %d bytes outlast the window", seed, Bytes(o.journal))
 		}
 	}
@@ -133,6 +133,18 @@ func TestASmallChangeOfAWideRowCostsLittle(t *testing.T) {
 	}
 	if each := Bytes(o.journal) / 1000; each > 300 {
 		t.Errorf("a change needs %d bytes", each)
+	}
+}
+
+func TestALargeValueIsSometimesWhole(t *testing.T) {
+	v, whole := Version{Old: make([]byte, 4<<20), New: make([]byte, 4<<20-1)}, 0
+	for i := range byte(255) {
+		if v.appendTo(nil, []byte{i}, maxVersionBytes)[0] == wholeValue {
+			whole++
+		}
+	}
+	if whole == 0 || whole > 10 {
+		t.Errorf("%d of 255 versions are whole", whole)
 	}
 }
 

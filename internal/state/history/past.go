@@ -26,8 +26,15 @@ func (r *Record) Before(present rows.Reader, from Position) *Past {
 	return &Past{Reader: present, from: from, segments: r.segmentsFrom(from.Time)}
 }
 
-// Again returns the same rows, with an Err of their own.
-func (p *Past) Again() *Past { return &Past{Reader: p.Reader, from: p.from, segments: p.segments} }
+// Sample returns the same rows with an Err of their own. Together, its scans pass over only so many keys, and then end early.
+func (p *Past) Sample(skips int) *Past {
+	return &Past{Reader: p.Reader, from: p.from, segments: p.segments, Skip: func() error {
+		if skips--; skips < 0 {
+			return ErrUnknown
+		}
+		return nil
+	}}
+}
 
 // Err returns an error if Skip has, or if a space was read that has changed without versions or is damaged. What was read must then be dropped.
 func (p *Past) Err() error {

@@ -61,7 +61,7 @@ func (v *Version) appendTo(dst, key []byte, room int) []byte {
 	if len(v.Old) > largeValue {
 		every = largeWholeEvery
 	}
-	if len(v.Old) > smallValue && len(v.New) > 0 && (len(v.Old) >= room/2 || xxhash.Sum64(key)%every != 0) {
+	if len(v.Old) > smallValue && len(v.New) > 0 && (len(v.Old) >= room || xxhash.Sum64(key)%every != 0) {
 		if with := delta.Append(append(dst, deltaValue), v.New, v.Old); len(with)-len(dst) < len(v.Old) {
 			return with
 		}

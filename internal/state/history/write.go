@@ -81,7 +81,11 @@ func (w *Writer) Overwritten(all []Version, from int, at int64, skips func(space
 			if all = append(all, v); slices.Contains(spaces, c.Space) {
 				continue
 			}
-			if spaces = append(spaces, c.Space); c.Before.Rows != w.journal.Size(c.Space).Rows {
+			left := w.journal.Size(c.Space).Rows
+			if spaces = append(spaces, c.Space); left == 0 {
+				gaps = append(gaps, KeysOf(c.Space))
+			}
+			if c.Before.Rows != left {
 				all = append(all, Version{Space: sizeSpace, Key: []byte(c.Space), Old: binary.AppendVarint(binary.AppendVarint(nil, c.Before.Rows), c.Before.Bytes)})
 			}
 		}

@@ -117,7 +117,7 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 		l.Observer.Prepared()
 		e.fireTimers()
 	}
-	for ; e.Items < len(items) && (e.Items == 0 || !e.full() && !l.Observer.Overdue()) && e.admits(&items[e.Items]); e.Items++ {
+	for ; e.Items < len(items) && (e.Items == 0 && !e.crowded() || !e.full() && !l.Observer.Overdue()) && e.admits(&items[e.Items]); e.Items++ {
 		e.evaluate(&items[e.Items])
 		l.Observer.Evaluated(e.Items, e.takeUsage())
 	}
@@ -226,7 +226,9 @@ func (e *evaluator) serve(it *Item) {
 	before := e.mark()
 	answer, dormant := (&clerk{books: e.books(), Terms: terms, runner: e, object: e}).serve(&r)
 	if dormant && e.meta.Rules >= AnswerRules { // the session keeps no answer, since the caller may wake the group and repeat the request
-		e.rollBack(before)
+		if e.rollBack(before); e.history != nil {
+			e.nextResult()
+		}
 		e.items, e.resultRoom = AppendItem(e.items, &Item{Kind: ItemRequest, Owner: it.Owner, Session: it.Session, Sequence: it.Sequence, Slots: it.Slots}), 0
 		return
 	}

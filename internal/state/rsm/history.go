@@ -134,6 +134,11 @@ func (e *evaluator) openHistory(items []Item) {
 	}
 }
 
+// crowded reports whether timers have used so much of the entry that the versions of a large command might not fit.
+func (e *evaluator) crowded() bool {
+	return e.history != nil && e.Timers > 0 && e.rows.Len() > 8*BatchBytes
+}
+
 // appendUpkeep ends a result that nobody waits for.
 func (e *evaluator) appendUpkeep() {
 	e.appendResult(Item{}, &Run{}, nil)
@@ -190,7 +195,7 @@ func (e *evaluator) record(run *Run, answer int, ends bool) {
 		all = append(all, history.Version{Space: history.StateSpace, Old: h.data, New: data})
 	}
 	// A command that only sends is a change too, so that a rewind can warn of its receiver.
-	sent := h.sends && run.Command != nil && run.Err == nil && s.Ledger.Holder() == (ID{}) && !s.Ledger.Dormant()
+	sent := h.sends && (run.Command != nil || h.orders) && run.Err == nil && s.Ledger.Holder() == (ID{}) && !s.Ledger.Dormant()
 	switch {
 	case h.unknown:
 		h.Restart(h.at, history.TurnedOn)

@@ -36,9 +36,11 @@ type album struct {
 	answers [][]byte
 }
 
-func newAlbum(t *testing.T, rules uint8) *album {
+func newAlbum(t *testing.T, rules uint8) *album { return newAlbumOf(t, albums, rules) }
+
+func newAlbumOf(t *testing.T, of group.Type, rules uint8) *album {
 	a := &album{t: t, leader: Leader{Rules: rules}, now: int64(time.Hour)}
-	a.Init(Identity{Group: 9, Name: "a", Type: albums, KnownRules: NewestRules, InFleet: true}, group.Config{}, 1, a.now)
+	a.Init(Identity{Group: 9, Name: "a", Type: of, KnownRules: NewestRules, InFleet: true}, group.Config{}, 1, a.now)
 	a.Begin()
 	return a
 }
@@ -83,7 +85,7 @@ func (a *album) add(n int) int64 {
 
 func (a *album) request(r Request, cut uint64) Answer {
 	a.t.Helper()
-	body, err := DecodeResult(a.run(Item{Kind: ItemRequest, Body: TermsOf(typedef.Of(albums), cut, 0).Item(r.Encode())}))
+	body, err := DecodeResult(a.run(Item{Kind: ItemRequest, Body: TermsOf(typedef.Of(a.Type), cut, 0).Item(r.Encode())}))
 	if err != nil {
 		a.t.Fatal(err)
 	}

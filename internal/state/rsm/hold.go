@@ -115,7 +115,7 @@ func (c *clerk) cancelTimers(r *Request) uint64 {
 	for _, key := range keys {
 		c.runner.CancelTimer(r.Name, key)
 	}
-	if c.recorder != nil { // the request passes locks, so it has no place in the history. No rewind undoes it
+	if c.recorder != nil { // the request passes locks, so it has no place in the history. A rewind undoes it only with another change of the timer
 		c.object.nextResult()
 	}
 	return uint64(len(keys))

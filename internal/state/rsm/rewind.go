@@ -259,7 +259,7 @@ func (e *evaluator) rewindRows(r *history.Rewind, past *history.Past) (more bool
 	return false, err
 }
 
-// rewindTimers first cancels all timers that differ, so that there is room for the old ones.
+// rewindTimers first cancels and shrinks timers, so that there is room for the others. It replaces one in place, so its key keeps counting as one timer.
 func (e *evaluator) rewindTimers(r *history.Rewind, past *history.Past) (more bool) {
 	var rest rows.Range
 	if r.Cursor != nil {
@@ -267,7 +267,7 @@ func (e *evaluator) rewindTimers(r *history.Rewind, past *history.Past) (more bo
 	}
 	n := 0
 	for w := range past.Written(history.TimerSpace, rest) {
-		if n++; n > 1 && (n > buriedRows || e.full() || len(e.requests) > BatchBytes) {
+		if n++; n > 1 && (n > buriedRows || e.full() || len(e.requests) > BatchBytes || e.leader.Observer.Overdue()) {
 			return true
 		}
 		operation, key := timerNamed(w.Key)
@@ -275,9 +275,9 @@ func (e *evaluator) rewindTimers(r *history.Rewind, past *history.Past) (more bo
 		want, _ := rewoundTimer(past, w, present, r.FireTimers, e.now)
 		switch r.Cursor = w.Key; {
 		case sameTimer(want, present):
-		case r.Stage == history.CancelingTimers:
+		case want == nil:
 			e.CancelTimer(operation, key)
-		case want != nil:
+		case r.Stage == history.SettingTimers || present != nil && len(want.Command) < len(present.Command):
 			_ = e.setTimer(want) // they all had room together
 		}
 	}

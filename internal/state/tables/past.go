@@ -1,8 +1,6 @@
 package tables
 
 import (
-	"slices"
-
 	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
 )
@@ -18,12 +16,12 @@ func ReadingPast(from *history.Past, checks *KeyChecks) *Tx {
 }
 
 // checkPastKeys is checkKeys for earlier rows. The present ones show as well whether a key function has changed, and their checks are
-// remembered. Only if there are none does a read through an index take a sample of the past.
+// remembered. That fails only if the table has been empty or was rekeyed since, so then each query takes a sample of the past.
 func (tx *Tx) checkPastKeys(t *Table, uses func(*Index) bool) error {
 	var from rows.Reader = tx.past.Reader
 	checks := tx.past.checks
-	if from.Size(t.Name).Rows == 0 && slices.ContainsFunc(t.Indexes, uses) {
-		from, checks = tx.past.Again(), new(KeyChecks) // a gap in another index must not fail the read
+	if tx.past.Lacks(history.KeysOf(t.Name)) {
+		from, checks = tx.past.Sample(4*stepRows), new(KeyChecks) // a gap in another index must not fail the read
 	}
 	r, err := t.record(from)
 	if err != nil {

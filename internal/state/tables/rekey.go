@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/state/history"
 )
 
 // A Merge returns the row that replaces two with the same key. kept has that key already. carried is as for Put.
@@ -37,7 +38,9 @@ func (tx *Tx) Rekey(t *Table, cursor string, merge Merge) (next string, err erro
 func (tx *Tx) moveFrom(t *Table, key []byte, merge Merge, checks *KeyChecks) error {
 	moved, to, err := tx.takeMisfit(t, key)
 	for moved != nil && err == nil {
-		checks.distrust()
+		if checks.distrust(); tx.leader.KeepsHistory {
+			tx.leader.Journal.Drop(history.KeysOf(t.Name))
+		}
 		displaced, displacedTo, err := tx.takeMisfit(t, to.Primary)
 		if err != nil {
 			return err

@@ -11,7 +11,7 @@ func foundInThePast(name string, hazard int, file, old, new, theme string) Mutan
 // historyMutants are bugs in reads of the past and in rewinds.
 var historyMutants = []Mutant{
 	foundInThePast("count-has-no-versions", 340, "internal/state/history/write.go",
-		"c.Before.Rows != w.journal.Size(c.Space).Rows {", "c.Before.Rows < w.journal.Size(c.Space).Rows {", "rewinds"),
+		"c.Before.Rows != left {", "c.Before.Rows < left {", "rewinds"),
 	foundInThePast("trimming-leaves-the-beginning", 340, "internal/state/history/segment.go",
 		"w.begin(w.Segments[0].Last, why)", "w.begin(w.Since, why)", "limits"),
 	foundInThePast("backward-scan-takes-the-newest-version", 340, "internal/state/history/scan.go",

@@ -1,0 +1,157 @@
+package rsm
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
+)
+
+// pastCaller runs queries as of a time.
+type pastCaller struct {
+	*album
+	at int64
+}
+
+func (c pastCaller) Query(_ context.Context, _ string, query []byte, _ ...group.CallOption) ([]byte, error) {
+	return c.State.Query(typedef.AsOf(query, c.at), NewestRules)
+}
+
+func call[S, A, R any](a *album, op *group.Operation[S, A, R], arg A) {
+	a.t.Helper()
+	if _, err := op.Call(a.t.Context(), a, "a", arg); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+func TestHazard340_AChangedKeyFunctionHidesNoOldRow(t *testing.T) {
+	type user struct{ Name, Tag string }
+	var byName, byTag func(string) string
+	d := group.DefineObject("users", func() *int { return new(int) }).KeepHistory(time.Hour)
+	users := group.Table(d, "users", func(u user) string { return byName(u.Name) })
+	tags := group.Index(users, "tag", func(u user) string { return byTag(u.Tag) })
+	do := group.CommandWithMeta(d, "do", func(m group.Meta, _ *int, what string) (_ int, err error) {
+		switch what {
+		case "delete":
+			_, err = users.In(m).Delete("Ann")
+		case "rekey":
+			_, err = users.In(m).Rekey("", func(kept, _ user) (user, error) { return kept, nil })
+		default:
+			err = users.In(m).Put(user{what, "Red"})
+		}
+		return 0, err
+	})
+	find := group.QueryWithMeta(d, "find", func(m group.Meta, _ *int, _ group.None) (bool, error) {
+		_, named, err := users.In(m).Get(byName("Ann"))
+		_, tagged, other := tags.In(m).Get(byTag("Red"))
+		return named && tagged, errors.Join(err, other)
+	})
+	for _, story := range []string{"names rekey", "delete names", "delete names bob", "delete tags", "delete tags bob", "delete bob"} {
+		byName, byTag = strings.Clone, strings.Clone
+		a := newAlbumOf(t, d, NewestRules)
+		call(a, do, "Ann")
+		then, changed := pastCaller{a, a.now}, false
+		for _, step := range strings.Fields(story) {
+			switch step {
+			case "names":
+				byName, changed = strings.ToLower, true
+			case "tags":
+				byTag, changed = strings.ToLower, true
+			default:
+				call(a, do, step)
+			}
+		}
+		if found, err := find.Call(t.Context(), then, "a", group.None{}); found == changed || errors.Is(err, group.ErrNoHistory) != changed {
+			t.Errorf("%s: found is %t: %v", story, found, err)
+		}
+	}
+}
+
+func TestATransactionThatOnlySendsNamesItsReceiver(t *testing.T) {
+	d := group.DefineObject("relay", func() *int { return new(int) }).KeepHistory(time.Hour)
+	count := group.Command(d, "count", func(n *int, by int) (int, error) { *n += by; return *n, nil })
+	tell := group.CommandWithMeta(d, "tell", func(m group.Meta, _ *int, to string) (int, error) { return 0, count.Send(m, to, 1) })
+	a := newAlbumOf(t, d, NewestRules)
+	call(a, count, 1)
+	var sent recordedCommand
+	_, _ = tell.Call(t.Context(), &sent, "a", "receiver")
+	a.request(Request{Kind: RequestBegin, Body: typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "a", Type: "relay", Body: sent.body}})}, 0)
+	changes := slices.Collect(a.Object.History().Changes(a.Object.Rows(), 0, history.Position{}))
+	if len(changes) != 2 || !slices.Equal(changes[0].Peers, []string{"receiver"}) {
+		t.Errorf("%d changes, and the last is %+v", len(changes), changes[0].Label)
+	}
+}
+
+func TestALargeTimerAndALargeCommandEachKeepTheirHistory(t *testing.T) {
+	type blob struct {
+		N    int
+		Data []byte
+	}
+	d := group.DefineObject("blobs", func() *int { return new(int) }).KeepHistory(time.Hour)
+	blobs := group.Table(d, "blobs", func(b blob) int { return b.N })
+	put := group.CommandWithMeta(d, "put", func(m group.Meta, next *int, n int) (_ int, err error) {
+		for ; n > 0 && err == nil; n-- {
+			*next++
+			b := blob{*next, make([]byte, 1_000_000)}
+			_, _ = rand.NewChaCha8([32]byte{byte(b.N)}).Read(b.Data)
+			err = blobs.In(m).Put(b)
+		}
+		return 0, err
+	})
+	purge := group.CommandWithMeta(d, "purge", func(m group.Meta, _ *int, n int) (_ int, err error) {
+		for ; n > 0 && err == nil; n-- {
+			_, err = blobs.In(m).Delete(n)
+		}
+		return 0, err
+	})
+	plan := group.CommandWithMeta(d, "plan", func(m group.Meta, _ *int, n int) (int, error) {
+		return 0, purge.Schedule(m, "", m.Time.Add(time.Second), n)
+	})
+	a := newAlbumOf(t, d, NewestRules)
+	for range 3 {
+		call(a, put, 4)
+	}
+	call(a, plan, 12)
+	call(a, put, 5)
+	if r := a.Object.History(); r.Since != 0 || a.Object.Rows().Size("blobs").Rows != 5 {
+		t.Errorf("the history begins at %d, because %v", r.Since, r.Cause)
+	}
+}
+
+func TestUndoingARewindFiresNoTimerAgain(t *testing.T) {
+	d := group.DefineObject("bell", func() *int { return new(int) }).KeepHistory(time.Hour)
+	ring := group.Command(d, "ring", func(n *int, _ group.None) (int, error) { *n++; return *n, nil })
+	set := group.CommandWithMeta(d, "set", func(m group.Meta, _ *int, in [2]int) (_ int, err error) {
+		for i := 0; i < in[0] && err == nil; i++ {
+			err = ring.Schedule(m, string(rune('a'+i)), m.Time.Add(time.Duration(in[1])*time.Second), group.None{})
+		}
+		return 0, err
+	})
+	for _, timers := range []int{1, buriedRows + 1} { // the second takes several steps
+		a := newAlbumOf(t, d, NewestRules)
+		rewind := func(r history.Rewind) {
+			for _, verb := range []HistoryVerb{RewindFreeze, RewindApply, RewindRelease} {
+				for a.request(HistoryRequest(verb, r), 0).Status == StatusPending {
+				}
+			}
+		}
+		call(a, set, [2]int{timers, 60})
+		early := a.now
+		call(a, set, [2]int{timers, 600})
+		late := a.now
+		rewind(history.Rewind{Number: 1, To: early})
+		for a.Timers.Next() != 0 {
+			call(a, set, [2]int{})
+		}
+		if rewind(history.Rewind{Number: 2, To: late}); a.Timers.Next() != 0 {
+			t.Errorf("of %d timers that have fired, some are set again", timers)
+		}
+	}
+}
