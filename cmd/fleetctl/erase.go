@@ -36,16 +36,21 @@ func newErase(a *app) *cobra.Command {
 			case status:
 				return a.showErase(ctx)
 			}
-			whose := "all objects" + textIf(prefix != "", fmt.Sprintf(" with the prefix %q", prefix))
-			dropping := textIf(history, "The history of "+whose+" will be deleted, so their past cannot be read or rewound. ")
+			whose := textIf(prefix != "", fmt.Sprintf(" with the prefix %q", prefix))
+			dropping := textIf(history, "The history of all objects"+whose+" will be deleted, so their past cannot be read or rewound. ")
 			if err := a.proceed(ctx, yes, true, dropping+"All nodes will rewrite their files, and delete logs that were set aside as damaged."); err != nil {
 				return err
 			}
 			if history {
-				if err := a.long(cmd, sending(httpapi.DropHistory, "", httpapi.DropHistoryBody{Prefix: prefix})); err != nil {
+				var dropped httpapi.DroppedAnswer
+				err := a.long(cmd, func(ctx context.Context, c *httpapi.Client) (err error) {
+					dropped, err = httpapi.DropHistory.Call(ctx, c, "", httpapi.DropHistoryBody{Prefix: prefix})
+					return err
+				})
+				if err != nil {
 					return err
 				}
-				fmt.Fprintln(a.errs, "dropped the history of", whose)
+				fmt.Fprintf(a.errs, "dropped the history of %s%s\n", plural(dropped.Objects, "object"), whose)
 			}
 			requested, err := write(ctx, a, httpapi.Erase, httpapi.NothingBody{})
 			if err != nil {
@@ -111,7 +116,7 @@ func (a *app) printErase(p view.Erase) error {
 	}
 	defer func() {
 		for _, h := range p.History {
-			when := cmp.Or(textIf(h.Keep == 0, "before their history was turned off"), "since "+moment(h.Since))
+			when := cmp.Or(textIf(h.Keep == 0, "before their history was turned off"), "in the last "+span(h.Keep*5/4)+", or more if they are idle")
 			a.say(nil, "history remains: objects of type %s may hold what was deleted or overwritten %s, except where fleetctl erase --history has dropped it", h.Type, when)
 		}
 	}()

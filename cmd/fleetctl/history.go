@@ -73,6 +73,7 @@ func newHistory(a *app) *cobra.Command {
 	cmd.Flags().StringVar(&f.Key, "key", "", "only changes of the row or timer with this key, as the column KEY shows it")
 	cmd.Flags().StringVar(&f.Operation, "operation", "", "only changes by this operation")
 	timeFlag(cmd, &f.Since, "since", "only changes from")
+	timeFlag(cmd, &f.Until, "until", "only changes up to")
 	cmd.Flags().IntVar(&f.Limit, "limit", 100, "maximum number of changes")
 	cmd.Flags().StringVar(&a.key, "cert-key", "", "file with the private key of the client certificate, which other commands take as --key")
 	cmd.AddCommand(newHistoryKeep(a))
@@ -91,7 +92,7 @@ func (a *app) showHistory(ctx context.Context, name string, f view.HistoryFilter
 		all = append(all, h.Changes...)
 	}
 	if h.Next != "" || len(all) > limit {
-		defer fmt.Fprintln(a.errs, "there may be older changes: raise --limit")
+		defer fmt.Fprintln(a.errs, "there may be older changes: raise --limit, or give --until")
 	}
 	if h.Changes, h.Next = append([]view.Change{}, all[:min(len(all), limit)]...), ""; a.json() {
 		return a.printJSON(h)
@@ -168,6 +169,7 @@ func newHistoryKeep(a *app) *cobra.Command {
 				body.Keep, body.Default, done = nil, true, "keeps the history that its program asks for"
 			case err == nil && window > 0:
 				body.Keep, body.MaxBytes, done = new(window.Seconds()), cmp.Or(body.MaxBytes, now.MaxBytes), "keeps its history for "+span(window.Seconds())
+				done += textIf(body.MaxBytes != 0, ", in at most "+byteSize(body.MaxBytes)+" for each object")
 			case args[1] != "off":
 				return usagef("use a duration such as 24h, off or default", "%q is no time to keep history for", args[1])
 			}
@@ -188,7 +190,7 @@ func (a *app) printPolicies(all []view.HistoryPolicy) error {
 	if a.json() {
 		return a.printJSON(all)
 	}
-	g := &grid{header: []string{"TYPE", "KEEP", "MAX BYTES", "SET BY", "SINCE"}}
+	g := &grid{header: []string{"TYPE", "KEEP", "MAX BYTES", "SET BY", "BEGINS AT"}}
 	for _, p := range all {
 		g.add(p.Type, cmp.Or(textIf(p.Keep == 0, "off"), span(p.Keep)), byteSize(p.MaxBytes), cmp.Or(textIf(p.Overridden, "operator"), "program"), exactTime(p.Since))
 	}

@@ -336,13 +336,28 @@ func TestTheRemediesOfHistoryCanBeFollowed(t *testing.T) {
 	}
 }
 
+func TestHistoryUntilATime(t *testing.T) {
+	f := newBoards(t)
+	f.pin("a", notice{1, "first", 0})
+	f.pin("a", notice{1, "second", 0})
+	var h view.History
+	if err := json.Unmarshal([]byte(f.ok("history", "a", "-o", "json")), &h); err != nil {
+		t.Fatal(err)
+	}
+	first := h.Changes[len(h.Changes)-1].Time
+	if got := f.ok("history", "a", "--until", exactTime(first)); !strings.Contains(got, "first") || strings.Contains(got, "second") {
+		t.Errorf("the changes up to the first one are:\n%s", got)
+	}
+}
+
 func TestAnEraseSaysThatHistoryRemains(t *testing.T) {
 	f := newBoards(t)
 	f.pin("a", notice{1, "secret", 0})
 	f.pin("b", notice{1, "secret", 0})
-	f.exits(0, "history remains: objects of type board may hold what was deleted or overwritten since 2", "erase", "--status")
+	f.exits(0, "history remains: objects of type board may hold what was deleted or overwritten in the last 1h15m", "erase", "--status")
 	f.exits(exitUsage, "The history of all objects will be deleted", "erase", "--history")
 	f.exits(exitUsage, "--history", "erase", "--prefix", "a", "-y")
+	f.exits(0, `dropped the history of 0 objects with the prefix "typo"`, "erase", "--history", "--prefix", "typo", "-y")
 	f.exits(0, "history remains", "erase", "--history", "--prefix", "a", "-y")
 	if strings.Contains(f.ok("history", "a"), "secret") || !strings.Contains(f.ok("history", "b"), "secret") {
 		t.Error("the prefix does not select the history that is dropped")

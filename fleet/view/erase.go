@@ -9,7 +9,8 @@ type Erase struct {
 	ErasedBefore time.Time   `json:"erased_before,omitzero"` // when that one began
 	Running      bool        `json:"running"`                // false if all are complete, or only blocked nodes are left
 	Nodes        []NodeErase `json:"nodes,omitempty"`        // while the newest one is not complete
-	// History has the types whose objects keep deleted data for a time. An erase reaches only what has left their history.
+	// History has the types whose objects keep deleted data for a time. An erase reaches only what has left their history, which can take a
+	// quarter longer than its window.
 	History []HistoryPolicy `json:"history,omitempty"`
 }
 

@@ -19,9 +19,10 @@ type HistoryFilter struct {
 	Table     string // the name of a table, StateTable or TimersTable
 	Key       string // as Change.Key shows it. The quotes around a single string may be left out
 	Operation string
-	Since     time.Time
-	Before    string // the Next of an earlier page
-	Limit     int    // at most 1,000. A page can have some more, since it splits only very large commands
+	Since     time.Time // leaves out earlier changes
+	Until     time.Time // leaves out later ones
+	Before    string    // the Next of an earlier page
+	Limit     int       // at most 1,000. A page can have some more, since it splits only very large commands
 }
 
 // The Table of a Change that is not that of a row.

@@ -68,7 +68,8 @@ func tableProblem(f trouble.Finding, node string) view.Problem {
 		p.Remedy = "delete rows, trim its streams, or raise the type's MaxTableBytes; to see the sizes: "
 	case trouble.HistoryShort:
 		p.Reason = fmt.Sprintf("its history is shorter than the %v that type %q asks for, because %s", time.Duration(f.Limit), f.Type, f.Part)
-		p.Remedy = "raise the type's MaxHistoryBytes, add disk space, or change less in one command; to see where the history begins: "
+		p.Remedy = "raise its limit (MaxHistoryBytes, or fleetctl history keep --max-bytes), add disk space, or change less in one command. " +
+			"This clears when the window has filled again; to see where the history begins: "
 		p.Command = "fleetctl history " + quote.Operand(f.Group)
 	case trouble.ConsumerUnknown:
 		p.Reason = fmt.Sprintf("its stream %q keeps all new items for the consumer %q, %s", f.Table, f.Part, lacks)

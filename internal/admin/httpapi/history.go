@@ -80,9 +80,9 @@ func (s *Server) addHistories(add func(route string, e endpoint) *path, states *
 }
 
 func (s *Server) changes(u Undoer, r *http.Request) (any, error) {
-	q, who := readQuery(r, "table", "key", "operation", "since", "before", "limit"), callerOf(r)
+	q, who := readQuery(r, "table", "key", "operation", "since", "until", "before", "limit"), callerOf(r)
 	f := view.HistoryFilter{Table: q.text("table"), Key: q.text("key"), Operation: q.text("operation"), Since: q.time("since"), Before: q.text("before")}
-	f.Limit = int(min(q.number("limit"), math.MaxInt32))
+	f.Until, f.Limit = q.time("until"), int(min(q.number("limit"), math.MaxInt32))
 	name, err := thingOf(r)
 	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err

@@ -154,8 +154,8 @@ func parsePosition(cursor string) (p history.Position, err error) {
 
 func (a *answering) list(page *view.History, f *view.HistoryFilter) error {
 	page.Keep, page.Bytes, page.Changes = a.Policy.Keep.Seconds(), history.Bytes(a.Rows), []view.Change{}
-	if a.Since != 0 {
-		page.Since, page.Cause = time.Unix(0, a.Since).UTC(), a.Cause.String()
+	if r := a.InWindow(a.cursor.Router.Clock.Now().UnixNano()); a.Since != 0 || r.Since > a.Owner.Created {
+		page.Since, page.Cause = time.Unix(0, r.Since).UTC(), r.Cause.String()
 	}
 	keep := func(space, key string) bool {
 		return (f.Table == "" || f.Table == tableOf(space)) && (f.Key == "" || key == f.Key || key == strconv.Quote(f.Key))
@@ -165,6 +165,9 @@ func (a *answering) list(page *view.History, f *view.HistoryFilter) error {
 		from = typedef.Moment(f.Since)
 	}
 	before, _ := parsePosition(f.Before)
+	if f.Before == "" && !f.Until.IsZero() {
+		before = history.After(typedef.Moment(f.Until))
+	}
 	size := 0
 	for c := range a.Changes(a.Rows, from, before) {
 		if len(page.Changes) >= cmp.Or(f.Limit, defaultChanges) || size > changesBytes {

@@ -198,6 +198,14 @@ func (r *Record) Covers(at int64) error {
 	return nil
 }
 
+// InWindow returns the record without the times that have left the window, and are only waiting to be trimmed.
+func (r Record) InWindow(now int64) *Record {
+	if begins := now - int64(r.Policy.Keep); begins > r.Since {
+		r.Since, r.Cause = begins, Aged
+	}
+	return &r
+}
+
 // Shortened reports whether the window is shorter than its policy asks, for a lack of room.
 func (r *Record) Shortened(now int64) bool {
 	return r.Cause >= Full && r.Since > now-int64(r.Policy.Keep)

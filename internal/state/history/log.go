@@ -36,6 +36,10 @@ func positionIn(key []byte) Position {
 	return Position{int64(binary.BigEndian.Uint64(key)), binary.BigEndian.Uint64(key[8:])}
 }
 
+func (p Position) precedes(o Position) bool {
+	return p.Time < o.Time || p.Time == o.Time && p.Number < o.Number
+}
+
 // Next returns the first position after p.
 func (p Position) Next() Position { return Position{p.Time, p.Number + 1} }
 
@@ -141,7 +145,7 @@ func (r *Record) Changes(in rows.Source, from int64, before Position) iter.Seq[*
 		for _, s := range slices.Backward(r.segmentsFrom(from)) {
 			for key, value := range in.Scan(s.log, within) {
 				for _, c := range slices.Backward(logRow{positionIn(key), value}.decode()) {
-					if c.Time < from || (within.High == nil || c.Number < before.Number) && !yield(c) {
+					if c.Time < from || (within.High == nil || c.precedes(before)) && !yield(c) {
 						return
 					}
 				}

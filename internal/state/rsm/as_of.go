@@ -60,6 +60,9 @@ func (s *State) settled(at int64) (*history.Record, error) {
 // AsOf returns the rows and the encoded state that the object had at a time. present is its rows, or a version of them.
 func (s *State) AsOf(present rows.Reader, at int64) (*history.Past, []byte, error) {
 	r, err := s.settled(at)
+	if err == nil {
+		err = r.InWindow(max(s.Time, r.Floor)).Covers(at)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -74,6 +74,19 @@ func TestHazard340_AChangedKeyFunctionHidesNoOldRow(t *testing.T) {
 	}
 }
 
+func TestATimeOutsideTheWindowIsRefusedBeforeItIsTrimmed(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	first := a.add(1)
+	for _, pause := range []time.Duration{10 * time.Minute, 51 * time.Minute} {
+		a.now += int64(pause)
+		a.add(1)
+	}
+	a.expectPhotos(first+int64(5*time.Minute), 1)
+	if _, _, err := a.AsOf(a.Object.Rows(), first); !errors.Is(err, group.ErrNoHistory) || a.Object.History().Since != 0 {
+		t.Errorf("the history begins at %d, and the read has the error %v", a.Object.History().Since, err)
+	}
+}
+
 func TestATransactionThatOnlySendsNamesItsReceiver(t *testing.T) {
 	d := group.DefineObject("relay", func() *int { return new(int) }).KeepHistory(time.Hour)
 	count := group.Command(d, "count", func(n *int, by int) (int, error) { *n += by; return *n, nil })

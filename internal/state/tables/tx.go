@@ -238,7 +238,7 @@ func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) 
 	return tx.Note(err)
 }
 
-var errChangesTooMuch = fmt.Errorf("a command changes at most %d MiB of rows and index entries, in place of at most %d MiB: split it: %w", MaxChangedBytes>>20, MaxReadBytes>>20, ErrLimit)
+var errChangesTooMuch = fmt.Errorf("a command changes at most %d MiB of rows and index entries, and overwrites at most %d MiB: split it: %w", MaxChangedBytes>>20, MaxReadBytes>>20, ErrLimit)
 
 // mayHaveGrown returns an error if the tables have more than so many bytes now, and should not.
 func (tx *Tx) mayHaveGrown(from int64) error {
