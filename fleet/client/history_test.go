@@ -35,3 +35,17 @@ func TestOnlyQueriesReadThePast(t *testing.T) {
 		}
 	}
 }
+
+// A node of release 4 would hand such a query to a state machine, which could answer with its present state.
+func TestAClientRefusesAsOfWithoutAType(t *testing.T) {
+	jars := group.DefineObject("jar", func() *int { return new(int) }).OnDemand(group.OnDemand{}).KeepHistory(time.Hour)
+	fill := group.CommandWithMeta(jars, "fill", func(m group.Meta, n *int, _ group.None) (time.Time, error) { *n++; return m.Time, nil })
+	group.Query0(jars, "count", func(n *int) (int, error) { return *n, nil })
+	f, ctx := start(t, 1, func(c *fleet.Config) { c.Types = []group.Type{jars} }), t.Context()
+	c, count := connect(t, adminToken, addresses(f)...), []byte("\x05count\x80") // the name of the query, and an empty argument
+	filled, err := fill.Call(ctx, c, "a", group.None{})
+	if err = errors.Join(err, errorOf(c.Query(ctx, "a", count)), errorOf(f.Node(0).Query(ctx, "a", count, group.AsOf(filled)))); err != nil {
+		t.Fatal(err)
+	}
+	fails(t, errorOf(c.Query(ctx, "a", count, group.AsOf(filled))), group.ErrInvalidArgument, group.Final)
+}
