@@ -219,7 +219,9 @@ func (c *Client) answerError(answer *http.Response, b []byte, o request) error {
 		}
 		return c.foreign(answer)
 	}
-	e.Status = answer.StatusCode
+	if e.Status = answer.StatusCode; e.Kind == KindNotFound && strings.HasPrefix(e.Message, "there is no path /v1/") {
+		e.Remedy = "upgrade the node if it runs an older release; otherwise " + e.Remedy
+	}
 	return &e
 }
 

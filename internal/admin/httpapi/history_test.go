@@ -3,8 +3,10 @@ package httpapi_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -145,5 +147,22 @@ func TestTheRoutesOfHistory(t *testing.T) {
 		if code, answer := send(c.who, c.route, c.body); code != c.code || !strings.Contains(answer, c.says) {
 			t.Errorf("%+v: %d %s", c, code, answer)
 		}
+	}
+}
+
+func TestAClientSuspectsAnOlderReleaseIfARouteIsMissing(t *testing.T) {
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprintf(w, `{"error":"there is no path %s here","kind":"not_found","outcome":"not_applied"}`, r.URL.Path)
+	}))
+	defer old.Close()
+	c, err := httpapi.NewClient(old.URL, httpapi.ClientOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = c.LastRewind(t.Context())
+	if e, is := errors.AsType[*httpapi.Error](err); !is || !strings.Contains(e.Remedy, "older release") {
+		t.Errorf("%#v", err)
 	}
 }
