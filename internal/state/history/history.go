@@ -146,6 +146,7 @@ type Rewind struct {
 	Cursor  []byte `msgpack:"c,omitempty"`
 	Failure string `msgpack:"e,omitempty"` // of the last step
 	Orphan  bool   `msgpack:"o,omitempty"` // the object was restored meanwhile, so nobody will release it
+	Revives bool   `msgpack:"v,omitempty"` // the object had ended, and is woken for the rewind
 }
 
 // A Stage is a part of a Rewind. They are stored.

@@ -203,6 +203,25 @@ func TestHazard342_AnObjectComesBackWhole(t *testing.T) {
 	}
 }
 
+func TestHazard342_AnEmptiedObjectIsThereDuringTheNextRewind(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	a.add(1)
+	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
+		t.Fatal(err)
+	}
+	r := history.Rewind{Number: 1, To: a.now}
+	a.request(Request{Kind: RequestWake, Number: a.Ledger.Life() + 1}, 0)
+	a.add(1)
+	for _, verb := range []HistoryVerb{RewindFreeze, RewindApply, RewindRelease} {
+		a.request(HistoryRequest(verb, r), 0)
+	}
+	r.Number++
+	a.request(HistoryRequest(RewindFreeze, r), 0)
+	if err := a.Gone(NewestRules); err != nil || !a.Object.Blank() {
+		t.Errorf("blank: %t, error: %v", a.Object.Blank(), err)
+	}
+}
+
 func TestTheNextLifeWaitsForTheBurialAlsoDuringABackup(t *testing.T) {
 	a := newAlbum(t, NewestRules)
 	full := a.add(3 * buriedRows)

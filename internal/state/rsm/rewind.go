@@ -67,7 +67,7 @@ func (s *State) Reviving() bool {
 		return false
 	}
 	r := s.Object.History()
-	return r != nil && r.Rewind.Pending()
+	return r != nil && r.Rewind.Pending() && r.Rewind.Revives
 }
 
 // WaitsForRewind reports whether an item must not run while its object is frozen.
@@ -176,6 +176,7 @@ func (e *evaluator) applyRewind(r history.Rewind) (Answer, error) {
 	if own.Stage == history.Frozen {
 		if l := e.state.Ledger; l.Dormant() {
 			if data, err := h.Before(e.rows, history.After(own.To)).State(nil); err != nil || len(data) > 0 {
+				own.Revives = true
 				return Answer{Status: StatusDeclined, Number: l.Life()}, err
 			}
 			own.Stage = history.Applied
