@@ -322,7 +322,7 @@ func rewoundTimer(past *history.Past, w history.Written, present *timers.Timer, 
 	case !fired || again:
 		return old, fired
 	case old.Every != 0:
-		return old.Following(now), true
+		return old.Following(max(now, old.At-1)), true // the timer that has fired may have replaced it before its time
 	case justFired, want == nil && sameTimer(present, old): // an earlier rewind has let it fire again
 		return present, true
 	}
