@@ -10,12 +10,17 @@ import (
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
+type pastCase struct {
+	theme past.Theme
+	seed  uint64
+}
+
 // Together, these seeds reach all that the model crosses with history.
 func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	t.Parallel()
 	reached := make(map[string]int)
-	for theme, seed := range map[past.Theme]uint64{past.Lives: 1, past.Rewinds: 1, past.Limits: 1, past.Large: 1} {
-		f := past.Try(sim.Past(nil), seed, theme)
+	for _, c := range []pastCase{{"", 6}, {"", 49}, {"", 55}, {past.Cancels, 4}, {past.Large, 4}} {
+		f := past.Try(sim.Past(nil), c.seed, c.theme)
 		if f.Violation != nil {
 			t.Fatal(f)
 		}
@@ -23,17 +28,31 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 			reached[what] += n
 		}
 	}
-	for _, what := range []string{"answers", "refusals", "scans", "timers", "imports", "ends", "a restore", "rewinds of many rows", "commands that a rewind has held up"} {
+	for _, what := range []string{
+		"answers", "refusals", "scans", "timers", "imports", "ends", "a restore", "recoveries", "the loss of the fleet",
+		"rewinds of many rows", "commands that a rewind has held up", "refusals for a unique index",
+		"answers across segments and a delta", "scans across segments and a delta", "rewinds across segments and a delta",
+		"rewinds across segments, three or more", "rewinds across segments and an end", "rewinds across segments and a migration",
+		"rewinds across segments and an import", "rewinds across segments after a restore",
+		"dry runs with states", "dry runs with inserted", "dry runs with updated", "dry runs with deleted", "dry runs with timers",
+		"dry runs with fired", "dry runs with emptied", "dry runs with revived",
+		"recurring timers that go on", "recurring timers that fire again",
+		"rewinds that were canceled in time", "objects that a canceled rewind has changed", "objects that a canceled rewind has left",
+	} {
 		if reached[what] == 0 {
-			t.Errorf("no case has %s: %v", what, reached)
+			t.Errorf("no case has %s", what)
 		}
 	}
 }
 
 func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{2, 27} {
-		if f := past.Try(sim.Past(nil), seed, ""); f.Violation != nil {
+	for _, c := range []pastCase{
+		{past.Lives, 1},   // a read misses an object that is created meanwhile
+		{past.Cancels, 1}, // an emptied object vanishes during the next rewind
+		{past.Timers, 10}, // a recurring timer begins before its first time
+	} {
+		if f := past.Try(sim.Past(nil), c.seed, c.theme); f.Violation != nil {
 			t.Error(f)
 		}
 	}

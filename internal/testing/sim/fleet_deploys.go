@@ -22,19 +22,24 @@ func Deploys(log io.Writer) deploys.Target {
 // runDeployed starts a fleet whose nodes ask for their types whenever they start, calls use, and ends the fleet.
 func runDeployed(p Plan, types func(node int) []group.Type, names []string, use func(deployed)) error {
 	p.rowsOnDisk = p.Seed%7 < 5
-	f := newWorld(p).newFleet()
-	f.program, f.twoBuilds = func(n *node) []group.Type { return types(n.place) }, true
+	s := deployed{new(modeled)}
+	defer s.destroy()
+	if s.begin(newWorld(p), func(n *node) []group.Type { return types(n.place) }, names); s.Err() != nil {
+		return s.Err()
+	}
+	use(s)
+	return nil
+}
+
+// begin starts the nodes of a world, and waits until all are active.
+func (s deployed) begin(w *world, program func(*node) []group.Type, names []string) {
+	f := w.newFleet()
+	s.fleetRun, f.program, f.twoBuilds = f, program, true
 	for _, text := range names {
 		f.names = append(f.names, &name{text: text})
 	}
-	s := deployed{&modeled{fleetRun: f}}
-	defer s.destroy()
-	if s.startNodes(); s.Err() != nil {
-		return s.Err()
-	}
-	f.restoring = &restoring{begun: true, complete: true, runs: true} // the case restores single groups, and checks them itself
-	use(s)
-	return nil
+	s.startNodes()
+	f.restoring = &restoring{begun: true, complete: true, runs: true} // the case restores groups, and checks them itself
 }
 
 // deployed is a fleet as a deploys.Fleet.

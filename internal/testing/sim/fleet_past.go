@@ -2,12 +2,14 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
 	pastmodel "github.com/raftfleet/raftfleet/internal/testing/model/past"
 )
@@ -17,14 +19,15 @@ func Past(log io.Writer) pastmodel.Target {
 	return func(seed uint64, types func(node int) []group.Type, names []string, use func(pastmodel.Fleet)) error {
 		p := modelPlan(seed)
 		p.Log, p.Faults, p.trueClocks = log, p.Faults|Full, seed%4 != 0
-		return runDeployed(p, types, names, func(s deployed) { use(&remembering{deployed: s}) })
+		return runDeployed(p, types, names, func(s deployed) { use(&remembering{deployed: s, groupNames: names}) })
 	}
 }
 
 // remembering is a fleet as a past.Fleet.
 type remembering struct {
 	deployed
-	skew time.Duration
+	groupNames []string
+	skew       time.Duration
 }
 
 func (s *remembering) Start(jobs ...pastmodel.Job) (wait func()) {
@@ -42,6 +45,56 @@ func (s *remembering) Start(jobs ...pastmodel.Job) (wait func()) {
 func (s *remembering) Move(name string, seed uint64) { s.Disturb(model.Move, name, seed) }
 func (s *remembering) Fail(seed uint64)              { s.Disturb(model.Fault, "", seed) }
 func (s *remembering) FillDisks()                    { s.Disturb(model.FillDisks, "", 0) }
+
+func (s *remembering) Pause(node int, d time.Duration) {
+	if n := s.machines[node].node; n.up {
+		n.pausedUntil = max(n.pausedUntil, s.now+int64(d))
+	}
+}
+
+func (s *remembering) AwaitApplying() {
+	s.runUntil(s.now+int64(time.Minute), func() bool { return s.catalog.machine.Rewind().Stage != catalog.Freezing })
+}
+
+// Recover gives the group two members and takes one of their nodes away, which the catalog survives.
+func (s *remembering) Recover(name string) error {
+	setReplicas := func(replicas int) {
+		s.balancing.groups = append(s.balancing.groups, membersSetting(name, replicas))
+		s.operate(func(ctx context.Context, api *fleet.Node) { _ = api.SetReplicas(ctx, name, replicas) }) // the group may have ended
+		s.Wait(4 * time.Second)
+	}
+	s.awaitNodes()
+	setReplicas(2)
+	defer setReplicas(3)
+	err := errors.New("the group does not have two members")
+	g, exists := s.catalog.machine.Group(name)
+	if !exists || len(g.Target) != 2 || g.Settled != g.Epoch {
+		return err
+	}
+	lost := s.byID[pick(s.random, g.Target...).Node]
+	if lost.away = true; lost.up {
+		lost.crash()
+	}
+	for tries := 0; err != nil && tries < 4; tries++ { // until gossip has given up the node
+		s.Wait(8 * time.Second)
+		s.operate(func(ctx context.Context, api *fleet.Node) { err = api.Recover(ctx, name, name) })
+	}
+	lost.away = false
+	lost.start()
+	s.awaitNodes()
+	return err
+}
+
+func (s *remembering) Replace() {
+	if s.Skew(); s.failure != nil {
+		return
+	}
+	w := newWorld(s.plan)
+	s.destroy()
+	// No clock of the new fleet shows a time that the old one has answered for.
+	w.random, w.lastID, w.set = s.random, s.lastID, s.set+s.now+int64(2*s.skew+5*time.Second)
+	s.begin(w, s.program, s.groupNames)
+}
 
 func (s *remembering) SetClock(node int, by time.Duration) {
 	s.Skew()

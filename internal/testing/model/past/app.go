@@ -15,6 +15,7 @@ import (
 type build struct {
 	Index    bool // on Value
 	Migrates bool // the stored Value is ten times as large
+	Unique   bool // an index that only one row with sharedTag fits into
 	Forgets  bool // it does not call KeepHistory, which must change nothing
 }
 
@@ -31,7 +32,23 @@ type state struct {
 }
 
 // Code has a unique index, and Tag a plain one.
-type row struct{ Key, Code, Tag, Value int }
+type row struct {
+	Key, Code, Tag, Value int
+	Text                  string
+}
+
+// Rows with this tag have the same key in the index of build.Unique.
+const sharedTag = 3
+
+// The indexes that only some builds have.
+const valueIndex, shareIndex = "value", "share"
+
+func shareOf(r row) int {
+	if r.Tag == sharedTag {
+		return -1
+	}
+	return r.Key
+}
 
 // A change is the argument of a command.
 type change struct {
@@ -40,10 +57,12 @@ type change struct {
 	Delete    []int
 	Fill      int // so many rows, whose codes depend on the ID
 
-	Timer   int   // the ID of a change that a timer makes
-	At      int64 // when it does
+	Timer   int           // the ID of a change that a timer makes
+	At      int64         // when it does
+	Every   time.Duration // unless it is 0, the timer recurs, and replaces the object's other recurring one
 	Cancel  int
-	Message int // the ID of a change that a message makes
+	Stops   bool // it cancels the recurring timer
+	Message int  // the ID of a change that a message makes
 	To      string
 
 	Rings, Ends, Fails bool
@@ -53,37 +72,45 @@ type change struct {
 func (c change) rows() []row {
 	all := slices.Clone(c.Put)
 	for i := range c.Fill {
-		all = append(all, row{100 + i, 100 + (i+c.ID*701)%c.Fill, (i + c.ID) % 3, c.ID})
+		all = append(all, row{Key: 100 + i, Code: 100 + (i+c.ID*701)%c.Fill, Tag: (i + c.ID) % 3, Value: c.ID})
+		if i%50 == 0 {
+			all[len(all)-1].Text = textOf(i, c.ID, 100)
+		}
 	}
 	return all
 }
 
-// An entry is an item of the stream of changes. Timers are those that its command has found.
+// An entry is an item of the stream of changes. It has the timers that its command has found.
 type entry struct {
 	ID     int
-	Timers string
+	Timers string // the keys of those that do not recur
+
+	// These are 0 without a recurring timer.
+	Time, Next int64 // of the command and of the timer
+	Every      time.Duration
 }
 
 // A picture is what a query shows. The strings are digests of rows in the order of their source.
 type picture struct {
 	state
-	Count                        int
-	Rows, ByCode, ByTag, ByValue string
-	Part                         string // a range of Rows, backward
-	Replayed                     string // from the change stream
-	Log                          []entry
+	Count               int
+	Rows, ByCode, ByTag string
+	ByValue, ByShare    string // if the query asks for it, and the build has the index
+	Part                string // a range of Rows, backward
+	Replayed            string // from the change stream
+	Log                 []entry
 }
 
 type program struct {
 	group.Type
 	build
 	change *group.Operation[state, change, []entry]
-	look   *group.Operation[state, bool, picture] // the argument asks for ByValue
+	look   *group.Operation[state, string, picture] // the argument is valueIndex, shareIndex or empty
 
-	table                  *group.TableOf[int, row]
-	byCode, byTag, byValue *group.IndexOf[int, row]
-	log                    *group.StreamOf[entry]
-	changes                *group.StreamOf[group.Change[row]]
+	table                           *group.TableOf[int, row]
+	byCode, byTag, byValue, byShare *group.IndexOf[int, row]
+	log                             *group.StreamOf[entry]
+	changes                         *group.StreamOf[group.Change[row]]
 }
 
 var errFails = errors.New("the command fails")
@@ -96,12 +123,15 @@ func newProgram(s settings, b build) *program {
 	p := &program{Type: d, build: b, table: group.Table(d, "rows", func(r row) int { return r.Key }), log: group.Stream[entry](d, "log")}
 	if b.Migrates {
 		type oldRow row
-		group.MigrateRows(p.table, 1, func(r oldRow) (row, error) { return row{r.Key, r.Code, r.Tag, r.Value * b.scale()}, nil })
+		group.MigrateRows(p.table, 1, func(r oldRow) (row, error) { return row{r.Key, r.Code, r.Tag, r.Value * b.scale(), r.Text}, nil })
 	}
 	p.byCode = group.Index(p.table, "code", func(r row) int { return r.Code }).Unique()
 	p.byTag = group.Index(p.table, "tag", func(r row) int { return r.Tag })
 	if b.Index {
-		p.byValue = group.Index(p.table, "value", func(r row) int { return r.Value / b.scale() })
+		p.byValue = group.Index(p.table, valueIndex, func(r row) int { return r.Value / b.scale() })
+	}
+	if b.Unique {
+		p.byShare = group.Index(p.table, shareIndex, shareOf).Unique()
 	}
 	p.changes = group.Changes(d, "changes", p.table)
 	p.change, p.look = group.CommandWithMeta(d, "change", p.apply), group.QueryWithMeta(d, "look", p.show)
@@ -111,17 +141,28 @@ func newProgram(s settings, b build) *program {
 func (p *program) apply(m group.Meta, s *state, c change) ([]entry, error) {
 	timers, err := p.change.Timers(m)
 	var keys []string
+	e := entry{ID: c.ID}
 	for _, t := range timers {
-		keys = append(keys, t.Key)
+		if t.Key == recurringKey {
+			e.Time, e.Next, e.Every = m.Time.UnixNano(), t.At.UnixNano(), t.Every
+		} else {
+			keys = append(keys, t.Key)
+		}
 	}
 	slices.Sort(keys)
-	_, appending := p.log.In(m).Append(entry{c.ID, fmt.Sprint(keys)})
+	e.Timers = fmt.Sprint(keys)
+	_, appending := p.log.In(m).Append(e)
 	err = errors.Join(err, appending, p.write(m, c))
 	s.Cents, s.Trail = s.Cents+c.Cents, s.Trail+markOf(c.ID)
 	if c.Cancel != 0 {
 		p.change.Cancel(m, timerKey(c.Cancel))
 	}
-	if c.Timer != 0 {
+	if c.Stops {
+		p.change.Cancel(m, recurringKey)
+	}
+	if c.Every != 0 {
+		err = errors.Join(err, p.change.ScheduleEvery(m, recurringKey, time.Unix(0, c.At), c.Every, change{ID: c.Timer, Rings: true}))
+	} else if c.Timer != 0 {
 		err = errors.Join(err, p.change.Schedule(m, timerKey(c.Timer), time.Unix(0, c.At), change{ID: c.Timer, Rings: true}))
 	}
 	if c.Message != 0 {
@@ -158,7 +199,7 @@ func (p *program) write(m group.Meta, c change) error {
 	return nil
 }
 
-func (p *program) show(m group.Meta, s *state, byValue bool) (v picture, err error) {
+func (p *program) show(m group.Meta, s *state, index string) (v picture, err error) {
 	collect := func(from iter.Seq2[row, error]) string {
 		var all []row
 		for r, failure := range from {
@@ -171,8 +212,11 @@ func (p *program) show(m group.Meta, s *state, byValue bool) (v picture, err err
 	v.Count, err = rows.Count()
 	v.state, v.Rows, v.Part = *s, collect(rows.All()), collect(rows.From(partFrom).Before(partBefore).Reverse().All())
 	v.ByCode, v.ByTag = collect(p.byCode.In(m).Reverse().All()), collect(p.byTag.In(m).Equal(1))
-	if byValue && p.Index {
+	if index == valueIndex && p.Index {
 		v.ByValue = collect(p.byValue.In(m).All())
+	}
+	if index == shareIndex && p.Unique {
+		v.ByShare = collect(p.byShare.In(m).All())
 	}
 	log, reading := itemsOf(p.log.In(m))
 	changes, replaying := itemsOf(p.changes.In(m))

@@ -1,13 +1,17 @@
 // Package past is the part of the model that checks history: reads of the past, and rewinds. It remembers every version that each object has had.
 //
-//	case.go    the case of a seed
-//	app.go     the program, in its builds
-//	spec.go    what a change does, and the versions of an object
-//	check.go   whether the versions explain all answers
-//	run.go     takes a fleet through a case
-//	write.go   commands, transactions, imports and restores
-//	read.go    queries and scans, and the errors that they may have
-//	rewind.go  rewinds, and what runs beside them
+//	case.go       the case of a seed
+//	app.go        the program, in its builds
+//	spec.go       what a change does, and the versions of an object
+//	check.go      whether the versions explain all answers
+//	run.go        takes a fleet through a case
+//	write.go      commands, transactions and imports
+//	read.go       queries and scans, and the errors that they may have
+//	rewind.go     rewinds, and what runs beside them
+//	plan.go       the dry run of a rewind
+//	recurring.go  recurring timers
+//	segments.go   wide rows, and reads that cross the segments of a history
+//	loss.go       removals, restores and recoveries
 //
 // Each command appends its number to a stream, which a rewind does not put back. So the present shows the order of an object's changes, and the
 // specification needs no search. It takes nothing from the history that it checks, except suggestions for times to read.
@@ -47,6 +51,12 @@ const (
 	noSpace verb = "fill disks"
 	restore verb = "restore"
 	drop    verb = "drop history"
+
+	age       verb = "age"   // until the next change begins a segment
+	churn     verb = "churn" // many updates of one row
+	constrain verb = "add a unique index"
+	recovery  verb = "recover"
+	loseFleet verb = "lose the fleet"
 )
 
 // A step draws its details from its own seed, so it stays much the same when others are left out.
@@ -60,6 +70,9 @@ type settings struct {
 	Keep, RemoveAfter time.Duration
 	MaxBytes          int64
 	Faults            bool // also during rewinds
+	Recurs            bool // commands set recurring timers
+	Shares            bool // rows violate the unique index that a deploy adds
+	Cancels           int  // percent of the rewinds
 }
 
 // A Theme is what a case has much of.
@@ -74,13 +87,22 @@ const (
 	Limits  Theme = "limits"
 	Faults  Theme = "faults"
 	Large   Theme = "large"
+
+	Segments Theme = "segments"
+	Timers   Theme = "timers"
+	Cancels  Theme = "cancels"
+	Uniques  Theme = "uniques"
+	Losses   Theme = "losses"
 )
 
-var themes = []Theme{Clocks, Rewinds, Lives, Deploys, Limits, Faults, Large}
+// Large is last, because only a case's first theme can be that.
+var themes = []Theme{Clocks, Rewinds, Lives, Deploys, Limits, Faults, Segments, Timers, Cancels, Uniques, Losses, Large}
 
 var favored = map[Theme][]verb{
 	Clocks: {clock, clock, write, write}, Rewinds: {rewind, rewind, write, wait}, Lives: {end, end, restore, wait}, Deploys: {deploy, deploy, edit},
-	Limits: {wait, wait, drop, noSpace, write}, Faults: {fault, fault, noSpace, move, rewind}, Large: {fill, fill, rewind, end},
+	Limits: {wait, wait, drop, noSpace, write}, Faults: {fault, fault, noSpace, move, rewind}, Large: {fill, fill, rewind, rewind, end},
+	Segments: {age, age, age, age, churn, rewind, deploy, restore}, Timers: {rewind, rewind, rewind, write, wait}, Cancels: {rewind, rewind, rewind, end},
+	Uniques: {constrain, rewind, rewind}, Losses: {recovery, loseFleet, rewind},
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -91,12 +113,26 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 	chosen := []Theme{only}
 	if only == "" {
 		chosen = []Theme{pick(r, themes...), pick(r, themes[:len(themes)-1]...), pick(r, themes[:len(themes)-1]...)}
+		if r.IntN(3) == 0 {
+			chosen = append(chosen, Segments)
+		}
 	}
 	verbs, count := []verb{write, write, write, read, read, rewind, end, edit}, 30
 	for _, t := range chosen {
 		verbs = append(verbs, favored[t]...)
 	}
-	s = settings{Keep: time.Hour, Faults: slices.Contains(chosen, Faults)}
+	s = settings{Keep: time.Hour, Faults: slices.Contains(chosen, Faults), Recurs: slices.Contains(chosen, Timers), Shares: slices.Contains(chosen, Uniques)}
+	switch {
+	case slices.Contains(chosen, Cancels):
+		s.Cancels = 70
+	case chosen[0] == Large: // its objects need several steps
+		s.Cancels = 50
+	case s.Faults:
+		s.Cancels = 20
+	}
+	if slices.Contains(chosen, Segments) {
+		s.Keep, s.MaxBytes = pick(r, 40*time.Second, time.Minute, 2*time.Minute), pick[int64](r, 0, 0, 0, 40_000)
+	}
 	if slices.Contains(chosen, Limits) {
 		s.Keep, s.MaxBytes = pick(r, 20*time.Second, time.Minute, time.Hour), pick[int64](r, 0, 0, 6000)
 	}
@@ -104,6 +140,9 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 		s.RemoveAfter = pick(r, 0, time.Minute)
 	}
 	steps = []step{{write, r.Uint64()}}
+	if slices.Contains(chosen, Lives) && r.IntN(2) == 0 { // the first command of an object ends it
+		steps = slices.Insert(steps, 0, step{end, r.Uint64()})
+	}
 	if chosen[0] == Large {
 		steps, count = append(steps, step{fill, r.Uint64()}), 12
 	}

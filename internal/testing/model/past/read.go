@@ -25,19 +25,29 @@ func (r *runner) anyTime() int64 {
 	return r.times[max(r.IntN(len(r.times)), r.IntN(len(r.times)))]
 }
 
+// oldTime returns any that is still in the window, if there is one.
+func (r *runner) oldTime() int64 {
+	some := slices.DeleteFunc(slices.Clone(r.times), func(at int64) bool { return at < r.now()-int64(r.settings.Keep*9/10) })
+	if len(some) == 0 {
+		return r.anyTime()
+	}
+	return pick(r.Rand, some...)
+}
+
 // query records an answer. at is 0 for the present.
-func (r *runner) query(ctx context.Context, n Node, o *object, at int64, how string, byValue bool) (*reading, error) {
+func (r *runner) query(ctx context.Context, n Node, o *object, at int64, how, index string) (*reading, error) {
 	g, opts := &reading{at: at, real: span{from: r.now()}, how: how, erased: o.erased}, slices.Clip(readOptions[how])
 	if at != 0 {
 		opts = append(opts, group.AsOf(time.Unix(0, at)))
 	}
 	var err error
-	if g.picture, err = r.programs[0].look.Call(ctx, n.Node, o.name, byValue, opts...); err != nil {
+	if g.picture, err = r.programs[0].look.Call(ctx, n.Node, o.name, index, opts...); err != nil {
 		return nil, err
 	}
 	g.real.to, o.readings = r.now(), append(o.readings, g)
 	if at != 0 {
 		r.Counts["answers"]++
+		r.countSegments("answers", at, o)
 	}
 	return g, nil
 }
@@ -45,7 +55,7 @@ func (r *runner) query(ctx context.Context, n Node, o *object, at int64, how str
 // present returns the object as it is now, and notes if it has ended for being unused.
 func (r *runner) present(o *object) (v picture) {
 	r.insist("query of "+o.name, func(ctx context.Context, n Node) error {
-		g, err := r.query(ctx, n, o, 0, "leader", false)
+		g, err := r.query(ctx, n, o, 0, "leader", "")
 		if err == nil {
 			v = g.picture
 		}
@@ -55,7 +65,7 @@ func (r *runner) present(o *object) (v picture) {
 		if slices.ContainsFunc(r.ops[1:], func(p *op) bool { return p.object == o && p.place == nil && p.call != nil && !p.call.fails() }) {
 			r.giveUp("an object may have ended in the middle of a step")
 		}
-		o.add(contents{}, "RemoveAfter", span{r.synced, r.now()}, r.skew())
+		o.add(contents{life: ended}, "RemoveAfter", span{r.synced, r.now()}, r.skew())
 		r.Counts["expiries"]++
 	}
 	return v
@@ -65,7 +75,7 @@ func (r *runner) present(o *object) (v picture) {
 func (r *runner) asOf(o *object, at int64) (g *reading) {
 	r.insist("query of "+o.name+" as of "+r.clock(at), func(ctx context.Context, n Node) (err error) {
 		began := r.now()
-		if g, err = r.query(ctx, n, o, at, "leader", false); errors.Is(err, group.ErrNoHistory) {
+		if g, err = r.query(ctx, n, o, at, "leader", ""); errors.Is(err, group.ErrNoHistory) {
 			r.refused(err, span{began, r.now()}, at, o)
 			return nil
 		}
@@ -84,12 +94,12 @@ func (r *runner) reads(at int64) (jobs []Job) {
 		}}
 	}
 	for _, o := range r.objects {
-		how, byValue := pick(r.Rand, "leader", "leader", "any member", "local", "stale"), r.chance(30)
+		how, index := pick(r.Rand, "leader", "leader", "any member", "local", "stale"), pick(r.Rand, "", "", valueIndex, shareIndex)
 		r.Calls++
 		jobs = append(jobs, func(ctx context.Context, n Node) {
 			began := r.now()
-			_, err := r.query(ctx, n, o, at, how, byValue)
-			if byValue && err != nil && (strings.Contains(err.Error(), `index "value"`) || strings.Contains(err.Error(), "not ready")) {
+			_, err := r.query(ctx, n, o, at, how, index)
+			if index != "" && err != nil && (strings.Contains(err.Error(), `index "`+index+`"`) || strings.Contains(err.Error(), "not ready")) {
 				r.Counts["refusals for an index"]++
 				return
 			}
@@ -153,7 +163,7 @@ func (r *runner) scan(ctx context.Context, n Node, at int64) error {
 			if b.Part == 0 {
 				states[b.Object] = state{int(v[0].Int), string(v[1].Bytes)}
 			} else {
-				rows[b.Object] = append(rows[b.Object], row{int(v[0].Int), int(v[1].Int), int(v[2].Int), int(v[3].Int) / r.programs[0].scale()})
+				rows[b.Object] = append(rows[b.Object], row{int(v[0].Int), int(v[1].Int), int(v[2].Int), int(v[3].Int) / r.programs[0].scale(), string(v[4].Bytes)})
 			}
 		}
 		return nil
@@ -166,6 +176,7 @@ func (r *runner) scan(ctx context.Context, n Node, at int64) error {
 		o.readings = append(o.readings, &reading{picture: shown, at: at, real: span{began, r.now()}, how: "a scan", scanned: true, erased: o.erased})
 	}
 	r.Counts["scans"]++
+	r.countSegments("scans", at, r.objects...)
 	return nil
 }
 
@@ -178,7 +189,7 @@ func (r *runner) read(o *object) {
 			changes = append(changes, c.Time.UnixNano())
 		}
 	})
-	times := []int64{r.anyTime(), pick(r.Rand, r.times...)}
+	times := []int64{r.anyTime(), pick(r.Rand, r.oldTime(), pick(r.Rand, r.times...))}
 	for _, i := range r.Perm(len(changes))[:min(len(changes), 4)] {
 		times = append(times, changes[i]-1, changes[i])
 	}

@@ -18,70 +18,110 @@ type rewinds struct {
 	undo  int64
 }
 
+// A rewinding is one rewind.
+type rewinding struct {
+	view.RewindOptions
+	selected []*object
+	targets  map[*object]*reading // nil for an object whose past cannot be read
+	real     span
+}
+
+// violates reports whether the rewind would give an object rows that violate a newer unique index.
+func (r *runner) violates(w *rewinding, o *object) bool {
+	return r.programs[0].Unique && w.targets[o] != nil && o.versions[w.targets[o].first].shares()
+}
+
 func (r *runner) rewind(one *object) {
-	to := r.anyTime()
-	if r.rewinds.undo != 0 && r.chance(30) {
+	to := pick(r.Rand, r.anyTime(), r.oldTime())
+	if r.rewinds.undo != 0 && r.chance(25) {
 		to = r.rewinds.undo
 	}
 	o := pick(r.Rand, view.RewindOptions{Name: one.name}, view.RewindOptions{Prefix: prefix}, view.RewindOptions{Type: typeName})
 	o.To, o.FireTimers = time.Unix(0, to), r.chance(30)
-	selected, targets := r.withPrefix(o.Name+o.Prefix), make(map[*object]*reading)
+	w := &rewinding{RewindOptions: o, selected: r.withPrefix(o.Name + o.Prefix), targets: make(map[*object]*reading)}
 	r.note("  %q to %s, firing timers: %t", o.Name+o.Prefix, r.clock(to), o.FireTimers)
-	for _, o := range selected {
-		targets[o] = r.asOf(o, to)
+	for _, o := range w.selected {
+		w.targets[o] = r.asOf(o, to)
 	}
-	r.catchUp()
-	r.check()
+	if r.plan(w); !r.goesOn() {
+		return
+	}
 
 	began := r.now()
-	done, calls := r.carryOut(o, selected)
-	real := span{began, r.now()}
+	done, calls := r.carryOut(o, w.selected)
+	w.real = span{began, r.now()}
 	r.call(calls...)
+	canceled := done.Failure == "it was canceled"
 	switch {
 	case !r.goesOn():
-	case done.Failure != "" && !done.Undo.IsZero():
-		r.fail("a rewind stops halfway", "%s", done.Failure)
-	case done.Failure != "":
+	case strings.HasPrefix(done.Failure, "it was canceled before all objects were released"):
+		r.giveUp("a canceled rewind has given up an object")
+	case canceled && done.Undo.IsZero():
+		r.Counts["rewinds that were canceled in time"]++
+	case done.Failure != "" && done.Undo.IsZero():
 		r.Counts["refused rewinds"]++
-		r.refusedRewind(done.Failure, real, to, selected)
-	case slices.Contains(slices.Collect(maps.Values(targets)), nil):
+		r.refusedRewind(w, done.Failure, w.selected...)
+	case done.Failure != "" && !canceled:
+		r.fail("a rewind stops halfway", "%s", done.Failure)
+	case slices.Contains(slices.Collect(maps.Values(w.targets)), nil):
 		r.giveUp("a rewind has reached a time that could not be read")
+	case slices.ContainsFunc(w.selected, func(o *object) bool { return r.violates(w, o) }):
+		r.fail("a rewind violates a unique index", "it has gone to %s", r.clock(to))
 	default:
 		r.rewinds.undo = done.Undo.UnixNano()
-		r.rewound(selected, targets, o.FireTimers, real)
+		r.rewound(w, canceled)
 		r.catchUp()
 		r.operate(r.reads(r.rewinds.undo)...)
 		r.operate(r.reads(r.rewinds.undo + 1)...)
 		r.times = append(r.times, r.rewinds.undo+1)
 		r.Counts["rewinds"]++
 	}
+	if done.Failure != "" && !done.Began.IsZero() { // all objects must take commands again
+		r.catchUp()
+		for _, o := range w.selected {
+			if o.last().life == living || r.chance(30) {
+				r.call(r.newCall(r.newOp(o, change{})))
+			}
+		}
+	}
 }
 
-func (r *runner) refusedRewind(why string, real span, to int64, selected []*object) {
+// refusedRewind checks why some objects cannot be rewound.
+func (r *runner) refusedRewind(w *rewinding, why string, of ...*object) {
 	err := errors.New(why)
 	switch {
-	case strings.Contains(why, "no object that was ever called") && !slices.ContainsFunc(selected, func(o *object) bool { return !o.last().blank() }):
+	case strings.Contains(why, "no object that was ever called") && !slices.ContainsFunc(of, func(o *object) bool { return !o.last().blank() }):
+		return
+	case strings.Contains(why, "newer unique index"):
+		if !slices.ContainsFunc(of, func(o *object) bool { return w.targets[o] == nil || r.violates(w, o) }) {
+			r.failOn(of[0], "a unique index refuses rows that fit it", "%s", why)
+		}
+		r.Counts["refusals for a unique index"]++
 		return
 	case strings.Contains(why, group.ErrNoHistory.Error()):
 		err = errors.Join(err, group.ErrNoHistory)
 	}
-	r.refused(err, real, to, selected...)
+	r.refused(err, w.real, w.To.UnixNano(), of...)
 }
 
 // carryOut begins a rewind, and makes queries, commands and faults until it is over. It returns the commands, whose outcomes may be unknown.
 func (r *runner) carryOut(o view.RewindOptions, selected []*object) (status view.Rewind, calls []*call) {
 	// A rewind leaves out an object that is created after it has begun.
-	living := slices.DeleteFunc(slices.Clone(selected), func(o *object) bool { return o.last().blank() })
+	existing := slices.DeleteFunc(slices.Clone(selected), func(o *object) bool { return o.last().blank() })
 	err, began := errCrashed, r.now()
-	r.operate(func(ctx context.Context, n Node) { _, err = n.Undoer.Begin(ctx, o, "model") })
+	var begun view.Rewind
+	r.operate(func(ctx context.Context, n Node) { begun, err = n.Undoer.Begin(ctx, o, "model") })
 	if err != nil && !errors.Is(err, group.ErrNoHistory) && !errors.Is(err, group.ErrNoGroup) {
 		r.Wait(20 * time.Second) // it may still begin
 	}
 	var waits []func()
+	if r.chance(r.settings.Cancels) && err == nil {
+		waits = append(waits, r.cancel(begun.Began))
+	}
 	pause, faultAt := pick(r.Rand, 200*time.Microsecond, 3*time.Millisecond), r.IntN(12)
 	for round := 0; r.goesOn() && status.Stage != view.RewindOver; round++ {
-		if len(living) > 0 && len(calls) < 4 && r.chance(30) {
-			calls = append(calls, r.anyCall(living))
+		if len(existing) > 0 && len(calls) < 4 && r.chance(30) {
+			calls = append(calls, r.anyCall(existing))
 			waits = append(waits, r.Start(r.jobOf(calls[len(calls)-1])))
 		}
 		if r.settings.Faults && round == faultAt {
@@ -92,7 +132,7 @@ func (r *runner) carryOut(o view.RewindOptions, selected []*object) (status view
 			waits = append(waits, r.Start(r.reads(r.now())...))
 		}
 		asked := pick(r.Rand, selected[0], pick(r.Rand, selected...))
-		waits = append(waits, r.Start(func(ctx context.Context, n Node) { _, _ = r.query(ctx, n, asked, 0, "leader", false) })) // a fault may fail it
+		waits = append(waits, r.Start(func(ctx context.Context, n Node) { _, _ = r.query(ctx, n, asked, 0, "leader", "") })) // a fault may fail it
 		r.insist("status", func(ctx context.Context, n Node) (err error) {
 			status, err = n.Undoer.Status(ctx)
 			return err
@@ -115,37 +155,108 @@ func (r *runner) carryOut(o view.RewindOptions, selected []*object) (status view
 	return status, calls
 }
 
-// rewound adds the versions of a rewind, and those of the commands around it. The state shows how many of these came after it.
-func (r *runner) rewound(selected []*object, targets map[*object]*reading, fireTimers bool, real span) {
+// cancel cancels a rewind that has just begun, mostly at the moment when it begins to apply. A paused node may keep some objects from hearing of that.
+func (r *runner) cancel(began time.Time) (wait func()) {
+	if r.chance(80) {
+		r.AwaitApplying()
+	}
+	if r.chance(60) {
+		r.shaken = r.now()
+		r.Pause(r.IntN(Nodes), pick(r.Rand, 50*time.Millisecond, 4*time.Second))
+	}
+	return r.Start(func(ctx context.Context, n Node) { r.note("  cancel: %v", n.Undoer.Cancel(ctx, began)) }) // it may be too late
+}
+
+// rewound adds the versions of a rewind, and those of the commands around it. If it was canceled, it may have left objects untouched.
+func (r *runner) rewound(w *rewinding, canceled bool) {
 	var places []place
-	for _, o := range selected {
-		got, target := r.present(o), targets[o]
+	real := w.real
+	for _, o := range w.selected {
+		if canceled && o.last().life == ended { // the rewind may have woken it, and then leaves it as a new object
+			o.last().life = unknownLife
+		}
+		got, target := r.present(o), w.targets[o]
 		news := r.news(o, got.Log)
+		// The state shows how many commands came after the rewind.
 		later, kept := strings.CutPrefix(got.Trail, target.Trail)
 		split := len(news) - len(later)/len(markOf(0))
-		if !kept || split < 0 {
+		fits := kept && split >= 0 && later == marksOf(news[split:])
+		mayBeUntouched := canceled && got.Trail == o.last().Trail+marksOf(news)
+		if !fits && mayBeUntouched {
+			r.follow(o, got.Log)
+			r.Counts["objects that a canceled rewind has left"]++
+			continue
+		} else if !fits {
 			r.failOn(o, "a rewind leaves another state", "%q, and not %q", got.Trail, target.Trail)
 			return
 		}
 		for _, e := range news[:split] {
 			r.apply(o, e)
 		}
-		then := o.rewound(target.first, fireTimers)
-		if !maps.Equal(then.timers, o.rewound(target.last, fireTimers).timers) {
-			r.giveUp("the time of a rewind fits versions with different timers")
+		then := r.outcome(w, o)
+		if mayBeUntouched && !r.isRewound(o, then) {
+			r.follow(o, got.Log)
+			continue
 		}
-		if max(len(then.rows), len(o.last().rows)) > 1000 {
-			r.Counts["rewinds of many rows"]++
-		}
+		r.countRewound(w, o, then, canceled)
 		places = append(places, o.add(then, "a rewind", real, 0))
 		o.last().timed = span{r.rewinds.undo + 1, r.rewinds.undo + 1}
 		for _, e := range news[split:] {
-			r.apply(o, e)
-			real.to = min(real.to, o.last().real.to) // once one object takes a command, all are rewound
+			if r.apply(o, e); !canceled {
+				real.to = min(real.to, o.last().real.to) // once one object takes a command, all are rewound
+			}
 			r.Counts["commands that a rewind has held up"]++
 		}
 	}
 	for _, p := range places {
 		p.version().real = real
+	}
+}
+
+func marksOf(log []entry) (trail string) {
+	for _, e := range log {
+		trail += markOf(e.ID)
+	}
+	return trail
+}
+
+// outcome returns what a rewind makes of an object's last version.
+func (r *runner) outcome(w *rewinding, o *object) contents {
+	target, during := w.targets[o], r.onClocks(w.real)
+	then, other := rewound(o.versions[target.first:], w.FireTimers, during), rewound(o.versions[target.last:], w.FireTimers, during)
+	if !maps.Equal(then.timers, other.timers) || then.recurring != other.recurring {
+		r.giveUp("the time of a rewind fits versions with different timers")
+	}
+	return then
+}
+
+// isRewound tells what a canceled rewind has done to an object whose state does not show it. The past only suggests this: the present must agree.
+func (r *runner) isRewound(o *object, then contents) bool {
+	now := o.last()
+	if maps.Equal(then.rows, now.rows) {
+		if !maps.Equal(then.timers, now.timers) || then.recurring != now.recurring {
+			r.giveUp("a canceled rewind may have changed only timers")
+		}
+		return true
+	}
+	g := r.asOf(o, r.rewinds.undo+1)
+	if g == nil {
+		r.giveUp("the time of a canceled rewind cannot be read")
+	}
+	return g != nil && g.Rows == then.picture().Rows
+}
+
+func (r *runner) countRewound(w *rewinding, o *object, then contents, canceled bool) {
+	r.countSegments("rewinds", w.To.UnixNano(), o)
+	if max(len(then.rows), len(o.last().rows)) > 1000 {
+		r.Counts["rewinds of many rows"]++
+	}
+	if canceled && then.Trail != o.last().Trail {
+		r.Counts["objects that a canceled rewind has changed"]++
+	}
+	if surely, _ := recurringFired(o.versions[w.targets[o].last:]); surely && w.FireTimers {
+		r.Counts["recurring timers that fire again"]++
+	} else if surely {
+		r.Counts["recurring timers that go on"]++
 	}
 }

@@ -42,6 +42,14 @@ type Fleet interface {
 	Fail(seed uint64)
 	// FillDisks fills one or two, for less than fullFor.
 	FillDisks()
+	// Pause stops a node's process for a while, and returns at once.
+	Pause(node int, d time.Duration)
+	// AwaitApplying returns as soon as the catalog has decided that a rewind is no longer freezing its objects.
+	AwaitApplying()
+	// Recover takes away the quorum of a group, but none of its changes, and recovers it. Then all nodes serve again.
+	Recover(name string) error
+	// Replace destroys all nodes, and starts an empty fleet.
+	Replace()
 	// SetClock makes a node's clock wrong by so much.
 	SetClock(node int, by time.Duration)
 	// Skew returns the most by which a clock has been wrong so far.
@@ -67,6 +75,8 @@ type runner struct {
 	began    int64
 	synced   int64 // when the last catchUp began
 	shaken   int64 // when the last fault began
+	filled   int64 // until when a disk may be full
+	migrated int64 // when the rows began to be migrated
 	rewinds  rewinds
 }
 
@@ -109,6 +119,11 @@ func (r *runner) anyObject() *object {
 
 // skew has a little more, since changes at the same time are told apart by nanoseconds.
 func (r *runner) skew() time.Duration { return r.Skew() + time.Millisecond }
+
+// onClocks returns the times that the clocks may have shown during a span.
+func (r *runner) onClocks(real span) span {
+	return span{real.from - int64(r.skew()), real.to + int64(r.skew())}
+}
 
 // clock returns a time in seconds since the case began.
 func (r *runner) clock(at int64) string {
@@ -192,6 +207,16 @@ func (r *runner) do(v verb) {
 		r.restore(o)
 	case drop:
 		r.drop(o)
+	case age:
+		r.age()
+	case churn:
+		r.churn(o)
+	case constrain:
+		r.constrain()
+	case recovery:
+		r.recover(o)
+	case loseFleet:
+		r.loseFleet()
 	}
 	r.catchUp()
 }
@@ -206,9 +231,9 @@ func (r *runner) disturb() {
 
 func (r *runner) fillDisks() {
 	r.FillDisks()
-	r.shaken = r.now()
+	r.shaken, r.filled = r.now(), r.now()+int64(fullFor)
 	for _, o := range r.objects {
-		o.excused = max(o.excused, r.now()+int64(fullFor))
+		o.excused = max(o.excused, r.filled)
 	}
 }
 
@@ -226,11 +251,31 @@ func (r *runner) wait() {
 func (r *runner) deploy() {
 	b, nodes := r.programs[0].build, r.Perm(Nodes)
 	b.Index, b.Forgets = r.chance(60), r.chance(30)
-	if !b.Migrates && r.chance(25) {
-		b.Migrates = true
+	if !b.Migrates && r.chance(40) {
+		b.Migrates, r.migrated = true, r.now()
 	} else {
 		nodes = nodes[:pick(r.Rand, 1, 2, 3, 3)]
 	}
+	r.install(b, nodes)
+}
+
+// constrain deploys build.Unique for good. It mostly deletes the duplicates first, so that only the past has them.
+func (r *runner) constrain() {
+	b := r.programs[0].build
+	if b.Unique {
+		return
+	}
+	r.write()
+	for _, o := range r.objects {
+		if o.last().shares() && r.chance(80) {
+			r.call(r.newCall(r.newOp(o, change{Delete: o.last().sharing()[1:]})))
+		}
+	}
+	b.Unique = true
+	r.install(b, r.Perm(Nodes))
+}
+
+func (r *runner) install(b build, nodes []int) {
 	r.note("  %+v on %v", b, nodes)
 	for _, node := range nodes {
 		r.programs[node] = newProgram(r.settings, b)

@@ -20,7 +20,7 @@ func digest(rows []row) string {
 	}
 	var sum uint64
 	for _, r := range rows {
-		for _, n := range [...]int{r.Key, r.Code, r.Tag, r.Value} {
+		for _, n := range [...]int{r.Key, r.Code, r.Tag, r.Value, int(r.textSum())} {
 			sum = (sum ^ uint64(n)) * 0x100000001b3
 		}
 	}
@@ -30,12 +30,37 @@ func digest(rows []row) string {
 // contents are all that an object has. Their maps and slices do not change.
 type contents struct {
 	state
-	rows   map[int]row
-	timers map[int]int64 // when each is due
-	log    []entry
+	rows      map[int]row
+	timers    map[int]int64 // when each is due
+	recurring recurring
+	log       []entry
+	life      life
 }
 
+// A life says whether an object has ended, which only the dry run of a rewind shows.
+type life int
+
+const (
+	unknownLife life = iota
+	living
+	ended
+)
+
 func (c contents) blank() bool { return c.Trail == "" && len(c.rows) == 0 }
+
+// shares reports whether the rows violate the index of build.Unique.
+func (c contents) shares() bool { return len(c.sharing()) > 1 }
+
+// sharing returns the keys of the rows with sharedTag.
+func (c contents) sharing() (keys []int) {
+	for key, r := range c.rows {
+		if r.Tag == sharedTag {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
 
 func (c contents) timerKeys() string {
 	var keys []string
@@ -59,23 +84,25 @@ func (c contents) withRows(ch change) contents {
 		}
 		rows[r.Key], holders[r.Code] = r, r.Key
 	}
-	c.rows = rows
+	c.rows, c.life = rows, living
 	return c
 }
 
 // after returns the contents after a command, which has appended e.
 func (c contents) after(ch change, e entry) contents {
 	if ch.Ends {
-		return contents{}
+		return contents{life: ended}
 	}
 	timers := make(map[int]int64)
 	maps.Copy(timers, c.timers)
 	delete(timers, ch.Cancel)
 	delete(timers, ch.ID)
-	if ch.Timer != 0 {
+	if ch.Timer != 0 && ch.Every == 0 {
 		timers[ch.Timer] = ch.At
 	}
-	return contents{state{c.Cents + ch.Cents, c.Trail + markOf(ch.ID)}, c.withRows(ch).rows, timers, append(slices.Clip(c.log), e)}
+	c.state, c.log = state{c.Cents + ch.Cents, c.Trail + markOf(ch.ID)}, append(slices.Clip(c.log), e)
+	c.timers, c.recurring = timers, c.recurring.after(ch, e)
+	return c.withRows(ch)
 }
 
 func (c contents) picture() picture {
@@ -90,6 +117,7 @@ func (c contents) picture() picture {
 		ByCode:  view(nil, func(r row) int { return -r.Code }),
 		ByTag:   view(func(r row) bool { return r.Tag == 1 }, func(r row) int { return r.Key }),
 		ByValue: view(nil, func(r row) int { return r.Value }),
+		ByShare: view(nil, shareOf),
 		Part:    view(func(r row) bool { return r.Key >= partFrom && r.Key < partBefore }, func(r row) int { return -r.Key }),
 	}
 }
@@ -103,6 +131,8 @@ type version struct {
 	shown picture
 	cause string
 	fired int  // the timer that has made it
+	rang  bool // that timer recurs
+	delta bool // it has updated a wide row
 	real  span // in which callers began to see it
 	timed span // in which its time must be
 }
@@ -123,15 +153,20 @@ func (o *object) last() *version { return o.versions[len(o.versions)-1] }
 // add appends a version. The clocks have been wrong by at most skew.
 func (o *object) add(c contents, cause string, real span, skew time.Duration) place {
 	timed := span{real.from - int64(skew), real.to + int64(skew)}
-	o.versions = append(o.versions, &version{contents: c, shown: c.picture(), cause: cause, real: real, timed: timed})
+	delta := len(o.versions) > 0 && updatesWideRow(o.last().rows, c.rows)
+	o.versions = append(o.versions, &version{contents: c, shown: c.picture(), cause: cause, delta: delta, real: real, timed: timed})
 	return place{o, len(o.versions) - 1}
 }
 
-// rewound returns the contents after a rewind to a version. Streams do not go back, and a timer that has fired since stays as it is.
-func (o *object) rewound(to int, fireTimers bool) contents {
-	c, now := o.versions[to].contents, o.last()
-	c.log, c.timers = now.log, maps.Clone(c.timers)
-	for _, v := range o.versions[to+1:] {
+// rewound returns the contents after a rewind from the last of some versions to the first. Streams do not go back, and a timer that has fired since
+// stays as it is. The clocks show a time within during.
+func rewound(since []*version, fireTimers bool, during span) contents {
+	c, now := since[0].contents, since[len(since)-1]
+	c.log, c.timers, c.recurring = now.log, maps.Clone(c.timers), rewoundRecurring(since, fireTimers, during)
+	if c.blank() {
+		c.life = now.life
+	}
+	for _, v := range since[1:] {
 		if _, pending := now.timers[v.fired]; !pending && !fireTimers {
 			delete(c.timers, v.fired)
 		}

@@ -1,7 +1,6 @@
 package past
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/dataedit"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
@@ -55,13 +53,19 @@ func (r *runner) newCall(ops ...*op) *call {
 func (r *runner) anyOp(o *object) *op {
 	p := r.newOp(o, change{Fails: r.chance(4)})
 	for range r.IntN(4) {
-		p.Put = append(p.Put, row{r.IntN(6), r.IntN(8), r.IntN(3), p.ID})
+		p.Put = append(p.Put, r.anyRow(r.IntN(6), r.IntN(8), p.ID))
+		if r.settings.Shares && !r.programs[0].Unique && r.chance(60) {
+			p.Put[len(p.Put)-1].Tag = sharedTag
+		}
 	}
 	if r.chance(30) {
 		p.Delete = []int{r.IntN(6)}
 	}
 	if r.settings.RemoveAfter == 0 && r.chance(25) { // an object must not end before the model has seen that its timer has fired
 		p.Timer, p.At = r.newOp(o, change{Rings: true}).ID, r.now()+int64(pick(r.Rand, 50*time.Millisecond, time.Second, 5*time.Second, time.Hour))
+	}
+	if r.settings.RemoveAfter == 0 && r.settings.Recurs {
+		r.mayRecur(p)
 	}
 	if timers := slices.Sorted(maps.Keys(o.last().timers)); len(timers) > 0 && r.chance(30) {
 		p.Cancel = pick(r.Rand, timers...)
@@ -131,8 +135,12 @@ func (r *runner) write() {
 		}
 		calls, jobs = append(calls, c), append(jobs, r.jobOf(c))
 	}
-	wait := r.Start(jobs...)
 	var times []int64
+	if slices.ContainsFunc(r.objects, func(o *object) bool { return o.last().life == unknownLife }) && r.chance(30) { // it may get a group during the read
+		times = append(times, r.now()+int64(time.Second))
+		jobs = append(jobs, r.reads(times[0])...)
+	}
+	wait := r.Start(jobs...)
 	for range r.IntN(3) {
 		r.Wait(time.Duration(r.Int64N(int64(pick(r.Rand, time.Millisecond, 30*time.Millisecond)))))
 		times = append(times, r.now()+int64(pick(r.Rand, 0, 0, 0, time.Millisecond, 20*time.Millisecond, time.Second)))
@@ -154,7 +162,7 @@ func (r *runner) end(o *object) {
 		ops = append(ops, r.anyOp(other))
 	}
 	last := ops[0]
-	last.Ends, last.Timer = true, 0
+	last.Ends, last.Timer, last.Every = true, 0, 0
 	r.Shuffle(len(ops), func(i, k int) { ops[i], ops[k] = ops[k], ops[i] })
 	c := r.newCall(ops...)
 	if r.call(c); c.fails() || !r.goesOn() {
@@ -215,24 +223,30 @@ func (r *runner) mayHaveExpired() bool {
 
 func (r *runner) apply(o *object, e entry) {
 	p, now, real := r.ops[e.ID], o.last(), span{r.synced, r.now()}
-	_, pending := now.timers[p.ID]
+	due, pending := now.timers[p.ID]
+	rang := p.ID == now.recurring.id
+	if rang {
+		due, pending = now.recurring.due.from, true
+	}
 	switch {
 	case p.Rings && !pending:
 		r.failOn(o, "a timer fires that is not set", "%d", p.ID)
 	case !p.Rings && e.Timers != now.timerKeys():
 		r.failOn(o, "a command finds the wrong timers", "%d finds %s", p.ID, e.Timers)
+	case !now.recurring.explains(e, r.mayPutOff(now.recurring.due.from)):
+		r.failOn(o, "a recurring timer is off its schedule", "%d at %s finds it at %s, every %v", p.ID, r.clock(e.Time), r.clock(e.Next), e.Every)
 	case !p.Rings && p.place != nil, p.call != nil && p.call.fails():
 		r.failOn(o, "a change is applied again, or after its failure", "%d", p.ID)
 	case p.call != nil:
 		real = span{p.call.real.from, cmp.Or(p.call.real.to, r.now())}
 	case p.Rings: // its entry may have had its time before the last query, which did not show it yet
-		real.from = min(real.from, now.timers[p.ID])
+		real.from = min(real.from, due)
 	default:
 		real.from = p.sender.call.real.from
 	}
 	p.place = new(o.add(now.after(p.change, e), fmt.Sprint("change ", p.ID), real, r.skew()))
 	if p.Rings {
-		o.last().fired = p.ID
+		o.last().fired, o.last().rang = p.ID, rang
 		r.Counts["timers"]++
 	}
 	message := p
@@ -257,15 +271,23 @@ func (r *runner) tie(a, b place, broken string) {
 	r.links = append(r.links, link{a, b, broken}, link{b, a, broken})
 }
 
-// awaitTimers waits until those have fired that are due soon.
+// awaitTimers waits until those have fired that are due soon. It cancels a recurring one that is then due soon again.
 func (r *runner) awaitTimers(of ...*object) {
+	soon := func(at int64) bool { return at != 0 && at < r.now()+int64(10*time.Minute) }
 	for _, o := range of {
-		soon := func(at int64) bool { return at < r.now()+int64(10*time.Minute) }
-		for tries := 0; r.goesOn() && slices.ContainsFunc(slices.Collect(maps.Values(o.last().timers)), soon); tries++ {
+		known := len(o.versions)
+		waits := func() bool {
+			return slices.ContainsFunc(slices.Collect(maps.Values(o.last().timers)), soon) || soon(o.last().recurring.due.to) && !hasRung(o.versions[known:])
+		}
+		for tries := 0; r.goesOn() && waits(); tries++ {
 			if tries == 15 {
-				r.failOn(o, "a timer does not fire", "%s", o.last().timerKeys())
+				r.failOn(o, "a timer does not fire", "%s or %d", o.last().timerKeys(), o.last().recurring.id)
 			}
 			r.Wait(time.Duration(tries+1) * time.Second)
+			r.catchUp()
+		}
+		if r.goesOn() && soon(o.last().recurring.due.from) {
+			r.call(r.newCall(r.newOp(o, change{Stops: true})))
 			r.catchUp()
 		}
 	}
@@ -275,11 +297,12 @@ func (r *runner) awaitTimers(of ...*object) {
 func (r *runner) edit(o *object) {
 	r.awaitTimers(o)
 	p, id, began := r.programs[0], r.newOp(o, change{}).ID, r.now()
-	put, table := row{r.IntN(6), -id, r.IntN(3), id}, r.relation("rows")
+	put, table := r.anyRow(r.IntN(6), -id, id), r.relation("rows")
 	var cells []byte
 	for _, n := range []int{put.Key, put.Code, put.Tag, put.Value * p.scale()} {
 		cells = relation.Value{Class: relation.IntegerClass, Int: int64(n)}.Append(cells)
 	}
+	cells = relation.Value{Class: relation.TextClass, Bytes: []byte(put.Text)}.Append(cells)
 	r.note("  %s: %v", o.name, put)
 	r.insist("import", func(ctx context.Context, n Node) error {
 		editor := dataedit.Editor{Caller: n.Node, Type: p.Type, Each: func(_, _ int, f func(int) error) error { return f(0) }}
@@ -290,43 +313,6 @@ func (r *runner) edit(o *object) {
 		}
 		return err
 	})
-	o.add(o.last().withRows(change{Put: []row{put}}), "an import", span{began, r.now()}, r.skew())
+	o.add(o.last().withRows(change{Put: []row{put}}), anImport, span{began, r.now()}, r.skew())
 	r.Counts["imports"]++
-}
-
-// restore backs an object up, changes and removes it, and mostly restores it.
-func (r *runner) restore(o *object) {
-	r.awaitTimers(o)
-	r.Wait(time.Duration(max(r.shaken+int64(20*time.Second)-r.now(), int64(2*time.Second)))) // until no message is repeated any more
-	if r.catchUp(); o.last().blank() {
-		return
-	}
-	var file bytes.Buffer
-	saved, selection := o.last().contents, view.Selection{Names: []string{o.name}}
-	r.insist("backup", func(ctx context.Context, n Node) error {
-		file.Reset()
-		_, err := n.Backup(ctx, &file, view.BackupOptions{Selection: selection})
-		return err
-	})
-	r.call(r.newCall(r.newOp(o, change{Delete: []int{r.IntN(6)}})))
-	r.catchUp()
-	once := func(what string, then contents, job func(context.Context, Node) error) {
-		began, err := r.now(), errCrashed
-		r.operate(func(ctx context.Context, n Node) { err = job(ctx, n) })
-		if r.note("  %s of %s: %v", what, o.name, err); err != nil {
-			r.giveUp(what + " has failed")
-		}
-		o.add(then, what, span{began, r.now()}, r.skew())
-		o.excused = max(o.excused, r.now())
-		r.Counts[what]++
-		r.Wait(time.Second)
-		r.operate(r.reads(r.anyTime())...)
-	}
-	once("a removal", contents{}, func(ctx context.Context, n Node) error { return n.RemoveConsensusGroup(ctx, o.name) })
-	if r.chance(70) {
-		once("a restore", saved, func(ctx context.Context, n Node) error {
-			_, err := n.Restore(ctx, &file, view.RestoreOptions{Selection: selection})
-			return err
-		})
-	}
 }
