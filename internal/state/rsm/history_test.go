@@ -222,6 +222,21 @@ func TestHazard342_AnEmptiedObjectIsThereDuringTheNextRewind(t *testing.T) {
 	}
 }
 
+func TestHazard342_ACancelWaitsForAnObjectThatIsHalfway(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	r := history.Rewind{Number: 1, To: a.add(1)}
+	a.add(5000)
+	a.request(HistoryRequest(RewindFreeze, r), 0)
+	if a.request(HistoryRequest(RewindApply, r), 0).Status != StatusPending {
+		t.Fatal("the rewind has only one step")
+	}
+	for a.request(HistoryRequest(RewindRelease, r), 0).Status == StatusPending {
+	}
+	if rows := a.Object.Rows().Size("photos").Rows; rows != 1 || a.Ledger.Frozen() {
+		t.Errorf("%d rows, frozen: %t", rows, a.Ledger.Frozen())
+	}
+}
+
 func TestTheNextLifeWaitsForTheBurialAlsoDuringABackup(t *testing.T) {
 	a := newAlbum(t, NewestRules)
 	full := a.add(3 * buriedRows)
