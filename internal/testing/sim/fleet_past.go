@@ -44,7 +44,16 @@ func (s *remembering) Start(jobs ...pastmodel.Job) (wait func()) {
 
 func (s *remembering) Move(name string, seed uint64) { s.Disturb(model.Move, name, seed) }
 func (s *remembering) Fail(seed uint64)              { s.Disturb(model.Fault, "", seed) }
-func (s *remembering) FillDisks()                    { s.Disturb(model.FillDisks, "", 0) }
+
+func (s *remembering) FillDisks() {
+	s.Disturb(model.FillDisks, "", 0)
+	nodes := s.nodes
+	s.after(25*time.Second, func() { // the fault itself may last for minutes
+		for _, n := range nodes {
+			n.disk.hasRoom()
+		}
+	})
+}
 
 func (s *remembering) Pause(node int, d time.Duration) {
 	if n := s.machines[node].node; n.up {
