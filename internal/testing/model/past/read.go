@@ -99,7 +99,7 @@ func (r *runner) reads(at int64) (jobs []Job) {
 		jobs = append(jobs, func(ctx context.Context, n Node) {
 			began := r.now()
 			_, err := r.query(ctx, n, o, at, how, index)
-			if index != "" && err != nil && (strings.Contains(err.Error(), `index "`+index+`"`) || strings.Contains(err.Error(), "not ready")) {
+			if index != "" && err != nil && blamesIndex(err.Error(), index) {
 				r.Counts["refusals for an index"]++
 				return
 			}
@@ -107,6 +107,12 @@ func (r *runner) reads(at int64) (jobs []Job) {
 		})
 	}
 	return jobs
+}
+
+// blamesIndex reports whether an error says that an index, which only some builds have, cannot be read as of a time.
+func blamesIndex(text, index string) bool {
+	return strings.Contains(text, `index "`+index+`"`) || strings.Contains(text, "not ready") ||
+		index == valueIndex && strings.Contains(text, "other keys") // the check of the keys takes entries that were dropped since for misfits
 }
 
 // refused checks the error of a call that needs the past of some objects.
