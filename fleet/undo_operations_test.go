@@ -1,6 +1,7 @@
 package fleet_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -296,6 +297,29 @@ func TestARecoveredCatalogReleasesFrozenObjects(t *testing.T) {
 		d.expect(t, n, "d", "2 writes, 0 rings, 1: b0")
 		if r := awaitRewind(t, n, func() { time.Sleep(time.Second) }); !strings.Contains(r.Failure, "catalog was recovered") {
 			t.Errorf("the status is %+v", r)
+		}
+	})
+}
+
+func TestARestoreBringsBackThePolicyOfHistory(t *testing.T) {
+	notes := group.DefineObject("note", func() *int { return new(int) }).OnDemand(group.OnDemand{})
+	write := group.Command0(notes, "write", func(n *int) (int, error) { *n++; return *n, nil })
+	inVirtualTime(t, func(t *testing.T) {
+		n, ctx := fleettest.Start(t, 1, notes).Node(0), t.Context()
+		var file bytes.Buffer
+		keeping := n.Undoer().Keep(ctx, "note", &history.Policy{Keep: time.Hour, Limit: 1 << 20})
+		_, writing := write.Call(ctx, n, "a")
+		_, saving := n.Backup(ctx, &file, view.BackupOptions{})
+		if err := errors.Join(keeping, writing, saving); err != nil {
+			t.Fatal(err)
+		}
+		for _, selection := range []view.Selection{{}, {Names: []string{"a"}}} {
+			n := fleettest.Start(t, 1, notes).Node(0)
+			_, restoring := n.Restore(ctx, bytes.NewReader(file.Bytes()), view.RestoreOptions{Selection: selection})
+			all, err := n.Undoer().Policies(ctx)
+			if err = errors.Join(restoring, err); err != nil || len(all) != 1 || all[0].Keep != 3600 || all[0].MaxBytes != 1<<20 || all[0].Overridden != selection.All() {
+				t.Errorf("after a restore of %+v, the policies are %+v: %v", selection, all, err)
+			}
 		}
 	})
 }

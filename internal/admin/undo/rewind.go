@@ -75,14 +75,11 @@ func (u *Undoer) advance(ctx context.Context) error {
 			next.Stage, next.At, next.Failure = catalog.Releasing, 0, quote.Shorten(err.Error(), catalog.MaxReason)
 		}
 	case catalog.Applying:
-		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error { return u.apply(ctx, &r, g) })
+		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error { return u.finish(ctx, &r, g, rsm.RewindApply) })
 		next.Stage, next.Failure = catalog.Releasing, lostSince(c, &r)
 	case catalog.Releasing:
 		all = slices.DeleteFunc(all, func(g *catalog.Group) bool { return c.History(g.Type) == nil })
-		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error {
-			_, err := u.repeat(ctx, &r, g, rsm.RewindRelease)
-			return err
-		})
+		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error { return u.finish(ctx, &r, g, rsm.RewindRelease) })
 		next.Stage = catalog.RewindOver
 	}
 	if ctx.Err() != nil || errors.Is(err, errSuperseded) {
@@ -126,10 +123,10 @@ func (u *Undoer) freeze(ctx context.Context, c *catalog.Machine, r *catalog.Rewi
 	return max(at, r.To+1), err
 }
 
-// apply wakes an object that has ended, as a command that creates it would.
-func (u *Undoer) apply(ctx context.Context, r *catalog.Rewind, g *catalog.Group) error {
+// finish is repeat, and wakes an object that has ended, as a command that creates it would.
+func (u *Undoer) finish(ctx context.Context, r *catalog.Rewind, g *catalog.Group, verb rsm.HistoryVerb) error {
 	for {
-		a, err := u.repeat(ctx, r, g, rsm.RewindApply)
+		a, err := u.repeat(ctx, r, g, verb)
 		if err != nil || a.Status != rsm.StatusDeclined {
 			return err
 		}

@@ -39,6 +39,8 @@ type Head struct {
 	Groups map[string]int `json:"groups"`
 	// Limits are the limits of balancing that operators have changed.
 	Limits map[string]string `json:"limits,omitempty"`
+	// Histories says how much history the types keep. Backups of release 4 and older have none.
+	Histories map[string]HistoryPolicy `json:"histories,omitempty"`
 	// Processes identifies the processes of the nodes that said how far their logs go.
 	Processes map[ident.NodeID]uint64 `json:"processes,omitempty"`
 	// Program is nil in backups of release 4 and older, in the envelope of an encrypted one, and if it is too large.
@@ -46,6 +48,13 @@ type Head struct {
 
 	// Verdict is stored at the end of the backup, so a reader sets it only there.
 	Verdict Verdict `json:"-"`
+}
+
+// HistoryPolicy is that of a type.
+type HistoryPolicy struct {
+	Keep       time.Duration `json:"keep_ns"`
+	MaxBytes   int64         `json:"max_bytes,omitempty"`
+	Overridden bool          `json:"overridden,omitempty"` // by an operator
 }
 
 // Program is what the writing node knows of the types. It serves queries of the backup, and a restore ignores it.

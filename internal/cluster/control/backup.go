@@ -122,6 +122,7 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 		ID: b.id, Created: ctl.Clock.Now().UTC(), Fleet: ctl.Peers.Gossip.Self().Fleet, Node: ctl.Name, Partial: !o.All(), Selected: backup.SelectedBy(o.Selection),
 		Restored:  c.Restored(),
 		NextGroup: c.NextGroup(), Groups: make(map[string]int), Limits: planner.Changed(c.Settings()),
+		Histories: make(map[string]backup.HistoryPolicy),
 	}
 	if o.Since != nil {
 		if b.on.Fleet != head.Fleet || b.on.Restored != head.Restored { // the same indexes can stand for other states
@@ -144,6 +145,11 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 			living = append(living, describe(g))
 		}
 		head.Groups[g.Type]++
+	}
+	for name := range head.Groups {
+		if h := c.History(name); h != nil {
+			head.Histories[name] = backup.HistoryPolicy{Keep: h.Policy().Keep, MaxBytes: h.Policy().Limit, Overridden: h.Overridden}
+		}
 	}
 	if err := refuseWhileRestored(c); err != nil { // one may have begun meanwhile
 		return v, err

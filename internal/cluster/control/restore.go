@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -115,7 +116,13 @@ func (ctl *Restores) addAll(ctx context.Context, chain *backup.Chain, first iden
 		}
 	}
 	var left leftOut
+	var types sync.Map
 	done, err := backup.Restore(ctx, ctl.Exec, chain, o.Partial, o.Selection, func(ctx context.Context, g *backup.Group, state io.Reader) error {
+		if _, seen := types.LoadOrStore(g.Type, nil); !seen {
+			if err := ctl.restoreHistory(ctx, head, g.Type, o.All()); err != nil {
+				return err
+			}
+		}
 		name := cmp.Or(o.As, g.Name)
 		if len(g.Unused) > 0 {
 			if o.As != "" {
@@ -200,6 +207,29 @@ func (ctl *Restores) restoreLimits(ctx context.Context, head *backup.Head) error
 		return nil
 	}
 	_, err := ctl.Router.Propose(ctx, &catalog.SetSettings{Settings: limits})
+	return err
+}
+
+// restoreHistory gives a type the backup's policy if it has none here. Otherwise its objects would keep history that no scan or erase knows of.
+// Only a restore of all groups brings an operator's setting.
+func (ctl *Restores) restoreHistory(ctx context.Context, head *backup.Head, typeName string, all bool) error {
+	h, has := head.Histories[typeName]
+	if !has || !ctl.Versions.AllNewerThanRelease4() {
+		return nil
+	}
+	c, err := ctl.Router.HistoryCatalog(ctx)
+	if err != nil {
+		return err
+	}
+	set, known := &catalog.SetHistory{Type: typeName, Policy: history.Policy{Keep: h.Keep, Limit: h.MaxBytes}}, c.History(typeName)
+	if all && h.Overridden && (known == nil || !known.Overridden) {
+		set.By = catalog.ByOperator
+	} else if known != nil {
+		return nil
+	} else if own, declared := ctl.Router.Histories[typeName]; declared {
+		set.Policy = own
+	}
+	_, err = ctl.Router.Propose(ctx, set)
 	return err
 }
 

@@ -222,6 +222,25 @@ func TestHazard342_AnEmptiedObjectIsThereDuringTheNextRewind(t *testing.T) {
 	}
 }
 
+func TestHazard342_ACancelLeavesNoEndedObjectAwakeAndEmpty(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	r := history.Rewind{Number: 1, To: a.add(3)}
+	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
+		t.Fatal(err)
+	}
+	a.request(HistoryRequest(RewindFreeze, r), 0)
+	life := a.request(HistoryRequest(RewindApply, r), 0).Number
+	if answer := a.request(HistoryRequest(RewindRelease, r), 0); answer.Status != StatusDeclined || answer.Number != life {
+		t.Fatalf("the object does not wait for its wake: %+v", answer)
+	}
+	a.request(Request{Kind: RequestWake, Number: life + 1}, 0)
+	for a.request(HistoryRequest(RewindRelease, r), 0).Status == StatusPending {
+	}
+	if rows := a.Object.Rows().Size("photos").Rows; rows != 3 || a.Object.Blank() || a.Ledger.Frozen() {
+		t.Errorf("%d rows, blank: %t, frozen: %t", rows, a.Object.Blank(), a.Ledger.Frozen())
+	}
+}
+
 func TestHazard342_ACancelWaitsForAnObjectThatIsHalfway(t *testing.T) {
 	a := newAlbum(t, NewestRules)
 	r := history.Rewind{Number: 1, To: a.add(1)}

@@ -26,9 +26,9 @@ const (
 	HistorySettle HistoryVerb = iota // makes the time To readable
 	HistoryDrop                      // drops all changes
 	HistoryFree                      // likewise, for a disk that is short of space
-	RewindRelease
-	RewindFreeze // its answer has the earliest At
-	RewindApply  // its answer has the failure of a step, or StatusDeclined and the life of an object that must first be woken
+	RewindRelease                    // its answer is that of RewindApply, if the object has begun
+	RewindFreeze                     // its answer has the earliest At
+	RewindApply                      // its answer has the failure of a step, or StatusDeclined and the life of an object that must first be woken
 )
 
 // FutureTolerance is how far a time may be ahead of a node's clock, so that a read waits for it and is not refused.
@@ -176,7 +176,7 @@ func (e *evaluator) applyRewind(r history.Rewind) (Answer, error) {
 	if own.Stage == history.Frozen {
 		if l := e.state.Ledger; l.Dormant() {
 			if data, err := h.Before(e.rows, history.After(own.To)).State(nil); err != nil || len(data) > 0 {
-				own.Revives = true
+				own.Revives, own.At, own.FireTimers, own.By = err == nil, max(own.At, r.At), r.FireTimers, r.By
 				return Answer{Status: StatusDeclined, Number: l.Life()}, err
 			}
 			own.Stage = history.Applied
@@ -199,6 +199,11 @@ func (e *evaluator) releaseRewind(number int64) Answer {
 		return Answer{}
 	case last.Runs():
 		return Answer{Status: StatusPending, Body: []byte(last.Failure)}
+	case last.Pending() && last.Revives && e.state.Ledger.Dormant(): // its wake may be in flight, and would leave a new object
+		return Answer{Status: StatusDeclined, Number: e.state.Ledger.Life()}
+	case last.Pending() && last.Revives:
+		last.Stage, h.Floor = history.PuttingRows, max(h.Floor, last.At)
+		return pending
 	}
 	if h.Rewind = (&history.Rewind{Number: number, Stage: history.Released}); e.state.Ledger.Frozen() {
 		e.books().remove(counterFrozen)

@@ -28,7 +28,9 @@ func (tx *Tx) checkPastKeys(t *Table, uses func(*Index) bool) error {
 		return err
 	}
 	checking := Reading(from, checks)
-	err = checking.checkKeys(t, r, uses)
+	err = checking.checkKeys(t, r, func(x *Index) bool {
+		return uses(x) && !tx.past.Lacks(indexSpace(t.Name, x.Name)) // the read itself reports a gap
+	})
 	tx.fits = checking.fits
 	return err
 }

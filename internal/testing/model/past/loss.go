@@ -94,11 +94,6 @@ func (r *runner) loseFleet() {
 	}
 	r.call(r.newCall(r.newOp(r.anyObject(), change{Delete: []int{r.IntN(6)}})))
 	r.catchUp()
-	for node, p := range r.programs { // a backup does not have the policy, so the build must declare it
-		b := p.build
-		b.Forgets = false
-		r.programs[node] = newProgram(r.settings, b)
-	}
 	r.replace("the loss of the fleet", nothing, func() {
 		r.Replace()
 		r.shaken, r.rewinds.began = r.now(), time.Time{}

@@ -111,8 +111,7 @@ func (r *runner) reads(at int64) (jobs []Job) {
 
 // blamesIndex reports whether an error says that an index, which only some builds have, cannot be read as of a time.
 func blamesIndex(text, index string) bool {
-	return strings.Contains(text, `index "`+index+`"`) || strings.Contains(text, "not ready") ||
-		index == valueIndex && strings.Contains(text, "other keys") // the check of the keys takes entries that were dropped since for misfits
+	return strings.Contains(text, `index "`+index+`"`) || strings.Contains(text, "not ready")
 }
 
 // refused checks the error of a call that needs the past of some objects.

@@ -172,9 +172,6 @@ func (r *runner) rewound(w *rewinding, canceled bool) {
 	var places []place
 	real := w.real
 	for _, o := range w.selected {
-		if canceled && o.last().life == ended { // the rewind may have woken it, and then leaves it as a new object
-			o.last().life = unknownLife
-		}
 		got, target := r.present(o), w.targets[o]
 		news := r.news(o, got.Log)
 		// The state shows how many commands came after the rewind.
