@@ -3,6 +3,7 @@ package past
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -94,6 +95,13 @@ func (r *runner) loseFleet() {
 	}
 	r.call(r.newCall(r.newOp(r.anyObject(), change{Delete: []int{r.IntN(6)}})))
 	r.catchUp()
+	// The backup has the policy, unless it has no object.
+	forgets := r.chance(50) && slices.ContainsFunc(r.objects, func(o *object) bool { return !saved[o].blank() })
+	for node, p := range r.programs {
+		b := p.build
+		b.Forgets = forgets
+		r.programs[node] = newProgram(r.settings, b)
+	}
 	r.replace("the loss of the fleet", nothing, func() {
 		r.Replace()
 		r.shaken, r.rewinds.began = r.now(), time.Time{}
