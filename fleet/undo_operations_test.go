@@ -323,3 +323,30 @@ func TestARestoreBringsBackThePolicyOfHistory(t *testing.T) {
 		}
 	})
 }
+
+func TestAShortHistoryFillsAgainAfterItsLimitIsRaised(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		d := newDiaries(group.OnDemand{}, false, func(d *group.Definition[diary]) { d.KeepHistory(time.Minute).MaxHistoryBytes(50_000) })
+		n, wide := fleettest.Start(t, 1, d).Node(0), diaryEdit{Titles: []string{"a"}, Pad: 20_000}
+		isShortAfterAWindow := func() bool {
+			for range 8 {
+				d.must(t, n, "d", wide, wide)
+				time.Sleep(7 * time.Second)
+			}
+			s, err := n.Status(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			return slices.ContainsFunc(s.Problems, func(p view.Problem) bool { return p.Kind == "history_short" })
+		}
+		if !isShortAfterAWindow() {
+			t.Fatal("the history is not reported as short")
+		}
+		if err := n.Undoer().Keep(t.Context(), "diary", &history.Policy{Keep: time.Minute, Limit: 1 << 20}); err != nil {
+			t.Fatal(err)
+		}
+		if isShortAfterAWindow() {
+			t.Error("the history is still reported as short")
+		}
+	})
+}

@@ -177,6 +177,7 @@ var scenarios = map[string]scenario{
 
 // followedElsewhere has the tests of this package and of package fleet that follow a remedy, because the problem cannot be caused from outside.
 var followedElsewhere = map[string]string{
+	"tableProblem: history keep":             "TestAShortHistoryFillsAgainAfterItsLimitIsRaised",
 	"RestoreProblems: backup restore":        "TestHazard63_NothingActsUntilARestoreIsComplete",
 	"RestoreProblems: backup accept":         "TestARestoreIsAcceptedAsItIs",
 	"RestoreProblems: backup resume-effects": "TestHazard63_PausedEffectsDoNotRun",

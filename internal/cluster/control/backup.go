@@ -146,9 +146,9 @@ func (ctl *Backups) attemptBackup(ctx context.Context, b *backupRun) (v backup.V
 		}
 		head.Groups[g.Type]++
 	}
-	for name := range head.Groups {
-		if h := c.History(name); h != nil {
-			head.Histories[name] = backup.HistoryPolicy{Keep: h.Policy().Keep, MaxBytes: h.Policy().Limit, Overridden: h.Overridden}
+	for _, h := range c.AllHistories() {
+		if o.All() || head.Groups[h.Type] > 0 {
+			head.Histories[h.Type] = backup.HistoryPolicy{Keep: h.Policy().Keep, MaxBytes: h.Policy().Limit, Overridden: h.Overridden}
 		}
 	}
 	if err := refuseWhileRestored(c); err != nil { // one may have begun meanwhile

@@ -109,6 +109,11 @@ func (ctl *Restores) addAll(ctx context.Context, chain *backup.Chain, first iden
 		if err := ctl.restoreLimits(ctx, head); err != nil {
 			return view.Restored{}, err
 		}
+		for _, name := range slices.Sorted(maps.Keys(head.Histories)) {
+			if err := ctl.restoreHistory(ctx, head, name, true); err != nil {
+				return view.Restored{}, err
+			}
+		}
 	}
 	if first != 0 {
 		if _, err := ctl.Router.Propose(ctx, &catalog.SkipGroups{Next: first}); err != nil {
@@ -118,11 +123,6 @@ func (ctl *Restores) addAll(ctx context.Context, chain *backup.Chain, first iden
 	var left leftOut
 	var types sync.Map
 	done, err := backup.Restore(ctx, ctl.Exec, chain, o.Partial, o.Selection, func(ctx context.Context, g *backup.Group, state io.Reader) error {
-		if _, seen := types.LoadOrStore(g.Type, nil); !seen {
-			if err := ctl.restoreHistory(ctx, head, g.Type, o.All()); err != nil {
-				return err
-			}
-		}
 		name := cmp.Or(o.As, g.Name)
 		if len(g.Unused) > 0 {
 			if o.As != "" {
@@ -143,6 +143,11 @@ func (ctl *Restores) addAll(ctx context.Context, chain *backup.Chain, first iden
 		err = ctl.addFrom(ctx, head, g, name, state, len(o.Names) == 1 && !o.KeepExisting)
 		if o.KeepExisting && (errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit)) {
 			return left.add(backup.ErrAlready, name)
+		}
+		if !o.All() && (err == nil || errors.Is(err, backup.ErrAlready)) {
+			if _, seen := types.LoadOrStore(g.Type, nil); !seen {
+				err = cmp.Or(ctl.restoreHistory(ctx, head, g.Type, false), err)
+			}
 		}
 		return err
 	})
@@ -214,7 +219,7 @@ func (ctl *Restores) restoreLimits(ctx context.Context, head *backup.Head) error
 // Only a restore of all groups brings an operator's setting.
 func (ctl *Restores) restoreHistory(ctx context.Context, head *backup.Head, typeName string, all bool) error {
 	h, has := head.Histories[typeName]
-	if !has || !ctl.Versions.AllNewerThanRelease4() {
+	if !has || ctl.groups.types[typeName] == nil || !ctl.Versions.AllNewerThanRelease4() {
 		return nil
 	}
 	c, err := ctl.Router.HistoryCatalog(ctx)

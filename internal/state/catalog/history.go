@@ -204,19 +204,22 @@ func (m *Machine) History(typeName string) *History {
 	return nil
 }
 
-// Histories returns those of the types that keep any, by type.
-func (m *Machine) Histories() []*History {
+// AllHistories also returns those of types that keep none.
+func (m *Machine) AllHistories() []*History {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return slices.DeleteFunc(m.sortedHistories(), func(h *History) bool { return !h.Kept() })
+	return m.sortedHistories()
+}
+
+// Histories returns those of the types that keep any, by type.
+func (m *Machine) Histories() []*History {
+	return slices.DeleteFunc(m.AllHistories(), func(h *History) bool { return !h.Kept() })
 }
 
 // HistoryPolicies describes the types whose objects may have history, also if it was turned off lately.
 func (m *Machine) HistoryPolicies(now time.Time) []view.HistoryPolicy {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
 	all := []view.HistoryPolicy{}
-	for _, h := range m.sortedHistories() {
+	for _, h := range m.AllHistories() {
 		if !h.Kept() && h.Lasts <= now.UnixNano() {
 			continue
 		}

@@ -44,9 +44,8 @@ func Owns(space string) bool { return strings.HasPrefix(space, "\x01") }
 // Grows reports whether a space has the changes of the history.
 func Grows(space string) bool { return Owns(space) && space != recordSpace }
 
-// KeysOf names a space without rows. It has a gap whenever the rows of another space may have begun to get other keys: if that was empty, or if a
-// writer drops this one.
-func KeysOf(space string) string { return space + "\x01" }
+// Emptied names a space without rows, which has a gap whenever another space has lost its last row.
+func Emptied(space string) string { return space + "\x01" }
 
 // Kept reports whether rows have a history.
 func Kept(from rows.Reader) bool { return from.Size(recordSpace).Rows > 0 }

@@ -26,10 +26,11 @@ func (r *Record) Before(present rows.Reader, from Position) *Past {
 	return &Past{Reader: present, from: from, segments: r.segmentsFrom(from.Time)}
 }
 
-// Sample returns the same rows with an Err of their own. Together, its scans pass over only so many keys, and then end early.
+// Sample returns the same rows with an Err of their own. A scan that passes over so many keys ends early.
 func (p *Past) Sample(skips int) *Past {
+	skipped := 0
 	return &Past{Reader: p.Reader, from: p.from, segments: p.segments, Skip: func() error {
-		if skips--; skips < 0 {
+		if skipped++; skipped%skips == 0 {
 			return ErrUnknown
 		}
 		return nil

@@ -83,7 +83,7 @@ func (w *Writer) Overwritten(all []Version, from int, at int64, skips func(space
 			}
 			left := w.journal.Size(c.Space).Rows
 			if spaces = append(spaces, c.Space); left == 0 {
-				gaps = append(gaps, KeysOf(c.Space))
+				gaps = append(gaps, Emptied(c.Space))
 			}
 			if c.Before.Rows != left {
 				all = append(all, Version{Space: sizeSpace, Key: []byte(c.Space), Old: binary.AppendVarint(binary.AppendVarint(nil, c.Before.Rows), c.Before.Bytes)})

@@ -109,15 +109,19 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 			items = nil
 		}
 	}
+	itemsFirst := s.itemsWaited && len(items) > 0
 	if head == nil || !s.Ledger.Dormant() {
 		e.staysFree = e.heldUp()
 		e.openHistory(items)
 		e.keepUp(items)
 		e.takeUsage()
 		l.Observer.Prepared()
-		e.fireTimers()
+		if !itemsFirst {
+			e.fireTimers()
+		}
 	}
-	for ; e.Items < len(items) && (e.Items == 0 && !e.crowded() || !e.full() && !l.Observer.Overdue()) && e.admits(&items[e.Items]); e.Items++ {
+	s.itemsWaited = len(items) > 0 && !itemsFirst && e.putsOffItems()
+	for ; e.Items < len(items) && (e.Items == 0 && !s.itemsWaited || !e.full() && !l.Observer.Overdue()) && e.admits(&items[e.Items]); e.Items++ {
 		e.evaluate(&items[e.Items])
 		l.Observer.Evaluated(e.Items, e.takeUsage())
 	}

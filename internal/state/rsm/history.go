@@ -134,8 +134,8 @@ func (e *evaluator) openHistory(items []Item) {
 	}
 }
 
-// crowded reports whether timers have used so much of the entry that the versions of a large command might not fit.
-func (e *evaluator) crowded() bool {
+// putsOffItems reports whether timers have used so much of the entry that the versions of a large command might not fit. The next entry then fires none.
+func (e *evaluator) putsOffItems() bool {
 	return e.history != nil && e.Timers > 0 && e.rows.Len() > 8*BatchBytes
 }
 
@@ -150,7 +150,7 @@ func (e *evaluator) adoptHistory() {
 	h, s := e.history, e.state
 	h.Floor = max(h.Floor, s.Created)
 	h.Owner, h.Since, h.Cause, h.Policy.Epoch = s.owner(), h.Floor, history.Restored, 0
-	if h.Rewind.Runs() {
+	if e.resumeRevival() || h.Rewind.Runs() {
 		h.Rewind.Orphan = true
 		e.books().setNumber(counterFrozen, 1)
 	} else if h.Rewind = nil; s.Ledger.Frozen() {

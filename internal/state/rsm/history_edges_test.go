@@ -3,6 +3,7 @@ package rsm
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -43,6 +44,10 @@ func TestHazard340_AChangedKeyFunctionHidesNoOldRow(t *testing.T) {
 			_, err = users.In(m).Delete("Ann")
 		case "rekey":
 			_, err = users.In(m).Rekey("", func(kept, _ user) (user, error) { return kept, nil })
+		case "many": // a sample of the past gives up before it has passed them
+			for i := 0; i < 5000 && err == nil; i++ {
+				err = users.In(m).Put(user{fmt.Sprint("b", i), "red"})
+			}
 		default:
 			err = users.In(m).Put(user{what, "Red"})
 		}
@@ -53,7 +58,7 @@ func TestHazard340_AChangedKeyFunctionHidesNoOldRow(t *testing.T) {
 		_, tagged, other := tags.In(m).Get(byTag("Red"))
 		return named && tagged, errors.Join(err, other)
 	})
-	for _, story := range []string{"names rekey", "delete names", "delete names bob", "delete tags", "delete tags bob", "delete bob"} {
+	for _, story := range []string{"names rekey", "delete names", "delete names bob", "delete names many", "delete tags", "delete tags bob", "delete bob"} {
 		byName, byTag = strings.Clone, strings.Clone
 		a := newAlbumOf(t, d, NewestRules)
 		call(a, do, "Ann")
@@ -135,6 +140,66 @@ func TestALargeTimerAndALargeCommandEachKeepTheirHistory(t *testing.T) {
 	call(a, put, 5)
 	if r := a.Object.History(); r.Since != 0 || a.Object.Rows().Size("blobs").Rows != 5 {
 		t.Errorf("the history begins at %d, because %v", r.Since, r.Cause)
+	}
+}
+
+func TestLargeTimersDoNotStarveCommands(t *testing.T) {
+	d := group.DefineObject("churn", func() *int { return new(int) }).KeepHistory(time.Hour)
+	blobs := group.Table(d, "blobs", func(b []byte) byte { return b[0] })
+	var churn *group.Operation[int, group.None, int]
+	churn = group.CommandWithMeta(d, "churn", func(m group.Meta, round *int, _ group.None) (_ int, err error) {
+		*round++
+		for i := byte(0); i < 3 && err == nil; i++ {
+			b := make([]byte, 1_000_000)
+			_, _ = rand.NewChaCha8([32]byte{byte(*round)}).Read(b[1:])
+			b[0] = i
+			err = blobs.In(m).Put(b)
+		}
+		if *round < 8 {
+			err = errors.Join(err, churn.Schedule(m, "", m.Time, group.None{}))
+		}
+		return 0, err
+	})
+	var seen int
+	look := group.Command(d, "look", func(round *int, _ group.None) (int, error) { seen = *round; return 0, nil })
+	a := newAlbumOf(t, d, NewestRules)
+	call(a, churn, group.None{})
+	if call(a, look, group.None{}); seen != 2 {
+		t.Errorf("the command has waited for %d rounds", seen)
+	}
+}
+
+func TestAnAbandonedRevivalIsFinished(t *testing.T) {
+	for _, by := range []string{"a later rewind", "a restore"} {
+		a := newAlbum(t, NewestRules)
+		r := history.Rewind{Number: 1, To: a.add(3)}
+		if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
+			t.Fatal(err)
+		}
+		a.request(HistoryRequest(RewindFreeze, r), 0)
+		a.request(Request{Kind: RequestWake, Number: a.request(HistoryRequest(RewindApply, r), 0).Number + 1}, 0)
+		if r.Number++; by == "a restore" {
+			a.Group++
+			a.run(Item{Kind: ItemTime})
+		} else {
+			for a.request(HistoryRequest(RewindFreeze, r), 0).Status == StatusPending {
+			}
+		}
+		if rows := a.Object.Rows().Size("photos").Rows; rows != 3 || a.Object.Blank() {
+			t.Errorf("after %s there are %d rows", by, rows)
+		}
+	}
+}
+
+func TestAReleaseSaysThatItWaitsForAFullDisk(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	r := history.Rewind{Number: 1, To: a.add(1)}
+	a.add(5000)
+	a.request(HistoryRequest(RewindFreeze, r), 0)
+	a.request(HistoryRequest(RewindApply, r), 0)
+	a.leader.DiskFull = true
+	if answer := a.request(HistoryRequest(RewindRelease, r), 0); answer.Status != StatusPending || !strings.Contains(string(answer.Body), "full") {
+		t.Errorf("%+v", answer)
 	}
 }
 

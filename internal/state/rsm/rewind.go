@@ -156,7 +156,7 @@ func (e *evaluator) freeze(r history.Rewind) (Answer, error) {
 		return Answer{}, fmt.Errorf("%w: it has taken part in a later rewind", group.ErrInvalidArgument)
 	case last != nil && last.Number == r.Number:
 		return Answer{Number: uint64(last.At)}, nil
-	case last.Runs() || h.Burying:
+	case e.resumeRevival() || last.Runs() || h.Burying:
 		return pending, nil
 	}
 	if err := h.Covers(r.To); err != nil {
@@ -197,18 +197,28 @@ func (e *evaluator) releaseRewind(number int64) Answer {
 	switch last := h.Rewind; {
 	case last != nil && last.Number > number:
 		return Answer{}
-	case last.Runs():
+	case e.resumeRevival() || last.Runs():
+		if e.leader.DiskFull { // so the steps wait
+			return Answer{Status: StatusPending, Body: []byte("its leader's disk is full")}
+		}
 		return Answer{Status: StatusPending, Body: []byte(last.Failure)}
-	case last.Pending() && last.Revives && e.state.Ledger.Dormant(): // its wake may be in flight, and would leave a new object
+	case last.Pending() && last.Revives: // its wake may be in flight
 		return Answer{Status: StatusDeclined, Number: e.state.Ledger.Life()}
-	case last.Pending() && last.Revives:
-		last.Stage, h.Floor = history.PuttingRows, max(h.Floor, last.At)
-		return pending
 	}
 	if h.Rewind = (&history.Rewind{Number: number, Stage: history.Released}); e.state.Ledger.Frozen() {
 		e.books().remove(counterFrozen)
 	}
 	return Answer{}
+}
+
+// resumeRevival begins the steps in an object that a rewind has woken and then abandoned. It would otherwise be left as a new one.
+func (e *evaluator) resumeRevival() bool {
+	h, r := e.history, e.history.Rewind
+	if r == nil || r.Stage != history.Frozen || !r.Revives || e.state.Ledger.Dormant() {
+		return false
+	}
+	r.Stage, h.Floor = history.PuttingRows, max(h.Floor, r.At)
+	return true
 }
 
 // stepRewind goes on until the entry is large enough. A step that fails leaves only its Failure.
@@ -273,7 +283,7 @@ func (e *evaluator) rewindTimers(r *history.Rewind, past *history.Past) (more bo
 	}
 	n := 0
 	for w := range past.Written(history.TimerSpace, rest) {
-		if n++; n > 1 && (n > buriedRows || e.full() || len(e.requests) > BatchBytes || e.leader.Observer.Overdue()) {
+		if n++; n > 1 && (n > buriedRows || e.full() || len(e.requests) > BatchBytes) {
 			return true
 		}
 		operation, key := timerNamed(w.Key)

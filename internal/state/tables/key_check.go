@@ -246,7 +246,7 @@ func sampleOf(from rows.Reader, space string, all bool) []pair {
 	sample, _ := fetch(nil, from, space, everything, sampleEnd)
 	last, _ := fetch(nil, from, space, rows.Range{Reverse: true}, sampleEnd)
 	if len(sample) == 0 || len(last) == 0 {
-		return nil
+		return append(sample, last...)
 	}
 	low, high := sample[0].key, last[0].key
 	common := 0

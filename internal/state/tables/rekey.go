@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/raftfleet/raftfleet/internal/state/codec"
-	"github.com/raftfleet/raftfleet/internal/state/history"
 )
 
 // A Merge returns the row that replaces two with the same key. kept has that key already. carried is as for Put.
@@ -39,7 +38,7 @@ func (tx *Tx) moveFrom(t *Table, key []byte, merge Merge, checks *KeyChecks) err
 	moved, to, err := tx.takeMisfit(t, key)
 	for moved != nil && err == nil {
 		if checks.distrust(); tx.leader.KeepsHistory {
-			tx.leader.Journal.Drop(history.KeysOf(t.Name))
+			tx.leader.Journal.Drop(rekeyedSpace(t.Name))
 		}
 		displaced, displacedTo, err := tx.takeMisfit(t, to.Primary)
 		if err != nil {

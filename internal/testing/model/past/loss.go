@@ -3,7 +3,6 @@ package past
 import (
 	"bytes"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -95,8 +94,7 @@ func (r *runner) loseFleet() {
 	}
 	r.call(r.newCall(r.newOp(r.anyObject(), change{Delete: []int{r.IntN(6)}})))
 	r.catchUp()
-	// The backup has the policy, unless it has no object.
-	forgets := r.chance(50) && slices.ContainsFunc(r.objects, func(o *object) bool { return !saved[o].blank() })
+	forgets := r.chance(50) // the backup has the policy
 	for node, p := range r.programs {
 		b := p.build
 		b.Forgets = forgets
