@@ -126,7 +126,7 @@ func (p *press) expectSpaceBack(node int) {
 	p.Advance(45 * time.Minute)
 	eventually(p.t, "the space is free", func() bool { _, size := p.files(node, "*.sst"); return size < editionLimit/4 })
 	eventually(p.t, "all old segments are trimmed", func() bool { return !p.history().Since.Before(p.times[last]) })
-	p.expectPast(node, last, "left the window", group.Local())
+	p.expectPast(node, last+1, "left the window", group.Local())
 }
 
 func TestHistoryOnDiskIsMovedBackedUpAndTrimmed(t *testing.T) {
