@@ -73,10 +73,18 @@ func TestTheNameOfAGroupThatLingersCanBeAddedAgain(t *testing.T) {
 		if err := next.add(); err != nil {
 			t.Fatalf("group %d: %v", i, err)
 		}
-		if got, err := next.jars.add.Call(ctx, f.Node(1), "jar", 0); got != next.coins || err != nil {
+		// Another node may still send to the replaced group. If that is deleted before it answers, the outcome is unknown.
+		add := func(node, coins int, opts ...group.CallOption) (int, error) {
+			got, err := next.jars.add.Call(ctx, f.Node(node), "jar", coins, opts...)
+			if errors.Is(err, group.ErrNoGroup) && group.OutcomeOf(err) == group.Unknown {
+				return next.jars.add.Call(ctx, f.Node(node), "jar", coins, opts...)
+			}
+			return got, err
+		}
+		if got, err := add(1, 0); got != next.coins || err != nil {
 			t.Fatalf("group %d begins with %d coins: %v", i, got, err)
 		}
-		if got, err := next.jars.add.Call(ctx, f.Node(2), "jar", 5, group.WithKey("0")); got != 5 || err != nil {
+		if got, err := add(2, 5, group.WithKey("0")); got != 5 || err != nil {
 			t.Fatalf("group %d answers the first key with %d: %v", i, got, err)
 		}
 		if err := n.AddConsensusGroup(ctx, "jar", 3, next.jars); !errors.Is(err, fleet.ErrGroupExists) {
