@@ -109,7 +109,7 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 			items = nil
 		}
 	}
-	itemsFirst := s.itemsWaited && len(items) > 0
+	itemsFirst := s.Object != nil && s.Object.itemsWaited && len(items) > 0
 	if head == nil || !s.Ledger.Dormant() {
 		e.staysFree = e.heldUp()
 		e.openHistory(items)
@@ -120,8 +120,11 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 			e.fireTimers()
 		}
 	}
-	s.itemsWaited = len(items) > 0 && !itemsFirst && e.putsOffItems()
-	for ; e.Items < len(items) && (e.Items == 0 && !s.itemsWaited || !e.full() && !l.Observer.Overdue()) && e.admits(&items[e.Items]); e.Items++ {
+	itemsWait := len(items) > 0 && !itemsFirst && e.putsOffItems()
+	if s.Object != nil {
+		s.Object.itemsWaited = itemsWait
+	}
+	for ; e.Items < len(items) && (e.Items == 0 && !itemsWait || !e.full() && !l.Observer.Overdue()) && e.admits(&items[e.Items]); e.Items++ {
 		e.evaluate(&items[e.Items])
 		l.Observer.Evaluated(e.Items, e.takeUsage())
 	}

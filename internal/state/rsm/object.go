@@ -28,7 +28,8 @@ type Object struct {
 	drift atomic.Pointer[typedef.Drift] // of data, if it was decoded
 	keys  atomic.Pointer[tables.KeyChecks]
 
-	evaluated bool // this build has computed the next entry, so the drift stays
+	evaluated   bool // this build has computed the next entry, so the drift stays
+	itemsWaited bool // for the timers of the last evaluation, see putsOffItems
 }
 
 // decoded is a machine with the state that data holds.

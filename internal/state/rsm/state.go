@@ -48,12 +48,11 @@ type State struct {
 	machine *instance // of a state machine. Both are nil before Begin or Restore
 	Build   Build
 
-	begun       uint64 // index of the last entry whose commands the machine got
-	sessions    *Sessions
-	rehearsal   *rehearsal // of the lock, on the leader
-	unreadable  []string   // operations with a timer that this build cannot run
-	itemsWaited bool       // for the timers of the last evaluation, see putsOffItems
-	running     command
+	begun      uint64 // index of the last entry whose commands the machine got
+	sessions   *Sessions
+	rehearsal  *rehearsal // of the lock, on the leader
+	unreadable []string   // operations with a timer that this build cannot run
+	running    command
 }
 
 // Init forgets everything. The state continues from an index and a time, and has no machine until Begin or Restore.
