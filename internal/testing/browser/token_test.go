@@ -42,7 +42,8 @@ func TestTokens(t *testing.T) {
 	login("a-token-for-the-screen")
 	p.await("a node, only to look at", `document.querySelector('[aria-label="If it stopped now"] [data-copy]') && !document.querySelector('[data-path]')`)
 
-	p.run(`sessionStorage.clear(); location.reload()`)
+	p.run(`sessionStorage.clear()`)
+	p.do(chromedp.Reload()) // it waits for the new page
 	login("a-token-for-eve-only")
 	p.await("a button", `document.querySelector('[data-path="nodes/b/drain"]')`)
 	p.run(`document.querySelector('[data-path="nodes/b/drain"]').click()`)
