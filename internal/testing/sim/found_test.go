@@ -36,6 +36,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Fleets, 1787432972}, // the check expected a node whose database was set back to remember a later start of another
 		{Groups, 5103105},    // all clocks were set forward by an hour during a pause, and the check took an earlier time for a wrong one
 		{Groups, 562},        // a node went on after its log had failed to delete an orphan
+		{Groups, 6601045},    // the simulator let a load wait for slow applies in the election after the healing, too
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute

@@ -217,7 +217,8 @@ func (n *node) expectApply() {
 func (n *node) apply() bool {
 	n.applyDue = false
 	// Loads have workers of their own. While elections are timed, they must not wait for a member that applies slowly.
-	if n.host == nil || !(n.w.degraded && n.host.StepLoad()) && !n.host.StepApply() {
+	timed := n.w.degraded || n.w.electing
+	if n.host == nil || !(timed && n.host.StepLoad()) && !n.host.StepApply() {
 		return false
 	}
 	n.busy()
