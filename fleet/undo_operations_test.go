@@ -91,9 +91,9 @@ func TestHistoryIsRefusedUntilTheLastNodeOfRelease4IsUpgraded(t *testing.T) {
 			return engine.NewHost(c)
 		}})
 		n := f.start(1, deps.Node{})
-		f.start(2, deps.Node{})
+		third := f.start(2, deps.Node{})
 		noErrors(t, n.AddConsensusGroup(ctx, "counter", 3, counterType))
-		time.Sleep(10 * time.Second) // the catalog gets its voters
+		awaitVoters(t, []*fleet.Node{n, old, third})
 		early := d.must(t, n, "d", titles("a"))
 
 		refused, undoer := make(map[string]error), n.Undoer()
@@ -113,7 +113,10 @@ func TestHistoryIsRefusedUntilTheLastNodeOfRelease4IsUpgraded(t *testing.T) {
 
 		noErrors(t, old.Close())
 		f.start(0, deps.Node{})
-		time.Sleep(15 * time.Second) // the cluster version rises
+		eventually(t, "the cluster version has risen", func() bool {
+			s, err := n.Status(ctx)
+			return err == nil && s.ClusterVersion >= rsm.HistoryRules
+		})
 		upgraded := d.must(t, n, "d", titles("b"))
 		d.must(t, n, "d", titles("c"))
 		if r := rewind(t, n, view.RewindOptions{Name: "d", To: upgraded}); r.Failure != "" {
@@ -130,9 +133,8 @@ func TestADropThatReachesOnlySomeObjectsHasAnUnknownOutcome(t *testing.T) {
 		f := newPartsFleet(t, d)
 		var admin http.Handler
 		n := f.start(0, deps.Node{Admin: func(h http.Handler) { admin = h }})
-		f.start(1, deps.Node{})
-		stops := f.start(2, deps.Node{})
-		time.Sleep(10 * time.Second) // the catalog gets its voters
+		stays, stops := f.start(1, deps.Node{}), f.start(2, deps.Node{})
+		awaitVoters(t, []*fleet.Node{n, stays, stops})
 		down := d.diaryOn(t, n, "d/down", func(id fleet.NodeID) bool { return id == stops.ID() })
 		up := d.diaryOn(t, n, "d/up", func(id fleet.NodeID) bool { return id != stops.ID() })
 		before := d.must(t, n, up)

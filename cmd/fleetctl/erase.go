@@ -116,7 +116,7 @@ func (a *app) printErase(p view.Erase) error {
 	}
 	defer func() {
 		for _, h := range p.History {
-			when := cmp.Or(textIf(h.Keep == 0, "before their history was turned off"), "in the last "+span(h.Keep*5/4)+", or more if they are idle")
+			when := cmp.Or(textIf(h.Keep == 0, "before their history was turned off"), "in the last "+span(h.Keep*5/4)+", or earlier if they are idle or their window was longer")
 			a.say(nil, "history remains: objects of type %s may hold what was deleted or overwritten %s, except where fleetctl erase --history has dropped it", h.Type, when)
 		}
 	}()

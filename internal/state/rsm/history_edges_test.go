@@ -79,6 +79,46 @@ func TestHazard340_AChangedKeyFunctionHidesNoOldRow(t *testing.T) {
 	}
 }
 
+// The present rows do not show such a change, so only the old rows themselves can.
+func TestAKeyFunctionThatChangedOnlyForDeletedRows(t *testing.T) {
+	key := strings.Clone
+	d := group.DefineObject("users", func() *int { return new(int) }).KeepHistory(time.Hour)
+	users := group.Table(d, "users", func(name string) string { return key(name) })
+	put := group.CommandWithMeta(d, "put", func(m group.Meta, _ *int, name string) (int, error) { return 0, users.In(m).Put(name) })
+	remove := group.CommandWithMeta(d, "remove", func(m group.Meta, _ *int, name string) (bool, error) { return users.In(m).Delete(name) })
+	has := group.QueryWithMeta(d, "has", func(m group.Meta, _ *int, name string) (bool, error) {
+		_, found, err := users.In(m).Get(name)
+		return found, err
+	})
+	list := group.QueryWithMeta(d, "list", func(m group.Meta, _ *int, _ group.None) (names []string, _ error) {
+		for name, err := range users.In(m).All() {
+			if err != nil {
+				return nil, err
+			}
+			names = append(names, name)
+		}
+		return names, nil
+	})
+	a := newAlbumOf(t, d, NewestRules)
+	call(a, put, "Ann")
+	call(a, put, "bob")
+	then := pastCaller{a, a.now}
+	call(a, remove, "Ann")
+	key = strings.ToLower
+
+	if names, err := list.Call(t.Context(), then, "a", group.None{}); !errors.Is(err, group.ErrNoHistory) {
+		t.Errorf("a scan gives %q: %v", names, err)
+	}
+	if found, err := has.Call(t.Context(), then, "a", "Ann"); !errors.Is(err, group.ErrNoHistory) {
+		t.Errorf("the old key gives %t: %v", found, err)
+	}
+	for name, want := range map[string]bool{"ann": false, "bob": true} {
+		if found, err := has.Call(t.Context(), then, "a", name); found != want || err != nil {
+			t.Errorf("%s gives %t: %v", name, found, err)
+		}
+	}
+}
+
 func TestATimeOutsideTheWindowIsRefusedBeforeItIsTrimmed(t *testing.T) {
 	a := newAlbum(t, NewestRules)
 	first := a.add(1)
