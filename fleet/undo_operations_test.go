@@ -326,6 +326,37 @@ func TestARestoreBringsBackThePolicyOfHistory(t *testing.T) {
 	})
 }
 
+func TestARestoreOfOneObjectSetsThePolicyBeforeTheObjectServes(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		notes := group.DefineObject("note", func() *int { return new(int) }).OnDemand(group.OnDemand{})
+		write := group.Command0(notes, "write", func(n *int) (int, error) { *n++; return *n, nil })
+		n, ctx := fleettest.Start(t, 1, notes).Node(0), t.Context()
+		var file bytes.Buffer
+		keeping := n.Undoer().Keep(ctx, "note", &history.Policy{Keep: time.Hour})
+		_, writing := write.Call(ctx, n, "a")
+		_, saving := n.Backup(ctx, &file, view.BackupOptions{})
+		noErrors(t, keeping, writing, saving)
+
+		n = fleettest.Start(t, 3, notes).Node(0)
+		restored := make(chan error, 1)
+		go func() {
+			_, err := n.Restore(ctx, &file, view.RestoreOptions{Selection: view.Selection{Names: []string{"a"}}})
+			restored <- err
+		}()
+		for local := n.Undoer().Router.Catalog; ; {
+			changed, c := local.Changed(), local.Load()
+			if _, added := c.Group("a"); added {
+				if c.History("note") == nil {
+					t.Error("if the restore stopped now, no erase would know of the object's history")
+				}
+				break
+			}
+			<-changed
+		}
+		noErrors(t, <-restored)
+	})
+}
+
 func TestAShortHistoryFillsAgainAfterItsLimitIsRaised(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		d := newDiaries(group.OnDemand{}, false, func(d *group.Definition[diary]) { d.KeepHistory(time.Minute).MaxHistoryBytes(50_000) })

@@ -140,6 +140,11 @@ func (ctl *Restores) addAll(ctx context.Context, chain *backup.Chain, first iden
 				return err
 			}
 		}
+		if !o.All() && ctl.wouldLackHistory(name, g.Type) { // the policy comes first, since the restore may stop at any point
+			if err := ctl.restoreHistory(ctx, head, g.Type, false); err != nil {
+				return err
+			}
+		}
 		err = ctl.addFrom(ctx, head, g, name, state, len(o.Names) == 1 && !o.KeepExisting)
 		if o.KeepExisting && (errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit)) {
 			return left.add(backup.ErrAlready, name)
@@ -213,6 +218,16 @@ func (ctl *Restores) restoreLimits(ctx context.Context, head *backup.Head) error
 	}
 	_, err := ctl.Router.Propose(ctx, &catalog.SetSettings{Settings: limits})
 	return err
+}
+
+// wouldLackHistory reports whether a name is free for a group whose type has no policy. A restore that is refused must not set one.
+func (ctl *Restores) wouldLackHistory(name, typeName string) bool {
+	c := ctl.Catalog.Load()
+	if c == nil || c.History(typeName) != nil {
+		return false
+	}
+	g, taken := c.Find(name)
+	return !taken || g.Unused() || g.Lingers()
 }
 
 // restoreHistory gives a type the backup's policy if it has none here. Otherwise its objects would keep history that no scan or erase knows of.

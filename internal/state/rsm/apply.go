@@ -43,6 +43,9 @@ type Consumer interface{ Release(*Output) }
 // Pass moves over an entry that has no batch.
 func (s *State) Pass(index uint64) {
 	s.Object.followKeyChecks() // each leader begins with such an entry
+	if s.Object != nil {
+		s.Object.itemsWaited = false
+	}
 	s.reach(index)
 }
 

@@ -121,10 +121,10 @@ func (h *History) Rewinding(to int64, fireTimers bool, now int64) iter.Seq2[Diff
 			return
 		}
 		for _, t := range all {
-			for w, err := range t.CheckRewind(past) {
+			for w, err := range t.Check(past, h.Rewind.Pending()) {
 				var d Difference
 				if err = cmp.Or(err, past.Err()); w.Changed {
-					d = Difference{Space: t.Name, Key: tables.ShowKey(t.KeyShape, w.Key), Old: h.Rows.Get(t.Name, w.Key), New: w.Old}
+					d = Difference{Space: t.Name, Key: tables.ShowKey(t.Table.KeyShape, w.Key), Old: h.Rows.Get(t.Name, w.Key), New: w.Old}
 				}
 				if !yield(d, err) || err != nil {
 					return

@@ -369,6 +369,8 @@ func (s *State) historyDue() int64 {
 	switch after := s.Build.RemoveAfter(); {
 	case r.Burying, r.Rewind.Runs() && r.Rewind.Failure == "", s.Ledger.Frozen() && r.Owner != s.owner():
 		return s.Time
+	case r.Rewind.Runs(): // a step has failed, and nobody else may ask for it again
+		return s.Time + int64(time.Minute)
 	case r.Rewind.Pending(), at == 0:
 		return 0
 	case full:

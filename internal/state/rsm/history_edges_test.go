@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/tables"
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
@@ -231,15 +232,79 @@ func TestAnAbandonedRevivalIsFinished(t *testing.T) {
 	}
 }
 
-func TestAReleaseSaysThatItWaitsForAFullDisk(t *testing.T) {
+func TestAReleaseAndALaterRewindSayThatTheyWaitForAFullDisk(t *testing.T) {
 	a := newAlbum(t, NewestRules)
 	r := history.Rewind{Number: 1, To: a.add(1)}
 	a.add(5000)
 	a.request(HistoryRequest(RewindFreeze, r), 0)
 	a.request(HistoryRequest(RewindApply, r), 0)
 	a.leader.DiskFull = true
-	if answer := a.request(HistoryRequest(RewindRelease, r), 0); answer.Status != StatusPending || !strings.Contains(string(answer.Body), "full") {
-		t.Errorf("%+v", answer)
+	for _, request := range []Request{HistoryRequest(RewindRelease, r), HistoryRequest(RewindFreeze, history.Rewind{Number: 2, To: r.To})} {
+		if answer := a.request(request, 0); answer.Status != StatusPending || !strings.Contains(string(answer.Body), "full") {
+			t.Errorf("request %d: %+v", request.Number, answer)
+		}
+	}
+}
+
+func TestAStepOfARewindReadsOnlyAPartOfATableThatTheBuildLacks(t *testing.T) {
+	for _, changed := range []bool{false, true} {
+		a := newAlbum(t, NewestRules)
+		to := a.add(5000)
+		if changed {
+			a.add(1)
+		}
+		r := a.Object.History()
+		r.Segments[0].Last = a.now + 1 // as after a later change in another table
+		past := r.Before(a.Object.Rows(), history.After(to))
+		all, err := new(tables.Schema).Rewound(past)
+		if err != nil || len(all) != 1 {
+			t.Fatalf("the tables are %v: %v", all, err)
+		}
+		e := evaluator{trial: trial{state: &a.State}}
+		tx, steps := e.writing().Begin(new(tables.Schema)), 1
+		cursor, err := tx.PutBack(all[0], past, nil)
+		for ; cursor != nil; steps++ {
+			cursor, err = tx.PutBack(all[0], past, cursor)
+		}
+		var refused error
+		for _, refused = range all[0].Check(past, false) {
+		}
+		if steps < 5 || errors.Is(err, tables.ErrMismatch) != changed || errors.Is(refused, tables.ErrMismatch) != changed {
+			t.Errorf("changed is %t: %d steps end with %v, and the check with %v", changed, steps, err, refused)
+		}
+	}
+}
+
+func TestANewLeaderFiresOverdueTimersBeforeCommands(t *testing.T) {
+	d := group.DefineObject("lease", func() *bool { return new(bool) }).KeepHistory(time.Hour)
+	blobs := group.Table(d, "blobs", func(b []byte) byte { return b[0] })
+	fill := group.CommandWithMeta(d, "fill", func(m group.Meta, _ *bool, _ group.None) (_ int, err error) {
+		for i := byte(0); i < 5 && err == nil; i++ {
+			b := make([]byte, 1_000_000)
+			_, _ = rand.NewChaCha8([32]byte{i}).Read(b)
+			b[0] = i
+			err = blobs.In(m).Put(b)
+		}
+		return 0, err
+	})
+	expire := group.Command(d, "expire", func(expired *bool, _ group.None) (int, error) { *expired = true; return 0, nil })
+	set := group.CommandWithMeta(d, "set", func(m group.Meta, _ *bool, _ group.None) (int, error) {
+		return 0, errors.Join(fill.Schedule(m, "", m.Time, group.None{}), expire.Schedule(m, "", m.Time.Add(time.Minute), group.None{}))
+	})
+	look := group.Command(d, "look", func(expired *bool, _ group.None) (bool, error) { return *expired, nil })
+	a := newAlbumOf(t, d, NewestRules)
+	call(a, set, group.None{})
+	e, err := a.EvaluateAs(a.leader, a.now+1, []Item{{Kind: ItemTime}}, false)
+	if err != nil || e.Items != 0 {
+		t.Fatalf("the item has not waited for the large timer: %v", err)
+	}
+	if err := a.Apply(a.Index+1, e.Entry, a); err != nil {
+		t.Fatal(err)
+	}
+	a.Pass(a.Index + 1) // the first entry of a leader
+	a.now += int64(10 * time.Minute)
+	if expired, err := look.Call(t.Context(), a, "a", group.None{}); !expired {
+		t.Errorf("the command has run before a timer that was due 9 minutes earlier: %v", err)
 	}
 }
 

@@ -156,7 +156,9 @@ func (e *evaluator) freeze(r history.Rewind) (Answer, error) {
 		return Answer{}, fmt.Errorf("%w: it has taken part in a later rewind", group.ErrInvalidArgument)
 	case last != nil && last.Number == r.Number:
 		return Answer{Number: uint64(last.At)}, nil
-	case e.resumeRevival() || last.Runs() || h.Burying:
+	case e.resumeRevival() || last.Runs():
+		return e.awaitSteps(), nil
+	case h.Burying:
 		return pending, nil
 	}
 	if err := h.Covers(r.To); err != nil {
@@ -198,10 +200,7 @@ func (e *evaluator) releaseRewind(number int64) Answer {
 	case last != nil && last.Number > number:
 		return Answer{}
 	case e.resumeRevival() || last.Runs():
-		if e.leader.DiskFull { // so the steps wait
-			return Answer{Status: StatusPending, Body: []byte("its leader's disk is full")}
-		}
-		return Answer{Status: StatusPending, Body: []byte(last.Failure)}
+		return e.awaitSteps()
 	case last.Pending() && last.Revives: // its wake may be in flight
 		return Answer{Status: StatusDeclined, Number: e.state.Ledger.Life()}
 	}
@@ -209,6 +208,14 @@ func (e *evaluator) releaseRewind(number int64) Answer {
 		e.books().remove(counterFrozen)
 	}
 	return Answer{}
+}
+
+// awaitSteps returns the answer of an object whose rewind is running. It has the reason if the rewind makes no progress.
+func (e *evaluator) awaitSteps() Answer {
+	if e.leader.DiskFull {
+		return Answer{Status: StatusPending, Body: []byte("its leader's disk is full")}
+	}
+	return Answer{Status: StatusPending, Body: []byte(e.history.Rewind.Failure)}
 }
 
 // resumeRevival begins the steps in an object that a rewind has woken and then abandoned. It would otherwise be left as a new one.
@@ -238,7 +245,7 @@ func (e *evaluator) stepRewind() {
 		default:
 			var data []byte
 			if data, err = past.State(e.data); err == nil {
-				e.setData(data, false)
+				e.setUndecoded(data)
 			}
 		}
 		if !more {

@@ -250,7 +250,7 @@ func (e *evaluator) commit(l *Lock) {
 	} else if len(l.Change) > 0 {
 		var data []byte
 		if data, err = delta.Apply(e.data, l.Change, maxObjectBytes); err == nil {
-			e.setData(data, false)
+			e.setUndecoded(data)
 		}
 	}
 	if err = errors.Join(err, carryOut(l.Requests, &e.trial)); err != nil {

@@ -60,6 +60,14 @@ func (t *trial) setData(data []byte, owned bool) {
 	t.data, t.owned, t.next, t.states = data, owned, nil, t.states+1
 }
 
+// setUndecoded sets a state that this build has not computed. What is known about the drift of the former state does not hold for it.
+func (t *trial) setUndecoded(data []byte) {
+	t.setData(data, false)
+	if o := t.state.Object; o != nil {
+		o.evaluated = false
+	}
+}
+
 // rollBack undoes the changes after a mark.
 func (t *trial) rollBack(to mark) {
 	for _, undo := range slices.Backward(t.undo[to.undo:]) {

@@ -30,8 +30,14 @@ func TableShape(past *history.Past, space string) (string, bool) {
 	return shape, err == nil && shape != "" && !isStream(shape)
 }
 
-// Rewound returns the tables whose rows a rewind puts back, by name. It fails for one that has changed, and that this build cannot write.
-func (s *Schema) Rewound(past *history.Past) (all []*Table, err error) {
+// A RewoundTable is a table whose rows a rewind puts back. If this build lacks it, the rewind fails at its first changed row.
+type RewoundTable struct {
+	Name  string
+	Table *Table // nil if this build lacks it
+}
+
+// Rewound returns the tables of a rewind, by name.
+func (s *Schema) Rewound(past *history.Past) (all []RewoundTable, err error) {
 	names := make(map[string]bool)
 	for _, from := range []rows.Source{past, past.Reader} {
 		for name := range from.Scan(recordSpace, everything) {
@@ -44,27 +50,16 @@ func (s *Schema) Rewound(past *history.Past) (all []*Table, err error) {
 		case !isTable:
 		case t != nil && past.Lacks(name):
 			return nil, fmt.Errorf("table %q was dropped after that time: %w", name, history.ErrUnknown)
-		case t != nil:
-			all = append(all, t)
-		case !past.Lacks(name) && !slices.Contains(s.Dropped, name) && hasChanged(past, name):
-			return nil, LacksTable(name)
+		case t != nil || !past.Lacks(name) && !slices.Contains(s.Dropped, name):
+			all = append(all, RewoundTable{name, t})
 		}
 	}
 	return all, nil
 }
 
-func hasChanged(past *history.Past, space string) bool {
-	for w := range past.Written(space, everything) {
-		if w.Changed {
-			return true
-		}
-	}
-	return false
-}
-
 // PutBack does one step of a rewind in a table, after a cursor that is nil at first. It returns the next cursor, or nil if the table is done.
 // Between two steps, a unique index may have duplicates.
-func (tx *Tx) PutBack(t *Table, past *history.Past, cursor []byte) (next []byte, err error) {
+func (tx *Tx) PutBack(t RewoundTable, past *history.Past, cursor []byte) (next []byte, err error) {
 	rest := everything
 	if cursor != nil {
 		rest = rest.Rest(cursor[1:])
@@ -77,10 +72,19 @@ func (tx *Tx) PutBack(t *Table, past *history.Past, cursor []byte) (next []byte,
 		}
 		some, size = append(some, w), size+len(w.Old)
 	}
+	var then *record
+	if t.Table != nil {
+		then, err = t.Table.record(past)
+	} else if slices.ContainsFunc(some, func(w history.Written) bool { return w.Changed }) {
+		err = LacksTable(t.Name)
+	}
+	if err != nil {
+		return nil, err
+	}
 	tx.rewinds = true
 	for i, w := range some {
 		if w.Changed {
-			if err := tx.putBack(t, w.Key, w.Old); err != nil {
+			if err := tx.putBack(t.Table, w.Key, w.Old, then.Needs); err != nil {
 				return nil, err
 			}
 		}
@@ -94,7 +98,8 @@ func (tx *Tx) PutBack(t *Table, past *history.Past, cursor []byte) (next []byte,
 // StepIsFull reports whether a step of a rewind has changed enough.
 func (tx *Tx) StepIsFull() bool { return tx.changed()+tx.replaced() >= stepBytes/2 }
 
-func (tx *Tx) putBack(t *Table, key, row []byte) error {
+// putBack restores the bytes of a row. needs are the forms that the table had at that time, which its record has lost if the object has ended since.
+func (tx *Tx) putBack(t *Table, key, row []byte, needs []string) error {
 	present := tx.rows.Get(t.Name, key)
 	if bytes.Equal(present, row) {
 		return nil
@@ -111,11 +116,15 @@ func (tx *Tx) putBack(t *Table, key, row []byte) error {
 		}
 	}
 	if row != nil {
-		if is, err = t.oldKeys(key, row); err == nil && int(row[0]) == t.Form.Version {
-			r, err = tx.claimForm(t, r)
-		}
-		if err != nil {
+		if is, err = t.oldKeys(key, row); err != nil {
 			return err
+		}
+		for _, mark := range needs {
+			if !slices.Contains(r.Needs, mark) {
+				r = r.clone()
+				r.Needs = append(r.Needs, mark)
+				tx.save(t.Name, r)
+			}
 		}
 	}
 	if err := tx.reindex(t, r, key, was, is); err != nil {
@@ -137,11 +146,28 @@ func (t *Table) oldKeys(key, row []byte) (*Keys, error) {
 	return &keys, nil
 }
 
-// CheckRewind yields each key of a table that has versions. An error says why the table cannot be rewound, and ends it.
+// Check yields each key of the table that has versions. An error says why the table cannot be rewound, and ends it. frozen is false in a dry run.
 // If a unique index is newer than the past, it needs about 50 bytes of memory for each row.
-func (t *Table) CheckRewind(past *history.Past) iter.Seq2[history.Written, error] {
+func (r RewoundTable) Check(past *history.Past, frozen bool) iter.Seq2[history.Written, error] {
+	if r.Table != nil {
+		return r.Table.checkRewind(past, frozen)
+	}
 	return func(yield func(history.Written, error) bool) {
-		newer, err := t.newerUniqueIndexes(past)
+		for w := range past.Written(r.Name, everything) {
+			if w.Changed {
+				yield(history.Written{}, LacksTable(r.Name))
+				return
+			}
+			if !yield(w, nil) {
+				return
+			}
+		}
+	}
+}
+
+func (t *Table) checkRewind(past *history.Past, frozen bool) iter.Seq2[history.Written, error] {
+	return func(yield func(history.Written, error) bool) {
+		newer, err := t.newerUniqueIndexes(past, frozen)
 		present, _ := t.record(past.Reader) // newerUniqueIndexes has reported its error
 		for w := range past.Written(t.Name, everything) {
 			if err == nil && w.Changed && w.Old != nil {
@@ -163,10 +189,13 @@ func (t *Table) CheckRewind(past *history.Past) iter.Seq2[history.Written, error
 }
 
 // newerUniqueIndexes returns the positions of the unique indexes that did not hold in the past.
-func (t *Table) newerUniqueIndexes(past *history.Past) (newer []int, err error) {
+func (t *Table) newerUniqueIndexes(past *history.Past, frozen bool) (newer []int, err error) {
 	present, err := t.record(past.Reader)
 	if err != nil {
 		return nil, err
+	}
+	if !frozen { // the entry that freezes an idle object first adopts what the builds have changed
+		present = t.adopted(present, Alone{})
 	}
 	for _, s := range present.Indexes {
 		if s.Enforced && t.declared(&s) < 0 {

@@ -1,0 +1,212 @@
+package fleet_test
+
+import (
+	"bytes"
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/fleet/fleettest"
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+)
+
+type (
+	memo    struct{ Rings int }
+	memoRow struct {
+		N    int
+		Text string
+	}
+	// A memoBuild is one version of a type that has a single row.
+	memoBuild struct {
+		*group.Definition[memo]
+		put   *group.Operation[memo, string, int]
+		alarm *group.Operation[memo, time.Duration, int]
+		text  *group.Operation[memo, group.None, string]
+		rings *group.Operation[memo, group.None, int]
+	}
+)
+
+// newMemos returns the first build, with a change that a deploy could make.
+func newMemos(change string) memoBuild {
+	d := group.DefineObject("memo", func() *memo { return new(memo) }).OnDemand(group.OnDemand{}).KeepHistory(24 * time.Hour)
+	if change == "migrated state" {
+		d = group.Migrate(d, 1, func(old *memo) (*memo, error) { return old, nil })
+	}
+	b := memoBuild{Definition: d}
+	ring := group.Command(d, "ring", func(s *memo, _ group.None) (int, error) { s.Rings++; return s.Rings, nil })
+	b.alarm = group.CommandWithMeta(d, "alarm", func(m group.Meta, _ *memo, in time.Duration) (int, error) {
+		return 0, ring.Schedule(m, "", m.Time.Add(in), group.None{})
+	})
+	b.rings = group.Query(d, "rings", func(s *memo, _ group.None) (int, error) { return s.Rings, nil })
+	switch change {
+	case "no table":
+		return b
+	case "renamed column":
+		type renamed struct {
+			N    int
+			Body string
+		}
+		group.Table(d, "rows", func(r renamed) int { return r.N }).Renamed("Text", "Body")
+		return b
+	}
+	rows, byText := group.Table(d, "rows", func(r memoRow) int { return r.N }), func(r memoRow) string { return r.Text }
+	switch change {
+	case "unique index":
+		group.Index(rows, "text", byText).Unique()
+	case "changed index":
+		group.Index(rows, "text", byText).Unique().Version(2)
+	case "dropped index":
+		rows.DroppedIndexes("text")
+	}
+	b.put = group.CommandWithMeta(d, "put", func(m group.Meta, _ *memo, text string) (int, error) { return 0, rows.In(m).Put(memoRow{1, text}) })
+	b.text = group.QueryWithMeta(d, "text", func(m group.Meta, _ *memo, _ group.None) (string, error) {
+		r, _, err := rows.In(m).Get(1)
+		return r.Text, err
+	})
+	return b
+}
+
+// write returns a time after the change, and before any later one.
+func (b memoBuild) write(t *testing.T, n *fleet.Node, name, text string) time.Time {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	_, err := b.put.Call(ctx, n, name, text)
+	noErrors(t, err)
+	time.Sleep(time.Second) // in virtual time
+	defer time.Sleep(time.Second)
+	return time.Now()
+}
+
+// spoil overwrites a good text, and returns a time at which the object had that.
+func (b memoBuild) spoil(t *testing.T, n *fleet.Node, name string) time.Time {
+	t.Helper()
+	good := b.write(t, n, name, "good")
+	b.write(t, n, name, "bad")
+	return good
+}
+
+func (b memoBuild) expectGood(t *testing.T, n *fleet.Node, name string) {
+	t.Helper()
+	eventually(t, "the text is good again", func() bool {
+		text, err := b.text.Call(t.Context(), n, name, group.None{})
+		return err == nil && text == "good"
+	})
+	b.write(t, n, name, "later")
+}
+
+// stuckInARewind returns a fleet whose build lacks a table that a rewind of "a" has begun to put back. Its catalog knows of no rewind, as after a cancel.
+func stuckInARewind(t *testing.T) (f *fleettest.Fleet, to time.Time) {
+	t.Helper()
+	first := newMemos("")
+	f = fleettest.Start(t, 1, first)
+	to = first.spoil(t, f.Node(0), "a")
+	r := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
+	_, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(rsm.RewindFreeze, r))
+	noErrors(t, err)
+	f.Deploy(0, newMemos("no table"))
+	if a, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(rsm.RewindApply, r)); err != nil || len(a.Body) == 0 {
+		t.Fatalf("the step has not failed: %v", err)
+	}
+	return f, to
+}
+
+func TestTimersFireAfterARewindToAStateThatTheBuildCanRead(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		good := newMemos("")
+		f := fleettest.Start(t, 1, good)
+		_, err := good.alarm.Call(t.Context(), f.Node(0), "a", time.Minute)
+		noErrors(t, err)
+		before := good.write(t, f.Node(0), "a", "good")
+		f.Deploy(0, newMemos("migrated state"))
+		good.write(t, f.Node(0), "a", "bad")
+		f.Deploy(0, good)
+		if _, err := good.rings.Call(t.Context(), f.Node(0), "a", group.None{}); err == nil {
+			t.Fatal("the old build can read the migrated state")
+		}
+		if r := rewind(t, f.Node(0), view.RewindOptions{Name: "a", To: before}); r.Failure != "" {
+			t.Fatal(r.Failure)
+		}
+		eventually(t, "the timer has fired", func() bool {
+			rings, _ := good.rings.Call(t.Context(), f.Node(0), "a", group.None{})
+			return rings == 1
+		})
+	})
+}
+
+func TestACanaryThatRenamesAColumnCanLeadARewind(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		first := newMemos("")
+		f := fleettest.Start(t, 3, first)
+		n := f.Node(0)
+		before := first.spoil(t, n, "a")
+		f.Deploy(2, newMemos("renamed column"))
+		eventually(t, "the canary leads", func() bool { return n.TransferLeader(t.Context(), "a", f.Node(2).Name()) == nil })
+		_, err := n.Undoer().Begin(t.Context(), view.RewindOptions{Name: "a", To: before}, "ann")
+		noErrors(t, err)
+		eventually(t, "the rewind is complete", func() bool {
+			r, err := n.Undoer().Status(t.Context())
+			return err == nil && r.Stage == view.RewindOver && r.Failure == ""
+		})
+		f.Deploy(2, first)
+		first.expectGood(t, n, "a")
+	})
+}
+
+func TestADryRunPassesAnIdleObjectThatHasNotAdoptedADeploy(t *testing.T) {
+	for _, change := range []string{"changed index", "dropped index"} {
+		t.Run(change, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				first := newMemos("unique index")
+				f := fleettest.Start(t, 1, first)
+				o := view.RewindOptions{Name: "a", To: first.spoil(t, f.Node(0), "a")}
+				time.Sleep(time.Minute) // the object falls asleep
+				f.Deploy(0, newMemos(change))
+				if plan, err := f.Node(0).Undoer().Plan(t.Context(), o); err != nil || plan.ProblemCount > 0 {
+					t.Errorf("the dry run finds %v: %v", plan.Problems, err)
+				}
+				if r := rewind(t, f.Node(0), o); r.Failure != "" {
+					t.Fatal(r.Failure)
+				}
+				first.expectGood(t, f.Node(0), "a")
+			})
+		})
+	}
+}
+
+func TestARewindFailsWithTheReasonForWhichAnEarlierOneIsStuck(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f, to := stuckInARewind(t)
+		_, err := f.Node(0).Undoer().Begin(t.Context(), view.RewindOptions{Name: "a", To: to}, "ann")
+		noErrors(t, err)
+		eventually(t, "the status names the table", func() bool {
+			r, _ := f.Node(0).Undoer().Status(t.Context())
+			return strings.Contains(r.Failure, `"rows"`) && strings.Contains(r.Waits, `"rows"`)
+		})
+		first := newMemos("")
+		f.Deploy(0, first)
+		first.expectGood(t, f.Node(0), "a")
+	})
+}
+
+func TestARestoredObjectRetriesAFailedStepOfItsRewind(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f, _ := stuckInARewind(t)
+		var file bytes.Buffer
+		_, err := f.Node(0).Backup(t.Context(), &file, view.BackupOptions{})
+		noErrors(t, err)
+
+		f = fleettest.Start(t, 1, newMemos("no table"))
+		_, err = f.Node(0).Restore(t.Context(), &file, view.RestoreOptions{})
+		noErrors(t, err)
+		time.Sleep(time.Minute) // the step fails here too
+		first := newMemos("")
+		f.Deploy(0, first)
+		first.expectGood(t, f.Node(0), "a")
+	})
+}
