@@ -46,6 +46,9 @@ func newMemos(change string) memoBuild {
 	switch change {
 	case "no table":
 		return b
+	case "dropped table":
+		d.DroppedTables("rows")
+		return b
 	case "renamed column":
 		type renamed struct {
 			N    int
@@ -60,6 +63,8 @@ func newMemos(change string) memoBuild {
 		group.Index(rows, "text", byText).Unique()
 	case "changed index":
 		group.Index(rows, "text", byText).Unique().Version(2)
+	case "migrated rows":
+		group.MigrateRows(rows, 1, func(old memoRow) (memoRow, error) { return old, nil })
 	case "dropped index":
 		rows.DroppedIndexes("text")
 	}
@@ -98,6 +103,13 @@ func (b memoBuild) expectGood(t *testing.T, n *fleet.Node, name string) {
 		return err == nil && text == "good"
 	})
 	b.write(t, n, name, "later")
+}
+
+// leadByCanary deploys a change on the last of three nodes, and makes that node the leader of "a".
+func leadByCanary(t *testing.T, f *fleettest.Fleet, change string) {
+	t.Helper()
+	f.Deploy(2, newMemos(change))
+	eventually(t, "the canary leads", func() bool { return f.Node(0).TransferLeader(t.Context(), "a", f.Node(2).Name()) == nil })
 }
 
 // stuckInARewind returns a fleet whose build lacks a table that a rewind of "a" has begun to put back. Its catalog knows of no rewind, as after a cancel.
@@ -145,8 +157,7 @@ func TestACanaryThatRenamesAColumnCanLeadARewind(t *testing.T) {
 		f := fleettest.Start(t, 3, first)
 		n := f.Node(0)
 		before := first.spoil(t, n, "a")
-		f.Deploy(2, newMemos("renamed column"))
-		eventually(t, "the canary leads", func() bool { return n.TransferLeader(t.Context(), "a", f.Node(2).Name()) == nil })
+		leadByCanary(t, f, "renamed column")
 		_, err := n.Undoer().Begin(t.Context(), view.RewindOptions{Name: "a", To: before}, "ann")
 		noErrors(t, err)
 		eventually(t, "the rewind is complete", func() bool {
@@ -208,5 +219,97 @@ func TestARestoredObjectRetriesAFailedStepOfItsRewind(t *testing.T) {
 		first := newMemos("")
 		f.Deploy(0, first)
 		first.expectGood(t, f.Node(0), "a")
+	})
+}
+
+func TestADryRunAndARewindBothRefuseWhatACanaryCannotPutBack(t *testing.T) {
+	for _, change := range []string{"changed index", "dropped index", "dropped table", "no table"} {
+		t.Run(change, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				first := newMemos("unique index")
+				f := fleettest.Start(t, 3, first)
+				o := view.RewindOptions{Name: "a", To: first.spoil(t, f.Node(0), "a")}
+				leadByCanary(t, f, change)
+				if plan, err := f.Node(0).Undoer().Plan(t.Context(), o); err != nil || plan.ProblemCount != 1 {
+					t.Errorf("the dry run finds %v: %v", plan.Problems, err)
+				}
+				if r := rewind(t, f.Node(0), o); r.Failure == "" {
+					t.Error("the rewind reports success")
+				}
+				f.Deploy(2, first)
+				if r := rewind(t, f.Node(0), o); r.Failure != "" {
+					t.Fatal(r.Failure)
+				}
+				first.expectGood(t, f.Node(0), "a")
+			})
+		})
+	}
+}
+
+func TestACanaryThatLeadsAfterTheCheckHandsTheRewindOver(t *testing.T) {
+	for _, change := range []string{"changed index", "dropped table"} {
+		t.Run(change, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				first := newMemos("unique index")
+				f := fleettest.Start(t, 3, first)
+				to := first.spoil(t, f.Node(0), "a")
+				r := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
+				ask := func(verb rsm.HistoryVerb) {
+					eventually(t, "the object has finished a stage", func() bool {
+						a, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(verb, r))
+						return err == nil && a.Status != rsm.StatusPending
+					})
+				}
+				ask(rsm.RewindFreeze)
+				leadByCanary(t, f, change)
+				ask(rsm.RewindApply)
+				ask(rsm.RewindRelease)
+				first.expectGood(t, f.Node(0), "a")
+			})
+		})
+	}
+}
+
+func TestAMigrationThatWasRewoundNeedsAMajorityAgain(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		first := newMemos("")
+		f := fleettest.Start(t, 3, first)
+		deploy := func(b memoBuild) {
+			for i := range 3 {
+				f.Deploy(i, b)
+			}
+		}
+		before := first.write(t, f.Node(0), "a", "good")
+		deploy(newMemos("migrated rows"))
+		first.write(t, f.Node(0), "a", "bad")
+		deploy(first)
+		if r := rewind(t, f.Node(0), view.RewindOptions{Name: "a", To: before}); r.Failure != "" {
+			t.Fatal(r.Failure)
+		}
+		leadByCanary(t, f, "migrated rows")
+		first.write(t, f.Node(0), "a", "later")
+		f.Deploy(2, first)
+		if text, err := first.text.Call(t.Context(), f.Node(0), "a", group.None{}); text != "later" {
+			t.Errorf("after the rollback the text is %q: %v", text, err)
+		}
+	})
+}
+
+func TestAChangeJustAfterAStartIsNotDatedBeforeItsCall(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		b := newMemos("")
+		stamp := group.Command0WithMeta(b.Definition, "stamp", func(m group.Meta, _ *memo) (time.Time, error) { return m.Time, nil })
+		f := fleettest.Start(t, 3, b)
+		for i := range 12 {
+			for _, name := range strings.Split("abcdef", "") {
+				called := time.Now()
+				if at, err := stamp.Call(t.Context(), f.Node(0), name); err != nil || at.Before(called) {
+					t.Fatalf("in round %d, a change is dated %v before its call: %v", i, called.Sub(at), err)
+				}
+			}
+			if time.Sleep(50 * time.Millisecond); i%4 == 3 {
+				f.Deploy(i/4, b)
+			}
+		}
 	})
 }

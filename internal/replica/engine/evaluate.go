@@ -83,6 +83,9 @@ func (q *proposalQueue) evaluate(m *member) bool {
 		leader.Observer = e
 		done, err := w.Evaluate(leader, now, e.items)
 		offers := m.handover.offersFor(m, w.State(), e.items, done, err)
+		if err == nil && done.RewindFailure != nil {
+			m.handover.passRewindOn(m, done.RewindFailure)
+		}
 		m.loop.call(func() { q.evaluated(m, e, done, offers, err) })
 	})
 	return true

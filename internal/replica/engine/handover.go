@@ -168,6 +168,13 @@ func (ho *handover) offersFor(m *member, s *rsm.State, items []rsm.Item, done *r
 	return offers
 }
 
+// passRewindOn hands the group over if a step of a rewind has failed here, and another voter's build can do it. It runs on the apply worker.
+func (ho *handover) passRewindOn(m *member, failure error) {
+	if o := m.offerForRows(failure, nil); o != nil {
+		m.whileRunning(func() { ho.handOver(m, o) })
+	}
+}
+
 // passOn drops an evaluation, and refuses those of its proposals that another leader may serve. The others are evaluated again.
 func (q *proposalQueue) passOn(m *member, offers map[int]*offer) {
 	m.handover.handOver(m, offers[slices.Min(slices.Collect(maps.Keys(offers)))])

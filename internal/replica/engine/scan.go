@@ -20,6 +20,7 @@ func (h *Calls) Moment(ctx context.Context, g ident.GroupID, want applier.Wanted
 		if err != nil {
 			return nil, err
 		}
+		want.Members = (*tableMembers)(grant.member)
 		moment, err := grant.member.applier.Snapshots.Moment(ctx, want)
 		if errors.Is(err, applier.ErrUnloaded) {
 			continue

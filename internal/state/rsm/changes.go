@@ -19,22 +19,23 @@ type History struct {
 	Rows    *rows.Memory
 	Dormant bool
 
-	data   []byte
-	timers map[string]*timers.Timer // by the keys of their versions
-	typ    group.Type
-	schema *tables.Schema
-	misfit *tables.Misfit
+	data    []byte
+	timers  map[string]*timers.Timer // by the keys of their versions
+	typ     group.Type
+	schema  *tables.Schema
+	misfit  *tables.Misfit
+	members tables.Members
 }
 
 // PinnedHistory returns the history, which must cover a time unless that is 0.
-func (s *State) PinnedHistory(at int64) (*History, error) {
+func (s *State) PinnedHistory(at int64, members tables.Members) (*History, error) {
 	r, err := s.settled(at)
 	if err != nil {
 		return nil, err
 	}
 	h := &History{
 		Record: *r, Rows: s.PinnedRows(), Dormant: s.Ledger.Dormant(), data: s.Object.data, timers: make(map[string]*timers.Timer),
-		typ: s.Type, schema: cmp.Or(s.Build.Schema(), new(tables.Schema)),
+		typ: s.Type, schema: cmp.Or(s.Build.Schema(), new(tables.Schema)), members: members,
 	}
 	_, h.misfit = s.Object.KeyStatus()
 	for t := range s.Timers.All() {
@@ -116,12 +117,12 @@ func (h *History) Rewinding(to int64, fireTimers bool, now int64) iter.Seq2[Diff
 		if err == nil && h.Dormant && len(data) == 0 {
 			return
 		}
-		all, unfit := h.schema.Rewound(past)
+		all, unfit := h.schema.Rewound(past, h.members)
 		if err = cmp.Or(err, unfit); !yield(Difference{Space: history.StateSpace, Old: h.data, New: data}, err) || err != nil {
 			return
 		}
 		for _, t := range all {
-			for w, err := range t.Check(past, h.Rewind.Pending()) {
+			for w, err := range t.Check(past, h.members) {
 				var d Difference
 				if err = cmp.Or(err, past.Err()); w.Changed {
 					d = Difference{Space: t.Name, Key: tables.ShowKey(t.Table.KeyShape, w.Key), Old: h.Rows.Get(t.Name, w.Key), New: w.Old}

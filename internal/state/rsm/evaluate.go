@@ -40,6 +40,8 @@ type Evaluation struct {
 	Items  int    // so many of the given items follow them. The others had no room, or must wait
 	// Runs has the commands that ran, by their position in the entry: all of them if that was asked for, and otherwise those that failed.
 	Runs map[int]ItemRun
+	// RewindFailure is why a step of a rewind has failed, or nil.
+	RewindFailure error
 }
 
 // An ItemRun is what ran for one item of an entry.

@@ -256,7 +256,7 @@ func TestAStepOfARewindReadsOnlyAPartOfATableThatTheBuildLacks(t *testing.T) {
 		r := a.Object.History()
 		r.Segments[0].Last = a.now + 1 // as after a later change in another table
 		past := r.Before(a.Object.Rows(), history.After(to))
-		all, err := new(tables.Schema).Rewound(past)
+		all, err := new(tables.Schema).Rewound(past, tables.Alone{})
 		if err != nil || len(all) != 1 {
 			t.Fatalf("the tables are %v: %v", all, err)
 		}
@@ -267,7 +267,7 @@ func TestAStepOfARewindReadsOnlyAPartOfATableThatTheBuildLacks(t *testing.T) {
 			cursor, err = tx.PutBack(all[0], past, cursor)
 		}
 		var refused error
-		for _, refused = range all[0].Check(past, false) {
+		for _, refused = range all[0].Check(past, tables.Alone{}) {
 		}
 		if steps < 5 || errors.Is(err, tables.ErrMismatch) != changed || errors.Is(refused, tables.ErrMismatch) != changed {
 			t.Errorf("changed is %t: %d steps end with %v, and the check with %v", changed, steps, err, refused)

@@ -254,7 +254,7 @@ func (e *evaluator) stepRewind() {
 	}
 	if r.Failure, err = "", cmp.Or(err, past.Err()); err != nil {
 		e.rollBack(before)
-		h.Rewind.Failure = fmt.Sprintf("%.1000s", err)
+		h.Rewind.Failure, e.RewindFailure = fmt.Sprintf("%.1000s", err), err
 		return
 	}
 	if *h.Rewind = r; r.Orphan && !r.Pending() {
@@ -264,7 +264,7 @@ func (e *evaluator) stepRewind() {
 
 func (e *evaluator) rewindRows(r *history.Rewind, past *history.Past) (more bool, err error) {
 	schema := cmp.Or(e.state.Build.Schema(), new(tables.Schema))
-	all, err := schema.Rewound(past)
+	all, err := schema.Rewound(past, e.leader.Members)
 	tx := e.writing().Begin(schema)
 	for _, t := range all {
 		if t.Name < r.Table {

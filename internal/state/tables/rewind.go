@@ -36,8 +36,8 @@ type RewoundTable struct {
 	Table *Table // nil if this build lacks it
 }
 
-// Rewound returns the tables of a rewind, by name.
-func (s *Schema) Rewound(past *history.Past) (all []RewoundTable, err error) {
+// Rewound returns the tables of a rewind, by name. A table that this build drops still counts until all members agree, since a rollback would find it.
+func (s *Schema) Rewound(past *history.Past, members Members) (all []RewoundTable, err error) {
 	names := make(map[string]bool)
 	for _, from := range []rows.Source{past, past.Reader} {
 		for name := range from.Scan(recordSpace, everything) {
@@ -50,7 +50,7 @@ func (s *Schema) Rewound(past *history.Past) (all []RewoundTable, err error) {
 		case !isTable:
 		case t != nil && past.Lacks(name):
 			return nil, fmt.Errorf("table %q was dropped after that time: %w", name, history.ErrUnknown)
-		case t != nil || !past.Lacks(name) && !slices.Contains(s.Dropped, name):
+		case t != nil || !past.Lacks(name) && !(slices.Contains(s.Dropped, name) && members.AllConfirm(name, droppedMark(""))):
 			all = append(all, RewoundTable{name, t})
 		}
 	}
@@ -72,19 +72,13 @@ func (tx *Tx) PutBack(t RewoundTable, past *history.Past, cursor []byte) (next [
 		}
 		some, size = append(some, w), size+len(w.Old)
 	}
-	var then *record
-	if t.Table != nil {
-		then, err = t.Table.record(past)
-	} else if slices.ContainsFunc(some, func(w history.Written) bool { return w.Changed }) {
-		err = LacksTable(t.Name)
-	}
-	if err != nil {
-		return nil, err
+	if t.Table == nil && slices.ContainsFunc(some, func(w history.Written) bool { return w.Changed }) {
+		return nil, LacksTable(t.Name)
 	}
 	tx.rewinds = true
 	for i, w := range some {
 		if w.Changed {
-			if err := tx.putBack(t.Table, w.Key, w.Old, then.Needs); err != nil {
+			if err := tx.putBack(t.Table, w.Key, w.Old); err != nil {
 				return nil, err
 			}
 		}
@@ -92,14 +86,32 @@ func (tx *Tx) PutBack(t RewoundTable, past *history.Past, cursor []byte) (next [
 			return append([]byte{0}, w.Key...), nil // a key may be empty
 		}
 	}
-	return nil, nil
+	if t.Table == nil {
+		return nil, nil
+	}
+	return nil, tx.putBackNeeds(t.Table, past)
+}
+
+// putBackNeeds ends the rewind of a table. Its rows then have the forms of that time, so a newer form needs a majority again,
+// and upkeep that has failed on a row need not pause.
+func (tx *Tx) putBackNeeds(t *Table, past *history.Past) error {
+	then, err := t.record(past)
+	if err != nil {
+		return err
+	}
+	r, err := t.record(tx.rows)
+	if err == nil && r.KeyShape != "" && (r.Failure != "" || !slices.Equal(r.Needs, then.Needs)) {
+		r = r.clone()
+		r.Needs, r.Failure, r.FailedAt = then.Needs, "", 0
+		tx.save(t.Name, r)
+	}
+	return err
 }
 
 // StepIsFull reports whether a step of a rewind has changed enough.
 func (tx *Tx) StepIsFull() bool { return tx.changed()+tx.replaced() >= stepBytes/2 }
 
-// putBack restores the bytes of a row. needs are the forms that the table had at that time, which its record has lost if the object has ended since.
-func (tx *Tx) putBack(t *Table, key, row []byte, needs []string) error {
+func (tx *Tx) putBack(t *Table, key, row []byte) error {
 	present := tx.rows.Get(t.Name, key)
 	if bytes.Equal(present, row) {
 		return nil
@@ -118,13 +130,6 @@ func (tx *Tx) putBack(t *Table, key, row []byte, needs []string) error {
 	if row != nil {
 		if is, err = t.oldKeys(key, row); err != nil {
 			return err
-		}
-		for _, mark := range needs {
-			if !slices.Contains(r.Needs, mark) {
-				r = r.clone()
-				r.Needs = append(r.Needs, mark)
-				tx.save(t.Name, r)
-			}
 		}
 	}
 	if err := tx.reindex(t, r, key, was, is); err != nil {
@@ -146,11 +151,11 @@ func (t *Table) oldKeys(key, row []byte) (*Keys, error) {
 	return &keys, nil
 }
 
-// Check yields each key of the table that has versions. An error says why the table cannot be rewound, and ends it. frozen is false in a dry run.
+// Check yields each key of the table that has versions. An error says why the table cannot be rewound, and ends it.
 // If a unique index is newer than the past, it needs about 50 bytes of memory for each row.
-func (r RewoundTable) Check(past *history.Past, frozen bool) iter.Seq2[history.Written, error] {
+func (r RewoundTable) Check(past *history.Past, members Members) iter.Seq2[history.Written, error] {
 	if r.Table != nil {
-		return r.Table.checkRewind(past, frozen)
+		return r.Table.checkRewind(past, members)
 	}
 	return func(yield func(history.Written, error) bool) {
 		for w := range past.Written(r.Name, everything) {
@@ -165,9 +170,9 @@ func (r RewoundTable) Check(past *history.Past, frozen bool) iter.Seq2[history.W
 	}
 }
 
-func (t *Table) checkRewind(past *history.Past, frozen bool) iter.Seq2[history.Written, error] {
+func (t *Table) checkRewind(past *history.Past, members Members) iter.Seq2[history.Written, error] {
 	return func(yield func(history.Written, error) bool) {
-		newer, err := t.newerUniqueIndexes(past, frozen)
+		newer, err := t.newerUniqueIndexes(past, members)
 		present, _ := t.record(past.Reader) // newerUniqueIndexes has reported its error
 		for w := range past.Written(t.Name, everything) {
 			if err == nil && w.Changed && w.Old != nil {
@@ -189,14 +194,12 @@ func (t *Table) checkRewind(past *history.Past, frozen bool) iter.Seq2[history.W
 }
 
 // newerUniqueIndexes returns the positions of the unique indexes that did not hold in the past.
-func (t *Table) newerUniqueIndexes(past *history.Past, frozen bool) (newer []int, err error) {
+func (t *Table) newerUniqueIndexes(past *history.Past, members Members) (newer []int, err error) {
 	present, err := t.record(past.Reader)
 	if err != nil {
 		return nil, err
 	}
-	if !frozen { // the entry that freezes an idle object first adopts what the builds have changed
-		present = t.adopted(present, Alone{})
-	}
+	present = t.adopted(present, members) // an idle object has not done so yet
 	for _, s := range present.Indexes {
 		if s.Enforced && t.declared(&s) < 0 {
 			return nil, mismatch(t.Name, s.mark(), fmt.Sprintf("it has a unique index %q that this build lacks or has changed: finish the deploy", s.Name))

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/tables"
 )
 
 // MaxMomentState limits a state that a Moment holds or returns as a whole, in bytes. Every object fits.
@@ -46,6 +47,7 @@ type Wanted struct {
 	Keyed   []string // names of tables
 	AsOf    int64    // a time in the past, or 0. See rsm.State.AsOf for its errors
 	History bool
+	Members tables.Members // for History
 }
 
 // Moment returns what the member has applied. It fails if the group is closed or has ended.
@@ -58,7 +60,7 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 		case s.Sealed != 0: // it may be an archive, and another group may have the name
 			return nil, s.SealedError()
 		case want.History:
-			h, err := s.PinnedHistory(want.AsOf)
+			h, err := s.PinnedHistory(want.AsOf, want.Members)
 			return &Moment{History: h}, cmp.Or(sn.a.Unread(s), err)
 		case want.AsOf != 0:
 			m, err := pastMoment(s, want.AsOf)

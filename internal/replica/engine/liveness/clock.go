@@ -104,8 +104,8 @@ func (s *Stamper) Stamp(c *Clock, leader *consensus.Core, applied, now int64, wa
 	certain := !c.alone.Load() || len(leader.Configuration().Voters) == 1
 	if ahead := c.ahead.Load(); ahead != 0 && (certain || last == 0) {
 		t = now + ahead
-	} else if last == 0 {
-		t = wall().UnixNano()
+	} else if own := wall().UnixNano(); last == 0 || own-last <= int64(ClockTolerance) {
+		t = own // the group's time confirms it. Otherwise a change could get a time before its call
 	}
 	s.last, s.at = max(t, last+(now-s.at)/8*7), now
 	return s.last
