@@ -173,15 +173,20 @@ func (m *Machine) noteLoss(g *Group, at moment) {
 
 // forgetObjects is for a recovered catalog, which may lack the last losses. It may also lack a rewind, so it releases all objects.
 func (m *Machine) forgetObjects(at moment) {
-	if len(m.histories) > 0 && m.rewind.Stage == RewindOver {
-		m.rewind = Rewind{Number: max(m.rewind.Number+1, at.time), Below: ident.GroupID(m.nextGroup), RewindProgress: RewindProgress{
-			Stage: Releasing, Failure: "the catalog was recovered, so a rewind that was running then may be incomplete",
-		}}
-	}
+	m.releaseAll(at)
 	for _, h := range m.sortedHistories() {
 		next := *h
 		next.Since = max(next.Since, at.time)
 		m.putHistory(&next, at)
+	}
+}
+
+// releaseAll releases the objects that a lost rewind may have frozen. It does nothing while a rewind runs.
+func (m *Machine) releaseAll(at moment) {
+	if len(m.histories) > 0 && m.rewind.Stage == RewindOver {
+		m.rewind = Rewind{Number: max(m.rewind.Number+1, at.time), Below: ident.GroupID(m.nextGroup), RewindProgress: RewindProgress{
+			Stage: Releasing, Failure: "the catalog was recovered, so a rewind that was running then may be incomplete",
+		}}
 	}
 }
 

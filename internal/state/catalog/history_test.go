@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/history"
 )
 
@@ -52,4 +53,28 @@ func TestAnOperatorsPolicyOverridesThatOfBuilds(t *testing.T) {
 		}
 		epoch = p.Epoch
 	}
+}
+
+// The lost catalog may have frozen any object, whatever the surviving copy knows.
+func TestHazard342_ARecoveredCatalogReleasesWhatItsCopyDoesNotKnow(t *testing.T) {
+	f := newFixture(t, 3)
+	f.must(&SetHistory{Type: f.add("known", 1).Type, Policy: history.Policy{Keep: time.Hour}})
+	f.must(&BeginRewind{Rewind{Name: "known"}})
+	r := recoveredFrom(t, copyOf(t, f.m), ident.Catalog.NextCatalog(0), 1)
+	end := func() {
+		r.must(&AdvanceRewind{Number: r.m.Rewind().Number, From: r.m.Rewind().Stage})
+	}
+	releasesAfter := func(what string, do func()) {
+		last := r.m.Rewind()
+		do()
+		if next := r.m.Rewind(); next.Stage != Releasing || next.Name != "" || next.Number <= last.Number {
+			t.Fatalf("after %s: %+v", what, next)
+		}
+	}
+	releasesAfter("the rewind of the copy", end)
+	releasesAfter("an adoption during the release", func() { r.must(adopt(f.add("lost", 1))) })
+	if end(); r.m.Rewind().Stage != RewindOver {
+		t.Fatalf("the release does not end: %+v", r.m.Rewind())
+	}
+	releasesAfter("a later adoption", func() { r.must(adopt(f.add("late", 1))) })
 }

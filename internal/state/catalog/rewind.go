@@ -32,6 +32,9 @@ type Rewind struct {
 	RewindProgress
 }
 
+// selectsAll reports whether it is the release of a recovered catalog, since an operator must select something.
+func (r *Rewind) selectsAll() bool { return r.Name+r.Prefix+r.Type == "" }
+
 // RewindProgress is what changes in a Rewind.
 type RewindProgress struct {
 	Stage   RewindStage
@@ -104,11 +107,14 @@ func (a *AdvanceRewind) check() error {
 	return nil
 }
 
-func (a *AdvanceRewind) apply(m *Machine, _ moment) (func(*coder), error) {
+func (a *AdvanceRewind) apply(m *Machine, at moment) (func(*coder), error) {
 	if m.rewind.Number != a.Number || m.rewind.Stage != a.From {
 		return nil, refuse(ErrPhaseMoved, "the rewind has gone on meanwhile: look at it again")
 	}
 	m.rewind.RewindProgress = a.To
+	if lost := m.origin.lost; len(lost) > 0 && uint64(m.rewind.Below) < lost[len(lost)-1].To {
+		m.releaseAll(at) // this rewind is older than the recovery, so the lost catalog may have gone further, or begun another one
+	}
 	return nothing, nil
 }
 
