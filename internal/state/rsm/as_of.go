@@ -81,7 +81,9 @@ func (s *State) queryAsOf(meta group.Meta, at int64, query []byte, used *tables.
 		}
 	}()
 	past, data, err := s.AsOf(s.Object.Rows(), at)
-	if err != nil {
+	if errors.Is(err, history.ErrUnknown) {
+		return nil, fmt.Errorf("object %q: %w", meta.Name, err)
+	} else if err != nil {
 		return nil, err
 	}
 	old := load(s.Type, data)
