@@ -19,7 +19,7 @@ type pastCase struct {
 func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	t.Parallel()
 	reached := make(map[string]int)
-	for _, c := range []pastCase{{"", 6}, {"", 49}, {"", 55}, {past.Cancels, 4}, {past.Large, 4}} {
+	for _, c := range []pastCase{{"", 6}, {"", 49}, {"", 55}, {past.Cancels, 4}, {past.Large, 4}, {past.Backups, 8}, {past.Catalogs, 14}, {past.Outages, 1}} {
 		f := past.Try(sim.Past(nil), c.seed, c.theme)
 		if f.Violation != nil {
 			t.Fatal(f)
@@ -38,6 +38,8 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 		"dry runs with fired", "dry runs with emptied", "dry runs with revived",
 		"recurring timers that go on", "recurring timers that fire again",
 		"rewinds that were canceled in time", "objects that a canceled rewind has changed", "objects that a canceled rewind has left",
+		"objects that are rewound after a restore", "objects that are not rewound after a restore", "recoveries of the catalog",
+		"recoveries that lose changes", "answers after a loss of changes",
 	} {
 		if reached[what] == 0 {
 			t.Errorf("no case has %s", what)

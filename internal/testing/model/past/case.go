@@ -12,6 +12,8 @@
 //	recurring.go  recurring timers
 //	segments.go   wide rows, and reads that cross the segments of a history
 //	loss.go       removals, restores and recoveries
+//	interrupt.go  rewinds that are cut through, and backups of them
+//	recover.go    the loss of two nodes, with the catalog and acknowledged changes
 //
 // Each command appends its number to a stream, which a rewind does not put back. So the present shows the order of an object's changes, and the
 // specification needs no search. It takes nothing from the history that it checks, except suggestions for times to read.
@@ -57,6 +59,10 @@ const (
 	constrain verb = "add a unique index"
 	recovery  verb = "recover"
 	loseFleet verb = "lose the fleet"
+
+	restoreRewind verb = "restore a backup of a rewind"
+	loseCatalog   verb = "lose the catalog in a rewind"
+	loseChanges   verb = "lose changes"
 )
 
 // A step draws its details from its own seed, so it stays much the same when others are left out.
@@ -93,7 +99,14 @@ const (
 	Cancels  Theme = "cancels"
 	Uniques  Theme = "uniques"
 	Losses   Theme = "losses"
+
+	Backups  Theme = "backups"
+	Catalogs Theme = "catalogs"
+	Outages  Theme = "outages"
 )
+
+// These themes have one step each, which takes long. So a case gets only a few of them, on top of its other steps.
+var disasters = map[Theme]verb{Backups: restoreRewind, Catalogs: loseCatalog, Outages: loseChanges}
 
 // Large is last, because only a case's first theme can be that.
 var themes = []Theme{Clocks, Rewinds, Lives, Deploys, Limits, Faults, Segments, Timers, Cancels, Uniques, Losses, Large}
@@ -146,10 +159,30 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 	if chosen[0] == Large {
 		steps, count = append(steps, step{fill, r.Uint64()}), 12
 	}
+	if disasters[only] != "" {
+		count = 4
+	}
 	for range count {
 		steps = append(steps, step{pick(r, verbs...), r.Uint64()})
 	}
-	return s, append(steps, step{read, r.Uint64()})
+	steps = append(steps, step{read, r.Uint64()})
+	if s.RemoveAfter == 0 { // the model would not know which objects have expired meanwhile
+		steps = withDisasters(r, steps, only)
+	}
+	return s, steps
+}
+
+// withDisasters inserts some into a third of the cases, and into all that have such a theme.
+func withDisasters(r *rand.Rand, steps []step, only Theme) []step {
+	if only == "" && r.IntN(3) == 0 {
+		only = pick(r, Backups, Catalogs, Outages)
+	}
+	if v := disasters[only]; v != "" {
+		for range 2 {
+			steps = slices.Insert(steps, r.IntN(len(steps)), step{v, r.Uint64()})
+		}
+	}
+	return steps
 }
 
 // A Violation is something that the specification does not allow.

@@ -11,21 +11,37 @@ import (
 // The causes of versions that other code asks for.
 const aRestore, anImport = "a restore", "an import"
 
-// backUp waits until some objects are at rest, and returns their backup.
-func (r *runner) backUp(selection view.Selection, of ...*object) *bytes.Buffer {
+// rest waits until some objects no longer change by themselves.
+func (r *runner) rest(of ...*object) {
 	r.awaitTimers(of...)
 	r.Wait(time.Duration(max(r.shaken+int64(20*time.Second)-r.now(), int64(2*time.Second)))) // until no message is repeated any more
 	r.catchUp()
-	file := new(bytes.Buffer)
+}
+
+// backUp waits until some objects are at rest, and returns their backup.
+func (r *runner) backUp(selection view.Selection, of ...*object) *bytes.Buffer {
+	r.rest(of...)
 	if len(of) == 1 && of[0].last().blank() {
 		return nil
 	}
+	file := new(bytes.Buffer)
+	r.save(file, selection)
+	return file
+}
+
+func (r *runner) save(file *bytes.Buffer, selection view.Selection) {
 	r.insist("backup", func(ctx context.Context, n Node) error {
 		file.Reset()
 		_, err := n.Backup(ctx, file, view.BackupOptions{Selection: selection})
 		return err
 	})
-	return file
+}
+
+func (r *runner) load(file *bytes.Buffer, selection view.Selection) {
+	r.once(aRestore, func(ctx context.Context, n Node) error {
+		_, err := n.Restore(ctx, file, view.RestoreOptions{Selection: selection})
+		return err
+	})
 }
 
 // once runs a job that cannot be repeated.
@@ -51,11 +67,12 @@ func (r *runner) replace(what string, then map[*object]contents, do func()) {
 }
 
 func (r *runner) restoreFrom(file *bytes.Buffer, selection view.Selection, saved map[*object]contents) {
-	r.replace(aRestore, saved, func() {
-		r.once(aRestore, func(ctx context.Context, n Node) error {
-			_, err := n.Restore(ctx, file, view.RestoreOptions{Selection: selection})
-			return err
-		})
+	r.replace(aRestore, saved, func() { r.load(file, selection) })
+}
+
+func (r *runner) remove(o *object) {
+	r.replace("a removal", map[*object]contents{o: {}}, func() {
+		r.once("a removal", func(ctx context.Context, n Node) error { return n.RemoveConsensusGroup(ctx, o.name) })
 	})
 }
 
@@ -70,9 +87,7 @@ func (r *runner) restore(o *object) {
 	r.note("  %s", o.name)
 	r.call(r.newCall(r.newOp(o, change{Delete: []int{r.IntN(6)}})))
 	r.catchUp()
-	r.replace("a removal", map[*object]contents{o: {}}, func() {
-		r.once("a removal", func(ctx context.Context, n Node) error { return n.RemoveConsensusGroup(ctx, o.name) })
-	})
+	r.remove(o)
 	if r.chance(70) {
 		r.restoreFrom(file, selection, map[*object]contents{o: saved})
 	}
@@ -84,16 +99,26 @@ func (r *runner) loseFleet() {
 		return
 	}
 	file := r.backUp(view.Selection{}, r.objects...)
-	saved, nothing := make(map[*object]contents), make(map[*object]contents)
+	saved := make(map[*object]contents)
 	for _, o := range r.objects {
 		c := o.last().contents
 		if c.blank() {
 			c.life = unknownLife
 		}
-		saved[o], nothing[o] = c, contents{}
+		saved[o] = c
 	}
 	r.call(r.newCall(r.newOp(r.anyObject(), change{Delete: []int{r.IntN(6)}})))
 	r.catchUp()
+	r.replaceFleet()
+	r.restoreFrom(file, view.Selection{}, saved)
+}
+
+// replaceFleet starts an empty one.
+func (r *runner) replaceFleet() {
+	nothing := make(map[*object]contents)
+	for _, o := range r.objects {
+		nothing[o] = contents{}
+	}
 	forgets := r.chance(50) // the backup has the policy
 	for node, p := range r.programs {
 		b := p.build
@@ -104,7 +129,6 @@ func (r *runner) loseFleet() {
 		r.Replace()
 		r.shaken, r.rewinds.began = r.now(), time.Time{}
 	})
-	r.restoreFrom(file, view.Selection{}, saved)
 }
 
 // recover recovers an object from a replica that has all its changes. The product cannot know that, so it must refuse all earlier times.

@@ -31,11 +31,8 @@ func (r *runner) violates(w *rewinding, o *object) bool {
 	return r.programs[0].Unique && w.targets[o] != nil && o.versions[w.targets[o].first].shares()
 }
 
-func (r *runner) rewind(one *object) {
-	to := pick(r.Rand, r.anyTime(), r.oldTime())
-	if r.rewinds.undo != 0 && r.chance(25) {
-		to = r.rewinds.undo
-	}
+// prepare selects one object or more, reads what they had at a time, and checks the dry run.
+func (r *runner) prepare(one *object, to int64) *rewinding {
 	o := pick(r.Rand, view.RewindOptions{Name: one.name}, view.RewindOptions{Prefix: prefix}, view.RewindOptions{Type: typeName})
 	o.To, o.FireTimers = time.Unix(0, to), r.chance(30)
 	w := &rewinding{RewindOptions: o, selected: r.withPrefix(o.Name + o.Prefix), targets: make(map[*object]*reading)}
@@ -43,12 +40,22 @@ func (r *runner) rewind(one *object) {
 	for _, o := range w.selected {
 		w.targets[o] = r.asOf(o, to)
 	}
-	if r.plan(w); !r.goesOn() {
+	r.plan(w)
+	return w
+}
+
+func (r *runner) rewind(one *object) {
+	to := pick(r.Rand, r.anyTime(), r.oldTime())
+	if r.rewinds.undo != 0 && r.chance(25) {
+		to = r.rewinds.undo
+	}
+	w := r.prepare(one, to)
+	if !r.goesOn() {
 		return
 	}
 
 	began := r.now()
-	done, calls := r.carryOut(o, w.selected)
+	done, calls := r.carryOut(w.RewindOptions, w.selected)
 	w.real = span{began, r.now()}
 	r.call(calls...)
 	canceled := done.Failure == "it was canceled"
@@ -190,7 +197,7 @@ func (r *runner) rewound(w *rewinding, canceled bool) {
 		for _, e := range news[:split] {
 			r.apply(o, e)
 		}
-		then := r.outcome(w, o)
+		then := r.outcome(w, o, o.versions)
 		if mayBeUntouched && !r.isRewound(o, then) {
 			r.follow(o, got.Log)
 			continue
@@ -217,10 +224,10 @@ func marksOf(log []entry) (trail string) {
 	return trail
 }
 
-// outcome returns what a rewind makes of an object's last version.
-func (r *runner) outcome(w *rewinding, o *object) contents {
+// outcome returns what a rewind makes of the last of an object's versions.
+func (r *runner) outcome(w *rewinding, o *object, versions []*version) contents {
 	target, during := w.targets[o], r.onClocks(w.real)
-	then, other := rewound(o.versions[target.first:], w.FireTimers, during), rewound(o.versions[target.last:], w.FireTimers, during)
+	then, other := rewound(versions[target.first:], w.FireTimers, during), rewound(versions[min(target.last, len(versions)-1):], w.FireTimers, during)
 	if !maps.Equal(then.timers, other.timers) || then.recurring != other.recurring {
 		r.giveUp("the time of a rewind fits versions with different timers")
 	}

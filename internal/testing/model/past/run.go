@@ -217,6 +217,12 @@ func (r *runner) do(v verb) {
 		r.recover(o)
 	case loseFleet:
 		r.loseFleet()
+	case restoreRewind:
+		r.restoreRewind()
+	case loseCatalog:
+		r.loseCatalog()
+	case loseChanges:
+		r.loseChanges(o)
 	}
 	r.catchUp()
 }
