@@ -90,7 +90,7 @@ var historyMutants = []Mutant{
 		"max(now, old.At-1)", "now", "timers"),
 	{
 		Name: "history-cancel-stops-an-object-halfway", Hazard: 342, File: "internal/state/rsm/rewind.go", Level: ByTest,
-		Old: "case e.resumeRevival() || last.Runs():", New: "case e.resumeRevival():",
+		Old: " || last.Runs():\n\t\treturn e.awaitSteps()\n", New: ":\n\t\treturn e.awaitSteps()\n",
 		Why:      "the model's objects finish their few steps before a cancel reaches them",
 		CaughtBy: "./internal/state/rsm -run ^TestHazard342_ACancelWaits",
 	},
