@@ -170,6 +170,7 @@ func (r *runner) restoreRewind() {
 	file := new(bytes.Buffer)
 	r.save(file, view.Selection{})
 	r.conclude(w, "a backup")
+	r.rest(r.objects...) // the rewind may have brought back timers, and no change may be lost unseen
 
 	// A selection must name only objects that the backup surely has.
 	restored := slices.DeleteFunc(slices.Clone(w.selected), func(o *object) bool { return o.versions[w.known[o]-1].blank() })
