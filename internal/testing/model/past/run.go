@@ -295,6 +295,9 @@ func (r *runner) drop(o *object) {
 	r.insist("drop", func(ctx context.Context, n Node) error { return n.DropHistory(ctx, selected) })
 	for _, o := range r.withPrefix(selected) {
 		o.excused, o.erased = max(o.excused, r.now()), len(o.versions)-1
+		for o.erased > 0 && (&reading{picture: o.versions[o.erased-1].shown}).shows(o.last()) { // a rewind has changed nothing, so that is the present
+			o.erased--
+		}
 	}
 	r.operate(r.reads(r.anyTime())...)
 }
