@@ -285,8 +285,8 @@ func TestARecoveredCatalogReleasesFrozenObjects(t *testing.T) {
 		f := fleettest.Start(t, 3, d)
 		before, host := d.must(t, f.Node(0), "d", titles("a")), f.Leader("d")
 		n := f.Node(host)
-		// This is what a rewind leaves behind if the surviving copy of the catalog has not heard of it.
-		freeze := rsm.HistoryRequest(rsm.RewindFreeze, history.Rewind{Number: time.Now().UnixNano(), To: before.UnixNano()})
+		// This is what a rewind leaves behind if the surviving copy of the catalog has not heard of it, and the survivor's clock is an hour behind.
+		freeze := rsm.HistoryRequest(rsm.RewindFreeze, history.Rewind{Number: time.Now().Add(time.Hour).UnixNano(), To: before.UnixNano()})
 		_, err := n.Undoer().Router.Request(ctx, "d", 0, freeze)
 		noErrors(t, err)
 		f.Stop((host+1)%3, (host+2)%3)

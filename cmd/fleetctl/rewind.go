@@ -256,7 +256,7 @@ func (a *app) printRewind(r view.Rewind) error {
 	case r.Failure == "":
 		return nil
 	case r.Name+r.Prefix+r.Type == "": // a recovered catalog knows nothing more
-		return failure(r.Failure, "if one was running, repeat it", httpapi.KindUnhealthy)
+		return failure(r.Failure, "if one was running, check its objects, and restore those that it has missed from a backup", httpapi.KindUnhealthy)
 	case r.Undo.IsZero():
 		return failure("the rewind has failed, and changed nothing: "+r.Failure, "", httpapi.KindUnhealthy)
 	}

@@ -75,11 +75,14 @@ func (u *Undoer) advance(ctx context.Context) error {
 			next.Stage, next.At, next.Failure = catalog.Releasing, 0, quote.Shorten(err.Error(), catalog.MaxReason)
 		}
 	case catalog.Applying:
-		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error { return u.finish(ctx, &r, g, rsm.RewindApply) })
+		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error {
+			_, err := u.finish(ctx, &r, g, requestOf(rsm.RewindApply, &r, r.Number))
+			return err
+		})
 		next.Stage, next.Failure = catalog.Releasing, lostSince(c, &r)
 	case catalog.Releasing:
 		all = slices.DeleteFunc(all, func(g *catalog.Group) bool { return c.History(g.Type) == nil })
-		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error { return u.finish(ctx, &r, g, rsm.RewindRelease) })
+		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error { return u.release(ctx, &r, g) })
 		next.Stage = catalog.RewindOver
 	}
 	if ctx.Err() != nil || errors.Is(err, errSuperseded) {
@@ -107,7 +110,7 @@ func (u *Undoer) advance(ctx context.Context) error {
 func (u *Undoer) freeze(ctx context.Context, c *catalog.Machine, r *catalog.Rewind, all []*catalog.Group) (at int64, err error) {
 	var mu sync.Mutex
 	err = u.eachOf(ctx, r, all, func(ctx context.Context, g *catalog.Group) error {
-		a, err := u.repeat(ctx, r, g, rsm.RewindFreeze)
+		a, err := u.repeat(ctx, r, g, requestOf(rsm.RewindFreeze, r, r.Number))
 		mu.Lock()
 		defer mu.Unlock()
 		at = max(at, int64(a.Number))
@@ -123,18 +126,35 @@ func (u *Undoer) freeze(ctx context.Context, c *catalog.Machine, r *catalog.Rewi
 	return max(at, r.To+1), err
 }
 
+// release also frees an object from a rewind with a higher number. A lost catalog leaves one if its clock was ahead.
+func (u *Undoer) release(ctx context.Context, r *catalog.Rewind, g *catalog.Group) error {
+	held, err := u.finish(ctx, r, g, requestOf(rsm.RewindRelease, r, r.Number))
+	if err != nil || held.Number == 0 {
+		return err
+	}
+	c, err := u.catalog(ctx)
+	if err != nil {
+		return err
+	}
+	if c.Rewind().Number != r.Number { // the other rewind may be one of this catalog, which this node has not heard of
+		return errSuperseded
+	}
+	_, err = u.finish(ctx, r, g, requestOf(rsm.RewindRelease, r, int64(held.Number)))
+	return err
+}
+
 // finish is repeat, and wakes an object that has ended, as a command that creates it would.
-func (u *Undoer) finish(ctx context.Context, r *catalog.Rewind, g *catalog.Group, verb rsm.HistoryVerb) error {
+func (u *Undoer) finish(ctx context.Context, r *catalog.Rewind, g *catalog.Group, request rsm.Request) (rsm.Answer, error) {
 	for {
-		a, err := u.repeat(ctx, r, g, verb)
+		a, err := u.repeat(ctx, r, g, request)
 		if err != nil || a.Status != rsm.StatusDeclined {
-			return err
+			return a, err
 		}
 		if _, err = u.Router.Propose(ctx, &catalog.SetLife{Group: g.ID, Life: a.Number + 1}); err == nil {
 			_, err = u.ask(ctx, g, rsm.Request{Kind: rsm.RequestWake, Number: a.Number + 1})
 		}
 		if err != nil {
-			return err
+			return a, err
 		}
 	}
 }
@@ -151,9 +171,12 @@ func lostSince(c *catalog.Machine, r *catalog.Rewind) string {
 	return ""
 }
 
+func requestOf(verb rsm.HistoryVerb, r *catalog.Rewind, number int64) rsm.Request {
+	return rsm.HistoryRequest(verb, history.Rewind{Number: number, To: r.To, At: r.At, FireTimers: r.FireTimers, By: r.By})
+}
+
 // repeat sends a request until it is no longer pending. Each one lets the object do a step.
-func (u *Undoer) repeat(ctx context.Context, r *catalog.Rewind, g *catalog.Group, verb rsm.HistoryVerb) (rsm.Answer, error) {
-	request := rsm.HistoryRequest(verb, history.Rewind{Number: r.Number, To: r.To, At: r.At, FireTimers: r.FireTimers, By: r.By})
+func (u *Undoer) repeat(ctx context.Context, r *catalog.Rewind, g *catalog.Group, request rsm.Request) (rsm.Answer, error) {
 	for u.leads(*r) {
 		a, err := u.ask(ctx, g, request)
 		if err != nil || a.Status != rsm.StatusPending {

@@ -161,9 +161,6 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		Rare:       &Rare{Loaded: a.Loaded, MayLackState: a.Loaded, PhaseEpoch: inGroup, PhaseSince: at.time, Unconfirmed: true},
 	}
 	m.putGroup(g)
-	if m.rewind.selectsAll() { // that release began without this group
-		m.rewind.Stage = RewindOver
-	}
 	m.releaseAll(at)
 	return nothing, nil
 }

@@ -181,9 +181,11 @@ func (m *Machine) forgetObjects(at moment) {
 	}
 }
 
-// releaseAll releases the objects that a lost rewind may have frozen. It does nothing while a rewind runs.
+// releaseAll releases the objects that a lost rewind may have frozen. It starts over if it is already doing so, and waits for an operator's rewind.
 func (m *Machine) releaseAll(at moment) {
-	if len(m.histories) > 0 && m.rewind.Stage == RewindOver {
+	if m.rewind.Stage != RewindOver && !m.rewind.selectsAll() {
+		m.rewind.ThenReleaseAll = true
+	} else if len(m.histories) > 0 {
 		m.rewind = Rewind{Number: max(m.rewind.Number+1, at.time), Below: ident.GroupID(m.nextGroup), RewindProgress: RewindProgress{
 			Stage: Releasing, Failure: "the catalog was recovered, so a rewind that was running then may be incomplete",
 		}}

@@ -77,4 +77,10 @@ func TestHazard342_ARecoveredCatalogReleasesWhatItsCopyDoesNotKnow(t *testing.T)
 		t.Fatalf("the release does not end: %+v", r.m.Rewind())
 	}
 	releasesAfter("a later adoption", func() { r.must(adopt(f.add("late", 1))) })
+	end()
+	r.must(&BeginRewind{Rewind{Name: "known"}})
+	if r.must(adopt(f.add("later", 1))); r.m.Rewind().Name != "known" {
+		t.Fatalf("an adoption has ended an operator's rewind: %+v", r.m.Rewind())
+	}
+	releasesAfter("a rewind during which a group was adopted", end)
 }

@@ -29,6 +29,8 @@ type Rewind struct {
 	// The catalog sets these.
 	Number int64         // the log time at which it began, unless that would not make it rise
 	Below  ident.GroupID // the first group that was added after that
+	// ThenReleaseAll is set if the catalog was recovered or has adopted a group meanwhile. A lost rewind may then hold other objects.
+	ThenReleaseAll bool
 	RewindProgress
 }
 
@@ -61,6 +63,7 @@ func (r *Rewind) fields(c *coder) {
 	c.string(&r.By, MaxReason)
 	c.int64(&r.Number)
 	id(c, &r.Below)
+	c.bool(&r.ThenReleaseAll)
 	r.RewindProgress.fields(c)
 }
 
@@ -77,6 +80,7 @@ func (b *BeginRewind) apply(m *Machine, at moment) (func(*coder), error) {
 	}
 	next := b.Rewind
 	next.Number, next.Below, next.RewindProgress = max(m.rewind.Number+1, at.time), ident.GroupID(m.nextGroup), RewindProgress{Stage: Freezing}
+	next.ThenReleaseAll = false
 	m.rewind, m.hasLives = next, true
 	return next.fields, nil
 }
@@ -111,9 +115,8 @@ func (a *AdvanceRewind) apply(m *Machine, at moment) (func(*coder), error) {
 	if m.rewind.Number != a.Number || m.rewind.Stage != a.From {
 		return nil, refuse(ErrPhaseMoved, "the rewind has gone on meanwhile: look at it again")
 	}
-	m.rewind.RewindProgress = a.To
-	if lost := m.origin.lost; len(lost) > 0 && uint64(m.rewind.Below) < lost[len(lost)-1].To {
-		m.releaseAll(at) // this rewind is older than the recovery, so the lost catalog may have gone further, or begun another one
+	if m.rewind.RewindProgress = a.To; m.rewind.ThenReleaseAll {
+		m.releaseAll(at)
 	}
 	return nothing, nil
 }

@@ -26,7 +26,7 @@ const (
 	HistorySettle HistoryVerb = iota // makes the time To readable
 	HistoryDrop                      // drops all changes
 	HistoryFree                      // likewise, for a disk that is short of space
-	RewindRelease                    // its answer is that of RewindApply, if the object has begun
+	RewindRelease                    // its answer is that of RewindApply if the object has begun, or has the number of a later rewind that holds it
 	RewindFreeze                     // its answer has the earliest At
 	RewindApply                      // its answer has the failure of a step, or StatusDeclined and the life of an object that must first be woken
 )
@@ -197,6 +197,8 @@ func (e *evaluator) applyRewind(r history.Rewind) (Answer, error) {
 func (e *evaluator) releaseRewind(number int64) Answer {
 	h := e.history
 	switch last := h.Rewind; {
+	case last != nil && last.Number > number && e.state.Ledger.Frozen():
+		return Answer{Number: uint64(last.Number)}
 	case last != nil && last.Number > number:
 		return Answer{}
 	case e.resumeRevival() || last.Runs():
