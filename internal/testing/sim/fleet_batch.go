@@ -9,21 +9,30 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 )
 
-// watchBatch is called when a request arrives. If it belongs to a batch of moves, its messages are checked like any others, and so are those that
-// are passed to the function that watchBatch returns in place of reply.
-func (f *fleetRun) watchBatch(from, to *node, body []byte, reply func([]byte)) func([]byte) {
+// checkBatch is called when a request is sent, since its sender may have restarted when it arrives. If it belongs to a batch of moves, its messages
+// are checked like any others, and it is returned. Otherwise the result is nil.
+func (f *fleetRun) checkBatch(from *node, body []byte) *reconcile.BatchRequest {
 	if len(body) == 0 || rpc.Operation(body[0]) != rpc.OpBatch {
-		return reply
+		return nil
 	}
 	request, err := rpc.Decoded[reconcile.BatchRequest](body[1:], nil)
 	if err != nil {
 		f.violate(Promised, "node %d sends what cannot be read: %v", from.id, err)
 	}
+	f.checkBatched(from, request.Messages)
+	return &request
+}
+
+// watchBatch is called when a request arrives, with the result of checkBatch. It returns a function in place of reply that also checks the messages
+// of the answer.
+func (f *fleetRun) watchBatch(from, to *node, request *reconcile.BatchRequest, reply func([]byte)) func([]byte) {
+	if request == nil {
+		return reply
+	}
 	f.result.Counts["requests of batches"]++
 	if end := request.End; end != nil {
 		f.result.Counts["members moved in batches"] += int64(len(end.Led) + len(end.Leaderless))
 	}
-	f.checkBatched(from, request.Messages)
 	if len(request.Messages) > 0 {
 		f.upsetBatch(pick(f.random, from, to))
 	}

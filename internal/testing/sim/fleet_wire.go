@@ -187,9 +187,9 @@ func (t *fleetWire) CallAsync(to ident.NodeID, body []byte, deadline time.Time, 
 		return
 	}
 	body = append([]byte(nil), body...)
-	from := t.n
+	from, batch := t.n, f.checkBatch(t.n, body)
 	f.at(at, peer.node, func() {
-		peer.wire.config.Handler.Request(from.id, body, f.watchBatch(from, peer.node, body, peer.wire.answer(from, end, lost)))
+		peer.wire.config.Handler.Request(from.id, body, f.watchBatch(from, peer.node, batch, peer.wire.answer(from, end, lost)))
 		peer.node.busy()
 	})
 	boot := peer.node.boot
