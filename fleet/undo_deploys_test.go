@@ -57,9 +57,13 @@ func newMemos(change string) memoBuild {
 		group.Table(d, "rows", func(r renamed) int { return r.N }).Renamed("Text", "Body")
 		return b
 	}
-	rows, byText := group.Table(d, "rows", func(r memoRow) int { return r.N }), func(r memoRow) string { return r.Text }
+	key, byText := func(r memoRow) int { return r.N }, func(r memoRow) string { return r.Text }
+	if change == "changed key" {
+		key = func(r memoRow) int { return r.N + 1 }
+	}
+	rows := group.Table(d, "rows", key)
 	switch change {
-	case "unique index":
+	case "unique index", "changed key":
 		group.Index(rows, "text", byText).Unique()
 	case "changed index":
 		group.Index(rows, "text", byText).Unique().Version(2)
@@ -247,7 +251,7 @@ func TestADryRunAndARewindBothRefuseWhatACanaryCannotPutBack(t *testing.T) {
 }
 
 func TestACanaryThatLeadsAfterTheCheckHandsTheRewindOver(t *testing.T) {
-	for _, change := range []string{"changed index", "dropped table"} {
+	for _, change := range []string{"changed index", "dropped table", "changed key"} {
 		t.Run(change, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
 				first := newMemos("unique index")
@@ -261,6 +265,7 @@ func TestACanaryThatLeadsAfterTheCheckHandsTheRewindOver(t *testing.T) {
 					})
 				}
 				ask(rsm.RewindFreeze)
+				f.Deploy(1, newMemos("no table")) // it cannot help either
 				leadByCanary(t, f, change)
 				ask(rsm.RewindApply)
 				ask(rsm.RewindRelease)
@@ -283,10 +288,18 @@ func TestAMigrationThatWasRewoundNeedsAMajorityAgain(t *testing.T) {
 		deploy(newMemos("migrated rows"))
 		first.write(t, f.Node(0), "a", "bad")
 		deploy(first)
-		if r := rewind(t, f.Node(0), view.RewindOptions{Name: "a", To: before}); r.Failure != "" {
+		r := rewind(t, f.Node(0), view.RewindOptions{Name: "a", To: before})
+		if r.Failure != "" {
 			t.Fatal(r.Failure)
 		}
+		ended := eventsOf(t, []*fleet.Node{f.Node(0), f.Node(1), f.Node(2)}, "rewind_ended")
+		if len(ended) != 1 || !strings.HasSuffix(ended[0].Detail, history.Format(r.Undo.UnixNano())) {
+			t.Errorf("the events do not say how to undo it: %+v", ended)
+		}
 		leadByCanary(t, f, "migrated rows")
+		if undo := rewind(t, f.Node(0), view.RewindOptions{Name: "a", To: r.Undo}); !strings.Contains(undo.Failure, "majority") {
+			t.Errorf("the canary's undo ends with %q", undo.Failure)
+		}
 		first.write(t, f.Node(0), "a", "later")
 		f.Deploy(2, first)
 		if text, err := first.text.Call(t.Context(), f.Node(0), "a", group.None{}); text != "later" {

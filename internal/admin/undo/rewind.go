@@ -101,6 +101,9 @@ func (u *Undoer) advance(ctx context.Context) error {
 	}
 	if next.Stage == catalog.RewindOver {
 		detail := fmt.Sprintf("%d objects to %s: %s", r.Objects, history.Format(r.To), cmp.Or(r.Failure, "complete"))
+		if r.At != 0 { // the status may soon show another rewind
+			detail += "; to undo it, rewind to " + history.Format(r.At-1)
+		}
 		u.Events.Add(view.Event{Kind: "rewind_ended", Group: r.Name, Detail: detail})
 	}
 	return nil

@@ -168,10 +168,22 @@ func (ho *handover) offersFor(m *member, s *rsm.State, items []rsm.Item, done *r
 	return offers
 }
 
-// passRewindOn hands the group over if a step of a rewind has failed here, and another voter's build can do it. It runs on the apply worker.
+// passRewindOn hands the group to the next voter if this build cannot do a step of a rewind. What builds publish often does not tell which one can, so
+// the group goes around its voters, at most once in handoverMemory. It runs on the apply worker.
 func (ho *handover) passRewindOn(m *member, failure error) {
-	if o := m.offerForRows(failure, nil); o != nil {
-		m.whileRunning(func() { ho.handOver(m, o) })
+	const guess = 2 // those of offerFor are odd
+	h, info := m.host, m.info.Load()
+	if !errors.Is(failure, group.ErrStateMismatch) || info.config == nil || h.Versions.ownType(m.spec.Type) == nil || ho.hasGuessed(m, guess, info.Term) {
+		return
+	}
+	voters := info.config.Voters
+	own := slices.IndexFunc(voters, func(v consensus.Member) bool { return ident.NodeID(v.Node) == h.node })
+	for i := 1; i < len(voters); i++ {
+		next := ident.NodeID(voters[(own+i)%len(voters)].Node)
+		if t, up := h.Versions.typeOn(next, m.spec.Type); up && t != nil && !h.Health.DiskFull(next) {
+			m.whileRunning(func() { ho.handOver(m, &offer{able: map[ident.NodeID]bool{next: true}, guess: guess}) })
+			return
+		}
 	}
 }
 

@@ -161,7 +161,9 @@ func (a *AdoptGroup) apply(m *Machine, at moment) (func(*coder), error) {
 		Rare:       &Rare{Loaded: a.Loaded, MayLackState: a.Loaded, PhaseEpoch: inGroup, PhaseSince: at.time, Unconfirmed: true},
 	}
 	m.putGroup(g)
-	m.releaseAll(at)
+	if m.histories[g.Type] != nil {
+		m.releaseAll(at)
+	}
 	return nothing, nil
 }
 

@@ -153,7 +153,7 @@ func (e *evaluator) freeze(r history.Rewind) (Answer, error) {
 	h := e.history
 	switch last := h.Rewind; {
 	case last != nil && last.Number > r.Number:
-		return Answer{}, fmt.Errorf("%w: it has taken part in a later rewind", group.ErrInvalidArgument)
+		return Answer{}, fmt.Errorf("%w: it has taken part in a rewind that began at %s by a clock that was ahead: try again after that time", group.ErrInvalidArgument, history.Format(last.Number))
 	case last != nil && last.Number == r.Number:
 		return Answer{Number: uint64(last.At)}, nil
 	case e.resumeRevival() || last.Runs():

@@ -193,7 +193,7 @@ func (t *Table) checkRewind(past *history.Past, members Members) iter.Seq2[histo
 	}
 }
 
-// newerUniqueIndexes returns the positions of the unique indexes that did not hold in the past.
+// newerUniqueIndexes returns the positions of the unique indexes that did not hold in the past. It fails if an unfinished deploy is in the way.
 func (t *Table) newerUniqueIndexes(past *history.Past, members Members) (newer []int, err error) {
 	present, err := t.record(past.Reader)
 	if err != nil {
@@ -208,6 +208,11 @@ func (t *Table) newerUniqueIndexes(past *history.Past, members Members) (newer [
 	then, err := t.record(past)
 	if err != nil {
 		return nil, err
+	}
+	for _, mark := range t.Form.needs { // as in claimForm, a canary must not bring back rows that only it can read
+		if slices.Contains(then.Needs, mark) && !slices.Contains(present.Needs, mark) && !members.MostHave(t.Name, mark) {
+			return nil, mismatch(t.Name, mark, "its old rows have "+mark+", and a majority of the group's members is not known to read them: finish the deploy")
+		}
 	}
 	for i, x := range t.Indexes {
 		if s := then.index(x.Name); x.Unique && (t.declared(s) < 0 || !s.Built || s.Duplicates > 0) {

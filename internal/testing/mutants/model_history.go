@@ -113,7 +113,7 @@ var historyMutants = []Mutant{
 	foundInThePast("recovered-catalog-trusts-its-last-rewind", 342, "internal/state/catalog/rewind.go",
 		"\t\tm.releaseAll(at)\n", "\t\t_ = at\n", "catalogs"),
 	foundInThePast("adopted-object-stays-frozen", 342, "internal/state/catalog/command_recover_catalog.go",
-		"\tm.releaseAll(at)\n", "", "catalogs"),
+		"m.histories[g.Type] != nil {", "m.histories[g.Type] == nil {", "catalogs"),
 	foundInThePast("recovered-object-answers-for-its-lost-changes", 340, "internal/state/rsm/history.go",
 		"h.Floor = max(h.Floor, s.Created)", "_ = s.Created", "outages"),
 	foundInThePast("refusal-names-no-object", 340, "internal/state/rsm/as_of.go",
