@@ -248,6 +248,9 @@ func TestHazard342_ARewindIsWholeAndCanBeUndone(t *testing.T) {
 			if got, err := d.read.Call(t.Context(), n, "d/large", group.None{}); got != before && got != after {
 				t.Fatalf("during the rewind, the object is %q, %v", got, err)
 			}
+			if r, _ := n.Undoer().Status(t.Context()); strings.Contains(r.Waits, group.ErrNoHistory.Error()) {
+				t.Fatalf("the rewind is stuck: %s", r.Waits)
+			}
 			time.Sleep(time.Millisecond)
 		})
 		if done.Failure != "" || done.Objects != 4 {

@@ -338,3 +338,34 @@ func TestUndoingARewindFiresNoTimerAgain(t *testing.T) {
 		}
 	}
 }
+
+// Duplicates come and go between the steps, so each of them changes the table's record, whose old values are deltas from the present one.
+func TestARewindWhoseStepsChangeTheRecordOfTheTable(t *testing.T) {
+	const rows = 1500
+	d := group.DefineObject("seats", func() *int { return new(int) }).KeepHistory(time.Hour)
+	seats := group.Table(d, "seats", func(s [2]int) int { return s[0] })
+	group.Index(seats, "the_guest_who_has_the_seat", func(s [2]int) int { return s[1] }).Unique()
+	assign := group.CommandWithMeta(d, "assign", func(m group.Meta, _ *int, shift int) (_ int, err error) {
+		for i := 0; i < rows && err == nil; i++ {
+			_, err = seats.In(m).Delete(i)
+		}
+		for i := 0; i < rows && err == nil; i++ {
+			err = seats.In(m).Put([2]int{i, (i + shift) % rows})
+		}
+		return 0, err
+	})
+	a := newAlbumOf(t, d, NewestRules)
+	call(a, assign, 0)
+	to := a.now
+	for number := range int64(4) {
+		call(a, assign, rows/2)
+		r := history.Rewind{Number: number + 1, To: to}
+		for _, verb := range []HistoryVerb{RewindFreeze, RewindApply, RewindRelease} {
+			for answer := pending; answer.Status == StatusPending; {
+				if answer = a.request(HistoryRequest(verb, r), 0); len(answer.Body) > 0 {
+					t.Fatalf("rewind %d: %s", r.Number, answer.Body)
+				}
+			}
+		}
+	}
+}

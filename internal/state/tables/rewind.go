@@ -72,8 +72,15 @@ func (tx *Tx) PutBack(t RewoundTable, past *history.Past, cursor []byte) (next [
 		}
 		some, size = append(some, w), size+len(w.Old)
 	}
-	if t.Table == nil && slices.ContainsFunc(some, func(w history.Written) bool { return w.Changed }) {
-		return nil, LacksTable(t.Name)
+	// The past of a key cannot be read after this step has changed it: its versions are deltas from the value before the step.
+	var then *record
+	if t.Table != nil {
+		then, err = t.Table.record(past)
+	} else if slices.ContainsFunc(some, func(w history.Written) bool { return w.Changed }) {
+		err = LacksTable(t.Name)
+	}
+	if err != nil {
+		return nil, err
 	}
 	tx.rewinds = true
 	for i, w := range some {
@@ -89,16 +96,12 @@ func (tx *Tx) PutBack(t RewoundTable, past *history.Past, cursor []byte) (next [
 	if t.Table == nil {
 		return nil, nil
 	}
-	return nil, tx.putBackNeeds(t.Table, past)
+	return nil, tx.putBackNeeds(t.Table, then)
 }
 
 // putBackNeeds ends the rewind of a table. Its rows then have the forms of that time, so a newer form needs a majority again,
 // and upkeep that has failed on a row need not pause.
-func (tx *Tx) putBackNeeds(t *Table, past *history.Past) error {
-	then, err := t.record(past)
-	if err != nil {
-		return err
-	}
+func (tx *Tx) putBackNeeds(t *Table, then *record) error {
 	r, err := t.record(tx.rows)
 	if err == nil && r.KeyShape != "" && (r.Failure != "" || !slices.Equal(r.Needs, then.Needs)) {
 		r = r.clone()
