@@ -113,13 +113,17 @@ func (m *machine) labels() map[string]string {
 	return map[string]string{"disk": [...]string{"ssd", "hdd"}[(m.node.place+m.moves)%2]}
 }
 
+func (s groupSetting) holdsFor(g *catalog.Group) bool {
+	return membersSetting(g.Name, g.Replicas) == s || labelsSetting(g.Name, g.Labels) == s
+}
+
 // change changes a setting of a group, and checks that the catalog recorded it.
 func (f *fleetRun) change(s groupSetting, do func(context.Context, *fleet.Node) error) {
 	f.balancing.groups = append(f.balancing.groups, s)
 	f.actAnywhere(func(ctx context.Context, api *fleet.Node) {
 		h := &f.catalog.held
 		g, ok := f.catalog.machine.Find(s.name)
-		if ok && (membersSetting(g.Name, g.Replicas) == s || labelsSetting(g.Name, g.Labels) == s) {
+		if ok && s.holdsFor(g) {
 			return
 		}
 		decided := len(h.groups)
@@ -129,10 +133,12 @@ func (f *fleetRun) change(s groupSetting, do func(context.Context, *fleet.Node) 
 			return
 		}
 		f.result.Counts["groups changed"]++
-		if now, there := f.catalog.machine.Find(s.name); ok && g.Unused() || there && now.Unused() {
+		now, there := f.catalog.machine.Find(s.name)
+		if ok && g.Unused() || there && now.Unused() {
 			return // the model sees its settings when it begins
 		}
-		if f.result.Checked++; !slices.Contains(h.groups[decided:], s) {
+		// A group that was loading during the call may have got the name with this setting.
+		if f.result.Checked++; !slices.Contains(h.groups[decided:], s) && !(there && s.holdsFor(now)) {
 			f.violate(Kept, "%s was acknowledged to get %s, and the catalog never said so", s.name, s.value)
 		}
 	})

@@ -37,6 +37,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 5103105},    // all clocks were set forward by an hour during a pause, and the check took an earlier time for a wrong one
 		{Groups, 562},        // a node went on after its log had failed to delete an orphan
 		{Groups, 6601045},    // the simulator let a load wait for slow applies in the election after the healing, too
+		{Fleets, 7700114},    // a group got its name during a call, with the setting that was asked for, and the check expected a change
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute
