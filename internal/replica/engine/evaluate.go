@@ -44,6 +44,9 @@ func (q *proposalQueue) awaitsState(m *member) bool {
 	if k == nil || q.evaluation != nil || q.confirming || q.awaitsRelease(m) {
 		return true
 	}
+	if m.applier.Sealed() != 0 { // the leader must know whether the group is still sealed at the next entry, see neverUnknown
+		return m.appliedAt < m.core.LastIndex()
+	}
 	return k.Evaluates() && (k.Object || !q.tooLarge && m.reachesRules(rsm.DeployRules)) && max(m.handedOver, m.appliedAt) < m.core.LastIndex()
 }
 

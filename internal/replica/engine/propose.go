@@ -346,8 +346,12 @@ func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, p
 	m.inflight.Proposed(m.loop.now(), m.host.tick)
 	b := inflight.NewBatch(index, term, first+len(proposals))
 	b.Runs, b.Appended = runs, m.loop.now()
+	sealed := m.applier.Sealed() != 0 && m.appliedAt == index-1
 	for i := range proposals {
 		p := &proposals[i]
+		if sealed = sealed && p.item.Kind != rsm.ItemUnseal; sealed && (p.item.Kind == rsm.ItemCommand || p.item.Kind == rsm.ItemRequest) {
+			p.done = m.neverUnknown(p.done)
+		}
 		if p.direct != nil {
 			p.direct.proposed = p.request == rsm.RequestVoted
 			p.direct.close()
@@ -356,6 +360,18 @@ func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, p
 	}
 	m.inflight.Push(b)
 	return nil
+}
+
+// neverUnknown is for a command that a sealed group will not apply, even if its entry is committed. Such a group may be deleted at any moment, and
+// the caller must then know that it can send the command to the next group of the name.
+func (m *member) neverUnknown(done func([]byte, error)) func([]byte, error) {
+	name := m.spec.Name
+	return func(result []byte, err error) {
+		if errors.Is(err, applier.ErrLeadershipLost) {
+			err = &NotLeaderError{Group: name}
+		}
+		done(result, err)
+	}
 }
 
 // refusal translates an error of the core for the caller.

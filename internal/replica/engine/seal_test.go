@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -45,4 +47,33 @@ func TestASealEndsWithItsRemovalAndWithNoEarlierOne(t *testing.T) {
 	is(3)
 	unseal(4)
 	is(0)
+}
+
+// A group that is replaced loses its members while commands are still on their way to it. They must be free to go to the next group.
+func TestACommandForASealedGroupHasAKnownOutcomeWhenItsLeaderStops(t *testing.T) {
+	for _, first := range []rsm.ItemKind{rsm.ItemSeal, rsm.ItemUnseal} {
+		c := newCluster(t, 3, sumType)
+		c.add(g1, "sum", quick, 1, 2, 3)
+		leader := c.leader(g1)
+		h, before, command := c.host(leader), make(chan error, 1), make(chan error, 1)
+		h.Calls.Seal(g1, 1, func(err error) { before <- err })
+		if err := <-before; err != nil {
+			t.Fatal(err)
+		}
+		m := h.member(g1)
+		m.loop.callWait(func() { // so that both share an entry
+			c.cutOff(leader, true)
+			h.Calls.propose(g1, rsm.Item{Kind: first, Body: appendUint64(nil, 1)}, func(err error) { before <- err })
+			h.Calls.Propose(g1, Proposal{Body: number(1)}, func(_ []byte, err error) { command <- err })
+		})
+		c.eventually("the leader has taken them", func() (taken bool) {
+			m.loop.callWait(func() { taken = m.inflight.Len() > 0 || m.role != consensus.Leader })
+			return taken
+		})
+		c.stop(leader)
+		mayBeOpen := group.OutcomeOf(<-before) == group.Unknown && first == rsm.ItemUnseal
+		if err := <-command; err == nil || (group.OutcomeOf(err) == group.Unknown) != mayBeOpen {
+			t.Errorf("the group may be open: %v, and the outcome of a command is %v: %v", mayBeOpen, group.OutcomeOf(err), err)
+		}
+	}
 }
