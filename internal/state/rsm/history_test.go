@@ -26,7 +26,7 @@ var (
 	endAlbum = group.Command0WithMeta(albums, "end", func(m group.Meta, _ *int) (int, error) { group.End(m); return 0, nil })
 )
 
-// album is a leader without followers. Each entry is a second after the last.
+// album is a leader. Each entry is a second after the last.
 type album struct {
 	group.Caller
 	t *testing.T
@@ -34,6 +34,8 @@ type album struct {
 	leader  Leader
 	now     int64
 	answers [][]byte
+	// follower may be nil. It applies the same entries, and can lead afterwards.
+	follower *album
 }
 
 func newAlbum(t *testing.T, rules uint8) *album { return newAlbumOf(t, albums, rules) }
@@ -58,6 +60,12 @@ func (a *album) run(it Item) []byte {
 		}
 		if err := a.Apply(a.Index+1, e.Entry, a); err != nil {
 			a.t.Fatal(err)
+		}
+		if f := a.follower; f != nil {
+			f.now = a.now
+			if err := f.Apply(a.Index, e.Entry, f); err != nil {
+				a.t.Fatal(err)
+			}
 		}
 		if e.Items == 1 {
 			return a.answers[len(a.answers)-1]

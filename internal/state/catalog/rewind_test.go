@@ -1,0 +1,29 @@
+package catalog
+
+import (
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/history"
+)
+
+// No rewind can have frozen such a group, and the status has the time that undoes the last one.
+func TestAdoptingAGroupWithoutHistoryLeavesTheLastRewindAlone(t *testing.T) {
+	f := newFixture(t, 3)
+	f.must(&SetHistory{Type: "with history", Policy: history.Policy{Keep: time.Hour}})
+	r := recoveredFrom(t, copyOf(t, f.m), ident.Catalog.NextCatalog(0), 1)
+	r.must(&AdvanceRewind{Number: r.m.Rewind().Number, From: Releasing})
+	expectUnchangedBy := func(name string) {
+		t.Helper()
+		last := r.m.Rewind()
+		r.must(adopt(f.add(name, 1)))
+		if _, adopted := r.m.Group(name); !adopted || r.m.Rewind() != last {
+			t.Errorf("%s: adopted is %t, and the rewind is %+v; want %+v", name, adopted, r.m.Rewind(), last)
+		}
+	}
+	r.must(&BeginRewind{Rewind{Type: "with history"}})
+	expectUnchangedBy("during")
+	r.must(&AdvanceRewind{Number: r.m.Rewind().Number, From: Freezing, To: RewindProgress{At: 7, Objects: 1}})
+	expectUnchangedBy("after")
+}
