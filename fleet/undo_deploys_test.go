@@ -2,7 +2,6 @@ package fleet_test
 
 import (
 	"bytes"
-	"context"
 	"strings"
 	"testing"
 	"time"
@@ -83,9 +82,7 @@ func newMemos(change string) memoBuild {
 // write returns a time after the change, and before any later one.
 func (b memoBuild) write(t *testing.T, n *fleet.Node, name, text string) time.Time {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	_, err := b.put.Call(ctx, n, name, text)
+	_, err := b.put.Call(t.Context(), n, name, text)
 	noErrors(t, err)
 	time.Sleep(time.Second) // in virtual time
 	defer time.Sleep(time.Second)
@@ -117,11 +114,11 @@ func leadByCanary(t *testing.T, f *fleettest.Fleet, change string) {
 }
 
 // stuckInARewind returns a fleet whose build lacks a table that a rewind of "a" has begun to put back. Its catalog knows of no rewind, as after a cancel.
-func stuckInARewind(t *testing.T) (f *fleettest.Fleet, to time.Time) {
+func stuckInARewind(t *testing.T) (*fleettest.Fleet, history.Rewind) {
 	t.Helper()
 	first := newMemos("")
-	f = fleettest.Start(t, 1, first)
-	to = first.spoil(t, f.Node(0), "a")
+	f := fleettest.Start(t, 1, first)
+	to := first.spoil(t, f.Node(0), "a")
 	r := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
 	_, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(rsm.RewindFreeze, r))
 	noErrors(t, err)
@@ -129,7 +126,7 @@ func stuckInARewind(t *testing.T) (f *fleettest.Fleet, to time.Time) {
 	if a, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(rsm.RewindApply, r)); err != nil || len(a.Body) == 0 {
 		t.Fatalf("the step has not failed: %v", err)
 	}
-	return f, to
+	return f, r
 }
 
 func TestTimersFireAfterARewindToAStateThatTheBuildCanRead(t *testing.T) {
@@ -180,7 +177,12 @@ func TestADryRunPassesAnIdleObjectThatHasNotAdoptedADeploy(t *testing.T) {
 				first := newMemos("unique index")
 				f := fleettest.Start(t, 1, first)
 				o := view.RewindOptions{Name: "a", To: first.spoil(t, f.Node(0), "a")}
-				time.Sleep(time.Minute) // the object falls asleep
+				r := f.Node(0).Undoer().Router
+				g, _ := r.Catalog.Load().Group("a")
+				eventually(t, "the object is asleep", func() bool {
+					info, _ := r.Directory.Info(g.ID)
+					return info.Asleep
+				})
 				f.Deploy(0, newMemos(change))
 				if plan, err := f.Node(0).Undoer().Plan(t.Context(), o); err != nil || plan.ProblemCount > 0 {
 					t.Errorf("the dry run finds %v: %v", plan.Problems, err)
@@ -196,8 +198,8 @@ func TestADryRunPassesAnIdleObjectThatHasNotAdoptedADeploy(t *testing.T) {
 
 func TestARewindFailsWithTheReasonForWhichAnEarlierOneIsStuck(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		f, to := stuckInARewind(t)
-		_, err := f.Node(0).Undoer().Begin(t.Context(), view.RewindOptions{Name: "a", To: to}, "ann")
+		f, stuck := stuckInARewind(t)
+		_, err := f.Node(0).Undoer().Begin(t.Context(), view.RewindOptions{Name: "a", To: time.Unix(0, stuck.To)}, "ann")
 		noErrors(t, err)
 		eventually(t, "the status names the table", func() bool {
 			r, _ := f.Node(0).Undoer().Status(t.Context())
@@ -211,7 +213,7 @@ func TestARewindFailsWithTheReasonForWhichAnEarlierOneIsStuck(t *testing.T) {
 
 func TestARestoredObjectRetriesAFailedStepOfItsRewind(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		f, _ := stuckInARewind(t)
+		f, r := stuckInARewind(t)
 		var file bytes.Buffer
 		_, err := f.Node(0).Backup(t.Context(), &file, view.BackupOptions{})
 		noErrors(t, err)
@@ -219,7 +221,10 @@ func TestARestoredObjectRetriesAFailedStepOfItsRewind(t *testing.T) {
 		f = fleettest.Start(t, 1, newMemos("no table"))
 		_, err = f.Node(0).Restore(t.Context(), &file, view.RestoreOptions{})
 		noErrors(t, err)
-		time.Sleep(time.Minute) // the step fails here too
+		eventually(t, "the step has failed here too", func() bool {
+			a, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(rsm.RewindApply, r))
+			return err == nil && len(a.Body) > 0
+		})
 		first := newMemos("")
 		f.Deploy(0, first)
 		first.expectGood(t, f.Node(0), "a")

@@ -297,7 +297,7 @@ func TestARecoveredCatalogReleasesFrozenObjects(t *testing.T) {
 		eventually(t, "the catalog is recovered", func() bool { return n.RecoverCatalog(ctx, "catalog", false) == nil })
 		d.must(t, n, "d", titles("b"))
 		d.expect(t, n, "d", "2 writes, 0 rings, 1: b0")
-		if r := awaitRewind(t, n, func() { time.Sleep(time.Second) }); !strings.Contains(r.Failure, "catalog was recovered") {
+		if r := awaitRewind(t, n); !strings.Contains(r.Failure, "catalog was recovered") {
 			t.Errorf("the status is %+v", r)
 		}
 	})
@@ -351,7 +351,14 @@ func TestARestoreOfOneObjectSetsThePolicyBeforeTheObjectServes(t *testing.T) {
 				}
 				break
 			}
-			<-changed
+			select {
+			case <-changed:
+			case err := <-restored:
+				if _, added := local.Load().Group("a"); !added {
+					t.Fatalf("the restore has ended without the object: %v", err)
+				}
+				restored <- err
+			}
 		}
 		noErrors(t, <-restored)
 	})

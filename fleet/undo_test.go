@@ -125,14 +125,14 @@ func manyTitles(first int) (edits []diaryEdit) {
 	return edits
 }
 
-func awaitRewind(t *testing.T, n *fleet.Node, meanwhile func()) view.Rewind {
+func awaitRewind(t *testing.T, n *fleet.Node) (r view.Rewind) {
 	t.Helper()
-	for {
-		if r, err := n.Undoer().Status(t.Context()); err == nil && r.Stage == view.RewindOver {
-			return r
-		}
-		meanwhile()
-	}
+	eventually(t, "the rewind is over", func() bool {
+		var err error
+		r, err = n.Undoer().Status(t.Context())
+		return err == nil && r.Stage == view.RewindOver
+	})
+	return r
 }
 
 func rewind(t *testing.T, n *fleet.Node, o view.RewindOptions) view.Rewind {
@@ -140,7 +140,7 @@ func rewind(t *testing.T, n *fleet.Node, o view.RewindOptions) view.Rewind {
 	if _, err := n.Undoer().Begin(t.Context(), o, "ann"); err != nil {
 		t.Fatal(err)
 	}
-	return awaitRewind(t, n, func() { time.Sleep(100 * time.Millisecond) })
+	return awaitRewind(t, n)
 }
 
 const noDiary = "0 writes, 0 rings, 0:"
@@ -244,15 +244,15 @@ func TestHazard342_ARewindIsWholeAndCanBeUndone(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.Stop(f.Leader("catalog"))
-		done := awaitRewind(t, n, func() {
+		var done view.Rewind
+		for deadline := time.Now().Add(2 * time.Minute); done.Stage != view.RewindOver; time.Sleep(time.Millisecond) { // eventually would miss steps
 			if got, err := d.read.Call(t.Context(), n, "d/large", group.None{}); got != before && got != after {
 				t.Fatalf("during the rewind, the object is %q, %v", got, err)
 			}
-			if r, _ := n.Undoer().Status(t.Context()); strings.Contains(r.Waits, group.ErrNoHistory.Error()) {
-				t.Fatalf("the rewind is stuck: %s", r.Waits)
+			if done, err = n.Undoer().Status(t.Context()); strings.Contains(done.Waits, group.ErrNoHistory.Error()) || time.Now().After(deadline) {
+				t.Fatalf("the rewind is stuck: %+v, %v", done, err)
 			}
-			time.Sleep(time.Millisecond)
-		})
+		}
 		if done.Failure != "" || done.Objects != 4 {
 			t.Fatalf("%+v", done)
 		}
@@ -379,7 +379,7 @@ func TestHazard340_AChangedIndexFunctionGivesNoWrongAnswer(t *testing.T) {
 		if _, err := n.Undoer().Begin(t.Context(), view.RewindOptions{Name: "changed", To: good}, ""); err != nil {
 			t.Fatal(err)
 		}
-		if r := awaitRewind(t, n, func() {}); !strings.Contains(r.Failure, "function has changed") {
+		if r := awaitRewind(t, n); !strings.Contains(r.Failure, "function has changed") {
 			t.Errorf("the rewind was not refused: %+v", r)
 		}
 		rewind(t, n, view.RewindOptions{Name: "emptied", To: good})

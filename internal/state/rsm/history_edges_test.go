@@ -344,7 +344,7 @@ func TestARewindWhoseStepsChangeTheRecordOfTheTable(t *testing.T) {
 	const rows = 1500
 	d := group.DefineObject("seats", func() *int { return new(int) }).KeepHistory(time.Hour)
 	seats := group.Table(d, "seats", func(s [2]int) int { return s[0] })
-	group.Index(seats, "the_guest_who_has_the_seat", func(s [2]int) int { return s[1] }).Unique()
+	byGuest := group.Index(seats, "the_guest_who_has_the_seat", func(s [2]int) int { return s[1] }).Unique()
 	assign := group.CommandWithMeta(d, "assign", func(m group.Meta, _ *int, shift int) (_ int, err error) {
 		for i := 0; i < rows && err == nil; i++ {
 			_, err = seats.In(m).Delete(i)
@@ -353,6 +353,16 @@ func TestARewindWhoseStepsChangeTheRecordOfTheTable(t *testing.T) {
 			err = seats.In(m).Put([2]int{i, (i + shift) % rows})
 		}
 		return 0, err
+	})
+	check := group.CommandWithMeta(d, "check", func(m group.Meta, _ *int, _ group.None) (int, error) {
+		for i := range rows {
+			seat, _, err := seats.In(m).Get(i)
+			indexed, _, other := byGuest.In(m).Get(i)
+			if err = errors.Join(err, other); err != nil || seat != [2]int{i, i} || indexed != seat {
+				return 0, fmt.Errorf("seat %d is %v, and the index has %v: %v", i, seat, indexed, err)
+			}
+		}
+		return 0, nil
 	})
 	a := newAlbumOf(t, d, NewestRules)
 	call(a, assign, 0)
@@ -367,5 +377,6 @@ func TestARewindWhoseStepsChangeTheRecordOfTheTable(t *testing.T) {
 				}
 			}
 		}
+		call(a, check, group.None{})
 	}
 }
