@@ -36,7 +36,7 @@ func objectsOf(c *catalog.Machine, r *catalog.Rewind) []*catalog.Group {
 
 // selected returns the groups of a rewind and their types. It fails unless each type has a history for the time, and for an object that has lost its.
 func (u *Undoer) selected(ctx context.Context, c *catalog.Machine, r *catalog.Rewind) (all []*catalog.Group, types []string, err error) {
-	if r.Name == "" && r.Prefix == "" && r.Type == "" {
+	if r.SelectsAll() {
 		return nil, nil, fmt.Errorf("%w: give the name of an object, a prefix or a type", group.ErrInvalidArgument)
 	}
 	if err := u.Router.CheckPast(r.To); err != nil {

@@ -135,12 +135,8 @@ func (u *Undoer) release(ctx context.Context, r *catalog.Rewind, g *catalog.Grou
 	if err != nil || held.Number == 0 {
 		return err
 	}
-	c, err := u.catalog(ctx)
-	if err != nil {
+	if _, err := u.catalog(ctx); err != nil { // the other rewind may be one of this catalog. This node then hears of it, and finish stops
 		return err
-	}
-	if c.Rewind().Number != r.Number { // the other rewind may be one of this catalog, which this node has not heard of
-		return errSuperseded
 	}
 	_, err = u.finish(ctx, r, g, requestOf(rsm.RewindRelease, r, int64(held.Number)))
 	return err

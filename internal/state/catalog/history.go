@@ -113,8 +113,8 @@ func (s *SetHistory) check() error {
 }
 
 func (s *SetHistory) apply(m *Machine, at moment) (func(*coder), error) {
-	next := History{Type: s.Type}
-	if old := m.histories[s.Type]; old != nil {
+	next, old := History{Type: s.Type}, m.histories[s.Type]
+	if old != nil {
 		next = *old
 	} else if len(m.histories) == maxHistories {
 		return nil, refuse(ErrLimit, "%d types have a history", maxHistories)
@@ -137,8 +137,22 @@ func (s *SetHistory) apply(m *Machine, at moment) (func(*coder), error) {
 	default:
 		next.Override, next.Overridden = s.Policy, s.By == ByOperator
 	}
-	m.putHistory(&next, at)
+	if m.putHistory(&next, at); old == nil && m.hasAdopted(s.Type) { // the policy was lost with those groups, and so may a rewind be
+		m.releaseAll(at)
+	}
 	return nothing, nil
+}
+
+// hasAdopted reports whether a lost command has added a group of a type.
+func (m *Machine) hasAdopted(typeName string) bool {
+	if len(m.origin.lost) > 0 {
+		for g := range m.groups.after("") {
+			if g.Type == typeName && m.givenByLost(g.ID) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (m *Machine) hasAllGroupsEver() bool {
@@ -183,7 +197,7 @@ func (m *Machine) forgetObjects(at moment) {
 
 // releaseAll releases the objects that a lost rewind may have frozen. It starts over if it is already doing so, and waits for an operator's rewind.
 func (m *Machine) releaseAll(at moment) {
-	if m.rewind.Stage != RewindOver && !m.rewind.selectsAll() {
+	if m.rewind.Stage != RewindOver && !m.rewind.SelectsAll() {
 		m.rewind.ThenReleaseAll = true
 	} else if len(m.histories) > 0 {
 		m.rewind = Rewind{Number: max(m.rewind.Number+1, at.time), Below: ident.GroupID(m.nextGroup), RewindProgress: RewindProgress{

@@ -34,8 +34,8 @@ type Rewind struct {
 	RewindProgress
 }
 
-// selectsAll reports whether it is the release of a recovered catalog, since an operator must select something.
-func (r *Rewind) selectsAll() bool { return r.Name+r.Prefix+r.Type == "" }
+// SelectsAll is true only for the release of a recovered catalog, since an operator must select something.
+func (r *Rewind) SelectsAll() bool { return r.Name+r.Prefix+r.Type == "" }
 
 // RewindProgress is what changes in a Rewind.
 type RewindProgress struct {

@@ -27,3 +27,18 @@ func TestAdoptingAGroupWithoutHistoryLeavesTheLastRewindAlone(t *testing.T) {
 	r.must(&AdvanceRewind{Number: r.m.Rewind().Number, From: Freezing, To: RewindProgress{At: 7, Objects: 1}})
 	expectUnchangedBy("after")
 }
+
+func TestAnAdoptedGroupIsReleasedWhenItsLostPolicyIsDeclaredAgain(t *testing.T) {
+	f := newFixture(t, 3)
+	r := recoveredFrom(t, copyOf(t, f.m), ident.Catalog.NextCatalog(0), 1)
+	g := f.add("frozen by a lost rewind", 1)
+	r.must(adopt(g))
+	r.must(&SetHistory{Type: "without adopted groups", Policy: history.Policy{Keep: time.Hour}})
+	if got := r.m.Rewind(); got.Stage != RewindOver {
+		t.Errorf("another type begins %+v", got)
+	}
+	r.must(&SetHistory{Type: g.Type, Policy: history.Policy{Keep: time.Hour}})
+	if r.m.Rewind().Stage != Releasing {
+		t.Error("nobody releases the object")
+	}
+}
