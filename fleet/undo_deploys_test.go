@@ -2,6 +2,7 @@ package fleet_test
 
 import (
 	"bytes"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -68,6 +69,9 @@ func newMemos(change string) memoBuild {
 		group.Index(rows, "text", byText).Unique().Version(2)
 	case "migrated rows":
 		group.MigrateRows(rows, 1, func(old memoRow) (memoRow, error) { return old, nil })
+	case "rows migrated twice":
+		group.MigrateRows(rows, 1, func(old memoRow) (memoRow, error) { return old, nil })
+		group.MigrateRows(rows, 2, func(old memoRow) (memoRow, error) { return old, nil })
 	case "dropped index":
 		rows.DroppedIndexes("text")
 	}
@@ -263,21 +267,41 @@ func TestACanaryThatLeadsAfterTheCheckHandsTheRewindOver(t *testing.T) {
 				f := fleettest.Start(t, 3, first)
 				to := first.spoil(t, f.Node(0), "a")
 				r := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
-				ask := func(verb rsm.HistoryVerb) {
-					eventually(t, "the object has finished a stage", func() bool {
-						a, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(verb, r))
-						return err == nil && a.Status != rsm.StatusPending
-					})
-				}
-				ask(rsm.RewindFreeze)
+				finishStage(t, f.Node(0), rsm.RewindFreeze, r)
 				f.Deploy(1, newMemos("no table")) // it cannot help either
 				leadByCanary(t, f, change)
-				ask(rsm.RewindApply)
-				ask(rsm.RewindRelease)
+				finishStage(t, f.Node(0), rsm.RewindApply, r)
+				finishStage(t, f.Node(0), rsm.RewindRelease, r)
 				first.expectGood(t, f.Node(0), "a")
 			})
 		})
 	}
+}
+
+func TestARewindIsHandedPastAVoterThatLacksTheType(t *testing.T) {
+	for _, lacking := range []int{0, 1} { // one of them comes after the canary
+		t.Run(strconv.Itoa(lacking), func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				first := newMemos("unique index")
+				f := fleettest.Start(t, 3, first)
+				to := first.spoil(t, f.Node(2), "a")
+				r := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
+				finishStage(t, f.Node(2), rsm.RewindFreeze, r)
+				f.Deploy(lacking, counterType)
+				leadByCanary(t, f, "changed index")
+				finishStage(t, f.Node(2), rsm.RewindApply, r)
+			})
+		})
+	}
+}
+
+// finishStage takes "a" through a stage of a rewind that the catalog does not know.
+func finishStage(t *testing.T, n *fleet.Node, verb rsm.HistoryVerb, r history.Rewind) {
+	t.Helper()
+	eventually(t, "the object has finished a stage", func() bool {
+		a, err := n.Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(verb, r))
+		return err == nil && a.Status != rsm.StatusPending
+	})
 }
 
 func TestAMigrationThatWasRewoundNeedsAMajorityAgain(t *testing.T) {
@@ -301,9 +325,11 @@ func TestAMigrationThatWasRewoundNeedsAMajorityAgain(t *testing.T) {
 		if len(ended) != 1 || !strings.HasSuffix(ended[0].Detail, history.Format(r.Undo.UnixNano())) {
 			t.Errorf("the events do not say how to undo it: %+v", ended)
 		}
-		leadByCanary(t, f, "migrated rows")
-		if undo := rewind(t, f.Node(0), view.RewindOptions{Name: "a", To: r.Undo}); !strings.Contains(undo.Failure, "majority") {
-			t.Errorf("the canary's undo ends with %q", undo.Failure)
+		for _, change := range []string{"rows migrated twice", "migrated rows"} {
+			leadByCanary(t, f, change)
+			if undo := rewind(t, f.Node(0), view.RewindOptions{Name: "a", To: r.Undo}); !strings.Contains(undo.Failure, "majority") {
+				t.Errorf("%s: the canary's undo ends with %q", change, undo.Failure)
+			}
 		}
 		first.write(t, f.Node(0), "a", "later")
 		f.Deploy(2, first)

@@ -178,13 +178,14 @@ func (ho *handover) passRewindOn(m *member, failure error) {
 	}
 	voters := info.config.Voters
 	own := slices.IndexFunc(voters, func(v consensus.Member) bool { return ident.NodeID(v.Node) == h.node })
-	for i := 1; i < len(voters); i++ {
-		next := ident.NodeID(voters[(own+i)%len(voters)].Node)
-		if t, up := h.Versions.typeOn(next, m.spec.Type); up && t != nil && !h.Health.DiskFull(next) {
-			m.whileRunning(func() { ho.handOver(m, &offer{able: map[ident.NodeID]bool{next: true}, guess: guess}) })
-			return
+	m.whileRunning(func() {
+		for i := 1; i < len(voters) && m.core.TransferTarget() == 0; i++ { // a voter may be unable to take over
+			next := ident.NodeID(voters[(own+i)%len(voters)].Node)
+			if t, up := h.Versions.typeOn(next, m.spec.Type); up && t != nil && t != lacksType && !h.Health.DiskFull(next) {
+				ho.handOver(m, &offer{able: map[ident.NodeID]bool{next: true}, guess: guess})
+			}
 		}
-	}
+	})
 }
 
 // passOn drops an evaluation, and refuses those of its proposals that another leader may serve. The others are evaluated again.

@@ -212,8 +212,8 @@ func (t *Table) newerUniqueIndexes(past *history.Past, members Members) (newer [
 	if err != nil {
 		return nil, err
 	}
-	for _, mark := range t.Form.needs { // as in claimForm, a canary must not bring back rows that only it can read
-		if slices.Contains(then.Needs, mark) && !slices.Contains(present.Needs, mark) && !members.MostHave(t.Name, mark) {
+	for _, mark := range then.Needs { // as in claimForm, a canary must not bring back rows that only it can read
+		if slices.Contains(t.Form.reads(), mark) && !slices.Contains(present.Needs, mark) && !members.MostHave(t.Name, mark) {
 			return nil, mismatch(t.Name, mark, "its old rows have "+mark+", and a majority of the group's members is not known to read them: finish the deploy")
 		}
 	}
