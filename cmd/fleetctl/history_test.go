@@ -359,7 +359,8 @@ func TestAnEraseSaysThatHistoryRemains(t *testing.T) {
 	f.exits(exitUsage, "--history", "erase", "--prefix", "a", "-y")
 	f.exits(0, `dropped the history of 0 objects with the prefix "typo"`, "erase", "--history", "--prefix", "typo", "-y")
 	f.exits(0, "history remains", "erase", "--history", "--prefix", "a", "-y")
-	if strings.Contains(f.ok("history", "a"), "secret") || !strings.Contains(f.ok("history", "b"), "secret") {
-		t.Error("the prefix does not select the history that is dropped")
+	if got := f.ok("history", "a"); strings.Contains(got, "secret") {
+		t.Errorf("the history that was dropped is:\n%s", got)
 	}
+	f.says(f.ok("history", "b"), "secret")
 }
