@@ -3,28 +3,11 @@ package past
 import (
 	"errors"
 	"fmt"
-	"iter"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 )
-
-// A build is one version of the program.
-type build struct {
-	Index    bool // on Value
-	Migrates bool // the stored Value is ten times as large
-	Unique   bool // an index that only one row with sharedTag fits into
-	Forgets  bool // it does not call KeepHistory, which must change nothing
-}
-
-func (b build) scale() int {
-	if b.Migrates {
-		return 10
-	}
-	return 1
-}
 
 type state struct {
 	Cents int
@@ -42,6 +25,9 @@ const sharedTag = 3
 
 // The indexes that only some builds have.
 const valueIndex, shareIndex = "value", "share"
+
+// A query with this argument uses no index and no side table, so it can read times that others cannot.
+const plain = "plain"
 
 func shareOf(r row) int {
 	if r.Tag == sharedTag {
@@ -84,6 +70,7 @@ func (c change) rows() []row {
 type entry struct {
 	ID     int
 	Timers string // the keys of those that do not recur
+	Noted  bool   `msgpack:",omitempty"` // the command has written to the side table
 
 	// These are 0 without a recurring timer.
 	Time, Next int64 // of the command and of the timer
@@ -97,20 +84,25 @@ type picture struct {
 	Rows, ByCode, ByTag string
 	ByValue, ByShare    string // if the query asks for it, and the build has the index
 	Part                string // a range of Rows, backward
-	Replayed            string // from the change stream
+	Replayed            string // from the change stream, unless a rollback has made that unreadable
 	Log                 []entry
+
+	Notes, ByMark string `msgpack:",omitempty"` // if the build has the side table
+	Plain         bool   `msgpack:",omitempty"` // it has only the state, Rows and Log
 }
 
 type program struct {
 	group.Type
 	build
 	change *group.Operation[state, change, []entry]
-	look   *group.Operation[state, string, picture] // the argument is valueIndex, shareIndex or empty
+	look   *group.Operation[state, string, picture] // the argument is the name of an index, plain, or empty
 
-	table                           *group.TableOf[int, row]
-	byCode, byTag, byValue, byShare *group.IndexOf[int, row]
-	log                             *group.StreamOf[entry]
-	changes                         *group.StreamOf[group.Change[row]]
+	log   *group.StreamOf[entry]
+	side  sideTable
+	table interface {
+		write(group.Meta, change) error
+		show(m group.Meta, index string, v *picture) error
+	}
 }
 
 var errFails = errors.New("the command fails")
@@ -120,20 +112,15 @@ func newProgram(s settings, b build) *program {
 	if !b.Forgets {
 		d.KeepHistory(s.Keep).MaxHistoryBytes(s.MaxBytes)
 	}
-	p := &program{Type: d, build: b, table: group.Table(d, "rows", func(r row) int { return r.Key }), log: group.Stream[entry](d, "log")}
-	if b.Migrates {
-		type oldRow row
-		group.MigrateRows(p.table, 1, func(r oldRow) (row, error) { return row{r.Key, r.Code, r.Tag, r.Value * b.scale(), r.Text}, nil })
+	if b.has(migratedState) {
+		d = group.Migrate(d, 1, func(old *state) (*state, error) { return &state{old.Cents * b.scale(migratedState), old.Trail}, nil })
 	}
-	p.byCode = group.Index(p.table, "code", func(r row) int { return r.Code }).Unique()
-	p.byTag = group.Index(p.table, "tag", func(r row) int { return r.Tag })
-	if b.Index {
-		p.byValue = group.Index(p.table, valueIndex, func(r row) int { return r.Value / b.scale() })
+	p := &program{Type: d, build: b, log: group.Stream[entry](d, "log"), side: newSideTable(d, b.Side)}
+	if b.has(renamedColumn) {
+		p.table = newTable[renamedRow](d, s, b)
+	} else {
+		p.table = newTable[row](d, s, b)
 	}
-	if b.Unique {
-		p.byShare = group.Index(p.table, shareIndex, shareOf).Unique()
-	}
-	p.changes = group.Changes(d, "changes", p.table)
 	p.change, p.look = group.CommandWithMeta(d, "change", p.apply), group.QueryWithMeta(d, "look", p.show)
 	return p
 }
@@ -141,7 +128,7 @@ func newProgram(s settings, b build) *program {
 func (p *program) apply(m group.Meta, s *state, c change) ([]entry, error) {
 	timers, err := p.change.Timers(m)
 	var keys []string
-	e := entry{ID: c.ID}
+	e := entry{ID: c.ID, Noted: len(c.Put) > 0 && p.side.writable()}
 	for _, t := range timers {
 		if t.Key == recurringKey {
 			e.Time, e.Next, e.Every = m.Time.UnixNano(), t.At.UnixNano(), t.Every
@@ -152,8 +139,11 @@ func (p *program) apply(m group.Meta, s *state, c change) ([]entry, error) {
 	slices.Sort(keys)
 	e.Timers = fmt.Sprint(keys)
 	_, appending := p.log.In(m).Append(e)
-	err = errors.Join(err, appending, p.write(m, c))
-	s.Cents, s.Trail = s.Cents+c.Cents, s.Trail+markOf(c.ID)
+	err = errors.Join(err, appending, p.table.write(m, c))
+	if e.Noted {
+		err = errors.Join(err, p.side.table.In(m).Put(noteOf(c.ID)))
+	}
+	s.Cents, s.Trail = s.Cents+c.Cents*p.scale(migratedState), s.Trail+markOf(c.ID)
 	if c.Cancel != 0 {
 		p.change.Cancel(m, timerKey(c.Cancel))
 	}
@@ -178,50 +168,11 @@ func (p *program) apply(m group.Meta, s *state, c change) ([]entry, error) {
 	return log, errors.Join(err, reading)
 }
 
-func (p *program) write(m group.Meta, c change) error {
-	for _, key := range c.Delete {
-		if _, err := p.table.In(m).Delete(key); err != nil {
-			return err
-		}
-	}
-	for _, r := range c.rows() {
-		other, taken, err := p.byCode.In(m).Get(r.Code)
-		if taken && other.Key != r.Key {
-			_, err = p.table.In(m).Delete(other.Key)
-		}
-		if r.Value *= p.scale(); err == nil {
-			err = p.table.In(m).Put(r)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (p *program) show(m group.Meta, s *state, index string) (v picture, err error) {
-	collect := func(from iter.Seq2[row, error]) string {
-		var all []row
-		for r, failure := range from {
-			r.Value /= p.scale()
-			all, err = append(all, r), errors.Join(err, failure)
-		}
-		return digest(all)
-	}
-	rows := p.table.In(m)
-	v.Count, err = rows.Count()
-	v.state, v.Rows, v.Part = *s, collect(rows.All()), collect(rows.From(partFrom).Before(partBefore).Reverse().All())
-	v.ByCode, v.ByTag = collect(p.byCode.In(m).Reverse().All()), collect(p.byTag.In(m).Equal(1))
-	if index == valueIndex && p.Index {
-		v.ByValue = collect(p.byValue.In(m).All())
-	}
-	if index == shareIndex && p.Unique {
-		v.ByShare = collect(p.byShare.In(m).All())
-	}
-	log, reading := itemsOf(p.log.In(m))
-	changes, replaying := itemsOf(p.changes.In(m))
-	v.Log, v.Replayed = log, replay(changes, p.scale())
-	return v, errors.Join(err, reading, replaying)
+	v.state, v.Plain = state{s.Cents / p.scale(migratedState), s.Trail}, index == plain
+	v.Log, err = itemsOf(p.log.In(m))
+	err = errors.Join(err, p.table.show(m, index, &v), p.side.show(m, index, &v))
+	return v, err
 }
 
 func itemsOf[T any](s group.StreamItems[T]) (all []T, err error) {
@@ -234,27 +185,4 @@ func itemsOf[T any](s group.StreamItems[T]) (all []T, err error) {
 			all, after = append(all, item.Value), item.Position
 		}
 	}
-}
-
-// replay returns the digest of the rows that changes lead to.
-func replay(changes []group.Change[row], scale int) string {
-	rows := make(map[int]row)
-	for i, c := range changes {
-		if c.Old != nil {
-			if rows[c.Old.Key] != *c.Old {
-				return fmt.Sprintf("change %d has the old row %v for %v", i, *c.Old, rows[c.Old.Key])
-			}
-			delete(rows, c.Old.Key)
-		}
-		if c.New != nil {
-			rows[c.New.Key] = *c.New
-		}
-	}
-	var all []row
-	for _, key := range slices.Sorted(maps.Keys(rows)) {
-		r := rows[key]
-		r.Value /= scale
-		all = append(all, r)
-	}
-	return digest(all)
 }

@@ -1,7 +1,10 @@
 // Package past is the part of the model that checks history: reads of the past, and rewinds. It remembers every version that each object has had.
 //
 //	case.go       the case of a seed
-//	app.go        the program, in its builds
+//	build.go      how the builds of the program differ
+//	app.go        the program
+//	table.go      its main table
+//	side.go       its side table, which builds add, change and drop
 //	spec.go       what a change does, and the versions of an object
 //	check.go      whether the versions explain all answers
 //	run.go        takes a fleet through a case
@@ -11,6 +14,8 @@
 //	plan.go       the dry run of a rewind
 //	recurring.go  recurring timers
 //	segments.go   wide rows, and reads that cross the segments of a history
+//	canary.go     canaries and upgrades, and the errors that they excuse
+//	rollback.go   the rollback of a migration, and the rewind that repairs it
 //	loss.go       removals, restores and recoveries
 //	interrupt.go  rewinds that are cut through, and backups of them
 //	recover.go    the loss of two nodes, with the catalog and acknowledged changes
@@ -60,6 +65,11 @@ const (
 	recovery  verb = "recover"
 	loseFleet verb = "lose the fleet"
 
+	canary   verb = "start a canary"
+	conclude verb = "end the canaries"
+	upgrade  verb = "upgrade all nodes"
+	rollBack verb = "roll back a migration"
+
 	restoreRewind verb = "restore a backup of a rewind"
 	loseCatalog   verb = "lose the catalog in a rewind"
 	loseChanges   verb = "lose changes"
@@ -79,6 +89,10 @@ type settings struct {
 	Recurs            bool // commands set recurring timers
 	Shares            bool // rows violate the unique index that a deploy adds
 	Cancels           int  // percent of the rewinds
+
+	First     build
+	Canaries  bool // builds may be unable to do what others can
+	RollsBack bool // all nodes may go back to a build that cannot read what was written
 }
 
 // A Theme is what a case has much of.
@@ -100,6 +114,9 @@ const (
 	Uniques  Theme = "uniques"
 	Losses   Theme = "losses"
 
+	Canaries  Theme = "canaries"
+	Rollbacks Theme = "rollbacks"
+
 	Backups  Theme = "backups"
 	Catalogs Theme = "catalogs"
 	Outages  Theme = "outages"
@@ -116,6 +133,7 @@ var favored = map[Theme][]verb{
 	Limits: {wait, wait, drop, noSpace, write}, Faults: {fault, fault, noSpace, move, rewind}, Large: {fill, fill, rewind, rewind, end},
 	Segments: {age, age, age, age, churn, rewind, deploy, restore}, Timers: {rewind, rewind, rewind, write, wait}, Cancels: {rewind, rewind, rewind, end},
 	Uniques: {constrain, rewind, rewind}, Losses: {recovery, loseFleet, rewind},
+	Canaries: {canary, canary, canary, conclude, upgrade, rewind, rewind, rewind, rewind}, Rollbacks: {rollBack, rollBack, canary, canary, conclude, rewind, rewind, rewind},
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -130,11 +148,18 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 			chosen = append(chosen, Segments)
 		}
 	}
+	if across := acrossBuilds(seed, only); across != nil {
+		chosen = across
+	}
 	verbs, count := []verb{write, write, write, read, read, rewind, end, edit}, 30
 	for _, t := range chosen {
 		verbs = append(verbs, favored[t]...)
 	}
 	s = settings{Keep: time.Hour, Faults: slices.Contains(chosen, Faults), Recurs: slices.Contains(chosen, Timers), Shares: slices.Contains(chosen, Uniques)}
+	s.RollsBack = slices.Contains(chosen, Rollbacks)
+	if s.Canaries = s.RollsBack || slices.Contains(chosen, Canaries); s.Canaries {
+		s.First.Side.Table = pick(r, declared, declared, declared, absent)
+	}
 	switch {
 	case slices.Contains(chosen, Cancels):
 		s.Cancels = 70
@@ -159,6 +184,9 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 	if chosen[0] == Large {
 		steps, count = append(steps, step{fill, r.Uint64()}), 12
 	}
+	if s.Canaries { // their steps are long
+		count = min(count, 20)
+	}
 	if disasters[only] != "" {
 		count = 4
 	}
@@ -166,10 +194,19 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 		steps = append(steps, step{pick(r, verbs...), r.Uint64()})
 	}
 	steps = append(steps, step{read, r.Uint64()})
-	if s.RemoveAfter == 0 { // the model would not know which objects have expired meanwhile
+	if s.RemoveAfter == 0 && !s.Canaries { // the model would not know which objects have expired, or which builds a backup needs
 		steps = withDisasters(r, steps, only)
 	}
 	return s, steps
+}
+
+// acrossBuilds returns the themes of a case with canaries, or nil. A fifth of the cases have them, and only with themes that deploy and restore nothing.
+func acrossBuilds(seed uint64, only Theme) []Theme {
+	r := rand.New(rand.NewPCG(seed, 0x63616e61))
+	if only != "" || r.IntN(5) != 0 {
+		return nil
+	}
+	return []Theme{pick(r, Clocks, Faults, Faults, Timers, Cancels, Large), pick(r, Canaries, Rollbacks)}
 }
 
 // withDisasters inserts some into a third of the cases, and into all that have such a theme.

@@ -30,8 +30,13 @@ func (g *reading) shows(v *version) bool {
 	}
 	// An object that a rewind has emptied keeps its streams, and counts as absent in the past.
 	sameLog := slices.Equal(got.Log, want.Log) || g.at != 0 && v.blank() && len(got.Log) == 0
+	if got.Plain {
+		return sameLog
+	}
+	agrees := func(got, want string) bool { return got == "" || got == want }
 	return sameLog && got.Count == want.Count && got.ByCode == want.ByCode && got.ByTag == want.ByTag && got.Part == want.Part &&
-		got.Replayed == want.Replayed && (got.ByValue == "" || got.ByValue == want.ByValue) && (got.ByShare == "" || got.ByShare == want.ByShare)
+		agrees(got.Replayed, want.Replayed) && agrees(got.ByValue, want.ByValue) && agrees(got.ByShare, want.ByShare) &&
+		agrees(got.Notes, want.Notes) && agrees(got.ByMark, want.Notes)
 }
 
 // candidates returns the versions that an answer shows, and those of them that the object may have had at its time.
@@ -131,8 +136,8 @@ func (r *runner) failOn(o *object, kind, format string, args ...any) {
 		return
 	}
 	for i, v := range o.versions {
-		r.note("version %d, %s to %s, %s: %d cents, rows %s, timers %s, recurring %d at %s, %d items", i, r.clock(v.timed.from), r.clock(v.timed.to), v.cause,
-			v.Cents, v.shown.Rows, v.timerKeys(), v.recurring.id, r.clock(v.recurring.due.from), len(v.log))
+		r.note("version %d, %s to %s, %s: %d cents, rows %s, timers %s, recurring %d at %s, %d items, notes %v, forms %d", i, r.clock(v.timed.from), r.clock(v.timed.to), v.cause,
+			v.Cents, v.shown.Rows, v.timerKeys(), v.recurring.id, r.clock(v.recurring.due.from), len(v.log), v.notes, v.forms)
 	}
 	r.fail(kind, "%s: %s", o.name, fmt.Sprintf(format, args...))
 }

@@ -43,7 +43,7 @@ func (r *runner) plan(w *rewinding) {
 			r.refusedRewind(w, plan.Problems[i], o)
 		case r.violates(w, o):
 			r.failOn(o, "a dry run misses a unique index", "as of %s", r.clock(w.To.UnixNano()))
-		case w.targets[o] != nil:
+		case w.targets[o] != nil && r.stranded == 0: // otherwise timers may have fired unseen
 			r.checkPlan(w, o, known[o], got)
 		}
 	}
@@ -106,7 +106,7 @@ func (r *runner) expected(w *rewinding, since []*version) (least, most tally) {
 		}
 	}
 	now, then := since[len(since)-1], rewound(since, w.FireTimers, r.onClocks(w.real))
-	count(states, now.state != then.state || now.blank() != then.blank(), false)
+	count(states, now.state != then.state || now.blank() != then.blank(), r.seen&migratedState != 0)
 	count(emptied, !now.blank() && then.blank(), false)
 	if now.blank() && !then.blank() { // the model does not see that an emptied object without items expires
 		count(revived, now.life == ended, now.life == unknownLife || r.settings.RemoveAfter != 0)
@@ -114,11 +114,18 @@ func (r *runner) expected(w *rewinding, since []*version) (least, most tally) {
 	for key, old := range then.rows {
 		present, exists := now.rows[key]
 		count(inserted, !exists, false)
-		count(updated, exists && present != old, exists && r.programs[0].Migrates) // the stored form counts
+		count(updated, exists && present != old, exists && r.seen != 0) // the stored form counts
 	}
 	for key := range now.rows {
 		_, existed := then.rows[key]
 		count(deleted, !existed, false)
+	}
+	for key := range noteKeys {
+		if was, is := then.notes[key], now.notes[key]; was != is && r.base.Side.Table != dropped {
+			count(inserted, is == 0, false)
+			count(updated, was != 0 && is != 0, false)
+			count(deleted, was == 0, false)
+		}
 	}
 	for id, due := range then.timers {
 		count(timers, now.timers[id] == 0, r.mayPutOff(due))

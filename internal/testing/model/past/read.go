@@ -75,7 +75,12 @@ func (r *runner) present(o *object) (v picture) {
 func (r *runner) asOf(o *object, at int64) (g *reading) {
 	r.insist("query of "+o.name+" as of "+r.clock(at), func(ctx context.Context, n Node) (err error) {
 		began := r.now()
-		if g, err = r.query(ctx, n, o, at, "leader", ""); errors.Is(err, group.ErrNoHistory) {
+		g, err = r.query(ctx, n, o, at, "leader", "")
+		if r.settings.Canaries && (errors.Is(err, group.ErrNoHistory) || isMismatch(err)) {
+			r.refused(err, span{began, r.now()}, at, o)
+			g, err = r.query(ctx, n, o, at, "leader", plain)
+		}
+		if errors.Is(err, group.ErrNoHistory) || isMismatch(err) && r.lacksForms(r.base, at, o) {
 			r.refused(err, span{began, r.now()}, at, o)
 			return nil
 		}
@@ -86,7 +91,7 @@ func (r *runner) asOf(o *object, at int64) (g *reading) {
 
 // reads returns jobs that read all objects as of one time.
 func (r *runner) reads(at int64) (jobs []Job) {
-	if r.Calls++; r.chance(25) {
+	if r.Calls++; r.chance(25) && !r.formsDiffer() {
 		return []Job{func(ctx context.Context, n Node) {
 			began := r.now()
 			err := r.scan(ctx, n, at)
@@ -95,12 +100,19 @@ func (r *runner) reads(at int64) (jobs []Job) {
 	}
 	for _, o := range r.objects {
 		how, index := pick(r.Rand, "leader", "leader", "any member", "local", "stale"), pick(r.Rand, "", "", valueIndex, shareIndex)
+		if index == shareIndex && r.settings.Canaries {
+			index = markIndex
+		}
 		r.Calls++
 		jobs = append(jobs, func(ctx context.Context, n Node) {
 			began := r.now()
 			_, err := r.query(ctx, n, o, at, how, index)
 			if index != "" && err != nil && blamesIndex(err.Error(), index) {
 				r.Counts["refusals for an index"]++
+				return
+			}
+			if isMismatch(err) && (how == "local" && len(r.canaries) > 0 || index == markIndex && r.keysDiffer()) { // neither is handed over
+				r.Counts["queries that a canary refuses"]++
 				return
 			}
 			if how == "local" && err != nil && strings.Contains(err.Error(), "has stopped") && began < o.excused+int64(5*time.Second) {
@@ -125,6 +137,10 @@ func (r *runner) refused(err error, call span, at int64, of ...*object) {
 		if r.Counts["refusals"]++; !r.mayLack(err.Error(), call, at, of) {
 			r.failOn(of[0], "history is missing without a reason", "as of %s: %v", r.clock(at), err)
 		}
+	case r.settings.Canaries && isMismatch(err):
+		if r.Counts["reads of a form that the build lacks"]++; r.published(call) && !r.lacksForms(r.base, at, of...) {
+			r.failOn(of[0], "a read is refused although most builds can serve it", "as of %s: %v", r.clock(at), err)
+		}
 	case r.calm(call):
 		r.failOn(of[0], "a read fails without a fault", "as of %s: %v", r.clock(at), err)
 	default:
@@ -143,7 +159,9 @@ func (r *runner) mayLack(text string, call span, at int64, of []*object) bool {
 	switch {
 	case strings.Contains(text, "in the future"):
 		return at+skew > call.from+int64(2*time.Second)
-	case strings.Contains(text, "index") && r.programs[0].Migrates: // a migration builds all indexes again
+	case strings.Contains(text, "index") && (r.seen&migratedRows != 0 || at-skew <= r.rebuilt): // a migration builds all indexes again
+		return true
+	case strings.Contains(text, `"`+sideName+`"`) && at-skew <= r.sideDropped, strings.Contains(text, "other keys") && r.keysDiffer():
 		return true
 	case strings.Contains(text, "size limit"):
 		return r.settings.MaxBytes != 0
@@ -162,6 +180,7 @@ func (r *runner) relation(source string) relation.Table {
 func (r *runner) scan(ctx context.Context, n Node, at int64) error {
 	q := relation.Scan{Parts: []relation.Part{{Table: r.relation("")}, {Table: r.relation("rows")}}, AsOf: time.Unix(0, at)}
 	states, rows, began := make(map[string]state), make(map[string][]row), r.now()
+	running := r.programs[0].build
 	err := n.Scanner.Scan(ctx, q, func(b relation.Batch) (err error) {
 		v, cells := make([]relation.Value, len(q.Parts[b.Part].Table.Columns)), b.Cells
 		for range b.Rows {
@@ -169,9 +188,9 @@ func (r *runner) scan(ctx context.Context, n Node, at int64) error {
 				return err
 			}
 			if b.Part == 0 {
-				states[b.Object] = state{int(v[0].Int), string(v[1].Bytes)}
+				states[b.Object] = state{int(v[0].Int) / running.scale(migratedState), string(v[1].Bytes)}
 			} else {
-				rows[b.Object] = append(rows[b.Object], row{int(v[0].Int), int(v[1].Int), int(v[2].Int), int(v[3].Int) / r.programs[0].scale(), string(v[4].Bytes)})
+				rows[b.Object] = append(rows[b.Object], row{int(v[0].Int), int(v[1].Int), int(v[2].Int), int(v[3].Int) / running.scale(migratedRows), string(v[4].Bytes)})
 			}
 		}
 		return nil

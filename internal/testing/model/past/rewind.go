@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -34,6 +35,9 @@ func (r *runner) violates(w *rewinding, o *object) bool {
 // prepare selects one object or more, reads what they had at a time, and checks the dry run.
 func (r *runner) prepare(one *object, to int64) *rewinding {
 	o := pick(r.Rand, view.RewindOptions{Name: one.name}, view.RewindOptions{Prefix: prefix}, view.RewindOptions{Type: typeName})
+	if r.stranded != 0 {
+		o = view.RewindOptions{Type: typeName}
+	}
 	o.To, o.FireTimers = time.Unix(0, to), r.chance(30)
 	w := &rewinding{RewindOptions: o, selected: r.withPrefix(o.Name + o.Prefix), targets: make(map[*object]*reading)}
 	r.note("  %q to %s, firing timers: %t", o.Name+o.Prefix, r.clock(to), o.FireTimers)
@@ -49,14 +53,24 @@ func (r *runner) rewind(one *object) {
 	if r.rewinds.undo != 0 && r.chance(25) {
 		to = r.rewinds.undo
 	}
-	w := r.prepare(one, to)
+	r.leadByCanaries(30)
+	r.perform(r.prepare(one, to))
+}
+
+// perform carries out a rewind, and checks what it has done.
+func (r *runner) perform(w *rewinding) {
 	if !r.goesOn() {
 		return
 	}
-
+	r.leadByCanaries(30)
+	if r.stranded&renamedColumn != 0 || r.base.has(renamedColumn) && r.formsDiffer() {
+		r.rebuilt = math.MaxInt64
+		defer func() { r.rebuilt = r.now() }()
+	}
 	began := r.now()
 	done, calls := r.carryOut(w.RewindOptions, w.selected)
 	w.real = span{began, r.now()}
+	r.rescue(done)
 	r.call(calls...)
 	canceled := done.Failure == "it was canceled"
 	switch {
@@ -73,7 +87,7 @@ func (r *runner) rewind(one *object) {
 	case slices.Contains(slices.Collect(maps.Values(w.targets)), nil):
 		r.giveUp("a rewind has reached a time that could not be read")
 	case slices.ContainsFunc(w.selected, func(o *object) bool { return r.violates(w, o) }):
-		r.fail("a rewind violates a unique index", "it has gone to %s", r.clock(to))
+		r.fail("a rewind violates a unique index", "it has gone to %s", r.clock(w.To.UnixNano()))
 	default:
 		r.rewinds.undo = done.Undo.UnixNano()
 		r.rewound(w, canceled)
@@ -105,6 +119,12 @@ func (r *runner) refusedRewind(w *rewinding, why string, of ...*object) {
 		}
 		r.Counts["refusals for a unique index"]++
 		return
+	case r.settings.Canaries && isMismatch(err):
+		if r.published(w.real) && !r.mayHinder(w, of...) {
+			r.failOn(of[0], "a rewind is refused although all builds can do it", "%s", why)
+		}
+		r.Counts["rewinds that a build refuses"]++
+		return
 	case strings.Contains(why, group.ErrNoHistory.Error()):
 		err = errors.Join(err, group.ErrNoHistory)
 	}
@@ -115,6 +135,10 @@ func (r *runner) refusedRewind(w *rewinding, why string, of ...*object) {
 func (r *runner) carryOut(o view.RewindOptions, selected []*object) (status view.Rewind, calls []*call) {
 	// A rewind leaves out an object that is created after it has begun.
 	existing := slices.DeleteFunc(slices.Clone(selected), func(o *object) bool { return o.last().blank() })
+	if r.stranded != 0 { // they take no commands if the rewind fails
+		existing = nil
+	}
+	meddle := r.planMeddling(selected)
 	err, began := errCrashed, r.now()
 	var begun view.Rewind
 	r.operate(func(ctx context.Context, n Node) { begun, err = n.Undoer.Begin(ctx, o, "model") })
@@ -124,6 +148,9 @@ func (r *runner) carryOut(o view.RewindOptions, selected []*object) (status view
 	var waits []func()
 	if r.chance(r.settings.Cancels) && err == nil {
 		waits = append(waits, r.cancel(begun.Began))
+	}
+	if err == nil {
+		meddle()
 	}
 	pause, faultAt := pick(r.Rand, 200*time.Microsecond, 3*time.Millisecond), r.IntN(12)
 	for round := 0; r.goesOn() && status.Stage != view.RewindOver; round++ {
@@ -231,6 +258,11 @@ func (r *runner) outcome(w *rewinding, o *object, versions []*version) contents 
 	if !maps.Equal(then.timers, other.timers) || then.recurring != other.recurring {
 		r.giveUp("the time of a rewind fits versions with different timers")
 	}
+	if r.base.Side.Table == dropped {
+		then.notes = nil
+	} else if !maps.Equal(then.notes, other.notes) {
+		r.giveUp("the time of a rewind fits versions with different side tables")
+	}
 	return then
 }
 
@@ -238,8 +270,8 @@ func (r *runner) outcome(w *rewinding, o *object, versions []*version) contents 
 func (r *runner) isRewound(o *object, then contents) bool {
 	now := o.last()
 	if maps.Equal(then.rows, now.rows) {
-		if !maps.Equal(then.timers, now.timers) || then.recurring != now.recurring {
-			r.giveUp("a canceled rewind may have changed only timers")
+		if !maps.Equal(then.timers, now.timers) || then.recurring != now.recurring || !maps.Equal(then.notes, now.notes) {
+			r.giveUp("a canceled rewind may have changed only timers or the side table")
 		}
 		return true
 	}
@@ -252,6 +284,7 @@ func (r *runner) isRewound(o *object, then contents) bool {
 
 func (r *runner) countRewound(w *rewinding, o *object, then contents, canceled bool) {
 	r.countSegments("rewinds", w.To.UnixNano(), o)
+	r.countAcrossBuilds(w, o, then)
 	if max(len(then.rows), len(o.last().rows)) > 1000 {
 		r.Counts["rewinds of many rows"]++
 	}

@@ -78,13 +78,14 @@ type runner struct {
 	filled   int64 // until when a disk may be full
 	migrated int64 // when the rows began to be migrated
 	rewinds  rewinds
+	rollout
 }
 
 func (f *Finding) run() {
 	f.Counts = make(map[string]int)
-	r := &runner{Finding: f, ops: []*op{nil}}
+	r := &runner{Finding: f, ops: []*op{nil}, rollout: rollout{base: f.settings.First}}
 	for i := range r.programs {
-		r.programs[i] = newProgram(f.settings, build{})
+		r.programs[i] = newProgram(f.settings, r.base)
 	}
 	for _, name := range objectNames {
 		r.objects = append(r.objects, &object{name: name})
@@ -102,6 +103,7 @@ func (f *Finding) run() {
 				r.check()
 			}
 		}
+		r.endCanaries()
 		r.awaitTimers(r.objects...)
 		r.check()
 	})
@@ -189,6 +191,14 @@ func (r *runner) do(v verb) {
 		r.wait()
 	case deploy:
 		r.deploy()
+	case canary:
+		r.canary()
+	case conclude:
+		r.concludeCanaries()
+	case upgrade:
+		r.upgrade()
+	case rollBack:
+		r.rollBack()
 	case move:
 		r.shaken = r.now()
 		r.Move(o.name, r.Uint64())
@@ -257,8 +267,8 @@ func (r *runner) wait() {
 func (r *runner) deploy() {
 	b, nodes := r.programs[0].build, r.Perm(Nodes)
 	b.Index, b.Forgets = r.chance(60), r.chance(30)
-	if !b.Migrates && r.chance(40) {
-		b.Migrates, r.migrated = true, r.now()
+	if !b.has(migratedRows) && r.chance(40) {
+		b.Forms, r.migrated = migratedRows, r.now()
 	} else {
 		nodes = nodes[:pick(r.Rand, 1, 2, 3, 3)]
 	}
@@ -287,7 +297,8 @@ func (r *runner) install(b build, nodes []int) {
 		r.programs[node] = newProgram(r.settings, b)
 	}
 	r.Restart(nodes...)
-	r.shaken = r.now()
+	r.shaken, r.installed = r.now(), r.now()
+	r.seen |= b.Forms
 }
 
 func (r *runner) drop(o *object) {

@@ -34,6 +34,8 @@ type contents struct {
 	timers    map[int]int64 // when each is due
 	recurring recurring
 	log       []entry
+	notes     map[int]int // the rows of the side table
+	forms     form        // in which they may be stored
 	life      life
 }
 
@@ -102,6 +104,9 @@ func (c contents) after(ch change, e entry) contents {
 	}
 	c.state, c.log = state{c.Cents + ch.Cents, c.Trail + markOf(ch.ID)}, append(slices.Clip(c.log), e)
 	c.timers, c.recurring = timers, c.recurring.after(ch, e)
+	if e.Noted {
+		c.notes = withNote(c.notes, noteOf(ch.ID))
+	}
 	return c.withRows(ch)
 }
 
@@ -113,7 +118,7 @@ func (c contents) picture() picture {
 		return digest(some)
 	}
 	return picture{
-		state: c.state, Count: len(all), Rows: digest(all), Replayed: digest(all), Log: c.log,
+		state: c.state, Count: len(all), Rows: digest(all), Replayed: digest(all), Log: c.log, Notes: fmt.Sprint(c.notes),
 		ByCode:  view(nil, func(r row) int { return -r.Code }),
 		ByTag:   view(func(r row) bool { return r.Tag == 1 }, func(r row) int { return r.Key }),
 		ByValue: view(nil, func(r row) int { return r.Value }),

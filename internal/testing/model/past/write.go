@@ -179,7 +179,7 @@ func (r *runner) end(o *object) {
 
 // catchUp adds the versions that the objects have reached. It waits for messages.
 func (r *runner) catchUp() {
-	for tries := 0; r.goesOn(); tries++ {
+	for tries := 0; r.goesOn() && r.stranded == 0; tries++ {
 		began := r.now()
 		for _, o := range r.objects {
 			r.follow(o, r.present(o).Log)
@@ -244,7 +244,7 @@ func (r *runner) apply(o *object, e entry) {
 	default:
 		real.from = p.sender.call.real.from
 	}
-	p.place = new(o.add(now.after(p.change, e), fmt.Sprint("change ", p.ID), real, r.skew()))
+	p.place = new(o.add(r.stored(now.after(p.change, e)), fmt.Sprint("change ", p.ID), real, r.skew()))
 	if p.Rings {
 		o.last().fired, o.last().rang = p.ID, rang
 		r.Counts["timers"]++
@@ -295,11 +295,14 @@ func (r *runner) awaitTimers(of ...*object) {
 
 // edit imports a row. That leaves no entry, so nothing else may change the object meanwhile.
 func (r *runner) edit(o *object) {
+	if r.formsDiffer() { // the model would not know which build takes the cells
+		return
+	}
 	r.awaitTimers(o)
 	p, id, began := r.programs[0], r.newOp(o, change{}).ID, r.now()
 	put, table := r.anyRow(r.IntN(6), -id, id), r.relation("rows")
 	var cells []byte
-	for _, n := range []int{put.Key, put.Code, put.Tag, put.Value * p.scale()} {
+	for _, n := range []int{put.Key, put.Code, put.Tag, put.Value * p.scale(migratedRows)} {
 		cells = relation.Value{Class: relation.IntegerClass, Int: int64(n)}.Append(cells)
 	}
 	cells = relation.Value{Class: relation.TextClass, Bytes: []byte(put.Text)}.Append(cells)
@@ -313,6 +316,6 @@ func (r *runner) edit(o *object) {
 		}
 		return err
 	})
-	o.add(o.last().withRows(change{Put: []row{put}}), anImport, span{began, r.now()}, r.skew())
+	o.add(r.stored(o.last().withRows(change{Put: []row{put}})), anImport, span{began, r.now()}, r.skew())
 	r.Counts["imports"]++
 }
