@@ -298,13 +298,23 @@ func (h *Versions) votersOf(c *consensus.Configuration, name string) (voters app
 // guardShape keeps the commands of an object from running while they would write a shape of the state that too few members read. It runs on the
 // leader's apply worker.
 func (m *member) guardShape(s *rsm.State) {
+	s.Build.Withhold(m.withholds(s.Stored))
+}
+
+// withholds calls stored only while the builds differ, since that decodes the state.
+func (m *member) withholds(stored func() appversion.Stored) error {
 	config, own := m.info.Load().config, m.host.Versions.ownType(m.spec.Type)
-	if s.Build.Withhold(nil); own == nil || config == nil || !own.Converts() {
-		return
+	if own == nil || config == nil || !own.Converts() {
+		return nil
 	}
-	if voters := m.host.Versions.votersOf(config, own.Name); !voters.Read(own) && !voters.MayWrite(own, s.Stored()) {
-		s.Build.Withhold(fmt.Errorf("%s: %w", shapeWithheld, group.ErrStateMismatch))
+	if voters := m.host.Versions.votersOf(config, own.Name); voters.Read(own) || voters.MayWrite(own, stored()) {
+		return nil
 	}
+	return fmt.Errorf("%s: %w", shapeWithheld, group.ErrStateMismatch)
+}
+
+func (t *tableMembers) Withholds(s appversion.Stored) error {
+	return (*member)(t).withholds(func() appversion.Stored { return s })
 }
 
 const shapeWithheld = "this build writes a new shape of the state (Migrate or Renamed), and a majority of the group's members is not known to read it: deploy it on more nodes"

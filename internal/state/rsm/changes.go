@@ -7,10 +7,12 @@ import (
 	"iter"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/appversion"
 	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
 	"github.com/raftfleet/raftfleet/internal/state/tables"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
+	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // A History is that of an object at one moment. It can be read at any pace and without a lock. Ask Rows.Err afterwards.
@@ -24,18 +26,26 @@ type History struct {
 	typ     group.Type
 	schema  *tables.Schema
 	misfit  *tables.Misfit
-	members tables.Members
+	build   typedef.Definition
+	members Members
+}
+
+// Members is what a dry run needs to know about the builds of a group's members.
+type Members interface {
+	tables.Members
+	// Withholds returns an error if this build may not replace a stored state with its own shape.
+	Withholds(appversion.Stored) error
 }
 
 // PinnedHistory returns the history, which must cover a time unless that is 0.
-func (s *State) PinnedHistory(at int64, members tables.Members) (*History, error) {
+func (s *State) PinnedHistory(at int64, members Members) (*History, error) {
 	r, err := s.settled(at)
 	if err != nil {
 		return nil, err
 	}
 	h := &History{
 		Record: *r, Rows: s.PinnedRows(), Dormant: s.Ledger.Dormant(), data: s.Object.data, timers: make(map[string]*timers.Timer),
-		typ: s.Type, schema: cmp.Or(s.Build.Schema(), new(tables.Schema)), members: members,
+		typ: s.Type, schema: cmp.Or(s.Build.Schema(), new(tables.Schema)), members: members, build: s.Build.definition,
 	}
 	_, h.misfit = s.Object.KeyStatus()
 	for t := range s.Timers.All() {
@@ -156,6 +166,9 @@ func (h *History) oldState(past *history.Past) (data []byte, err error) {
 	}
 	if drift := load(h.typ, data).drift; drift != nil && drift.Commands != nil {
 		return nil, fmt.Errorf("its old state: %w", drift.Commands)
+	}
+	if err := h.members.Withholds(h.build.Stored(h.data)); err != nil && h.members.Withholds(h.build.Stored(data)) == nil {
+		return nil, fmt.Errorf("its old state: %w", err) // a canary must not bring back a shape that only it can read
 	}
 	return data, nil
 }

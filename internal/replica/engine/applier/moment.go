@@ -10,7 +10,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
 )
 
 // MaxMomentState limits a state that a Moment holds or returns as a whole, in bytes. Every object fits.
@@ -47,7 +46,7 @@ type Wanted struct {
 	Keyed   []string // names of tables
 	AsOf    int64    // a time in the past, or 0. See rsm.State.AsOf for its errors
 	History bool
-	Members tables.Members // for History
+	Members rsm.Members // for History
 }
 
 // Moment returns what the member has applied. It fails if the group is closed or has ended.
