@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
 )
 
 // rewoundMigration returns three nodes that migrate the state, and a time at which "a" had the new form. A rewind has since given it the old one.
@@ -40,5 +41,15 @@ func TestACanaryCannotRewindToAStateThatOnlyItCanRead(t *testing.T) {
 		}
 		f.Deploy(2, first)
 		first.expectGood(t, f.Node(0), "a")
+	})
+}
+
+func TestALeaderThatCannotReadAnOldStateHandsTheQueryOver(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f, migrated := rewoundMigration(t)
+		leadByCanary(t, f, "")
+		if text, err := newMemos("").text.Call(t.Context(), f.Node(0), "a", group.None{}, group.AsOf(migrated)); text != "bad" {
+			t.Errorf("the text was %q: %v", text, err)
+		}
 	})
 }

@@ -69,7 +69,7 @@ func (e *applyEvents) ExplainQuery(s *rsm.State, q []byte, err, cause error) err
 	if o := (*member)(e).offerForRows(cause, []string{typedef.Operation(q)}); o != nil {
 		return &elsewhereError{err, (*member)(e), o}
 	}
-	if o := e.handover.offerFor((*member)(e), s, []string{typedef.Operation(q)}, 0); o != nil {
+	if o := e.handover.offerFor((*member)(e), s, []string{typedef.Operation(q)}, 0, cause); o != nil {
 		return &elsewhereError{err, (*member)(e), o}
 	}
 	return err

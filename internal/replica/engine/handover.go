@@ -61,8 +61,8 @@ func (ho *handover) ownHandovers() *handovers {
 }
 
 // offerFor returns who else may run operations that have failed here. It returns nil if the build is not the cause, or if no other one would help. If
-// cause is not 0, the offer is a guess with that cause.
-func (ho *handover) offerFor(m *member, s *rsm.State, operations []string, cause uint64) *offer {
+// cause is not 0, the offer is a guess with that cause. failure is the error of a query, or nil.
+func (ho *handover) offerFor(m *member, s *rsm.State, operations []string, cause uint64, failure error) *offer {
 	h := m.host
 	own, info := h.Versions.ownType(m.spec.Type), m.info.Load()
 	if own == nil || info.config == nil || len(operations) == 0 || s.Build.Withheld() == nil && h.Versions.builds().Empty() {
@@ -70,11 +70,15 @@ func (ho *handover) offerFor(m *member, s *rsm.State, operations []string, cause
 	}
 	has, writes := own.Has(operations)
 	drift := s.Object.Drift()
-	mismatch := drift != nil && (drift.Queries != nil || writes && drift.Commands != nil)
+	old, past := errors.AsType[*rsm.OldStateError](failure)
+	mismatch := past || drift != nil && (drift.Queries != nil || writes && drift.Commands != nil)
 	if has && !mismatch && !(writes && s.Build.Withheld() != nil) {
 		return nil
 	}
 	voters, stored := h.Versions.votersOf(info.config, own.Name), s.Stored()
+	if d := s.Build.Definition(); past && d != nil {
+		stored = d.Stored(old.State)
+	}
 	unexplained := mismatch && voters.Serves(own, stored, operations) // a field has another type, or a migration has failed
 	known, guessed, awaited := map[ident.NodeID]bool{}, map[ident.NodeID]bool{}, false
 	for _, v := range info.config.Voters {
@@ -155,7 +159,7 @@ func (ho *handover) offersFor(m *member, s *rsm.State, items []rsm.Item, done *r
 		key := fmt.Sprintf("%q", operations)
 		o, seen := found[key]
 		if !seen {
-			o = ho.offerFor(m, s, operations, 0)
+			o = ho.offerFor(m, s, operations, 0, nil)
 			found[key] = o
 		}
 		if o = cmp.Or(o, m.offerForRows(err, operations)); o != nil {

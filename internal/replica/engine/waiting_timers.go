@@ -74,7 +74,7 @@ func (u *upkeep) offerForTimers(m *member, w *applier.Worker) *offer {
 	for first := range w.State().Timers.Waiting() {
 		for _, operation := range w.State().Timers.WaitingOperations() {
 			// It is a guess, since the other build may not read the argument.
-			if o := m.handover.offerFor(m, w.State(), []string{operation}, uint64(first.At)); o != nil && len(o.able) > 0 {
+			if o := m.handover.offerFor(m, w.State(), []string{operation}, uint64(first.At), nil); o != nil && len(o.able) > 0 {
 				return o
 			}
 		}

@@ -25,6 +25,14 @@ var (
 
 var errKeepsNone = fmt.Errorf("its type keeps no history: use KeepHistory, or see fleetctl history keep --help: %w", history.ErrUnknown)
 
+// An OldStateError is the answer of a build that cannot read the state of a time. The build of another member may.
+type OldStateError struct {
+	error
+	State []byte
+}
+
+func (e *OldStateError) Unwrap() error { return e.error }
+
 // Says reports whether an error is ErrUnsettled or ErrAbsent, also as the answer of a query.
 func Says(err, answer error) bool {
 	m, is := errors.AsType[*group.MachineError](err)
@@ -88,7 +96,7 @@ func (s *State) queryAsOf(meta group.Meta, at int64, query []byte, used *tables.
 	}
 	old := load(s.Type, data)
 	if old.drift != nil && old.drift.Queries != nil {
-		return nil, old.drift.Queries
+		return nil, &OldStateError{old.drift.Queries, data}
 	}
 	meta.Index, meta.Time = 0, timeOf(at)
 	meta = s.queryMeta(meta, past, used)
