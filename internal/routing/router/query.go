@@ -81,7 +81,7 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 		if o.Read != calloption.Local {
 			err = r.unlessHalted(ctx, name, err)
 		}
-		if !Retriable(err) || o.Read == calloption.Local && !errors.Is(err, rsm.ErrEnded) && !errors.Is(err, applier.ErrBusy) {
+		if !Retriable(err) || o.Read == calloption.Local && !passesLocally(err) {
 			return nil, err
 		}
 		if err := avoid.yield(ctx, rounds-1, false, err); err != nil {
@@ -94,6 +94,11 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 			return nil, fmt.Errorf("%w; last: %w", e, noLeader(name, err))
 		}
 	}
+}
+
+// passesLocally reports whether a Local query should be repeated. A member that has stopped is about to leave this node, or to be replaced.
+func passesLocally(err error) bool {
+	return errors.Is(err, rsm.ErrEnded) || errors.Is(err, applier.ErrBusy) || errors.Is(err, engine.ErrStopped)
 }
 
 // queryOnce waits until deadline for another node to show that it leads. It waits for an answer until end, when the call ends.

@@ -51,6 +51,7 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 	t.Parallel()
 	for _, c := range []pastCase{
 		{past.Lives, 1},   // a read misses an object that is created meanwhile
+		{past.Lives, 14},  // a local read meets a replica that has just stopped
 		{past.Cancels, 1}, // an emptied object vanishes during the next rewind
 		{past.Timers, 10}, // a recurring timer begins before its first time
 	} {

@@ -115,9 +115,6 @@ func (r *runner) reads(at int64) (jobs []Job) {
 				r.Counts["queries that a canary refuses"]++
 				return
 			}
-			if how == "local" && err != nil && strings.Contains(err.Error(), "has stopped") && began < o.excused+int64(5*time.Second) {
-				return // it has met the replica of a group that was just replaced, and a local read is not repeated
-			}
 			r.refused(err, span{began, r.now()}, at, o)
 		})
 	}
