@@ -25,6 +25,7 @@ func (r *runner) rollBack() {
 
 	r.base.Forms |= added
 	r.roll(r.base, r.Perm(Nodes)...)
+	r.call(r.newCall(r.newOp(o, change{})))
 	if r.write(); r.chance(30) {
 		r.end(r.anyObject())
 	}
@@ -41,12 +42,32 @@ func (r *runner) rollBack() {
 	}
 	r.perform(w)
 	r.times = append(r.times, converted)
-	if r.chance(50) { // no command may be needed to set them going
+	if r.chance(80) { // no command may be needed to set them going
 		r.awaitTimers(o)
 	}
-	if r.goesOn() && !r.base.has(added) && r.chance(60) {
+	switch {
+	case !r.goesOn() || r.base.has(added):
+	case r.chance(60):
 		r.tryAgain(added, converted)
+	case r.chance(50):
+		r.leaveOneBehind(added, converted)
 	}
+}
+
+// leaveOneBehind deploys the conversion again, and the last node late. That node can read the present, but not the converted data of the past.
+func (r *runner) leaveOneBehind(added form, converted int64) {
+	r.adopt()
+	nodes := r.Perm(Nodes)
+	r.base.Forms |= added
+	r.canaries = nodes[:1]
+	r.roll(r.base, nodes[1:]...)
+	r.leadByCanaries(90)
+	if r.operate(r.reads(converted)...); r.chance(50) {
+		r.perform(r.prepare(r.anyObject(), converted))
+	}
+	r.endCanaries()
+	r.unadopted = true
+	r.Counts["nodes that are deployed late"]++
 }
 
 // tryAgain gives a canary the conversion that was rolled back. Neither its commands nor its rewind to the converted data may strand an object again.
