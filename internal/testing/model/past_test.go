@@ -19,7 +19,10 @@ type pastCase struct {
 func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	t.Parallel()
 	reached := make(map[string]int)
-	for _, c := range []pastCase{{"", 6}, {"", 49}, {"", 55}, {past.Cancels, 4}, {past.Large, 4}, {past.Backups, 8}, {past.Catalogs, 14}, {past.Outages, 1}} {
+	for _, c := range []pastCase{
+		{"", 6}, {"", 49}, {"", 55}, {past.Cancels, 4}, {past.Large, 4}, {past.Backups, 8}, {past.Catalogs, 14}, {past.Outages, 1},
+		{past.Canaries, 55}, {past.Rollbacks, 54},
+	} {
 		f := past.Try(sim.Past(nil), c.seed, c.theme)
 		if f.Violation != nil {
 			t.Fatal(f)
@@ -40,6 +43,9 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 		"rewinds that were canceled in time", "objects that a canceled rewind has changed", "objects that a canceled rewind has left",
 		"objects that are rewound after a restore", "objects that are not rewound after a restore", "recoveries of the catalog",
 		"recoveries that lose changes", "answers after a loss of changes",
+		"rewinds beside a canary", "rewinds of the side table", "rewinds across a conversion", "rewinds across a dropped table",
+		"rewinds that a build refuses", "deploys during a rewind", "rollbacks of canaries", "queries that a canary refuses",
+		"reads of a form that the build lacks", "rewinds that repair a rollback", "canaries after a rollback", "nodes that are deployed late",
 	} {
 		if reached[what] == 0 {
 			t.Errorf("no case has %s", what)

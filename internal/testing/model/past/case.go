@@ -202,7 +202,7 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 
 // acrossBuilds returns the themes of a case with canaries, or nil. A fifth of the cases have them, and only with themes that deploy and restore nothing.
 func acrossBuilds(seed uint64, only Theme) []Theme {
-	r := rand.New(rand.NewPCG(seed, 0x63616e61))
+	r := rand.New(rand.NewPCG(seed, 0x6275696c))
 	if only != "" || r.IntN(5) != 0 {
 		return nil
 	}

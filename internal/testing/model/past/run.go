@@ -200,8 +200,10 @@ func (r *runner) do(v verb) {
 	case rollBack:
 		r.rollBack()
 	case move:
-		r.shaken = r.now()
-		r.Move(o.name, r.Uint64())
+		if !r.settings.Canaries { // a canary could be the only member for a while, and would then convert and drop at once
+			r.shaken = r.now()
+			r.Move(o.name, r.Uint64())
+		}
 	case clock:
 		node, by := r.IntN(Nodes), pick[time.Duration](r.Rand, -1, 1)*pick(r.Rand, 0, 30*time.Millisecond, 700*time.Millisecond, 1500*time.Millisecond, 8*time.Second)
 		r.note("  node %d leads %s, and is wrong by %v", node, o.name, by)
