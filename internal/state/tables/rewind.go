@@ -123,7 +123,12 @@ func (tx *Tx) putBack(t *Table, key, row []byte) error {
 	if err != nil {
 		return err
 	}
-	r = tx.adopt(t, r)
+	isNew := r.KeyShape == ""
+	if r = tx.adopt(t, r); isNew { // it gets the indexes of this build, so no other one could write to it
+		if r, err = tx.claimForm(t, r); err != nil {
+			return err
+		}
+	}
 	was, is := new(Keys), (*Keys)(nil)
 	if present != nil {
 		if *was, err = t.keysAt(key, present); err != nil {

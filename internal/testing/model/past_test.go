@@ -56,10 +56,11 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 	t.Parallel()
 	for _, c := range []pastCase{
-		{past.Lives, 1},   // a read misses an object that is created meanwhile
-		{past.Lives, 14},  // a local read meets a replica that has just stopped
-		{past.Cancels, 1}, // an emptied object vanishes during the next rewind
-		{past.Timers, 10}, // a recurring timer begins before its first time
+		{past.Lives, 1},         // a read misses an object that is created meanwhile
+		{past.Lives, 14},        // a local read meets a replica that has just stopped
+		{past.Canaries, 900103}, // a canary revives an object with indexes that no build can write to
+		{past.Cancels, 1},       // an emptied object vanishes during the next rewind
+		{past.Timers, 10},       // a recurring timer begins before its first time
 	} {
 		if f := past.Try(sim.Past(nil), c.seed, c.theme); f.Violation != nil {
 			t.Error(f)
