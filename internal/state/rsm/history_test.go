@@ -274,3 +274,14 @@ func TestTheNextLifeWaitsForTheBurialAlsoDuringABackup(t *testing.T) {
 	a.expectPhotos(a.add(1), 1)
 	a.expectPhotos(full, 3*buriedRows)
 }
+
+func TestADryRunWaitsForTheBurial(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	full := a.add(3 * buriedRows)
+	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a.PinnedHistory(full, nil); !errors.Is(err, group.ErrOverloaded) {
+		t.Errorf("while the rows are still in place: %v", err)
+	}
+}
