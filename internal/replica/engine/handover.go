@@ -22,7 +22,8 @@ import (
 //
 // All members choose by the same rule from what the builds have published, so the next leader does not hand the same call back. Two things could still
 // move a group back and forth. Calls may need different builds: then each leader keeps the group for a tenure. And what is published may not tell
-// why a build fails: then a leader guesses, but only once.
+// why a build fails: then a leader guesses, but only once. A leader that gets the group back prefers another voter next, since two builds may each fail
+// a call for a reason of their own.
 
 const (
 	// tenure is longer than the pause between two attempts of a call, so the calls for which a leader got the group arrive in it.
@@ -48,6 +49,7 @@ type handovers struct {
 	mu           sync.Mutex
 	term         uint64 // in which it has last wanted to hand over
 	wantedAt, at int64  // since when it has in that term, and when it last began to
+	to           ident.NodeID
 	guess        uint64
 	guessTerm    uint64
 	guessedAt    int64
@@ -130,9 +132,18 @@ func (ho *handover) handOver(m *member, o *offer) {
 			return
 		}
 	}
-	if past.at != 0 && now-past.at < int64(handoverMemory) && now-past.wantedAt < int64(tenure) || !m.transferAway(o.able) {
+	others := o.able
+	if past.at != 0 && now-past.at < int64(handoverMemory) {
+		if now-past.wantedAt < int64(tenure) {
+			return
+		}
+		others = maps.Clone(o.able)
+		delete(others, past.to)
+	}
+	if !m.transferAway(others) && !m.transferAway(o.able) {
 		return
 	}
+	past.to = m.routes.nodeOf(m, m.core.TransferTarget())
 	if past.at, past.wantedAt = now, now; o.guess != 0 {
 		past.guess, past.guessTerm, past.guessedAt = o.guess, past.term, now
 	}

@@ -73,8 +73,6 @@ func (r *runner) canary() {
 	switch {
 	case b == r.base, len(r.canaries) > 0 && b.Forms != r.base.Forms, r.anyNode(func(other build) bool { return other == b }):
 		return
-	case r.formsDiffer() && b.Side.Table == declared && !b.Side.OtherKey:
-		return // a known defect: two canaries that each fail a command for another reason hand it back and forth, and never to the third node
 	case r.base.Side.Table == dropped && b.Side != r.base.Side: // the model would not know when its rollback drops the table again
 		return
 	}
