@@ -30,7 +30,15 @@ const clockNoise = time.Millisecond
 
 var started = time.Now()
 
-var suspended suspension
+// suspended is measured when the process starts. The first reading could otherwise come from a bubble of testing/synctest, whose clock is ahead, and
+// the next correction would make the time of all other nodes in the process leap by as much.
+var suspended = measureSuspension()
+
+func measureSuspension() *suspension {
+	s := new(suspension)
+	s.update(started.UnixNano())
+	return s
+}
 
 type suspension struct {
 	sync.Mutex

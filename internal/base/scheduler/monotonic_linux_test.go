@@ -27,3 +27,11 @@ func BenchmarkMonotonic(b *testing.B) {
 		System.Monotonic()
 	}
 }
+
+var offsetAtStart = suspended.offset.Load()
+
+func TestMonotonicIsRightBeforeItsFirstUse(t *testing.T) {
+	if offsetAtStart == 0 {
+		t.Error("the offset is left to the first caller, which may be in a bubble with another clock")
+	}
+}
