@@ -123,7 +123,7 @@ var historyMutants = []Mutant{
 	foundInThePast("canary-keeps-a-rewind-that-it-cannot-do", 342, "internal/replica/engine/evaluate.go",
 		"err == nil && done.RewindFailure != nil", "err != nil && done != nil", "canaries"),
 	foundInThePast("canary-needs-a-majority-for-old-rows", 342, "internal/state/tables/rewind.go",
-		"slices.Contains(then.Needs, mark) && !slices.Contains(present.Needs, mark)", "!slices.Contains(present.Needs, mark)", "canaries"),
+		"range then.Needs {", "range slices.Concat(then.Needs, t.Form.needs) {", "canaries"),
 	foundInThePast("dry-run-refuses-an-idle-object-after-a-deploy", 342, "internal/state/tables/rewind.go",
 		"present = t.adopted(present, members)", "_ = t.adopted(present, members)", "canaries"),
 	foundInThePast("rewound-migration-needs-no-majority", 342, "internal/state/tables/rewind.go",
