@@ -72,6 +72,11 @@ func (f *insideFleet) pin(name string, all ...notice) string {
 // settled returns a time between the earlier and the later changes of all boards. Reading it makes sure of that, whatever their clocks say.
 func (f *insideFleet) settled() string {
 	f.t.Helper()
+	for name := range strings.FieldsSeq(f.ok("sql", "-o", "csv", "--no-headers", "SELECT object FROM board")) {
+		last, err := time.Parse(time.RFC3339, f.lastChange(name))
+		f.must(err)
+		f.until(func() bool { return time.Now().After(last) }) // on a busy machine, an object's time can be a little ahead
+	}
 	_, _, errs := f.run("sql", "--as-of", "0s", "SELECT count(*) FROM board")
 	return strings.TrimSpace(strings.TrimPrefix(errs, "as of "))
 }
