@@ -18,9 +18,10 @@ type Clock struct {
 	wrong  atomic.Int64 // by how much this node's own clock is ahead of the median, 0 if it is right
 	atTick atomic.Int64 // the monotonic time of the last tick, 0 before the first
 
-	mu         sync.Mutex // guards these monotonic times, which may be 0
+	mu         sync.Mutex // guards the rest. The times are monotonic, and may be 0
 	wrongSince int64      // since when this node's own clock is wrong
 	leapSince  int64      // since when the other clocks are far ahead, but too few to be trusted
+	confirmed  bool       // the clocks of most nodes agreed with this time when it was last set
 }
 
 const (
@@ -29,6 +30,9 @@ const (
 	ClockTolerance = 2 * time.Second
 	// leapDelay is how long a few clocks must agree on a leap forward before the groups' time follows: it can never go back.
 	leapDelay = 30 * time.Second
+	// setBackDelay is how long other clocks must be behind before they set back a confirmed time that this node's clock still shows.
+	// A late heartbeat looks like a clock that is behind, and counts until the next one, or for NodeTimeout.
+	setBackDelay = 2 * NodeTimeout
 	// wrongClockDelay is how long this node's clock must be wrong before it is reported: heartbeats may have been late.
 	wrongClockDelay = 5 * time.Second
 )
@@ -47,13 +51,16 @@ func (c *Clock) Follow(now, wall int64, others []int64, known int) {
 	slices.Sort(clocks)
 	middle := (len(clocks) - 1) / 2
 	median := clocks[middle] // the earlier one of two, since a leap forward cannot be undone
-	if d := own - median; d >= -int64(ClockTolerance) && d <= int64(ClockTolerance) {
+	if agree(own, median) {
 		median, c.wrongSince = own, 0
 		c.wrong.Store(0)
 	} else if c.wrongSince == 0 {
 		c.wrongSince = now
 	} else if now-c.wrongSince >= int64(wrongClockDelay) {
-		c.wrong.Store(d)
+		c.wrong.Store(own - median)
+	}
+	if c.confirmed && median < min(own, have) && agree(own, have) && now-c.wrongSince < int64(setBackDelay) {
+		return
 	}
 	if have == 0 || median > have+int64(ClockTolerance) {
 		// A node that has just started and is alone has only its own clock.
@@ -69,7 +76,16 @@ func (c *Clock) Follow(now, wall int64, others []int64, known int) {
 	c.leapSince = 0
 	c.ahead.Store(median)
 	c.alone.Store(len(clocks) == 1)
+	agreeing := 0
+	for _, clock := range clocks {
+		if agree(clock, median) {
+			agreeing++
+		}
+	}
+	c.confirmed = agreeing > 1 && 2*agreeing > known+1
 }
+
+func agree(a, b int64) bool { return time.Duration(a-b).Abs() <= ClockTolerance }
 
 // Certain reports whether the time comes from several clocks. That stays so while the node is cut off from the others.
 func (c *Clock) Certain() bool { return c.ahead.Load() != 0 && !c.alone.Load() }

@@ -78,3 +78,48 @@ func TestWrongClockIsNamed(t *testing.T) {
 		}
 	}
 }
+
+// A heartbeat does not say how long it was on its way, so a late one looks like a clock that is behind.
+func TestLateHeartbeatsDoNotSetTheTimeBack(t *testing.T) {
+	const late = -17 * int64(time.Second)
+	type round struct {
+		after  time.Duration // since the round before
+		errors []int64       // of the clocks, beginning with this node's
+		want   int64         // the error of the groups' time
+	}
+	const beat = HeartbeatInterval
+	right := round{beat, []int64{0, 0, 0}, 0}
+	for _, c := range []struct {
+		name   string
+		known  int
+		rounds []round
+	}{
+		{"one node is silent, and the other is late twice", 2, []round{
+			{beat, []int64{0, 0}, 0}, {beat, []int64{0, late}, 0}, {NodeTimeout, []int64{0, late}, 0},
+			{beat, []int64{0, 0}, 0}, {setBackDelay, []int64{0, late}, 0},
+		}},
+		{"all are late after a pause", 2, []round{right, {time.Minute, []int64{0, late, late}, 0}, right}},
+		{"clocks that stay behind count", 2, []round{right, {beat, []int64{0, late, late}, 0}, {setBackDelay, []int64{0, late, late}, late}}},
+		{"all clocks are set back", 2, []round{right, {beat, []int64{late, late, late}, late}}},
+		{"the own clock is set back further", 2, []round{right, {beat, []int64{-year, late, late}, late}}},
+		{"the own clock has set the time alone", 0, []round{{beat, []int64{year}, year}, {beat, []int64{year, 0}, 0}}},
+		{"a minority has set the time", 4, []round{{beat, []int64{year, year, 0}, year}, {beat, []int64{year, year, 0, 0, 0}, 0}}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			const truth = 50 * year
+			var f Clock
+			now := int64(time.Hour)
+			for i, r := range c.rounds {
+				now += int64(r.after)
+				var others []int64
+				for _, e := range r.errors[1:] {
+					others = append(others, truth+e)
+				}
+				f.Follow(now, now+truth+r.errors[0], others, c.known)
+				if got := f.Ahead() - truth; got != r.want {
+					t.Fatalf("round %d: time is wrong by %v, want %v", i, time.Duration(got), time.Duration(r.want))
+				}
+			}
+		})
+	}
+}
