@@ -119,6 +119,19 @@ func TestAnObjectOfRelease4LeavesItsHistoryWhenItExpires(t *testing.T) {
 	a.expectPhotos(used+int64(time.Second), 2)
 }
 
+// The time may have passed for the reader, since a leader that hears only one other clock follows the earlier one.
+func TestATimeSettlesOnceItHasComeForTheLeader(t *testing.T) {
+	a := newAlbum(t, NewestRules)
+	at := a.add(1) + int64(time.Minute)
+	settle := HistoryRequest(HistorySettle, history.Rewind{To: at})
+	if answer := a.request(settle, 0); answer.Status != StatusPending {
+		t.Fatalf("a minute before that time, the answer is %+v", answer)
+	}
+	a.add(1)
+	a.now = at
+	a.expectPhotos(at, 2)
+}
+
 func TestAnOlderPolicyDoesNotReplaceANewerOne(t *testing.T) {
 	a := newAlbum(t, NewestRules)
 	a.leader.History = &history.Policy{Keep: 24 * time.Hour, Epoch: 5}

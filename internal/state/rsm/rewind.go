@@ -114,7 +114,7 @@ func (c *clerk) serveHistory(request *Request) (Answer, error) {
 	}
 	switch h := e.history; verb {
 	case HistorySettle:
-		return e.settle(r.To)
+		return e.settle(r.To), nil
 	case HistoryDrop, HistoryFree:
 		if h.Rewind.Pending() {
 			return pending, nil
@@ -138,14 +138,15 @@ func (c *clerk) serveHistory(request *Request) (Answer, error) {
 	return Answer{}, errBadRequest
 }
 
-// settle gives all later changes a later time.
-func (e *evaluator) settle(at int64) (Answer, error) {
+// settle gives all later changes a later time. It waits for a time that has not come here, since the leader's time may lag by any amount.
+// The sender refuses a time in the future.
+func (e *evaluator) settle(at int64) Answer {
 	h := e.history
-	if now := max(e.wall, h.Floor); at > now || h.Rewind.Pending() && at >= h.Rewind.At {
-		return pending, ErrFuture(at, now)
+	if at > max(e.wall, h.Floor) || h.Rewind.Pending() && at >= h.Rewind.At {
+		return pending
 	}
 	h.Floor = max(h.Floor, at+1)
-	return Answer{}, nil
+	return Answer{}
 }
 
 // freeze takes the place of an older rewind that has not begun to apply, since a recovered catalog may have forgotten that one.

@@ -61,6 +61,8 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 		{past.Canaries, 900103}, // a canary revives an object with indexes that no build can write to
 		{past.Cancels, 1},       // an emptied object vanishes during the next rewind
 		{past.Timers, 10},       // a recurring timer begins before its first time
+		{past.Canaries, 900003}, // a late heartbeat sets the time back while a node is paused, so changes are dated before their calls
+		{"", 800672},            // likewise, so a read of the present time is refused
 	} {
 		if f := past.Try(sim.Past(nil), c.seed, c.theme); f.Violation != nil {
 			t.Error(f)
