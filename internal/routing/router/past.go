@@ -65,7 +65,7 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 	}
 }
 
-// CheckPast refuses a time in the future. It also asks the node's own clock, since late heartbeats can set the groups' time back by seconds.
+// CheckPast refuses a time in the future. It also asks the node's own clock, since the groups' time lags if it follows the earlier of two clocks.
 func (r *Router) CheckPast(at int64) error {
 	return rsm.ErrFuture(at, max(r.Clock.Now().UnixNano(), r.Exec.Now().UnixNano()))
 }
