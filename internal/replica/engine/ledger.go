@@ -195,6 +195,7 @@ func (q *proposalQueue) overtake(m *member) {
 		q.waiting[i].locked = true
 	}
 	advance(rsm.Collects) // so that the holder's caller gets the outcome with the entry that decides
+	advance(rsm.Freezes)  // each transaction ahead of it could wait for seconds for an object that the same rewind has frozen
 	preferPrepare(q.waiting[first:])
 	q.preferVoted(first, false)
 }

@@ -83,6 +83,15 @@ func isForHistory(it Item) bool {
 	return it.Kind == ItemRequest && peekItem(it.Body).Kind == RequestHistory
 }
 
+// Freezes reports whether an item is the first request of a rewind.
+func Freezes(it *Item) bool {
+	if !isForHistory(*it) {
+		return false
+	}
+	_, r, _ := ReadItem(it.Body)
+	return HistoryVerb(r.Number) == RewindFreeze
+}
+
 // onlySettles reports whether items only read or drop history. Their entry does not move the group's time, so it is no use of the object.
 func onlySettles(items []Item) bool {
 	for i := range items {

@@ -63,6 +63,7 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 		{past.Timers, 10},       // a recurring timer begins before its first time
 		{past.Canaries, 900003}, // a late heartbeat sets the time back while a node is paused, so changes are dated before their calls
 		{"", 800672},            // likewise, so a read of the present time is refused
+		{past.Clocks, 910036},   // transactions that wait for frozen objects keep another one from freezing
 	} {
 		if f := past.Try(sim.Past(nil), c.seed, c.theme); f.Violation != nil {
 			t.Error(f)
