@@ -1,7 +1,10 @@
 package fleet_test
 
 import (
+	"context"
+	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -50,6 +53,55 @@ func TestALeaderThatCannotReadAnOldStateHandsTheQueryOver(t *testing.T) {
 		leadByCanary(t, f, "")
 		if text, err := newMemos("").text.Call(t.Context(), f.Node(0), "a", group.None{}, group.AsOf(migrated)); text != "bad" {
 			t.Errorf("the text was %q: %v", text, err)
+		}
+	})
+}
+
+func TestABusyObjectStopsHandingOverAnOldStateThatNoBuildReads(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		type count struct{ N int }
+		var add, get *group.Operation[count, group.None, int]
+		build := func() *group.Definition[count] {
+			d := group.DefineObject("count", func() *count { return new(count) }).OnDemand(group.OnDemand{}).KeepHistory(time.Hour)
+			add = group.Command(d, "add", func(s *count, _ group.None) (int, error) { s.N++; return s.N, nil })
+			get = group.Query(d, "get", func(s *count, _ group.None) (int, error) { return s.N, nil })
+			return d
+		}
+		f := fleettest.Start(t, 3, build())
+		write := func() {
+			_, err := add.Call(t.Context(), f.Node(0), "a", group.None{})
+			noErrors(t, err)
+			time.Sleep(time.Second) // in virtual time
+		}
+		write()
+		first := time.Now()
+		time.Sleep(time.Second)
+		write()
+		for i := range 3 {
+			d := group.Migrate(build(), 1, func(old *count) (*count, error) {
+				if old.N == 1 {
+					return nil, errors.New("planted")
+				}
+				return old, nil
+			})
+			if i == 2 {
+				group.Query(d, "only here", func(*count, group.None) (int, error) { return 0, nil })
+			}
+			f.Deploy(i, d)
+		}
+		write()
+		ctx, stop := context.WithCancel(t.Context())
+		var writer sync.WaitGroup
+		writer.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+				_, _ = add.Call(ctx, f.Node(0), "a", group.None{}) // it only keeps the state changing
+			}
+		})
+		_, err := get.Call(t.Context(), f.Node(0), "a", group.None{}, group.AsOf(first))
+		stop()
+		writer.Wait()
+		if !errors.Is(err, group.ErrStateMismatch) {
+			t.Errorf("the read ends with %v", err)
 		}
 	})
 }

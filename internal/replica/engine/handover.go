@@ -78,8 +78,9 @@ func (ho *handover) offerFor(m *member, s *rsm.State, operations []string, cause
 		return nil
 	}
 	voters, stored := h.Versions.votersOf(info.config, own.Name), s.Stored()
+	sum := s.Object.StoredSum()
 	if d := s.Build.Definition(); past && d != nil {
-		stored = d.Stored(old.State)
+		stored, sum = d.Stored(old.State), 0 // commands still succeed, and each would make it a new guess
 	}
 	unexplained := mismatch && voters.Serves(own, stored, operations) // a field has another type, or a migration has failed
 	known, guessed, awaited := map[ident.NodeID]bool{}, map[ident.NodeID]bool{}, false
@@ -102,7 +103,7 @@ func (ho *handover) offerFor(m *member, s *rsm.State, operations []string, cause
 	if len(known) > 0 {
 		guessed = known
 	}
-	if guess := (cause ^ uint64(s.Object.StoredSum())<<1) | 1; len(guessed) > 0 && !ho.hasGuessed(m, guess, info.Term) {
+	if guess := (cause ^ uint64(sum)<<1) | 1; len(guessed) > 0 && !ho.hasGuessed(m, guess, info.Term) {
 		return &offer{able: guessed, guess: guess}
 	}
 	if awaited {
