@@ -44,6 +44,7 @@ func (c *Clock) Follow(now, wall int64, others []int64, known int) {
 	defer c.mu.Unlock()
 	have := c.ahead.Load()
 	if len(others) == 0 && known > 0 && have != 0 && !c.alone.Load() {
+		c.wrongSince = 0
 		return // this node is cut off, and the time that most clocks gave continues
 	}
 	own := wall - now

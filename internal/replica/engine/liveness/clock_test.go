@@ -1,6 +1,7 @@
 package liveness
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -121,5 +122,24 @@ func TestLateHeartbeatsDoNotSetTheTimeBack(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestSilenceDoesNotCountAsTimeForWhichClocksAreBehind(t *testing.T) {
+	const truth, late = 50 * 365 * 24 * int64(time.Hour), -17 * int64(time.Second)
+	var c Clock
+	now := int64(time.Hour)
+	hear := func(d time.Duration, others ...int64) {
+		for range d / HeartbeatInterval {
+			now += int64(HeartbeatInterval)
+			c.Follow(now, now+truth, slices.Clone(others), 2)
+		}
+	}
+	hear(time.Second, truth)
+	hear(NodeTimeout, truth+late)
+	hear(setBackDelay)
+	hear(HeartbeatInterval, truth+late)
+	if d := c.Ahead() - truth; d != 0 {
+		t.Errorf("the time is wrong by %v", time.Duration(d))
 	}
 }
