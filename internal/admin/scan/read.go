@@ -161,7 +161,11 @@ func (c *cursor) moment(ctx context.Context, g *target) (*applier.Moment, error)
 		m = nil
 	}
 	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("it is busy, waits for a transaction, or lacks a quorum: %w", group.ErrOverloaded)
+		why := "it is busy, waits for a transaction, or lacks a quorum"
+		if c.asOf != 0 {
+			why += ", or that time has not come for its leader"
+		}
+		err = fmt.Errorf("%s: %w", why, group.ErrOverloaded)
 	}
 	return m, err
 }

@@ -44,7 +44,7 @@ func (s *State) PinnedHistory(at int64, members Members) (*History, error) {
 		return nil, err
 	}
 	if at != 0 && r.Burying { // a dry run would miss the rows that are still in place
-		return nil, fmt.Errorf("it has just ended, and is moving its rows into its history: %w", group.ErrOverloaded)
+		return nil, fmt.Errorf("it has just ended, and is moving its rows into its history, which needs free disk space: %w", group.ErrOverloaded)
 	}
 	h := &History{
 		Record: *r, Rows: s.PinnedRows(), Dormant: s.Ledger.Dormant(), data: s.Object.data, timers: make(map[string]*timers.Timer),
