@@ -25,6 +25,7 @@ type model struct {
 
 	upgraded  int // nodes with the new build
 	deploying bool
+	deployed  time.Duration         // when the last deploy ended
 	shaken    bool                  // there was a fault, and the fleet has not had the time to settle
 	abandoned [names]bool           // a call or message may have come to the name while the fleet was shaken
 	acted     map[int]time.Duration // when the effect of a script has last succeeded

@@ -372,6 +372,7 @@ func (r *runner) deploy(nodes Replaceable, upgraded int) {
 	r.app.mixed.Store(true)
 	nodes.Deploy(upgraded)
 	r.change(func(m *model) { m.deploying, m.upgraded = false, upgraded })
+	r.observe(func(now time.Duration) { r.model.deployed = now })
 }
 
 // restore goes on with the worlds at the beginning of the backup, in which the calls that were made meanwhile have an unknown outcome.

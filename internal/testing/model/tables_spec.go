@@ -250,6 +250,10 @@ func (m *model) mustBeTrimmed(now time.Duration, t Schema, kept []Item) bool {
 	if len(kept) == 0 || t.Consumers && m.app.outage.Load() {
 		return false
 	}
+	// An idle object that had to wait for a deploy tries again after as long as its item had been there.
+	if since := now - m.deployed; age(0) > since && since < min(age(0)-since, 10*time.Minute)+time.Second {
+		return false
+	}
 	return t.KeepFor > 0 && age(0) > t.KeepFor+patience/2 || t.KeepLast > 0 && len(kept) > t.KeepLast && age(t.KeepLast) > patience/2
 }
 
