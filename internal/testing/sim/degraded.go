@@ -73,9 +73,9 @@ func (g *groupModel) sleepsWithoutLeader() bool {
 }
 
 // stepsBack reports whether pauses or stalls have made a node slow, so that it hands over its leaderships by itself. Its verdict comes some seconds
-// after these faults, and lasts for longer. Without them, no node has that excuse.
+// after these faults, and lasts for longer. Without them, no node has that excuse. An attack on a lease may pause the leader too.
 func (w *world) stepsBack(n *node) bool {
-	return w.plan.Faults&(Pause|Stall) != 0 && n.host.Health.Slow(n.id)
+	return w.plan.Faults&(Pause|Stall|Lease) != 0 && n.host.Health.Slow(n.id)
 }
 
 func never() bool { return false }

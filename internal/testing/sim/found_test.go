@@ -38,6 +38,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 562},        // a node went on after its log had failed to delete an orphan
 		{Groups, 6601045},    // the simulator let a load wait for slow applies in the election after the healing, too
 		{Fleets, 7700114},    // a group got its name during a call, with the setting that was asked for, and the check expected a change
+		{Groups, 8303168},    // attacks on leases had paused a leader until it counted as slow, and the check gave it no excuse
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute
