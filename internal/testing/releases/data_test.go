@@ -32,6 +32,10 @@ type answers struct {
 	Retries []step // commands that the release has applied, with their ids and answers
 	Writes  []step // what follows from there
 	Later   []step // after a restart, two hours later
+
+	// Only the fleet with history has these.
+	Moments []time.Time          `json:",omitempty"` // the first is before all objects, and each other one follows a round of changes
+	Rewinds []view.RewindOptions `json:",omitempty"` // they follow the Writes
 }
 
 const (
@@ -60,6 +64,7 @@ type step struct {
 	Or              json.RawMessage `json:",omitempty"` // another right answer
 	Parts           []part          `json:",omitempty"` // the step is a transaction
 	Key             string          `json:",omitempty"`
+	AsOf            time.Time       `json:",omitzero"`
 	CommandID       string          `json:",omitempty"`
 	Await           bool            `json:",omitempty"` // it takes a timer, an effect, a message or a transaction
 	NotInBackup     bool            `json:",omitempty"`
@@ -78,13 +83,13 @@ func TestData(t *testing.T) {
 
 		t.Run(r.Name+"/folders", func(t *testing.T) {
 			t.Parallel()
-			f := &testFleet{t: t, dir: unpack(t, filepath.Join(r.Dir, "folders.tar.gz"))}
+			f := &testFleet{t: t, dir: Unpack(t, filepath.Join(r.Dir, "folders.tar.gz"))}
 			f.start(a.Killed.Add(time.Minute))
 			f.check(a)
 		})
 		t.Run(r.Name+"/backups", func(t *testing.T) {
 			t.Parallel()
-			dir := unpack(t, filepath.Join(r.Dir, "backups.tar.gz"))
+			dir := Unpack(t, filepath.Join(r.Dir, "backups.tar.gz"))
 			var chain []io.Reader
 			for _, name := range []string{"incremental.backup", "full.backup"} {
 				b, err := os.ReadFile(filepath.Join(dir, name))
@@ -180,6 +185,9 @@ func (s step) call(ctx context.Context, node *fleet.Node) ([]byte, error) {
 	if s.isQuery() {
 		options = append(options, group.AnyMember())
 	}
+	if !s.AsOf.IsZero() {
+		options = append(options, group.AsOf(s.AsOf))
+	}
 	if s.CommandID != "" {
 		id, err := group.ParseCommandID(s.CommandID)
 		if err != nil {
@@ -192,10 +200,6 @@ func (s step) call(ctx context.Context, node *fleet.Node) ([]byte, error) {
 
 func (s step) check(ctx context.Context, node *fleet.Node) error {
 	have, err := s.call(ctx, node)
-	// A node may still send a command to the ended group of a name that has begun anew. Its key makes it safe to send again.
-	if failed, is := errors.AsType[*group.CallError](err); is && s.Key != "" && failed.Outcome == group.Unknown && errors.Is(err, group.ErrNoGroup) {
-		have, err = s.call(ctx, node)
-	}
 	switch {
 	case s.TooLarge && errors.Is(err, group.ErrCommandTooLarge), s.Error != "" && errors.Is(err, errUser) && strings.Contains(err.Error(), s.Error):
 		return nil
@@ -207,6 +211,9 @@ func (s step) check(ctx context.Context, node *fleet.Node) error {
 		err = contains(have, s.corrected())
 	}
 	if err != nil {
+		if !s.AsOf.IsZero() {
+			err = fmt.Errorf("as of %s: %w", s.AsOf.Format(time.RFC3339Nano), err)
+		}
 		return fmt.Errorf("%s of group %s on node %s: %w", s.Op, s.Group, node.Name(), err)
 	}
 	return nil
@@ -307,13 +314,6 @@ func encode[T any](v T) json.RawMessage {
 		panic(err)
 	}
 	return b
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // patience ends a wait for something that a broken program never does. It is far more than a busy machine needs.

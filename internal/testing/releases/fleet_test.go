@@ -1,16 +1,12 @@
 package releases
 
 import (
-	"archive/tar"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -20,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/admin/undo"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
@@ -50,7 +47,9 @@ type testFleet struct {
 	dir      string
 	restored bool // from a backup
 	nodes    []*fleet.Node
-	own      sync.Map // the addresses at which the nodes listen
+	hosts    []*engine.Host // of the nodes
+	undoers  []*undo.Undoer // of the nodes
+	own      sync.Map       // the addresses at which the nodes listen
 
 	// These are optional.
 	types      []group.Type                                // in place of those that config gives
@@ -60,7 +59,7 @@ type testFleet struct {
 
 // start opens the nodes at a time, and waits until they are active.
 func (f *testFleet) start(now time.Time) {
-	t, clock := f.t, shifted{scheduler.System, time.Until(now)}
+	t, clock := f.t, ClockAt(now)
 	t.Cleanup(f.stop)
 	var join []string
 	for _, name := range nodeNames {
@@ -92,7 +91,7 @@ func (f *testFleet) stop() {
 			f.t.Error(err)
 		}
 	}
-	f.nodes = nil
+	f.nodes, f.hosts, f.undoers = nil, nil, nil
 }
 
 func (f *testFleet) isForeign(addr string) bool {
@@ -117,8 +116,11 @@ func (f *testFleet) parts(c fleet.Config, clock scheduler.Exec) deps.Node {
 		},
 		Host: func(h engine.HostConfig) (*engine.Host, error) {
 			h.Exec = clock
-			return engine.NewHost(h)
+			host, err := engine.NewHost(h)
+			f.hosts = append(f.hosts, host)
+			return host, err
 		},
+		Undoer: func(u *undo.Undoer) { f.undoers = append(f.undoers, u) },
 		Wire: func(w wire.Config) (_ rpc.Wire, err error) {
 			if w.Listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 				return nil, err
@@ -165,49 +167,4 @@ type fencedGossip struct {
 
 func (g fencedGossip) Seek(addrs []string) {
 	g.Gossip.Seek(slices.DeleteFunc(slices.Clone(addrs), g.fleet.isForeign))
-}
-
-// shifted is a clock that is ahead, or behind.
-type shifted struct {
-	scheduler.Exec
-	by time.Duration
-}
-
-func (s shifted) Now() time.Time { return s.Exec.Now().Add(s.by) }
-
-// pack writes the content of dir to a compressed archive.
-func pack(t *testing.T, dir, file string) {
-	out, err := os.Create(file)
-	must(t, err)
-	compressed, err := gzip.NewWriterLevel(out, gzip.BestCompression)
-	must(t, err)
-	archive := tar.NewWriter(compressed)
-	must(t, errors.Join(archive.AddFS(os.DirFS(dir)), archive.Close(), compressed.Close(), out.Close()))
-}
-
-// unpack returns a temporary folder with the content of an archive.
-func unpack(t *testing.T, file string) string {
-	in, err := os.Open(file)
-	must(t, err)
-	defer in.Close()
-	plain, err := gzip.NewReader(in)
-	must(t, err)
-	root, err := os.OpenRoot(t.TempDir())
-	must(t, err)
-	defer root.Close()
-	for archive := tar.NewReader(plain); ; {
-		h, err := archive.Next()
-		if err == io.EOF {
-			return root.Name()
-		}
-		must(t, err)
-		if h.Typeflag == tar.TypeDir {
-			must(t, root.MkdirAll(filepath.Clean(h.Name), 0o700))
-			continue
-		}
-		out, err := root.OpenFile(h.Name, os.O_CREATE|os.O_WRONLY, 0o600)
-		must(t, err)
-		_, err = io.Copy(out, archive)
-		must(t, errors.Join(err, out.Close()))
-	}
 }

@@ -26,34 +26,40 @@ import (
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
-// TestRecordTables writes the directory tables of a release, see testdata/add-release. It starts itself again as a process with three
-// nodes. That process fills libraries with the first build, deploys the second build, and ends with SIGKILL.
-func TestRecordTables(t *testing.T) {
+// TestRecordTables writes the directory tables of a release, see testdata/add-release. It fills libraries with the first build, and deploys
+// the second build.
+func TestRecordTables(t *testing.T) { recordInOneProcess(t, "tables", recordTables) }
+
+// recordInOneProcess writes a directory of a release. It starts the test again as a process that calls record, and ends with SIGKILL.
+func recordInOneProcess(t *testing.T, dir string, record func(t *testing.T, work string) *recorder) {
 	if Recording() == "" {
 		t.Skip("only testdata/add-release runs it")
 	}
-	out := filepath.Join(Recording(), "tables")
-	if work := os.Getenv("RAFTFLEET_TABLES_WORK"); work != "" {
-		recordTables(t, work, out)
+	out := filepath.Join(Recording(), dir)
+	if work := os.Getenv("RAFTFLEET_PROCESS_WORK"); work != "" {
+		r := record(t, work)
+		r.Killed = time.Now().UTC()
+		must(t, os.WriteFile(filepath.Join(work, "stored.json"), encode(r.stored), 0o600))
+		must(t, os.WriteFile(filepath.Join(out, "answers.json"), linePerItem(r.answers), 0o644))
 		must(t, syscall.Kill(os.Getpid(), syscall.SIGKILL))
 		select {}
 	}
 	work := t.TempDir()
 	must(t, errors.Join(os.Mkdir(out, 0o755), os.Mkdir(filepath.Join(work, "backups"), 0o700)))
-	cmd := exec.Command(os.Args[0], "-test.run=^TestRecordTables$", "-test.v")
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "RAFTFLEET_TABLES_WORK="+work), os.Stdout, os.Stderr
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "RAFTFLEET_PROCESS_WORK="+work), os.Stdout, os.Stderr
 	if err := cmd.Run(); err == nil || cmd.ProcessState == nil || cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
 		t.Fatalf("the nodes were not killed, but ended with %v", err)
 	}
-	pack(t, filepath.Join(work, "folders"), filepath.Join(out, "folders.tar.gz"))
-	pack(t, filepath.Join(work, "backups"), filepath.Join(out, "backups.tar.gz"))
+	Pack(t, filepath.Join(work, "folders"), filepath.Join(out, "folders.tar.gz"))
+	Pack(t, filepath.Join(work, "backups"), filepath.Join(out, "backups.tar.gz"))
 	checkTableStorage(t, work)
 }
 
 // spillBytes lies between the size of a library without blobs and the size of its blobs.
 const spillBytes = 1 << 20
 
-func recordTables(t *testing.T, work, out string) {
+func recordTables(t *testing.T, work string) *recorder {
 	f := &testFleet{t: t, dir: filepath.Join(work, "folders"), types: []group.Type{firstLibraries}, spillBytes: spillBytes}
 	f.start(time.Now())
 	r := &recorder{t: t, node: f.nodes[0], work: work, types: map[string]string{}, called: map[string]bool{}, stored: map[string]view.GroupStatus{}}
@@ -74,10 +80,7 @@ func recordTables(t *testing.T, work, out string) {
 	}
 	r.lockRows(logPrefix+"transaction/", savedPrefix+"transaction/")
 	backUp()
-
-	r.Killed = time.Now().UTC()
-	must(t, os.WriteFile(filepath.Join(work, "stored.json"), encode(r.stored), 0o600))
-	must(t, os.WriteFile(filepath.Join(out, "answers.json"), linePerItem(r.answers), 0o644))
+	return r
 }
 
 // backupChain returns a function that writes the next of tableBackups, the oldest first.

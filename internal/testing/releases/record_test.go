@@ -41,8 +41,8 @@ func TestRecord(t *testing.T) {
 	if err := first.Wait(); err == nil || first.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
 		t.Fatalf("node n1 was not killed, but ended with %v", err)
 	}
-	pack(t, filepath.Join(work, "folders"), filepath.Join(Recording(), "folders.tar.gz"))
-	pack(t, filepath.Join(work, "backups"), filepath.Join(Recording(), "backups.tar.gz"))
+	Pack(t, filepath.Join(work, "folders"), filepath.Join(Recording(), "folders.tar.gz"))
+	Pack(t, filepath.Join(work, "backups"), filepath.Join(Recording(), "backups.tar.gz"))
 	checkStorage(t, work)
 }
 
@@ -297,7 +297,7 @@ func expect(ok bool, format string, args ...any) error {
 // linePerItem encodes answers with a line for each group and step.
 func linePerItem(a answers) []byte {
 	text := string(encode(a))
-	for _, start := range []string{`{"Group":`, `{"Name":`, `"Bulk":`, `"Limits":`, `"Retries":`, `"Writes":`, `"Later":`} {
+	for _, start := range []string{`{"Group":`, `{"Name":`, `"Bulk":`, `"Limits":`, `"Retries":`, `"Writes":`, `"Later":`, `"Moments":`, `"Rewinds":`} {
 		text = strings.ReplaceAll(text, start, "\n"+start)
 	}
 	return []byte(text + "\n")

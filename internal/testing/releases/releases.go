@@ -12,6 +12,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -62,6 +64,15 @@ func All(t testing.TB) []Release {
 		t.Fatal("the top-level folder testdata has no release")
 	}
 	return all
+}
+
+// From returns the releases from a number on.
+func From(t testing.TB, first int) []Release {
+	t.Helper()
+	return slices.DeleteFunc(All(t), func(r Release) bool {
+		number, _ := strconv.Atoi(strings.TrimPrefix(r.Name, "release"))
+		return number < first
+	})
 }
 
 // Build builds a program of the release from the git history, such as ./cmd/fleetd, and returns its path. It skips the test in a source

@@ -26,10 +26,7 @@ const backupKeyFile = "key.txt"
 // completed, and lagging consumers get every item in order.
 func TestDataOfTables(t *testing.T) {
 	t.Parallel()
-	for _, r := range All(t) {
-		if r.Name == "release2" || r.Name == "release3" { // they have no tables
-			continue
-		}
+	for _, r := range From(t, 4) {
 		dir := filepath.Join(r.Dir, "tables")
 		text, err := os.ReadFile(filepath.Join(dir, "answers.json"))
 		must(t, err)
@@ -38,7 +35,7 @@ func TestDataOfTables(t *testing.T) {
 
 		t.Run(r.Name+"/folders", func(t *testing.T) {
 			t.Parallel()
-			f := &testFleet{t: t, dir: unpack(t, filepath.Join(dir, "folders.tar.gz")), types: libraryTypes()}
+			f := &testFleet{t: t, dir: Unpack(t, filepath.Join(dir, "folders.tar.gz")), types: libraryTypes()}
 			f.start(a.Killed.Add(time.Minute))
 			f.checkTables(a)
 		})
@@ -46,7 +43,7 @@ func TestDataOfTables(t *testing.T) {
 			t.Parallel()
 			f := &testFleet{t: t, dir: t.TempDir(), types: libraryTypes(), restored: true}
 			f.start(a.Killed.Add(time.Minute))
-			_, err := f.nodes[0].Restore(t.Context(), decryptChain(t, unpack(t, filepath.Join(dir, "backups.tar.gz"))), view.RestoreOptions{})
+			_, err := f.nodes[0].Restore(t.Context(), decryptChain(t, Unpack(t, filepath.Join(dir, "backups.tar.gz"))), view.RestoreOptions{})
 			must(t, err)
 			f.checkTables(a)
 		})

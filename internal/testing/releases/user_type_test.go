@@ -180,7 +180,7 @@ func types() []group.Type {
 }
 
 func typeNamed(name string) group.Type {
-	for _, t := range append(types(), libraryTypes()...) {
+	for _, t := range append(append(types(), libraryTypes()...), purses) {
 		if t.TypeName() == name {
 			return t
 		}
