@@ -46,7 +46,7 @@ func newSQL(a *app) *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return from.read(cmd, a, func(ctx context.Context, source relation.Source, tables []relation.Table) error {
-				s := &sqlSession{a, format, sqlquery.Database{Source: source, Tables: tables, Partial: from.partial, ReadAll: readAll}}
+				s := &sqlSession{a, format, sqlquery.Database{Source: source, Tables: tables, Partial: from.partial, ReadAll: readAll, Zoned: format != ""}}
 				switch {
 				case len(args) > 0:
 					return s.run(ctx, args[0])

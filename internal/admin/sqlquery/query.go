@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -29,6 +30,8 @@ type Database struct {
 	Partial bool
 	// ReadAll makes each statement read all rows and columns of its tables.
 	ReadAll bool
+	// Zoned returns times in RFC 3339, for output that other programs read.
+	Zoned bool
 }
 
 // Output takes the result of a statement.
@@ -85,7 +88,7 @@ func (s *statement) run(sql string, out Output) (rest string, err error) {
 	}
 	chosen, streams := s.inspect(conn, stmt.SQL())
 	if streams {
-		return rest, emit(stmt, out)
+		return rest, s.emit(stmt, out)
 	}
 	return rest, s.runOnCopy(stmt.SQL(), merge(s.Tables, chosen), out)
 }
@@ -142,13 +145,17 @@ func (s *statement) runOnCopy(sql string, parts []relation.Part, out Output) err
 		return err
 	}
 	defer stmt.Close()
-	return emit(stmt, out)
+	return s.emit(stmt, out)
 }
 
-func emit(stmt *sqlite3.Stmt, out Output) error {
-	names := make([]string, stmt.ColumnCount())
+func (s *statement) emit(stmt *sqlite3.Stmt, out Output) error {
+	names, zoned := make([]string, stmt.ColumnCount()), make([]bool, stmt.ColumnCount())
 	for i := range names {
 		names[i] = stmt.ColumnName(i)
+		if t := relation.Find(s.Tables, stmt.ColumnTableName(i)); t != nil && s.Zoned {
+			at := t.Column(stmt.ColumnOriginName(i))
+			zoned[i] = at >= 0 && t.Columns[at].Type == relation.Time
+		}
 	}
 	more := stmt.Step() // most errors come before the first row, and then nothing is printed
 	if err := stmt.Err(); err != nil {
@@ -159,6 +166,14 @@ func emit(stmt *sqlite3.Stmt, out Output) error {
 	}
 	for row := make([]relation.Value, len(names)); more; more = stmt.Step() {
 		readRow(stmt, row)
+		for i, v := range row {
+			if !zoned[i] {
+				continue
+			}
+			if at, err := relation.ParseTime(string(v.Bytes)); err == nil {
+				row[i] = relation.TextOf(relation.FormatTime(at, time.RFC3339Nano))
+			}
+		}
 		if err := out.Row(row); err != nil {
 			return err
 		}

@@ -180,7 +180,7 @@ func TestStatementsGiveWhatSQLiteGivesOnTheExport(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
-		if err := errors.Join(emit(stmt, &want), stmt.Close()); err != nil {
+		if err := errors.Join((&statement{Database: new(Database)}).emit(stmt, &want), stmt.Close()); err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
 		var sent [2]int
@@ -270,5 +270,15 @@ func TestAStatementEndsWithItsContext(t *testing.T) {
 	endless := "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n"
 	if err := new(Database).Run(ctx, endless, new(collected)); err != context.DeadlineExceeded {
 		t.Error(err)
+	}
+}
+
+func TestTimesGetTheirZone(t *testing.T) {
+	db := Database{Source: newSource(rand.New(rand.NewPCG(1, 2))), Zoned: true}
+	for _, from := range []string{"posts", "posts JOIN channel USING (object)"} {
+		got := run(t, db, "SELECT DISTINCT at AS sent FROM "+from+" WHERE at = '2026-01-02 00:00:00'")
+		if !slices.Equal(got, []string{"'2026-01-02T00:00:00Z'"}) {
+			t.Errorf("%s: %q", from, got)
+		}
 	}
 }
