@@ -3,16 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
-	_ "time/tzdata" // for --zone on a machine without zone files
-
-	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
@@ -20,81 +15,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
-
-// importFlags has those of import.
-type importFlags struct {
-	dataimport.Options
-	mode, zone, decimal, separator string
-	columns                        []string
-	dryRun, restart, yes           bool
-}
-
-func newImport(a *app) *cobra.Command {
-	var f importFlags
-	cmd := &cobra.Command{
-		Use:   "import [TABLE] PATH",
-		Short: "Write CSV, JSON Lines or an export into tables and states",
-		Long: "import writes the rows of a file into a table, as fleetctl sql names it. The file is CSV with a heading,\n" +
-			"JSON Lines or SQLite, and - stands for standard input. Without a TABLE, PATH is an export, and all its\n" +
-			"tables and states are imported. Objects are created as needed.\n\n" +
-			"The mode insert fails at a row whose key is taken by a different row. The mode replace overwrites that\n" +
-			"row. The mode update changes only the given columns of rows that exist.\n\n" +
-			"An import is not atomic. If it is interrupted, run the same command with the same file and cache\n" +
-			"directory within 23 hours: it continues, and applies no row twice.\n" +
-			"It bypasses your program's checks, so your token needs the role \"edit\" or \"all\".",
-		Example: "  fleetctl import channel_posts posts.csv --object-column channel --object-prefix channel/ --dry-run\n" +
-			"  fleetctl import shop.sqlite",
-		Args: arguments("PATH", "[PATH]"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.parse(); err != nil {
-				return err
-			}
-			return a.importFiles(cmd.Context(), &f, args[:len(args)-1], args[len(args)-1])
-		},
-	}
-	flags := cmd.Flags()
-	flags.StringVar(&f.mode, "mode", string(relation.Insert), "insert, replace or update")
-	flags.StringVar(&f.ObjectColumn, "object-column", "", "column of the file that names the object of each row (default object)")
-	flags.StringVar(&f.ObjectPrefix, "object-prefix", "", "text to put before the value of that column, such as channel/")
-	flags.StringVar(&f.Object, "object", "", "put all rows into this object")
-	flags.StringArrayVar(&f.columns, "column", nil, "FROM=TO reads a column of the file into one of another name, and FROM= leaves it out; can be repeated")
-	flags.StringVar(&f.zone, "zone", "", "zone of times that have none, such as UTC or Europe/Berlin")
-	flags.StringVar(&f.decimal, "decimal", "", "decimal mark of numbers: . or ,")
-	flags.StringVar(&f.separator, "separator", "", "separator of CSV, if it is not a comma, a semicolon, a tab or |")
-	flags.BoolVar(&f.RawText, "raw-text", false, "keep text that is not UTF-8 as it is, instead of failing")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "check the format and the types of the whole file, and change nothing")
-	flags.BoolVar(&f.restart, "restart", false, "begin at the first row, even if an import of this file was interrupted")
-	yesFlag(cmd, &f.yes)
-	return cmd
-}
-
-func (f *importFlags) parse() (err error) {
-	switch {
-	case !slices.Contains([]relation.Mode{relation.Insert, relation.Replace, relation.Update}, relation.Mode(f.mode)):
-		return usagef("use insert, replace or update", "--mode is %q", f.mode)
-	case f.Object != "" && f.ObjectColumn+f.ObjectPrefix != "":
-		return usagef("give one or the other", "--object excludes --object-column and --object-prefix")
-	case f.decimal != "" && f.decimal != "." && f.decimal != ",":
-		return usagef("use . or ,", "--decimal is %q", f.decimal)
-	case len(f.separator) > 1 || strings.ContainsAny(f.separator, "\" \r\n") || f.separator > "~":
-		return usagef("use one ASCII character other than a quote or a space", "--separator is %q", f.separator)
-	}
-	f.Parser.Decimal, f.Separator = (f.decimal + "\x00")[0], (f.separator + "\x00")[0]
-	if f.zone != "" {
-		if f.Parser.Zone, err = time.LoadLocation(f.zone); err != nil {
-			return usagef("use a name such as UTC or America/New_York", "--zone is %q", f.zone)
-		}
-	}
-	f.Columns = make(map[string]string)
-	for _, pair := range f.columns {
-		i := strings.LastIndexByte(pair, '=')
-		if i < 0 {
-			return usagef("use FROM=TO, or FROM= to leave the column out", "--column is %q", pair)
-		}
-		f.Columns[pair[:i]] = pair[i+1:]
-	}
-	return nil
-}
 
 // shownProblems is how many problems are printed, except in a dry run.
 const shownProblems = 20
@@ -123,6 +43,9 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 		if line.clear(); err != nil {
 			return err
 		}
+		if title := one.findings.Title; len(title) > 0 {
+			a.warn("%s: skipped %s above the heading as a title, beginning with line %d: %.60q", one.name, plural(len(title), "line"), title[0].Line, title[0].Text)
+		}
 		if rows += s.Rows; s.Rows == 0 && problems == 0 && len(table) > 0 {
 			a.warn("%s has no rows", one.name)
 		}
@@ -135,7 +58,9 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 			}
 		}
 	}
-	switch {
+	switch unused := in.unusedColumns(); {
+	case len(unused) > 0 && !f.ignoreUnused:
+		return usagef("correct the name, or add --ignore-unused-columns", "--column names %s, which %s does not have: nothing was imported", firstOf(unused, 5), path)
 	case problems > 0:
 		return usagef("correct the file"+textIf(!f.dryRun, "; --dry-run lists all problems"), "%s in %s: nothing was imported", plural(problems, "problem"), path)
 	case f.dryRun:
@@ -149,9 +74,7 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 	if err := a.proceed(ctx, f.yes, true, question); err != nil {
 		return err
 	}
-	identity := sha256.Sum256(fmt.Appendf(nil, "%q %x %q %q %q", schema.Fleet, in.sum.Sum(nil), table, f.columns,
-		[]string{f.mode, f.Object, f.ObjectColumn, f.ObjectPrefix, f.zone, f.decimal, f.separator}))
-	notes, err := a.openImportNotes(fmt.Sprintf("import-%x", identity[:16]), in.all, f.restart)
+	notes, err := a.openImportNotes(f.identity(schema.Fleet, in.sum.Sum(nil), table), in.all, f.restart)
 	if err != nil {
 		return err
 	}

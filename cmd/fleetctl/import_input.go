@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,9 +21,10 @@ import (
 
 // An input has the rows for one table.
 type input struct {
-	name  string // for messages
-	table *relation.Table
-	rows  dataimport.Rows
+	name     string // for messages
+	table    *relation.Table
+	rows     dataimport.Rows
+	findings *dataimport.Findings // complete after the rows were read
 }
 
 // inputs has the open files of an import.
@@ -61,6 +64,19 @@ func (in *inputs) close() {
 	}
 }
 
+// unusedColumns returns the names in --column that no file has, in quotes. Call it after the rows were read.
+func (in *inputs) unusedColumns() (unused []string) {
+	if !slices.ContainsFunc(in.all, func(one input) bool { return one.findings.Named != nil }) {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(in.options.Columns)) {
+		if name != "" && !slices.ContainsFunc(in.all, func(one input) bool { return one.findings.Named[name] }) {
+			unused = append(unused, strconv.Quote(name))
+		}
+	}
+	return unused
+}
+
 func findWritable(tables []relation.Table, name string) (*relation.Table, error) {
 	t, err := findTable(tables, name)
 	if err == nil && !t.Writable {
@@ -90,9 +106,16 @@ func (in *inputs) addDirectory(dir string, only *relation.Table) error {
 	if strings.Contains(filepath.Base(dir), ".incomplete-") {
 		return usagef("export again", "%s is what an interrupted export has left", dir)
 	}
+	in.options.Format = cmp.Or(in.options.Format, dataimport.CSV) // as export writes it
 	for _, e := range entries {
 		extension := filepath.Ext(e.Name())
-		if !slices.Contains([]string{".csv", ".jsonl"}, strings.ToLower(extension)) || strings.HasPrefix(e.Name(), ".") {
+		if strings.HasPrefix(e.Name(), ".") {
+			continue
+		}
+		if !slices.Contains([]string{".csv", ".jsonl"}, strings.ToLower(extension)) {
+			if only == nil {
+				in.warn("%s is left out: the files of an export end with .csv or .jsonl", filepath.Join(dir, e.Name()))
+			}
 			continue
 		}
 		t, err := in.exported(strings.TrimSuffix(e.Name(), extension), only)
@@ -123,9 +146,12 @@ func (in *inputs) addFile(path string, t *relation.Table) error {
 	if t == nil {
 		return usagef("use fleetctl import TABLE PATH", "%s is no export, so its table must be named", path)
 	}
-	in.all = append(in.all, input{path, t, func(yield func(*dataimport.Row, error) bool) {
-		dataimport.Text(io.NewSectionReader(f, 0, size), t, in.options)(yield)
-	}})
+	o := in.options
+	o.Findings = new(dataimport.Findings)
+	rows := func(yield func(*dataimport.Row, error) bool) {
+		dataimport.Text(io.NewSectionReader(f, 0, size), t, o)(yield)
+	}
+	in.all = append(in.all, input{path, t, rows, o.Findings})
 	return nil
 }
 
@@ -175,7 +201,8 @@ func (in *inputs) addDatabase(path string, only *relation.Table) error {
 			return err
 		}
 		if t != nil {
-			in.all = append(in.all, input{path + ", table " + name, t, dataimport.Values(db.Rows(name), t, o)})
+			o.Findings = new(dataimport.Findings)
+			in.all = append(in.all, input{path + ", table " + name, t, dataimport.Values(db.Rows(name), t, o), o.Findings})
 		}
 	}
 	return nil

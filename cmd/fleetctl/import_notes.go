@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
@@ -28,10 +30,11 @@ type importNotes struct {
 
 // openImportNotes refuses to continue an import whose last batch could be applied twice.
 func (a *app) openImportNotes(name string, inputs []input, restart bool) (*importNotes, error) {
-	fresh, tables := &importNotes{file: a.cacheFile(name)}, sha256.New()
-	if fresh.file == "" {
-		return nil, usagef("set $HOME or $XDG_CACHE_HOME to a directory that can be written", "an import needs a place to note its progress")
+	dir, err := a.notesDirectory()
+	if err != nil {
+		return nil, errNoNotes(err)
 	}
+	fresh, tables := &importNotes{file: filepath.Join(dir, name)}, sha256.New()
 	for _, one := range inputs {
 		fmt.Fprintf(tables, "%q %v", one.table.Name, one.table.Columns)
 		fresh.Progress = append(fresh.Progress, dataimport.Progress{ID: rand.Text()})
@@ -39,8 +42,8 @@ func (a *app) openImportNotes(name string, inputs []input, restart bool) (*impor
 	fresh.Tables = fmt.Sprintf("%x", tables.Sum(nil))
 	text, err := os.ReadFile(fresh.file)
 	if restart || errors.Is(err, os.ErrNotExist) {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(fresh.file), 0o700), fresh.save()); err != nil {
-			return nil, usagef("set $XDG_CACHE_HOME to a directory that can be written", "the progress of the import cannot be noted: %v", err)
+		if err := fresh.save(); err != nil {
+			return nil, errNoNotes(err)
 		}
 		return fresh, nil
 	}
@@ -61,6 +64,29 @@ func (a *app) openImportNotes(name string, inputs []input, restart bool) (*impor
 	}
 	return nil, usagef("import a file with only the missing rows, or add --restart to apply all rows again",
 		"this import was interrupted after %s, and cannot continue safely: %s", plural(done, "row"), why)
+}
+
+func errNoNotes(err error) error {
+	return usagef("set $XDG_CACHE_HOME to a directory that can be written", "the progress of the import cannot be noted: %v", err)
+}
+
+// notesDirectory returns the user's cache directory. Containers and services often have no home that can be written, and get a temporary directory.
+func (a *app) notesDirectory() (string, error) {
+	if dir := a.cacheFile(""); dir != "" {
+		if err := os.MkdirAll(dir, 0o700); err == nil || a.env("XDG_CACHE_HOME") != "" {
+			return dir, err
+		}
+	}
+	dir := filepath.Join(cmp.Or(a.env("TMPDIR"), os.TempDir()), fmt.Sprint("raftfleet-", os.Getuid()))
+	if err := os.Mkdir(dir, 0o700); !errors.Is(err, os.ErrExist) {
+		return dir, err
+	}
+	// Another user may have made it.
+	info, err := os.Lstat(dir)
+	if err == nil && (!info.IsDir() || runtime.GOOS != "windows" && info.Mode().Perm() != 0o700) {
+		err = fmt.Errorf("%s is not a private directory", dir)
+	}
+	return dir, err
 }
 
 func (n *importNotes) save() error {

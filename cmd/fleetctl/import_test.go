@@ -196,3 +196,12 @@ func TestEditOneRow(t *testing.T) {
 	f.exits(exitDone, "was deleted", "row", "delete", "depot", "depot/a", "-y")
 	f.queries("SELECT puts, owner, (SELECT count(*) FROM depot_items) FROM depot", "0,nobody,19\n")
 }
+
+// numberedItems returns a file with the IDs from 0 to count-1.
+func (f *insideFleet) numberedItems(count int, name string) string {
+	text := []byte("id,name\n")
+	for id := range count {
+		text = fmt.Appendf(text, "%d,%s\n", id, name)
+	}
+	return f.file("items.csv", string(text))
+}

@@ -17,7 +17,7 @@ import (
 )
 
 var posts = &relation.Table{Name: "posts", Key: []string{"ID"}, Columns: []relation.Column{
-	{Name: "id", Field: "ID", Type: relation.Integer}, {Name: "body", Field: "Body", Type: relation.Text}, {Name: "is_draft", Field: "IsDraft", Type: relation.Boolean},
+	{Name: "id", Field: "ID", Type: relation.Integer}, {Name: "body", Field: "Body", Type: relation.Text, Null: true}, {Name: "is_draft", Field: "IsDraft", Type: relation.Boolean},
 }}
 
 func read(text string, o Options) (lines []string) {
@@ -43,7 +43,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		wide += string([]byte{byte(unit), byte(unit >> 8)})
 	}
 	for name, text := range map[string]string{
-		"clean": clean, "semicolons": "sep=;\n" + strings.ReplaceAll(clean, ",", ";"), "bars": strings.ReplaceAll(clean, ",", "|"), "UTF-16": wide,
+		"clean": clean, "semicolons": "sep=;\n" + strings.ReplaceAll(clean, ",", ";"), "bars": strings.ReplaceAll(strings.Replace(clean, "body", `"body"`, 1), ",", "|"),
+		"UTF-16":          wide,
 		"byte order mark": "\ufeff" + clean, "CRLF": strings.ReplaceAll(clean, "\n", "\r\n"), "CR": strings.ReplaceAll(clean, "\n", "\r"),
 		"headings": strings.Replace(clean, "object,id,body,is_draft", `OBJECT, Id ,"Body",Is Draft`, 1), "no last line end": strings.TrimSpace(clean),
 		"empty lines": "\n" + strings.ReplaceAll(clean, "\n", "\n\n,,,\n \n"), "title": "Body\nAll posts, as of today,,\n,,,\n" + clean,
@@ -70,8 +71,7 @@ func TestProblemsNameTheirPlace(t *testing.T) {
 			"c|1|a\nb|?", `line 4, column id: "x" is not an integer`, "line 4, column body: the text is not UTF-8", "line 5, column object: it does not name",
 			"line 6, column id: it is part of the key", "line 7: the heading has 3 fields", "line 8: the heading has 3 fields", "line 9: it repeats", "line 10: field 3 begins with a quote",
 		},
-		"object\tid\tbody\nc\t1\t\\N\nc\t2\ta\\nb\n": {"line 2, column body: its backslash", "line 3, column body: its backslash"},
-		"object,id,bdy\nc,1,a\n":                     {`line 1: posts has no column "bdy"`}, "id,body\n1,a\n": {`line 1: the heading has no column "object"`},
+		"object,id,bdy\nc,1,a\n": {`line 1: posts has no column "bdy"`}, "id,body\n1,a\n": {`line 1: the heading has no column "object"`},
 		"object,id,ID\n": {"line 1: the heading has the column"}, "c,1,a\n": {"the file has no heading"}, "[{}]": {"the file is a JSON array"},
 		"object,id,\nc,1,x\n": {"line 2: field 3 has no heading"}, "PK\x03\x04": {"the file is a workbook"},
 		`{"object":"c","id":1,"id":2}` + "\n{\n" + `{"object":"c","id":[]}`: {"line 1, column id: it occurs twice", "line 2: this is not one whole", "line 3, column id: [] does not fit"},
@@ -85,10 +85,13 @@ func TestProblemsNameTheirPlace(t *testing.T) {
 func FuzzText(f *testing.F) {
 	f.Add("t\nobject;id;body\nc;1;\"a\"\"\"\n")
 	f.Add(`{"object":"c","id":1,"_version":"a"}`)
+	f.Add("object\tid\tbody\nc\t1\t\\x4\\101\\\n\n\\.\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		for row, err := range Text(strings.NewReader(text), posts, Options{}) {
-			if err == nil && (row.Object == "" || row.Cells[0].Class == relation.AbsentClass) {
-				t.Errorf("%+v", row)
+		for _, format := range []Format{"", CSV, CopyText} {
+			for row, err := range Text(strings.NewReader(text), posts, Options{Format: format}) {
+				if err == nil && (row.Object == "" || row.Cells[0].Class == relation.AbsentClass) {
+					t.Errorf("%+v", row)
+				}
 			}
 		}
 	})

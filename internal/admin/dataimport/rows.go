@@ -1,11 +1,15 @@
 // Package dataimport reads the rows of a file, and writes them into a table of a fleet.
 //
-//	rows.go    matching the columns of a file with those of a table
-//	text.go    CSV and JSON Lines, as people and programs save them
-//	import.go  checking a file, and sending it in batches that are applied once
+//	rows.go     matching the columns of a file with those of a table
+//	text.go     the encodings of text files, and JSON Lines
+//	csv.go      CSV as people and programs save it, and the text format of COPY
+//	heading.go  finding the heading, and telling a title from data
+//	format.go   noticing where those two formats would give different values
+//	import.go   checking a file, and sending it in batches that are applied once
 package dataimport
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"iter"
@@ -24,8 +28,19 @@ type Options struct {
 	ObjectPrefix string            // what comes before the text of that column
 	Columns      map[string]string // the table's column for one of the file, or "" to leave that out
 	Separator    byte              // of CSV; 0 finds it
+	Format       Format            // of a file with separators
+	SkipLines    int               // at the beginning of a text file
 	RawText      bool              // allows text that is not UTF-8
 	Parser       tabular.Parser
+	Findings     *Findings // may be nil
+}
+
+// Findings are what reading has noticed beside rows and problems.
+type Findings struct {
+	// Title has the lines above the heading that were left out, except for empty ones.
+	Title []TitleLine
+	// Named has the keys of Options.Columns that name a column of the file. It is nil if the file names no columns at all.
+	Named map[string]bool
 }
 
 // A Row is one of a file.
@@ -65,7 +80,12 @@ type target struct {
 	column int // of the table, or -1
 	object bool
 	known  bool
+	mapped bool // by Options.Columns, under the key from
+	from   string
 }
+
+// read reports whether the fields of the column matter.
+func (t target) read() bool { return t.object || t.column >= 0 }
 
 // reader builds the rows of a table.
 type reader struct {
@@ -75,12 +95,11 @@ type reader struct {
 	failed bool // the row has had a problem
 	yield  func(*Row, error) bool
 	ended  bool // yield wants no more
-
-	mayEscape bool // the file may have the text format of COPY
 }
 
 func newReader(t *relation.Table, o Options, yield func(*Row, error) bool) *reader {
 	o.ObjectColumn = cmp.Or(o.ObjectColumn, relation.ObjectColumn)
+	o.Findings = cmp.Or(o.Findings, new(Findings))
 	return &reader{Options: o, table: t, row: Row{Cells: make([]relation.Value, len(t.Columns))}, yield: yield}
 }
 
@@ -111,10 +130,25 @@ func (r *reader) target(name string) target {
 	t.object = r.Object == "" && alike(name, r.ObjectColumn) && (t.column < 0 || r.table.Columns[t.column].Name != r.ObjectColumn+"_")
 	for from, to := range r.Columns {
 		if _, exact := r.Columns[name]; from == name || !exact && alike(from, name) {
-			t.column, t.known = Column(r.table, to), to == ""
+			t.column, t.known, t.mapped, t.from = Column(r.table, to), to == "", true, from
 		}
 	}
 	t.known = t.known || t.object || t.column >= 0
+	return t
+}
+
+// use returns the target for a name that the file gives to a column.
+func (r *reader) use(name string) target {
+	t := r.target(name)
+	if r.Findings.Named == nil {
+		r.Findings.Named = make(map[string]bool)
+	}
+	if t.mapped {
+		r.Findings.Named[t.from] = true
+	}
+	if t.mapped && t.column < 0 && r.Columns[t.from] != "" { // also if the column names the object
+		t.known = false
+	}
 	return t
 }
 
@@ -122,10 +156,10 @@ func (r *reader) target(name string) target {
 func (r *reader) targets(line int, names []string) (all []target, ok bool) {
 	r.begin(line)
 	for _, name := range names {
-		t := r.target(name)
+		t := r.use(name)
 		switch {
-		case !t.known && strings.TrimSpace(name) != "":
-			r.unknown(name)
+		case !t.known && (t.mapped || strings.TrimSpace(name) != ""):
+			r.unknown(name, t)
 		case slices.ContainsFunc(all, func(o target) bool { return t.object && o.object || t.column >= 0 && t.column == o.column }):
 			r.problem("", fmt.Sprintf("the heading has the column %.40q twice", name))
 		}
@@ -137,7 +171,12 @@ func (r *reader) targets(line int, names []string) (all []target, ok bool) {
 	return all, !r.failed
 }
 
-func (r *reader) unknown(name string) {
+func (r *reader) unknown(name string, t target) {
+	if t.mapped {
+		to := r.Columns[t.from]
+		r.problem("", fmt.Sprintf("--column %s=%s names no column of %s, which has only %s", t.from, to, r.table.Name, r.columnNames()))
+		return
+	}
 	r.problem("", fmt.Sprintf("%s has no column %.40q, only %s: give --column FROM=TO, or --column FROM= to leave it out", r.table.Name, name, r.columnNames()))
 }
 
@@ -168,8 +207,8 @@ func (r *reader) set(t target, name string, parse func(relation.Type) (relation.
 	if t.object {
 		if v, err := parse(relation.Text); err != nil {
 			r.problem(name, err.Error())
-		} else if len(v.Bytes) > 0 {
-			r.row.Object = r.ObjectPrefix + string(v.Bytes)
+		} else if trimmed := bytes.TrimSpace(v.Bytes); len(trimmed) > 0 {
+			r.row.Object = r.ObjectPrefix + string(trimmed)
 		}
 	}
 	if t.column >= 0 {

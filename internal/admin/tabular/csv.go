@@ -29,7 +29,8 @@ type CSVReader struct {
 
 	in        *bufio.Reader
 	separator byte
-	lines     int // that have ended
+	escapes   bool // see NewCopyReader
+	lines     int  // that have ended
 	text      []byte
 	ends      []int
 	fields    []Field
@@ -43,9 +44,14 @@ func NewCSVReader(from io.Reader, separator byte) *CSVReader {
 // Read returns the next record, which is valid until the next call, or io.EOF. After another error, the rest of the text cannot be split.
 func (r *CSVReader) Read() ([]Field, error) {
 	r.Line, r.text, r.ends, r.fields = r.lines+1, r.text[:0], r.ends[:0], r.fields[:0]
-	if r.skip(textfile.BOM); !r.more() {
-		_, err := r.in.Peek(1)
+	if r.lines == 0 || !r.escapes { // joined files have one at the start of a later line, but in COPY's format that would be text
+		r.skip(textfile.BOM)
+	}
+	if _, err := r.in.Peek(1); err != nil {
 		return nil, err
+	}
+	if r.escapes && r.skipWhole(EndOfCopy) {
+		return nil, r.endOfData()
 	}
 	for more := true; more; {
 		quoted, err := r.field()
@@ -82,15 +88,18 @@ func (r *CSVReader) skip(prefix string) bool {
 }
 
 func (r *CSVReader) field() (quoted bool, err error) {
+	if r.escapes {
+		return r.escapedField()
+	}
 	if !r.skip(`"`) && !r.skip(` "`) { // people write a space after the separator
-		if err = r.copyUntil(r.separator, '\n', '\r'); err == io.EOF {
+		if err = r.copyUntil(r.separator, '\n', '\r', '\r'); err == io.EOF {
 			err = nil
 		}
 		return false, err
 	}
 	from := len(r.text)
 	for {
-		if err := r.copyUntil('"', '"', '"'); err == io.EOF {
+		if err := r.copyUntil('"', '"', '"', '"'); err == io.EOF {
 			return true, errors.New("begins with a quote that is never closed")
 		} else if err != nil {
 			return true, err
@@ -107,15 +116,15 @@ func (r *CSVReader) field() (quoted bool, err error) {
 	return true, nil
 }
 
-// copyUntil adds to the record what comes before one of three bytes.
-func (r *CSVReader) copyUntil(a, b, c byte) error {
+// copyUntil adds to the record what comes before one of four bytes.
+func (r *CSVReader) copyUntil(a, b, c, d byte) error {
 	for len(r.text) <= MaxRecordBytes {
 		if _, err := r.in.Peek(1); err != nil {
 			return err
 		}
 		next, _ := r.in.Peek(r.in.Buffered())
 		n := 0
-		for n < len(next) && next[n] != a && next[n] != b && next[n] != c {
+		for n < len(next) && next[n] != a && next[n] != b && next[n] != c && next[n] != d {
 			n++
 		}
 		r.text = append(r.text, next[:n]...)

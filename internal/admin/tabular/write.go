@@ -5,6 +5,7 @@
 //
 //	write.go  both formats
 //	csv.go    splitting CSV into fields
+//	copy.go   splitting the text format of COPY, which has backslashes in place of quotes
 //	parse.go  turning what people and programs write into values
 package tabular
 
@@ -114,8 +115,8 @@ func (w *Writer) appendField(dst, text []byte) []byte {
 	if w.format == Spreadsheet && isFormula(text) {
 		text = append([]byte{'\''}, text...)
 	}
-	// A reader may take other separators, may trim, and PostgreSQL stops at a line with \.
-	if len(text) > 0 && !bytes.ContainsAny(text, ",;\t|\"\r\n"+textfile.BOM) && len(bytes.TrimSpace(text)) == len(text) && string(text) != `\.` {
+	// A reader may take other separators, may trim, and may take a backslash for the text format of COPY.
+	if len(text) > 0 && !bytes.ContainsAny(text, ",;\t|\"\\\r\n"+textfile.BOM) && len(bytes.TrimSpace(text)) == len(text) {
 		return append(dst, text...)
 	}
 	return append(append(append(dst, '"'), bytes.ReplaceAll(text, []byte(`"`), []byte(`""`))...), '"')

@@ -1,0 +1,122 @@
+package dataimport
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestTheTextFormatOfCopy(t *testing.T) {
+	for field, want := range map[string]string{
+		`\N`: "NULL", ``: "", `\\N`: `\N`, `a\N`: "aN", `\Na`: "Na", `"Moby Dick"`: `"Moby Dick"`, `"open`: `"open`, ` a `: " a ",
+		`\b\f\n\r\t\v\\`: "\b\f\n\r\t\v\\", `\101\7\0601\8`: "A\a018", `\x41\x9z\xg\x414`: "A\tzxgA4", `\303\244`: "ä", `\q\|\,`: "q|,",
+		"a\\\nb": "a\nb", `\\.`: `\.`,
+	} {
+		for _, separator := range []string{"\t", "|", ",", ";"} {
+			text := strings.Join([]string{"body", "id\r\n" + field, "1\r\nlast", "2\r\n\r\n\\.\r\n"}, separator)
+			if got := read(text, Options{Object: "c", Format: CopyText}); !slices.Equal(got, []string{"c|1|" + want + "|?", "c|2|last|?"}) {
+				t.Errorf("%q gives %q, want %q", text, got, want)
+			}
+		}
+	}
+	for rows, want := range map[string]string{
+		"1\ta\\":         "line 2: field 2 ends with a backslash",
+		"1\ta\\.\n":      `line 2: field 2 has \.`,
+		"\\.\n1\ta\n":    "line 2: the file goes on after",
+		"\\N\t\\N\n":     "line 2, column id: it is part of the key",
+		"1\t\\344\n":     "line 2, column body: the text is not UTF-8",
+		"1\t\"a\tb\"\n":  "line 2: the heading has 2 fields",
+		"1\ta\\\nb\nx\t": "line 4, column id",
+	} {
+		if got := read("id\tbody\n"+rows, Options{Object: "c", Format: CopyText}); !strings.HasPrefix(got[len(got)-1], want) {
+			t.Errorf("%q gives %q, want %q", rows, got, want)
+		}
+	}
+}
+
+func TestAFileThatCouldHaveEitherFormatNeedsAnOption(t *testing.T) {
+	// With | for the separator, each has the value of the first row in CSV and in the text format, and the separators that make it doubtful.
+	for rows, want := range map[string][3]string{
+		"1|\\N\n":                   {`\N`, "NULL", ",;\t|"},
+		"1|two\\nlines\n":           {`two\nlines`, "two\nlines", ",;\t|"},
+		"1|a\\\\b\n":                {`a\\b`, `a\b`, ",;\t|"},
+		"1|\"As I\n2|said 27\"\n":   {"As I\n2|said 27", `"As I`, ",;\t|"},
+		"1|\\101\n":                 {`\101`, "A", ";\t|"},
+		"1|\"Moby Dick\"\n":         {"Moby Dick", `"Moby Dick"`, ";\t|"},
+		"1|\n":                      {"NULL", "", ";\t|"},
+		"1|\"two\nlines\"\n":        {"two\nlines", `"two`, ""},
+		"1|\"Hi\nthanks|Bob\"\n":    {"Hi\nthanks|Bob", `"Hi`, ""},
+		"1|C:\\new\n2|\"a|b\"\n":    {`C:\new`, "C:\new", ""},
+		"1|\\N\n2|\"a|b\"\n":        {`\N`, "NULL", ",;\t|"},
+		"1|a \"quoted\" word\n2|x|": {`a "quoted" word`, `a "quoted" word`, ""},
+	} {
+		for _, separator := range []string{",", ";", "\t", "|"} {
+			text := strings.ReplaceAll("id|body\n"+rows, "|", separator)
+			first := func(f Format) string { return read(text, Options{Object: "c", Format: f})[0] }
+			row := func(body string) string { return "c|1|" + strings.ReplaceAll(body, "|", separator) + "|?" }
+			if first(CSV) != row(want[0]) || first(CopyText) != row(want[1]) {
+				t.Errorf("%q gives %q and %q, want %q", text, first(CSV), first(CopyText), want[:2])
+			}
+			stops := strings.HasPrefix(first(""), "line 2, column body") && strings.HasSuffix(first(""), chooseFormat)
+			if doubtful := strings.Contains(want[2], separator); stops != doubtful || !stops && first("") != first(CSV) {
+				t.Errorf("without a format, %q gives %q", text, first(""))
+			}
+		}
+	}
+}
+
+func TestErrorsOfCSVNameTheOtherFormat(t *testing.T) {
+	for _, rows := range []string{"1\t\"open\n", "1\t\"As I\" said\n", "1\ta\\\tb\n", "\\.\n"} {
+		if got := read("id\tbody\n"+rows, Options{Object: "c"}); len(got) != 1 || !strings.Contains(got[0], "--format text") {
+			t.Errorf("%q gives %q", rows, got)
+		}
+	}
+}
+
+func TestADoubtfulFieldIsFoundFarFromTheHeading(t *testing.T) {
+	text := "id,body\n" + strings.Repeat("1,"+strings.Repeat("x", 1000)+"\n", 300)
+	for last, want := range map[string]string{"2,\"a\n3,b\"\n": "line 302, column body: its quotes", "2,\"a\nb\"\n": "c|2|a\nb"} {
+		if got := read(text+last, Options{Object: "c"}); !strings.HasPrefix(got[300], want) {
+			t.Errorf("%q gives %q", last, got[300])
+		}
+	}
+}
+
+func TestLinesAboveTheHeading(t *testing.T) {
+	const file = "id,body,is_draft\n9,text,t\n"
+	for above, problemLine := range map[string]int{
+		"All posts\n\n": 0, "All posts, as of today,,\n,,\n": 0, "\"Posts, all\"\nExported:,yesterday\n": 0, "sep=,\n": 0, "Posts of 2026\n": 0,
+		"id,body\n1,text\n": 1, "1,text,f\n": 1, "Posts\n1, text, f\n": 2, "x1,text,f\n": 1, "apple,1\n": 1, "apple, 1\n": 1, "7\n": 1, "7,,\n": 1,
+		"1;text\n": 1, "a\tb\n": 1, "body\napple\n": 2, "\"Posts\n1,text\"\n": 1,
+	} {
+		found, lines := new(Findings), strings.Count(above, "\n")
+		got := read(above+file, Options{Object: "c", Findings: found})
+		switch {
+		case problemLine == 0 && (!slices.Equal(got, []string{"c|9|text|true"}) || len(found.Title) == 0 || found.Title[0].Line != 1):
+			t.Errorf("the title %q gives %q and %v", above, got, found.Title)
+		case problemLine == 0:
+		case len(got) != 1 || !strings.HasPrefix(got[0], fmt.Sprintf("line %d: it could be data", problemLine)):
+			t.Errorf("%q gives %q", above, got)
+		case !strings.HasSuffix(got[0], fmt.Sprint("--skip-lines ", lines)):
+			t.Errorf("%q has the wrong remedy: %s", above, got[0])
+		}
+		for _, end := range []string{"\n", "\r\n", "\r"} {
+			got = read(strings.ReplaceAll(above+file+"x,,\n", "\n", end), Options{Object: "c", SkipLines: lines})
+			if !slices.EqualFunc(got, []string{"c|9|text|true", fmt.Sprintf("line %d, column id", lines+3)}, strings.HasPrefix) {
+				t.Errorf("skipping %q gives %q", above, got)
+			}
+		}
+	}
+	if got := read(file, Options{Object: "c", SkipLines: 2}); len(got) != 1 || !strings.HasPrefix(got[0], "nothing is left") {
+		t.Errorf("skipping all lines gives %q", got)
+	}
+}
+
+func TestSpacesAroundAnObjectAreNoPartOfItsName(t *testing.T) {
+	for _, text := range []string{"id,object\n1, a b \n", "id,object\n1,\"\u00a0a b\t\"\n", `{"id":1,"object":" a b "}`} {
+		if got := read(text, Options{ObjectPrefix: "c/"}); !slices.Equal(got, []string{"c/a b|1|?|?"}) {
+			t.Errorf("%q gives %q", text, got)
+		}
+	}
+}
