@@ -54,7 +54,7 @@ func Table[S, K, R any](d *Definition[S], name string, key func(R) K) *TableOf[K
 	t.format, t.primary = format, func(row R) []byte { return keys.Encode(key(row)) }
 	t.declaration = declare(d, &tables.Table{Name: name, KeyShape: keys.Shape, Form: &format.Form, KeysOf: t.keysOf},
 		errors.Join(checkDefinition(name, maxTableName, key == nil), badKey, badRow))
-	t.table.Edit = t.editor
+	t.table.Edit, t.table.Compare = t.editor, t.comparer
 	return t
 }
 

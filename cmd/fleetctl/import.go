@@ -1,11 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -63,22 +60,32 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 		return usagef("correct the name, or add --ignore-unused-columns", "--column names %s, which %s does not have: nothing was imported", firstOf(unused, 5), path)
 	case problems > 0:
 		return usagef("correct the file"+textIf(!f.dryRun, "; --dry-run lists all problems"), "%s in %s: nothing was imported", plural(problems, "problem"), path)
-	case f.dryRun:
-		return a.say(map[string]any{"rows": rows, "dry_run": true}, "%s can be read for %s; keys and unique indexes are checked by the import itself",
-			plural(rows, "row"), firstOf(places, 5))
+	}
+	crowded, err := a.warnOfHistory(ctx, imports...)
+	if err != nil {
+		return err
+	}
+	if f.dryRun {
+		done := map[string]any{"rows": rows, "dry_run": true, "pushes_out_history": crowded}
+		return a.say(done, "%s can be read for %s; keys and unique indexes are checked by the import itself", plural(rows, "row"), firstOf(places, 5))
 	}
 	if !slices.ContainsFunc(in.all, func(one input) bool { return one.table.Kind == relation.States }) && f.mode != string(relation.Update) {
 		a.warn("importing rows does not change the state of their objects: if a counter there numbers new rows, raise it with fleetctl import --mode update")
 	}
 	question := fmt.Sprintf("This will %s %s in %s, without the checks of your program.", f.mode, plural(rows, "row"), firstOf(places, 5))
-	if err := a.proceed(ctx, f.yes, true, question); err != nil {
+	if err := a.proceed(ctx, f.yes, true, question+historyLoss(crowded)); err != nil {
 		return err
 	}
-	notes, err := a.openImportNotes(f.identity(schema.Fleet, in.sum.Sum(nil), table), in.all, f.restart)
+	rewinds, err := a.endedRewinds(ctx)
 	if err != nil {
 		return err
 	}
-	return a.runImports(ctx, imports, in.all, notes)
+	notes, err := a.openImportNotes(f.identity(schema.Fleet, in.sum.Sum(nil), table), in.all, f.restart, rewinds)
+	if err != nil {
+		return err
+	}
+	run := importRun{app: a, imports: imports, inputs: in.all, notes: notes, fleet: schema.Fleet, rewinds: rewinds, keepChanges: f.keepChanges}
+	return run.runImports(ctx)
 }
 
 func (a *app) printProblem(file string, p *dataimport.Problem) {
@@ -106,61 +113,4 @@ func (e editor) Edit(ctx context.Context, edit relation.Edit) ([]relation.Outcom
 			return nil, err
 		}
 	}
-}
-
-func (a *app) runImports(ctx context.Context, imports []*dataimport.Import, inputs []input, notes *importNotes) error {
-	checkLost := func(i int) error {
-		lost, err := imports[i].Lost(ctx, a.connected, &notes.Progress[i])
-		if err == nil && lost != "" {
-			err = usagef("add --restart to begin again", "an interrupted import of %s gave rows to %s, which has none now", inputs[i].name, lost)
-		}
-		return err
-	}
-	for i := range imports {
-		if err := checkLost(i); err != nil {
-			return err
-		}
-	}
-	rows, unchanged := 0, 0
-	for i, im := range imports {
-		p, name, line := &notes.Progress[i], inputs[i].name, meter{app: a}
-		if p.Rows > 0 {
-			a.warn("%s: continuing after line %d, where an earlier import stopped; --restart begins again", name, p.Line)
-		}
-		err := im.Run(ctx, p, func() error {
-			line.show(func() string { return name + ": " + plural(p.Rows, "row") + " imported" })
-			return notes.save()
-		})
-		if line.clear(); err != nil {
-			return a.stoppedImport(name, p, cmp.Or(ctx.Err(), err))
-		}
-		if notes.continues { // objects that had applied the interrupted batch have only repeated their answers
-			if err := checkLost(i); err != nil {
-				return err
-			}
-		}
-		rows, unchanged = rows+p.Rows, unchanged+p.Unchanged
-	}
-	if err := os.Remove(notes.file); err != nil {
-		return err
-	}
-	done := map[string]any{"rows": rows, "unchanged": unchanged}
-	return a.say(done, "imported %s%s", plural(rows, "row"), textIf(unchanged > 0, fmt.Sprintf(", of which %d needed no change", unchanged)))
-}
-
-func (a *app) stoppedImport(name string, p *dataimport.Progress, err error) error {
-	problems, refused := errors.AsType[dataimport.Problems](err)
-	for _, problem := range problems[:min(len(problems), shownProblems)] {
-		a.printProblem(name, problem)
-	}
-	fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: %s imported%s.%s%s", name, plural(p.Rows, "row"),
-		textIf(p.Rows > 0, fmt.Sprintf(", through line %d", p.Line)),
-		textIf(p.Tried > p.Line, fmt.Sprintf(" Some rows up to line %d may be imported too.", p.Tried)),
-		textIf(!problems.Final(), " To continue, run the same command again."))))
-	if refused && !problems.Final() {
-		return failure("the fleet does not take the rows now", "see fleetctl doctor", httpapi.KindUnknownOutcome)
-	} else if refused {
-		return failure("the import has stopped at "+plural(len(problems), "problem"), "correct the stored rows and run the same command again, or correct the file, which is then imported from its first line", httpapi.KindRefused)
-	}
-	return err
 }

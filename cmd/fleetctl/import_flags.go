@@ -22,7 +22,7 @@ type importFlags struct {
 	mode, zone, decimal, separator string
 	columns                        []string
 	dryRun, restart, yes           bool
-	ignoreUnused                   bool
+	ignoreUnused, keepChanges      bool
 }
 
 func newImport(a *app) *cobra.Command {
@@ -36,7 +36,8 @@ func newImport(a *app) *cobra.Command {
 			"The mode insert fails at a row whose key is taken by a different row. The mode replace overwrites that\n" +
 			"row. The mode update changes only the given columns of rows that exist.\n\n" +
 			"An import is not atomic. If it is interrupted, run the same command with the same file and cache\n" +
-			"directory within 23 hours: it continues, and applies no row twice.\n" +
+			"directory within 23 hours: it continues, and applies no row twice. It stops if rows that it has imported\n" +
+			"are gone or were undone, for example by a rewind or a restore.\n" +
 			"It bypasses your program's checks, so your token needs the role \"edit\" or \"all\".",
 		Example: "  fleetctl import channel_posts posts.csv --object-column channel --object-prefix channel/ --dry-run\n" +
 			"  fleetctl import shop.sqlite",
@@ -63,6 +64,7 @@ func newImport(a *app) *cobra.Command {
 	flags.BoolVar(&f.RawText, "raw-text", false, "keep text that is not UTF-8 as it is, instead of failing")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check the format and the types of the whole file, and change nothing")
 	flags.BoolVar(&f.restart, "restart", false, "begin at the first row, even if an import of this file was interrupted")
+	flags.BoolVar(&f.keepChanges, "keep-changes", false, "continue an interrupted import even if rows that it has imported are gone or were undone")
 	yesFlag(cmd, &f.yes)
 	return cmd
 }
@@ -76,6 +78,8 @@ func (f *importFlags) parse() (err error) {
 		return usagef("use insert, replace or update", "--mode is %q", f.mode)
 	case f.Object != "" && f.ObjectColumn+f.ObjectPrefix != "":
 		return usagef("give one or the other", "--object excludes --object-column and --object-prefix")
+	case f.restart && f.keepChanges:
+		return usagef("give one or the other", "--restart excludes --keep-changes")
 	case strayEnd.MatchString(f.ObjectPrefix):
 		return usagef("remove the space", "--object-prefix is %q", f.ObjectPrefix)
 	case !slices.Contains([]dataimport.Format{"", dataimport.CSV, dataimport.CopyText}, f.Format):

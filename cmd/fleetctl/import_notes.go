@@ -23,18 +23,20 @@ type importNotes struct {
 	Tables   string                `json:"tables"` // a hash of their columns, on which the batches depend
 	Saved    time.Time             `json:"saved"`
 	Progress []dataimport.Progress `json:"progress"` // for each input
+	// Rewinds is endedRewinds from when the import began. Release 5 did not note it, so there every rewind counts.
+	Rewinds time.Time `json:"rewinds,omitzero"`
 
 	file      string
 	continues bool // an earlier run has written the file
 }
 
 // openImportNotes refuses to continue an import whose last batch could be applied twice.
-func (a *app) openImportNotes(name string, inputs []input, restart bool) (*importNotes, error) {
+func (a *app) openImportNotes(name string, inputs []input, restart bool, rewinds time.Time) (*importNotes, error) {
 	dir, err := a.notesDirectory()
 	if err != nil {
 		return nil, errNoNotes(err)
 	}
-	fresh, tables := &importNotes{file: filepath.Join(dir, name)}, sha256.New()
+	fresh, tables := &importNotes{file: filepath.Join(dir, name), Rewinds: rewinds}, sha256.New()
 	for _, one := range inputs {
 		fmt.Fprintf(tables, "%q %v", one.table.Name, one.table.Columns)
 		fresh.Progress = append(fresh.Progress, dataimport.Progress{ID: rand.Text()})

@@ -66,10 +66,10 @@ func TestImportFromPostgreSQL(t *testing.T) {
 	load(exitRefused, "line 2, column tags: the array has a NULL", "depot,id,tags\na,1,\"[null]\"\n")
 	load(exitDone, "counter", copySample)
 	f.queries("SELECT object, id, name, count, price, sold, photo, added_at, note, tags, sizes FROM depot_items ORDER BY 1, 2",
-		`depot/a,1,"Smith, ""Al""",18446744073709551615,1.5,1,\x00ff,2026-01-31 08:30:00.25,,"[""go"",""a b""]","{""xl"":2}"
+		`depot/a,1,"Smith, ""Al""",18446744073709551615,1.5,1,\x00ff,2026-01-31T08:30:00.25Z,,"[""go"",""a b""]","{""xl"":2}"
 depot/a,2,"two
-lines",0,-Infinity,0,\x,2026-05-31 18:30:00,"",[],
-depot/b,1,żółw,7,1e-07,1,,1999-12-31 23:59:59,NULL,,{}
+lines",0,-Infinity,0,\x,2026-05-31T18:30:00Z,"",[],
+depot/b,1,żółw,7,1e-07,1,,1999-12-31T23:59:59Z,NULL,,{}
 `)
 	for _, text := range saved.Forms(strings.Replace(copySample, "a,2,\"two\nlines\"", "c,2,one", 1)) {
 		load(exitDone, "imported 3 rows", text)
@@ -98,7 +98,9 @@ func TestAnInterruptedImportContinues(t *testing.T) {
 	f.queries("SELECT count(*) FROM depot_items", "2000\n")
 	_, err := stock.Call(t.Context(), f.host, "depot/a", []item{{ID: 5, Name: "newer"}, {ID: 1500, Name: "newer"}})
 	f.must(err)
-	f.exits(exitDone, "continuing after line 1001", args...)
+	if out := f.exits(exitDone, "continuing after line 1001", args...); !strings.Contains(out, "has since changed 2 of") {
+		t.Errorf("it prints %q", out)
+	}
 	f.queries("SELECT name, count(*) FROM depot_items GROUP BY 1", "imported,2498\nnewer,2\n")
 }
 
@@ -147,7 +149,7 @@ func TestAnImportDoesNotContinueIfThatIsUnsafe(t *testing.T) {
 	}
 	f.must(os.WriteFile(files[0], notes, 0o600))
 	f.must(f.host.RemoveConsensusGroup(t.Context(), "depot/a"))
-	f.exits(exitUsage, "has none now", args...)
+	f.exits(exitUsage, "line 2 was imported into depot/a, but it is gone", args...)
 	f.exits(exitDone, "", append(args, "--restart")...)
 	f.queries("SELECT count(*) FROM depot_items", "1500\n")
 }
@@ -161,7 +163,7 @@ func TestAnImportNoticesRowsThatItsFirstBatchHasLost(t *testing.T) {
 	for _, object := range []string{"depot/a", "depot/b"} {
 		f.exits(exitDone, "was deleted", "row", "delete", "depot_items", object, "id=1", "-y")
 	}
-	f.exits(exitUsage, "depot/a, which has none now", args...)
+	f.exits(exitUsage, "line 2 was imported into depot/a, but it is gone", args...)
 }
 
 func TestEditOneRow(t *testing.T) {

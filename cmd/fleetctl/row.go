@@ -224,11 +224,17 @@ func (a *app) editRow(ctx context.Context, t *relation.Table, mode relation.Mode
 	if t.Kind == relation.States {
 		what = "the state of " + row.Object
 	}
-	if err := a.proceed(ctx, yes, true, fmt.Sprintf("This will %s %s, without the checks of your program.", mode, what)); err != nil {
+	im := a.newImport(t, mode, func(yield func(*dataimport.Row, error) bool) { yield(row, nil) })
+	crowded, err := a.warnOfHistory(ctx, im)
+	if err != nil {
+		return err
+	}
+	question := fmt.Sprintf("This will %s %s, without the checks of your program.", mode, what)
+	if err := a.proceed(ctx, yes, true, question+historyLoss(crowded)); err != nil {
 		return err
 	}
 	p := dataimport.Progress{ID: rand.Text()}
-	err := a.newImport(t, mode, func(yield func(*dataimport.Row, error) bool) { yield(row, nil) }).Run(ctx, &p, func() error { return nil })
+	err = im.Run(ctx, &p, func() error { return nil })
 	if problems, is := errors.AsType[dataimport.Problems](err); is && !problems.Final() {
 		return failure(problems[0].Message, "check with fleetctl row get whether the edit was applied", httpapi.KindUnknownOutcome)
 	} else if is {

@@ -37,6 +37,9 @@ func checkChanges(e *relation.Edit) error {
 	if !slices.Contains([]relation.Mode{relation.Insert, relation.Replace, relation.Update, relation.Delete}, e.Mode) {
 		return fmt.Errorf("the mode is %.40q: give insert, replace, update or delete", e.Mode)
 	}
+	if e.Compare && !e.DryRun {
+		return errors.New("only a dry run can compare: set dry_run too")
+	}
 	size, seen := 0, make(map[string]bool)
 	for _, c := range e.Changes {
 		size += len(c.Cells)

@@ -33,6 +33,8 @@ type Editor struct {
 	Token  string       // the name of the operator's token, for the history of objects
 	// Each calls f for 0 to count-1, at most limit at a time. See scheduler.Scope.
 	Each func(count, limit int, f func(i int) error) error
+	// Compare serves relation.Edit.Compare. See scan.Scanner.
+	Compare func(context.Context, *relation.Edit) ([]relation.Comparison, error)
 }
 
 // Edit implements relation.Sink. After an error, it has called no object.
@@ -45,6 +47,9 @@ func (ed *Editor) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", group.ErrInvalidArgument, err)
 	}
+	if e.Compare {
+		return ed.compare(ctx, &e)
+	}
 	if e.DryRun {
 		return dryRun(d, &e)
 	}
@@ -53,6 +58,18 @@ func (ed *Editor) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome
 		outcomes[i] = ed.send(ctx, d, e.Changes[i].Object, e.Key, commandOf(&e, &e.Changes[i]))
 		return nil
 	})
+}
+
+func (ed *Editor) compare(ctx context.Context, e *relation.Edit) ([]relation.Outcome, error) {
+	all, err := ed.Compare(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	outcomes := make([]relation.Outcome, len(all))
+	for i := range all {
+		outcomes[i].Comparison = &all[i]
+	}
+	return outcomes, nil
 }
 
 func commandOf(e *relation.Edit, c *relation.Change) *edit.Command {

@@ -168,7 +168,7 @@ func (r *rig) edit(node int, e relation.Edit, want string) {
 	c := r.admin(node, "ed")
 	for {
 		outcomes, err := c.Edit(r.Context(), e)
-		got := fmt.Sprint(outcomes, err)
+		got := strings.ReplaceAll(fmt.Sprint(outcomes, err), " <nil>}", "}") // they have no comparison
 		if strings.Contains(got, want) {
 			return
 		}

@@ -66,6 +66,16 @@ func TestAFileThatCouldHaveEitherFormatNeedsAnOption(t *testing.T) {
 	}
 }
 
+func TestRelease5WroteBackslashesWithoutQuotes(t *testing.T) {
+	const rows = "c,1,\\N\nc,2,C:\\new\nc,3,\"a,b\"\n"
+	if got := read("object,id,body\n"+rows, Options{}); !slices.Equal(got, []string{`c|1|\N|?`, `c|2|C:\new|?`, "c|3|a,b|?"}) {
+		t.Errorf("%q", got)
+	}
+	if got := read("object,id,body\nc,1,\\N\n", Options{}); !strings.HasSuffix(got[0], chooseFormat) {
+		t.Errorf("a file that COPY could have written gives %q", got)
+	}
+}
+
 func TestErrorsOfCSVNameTheOtherFormat(t *testing.T) {
 	for _, rows := range []string{"1\t\"open\n", "1\t\"As I\" said\n", "1\ta\\\tb\n", "\\.\n"} {
 		if got := read("id\tbody\n"+rows, Options{Object: "c"}); len(got) != 1 || !strings.Contains(got[0], "--format text") {

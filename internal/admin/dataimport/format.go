@@ -111,9 +111,10 @@ func (c *formatCheck) doubt(fields []tabular.Field) (column, why string) {
 		return "", ""
 	}
 	fields, all := fields[:min(len(fields), len(c.names))], fields
+	// Some programs write \N for NULL in CSV too. Release 5 wrote it for that text, and its files begin with the object.
+	ours := c.isCSV && !c.quoted && c.separator == ',' && c.names[0] == relation.ObjectColumn
 	for i, f := range fields {
-		// Other programs write \N too, so nothing else in the file can settle it.
-		if string(f.Text) == tabular.NullOfCopy && !f.Quoted && c.targets[i].read() {
+		if string(f.Text) == tabular.NullOfCopy && !f.Quoted && c.targets[i].read() && !ours {
 			return c.names[i], `\N is text in CSV, but NULL in the text format`
 		}
 	}

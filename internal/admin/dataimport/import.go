@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"slices"
 	"time"
 
@@ -85,6 +84,14 @@ type Progress struct {
 	Tried     int    `json:"tried"`     // the last line that was sent. Some of the rows after Line may be applied
 }
 
+// edit returns what identifies a batch to its objects.
+func (p *Progress) edit(batch int) relation.Edit {
+	return relation.Edit{Key: "import/" + p.ID, Batch: uint64(batch) * relation.MaxChangeRows}
+}
+
+// ErrOtherBatches means that another release, or other options, have read the file differently.
+var ErrOtherBatches = errors.New("the interrupted import has read other rows from the file")
+
 // Problems are those of the batch at which an import has stopped.
 type Problems []*Problem
 
@@ -101,11 +108,13 @@ func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error
 	for b, err := range batches(im.Rows) {
 		if n++; err != nil {
 			return err
+		} else if n == p.Batches && b.lastLine != p.Line {
+			return ErrOtherBatches
 		} else if n <= p.Batches {
 			continue
 		}
 		p.Tried = b.lastLine
-		unchanged, problems, err := im.send(ctx, b, relation.Edit{Key: "import/" + p.ID, Batch: uint64(n) * relation.MaxChangeRows})
+		unchanged, problems, err := im.send(ctx, b, p.edit(n))
 		if err != nil {
 			return err
 		} else if len(problems) > 0 {
@@ -117,39 +126,6 @@ func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error
 		}
 	}
 	return nil
-}
-
-// Lost returns an object that has no rows in the table any more, although the batches of p gave it some, or "". That is so if somebody has
-// cleaned up after an interrupted import, which must then begin again.
-func (im *Import) Lost(ctx context.Context, from relation.Source, p *Progress) (object string, err error) {
-	given, n := make(map[string]bool), 0
-	for b, err := range batches(im.Rows) {
-		if n++; err != nil {
-			return "", err
-		} else if n > p.Batches {
-			break
-		}
-		for _, c := range b.changes {
-			given[c.Object] = true
-		}
-	}
-	if len(given) == 0 {
-		return "", nil
-	}
-	names := slices.Sorted(maps.Keys(given))
-	part := relation.Part{Table: *im.Table, Objects: relation.Objects{From: names[0], Through: names[len(names)-1]}}
-	part.Table.Columns = nil
-	for b, err := range from.Scan(ctx, relation.Scan{Parts: []relation.Part{part}, Partial: true}) {
-		if err != nil {
-			return "", err
-		} else if b.Rows > 0 || b.Skipped != "" {
-			delete(given, b.Object)
-		}
-		if len(given) == 0 {
-			return "", nil
-		}
-	}
-	return slices.Min(slices.Collect(maps.Keys(given))), nil
 }
 
 // send repeats the changes of a batch that may still succeed.
@@ -200,19 +176,28 @@ func (im *Import) send(ctx context.Context, b *batch, e relation.Edit) (unchange
 // sendHalves sends a change as two. The first half keeps the key and the batch number, so once it is applied, the object refuses the whole change, and a
 // rerun splits that in the same way. The second half must not replace that record, so it has another key, under which its position orders it.
 func (im *Import) sendHalves(ctx context.Context, c relation.Change, lines []int, e relation.Edit) (int, Problems, error) {
-	n, rest, row := c.Rows/2, c.Cells, make([]relation.Value, len(im.Table.Columns))
-	for range n {
-		rest, _ = relation.ReadRow(row, rest) // batches has written these cells
+	n := c.Rows / 2
+	head, rest := im.cut(c, n)
+	half := func(c relation.Change, lines []int) *batch {
+		return &batch{changes: []relation.Change{c}, lines: [][]int{lines}}
 	}
-	half := func(cells []byte, lines []int) *batch {
-		return &batch{changes: []relation.Change{{Object: c.Object, Rows: len(lines), Cells: cells}}, lines: [][]int{lines}}
-	}
-	first, problems, err := im.send(ctx, half(c.Cells[:len(c.Cells)-len(rest)], lines[:n]), e)
+	first, problems, err := im.send(ctx, half(head, lines[:n]), e)
 	if err != nil || len(problems) > 0 {
 		return 0, problems, err
 	}
-	second, problems, err := im.send(ctx, half(rest, lines[n:]), relation.Edit{Key: e.Key + "+", Batch: e.Batch + uint64(n)})
+	second, problems, err := im.send(ctx, half(rest, lines[n:]), relation.Edit{Key: e.Key + relation.SplitSuffix, Batch: e.Batch + uint64(n)})
 	return first + second, problems, err
+}
+
+// cut returns the first n rows of a change, and the others.
+func (im *Import) cut(c relation.Change, n int) (head, rest relation.Change) {
+	row := make([]relation.Value, len(im.Table.Columns))
+	head, rest = c, c
+	for range n {
+		rest.Cells, _ = relation.ReadRow(row, rest.Cells) // batches has written these cells
+	}
+	head.Rows, head.Cells, rest.Rows = n, c.Cells[:len(c.Cells)-len(rest.Cells)], c.Rows-n
+	return head, rest
 }
 
 // maxBatchBytes keeps a batch within relation.MaxEditBytes, also with a last row of the largest size.

@@ -6,6 +6,7 @@
 //	heading.go  finding the heading, and telling a title from data
 //	format.go   noticing where those two formats would give different values
 //	import.go   checking a file, and sending it in batches that are applied once
+//	compare.go  comparing a file with the stored rows: before an import, and when one continues
 package dataimport
 
 import (

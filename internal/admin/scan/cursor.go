@@ -44,6 +44,7 @@ type request struct {
 	Keep, Close bool
 	AsOf        int64
 	Question    *question
+	Edit        *relation.Edit `msgpack:",omitempty"` // to compare
 }
 
 // A target is a group, and the positions of the parts that select it.
@@ -97,6 +98,8 @@ type cursor struct {
 	parts              []relation.Part
 	asOf               int64
 	question           *question
+	edit               *relation.Edit
+	compared           int      // bytes of stored rows
 	readers            []reader // for the parts
 	page               page
 	cells              []byte
@@ -135,7 +138,7 @@ func (s *Scanner) findCursor(r *request) (*cursor, error) {
 		return nil, fmt.Errorf("its leader serves %d scans already: %w", maxCursors, group.ErrOverloaded)
 	default:
 		ctx, cancel := scheduler.WithCancel(s.Exec.Context(), s.Exec)
-		c = &cursor{Scanner: s, ready: make(chan []byte, 1), room: scheduler.NewLock(), close: cancel, parts: r.Parts, asOf: r.AsOf, question: r.Question}
+		c = &cursor{Scanner: s, ready: make(chan []byte, 1), room: scheduler.NewLock(), close: cancel, parts: r.Parts, asOf: r.AsOf, question: r.Question, edit: r.Edit}
 		s.Exec.Background(func(context.Context) { c.run(ctx, r.Groups) }) // else the node has stopped
 		if s.cursors == nil {
 			s.cursors = make(map[uint64]*cursor)

@@ -39,6 +39,8 @@ const (
 type question struct {
 	Filter     *view.HistoryFilter
 	FireTimers bool
+
+	edit *relation.Edit // asks for a comparison instead, and travels as request.Edit
 }
 
 // A Plan is what a rewind would do to one object.

@@ -101,6 +101,8 @@ func (c *cursor) run(ctx context.Context, groups []target) {
 			for _, part := range g.Parts {
 				switch p := (piece{Group: first + i, Part: part}); {
 				case errs[i] != nil || moments[i] == nil:
+				case c.edit != nil:
+					errs[i] = c.compare(ctx, moments[i], &g, p)
 				case c.question != nil:
 					errs[i] = c.answer(ctx, moments[i].History, &g, p)
 				default:
@@ -134,6 +136,9 @@ func (c *cursor) copiesState(g target) bool {
 // moment returns nil for an object that did not exist at the time of the scan.
 func (c *cursor) moment(ctx context.Context, g *target) (*applier.Moment, error) {
 	want := applier.Wanted{AsOf: c.asOf, History: c.question != nil}
+	if c.edit != nil {
+		want.State, want.EditKey = c.edit.Table.Source == "", c.edit.Key
+	}
 	for _, part := range g.Parts {
 		if uint(part) >= uint(len(c.readers)) {
 			return nil, rpc.ErrMalformedRequest

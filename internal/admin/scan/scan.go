@@ -6,6 +6,7 @@
 //	cursor.go  a leader: the pages of one request, and their pace
 //	read.go    a leader: the cells of one group
 //	history.go the changes of an object, and what a rewind would do to it
+//	compare.go what an edit would do to an object
 package scan
 
 import (
@@ -322,6 +323,7 @@ func (r *run) fetch(ctx context.Context, node ident.NodeID, groups []*pending) e
 	for _, g := range groups {
 		next.Groups = append(next.Groups, g.target)
 	}
+	next.addEdit()
 	defer r.keepOpen(node, next.Cursor)()
 	for number := 1; ; next = (request{Cursor: next.Cursor}) {
 		p, cells, err := decodePage(r.Client.AskFor(ctx, node, rpc.EncodeRequest(rpc.OpScan, &next), rpc.ServeTimeout))

@@ -21,6 +21,7 @@ func (n *Node) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, e
 		if !e.DryRun && r.Versions.KnowsRelease4Node() {
 			return nil, httpapi.NewError(httpapi.KindRefused, "see fleetctl node ls", rsm.ErrEditTooEarly)
 		}
-		return (&dataedit.Editor{Caller: n.Caller, Type: t, Token: httpapi.TokenOf(ctx), Each: r.Exec.Each}).Edit(ctx, e)
+		editor := dataedit.Editor{Caller: n.Caller, Type: t, Token: httpapi.TokenOf(ctx), Each: r.Exec.Each, Compare: n.Scanner().Compare}
+		return editor.Edit(ctx, e)
 	})
 }

@@ -40,7 +40,9 @@ type Edit struct {
 	Key   string `json:"key,omitempty"`
 	Batch uint64 `json:"batch,omitempty"`
 	// DryRun only checks that each cell fits its field. It calls no object.
-	DryRun  bool     `json:"dry_run,omitempty"`
+	DryRun bool `json:"dry_run,omitempty"`
+	// Compare makes a dry run return a Comparison for each change, in place of its problems. It reads the objects, and is no use of them.
+	Compare bool     `json:"compare,omitempty"`
 	Changes []Change `json:"changes"` // at most one for each object
 }
 
@@ -60,6 +62,8 @@ type Outcome struct {
 	Unchanged int `json:"unchanged,omitempty"` // rows that were already as they should be
 	// Problems is empty if the change was applied. A dry run has one for each bad cell, and otherwise there is only the first.
 	Problems []Problem `json:"problems,omitempty"`
+	// Comparison is only for Edit.Compare.
+	Comparison *Comparison `json:"comparison,omitempty"`
 }
 
 // A Problem is why a change has failed.

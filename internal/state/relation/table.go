@@ -5,7 +5,7 @@
 //	value.go   the values in cells, and their bytes
 //	json.go    JSON that keeps every byte of a string
 //	scan.go    reading rows
-//	edit.go    changing rows
+//	edit.go    changing rows; compare.go says what that would change
 package relation
 
 import (

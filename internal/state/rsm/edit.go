@@ -3,11 +3,13 @@ package rsm
 import (
 	"encoding/binary"
 	"fmt"
+	"math/bits"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/state/edit"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 )
 
@@ -72,6 +74,27 @@ func (c *clerk) edit(r *Request) ([]byte, error) {
 		c.remember(key, editKeyTime, fingerprint, append(binary.AppendUvarint(nil, command.Batch), answer...))
 	}
 	return answer, nil
+}
+
+// LastEdit returns the last batch that the object has applied under the key of an edit. It returns 0 if it remembers none, or has taken an edit with
+// another key since.
+func (s *State) LastEdit(key string) uint64 {
+	own := remembered(s.Ledger.get(hashOf([]byte(key)).key(recordOutcome)))
+	if own == nil {
+		return 0
+	}
+	halves := make(map[ID]bool)
+	for range bits.Len(relation.MaxChangeRows) {
+		key += relation.SplitSuffix
+		halves[hashOf([]byte(key))] = true
+	}
+	for id, other := range s.Ledger.answersOf(recordOutcome).byID { // only those of edits last as long
+		if other.until() > own.until() && !halves[id] {
+			return 0
+		}
+	}
+	batch, _ := binary.Uvarint(own.answer())
+	return batch
 }
 
 // carryOut runs a command on a machine. An edit passes no wrapper, since that knows only the type's operations.

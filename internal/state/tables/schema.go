@@ -50,6 +50,8 @@ type Table struct {
 
 	// Edit returns the function that carries out an operator's edit for one row, and reports whether that was already as it should be. It is nil in a stream.
 	Edit func(*Tx, edit.Form) func(cells []relation.Value) (same bool, err error)
+	// Compare is like Edit, but its function only says what the edit would do. get returns a stored row, or nil.
+	Compare func(f edit.Form, get func(key []byte) []byte) func(cells []relation.Value) edit.Difference
 
 	Keep      Retention
 	Consumers []string // each is also the name of an action

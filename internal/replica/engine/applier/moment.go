@@ -27,6 +27,8 @@ type Moment struct {
 	Checking bool
 	// Copied is the size of the state, if the apply worker had to encode it.
 	Copied int
+	// LastEdit is rsm.State.LastEdit for Wanted.EditKey.
+	LastEdit uint64
 
 	pinned *rows.Memory
 	write  func(io.Writer) error
@@ -40,6 +42,9 @@ func (m *Moment) Err() error {
 	return rsm.Gap(m.Rows)
 }
 
+// Pinned returns the rows as they are stored, with those of the history.
+func (m *Moment) Pinned() rows.Reader { return m.pinned }
+
 // Wanted says what a Moment needs beside the rows.
 type Wanted struct {
 	State   bool
@@ -47,6 +52,7 @@ type Wanted struct {
 	AsOf    int64    // a time in the past, or 0. See rsm.State.AsOf for its errors
 	History bool
 	Members rsm.Members // for History
+	EditKey string
 }
 
 // Moment returns what the member has applied. It fails if the group is closed or has ended.
@@ -70,6 +76,9 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 		defer sn.a.guard.slot.Wait()
 		m = &Moment{pinned: s.PinnedRows()}
 		m.Rows = rsm.Shown(m.pinned)
+		if want.EditKey != "" {
+			m.LastEdit = s.LastEdit(want.EditKey)
+		}
 		for _, table := range want.Keyed {
 			if !s.Ledger.Frozen() && s.ProveKeyFields(table) {
 				m.Keyed = append(m.Keyed, table)

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
+	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/base/quote"
+)
+
+// An importRun sends checked files. It succeeds only if no rewind, restore or cleanup has taken back rows that it counts.
+type importRun struct {
+	*app
+	imports     []*dataimport.Import
+	inputs      []input
+	notes       *importNotes
+	fleet       string    // see relation.Schema
+	rewinds     time.Time // endedRewinds at the start of this run
+	keepChanges bool
+
+	changed int // rows of earlier runs that the program has changed since
+}
+
+// endedRewinds returns a time after which every rewind has begun that may still change objects.
+func (a *app) endedRewinds(ctx context.Context) (time.Time, error) {
+	last, err := a.lastRewind(ctx)
+	if last.Stage != view.RewindOver && !last.Began.IsZero() {
+		return last.Began.Add(-1), err
+	}
+	return last.Began, err
+}
+
+func (a *app) lastRewind(ctx context.Context) (view.Rewind, error) {
+	return fetch(ctx, a, func(ctx context.Context, c *httpapi.Client) (view.Rewind, error) { return c.LastRewind(ctx) })
+}
+
+func (r *importRun) runImports(ctx context.Context) error {
+	reviews, earlier := r.notes.continues && !r.keepChanges, 0
+	for i, p := range r.notes.Progress {
+		if earlier += p.Rows; reviews && p.Batches > 0 {
+			if err := r.review(ctx, i, dataimport.Review{From: 1, Through: p.Batches, Rewinds: r.notes.Rewinds}); err != nil {
+				return err
+			}
+		}
+	}
+	rows, unchanged := 0, 0
+	for i, im := range r.imports {
+		p, name, line := &r.notes.Progress[i], r.inputs[i].name, meter{app: r.app}
+		if p.Rows > 0 {
+			r.warn("%s: continuing after line %d, where an earlier import stopped; --restart begins again", name, p.Line)
+		}
+		var lost error
+		err := im.Run(ctx, p, func() error {
+			line.show(func() string { return name + ": " + plural(p.Rows, "row") + " imported" })
+			if err := r.notes.save(); err != nil || !reviews {
+				return err
+			}
+			// This batch was in flight, and the objects that had applied it have only repeated their answers.
+			reviews, lost = false, r.review(ctx, i, dataimport.Review{From: p.Batches, Through: p.Batches, Rewinds: r.notes.Rewinds})
+			return lost
+		})
+		if line.clear(); lost != nil {
+			return lost
+		} else if errors.Is(err, dataimport.ErrOtherBatches) {
+			return usagef("add --restart to begin again", "%s: %v", name, err)
+		} else if err != nil {
+			return r.stoppedImport(name, p, cmp.Or(ctx.Err(), err))
+		}
+		rows, unchanged = rows+p.Rows, unchanged+p.Unchanged
+	}
+	changed := r.changed
+	if err := r.checkRewinds(ctx); err != nil {
+		return err
+	}
+	if err := os.Remove(r.notes.file); err != nil {
+		return err
+	}
+	done, more := map[string]any{"rows": rows, "unchanged": unchanged}, textIf(unchanged > 0, fmt.Sprintf(", of which %d needed no change", unchanged))
+	if changed > 0 {
+		done["changed_since"] = changed
+		more += fmt.Sprintf("; your program has since changed %d of the earlier rows, and those changes were kept", changed)
+	}
+	if r.notes.continues && r.keepChanges {
+		more += "; the rows of earlier runs were not checked, and may have changed or be gone"
+	}
+	return r.say(done, "imported %s%s", plural(rows, "row"), more)
+}
+
+func (r *importRun) review(ctx context.Context, i int, what dataimport.Review) error {
+	const remedy = "add --restart to import all rows again, or --keep-changes to go on without looking at the earlier rows"
+	changed, err := r.imports[i].Review(ctx, &r.notes.Progress[i], what)
+	r.changed += changed
+	if loss, is := errors.AsType[*dataimport.Loss](err); is {
+		return usagef(remedy, "%s: %v", r.inputs[i].name, loss)
+	}
+	if err != nil && httpapi.KindOf(err) == httpapi.KindInvalid { // a node of release 5 does not know the request
+		return usagef("finish the upgrade of all nodes, or "+remedy, "%s: the rows that were imported cannot be checked: %v", r.inputs[i].name, err)
+	}
+	return err
+}
+
+// checkRewinds looks for rows that were taken back during this run. An import only waits while its objects are rewound.
+func (r *importRun) checkRewinds(ctx context.Context) error {
+	schema, err := r.schema(ctx)
+	var last view.Rewind
+	if err == nil {
+		last, err = r.lastRewind(ctx)
+	}
+	switch {
+	case err != nil:
+		r.warn("all rows were sent, but it is not known whether a rewind has undone some: run the same command again to check")
+		return err
+	case schema.Fleet != r.fleet:
+		return failure("the fleet was rolled back or replaced during the import", "run the same command again, which begins at the first line", httpapi.KindRefused)
+	case !last.Began.After(r.rewinds):
+		return nil
+	}
+	for i, p := range r.notes.Progress {
+		if err := r.review(ctx, i, dataimport.Review{From: 1, Through: p.Batches, Rewinds: r.rewinds, OnlyRewound: true}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *app) stoppedImport(name string, p *dataimport.Progress, err error) error {
+	problems, refused := errors.AsType[dataimport.Problems](err)
+	for _, problem := range problems[:min(len(problems), shownProblems)] {
+		a.printProblem(name, problem)
+	}
+	fmt.Fprintln(a.errs, quote.Line(fmt.Sprintf("%s: %s imported%s.%s%s", name, plural(p.Rows, "row"),
+		textIf(p.Rows > 0, fmt.Sprintf(", through line %d", p.Line)),
+		textIf(p.Tried > p.Line, fmt.Sprintf(" Some rows up to line %d may be imported too.", p.Tried)),
+		textIf(!problems.Final(), " To continue, run the same command again."))))
+	if refused && !problems.Final() {
+		return failure("the fleet does not take the rows now", "see fleetctl doctor", httpapi.KindUnknownOutcome)
+	} else if refused {
+		return failure("the import has stopped at "+plural(len(problems), "problem"), "correct the stored rows and run the same command again, or correct the file, which is then imported from its first line", httpapi.KindRefused)
+	}
+	return err
+}

@@ -1,0 +1,70 @@
+package dataedit_test
+
+import (
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+func (r *rig) compare(node int, e relation.Edit) (all []relation.Comparison) {
+	r.Helper()
+	e.DryRun, e.Compare = true, true
+	outcomes, err := r.admin(node, "ed").Edit(r.Context(), e)
+	r.must(err)
+	for _, o := range outcomes {
+		all = append(all, *o.Comparison)
+	}
+	return all
+}
+
+func TestAComparisonSaysWhatAnEditWouldDo(t *testing.T) {
+	b := newBlogs[post]("blog")
+	r, posts := start(t, []group.Type{b}, []group.Type{b}, []group.Type{b}), tableOf(b, "blog_posts")
+	stored := editOf(posts, relation.Insert, "import", change("a", row{1, "one", "text"}, row{2, "two", "text"}))
+	stored.Batch = 5
+	r.edit(0, stored, changed)
+	e := stored
+	e.Mode, e.Changes = relation.Update, []relation.Change{
+		change("a", row{1, absent, "text"}, row{2, absent, "other"}, row{3, absent, "text"}), change("none", row{1, absent, "text"}),
+	}
+	for node := range 3 {
+		got := r.compare(node, e)
+		if !slices.Equal(got[0].Verdicts, []relation.Verdict{relation.Same, relation.Differs, relation.Missing}) || !got[0].LastEdit {
+			t.Errorf("node %d: %+v", node, got[0])
+		}
+		if !slices.Equal(got[1].Verdicts, []relation.Verdict{relation.Missing}) || got[1].LastEdit {
+			t.Errorf("node %d, without an object: %+v", node, got[1])
+		}
+	}
+	r.shows(b.show.Call, "a", "{new 0} [{1 one text} {2 two text}] 2")
+	if e.Batch++; r.compare(0, e)[0].LastEdit {
+		t.Error("the object remembers a batch that it has not had")
+	}
+	e.DryRun, e.Compare = true, true
+	if outcomes, err := r.admin(0, "acme").Edit(t.Context(), e); err == nil {
+		t.Errorf("a token for other objects gets %v", outcomes)
+	}
+}
+
+func TestAComparisonForeseesTheGrowthOfHistory(t *testing.T) {
+	b := newBlogs[post]("blog")
+	b.KeepHistory(time.Hour)
+	r, posts := start(t, []group.Type{b}), tableOf(b, "blog_posts")
+	for _, mode := range []relation.Mode{relation.Insert, relation.Replace, relation.Delete} {
+		var rows []row
+		for id := range 500 {
+			rows = append(rows, row{id, rand.Text(), fmt.Sprint(rand.Text(), rand.Text(), rand.Text())})
+		}
+		e := editOf(posts, mode, "", change("a", rows...))
+		before := r.compare(0, e)[0]
+		r.edit(0, e, changed)
+		if grown := r.compare(0, e)[0].HistoryBytes - before.HistoryBytes; grown > before.Growth || grown < before.Growth/2 {
+			t.Errorf("%s: history has grown by %d bytes, and %d were foreseen", mode, grown, before.Growth)
+		}
+	}
+}
