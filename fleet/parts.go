@@ -41,6 +41,7 @@ func (n *Node) build(hasFolder bool) {
 		Calls: &n.host.Calls, Directory: &n.host.Directory, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions,
 		Wire: n.wire, Client: n.client, Peers: n.peers, Catalog: n.catalog,
 		Timeout: n.cfg.CallTimeout, Table: cache.New(), Transactions: n.courier.Traces, Histories: undo.Declared(n.types),
+		Build: n.bootstrap.Build,
 	}
 	n.members = &replicastatus.Members{
 		Snapshots: &n.host.Snapshots, Directory: &n.host.Directory,

@@ -19,8 +19,8 @@ var ErrNoHistory = history.ErrUnknown
 // History takes disk space and holds deleted data. It never makes a command fail: if it reaches [Definition.MaxHistoryBytes] or a disk runs short,
 // the window shrinks, and fleetctl doctor reports that.
 //
-// The fleet follows the build that has started last. A build without this call changes nothing, so history survives a rollback. To turn it off
-// and delete it, give a window of 0. An operator's setting overrides the call.
+// A longer window takes effect as soon as one node asks for it, and a shorter one only once all nodes do. So neither a canary nor a rollback to a
+// build without this call loses history. To turn it off and delete it, deploy a window of 0. An operator's setting overrides the call.
 //
 // Call it in package variables. It panics for another window, or if d is not from [DefineObject]. It returns d.
 func (d *Definition[S]) KeepHistory(window time.Duration) *Definition[S] {
@@ -30,6 +30,7 @@ func (d *Definition[S]) KeepHistory(window time.Duration) *Definition[S] {
 
 // MaxHistoryBytes limits the history of one object: up to 64 GiB, and 1 GiB by default or for 0. Beyond it, the oldest changes are dropped,
 // a quarter of the limit at a time. So a lower limit can drop all of a history that was collected under a higher one.
+// Like a shorter window, it takes effect once all nodes ask for it.
 // History does not count toward [Definition.MaxTableBytes].
 //
 // Call it in package variables, beside [Definition.KeepHistory]. It panics like that. It returns d.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -23,14 +22,10 @@ const listed = 100
 // serves reports whether a group has its name.
 func serves(g *catalog.Group) bool { return g.Phase != catalog.Loading && g.Phase != catalog.Archived }
 
-func selects(r *catalog.Rewind, name string) bool {
-	return (r.Name == "" || name == r.Name) && strings.HasPrefix(name, r.Prefix)
-}
-
 // objectsOf returns the groups of a rewind. One that has begun leaves out those that were added later.
 func objectsOf(c *catalog.Machine, r *catalog.Rewind) []*catalog.Group {
 	return c.AllGroupsIf(func(g *catalog.Group) bool {
-		return serves(g) && selects(r, g.Name) && (r.Type == "" || g.Type == r.Type) && (r.Below == 0 || g.ID < r.Below)
+		return serves(g) && r.Selects(g.Name, g.Type) && (r.Below == 0 || g.ID < r.Below)
 	})
 }
 
@@ -49,7 +44,7 @@ func (u *Undoer) selected(ctx context.Context, c *catalog.Machine, r *catalog.Re
 	}
 	for _, h := range c.Histories() { // a type whose selected objects are all gone
 		for _, l := range h.Losses {
-			if (r.Type == "" || h.Type == r.Type) && selects(r, l.Name) && l.From <= r.To && r.To <= l.To {
+			if r.Selects(l.Name, h.Type) && l.From <= r.To && r.To <= l.To {
 				return nil, nil, router.ErrLost(l.Name)
 			}
 		}
@@ -87,16 +82,24 @@ func (u *Undoer) plan(ctx context.Context, c *catalog.Machine, r *catalog.Rewind
 	if r.Name != "" {
 		objects.Names = []string{r.Name}
 	}
+	late := make(map[string]bool)
+	problem := func(name, text string) {
+		if plan.ProblemCount++; len(plan.Problems) < listed {
+			plan.Problems = append(plan.Problems, name+": "+text)
+		}
+	}
 	err = u.Scanner.Plans(ctx, types, objects, time.Unix(0, r.To), r.FireTimers, func(p scan.Plan) {
 		if p.Problem != "" {
-			if plan.ProblemCount++; len(plan.Problems) < listed {
-				plan.Problems = append(plan.Problems, fmt.Sprintf("%s: %s", p.Name, p.Problem))
-			}
+			problem(p.Name, p.Problem)
 			return
 		}
 		for _, name := range p.Peers {
-			if g, exists := c.Group(name); !selects(r, name) || r.Type != "" && exists && g.Type != r.Type {
+			switch g, exists := c.Group(name); {
+			case !r.SelectsName(name), exists && !r.Selects(name, g.Type):
 				outside[name] = true
+			case exists && r.Below != 0 && g.ID >= r.Below && !late[name]: // it came with a state, or the fleet still has a node of release 5
+				late[name] = true
+				problem(name, "it was added while the rewind began, and has exchanged a transaction or message with "+p.Name+": run the rewind again")
 			}
 		}
 		add(&plan, p.ObjectRewind)

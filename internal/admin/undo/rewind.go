@@ -71,7 +71,7 @@ func (u *Undoer) advance(ctx context.Context) error {
 		return nil
 	case catalog.Freezing:
 		next.Stage, next.Objects = catalog.Applying, len(all)
-		if next.At, err = u.freeze(ctx, c, &r, all); err != nil {
+		if next.At, err = u.freeze(ctx, &r, all); err != nil {
 			next.Stage, next.At, next.Failure = catalog.Releasing, 0, quote.Shorten(err.Error(), catalog.MaxReason)
 		}
 	case catalog.Applying:
@@ -110,7 +110,7 @@ func (u *Undoer) advance(ctx context.Context) error {
 }
 
 // freeze stops all objects, and checks that each can be rewound. It returns the time of their changes.
-func (u *Undoer) freeze(ctx context.Context, c *catalog.Machine, r *catalog.Rewind, all []*catalog.Group) (at int64, err error) {
+func (u *Undoer) freeze(ctx context.Context, r *catalog.Rewind, all []*catalog.Group) (at int64, err error) {
 	var mu sync.Mutex
 	err = u.eachOf(ctx, r, all, func(ctx context.Context, g *catalog.Group) error {
 		a, err := u.repeat(ctx, r, g, requestOf(rsm.RewindFreeze, r, r.Number))
@@ -119,6 +119,10 @@ func (u *Undoer) freeze(ctx context.Context, c *catalog.Machine, r *catalog.Rewi
 		at = max(at, int64(a.Number))
 		return err
 	})
+	if err != nil {
+		return 0, err
+	}
+	c, err := u.catalog(ctx) // the plan must know the groups that were added meanwhile
 	if err != nil {
 		return 0, err
 	}
@@ -162,7 +166,7 @@ func (u *Undoer) finish(ctx context.Context, r *catalog.Rewind, g *catalog.Group
 func lostSince(c *catalog.Machine, r *catalog.Rewind) string {
 	for _, h := range c.Histories() {
 		for _, l := range h.Losses {
-			if (r.Type == "" || h.Type == r.Type) && selects(r, l.Name) && l.To >= r.Number {
+			if r.Selects(l.Name, h.Type) && l.To >= r.Number {
 				return fmt.Sprintf("object %q was removed, restored or recovered meanwhile, so it may not be rewound; the others are", l.Name)
 			}
 		}

@@ -62,21 +62,29 @@ func (u *Undoer) Start() {
 	u.Exec.Background(u.freeSpace)
 }
 
+// declare keeps the catalog's policies in line with the builds. A shorter window takes effect when the last node that asked for more is
+// deployed, drained or declared dead, so one attempt at the start is not enough.
 func (u *Undoer) declare(ctx context.Context) {
 	for {
-		changed := u.Router.Catalog.Changed()
-		if u.Router.Catalog.Load() != nil && u.Router.Versions.AllNewerThanRelease4() {
-			c, err := u.catalog(ctx)
-			if err == nil && u.Router.DeclareHistories(ctx, c, true) == nil {
+		changed, wait := u.Router.Catalog.Changed(), time.Second
+		if c := u.Router.Catalog.Load(); c != nil && u.Router.Versions.AllNewerThanRelease4() {
+			if len(u.Router.UndeclaredHistories(c, true)) == 0 {
+				wait = 0
+			} else if c, err := u.catalog(ctx); err == nil {
+				_ = u.Router.DeclareHistories(ctx, c, true) // the next round finds what is still missing
+			}
+			if !u.Exec.Sleep(ctx, declarePause) {
 				return
 			}
-			changed = nil
 		}
-		if u.Exec.Await(ctx, time.Second, changed) != nil {
+		if u.Exec.Await(ctx, wait, changed) != nil {
 			return
 		}
 	}
 }
+
+// declarePause limits how often declare looks at a busy catalog.
+const declarePause = 250 * time.Millisecond
 
 // catalog returns an up-to-date copy.
 func (u *Undoer) catalog(ctx context.Context) (c *catalog.Machine, err error) {

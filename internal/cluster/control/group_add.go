@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/placement"
 )
@@ -71,6 +72,9 @@ func (ctl *Groups) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group,
 	if err := awaitRestore(c, r.Name, r.Type); err != nil && r.Recovered == "" {
 		return nil, err
 	}
+	if err := awaitRewind(c, r.Name, r.Type); err != nil && !r.Load {
+		return nil, err
+	}
 	ctl.awaitNodes(ctx, c, r.Replicas)
 	var members []ident.NodeID
 	var preferred ident.NodeID
@@ -106,6 +110,14 @@ func (ctl *Groups) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group,
 	ctl.Router.CatchUpBriefly(ctx)
 	ctl.Events.Add(view.Event{Kind: "group_added", Group: r.Name, Detail: fmt.Sprintf("type %s, %d replicas, group id %s", r.Type, r.Replicas, g.ID)})
 	return g, nil
+}
+
+// awaitRewind returns a retryable error while a rewind keeps a group from being created.
+func awaitRewind(c *catalog.Machine, name, typeName string) error {
+	if c.AwaitsRewind(name, typeName) {
+		return fmt.Errorf("group %q: %w", name, rsm.ErrFrozen)
+	}
+	return nil
 }
 
 // restoreGroup adds a group with the state of an archive, which is removed when the group serves.

@@ -203,7 +203,7 @@ func (ctl *Groups) beginGroups(ctx context.Context, r *BeginRequest) (reply Begi
 		var no *catalog.Refusal
 		switch {
 		case errors.Is(err, catalog.ErrNoNode) && tries < 3: // a node was forgotten meanwhile
-		case errors.As(err, &no) && no.Sentinel == catalog.ErrRefused && tries < 3: // a restore has begun meanwhile
+		case errors.As(err, &no) && no.Sentinel == catalog.ErrRefused && tries < 3: // a restore or a rewind has begun meanwhile
 		case errors.As(err, &no) && r.Create != nil:
 			r.Names = slices.DeleteFunc(r.Names, func(name string) bool { return refused[name] != nil })
 			reply.Created, reply.Refused = ctl.createEach(ctx, r)
@@ -283,6 +283,10 @@ func (ctl *Groups) placeUnused(ctx context.Context, c *catalog.Machine, r *Begin
 		}
 		if err := awaitRestore(c, name, typeName); err != nil {
 			refused[name] = rpc.AnswerFor(err)
+			continue
+		}
+		if err := awaitRewind(c, name, typeName); err != nil {
+			refused[name] = rpc.ExactAnswerFor(err) // no rewind runs beside release 4
 			continue
 		}
 		if p == nil {

@@ -247,7 +247,7 @@ func (ctl *Restores) restoreHistory(ctx context.Context, head *backup.Head, type
 	} else if known != nil {
 		return nil
 	} else if own, declared := ctl.Router.Histories[typeName]; declared {
-		set.Policy = own
+		set.Policy = own.Covering(set.Policy) // this node may be a canary. If all builds ask for less, they lower it
 	}
 	_, err = ctl.Router.Propose(ctx, set)
 	return err

@@ -107,7 +107,7 @@ func (ctl *Groups) orAwaitRestore(ctx context.Context, refusal error, name, type
 	if err != nil {
 		return refusal
 	}
-	return cmp.Or(awaitRestore(c, name, typeName), refusal)
+	return cmp.Or(awaitRestore(c, name, typeName), awaitRewind(c, name, typeName), refusal)
 }
 
 // awaitRestore returns a retriable error if a restore may still add a group of this name.

@@ -25,6 +25,9 @@ func BuildOf(types []group.Type) (*appversion.Build, error) {
 			if s := d.Tables(); s != nil {
 				one.Fields = append(one.Fields, s.Marks()...)
 			}
+			if p, declared := d.History(); declared {
+				one.Fields = append(one.Fields, appversion.HistoryMark(p.Keep, p.Limit))
+			}
 		}
 		for _, o := range operations {
 			if o.Query {

@@ -24,7 +24,7 @@ func (m *member) markAt(index uint64) durable.IdleMark {
 	case timers == 0 && a.RemoveAfter() == 0:
 		return durable.IdleMark{Index: index}
 	case m.applier.ReadableRules() >= rsm.DeployRules && !a.TimersWait() && a.Time() != 0 && a.Time() <= m.host.Clock.Now().Add(liveness.ClockTolerance).UnixNano():
-		return durable.IdleMark{Index: index, Due: store.Due{Time: a.Time(), Timer: a.NextTimer(), Timers: uint32(timers)}}
+		return durable.IdleMark{Index: index, Due: store.Due{Time: a.Time(), Timer: rsm.Earliest(a.NextTimer(), a.TrimDue()), Timers: uint32(timers)}}
 	}
 	return durable.IdleMark{}
 }

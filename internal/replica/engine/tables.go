@@ -84,6 +84,7 @@ func (m *member) asLeader(s *rsm.State, rules uint8) rsm.Leader {
 		m.host.Clock.RaiseCut(s.Cut.Number()) // all nodes may have forgotten the backup, and nobody would end it
 	}
 	l := rsm.Leader{Rules: rules, Created: m.spec.Created, Cut: m.host.Clock.Cut(), Members: (*tableMembers)(m), DiskFull: m.tablesLackDisk()}
+	l.CarriedBytes = m.host.config.CarriedHistory
 	if policyOf := m.host.config.History; policyOf != nil {
 		l.History = policyOf(m.spec.Type)
 	}

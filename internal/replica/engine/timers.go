@@ -65,12 +65,13 @@ func (h *Calls) Timers(ctx context.Context, g ident.GroupID, which applier.Timer
 	return page, err
 }
 
-// nextDue returns when the group's first timer fires or, if it has none, when it ends unused. It returns 0 for never.
+// nextDue returns when the group's first timer fires or, if it has none, when it ends unused. The trimming of its history may
+// come earlier. It returns 0 for never.
 func (m *member) nextDue() int64 {
 	if m.applier.Sealed() != 0 {
 		return 0
 	}
-	return cmp.Or(m.applier.NextTimer(), m.unusedAt())
+	return rsm.Earliest(cmp.Or(m.applier.NextTimer(), m.unusedAt()), m.applier.TrimDue())
 }
 
 // proposeDue proposes an entry if a timer of a group that is led here is due, if nobody uses the group, or if it can follow
@@ -85,6 +86,9 @@ func (u *upkeep) proposeDue(m *member) {
 	case holds, m.nextBehavior() > 0 && !u.switching.Load(), m.spec.Group.IsCatalog() && m.nextRules() > 0: // all other groups wait for the catalog
 		u.proposeTime(m, rsm.Item{Kind: rsm.ItemTime})
 	case next == 0 || m.stamp() < next:
+	case next == m.applier.TrimDue():
+		trim := rsm.TrimRequest()
+		u.proposeTime(m, rsm.Item{Kind: rsm.ItemRequest, Body: m.terms().Item(trim.Encode())})
 	case m.applier.NextTimer() != 0:
 		u.proposeTime(m, rsm.Item{Kind: rsm.ItemTime})
 	default:

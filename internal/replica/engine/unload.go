@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -244,7 +245,7 @@ func dueAfterStart(d store.Due, removeAfter time.Duration) int64 {
 	if d.Timers > 0 || removeAfter == 0 {
 		return d.Timer
 	}
-	return endsUnusedAt(d.Time, int64(removeAfter))
+	return rsm.Earliest(d.Timer, endsUnusedAt(d.Time, int64(removeAfter)))
 }
 
 // mayLeaveUntilDue reports whether the agenda can look after what the group has to do later.

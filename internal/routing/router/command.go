@@ -202,12 +202,20 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 	}
 }
 
+// lockedPrepareRounds is after how many rounds, or about 0.3 s, a prepare gives up on an object that a rewind has frozen. Its transaction holds
+// other objects meanwhile, and the same rewind may be waiting for them.
+const lockedPrepareRounds = 6
+
 // fallsBack reports whether a failed attempt ends the call, see directRetryTime. The prepare of a direct transaction ends at its Stamp, unless its steps
 // may be running.
 func (c *commandCall) fallsBack(err error) bool {
 	if c.command.Request && (!c.proposed || errors.Is(err, retryable.ErrLocked)) {
-		if r, _ := rsm.DecodeRequest(c.command.Body); r.PreparesDirect() {
+		r, _ := rsm.DecodeRequest(c.command.Body)
+		if r.PreparesDirect() {
 			return c.router.Clock.Now().UnixNano() > int64(r.Stamp)
+		}
+		if r.Kind == rsm.RequestPrepare && errors.Is(err, retryable.ErrLocked) {
+			return c.rounds >= lockedPrepareRounds
 		}
 	}
 	return !c.fallBackAt.IsZero() && !c.proposed && c.router.Exec.Now().After(c.fallBackAt)

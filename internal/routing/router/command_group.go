@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
@@ -67,8 +68,10 @@ func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, er
 	}
 	ctx, cancel := scheduler.WithDeadline(ctx, c.router.Exec, c.deadline)
 	defer cancel()
-	c.rounds = 0
 	c.created, err = c.router.Groups.Create(ctx, c.name, o.Type, o.OnDemand)
+	if !errors.Is(err, retryable.ErrLocked) { // while a rewind holds up the creation, the pauses grow
+		c.rounds = 0
+	}
 	c.resumed = c.router.Exec.Now()
 	return err
 }

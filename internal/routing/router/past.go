@@ -193,19 +193,29 @@ func (r *Router) HistoryCatalog(ctx context.Context) (*catalog.Machine, error) {
 }
 
 // DeclareHistories tells the catalog the policies of this build. Without replace, it leaves out the types for which the catalog has any.
+// It asks for less history only if all builds do, see catalog.Machine.WantedHistory.
 func (r *Router) DeclareHistories(ctx context.Context, c *catalog.Machine, replace bool) error {
-	told := false
-	for _, name := range slices.Sorted(maps.Keys(r.Histories)) {
-		own, known := r.Histories[name], c.History(name)
-		if known == nil && own.Keep != 0 || known != nil && replace && known.Declared != own {
-			if _, err := r.Propose(ctx, &catalog.SetHistory{Type: name, Policy: own}); err != nil {
-				return err
-			}
-			told = true
-		}
-	}
-	if !told {
+	changes := r.UndeclaredHistories(c, replace)
+	if len(changes) == 0 {
 		return nil
 	}
+	for _, set := range changes {
+		if _, err := r.Propose(ctx, set); err != nil {
+			return err
+		}
+	}
 	return r.CatchUp(ctx)
+}
+
+// UndeclaredHistories returns the commands that DeclareHistories would propose.
+func (r *Router) UndeclaredHistories(c *catalog.Machine, replace bool) (changes []*catalog.SetHistory) {
+	for _, name := range slices.Sorted(maps.Keys(r.Histories)) {
+		if !replace && c.History(name) != nil {
+			continue
+		}
+		if wanted, differs := c.WantedHistory(name, r.Histories[name], r.Build); differs {
+			changes = append(changes, &catalog.SetHistory{Type: name, Policy: wanted})
+		}
+	}
+	return changes
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/state/appversion"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -66,6 +67,7 @@ type Router struct {
 	Table     *cache.Table
 	// Histories has the policies that this build declares, by type.
 	Histories map[string]history.Policy
+	Build     *appversion.Build // of this node
 	// Transactions gets the traces of the transactions that begin here. It is needed with a Tracer.
 	Transactions *tracing.Transactions
 	// Groups uses the router itself, so it is set afterwards, before the first call.

@@ -1,8 +1,10 @@
 package appversion
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // markTable begins what a build publishes of a table: its name, and a text that only package tables understands.
@@ -59,4 +61,22 @@ func (t *Type) Retention(stream string) (text string, known bool) {
 		return t.Fields[i][len(prefix):], true
 	}
 	return "", false
+}
+
+// markHistory begins what a build publishes of how much history it asks for. Like markRetention, it does not affect which calls the build serves.
+const markHistory = "#history" + separator
+
+// HistoryMark returns what must be added to Type.Fields to publish a window and a limit in bytes.
+func HistoryMark(keep time.Duration, limit int64) string {
+	return fmt.Sprintf("%s%d %d", markHistory, keep, limit)
+}
+
+// History returns what the type has published with HistoryMark. It is not known if the type declares nothing, or is from release 5.
+func (t *Type) History() (keep time.Duration, limit int64, known bool) {
+	i, _ := slices.BinarySearch(t.Fields, markHistory)
+	if i == len(t.Fields) || !strings.HasPrefix(t.Fields[i], markHistory) {
+		return 0, 0, false
+	}
+	_, err := fmt.Sscanf(t.Fields[i][len(markHistory):], "%d %d", &keep, &limit)
+	return keep, limit, err == nil
 }

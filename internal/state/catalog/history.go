@@ -10,7 +10,9 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/appversion"
 	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/placement"
 )
 
 // An object knows its own past. But only the catalog can tell that a name had no other object at some time. An object that ends stays for as long as
@@ -26,7 +28,7 @@ const (
 // A History says how much history the objects of a type keep.
 type History struct {
 	Type       string
-	Declared   history.Policy // by the build that has started last
+	Declared   history.Policy // by the builds, see WantedHistory
 	Override   history.Policy
 	Overridden bool
 	Epoch      int64 // see history.Policy
@@ -216,6 +218,33 @@ type PassTime struct{}
 func (*PassTime) fields(*coder)                                {}
 func (*PassTime) check() error                                 { return nil }
 func (*PassTime) apply(*Machine, moment) (func(*coder), error) { return nothing, nil }
+
+// WantedHistory returns what the builds should declare for a type, and whether that differs from what they have declared. own is the policy of the
+// caller's build. The result covers the policy of each node that may hold a replica. If one of them has published none, it also covers the
+// present one. So a canary can ask for more history, but history is only given up once all builds agree.
+func (m *Machine) WantedHistory(typeName string, own history.Policy, build *appversion.Build) (wanted history.Policy, differs bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	wanted, agreed := own, true
+	for _, n := range m.nodes {
+		switch {
+		case n.State == placement.Dead || n.State == placement.Inactive:
+		case n.Build == nil:
+			agreed = false
+		case n.Build.Type(typeName) != nil && !n.Build.Equal(build):
+			keep, limit, known := n.Build.Type(typeName).History()
+			wanted, agreed = wanted.Covering(history.Policy{Keep: keep, Limit: limit}), agreed && known
+		}
+	}
+	h := m.histories[typeName]
+	if h == nil {
+		return wanted, wanted.Keep != 0 || agreed // objects may have history that a recovered catalog does not know of
+	}
+	if !agreed {
+		wanted = wanted.Covering(h.Declared)
+	}
+	return wanted, wanted.Keep != h.Declared.Keep || wanted.Keep != 0 && wanted.MaxBytes() != h.Declared.MaxBytes()
+}
 
 // History returns that of a type, or nil. It takes no lock.
 func (m *Machine) History(typeName string) *History {

@@ -25,6 +25,7 @@ type Machine struct {
 	ring    ring
 	changed chan struct{} // closed at the next change; nil while nobody waits
 	untold  bool          // there are changes that AppliedUpTo must announce
+	rules   int           // of the catalog's group, at the command that is applied
 }
 
 // tables are what a snapshot replaces.

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -36,6 +37,16 @@ type Rewind struct {
 
 // SelectsAll is true only for the release of a recovered catalog, since an operator must select something.
 func (r *Rewind) SelectsAll() bool { return r.Name+r.Prefix+r.Type == "" }
+
+// SelectsName reports whether the rewind selects a name, if its group has the right type.
+func (r *Rewind) SelectsName(name string) bool {
+	return (r.Name == "" || name == r.Name) && strings.HasPrefix(name, r.Prefix)
+}
+
+// Selects reports whether the rewind selects a group, whenever that was added.
+func (r *Rewind) Selects(name, typeName string) bool {
+	return r.SelectsName(name) && (r.Type == "" || typeName == r.Type)
+}
 
 // RewindProgress is what changes in a Rewind.
 type RewindProgress struct {
@@ -126,4 +137,27 @@ func (m *Machine) Rewind() Rewind {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.rewind
+}
+
+// barrierRules is the first version of the rules under which the catalog refuses the groups for which AwaitsRewind is true.
+const barrierRules = 6
+
+// AwaitsRewind reports whether a group must not be created yet. A rewind freezes only the objects that existed when it began. Until all of these
+// are frozen, a new object could commit a transaction with one of them, and the rewind would then undo only one side of it.
+func (m *Machine) AwaitsRewind(name, typeName string) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.awaitsRewind(name, typeName)
+}
+
+func (m *Machine) awaitsRewind(name, typeName string) bool {
+	return m.rewind.Stage == Freezing && m.rewind.Selects(name, typeName) && m.histories[typeName].Kept()
+}
+
+// heldByRewind refuses a new group that AwaitsRewind.
+func (m *Machine) heldByRewind(name, typeName string) error {
+	if m.rules >= barrierRules && m.awaitsRewind(name, typeName) {
+		return refuse(ErrRefused, "group %q cannot be created while a rewind is freezing its objects: try again", name)
+	}
+	return nil
 }

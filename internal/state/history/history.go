@@ -1,8 +1,10 @@
 // Package history keeps what the changes of an object have overwritten, in spaces of the object's own rows. So the code that replicates, stores,
-// moves and backs up rows does the same for history. Only a leader writes it. The package is pure. DESIGN.md explains the times and the limits.
+// moves and backs up rows does the same for history. The leader decides what it holds. The package is pure. DESIGN.md explains the times and the limits.
 //
 //	history.go  the spaces, and the record that says which times can be read
 //	write.go    adding changes
+//	derive.go   adding changes that are too large for a log entry
+//	birth.go    the creation of an object that began with a state
 //	segment.go  where they are stored, and trimming them
 //	version.go  what a change has overwritten in one key
 //	past.go     the rows and the state as of a time
@@ -79,6 +81,18 @@ func (p Policy) Check() error {
 // MaxBytes returns the limit that is in force.
 func (p Policy) MaxBytes() int64 { return cmp.Or(p.Limit, DefaultLimit) }
 
+// Covering returns the smallest policy that keeps all that p and o keep.
+func (p Policy) Covering(o Policy) Policy {
+	switch {
+	case o.Keep == 0:
+		return p
+	case p.Keep == 0 || o.MaxBytes() > p.MaxBytes():
+		p.Limit = o.Limit
+	}
+	p.Keep = max(p.Keep, o.Keep)
+	return p
+}
+
 // A Cause says why a history begins where it does. It is stored, so only append to the list.
 type Cause uint8
 
@@ -91,7 +105,7 @@ const (
 	// The following make the window shorter than its policy asks.
 	Full
 	NoSpace
-	TooLarge
+	TooLarge // only before cluster version 6
 	EndedLarge
 )
 
@@ -189,6 +203,14 @@ func RecordIn(space string, value []byte) *Record {
 
 // Empty reports whether the history has no changes.
 func (r *Record) Empty() bool { return len(r.Segments) == 0 }
+
+// LastChange returns the time of the last change or, if there is none, the beginning of the history.
+func (r *Record) LastChange() int64 {
+	if r.Empty() {
+		return r.Since
+	}
+	return max(r.Since, r.Segments[len(r.Segments)-1].Last)
+}
 
 // Covers returns an error if a time is before the history begins.
 func (r *Record) Covers(at int64) error {

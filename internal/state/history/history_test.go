@@ -139,7 +139,7 @@ func TestASmallChangeOfAWideRowCostsLittle(t *testing.T) {
 func TestALargeValueIsSometimesWhole(t *testing.T) {
 	v, whole := Version{Old: make([]byte, 4<<20), New: make([]byte, 4<<20-1)}, 0
 	for i := range byte(255) {
-		if v.appendTo(nil, []byte{i}, maxVersionBytes)[0] == wholeValue {
+		if v.appendTo(nil, []byte{i}, 7<<20)[0] == wholeValue {
 			whole++
 		}
 	}
@@ -160,11 +160,15 @@ func TestASpaceThatWasDroppedHasNoPast(t *testing.T) {
 	}
 }
 
-func TestAChangeThatDoesNotFitBeginsTheHistoryAnew(t *testing.T) {
+func TestAChangeThatDoesNotFitLeavesNothing(t *testing.T) {
 	o := newObject(Policy{Keep: time.Hour})
 	o.change(1, []byte("a"), func(*rows.Journal) {})
-	o.Add(2, Label{}, []Version{{Space: "t", Old: make([]byte, 100)}}, 50)
-	if o.Covers(1) == nil || o.Covers(2) != nil || !o.Shortened(3) || !o.Empty() {
+	var versions []Version // enough for several rows of the log
+	for n := range 200 {
+		versions = append(versions, Version{Space: "t", Key: fmt.Append(make([]byte, 1000), n)})
+	}
+	before := o.journal.Total()
+	if o.Add(2, Label{}, versions, 500_000) || o.journal.Total() != before || o.Count != 1 || o.log.changes != nil {
 		t.Errorf("%+v", o.Record)
 	}
 }

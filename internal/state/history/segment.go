@@ -42,7 +42,9 @@ var slots = func() (all [maxSegments]slot) {
 func (s slot) bytes(in rows.Reader) int64 { return in.Size(s.log).Bytes + in.Size(s.versions).Bytes }
 
 // slot returns that of Segments[i].
-func (r *Record) slot(i int) slot { return slots[(int(r.First)+i)%maxSegments] }
+func (r *Record) slot(i int) slot { return slots[r.slotNumber(i)] }
+
+func (r *Record) slotNumber(i int) uint8 { return uint8((int(r.First) + i) % maxSegments) }
 
 // A placed segment can be read without the record.
 type placed struct {

@@ -20,8 +20,6 @@ const (
 )
 
 const (
-	// maxVersionBytes leaves room for a version in a frame of a snapshot.
-	maxVersionBytes = 7 << 20
 	// A value up to smallValue is stored whole. So is about one in wholeEvery of the others, so that a read applies few deltas, and fewer above largeValue.
 	smallValue, largeValue      = 64, 4 << 10
 	wholeEvery, largeWholeEvery = 16, 64

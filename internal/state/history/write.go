@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -16,6 +17,8 @@ type Writer struct {
 	Record
 	// Paused says that there is no room for history. Each change then only moves its beginning.
 	Paused bool
+	// MaxVersionBytes limits one version, unless it is 0.
+	MaxVersionBytes int
 
 	journal         *rows.Journal
 	seen            map[string]bool // the keys of one change
@@ -97,13 +100,15 @@ func (w *Writer) Overwritten(all []Version, from int, at int64, skips func(space
 	return all
 }
 
-// Add records a change. Of several versions of a key, the first counts. If they need more than room bytes of the entry, the history begins anew.
-func (w *Writer) Add(at int64, label Label, versions []Version, room int) {
+// Add records a change. Of several versions of a key, the first counts. If they need more than room bytes of the entry, it records nothing and
+// returns false.
+func (w *Writer) Add(at int64, label Label, versions []Version, room int) bool {
 	if w.Paused {
 		w.Restart(at, NoSpace)
-		return
+		return true
 	}
-	in, began := w.place(at, versions), w.journal.Len()
+	in := w.place(at, versions)
+	began, log, count := w.journal.Len(), w.log, w.Count
 	clear(w.seen)
 	for more := true; more; more = len(versions) > 0 {
 		position := Position{at, w.Count}
@@ -115,12 +120,12 @@ func (w *Writer) Add(at int64, label Label, versions []Version, room int) {
 			} else if len(versions) > 1 {
 				w.seen[string(key)] = true
 			}
-			left := min(maxVersionBytes, room-(w.journal.Len()-began)-len(w.log.changes))
+			left := min(cmp.Or(w.MaxVersionBytes, room), room-(w.journal.Len()-began)-len(w.log.changes))
 			key = position.appendTo(key)
 			if w.version = v.appendTo(w.version[:0], key, left); len(w.version) > left {
 				w.journal.RollBack(began)
-				w.Restart(at, TooLarge)
-				return
+				w.log, w.Count = log, count
+				return false
 			}
 			w.insert(in.versions, key, w.version)
 			w.change = appendString(appendString(w.change, v.Space), v.Key)
@@ -131,6 +136,7 @@ func (w *Writer) Add(at int64, label Label, versions []Version, room int) {
 		w.Count++
 	}
 	w.Floor = max(w.Floor, at)
+	return true
 }
 
 func (w *Writer) storeLog() {

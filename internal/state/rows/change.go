@@ -110,10 +110,15 @@ func (j *Journal) Set(space string, key, value []byte) []byte {
 
 // InsertUnseen is Set for a key that the space does not have, and that nobody reads before the journal is rolled back. Only the changes and the size have it.
 func (j *Journal) InsertUnseen(space string, key, value []byte) {
+	j.Grow(space, sizeOf(space, key, value))
+	j.changes = appendSet(j.changes, key, value)
+}
+
+// Grow counts rows that the changes do not contain, because each replica adds them itself. Nobody must read them before the journal is rolled back.
+func (j *Journal) Grow(space string, by Size) {
 	s := j.open(space)
 	j.begin(undoing{space: space, was: former{in: s, size: s.size, buffered: s.buffered, unseen: true}})
-	j.grow(space, s, sizeOf(space, key, value))
-	j.changes = appendSet(j.changes, key, value)
+	j.grow(space, s, by)
 }
 
 // Drop implements Store.

@@ -138,6 +138,9 @@ func (m *Memory) Pinned() *Memory {
 // Replay applies the changes of a Journal, followed by its sizes. It reads nothing from disk.
 func (m *Memory) Replay(changes []byte) error { return Apply(changes, replayer{m}) }
 
+// Replayer returns the writer that Replay uses. The sizes are right only once the journal's sizes have been replayed.
+func (m *Memory) Replayer() Writer { return replayer{m} }
+
 type replayer struct{ *Memory }
 
 func (r replayer) Set(space string, key, value []byte) []byte {

@@ -143,5 +143,8 @@ func sizeOf(space string, key, value []byte) Size {
 	return Size{1, int64(len(key) + len(value)), xxhash.Sum64(b[:])}
 }
 
+// With returns the size with one more row of a space.
+func (s Size) With(space string, key, value []byte) Size { return s.plus(sizeOf(space, key, value)) }
+
 func (s Size) plus(o Size) Size  { return Size{s.Rows + o.Rows, s.Bytes + o.Bytes, s.Sum + o.Sum} }
 func (s Size) minus(o Size) Size { return Size{s.Rows - o.Rows, s.Bytes - o.Bytes, s.Sum - o.Sum} }

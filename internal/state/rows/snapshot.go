@@ -27,7 +27,7 @@ const (
 	frameDelta       = frameMark - 2 // see delta.go
 
 	frameBytes    = 64 << 10 // on average. The keys say where frames end, so a change leaves the other frames as they were
-	maxFrameBytes = 8 << 20
+	maxFrameBytes = 10 << 20 // the largest value is the old state of an object. Before cluster version 6, no frame has more than 8 MiB
 )
 
 // Write writes a snapshot of the present rows, and of an earlier version unless that is nil.

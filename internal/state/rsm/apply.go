@@ -105,7 +105,7 @@ func (s *State) beginEntry(index uint64, r *batchReader, to Consumer) error {
 		if err := s.changeObject(r.change); err != nil {
 			return err
 		}
-		return s.Object.changeRows(r.rows)
+		return s.changeRows(r.rows, r.derivations)
 	}
 	var first Item
 	if peek := *r; len(r.rest) > 0 && ItemKind(r.rest[0]) == ItemHold {

@@ -55,6 +55,9 @@ func (s *State) settled(at int64) (*history.Record, error) {
 	if at == 0 {
 		return r, nil
 	}
+	if at < r.Since && r.BeginsAtCreation() { // the next entry records the creation
+		return nil, ErrUnsettled
+	}
 	if err := r.Covers(at); err != nil {
 		return nil, err
 	}

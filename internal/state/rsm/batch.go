@@ -9,17 +9,18 @@ import (
 // An entry of kind EntryCommand has a batch: all commands that waited for one group in one iteration of its event loop.
 // The costs of consensus, log and network arise once for each batch.
 //
-//	batch   = version(1) time(varint, unix nanoseconds) [base(uvarint) length(uvarint) change [length(uvarint) rows]] item*
+//	batch   = version(1) time(varint, unix nanoseconds) [base(uvarint) length(uvarint) change [length(uvarint) rows [length(uvarint) derivations]]] item*
 //	item    = kind(1) [owner(4)] session(uvarint) sequence(uvarint) slots(uvarint) length(uvarint) body
 //
 // time is the leader's time when it proposed the batch. slots is the number of slots that the session had in use. Only an evaluated batch
 // has the part in brackets: the index of the state that its results were computed from, and the change of the object, see package delta.
-// One that changes tables has rowsVersion and the inner part too, see tables.go. A kind with the bit ownedItem has an owner. Nodes send one
-// only when the catalog follows StreamRules, so that all members can read it.
+// One that changes tables has rowsVersion and the rows too, see tables.go. With derivedVersion it also has derivations, see derive.go.
+// A kind with the bit ownedItem has an owner. Nodes send one only when the catalog follows StreamRules, so that all members can read it.
 const (
 	batchVersion     = 2
 	evaluatedVersion = 3
 	rowsVersion      = 4
+	derivedVersion   = 5
 )
 
 // ItemKind says what an item does. It is stored, so only append to the list.
@@ -94,22 +95,27 @@ type batchReader struct {
 	base      uint64
 	change    []byte
 	rows      []byte
+
+	derivations []byte
 }
 
 func readBatch(b []byte) (batchReader, error) {
 	if len(b) == 0 {
 		return batchReader{}, errBadBatch
 	}
-	if b[0] < batchVersion || b[0] > rowsVersion {
-		return batchReader{}, fmt.Errorf("%w: version %d, this program reads %d to %d", errBadBatch, b[0], batchVersion, rowsVersion)
+	if b[0] < batchVersion || b[0] > derivedVersion {
+		return batchReader{}, fmt.Errorf("%w: version %d, this program reads %d to %d", errBadBatch, b[0], batchVersion, derivedVersion)
 	}
 	r := reader{rest: b[1:]}
 	batch := batchReader{time: r.varint(), evaluated: b[0] >= evaluatedVersion}
 	if batch.evaluated {
 		batch.base, batch.change = r.uvarint(), r.next()
 	}
-	if b[0] == rowsVersion {
+	if b[0] >= rowsVersion {
 		batch.rows = r.next()
+	}
+	if b[0] >= derivedVersion {
+		batch.derivations = r.next()
 	}
 	if batch.rest = r.rest; r.failed {
 		return batchReader{}, errBadBatch

@@ -153,7 +153,7 @@ func (s *State) EvaluateAs(l Leader, now int64, items []Item, allRuns bool) (*Ev
 }
 
 func (e *evaluator) full() bool {
-	return len(e.items)+e.mark().rows >= BatchBytes || e.rows != nil && e.rows.Replaced() >= 8*BatchBytes
+	return len(e.items)+e.mark().rows >= BatchBytes || e.rows != nil && e.rows.Replaced() >= 8*BatchBytes || e.history.derives()
 }
 
 // evaluator builds one Evaluation.
@@ -374,7 +374,7 @@ func (e *evaluator) evaluate(it *Item) {
 		run := Run{}
 		if string(it.Body) != typedef.Discard {
 			run = e.run(it.Body, e.mark())
-		} else if len(e.data) == 0 {
+		} else if len(e.data) == 0 && !e.history.wasRewound() { // a rewind leaves an object without a state, although commands have succeeded
 			e.End()
 		}
 		e.appendResult(*it, &run, EncodeAnswer(run.Result, run.Err, e.meta.Rules))

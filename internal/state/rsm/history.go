@@ -3,7 +3,6 @@ package rsm
 import (
 	"bytes"
 	"encoding/binary"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -23,8 +22,6 @@ const (
 	historyLinger = time.Minute
 	// One step of a burial moves about so much.
 	buriedRows, buriedBytes = 2000, 1 << 20
-	// maxAwaitedBurial is how many bytes of rows the next life of an object waits for. It drops more than that.
-	maxAwaitedBurial = 32 << 20
 	// maxPeers is how many other groups one change names.
 	maxPeers = typedef.MaxGroups
 )
@@ -47,11 +44,13 @@ type recorder struct {
 	sends   bool // a message
 	unknown bool // it is a part of a transaction whose time it cannot have
 
-	timers   []history.Version // of the whole evaluation
-	versions []history.Version // memory for those of a result
+	timers      []history.Version // of the whole evaluation
+	derivations []derivation      // likewise
+	versions    []history.Version // memory for those of a result
 
 	// These say how far the trial is recorded.
 	rowsDone, timersDone int
+	rowBytesDone         int
 	data                 []byte
 	endDone              bool
 }
@@ -106,6 +105,9 @@ func (e *evaluator) openHistory(items []Item) {
 	if e.history, e.owned = h, false; h.Owner != s.owner() {
 		e.adoptHistory()
 	}
+	if s.InFleet && e.leader.History == nil { // this build may be the only one that asks for less
+		policy = policy.Covering(h.Policy)
+	}
 	if asked && policy.Epoch >= h.Policy.Epoch && !s.Ledger.Frozen() {
 		h.Policy = policy
 	}
@@ -114,6 +116,9 @@ func (e *evaluator) openHistory(items []Item) {
 		h.Remove()
 		e.history = nil
 		return
+	}
+	if h.BeginsAtCreation() {
+		h.RecordCreation(e.beganWithTimers())
 	}
 	if !h.Rewind.Pending() {
 		h.Paused = !s.Ledger.Frozen() && !slices.ContainsFunc(items, isForHistory) && (e.leader.DiskFull || e.leader.Members.ShortOfSpace())
@@ -127,16 +132,35 @@ func (e *evaluator) openHistory(items []Item) {
 	switch {
 	case e.leader.DiskFull && !h.Paused, len(items) > 0 && e.nextCut(&items[0]) != 0:
 	case h.Burying:
-		e.bury(slices.ContainsFunc(items, func(it Item) bool { return wakes(&it) }))
+		e.bury()
 	case h.Rewind.Runs():
 		e.stepRewind()
 		e.appendUpkeep()
 	}
 }
 
+// beganWithTimers reports whether the object had a timer when its history began.
+func (e *evaluator) beganWithTimers() bool {
+	past, added := e.history.Before(e.rows, history.Position{}), 0
+	for w := range past.Written(history.TimerSpace, rows.Range{}) {
+		if timerIn(w.Old) != nil {
+			return true
+		}
+		if e.state.Timers.Get(timerNamed(w.Key)) != nil {
+			added++
+		}
+	}
+	return added < e.state.Timers.Len()
+}
+
+// wasRewound reports whether a rewind may have taken back changes of the object's present life. h may be nil.
+func (h *recorder) wasRewound() bool {
+	return h != nil && h.Rewind != nil && h.LastChange() > h.Ended
+}
+
 // putsOffItems reports whether timers have used so much of the entry that the versions of a large command might not fit. The next entry then fires none.
 func (e *evaluator) putsOffItems() bool {
-	return e.history != nil && e.Timers > 0 && e.rows.Len() > 8*BatchBytes
+	return e.history != nil && e.Timers > 0 && (e.rows.Len() > 8*BatchBytes || e.history.derives())
 }
 
 // appendUpkeep ends a result that nobody waits for.
@@ -166,6 +190,7 @@ func (e *evaluator) adoptHistory() {
 func (e *evaluator) nextResult() {
 	h := e.history
 	h.rowsDone, h.timersDone, h.data, e.owned = e.rows.Count(), len(h.timers), e.data, false
+	h.rowBytesDone = e.rows.Len()
 	h.at, h.label, h.orders, h.sends, h.unknown = max(e.now, h.Floor), history.Label{}, false, false, false
 }
 
@@ -199,10 +224,8 @@ func (e *evaluator) record(run *Run, answer int, ends bool) {
 	switch {
 	case h.unknown:
 		h.Restart(h.at, history.TurnedOn)
-	case len(all) > 0 && h.Rewind.Runs(): // its steps are small enough, and the next ones need the history
-		h.Add(h.at, h.label, all, math.MaxInt)
 	case len(all) > 0 || sent:
-		h.Add(h.at, h.label, all, maxEndBytes-e.rows.Len()-len(e.items)-len(e.requests)-len(e.data)-answer)
+		e.addVersions(all, maxEndBytes-e.rows.Len()-len(e.items)-len(e.requests)-len(e.data)-answer, ends)
 	case h.orders:
 		h.Floor = max(h.Floor, h.at)
 	}
@@ -310,13 +333,13 @@ func (e *evaluator) dropRemains() {
 	}
 }
 
-// bury moves some rows of an object that has ended into its history. awaited says that its next life is about to begin.
-func (e *evaluator) bury(awaited bool) {
+// bury moves some rows of an object that has ended into its history. Its next life waits until all are moved.
+func (e *evaluator) bury() {
 	h, j := e.history, e.rows
 	if left := j.Total().Bytes - history.Bytes(j); h.Since >= h.Ended || h.Paused {
 		e.dropRemains()
 		h.Restart(h.Since, h.Cause) // older changes may be deltas from those rows
-	} else if left > h.Policy.MaxBytes() || awaited && left > maxAwaitedBurial {
+	} else if left > h.Policy.MaxBytes() {
 		e.dropRemains()
 		h.Restart(h.Ended, history.EndedLarge)
 	}
@@ -366,7 +389,7 @@ func (s *State) historyDue() int64 {
 		return 0
 	}
 	at, full := r.TrimDue(s.Object.Rows())
-	switch after := s.Build.RemoveAfter(); {
+	switch {
 	case r.Burying, r.Rewind.Runs() && r.Rewind.Failure == "", s.Ledger.Frozen() && r.Owner != s.owner():
 		return s.Time
 	case r.Rewind.Runs(): // a step has failed, and nobody else may ask for it again
@@ -375,11 +398,29 @@ func (s *State) historyDue() int64 {
 		return 0
 	case full:
 		return s.Time
-	case !s.Ledger.Dormant() && after != 0 && after/8 < r.Policy.Keep: // each entry would count as a use. The history goes with the object
+	case s.endsWithoutUse(): // see TrimDue
 		return 0
 	}
 	return max(at, s.Time)
 }
+
+func (s *State) endsWithoutUse() bool { return s.Build.RemoveAfter() != 0 && !s.Ledger.Dormant() }
+
+// TrimDue returns when the history of an object with RemoveAfter needs a TrimRequest, 0 for never. Any other entry would count as a use.
+func (s *State) TrimDue() int64 {
+	if !s.endsWithoutUse() || s.Sealed != 0 {
+		return 0
+	}
+	r := s.Object.History()
+	if r == nil || r.Rewind.Pending() {
+		return 0
+	}
+	at, _ := r.TrimDue(s.Object.Rows())
+	return at
+}
+
+// TrimRequest returns a request whose entry trims the history, and does not move the group's time.
+func TrimRequest() Request { return HistoryRequest(HistorySettle, history.Rewind{}) }
 
 // historyUntil returns until when an object that has ended must linger for its history, 0 if it need not.
 func (s *State) historyUntil() int64 {

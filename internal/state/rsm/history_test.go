@@ -52,9 +52,16 @@ func (a *album) Release(out *Output) { a.answers = append(a.answers, out.Answer)
 // run returns the answer to an item, however many entries that takes.
 func (a *album) run(it Item) []byte {
 	a.t.Helper()
-	for {
+	a.runAll([]Item{it})
+	return a.answers[len(a.answers)-1]
+}
+
+// runAll puts as many items into each entry as it takes.
+func (a *album) runAll(items []Item) {
+	a.t.Helper()
+	for len(items) > 0 {
 		a.now += int64(time.Second)
-		e, err := a.EvaluateAs(a.leader, a.now, []Item{it}, false)
+		e, err := a.EvaluateAs(a.leader, a.now, items, false)
 		if err != nil || e.Entry == nil {
 			a.t.Fatalf("there is no entry: %v", err)
 		}
@@ -67,9 +74,7 @@ func (a *album) run(it Item) []byte {
 				a.t.Fatal(err)
 			}
 		}
-		if e.Items == 1 {
-			return a.answers[len(a.answers)-1]
-		}
+		items = items[e.Items:]
 	}
 }
 

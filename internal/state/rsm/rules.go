@@ -42,8 +42,11 @@ const (
 	EditRules = StreamRules
 	// HistoryRules know the history of objects, and the commit times of transactions. See history.go.
 	HistoryRules = StreamRules
+	// DerivedRules let replicas derive the history of a large change from their own rows and timers, see derive.go. Under them, the catalog
+	// creates no object that a freezing rewind selects.
+	DerivedRules = 6
 	// NewestRules is the newest version that this program knows.
-	NewestRules = StreamRules
+	NewestRules = DerivedRules
 )
 
 // followRules puts a version of the rules in force. All members do so at the same index.

@@ -165,6 +165,7 @@ func (s *State) RestoreStored(r io.Reader, index uint64, open rows.Opener) error
 	s.Object, s.begun, s.pristine, s.unreadable = o, 0, false, nil
 	if o == nil {
 		s.machine, s.unreadable = machine, s.findUnreadable(s.Timers.Operations())
+		s.pristine = s.awaitsFirstCommand()
 		machine.at(s.Meta(index))
 	}
 	return nil

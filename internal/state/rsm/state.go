@@ -19,6 +19,7 @@ type Identity struct {
 	Group      ident.GroupID
 	Name       string
 	Created    int64 // when the group was added, in ns since 1970
+	Loaded     bool  // the group began with the state of another one, or with one that its creator gave it
 	Type       group.Type
 	Guard      Guard        // may be nil
 	Clock      func() int64 // times the reads of rows on disk, see tables.Usage. It may be nil
@@ -82,8 +83,18 @@ func (s *State) Drop() { s.machine, s.Object = nil, nil }
 // IsObject reports whether the group's entries hold results.
 func (s *State) IsObject() bool { return s.Object != nil }
 
-// Pristine reports whether the group is new, and has never run a command as a state machine. It is false after a Restore.
+// Pristine reports whether the group is new, and has never run a command as a state machine. After a Restore, it is true only for a type of objects.
 func (s *State) Pristine() bool { return s.pristine }
+
+// awaitsFirstCommand reports whether a restored state machine is certainly a new group that should become an object. The time alone does not
+// tell, because it stays while the leader's clock is behind. But each command leaves a session, which cannot expire until the time moves.
+func (s *State) awaitsFirstCommand() bool {
+	if s.Loaded || s.Time != s.Created || s.Build.definition == nil {
+		return false
+	}
+	wanted, _ := s.Build.definition.Object()
+	return wanted && s.sessions.count == 0 && s.Ledger == nil
+}
 
 // Machine returns the machine of a state machine, nil for an object.
 func (s *State) Machine() group.Machine {

@@ -31,6 +31,8 @@ type Leader struct {
 	DiskFull bool
 	Observer Observer        // may be nil
 	History  *history.Policy // what the fleet says about the type, nil if nothing
+	// CarriedBytes replaces maxCarriedBytes unless it is 0. Only tests set it.
+	CarriedBytes int
 }
 
 // Rows returns the rows of the group's tables.
@@ -69,11 +71,11 @@ func (s *State) UpkeepDue() int64 {
 	if !s.keepsUp() {
 		return s.historyDue()
 	}
-	return earliest(s.historyDue(), s.Build.Schema().Due(s.Object.rows, s.Time, s.hasEffect))
+	return Earliest(s.historyDue(), s.Build.Schema().Due(s.Object.rows, s.Time, s.hasEffect))
 }
 
-// earliest returns the earlier of two times, of which 0 is never.
-func earliest(a, b int64) int64 {
+// Earliest returns the earlier of two times, of which 0 is never.
+func Earliest(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return a + b
 	}
@@ -90,7 +92,7 @@ func (s *State) NextDue() int64 {
 	if s.Ledger.Frozen() {
 		return s.UpkeepDue()
 	}
-	return earliest(s.Timers.Next(), s.UpkeepDue())
+	return Earliest(s.Timers.Next(), s.UpkeepDue())
 }
 
 // CheckOrder returns an error if an effect is the batch of a consumer, and an older one is pending, which an ended group of the name has left.
@@ -133,17 +135,21 @@ func (s *State) queryMeta(meta group.Meta, from rows.Reader, used *tables.Usage)
 }
 
 // changeRows applies the changes in the header of an entry.
-func (o *Object) changeRows(b []byte) error {
+func (s *State) changeRows(b, derivations []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
+	if len(b) < 8 {
+		return errBadBatch
+	}
+	o := s.Object
 	if o.rows == nil {
 		o.rows = new(rows.Memory)
 	}
-	if len(b) < 8 || o.rows.Replay(b[8:]) != nil {
-		return errBadBatch
+	if err := s.replayRows(b[8:], derivations); err != nil {
+		return err
 	}
-	if o.rows.Total().Sum != binary.LittleEndian.Uint64(b) {
+	if o.rows.Total().Sum != binary.LittleEndian.Uint64(b) && o.rows.Err() == nil { // a derivation may have missed rows, see RowsErr
 		return fmt.Errorf("the rows have another checksum than the leader's: %w", ErrDiffers)
 	}
 	return nil
@@ -178,7 +184,12 @@ func (t *trial) appendRows(header []byte) []byte {
 	header[0] = rowsVersion
 	sizes := t.rows.Sizes()
 	header = binary.LittleEndian.AppendUint64(appendNumbers(header, uint64(8+len(changes)+len(sizes))), t.rows.Total().Sum)
-	return append(append(header, changes...), sizes...)
+	header = append(append(header, changes...), sizes...)
+	if !t.history.derives() {
+		return header
+	}
+	header[0] = derivedVersion
+	return appendBytes(header, derivationsFormat.Append(nil, t.history.derivations))
 }
 
 // commitRows carries out the changes that a lock has held back.
@@ -217,6 +228,7 @@ func (e *evaluator) writing() *tables.Tx {
 	if e.tables == nil {
 		e.tables = &tables.Leader{Journal: e.journal(), Members: e.leader.Members, Effects: &e.trial, Group: s.Name, Now: e.now}
 		e.tables.NamesStreams, e.tables.Keys, e.tables.KeepsHistory = e.meta.Rules >= StreamRules, s.keyChecks(), e.history != nil
+		e.tables.CarriesHistory = e.history != nil && e.meta.Rules < DerivedRules
 		e.shared = s.metered(tables.Writing(e.tables), &e.usage)
 		// A command may run just before it wakes its group. Any later life than the last one will do for it.
 		id := hashOf(appendNumbers(nil, uint64(s.Group), uint64(e.leader.Created), (s.Ledger.Life()+1)/2))

@@ -206,6 +206,6 @@ func (tx *Tx) DeleteRange(s Selection, limit int) (n int, more bool, err error) 
 
 // nearLimits also leaves room for the last batches of the consumers, in case the command goes on to end the object, and for history.
 func (tx *Tx) nearLimits() bool {
-	return tx.leader.KeepsHistory && 4*tx.changed()+tx.replaced() > MaxChangedBytes || tx.changed() > MaxChangedBytes/6*5 || tx.changed()+tx.batched > 2*MaxChangedBytes ||
+	return tx.leader.CarriesHistory && 4*tx.changed()+tx.replaced() > MaxChangedBytes || tx.changed() > MaxChangedBytes/6*5 || tx.changed()+tx.batched > 2*MaxChangedBytes ||
 		tx.read.Rows > MaxReadRows/6*5 || max(tx.read.Bytes, int64(tx.replaced())) > MaxReadBytes/6*5
 }

@@ -53,7 +53,9 @@ type Leader struct {
 	// NamesStreams says that no node runs release 4, which knows a batch only by the name of its consumer, and has no salts.
 	NamesStreams bool
 	Keys         *KeyChecks // may be nil if there are no rows
-	KeepsHistory bool       // the entry also has what a command overwrites
+	KeepsHistory bool
+	// CarriesHistory says that the history is lost unless the entry has room for all that a command overwrites.
+	CarriesHistory bool
 
 	firstOwn map[string]uint64 // see NewCommand
 }

@@ -86,7 +86,7 @@ type Snapshot struct {
 // release 2, and has DueBytes less room for its configuration.
 type Due struct {
 	Time   int64  `msgpack:"a"`           // of the group, in ns since 1970
-	Timer  int64  `msgpack:"t,omitempty"` // when the first timer fires, 0 if there is none
+	Timer  int64  `msgpack:"t,omitempty"` // when the first timer fires or the history is trimmed, 0 for never
 	Timers uint32 `msgpack:"n,omitempty"` // how many there are
 }
 

@@ -168,6 +168,7 @@ func (m *machine) parts(p *process) deps.Node {
 			return m.wire, nil
 		},
 		Host: func(c engine.HostConfig) (*engine.Host, error) {
+			c.CarriedHistory = [...]int{0, 1, 300}[(f.plan.Seed+uint64(n.place))%3] // so that replicas also derive the history of small changes
 			told := c.OnChange
 			c.OnChange = func(i engine.Info) {
 				n.changed(i)

@@ -147,7 +147,7 @@ func (a *Applier) Begin(c group.Config, at consensus.SnapshotMeta) {
 
 // identity returns whose state the member has.
 func (a *Applier) identity() rsm.Identity {
-	return rsm.Identity{Group: a.spec.Group, Name: a.spec.Name, Created: a.spec.Created, Type: a.typ, Guard: &a.guard, Clock: a.node.Clock, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil}
+	return rsm.Identity{Group: a.spec.Group, Name: a.spec.Name, Created: a.spec.Created, Loaded: a.spec.Loaded, Type: a.typ, Guard: &a.guard, Clock: a.node.Clock, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil}
 }
 
 // Ended returns the reason why the member applies nothing more.

@@ -15,6 +15,7 @@ import (
 type published struct {
 	nextTimer       atomic.Int64 // when the first timer is due, 0 if there is none
 	timerCount      atomic.Int64
+	trimDue         atomic.Int64
 	timerOperations atomic.Pointer[TimerOperations]
 	removeAfter     atomic.Int64
 	config          atomic.Pointer[group.Config]
@@ -90,7 +91,7 @@ var lastTimerOperations atomic.Pointer[TimerOperations]
 // publishTimers is the part of publish for the timers.
 func (p *published) publishTimers(s *rsm.State) {
 	timers, was := &s.Timers, p.timerOperations.Load()
-	if timers.Len()+len(timers.Held()) == 0 && was == nil && s.Build.Schema() == nil && !s.Object.KeepsHistory() && p.nextTimer.Load() == 0 {
+	if timers.Len()+len(timers.Held()) == 0 && was == nil && s.Build.Schema() == nil && !s.Object.KeepsHistory() && p.nextTimer.Load()+p.trimDue.Load() == 0 {
 		return // nothing to publish, as in most groups
 	}
 	switch now := (TimerOperations{timers.Operations(), s.Unrunnable(), timers.Held(), timers.WaitingOperations()}); {
@@ -106,6 +107,7 @@ func (p *published) publishTimers(s *rsm.State) {
 	}
 	next := s.NextDue()
 	p.nextTimer.Store(next)
+	p.trimDue.Store(s.TrimDue())
 	p.timerCount.Store(max(int64(timers.Len()), min(next, 1))) // the upkeep of tables counts as a timer
 }
 
@@ -182,6 +184,9 @@ func (p *published) Sealed() uint64 { return p.sealed.Load() }
 
 // NextTimer returns when the first timer is due, 0 if there is none.
 func (p *published) NextTimer() int64 { return p.nextTimer.Load() }
+
+// TrimDue returns rsm.State.TrimDue.
+func (p *published) TrimDue() int64 { return p.trimDue.Load() }
 
 // TimerCount returns the number of timers.
 func (p *published) TimerCount() int64 { return p.timerCount.Load() }
