@@ -2,6 +2,7 @@ package releases
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -29,6 +30,20 @@ func TestDataOfHistory(t *testing.T) {
 			f.stop()
 			f.start(a.Killed.Add(2 * time.Hour))
 			f.run(a.Later)
+		})
+		t.Run(r.Name+"/objects that were unloaded before their first command", func(t *testing.T) {
+			t.Parallel()
+			f, a := openHistory(t, r)
+			for _, name := range []string{"empty/never called", "empty/called late", "empty/only read"} {
+				_, err := readPurse.Call(t.Context(), f.nodes[0], name, group.AsOf(a.Moments[1]))
+				if err != nil && !errors.Is(err, group.ErrNoGroup) {
+					t.Errorf("%s before it was added: %v", name, err)
+				}
+			}
+			f.rewind(view.RewindOptions{Prefix: "empty/", To: a.Moments[1]})
+			if got, err := readPurse.Call(t.Context(), f.nodes[0], "empty/called late"); err != nil || got.Cents != 0 {
+				t.Errorf("after the rewind: %+v, %v", got, err)
+			}
 		})
 		t.Run(r.Name+"/backups", func(t *testing.T) {
 			t.Parallel()
