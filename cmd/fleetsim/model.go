@@ -33,6 +33,7 @@ type modelTally struct {
 	try                     func(seed uint64) modelOutcome
 	seeds, undecided, calls uint64
 	took                    time.Duration
+	allowed                 past.Allowances
 }
 
 // A modelOutcome says how the case of a seed went.
@@ -43,6 +44,7 @@ type modelOutcome struct {
 	}
 	failed, undecided bool
 	calls             int
+	allowed           past.Allowances // only of history
 }
 
 func modelTallies(events io.Writer, features model.Features) (all []*modelTally) {
@@ -51,15 +53,15 @@ func modelTallies(events io.Writer, features model.Features) (all []*modelTally)
 	} {
 		all = append(all, &modelTally{name: t.Name, try: func(seed uint64) modelOutcome {
 			f := model.Try(t, seed, features)
-			return modelOutcome{f, f.Violation != nil, f.Undecided, f.Calls}
+			return modelOutcome{f, f.Violation != nil, f.Undecided, f.Calls, nil}
 		}})
 	}
 	return append(all, &modelTally{name: "deploys", try: func(seed uint64) modelOutcome {
 		f := deploys.Try(sim.Deploys(events), seed, "")
-		return modelOutcome{f, f.Violation != nil, f.Undecided, f.Calls}
-	}}, &modelTally{name: "history", try: func(seed uint64) modelOutcome {
+		return modelOutcome{f, f.Violation != nil, f.Undecided, f.Calls, nil}
+	}}, &modelTally{name: "history", allowed: make(past.Allowances), try: func(seed uint64) modelOutcome {
 		f := past.Try(sim.Past(events), seed, "")
-		return modelOutcome{f, f.Violation != nil, f.Undecided != "", f.Calls}
+		return modelOutcome{f, f.Violation != nil, f.Undecided != "", f.Calls, f.Allowed}
 	}})
 }
 
@@ -84,12 +86,17 @@ func runModel(ctx context.Context, s *settings, stdout, stderr io.Writer) int {
 		})
 	}
 	workers.Wait()
+	status := 0
 	for _, t := range search.tallies {
-		fmt.Fprintf(stdout, "%s: %d seeds from %d on, with %d calls; %d ended early with too many explanations\n", t.name, t.seeds, s.first, t.calls, t.undecided)
+		fmt.Fprintf(stdout, "%s: %d seeds from %d on, with %d calls; the model gave up %d\n%v", t.name, t.seeds, s.first, t.calls, t.undecided, t.allowed)
+		if t.undecided > t.seeds/4 {
+			fmt.Fprintf(stdout, "%s has not passed, because the model gave up more than a quarter of its seeds\n", t.name)
+			status = 1
+		}
 	}
 	f := search.failure
 	if f == nil {
-		return 0
+		return status
 	}
 	if !s.noShrink {
 		f.finding.Shrink(shrinkRuns)
@@ -123,6 +130,7 @@ func (s *modelSearch) try(t *modelTally, seed uint64, stdout io.Writer) {
 	if t.took, t.calls = t.took+time.Since(began), t.calls+uint64(f.calls); f.undecided {
 		t.undecided++
 	}
+	t.allowed.Add(f.allowed)
 	if f.failed && s.failure == nil {
 		s.failure = &f
 	} else if s.trace {

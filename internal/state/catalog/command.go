@@ -22,6 +22,7 @@ type Command interface {
 type moment struct {
 	index uint64
 	time  int64
+	rules int // the version that the catalog follows
 }
 
 const commandVersion = 9

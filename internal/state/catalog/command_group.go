@@ -65,7 +65,7 @@ func (a *AddGroup) apply(m *Machine, at moment) (func(*coder), error) {
 	if err := m.reserved(a.Name, a.Type); err != nil && a.Recovered == "" {
 		return nil, err
 	}
-	if err := m.heldByRewind(a.Name, a.Type); err != nil && !a.Load { // a rewind may be waiting for a recovery
+	if err := m.heldByRewind(a.Name, a.Type, at); err != nil && !a.Load { // a rewind may be waiting for a recovery
 		return nil, err
 	}
 	if err := m.nodesKnown(a.Members); err != nil {

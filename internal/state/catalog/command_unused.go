@@ -163,7 +163,7 @@ func (b *BeginGroups) apply(m *Machine, at moment) (func(*coder), error) {
 		if unused {
 			typeName = spec.Type
 		}
-		if err := cmp.Or(m.reserved(one.Name, typeName), m.heldByRewind(one.Name, typeName)); err != nil {
+		if err := cmp.Or(m.reserved(one.Name, typeName), m.heldByRewind(one.Name, typeName, at)); err != nil {
 			return nil, err
 		}
 	}

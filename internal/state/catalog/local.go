@@ -124,8 +124,7 @@ func (m *localMachine) changed() {
 }
 
 func (m *localMachine) Apply(meta group.Meta, command []byte) ([]byte, error) {
-	m.machine.rules = meta.Rules // only Apply reads it
-	result, err := m.machine.Apply(meta.Index, meta.Time.UnixNano(), command)
+	result, err := m.machine.ApplyUnder(meta.Rules, meta.Index, meta.Time.UnixNano(), command)
 	return EncodeAnswer(result, err), nil
 }
 

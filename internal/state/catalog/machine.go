@@ -25,7 +25,6 @@ type Machine struct {
 	ring    ring
 	changed chan struct{} // closed at the next change; nil while nobody waits
 	untold  bool          // there are changes that AppliedUpTo must announce
-	rules   int           // of the catalog's group, at the command that is applied
 }
 
 // tables are what a snapshot replaces.
@@ -97,6 +96,11 @@ func (m *Machine) clear() {
 // every member. The command's Result method decodes the result. The machine does not keep the
 // slice command.
 func (m *Machine) Apply(index uint64, time int64, command []byte) (result []byte, err error) {
+	return m.ApplyUnder(barrierRules, index, time, command)
+}
+
+// ApplyUnder is Apply for a catalog whose group may still follow an older version of the rules.
+func (m *Machine) ApplyUnder(rules int, index uint64, time int64, command []byte) (result []byte, err error) {
 	c, err := decode(command)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -107,7 +111,7 @@ func (m *Machine) Apply(index uint64, time int64, command []byte) (result []byte
 	if err != nil {
 		return nil, err
 	}
-	at := moment{index, max(m.time, time)}
+	at := moment{index: index, time: max(m.time, time), rules: rules}
 	visit, err := c.apply(m, at)
 	if err != nil {
 		return nil, err

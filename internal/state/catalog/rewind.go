@@ -155,8 +155,8 @@ func (m *Machine) awaitsRewind(name, typeName string) bool {
 }
 
 // heldByRewind refuses a new group that AwaitsRewind.
-func (m *Machine) heldByRewind(name, typeName string) error {
-	if m.rules >= barrierRules && m.awaitsRewind(name, typeName) {
+func (m *Machine) heldByRewind(name, typeName string, at moment) error {
+	if at.rules >= barrierRules && m.awaitsRewind(name, typeName) {
 		return refuse(ErrRefused, "group %q cannot be created while a rewind is freezing its objects: try again", name)
 	}
 	return nil

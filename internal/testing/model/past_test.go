@@ -21,10 +21,10 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	reached := make(map[string]int)
 	for _, c := range []pastCase{
 		{"", 6}, {"", 49}, {"", 55}, {past.Cancels, 4}, {past.Large, 4}, {past.Backups, 8}, {past.Catalogs, 14}, {past.Outages, 1},
-		{past.Canaries, 55}, {past.Rollbacks, 54},
+		{past.Canaries, 55}, {past.Rollbacks, 54}, {past.Births, 1}, {past.Windows, 1},
 	} {
 		f := past.Try(sim.Past(nil), c.seed, c.theme)
-		if f.Violation != nil {
+		if f.Violation != nil || f.Undecided != "" {
 			t.Fatal(f)
 		}
 		for what, n := range f.Counts {
@@ -46,6 +46,8 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 		"rewinds beside a canary", "rewinds of the side table", "rewinds across a conversion", "rewinds across a dropped table",
 		"rewinds that a build refuses", "deploys during a rewind", "rollbacks of canaries", "queries that a canary refuses",
 		"reads of a form that the build lacks", "rewinds that repair a rollback", "canaries after a rollback", "nodes that are deployed late",
+		"objects that are added empty", "objects that are created beside a rewind", "canaries that ask for less history",
+		"answers through an index that a deploy has added",
 	} {
 		if reached[what] == 0 {
 			t.Errorf("no case has %s", what)
@@ -65,7 +67,7 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 		{"", 800672},            // likewise, so a read of the present time is refused
 		{past.Clocks, 910036},   // transactions that wait for frozen objects keep another one from freezing
 	} {
-		if f := past.Try(sim.Past(nil), c.seed, c.theme); f.Violation != nil {
+		if f := past.Try(sim.Past(nil), c.seed, c.theme); f.Violation != nil || f.Undecided != "" {
 			t.Error(f)
 		}
 	}
@@ -73,12 +75,21 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 
 func TestHazard340_History(t *testing.T) {
 	t.Parallel()
-	for s, first := uint64(0), seed.Of(t); s < cmp.Or(*seedCount, tuning.Runs[uint64](2, 24)); s++ {
-		if f := past.Try(sim.Past(nil), first+s, past.Theme(*theme)); f.Violation != nil {
+	count, undecided, allowed := cmp.Or(*seedCount, tuning.Runs[uint64](2, 24)), uint64(0), make(past.Allowances)
+	for s, first := uint64(0), seed.Of(t); s < count; s++ {
+		f := past.Try(sim.Past(nil), first+s, past.Theme(*theme))
+		if f.Violation != nil {
 			if *seedCount == 0 {
 				f.Shrink(50)
 			}
 			t.Fatal(f)
 		}
+		if allowed.Add(f.Allowed); f.Undecided != "" {
+			undecided++
+		}
+	}
+	t.Logf("the allowances of %d cases:\n%v", count, allowed)
+	if undecided > count/4 {
+		t.Errorf("the model has given up %d of %d cases, so they have checked little", undecided, count)
 	}
 }

@@ -10,6 +10,20 @@ func foundInThePast(name string, hazard int, file, old, new, theme string) Mutan
 
 // historyMutants are bugs in reads of the past and in rewinds.
 var historyMutants = []Mutant{
+	foundInThePast("derived-version-has-the-new-row", 344, "internal/state/rsm/derive.go",
+		"Old: o.from.Get(space, key)})", "Old: value})", "rewinds"),
+	foundInThePast("wide-rows-are-not-derived", 344, "internal/state/history/derive.go",
+		"if seen[string(key)] {", "if seen[string(key)] || len(v.Old) > 200 {", "rewinds"),
+	foundInThePast("new-object-escapes-a-rewind", 345, "internal/state/catalog/rewind.go",
+		"return m.rewind.Stage == Freezing &&", "return false &&", "births").
+		with("internal/admin/undo/plan.go", "g.ID >= r.Below && !late[name]:", "false:"),
+	foundInThePast("discard-ends-an-emptied-object", 345, "internal/state/rsm/evaluate.go",
+		"len(e.data) == 0 && !e.history.wasRewound() {", "len(e.data) == 0 {", "births"),
+	foundInThePast("unloaded-new-object-has-a-state", 345, "internal/state/rsm/snapshot.go",
+		"s.pristine = s.awaitsFirstCommand()", "s.pristine = false", "births").
+		with("internal/state/history/birth.go", "return r.Cause == TurnedOn &&", "return false &&"),
+	foundInThePast("canary-shortens-the-window", 346, "internal/state/catalog/history.go",
+		"\tif !agreed {\n", "\tif wanted = own; !agreed {\n", "windows"),
 	foundInThePast("count-has-no-versions", 340, "internal/state/history/write.go",
 		"c.Before.Rows != left {", "c.Before.Rows < left {", "rewinds"),
 	foundInThePast("trimming-leaves-the-beginning", 340, "internal/state/history/segment.go",

@@ -119,7 +119,7 @@ func (m *watchedMachine) AppliedUpTo(index uint64) {
 // groups that it adds and removes.
 func (l *catalogModel) decide(meta group.Meta, b, answer []byte) {
 	f, loaded := l.f, l.machine.Complete()
-	result, err := l.machine.Apply(meta.Index, meta.Time.UnixNano(), b)
+	result, err := l.machine.ApplyUnder(meta.Rules, meta.Index, meta.Time.UnixNano(), b)
 	if !bytes.Equal(catalog.EncodeAnswer(result, err), answer) {
 		f.violate(OneCatalog, "entry %d of the catalog comes to another answer when it is applied again", meta.Index)
 	}

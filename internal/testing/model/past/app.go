@@ -112,6 +112,14 @@ func newProgram(s settings, b build) *program {
 	if !b.Forgets {
 		d.KeepHistory(s.Keep).MaxHistoryBytes(s.MaxBytes)
 	}
+	switch b.Asks {
+	case aSecond:
+		d.KeepHistory(time.Second)
+	case noHistory:
+		d.KeepHistory(0)
+	case aByte:
+		d.MaxHistoryBytes(1)
+	}
 	if b.has(migratedState) {
 		d = group.Migrate(d, 1, func(old *state) (*state, error) { return &state{old.Cents * b.scale(migratedState), old.Trail}, nil })
 	}

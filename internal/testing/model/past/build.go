@@ -5,9 +5,15 @@ type build struct {
 	Index   bool // on Value
 	Unique  bool // an index that only one row with sharedTag fits into
 	Forgets bool // it does not call KeepHistory, which must change nothing
+	Asks    less // only one node at a time has such a build
 	Forms   form
 	Side    side
 }
+
+// less says how a build asks for less history than the others.
+type less string
+
+const aSecond, noHistory, aByte less = "a second", "no history", "a byte"
 
 // A form is a set of conversions. A build that lacks one cannot read what another build has stored with it.
 type form uint8

@@ -11,6 +11,8 @@
 //	write.go      commands, transactions and imports
 //	read.go       queries and scans, and the errors that they may have
 //	rewind.go     rewinds, and what runs beside them
+//	birth.go      objects that are just being created, and builds that ask for less history
+//	allowance.go  what the model accepts without checking it
 //	plan.go       the dry run of a rewind
 //	recurring.go  recurring timers
 //	segments.go   wide rows, and reads that cross the segments of a history
@@ -65,6 +67,10 @@ const (
 	recovery  verb = "recover"
 	loseFleet verb = "lose the fleet"
 
+	addEmpty   verb = "add an empty object"
+	payNewborn verb = "create an object beside a rewind"
+	shorten    verb = "ask for less history on one node"
+
 	canary   verb = "start a canary"
 	conclude verb = "end the canaries"
 	upgrade  verb = "upgrade all nodes"
@@ -113,6 +119,8 @@ const (
 	Cancels  Theme = "cancels"
 	Uniques  Theme = "uniques"
 	Losses   Theme = "losses"
+	Births   Theme = "births"
+	Windows  Theme = "windows"
 
 	Canaries  Theme = "canaries"
 	Rollbacks Theme = "rollbacks"
@@ -124,6 +132,9 @@ const (
 
 // These themes have one step each, which takes long. So a case gets only a few of them, on top of its other steps.
 var disasters = map[Theme]verb{Backups: restoreRewind, Catalogs: loseCatalog, Outages: loseChanges}
+
+// Likewise, a case gets only a few steps of these themes.
+var extras = map[Theme][]verb{Births: {addEmpty, payNewborn, payNewborn}, Windows: {shorten}}
 
 // Large is last, because only a case's first theme can be that.
 var themes = []Theme{Clocks, Rewinds, Lives, Deploys, Limits, Faults, Segments, Timers, Cancels, Uniques, Losses, Large}
@@ -187,7 +198,7 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 	if s.Canaries { // their steps are long
 		count = min(count, 20)
 	}
-	if disasters[only] != "" {
+	if disasters[only] != "" || extras[only] != nil {
 		count = 4
 	}
 	for range count {
@@ -195,7 +206,7 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 	}
 	steps = append(steps, step{read, r.Uint64()})
 	if s.RemoveAfter == 0 && !s.Canaries { // the model would not know which objects have expired, or which builds a backup needs
-		steps = withDisasters(r, steps, only)
+		steps = withExtras(r, withDisasters(r, steps, only), only)
 	}
 	return s, steps
 }
@@ -222,6 +233,17 @@ func withDisasters(r *rand.Rand, steps []step, only Theme) []step {
 	return steps
 }
 
+// withExtras inserts some into half of the cases, and into all that have such a theme.
+func withExtras(r *rand.Rand, steps []step, only Theme) []step {
+	if only == "" && r.IntN(2) == 0 {
+		only = pick(r, Births, Births, Windows)
+	}
+	for _, v := range extras[only] {
+		steps = slices.Insert(steps, 1+r.IntN(len(steps)), step{v, r.Uint64()})
+	}
+	return steps
+}
+
 // A Violation is something that the specification does not allow.
 type Violation struct{ Kind, Detail string }
 
@@ -231,6 +253,7 @@ type Finding struct {
 	Undecided string     // why the model has lost track, which ended the run
 	Calls     int
 	Counts    map[string]int // of what the case has reached
+	Allowed   Allowances
 
 	target   Target
 	seed     uint64

@@ -48,6 +48,7 @@ func (r *runner) query(ctx context.Context, n Node, o *object, at int64, how, in
 	if at != 0 {
 		r.Counts["answers"]++
 		r.countSegments("answers", at, o)
+		r.noteIndexed(o, index, g)
 	}
 	return g, nil
 }
@@ -107,23 +108,18 @@ func (r *runner) reads(at int64) (jobs []Job) {
 		jobs = append(jobs, func(ctx context.Context, n Node) {
 			began := r.now()
 			_, err := r.query(ctx, n, o, at, how, index)
-			if index != "" && err != nil && blamesIndex(err.Error(), index) {
-				r.Counts["refusals for an index"]++
+			if r.excusesIndex(err, o, index, at) {
 				return
 			}
 			if isMismatch(err) && (how == "local" && len(r.canaries) > 0 || index == markIndex && r.keysDiffer()) { // neither is handed over
 				r.Counts["queries that a canary refuses"]++
+				r.allow("a canary refuses a query that is not handed over")
 				return
 			}
 			r.refused(err, span{began, r.now()}, at, o)
 		})
 	}
 	return jobs
-}
-
-// blamesIndex reports whether an error says that an index, which only some builds have, cannot be read as of a time.
-func blamesIndex(text, index string) bool {
-	return strings.Contains(text, `index "`+index+`"`) || strings.Contains(text, "not ready")
 }
 
 // refused checks the error of a call that needs the past of some objects.
@@ -141,6 +137,7 @@ func (r *runner) refused(err error, call span, at int64, of ...*object) {
 	case r.calm(call):
 		r.failOn(of[0], "a read fails without a fault", "as of %s: %v", r.clock(at), err)
 	default:
+		r.allow("a read or rewind fails soon after a fault, or with a wrong clock")
 		r.note("  as of %s: %v", r.clock(at), err)
 	}
 }
@@ -157,15 +154,16 @@ func (r *runner) mayLack(text string, call span, at int64, of []*object) bool {
 	case strings.Contains(text, "in the future"):
 		return at+skew > call.from+int64(2*time.Second)
 	case strings.Contains(text, "index") && (r.seen&migratedRows != 0 || at-skew <= r.rebuilt): // a migration builds all indexes again
-		return true
+		return r.allow("an index is refused after a migration")
 	case strings.Contains(text, `"`+sideName+`"`) && at-skew <= r.sideDropped, strings.Contains(text, "other keys") && r.keysDiffer():
-		return true
-	case strings.Contains(text, "size limit"):
-		return r.settings.MaxBytes != 0
-	case r.settings.MaxBytes != 0 && strings.Contains(text, "more rows than could be kept"):
+		return r.allow("the side table is refused after it was dropped or got another key")
+	case strings.Contains(text, "size limit"), strings.Contains(text, "more rows than could be kept"):
+		return r.settings.MaxBytes != 0 && r.allow("history is missing in a case with a small size limit")
+	case at-skew < max(r.began, call.to-int64(r.settings.Keep)):
 		return true
 	}
-	return at-skew < max(r.began, call.to-int64(r.settings.Keep)) || slices.ContainsFunc(of, func(o *object) bool { return at-skew <= o.excused })
+	excused := slices.ContainsFunc(of, func(o *object) bool { return at-skew <= o.excused })
+	return excused && r.allow("history is missing after a drop, a full disk, a removal, a restore or a recovery")
 }
 
 func (r *runner) relation(source string) relation.Table {

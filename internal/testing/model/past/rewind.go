@@ -25,6 +25,7 @@ type rewinding struct {
 	selected []*object
 	targets  map[*object]*reading // nil for an object whose past cannot be read
 	real     span
+	beside   []*op // of a transaction that begins together with the rewind
 }
 
 // violates reports whether the rewind would give an object rows that violate a newer unique index.
@@ -38,6 +39,10 @@ func (r *runner) prepare(one *object, to int64) *rewinding {
 	if r.stranded != 0 {
 		o = view.RewindOptions{Type: typeName}
 	}
+	return r.prepareFor(o, to)
+}
+
+func (r *runner) prepareFor(o view.RewindOptions, to int64) *rewinding {
 	o.To, o.FireTimers = time.Unix(0, to), r.chance(30)
 	w := &rewinding{RewindOptions: o, selected: r.withPrefix(o.Name + o.Prefix), targets: make(map[*object]*reading)}
 	r.note("  %q to %s, firing timers: %t", o.Name+o.Prefix, r.clock(to), o.FireTimers)
@@ -68,7 +73,7 @@ func (r *runner) perform(w *rewinding) {
 		defer func() { r.rebuilt = r.now() }()
 	}
 	began := r.now()
-	done, calls := r.carryOut(w.RewindOptions, w.selected)
+	done, calls := r.carryOut(w)
 	w.real = span{began, r.now()}
 	r.rescue(done)
 	r.call(calls...)
@@ -132,20 +137,24 @@ func (r *runner) refusedRewind(w *rewinding, why string, of ...*object) {
 }
 
 // carryOut begins a rewind, and makes queries, commands and faults until it is over. It returns the commands, whose outcomes may be unknown.
-func (r *runner) carryOut(o view.RewindOptions, selected []*object) (status view.Rewind, calls []*call) {
-	// A rewind leaves out an object that is created after it has begun.
-	existing := slices.DeleteFunc(slices.Clone(selected), func(o *object) bool { return o.last().blank() })
+func (r *runner) carryOut(w *rewinding) (status view.Rewind, calls []*call) {
+	o, selected, called := w.RewindOptions, w.selected, w.selected
 	if r.stranded != 0 { // they take no commands if the rewind fails
-		existing = nil
+		called = nil
 	}
 	meddle := r.planMeddling(selected)
+	var waits []func()
+	if w.beside != nil {
+		calls = append(calls, r.newCall(w.beside...))
+		waits = append(waits, r.Start(r.jobOf(calls[0])))
+		r.Wait(time.Duration(r.Int64N(int64(pick(r.Rand, 2*time.Millisecond, 20*time.Millisecond)))))
+	}
 	err, began := errCrashed, r.now()
 	var begun view.Rewind
 	r.operate(func(ctx context.Context, n Node) { begun, err = n.Undoer.Begin(ctx, o, "model") })
 	if err != nil && !errors.Is(err, group.ErrNoHistory) && !errors.Is(err, group.ErrNoGroup) {
 		r.Wait(20 * time.Second) // it may still begin
 	}
-	var waits []func()
 	if r.chance(r.settings.Cancels) && err == nil {
 		waits = append(waits, r.cancel(begun.Began))
 	}
@@ -154,8 +163,8 @@ func (r *runner) carryOut(o view.RewindOptions, selected []*object) (status view
 	}
 	pause, faultAt := pick(r.Rand, 200*time.Microsecond, 3*time.Millisecond), r.IntN(12)
 	for round := 0; r.goesOn() && status.Stage != view.RewindOver; round++ {
-		if len(existing) > 0 && len(calls) < 4 && r.chance(30) {
-			calls = append(calls, r.anyCall(existing))
+		if len(called) > 0 && len(calls) < 4 && r.chance(30) {
+			calls = append(calls, r.anyCall(called))
 			waits = append(waits, r.Start(r.jobOf(calls[len(calls)-1])))
 		}
 		if r.settings.Faults && round == faultAt {
@@ -230,10 +239,14 @@ func (r *runner) rewound(w *rewinding, canceled bool) {
 			continue
 		}
 		r.countRewound(w, o, then, canceled)
-		places = append(places, o.add(then, "a rewind", real, 0))
-		o.last().timed = span{r.rewinds.undo + 1, r.rewinds.undo + 1}
+		mayBeNew := o.last().blank() && then.blank() // it can be created once all others are frozen
+		at := o.add(then, "a rewind", real, 0)
+		if o.last().timed = (span{r.rewinds.undo + 1, r.rewinds.undo + 1}); mayBeNew {
+			o.last().timed.from = min(r.rewinds.undo+1, r.onClocks(real).from)
+		}
+		places = append(places, at)
 		for _, e := range news[split:] {
-			if r.apply(o, e); !canceled {
+			if r.apply(o, e); !canceled && !mayBeNew {
 				real.to = min(real.to, o.last().real.to) // once one object takes a command, all are rewound
 			}
 			r.Counts["commands that a rewind has held up"]++

@@ -82,13 +82,13 @@ type runner struct {
 }
 
 func (f *Finding) run() {
-	f.Counts = make(map[string]int)
+	f.Counts, f.Allowed = make(map[string]int), make(Allowances)
 	r := &runner{Finding: f, ops: []*op{nil}, rollout: rollout{base: f.settings.First}}
 	for i := range r.programs {
 		r.programs[i] = newProgram(f.settings, r.base)
 	}
 	for _, name := range objectNames {
-		r.objects = append(r.objects, &object{name: name})
+		r.objects = append(r.objects, &object{name: name, indexed: make(map[string]int64)})
 		r.objects[len(r.objects)-1].add(contents{}, "nothing", span{}, 0)
 	}
 	types := func(node int) []group.Type { return []group.Type{r.programs[node].Type} }
@@ -142,12 +142,6 @@ func (r *runner) note(format string, args ...any) {
 func (r *runner) fail(kind, format string, args ...any) {
 	if r.Violation == nil && r.Undecided == "" {
 		r.Violation = &Violation{kind, fmt.Sprintf(format, args...)}
-	}
-}
-
-func (r *runner) giveUp(why string) {
-	if r.goesOn() {
-		r.Undecided = why
 	}
 }
 
@@ -219,6 +213,12 @@ func (r *runner) do(v verb) {
 		r.restore(o)
 	case drop:
 		r.drop(o)
+	case addEmpty:
+		r.addEmpty(o)
+	case payNewborn:
+		r.payNewborn(o)
+	case shorten:
+		r.shorten()
 	case age:
 		r.age()
 	case churn:

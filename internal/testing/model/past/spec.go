@@ -151,6 +151,8 @@ type object struct {
 	excused int64
 	// erased is the first version that reads may show since its history was dropped.
 	erased int
+	// indexed has a time for which each index has answered, see indexWasReady.
+	indexed map[string]int64
 }
 
 func (o *object) last() *version { return o.versions[len(o.versions)-1] }
