@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"time"
 
@@ -29,6 +30,8 @@ type app struct {
 	width                                int // columns of the terminal; 0: unknown
 	env                                  func(string) string
 	poll                                 time.Duration // interval between two requests while waiting
+	// dial connects to a node. Only tests set it.
+	dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	addr, output  string
 	noHeaders     bool
@@ -60,7 +63,7 @@ func (a *app) client() (*httpapi.Client, error) {
 	}
 	addr := cmp.Or(a.addr, a.env("FLEET_ADDR"), httpapi.DefaultAddr)
 	var err error
-	o := httpapi.ClientOptions{Token: strings.TrimSpace(a.env("FLEET_TOKEN"))}
+	o := httpapi.ClientOptions{Token: strings.TrimSpace(a.env("FLEET_TOKEN")), Dial: a.dial}
 	if a.tokenFile == "" && o.Token == "" {
 		a.tokenFile = a.env("FLEET_TOKEN_FILE")
 	}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/operator"
+	"github.com/raftfleet/raftfleet/internal/testing/seed"
+	"github.com/raftfleet/raftfleet/internal/testing/tuning"
+)
+
+var (
+	searchFor = flag.Duration("for", 0, "TestHazard350: run new seeds for this long, starting with RAFTFLEET_SEED")
+	onlySeed  = flag.Uint64("seed", 0, "TestHazard350: run only this seed")
+)
+
+// fixedSeeds are quick ones.
+var fixedSeeds = []uint64{6}
+
+func runInProcess(ctx context.Context, c operator.Command) operator.Result {
+	var out, errs strings.Builder
+	env := func(name string) string { return c.Env[name] }
+	code := execute(ctx, &app{in: strings.NewReader(""), out: &out, errs: &errs, env: env, dial: c.Dial, poll: 50 * time.Millisecond}, c.Args)
+	return operator.Result{Code: code, Out: out.String(), Errors: errs.String()}
+}
+
+func TestHazard350_CommandsDoWhatTheyPrint(t *testing.T) {
+	t.Parallel()
+	tally := make(operator.Tally)
+	run := func(seed uint64) {
+		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { operator.Run(t, seed, runInProcess, tally) }) {
+			t.Errorf("to repeat it: go test ./cmd/fleetctl -run TestHazard350_ -seed %d -count 20 -failfast", seed)
+		}
+	}
+	switch {
+	case *onlySeed != 0:
+		run(*onlySeed)
+	case *searchFor > 0:
+		for next, end := seed.Of(t), time.Now().Add(*searchFor); time.Now().Before(end); next++ {
+			run(next)
+		}
+	default:
+		for _, fixed := range fixedSeeds {
+			run(fixed)
+		}
+		for more := range tuning.Runs[uint64](0, 50) {
+			run(1000 + more)
+		}
+	}
+	t.Logf("counts:\n%v", tally)
+	if err := tally.Check(); err != nil {
+		t.Error(err)
+	}
+}
