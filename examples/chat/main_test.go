@@ -80,12 +80,13 @@ func TestAUserGoesWithHerPosts(t *testing.T) {
 
 // A service is three processes.
 type service struct {
-	t           *testing.T
-	dir         string
-	web, gossip [3]string
-	running     [3]*exec.Cmd
-	turn        atomic.Uint32
-	released    string // the program of the build "released"
+	t                  *testing.T
+	dir                string
+	web, gossip, admin [3]string
+	running            [3]*exec.Cmd
+	turn               atomic.Uint32
+	released           string             // the program of the build "released"
+	between            func(restarts int) // runs before each restart and after the last one
 }
 
 func (s *service) start(i int, build string) {
@@ -93,7 +94,8 @@ func (s *service) start(i int, build string) {
 	if build == "released" {
 		program = s.released
 	}
-	cmd := exec.Command(program, "-data", filepath.Join(s.dir, fmt.Sprint(i)), "-export", s.dir, "-http", s.web[i], "-gossip", s.gossip[i], "-join", strings.Join(s.gossip[:], ","))
+	cmd := exec.Command(program, "-data", filepath.Join(s.dir, fmt.Sprint(i)), "-export", s.dir, "-http", s.web[i], "-admin", s.admin[i],
+		"-gossip", s.gossip[i], "-join", strings.Join(s.gossip[:], ","))
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "CHAT_BUILD="+build), s.t.Output(), s.t.Output()
 	_, err := cmd.StdinPipe()
 	if err = errors.Join(err, cmd.Start()); err != nil {
@@ -195,16 +197,24 @@ func (s *service) readExport(into *copyOfChannel) {
 // While users post and edit, each process is killed and comes back with a build that adds an index. Then all are killed at once.
 func TestNothingIsLostOrRepeated(t *testing.T) {
 	integration.Only(t)
-	s := &service{t: t, dir: t.TempDir()}
+	s := &service{t: t, dir: t.TempDir(), between: func(int) {}}
 	s.chat("first", "", 600, []restart{{"next", []int{0}}, {"next", []int{1}}, {"next", []int{2}}, {"next", []int{0, 1, 2}}})
 }
 
 // The processes are upgraded from the real program of the last release while users post, a follower listens and the consumer exports.
 // One process goes back before the last one is upgraded. The posts are so long that their rows move to the disk on the way.
+// Channels keep history, and an operator reads their past and rewinds one of them at each stage.
 func TestTheChatIsUpgradedFromTheLastRelease(t *testing.T) {
 	integration.Only(t)
 	known := releases.All(t)
 	s := &service{t: t, dir: t.TempDir(), released: known[len(known)-1].Build(t, "./examples/chat")}
+	o := &operator{service: s}
+	s.between = func(restarts int) {
+		if restarts == 0 {
+			o.keepHistory()
+		}
+		o.round(restarts)
+	}
 	s.chat("released", strings.Repeat("x", 10_000), 100, []restart{
 		{"first", []int{0}}, {"released", []int{1, 2}}, {"first", []int{1}}, {"released", []int{0}}, {"first", []int{0}},
 		{"first", []int{2}}, {"first", []int{0, 1, 2}},
@@ -225,7 +235,7 @@ type restart struct {
 func (s *service) chat(firstBuild, padding string, changes uint64, restarts []restart) {
 	t := s.t
 	for i := range 3 {
-		s.web[i], s.gossip[i] = ports.ForTest(t), ports.ForTest(t)
+		s.web[i], s.gossip[i], s.admin[i] = ports.ForTest(t), ports.ForTest(t), ports.ForTest(t)
 	}
 	for i := range 3 {
 		s.start(i, firstBuild)
@@ -251,9 +261,14 @@ func (s *service) chat(firstBuild, padding string, changes uint64, restarts []re
 	live, exported := &copyOfChannel{posts: map[uint64]Post{}}, &copyOfChannel{posts: map[uint64]Post{}}
 	following, stop := context.WithCancel(t.Context())
 	follower.Go(func() { s.follow(following, live) })
-	for _, r := range restarts {
+	defer func() { // also if between fails
+		enough.Store(true)
+		stop()
+	}()
+	for n, r := range restarts {
 		before := total.Load()
 		s.await(func() bool { return total.Load() > before+changes })
+		s.between(n)
 		for _, i := range r.victims {
 			s.kill(i)
 		}
@@ -261,6 +276,7 @@ func (s *service) chat(firstBuild, padding string, changes uint64, restarts []re
 			s.start(i, r.build)
 		}
 	}
+	s.between(len(restarts))
 	enough.Store(true)
 	writers.Wait()
 	call[bool](s, "DELETE", "/users/u0")
