@@ -60,7 +60,7 @@ func (OS) Space(dir string) (total, free int64, err error) {
 		}
 		dir = up
 	}
-	return int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize), err
+	return int64(s.Blocks) * blockBytes(&s), int64(s.Bavail) * blockBytes(&s), err
 }
 
 // SyncDir implements FS.

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -62,3 +63,6 @@ func (f osFile) reserve(from, n int64) {
 	for fallocate(int(f.Fd()), 0, from, n) == unix.EINTR {
 	}
 }
+
+// blockBytes returns the unit in which statfs counts blocks. Bsize is only the best size for a write, and can be far larger, as on virtiofs.
+func blockBytes(s *unix.Statfs_t) int64 { return int64(cmp.Or(s.Frsize, s.Bsize)) }

@@ -49,3 +49,10 @@ func TestFailedAllocationTakesNoSpace(t *testing.T) {
 		}
 	}
 }
+
+// Docker Desktop's mounts report these sizes.
+func TestBlocksAreCountedInFragments(t *testing.T) {
+	if got := blockBytes(&unix.Statfs_t{Bsize: 1 << 20, Frsize: 4096}); got != 4096 {
+		t.Errorf("a block has %d bytes", got)
+	}
+}
