@@ -13,7 +13,7 @@ import (
 const abandonedAfter = 24 * time.Hour
 
 func (s *Store) abort(ctx context.Context, key, id string) error {
-	return s.retry(ctx, func() error { return removed(s.client.AbortMultipartUpload(ctx, s.bucket, key, id)) })
+	return s.retry(ctx, func() error { return removed(s.client().AbortMultipartUpload(ctx, s.bucket, key, id)) })
 }
 
 // Clean removes the parts of interrupted uploads into the folder: of the names for which abandoned returns true, and of all names that
@@ -24,7 +24,7 @@ func (s *Store) Clean(ctx context.Context, abandoned func(name string) bool) err
 	for page := (minio.ListMultipartUploadsResult{IsTruncated: true}); page.IsTruncated; {
 		key, id := page.NextKeyMarker, page.NextUploadIDMarker
 		if err := s.retry(ctx, func() (err error) {
-			page, err = s.client.ListMultipartUploads(ctx, s.bucket, s.prefix, key, id, "", 1000)
+			page, err = s.client().ListMultipartUploads(ctx, s.bucket, s.prefix, key, id, "", 1000)
 			return err
 		}); err != nil {
 			return s.explain(operation, "", err)
@@ -47,7 +47,7 @@ func (s *Store) idle(ctx context.Context, u minio.ObjectMultipartInfo) bool {
 	for page := (minio.ListObjectPartsResult{IsTruncated: true}); page.IsTruncated && time.Since(last) > abandonedAfter; {
 		after := page.NextPartNumberMarker
 		err := s.retry(ctx, func() (err error) {
-			page, err = s.client.ListObjectParts(ctx, s.bucket, u.Key, u.UploadID, after, 1000)
+			page, err = s.client().ListObjectParts(ctx, s.bucket, u.Key, u.UploadID, after, 1000)
 			return err
 		})
 		if err != nil || page.IsTruncated && page.NextPartNumberMarker <= after {

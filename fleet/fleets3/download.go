@@ -35,7 +35,7 @@ func (d *download) connect() error {
 	if d.offset > 0 {
 		o.SetRange(d.offset, 0) // the range is valid
 	}
-	body, rest, header, err := d.store.client.GetObject(d.ctx, d.store.bucket, d.store.prefix+d.name, o)
+	body, rest, header, err := d.store.client().GetObject(d.ctx, d.store.bucket, d.store.prefix+d.name, o)
 	switch {
 	case err != nil:
 		return err

@@ -28,7 +28,7 @@ const leastAttempts = 4
 
 // retry repeats a request while that can help, with exponential backoff.
 func (s *Store) retry(ctx context.Context, request func() error) error {
-	err := request()
+	err := s.inRegion(request)
 	end := time.Now().Add(s.retryFor)
 	for attempts, pause := 1, 50*time.Millisecond; err != nil && ctx.Err() == nil; attempts, pause = attempts+1, min(2*pause, 3*time.Second) {
 		if s.awaitsKeys(err) {
@@ -42,7 +42,7 @@ func (s *Store) retry(ctx context.Context, request func() error) error {
 		if stopped := scheduler.Sleep(ctx, scheduler.System, pause/2+rand.N(pause)); stopped != nil {
 			return fmt.Errorf("%w; last: %v", stopped, err)
 		}
-		err = request()
+		err = s.inRegion(request)
 	}
 	if err == nil {
 		s.accepted.Store(true)

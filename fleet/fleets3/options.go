@@ -16,7 +16,7 @@ import (
 type Options struct {
 	// Endpoint is the URL of the server, such as https://s3.example.com:9000. Default: Amazon S3.
 	Endpoint string
-	// Region is that of the bucket. By default the server is asked.
+	// Region is that of the bucket. By default the server is asked, which needs no permission.
 	Region string
 	// AccessKey and SecretKey sign the requests. Temporary keys also have a SessionToken.
 	AccessKey, SecretKey, SessionToken string

@@ -36,7 +36,10 @@ type Store struct {
 	partMiB   int    // 0 if it follows the memory limit
 	retryFor  time.Duration
 	transport *transport
-	client    *minio.Core
+
+	options  Options
+	guessing *minio.Core // the first client. It guesses the region if the options have none and the server does not tell it
+	current  atomic.Pointer[minio.Core]
 
 	keys     *credentials.Credentials
 	file     *credentialsFile // or nil
@@ -71,15 +74,16 @@ func New(location string, o Options) (*Store, error) {
 	s := &Store{
 		bucket: parts[0], prefix: strings.Join(append(parts[1:], ""), "/"), partMiB: o.PartMiB,
 		retryFor: cmp.Or(o.RetryFor, time.Minute), transport: newTransport(cmp.Or(o.StallTimeout, 20*time.Second)),
-		rotates: o.InstanceCredentials || o.CredentialsFile != "",
+		options: o, rotates: o.InstanceCredentials || o.CredentialsFile != "",
 	}
 	var err error
 	if s.keys, s.file, err = o.credentials(); err != nil {
 		return nil, err
 	}
-	if s.client, err = o.client(s.keys, s.transport); err != nil {
+	if s.guessing, err = o.client(s.keys, s.transport); err != nil {
 		return nil, err
 	}
+	s.current.Store(s.guessing)
 	return s, nil
 }
 
@@ -131,7 +135,7 @@ func (l *listing) advance(ctx context.Context) error {
 		o.StartAfter = l.last
 	}
 	before, entries := len(l.seen), 0
-	for entry := range l.store.client.ListObjectsIter(ctx, l.store.bucket, o) {
+	for entry := range l.store.client().ListObjectsIter(ctx, l.store.bucket, o) {
 		switch entries++; {
 		case unsupported(entry.Err) && !l.legacy:
 			l.legacy = true
@@ -161,7 +165,7 @@ func (s *Store) nameOf(key string) (name string, inFolder bool) {
 // Remove removes an object, if it exists.
 func (s *Store) Remove(ctx context.Context, name string) error {
 	return s.explain("remove", name, s.retry(ctx, func() error {
-		return removed(s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
+		return removed(s.client().RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
 	}))
 }
 

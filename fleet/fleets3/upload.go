@@ -53,14 +53,18 @@ func (s *Store) Write(ctx context.Context, name string, write func(io.Writer) er
 		ctx: ctx, store: s, name: name, key: s.prefix + name, writer: rand.Text(), partBytes: s.partBytes(),
 		filling: new(part), sending: new(part), moved: make(chan struct{}, 1),
 	}
-	if _, err := u.stat(); err == nil {
+	_, err = u.stat()
+	if s.findRegion(ctx, err) {
+		_, err = u.stat()
+	}
+	if err == nil {
 		return s.explain("write", name, fs.ErrExist)
 	} else if answer(err).StatusCode/100 != 4 { // the next request tells more than HEAD can, and the keys may only allow to write
 		return s.explain("write", name, err)
 	}
 	if err := s.retry(ctx, func() (err error) {
 		o := minio.PutObjectOptions{ContentType: "application/octet-stream", UserMetadata: map[string]string{writerHeader: u.writer}}
-		u.id, err = s.client.NewMultipartUpload(ctx, s.bucket, u.key, o)
+		u.id, err = s.client().NewMultipartUpload(ctx, s.bucket, u.key, o)
 		return err
 	}); err != nil {
 		return s.explain("write", name, err)
@@ -163,7 +167,7 @@ func (u *upload) sendPart() error {
 			}
 		}}
 		defer body.detach()
-		done, err := s.client.PutObjectPart(requestOptions{stall: stall}.in(u.ctx), s.bucket, u.key, u.id, len(u.parts)+1, body, size, checksums)
+		done, err := s.client().PutObjectPart(requestOptions{stall: stall}.in(u.ctx), s.bucket, u.key, u.id, len(u.parts)+1, body, size, checksums)
 		if errors.Is(err, errStalled) { // the part may be on its way through the buffers of a proxy
 			stall *= 2
 		}
@@ -202,7 +206,7 @@ func (j *join) attempt() error {
 		o.SetMatchETagExcept("*")
 	}
 	s := j.store
-	_, err := s.client.CompleteMultipartUpload(requestOptions{stall: j.stall}.in(j.ctx), s.bucket, j.key, j.id, j.parts, o)
+	_, err := s.client().CompleteMultipartUpload(requestOptions{stall: j.stall}.in(j.ctx), s.bucket, j.key, j.id, j.parts, o)
 	if err == nil {
 		return nil
 	}
@@ -210,7 +214,7 @@ func (j *join) attempt() error {
 		j.stall *= 2
 	}
 	j.unanswered = j.unanswered || transient(err)
-	there, absent := s.client.StatObject(j.ctx, s.bucket, j.key, minio.StatObjectOptions{})
+	there, absent := s.client().StatObject(j.ctx, s.bucket, j.key, minio.StatObjectOptions{})
 	switch a, writer := answer(err), there.Metadata.Get(writerHeader); {
 	case absent == nil && (writer == j.writer || writer == "" && j.unanswered && there.Size == j.size): // some gateways drop metadata
 		return nil
@@ -227,7 +231,7 @@ func (j *join) attempt() error {
 
 func (u *upload) stat() (there minio.ObjectInfo, err error) {
 	err = u.store.retry(u.ctx, func() (err error) {
-		there, err = u.store.client.StatObject(u.ctx, u.store.bucket, u.key, minio.StatObjectOptions{})
+		there, err = u.store.client().StatObject(u.ctx, u.store.bucket, u.key, minio.StatObjectOptions{})
 		return err
 	})
 	return there, err
