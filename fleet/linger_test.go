@@ -73,13 +73,8 @@ func TestTheNameOfAGroupThatLingersCanBeAddedAgain(t *testing.T) {
 		if err := next.add(); err != nil {
 			t.Fatalf("group %d: %v", i, err)
 		}
-		// Another node may still send to the replaced group. If that is deleted before it answers, the outcome is unknown.
 		add := func(node, coins int, opts ...group.CallOption) (int, error) {
-			got, err := next.jars.add.Call(ctx, f.Node(node), "jar", coins, opts...)
-			if errors.Is(err, group.ErrNoGroup) && group.OutcomeOf(err) == group.Unknown {
-				return next.jars.add.Call(ctx, f.Node(node), "jar", coins, opts...)
-			}
-			return got, err
+			return next.jars.add.Call(ctx, f.Node(node), "jar", coins, opts...)
 		}
 		if got, err := add(1, 0); got != next.coins || err != nil {
 			t.Fatalf("group %d begins with %d coins: %v", i, got, err)
