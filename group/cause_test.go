@@ -2,14 +2,23 @@ package group
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/base/quote"
 )
 
 func TestARegisteredErrorIsFoundAmongContextAndDetails(t *testing.T) {
 	poor, closed := errors.New("poor"), errors.New("closed")
-	d := Define("wallet", func() *int { return new(int) }).Errors(poor, closed)
+	reserved := errors.New(`"x" is reserved`)
+	d := Define("wallet", func() *int { return new(int) }).Errors(poor, closed, reserved)
 	for text, want := range map[string]error{
 		"poor": poor, "pay: poor": poor, "poor: need 5": poor, "pay: poor: need 5": poor, "closed: poor": poor, "too poor": nil, "poorly: need 5": nil,
+		`title "poor"`: nil, `title "a: poor"`: nil, `title "a: poor: b" is odd`: nil, `title"a: poor: b"`: nil, "title `a: poor: b`": nil,
+		`"a\": poor: b"`: nil, `"a": poor: "b"`: poor, `"a\\": poor: b`: poor, `"a: closed: b": poor: c`: poor, `no room for "b": "b" is full: x`: nil,
+		`a 5" disk: poor: a 3" disk`: poor, `a 5" disk "a: poor: b"`: nil, `stray" mark: poor: in "a"`: poor, `stray" mark "a: poor: b"`: nil,
+		`an open " mark: poor: b`: poor, `open: "x" is reserved: twice`: reserved, `open "a: \"x\" is reserved: b"`: nil,
 	} {
 		if got := d.sentinelOf(text); got != want {
 			t.Errorf("%q stands for %v, want %v", text, got, want)
@@ -24,4 +33,24 @@ func TestAReplyMatchesErrorsAsInRelease3(t *testing.T) {
 			t.Errorf("%q: %t", text, got)
 		}
 	}
+}
+
+// Whatever a user types, it is no registered error once it is quoted, and it hides none that stands beside it.
+func FuzzQuotedTextIsNoRegisteredError(f *testing.F) {
+	for _, typed := range []string{"poor", "a: poor: b", `": poor: "`, `\`, "`: poor: `", "\n: poor: ", strings.Repeat(`": poor: `, 9000)} {
+		f.Add(typed)
+	}
+	poor := errors.New("poor")
+	d := Define("wallet", func() *int { return new(int) }).Errors(poor)
+	f.Fuzz(func(t *testing.T, typed string) {
+		for _, format := range []string{"%q", "title %+q is odd", "title=%#q: odd", `5" title %q and %[1]q`} {
+			quoted := fmt.Sprintf(format, typed)
+			if text := quote.Shorten(quoted, 64<<10); d.sentinelOf(text) != nil {
+				t.Errorf("%.200s matches", text)
+			}
+			if text := quote.Shorten(quoted+": poor: need 5", 64<<10); d.sentinelOf(text) != poor {
+				t.Errorf("%.200s does not match", text)
+			}
+		}
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -115,7 +114,8 @@ func Define[S any](name string, new func() *S) *Definition[S] {
 
 // Errors registers errors that operations return, so that errors.Is finds them in what the caller gets. An error is
 // recognized however the operation has wrapped or joined it. It is also recognized by its text alone, if that stands between colons, as in
-// fmt.Errorf("context: %v: details", err). Errors panics for a text that is empty or registered already. It returns d.
+// fmt.Errorf("context: %v: details", err). Text that is quoted with %q never counts.
+// Errors panics for a text that is empty or registered already. It returns d.
 func (d *Definition[S]) Errors(sentinels ...error) *Definition[S] {
 	d.mustBeOpen()
 	for _, e := range sentinels {
@@ -129,25 +129,6 @@ func (d *Definition[S]) Errors(sentinels ...error) *Definition[S] {
 	slices.SortStableFunc(d.sentinels, func(a, b error) int { return len(b.Error()) - len(a.Error()) })
 	return d
 }
-
-// sentinelOf returns the registered error that a text stands for, or nil.
-func (d *Definition[S]) sentinelOf(text string) error {
-	for _, matches := range [...]func(text, cause string) bool{endsWithCause, hasCause} {
-		for _, e := range d.sentinels {
-			if matches(text, e.Error()) {
-				return e
-			}
-		}
-	}
-	return nil
-}
-
-func endsWithCause(text, cause string) bool {
-	return text == cause || strings.HasSuffix(text, ": "+cause)
-}
-
-// hasCause reports whether the text of a cause is one of the parts of a text that colons separate.
-func hasCause(text, cause string) bool { return strings.Contains(": "+text+": ", ": "+cause+": ") }
 
 // TypeName implements [Type].
 func (d *Definition[S]) TypeName() string { return d.name }
