@@ -118,3 +118,45 @@ func TestDoctorShowsAChangedKeyThatOnlyTheBackgroundCheckFinds(t *testing.T) {
 		expect(1, nil)
 	})
 }
+
+func TestDoctorShowsRowsThatTheBuildCannotRead(t *testing.T) {
+	type state = struct{ Puts int }
+	type renamed struct {
+		Seq    int
+		Writer string
+	}
+	old, next := newForum(), bareForum()
+	posts := group.Table(next, "posts", func(p renamed) int { return p.Seq })
+	group.Changes(next, "changes", posts)
+	get := func(m group.Meta, _ *state) (string, error) {
+		p, _, err := posts.In(m).Get(1)
+		if err != nil {
+			return "", fmt.Errorf("secret: %v", err)
+		}
+		return p.Writer, nil
+	}
+	command := group.Command0WithMeta(next, "command", get)
+	query := group.Query0WithMeta(next, "query", func(m group.Meta, _ *state) (renamed, error) {
+		p, _, err := posts.In(m).Get(1)
+		return p, err
+	})
+	for name, call := range map[string]func(context.Context, group.Caller) error{
+		"command": func(ctx context.Context, c group.Caller) error { _, err := command.Call(ctx, c, "f"); return err },
+		"query":   func(ctx context.Context, c group.Caller) error { _, err := query.Call(ctx, c, "f"); return err },
+	} {
+		t.Run(name, func(t *testing.T) {
+			fleettest.Synctest(t, func(t *testing.T) {
+				f := fleettest.Start(t, 1, old.Definition)
+				old.put(t, f.Node(0), 1, "secret")
+				f.Deploy(0, next)
+				if err := call(t.Context(), f.Node(0)); !errors.Is(err, group.ErrStateMismatch) {
+					t.Fatal(err)
+				}
+				expectProblems(t, f.Node(0), "state_mismatch")
+				f.Deploy(0, old.Definition)
+				old.put(t, f.Node(0), 1, "secret")
+				expectProblems(t, f.Node(0))
+			})
+		})
+	}
+}

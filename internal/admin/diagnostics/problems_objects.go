@@ -26,6 +26,9 @@ func (in *Inspector) troubleProblems(only string) (out []view.Problem) {
 		case trouble.StateMismatch:
 			p.Kind, p.Reason = "state_mismatch", fmt.Sprintf("node %s refuses its calls, and nothing is lost: %s", in.name(), firstLine(t.Detail))
 			p.Remedy = "deploy a build that fits the stored state; see docs/guides/schema-changes.md"
+		case trouble.RowsUnreadable:
+			p.Kind, p.Reason = "state_mismatch", fmt.Sprintf("node %s refuses the calls that use some of its rows, and nothing is lost: %s", in.name(), firstLine(t.Detail))
+			p.Remedy = "deploy a build that fits the stored rows; see docs/guides/schema-changes.md. Without a deploy, this clears an hour after the last such call"
 		case trouble.KeyChanged:
 			p.Kind, p.Reason = "key_changed", fmt.Sprintf("node %s refuses the calls that use one of its tables: %s", in.name(), firstLine(t.Detail))
 			p.Remedy = "deploy a build whose key functions match the stored rows; see docs/guides/schema-changes.md"

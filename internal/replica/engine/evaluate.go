@@ -129,7 +129,10 @@ func (q *proposalQueue) evaluated(m *member, e *evaluation, done *rsm.Evaluation
 		return
 	}
 	for _, run := range done.Runs {
-		m.applier.LogPanic(run.Err)
+		if run.Err != nil {
+			m.applier.LogPanic(run.Err)
+			m.host.troubles.NoteUnreadable(&m.spec, run.Err, m.host.exec.Monotonic())
+		}
 	}
 	m.traffic.Add(m.loop.now(), done.Items, 0)
 	n := done.Items

@@ -339,4 +339,4 @@ func (m *member) measured(now int64) traffic.Load {
 func (h *Reports) SlowestCalls(limit int) []timing.Operation { return h.appliers.Timing.Slowest(limit) }
 
 // Troubles returns the troubles of this node's members by kind and group, at most 1000 of each kind.
-func (h *Reports) Troubles() []trouble.Trouble { return h.troubles.All() }
+func (h *Reports) Troubles() []trouble.Trouble { return h.troubles.All(h.exec.Monotonic()) }

@@ -28,6 +28,11 @@ type Elsewhere struct {
 
 func (e *Elsewhere) Unwrap() error { return e.error }
 
+// An Unreadable is the ErrMismatch of stored rows that this build cannot read, or cannot replace without losing fields.
+type Unreadable struct{ error }
+
+func (e *Unreadable) Unwrap() error { return e.error }
+
 // mismatch returns an ErrMismatch that a build with a mark would not have.
 func mismatch(table, mark, detail string) *Elsewhere {
 	return &Elsewhere{error: fmt.Errorf("table %q: %s: %w", table, detail, ErrMismatch), Table: table, Mark: mark}

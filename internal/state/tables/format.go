@@ -142,12 +142,16 @@ func (f *Format[R]) Decode(b []byte) (row R, extra Extra, err error) {
 	}
 	switch version := int(b[0]); {
 	case version == f.Version:
-		return decode[R](&f.Form, b)
+		row, extra, err = decode[R](&f.Form, b)
 	case f.migrations[version] != nil:
-		return f.migrations[version](b)
+		row, extra, err = f.migrations[version](b)
 	default:
-		return row, extra, mismatch(f.table, versionMark(version), fmt.Sprintf("a row has version %d: run a build that reads it, or add a migration from that version", version))
+		err = mismatch(f.table, versionMark(version), fmt.Sprintf("a row has version %d: run a build that reads it, or add a migration from that version", version))
 	}
+	if err != nil {
+		err = &Unreadable{err}
+	}
+	return row, extra, err
 }
 
 // DecodeWhole is Decode, but fails if the row has a field that this build neither has nor declares as dropped.

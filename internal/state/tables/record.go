@@ -125,7 +125,7 @@ func (t *Table) record(from rows.Reader) (*record, error) {
 		return nil, err
 	}
 	if r.KeyShape != t.KeyShape {
-		return nil, mismatch(t.Name, keyMark(r.KeyShape), fmt.Sprintf("its key is (%s), and (%s) in this build: a key cannot change, so copy the rows to a table of another name", r.KeyShape, t.KeyShape))
+		return nil, &Unreadable{mismatch(t.Name, keyMark(r.KeyShape), fmt.Sprintf("its key is (%s), and (%s) in this build: a key cannot change, so copy the rows to a table of another name", r.KeyShape, t.KeyShape))}
 	}
 	t.last.Store(&decodedRecord{b, r})
 	return r, nil

@@ -22,7 +22,7 @@ func (tx *Tx) Put(t *Table, key []byte, insert bool, encode func(carried *codec.
 			}
 		}
 		if was.ReadOnly != nil {
-			return was.ReadOnly
+			return &Unreadable{was.ReadOnly}
 		}
 		carried, err := tx.carried(t, was.Extra)
 		if err != nil {

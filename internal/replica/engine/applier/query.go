@@ -139,6 +139,9 @@ func (qs *Queries) answer(ctx context.Context, q []byte) ([]byte, error) {
 	if qs.a.state.IsObject() {
 		qs.a.reportDrift()
 		qs.a.LogPanic(err)
+		if _, asOf := typedef.CutAsOf(q); err != nil && asOf == 0 {
+			qs.a.node.Troubles.NoteUnreadable(qs.a.spec, err, qs.a.node.Exec.Monotonic())
+		}
 	}
 	return result, err
 }

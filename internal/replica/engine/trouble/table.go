@@ -35,6 +35,8 @@ const (
 	FieldsDropped
 	// KeyChanged: the build gives stored rows other keys, so that their table refuses calls.
 	KeyChanged
+	// RowsUnreadable: a call has failed at stored rows that do not fit the type.
+	RowsUnreadable
 	troubleKinds
 )
 
@@ -44,7 +46,7 @@ const maxTroubles = 1000
 // Table has the troubles of one node. The zero value is empty.
 type Table struct {
 	mu     sync.Mutex
-	byKind [troubleKinds]map[ident.GroupID]Trouble
+	byKind [troubleKinds]map[ident.GroupID]entry
 	any    atomic.Bool // there has been one
 
 	refused      map[ident.GroupID]LateTimer // the last timer of each group that was refused often
@@ -55,22 +57,32 @@ type Table struct {
 	findings map[ident.GroupID][]Finding
 }
 
+// An entry is a Trouble in the table.
+type entry struct {
+	group, typeName, detail string
+	until                   int64 // monotonic; 0 if it lasts until Set ends it
+}
+
 // Set records a member's trouble, or its end if detail is empty.
 func (t *Table) Set(spec *durable.Spec, kind Kind, detail string) {
-	if detail == "" && !t.any.Load() {
-		return
+	if detail != "" || t.any.Load() {
+		t.set(spec, kind, entry{detail: detail})
 	}
+}
+
+func (t *Table) set(spec *durable.Spec, kind Kind, e entry) {
 	t.any.Store(true)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.byKind[kind], spec.Group)
-	if detail == "" || len(t.byKind[kind]) == maxTroubles {
+	if e.detail == "" || len(t.byKind[kind]) == maxTroubles {
 		return
 	}
 	if t.byKind[kind] == nil {
-		t.byKind[kind] = make(map[ident.GroupID]Trouble)
+		t.byKind[kind] = make(map[ident.GroupID]entry)
 	}
-	t.byKind[kind][spec.Group] = Trouble{kind, spec.Name, spec.Type, detail}
+	e.group, e.typeName = spec.Name, spec.Type
+	t.byKind[kind][spec.Group] = e
 }
 
 // Any reports whether there has ever been a trouble.
@@ -87,11 +99,14 @@ func (t *Table) Forget(g ident.GroupID) {
 }
 
 // All returns the troubles of this node's members by kind and group, at most 1000 of each kind.
-func (t *Table) All() (all []Trouble) {
+func (t *Table) All(now int64) (all []Trouble) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, some := range t.byKind {
-		all = append(all, slices.SortedFunc(maps.Values(some), func(a, b Trouble) int { return strings.Compare(a.Group, b.Group) })...)
+	for kind, some := range t.byKind {
+		maps.DeleteFunc(some, func(_ ident.GroupID, e entry) bool { return e.until != 0 && e.until < now })
+		for _, e := range slices.SortedFunc(maps.Values(some), func(a, b entry) int { return strings.Compare(a.group, b.group) }) {
+			all = append(all, Trouble{Kind(kind), e.group, e.typeName, e.detail})
+		}
 	}
 	return all
 }
