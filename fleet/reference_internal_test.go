@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/node/adminapi"
 	"github.com/raftfleet/raftfleet/internal/routing/failurerate"
 	"github.com/raftfleet/raftfleet/internal/testing/documents"
@@ -229,7 +230,7 @@ func TestReferenceOfErrors(t *testing.T) {
 	}
 	for _, d := range errorsOfOperations {
 		described[d.name] = d.meaning
-		e := adminapi.Classify(errors.Join(&group.MachineError{}, d.err))
+		e := adminapi.Classify(errorid.Attach(&group.MachineError{}, errorid.Of(errors.Join(d.err, errorid.ErrUnapplied))))
 		operations = append(operations, []string{
 			documents.Code(d.name), strconv.Itoa(e.Status), documents.Code(e.Code), documents.Code(e.Outcome), d.retry, d.meaning,
 		})

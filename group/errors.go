@@ -114,33 +114,25 @@ func (o Outcome) String() string {
 	}
 }
 
-// OutcomeOf returns what happened to a command whose call returned err. For nil it is Final.
+// OutcomeOf returns what happened to a command whose call returned err. For nil it is Final. [IsTemporary] tells whether to retry.
 func OutcomeOf(err error) Outcome {
 	var call *CallError
 	var machine *MachineError
 	var other interface{ Outcome() Outcome } // errors of the engine have this method
-	isAny := func(targets ...error) bool {
-		for _, e := range targets {
-			if errors.Is(err, e) {
-				return true
-			}
-		}
-		return false
-	}
 	switch {
 	case err == nil:
 		return Final
 	case errors.As(err, &call):
 		return call.Outcome
-	case isAny(context.Canceled, context.DeadlineExceeded):
+	case matchesAny(err, context.Canceled, context.DeadlineExceeded):
 		return Unknown
 	case errors.As(err, &machine):
 		return Final
 	case errors.As(err, &other):
 		return other.Outcome()
-	case isAny(ErrOverloaded, ErrTooManySessions, ErrTooManyGroups, ErrTooManyKeys, ErrAborted):
+	case matchesAny(err, ErrOverloaded, ErrTooManySessions, ErrTooManyGroups, ErrTooManyKeys, ErrAborted):
 		return NotProposed
-	case isAny(ErrNoGroup, ErrNoMember, ErrUnknownOperation, ErrUnknownType, ErrWrongType, ErrNoJSON, ErrInvalidArgument, ErrCommandTooLarge, ErrKeyReused, ErrNoHistory):
+	case matchesAny(err, ErrNoGroup, ErrNoMember, ErrUnknownOperation, ErrUnknownType, ErrWrongType, ErrNoJSON, ErrInvalidArgument, ErrCommandTooLarge, ErrKeyReused, ErrNoHistory):
 		return Final
 	}
 	return Unknown

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/base/errorid"
 )
 
 // notSent is an error with an Outcome method, like the errors of the engine.
@@ -36,6 +38,40 @@ func TestOutcomeOf(t *testing.T) {
 	} {
 		if got := OutcomeOf(c.err); got != c.want {
 			t.Errorf("%v: %v, want %v", c.err, got, c.want)
+		}
+	}
+}
+
+func TestIsTemporary(t *testing.T) {
+	returned := func(errs ...error) *MachineError {
+		return errorid.Attach(&MachineError{}, errorid.Of(errors.Join(errs...)))
+	}
+	ofMachine := returned(ErrNoSpace)
+	ofMachine.keepsChanges = true
+	for i, c := range []struct {
+		err  error
+		want bool
+	}{
+		{nil, false},
+		{errors.New("anything"), false},
+		{&CallError{Outcome: NotProposed, Err: ErrOverloaded}, true},
+		{&CallError{Outcome: NotProposed, Err: context.DeadlineExceeded}, true},
+		{&CallError{Outcome: NotProposed, Err: context.Canceled}, false},
+		{&CallError{Outcome: NotProposed, Err: ErrUnknownOperation}, false},
+		{&CallError{Outcome: NotProposed, Err: errorid.Lasting("closed")}, false},
+		{&CallError{Outcome: Unknown, Err: ErrOverloaded}, false},
+		{&CallError{Outcome: Unknown, Err: returned(ErrTooManyPending, errorid.ErrUnapplied)}, false},
+		{ErrAborted, true},
+		{&StepError{Err: returned(ErrTooManyMessages, errorid.ErrUnapplied)}, true},
+		{returned(ErrTooManyMessages), false},
+		{returned(ErrStateTooLarge, errorid.ErrUnapplied), false},
+		{returned(ErrIndexNotReady, ErrStateMismatch, errorid.ErrUnapplied), false},
+		{returned(ErrTablesFull), true},
+		{returned(ErrTableLimit), false},
+		{ofMachine, false},
+	} {
+		if got := IsTemporary(c.err); got != c.want {
+			t.Errorf("case %d, %v: %t", i, c.err, got)
 		}
 	}
 }

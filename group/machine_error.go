@@ -20,7 +20,8 @@ type MachineError struct {
 	Text string // of the original error
 
 	identity
-	sentinel error // the registered error that Text stands for
+	sentinel     error // the registered error that Text stands for
+	keepsChanges bool  // the caller knows the operation as the command of a state machine
 }
 
 // Error returns the name of the operation and the text.

@@ -212,7 +212,9 @@ func (o *Operation[S, A, R]) explain(err error) error {
 	if strings.HasSuffix(from.Text, ErrResultLost.Error()) && from.has(ErrResultLost) && !o.info.Query {
 		return lostResult{fmt.Errorf("%s: %s", o.info.Name, from.Text)}
 	}
-	return errorid.Explain(&MachineError{Op: o.info.Name, Text: from.Text, sentinel: o.definition.sentinelOf(from.Text)}, id, registered)
+	explained := &MachineError{Op: o.info.Name, Text: from.Text, sentinel: o.definition.sentinelOf(from.Text)}
+	explained.keepsChanges = !o.definition.object && !o.info.Query
+	return errorid.Explain(explained, id, registered)
 }
 
 // appendOperation appends the head of a command or query: the length of the operation's name in one byte, and the name. The

@@ -38,6 +38,7 @@ import (
 	"unicode"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/routing/admission"
 	"github.com/raftfleet/raftfleet/internal/transport/adminurl"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
@@ -50,7 +51,7 @@ var (
 	// ErrUnreachable means that the client had no connection to any node. The text has the reason for each address.
 	ErrUnreachable = errors.New("no node can be reached")
 	// ErrClosed means that the client was closed.
-	ErrClosed = errors.New("the client is closed")
+	ErrClosed = errorid.Lasting("the client is closed")
 )
 
 // Config has the settings of a client. Only Addresses is required.

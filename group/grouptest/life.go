@@ -92,7 +92,7 @@ func (f *Fleet) mayCreate(name string, o calloption.Options) error {
 		}
 	}
 	if count >= o.OnDemand.MaxGroups {
-		return fmt.Errorf("type %q has %d groups: %w", o.Type, count, group.ErrTooManyGroups)
+		return fmt.Errorf("type %q has %d groups, and OnDemand.MaxGroups allows %d: %w", o.Type, count, o.OnDemand.MaxGroups, group.ErrTooManyGroups)
 	}
 	return nil
 }

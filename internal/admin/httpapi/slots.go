@@ -67,5 +67,6 @@ func (s *Server) pace(who *caller, group string, opens bool) error {
 		return nil
 	}
 	s.options.Refusals.Add(time.Now(), quota.User{Group: group, Token: who.name}, quota.Rate)
-	return newError(KindOverloaded, "call less often, or ask for a higher rate", fmt.Sprintf("the token of %s allows %d calls a second at each node", who.name, who.rate.Burst()))
+	return newError(KindOverloaded, "call less often, or raise rate=NUMBER in the line of the token file that has this token",
+		fmt.Sprintf("the token of %s allows %d calls a second at each node", who.name, who.rate.Burst()))
 }

@@ -74,6 +74,9 @@ func Of(err error) ID {
 			id = append(id, library[i].mark...)
 		}
 	}
+	if errors.Is(err, ErrUnapplied) {
+		id = append(id, unappliedMark...)
+	}
 	var w wrapped
 	w.visit(err)
 	marks := append(w.innermost, w.others...)
@@ -117,13 +120,16 @@ func (w *wrapped) visit(err error) {
 // Has reports whether the error matched target, if that is one of the library's. Otherwise it reports whether the error was or wrapped
 // one with the text of target.
 func (id ID) Has(target error) bool {
+	if mark := libraryMark(target); mark != "" {
+		return id.hasMark(mark)
+	}
+	return id != "" && id.hasMark(textMark(target.Error()))
+}
+
+func (id ID) hasMark(mark string) bool {
 	marks, known := strings.CutPrefix(string(id), version)
 	if !known {
 		return false
-	}
-	mark := libraryMark(target)
-	if mark == "" {
-		mark = textMark(target.Error())
 	}
 	for ; len(marks) >= markBytes; marks = marks[markBytes:] {
 		if marks[:markBytes] == mark {

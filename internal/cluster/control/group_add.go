@@ -219,7 +219,7 @@ func (p *placer) withMemory(nodes []placement.Node, replicas int) ([]placement.N
 		return short
 	})
 	if len(nodes) < need {
-		return nil, retryable.Errorf(retryable.ErrMemoryShort, "node %s has no memory to load it now", p.names.Of(last))
+		return nil, retryable.Errorf(retryable.ErrMemoryShort, "node %s has no memory to load it now: try again later, or raise its Config.MemberMemory (--member-memory)", p.names.Of(last))
 	}
 	return nodes, nil
 }

@@ -81,7 +81,11 @@ func Classify(err error) *httpapi.Error {
 	case errors.Is(err, group.ErrNoHistory): // it can come as a MachineError, but the program has no part in it
 		return withCode(httpapi.NewError(httpapi.KindRefused, remedy, err))
 	case errors.As(err, &machine):
-		return withCode(httpapi.NewError(httpapi.KindRejected, remedy, err))
+		e := withCode(httpapi.NewError(httpapi.KindRejected, remedy, err))
+		if group.IsTemporary(err) {
+			e.Outcome = httpapi.OutcomeNotDone
+		}
+		return e
 	case errors.Is(err, group.ErrKeyReused):
 		e := httpapi.NewError(httpapi.KindInvalid, remedy, err)
 		e.Status = http.StatusUnprocessableEntity // as clients of the header Idempotency-Key expect it

@@ -61,24 +61,20 @@ func followError(err error, name string) error {
 	return callError(err, name)
 }
 
-// apiCodes lets callers over HTTP match the errors of tables. Those that pass have changed nothing, and no key keeps them.
+// apiCodes lets callers over HTTP match the errors of tables.
 var apiCodes = []struct {
-	err    error
-	code   string
-	passes bool
+	err  error
+	code string
 }{
-	{group.ErrDuplicate, "duplicate", false}, {group.ErrTrimmed, "trimmed", false}, {group.ErrStreamBroken, "stream_broken", false},
-	{group.ErrStateMismatch, "state_mismatch", false}, {group.ErrNoHistory, "no_history", false},
-	{group.ErrTablesFull, "table_limit", true},
-	{group.ErrTableLimit, "table_limit", false}, {group.ErrNoMemory, "no_memory", true}, {group.ErrNoSpace, "no_space", true}, {group.ErrIndexNotReady, "index_not_ready", true},
+	{group.ErrDuplicate, "duplicate"}, {group.ErrTrimmed, "trimmed"}, {group.ErrStreamBroken, "stream_broken"},
+	{group.ErrStateMismatch, "state_mismatch"}, {group.ErrNoHistory, "no_history"}, {group.ErrTableLimit, "table_limit"},
+	{group.ErrNoMemory, "no_memory"}, {group.ErrNoSpace, "no_space"}, {group.ErrIndexNotReady, "index_not_ready"},
 }
 
 func withCode(e *httpapi.Error) *httpapi.Error {
 	for _, c := range apiCodes {
 		if errors.Is(e, c.err) {
-			if e.Code = c.code; c.passes {
-				e.Outcome = httpapi.OutcomeNotDone
-			}
+			e.Code = c.code
 			break
 		}
 	}

@@ -106,7 +106,7 @@ func (m *member) admit(p *proposal) error {
 		return fmt.Errorf("group %q: %w", m.spec.Name, rsm.ErrFrozen)
 	}
 	if len(command) > limit {
-		return fmt.Errorf("group %q: a command of %d bytes, the limit is %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)
+		return fmt.Errorf("group %q: the command has %d bytes, and MaxCommandBytes allows %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)
 	}
 	if err := m.checkSpace(command, settles); err != nil {
 		return err

@@ -51,7 +51,8 @@ func (h *loader) await(g ident.GroupID, w residency.Waiter) {
 			return applier.BusyWith(f.Stays.Name, new(f.Call))
 		case f.Stage == residency.InMemory || bytes == 0:
 		case f.Stage == residency.OnDisk && (serve && h.memory.RefusesLoads(1) || h.memory.RefusesLoads(3)): // calls are refused long before messages are lost
-			return retryable.Errorf(retryable.ErrMemoryShort, "group %q: node %s has no memory to load it now", f.Stays.Name, h.node)
+			return retryable.Errorf(retryable.ErrMemoryShort, "group %q: node %s has no memory to load it now: try again later, or raise its Config.MemberMemory (--member-memory)",
+				f.Stays.Name, h.node)
 		case f.WaitingBytes+bytes > maxQueuedBytes:
 			return fmt.Errorf("group %q: it is being loaded: %w", f.Stays.Name, group.ErrOverloaded)
 		}

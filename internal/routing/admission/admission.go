@@ -32,7 +32,7 @@ const (
 	overtakenAfter = 4
 )
 
-var errRefused = fmt.Errorf("the fleet answers more slowly than it is called: %w", group.ErrOverloaded)
+var errRefused = fmt.Errorf("the fleet answers more slowly than it is called, so calls would wait longer than Config.OverloadDelay allows: %w", group.ErrOverloaded)
 
 // Control admits the calls of one node or client. Groups and tokens share its limit, so that the calls of a slow or busy group keep no others out.
 // Its methods are safe for concurrent use.

@@ -1,6 +1,10 @@
 package rpc
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/raftfleet/raftfleet/internal/base/errorid"
+)
 
 // Errors that a request can end with. Those in remoteErrors can also come from another node.
 var (
@@ -11,7 +15,7 @@ var (
 	// ErrNodeInUse is returned by Forget for a node that is alive or still hosts members.
 	ErrNodeInUse = errors.New("the node is in use: drain it first, or force it when it will never return")
 	// ErrClosed is returned after Close.
-	ErrClosed = errors.New("the node is closed")
+	ErrClosed = errorid.Lasting("the node is closed")
 	// ErrNobodyToAsk is returned while no node can be reached that has the catalog, or what else a request needs.
 	ErrNobodyToAsk = errors.New("no node of the fleet can do this now")
 	// ErrNoAnswer is returned if one attempt was not answered in time. The call may have time for another one.

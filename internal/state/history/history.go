@@ -112,7 +112,7 @@ const (
 func (c Cause) String() string {
 	return [...]string{
 		TurnedOn: "it kept none before", Aged: "older changes have left the window", Restored: "it was restored or recovered then",
-		Dropped: "an operator has dropped older changes", Full: "it has reached its size limit", NoSpace: "a disk was short of space",
+		Dropped: "an operator has dropped older changes", Full: "it has reached its size limit, MaxHistoryBytes", NoSpace: "a disk was short of space",
 		TooLarge: "one command has overwritten more than a log entry can hold", EndedLarge: "it has ended with more rows than could be kept",
 	}[min(c, EndedLarge)]
 }

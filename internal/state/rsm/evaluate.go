@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/state/delta"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
@@ -508,6 +509,9 @@ func (e *evaluator) failure(err error) error {
 	explains := e.meta.Rules >= StreamRules && errors.Is(err, tables.ErrBehind) // see flush
 	if reason := retryable.Reason(err); reason != nil && !explains && !strings.Contains(text, reason.Error()) {
 		text = reason.Error() + ": " + text // at the end, callers look for a registered error
+	}
+	if retryable.Reason(err) != nil && !errors.Is(err, group.ErrPanicked) {
+		return &retold{text, errors.Join(err, errorid.ErrUnapplied)}
 	}
 	if text == whole {
 		return err

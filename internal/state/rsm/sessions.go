@@ -1,6 +1,7 @@
 package rsm
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -57,6 +58,9 @@ const (
 	VerdictFull
 )
 
+// errSessionsFull names the setting. The text of the public error cannot change, since state machines may have stored it in answers.
+var errSessionsFull = fmt.Errorf("it has reached MaxSessions: %w", group.ErrTooManySessions)
+
 // err returns the caller's error for a command that is not applied, nil for other verdicts.
 func (v Verdict) err() error {
 	switch v {
@@ -65,7 +69,7 @@ func (v Verdict) err() error {
 	case VerdictOverloaded:
 		return group.ErrOverloaded
 	case VerdictFull:
-		return group.ErrTooManySessions
+		return errSessionsFull
 	default:
 		return nil
 	}
@@ -143,7 +147,7 @@ func (t *Sessions) configure(ttl time.Duration, limit int) {
 func (t *Sessions) Register(id uint64, now int64) (uint64, error) {
 	t.expire(now)
 	if t.count >= t.limit || t.find(id) != nil {
-		return 0, group.ErrTooManySessions // also for an id that is taken: two clients must never share a session
+		return 0, errSessionsFull // also for an id that is taken: two clients must never share a session
 	}
 	t.open(id)
 	return id, nil

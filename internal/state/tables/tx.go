@@ -242,6 +242,8 @@ func (tx *Tx) change(t *Table, deletes bool, f func(*record) error) (err error) 
 
 var errChangesTooMuch = fmt.Errorf("a command changes at most %d MiB of rows and index entries, and overwrites at most %d MiB: split it: %w", MaxChangedBytes>>20, MaxReadBytes>>20, ErrLimit)
 
+var errMemberMemory = fmt.Errorf("the tables cannot grow beyond Config.MemberMemory (--member-memory): %w", ErrNoMemory)
+
 // mayHaveGrown returns an error if the tables have more than so many bytes now, and should not.
 func (tx *Tx) mayHaveGrown(from int64) error {
 	switch size, limit := tx.rows.Total().Bytes, cmp.Or(tx.schema.MaxBytes, DefaultMaxBytes); {
@@ -249,7 +251,7 @@ func (tx *Tx) mayHaveGrown(from int64) error {
 	case size > limit && size-history.Bytes(tx.rows) > limit:
 		return fmt.Errorf("the tables would have %d bytes, and the limit is %d: %w", size-history.Bytes(tx.rows), limit, ErrFull)
 	case tx.leader.Members.ShortOfMemory():
-		return ErrNoMemory
+		return errMemberMemory
 	case tx.leader.Members.ShortOfSpace():
 		return ErrNoSpace
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrForbidden is client.ErrForbidden.
-var ErrForbidden = errors.New("access denied")
+var ErrForbidden = errorid.Lasting("access denied")
 
 // causes are the errors that errors.Is finds on the client's side. The position of each is part of the protocol: only append.
 var causes = [...]error{

@@ -1,0 +1,23 @@
+package errorid
+
+import "errors"
+
+// ErrUnapplied is wrapped by the error of an object's command that has left nothing behind, and that no idempotency key keeps. The identity of
+// such an error says so, because a caller cannot tell an object from a state machine whose command has returned the same error.
+var ErrUnapplied = errors.New("nothing was applied")
+
+var unappliedMark = markOf("outcome:", "unapplied")
+
+// Unapplied reports whether the error matched ErrUnapplied. Release 5 did not record that.
+func (id ID) Unapplied() bool { return id.hasMark(unappliedMark) }
+
+// ErrLasting is matched by the errors that Lasting returns.
+var ErrLasting = errors.New("a retry cannot help")
+
+// Lasting is errors.New for an error that rejects a call before it is proposed, and that a retry would meet again.
+func Lasting(text string) error { return &lasting{text} }
+
+type lasting struct{ text string }
+
+func (e *lasting) Error() string        { return e.text }
+func (e *lasting) Is(target error) bool { return target == ErrLasting }
