@@ -38,6 +38,16 @@ func (w *world) exercise() {
 	}
 }
 
+// unhealed reports that a group has failed an exercise. A group that a command has ended is removed a moment later, which can be during any
+// wait. It then has no members that could pass.
+func (g *groupModel) unhealed(format string, args ...any) {
+	if g.removed {
+		g.w.result.Counts["removed during an exercise"]++
+		return
+	}
+	g.w.unhealed(format, args...)
+}
+
 // sleeps waits until all groups sleep.
 func (w *world) sleeps() bool {
 	w.runUntil(w.now+int64(time.Second), never)
@@ -90,7 +100,7 @@ func (g *groupModel) tryTransfer() {
 		from.host.Lifecycle.Transfer(g.id, to.id, func(err error) { over, last = true, err })
 		from.busy()
 		if !w.runUntil(w.now+int64(15*time.Second), func() bool { return over }) {
-			w.unhealed("group %d: nobody hears what became of a transfer: %s", g.id, w.describeGroups())
+			g.unhealed("group %d: nobody hears what became of a transfer: %s", g.id, w.describeGroups())
 			return
 		}
 		if last == nil {
@@ -101,7 +111,7 @@ func (g *groupModel) tryTransfer() {
 			return // on slow nodes this takes longer than the caller waits
 		}
 	}
-	w.unhealed("group %d: a leadership cannot be handed over: %v: %s", g.id, last, w.describeGroups())
+	g.unhealed("group %d: a leadership cannot be handed over: %v: %s", g.id, last, w.describeGroups())
 }
 
 func (w *world) allAsleep() bool {
@@ -130,12 +140,12 @@ func (g *groupModel) tryLoad(leader *node) {
 	})
 	leader.busy()
 	if !w.runUntil(w.now+int64(15*time.Second), func() bool { return answered }) {
-		w.unhealed("group %d is unloaded, and does not answer: %s", g.id, w.describeGroups())
+		g.unhealed("group %d is unloaded, and does not answer: %s", g.id, w.describeGroups())
 		return
 	}
 	w.result.Counts["calls of unloaded groups"]++
 	if w.failure == nil && (after.Role != consensus.Leader || after.Term != before.Term) {
-		w.unhealed("group %d: node %d led term %d before it was unloaded, and answers a query in term %d", g.id, leader.id, before.Term, after.Term)
+		g.unhealed("group %d: node %d led term %d before it was unloaded, and answers a query in term %d", g.id, leader.id, before.Term, after.Term)
 	}
 }
 
@@ -149,7 +159,7 @@ func (g *groupModel) tryElect() {
 		}
 	}
 	if !w.runUntil(w.now+int64(10*w.plan.config.ElectionTimeout), func() bool { return g.leader() != nil }) {
-		w.unhealed("group %d sleeps without a leader, and elects none when it is called: %s", g.id, w.describeGroups())
+		g.unhealed("group %d sleeps without a leader, and elects none when it is called: %s", g.id, w.describeGroups())
 	}
 }
 
@@ -207,7 +217,7 @@ func (g *groupModel) tryWake() {
 	}
 	known := !slices.ContainsFunc(g.replicas, func(s *replica) bool { return without(s) != nil || woken(s) })
 	if !noticed && w.failure == nil {
-		w.unhealed("group %d: node %d did not hear node %d for a while, and did not notice: %s", g.id, n.id, leader.id, w.describeGroups())
+		g.unhealed("group %d: node %d did not hear node %d for a while, and did not notice: %s", g.id, n.id, leader.id, w.describeGroups())
 	}
 	if before.Role != consensus.Leader || w.failure != nil {
 		return // it had no quorum without the other
@@ -220,7 +230,7 @@ func (g *groupModel) tryWake() {
 		return info.Leader != 0
 	})
 	if after, _ := leader.host.Directory.Info(g.id); (!knows || known && after.Term != before.Term) && w.failure == nil {
-		w.unhealed("group %d: node %d did not hear node %d for a while, was called, and does not follow it in term %d: %s", g.id, n.id, leader.id, before.Term, w.describeGroups())
+		g.unhealed("group %d: node %d did not hear node %d for a while, was called, and does not follow it in term %d: %s", g.id, n.id, leader.id, before.Term, w.describeGroups())
 	}
 }
 

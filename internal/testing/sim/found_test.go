@@ -39,6 +39,7 @@ func TestSeedsThatFailedHold(t *testing.T) {
 		{Groups, 6601045},    // the simulator let a load wait for slow applies in the election after the healing, too
 		{Fleets, 7700114},    // a group got its name during a call, with the setting that was asked for, and the check expected a change
 		{Groups, 8303168},    // attacks on leases had paused a leader until it counted as slow, and the check gave it no excuse
+		{Groups, 566956960},  // a group that had ended was removed while the check waited for it to sleep
 	} {
 		t.Run(fmt.Sprint(found.seed), func(t *testing.T) {
 			if found.level == Fleets { // each takes up to half a minute
