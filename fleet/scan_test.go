@@ -390,6 +390,56 @@ func TestHazard330_KeysNarrowOnlyWhereThatIsRight(t *testing.T) {
 	})
 }
 
+func TestKeysNarrowAScanOfThePast(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		build := func() (binderType, *group.Operation[binder, sheetKey, bool]) {
+			d := group.DefineObject("binder", func() *binder { return new(binder) }).OnDemand(group.OnDemand{Replicas: 1}).KeepHistory(time.Hour)
+			table := group.Table(d, "sheets", func(s sheet) sheetKey { return sheetKey{strings.Replace(s.Owner, "Root", "root", 1), s.N} }).KeyFields("Owner", "N")
+			write := group.CommandWithMeta(d, "write", func(m group.Meta, _ *binder, s sheets) (_ int, err error) {
+				for n := s.From; n < s.To && err == nil; n++ {
+					err = table.In(m).Put(sheet{Owner: s.Owner, N: uint32(n), Text: s.Text})
+				}
+				return 0, err
+			})
+			return binderType{d, write}, group.CommandWithMeta(d, "delete", func(m group.Meta, _ *binder, k sheetKey) (bool, error) { return table.In(m).Delete(k) })
+		}
+		binders, remove := build()
+		f := fleettest.Start(t, 1, binders)
+		binders.must(t, f.Node(0), "a", sheets{Owner: "ann", To: 600, Text: "old"}, sheets{Owner: "Root", To: 1, Text: "old"})
+		time.Sleep(time.Second)
+		then := time.Now()
+		time.Sleep(time.Second)
+		binders.must(t, f.Node(0), "a", sheets{Owner: "ann", From: 7, To: 8, Text: "new"}, sheets{Owner: "bob", To: 1})
+		if _, err := remove.Call(t.Context(), f.Node(0), "a", sheetKey{"root", 0}); err != nil {
+			t.Fatal(err)
+		}
+		fresh, _ := build() // it never sees the row whose key is not as declared
+		f.Deploy(0, fresh)
+		p := partOf(t, f.Node(0), "binder_sheets", "owner", "n", "text")
+		read := func(key ...relation.Value) []string {
+			p.Key.Equal = key
+			lines, err := scanWith(t.Context(), f.Node(0), relation.Scan{Parts: []relation.Part{p}, AsOf: then}, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return lines
+		}
+		ann := relation.TextOf("ann")
+		for tries := 0; len(read(ann, relation.IntegerOf(9))) == 601 && tries < 100; tries++ {
+			time.Sleep(100 * time.Millisecond)
+		}
+		changed := []string{"binder_sheets a Root 0 old", "binder_sheets a ann 7 old"}
+		if got := read(ann, relation.IntegerOf(9)); !slices.Equal(got, append(changed, "binder_sheets a ann 9 old")) {
+			t.Errorf("%d rows, beginning with %q", len(got), got[:min(len(got), 4)])
+		}
+		for _, got := range [][]string{read(ann, relation.IntegerOf(7)), read(relation.TextOf("Root"))} {
+			if !slices.Equal(got, changed) {
+				t.Errorf("%d rows, beginning with %q", len(got), got[:min(len(got), 4)])
+			}
+		}
+	})
+}
+
 func TestHazard330_TokensNarrowAndEndScans(t *testing.T) {
 	t.Parallel()
 	const root, eve = "root all the-token-of-the-operator\n", "the-token-of-the-tenant"

@@ -44,6 +44,37 @@ func TestKeyFieldsMustBeThoseOfTheKey(t *testing.T) {
 	}
 }
 
+func TestFieldsOfEmbeddedStructsCanBeKeyFields(t *testing.T) {
+	type Model struct{ ID int }
+	type row struct {
+		*Model
+		keyedRow
+		A     int
+		Named Model
+	}
+	type rowKey struct {
+		ID   int
+		Text string
+	}
+	declare := func(key func(row) string, name string) (fields string) {
+		defer func() { fields += fmt.Sprint(recover()) }()
+		d := group.DefineObject("keyed", func() *int { return new(int) })
+		group.Table(d, "rows", func(r row) rowKey { return rowKey{r.ID, key(r)} }).KeyFields("ID", name)
+		return fmt.Sprint(typedef.Of(d).Tables().Table("rows").KeyFields)
+	}
+	for _, test := range [][2]string{
+		{declare(func(r row) string { return r.B }, "B"), "[Model,ID keyedRow,B]"},
+		{declare(func(r row) string { return r.keyedRow.A }, "keyedRow.A"), "[Model,ID keyedRow,A]"},
+		{declare(func(r row) string { return r.keyedRow.A }, "A"), "one field for each part"},
+		{declare(func(r row) string { return r.Hidden }, "Hidden"), "no top-level field"},
+		{declare(func(r row) string { return r.B }, "Named.ID"), "no top-level field"},
+	} {
+		if !strings.Contains(test[0], test[1]) {
+			t.Errorf("%s, want %s", test[0], test[1])
+		}
+	}
+}
+
 func TestBoundsOfTimesKeepAllRowsThatTheirTextAllows(t *testing.T) {
 	table, panicked := declareKeyFields(func(r keyedRow) time.Time { return r.At }, "At")
 	if table == nil || table.KeyFields[0] != "t" {

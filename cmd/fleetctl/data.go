@@ -21,6 +21,8 @@ type dataFlags struct {
 	identity string
 	partial  bool
 	asOf     time.Time
+	asStored bool
+	raw      bool
 }
 
 func (f *dataFlags) add(cmd *cobra.Command) {
@@ -28,12 +30,21 @@ func (f *dataFlags) add(cmd *cobra.Command) {
 	identityFlag(cmd, &f.identity)
 	timeFlag(cmd, &f.asOf, "as-of", "read all objects as they were at")
 	cmd.Flags().BoolVar(&f.partial, "partial", false, "leave out groups that cannot be read, and name them, instead of failing")
+	cmd.Flags().BoolVar(&f.asStored, "as-stored", false, "show a backup's rows of all versions without their migrations, and add a column with the version")
+	rawValuesFlag(cmd, &f.raw)
+}
+
+func rawValuesFlag(cmd *cobra.Command, raw *bool) {
+	cmd.Flags().BoolVar(raw, "raw-values", false, "show columns, times, durations, sql.Null types and json.RawMessage as release 5 did")
 }
 
 // read calls do with the source that the flags name, and its tables.
 func (f *dataFlags) read(cmd *cobra.Command, a *app, do func(context.Context, relation.Source, []relation.Table) error) error {
 	if len(f.backups) == 0 && f.identity != "" {
 		return usagef("add --backup, or leave it out", "--identity is for an encrypted backup")
+	}
+	if len(f.backups) == 0 && f.asStored {
+		return usagef("add --backup, or leave it out", "--as-stored is for a backup")
 	}
 	if len(f.backups) > 0 && !f.asOf.IsZero() {
 		return usagef("choose one", "--as-of and --backup cannot be used together")
@@ -49,7 +60,7 @@ func (f *dataFlags) read(cmd *cobra.Command, a *app, do func(context.Context, re
 			return do(ctx, reported{byType{c, f.asOf}, a}, schema.Tables)
 		})
 	}
-	source, err := a.backupSource(cmd.Context(), f.backups, f.identity)
+	source, err := a.backupSource(cmd.Context(), f.backups, f.identity, f.asStored)
 	if err != nil {
 		return err
 	}

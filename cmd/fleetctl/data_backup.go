@@ -12,7 +12,7 @@ import (
 )
 
 // backupSource opens the backup in some files, which it reads once for that.
-func (a *app) backupSource(ctx context.Context, given []string, identity string) (relation.Source, error) {
+func (a *app) backupSource(ctx context.Context, given []string, identity string, asStored bool) (relation.Source, error) {
 	in := a.storage(ctx)
 	if err := in.decryptWith(identity); err != nil {
 		return nil, err
@@ -26,6 +26,9 @@ func (a *app) backupSource(ctx context.Context, given []string, identity string)
 	if a.progress(""); err != nil {
 		return nil, in.suggestOlder(backupError(err))
 	}
+	if asStored {
+		source = source.AsStored()
+	}
 	return explainedBackup{source}, nil
 }
 
@@ -37,6 +40,8 @@ func (e explainedBackup) Scan(ctx context.Context, s relation.Scan) iter.Seq2[re
 		for b, err := range e.Source.Scan(ctx, s) {
 			if errors.Is(err, backupsource.ErrIncomplete) {
 				err = httpapi.NewError(httpapi.KindUnhealthy, "use another backup, or leave out what is lost with --partial", err)
+			} else if errors.Is(err, backupsource.ErrOtherVersion) {
+				err = httpapi.NewError(httpapi.KindRefused, "add --as-stored to see the data as it is stored, with its version, or restore the backup and query that fleet", err)
 			}
 			if !yield(b, err) {
 				return

@@ -8,12 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/admin/sqlquery"
+	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
@@ -47,12 +49,13 @@ func newExport(a *app) *cobra.Command {
 				return usagef("give another name, or remove it first", "%s exists", path)
 			}
 			return from.read(cmd, a, func(ctx context.Context, source relation.Source, tables []relation.Table) error {
-				scan, err := wholeTables(tables, only, prefix)
+				view := sqlview.New(source, tables, sqlview.Options{Raw: from.raw, Zoned: format != formatSQLite, Exported: true})
+				scan, err := wholeTables(view.Tables, only, prefix)
 				if err != nil {
 					return err
 				}
 				scan.Partial = from.partial
-				counted := &countedSource{Source: source}
+				counted := &countedSource{Source: view}
 				if err := export(ctx, path, format, counted, scan); err != nil {
 					return err
 				}
@@ -107,11 +110,18 @@ func (c *countedSource) Scan(ctx context.Context, s relation.Scan) iter.Seq2[rel
 
 // export writes into a directory whose name says that it is incomplete, and gives the result its path when all is on disk.
 func export(ctx context.Context, path, format string, from relation.Source, scan relation.Scan) error {
-	dir, err := os.MkdirTemp(filepath.Dir(path), filepath.Base(path)+".incomplete-")
+	removeAbandoned(path)
+	dir, err := os.MkdirTemp(filepath.Dir(path), filepath.Base(path)+incomplete)
 	if err != nil {
 		return usagef("give a path in a directory that exists and can be written", "%v", err)
 	}
 	defer os.RemoveAll(dir)
+	lock, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	tryLock(lock) // if the file system has no locks, no other export removes the directory
 	result := dir
 	if format == formatSQLite {
 		result = filepath.Join(dir, "incomplete")
@@ -134,6 +144,29 @@ func export(ctx context.Context, path, format string, from relation.Source, scan
 		return err
 	}
 	return syncPath(filepath.Dir(path))
+}
+
+// incomplete comes between the name of an export and the random digits of its temporary directory.
+const incomplete = ".incomplete-"
+
+// removeAbandoned removes the temporary directories of earlier exports to a path that were killed. A running export locks its directory before it
+// writes into it. A directory that cannot be removed does not keep this export from working.
+func removeAbandoned(path string) {
+	entries, _ := os.ReadDir(filepath.Dir(path))
+	for _, e := range entries {
+		random, is := strings.CutPrefix(e.Name(), filepath.Base(path)+incomplete)
+		if _, err := strconv.ParseUint(random, 10, 64); !is || err != nil || !e.IsDir() {
+			continue
+		}
+		dir, err := os.Open(filepath.Join(filepath.Dir(path), e.Name()))
+		if err != nil {
+			continue
+		}
+		if files, _ := dir.Readdirnames(1); len(files) > 0 && tryLock(dir) {
+			os.RemoveAll(dir.Name())
+		}
+		dir.Close()
+	}
 }
 
 func syncPath(path string) error {

@@ -49,7 +49,8 @@ func newHistory(a *app) *cobra.Command {
 		Use:   "history NAME",
 		Short: "List the changes of an object, the newest first",
 		Long: "history lists what has changed in an object whose type keeps history: rows, timers and the state.\n" +
-			"For an update, OLD and NEW have only the fields that differ. --output json has the whole values.\n\n" +
+			"For an update, OLD and NEW have only the columns that differ. --output json has the whole values,\n" +
+			"with the names that their fields have in Go.\n\n" +
 			"You can pass a TIME to rewind --to and to --as-of. Both keep the changes at that very time, so to undo\n" +
 			"a change, give an earlier time. Changes that have the same time can only go back together.\n\n" +
 			"For an object with the name keep, write fleetctl history -- keep.\n" +
@@ -105,8 +106,9 @@ func (a *app) showHistory(ctx context.Context, name string, f view.HistoryFilter
 		a.say(nil, "The history of %s %s. It is kept for %s, and has %s.", name, begins, span(h.Keep), byteSize(h.Bytes))
 	}
 	g := &grid{header: []string{"TIME", "OPERATION", "TOKEN", "TABLE", "KEY", "CHANGE", "OLD", "NEW"}}
+	columns := a.newColumnNamer(ctx)
 	for _, c := range h.Changes {
-		before, after := differing(c)
+		before, after := differing(columns.rename(h.Type, c))
 		g.add(exactTime(c.Time), c.Operation, c.Token, c.Table, c.Key, c.Kind, before, after)
 	}
 	return a.printGrid(g)

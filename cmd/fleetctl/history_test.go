@@ -164,9 +164,9 @@ func TestQueriesOfThePast(t *testing.T) {
 func TestHistoryListsChanges(t *testing.T) {
 	f := newBoards(t)
 	f.pin("keep", notice{1, "a", 3})
-	f.ok("call", "keep", "pin", `[{"ID":1,"Title":"<b>\u001b[2J\u202e","Likes":3}]`)
+	f.ok("call", "keep", "pin", `[{"id":1,"Title":"<b>\u001b[2J\u202e","Likes":3}]`)
 	out := f.ok("history", "--table", "notices", "--key", "1", "--operation", "pin", "--", "keep")
-	f.says(out, "The history of keep ", "\tpin\tann\tnotices\t1\tupdate\t{\"Title\":\"a\"}\t{\"Title\":\"<b>", "\tinsert\t\t{\"ID\":1,")
+	f.says(out, "The history of keep ", "\tpin\tann\tnotices\t1\tupdate\t{\"title\":\"a\"}\t{\"title\":\"<b>", "\tinsert\t\t{\"id\":1,")
 	if strings.ContainsAny(out, "\x1b\u202e") || strings.Contains(out, view.StateTable) {
 		t.Errorf("%q", out)
 	}

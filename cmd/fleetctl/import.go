@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
@@ -22,7 +23,7 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 	if err != nil {
 		return err
 	}
-	in, err := a.openInputs(schema.Tables, table, path, f.Options)
+	in, err := a.openInputs(sqlview.Tables(schema.Tables, sqlview.Options{}), table, path, f.Options)
 	defer in.close()
 	if err != nil {
 		return err
@@ -95,7 +96,7 @@ func (a *app) printProblem(file string, p *dataimport.Problem) {
 
 func (a *app) newImport(t *relation.Table, mode relation.Mode, rows dataimport.Rows) *dataimport.Import {
 	passing := []string{httpapi.KindUnavailable, httpapi.KindOverloaded, httpapi.KindUnknownOutcome, httpapi.KindUnreachable}
-	return &dataimport.Import{Sink: editor{a}, Table: t, Mode: mode, Rows: rows, Patience: a.timeout,
+	return &dataimport.Import{Sink: sqlview.Sink{To: editor{a}}, Table: t, Mode: mode, Rows: rows, Patience: a.timeout,
 		Retriable: func(err error) bool { return slices.Contains(passing, httpapi.KindOf(err)) }}
 }
 

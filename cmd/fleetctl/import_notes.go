@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
+	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
 // resumeTime is a little less than for how long objects remember the last batches of an import.
@@ -38,7 +40,7 @@ func (a *app) openImportNotes(name string, inputs []input, restart bool, rewinds
 	}
 	fresh, tables := &importNotes{file: filepath.Join(dir, name), Rewinds: rewinds}, sha256.New()
 	for _, one := range inputs {
-		fmt.Fprintf(tables, "%q %v", one.table.Name, one.table.Columns)
+		fmt.Fprintf(tables, "%q %v", one.table.Name, notedColumns(one.table))
 		fresh.Progress = append(fresh.Progress, dataimport.Progress{ID: rand.Text()})
 	}
 	fresh.Tables = fmt.Sprintf("%x", tables.Sum(nil))
@@ -104,4 +106,13 @@ func (n *importNotes) save() error {
 		return err
 	}
 	return os.Rename(n.file+".new", n.file)
+}
+
+// notedColumns returns the columns in the form that release 5 has hashed, so that its interrupted imports can continue.
+func notedColumns(t *relation.Table) (columns []string) {
+	for i := range t.Columns {
+		c := sqlview.Sent(t, i)
+		columns = append(columns, fmt.Sprintf("{%s %s %s %t %t %t}", c.Name, c.Field, c.Type, c.Null, c.Optional, c.Builtin))
+	}
+	return columns
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin/dataimport"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
@@ -28,7 +29,8 @@ func rowArguments(cmd *cobra.Command, args []string) error {
 }
 
 func newRowGet(a *app) *cobra.Command {
-	return &cobra.Command{
+	var o sqlview.Options
+	cmd := &cobra.Command{
 		Use:   "get TABLE OBJECT [COLUMN=VALUE...]",
 		Short: "Print one row or one state as JSON, in the form that put takes",
 		Long: "get prints the row of an object that has the given values, or the object's state. TABLE is named as in\n" +
@@ -36,7 +38,7 @@ func newRowGet(a *app) *cobra.Command {
 		Example: "  fleetctl row get channel_posts channel/7 id=41\n  fleetctl row get wallet wallet/ann",
 		Args:    rowArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, row, err := a.findRow(cmd, args, findTable)
+			t, row, err := a.findRow(cmd, args, findTable, o)
 			if err != nil {
 				return err
 			}
@@ -44,6 +46,8 @@ func newRowGet(a *app) *cobra.Command {
 			return err
 		},
 	}
+	rawValuesFlag(cmd, &o.Raw)
+	return cmd
 }
 
 func newRowPut(a *app) *cobra.Command {
@@ -65,7 +69,7 @@ func newRowPut(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			t, err := findWritable(schema.Tables, args[0])
+			t, err := findWritable(sqlview.Tables(schema.Tables, sqlview.Options{}), args[0])
 			if err != nil {
 				return err
 			}
@@ -74,8 +78,8 @@ func newRowPut(a *app) *cobra.Command {
 				return err
 			}
 			var lacking []string
-			for i, v := range row.Cells {
-				if v.Class == relation.AbsentClass && mode != string(relation.Update) {
+			for i := range row.Cells {
+				if sqlview.Lacks(t, row.Cells, i) && mode != string(relation.Update) {
 					lacking = append(lacking, t.Columns[i].Name)
 				}
 			}
@@ -101,7 +105,7 @@ func newRowDelete(a *app) *cobra.Command {
 		Example: "  fleetctl row delete channel_posts channel/7 id=41",
 		Args:    rowArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, row, err := a.findRow(cmd, args, findWritable)
+			t, row, err := a.findRow(cmd, args, findWritable, sqlview.Options{})
 			if err != nil {
 				return err
 			}
@@ -134,10 +138,10 @@ func (a *app) givenRow(t *relation.Table, args []string) (_ *dataimport.Row, err
 }
 
 // findRow returns the only row that arguments select.
-func (a *app) findRow(cmd *cobra.Command, args []string, find func([]relation.Table, string) (*relation.Table, error)) (t *relation.Table, found *dataimport.Row, err error) {
+func (a *app) findRow(cmd *cobra.Command, args []string, find func([]relation.Table, string) (*relation.Table, error), o sqlview.Options) (t *relation.Table, found *dataimport.Row, err error) {
 	schema, err := a.schema(cmd.Context())
 	if err == nil {
-		t, err = find(schema.Tables, args[0])
+		t, err = find(sqlview.Tables(schema.Tables, o), args[0])
 	}
 	if err != nil {
 		return nil, nil, err
@@ -146,10 +150,11 @@ func (a *app) findRow(cmd *cobra.Command, args []string, find func([]relation.Ta
 	if err != nil {
 		return nil, nil, err
 	}
+	part.Table = *relation.Find(schema.Tables, t.Name) // a version is made from the cells as the nodes have them
 	err = a.long(cmd, func(ctx context.Context, c *httpapi.Client) error {
 		for b, err := range (reported{c, a}).Scan(ctx, relation.Scan{Parts: []relation.Part{part}}) {
 			if err == nil {
-				err = eachRow(b, t, func(row []relation.Value) error { return keepIfWanted(&found, row, wanted) })
+				err = eachRow(b, &part.Table, func(row []relation.Value) error { return keepIfWanted(&found, t, row, wanted) })
 			}
 			if err != nil {
 				return err
@@ -174,9 +179,11 @@ func selectRow(t *relation.Table, object string, conditions []string) (part rela
 			names, _ := columnNames(t)
 			return part, nil, usagef("write COLUMN=VALUE with one of "+firstOf(names[1:], 20), "%q is no condition for %s", pair, t.Name)
 		}
-		if wanted[i], err = parser.Text(t.Columns[i].Type, []byte(text)); err != nil {
+		cell, err := sqlview.Store(t, i, &parser, func(t relation.Type) (relation.Value, error) { return parser.Text(t, []byte(text)) })
+		if err != nil {
 			return part, nil, usagef("", "%s: %v", name, err)
 		}
+		wanted[i] = sqlview.Value(t, i, cell)
 	}
 	for _, field := range t.Key {
 		v, given := wanted[slices.IndexFunc(t.Columns, func(c relation.Column) bool { return c.Field == field })]
@@ -188,9 +195,10 @@ func selectRow(t *relation.Table, object string, conditions []string) (part rela
 	return part, wanted, nil
 }
 
-func keepIfWanted(found **dataimport.Row, row []relation.Value, wanted map[int]relation.Value) error {
+func keepIfWanted(found **dataimport.Row, t *relation.Table, row []relation.Value, wanted map[int]relation.Value) error {
+	shown := sqlview.Row(t, row[1:], sqlview.Options{})
 	for i, v := range wanted {
-		if !bytes.Equal(v.Append(nil), row[1+i].Append(nil)) {
+		if !bytes.Equal(v.Append(nil), shown[i].Append(nil)) {
 			return nil
 		}
 	}
@@ -201,8 +209,9 @@ func keepIfWanted(found **dataimport.Row, row []relation.Value, wanted map[int]r
 	for _, v := range row[1:] {
 		cells = v.Append(cells)
 	}
-	*found = &dataimport.Row{Object: string(row[0].Bytes), Cells: make([]relation.Value, len(row)-1), Version: relation.Version(cells)}
-	_, err := relation.ReadRow((*found).Cells, cells)
+	*found = &dataimport.Row{Object: string(row[0].Bytes), Version: relation.Version(cells)}
+	(*found).Cells = slices.Repeat([]relation.Value{relation.Absent}, len(t.Columns)) // the promoted columns stay absent
+	_, err := relation.ReadRow((*found).Cells[:len(row)-1], cells)
 	return err
 }
 
@@ -210,7 +219,7 @@ func rowAsJSON(t *relation.Table, row *dataimport.Row, withVersion bool) []byte 
 	var b bytes.Buffer
 	w := tabular.NewWriter(&b, tabular.JSONLines)
 	names, types := columnNames(t)
-	values := slices.Concat([]relation.Value{relation.TextOf(row.Object)}, row.Cells)
+	values := slices.Concat([]relation.Value{relation.TextOf(row.Object)}, sqlview.Row(t, row.Cells, sqlview.Options{Zoned: true, Exported: true}))
 	if withVersion && t.Writable {
 		names, types, values = append(names, dataimport.VersionField), append(types, relation.Text), append(values, relation.TextOf(row.Version))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftfleet/raftfleet/internal/admin/sqlquery"
+	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
@@ -46,7 +47,10 @@ func newSQL(a *app) *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return from.read(cmd, a, func(ctx context.Context, source relation.Source, tables []relation.Table) error {
-				s := &sqlSession{a, format, sqlquery.Database{Source: source, Tables: tables, Partial: from.partial, ReadAll: readAll, Zoned: format != ""}}
+				s := &sqlSession{a, format, sqlquery.Database{
+					Source: source, Tables: tables, Partial: from.partial, ReadAll: readAll, ForFile: format != "", Raw: from.raw,
+					Warn: func(message string) { a.warn("%s", message) },
+				}}
 				switch {
 				case len(args) > 0:
 					return s.run(ctx, args[0])
@@ -88,15 +92,16 @@ func (s *sqlSession) run(ctx context.Context, text string) error {
 
 func (s *sqlSession) describe(words []string) error {
 	var rows [][]string
+	tables := sqlview.Tables(s.db.Tables, sqlview.Options{Raw: s.db.Raw})
 	switch {
 	case len(words) == 1 && words[0] == ".tables":
 		rows = [][]string{{"table", "source", "columns"}}
-		for _, t := range s.db.Tables {
+		for _, t := range tables {
 			names, _ := columnNames(&t)
 			rows = append(rows, []string{t.Name, describeSource(&t), strings.Join(names, ", ")})
 		}
 	case len(words) == 2 && words[0] == ".columns":
-		t, err := findTable(s.db.Tables, words[1])
+		t, err := findTable(tables, words[1])
 		if err != nil {
 			return err
 		}
@@ -108,7 +113,7 @@ func (s *sqlSession) describe(words []string) error {
 		return usagef(sqlHelp, "%s is not a command", strings.Join(words, " "))
 	}
 	out := s.newOutput()
-	err := out.Begin(rows[0])
+	err := out.Begin(rows[0], nil)
 	for _, texts := range rows[1:] {
 		var row []relation.Value
 		for _, text := range texts {
@@ -128,7 +133,15 @@ func (s *sqlSession) newOutput() sqlquery.Output {
 		w = tabular.NewWriter(&escapedLines{app: s.app}, s.format)
 	}
 	w.NoHeading = s.noHeaders
-	return w
+	return fileOutput{w}
+}
+
+// fileOutput prints a result as CSV or JSON.
+type fileOutput struct{ *tabular.Writer }
+
+func (f fileOutput) Begin(names []string, types []relation.Type) error {
+	f.Types = types
+	return f.Writer.Begin(names)
 }
 
 // escapedLines keeps the control characters of users' text from a terminal. It takes text whose last line is complete.
@@ -156,7 +169,7 @@ type gridOutput struct {
 	bytes int
 }
 
-func (g *gridOutput) Begin(names []string) error {
+func (g *gridOutput) Begin(names []string, _ []relation.Type) error {
 	g.page = grid{}
 	for _, name := range names {
 		g.page.header = append(g.page.header, quote.Line(name))

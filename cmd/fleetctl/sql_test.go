@@ -72,8 +72,14 @@ func TestSQLGivesTheSameResultsEverywhere(t *testing.T) {
 	_, absent := exec.LookPath("sqlite3")
 	for _, query := range append(sampleQueries(r), ".tables", ".columns depot_items") {
 		sql := []string{"sql", "-o", "csv", "--no-headers", query}
-		want := sortedLines(f.ok(sql...))
-		results := map[string]string{"--read-all": f.ok(append(sql, "--read-all")...), "--backup": f.ok(append(sql, saved...)...)}
+		run := func(flags ...string) string {
+			if strings.Contains(query, "'x'") {
+				return f.exits(exitDone, "warning: id has the type integer", append(sql, flags...)...)
+			}
+			return f.ok(append(sql, flags...)...)
+		}
+		want := sortedLines(run())
+		results := map[string]string{"--read-all": run("--read-all"), "--backup": run(saved...)}
 		for _, file := range []string{"live.sqlite", "saved.sqlite"} {
 			if absent == nil && query[0] != '.' {
 				out, err := exec.Command("sqlite3", "-init", os.DevNull, "-batch", filepath.Join(dir, file), query).Output()

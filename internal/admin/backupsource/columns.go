@@ -33,7 +33,8 @@ type survey struct{ all map[tableID]*table }
 
 type table struct {
 	relation.Table     // as it is declared. Otherwise it has no Name, and only built-in columns
-	version        int // of the declared states, 0 if it is not known
+	version        int // that the program uses, 0 if it is not known
+	newest         int // of the stored versions
 
 	fields   map[string]*field
 	declared int           // how many of the fields are
@@ -56,13 +57,13 @@ type field struct {
 func newSurvey(program backup.Program, groups map[string]int) *survey {
 	s := &survey{make(map[tableID]*table)}
 	for _, declared := range program.Tables {
-		t := &table{Table: declared, fields: make(map[string]*field)}
+		t := &table{Table: declared, version: declared.Version, fields: make(map[string]*field)}
 		for _, c := range declared.Columns {
 			if !c.Builtin {
 				t.fields[c.Field] = &field{declared: true}
 			}
 		}
-		if state := program.NewStates[t.Type]; state != nil {
+		if state := program.NewStates[t.Type]; state != nil && t.Kind == relation.States && t.version == 0 { // release 5 says no more
 			t.version, _ = projection.StoredFields(state)
 		}
 		t.declared, t.isMap = len(t.fields), t.fields[""] != nil
@@ -98,11 +99,18 @@ func (t *table) observeState(snapshot []byte, whole bool) {
 			fields = nil
 		}
 	}
-	t.opaque = t.opaque || fields == nil
+	if t.opaque = t.opaque || fields == nil; fields != nil {
+		t.newest = max(t.newest, version)
+	}
 	t.observe(fields, whole || fields == nil || t.version != 0 && version != t.version)
 }
 
 func (t *table) observeRow(key, value []byte) {
+	if value == nil {
+		return
+	}
+	versions := rowVersions(t.Kind, tables.StoredRow{Key: key, Value: value})
+	t.newest = max(t.newest, versions[0], versions[1])
 	if t.Kind == relation.Stream {
 		value = tables.StoredRow{Key: key, Value: value}.Item().Value
 	}
@@ -185,6 +193,17 @@ func (t *table) columns() []relation.Column {
 	return columns
 }
 
+// shapes returns the declared ones. Without the program, a type such as a UUID has only its bytes.
+func (t *table) shapes() relation.Shapes {
+	shapes := slices.Clone(t.Shapes)
+	for i, s := range shapes {
+		if s.Meaning == relation.MeansBinary {
+			shapes[i].Type = relation.Blob
+		}
+	}
+	return shapes
+}
+
 // compareFields orders fields as they are stored if all values have the same ones. Otherwise that would depend on which group was read first.
 func (t *table) compareFields(a, b string) int {
 	x, y := t.fields[a], t.fields[b]
@@ -198,7 +217,7 @@ func (t *table) compareFields(a, b string) int {
 func (s *survey) tables() []relation.Table {
 	all := []relation.Table{}
 	for _, t := range s.all {
-		all = append(all, relation.Table{Type: t.Type, Source: t.Source, Kind: t.Kind, Key: t.Key, Columns: t.columns()})
+		all = append(all, relation.Table{Type: t.Type, Source: t.Source, Kind: t.Kind, Key: t.Key, Columns: t.columns(), Shapes: t.shapes()})
 	}
 	relation.Name(all)
 	named := make(map[string]int)

@@ -61,6 +61,7 @@ type scan struct {
 	ctx     context.Context
 	out     chan relation.Batch
 	readers []*projection.Reader // by part
+	checks  []versionCheck       // likewise
 	batch   relation.Batch       // that is being filled
 	failed  error                // why the scan has ended, without the words that a restore adds
 	unknown int                  // unused groups whose state is not known
@@ -70,9 +71,17 @@ func (c *scan) run() error {
 	c.request.Parts = slices.Clone(c.request.Parts)
 	for i, p := range c.request.Parts {
 		c.request.Parts[i].Objects.Names = slices.Sorted(slices.Values(p.Objects.Names))
-		r, err := projection.NewReader(&p.Table, nil)
+		t := &c.request.Parts[i].Table
+		c.checks = append(c.checks, c.newVersionCheck(t))
+		r, err := projection.NewReader(t, nil)
 		if err != nil {
 			return err
+		}
+		if c.request.MarkTimes {
+			r.MarkTimes()
+		}
+		for _, note := range c.checks[i].notes(t) {
+			c.send(relation.Batch{Note: note})
 		}
 		c.readers = append(c.readers, r)
 	}
@@ -156,7 +165,7 @@ func (c *scan) add(part int, name string, appendRow func(dst []byte) ([]byte, er
 		if c.flush(); c.ctx.Err() != nil {
 			return c.ctx.Err()
 		}
-		b.Part, b.Object = part, name
+		b.Part, b.Object, b.Marked = part, name, c.request.MarkTimes
 	}
 	cells, err := appendRow(c.batch.Cells)
 	if err == nil {
@@ -169,6 +178,10 @@ func (c *scan) add(part int, name string, appendRow func(dst []byte) ([]byte, er
 func (c *scan) finish(name string, problem error) error {
 	if c.flush(); problem == nil || c.ctx.Err() != nil {
 		return c.ctx.Err()
+	}
+	if errors.Is(problem, ErrOtherVersion) { // the group is intact, so a partial scan must not leave it out
+		c.failed = cmp.Or(c.failed, problem)
+		return c.failed
 	}
 	return c.skip(name, problem)
 }
@@ -197,7 +210,12 @@ func (c *scan) group(name string, snapshot io.Reader, parts selection) error {
 			return nil
 		}
 		return c.add(part, name, func(dst []byte) ([]byte, error) {
-			return c.readers[part].Row(dst, tables.StoredRow{Key: key, Value: value})
+			row := tables.StoredRow{Key: key, Value: value}
+			cells, err := c.readers[part].Row(dst, row)
+			if err != nil {
+				return nil, err
+			}
+			return c.checks[part].finish(cells, name, rowVersions(kind, row))
 		})
 	})
 	if part, wanted := parts[states]; wanted && err == nil {
@@ -217,7 +235,7 @@ func (c *scan) state(part int, name string, snapshot io.Reader, head *rsm.Stored
 		})
 	}
 	return c.add(part, name, func(dst []byte) ([]byte, error) {
-		if len(t.Columns) == 0 {
+		if len(t.Columns) == 0 && c.checks[part].shown == nil {
 			return dst, nil
 		}
 		machine, err := readState(snapshot)
@@ -226,11 +244,19 @@ func (c *scan) state(part int, name string, snapshot io.Reader, head *rsm.Stored
 		}
 		switch {
 		case err != nil:
-			return nil, err
-		case t.Columns[len(t.Columns)-1] == projection.Opaque: // these bytes may only look like fields
-			return relation.BlobOf(machine).Append(dst), nil
+		case len(t.Columns) == 1 && t.Columns[0] == projection.Opaque: // these bytes may only look like fields
+			dst = relation.BlobOf(machine).Append(dst)
+		case len(t.Columns) > 0:
+			dst, err = c.readers[part].State(dst, machine)
 		}
-		return c.readers[part].State(dst, machine)
+		if err != nil {
+			return nil, err
+		}
+		var versions storedVersions
+		if len(machine) > 0 {
+			versions[0], _ = projection.StoredFields(machine)
+		}
+		return c.checks[part].finish(dst, name, versions)
 	})
 }
 

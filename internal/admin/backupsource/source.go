@@ -4,6 +4,7 @@
 //	source.go   the first pass, which Open makes
 //	moment.go   the transactions and messages that were in flight
 //	columns.go  tables and columns, from declarations and from stored values
+//	versions.go  rows and states that the program would migrate
 //	rows.go     the present version of an object's rows, as a stream
 //	scan.go     the pass of each scan
 package backupsource
@@ -41,6 +42,8 @@ type Source struct {
 	groups   map[string]*stored // by name, without archives and unused groups
 	unlisted bool               // the end of the backup is damaged, so it may have had more groups
 	moment   moment
+	found    *survey
+	asStored bool
 }
 
 // stored is what the first pass has learned about a group.
@@ -80,7 +83,7 @@ func Open(ctx context.Context, open func() io.ReadCloser) (*Source, error) {
 			s.groups[e.Name] = &stored{typ: e.Type, problem: errors.New(cmp.Or(e.Error, "its state is damaged"))}
 		}
 	}
-	s.head, s.unlisted, s.tables = chain.Head, !listed, found.tables()
+	s.head, s.unlisted, s.tables, s.found = chain.Head, !listed, found.tables(), found
 	return s, nil
 }
 

@@ -197,7 +197,7 @@ func TestBackupsOfEarlierReleases(t *testing.T) {
 		_, err := io.Copy(&chain, keys.Decrypt(bytes.NewReader(files[name])))
 		must(t, err)
 	}
-	s := open(t, chain.Bytes())
+	s := open(t, chain.Bytes()).AsStored()
 	all := dump(t, s, false)
 	expect(t, []int{len(all.rows["library_changes"]), len(all.rows["library_events"]), len(all.rows["library_scrap"])}, "[2220 39 1]")
 	for _, row := range all.rows["library_books"] { // the second build has renamed the field

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
@@ -67,7 +68,7 @@ func (im *Import) Check(ctx context.Context, ask bool, report func(*Problem), pr
 func (im *Import) count(s *Summary, row *Row) {
 	s.Rows, s.Object = s.Rows+1, cmp.Or(s.Object, row.Object)
 	for i, v := range row.Cells {
-		if v.Class == relation.NullClass && !im.Table.Columns[i].Null || v.Class == relation.AbsentClass && im.Mode != relation.Update {
+		if v.Class == relation.NullClass && !im.Table.Columns[i].Null || im.Mode != relation.Update && sqlview.Lacks(im.Table, row.Cells, i) {
 			s.Zeroed[i]++
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
@@ -214,7 +215,7 @@ func (r *reader) set(t target, name string, parse func(relation.Type) (relation.
 	}
 	if t.column >= 0 {
 		var err error
-		if r.row.Cells[t.column], err = parse(r.table.Columns[t.column].Type); err != nil {
+		if r.row.Cells[t.column], err = sqlview.Store(r.table, t.column, &r.Parser, parse); err != nil {
 			r.problem(name, err.Error())
 		}
 	}
@@ -229,9 +230,12 @@ func (r *reader) end() {
 		r.problem(r.ObjectColumn, "it does not name an object: "+err.Error())
 	}
 	for i, c := range r.table.Columns {
-		if class := r.row.Cells[i].Class; (class == relation.NullClass || class == relation.AbsentClass) && slices.Contains(r.table.Key, c.Field) {
+		if slices.Contains(r.table.Key, c.Field) && !sqlview.HasValue(r.table, r.row.Cells, i) {
 			r.problem(c.Name, "it is part of the key, and has no value")
 		}
+	}
+	if i, err := sqlview.Reconcile(r.table, r.row.Cells, r.row.Version != ""); err != nil {
+		r.problem(r.table.Columns[i].Name, err.Error())
 	}
 	if !r.failed {
 		r.send(&r.row, nil)

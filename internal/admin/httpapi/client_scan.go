@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/state/relation"
@@ -57,7 +58,12 @@ func (c *Client) Scan(ctx context.Context, s relation.Scan) iter.Seq2[relation.B
 				}
 			}
 		}
-		body, err := encode(s)
+		plain := s
+		plain.Parts = slices.Clone(s.Parts)
+		for i, p := range s.Parts {
+			plain.Parts[i].Table = p.Table.Plain()
+		}
+		body, err := encode(plain)
 		if err == nil {
 			_, err = c.do(asking, request{route: routeScan, body: body, receive: receive})
 		}

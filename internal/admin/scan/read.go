@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/statejson"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
+	"github.com/raftfleet/raftfleet/internal/state/history"
 	"github.com/raftfleet/raftfleet/internal/state/projection"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 	"github.com/raftfleet/raftfleet/internal/state/rows"
@@ -223,11 +224,21 @@ func (c *cursor) readPart(ctx context.Context, m *applier.Moment, p piece) (err 
 		if err := r.table.Readable(m.Rows); err != nil {
 			return err
 		}
-		var keys rows.Range
+		found := m.Rows.Scan(r.table.Name, rows.Range{})
 		if slices.Contains(m.Keyed, r.table.Name) {
-			keys = r.table.KeyRange(part.Key)
+			found = narrowed(m.Rows, r.table.Name, r.table.KeyRange(part.Key))
 		}
-		for key, value := range m.Rows.Scan(r.table.Name, keys) {
+		passed := 0
+		for key, value := range found {
+			if value == nil {
+				if passed++; passed%stepRows == 0 {
+					err = endStep()
+				}
+				if err != nil {
+					return err
+				}
+				continue
+			}
 			cells, err := r.Row(c.cells, tables.StoredRow{Key: key, Value: value})
 			if err := addRow(len(value), cells, err); err != nil {
 				return err
@@ -238,6 +249,39 @@ func (c *cursor) readPart(ctx context.Context, m *applier.Moment, p piece) (err 
 		return err
 	}
 	return endStep()
+}
+
+// narrowed yields at least the rows whose key fields belong in a range of keys, in key order. The key fields are proven only for the present rows,
+// so for the past it also yields each row that has changed since. It yields a nil value for a key that it only passes over.
+func narrowed(from rows.Reader, table string, keys rows.Range) iter.Seq2[[]byte, []byte] {
+	past, isPast := from.(*history.Past)
+	if !isPast {
+		return from.Scan(table, keys)
+	}
+	if keys.Empty() {
+		keys.High = keys.Low
+	}
+	return func(yield func(key, value []byte) bool) {
+		changed := func(r rows.Range) bool {
+			for w := range past.Written(table, r) {
+				if !yield(w.Key, w.Old) {
+					return false
+				}
+			}
+			return true
+		}
+		if len(keys.Low) > 0 && !changed(rows.Range{High: keys.Low}) {
+			return
+		}
+		for key, value := range past.Scan(table, keys) {
+			if !yield(key, value) {
+				return
+			}
+		}
+		if keys.High != nil {
+			changed(rows.Range{Low: keys.High})
+		}
+	}
 }
 
 // pulled reads what a function writes. Unlike an io.Pipe, it blocks no goroutine that the simulator would have to know.

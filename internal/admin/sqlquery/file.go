@@ -28,7 +28,7 @@ func Export(ctx context.Context, file string, from relation.Source, scan relatio
 	for _, p := range scan.Parts {
 		tables = append(tables, p.Table)
 	}
-	if err := fill(ctx, conn, from, tables, scan); err != nil {
+	if _, err := fill(ctx, conn, from, tables, scan); err != nil {
 		conn.Close()
 		return err
 	}

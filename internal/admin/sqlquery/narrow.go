@@ -93,7 +93,7 @@ func beforeWildcard(pattern, wildcards string) string {
 // keyClasses has the class of the values that compare with a column just as the bytes of a key do.
 var keyClasses = map[relation.Type]relation.Class{
 	relation.Integer: relation.IntegerClass, relation.Unsigned: relation.IntegerClass, relation.Boolean: relation.IntegerClass,
-	relation.Text: relation.TextClass, relation.Time: relation.TextClass, relation.Blob: relation.BlobClass,
+	relation.Duration: relation.IntegerClass, relation.Text: relation.TextClass, relation.Time: relation.TextClass, relation.Blob: relation.BlobClass,
 }
 
 func (p *plan) bounds(t *relation.Table) (b relation.Bounds) {

@@ -2,6 +2,10 @@
 // fleetctl may import it. DESIGN.md explains how a statement runs.
 //
 //	query.go    running a statement
+//	tokens.go   splitting its text
+//	operand.go  finding the types of its expressions
+//	compare.go  converting the literals that it compares
+//	result.go   passing on its rows
 //	virtual.go  the virtual tables on which it is planned
 //	narrow.go   turning its conditions into a scan
 //	copy.go     copying rows into real tables
@@ -13,12 +17,13 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
@@ -30,13 +35,18 @@ type Database struct {
 	Partial bool
 	// ReadAll makes each statement read all rows and columns of its tables.
 	ReadAll bool
-	// Zoned returns times in RFC 3339, for output that other programs read.
-	Zoned bool
+	// ForFile returns values as other programs and an import need them, with times in RFC 3339.
+	ForFile bool
+	// Raw is that of sqlview.Options. It overrides ForFile.
+	Raw bool
+	// Warn may be nil. It gets each reason why the result of a statement may not be what the user wants.
+	Warn func(message string)
 }
 
 // Output takes the result of a statement.
 type Output interface {
-	Begin(names []string) error
+	// Begin gets the type relation.Any for each column that is not a duration or raw JSON.
+	Begin(names []string, types []relation.Type) error
 	// Row gets values that are valid until it returns.
 	Row(values []relation.Value) error
 	End() error
@@ -63,13 +73,20 @@ func (db *Database) Run(ctx context.Context, sql string, out Output) (err error)
 type statement struct {
 	*Database
 	ctx     context.Context
-	plans   []plan // what SQLite has considered, see virtualTable.BestIndex
+	tokens  tokens
+	view    *sqlview.Source
+	names   []string // of the result's columns
+	origins []origin // likewise
+	warned  []string
+	counted map[reference]int // nil unless the authorizer is to count columns
+	plans   []plan            // what SQLite has considered, see virtualTable.BestIndex
 	scanned bool
 	failure error // of the source, of which SQLite would keep only the text
 }
 
 func (s *statement) run(sql string, out Output) (rest string, err error) {
 	defer func() { err = s.explainError(err, recover()) }()
+	s.openView(sql)
 	conn, err := s.openVirtual()
 	if err != nil {
 		return "", err
@@ -86,11 +103,39 @@ func (s *statement) run(sql string, out Output) (rest string, err error) {
 	if stmt.BindCount() > 0 {
 		return "", &StatementError{"the statement has a parameter: write its value into the text"}
 	}
-	chosen, streams := s.inspect(conn, stmt.SQL())
-	if streams {
-		return rest, s.emit(stmt, out)
+	s.describeResult(stmt)
+	sql, doubtful, err := s.check(conn, sql[:len(sql)-len(rest)])
+	if err != nil {
+		return "", err
 	}
-	return rest, s.runOnCopy(stmt.SQL(), merge(s.Tables, chosen), out)
+	chosen, streams := s.inspect(conn, sql)
+	if streams && (!doubtful || len(chosen) == 0) {
+		return rest, s.runOn(conn, sql, out)
+	}
+	return rest, s.runOnCopy(sql, merge(s.view.Tables, chosen), doubtful, out)
+}
+
+// openView chooses how the first statement of a text sees the values.
+func (s *statement) openView(sql string) {
+	s.tokens = tokenize(sql)
+	o := sqlview.Options{Raw: s.Raw, NullStructs: !s.Raw && readsNullStructs(s.tokens, s.Tables)}
+	if o.NullStructs {
+		s.warn("the statement reads a field of a sql.NullString or a similar type, so it sees all such values as JSON, as release 5 did: " +
+			"use the column itself instead, which is NULL if the value is not valid")
+	}
+	if s.view = sqlview.New(s.Source, s.Tables, o); s.ForFile && !s.Raw {
+		s.view.Texts = &sqlview.Texts{HasTimes: s.tokens.has("datetime", "current_timestamp")}
+	}
+}
+
+// maxWarnings is for one statement.
+const maxWarnings = 10
+
+func (s *statement) warn(message string) {
+	if s.Warn != nil && len(s.warned) < maxWarnings && !slices.Contains(s.warned, message) {
+		s.warned = append(s.warned, message)
+		s.Warn(message)
+	}
 }
 
 var errReadOnly = &StatementError{"only queries are allowed: change rows with fleetctl row or fleetctl import"}
@@ -130,76 +175,31 @@ func explain(conn *sqlite3.Conn, sql string, column int) (texts []string) {
 	return texts
 }
 
-// runOnCopy runs a statement on a temporary file with the rows that it needs.
-func (s *statement) runOnCopy(sql string, parts []relation.Part, out Output) error {
+// runOnCopy runs a statement on a temporary file with the rows that it needs. For doubtful, see checker.
+func (s *statement) runOnCopy(sql string, parts []relation.Part, doubtful bool, out Output) error {
 	conn, err := open(s.ctx, "")
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if s.failure = fill(s.ctx, conn, s.Source, s.Tables, relation.Scan{Parts: parts, Partial: s.Partial}); s.failure != nil {
+	var large []reference
+	if large, s.failure = fill(s.ctx, conn, s.view, s.view.Tables, relation.Scan{Parts: parts, Partial: s.Partial}); s.failure != nil {
 		return s.failure
 	}
+	if doubtful && len(large) > 0 {
+		s.warn(fmt.Sprintf("the column %s of %s has numbers above 9223372036854775807, so SQLite does not convert text that is compared with it: "+
+			"write smaller numbers without quotes, and use CAST for other text", large[0].column, large[0].table))
+	}
+	return s.runOn(conn, sql, out)
+}
+
+func (s *statement) runOn(conn *sqlite3.Conn, sql string, out Output) error {
 	stmt, _, err := conn.Prepare(sql)
 	if err != nil {
 		return err
 	}
 	defer stmt.Close()
 	return s.emit(stmt, out)
-}
-
-func (s *statement) emit(stmt *sqlite3.Stmt, out Output) error {
-	names, zoned := make([]string, stmt.ColumnCount()), make([]bool, stmt.ColumnCount())
-	for i := range names {
-		names[i] = stmt.ColumnName(i)
-		if t := relation.Find(s.Tables, stmt.ColumnTableName(i)); t != nil && s.Zoned {
-			at := t.Column(stmt.ColumnOriginName(i))
-			zoned[i] = at >= 0 && t.Columns[at].Type == relation.Time
-		}
-	}
-	more := stmt.Step() // most errors come before the first row, and then nothing is printed
-	if err := stmt.Err(); err != nil {
-		return err
-	}
-	if err := out.Begin(names); err != nil {
-		return err
-	}
-	for row := make([]relation.Value, len(names)); more; more = stmt.Step() {
-		readRow(stmt, row)
-		for i, v := range row {
-			if !zoned[i] {
-				continue
-			}
-			if at, err := relation.ParseTime(string(v.Bytes)); err == nil {
-				row[i] = relation.TextOf(relation.FormatTime(at, time.RFC3339Nano))
-			}
-		}
-		if err := out.Row(row); err != nil {
-			return err
-		}
-	}
-	if err := stmt.Err(); err != nil {
-		return err
-	}
-	return out.End()
-}
-
-// readRow fills a row with values that are valid until the next step.
-func readRow(stmt *sqlite3.Stmt, row []relation.Value) {
-	for i := range row {
-		switch stmt.ColumnType(i) {
-		case sqlite3.INTEGER:
-			row[i] = relation.IntegerOf(stmt.ColumnInt64(i))
-		case sqlite3.FLOAT:
-			row[i] = relation.RealOf(stmt.ColumnFloat(i))
-		case sqlite3.TEXT:
-			row[i] = relation.TextOf(stmt.ColumnRawText(i))
-		case sqlite3.BLOB:
-			row[i] = relation.BlobOf(stmt.ColumnRawBlob(i))
-		default:
-			row[i] = relation.Value{}
-		}
-	}
 }
 
 // explainError returns the real cause of an error or a panic. The driver panics when SQLite's memory is used up.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
@@ -102,10 +103,10 @@ func within(row []relation.Value, b relation.Bounds) bool {
 	return (b.Low.Class == relation.NullClass || compare(next, b.Low) >= 0) && (b.High.Class == relation.NullClass || compare(next, b.High) <= 0)
 }
 
-type collected struct{ lines []string }
+type collected struct{ names, lines []string }
 
-func (c *collected) Begin(names []string) error { return nil }
-func (c *collected) End() error                 { slices.Sort(c.lines); return nil }
+func (c *collected) Begin(names []string, _ []relation.Type) error { c.names = names; return nil }
+func (c *collected) End() error                                    { slices.Sort(c.lines); return nil }
 func (c *collected) Row(values []relation.Value) error {
 	var line []string
 	for _, v := range values {
@@ -180,7 +181,9 @@ func TestStatementsGiveWhatSQLiteGivesOnTheExport(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
-		if err := errors.Join((&statement{Database: new(Database)}).emit(stmt, &want), stmt.Close()); err != nil {
+		plain := &statement{view: new(sqlview.Source)}
+		plain.describeResult(stmt)
+		if err := errors.Join(plain.emit(stmt, &want), stmt.Close()); err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
 		var sent [2]int
@@ -270,15 +273,5 @@ func TestAStatementEndsWithItsContext(t *testing.T) {
 	endless := "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n"
 	if err := new(Database).Run(ctx, endless, new(collected)); err != context.DeadlineExceeded {
 		t.Error(err)
-	}
-}
-
-func TestTimesGetTheirZone(t *testing.T) {
-	db := Database{Source: newSource(rand.New(rand.NewPCG(1, 2))), Zoned: true}
-	for _, from := range []string{"posts", "posts JOIN channel USING (object)"} {
-		got := run(t, db, "SELECT DISTINCT at AS sent FROM "+from+" WHERE at = '2026-01-02 00:00:00'")
-		if !slices.Equal(got, []string{"'2026-01-02T00:00:00Z'"}) {
-			t.Errorf("%s: %q", from, got)
-		}
 	}
 }

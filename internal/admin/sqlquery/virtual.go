@@ -19,15 +19,15 @@ func (s *statement) openVirtual() (*sqlite3.Conn, error) {
 	}
 	connect := func(conn *sqlite3.Conn, _, _, _ string, args ...string) (*virtualTable, error) {
 		n, _ := strconv.Atoi(args[0])
-		return &virtualTable{s, n}, conn.DeclareVTab("CREATE TABLE x " + columnList(&s.Tables[n]))
+		return &virtualTable{s, n}, conn.DeclareVTab("CREATE TABLE x " + columnList(&s.view.Tables[n], nil))
 	}
 	//lint:ignore SA1019 The method that replaces it needs Go 1.27.
 	err = sqlite3.CreateModule(conn, "fleet", connect, connect)
-	for i := 0; i < len(s.Tables) && err == nil; i++ {
-		err = conn.Exec("CREATE VIRTUAL TABLE " + quoted(s.Tables[i].Name) + " USING fleet(" + strconv.Itoa(i) + ")")
+	for i := 0; i < len(s.view.Tables) && err == nil; i++ {
+		err = conn.Exec("CREATE VIRTUAL TABLE " + quoted(s.view.Tables[i].Name) + " USING fleet(" + strconv.Itoa(i) + ")")
 	}
 	if err == nil {
-		err = conn.SetAuthorizer(authorize)
+		err = conn.SetAuthorizer(s.authorize)
 	}
 	if err != nil {
 		conn.Close()
@@ -37,8 +37,12 @@ func (s *statement) openVirtual() (*sqlite3.Conn, error) {
 }
 
 // authorize denies what SQLite counts as read-only although it is no query.
-func authorize(action sqlite3.AuthorizerActionCode, name, _, _, _ string) sqlite3.AuthorizerReturnCode {
+func (s *statement) authorize(action sqlite3.AuthorizerActionCode, name, column, _, _ string) sqlite3.AuthorizerReturnCode {
 	switch action {
+	case sqlite3.AUTH_READ:
+		if s.counted != nil {
+			s.counted[reference{name, column}]++
+		}
 	case sqlite3.AUTH_ATTACH, sqlite3.AUTH_DETACH, sqlite3.AUTH_TRANSACTION, sqlite3.AUTH_SAVEPOINT:
 		return sqlite3.AUTH_DENY
 	case sqlite3.AUTH_PRAGMA:
@@ -54,6 +58,9 @@ type virtualTable struct {
 	table int // position in Tables
 }
 
+// maxLists is the number of constraints among which SQLite reports an IN. A later one looks like an =, for whose values it would start a scan each.
+const maxLists = 32
+
 // BestIndex notes a plan. SQLite still checks every condition itself, so a scan may return more rows than these allow.
 func (t *virtualTable) BestIndex(info *sqlite3.IndexInfo) error {
 	p := plan{table: t.table, used: info.ColumnsUsed}
@@ -61,7 +68,7 @@ func (t *virtualTable) BestIndex(info *sqlite3.IndexInfo) error {
 		p.used = ^uint64(0)
 	}
 	for i, c := range info.Constraint {
-		if t.ReadAll || !c.Usable || !narrows(&t.Tables[t.table], c) || !strings.EqualFold(info.Collation(i), "BINARY") {
+		if t.ReadAll || !c.Usable || !narrows(&t.view.Tables[t.table], c) || !strings.EqualFold(info.Collation(i), "BINARY") {
 			continue
 		}
 		one := condition{column: c.Column, op: c.Op, list: info.In(i, -1)}
@@ -72,6 +79,8 @@ func (t *virtualTable) BestIndex(info *sqlite3.IndexInfo) error {
 			info.In(i, 1) // otherwise SQLite starts a scan for each value
 		} else if constant, err := info.RHSValue(i); err == nil {
 			one.values = []relation.Value{valueOf(constant)}
+		} else if i >= maxLists && c.Op == sqlite3.INDEX_CONSTRAINT_EQ {
+			continue
 		}
 		p.conditions = append(p.conditions, one)
 		info.ConstraintUsage[i].ArgvIndex = len(p.conditions)
@@ -134,13 +143,13 @@ func (c *cursor) Filter(number int, _ string, args ...sqlite3.Value) error {
 			return err
 		}
 	}
-	table := &c.Tables[p.table]
+	table := &c.view.Tables[p.table]
 	part := p.part(table)
 	for _, column := range table.Columns {
 		c.places = append(c.places, part.Table.Column(column.Name))
 	}
 	c.row = make([]relation.Value, len(part.Table.Columns))
-	c.next, c.stop = iter.Pull2(c.Source.Scan(c.ctx, relation.Scan{Parts: []relation.Part{part}, Partial: c.Partial}))
+	c.next, c.stop = iter.Pull2(c.view.Scan(c.ctx, relation.Scan{Parts: []relation.Part{part}, Partial: c.Partial}))
 	return c.Next()
 }
 

@@ -30,6 +30,9 @@ func (p *Parser) Text(t relation.Type, text []byte) (relation.Value, error) {
 	if t == relation.Text || t == relation.Any {
 		return relation.TextOf(text), nil
 	}
+	if t == relation.RawJSON && json.Valid(text) {
+		return relation.BlobOf(text), nil
+	}
 	if text = bytes.TrimSpace(text); len(text) == 0 {
 		return relation.Value{}, nil
 	}
@@ -55,6 +58,13 @@ func (p *Parser) typed(t relation.Type, text []byte) (relation.Value, error) {
 	case relation.Time:
 		at, err := p.time(string(text))
 		return relation.TimeOf(at), err
+	case relation.Duration:
+		return p.duration(string(text))
+	case relation.RawJSON:
+		if !bytes.HasPrefix(text, []byte(`\x`)) {
+			return relation.Value{}, errors.New("is not JSON")
+		}
+		fallthrough
 	case relation.Blob:
 		digits, is := bytes.CutPrefix(text, []byte(`\x`))
 		b, err := hex.AppendDecode(nil, digits)
@@ -81,6 +91,10 @@ func (p *Parser) JSON(t relation.Type, value []byte) (relation.Value, error) {
 	switch first := value[0]; {
 	case first == 'n':
 		return relation.Value{}, nil
+	case t == relation.RawJSON && quotesJSON(value):
+		return relation.Value{}, fmt.Errorf("%.40s may be JSON or a string that contains it: write it without quotes, or import CSV", value)
+	case t == relation.RawJSON && !bytes.HasPrefix(value, []byte(quotedBlob)):
+		return relation.BlobOf(value), nil
 	case first == '"':
 		text, err := relation.Unquote(value)
 		if err != nil {
@@ -95,13 +109,25 @@ func (p *Parser) JSON(t relation.Type, value []byte) (relation.Value, error) {
 	return (&Parser{Decimal: '.'}).Text(t, value)
 }
 
+// quotedBlob is how a blob begins in JSON.
+const quotedBlob = `"\\x`
+
+// quotesJSON reports whether a valid JSON value is a string whose text is a JSON object or array.
+func quotesJSON(value []byte) bool {
+	if value[0] != '"' {
+		return false
+	}
+	text, _ := relation.Unquote(value) // then it is no JSON
+	return bytes.IndexAny(bytes.TrimSpace(text), "{[") == 0 && json.Valid(text)
+}
+
 // Value returns the value for one from a SQLite file.
 func (p *Parser) Value(t relation.Type, v relation.Value) (relation.Value, error) {
 	switch {
 	case v.Class == relation.TextClass:
 		return p.Text(t, v.Bytes)
-	case t == relation.Text && (v.Class == relation.IntegerClass || v.Class == relation.RealClass):
-		return relation.TextOf(AppendText(nil, t, v)), nil
+	case (t == relation.Text || t == relation.RawJSON) && (v.Class == relation.IntegerClass || v.Class == relation.RealClass):
+		return p.Text(t, AppendText(nil, t, v))
 	}
 	return v, nil
 }

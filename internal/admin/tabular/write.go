@@ -6,6 +6,7 @@
 //	write.go  both formats
 //	csv.go    splitting CSV into fields
 //	copy.go   splitting the text format of COPY, which has backslashes in place of quotes
+//	interval.go  durations as PostgreSQL's intervals
 //	parse.go  turning what people and programs write into values
 package tabular
 
@@ -18,6 +19,7 @@ import (
 	"math"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
@@ -102,6 +104,9 @@ func (w *Writer) endLine(line []byte) error {
 func (w *Writer) End() error { return w.out.Flush() }
 
 func (w *Writer) appendCSV(dst []byte, t relation.Type, v relation.Value) []byte {
+	if t == relation.Duration && v.Class == relation.IntegerClass { // PostgreSQL would take a bare number for seconds
+		return w.appendField(dst, appendInterval(nil, time.Duration(v.Int)))
+	}
 	if v.Class != relation.TextClass {
 		return AppendText(dst, t, v)
 	}
@@ -136,8 +141,23 @@ func appendJSON(dst []byte, t relation.Type, v relation.Value) []byte {
 		return relation.AppendQuoted(dst, AppendText(nil, t, v))
 	case (t == relation.List || t == relation.JSON) && json.Valid(v.Bytes):
 		return append(dst, v.Bytes...)
+	case t == relation.RawJSON && readsBack(v.Bytes):
+		return append(dst, v.Bytes...)
+	case t == relation.RawJSON:
+		return appendJSON(dst, t, relation.BlobOf(v.Bytes))
 	}
 	return relation.AppendQuoted(dst, v.Bytes)
+}
+
+// readsBack reports whether Parser.JSON returns the same raw JSON if it is written into a line as it is.
+func readsBack(raw []byte) bool {
+	return FitsInJSON(raw) && !bytes.HasPrefix(raw, []byte(quotedBlob)) && !quotesJSON(raw)
+}
+
+// FitsInJSON reports whether bytes can be a value in a line of JSON, and be told from a missing value there.
+func FitsInJSON(raw []byte) bool {
+	oneLine := len(bytes.TrimSpace(raw)) == len(raw) && !bytes.ContainsAny(raw, "\r\n")
+	return oneLine && json.Valid(raw) && utf8.Valid(raw) && raw[0] != 'n'
 }
 
 // AppendText appends a value of a column without any quotes. It appends nothing for NULL.

@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
@@ -28,11 +29,16 @@ func (c *Codec) Assign(v reflect.Value, field string, cell relation.Value) (err 
 	defer caught(&err, "decode", v.Type())
 	h := hint{c.layout, v.Type()}
 	if field != "" || h.is(reflect.Struct) {
-		i, known := h.byName[field]
-		if !known {
-			return fmt.Errorf("the program has no field %q", field)
+		for name := range strings.SplitSeq(field, relation.PathSeparator) {
+			if h.is(reflect.Pointer) {
+				h, v = h.pointee(), behind(v, cell)
+			}
+			i, known := h.byName[name]
+			if !known {
+				return fmt.Errorf("the program has no field %q", field)
+			}
+			h, v = h.field(i), v.Field(h.fields[i].index)
 		}
-		h, v = h.field(i), v.Field(h.fields[i].index)
 	}
 	setExported(v, reflect.Zero(v.Type()))
 	if cell.Class == relation.NullClass {
@@ -45,6 +51,18 @@ func (c *Codec) Assign(v reflect.Value, field string, cell relation.Value) (err 
 	d := decoder{b: e.b, left: len(e.b), unclaimed: len(e.b)}
 	d.value(h.layout, v)
 	return d.err
+}
+
+// behind returns the embedded struct to which a pointer leads. It replaces a nil pointer, unless the cell to be assigned is NULL.
+func behind(pointer reflect.Value, cell relation.Value) reflect.Value {
+	if !pointer.IsNil() {
+		return pointer.Elem()
+	}
+	fresh := reflect.New(pointer.Type().Elem())
+	if cell.Class != relation.NullClass {
+		pointer.Set(fresh)
+	}
+	return fresh.Elem()
 }
 
 // cell encodes a cell that is not NULL.

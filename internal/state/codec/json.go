@@ -70,6 +70,7 @@ type jsonWriter struct {
 	// exact is for the cells of a Projector, which Assign must be able to read back. Fields then keep their stored names.
 	exact   bool
 	drifted bool // a struct has other fields than its type
+	marks   bool // see Projector.MarkTimes
 }
 
 func (w *jsonWriter) write(h hint) {
@@ -111,6 +112,10 @@ func (w *jsonWriter) scalar(v any, h hint) {
 			return
 		}
 	case time.Time:
+		if w.marks {
+			w.out.WriteString(`"` + strings.Replace(relation.FormatTime(x, time.RFC3339Nano), "T", relation.TimeMark, 1) + `"`)
+			return
+		}
 		if w.exact {
 			w.plain(relation.FormatTime(x, time.RFC3339Nano))
 			return

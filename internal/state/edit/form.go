@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/state/codec"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
@@ -77,7 +78,8 @@ func (f Form) Expect(stored reflect.Value) ([]byte, error) {
 	if err != nil || f.Version == "" {
 		return encoded, err
 	}
-	cells, err := f.Project(encoded)
+	scanned := slices.DeleteFunc(slices.Clone(f.Columns), func(c relation.Column) bool { return c.Promoted() })
+	cells, _, err := codec.NewProjector(scanned, f.Codec, f.Type).Append(nil, encoded)
 	if err == nil && relation.Version(cells) != f.Version {
 		err = ErrChanged
 	}
@@ -87,9 +89,16 @@ func (f Form) Expect(stored reflect.Value) ([]byte, error) {
 // Merge changes a stored value whose Bytes were before, and reports whether it is still the same. Except in an update, an absent cell gets its default.
 // Fields without a column keep their values, since the caller has taken the columns from a build that does not know them.
 func (f Form) Merge(stored reflect.Value, before []byte, cells, defaults []relation.Value) (same bool, err error) {
+	given := cells
+	cells = slices.Clone(given)
 	for i := range cells {
-		if cells[i].Class == relation.AbsentClass && f.Mode != relation.Update {
-			cells[i] = defaults[i]
+		switch absent := cells[i].Class == relation.AbsentClass; {
+		case !f.Columns[i].Promoted():
+			if absent && f.Mode != relation.Update {
+				cells[i] = defaults[i]
+			}
+		case !absent && f.Version != "" && f.keeps(before, i, cells[i]) && f.hasWhole(given, i):
+			cells[i] = relation.Absent // the user has changed the field in the JSON of its struct
 		}
 	}
 	if err := f.Set(stored, cells); err != nil {
@@ -97,4 +106,20 @@ func (f Form) Merge(stored reflect.Value, before []byte, cells, defaults []relat
 	}
 	after, err := f.Bytes(stored)
 	return bytes.Equal(before, after), err
+}
+
+// hasWhole reports whether the embedded struct that contains a promoted column has a cell too.
+func (f Form) hasWhole(cells []relation.Value, promoted int) bool {
+	i := slices.IndexFunc(f.Columns, func(c relation.Column) bool { return c.Field == f.Columns[promoted].Path()[0] })
+	return i >= 0 && cells[i].Class != relation.AbsentClass
+}
+
+// keeps reports whether a result of Bytes already has the value of a cell.
+func (f Form) keeps(encoded []byte, column int, cell relation.Value) bool {
+	v := reflect.New(f.Type).Elem()
+	if f.Codec.Decode(bytes.Clone(encoded), v.Addr().Interface()) != nil || f.Codec.Assign(v, f.Columns[column].Field, cell) != nil {
+		return false
+	}
+	after, err := f.Bytes(v)
+	return err == nil && bytes.Equal(after, encoded)
 }

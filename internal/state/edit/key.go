@@ -31,7 +31,8 @@ func (f Form) KeyCheck(key func(reflect.Value) []byte) func(row reflect.Value, c
 			return err
 		}
 		for i, c := range f.Columns {
-			if absent(cells[i]) && f.Codec.Assign(sample, c.Field, relation.Value{}) == nil && bytes.Equal(key(sample), want) {
+			embeds := func(o relation.Column) bool { return o.Promoted() && o.Path()[0] == c.Field } // a nil pointer there could make key panic
+			if absent(cells[i]) && !slices.ContainsFunc(f.Columns, embeds) && f.Codec.Assign(sample, c.Field, relation.Value{}) == nil && bytes.Equal(key(sample), want) {
 				return fmt.Errorf("column %d: %w", i, errNoKey)
 			}
 		}

@@ -4,7 +4,6 @@ package projection
 
 import (
 	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -62,9 +61,10 @@ func Describe(types map[string]group.Type) []relation.Table {
 	all := []relation.Table{}
 	for name, t := range types {
 		states := relation.Table{Type: name, Kind: relation.States, Columns: []relation.Column{Opaque}}
-		switch c, goType := stateOf(t); {
+		switch c, goType, version := stateOf(t); {
 		case c != nil:
-			states.Columns = c.Columns(goType)
+			states.Columns, states.Version = []relation.Column{}, version
+			addFields(&states, c, goType)
 			states.Writable, _ = typedef.Of(t).Object()
 		case goType != nil && strings.HasSuffix(goType.PkgPath(), "/raftfleet/group/kv"):
 			states.Kind, states.Columns = relation.Entries, Builtin(relation.Entries)
@@ -72,15 +72,31 @@ func Describe(types map[string]group.Type) []relation.Table {
 		all = append(all, states)
 		for _, declared := range schemaOf(t).Tables {
 			table := relation.Table{Type: name, Source: declared.Name, Kind: KindOf(declared.KeyShape), Key: declared.KeyFields}
-			if table.Columns, table.Writable = Builtin(table.Kind), table.Kind == relation.Rows; table.Kind != relation.Changes {
-				form := declared.Form
-				table.Columns = slices.Concat(table.Columns, form.Codecs[form.Version].Columns(form.Types[form.Version]))
-			}
+			form := declared.Form
+			table.Columns, table.Writable, table.Version = Builtin(table.Kind), table.Kind == relation.Rows, form.Version
+			addFields(&table, form.Codecs[form.Version], form.Types[form.Version])
 			all = append(all, table)
 		}
 	}
 	relation.Name(all)
 	return all
+}
+
+// addFields gives a table the shapes of its rows, and a column for each of their fields. A table of changes has whole rows instead.
+func addFields(t *relation.Table, c *codec.Codec, goType reflect.Type) {
+	const whole = 1 // the number of a row's shape
+	t.Shapes = c.Describe(goType)
+	if t.Kind == relation.Changes {
+		t.Columns[t.Column(oldRow)].Shape, t.Columns[t.Column(newRow)].Shape = whole, whole
+		return
+	}
+	fields := c.Columns(goType)
+	for i := range fields {
+		if fields[i].Shape = whole; fields[i].Field != "" {
+			fields[i].Shape = t.Shapes.At(whole).Fields[i].Shape
+		}
+	}
+	t.Columns = append(t.Columns, fields...)
 }
 
 // defined is a machine of group.Define or group.DefineObject.
@@ -91,15 +107,15 @@ type defined interface {
 	Schema() typedef.Schema
 }
 
-// stateOf returns the Go type of a defined type's states, and their codec unless they write their own snapshots.
-func stateOf(t group.Type) (c *codec.Codec, goType reflect.Type) {
+// stateOf returns the Go type of a defined type's states, their version, and their codec unless they write their own snapshots.
+func stateOf(t group.Type) (c *codec.Codec, goType reflect.Type, version int) {
 	defer func() { _ = recover() }() // of the program's constructor; reading a state then reports it
 	m, is := rsm.Find[defined](t.NewMachine())
 	if !is || typedef.Of(t) == nil {
-		return nil, nil
+		return nil, nil, 0
 	}
 	goType, schema := reflect.TypeOf(m.State()).Elem(), m.Schema()
-	return schema.States[schema.Version], goType
+	return schema.States[schema.Version], goType, schema.Version
 }
 
 func schemaOf(t group.Type) *tables.Schema {

@@ -35,7 +35,7 @@ type Reader struct {
 func NewReader(table *relation.Table, program group.Type) (*Reader, error) {
 	r := &Reader{kind: table.Kind, program: program}
 	var fields []relation.Column
-	for _, c := range table.Columns {
+	for _, c := range table.Plain().Columns {
 		switch {
 		case !c.Builtin:
 			fields = append(fields, c)
@@ -49,7 +49,7 @@ func NewReader(table *relation.Table, program group.Type) (*Reader, error) {
 	switch {
 	case program == nil:
 	case table.Source == "":
-		r.codec, goType = stateOf(program)
+		r.codec, goType, _ = stateOf(program)
 	default:
 		declared := schemaOf(program).Table(table.Source)
 		if declared == nil || KindOf(declared.KeyShape) != table.Kind {
@@ -66,6 +66,12 @@ func NewReader(table *relation.Table, program group.Type) (*Reader, error) {
 	r.fields = codec.NewProjector(fields, r.codec, goType)
 	r.whole = codec.NewProjector([]relation.Column{{Type: relation.JSON}}, r.codec, goType)
 	return r, nil
+}
+
+// MarkTimes implements relation.Scan.MarkTimes.
+func (r *Reader) MarkTimes() {
+	r.fields.MarkTimes()
+	r.whole.MarkTimes()
 }
 
 // shapeAt returns "" unless the codec has a top-level field, whose name may contain dots.

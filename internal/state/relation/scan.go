@@ -2,6 +2,7 @@ package relation
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -31,6 +32,8 @@ type Scan struct {
 	Partial bool `json:"partial,omitempty"`
 	// AsOf asks a fleet for the objects as they were at a time, which is one consistent cut of them all. Each type must keep history.
 	AsOf time.Time `json:"as_of,omitzero"`
+	// MarkTimes asks a backup to write times inside JSON with TimeMark. Its stored bytes tell them from text even where no shape does.
+	MarkTimes bool `json:"-" msgpack:"-"`
 }
 
 // A Part asks for rows of one table.
@@ -71,7 +74,14 @@ type Batch struct {
 	Object string
 	Rows   int
 	Cells  []byte // of the part's columns, row by row; see ReadRow
+	Marked bool   // the source has done what Scan.MarkTimes asks for
 
 	Skipped string // why the group cannot be read. If some of its rows were sent before, they stay
 	Note    string // something that the user should know about the result, as a sentence
+}
+
+// Lacking returns the Batch.Note about a column whose field some rows of a backup do not have.
+func Lacking(table, column string) string {
+	return fmt.Sprintf("the column %s of %s is NULL in rows that were stored before its field was added or renamed, and the running program may see "+
+		"other values there", column, table)
 }

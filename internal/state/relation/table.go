@@ -2,6 +2,7 @@
 // backups and fleetctl share for queries, exports, imports and edits. The package is pure.
 //
 //	table.go   tables, columns, and their names
+//	shape.go   the Go types behind the columns
 //	value.go   the values in cells, and their bytes
 //	json.go    JSON that keeps every byte of a string
 //	scan.go    reading rows
@@ -47,6 +48,10 @@ const (
 	List     Type = "list" // text with a JSON array
 	JSON     Type = "json" // text with a JSON object
 	Any      Type = "any"
+
+	// Only package sqlview gives columns these types.
+	Duration Type = "duration" // integers, in nanoseconds
+	RawJSON  Type = "raw_json" // text with any JSON value, and blobs for bytes that are not JSON
 )
 
 // A Table has rows of all groups of one type.
@@ -59,6 +64,9 @@ type Table struct {
 	// Key has the fields that make up the key of a row, in order, if the program has declared them.
 	Key      []string `json:"key,omitempty"`
 	Writable bool     `json:"writable,omitempty"` // by an Edit
+	// Version is the one in which the program stores rows or states. Like Shapes, it is missing if release 5 has described the table.
+	Version int    `json:"version,omitempty" msgpack:"-"`
+	Shapes  Shapes `json:"shapes,omitempty" msgpack:"-"`
 }
 
 // A Column is a top-level field of the rows, or something that raftfleet adds to them.
@@ -72,6 +80,8 @@ type Column struct {
 	Optional bool `json:"optional,omitempty"`
 	// Builtin says that the column is no field. Its name says what it is.
 	Builtin bool `json:"builtin,omitempty"`
+	// Shape is a number in Table.Shapes, or 0.
+	Shape int `json:"shape,omitempty" msgpack:"-"`
 }
 
 // Column returns the position of a column in Columns, or -1.
@@ -149,11 +159,45 @@ func distinct(plain, exact []string) []string {
 	names := slices.Clone(plain)
 	for i, name := range plain {
 		if count[name] > 1 || name == "" || len(name) > maxName {
-			sum := sha256.Sum256([]byte(exact[i]))
-			names[i] = fmt.Sprintf("%s__%x", strings.ToValidUTF8(name[:min(len(name), maxName)], ""), sum[:4])
+			names[i] = withSuffix(name, exact[i])
 		}
 	}
 	return names
+}
+
+func withSuffix(plain, exact string) string {
+	sum := sha256.Sum256([]byte(exact))
+	return fmt.Sprintf("%s__%x", strings.ToValidUTF8(plain[:min(len(plain), maxName)], ""), sum[:4])
+}
+
+// Promote appends columns for fields of embedded structs, and never renames another column for them. As in Go, a name belongs to the field that is
+// embedded least deeply, unless there are two of those. The others are named after their whole path, as in model_id.
+func (t *Table) Promote(columns []Column) {
+	taken := map[string]bool{ObjectColumn: true}
+	for _, c := range t.Columns {
+		taken[c.Name], taken[Snake(c.Field)] = true, true
+	}
+	short, depth, exact := make([]string, len(columns)), make([]int, len(columns)), make([]string, len(columns))
+	for i, c := range columns {
+		path := c.Path()
+		short[i], depth[i], exact[i] = Snake(path[len(path)-1]), len(path), c.Field
+	}
+	plain := make([]string, len(columns))
+	for i, name := range short {
+		hidden := taken[name]
+		for j := range short {
+			hidden = hidden || j != i && short[j] == name && depth[j] <= depth[i]
+		}
+		if plain[i] = name; hidden {
+			plain[i] = Snake(exact[i])
+		}
+	}
+	for i, name := range distinct(plain, exact) {
+		if columns[i].Name = name; taken[name] {
+			columns[i].Name = withSuffix(name, exact[i])
+		}
+	}
+	t.Columns = slices.Concat(t.Columns, columns)
 }
 
 // Snake returns the words of a name in lower case, with underscores between them: UserID, user-id and "User Id" all become user_id.

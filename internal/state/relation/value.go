@@ -75,7 +75,7 @@ func RealOf(f float64) Value {
 func (c *Column) Zero() Value {
 	switch {
 	case c.Null:
-	case c.Type == Integer, c.Type == Unsigned, c.Type == Boolean:
+	case c.Type == Integer, c.Type == Unsigned, c.Type == Boolean, c.Type == Duration:
 		return IntegerOf(0)
 	case c.Type == Real:
 		return RealOf(0)

@@ -31,13 +31,12 @@ func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (chec
 	var parts []keyPart
 	var stored, kinds []string
 	for _, name := range names {
-		column, found := t.Form.Codecs[t.Form.Version].KeyColumn(rowType, name)
-		if !found {
-			return nil, fmt.Errorf("%s stores no top-level field %q", rowType, name)
+		column, index := t.Form.Codecs[t.Form.Version].KeyColumn(rowType, name)
+		if index == nil {
+			return nil, fmt.Errorf("%s stores no top-level field %q, and no struct that it embeds does", rowType, name)
 		}
-		field, _ := rowType.FieldByName(name)
-		own, err := partsOf(field.Type, field.Index)
-		if err != nil || len(own[0].path) > 1 {
+		own, err := partsOf(rowType.FieldByIndex(index).Type, index)
+		if err != nil || len(own[0].path) > len(index) {
 			return nil, fmt.Errorf("the field %s is no integer, boolean, string, bytes or time", name)
 		}
 		if column.Type == relation.Integer && own[0].kind == "uint" { // a narrow one
@@ -49,10 +48,21 @@ func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (chec
 	if shape := strings.Join(kinds, ","); shape != t.KeyShape {
 		return nil, fmt.Errorf("the key is (%s), and the fields are (%s): name one field for each part of the key", t.KeyShape, shape)
 	}
-	fits := func(row R) bool { return bytes.Equal(key(row), encodeParts(reflect.ValueOf(&row).Elem(), parts)) }
+	fits := func(row R) bool {
+		v := reflect.ValueOf(&row).Elem()
+		for _, part := range parts {
+			if _, err := v.FieldByIndexErr(part.path); err != nil { // an embedded pointer is nil
+				return false
+			}
+		}
+		return bytes.Equal(key(row), encodeParts(v, parts))
+	}
 	for _, part := range parts {
 		for _, sample := range []int64{0, 1, -2, 0x0123456789abcdef} {
 			var row R
+			for _, other := range parts {
+				allocate(reflect.ValueOf(&row).Elem(), other.path)
+			}
 			edit.SetSample(reflect.ValueOf(&row).Elem().FieldByIndex(part.path), sample, 1)
 			if !fits(row) {
 				return nil, fmt.Errorf("the key function does not return just %s, unchanged and in this order, for the row %+v", strings.Join(names, ", "), row)
@@ -65,6 +75,16 @@ func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (chec
 			declared.refuted.Store(true)
 		}
 	}, nil
+}
+
+// allocate replaces the nil pointers on the way to a field.
+func allocate(v reflect.Value, index []int) {
+	for _, i := range index {
+		if v.Kind() == reflect.Pointer && v.IsNil() {
+			v.Set(reflect.New(v.Type().Elem()))
+		}
+		v = reflect.Indirect(v).Field(i)
+	}
 }
 
 // ProveKeyFields reports whether every stored row has the key that its KeyFields give. It begins the checks of the table, as a query does.

@@ -21,7 +21,7 @@ type Moment struct {
 	Rows rows.Reader // ask Err after reading
 	// History is set in place of all other fields, if it is wanted.
 	History *rsm.History
-	// Keyed has those of Wanted.Keyed whose declared key fields hold for all rows.
+	// Keyed has those of Wanted.Keyed whose declared key fields hold for all present rows.
 	Keyed []string
 	// Checking says that the member is still comparing keys, so a later Moment may have more in Keyed.
 	Checking bool
@@ -69,6 +69,10 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 			return &Moment{History: h}, cmp.Or(sn.a.Unread(s), err)
 		case want.AsOf != 0:
 			m, err := pastMoment(s, want.AsOf)
+			if err == nil && !s.Ledger.Dormant() && !s.Reviving() {
+				defer sn.a.guard.slot.Wait()
+				sn.proveKeys(m, want.Keyed)
+			}
 			return m, cmp.Or(sn.a.Unread(s), err)
 		case s.Ledger.Dormant() || s.Reviving():
 			return nil, rsm.ErrDormant
@@ -79,17 +83,9 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 		if want.EditKey != "" {
 			m.LastEdit = s.LastEdit(want.EditKey)
 		}
-		for _, table := range want.Keyed {
-			if !s.Ledger.Frozen() && s.ProveKeyFields(table) {
-				m.Keyed = append(m.Keyed, table)
-			}
-		}
+		sn.proveKeys(m, want.Keyed)
 		if err := sn.a.Unread(s); err != nil {
 			return nil, err
-		}
-		if len(m.Keyed) < len(want.Keyed) {
-			sn.a.Leadership.followKeyChecks()
-			m.Checking, _ = s.Object.KeyStatus()
 		}
 		if want.State {
 			sn.a.guard.slot.Set(watchdog.Snapshot, nil, 0)
@@ -97,6 +93,20 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 		}
 		return m, err
 	})
+}
+
+// proveKeys sets Keyed and Checking.
+func (sn *Snapshots) proveKeys(m *Moment, tables []string) {
+	s := &sn.a.state
+	for _, table := range tables {
+		if !s.Ledger.Frozen() && s.ProveKeyFields(table) {
+			m.Keyed = append(m.Keyed, table)
+		}
+	}
+	if len(m.Keyed) < len(tables) && sn.a.Unread(s) == nil {
+		sn.a.Leadership.followKeyChecks()
+		m.Checking, _ = s.Object.KeyStatus()
+	}
 }
 
 func pastMoment(s *rsm.State, at int64) (*Moment, error) {

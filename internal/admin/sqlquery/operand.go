@@ -1,0 +1,204 @@
+package sqlquery
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// An operand is an expression that is simple enough for its type to be found: a literal, a column, a path into a column's JSON, or a function call.
+type operand struct {
+	from, to int      // its tokens
+	name     int      // the position of the column's name, or -1
+	path     []string // in the column's JSON; "" stands for an element of an array
+	computed bool     // it is not the bare column, so SQLite converts nothing that is compared with it
+	result   relation.Type
+}
+
+// literal returns the token of an operand that is a literal.
+func (ts tokens) literal(o operand) (t token, is bool) {
+	t = ts.at(o.from)
+	return t, o.to == o.from+1 && (t.kind == stringToken || t.kind == numberToken)
+}
+
+// results has the types of functions, as far as comparisons can go wrong with them.
+var results = map[string]relation.Type{
+	"datetime": relation.Time, "unixepoch": relation.Real, "julianday": relation.Real,
+	"count": relation.Real, "sum": relation.Real, "total": relation.Real, "avg": relation.Real, "length": relation.Real,
+}
+
+// operand returns the one that begins at a position. If there is none, it has no tokens.
+func (ts tokens) operand(at int) operand {
+	o := operand{from: at, to: at, name: -1}
+	switch t := ts.at(at); {
+	case t.kind == stringToken, t.kind == numberToken:
+		o.to++
+		return o
+	case t.is("current_timestamp"):
+		o.to, o.computed, o.result = at+1, true, relation.Time
+	case t.kind == wordToken && ts.at(at+1).is("("):
+		o = ts.call(at)
+	case t.isName():
+		for o.name = at; ts.at(o.name+1).is(".") && ts.at(o.name+2).isName(); {
+			o.name += 2
+		}
+		o.to = o.name + 1
+	}
+	for ; o.to > o.from && ts.at(o.to).is("->", "->>"); o.to += 2 {
+		o.path, o.computed = append(o.path, pathOf(ts.at(o.to+1))...), true
+		if ts.at(o.to).is("->") && !ts.at(o.to+2).is("->", "->>") { // the result is JSON
+			o.name = -1
+		}
+	}
+	return o
+}
+
+func (ts tokens) call(at int) operand {
+	end, function := ts.closing(at+1), ts[at].text
+	o := operand{from: at, to: end + 1, name: -1, computed: true, result: results[function]}
+	if !ts[at].is("min", "max", "json_extract") {
+		return o
+	}
+	switch first := ts.operand(at + 2); {
+	case function != "json_extract" && first.to == end:
+		o.name, o.path, o.result = first.name, first.path, first.result
+	case function == "json_extract" && first.to == end-2:
+		o.name, o.path = first.name, append(first.path, pathOf(ts.at(end-1))...)
+	}
+	return o
+}
+
+var pathStep = regexp.MustCompile(`\."([^"]*)"|\.([^.\[]+)|\[[^\]]*\]`)
+
+// pathOf returns the steps of what follows ->>.
+func pathOf(t token) (path []string) {
+	switch {
+	case t.kind != stringToken:
+		return []string{""}
+	case !strings.HasPrefix(t.text, "$"):
+		return []string{t.text}
+	}
+	for _, m := range pathStep.FindAllStringSubmatch(t.text, -1) {
+		path = append(path, m[1]+m[2])
+	}
+	return path
+}
+
+// A reference is a column that a statement reads.
+type reference struct{ table, column string }
+
+// typeIn returns the type that an operand has if its name stands for a column.
+func (s *statement) typeIn(r reference, path []string) relation.Type {
+	t := relation.Find(s.view.Tables, r.table)
+	if t == nil || t.Column(r.column) < 0 {
+		return relation.Text // the object, or a table of SQLite
+	}
+	c := t.Columns[t.Column(r.column)]
+	if len(path) == 0 {
+		return c.Type
+	}
+	shape := c.Shape
+	for _, step := range path {
+		around := t.Shapes.At(sqlview.Unwrap(t.Shapes, shape))
+		if around.Meaning == relation.MeansRawJSON {
+			return relation.Any
+		}
+		shape = around.Elem
+		if i := slices.IndexFunc(around.Fields, func(f relation.ShapeField) bool { return f.Name == step }); i >= 0 {
+			shape = around.Fields[i].Shape
+		}
+	}
+	return sqlview.TypeOf(t.Shapes, shape)
+}
+
+// maxProbes limits how often a statement is prepared to resolve its names.
+const maxProbes = 200
+
+// typeOf returns the type of an operand, or "". Unless it is certain, it is that of some column with the operand's name.
+func (c *checker) typeOf(o operand) (t relation.Type, certain bool) {
+	if o.name < 0 {
+		return o.result, o.result != ""
+	}
+	var candidates []reference
+	for _, r := range slices.SortedFunc(maps.Keys(c.reads), func(a, b reference) int { return strings.Compare(a.table, b.table) }) {
+		if r.column == c.tokens[o.name].text {
+			candidates = append(candidates, r)
+		}
+	}
+	if len(candidates) == 0 {
+		return "", false
+	}
+	// SQLite reports each column that it resolves a name to. So the name stands for the column that is reported less often without it.
+	first := o.name
+	for c.tokens.at(first - 1).is(".") {
+		first -= 2
+	}
+	if c.probes++; c.probes <= maxProbes {
+		without, err := c.readsOf(c.sql[:c.tokens.at(first).from] + " NULL " + c.sql[c.tokens[o.name].to:])
+		for _, r := range candidates {
+			if err == nil && without[r] < c.reads[r] {
+				return c.typeIn(r, o.path), true
+			}
+		}
+	}
+	for _, r := range candidates {
+		if t = c.typeIn(r, o.path); t != relation.Text {
+			break
+		}
+	}
+	return t, false
+}
+
+// readsOf prepares a statement, and counts how often it refers to each column.
+func (c *checker) readsOf(sql string) (map[reference]int, error) {
+	reads := make(map[reference]int)
+	c.counted = reads
+	defer func() { c.counted = nil }()
+	stmt, _, err := c.conn.Prepare(sql)
+	if err != nil {
+		return nil, err
+	}
+	return reads, stmt.Close()
+}
+
+// readsNullStructs reports whether a statement takes a value such as a sql.NullString for JSON, as in note ->> 'String'. Release 5 showed it that way.
+func readsNullStructs(ts tokens, tables []relation.Table) bool {
+	inside, nullable := make(map[string]bool), make(map[string]bool) // the second has the names of all columns and fields
+	for _, t := range tables {
+		if !slices.ContainsFunc(ts, func(o token) bool { return o.isName() && o.text == t.Name }) {
+			continue
+		}
+		add := func(name string, shape int) {
+			nullable[name] = nullable[name] || t.Shapes.At(shape).Meaning == relation.MeansNullable
+		}
+		for _, c := range t.Columns {
+			add(c.Name, c.Shape)
+		}
+		for _, s := range t.Shapes {
+			for _, f := range s.Fields {
+				add(f.Name, f.Shape)
+				inside[f.Name] = inside[f.Name] || s.Meaning == relation.MeansNullable
+			}
+		}
+	}
+	for i, t := range ts {
+		if t.kind != stringToken || !ts.at(i-1).is("->", "->>") && !strings.HasPrefix(t.text, "$") {
+			continue
+		}
+		path := append(pathOf(ts.at(i-2)), pathOf(t)...)
+		if ts.at(i - 2).isName() {
+			path[0] = ts[i-2].text
+		}
+		for step := 1; step < len(path); step++ {
+			is, known := nullable[path[step-1]] // an unknown name is an alias
+			if inside[path[step]] && (is || !known) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,230 @@
+package sqlview
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/raftfleet/raftfleet/internal/admin/tabular"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
+)
+
+// Store returns the cell that an edit needs for a field of a file. It also reads the forms that release 5 wrote. parse returns the field's value for
+// a type, and may be called twice.
+func Store(t *relation.Table, column int, p *tabular.Parser, parse func(relation.Type) (relation.Value, error)) (relation.Value, error) {
+	c := &t.Columns[column]
+	s, w := t.Shapes.At(c.Shape), storer{shapes: t.Shapes, parser: *p}
+	w.parser.Zone = cmp.Or(p.Zone, time.UTC) // SQL spells times inside JSON without their zone
+	if s.Meaning == relation.MeansNullable || c.Type == relation.List {
+		text, _ := parse(relation.Text) // an error comes again below
+		if s.Meaning == relation.MeansNullable && isNullStruct(s, container(text)) {
+			return w.cell(c.Shape, container(text))
+		}
+		if c.Type == relation.List && bytes.HasPrefix(bytes.TrimSpace(text.Bytes), []byte("{")) {
+			w.parser.Zone = p.Zone // an array of PostgreSQL, whose zone is not known
+		}
+	}
+	v, err := parse(c.Type)
+	if err != nil || v.Class == relation.NullClass {
+		return v, err
+	}
+	if (c.Type == relation.JSON || c.Type == relation.List) && container(v) != nil {
+		v, err = w.cell(Unwrap(t.Shapes, c.Shape), container(v))
+	}
+	if s.Meaning == relation.MeansNullable {
+		v = relation.TextOf(appendNullStruct(nil, s, jsonOf(c.Type, v)))
+	}
+	return v, err
+}
+
+// A storer converts what is inside JSON. It leaves all that it does not understand to the node, which reports it.
+type storer struct {
+	shapes relation.Shapes
+	parser tabular.Parser
+	err    error
+}
+
+func (w *storer) cell(shape int, value []byte) (relation.Value, error) {
+	text := w.appendJSON(make([]byte, 0, len(value)), shape, value)
+	return relation.TextOf(text), w.err
+}
+
+func (w *storer) appendJSON(dst []byte, shape int, value []byte) []byte {
+	s := w.shapes.At(shape)
+	switch first := value[0]; {
+	case shape == 0:
+		return append(dst, value...)
+	case s.Meaning == relation.MeansNullable && first == 'n' && !s.Null:
+		return append(dst, "{}"...)
+	case first == 'n':
+	case s.Meaning == relation.MeansNullable && !w.isStruct(s, value):
+		return appendNullStruct(dst, s, w.appendJSON(nil, s.Fields[0].Shape, value))
+	case s.Meaning == relation.MeansRawJSON && first != '"':
+		return append(dst, jsonOf(relation.Blob, relation.BlobOf(value))...)
+	case s.Meaning == relation.MeansDuration && first == '"':
+		return w.appendParsed(dst, relation.Duration, value)
+	case s.Type == relation.Time && first == '"' && startsWithTime(value[1:]):
+		return w.appendParsed(dst, relation.Time, value)
+	}
+	return rewriteMembers(dst, s, value, w.appendJSON)
+}
+
+// isStruct reports whether JSON is the struct of a nullable shape, and not the value in it.
+func (w *storer) isStruct(s relation.Shape, value []byte) bool {
+	if inner := TypeOf(w.shapes, s.Fields[0].Shape); inner == relation.JSON || inner == relation.RawJSON {
+		return isNullStruct(s, value)
+	}
+	return value[0] == '{'
+}
+
+func (w *storer) appendParsed(dst []byte, t relation.Type, quoted []byte) []byte {
+	v, err := w.parser.JSON(t, quoted)
+	if w.err = cmp.Or(w.err, err); err != nil || v.Class == relation.NullClass {
+		return append(dst, quoted...)
+	}
+	return append(dst, jsonOf(t, v)...)
+}
+
+// Reconcile takes the results of Store for a row. If the row has an embedded struct and also a column for one of its fields, as in an export, they
+// must agree, and the second becomes absent. Otherwise Reconcile returns the position of that column with an error.
+//
+// In a row with a version they may differ, because the leader can see which of the two the user has changed.
+func Reconcile(t *relation.Table, cells []relation.Value, hasVersion bool) (column int, err error) {
+	for i := range cells {
+		whole := Whole(t, i)
+		if whole == i || cells[i].Class == relation.AbsentClass || cells[whole].Class == relation.AbsentClass {
+			continue
+		}
+		inside, own := Value(t, i, inStruct(t, cells[whole], i)), Value(t, i, cells[i])
+		switch {
+		case sameValue(inside, own), inside.Class == relation.NullClass && isZero(&t.Columns[i], own) && !t.Columns[i].Null:
+			cells[i] = relation.Absent
+		case !hasVersion:
+			name := t.Columns[whole].Name
+			return i, fmt.Errorf("it differs from the same field in the column %s: change both, or leave one out, as with --column %s=", name, name)
+		}
+	}
+	return 0, nil
+}
+
+func isZero(c *relation.Column, v relation.Value) bool { return sameValue(c.Zero(), v) }
+
+// sameValue also takes bytes for their text in hexadecimal or base64, since a backup shows a type such as a UUID in those forms.
+func sameValue(inside, own relation.Value) bool {
+	if bytes.Equal(inside.Append(nil), own.Append(nil)) {
+		return true
+	}
+	decoded := cellOfString(relation.Blob, inside.Bytes)
+	if inside.Class != relation.TextClass || decoded.Class != relation.BlobClass {
+		return false
+	}
+	if own.Class == relation.BlobClass {
+		return bytes.Equal(decoded.Bytes, own.Bytes)
+	}
+	return bytes.Equal(tabular.AppendText(nil, relation.Blob, decoded), own.Bytes)
+}
+
+// HasValue reports whether a row gives a column a value other than NULL, in its own cell or in that of the embedded struct around it.
+func HasValue(t *relation.Table, cells []relation.Value, column int) bool {
+	v := cells[column]
+	if v.Class == relation.AbsentClass && t.Columns[column].Promoted() {
+		v = inStruct(t, cells[Whole(t, column)], column)
+	}
+	return v.Class != relation.NullClass && v.Class != relation.AbsentClass
+}
+
+// inStruct returns the cell of a promoted column from a result of Store for its embedded struct, whose fields may be named as people write them.
+func inStruct(t *relation.Table, whole relation.Value, column int) relation.Value {
+	value, shape := container(whole), t.Columns[Whole(t, column)].Shape
+	for _, name := range t.Columns[column].Path()[1:] {
+		around, object := t.Shapes.At(shape), value
+		if value = nil; len(object) == 0 || object[0] != '{' {
+			break
+		}
+		for quoted, member := range relation.Members(object) {
+			if f := findField(around, unquote(quoted)); f.Name == name {
+				value, shape = member, f.Shape
+			}
+		}
+	}
+	if value == nil {
+		return relation.Value{}
+	}
+	return cellOf(t.Shapes.At(shape).Type, value)
+}
+
+// Lacks reports whether a row leaves the field of a column open. An embedded struct counts as its promoted columns if the row has one of them, and
+// otherwise as one column.
+func Lacks(t *relation.Table, cells []relation.Value, column int) bool {
+	whole := Whole(t, column)
+	if cells[column].Class != relation.AbsentClass || cells[whole].Class != relation.AbsentClass {
+		return false
+	}
+	byFields := false
+	for i := len(cells) - 1; t.Columns[i].Promoted() && !byFields; i-- {
+		byFields = cells[i].Class != relation.AbsentClass && Whole(t, i) == whole
+	}
+	return byFields == (column != whole)
+}
+
+// A Sink takes edits of the results of Tables. It sends promoted columns only with the changes that use them, because a leader of release 5 refuses them.
+type Sink struct{ To relation.Sink }
+
+// Edit implements relation.Sink.
+func (s Sink) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, error) {
+	shown := e.Table
+	e.Table.Columns = make([]relation.Column, len(shown.Columns))
+	for i := range shown.Columns {
+		e.Table.Columns[i] = Sent(&shown, i)
+	}
+	first := slices.IndexFunc(shown.Columns, func(c relation.Column) bool { return c.Promoted() })
+	if first < 0 {
+		return s.To.Edit(ctx, e)
+	}
+	const without, with = 0, 1
+	edits, positions := [2]relation.Edit{e, e}, [2][]int{}
+	edits[without].Table.Columns, edits[without].Changes, edits[with].Changes = e.Table.Columns[:first], nil, nil
+	for i, change := range e.Changes {
+		kind := with
+		if cells, unused := withoutPromoted(change, len(shown.Columns), first); unused {
+			kind, change.Cells = without, cells
+		}
+		edits[kind].Changes, positions[kind] = append(edits[kind].Changes, change), append(positions[kind], i)
+	}
+	outcomes := make([]relation.Outcome, len(e.Changes))
+	for kind, edit := range edits {
+		if len(edit.Changes) == 0 {
+			continue
+		}
+		some, err := s.To.Edit(ctx, edit)
+		if err != nil {
+			return nil, err
+		}
+		if len(some) != len(edit.Changes) {
+			return nil, fmt.Errorf("the node has answered %d changes with %d outcomes", len(edit.Changes), len(some))
+		}
+		for i, outcome := range some {
+			outcomes[positions[kind][i]] = outcome
+		}
+	}
+	return outcomes, nil
+}
+
+// withoutPromoted returns the cells of the first columns if all others are absent.
+func withoutPromoted(c relation.Change, columns, first int) (cells []byte, unused bool) {
+	row := make([]relation.Value, columns)
+	for range c.Rows {
+		var err error
+		c.Cells, err = relation.ReadRow(row, c.Cells)
+		if err != nil || slices.ContainsFunc(row[first:], func(v relation.Value) bool { return v.Class != relation.AbsentClass }) {
+			return nil, false
+		}
+		for _, v := range row[:first] {
+			cells = v.Append(cells)
+		}
+	}
+	return cells, true
+}
