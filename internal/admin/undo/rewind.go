@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -126,11 +127,22 @@ func (u *Undoer) freeze(ctx context.Context, r *catalog.Rewind, all []*catalog.G
 	if err != nil {
 		return 0, err
 	}
+	if now := objectsOf(c, r); !containsAll(all, now) { // one that was getting its first state has begun to serve
+		return u.freeze(ctx, r, now)
+	}
 	plan, err := u.plan(ctx, c, r)
 	if err == nil && plan.ProblemCount > 0 {
 		err = errors.New(plan.Problems[0])
 	}
 	return max(at, r.To+1), err
+}
+
+func containsAll(all, some []*catalog.Group) bool {
+	ids := make(map[ident.GroupID]bool, len(all))
+	for _, g := range all {
+		ids[g.ID] = true
+	}
+	return !slices.ContainsFunc(some, func(g *catalog.Group) bool { return !ids[g.ID] })
 }
 
 // release also frees an object from a rewind with a higher number. A lost catalog leaves one if its clock was ahead.
