@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
@@ -25,9 +26,17 @@ func (a *app) warnOfHistory(ctx context.Context, imports ...*dataimport.Import) 
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		a.warn("it is not known whether history has room for this change: %s", inWords(err.Error()))
+		a.warn("it is not known whether history has room for this change: %s", whyNotCompared(err))
 	}
 	return objects, ctx.Err()
+}
+
+// whyNotCompared explains the error of a comparison. A node of release 5 only says that it does not know a field of the request.
+func whyNotCompared(err error) string {
+	if strings.Contains(err.Error(), `unknown field "compare"`) {
+		return "the node runs release 5, which cannot compare rows"
+	}
+	return inWords(err.Error())
 }
 
 // forecast adds up the imports into all tables of a type, since these share the history of each object.
@@ -70,7 +79,7 @@ func (a *app) warnOfType(policy view.HistoryPolicy, uses map[string]dataimport.H
 		a.warn("in %s, it may be too large for a rewind to undo", firstOf(lasting, 5))
 	}
 	const mebibyte = 1 << 20
-	a.warn("to keep the history, make a backup first, or raise the limit: fleetctl history keep %s %v --max-bytes %dMiB",
+	a.warn("make a backup first, or raise the limit: fleetctl history keep %s %v --max-bytes %dMiB",
 		policy.Type, time.Duration(policy.Keep*float64(time.Second)), 2*needed/mebibyte+1)
 	return len(crowded)
 }

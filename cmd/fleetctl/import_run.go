@@ -100,7 +100,7 @@ func (r *importRun) review(ctx context.Context, i int, what dataimport.Review) e
 		return usagef(remedy, "%s: %v", r.inputs[i].name, loss)
 	}
 	if err != nil && httpapi.KindOf(err) == httpapi.KindInvalid { // a node of release 5 does not know the request
-		return usagef("finish the upgrade of all nodes, or "+remedy, "%s: the rows that were imported cannot be checked: %v", r.inputs[i].name, err)
+		return usagef("finish the upgrade of all nodes, or "+remedy, "%s: the rows that were imported cannot be checked: %s", r.inputs[i].name, whyNotCompared(err))
 	}
 	return err
 }
