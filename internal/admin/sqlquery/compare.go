@@ -91,7 +91,7 @@ func (c *checker) comparisonAt(at int) {
 	if len(starts) == 0 {
 		return
 	}
-	l := c.typed(left)
+	l, equality := c.typed(left), !ts.at(left.to).is("<", "<=", ">", ">=") && !ts.at(next).is("between")
 	for _, start := range starts {
 		right := ts.operand(start)
 		if right.to == start || bindsTighter(ts.at(right.to)) {
@@ -99,8 +99,8 @@ func (c *checker) comparisonAt(at int) {
 			continue
 		}
 		r := c.typed(right)
-		c.compare(l, r)
-		c.compare(r, l)
+		c.compare(l, r, equality)
+		c.compare(r, l, equality)
 	}
 }
 
@@ -124,12 +124,13 @@ func isNumeric(t relation.Type) bool {
 }
 
 // compare checks whether the other operand suits one of a known type.
-func (c *checker) compare(o, other typedOperand) {
+func (c *checker) compare(o, other typedOperand, equality bool) {
 	literal, isLiteral := c.tokens.literal(other.operand)
 	if !isLiteral {
 		isNull := c.tokens.at(other.from).is("null")
 		c.doubtful = c.doubtful || o.typ == relation.Unsigned && !isNumeric(other.typ) && !isNull
-		if o.typ == relation.Time && (isNumeric(other.typ) || c.formatsOtherTime(other.operand)) {
+		isText := other.typ == relation.Text && other.certain
+		if o.typ == relation.Time && (isNumeric(other.typ) || isText || c.formatsOtherTime(other.operand)) {
 			c.mismatch(o, other.operand, timeRemedy)
 		}
 		return
@@ -140,6 +141,8 @@ func (c *checker) compare(o, other typedOperand) {
 	c.compared[other.from] = true
 	converted, remedy := convert(literal, o)
 	switch {
+	case equality && o.typ == relation.Time && literal.kind == stringToken && partOfTime.MatchString(literal.text):
+		c.mismatch(o, other.operand, "no time equals a part of one, so give a range")
 	case remedy != "":
 		c.mismatch(o, other.operand, remedy)
 	case converted == "":

@@ -91,6 +91,7 @@ func TestOtherComparisonsWarn(t *testing.T) {
 		"SELECT 1 FROM (SELECT * FROM meetings) WHERE at > '2026-07-01T08:00:00Z'", "SELECT 1 FROM meetings WHERE at > '2026-07-01T' || '08:00:00Z'",
 		"SELECT 1 FROM meetings WHERE (at, id) > ('2026-07-01T08:00:00Z', 1)", "SELECT 1 FROM meetings WHERE id = 'seven'",
 		"SELECT 1 FROM meetings WHERE (hash) = '5'", "SELECT 1 FROM meetings WHERE (hash) = 9223372036854775809", "SELECT 1 FROM meetings WHERE room = 'large'",
+		"SELECT 1 FROM meetings WHERE at = '2026-07'", "SELECT 1 FROM meetings WHERE at = title",
 	} {
 		if _, warnings, _ := queryMeetings(t, Database{}, sql); warnings == "" {
 			t.Errorf("%s gives no warning", sql)

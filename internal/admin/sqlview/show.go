@@ -132,9 +132,27 @@ func (c *converter) nested(shape int, v relation.Value) relation.Value {
 		return v
 	}
 	if value := container(v); value != nil {
-		return relation.TextOf(rewriteMembers(make([]byte, 0, len(value)), s, value, c.appendJSON))
+		return relation.TextOf(c.appendMembers(make([]byte, 0, len(value)), s, value))
 	}
 	return v
+}
+
+// appendMembers warns if a struct in a backup lacks a field of its shape. A node would have applied the program's renames and defaults to it.
+func (c *converter) appendMembers(dst []byte, s relation.Shape, value []byte) []byte {
+	if c.marked && s.Fields != nil && value[0] == '{' {
+		missing := s.Fields // those in the stored order are passed over at once
+		for name := range relation.Members(value) {
+			if len(missing) > 0 && missing[0].Name == string(unquote(name)) {
+				missing = missing[1:]
+			}
+		}
+		for _, f := range missing {
+			if !f.OmitEmpty && member(value, f.Name) == nil {
+				c.note(fmt.Sprintf("some JSON in %s lacks the field %s, because it was stored before that field was added or renamed", c.Name, f.Name))
+			}
+		}
+	}
+	return rewriteMembers(dst, s, value, c.appendJSON)
 }
 
 func (c *converter) appendJSON(dst []byte, shape int, value []byte) []byte {
@@ -159,7 +177,7 @@ func (c *converter) appendJSON(dst []byte, shape int, value []byte) []byte {
 			return append(dst, raw.Bytes...)
 		}
 	}
-	return rewriteMembers(dst, s, value, c.appendJSON)
+	return c.appendMembers(dst, s, value)
 }
 
 func (c *converter) isTime(s relation.Shape, value []byte) bool {

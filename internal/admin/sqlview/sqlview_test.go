@@ -94,6 +94,20 @@ func TestTimesInsideValuesOfAFile(t *testing.T) {
 	}
 }
 
+func TestAFieldThatABackupLacksGivesAWarning(t *testing.T) {
+	table, _ := tableOf[values](t)
+	for stored, want := range map[string]string{
+		`{"Wait":1,"Seen":null,"Doc":null,"Texts":null,"Next":null}`:  "",
+		`{"Seen":null,"Delay":1,"Doc":null,"Texts":null,"Next":null}`: "lacks the field Wait",
+	} {
+		var notes string
+		c := converter{Table: table, marked: true, note: func(text string) { notes += text }}
+		if c.column(&table.Columns[table.Column("inner")], relation.TextOf(stored)); !strings.Contains(notes, want) || want == "" && notes != "" {
+			t.Errorf("%s gives %q, want %q", stored, notes, want)
+		}
+	}
+}
+
 type recordingSink struct{ edits []relation.Edit }
 
 func (r *recordingSink) Edit(_ context.Context, e relation.Edit) (outcomes []relation.Outcome, _ error) {
