@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/operator"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
@@ -18,8 +19,8 @@ var (
 	onlySeed  = flag.Uint64("seed", 0, "TestHazard350: run only this seed")
 )
 
-// fixedSeeds are quick ones.
-var fixedSeeds = []uint64{6}
+// Between them, these seeds have every kind of step. Only the integration tests run the slow ones.
+var quickSeeds, slowSeeds = []uint64{14, 15, 4}, []uint64{5, 13, 8}
 
 func runInProcess(ctx context.Context, c operator.Command) operator.Result {
 	var out, errs strings.Builder
@@ -44,11 +45,20 @@ func TestHazard350_CommandsDoWhatTheyPrint(t *testing.T) {
 			run(next)
 		}
 	default:
-		for _, fixed := range fixedSeeds {
-			run(fixed)
+		for _, quick := range quickSeeds {
+			run(quick)
 		}
-		for more := range tuning.Runs[uint64](0, 50) {
-			run(1000 + more)
+		if !integration.Enabled() {
+			break
+		}
+		for _, slow := range slowSeeds {
+			run(slow)
+		}
+		for more := range tuning.Runs[uint64](0, 30) {
+			run(more + 1)
+		}
+		if missing := tally.Missing(); missing != nil && !t.Failed() {
+			t.Errorf("no seed has the steps %q: choose other seeds", missing)
 		}
 	}
 	t.Logf("counts:\n%v", tally)

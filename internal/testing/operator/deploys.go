@@ -16,7 +16,6 @@ func (r *run) deploy() bool {
 	})
 	r.edited(r.now.after(others).migrated(r.version, r.version+1))
 	r.version, r.build = r.version+1, next
-	r.disturbed()
 	return true
 }
 

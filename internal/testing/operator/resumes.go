@@ -10,9 +10,8 @@ import (
 // An interruption is an import that can be resumed.
 type interruption struct {
 	*input
-	stored  map[place]bool // the rows that it has stored
-	edited  map[place]bool // those of them that something other than a rewind or a restore has changed since
-	changed bool           // the fleet has had a rewind, a restore, an erase or a deploy since
+	stored map[place]bool // the rows that it has stored
+	edited map[place]bool // those of them that something other than a rewind or a restore has changed since
 }
 
 // edited changes the specification for an edit, as opposed to a rewind or a restore.
@@ -23,13 +22,6 @@ func (r *run) edited(next world) {
 		}
 	}
 	r.now = next
-}
-
-// disturbed notes a reason for which an interrupted import may refuse to continue.
-func (r *run) disturbed() {
-	if r.interrupted != nil {
-		r.interrupted.changed = true
-	}
 }
 
 func (r *run) interruptImport() bool {
@@ -62,9 +54,11 @@ func (r *run) interruptImport() bool {
 		r.endStep()
 		r.rewindTo(before, selection{name: name}, []string{"rewind", name, "--to", stamp(before.at)})
 		r.endStep()
-		r.resumeImport()
+	} else if !r.chance(50) {
+		return true // other steps come first
 	}
-	return true
+	r.tally["resume"]++
+	return r.resumeImport()
 }
 
 // resumeImport runs an interrupted import again. If that succeeds, the table has every row of the file, except that later edits may stay.
@@ -74,16 +68,16 @@ func (r *run) resumeImport() bool {
 		return false
 	}
 	r.interrupted = nil
-	r.tally["resumed imports"]++
+	want, _, _ := r.afterImport(i.input)
+	differs := func(p place) bool { return r.now.at(p) != want.at(p) }
 	result := r.ctl(i.command()...)
-	if result.Code != 0 && (i.changed || slices.Contains(slices.Collect(maps.Values(i.edited)), true)) {
+	if result.Code != 0 && slices.ContainsFunc(slices.Collect(maps.Keys(i.stored)), differs) {
 		r.allow(resumeRefused)
 		r.expect(result, 2, "--restart")
 		result = r.ctl(i.command("--restart")...)
 		clear(i.edited)
 	}
 	r.printed("rows", r.expect(result, 0, importedPattern)[0], len(i.rows))
-	want, _, _ := r.afterImport(i.input)
 	got, kept := r.read(), 0
 	for p, edited := range i.edited {
 		if edited && got.at(p) != want.at(p) {
@@ -113,6 +107,5 @@ func (r *run) rewindDuringImport() bool {
 	r.printed("rows", r.expect(result, 0, importedPattern)[0], len(in.rows))
 	want, _, _ := r.afterImport(in)
 	r.edited(want)
-	r.disturbed()
 	return true
 }

@@ -28,7 +28,6 @@ func (r *run) forget(s selection) {
 	for _, m := range r.moments {
 		m.lost = append(m.lost, s)
 	}
-	r.disturbed()
 }
 
 // someMoment mostly returns one that can still be read.
@@ -116,7 +115,6 @@ func (r *run) rewindTo(m *moment, s selection, args []string) (before *moment, u
 	}
 	r.edited(untouched)
 	r.now = untouched.replaced(s, got)
-	r.disturbed()
 	return before, undo
 }
 

@@ -19,8 +19,8 @@ type allowance struct {
 var (
 	callRepeated   = allowance{"a call had to be repeated", "calls", 5}
 	importStopped  = allowance{"an import stopped at a row that its mode forbids", "imports", 25}
-	resumeRefused  = allowance{"an import refused to continue after its rows or its fleet had changed", "resumed imports", 75}
-	resumeKept     = allowance{"a resumed import kept a later edit of its rows", "resumed imports", 40}
+	resumeRefused  = allowance{"an import refused to continue after its rows had changed", "resume", 80}
+	resumeKept     = allowance{"a resumed import kept a later edit of its rows", "resume", 40}
 	historyGone    = allowance{"the past was refused after an erase, a removal or a restore", "uses of the past", 30}
 	nothingChosen  = allowance{"a rewind selected no object", "rewind", 5}
 	oldRows        = allowance{"a backup with rows from before a migration was refused", "reads of backups", 60}
@@ -40,6 +40,16 @@ func (t Tally) Check() (err error) {
 		}
 	}
 	return err
+}
+
+// Missing returns the kinds of steps that never ran.
+func (t Tally) Missing() (names []string) {
+	for _, s := range steps {
+		if t[s.name] == 0 {
+			names = append(names, s.name)
+		}
+	}
+	return names
 }
 
 func (t Tally) String() string {

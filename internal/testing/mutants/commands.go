@@ -1,0 +1,78 @@
+package mutants
+
+// commandMutants make a command of fleetctl exit with 0 without having done what it printed.
+var commandMutants = inOperatorCheck([]Mutant{
+	{
+		Name: "resumed-import-trusts-its-notes", File: "cmd/fleetctl/import_run.go",
+		Old: "reviews, earlier := r.notes.continues && !r.keepChanges, 0", New: "reviews, earlier := false, 0",
+	},
+	{
+		Name: "import-overlooks-a-rewind-while-it-runs", File: "cmd/fleetctl/import_run.go",
+		Old: "case !last.Began.After(r.rewinds):", New: "case !last.Began.After(r.rewinds) || true:",
+	},
+	{
+		Name: "import-sends-all-batches-as-the-first", File: "internal/admin/dataimport/import.go",
+		Old: "Batch: uint64(batch) * relation.MaxChangeRows", New: "Batch: relation.MaxChangeRows",
+	},
+	{
+		Name: "update-resets-the-columns-that-it-lacks", File: "internal/state/edit/form.go",
+		Old: " && f.Mode != relation.Update {", New: " {",
+	},
+	{
+		Name: "row-put-ignores-its-version", File: "internal/admin/dataedit/dataedit.go",
+		Old: "Version: c.Version, ", New: "",
+	},
+	{
+		Name: "row-delete-keeps-a-state", File: "group/edit.go",
+		Old: "m.state = first\n", New: "",
+	},
+	{
+		Name: "export-ignores-its-prefix", File: "cmd/fleetctl/export.go",
+		Old: "relation.Objects{Prefix: prefix}", New: "relation.Objects{}",
+	},
+	{
+		Name: "export-of-the-past-reads-the-present", File: "cmd/fleetctl/data.go",
+		Old: "some.Parts, some.AsOf = nil, t.asOf", New: "some.Parts = nil",
+	},
+	{
+		Name: "export-of-a-backup-ignores-committed-locks", File: "internal/admin/backupsource/moment.go",
+		Old: "return held && m.commits[l.vote]", New: "return held && m.commits[l.vote] && false",
+	},
+	{
+		Name: "rewind-of-a-type-takes-all-types", File: "internal/state/catalog/rewind.go",
+		Old: ` && (r.Type == "" || typeName == r.Type)`, New: "",
+	},
+	{
+		Name: "rewind-prints-an-undo-that-is-too-late", File: "internal/admin/undo/undo.go",
+		Old: "time.Unix(0, r.At-1)", New: "time.Unix(0, r.At)",
+	},
+	{
+		Name: "rewind-of-a-table-ends-after-one-step", File: "internal/state/rsm/rewind.go",
+		Old: "err != nil || r.Cursor != nil {", New: "err != nil {",
+	},
+	{
+		Name: "restore-counts-a-large-group-that-it-skips", File: "internal/cluster/backup/restore.go",
+		Old: "err = r.add(ctx, g, state)\n", New: "if len(small) < 100_000 || r.partial {\nerr = r.add(ctx, g, state)\n}\n",
+	},
+	{
+		Name: "erase-of-a-prefix-drops-all-history", File: "cmd/fleetctl/erase.go",
+		Old: "httpapi.DropHistoryBody{Prefix: prefix}", New: "httpapi.DropHistoryBody{}",
+	},
+	{
+		Name: "erase-counts-objects-whose-history-stays", File: "internal/admin/undo/undo.go",
+		Old: "u.ask(ctx, g, rsm.HistoryRequest(rsm.HistoryDrop, history.Rewind{}))", New: "rsm.Answer{}, error(nil)",
+	},
+	{
+		Name: "erase-leaves-the-files", File: "internal/cluster/erase/node.go",
+		Old: "err := r.Maintenance.EraseFiles(ctx)", New: "var err error",
+	},
+})
+
+func inOperatorCheck(list []Mutant) []Mutant {
+	for i := range list {
+		m := &list[i]
+		m.Hazard, m.Level, m.Why = 350, ByTest, "the simulator does not run fleetctl"
+		m.CaughtBy = "./cmd/fleetctl -run ^TestHazard350_"
+	}
+	return list
+}
