@@ -106,6 +106,7 @@ var ErrNoBase = errors.New("the backup that it is based on is missing")
 func (c *Chain) nextFile() error {
 	from := c.present.Head
 	if from.Base == nil {
+		clear(c.wanted) // so that a caller who goes on after damage reaches the end
 		return fmt.Errorf("backup %s is based on no other, and has not all groups: %w", from.ID, ErrDamaged)
 	}
 	next, err := c.newReader()
