@@ -51,3 +51,22 @@ func TestAnIdleObjectWithRemoveAfterIsTrimmedOnTime(t *testing.T) {
 		d.expect(t, f.Node(0), "d", noDiary)
 	})
 }
+
+func TestADrainedNodeHasNoSayInTheWindow(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		d := newDiaries(group.OnDemand{}, false)
+		brief := newDiaries(group.OnDemand{}, false, func(d *group.Definition[diary]) { d.KeepHistory(time.Second) })
+		f := fleettest.Start(t, 4, d)
+		noErrors(t, f.Node(3).Deactivate(t.Context(), nil))
+		for node := range 3 {
+			f.Deploy(node, brief)
+		}
+		time.Sleep(5 * time.Second)
+		for range 20 {
+			if all, err := f.Node(0).Undoer().Policies(t.Context()); err != nil || all[0].Keep != 1 {
+				t.Fatalf("the policies are %+v, %v", all, err)
+			}
+			time.Sleep(130 * time.Millisecond)
+		}
+	})
+}

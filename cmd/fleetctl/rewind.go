@@ -82,13 +82,13 @@ func (a *app) planRewind(cmd *cobra.Command, o view.RewindOptions, dryRun bool) 
 	case err != nil:
 		return plan, err
 	case !a.json():
-		a.printRewindPlan(o, plan)
+		a.printRewindPlan(o, plan, a.newColumnNamer(cmd.Context()))
 	case dryRun:
 		a.printJSON(plan)
 	default: // the standard output is for the result
 		text := *a
 		text.out, text.output, text.outTerminal = a.errs, outputTable, a.errTerminal
-		text.printRewindPlan(o, plan)
+		text.printRewindPlan(o, plan, a.newColumnNamer(cmd.Context()))
 	}
 	if plan.ProblemCount > 0 {
 		err = failure(plural(plan.ProblemCount, "object")+" cannot be rewound, so nothing was changed", "fix the problems above, or select other objects or another time", httpapi.KindRefused)
@@ -99,14 +99,14 @@ func (a *app) planRewind(cmd *cobra.Command, o view.RewindOptions, dryRun bool) 
 // sampleChanges is how many changes a dry run prints, and how many it prints of one object if there are others.
 const sampleChanges, sampleChangesOfOne = 20, 4
 
-func (a *app) printRewindPlan(o view.RewindOptions, p view.RewindPlan) {
+func (a *app) printRewindPlan(o view.RewindOptions, p view.RewindPlan, names columnNamer) {
 	a.say(nil, "A rewind to %s would change %d of %s:", exactTime(o.To), p.Changed, plural(p.Selected, "object"))
 	a.say(nil, "  %s and %s; rows: %d inserted, %d updated, %d deleted", plural(p.States, "state"), plural(p.Timers, "timer"), p.Inserted, p.Updated, p.Deleted)
 	g := &grid{header: []string{"OBJECT", "TABLE", "KEY", "CHANGE", "NOW", "AFTERWARD"}}
 	var fired, emptied, revived []string
 	for _, object := range p.Objects {
 		for i, c := range object.Changes {
-			if before, after := differing(c); len(g.rows) < sampleChanges && (i < sampleChangesOfOne || len(p.Objects) == 1) {
+			if before, after := differing(names.rename(object.Type, c)); len(g.rows) < sampleChanges && (i < sampleChangesOfOne || len(p.Objects) == 1) {
 				g.add(object.Name, c.Table, c.Key, c.Kind, quote.Short(before, 200), quote.Short(after, 200))
 			}
 		}

@@ -99,6 +99,7 @@ type RewindCounts struct {
 // ObjectRewind is what a rewind would do to one object.
 type ObjectRewind struct {
 	Name string `json:"name"`
+	Type string `json:"type,omitempty"` // empty if a node of release 5 leads the object
 	RewindCounts
 	Changes     []Change `json:"changes"`                // the first 10. Old is the present value
 	FiredTimers []string `json:"fired_timers,omitempty"` // the first 100

@@ -116,7 +116,7 @@ func (c *cursor) answer(ctx context.Context, h *rsm.History, g *target, p piece)
 			err = e.Encode(page)
 		}
 	} else {
-		var plan Plan
+		plan := Plan{ObjectRewind: view.ObjectRewind{Type: g.Type}}
 		if err = a.plan(&plan); err == nil {
 			err = e.Encode(plan)
 		}

@@ -213,7 +213,7 @@ func (r *Router) UndeclaredHistories(c *catalog.Machine, replace bool) (changes 
 		if !replace && c.History(name) != nil {
 			continue
 		}
-		if wanted, differs := c.WantedHistory(name, r.Histories[name], r.Build); differs {
+		if wanted, differs := c.WantedHistory(name, r.Histories[name], r.ID, r.Build); differs {
 			changes = append(changes, &catalog.SetHistory{Type: name, Policy: wanted})
 		}
 	}

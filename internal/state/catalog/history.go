@@ -220,15 +220,19 @@ func (*PassTime) check() error                                 { return nil }
 func (*PassTime) apply(*Machine, moment) (func(*coder), error) { return nothing, nil }
 
 // WantedHistory returns what the builds should declare for a type, and whether that differs from what they have declared. own is the policy of the
-// caller's build. The result covers the policy of each node that may hold a replica. If one of them has published none, it also covers the
+// build on the caller's node. The result covers the policy of each node that may hold a replica. If one of them has published none, it also covers the
 // present one. So a canary can ask for more history, but history is only given up once all builds agree.
-func (m *Machine) WantedHistory(typeName string, own history.Policy, build *appversion.Build) (wanted history.Policy, differs bool) {
+func (m *Machine) WantedHistory(typeName string, own history.Policy, node ident.NodeID, build *appversion.Build) (wanted history.Policy, differs bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	h := m.histories[typeName]
+	if n := m.nodes[node]; h != nil && (n == nil || !n.mayHoldReplicas()) { // the other nodes ignore its build, and would undo its change
+		return h.Declared, false
+	}
 	wanted, agreed := own, true
 	for _, n := range m.nodes {
 		switch {
-		case n.State == placement.Dead || n.State == placement.Inactive:
+		case !n.mayHoldReplicas():
 		case n.Build == nil:
 			agreed = false
 		case n.Build.Type(typeName) != nil && !n.Build.Equal(build):
@@ -236,7 +240,6 @@ func (m *Machine) WantedHistory(typeName string, own history.Policy, build *appv
 			wanted, agreed = wanted.Covering(history.Policy{Keep: keep, Limit: limit}), agreed && known
 		}
 	}
-	h := m.histories[typeName]
 	if h == nil {
 		return wanted, wanted.Keep != 0 || agreed // objects may have history that a recovered catalog does not know of
 	}
@@ -244,6 +247,10 @@ func (m *Machine) WantedHistory(typeName string, own history.Policy, build *appv
 		wanted = wanted.Covering(h.Declared)
 	}
 	return wanted, wanted.Keep != h.Declared.Keep || wanted.Keep != 0 && wanted.MaxBytes() != h.Declared.MaxBytes()
+}
+
+func (n *Node) mayHoldReplicas() bool {
+	return n.State != placement.Dead && n.State != placement.Inactive
 }
 
 // History returns that of a type, or nil. It takes no lock.

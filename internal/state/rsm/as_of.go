@@ -92,6 +92,9 @@ func (s *State) queryAsOf(meta group.Meta, at int64, query []byte, used *tables.
 		}
 	}()
 	past, data, err := s.AsOf(s.Object.Rows(), at)
+	if err == ErrUnsettled && meta.Rules < DerivedRules && s.Object.KeepsHistory() { // a leader of release 5 would never record the creation
+		err = cmp.Or(s.Object.History().Covers(at), err)
+	}
 	if errors.Is(err, history.ErrUnknown) {
 		return nil, fmt.Errorf("object %q: %w", meta.Name, err)
 	} else if err != nil {

@@ -129,8 +129,11 @@ func (s *State) replayRows(changes, derivations []byte) error {
 			return errBadBatch
 		}
 		done = d.To
-		same := d.Into.Apply(append(old.versions, d.timerVersions(&s.Timers)...), store.Replayer())
-		if !same && store.Err() == nil { // else the caller finds that the rows cannot be read
+		if d.Into.Apply(append(old.versions, d.timerVersions(&s.Timers)...), store.Replayer()) {
+			continue
+		}
+		// A replica that is about to install a snapshot cannot read its old rows, and must not fail for that.
+		if s.Object.incomplete = s.Object.RowsErr(); s.Object.incomplete == nil {
 			return fmt.Errorf("the overwritten rows and timers have another checksum than the leader's: %w", ErrDiffers)
 		}
 	}

@@ -62,8 +62,9 @@ func (s *State) linger() (last *State) {
 	}
 	s.Sealed = 0
 	s.put(counterDormant, []byte{1})
+	was := s.Object
 	if s.forgetLife(); kept != nil {
-		s.Object.rows = kept
+		s.Object.rows, s.Object.incomplete = kept, was.incomplete
 	}
 	return last
 }

@@ -28,6 +28,9 @@ type Object struct {
 	drift atomic.Pointer[typedef.Drift] // of data, if it was decoded
 	keys  atomic.Pointer[tables.KeyChecks]
 
+	// incomplete is why a derivation could not read the old rows, or nil. The history is then wrong, and no snapshot may have it.
+	incomplete error
+
 	evaluated   bool // this build has computed the next entry, so the drift stays
 	itemsWaited bool // for the timers of the last evaluation, see putsOffItems
 }

@@ -43,6 +43,9 @@ func (s *State) CutIsVolatile() bool {
 // CaptureStored is Head and Capture for the snapshot that a member stores. If the rows are on disk, or create is not nil, that has only their changes,
 // which the caller passes to the disk afterwards. Then no query may run during the call.
 func (s *State) CaptureStored(rules int, create func() rows.Disk) (head []byte, write func(io.Writer) error, inPlace bool, changes *rows.Frozen, err error) {
+	if o := s.Object; o != nil && o.incomplete != nil {
+		return nil, nil, false, nil, o.incomplete
+	}
 	if s.Object.RowsOnDisk() != nil && s.Object.Rows().Total().Rows == 0 {
 		s.Object.rows = new(rows.Memory)
 		s.Object.Forget()

@@ -149,7 +149,7 @@ func (s *State) changeRows(b, derivations []byte) error {
 	if err := s.replayRows(b[8:], derivations); err != nil {
 		return err
 	}
-	if o.rows.Total().Sum != binary.LittleEndian.Uint64(b) && o.rows.Err() == nil { // a derivation may have missed rows, see RowsErr
+	if o.rows.Total().Sum != binary.LittleEndian.Uint64(b) && o.incomplete == nil {
 		return fmt.Errorf("the rows have another checksum than the leader's: %w", ErrDiffers)
 	}
 	return nil

@@ -144,14 +144,15 @@ func (r *runner) carryOut(w *rewinding) (status view.Rewind, calls []*call) {
 	}
 	meddle := r.planMeddling(selected)
 	var waits []func()
-	if w.beside != nil {
-		calls = append(calls, r.newCall(w.beside...))
-		waits = append(waits, r.Start(r.jobOf(calls[0])))
-		r.Wait(time.Duration(r.Int64N(int64(pick(r.Rand, 2*time.Millisecond, 20*time.Millisecond)))))
-	}
 	err, began := errCrashed, r.now()
 	var begun view.Rewind
-	r.operate(func(ctx context.Context, n Node) { begun, err = n.Undoer.Begin(ctx, o, "model") })
+	beginning := r.Start(func(ctx context.Context, n Node) { begun, err = n.Undoer.Begin(ctx, o, "model") })
+	if w.beside != nil {
+		r.Wait(time.Duration(r.Int64N((w.real.to-w.real.from)/2 + 1))) // to begin takes about half as long as the dry run did
+		calls = append(calls, r.newCall(w.beside...))
+		waits = append(waits, r.Start(r.jobOf(calls[0])))
+	}
+	beginning()
 	if err != nil && !errors.Is(err, group.ErrNoHistory) && !errors.Is(err, group.ErrNoGroup) {
 		r.Wait(20 * time.Second) // it may still begin
 	}
@@ -213,7 +214,7 @@ func (r *runner) cancel(began time.Time) (wait func()) {
 // rewound adds the versions of a rewind, and those of the commands around it. If it was canceled, it may have left objects untouched.
 func (r *runner) rewound(w *rewinding, canceled bool) {
 	var places []place
-	real := w.real
+	real, undone := w.real, make(map[*call]bool)
 	for _, o := range w.selected {
 		got, target := r.present(o), w.targets[o]
 		news := r.news(o, got.Log)
@@ -229,6 +230,13 @@ func (r *runner) rewound(w *rewinding, canceled bool) {
 		} else if !fits {
 			r.failOn(o, "a rewind leaves another state", "%q, and not %q", got.Trail, target.Trail)
 			return
+		}
+		for i, e := range news {
+			c := r.ops[e.ID].call
+			if other, met := undone[c]; met && c != nil && !canceled && other != (i < split) {
+				r.failOn(o, "a rewind undoes half of a transaction", "%d", e.ID)
+			}
+			undone[c] = i < split
 		}
 		for _, e := range news[:split] {
 			r.apply(o, e)
