@@ -15,6 +15,10 @@ var commandMutants = inOperatorCheck([]Mutant{
 		Old: "Batch: uint64(batch) * relation.MaxChangeRows", New: "Batch: relation.MaxChangeRows",
 	},
 	{
+		Name: "insert-overwrites-a-different-row", File: "cmd/fleetctl/import.go",
+		Old: "return &dataimport.Import{", New: "if mode == relation.Insert {\nmode = relation.Replace\n}\nreturn &dataimport.Import{",
+	},
+	{
 		Name: "update-resets-the-columns-that-it-lacks", File: "internal/state/edit/form.go",
 		Old: " && f.Mode != relation.Update {", New: " {",
 	},
@@ -49,6 +53,10 @@ var commandMutants = inOperatorCheck([]Mutant{
 	{
 		Name: "rewind-of-a-table-ends-after-one-step", File: "internal/state/rsm/rewind.go",
 		Old: "err != nil || r.Cursor != nil {", New: "err != nil {",
+	},
+	{
+		Name: "incremental-backup-keeps-a-changed-object", File: "internal/cluster/backup/create.go",
+		Old: "g.Index != 0 && g.Index == e.Index {", New: "g.Index != 0 {",
 	},
 	{
 		Name: "restore-counts-a-large-group-that-it-skips", File: "internal/cluster/backup/restore.go",

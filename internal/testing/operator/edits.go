@@ -69,5 +69,7 @@ func (r *run) editEntry(name string) object {
 	rec["text"] = r.newEntry(id, 0).Text
 	r.expect(r.put(table, mode, rec), 0, "was stored")
 	r.expect(r.put(table, "replace", stale), 6, "changed")
+	delete(stale, "_version")
+	r.expect(r.put(table, "insert", stale), 6, "exists already")
 	return o.with(id, r.overlay(o.Rows[id], rec))
 }
