@@ -1,6 +1,7 @@
 package sqlquery
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -23,26 +24,37 @@ type checker struct {
 	conn *sqlite3.Conn
 	sql  string
 
-	reads    map[reference]int
-	probes   int
-	replaced map[int]string // by the position of a literal
-	compared map[int]bool   // the literals whose other operand has a known type
+	reads      map[reference]int
+	probes     int
+	resolved   map[int]reference // by the position of a name
+	aliases    map[string]operand
+	replaced   map[int]string // by the position of a literal
+	compared   map[int]bool   // the positions of the operands whose other operand has a known type
+	unresolved []timeComparison
 	// doubtful says that a uint64 column may be compared with text in a way that only the affinity of an INTEGER column would convert.
 	doubtful bool
+}
+
+// A timeComparison has a time on its left, and something of an unknown type on its right.
+type timeComparison struct {
+	time     typedOperand
+	operator string
 }
 
 // check returns the text of a valid statement with its literals converted.
 func (s *statement) check(conn *sqlite3.Conn, sql string) (converted string, doubtful bool, err error) {
 	c := &checker{statement: s, conn: conn, sql: sql, replaced: make(map[int]string), compared: make(map[int]bool)}
+	c.resolved, c.aliases = make(map[int]reference), s.tokens.aliases()
 	if c.reads, err = c.readsOf(sql); err != nil {
 		return "", false, err
 	}
+	c.checkArithmetic()
 	for i := range c.tokens {
 		if !bindsTighter(c.tokens.at(i - 1)) {
 			c.comparisonAt(i)
 		}
 	}
-	c.checkOtherLiterals()
+	c.checkUncompared()
 	var b strings.Builder
 	at := 0
 	for _, i := range slices.Sorted(maps.Keys(c.replaced)) {
@@ -56,13 +68,13 @@ var comparisons = []string{"=", "==", "<>", "!=", "<", "<=", ">", ">=", "is"}
 
 // bindsTighter reports whether the operand next to a token is only a part of what is compared.
 func bindsTighter(t token) bool {
-	return t.is(comparisons...) || t.is("||", "->", "->>", "*", "/", "%", "+", "-", "&", "|", "<<", ">>", "~", ".", "collate")
+	return t.is(comparisons...) || t.is(arithmetic...) || t.is("||", "->", "->>", ".", "collate")
 }
 
 // comparisonAt checks the comparison that begins at a position, if there is one.
 func (c *checker) comparisonAt(at int) {
 	ts := c.tokens
-	left := ts.operand(at)
+	left := ts.expression(at)
 	next := left.to
 	if ts.at(next).is("not") {
 		next++
@@ -77,11 +89,11 @@ func (c *checker) comparisonAt(at int) {
 		starts = []int{next}
 	case operator.is("between"):
 		starts = []int{next + 1}
-		if end := ts.operand(next + 1).to; ts.at(end).is("and") {
+		if end := ts.expression(next + 1).to; ts.at(end).is("and") {
 			starts = append(starts, end+1)
 		}
 	case operator.is("in") && ts.at(next+1).is("("):
-		for next++; len(starts) == 0 || ts.at(next).is(","); next = ts.operand(next + 1).to {
+		for next++; len(starts) == 0 || ts.at(next).is(","); next = ts.expression(next + 1).to {
 			starts = append(starts, next+1)
 		}
 	case operator.is("when") && ts.at(at-1).is("case"):
@@ -91,48 +103,39 @@ func (c *checker) comparisonAt(at int) {
 	if len(starts) == 0 {
 		return
 	}
-	l, equality := c.typed(left), !ts.at(left.to).is("<", "<=", ">", ">=") && !ts.at(next).is("between")
-	for _, start := range starts {
-		right := ts.operand(start)
-		if right.to == start || bindsTighter(ts.at(right.to)) {
-			c.doubtful = c.doubtful || l.typ == relation.Unsigned && !ts.at(start).is("-")
-			continue
+	l := c.typed(left)
+	for i, start := range starts {
+		right := ts.expression(start)
+		if right.to == start || bindsTighter(ts.at(right.to)) { // it goes on in a way that is not understood
+			right = operand{from: start, to: right.to + 1, name: -1}
+		}
+		operator := "="
+		if ts.at(next).is("between") {
+			operator = []string{">=", "<="}[i]
+		} else if t := ts.at(left.to); t.is("<", "<=", ">", ">=") {
+			operator = t.text
 		}
 		r := c.typed(right)
-		c.compare(l, r, equality)
-		c.compare(r, l, equality)
+		c.compare(l, operator, r)
+		c.compare(r, mirrored.Replace(operator), l)
 	}
 }
 
-type typedOperand struct {
-	operand
-	typ     relation.Type
-	certain bool
-}
-
-func (c *checker) typed(o operand) typedOperand {
-	t, certain := c.typeOf(o)
-	return typedOperand{o, t, certain}
-}
+var mirrored = strings.NewReplacer("<", ">", ">", "<")
 
 func (c *checker) textOf(o operand) string {
-	return c.sql[c.tokens[o.from].from:c.tokens[min(o.to, len(c.tokens))-1].to]
+	return c.sql[c.tokens[min(o.from, len(c.tokens)-1)].from:c.tokens[min(o.to, len(c.tokens))-1].to]
 }
 
 func isNumeric(t relation.Type) bool {
 	return slices.Contains([]relation.Type{relation.Integer, relation.Unsigned, relation.Real, relation.Boolean, relation.Duration}, t)
 }
 
-// compare checks whether the other operand suits one of a known type.
-func (c *checker) compare(o, other typedOperand, equality bool) {
+// compare checks whether the other operand suits one of a known type. The operator is = for all that do not depend on the order.
+func (c *checker) compare(o typedOperand, operator string, other typedOperand) {
 	literal, isLiteral := c.tokens.literal(other.operand)
 	if !isLiteral {
-		isNull := c.tokens.at(other.from).is("null")
-		c.doubtful = c.doubtful || o.typ == relation.Unsigned && !isNumeric(other.typ) && !isNull
-		isText := other.typ == relation.Text && other.certain
-		if o.typ == relation.Time && (isNumeric(other.typ) || isText || c.formatsOtherTime(other.operand)) {
-			c.mismatch(o, other.operand, timeRemedy)
-		}
+		c.compareExpressions(o, operator, other)
 		return
 	}
 	if o.typ == "" {
@@ -141,13 +144,14 @@ func (c *checker) compare(o, other typedOperand, equality bool) {
 	c.compared[other.from] = true
 	converted, remedy := convert(literal, o)
 	switch {
-	case equality && o.typ == relation.Time && literal.kind == stringToken && partOfTime.MatchString(literal.text):
+	case operator == "=" && o.typ == relation.Time && literal.kind == stringToken && partOfTime.MatchString(literal.text):
 		c.mismatch(o, other.operand, "no time equals a part of one, so give a range")
 	case remedy != "":
 		c.mismatch(o, other.operand, remedy)
 	case converted == "":
 	case o.certain:
 		c.replaced[other.from] = converted
+	case o.typ == relation.Time && strings.HasPrefix(converted, "'"+literal.text) && (operator == ">=" || operator == "<"): // as good as converted
 	case o.typ == relation.Unsigned && !o.computed && literal.kind == stringToken:
 		c.doubtful = true
 	default:
@@ -155,22 +159,41 @@ func (c *checker) compare(o, other typedOperand, equality bool) {
 	}
 }
 
+func (c *checker) compareExpressions(o typedOperand, operator string, other typedOperand) {
+	if c.tokens.at(other.from).is("null") {
+		return
+	}
+	c.doubtful = c.doubtful || o.typ == relation.Unsigned && !isNumeric(other.typ)
+	isText := other.typ == relation.Text && other.certain
+	isFormatted := other.typ == "" && c.tokens.at(other.from).is("strftime")
+	switch {
+	case o.typ == relation.Duration && (isText || isFormatted || other.typ == relation.Time):
+		c.mismatch(o, other.operand, "durations are numbers of nanoseconds, so write such a number, or a literal like '1h30m'")
+	case o.typ != relation.Time:
+	case isNumeric(other.typ), o.spelling != dateOnly && (isText || isFormatted):
+		c.mismatch(o, other.operand, timeRemedy)
+	case other.typ == "":
+		c.unresolved = append(c.unresolved, timeComparison{o, operator})
+	case other.typ == relation.Time:
+		c.compared[other.from] = true
+		if o.from < other.from && o.spelling.misjudges(operator, other.spelling) {
+			c.mismatch(o, other.operand, spellingRemedy)
+		}
+	}
+}
+
 func (c *checker) mismatch(o typedOperand, other operand, remedy string) {
 	c.warn(fmt.Sprintf("%.100s has the type %s, so comparing it with %.100s may give a wrong result: %s", c.textOf(o.operand), o.typ, c.textOf(other), remedy))
 }
 
-func (c *checker) formatsOtherTime(o operand) bool {
-	format := c.tokens.at(o.from + 2)
-	return c.tokens[o.from].is("strftime") && (strings.Contains(format.text, "%s") || strings.HasSuffix(format.text, "Z") || isoFormat.MatchString(format.text))
-}
-
-const timeRemedy = "write times like '2026-01-31 09:30:00', in UTC, or pass them through datetime()"
+const (
+	timeRemedy     = "write times like '2026-01-31 09:30:00', in UTC, or pass them through datetime()"
+	spellingRemedy = "they are compared as text and spell the same moment differently, so pass both through datetime(..., 'subsec'), or both through date()"
+)
 
 var (
-	isoFormat = regexp.MustCompile(`%[dF]T`)
 	// partOfTime is a beginning of a time, which compares as its first moment does, except with =.
 	partOfTime = regexp.MustCompile(`^\d{4}(-\d\d(-\d\d \d\d)?)?$`)
-	hasClock   = regexp.MustCompile(`^\d{4}[-/.]\d\d?[-/.]\d\d?(?:[Tt]| +\d\d?:\d\d(?::[\d.,]+)? ?(?:[ZzUG]|[-+]\d))`)
 	digitsOnly = regexp.MustCompile(`^\s*[-+]?\d+\s*$`)
 )
 
@@ -188,6 +211,9 @@ func convert(literal token, o typedOperand) (converted, remedy string) {
 		v, err = literals.Text(relation.Real, []byte(text))
 	} else if o.typ == relation.Real && digitsOnly.MatchString(text) { // a sum of integers can have more digits than a real
 		v, err = literals.Text(relation.Integer, []byte(text))
+	}
+	if err == nil && o.typ == relation.Time && v.Class == relation.TextClass {
+		v = o.spelling.spell(v)
 	}
 	failed := err != nil || v.Class == relation.NullClass
 	_, notNumber := strconv.ParseFloat(text, 64)
@@ -210,7 +236,7 @@ func convert(literal token, o typedOperand) (converted, remedy string) {
 	case o.typ == relation.Duration && failed:
 		return "", "write a number of nanoseconds, or a duration like '01:30:00' or '1h30m'"
 	case failed:
-		return "", "write a number"
+		return "", cmp.Or(durationRemedy(text), "write a number")
 	case isNumeric(o.typ) && o.typ != relation.Unsigned && !o.computed && notNumber == nil: // the column's affinity converts it
 		return "", ""
 	case v.Class == relation.TextClass && len(o.path) > 0 && o.typ == relation.Unsigned:
@@ -225,15 +251,15 @@ const largeInJSON = "->> rounds numbers above 9223372036854775807, so compare th
 
 func convertNumber(text string, o typedOperand) (converted, remedy string) {
 	f, _ := strconv.ParseFloat(text, 64)
-	n, notUnsigned := strconv.ParseUint(text, 10, 64)
+	n, notUnsigned := parseUnsigned(text)
 	switch {
 	case o.typ == relation.Time:
 		return "", "write a Unix time as datetime(" + text + ", 'unixepoch')"
-	case o.typ == relation.Text && o.computed && notUnsigned == nil:
+	case o.typ == relation.Text && o.computed && digitsOnly.MatchString(text):
 		return "'" + text + "'", ""
 	case (o.typ == relation.JSON || o.typ == relation.List) && len(o.path) == 0 && o.result == "":
 		return "", "it is JSON, so read a value in it with ->>"
-	case o.typ != relation.Unsigned, f < math.MaxInt64, notUnsigned == nil && n <= math.MaxInt64:
+	case o.typ != relation.Unsigned, notUnsigned != nil && f < math.MaxInt64, notUnsigned == nil && n <= math.MaxInt64:
 		return "", ""
 	case len(o.path) > 0:
 		return "", largeInJSON
@@ -254,46 +280,4 @@ func literalOf(v relation.Value) string {
 		return fmt.Sprintf("%ge999", math.Copysign(9, v.Float))
 	}
 	return string(tabular.AppendText(nil, relation.Any, v))
-}
-
-// checkOtherLiterals looks at the literals of which it is not known what they are compared with.
-func (c *checker) checkOtherLiterals() {
-	ts := c.tokens
-	hasTimes := ts.has("datetime", "current_timestamp") || c.readsType(relation.Time, relation.JSON, relation.List)
-	for i, t := range ts {
-		inTimeFunction := ts.at(i-1).is("(") && ts.at(i-2).is("datetime", "date", "time", "unixepoch", "julianday", "timediff") ||
-			ts.at(i-1).is(",") && ts.at(i-4).is("strftime", "timediff")
-		if c.compared[i] || inTimeFunction {
-			continue
-		}
-		if _, err := strconv.ParseInt(t.text, 10, 64); t.kind == numberToken && err != nil && digitsOnly.MatchString(t.text) && c.readsType(relation.Unsigned) {
-			c.warn(fmt.Sprintf("%.100s is too large for an integer of SQLite: to compare it with a uint64, write it in quotes and with 20 digits", t.text))
-		}
-		if t.kind != stringToken {
-			continue
-		}
-		c.view.Texts.Add([]byte(t.text))
-		c.doubtful = c.doubtful || digitsOnly.MatchString(t.text)
-		if hasTimes && hasClock.MatchString(t.text) && !c.isPatternOfText(i) {
-			c.warn(fmt.Sprintf("'%.100s' is compared as text, and times in SQL have another form: %s", t.text, timeRemedy))
-		}
-	}
-}
-
-// isPatternOfText reports whether the literal at a position is matched with a column of text.
-func (c *checker) isPatternOfText(at int) bool {
-	if !c.tokens.at(at-1).is("like", "glob") || !c.tokens.at(at-2).isName() {
-		return false
-	}
-	t, _ := c.typeOf(c.tokens.operand(at - 2))
-	return t == relation.Text
-}
-
-func (c *checker) readsType(types ...relation.Type) bool {
-	for r := range c.reads {
-		if slices.Contains(types, c.typeIn(r, nil)) {
-			return true
-		}
-	}
-	return false
 }

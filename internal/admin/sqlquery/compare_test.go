@@ -21,11 +21,12 @@ var meetings = relation.Table{
 	Columns: []relation.Column{
 		{Name: "at", Field: "At", Type: relation.Time}, {Name: "id", Field: "ID", Type: relation.Unsigned}, {Name: "hash", Field: "Hash", Type: relation.Unsigned},
 		{Name: "title", Field: "Title", Type: relation.Text}, {Name: "open", Field: "Open", Type: relation.Boolean}, {Name: "room", Field: "Room", Type: relation.JSON, Shape: 2},
+		{Name: "wait", Field: "Wait", Type: relation.Integer, Shape: 6},
 	},
 	Shapes: relation.Shapes{
 		{Type: relation.JSON},
 		{Type: relation.JSON, Fields: []relation.ShapeField{{Name: "From", Shape: 3}, {Name: "Seats", Shape: 4}, {Name: "Label", Shape: 5}}},
-		{Type: relation.Time}, {Type: relation.Integer}, {Type: relation.Text},
+		{Type: relation.Time}, {Type: relation.Integer}, {Type: relation.Text}, {Type: relation.Integer, Meaning: relation.MeansDuration},
 	},
 }
 
@@ -39,6 +40,7 @@ func (m oneMeeting) Scan(_ context.Context, s relation.Scan) iter.Seq2[relation.
 	row := []relation.Value{
 		relation.TimeOf(time.Date(2026, 7, 1, 9, 0, 0, 0, time.UTC)), relation.UnsignedOf(7), relation.UnsignedOf(math.MaxInt64 + 2),
 		relation.TextOf("2026-07-01T09:00:00Z"), relation.BooleanOf(true), relation.TextOf(`{"From":"2026-07-01T09:00:00Z","Seats":12,"Label":"12"}`),
+		relation.IntegerOf(int64(90 * time.Minute)),
 	}
 	return func(yield func(relation.Batch, error) bool) {
 		b := relation.Batch{Object: "shop/7", Rows: 1}
@@ -72,7 +74,17 @@ func TestComparisonsMatchWhatTheyMean(t *testing.T) {
 		"id = '7'", "NOT id < '5'", "id IN ('6', '7')", "id BETWEEN '5' AND '10'", "id < '7.5'", "id = substr(object, 6)", "(id) = '7'",
 		"CASE id WHEN '7' THEN 1 END", "(id, open) = ('7', 1)", "id IN (SELECT '7')", "EXISTS (SELECT 1 FROM (SELECT id AS n FROM meetings) WHERE n = '7')",
 		"hash = 9223372036854775809", "hash = '9223372036854775809'", "hash <> 9223372036854775808", "hash < 18446744073709551615", "hash > '5'",
-		"(SELECT count(*) > '0' FROM meetings)",
+		"(SELECT count(*) > '0' FROM meetings)", "id * 2 > '5'", "-id < '5'", "+at > '2026-07-01'", "id % 2 = 1", "hash > id + 1",
+		"hash = 0x8000000000000001", "NOT id >= 0x8000000000000000", "hash < 0xFFFF_FFFF_FFFF_FFFF", "id = 0x7", "+at = '2026-07-01 09:00:00'",
+		"datetime(at, 'subsec') = '2026-07-01 09:00:00.000'", "datetime(at, 'subsec') <= '2026-07-01T09:00:00Z'",
+		"datetime(at, '+0.5 seconds', 'SUBSECOND') = '2026-07-01 09:00:00.500'", "datetime(at, 'subsec') < '2026-07-01 09:00:00.0001'",
+		"(SELECT max(datetime(at, 'subsec')) = '2026-07-01 09:00:00.000' FROM meetings)", "strftime('%F %H:%M:%f', at) = '2026-07-01 09:00:00.000'",
+		"datetime(datetime(at, 'subsec')) = '2026-07-01 09:00:00'", "at <= datetime(at, 'subsec')", "datetime(at, 'subsec') = datetime(title, 'subsec')",
+		"date(at) = '2026-07-01'", "date(at) >= '2026-07-01 00:00:00'", "date(at) < '2026-07-01 00:00:01'", "date(at) = date(title)",
+		"at >= date('2026-07-01') AND at < date('2026-07-02')", "date('2026-07-01') <= at", "at = date(at) || ' 09:00:00'",
+		"at = strftime('%Y-%m-%d %H:00:00', at)", "EXISTS (SELECT 1 FROM (SELECT date(at) AS at FROM meetings) WHERE at = '2026-07-01')",
+		"wait = '1h30m'", "wait * 2 > 3600e9", "wait > 0 AND time(at) < '11:30' AND at < datetime(at, '+1 hour')",
+		"(unixepoch(at) - unixepoch(title)) * 2 = 0", "strftime('%s', at) + 0 > 0", "(at > '2026-01-01') + 1 = 2", "EXISTS (SELECT * FROM meetings)",
 	} {
 		for _, from := range []string{"meetings m", "meetings m, (SELECT 1 UNION SELECT 1)"} {
 			out, warnings, _ := queryMeetings(t, Database{}, "SELECT count(*) FROM "+from+" WHERE "+condition)
@@ -95,6 +107,37 @@ func TestOtherComparisonsWarn(t *testing.T) {
 	} {
 		if _, warnings, _ := queryMeetings(t, Database{}, sql); warnings == "" {
 			t.Errorf("%s gives no warning", sql)
+		}
+	}
+}
+
+func TestWarningsNameTheRemedy(t *testing.T) {
+	for remedy, conditions := range map[string][]string{
+		"pass both through": {
+			"at >= datetime('2026-07-01 09:00', 'subsec')", "at = datetime(at, 'subsec')", "at < strftime('%Y-%m-%d %H:%M:%f', title)",
+			"at = date('2026-07-01')", "at BETWEEN date('2026-06-30') AND date('2026-07-01')", "date(at) >= datetime('2026-07-01')", "current_date < at",
+			"at IN (date('now'))", "at IN (SELECT date('now'))", "(SELECT date('now')) = at", "coalesce(at, 0) <= date('now')",
+			"EXISTS (WITH p(t) AS (SELECT date('now')) SELECT 1 FROM p WHERE at <= t)", "EXISTS (SELECT 1 FROM (SELECT at AS t FROM meetings) WHERE t = date())",
+		},
+		"write 3600000000000": {
+			"coalesce(wait, 0) > '1h'", "abs(wait) >= '1h'", "wait * 2 > '1h'", "-wait >= '01:00:00'", "'1h' < wait + wait", "max(wait, '1h') > 0",
+			"EXISTS (WITH p(t) AS (SELECT '1h') SELECT 1 FROM p WHERE wait > t)",
+		},
+		"nanoseconds":    {"wait > time('01:00')", "wait > timediff('now', at)", "wait = title"},
+		"decimal digits": {"iif(open, hash, 0) = 0xFFFFFFFFFFFFFFFF"},
+		"typeof(hash)": {
+			"hash % 2 = 0", "1 & m.hash", "coalesce(hash, 0) + 1", "CAST(hash AS INTEGER) > 0", "(SELECT max(hash) - min(hash) FROM meetings)",
+			"(SELECT sum(n) FROM (SELECT hash AS n FROM meetings))",
+		},
+		"unixepoch(": {
+			"at - m.at = 0", "at + wait > '2026-07-01 10:00:00'", "room ->> 'From' + 1", "datetime('now') - 3600 > 0", "(SELECT avg(at) FROM meetings)",
+			"(SELECT b - a FROM (SELECT min(at) a, max(at) AS b FROM meetings))",
+		},
+	} {
+		for _, condition := range conditions {
+			if _, warnings, _ := queryMeetings(t, Database{}, "SELECT 1 FROM meetings m WHERE "+condition); !strings.Contains(warnings, remedy) {
+				t.Errorf("%s gives the warnings %q, want %q", condition, warnings, remedy)
+			}
 		}
 	}
 }
@@ -154,7 +197,7 @@ func TestAListAfterManyConditions(t *testing.T) {
 
 // Converting literals must never make a valid statement invalid.
 func FuzzCheck(f *testing.F) {
-	for _, seed := range []string{"at BETWEEN'2026-07-01T08:00:00Z'AND'x'", "max(m.[room] -> '$.a[0]' ->> 1) IN ('1', -- '\n2)", "id IN ()", "id='-1'OR x'00'<`hash`;"} {
+	for _, seed := range []string{"at BETWEEN'2026-07-01T08:00:00Z'AND'x'", "max(m.[room] -> '$.a[0]' ->> 1) IN ('1', -- '\n2)", "id IN ()", "-(id) * ~wait || date(at) IN (SELECT +at t)", "id='-1'OR x'00'<`hash`;"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, expression string) {

@@ -5,6 +5,8 @@
 //	tokens.go   splitting its text
 //	operand.go  finding the types of its expressions
 //	compare.go  converting the literals that it compares
+//	spelling.go the forms that times can have
+//	doubts.go   warning about what cannot be converted
 //	result.go   passing on its rows
 //	virtual.go  the virtual tables on which it is planned
 //	narrow.go   turning its conditions into a scan
@@ -82,6 +84,8 @@ type statement struct {
 	plans   []plan            // what SQLite has considered, see virtualTable.BestIndex
 	scanned bool
 	failure error // of the source, of which SQLite would keep only the text
+
+	computedWith []string // the uint64 columns that it does arithmetic with
 }
 
 func (s *statement) run(sql string, out Output) (rest string, err error) {
@@ -185,6 +189,9 @@ func (s *statement) runOnCopy(sql string, parts []relation.Part, doubtful bool, 
 	var large []reference
 	if large, s.failure = fill(s.ctx, conn, s.view, s.view.Tables, relation.Scan{Parts: parts, Partial: s.Partial}); s.failure != nil {
 		return s.failure
+	}
+	for _, r := range large {
+		s.sawLarge(r.column)
 	}
 	if doubtful && len(large) > 0 {
 		s.warn(fmt.Sprintf("the column %s of %s has numbers above 9223372036854775807, so SQLite does not convert text that is compared with it: "+

@@ -116,11 +116,12 @@ type cursor struct {
 	next func() (relation.Batch, error, bool)
 	stop func()
 
-	places []int // for each column after the object, its position in row
-	batch  relation.Batch
-	row    []relation.Value
-	number int64
-	ended  bool
+	columns []relation.Column // of the table
+	places  []int             // for each column after the object, its position in row
+	batch   relation.Batch
+	row     []relation.Value
+	number  int64
+	ended   bool
 }
 
 func (c *cursor) Filter(number int, _ string, args ...sqlite3.Value) error {
@@ -148,7 +149,7 @@ func (c *cursor) Filter(number int, _ string, args ...sqlite3.Value) error {
 	for _, column := range table.Columns {
 		c.places = append(c.places, part.Table.Column(column.Name))
 	}
-	c.row = make([]relation.Value, len(part.Table.Columns))
+	c.columns, c.row = table.Columns, make([]relation.Value, len(part.Table.Columns))
 	c.next, c.stop = iter.Pull2(c.view.Scan(c.ctx, relation.Scan{Parts: []relation.Part{part}, Partial: c.Partial}))
 	return c.Next()
 }
@@ -180,6 +181,9 @@ func (c *cursor) Column(result sqlite3.Context, n int) error {
 	case relation.RealClass:
 		result.ResultFloat(v.Float)
 	case relation.TextClass:
+		if column := &c.columns[n-1]; column.Type == relation.Unsigned {
+			c.sawLarge(column.Name)
+		}
 		result.ResultRawText(v.Bytes)
 	case relation.BlobClass:
 		result.ResultBlob(v.Bytes)
