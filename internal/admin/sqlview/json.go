@@ -102,6 +102,30 @@ func isNullStruct(s relation.Shape, value []byte) bool {
 	return len(names) == 2 && has(s.Fields[0]) && has(s.Fields[1])
 }
 
+// isZeroJSON reports whether a value, which may be nil, is known to be the zero value of its shape.
+func isZeroJSON(shapes relation.Shapes, shape int, value []byte) bool {
+	s := shapes.At(shape)
+	switch {
+	case value == nil, value[0] == 'n':
+		return true
+	case s.Null:
+		return false
+	case value[0] != '{' && value[0] != '[':
+		v := cellOf(s.Type, value)
+		return isZero(&relation.Column{Type: s.Type}, v) || string(v.Bytes) == "00000000-0000-0000-0000-000000000000" // a UUID
+	}
+	for name, inner := range relation.Members(value) {
+		shape := s.Elem
+		if name != nil {
+			shape = findField(s, unquote(name)).Shape
+		}
+		if !isZeroJSON(shapes, shape, inner) {
+			return false
+		}
+	}
+	return true
+}
+
 // appendNullStruct appends that form for a value that is not NULL.
 func appendNullStruct(dst []byte, s relation.Shape, value []byte) []byte {
 	dst = append(relation.AppendQuoted(append(dst, '{'), []byte(s.Fields[0].Name)), ':')

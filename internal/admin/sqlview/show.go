@@ -102,6 +102,7 @@ func (c *converter) checkUndescribed(column *relation.Column, text []byte) {
 // cell converts a cell with a shape. In a backup, the cell may be of any other type.
 func (c *converter) cell(shape int, v relation.Value) relation.Value {
 	if s := c.Shapes.At(shape); s.Meaning == relation.MeansNullable && isNullStruct(s, container(v)) {
+		c.checkNull(s, container(v))
 		shape = s.Fields[0].Shape
 		v = cellOf(c.Shapes.At(shape).Type, nullableValue(s, container(v)))
 		if c.texts != nil && c.Shapes.At(shape).Type == relation.Time {
@@ -122,6 +123,17 @@ func nullableValue(s relation.Shape, object []byte) []byte {
 		return []byte("null")
 	}
 	return value
+}
+
+// checkNull warns if an export has NULL for a nullable value that differs from the zero value, which an import would store.
+func (c *converter) checkNull(s relation.Shape, object []byte) {
+	if !c.Exported || string(nullableValue(s, object)) != "null" {
+		return
+	}
+	if s.Null || string(member(object, "Valid")) == "true" || !isZeroJSON(c.Shapes, s.Fields[0].Shape, member(object, s.Fields[0].Name)) {
+		c.note(fmt.Sprintf("%s has a sql.Null value that is exported as NULL, and that an import would not restore exactly "+
+			"(it is invalid but holds a value, is invalid behind a pointer, or is valid but holds nil): add --raw-values to keep it", c.Name))
+	}
 }
 
 // nested converts what is inside a cell with JSON.
@@ -167,6 +179,7 @@ func (c *converter) appendJSON(dst []byte, shape int, value []byte) []byte {
 		}
 		return relation.AppendQuoted(dst, cellOf(relation.Time, value).Bytes)
 	case s.Meaning == relation.MeansNullable && isNullStruct(s, value):
+		c.checkNull(s, value)
 		if inner := nullableValue(s, value); !isNullStruct(s, inner) {
 			return c.appendJSON(dst, s.Fields[0].Shape, inner)
 		}

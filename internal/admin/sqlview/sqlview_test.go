@@ -108,6 +108,44 @@ func TestAFieldThatABackupLacksGivesAWarning(t *testing.T) {
 	}
 }
 
+func TestAnExportWarnsIfNullLosesAValue(t *testing.T) {
+	type nulls struct {
+		Bytes   sql.Null[[]byte]
+		Pointer *sql.NullString
+		Time    sql.NullTime
+		Struct  sql.Null[Model]
+		List    []sql.NullFloat64
+	}
+	table, c := tableOf[nulls](t)
+	for _, test := range []struct {
+		row   nulls
+		warns bool
+	}{
+		{nulls{}, false},
+		{nulls{Bytes: sql.Null[[]byte]{V: []byte{}, Valid: true}, Pointer: &sql.NullString{Valid: true}, List: []sql.NullFloat64{{}, {Valid: true}}}, false},
+		{nulls{Bytes: sql.Null[[]byte]{Valid: true}}, true},
+		{nulls{Pointer: &sql.NullString{}}, true},
+		{nulls{Time: sql.NullTime{Time: time.Unix(1, 0)}}, true},
+		{nulls{Struct: sql.Null[Model]{V: Model{ID: 1}}}, true},
+		{nulls{List: []sql.NullFloat64{{Float64: 1}}}, true},
+	} {
+		encoded, _ := c.AppendWhole(nil, &test.row, nil)
+		var notes string
+		shown := converter{Options: Options{Exported: true}, Table: table, note: func(text string) { notes += text }}
+		for i := range table.Columns {
+			cells, _, _ := codec.NewProjector([]relation.Column{Sent(table, i)}, c, reflect.TypeFor[nulls]()).Append(nil, encoded)
+			var sent [1]relation.Value
+			if _, err := relation.ReadRow(sent[:], cells); err != nil {
+				t.Fatal(err)
+			}
+			shown.column(&table.Columns[i], sent[0])
+		}
+		if strings.Contains(notes, "--raw-values") != test.warns {
+			t.Errorf("%+v gives %q", test.row, notes)
+		}
+	}
+}
+
 type recordingSink struct{ edits []relation.Edit }
 
 func (r *recordingSink) Edit(_ context.Context, e relation.Edit) (outcomes []relation.Outcome, _ error) {

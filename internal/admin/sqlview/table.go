@@ -25,7 +25,7 @@ type Options struct {
 	NullStructs bool
 	// Zoned leaves times inside JSON in RFC 3339.
 	Zoned bool
-	// Exported passes each value through Unambiguous.
+	// Exported passes each value through Unambiguous, and warns about one that an import would not restore.
 	Exported bool
 }
 
