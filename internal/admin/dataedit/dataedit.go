@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/edit"
 	"github.com/raftfleet/raftfleet/internal/state/relation"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
+	"github.com/raftfleet/raftfleet/internal/state/tables"
 	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
@@ -87,7 +88,7 @@ func dryRun(d typedef.Definition, e *relation.Edit) ([]relation.Outcome, error) 
 		if _, err := encode(f.Command); err != nil {
 			outcomes[i] = failure(f.Command, err)
 		} else {
-			outcomes[i].Problems = f.Check(max(room, 1))
+			outcomes[i].Problems = f.Check(max(room, 1), tables.MaxRowBytes)
 		}
 		room -= len(outcomes[i].Problems)
 	}

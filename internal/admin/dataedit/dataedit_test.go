@@ -262,6 +262,12 @@ func TestLimitsAndBadInput(t *testing.T) {
 	}
 
 	wide := strings.Repeat("x", 1<<20-40)
+	dry.Changes = []relation.Change{change("b", row{1, "a", wide}), change("c", row{2, "b", wide + wide[:40]})}
+	outcomes, err = r.admin(0, "ed").Edit(t.Context(), dry)
+	r.must(err)
+	if len(outcomes[0].Problems) > 0 || !strings.Contains(fmt.Sprint(outcomes[1].Problems), "the limit is 1048576") {
+		t.Errorf("the dry run of a row within the limit and one beyond it gives %v", outcomes)
+	}
 	r.edit(0, editOf(posts, relation.Insert, "", change("b", row{1, "a", wide})), changed)
 	r.edit(0, editOf(posts, relation.Insert, "", change("b", row{2, "b", wide + wide[:40]})), "the limit is 1048576")
 	r.edit(0, editOf(posts, relation.Insert, "", change("b", row{2, "b", wide})), "raise MaxTableBytes: beyond a limit of tables: see docs/tables.md false false}")

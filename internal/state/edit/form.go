@@ -36,13 +36,22 @@ func (f Form) Lacking() *relation.Column {
 	return nil
 }
 
-// Check returns a problem for each cell that does not fit its field, up to a number.
-func (f Form) Check(most int) (problems []relation.Problem) {
+// Check returns a problem for each cell that does not fit its field, and for each row of a table that would be stored with more than maxRowBytes,
+// up to a number.
+func (f Form) Check(most, maxRowBytes int) (problems []relation.Problem) {
 	scratch, row := reflect.New(f.Type).Elem(), 0
 	_ = f.Each(func(cells []relation.Value) error { // the caller has refused malformed cells
+		scratch.SetZero()
 		for i := 0; i < len(cells) && len(problems) < most; i++ {
 			if err := f.Codec.Assign(scratch, f.Columns[i].Field, cells[i]); err != nil {
 				problems = append(problems, relation.Problem{Row: row, Column: f.Columns[i].Name, Message: err.Error()})
+			}
+		}
+		if f.Source != "" && f.Mode != relation.Delete && len(problems) < most {
+			encoded, _ := f.Bytes(scratch)                    // the row may still become valid when it is merged with a stored one
+			if size := 1 + len(encoded); size > maxRowBytes { // a stored row begins with its version
+				message := fmt.Sprintf("the row would have %d bytes, and the limit is %d: shorten its values, or split it", size, maxRowBytes)
+				problems = append(problems, relation.Problem{Row: row, Message: message})
 			}
 		}
 		row++

@@ -39,7 +39,7 @@ type Edit struct {
 	// ones for repetitions. So send a batch only after all of the one before has succeeded. An object does not remember a failure.
 	Key   string `json:"key,omitempty"`
 	Batch uint64 `json:"batch,omitempty"`
-	// DryRun only checks that each cell fits its field. It calls no object.
+	// DryRun only checks that each cell fits its field, and that no row is too large. It calls no object.
 	DryRun bool `json:"dry_run,omitempty"`
 	// Compare makes a dry run return a Comparison for each change, in place of its problems. It reads the objects, and is no use of them.
 	Compare bool     `json:"compare,omitempty"`
