@@ -125,6 +125,9 @@ func (f *importFlags) identity(fleet string, filesSum []byte, table []string) st
 	if f.Format == dataimport.CopyText {
 		text = append(text, f.Format...)
 	}
+	if f.SkipLines > 0 {
+		text = fmt.Appendf(text, " skip %d", f.SkipLines)
+	}
 	sum := sha256.Sum256(text)
 	return fmt.Sprintf("import-%x", sum[:16])
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -38,10 +37,9 @@ func (a *app) openImportNotes(name string, inputs []input, restart bool, rewinds
 	if err != nil {
 		return nil, errNoNotes(err)
 	}
-	fresh, tables := &importNotes{file: filepath.Join(dir, name), Rewinds: rewinds}, sha256.New()
+	fresh, tables := &importNotes{file: filepath.Join(dir, name), Progress: dataimport.NewProgress(len(inputs)), Rewinds: rewinds}, sha256.New()
 	for _, one := range inputs {
 		fmt.Fprintf(tables, "%q %v", one.table.Name, notedColumns(one.table))
-		fresh.Progress = append(fresh.Progress, dataimport.Progress{ID: rand.Text()})
 	}
 	fresh.Tables = fmt.Sprintf("%x", tables.Sum(nil))
 	text, err := os.ReadFile(fresh.file)

@@ -46,3 +46,17 @@ func TestAnImportContinuesWithoutAHome(t *testing.T) {
 	}
 	f.exits(exitDone, "continuing after line 1001", args...)
 }
+
+func TestAnImportWarnsOfAFieldThatMayMeanNull(t *testing.T) {
+	t.Parallel()
+	f := newDepots(t)
+	f.exits(exitDone, `line 3, column name: \N is read as text`, "import", "depot_items", f.file("items", "object,id,name\ndepot/a,1,\"a,b\"\ndepot/a,2,\\N\n"), "-y")
+}
+
+func TestSkippedLinesAreInTheIdentityOfAnImport(t *testing.T) {
+	var f importFlags
+	plain := f.identity("fleet", nil, nil)
+	if f.SkipLines = 1; f.identity("fleet", nil, nil) == plain {
+		t.Error("an import with --skip-lines would continue one without it")
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -165,4 +166,50 @@ func TestAnImportOfStatesNoticesARewind(t *testing.T) {
 	f.interruptAt(1, args...)
 	f.exits(exitDone, "", "rewind", "board/a", "--to", before, "-y")
 	f.exits(exitUsage, "line 2 was imported into board/a, but a rewind has undone it", args...)
+}
+
+func TestAnImportNoticesThatAnObjectIsReplacedWhileItRuns(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"remove", "end", "restore"} {
+		t.Run(how, func(t *testing.T) {
+			f, backup := newBoards(t), t.TempDir()+"/backup"
+			f.exits(exitDone, "", "import", "board_notices", f.noticesFile(1100, "old"), "--object", "board/a", "-y")
+			replace := func() bool { return f.host.RemoveConsensusGroup(t.Context(), "board/a") == nil }
+			succeeds := func(args ...string) bool { code, _, _ := f.run(args...); return code == exitDone }
+			switch remove := replace; how {
+			case "end":
+				replace = func() bool { return succeeds("call", "board/a", "close") }
+			case "restore":
+				f.exits(exitDone, "", "backup", "create", backup)
+				replace = func() bool { return remove() && succeeds("backup", "restore", backup, "--group", "board/a") }
+			}
+			args := []string{"import", "board_notices", f.noticesFile(1100, "new"), "--object", "board/a", "--mode", "replace", "-y"}
+			if code, errs := f.afterBatch(1, replace, args...); code != exitUsage || !strings.Contains(errs, "line 2 was imported into board/a, but the object was then") {
+				t.Fatalf("exit %d, %s", code, errs)
+			}
+			f.exits(exitUsage, "line 2 was imported into board/a, but", args...)
+			f.exits(exitDone, "were not checked", append(args, "--keep-changes")...)
+			f.queries(importedNotices, "100\n")
+			if code, errs := f.afterBatch(2, replace, args...); code != exitDone {
+				t.Errorf("a change after the last batch gives exit %d, %s", code, errs)
+			}
+		})
+	}
+}
+
+func TestTheTablesOfAnExportAreOneImport(t *testing.T) {
+	f, dir := newBoards(t), t.TempDir()
+	f.must(os.WriteFile(dir+"/board.csv", []byte("puts\n7\n"), 0o600))
+	f.must(os.Rename(f.noticesFile(2100, "new"), dir+"/board_notices.csv"))
+	args := []string{"import", dir, "--object", "board/a", "--mode", "replace", "-y"}
+	f.interruptAt(3, args...)
+	f.pin("board/a", notice{ID: -1})
+	f.exits(exitDone, "has since changed 1 of", args...)
+	f.queries("SELECT puts FROM board", "8\n")
+	f.queries(importedNotices, "2100\n")
+
+	remove := func() bool { return f.host.RemoveConsensusGroup(t.Context(), "board/a") == nil }
+	if code, errs := f.afterBatch(1, remove, args...); code != exitUsage || !strings.Contains(errs, "board.csv: line 2 was imported into board/a, but") {
+		t.Errorf("exit %d, %s", code, errs)
+	}
 }

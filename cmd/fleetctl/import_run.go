@@ -41,21 +41,24 @@ func (a *app) lastRewind(ctx context.Context) (view.Rewind, error) {
 }
 
 func (r *importRun) runImports(ctx context.Context) error {
-	reviews, earlier := r.notes.continues && !r.keepChanges, 0
-	for i, p := range r.notes.Progress {
-		if earlier += p.Rows; reviews && p.Batches > 0 {
-			if err := r.review(ctx, i, dataimport.Review{From: 1, Through: p.Batches, Rewinds: r.notes.Rewinds}); err != nil {
-				return err
-			}
+	reviews := r.notes.continues && !r.keepChanges
+	if reviews {
+		if err := r.reviewAll(ctx, dataimport.Review{Rewinds: r.notes.Rewinds}); err != nil {
+			return err
 		}
 	}
+	var lost error
+	watch := &dataimport.Watch{IgnoreEarlierRuns: r.keepChanges, Replaced: func(objects map[string]bool) error {
+		lost = r.reviewAll(ctx, dataimport.Review{Rewinds: r.rewinds, Replaced: objects})
+		return lost
+	}}
 	rows, unchanged := 0, 0
 	for i, im := range r.imports {
 		p, name, line := &r.notes.Progress[i], r.inputs[i].name, meter{app: r.app}
 		if p.Rows > 0 {
 			r.warn("%s: continuing after line %d, where an earlier import stopped; --restart begins again", name, p.Line)
 		}
-		var lost error
+		im.Watch = watch
 		err := im.Run(ctx, p, func() error {
 			line.show(func() string { return name + ": " + plural(p.Rows, "row") + " imported" })
 			if err := r.notes.save(); err != nil || !reviews {
@@ -92,6 +95,18 @@ func (r *importRun) runImports(ctx context.Context) error {
 	return r.say(done, "imported %s%s", plural(rows, "row"), more)
 }
 
+// reviewAll reviews the batches that are noted as applied, in all inputs.
+func (r *importRun) reviewAll(ctx context.Context, what dataimport.Review) error {
+	for i, p := range r.notes.Progress {
+		if what.From, what.Through = 1, p.Batches; p.Batches > 0 {
+			if err := r.review(ctx, i, what); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 func (r *importRun) review(ctx context.Context, i int, what dataimport.Review) error {
 	const remedy = "add --restart to import all rows again, or --keep-changes to go on without looking at the earlier rows"
 	changed, err := r.imports[i].Review(ctx, &r.notes.Progress[i], what)
@@ -121,12 +136,7 @@ func (r *importRun) checkRewinds(ctx context.Context) error {
 	case !last.Began.After(r.rewinds):
 		return nil
 	}
-	for i, p := range r.notes.Progress {
-		if err := r.review(ctx, i, dataimport.Review{From: 1, Through: p.Batches, Rewinds: r.rewinds, OnlyRewound: true}); err != nil {
-			return err
-		}
-	}
-	return nil
+	return r.reviewAll(ctx, dataimport.Review{Rewinds: r.rewinds, OnlyRewound: true})
 }
 
 func (a *app) stoppedImport(name string, p *dataimport.Progress, err error) error {

@@ -68,3 +68,17 @@ func TestAComparisonForeseesTheGrowthOfHistory(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOutcomeNamesThePreviousBatch(t *testing.T) {
+	b := newBlogs[post]("blog")
+	r, e := start(t, []group.Type{b}), editOf(tableOf(b, "blog_posts"), relation.Replace, "import", change("a", row{1, "one", "text"}))
+	for _, c := range []struct{ batch, previous uint64 }{{3, 0}, {8, 3}, {8, 3}, {9, 8}} {
+		e.Batch = c.batch
+		r.edit(0, e, "[]}]")
+		outcomes, err := r.admin(0, "ed").Edit(t.Context(), e) // a repetition gets the same answer
+		r.must(err)
+		if got := outcomes[0].Continuity; got == nil || got.PreviousBatch != c.previous {
+			t.Errorf("batch %d gives %+v, want %d", c.batch, got, c.previous)
+		}
+	}
+}

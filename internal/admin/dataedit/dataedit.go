@@ -130,8 +130,13 @@ func (ed *Editor) send(ctx context.Context, d typedef.Definition, object, key st
 	case err != nil:
 		return failure(c, err)
 	}
-	unchanged, _ := binary.Uvarint(result)
-	return relation.Outcome{Unchanged: int(unchanged)}
+	unchanged, n := binary.Uvarint(result)
+	outcome := relation.Outcome{Unchanged: int(unchanged)}
+	if previous, size := binary.Uvarint(result[n:]); size > 0 {
+		life, _ := binary.Uvarint(result[n+size:])
+		outcome.Continuity = &relation.Continuity{PreviousBatch: previous, Life: life}
+	}
+	return outcome
 }
 
 // lasting are the refusals that end only when somebody acts, so that to wait would only hide them.

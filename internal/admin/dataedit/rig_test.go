@@ -168,7 +168,10 @@ func (r *rig) edit(node int, e relation.Edit, want string) {
 	c := r.admin(node, "ed")
 	for {
 		outcomes, err := c.Edit(r.Context(), e)
-		got := strings.ReplaceAll(fmt.Sprint(outcomes, err), " <nil>}", "}") // they have no comparison
+		for i := range outcomes {
+			outcomes[i].Continuity = nil
+		}
+		got := strings.ReplaceAll(fmt.Sprint(outcomes, err), " <nil> <nil>}", "}") // they have no comparison
 		if strings.Contains(got, want) {
 			return
 		}

@@ -98,6 +98,8 @@ type Review struct {
 	Rewinds time.Time
 	// OnlyRewound ignores the objects that were not rewound.
 	OnlyRewound bool
+	// Replaced has objects that a Watch has noticed. Unless it is nil, all others are ignored.
+	Replaced map[string]bool
 }
 
 // whyLost returns "" for a row that the program has changed, as it could have done after the import.
@@ -105,6 +107,8 @@ func (r *Review) whyLost(c *relation.Comparison, v relation.Verdict) string {
 	switch {
 	case c.Rewind.After(r.Rewinds):
 		return "a rewind has undone it"
+	case r.Replaced != nil:
+		return "the object was then removed, ended or restored"
 	case v == relation.Missing:
 		return "it is gone"
 	case !c.LastEdit:
@@ -131,7 +135,7 @@ func (im *Import) Review(ctx context.Context, p *Progress, r Review) (changed in
 			continue
 		}
 		err = im.compare(ctx, b, p.edit(n), func(c compared) {
-			if r.OnlyRewound && !c.Rewind.After(r.Rewinds) {
+			if r.OnlyRewound && !c.Rewind.After(r.Rewinds) || r.Replaced != nil && !r.Replaced[c.object] {
 				return
 			}
 			for i, v := range c.Verdicts {

@@ -57,6 +57,9 @@ func (r *reader) readCSV(in io.Reader, head []byte, marked bool) {
 			r.problem(column, doubt+": "+chooseFormat)
 			return
 		}
+		if r.Findings.Doubt == nil {
+			r.Findings.Doubt = format.warning(r.row.Line, fields)
+		}
 		r.readRecord(h, fields, format.hint())
 	}
 }

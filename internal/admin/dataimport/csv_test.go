@@ -2,9 +2,13 @@ package dataimport
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/admin/tabular"
+	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
 func TestTheTextFormatOfCopy(t *testing.T) {
@@ -128,5 +132,82 @@ func TestSpacesAroundAnObjectAreNoPartOfItsName(t *testing.T) {
 		if got := read(text, Options{ObjectPrefix: "c/"}); !slices.Equal(got, []string{"c/a b|1|?|?"}) {
 			t.Errorf("%q gives %q", text, got)
 		}
+	}
+}
+
+func TestALikelyMeaningComesWithAWarning(t *testing.T) {
+	for text, want := range map[string]string{
+		"object,id,body\nc,1,\"a,b\"\nc,2,\\N\n":         `line 3, column body: \N is read as text`,
+		"id,body,object\n1,\"Moby Dick\",c\n":            "line 2, column body: its quotes are dropped",
+		"id,body,object\n1,\"Moby Dick\",c\n2,\"a,b\",c": "",
+		"\"id\",\"body\",object\n1,\"Moby Dick\",c\n":    "",
+		"\ufeffid,body,object\n1,\"Moby Dick\",c\n":      "",
+		"id,body,object\n1,\"\",c\n2,\"a \"\"b\"\"\",c":  "",
+		"object,id,body\nc,1,\"a,b\"\nc,2,\"\\N\"\n":     "",
+	} {
+		found, chosen := new(Findings), new(Findings)
+		if got := read(text, Options{Findings: found}); !slices.Equal(got, read(text, Options{Findings: chosen, Format: CSV})) || chosen.Doubt != nil {
+			t.Errorf("%q gives %q, and %v with a format", text, got, chosen.Doubt)
+		}
+		if (found.Doubt == nil) != (want == "") || want != "" && !strings.HasPrefix(found.Doubt.Error(), want) {
+			t.Errorf("%q warns of %v, want %q", text, found.Doubt, want)
+		}
+	}
+}
+
+func TestWhatTheWriterWritesIsReadWithoutOptionsOrWarnings(t *testing.T) {
+	table := &relation.Table{Name: "notes", Columns: []relation.Column{
+		{Name: "id", Type: relation.Integer}, {Name: "a", Type: relation.Text, Null: true}, {Name: "b", Type: relation.Text, Null: true},
+	}}
+	parts := []string{"\n", "\n", "\r", "\r\n", ",", ",", ",", `"`, `\`, `\N`, `\.`, ";", "\t", "|", " ", "x", "2", "\ufeff", ";object;id;a;b;"}
+	random := rand.New(rand.NewPCG(6, 3))
+	for range 5000 {
+		columns := random.Perm(4)[:2+random.IntN(3)] // 3 is the object
+		if !slices.Contains(columns, 3) {
+			columns[0] = 3
+		}
+		var file strings.Builder
+		var names, want, got []string
+		for _, c := range columns {
+			names = append(names, []string{"id", "a", "b", "object"}[c])
+		}
+		w := tabular.NewWriter(&file, tabular.CSV)
+		w.Begin(names)
+		for range 1 + random.IntN(2) {
+			all := []relation.Value{relation.IntegerOf(1), {}, {}, relation.TextOf([]byte("c/1"))}
+			for i := 1; i <= 2; i++ {
+				for n := random.IntN(6); n > 0; n-- {
+					all[i] = relation.TextOf(append(all[i].Bytes, parts[random.IntN(len(parts))]...))
+				}
+			}
+			var row []relation.Value
+			cells := []relation.Value{relation.Absent, relation.Absent, relation.Absent, {}}
+			for _, c := range columns {
+				row, cells[c] = append(row, all[c]), all[c]
+			}
+			w.Row(row)
+			want = append(want, fmt.Sprint("c/1", cells[:3]))
+		}
+		w.End()
+		found := new(Findings)
+		for row, err := range Text(strings.NewReader(file.String()), table, Options{Findings: found}) {
+			if err != nil {
+				t.Fatalf("%q: %v", &file, err)
+			}
+			got = append(got, fmt.Sprint(row.Object, row.Cells))
+		}
+		if !slices.Equal(got, want) || found.Doubt != nil {
+			t.Fatalf("%q gives %q and %v, want %q", &file, got, found.Doubt, want)
+		}
+	}
+}
+
+func TestOnlyShortFieldsCanNameColumns(t *testing.T) {
+	if got := read("id"+strings.Repeat("-", 1000)+"\n1\n", Options{Object: "c"}); !strings.HasPrefix(got[0], "the file has no heading") {
+		t.Errorf("%q", got)
+	}
+	long := strings.Repeat("word ", 100) + "end"
+	if got := read(long+"\n1\n", Options{Object: "c", Columns: map[string]string{long: "id"}}); !slices.Equal(got, []string{"c|1|?|?"}) {
+		t.Errorf("%q", got)
 	}
 }

@@ -29,15 +29,16 @@ type formatCheck struct {
 	*heading
 	columns []*relation.Column // for each field of a record; nil unless it goes into a column
 
-	given bool // the user has chosen
-	isCSV bool // COPY cannot have written the file
+	given  bool // the user has chosen
+	isCSV  bool // COPY cannot have written the file
+	edited bool
 	// These say that quotes and empty fields mean what they do in CSV.
 	trustQuotes, trustEmpty bool
 }
 
 // newFormatCheck looks at the first bytes of the file. edited says that it has a title or a byte order mark, as when a spreadsheet has saved it.
 func (r *reader) newFormatCheck(h *heading, head []byte, edited bool) *formatCheck {
-	c := &formatCheck{heading: h, columns: make([]*relation.Column, len(h.names)), given: r.Format != "", isCSV: h.quoted}
+	c := &formatCheck{heading: h, columns: make([]*relation.Column, len(h.names)), given: r.Format != "", isCSV: h.quoted, edited: edited}
 	c.trustQuotes = edited || h.separator == ','
 	c.trustEmpty = c.trustQuotes
 	for i, t := range h.targets {
@@ -111,7 +112,7 @@ func (c *formatCheck) doubt(fields []tabular.Field) (column, why string) {
 		return "", ""
 	}
 	fields, all := fields[:min(len(fields), len(c.names))], fields
-	// Some programs write \N for NULL in CSV too. Release 5 wrote it for that text, and its files begin with the object.
+	// Some programs write \N for NULL in CSV too. Release 5 wrote it for that text, and its files begin with the object. Those get a warning.
 	ours := c.isCSV && !c.quoted && c.separator == ',' && c.names[0] == relation.ObjectColumn
 	for i, f := range fields {
 		if string(f.Text) == tabular.NullOfCopy && !f.Quoted && c.targets[i].read() && !ours {
@@ -123,11 +124,45 @@ func (c *formatCheck) doubt(fields []tabular.Field) (column, why string) {
 			continue
 		}
 		c.examine(asWritten(all, c.separator), 0)
+		c.isCSV = c.isCSV || c.provesLines(fields)
 		if why := c.difference(i, f); why != "" && !c.isCSV {
 			return c.names[i], why
 		}
 	}
 	return "", ""
+}
+
+// warning is for a record that has passed doubt. It returns nil unless CSV is only the more likely meaning.
+func (c *formatCheck) warning(line int, fields []tabular.Field) *Problem {
+	if c.given {
+		return nil
+	}
+	for i, f := range fields[:min(len(fields), len(c.names))] {
+		var why string
+		switch {
+		case !c.targets[i].read():
+		case !f.Quoted && string(f.Text) == tabular.NullOfCopy:
+			why = `\N is read as text: if it means NULL, write the file with empty fields for NULL; otherwise give --format csv`
+		case f.Quoted && !c.isCSV && !c.edited && !tabular.NeedsQuotes(f.Text):
+			// Programs that write CSV quote only what needs it, or else the heading too.
+			why = "its quotes are dropped, as in CSV: " + chooseFormat + ", which keeps them"
+		}
+		if why != "" {
+			return &Problem{Line: line, Column: c.names[i], Message: why}
+		}
+	}
+	return nil
+}
+
+// provesLines reports whether a record of several lines has commas and a second quoted field. That is how tabular.Writer shows that it is one row.
+func (c *formatCheck) provesLines(fields []tabular.Field) bool {
+	quoted, lines := 0, false
+	for _, f := range fields {
+		if f.Quoted {
+			quoted, lines = quoted+1, lines || bytes.ContainsAny(f.Text, "\r\n")
+		}
+	}
+	return c.separator == ',' && lines && quoted > 1
 }
 
 // writtenEscape matches the escapes that COPY writes with commas. It reads more.

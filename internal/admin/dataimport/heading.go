@@ -28,7 +28,11 @@ func (r *reader) findHeading(head []byte) (separator byte, above int) {
 	case r.Format == CopyText: // the first one wins if there is only one column
 		separators = []byte("\t,;|")
 	}
+	longest, whole := r.longestName(), false
 	for _, s := range separators {
+		if whole { // the first line has only names, so other separators can find more only inside of texts
+			break
+		}
 		records := r.records(bytes.NewReader(head), s)
 		for n := range headRecords {
 			fields, err := records.Read()
@@ -37,16 +41,32 @@ func (r *reader) findHeading(head []byte) (separator byte, above int) {
 			}
 			known := make(map[target]bool)
 			for _, f := range fields {
+				if len(bytes.TrimSpace(f.Text)) > longest {
+					continue
+				}
 				if t := r.target(string(f.Text)); t.known || t.mapped {
 					known[t] = true
 				}
 			}
 			if len(known) > most {
 				separator, above, most = s, n, len(known)
+				whole = n == 0 && most > 1 && most == len(fields)
 			}
 		}
 	}
 	return separator, above
+}
+
+// longestName returns a size above which a field names no column. It leaves room for spaces and marks between the words.
+func (r *reader) longestName() int {
+	longest := len(r.ObjectColumn)
+	for _, c := range r.table.Columns {
+		longest = max(longest, len(c.Name))
+	}
+	for from := range r.Columns {
+		longest = max(longest, len(from))
+	}
+	return 2*longest + 32
 }
 
 // readHeading reads it and the records above it. It returns nil after a problem.

@@ -3,6 +3,7 @@ package dataimport
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"iter"
@@ -24,6 +25,8 @@ type Import struct {
 	Retriable func(error) bool
 	// Patience is for how long a batch is repeated while none of its changes succeeds.
 	Patience time.Duration
+	// Watch may be nil.
+	Watch *Watch
 }
 
 // A Summary is what Check has found.
@@ -83,11 +86,24 @@ type Progress struct {
 	Unchanged int    `json:"unchanged"` // of Rows
 	Line      int    `json:"line"`      // of the last of Rows
 	Tried     int    `json:"tried"`     // the last line that was sent. Some of the rows after Line may be applied
+	// Shared replaces ID in the key, so that an object sees all tables of an export as one edit. Offset is added to the numbers of the batches, and puts
+	// them after those of the earlier tables. Release 5 has neither.
+	Shared string `json:"shared,omitempty"`
+	Offset uint64 `json:"offset,omitempty"`
+}
+
+// NewProgress returns a Progress for each table of an import. The tables must be sent in that order.
+func NewProgress(tables int) (all []Progress) {
+	shared := rand.Text()
+	for i := range uint64(tables) {
+		all = append(all, Progress{ID: rand.Text(), Shared: shared, Offset: i << 40})
+	}
+	return all
 }
 
 // edit returns what identifies a batch to its objects.
 func (p *Progress) edit(batch int) relation.Edit {
-	return relation.Edit{Key: "import/" + p.ID, Batch: uint64(batch) * relation.MaxChangeRows}
+	return relation.Edit{Key: "import/" + cmp.Or(p.Shared, p.ID), Batch: p.Offset + uint64(batch)*relation.MaxChangeRows}
 }
 
 // ErrOtherBatches means that another release, or other options, have read the file differently.
@@ -112,14 +128,18 @@ func (im *Import) Run(ctx context.Context, p *Progress, save func() error) error
 		} else if n == p.Batches && b.lastLine != p.Line {
 			return ErrOtherBatches
 		} else if n <= p.Batches {
+			im.Watch.skipped(b, p.edit(n))
 			continue
 		}
-		p.Tried = b.lastLine
+		p.Tried, b.continuity = b.lastLine, make(map[string]relation.Continuity)
 		unchanged, problems, err := im.send(ctx, b, p.edit(n))
 		if err != nil {
 			return err
 		} else if len(problems) > 0 {
 			return problems
+		}
+		if err := im.Watch.sent(b, p.edit(n)); err != nil { // before the progress is saved, so that a rerun notices the same
+			return err
 		}
 		p.Batches, p.Rows, p.Unchanged, p.Line = n, p.Rows+b.rows, p.Unchanged+unchanged, b.lastLine
 		if err := save(); err != nil {
@@ -152,11 +172,14 @@ func (im *Import) send(ctx context.Context, b *batch, e relation.Edit) (unchange
 					continue
 				}
 				if len(o.Problems) > 0 && o.Problems[0].Split && sent[i].Rows > 1 {
-					same, refused, err := im.sendHalves(ctx, sent[i], sentLines[i], e)
+					same, refused, err := im.sendHalves(ctx, sent[i], sentLines[i], e, b.continuity)
 					if err != nil {
 						return 0, nil, err
 					}
 					o, problems = relation.Outcome{Unchanged: same}, append(problems, refused...)
+				}
+				if o.Continuity != nil && b.continuity != nil {
+					b.continuity[sent[i].Object] = *o.Continuity
 				}
 				unchanged, giveUp = unchanged+o.Unchanged, time.Now().Add(im.Patience)
 				for _, p := range o.Problems {
@@ -176,17 +199,17 @@ func (im *Import) send(ctx context.Context, b *batch, e relation.Edit) (unchange
 
 // sendHalves sends a change as two. The first half keeps the key and the batch number, so once it is applied, the object refuses the whole change, and a
 // rerun splits that in the same way. The second half must not replace that record, so it has another key, under which its position orders it.
-func (im *Import) sendHalves(ctx context.Context, c relation.Change, lines []int, e relation.Edit) (int, Problems, error) {
+func (im *Import) sendHalves(ctx context.Context, c relation.Change, lines []int, e relation.Edit, continuity map[string]relation.Continuity) (int, Problems, error) {
 	n := c.Rows / 2
 	head, rest := im.cut(c, n)
-	half := func(c relation.Change, lines []int) *batch {
-		return &batch{changes: []relation.Change{c}, lines: [][]int{lines}}
+	half := func(c relation.Change, lines []int, continuity map[string]relation.Continuity) *batch {
+		return &batch{changes: []relation.Change{c}, lines: [][]int{lines}, continuity: continuity}
 	}
-	first, problems, err := im.send(ctx, half(head, lines[:n]), e)
+	first, problems, err := im.send(ctx, half(head, lines[:n], continuity), e)
 	if err != nil || len(problems) > 0 {
 		return 0, problems, err
 	}
-	second, problems, err := im.send(ctx, half(rest, lines[n:]), relation.Edit{Key: e.Key + relation.SplitSuffix, Batch: e.Batch + uint64(n)})
+	second, problems, err := im.send(ctx, half(rest, lines[n:], nil), relation.Edit{Key: e.Key + relation.SplitSuffix, Batch: e.Batch + uint64(n)})
 	return first + second, problems, err
 }
 
@@ -209,6 +232,7 @@ type batch struct {
 	changes               []relation.Change
 	lines                 [][]int // of the rows of each change
 	byObject              map[string]int
+	continuity            map[string]relation.Continuity // if it is not nil, send notes relation.Outcome.Continuity for each object
 	rows, bytes, lastLine int
 }
 

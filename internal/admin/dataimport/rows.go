@@ -7,6 +7,7 @@
 //	format.go   noticing where those two formats would give different values
 //	import.go   checking a file, and sending it in batches that are applied once
 //	compare.go  comparing a file with the stored rows: before an import, and when one continues
+//	watch.go    noticing that an object was replaced during an import
 package dataimport
 
 import (
@@ -43,6 +44,8 @@ type Findings struct {
 	Title []TitleLine
 	// Named has the keys of Options.Columns that name a column of the file. It is nil if the file names no columns at all.
 	Named map[string]bool
+	// Doubt is about the first field that was read as CSV, but may mean something else.
+	Doubt *Problem
 }
 
 // A Row is one of a file.

@@ -17,6 +17,7 @@ import (
 	"encoding/json"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -74,6 +75,7 @@ func (w *Writer) Row(values []relation.Value) error {
 	if w.format == JSONLines {
 		line = append(line, '{')
 	}
+	from, to := 0, 0 // the first field of CSV that has text and no quotes
 	for i, v := range values {
 		t := relation.Any
 		if w.Types != nil {
@@ -82,15 +84,29 @@ func (w *Writer) Row(values []relation.Value) error {
 		if w.format == JSONLines {
 			line = appendJSON(append(relation.AppendQuoted(line, []byte(w.names[i])), ':'), t, v)
 		} else {
-			line = w.appendCSV(line, t, v)
+			start := len(line)
+			if line = w.appendCSV(line, t, v); to == 0 && len(line) > start && line[start] != '"' {
+				from, to = start, len(line)
+			}
 		}
 		line = append(line, ',')
 	}
 	if w.format == JSONLines {
 		line = append(line[:len(line)-1], '}', ',')
 	}
+	if to > 0 && mayPassForCopy(line, len(values)) { // a second quoted field shows that it is CSV
+		line = slices.Insert(slices.Insert(line, to, '"'), from, '"')
+	}
 	w.line = line
 	return w.endLine(line)
+}
+
+// mayPassForCopy reports whether a row of CSV has several lines that could be valid in the text format of COPY. Each field ends with a comma.
+func mayPassForCopy(row []byte, fields int) bool {
+	if !bytes.ContainsAny(row, "\r\n") {
+		return false
+	}
+	return bytes.Count(row, []byte(",")) > fields || bytes.Contains(row, []byte("\\\n")) || bytes.Contains(row, []byte("\\\r"))
 }
 
 // endLine writes a line in which each field ends with a comma.
@@ -120,11 +136,15 @@ func (w *Writer) appendField(dst, text []byte) []byte {
 	if w.format == Spreadsheet && isFormula(text) {
 		text = append([]byte{'\''}, text...)
 	}
-	// A reader may take other separators, may trim, and may take a backslash for the text format of COPY.
-	if len(text) > 0 && !bytes.ContainsAny(text, ",;\t|\"\\\r\n"+textfile.BOM) && len(bytes.TrimSpace(text)) == len(text) {
+	if !NeedsQuotes(text) {
 		return append(dst, text...)
 	}
 	return append(append(append(dst, '"'), bytes.ReplaceAll(text, []byte(`"`), []byte(`""`))...), '"')
+}
+
+// NeedsQuotes reports whether a text is quoted in CSV. A reader may take other separators, may trim, and may take a backslash for the text format of COPY.
+func NeedsQuotes(text []byte) bool {
+	return len(text) == 0 || bytes.ContainsAny(text, ",;\t|\"\\\r\n"+textfile.BOM) || len(bytes.TrimSpace(text)) != len(text)
 }
 
 func isFormula(text []byte) bool {

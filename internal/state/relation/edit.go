@@ -62,8 +62,18 @@ type Outcome struct {
 	Unchanged int `json:"unchanged,omitempty"` // rows that were already as they should be
 	// Problems is empty if the change was applied. A dry run has one for each bad cell, and otherwise there is only the first.
 	Problems []Problem `json:"problems,omitempty"`
+	// Continuity is nil without a Key, for the repetition of a batch that is not the last one, and until all nodes run release 6.
+	Continuity *Continuity `json:"continuity,omitempty"`
 	// Comparison is only for Edit.Compare.
 	Comparison *Comparison `json:"comparison,omitempty"`
+}
+
+// Continuity shows whether the object that has applied a batch is still the one that applied the earlier batches.
+type Continuity struct {
+	// PreviousBatch is the last Batch that it had applied under the Key before, or 0. An object that was removed or restored has forgotten batches.
+	PreviousBatch uint64 `json:"previous_batch"`
+	// Life changes when the object ends and begins again, which leaves its keys in place.
+	Life uint64 `json:"life"`
 }
 
 // A Problem is why a change has failed.

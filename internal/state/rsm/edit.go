@@ -35,6 +35,9 @@ func (r *Request) Edits() bool { return r.Kind == RequestCommand && r.Previous !
 // editKeyTime is how long the key of an edit lasts, whatever the type says about those of its commands.
 const editKeyTime = 24 * time.Hour
 
+// From continuityRules on, the result of an edit with a key ends with the fields of relation.Continuity, as uvarints.
+const continuityRules = DerivedRules
+
 // edit serves such a request. Its key does not keep a failure, so that the operator can fix the cause and go on. All batches of an import share one
 // record, which is among the brief keys and so takes no room of the application.
 //
@@ -51,8 +54,10 @@ func (c *clerk) edit(r *Request) ([]byte, error) {
 		return nil, err
 	}
 	keyed, key, fingerprint := r.ID != ID{}, r.ID.key(recordOutcome), fingerprintOf(r)
+	var last uint64
 	if first := c.recall(key); keyed && first != nil {
-		switch last, n := binary.Uvarint(first.answer()); {
+		var n int
+		switch last, n = binary.Uvarint(first.answer()); {
 		case first.fingerprint() == fingerprint:
 			return first.answer()[n:], nil
 		case command.Batch == last:
@@ -69,6 +74,9 @@ func (c *clerk) edit(r *Request) ([]byte, error) {
 	c.object.edits = true
 	result, _, err := c.runFor(r.Name, r.Body)
 	c.object.edits = false
+	if keyed && err == nil && c.Rules >= continuityRules {
+		result = binary.AppendUvarint(binary.AppendUvarint(result, last), (c.Ledger.Life()+1)/2)
+	}
 	answer := EncodeAnswer(result, err, int(c.Rules))
 	if keyed && err == nil {
 		c.remember(key, editKeyTime, fingerprint, append(binary.AppendUvarint(nil, command.Batch), answer...))
