@@ -218,7 +218,7 @@ func TestARewindIsShownConfirmedAndUndone(t *testing.T) {
 
 	rewind := []string{"rewind", "--prefix", "b/", "--to", good}
 	plan := f.ok(append(rewind, "--dry-run")...)
-	f.says(plan, "3 of 3 objects", "1 inserted, 1 updated, 1 deleted", "b/1\tnotices\t1\tupdate\t{\"Title\":\"bad\"}\t{\"Title\":\"good\"}",
+	f.says(plan, "3 of 3 objects", "1 inserted, 1 updated, 1 deleted", "b/1\tnotices\t1\tupdate\t{\"title\":\"bad\"}\t{\"title\":\"good\"}",
 		"not fire again without --fire-timers: 1\n  b/1 ", "emptied: 1\n  b/new", "revived: 1\n  b/ends", "not rewound: 1\n  elsewhere", "streams do not go back")
 	f.exits(exitUsage, "add -y", rewind...)
 	f.terminal, f.in = true, "n\n"
