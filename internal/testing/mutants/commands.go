@@ -4,7 +4,7 @@ package mutants
 var commandMutants = inOperatorCheck([]Mutant{
 	{
 		Name: "resumed-import-trusts-its-notes", File: "cmd/fleetctl/import_run.go",
-		Old: "reviews, earlier := r.notes.continues && !r.keepChanges, 0", New: "reviews, earlier := false, 0",
+		Old: "reviews := r.notes.continues && !r.keepChanges", New: "reviews := false",
 	},
 	{
 		Name: "import-overlooks-a-rewind-while-it-runs", File: "cmd/fleetctl/import_run.go",
@@ -12,7 +12,7 @@ var commandMutants = inOperatorCheck([]Mutant{
 	},
 	{
 		Name: "import-sends-all-batches-as-the-first", File: "internal/admin/dataimport/import.go",
-		Old: "Batch: uint64(batch) * relation.MaxChangeRows", New: "Batch: relation.MaxChangeRows",
+		Old: "uint64(batch)*relation.MaxChangeRows", New: "relation.MaxChangeRows",
 	},
 	{
 		Name: "insert-overwrites-a-different-row", File: "cmd/fleetctl/import.go",
