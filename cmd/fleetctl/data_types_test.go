@@ -61,6 +61,21 @@ func TestUsualTypesInSQL(t *testing.T) {
 	}
 }
 
+func TestAnExportWarnsOnlyIfItLosesAValue(t *testing.T) {
+	t.Parallel()
+	f, dir := newFleetOf(t, cabinets), t.TempDir()
+	f.fillCabinet()
+	f.ok("backup", "create", dir+"/backup")
+	for _, args := range [][]string{{"export", dir + "/live"}, {"export", dir + "/stored", "--backup", dir + "/backup"}} {
+		if code, _, errs := f.run(args...); code != exitDone || strings.Contains(errs, "warning") {
+			t.Errorf("%v ends with %d: %s", args, code, errs)
+		}
+	}
+	_, err := fillCabinet.Call(t.Context(), f.host, "cabinet/odd", cabinet{State: specimen{NullText: sql.NullString{String: "hidden"}}})
+	f.must(err)
+	f.exits(exitDone, "add --raw-values", "export", dir+"/odd")
+}
+
 func TestUsualTypesComeBackFromEveryFormat(t *testing.T) {
 	t.Parallel()
 	f, dir := newFleetOf(t, cabinets), t.TempDir()

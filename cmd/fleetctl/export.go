@@ -50,6 +50,7 @@ func newExport(a *app) *cobra.Command {
 			}
 			return from.read(cmd, a, func(ctx context.Context, source relation.Source, tables []relation.Table) error {
 				view := sqlview.New(source, tables, sqlview.Options{Raw: from.raw, Zoned: format != formatSQLite, Exported: true})
+				view.Warn = func(message string) { a.warn("%s", message) }
 				scan, err := wholeTables(view.Tables, only, prefix)
 				if err != nil {
 					return err

@@ -21,7 +21,7 @@ var meetings = relation.Table{
 	Columns: []relation.Column{
 		{Name: "at", Field: "At", Type: relation.Time}, {Name: "id", Field: "ID", Type: relation.Unsigned}, {Name: "hash", Field: "Hash", Type: relation.Unsigned},
 		{Name: "title", Field: "Title", Type: relation.Text}, {Name: "open", Field: "Open", Type: relation.Boolean}, {Name: "room", Field: "Room", Type: relation.JSON, Shape: 2},
-		{Name: "wait", Field: "Wait", Type: relation.Integer, Shape: 6},
+		{Name: "wait", Field: "Wait", Type: relation.Integer, Shape: 6}, {Name: "extra", Field: "Extra", Type: relation.JSON},
 	},
 	Shapes: relation.Shapes{
 		{Type: relation.JSON},
@@ -40,7 +40,7 @@ func (m oneMeeting) Scan(_ context.Context, s relation.Scan) iter.Seq2[relation.
 	row := []relation.Value{
 		relation.TimeOf(time.Date(2026, 7, 1, 9, 0, 0, 0, time.UTC)), relation.UnsignedOf(7), relation.UnsignedOf(math.MaxInt64 + 2),
 		relation.TextOf("2026-07-01T09:00:00Z"), relation.BooleanOf(true), relation.TextOf(`{"From":"2026-07-01T09:00:00Z","Seats":12,"Label":"12"}`),
-		relation.IntegerOf(int64(90 * time.Minute)),
+		relation.IntegerOf(int64(90 * time.Minute)), relation.TextOf(`{"String":"a","Valid":true}`),
 	}
 	return func(yield func(relation.Batch, error) bool) {
 		b := relation.Batch{Object: "shop/7", Rows: 1}
@@ -139,6 +139,12 @@ func TestWarningsNameTheRemedy(t *testing.T) {
 				t.Errorf("%s gives the warnings %q, want %q", condition, warnings, remedy)
 			}
 		}
+	}
+}
+
+func TestAStatementPassesOnTheWarningsOfItsScan(t *testing.T) {
+	if _, warnings, _ := queryMeetings(t, Database{}, "SELECT extra FROM meetings"); !strings.Contains(warnings, "->> 'Valid'") {
+		t.Errorf("JSON of an unknown type gives the warnings %q", warnings)
 	}
 }
 

@@ -127,7 +127,9 @@ func (s *statement) openView(sql string) {
 		s.warn("the statement reads a field of a sql.NullString or a similar type, so it sees all such values as JSON, as release 5 did: " +
 			"use the column itself instead, which is NULL if the value is not valid")
 	}
-	if s.view = sqlview.New(s.Source, s.Tables, o); s.ForFile && !s.Raw {
+	s.view = sqlview.New(s.Source, s.Tables, o)
+	s.view.Warn = s.warn
+	if s.ForFile && !s.Raw {
 		s.view.Texts = &sqlview.Texts{HasTimes: s.tokens.has("datetime", "current_timestamp")}
 	}
 }

@@ -15,6 +15,8 @@ type Source struct {
 	Tables []relation.Table
 	// Texts may be nil. It gets the text in all cells that are scanned.
 	Texts *Texts
+	// Warn may be nil. It gets each warning about the conversion once in a scan.
+	Warn func(message string)
 
 	options Options
 	from    relation.Source
@@ -42,13 +44,14 @@ type part struct {
 	changes bool             // the cells of the source cannot be passed on as they are
 }
 
-// Scan implements relation.Source. It reports each warning once.
+// Scan implements relation.Source.
 func (s *Source) Scan(ctx context.Context, scan relation.Scan) iter.Seq2[relation.Batch, error] {
 	return func(yield func(relation.Batch, error) bool) {
 		var notes []string
 		note := func(text string) {
-			if !slices.Contains(notes, text) {
+			if s.Warn != nil && !slices.Contains(notes, text) {
 				notes = append(notes, text)
+				s.Warn(text)
 			}
 		}
 		inner, parts := scan, make([]*part, len(scan.Parts))
@@ -59,15 +62,9 @@ func (s *Source) Scan(ctx context.Context, scan relation.Scan) iter.Seq2[relatio
 		}
 		var cells []byte
 		for b, err := range s.from.Scan(ctx, inner) {
-			reported := len(notes)
 			if err == nil && b.Rows > 0 && parts[b.Part].changes {
 				cells, err = parts[b.Part].convert(cells[:0], b)
 				b.Cells = cells
-			}
-			for _, text := range notes[reported:] {
-				if !yield(relation.Batch{Note: text}, nil) {
-					return
-				}
 			}
 			if !yield(b, err) || err != nil {
 				return
