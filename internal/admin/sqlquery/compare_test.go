@@ -85,6 +85,8 @@ func TestComparisonsMatchWhatTheyMean(t *testing.T) {
 		"at = strftime('%Y-%m-%d %H:00:00', at)", "EXISTS (SELECT 1 FROM (SELECT date(at) AS at FROM meetings) WHERE at = '2026-07-01')",
 		"wait = '1h30m'", "wait * 2 > 3600e9", "wait > 0 AND time(at) < '11:30' AND at < datetime(at, '+1 hour')",
 		"(unixepoch(at) - unixepoch(title)) * 2 = 0", "strftime('%s', at) + 0 > 0", "(at > '2026-01-01') + 1 = 2", "EXISTS (SELECT * FROM meetings)",
+		`EXISTS (SELECT 1 FROM json_each('[{"n":12}]') WHERE value ->> 'n' > 5)`, "(SELECT max(value) = 12 FROM json_each('[1,12]'))",
+		"EXISTS (SELECT 1 FROM json_tree(room) WHERE key = 'From' AND atom = at)",
 	} {
 		for _, from := range []string{"meetings m", "meetings m, (SELECT 1 UNION SELECT 1)"} {
 			out, warnings, _ := queryMeetings(t, Database{}, "SELECT count(*) FROM "+from+" WHERE "+condition)

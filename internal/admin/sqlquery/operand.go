@@ -122,11 +122,14 @@ func pathOf(t token) (path []string) {
 // A reference is a column that a statement reads.
 type reference struct{ table, column string }
 
-// typeIn returns the type that an operand has if its name stands for a column.
+// typeIn returns the type that an operand has if its name stands for a column, or "" if that is not known.
 func (s *statement) typeIn(r reference, path []string) relation.Type {
 	t := relation.Find(s.view.Tables, r.table)
-	if t == nil || t.Column(r.column) < 0 {
-		return relation.Text // the object, or a table of SQLite
+	switch {
+	case t == nil: // a table of SQLite such as json_each, whose values can have any type
+		return ""
+	case t.Column(r.column) < 0: // the object
+		return relation.Text
 	}
 	c := t.Columns[t.Column(r.column)]
 	if len(path) == 0 {
