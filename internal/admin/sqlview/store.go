@@ -40,6 +40,9 @@ func Store(t *relation.Table, column int, p *tabular.Parser, parse func(relation
 	return v, err
 }
 
+// invalidNull is what a node gets for a sql.Null value inside JSON that is not valid. It would refuse null for an element of a slice.
+const invalidNull = "{}"
+
 // A storer converts what is inside JSON. It leaves all that it does not understand to the node, which reports it.
 type storer struct {
 	shapes relation.Shapes
@@ -58,7 +61,7 @@ func (w *storer) appendJSON(dst []byte, shape int, value []byte) []byte {
 	case shape == 0:
 		return append(dst, value...)
 	case s.Meaning == relation.MeansNullable && first == 'n' && !s.Null:
-		return append(dst, "{}"...)
+		return append(dst, invalidNull...)
 	case first == 'n':
 	case s.Meaning == relation.MeansNullable && !w.isStruct(s, value):
 		return appendNullStruct(dst, s, w.appendJSON(nil, s.Fields[0].Shape, value))
@@ -104,7 +107,7 @@ func Reconcile(t *relation.Table, cells []relation.Value, hasVersion bool) (colu
 			cells[i] = relation.Absent
 		case !hasVersion:
 			name := t.Columns[whole].Name
-			return i, fmt.Errorf("it differs from the same field in the column %s: change both, or leave one out, as with --column %s=", name, name)
+			return i, fmt.Errorf("it differs from the same field in the column %s: change both, or leave one out: give --column %s= to ignore that column", name, name)
 		}
 	}
 	return 0, nil
@@ -150,10 +153,11 @@ func inStruct(t *relation.Table, whole relation.Value, column int) relation.Valu
 			}
 		}
 	}
-	if value == nil {
+	s := t.Shapes.At(shape)
+	if value == nil || s.Meaning == relation.MeansNullable && string(value) == invalidNull {
 		return relation.Value{}
 	}
-	return cellOf(t.Shapes.At(shape).Type, value)
+	return cellOf(s.Type, value)
 }
 
 // Lacks reports whether a row leaves the field of a column open. An embedded struct counts as its promoted columns if the row has one of them, and
