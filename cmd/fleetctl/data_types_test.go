@@ -101,6 +101,21 @@ func TestUsualTypesComeBackFromEveryFormat(t *testing.T) {
 	}
 }
 
+func TestADeletedRowCanBeSavedAndPutBack(t *testing.T) {
+	t.Parallel()
+	f, saved := newFleetOf(t, cabinets), t.TempDir()+"/saved.json"
+	f.fillCabinet()
+	remove := []string{"row", "delete", "cabinet_specimens", "cabinet/full", "--save", saved}
+	f.exits(exitUsage, "", append(remove, "id=1")...) // not confirmed
+	f.exits(exitDone, "was deleted", append(remove, "id=1", "-y")...)
+	f.exits(exitUsage, "exists already", append(remove, "id=2", "-y")...)
+	row, err := os.ReadFile(saved)
+	f.must(err)
+	f.in = string(row)
+	f.exits(exitDone, "was stored", "row", "put", "cabinet_specimens", "--mode", "insert", "-y")
+	f.hasFullCabinet()
+}
+
 func fullSpecimen(id int) specimen {
 	s := fullCabinet().State
 	s.ID = id
@@ -153,6 +168,10 @@ func TestFieldsOfEmbeddedStructsAreColumns(t *testing.T) {
 	load(exitUsage, "part of the key", "biller_bills", "insert", "record_name\nann\n")
 	load(exitDone, "imported 1 row", "biller_bills", "insert", "record\n"+`"{""id"":9}"`+"\n")
 	load(exitUsage, "--column record=", "biller_bills", "replace", "record,id\n"+`"{""ID"":9}",10`+"\n")
+
+	if _, _, errs := f.run("row", "put", "biller_bills", "-y", `{"object":"a","record":{"ID":9},"id":10}`); !strings.Contains(errs, "leave one out") || strings.Contains(errs, "--column") {
+		t.Errorf("put, which has no --column, says %s", errs)
+	}
 
 	// A row that get has printed can be changed in either of the two places that show a field.
 	for _, change := range [][3]string{{`"record_name":"kim"`, `"record_name":"lee"`, "lee\n"}, {`"Name":"lee"`, `"Name":"max"`, "max\n"}} {

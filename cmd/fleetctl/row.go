@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -95,7 +96,7 @@ func newRowPut(a *app) *cobra.Command {
 }
 
 func newRowDelete(a *app) *cobra.Command {
-	var version string
+	var version, save string
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "delete TABLE OBJECT [COLUMN=VALUE...]",
@@ -110,13 +111,39 @@ func newRowDelete(a *app) *cobra.Command {
 				return err
 			}
 			row.Version = cmp.Or(version, row.Version)
-			fmt.Fprintf(a.errs, "%s", quote.JSON(rowAsJSON(t, row, false)))
+			text := quote.JSON(rowAsJSON(t, row, false))
+			fmt.Fprintf(a.errs, "%s", text)
+			if save != "" {
+				if err := saveRow(save, text); err != nil {
+					return err
+				}
+			}
 			return a.editRow(cmd.Context(), t, relation.Delete, row, yes)
 		},
 	}
 	cmd.Flags().StringVar(&version, "if-version", "", "fail unless the row still has this _version")
+	cmd.Flags().StringVar(&save, "save", "", "first write the row to this new `file`, in the form that put takes")
 	yesFlag(cmd, &yes)
 	return cmd
+}
+
+// saveRow never overwrites a file, which may have the only copy of another row. It accepts one with the same row, so that a command can be repeated.
+func saveRow(path string, row []byte) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, os.ErrExist) {
+		if saved, _ := os.ReadFile(path); bytes.Equal(saved, row) {
+			return nil
+		}
+		return usagef("give --save the name of a new file", "%s exists already, so nothing was deleted", path)
+	}
+	if err == nil {
+		_, err = file.Write(row)
+		err = errors.Join(err, file.Sync(), file.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("the row cannot be saved, so nothing was deleted: %w", err)
+	}
+	return nil
 }
 
 // givenRow reads the row in an argument, or else on standard input.
