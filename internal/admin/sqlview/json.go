@@ -112,6 +112,9 @@ func isZeroJSON(shapes relation.Shapes, shape int, value []byte) bool {
 		return false
 	case value[0] != '{' && value[0] != '[':
 		v := cellOf(s.Type, value)
+		if v.Class == relation.BlobClass { // an array of bytes, or a type such as a UUID in a backup
+			return len(bytes.Trim(v.Bytes, "\x00")) == 0
+		}
 		return isZero(&relation.Column{Type: s.Type}, v) || string(v.Bytes) == "00000000-0000-0000-0000-000000000000" // a UUID
 	}
 	for name, inner := range relation.Members(value) {
