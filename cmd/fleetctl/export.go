@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -56,6 +57,13 @@ func newExport(a *app) *cobra.Command {
 					return err
 				}
 				scan.Partial = from.partial
+				for i := range scan.Parts {
+					t := &scan.Parts[i].Table
+					t.Version = relation.Find(tables, t.Name).Version // which the view drops with --raw-values
+					if from.asStored {
+						t.Version = asStoredVersion
+					}
+				}
 				counted := &countedSource{Source: view}
 				if err := export(ctx, path, format, counted, scan); err != nil {
 					return err
@@ -197,18 +205,26 @@ func exportFiles(ctx context.Context, dir string, format tabular.Format, from re
 			return err
 		}
 	}
+	rawText := make([]bool, len(scan.Parts))
 	for b, err := range from.Scan(ctx, scan) {
 		if err == nil && b.Rows > 0 {
-			err = eachRow(b, &scan.Parts[b.Part].Table, writers[b.Part].Row)
+			err = eachRow(b, &scan.Parts[b.Part].Table, func(row []relation.Value) error {
+				rawText[b.Part] = rawText[b.Part] || slices.ContainsFunc(row, isRawText)
+				return writers[b.Part].Row(row)
+			})
 		}
 		if err != nil {
 			return err
 		}
 	}
+	m := manifest{make(map[string]exportedFile)}
 	for i, w := range writers {
 		if err := errors.Join(w.End(), files[i].Sync()); err != nil {
 			return err
 		}
+		m.Files[filepath.Base(files[i].Name())] = exportedFile{scan.Parts[i].Table.Version, rawText[i]}
 	}
-	return nil
+	return m.write(dir)
 }
+
+func isRawText(v relation.Value) bool { return v.Class == relation.TextClass && !utf8.Valid(v.Bytes) }

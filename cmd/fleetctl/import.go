@@ -28,6 +28,11 @@ func (a *app) importFiles(ctx context.Context, f *importFlags, table []string, p
 	if err != nil {
 		return err
 	}
+	if !f.ignoreVersions {
+		if err := checkExportedVersions(in.all); err != nil {
+			return err
+		}
+	}
 	imports, rows, problems := make([]*dataimport.Import, len(in.all)), 0, 0
 	var places []string
 	for i, one := range in.all {

@@ -23,6 +23,7 @@ type importFlags struct {
 	columns                        []string
 	dryRun, restart, yes           bool
 	ignoreUnused, keepChanges      bool
+	ignoreVersions                 bool
 }
 
 func newImport(a *app) *cobra.Command {
@@ -56,6 +57,7 @@ func newImport(a *app) *cobra.Command {
 	flags.StringVar(&f.Object, "object", "", "put all rows into this object")
 	flags.StringArrayVar(&f.columns, "column", nil, "FROM=TO reads a column of the file into one of another name, and FROM= leaves it out; can be repeated")
 	flags.BoolVar(&f.ignoreUnused, "ignore-unused-columns", false, "allow --column to name a column that the file does not have")
+	flags.BoolVar(&f.ignoreVersions, "ignore-versions", false, "import the values of an export as they are, even if they lack a migration")
 	flags.StringVar((*string)(&f.Format), "format", "", "csv, or text for the text format of PostgreSQL's COPY; needed only if the file could be either")
 	flags.IntVar(&f.SkipLines, "skip-lines", 0, "leave out this many lines at the beginning of the file")
 	flags.StringVar(&f.zone, "zone", "", "zone of times that have none, such as UTC or Europe/Berlin")

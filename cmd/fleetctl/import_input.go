@@ -25,6 +25,7 @@ type input struct {
 	table    *relation.Table
 	rows     dataimport.Rows
 	findings *dataimport.Findings // complete after the rows were read
+	version  int                  // that an export has recorded, or 0
 }
 
 // inputs has the open files of an import.
@@ -146,12 +147,19 @@ func (in *inputs) addFile(path string, t *relation.Table) error {
 	if t == nil {
 		return usagef("use fleetctl import TABLE PATH", "%s is no export, so its table must be named", path)
 	}
+	exported, err := findInManifest(path)
+	if err != nil {
+		return err
+	}
+	if !strings.EqualFold(filepath.Base(path), t.Name+filepath.Ext(path)) {
+		exported.Version = 0 // it is that of another table
+	}
 	o := in.options
-	o.Findings = new(dataimport.Findings)
+	o.Findings, o.RawText = new(dataimport.Findings), o.RawText || exported.RawText
 	rows := func(yield func(*dataimport.Row, error) bool) {
 		dataimport.Text(io.NewSectionReader(f, 0, size), t, o)(yield)
 	}
-	in.all = append(in.all, input{path, t, rows, o.Findings})
+	in.all = append(in.all, input{path, t, rows, o.Findings, exported.Version})
 	return nil
 }
 
@@ -185,24 +193,24 @@ func (in *inputs) addDatabase(path string, only *relation.Table) error {
 		return usagef("close the program that has it open", "%s has changes in its write-ahead log", path)
 	}
 	db, err := sqlquery.OpenFile(path)
-	var names []string
+	var versions map[string]int
 	if err == nil {
 		in.files = append(in.files, db)
-		names, err = db.Tables()
+		versions, err = db.Versions()
 	}
 	if err != nil {
 		return usagef("give the path of an intact SQLite file", "%s: %v", path, err)
 	}
 	o := in.options
 	o.Parser.Zone, o.Parser.Decimal = cmp.Or(o.Parser.Zone, time.UTC), cmp.Or(o.Parser.Decimal, '.') // as SQLite has them
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(versions)) {
 		t, err := in.exported(name, only)
 		if err != nil {
 			return err
 		}
 		if t != nil {
 			o.Findings = new(dataimport.Findings)
-			in.all = append(in.all, input{path + ", table " + name, t, dataimport.Values(db.Rows(name), t, o), o.Findings})
+			in.all = append(in.all, input{path + ", table " + name, t, dataimport.Values(db.Rows(name), t, o), o.Findings, versions[name]})
 		}
 	}
 	return nil

@@ -26,6 +26,8 @@ type importNotes struct {
 	Progress []dataimport.Progress `json:"progress"` // for each input
 	// Rewinds is endedRewinds from when the import began. Release 5 did not note it, so there every rewind counts.
 	Rewinds time.Time `json:"rewinds,omitzero"`
+	// Versions has those of the tables. Release 5 did not note them, and its nodes do not tell them.
+	Versions map[string]int `json:"versions,omitempty"`
 
 	file      string
 	continues bool // an earlier run has written the file
@@ -38,10 +40,13 @@ func (a *app) openImportNotes(name string, inputs []input, restart bool, rewinds
 		return nil, errNoNotes(err)
 	}
 	fresh, tables := &importNotes{file: filepath.Join(dir, name), Progress: dataimport.NewProgress(len(inputs)), Rewinds: rewinds}, sha256.New()
+	var written []relation.Table
 	for _, one := range inputs {
+		written = append(written, *one.table)
 		fmt.Fprintf(tables, "%q %v", one.table.Name, notedColumns(one.table))
 	}
 	fresh.Tables = fmt.Sprintf("%x", tables.Sum(nil))
+	fresh.Versions = versionsOf(written)
 	text, err := os.ReadFile(fresh.file)
 	if restart || errors.Is(err, os.ErrNotExist) {
 		if err := fresh.save(); err != nil {
@@ -50,22 +55,28 @@ func (a *app) openImportNotes(name string, inputs []input, restart bool, rewinds
 		return fresh, nil
 	}
 	old, why := &importNotes{file: fresh.file, continues: true}, ""
-	switch {
-	case err != nil || json.Unmarshal(text, old) != nil:
+	if err != nil || json.Unmarshal(text, old) != nil {
 		return nil, usagef("add --restart to begin again", "%s, which has the progress of this import, cannot be read", old.file)
+	}
+	remedy := "import a file with only the missing rows, or add --restart to apply all rows again"
+	switch migration := migrationSince(old.Versions, fresh.Versions); {
+	case migration != "":
+		why, remedy = migration+", and the remaining rows would not be migrated", afterMigration
 	case old.Tables != fresh.Tables || len(old.Progress) != len(inputs):
 		why = "a deploy has changed the columns since"
 	case time.Since(old.Saved) > resumeTime:
 		why = "that was more than 23 hours ago"
 	default:
+		if len(old.Versions) == 0 {
+			old.Versions = fresh.Versions
+		}
 		return old, nil
 	}
 	done := 0
 	for _, p := range old.Progress {
 		done += p.Rows
 	}
-	return nil, usagef("import a file with only the missing rows, or add --restart to apply all rows again",
-		"this import was interrupted after %s, and cannot continue safely: %s", plural(done, "row"), why)
+	return nil, usagef(remedy, "this import was interrupted after %s, and cannot continue safely: %s", plural(done, "row"), why)
 }
 
 func errNoNotes(err error) error {

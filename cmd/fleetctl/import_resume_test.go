@@ -24,7 +24,9 @@ func (f *insideFleet) afterBatch(nth int32, do func() bool, args ...string) (cod
 	ctx, interrupt := context.WithCancel(f.t.Context())
 	defer interrupt()
 	var batches atomic.Int32
-	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: f.host.AdminAddr()})
+	node := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { // a deploy changes the address
+		r.SetURL(&url.URL{Scheme: "http", Host: f.host.AdminAddr()})
+	}}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
@@ -120,7 +122,7 @@ func TestAnImportCanGoOnWithoutItsEarlierRows(t *testing.T) {
 	f.interruptAt(2, args...)
 	f.exits(exitDone, "", "row", "delete", "board_notices", "board/a", "id=7", "-y")
 	f.exits(exitUsage, "line 9 was imported into board/a, but it is gone", args...)
-	f.exits(exitDone, "were not checked", append(args, "--keep-changes")...)
+	f.exits(exitDone, "imported 1100 rows in this run; earlier runs imported 1000 rows, which were not checked", append(args, "--keep-changes")...)
 	f.queries(importedNotices, "2099\n")
 }
 

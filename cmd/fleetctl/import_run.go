@@ -53,8 +53,10 @@ func (r *importRun) runImports(ctx context.Context) error {
 		return lost
 	}}
 	rows, unchanged := 0, 0
+	var earlier dataimport.Progress // the sum of earlier runs
 	for i, im := range r.imports {
 		p, name, line := &r.notes.Progress[i], r.inputs[i].name, meter{app: r.app}
+		earlier.Rows, earlier.Unchanged = earlier.Rows+p.Rows, earlier.Unchanged+p.Unchanged
 		if p.Rows > 0 {
 			r.warn("%s: continuing after line %d, where an earlier import stopped; --restart begins again", name, p.Line)
 		}
@@ -78,21 +80,28 @@ func (r *importRun) runImports(ctx context.Context) error {
 		rows, unchanged = rows+p.Rows, unchanged+p.Unchanged
 	}
 	changed := r.changed
-	if err := r.checkRewinds(ctx); err != nil {
+	if err := r.checkFleet(ctx); err != nil {
 		return err
 	}
 	if err := os.Remove(r.notes.file); err != nil {
 		return err
 	}
-	done, more := map[string]any{"rows": rows, "unchanged": unchanged}, textIf(unchanged > 0, fmt.Sprintf(", of which %d needed no change", unchanged))
+	done := map[string]any{"rows": rows, "unchanged": unchanged}
+	if r.notes.continues && r.keepChanges {
+		done["unchecked"] = earlier.Rows
+		return r.say(done, "imported %s in this run%s; earlier runs imported %s, which were not checked and may have changed or be gone",
+			plural(rows-earlier.Rows, "row"), neededNoChange(unchanged-earlier.Unchanged), plural(earlier.Rows, "row"))
+	}
+	more := neededNoChange(unchanged)
 	if changed > 0 {
 		done["changed_since"] = changed
 		more += fmt.Sprintf("; your program has since changed %d of the earlier rows, and those changes were kept", changed)
 	}
-	if r.notes.continues && r.keepChanges {
-		more += "; the rows of earlier runs were not checked, and may have changed or be gone"
-	}
 	return r.say(done, "imported %s%s", plural(rows, "row"), more)
+}
+
+func neededNoChange(rows int) string {
+	return textIf(rows > 0, fmt.Sprintf(", of which %d needed no change", rows))
 }
 
 // reviewAll reviews the batches that are noted as applied, in all inputs.
@@ -120,19 +129,22 @@ func (r *importRun) review(ctx context.Context, i int, what dataimport.Review) e
 	return err
 }
 
-// checkRewinds looks for rows that were taken back during this run. An import only waits while its objects are rewound.
-func (r *importRun) checkRewinds(ctx context.Context) error {
+// checkFleet looks for rows that were taken back or migrated during this run. An import only waits while objects are rewound or nodes restart.
+func (r *importRun) checkFleet(ctx context.Context) error {
 	schema, err := r.schema(ctx)
+	migration := migrationSince(r.notes.Versions, versionsOf(schema.Tables))
 	var last view.Rewind
 	if err == nil {
 		last, err = r.lastRewind(ctx)
 	}
 	switch {
 	case err != nil:
-		r.warn("all rows were sent, but it is not known whether a rewind has undone some: run the same command again to check")
+		r.warn("all rows were sent, but it is not known whether a rewind or a deploy has changed some: run the same command again to check")
 		return err
 	case schema.Fleet != r.fleet:
 		return failure("the fleet was rolled back or replaced during the import", "run the same command again, which begins at the first line", httpapi.KindRefused)
+	case migration != "":
+		return usagef(afterMigration, "all rows were sent, but %s during the import, so only some of them may be migrated", migration)
 	case !last.Began.After(r.rewinds):
 		return nil
 	}

@@ -217,7 +217,7 @@ func (t *table) compareFields(a, b string) int {
 func (s *survey) tables() []relation.Table {
 	all := []relation.Table{}
 	for _, t := range s.all {
-		all = append(all, relation.Table{Type: t.Type, Source: t.Source, Kind: t.Kind, Key: t.Key, Columns: t.columns(), Shapes: t.shapes()})
+		all = append(all, relation.Table{Type: t.Type, Source: t.Source, Kind: t.Kind, Key: t.Key, Version: t.current(), Columns: t.columns(), Shapes: t.shapes()})
 	}
 	relation.Name(all)
 	named := make(map[string]int)

@@ -34,9 +34,16 @@ var declared = map[relation.Type]string{
 	relation.Duration: " INTEGER", relation.RawJSON: " TEXT",
 }
 
+// versionComment records the version of a table in its definition, where SQLite keeps it and other readers ignore it.
+const versionComment = "/* raftfleet version %d */ "
+
 // columnList declares the named uint64 columns as integers.
 func columnList(t *relation.Table, small []string) string {
-	list := "(" + quoted(relation.ObjectColumn) + " TEXT"
+	list := "("
+	if t.Version != 0 {
+		list += fmt.Sprintf(versionComment, t.Version)
+	}
+	list += quoted(relation.ObjectColumn) + " TEXT"
 	for _, c := range t.Columns {
 		list += ", " + quoted(c.Name) + declared[c.Type]
 		if slices.Contains(small, c.Name) {

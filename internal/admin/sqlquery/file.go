@@ -3,8 +3,10 @@ package sqlquery
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"path/filepath"
+	"strings"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -51,16 +53,20 @@ func OpenFile(file string) (*File, error) {
 // Close closes the file.
 func (f *File) Close() error { return f.conn.Close() }
 
-// Tables returns the names of the tables.
-func (f *File) Tables() (names []string, err error) {
-	stmt, _, err := f.conn.Prepare(`SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY name`)
+// Versions returns the names of all tables, each with the version that Export has recorded, or 0.
+func (f *File) Versions() (map[string]int, error) {
+	stmt, _, err := f.conn.Prepare(`SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*'`)
 	if err != nil {
 		return nil, err
 	}
+	versions := make(map[string]int)
 	for stmt.Step() {
-		names = append(names, stmt.ColumnText(0))
+		_, columns, _ := strings.Cut(stmt.ColumnText(1), "(")
+		version := 0
+		_, _ = fmt.Sscanf(columns, versionComment, &version) // other files have no such comment
+		versions[stmt.ColumnText(0)] = version
 	}
-	return names, errors.Join(stmt.Err(), stmt.Close())
+	return versions, errors.Join(stmt.Err(), stmt.Close())
 }
 
 // Rows yields the names of a table's columns, and then its rows. Each is valid until the next.

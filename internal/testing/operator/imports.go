@@ -11,6 +11,8 @@ type input struct {
 	mode   string
 	rows   []record
 	states []record
+	// version is that of the application when export wrote the data. It is 0 for other files.
+	version int
 }
 
 func (in *input) command(more ...string) []string {
@@ -93,7 +95,13 @@ func (r *run) importExport() bool {
 	if len(r.exports) == 0 {
 		return false
 	}
-	r.runImport(recent(r, r.exports), "--restart") // an earlier import of it may have stopped
+	in, flags := recent(r, r.exports), []string{"--restart"} // an earlier import of it may have stopped
+	if in.version != 0 && in.version != r.version && len(in.objects()) > 0 {
+		r.expect(r.ctl(in.command(flags...)...), 2, "--ignore-versions")
+		r.same("the data after a refused import", r.read(), r.now)
+		flags = append(flags, "--ignore-versions")
+	}
+	r.runImport(in, flags...)
 	return true
 }
 

@@ -132,7 +132,10 @@ func (r *run) export() bool {
 			r.findMoment("the export", got, s, others)
 			r.same("the export", got.only(s), got)
 		}
-		in := &input{args: []string{path}, mode: "replace"}
+		in := &input{args: []string{path}, mode: "replace", version: r.version}
+		if from.backup != nil {
+			in.version = from.backup.version
+		}
 		for _, typeName := range typeNames {
 			in.states, in.rows = append(in.states, tables[typeName]...), append(in.rows, tables[typeName+"_entries"]...)
 		}

@@ -12,6 +12,7 @@ type interruption struct {
 	*input
 	stored map[place]bool // the rows that it has stored
 	edited map[place]bool // those of them that something other than a rewind or a restore has changed since
+	began  int            // in this version of the application
 }
 
 // edited changes the specification for an edit, as opposed to a rewind or a restore.
@@ -43,7 +44,7 @@ func (r *run) interruptImport() bool {
 	if strings.Contains(result.Errors, " imported") { // or else it had not begun
 		r.adoptPartial(in, result, want)
 	}
-	r.interrupted = &interruption{input: in, stored: make(map[place]bool), edited: make(map[place]bool)}
+	r.interrupted = &interruption{input: in, began: r.version, stored: make(map[place]bool), edited: make(map[place]bool)}
 	for _, rec := range in.rows {
 		if p := r.placeOf(rec); r.now.at(p) == want.at(p) {
 			r.interrupted.stored[p] = true
@@ -71,7 +72,11 @@ func (r *run) resumeImport() bool {
 	want, _, _ := r.afterImport(i.input)
 	differs := func(p place) bool { return r.now.at(p) != want.at(p) }
 	result := r.ctl(i.command()...)
-	if result.Code != 0 && slices.ContainsFunc(slices.Collect(maps.Keys(i.stored)), differs) {
+	if i.began != r.version && (result.Code != 0 || strings.Contains(result.Errors, "continuing")) {
+		r.expect(result, 2, "a deploy has changed .* from version")
+		result = r.ctl(i.command("--restart")...)
+		clear(i.edited)
+	} else if result.Code != 0 && slices.ContainsFunc(slices.Collect(maps.Keys(i.stored)), differs) {
 		r.allow(resumeRefused)
 		r.expect(result, 2, "--restart")
 		result = r.ctl(i.command("--restart")...)
