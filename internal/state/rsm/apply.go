@@ -19,13 +19,13 @@ type Output struct {
 	Answer  []byte // for DecodeResult
 	Refusal error  // why there is no answer
 
-	Ran bool // a command has taken effect for the first time
-	Run      // of a state machine
+	Run           // of a state machine
+	Ran      bool // a command has taken effect for the first time
+	Settings bool // Config or Sealed has changed
+	Checksum bool // the leader asks for a checksum of the state as it is now
 
 	Started, Stopped []*timers.Effect // the effects that are pending now, and that no longer are
-	Settings         bool             // Config or Sealed has changed
 	Last             *State           // only for queries: the last state of a group that has become dormant
-	Checksum         bool             // the leader asks for a checksum of the state as it is now
 	Equal            uint64           // the last index at which all checksums were equal
 }
 

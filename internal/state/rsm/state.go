@@ -19,11 +19,11 @@ type Identity struct {
 	Group      ident.GroupID
 	Name       string
 	Created    int64 // when the group was added, in ns since 1970
-	Loaded     bool  // the group began with the state of another one, or with one that its creator gave it
 	Type       group.Type
 	Guard      Guard        // may be nil
 	Clock      func() int64 // times the reads of rows on disk, see tables.Usage. It may be nil
 	KnownRules uint8        // the newest rules that this program follows
+	Loaded     bool         // the group began with the state of another one, or with one that its creator gave it
 	// InFleet says that a catalog and a courier look after the group if it lingers. It is the same on all members.
 	InFleet bool
 }
