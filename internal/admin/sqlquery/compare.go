@@ -55,6 +55,10 @@ func (s *statement) check(conn *sqlite3.Conn, sql string) (converted string, dou
 		}
 	}
 	c.checkUncompared()
+	if s.untyped && s.view.Texts != nil && c.readsType(relation.Duration, relation.RawJSON) {
+		c.warn("a UNION hides the types of the result, so durations appear as nanoseconds and raw JSON as text: " +
+			"put the UNION outside of any subquery and select a plain column in each arm, or divide durations by 1e9 for PostgreSQL")
+	}
 	var b strings.Builder
 	at := 0
 	for _, i := range slices.Sorted(maps.Keys(c.replaced)) {
@@ -134,6 +138,11 @@ func isNumeric(t relation.Type) bool {
 // compare checks whether the other operand suits one of a known type. The operator is = for all that do not depend on the order.
 func (c *checker) compare(o typedOperand, operator string, other typedOperand) {
 	literal, isLiteral := c.tokens.literal(other.operand)
+	isNumber := isLiteral && literal.kind == numberToken
+	isFraction := isNumber && o.computed && !digitsOnly.MatchString(literal.text)
+	if o.typ == relation.Text && (isFraction || operator != "=" && (isNumber || isNumeric(other.typ))) { // such as a json.Number
+		c.mismatch(o, other.operand, fmt.Sprintf("to compare numbers, write CAST(%.100s AS NUMERIC)", c.textOf(o.operand)))
+	}
 	if !isLiteral {
 		c.compareExpressions(o, operator, other)
 		return

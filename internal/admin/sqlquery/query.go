@@ -4,6 +4,7 @@
 //	query.go    running a statement
 //	tokens.go   splitting its text
 //	operand.go  finding the types of its expressions
+//	nullable.go recognizing statements that read sql.Null values as JSON
 //	compare.go  converting the literals that it compares
 //	spelling.go the forms that times can have
 //	doubts.go   warning about what cannot be converted
@@ -86,6 +87,7 @@ type statement struct {
 	failure error // of the source, of which SQLite would keep only the text
 
 	computedWith []string // the uint64 columns that it does arithmetic with
+	untyped      bool     // a UNION may have hidden that a column of the result has durations or raw JSON
 }
 
 func (s *statement) run(sql string, out Output) (rest string, err error) {
@@ -107,7 +109,7 @@ func (s *statement) run(sql string, out Output) (rest string, err error) {
 	if stmt.BindCount() > 0 {
 		return "", &StatementError{"the statement has a parameter: write its value into the text"}
 	}
-	s.describeResult(stmt)
+	s.describeResult(conn, stmt, sql)
 	sql, doubtful, err := s.check(conn, sql[:len(sql)-len(rest)])
 	if err != nil {
 		return "", err

@@ -182,7 +182,7 @@ func TestStatementsGiveWhatSQLiteGivesOnTheExport(t *testing.T) {
 			t.Fatalf("%s: %v", sql, err)
 		}
 		plain := &statement{view: new(sqlview.Source)}
-		plain.describeResult(stmt)
+		plain.describeResult(exported, stmt, sql)
 		if err := errors.Join(plain.emit(stmt, &want), stmt.Close()); err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
