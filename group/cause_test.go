@@ -17,7 +17,9 @@ func TestARegisteredErrorIsFoundAmongContextAndDetails(t *testing.T) {
 		"poor": poor, "pay: poor": poor, "poor: need 5": poor, "pay: poor: need 5": poor, "closed: poor": poor, "too poor": nil, "poorly: need 5": nil,
 		`title "poor"`: nil, `title "a: poor"`: nil, `title "a: poor: b" is odd`: nil, `title"a: poor: b"`: nil, "title `a: poor: b`": nil,
 		`"a\": poor: b"`: nil, `"a": poor: "b"`: poor, `"a\\": poor: b`: poor, `"a: closed: b": poor: c`: poor, `no room for "b": "b" is full: x`: nil,
-		`a 5" disk: poor: a 3" disk`: poor, `a 5" disk "a: poor: b"`: nil, `stray" mark: poor: in "a"`: poor, `stray" mark "a: poor: b"`: nil,
+		`a 5" disk: poor: a 3" disk`: nil, `a 5" disk "a: poor: b"`: nil, `stray" mark: poor: in "a"`: poor, `stray" mark "a: poor: b"`: nil,
+		`a 5" screen: poor`: poor, `a 5" screen: poor: in "a"`: poor, `"item 5": poor: "6"`: poor, `v2"a: poor: b"`: nil, `v2"a": poor: b`: poor,
+		`5" screen "a" 7": poor: "`: nil, `1"a" 2"b: poor: c"`: nil, "7`a: poor: b`": nil,
 		`an open " mark: poor: b`: poor, `open: "x" is reserved: twice`: reserved, `open "a: \"x\" is reserved: b"`: nil,
 	} {
 		if got := d.sentinelOf(text); got != want {
@@ -43,7 +45,7 @@ func FuzzQuotedTextIsNoRegisteredError(f *testing.F) {
 	poor := errors.New("poor")
 	d := Define("wallet", func() *int { return new(int) }).Errors(poor)
 	f.Fuzz(func(t *testing.T, typed string) {
-		for _, format := range []string{"%q", "title %+q is odd", "title=%#q: odd", `5" title %q and %[1]q`} {
+		for _, format := range []string{"%q", "title %+q is odd", "title=%#q: odd", `5" title %q and %[1]q`, "v2%q", `5" title v2%q v3%[1]q`} {
 			quoted := fmt.Sprintf(format, typed)
 			if text := quote.Shorten(quoted, 64<<10); d.sentinelOf(text) != nil {
 				t.Errorf("%.200s matches", text)

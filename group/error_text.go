@@ -37,11 +37,15 @@ func endsWithCause(text, cause string) bool {
 // partsOf returns where the parts of a text start and end. A colon and a space separate two parts, unless they are in quoted text.
 func partsOf(text string) (starts, ends map[int]bool) {
 	starts, ends = map[int]bool{0: true}, map[int]bool{len(text): true}
-	quoted := quotedSpans(text)
-	for i := 0; i < len(text); i++ {
-		if len(quoted) > 0 && quoted[0].open == i {
-			i, quoted = quoted[0].close, quoted[1:]
-		} else if strings.HasPrefix(text[i:], ": ") {
+	spans := quotedSpans(text)
+	quoted := make([]bool, len(text))
+	for _, s := range append(spans, spansAfterDigits(text, spans)...) {
+		for i := s.open; i <= s.close; i++ {
+			quoted[i] = true
+		}
+	}
+	for i := range len(text) {
+		if !quoted[i] && strings.HasPrefix(text[i:], ": ") {
 			ends[i], starts[i+2] = true, true
 		}
 	}
@@ -54,8 +58,8 @@ type span struct{ open, close int }
 // shortenedBytes is a little less than the length of an error whose middle was cut out.
 const shortenedBytes = 63 << 10
 
-// quotedSpans returns what %q and %#q may have written into a text. A mark after a digit opens nothing, as in 5" disk. Nor does a mark after a
-// letter, if the text would otherwise have a mark without a partner. Quoted text cannot influence either rule.
+// quotedSpans returns what %q and %#q may have written into a text. It leaves a mark after a digit to spansAfterDigits. A mark after a
+// letter opens nothing if the text would otherwise have a mark without a partner.
 func quotedSpans(text string) []span {
 	if first, last := strings.IndexAny(text, "\"`"), strings.LastIndexAny(text, "\"`"); len(text) > shortenedBytes && first < last {
 		return []span{{first, last}} // the cut may have removed marks or backslashes
@@ -63,6 +67,33 @@ func quotedSpans(text string) []span {
 	spans, paired := findSpans(text, unicode.IsDigit)
 	if !paired {
 		spans, _ = findSpans(text, func(r rune) bool { return unicode.IsDigit(r) || unicode.IsLetter(r) })
+	}
+	return spans
+}
+
+// spansAfterDigits returns what a format such as v2%q may have written, given the other spans. A mark after a digit can also mean inches, as in
+// 5" disk. From the first such mark on, it is not certain which marks are partners, so each one after a digit counts and the spans may overlap.
+func spansAfterDigits(text string, others []span) (spans []span) {
+	opens := make(map[int]int) // the closing mark of each of the others
+	for _, s := range others {
+		opens[s.open] = s.close
+	}
+	certain := true
+	for i := 0; i < len(text); i++ {
+		if end, is := opens[i]; is && certain {
+			i = end
+			continue
+		}
+		if before, _ := utf8.DecodeLastRuneInString(text[:i]); text[i] != '"' && text[i] != '`' || !unicode.IsDigit(before) {
+			continue
+		}
+		certain = false
+		end := closingMark(text, i)
+		after, _ := utf8.DecodeRuneInString(text[end+1:])
+		opensWord := opens[end] > 0 && unicode.IsLetter(after) // as the second mark in 5" disk: in "a"
+		if end >= 0 && !opensWord {
+			spans = append(spans, span{i, end})
+		}
 	}
 	return spans
 }
