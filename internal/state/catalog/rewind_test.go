@@ -42,3 +42,23 @@ func TestAnAdoptedGroupIsReleasedWhenItsLostPolicyIsDeclaredAgain(t *testing.T) 
 		t.Error("nobody releases the object")
 	}
 }
+
+func TestHazard345_NoSelectedObjectIsCreatedWhileARewindFreezes(t *testing.T) {
+	f := newFixture(t, 3)
+	typeName := f.add("in/old", 1).Type
+	add := func(name string) *AddGroup {
+		return &AddGroup{Name: name, Type: typeName, Replicas: 1, Members: []ident.NodeID{1}}
+	}
+	f.must(&SetHistory{Type: typeName, Policy: history.Policy{Keep: time.Hour}})
+	f.must(&BeginRewind{Rewind{Prefix: "in/"}})
+	f.refused(add("in/new"), ErrRefused)
+	f.refused(&BeginGroups{Type: typeName, Replicas: 1, Groups: []Begin{{Name: "in/new", Members: []ident.NodeID{1}}}}, ErrRefused)
+	f.must(add("out"))
+
+	command, _ := Encode(add("in/beside release 5"))
+	if _, err := copyOf(t, f.m).ApplyUnder(barrierRules-1, 1000, 0, command); err != nil {
+		t.Errorf("release 5 would have added the group: %v", err)
+	}
+	f.must(&AdvanceRewind{Number: f.m.Rewind().Number, From: Freezing, To: RewindProgress{Stage: Applying}})
+	f.must(add("in/new"))
+}

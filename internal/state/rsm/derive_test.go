@@ -215,3 +215,43 @@ func TestAReplicaWithOtherRowsRefusesADerivation(t *testing.T) {
 		t.Errorf("the follower applies the entry: %v", err)
 	}
 }
+
+// goneDisk has lost its rows to a newer snapshot.
+type goneDisk struct {
+	rows.Disk
+	total rows.Size
+}
+
+func (d goneDisk) Total() rows.Size { return d.total }
+func (goneDisk) Err() error         { return errors.New("the rows were replaced") }
+
+func (goneDisk) Get(string, []byte) []byte { return nil }
+
+func TestAReplicaThatCannotReadItsOldRowsStoresNoSnapshot(t *testing.T) {
+	a := newArchive(t, DerivedRules)
+	call(a, commit, mistake{Put: 2, RowBytes: 10})
+	gone := goneDisk{total: a.follower.Object.Rows().Total()}
+	a.follower.Object.rows.Freeze(func() rows.Disk { return gone }).Stored(gone)
+	a.leader.CarriedBytes = 1
+	call(a, commit, mistake{Delete: 1})
+	if _, _, _, _, err := a.follower.CaptureStored(NewestRules, nil); !errors.Is(err, ErrUnreadRows) {
+		t.Errorf("the snapshot: %v", err)
+	}
+}
+
+// FuzzDerivations applies any bytes as the derivations of an entry, which must not panic.
+func FuzzDerivations(f *testing.F) {
+	journal := rows.Journal{Memory: new(rows.Memory)}
+	journal.Set("films", []byte("a"), []byte("b"))
+	journal.Set("films", []byte("a"), nil)
+	changes := journal.Since(0)
+	f.Add(derivationsFormat.Append(nil, []derivation{{To: len(changes), Timers: [][]byte{{1}}, AllOthers: true}}))
+	f.Add(derivationsFormat.Append(nil, []derivation{{From: 3, To: 2}}))
+	f.Add(derivationsFormat.Append(nil, []derivation{{Into: history.Derivation{Slot: 200}}}))
+	f.Fuzz(func(t *testing.T, derivations []byte) {
+		s := State{Object: &Object{rows: new(rows.Memory)}}
+		if err := s.replayRows(changes, derivations); err == nil && s.Object.Rows().Size("films").Rows > 1 {
+			t.Errorf("the changes have left %+v", s.Object.Rows().Size("films"))
+		}
+	})
+}

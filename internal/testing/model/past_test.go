@@ -20,8 +20,8 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	t.Parallel()
 	reached := make(map[string]int)
 	for _, c := range []pastCase{
-		{"", 6}, {"", 49}, {"", 55}, {past.Cancels, 4}, {past.Large, 4}, {past.Backups, 8}, {past.Catalogs, 14}, {past.Outages, 1},
-		{past.Canaries, 55}, {past.Rollbacks, 54}, {past.Births, 1}, {past.Windows, 1},
+		{"", 6}, {"", 49}, {"", 55}, {past.Segments, 4}, {past.Segments, 6}, {past.Large, 4}, {past.Backups, 8}, {past.Outages, 1},
+		{past.Canaries, 55}, {past.Canaries, 61}, {past.Rollbacks, 53}, {past.Rollbacks, 54}, {past.Births, 1}, {past.Windows, 1},
 	} {
 		f := past.Try(sim.Past(nil), c.seed, c.theme)
 		if f.Violation != nil || f.Undecided != "" {
