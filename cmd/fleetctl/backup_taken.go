@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
@@ -33,14 +34,17 @@ func (a *app) refuseTakenNames(ctx context.Context, in *storage, file string, o 
 	var taken []string
 	const page = 500
 	for after, checks := "", 0; checks < maxTakenChecks; {
-		groups, err := ask(ctx, a, api.ListGroups, api.About{Prefix: o.Prefix, Used: true, After: after, Limit: page})
-		for _, g := range groups {
-			if after = g.Name; !names[g.Name] || checks == maxTakenChecks {
+		// Unlike the list of groups, the list of names knows of a removal that another node has just made.
+		groups, err := fetch(ctx, a, func(ctx context.Context, c *httpapi.Client) ([]string, error) {
+			return c.GroupNames(ctx, "", group.Filter{Prefix: o.Prefix, Used: true, After: after}, page)
+		})
+		for _, name := range groups {
+			if after = name; !names[name] || checks == maxTakenChecks {
 				continue
 			}
 			checks++
-			if s, err := ask(ctx, a, api.GroupStatus, api.About{Group: g.Name}); err == nil && !strings.Contains(s.Recovered, head.ID) {
-				taken = append(taken, g.Name)
+			if s, err := ask(ctx, a, api.GroupStatus, api.About{Group: name}); err == nil && !strings.Contains(s.Recovered, head.ID) {
+				taken = append(taken, name)
 			}
 		}
 		if err != nil || len(groups) < page || o.Prefix == "" { // without a prefix, it would list the whole fleet
