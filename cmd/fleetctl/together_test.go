@@ -25,7 +25,9 @@ var quickSeeds, slowSeeds = []uint64{14, 15, 4}, []uint64{5, 13, 8}
 func runInProcess(ctx context.Context, c operator.Command) operator.Result {
 	var out, errs strings.Builder
 	env := func(name string) string { return c.Env[name] }
-	code := execute(ctx, &app{in: strings.NewReader(""), out: &out, errs: &errs, env: env, dial: c.Dial, poll: 50 * time.Millisecond}, c.Args)
+	a := &app{in: strings.NewReader(""), out: &out, errs: &errs, env: env, dial: c.Dial, poll: 50 * time.Millisecond}
+	code := execute(ctx, a, c.Args)
+	*a = app{} // cobra's global table of completions keeps it alive, and it refers to the whole fleet
 	return operator.Result{Code: code, Out: out.String(), Errors: errs.String()}
 }
 
