@@ -86,6 +86,9 @@ func AppendItem(dst []byte, it *Item) []byte {
 // ItemOverhead is the most that AppendItem adds to a body. The owner fits into what the slots never need.
 const ItemOverhead = 1 + 4*binary.MaxVarintLen64
 
+// Derives reports whether the replicas derive history from their own rows when they apply a batch.
+func Derives(batch []byte) bool { return len(batch) > 0 && batch[0] == derivedVersion }
+
 // batchReader reads the items of a batch. Their bodies alias the entry.
 type batchReader struct {
 	rest []byte

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // task is an entry to apply, or work that must happen between two entries.
@@ -136,9 +137,22 @@ func (a *Applier) applySome() {
 	}
 }
 
+// chunkLength returns how many tasks run before the next chance to take a snapshot. A small entry that derives its history can add 64 MiB of rows,
+// so a replica that catches up must be able to move these to its disk before it applies the next such entry.
+func chunkLength(tasks []task) int {
+	tasks = tasks[:min(len(tasks), applyChunk)]
+	for i := range tasks {
+		if e := &tasks[i].entry; e.Kind == consensus.EntryCommand && rsm.Derives(e.Data) {
+			return i + 1
+		}
+	}
+	return len(tasks)
+}
+
 func (a *Applier) applyChunks(tasks []task) {
-	for from := 0; from < len(tasks); from += applyChunk {
-		chunk := tasks[from:min(from+applyChunk, len(tasks))]
+	for from, n := 0, 0; from < len(tasks); from += n {
+		n = chunkLength(tasks[from:])
+		chunk := tasks[from : from+n]
 		index, leading := a.state.Index, a.Leadership.leading
 		if err := a.applyTasks(chunk); err != nil {
 			a.drop(tasks[from:]) // other members may apply them
