@@ -105,6 +105,7 @@ func Run(t *testing.T, seed uint64, fleetctl Fleetctl, tally Tally) {
 			cancel()
 			r.stopFleet()
 			r.background.Wait()
+			time.Sleep(time.Second) // net/http lingers for half a second after it has answered a request without reading all of its body
 			if t.Failed() {
 				t.Logf("the steps of seed %d, on %d nodes:\n%s", seed, len(r.nodes), strings.Join(r.story, "\n"))
 			}
