@@ -163,6 +163,19 @@ func (g *groupModel) tryElect() {
 	}
 }
 
+// runUntilSilent runs until a condition holds, or the muted node has been silent for a time. Any message shows that a node lives, so the time
+// begins again if another group has woken up meanwhile. That may happen twice.
+func (w *world) runUntilSilent(silence time.Duration, done func() bool) bool {
+	for since, restarts := w.now, 0; !w.runUntil(since+int64(silence), done); restarts++ {
+		if w.net.heardAt <= since || restarts == 2 {
+			return false
+		}
+		since = w.net.heardAt
+		w.result.Counts["silences that another group has interrupted"]++
+	}
+	return true
+}
+
 // tryWake makes a sleeping member believe that its leader's node is gone, and calls it. The
 // member must notice, and must not take the leadership from a leader that lives and that the others know. They may
 // have forgotten it while another group was tried, or forget it now after late heartbeats of a former process.
@@ -187,7 +200,7 @@ func (g *groupModel) tryWake() {
 		return
 	}
 	w.net.mute = [2]*node{leader, n}
-	noticed := w.runUntil(w.now+int64(1500*time.Millisecond), func() bool {
+	noticed := w.runUntilSilent(1500*time.Millisecond, func() bool {
 		info, _ := n.host.Directory.Info(g.id)
 		return info.Leader == 0 || !info.Asleep
 	})

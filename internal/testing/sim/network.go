@@ -22,6 +22,7 @@ type network struct {
 	loss     int                               // percent
 	delay    time.Duration
 	mute     [2]*node // heartbeats of the first do not reach the second
+	heardAt  int64    // when the second has last got any other message from the first
 	silenced *node    // only its heartbeats arrive
 	msg      consensus.Message
 }

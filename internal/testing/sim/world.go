@@ -175,6 +175,9 @@ func (w *world) step() bool {
 			n.busy()
 		}
 	}
+	if n != nil && w.net.mute == [2]*node{e.from, n} {
+		w.net.heardAt = w.now
+	}
 	if n != nil {
 		n.afterStep()
 	}
