@@ -92,11 +92,22 @@ func (r *run) settled(b *backup, s selection) world {
 	r.atomic("a restore", found, b.others)
 	for name, fits := range b.cut {
 		next := func(n int) bool { return slices.Contains(found[name], n+1) }
-		if s.has(name) && !got[name].equal(before[name].after(b.others.of(name)[:fits[0]]...)) && !slices.ContainsFunc(fits, next) {
+		lacksOutsideDecision := func(n int) bool { return slices.Contains(found[name], n-1) && b.others.leaves(s, name, n-1) }
+		switch {
+		case !s.has(name), got[name].equal(before[name].after(b.others.of(name)[:fits[0]]...)), slices.ContainsFunc(fits, next):
+		case slices.ContainsFunc(fits, lacksOutsideDecision): // as docs/operations/restore.md says
+			r.tally[outsideDecision.name]++
+		default:
 			r.t.Fatalf("%s is restored with %v of the racing calls, but an export of the backup shows %v", name, found[name], fits)
 		}
 	}
 	return got
+}
+
+// leaves reports whether the nth call of an object, counted from 0, is a transaction with an object outside a selection.
+func (all calls) leaves(s selection, name string, n int) bool {
+	own := slices.DeleteFunc(slices.Clone(all), func(c call) bool { _, has := c.changes[name]; return !has })
+	return slices.ContainsFunc(keysOf(own[n].changes), func(other string) bool { return !s.has(other) })
 }
 
 func (r *run) remove(s selection) {
