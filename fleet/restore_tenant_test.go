@@ -120,6 +120,29 @@ func TestLingeringGroupsGoBackWithTheirTenant(t *testing.T) {
 	}
 }
 
+func TestAGroupThatHasEndedSinceItsRestoreCanBeRestoredAgain(t *testing.T) {
+	t.Parallel()
+	a := newTenant(t)
+	a.closeWithKey(a.ctx, t, a.n, "acme/1", "last")
+	file, _ := backUp(t, a.n, view.BackupOptions{Selection: acme})
+	restores := func(name string, groups, already int) {
+		t.Helper()
+		done := restored(t, a.n, view.RestoreOptions{Selection: view.Selection{Names: []string{name}}}, file)
+		if done.Groups != groups || done.Already != already {
+			t.Fatalf("%s: got %+v, want %d restored and %d before", name, done, groups, already)
+		}
+	}
+	a.remove(0)
+	restores("acme/0", 1, 0)
+	restores("acme/0", 0, 1)
+	a.closeWithKey(a.ctx, t, a.n, "acme/0", "later")
+	restores("acme/0", 1, 0)
+	a.adds("acme/0", 0, 10)
+
+	restored(t, a.n, view.RestoreOptions{Selection: view.Selection{Names: []string{"acme/1"}}, DropLingering: true}, file)
+	restores("acme/1", 0, 1) // it had ended in the backup too
+}
+
 // The sender has ended at the cut, and delivers its message only afterwards.
 func TestATenantGetsBackTheMessageOfAGroupThatHadEnded(t *testing.T) {
 	t.Parallel()

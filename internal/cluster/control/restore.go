@@ -284,8 +284,8 @@ func (ctl *Restores) addUnused(ctx context.Context, head *backup.Head, g *backup
 	return taken, nil
 }
 
-// addFrom adds a group of a backup. If an earlier attempt has added it, the error is backup.ErrAlready, also if it has ended since.
-// inherit lets it take the place of another group that lingers.
+// addFrom adds a group of a backup. If an earlier attempt has added it, the error is backup.ErrAlready.
+// inherit lets it take the place of a group that lingers, also of one that came from the same backup and has ended since.
 func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.Group, name string, state io.Reader, inherit bool) error {
 	how := fmt.Sprintf("%sof %s: it was group %s at index %d", restoredFrom(head), head.Created.Format(backup.TimeFormat), g.ID, g.Index)
 	if c := ctl.Catalog.Load(); g.Kept && c != nil {
@@ -296,9 +296,10 @@ func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.G
 	if c := ctl.Catalog.Load(); !g.Kept && c != nil {
 		switch there, ok := c.Group(name); {
 		case !ok || there.Phase != catalog.Serving || there.MayLackState:
+		case inherit: // only the group's leader knows whether it has ended
 		case there.Recovered == how:
 			return backup.ErrAlready
-		case !inherit:
+		default:
 			return fmt.Errorf("group %q: %w", name, catalog.ErrGroupExists)
 		}
 	}
@@ -307,7 +308,7 @@ func (ctl *Restores) addFrom(ctx context.Context, head *backup.Head, g *backup.G
 	}
 	labels := LabelsOf(&group.Placement{Require: g.Require, PreferLeader: g.PreferLeader})
 	err := ctl.groups.AddWithState(ctx, AddRequest{Name: name, Type: g.Type, Replicas: g.Replicas, Labels: labels, Config: g.Config, Recovered: how, Keep: g.Kept}, state)
-	if errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrCannotInherit) {
+	if errors.Is(err, catalog.ErrGroupExists) || errors.Is(err, rsm.ErrBothEnded) {
 		there, e := ctl.Router.GroupNow(ctx, name)
 		if e == nil && there.Recovered == how && !there.MayLackState {
 			return backup.ErrAlready

@@ -202,8 +202,8 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 	}
 }
 
-// lockedPrepareRounds is after how many rounds, or about 0.3 s, a prepare gives up on an object that a rewind has frozen. Its transaction holds
-// other objects meanwhile, and the same rewind may be waiting for them.
+// lockedPrepareRounds is after how many rounds, or about 0.3 s, a prepare gives up on an object that refuses it with ErrLocked, as one does that a
+// rewind has frozen. Its transaction holds other objects meanwhile, and the same rewind may be waiting for them.
 const lockedPrepareRounds = 6
 
 // fallsBack reports whether a failed attempt ends the call, see directRetryTime. The prepare of a direct transaction ends at its Stamp, unless its steps

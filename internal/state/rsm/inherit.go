@@ -16,6 +16,9 @@ var ErrAwake = errors.New("the group has not ended")
 // ErrCannotInherit is returned by Inherit for a snapshot that has ended too, or that has open work of its own while the remains do.
 var ErrCannotInherit = errors.New("a group of this name has ended and lingers, and the state has ended too, or both have open messages or transactions: remove that group first")
 
+// ErrBothEnded is the ErrCannotInherit for a snapshot that has ended too.
+var ErrBothEnded = fmt.Errorf("%w", ErrCannotInherit)
+
 // maxInheritedBytes limits the rows that a dormant group passes on for a backup, since they go through memory.
 const maxInheritedBytes = 32 << 20
 
@@ -57,7 +60,7 @@ func (r *Remains) Inherit(snapshot io.Reader, sameType bool) (io.Reader, error) 
 		return nil, err
 	}
 	if s.Ledger.Dormant() {
-		return nil, ErrCannotInherit
+		return nil, ErrBothEnded
 	}
 	if s.Ledger.awaitsOthers() && old.Ledger.awaitsOthers() {
 		return nil, ErrCannotInherit
