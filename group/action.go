@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
 // An Action is something that a group does outside of its state: it sends a mail, or calls another group. Commands of state S

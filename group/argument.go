@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/codec"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // readWhole decodes an argument, and returns the stored fields that it has no place for. Timers, effects, messages and replies all read theirs

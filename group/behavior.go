@@ -5,7 +5,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // Behavior declares the newest version of the type's behavior that this build has: 1 to 2147483647. Without it, that is 0. Raise it when a

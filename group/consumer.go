@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/tables"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // A Consumer passes the items of a stream to a function, see [Consume].

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/codec"
-	"github.com/raftfleet/raftfleet/internal/state/history"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/data/history"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 )
 
 // A Definition is a [Type] whose state is an S. [Command] and [Query] add operations to it. Once the program's package

@@ -3,9 +3,9 @@ package group
 import (
 	"reflect"
 
-	"github.com/raftfleet/raftfleet/internal/state/edit"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/edit"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 )
 
 // comparer implements tables.Table.Compare. A row that the edit would refuse differs.

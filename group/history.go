@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
-	"github.com/raftfleet/raftfleet/internal/state/history"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/history"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // ErrNoHistory means that a query with [AsOf] cannot be answered for its time. The type keeps no history, the time is in the future or before the

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // Hooks are called when something happens to a replica on this node. They are not replicated: other nodes may have other

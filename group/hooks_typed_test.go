@@ -6,7 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/grouptest"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 func TestATypeWithHooksKeepsItsDefinition(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/jsoninput"
 	"github.com/raftfleet/raftfleet/internal/base/jsonschema"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
-	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
 // OperationInfo describes an operation.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // WithKey names a command, so that any process can repeat it safely. The first call with the key is applied. Later ones get its result or its

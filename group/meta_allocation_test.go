@@ -3,7 +3,7 @@ package group
 import (
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // Attach runs for every command. It takes an interface, so the Meta would move to the heap if the call were no longer inlined.

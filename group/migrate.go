@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
 // maxStateVersion is the highest version that [Migrate] takes. Snapshots have one byte for it.

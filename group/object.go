@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/raftfleet/raftfleet/internal/state/codec"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 const (

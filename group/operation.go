@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
-	"github.com/raftfleet/raftfleet/internal/state/codec"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // maxOperationName is the maximum length of a name in bytes. In a command, the length takes one byte.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/outbox"
+	"github.com/raftfleet/raftfleet/internal/data/outbox"
 )
 
 // alarm is a Caller of one machine whose outbox holds one timer.

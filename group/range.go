@@ -5,8 +5,8 @@ import (
 	"iter"
 	"math"
 
-	"github.com/raftfleet/raftfleet/internal/state/rows"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 )
 
 // A Range is some rows of a table, in the order of its key or of an index. The methods that return a Range narrow it, and read nothing:

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raftfleet/raftfleet/internal/state/appversion"
-	"github.com/raftfleet/raftfleet/internal/state/codec"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 type withArgument interface{ argumentCodec() *codec.Codec }

@@ -9,9 +9,9 @@ import (
 	"io"
 	"reflect"
 
-	"github.com/raftfleet/raftfleet/internal/state/codec"
-	"github.com/raftfleet/raftfleet/internal/state/outbox"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/data/outbox"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // The first byte of a snapshot is its format.

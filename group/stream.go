@@ -8,7 +8,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 )
 
 // A StreamOf describes the items of type T that each object of a type has, in the order in which they were appended. It is safe for concurrent use.

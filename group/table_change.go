@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 )
 
 // Renamed is [Definition.Renamed] for a field of the rows. A row gets the new name when it is next stored. It returns t.

@@ -1,6 +1,6 @@
 package group
 
-import "github.com/raftfleet/raftfleet/internal/state/tables"
+import "github.com/raftfleet/raftfleet/internal/data/tables"
 
 // KeyFields declares that the key function returns just these fields of a row, unchanged and in this order. Then fleetctl sql and fleetctl row
 // read only the rows that conditions on these fields allow. The declaration is optional, is not stored, and changes nothing for commands and queries.

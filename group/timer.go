@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/outbox"
+	"github.com/raftfleet/raftfleet/internal/data/outbox"
 )
 
 // Schedule has the group run this command at a later time, without a caller. Call it inside a command of the same type, with

@@ -3,8 +3,8 @@ package group
 import (
 	"fmt"
 
-	"github.com/raftfleet/raftfleet/internal/state/codec"
-	"github.com/raftfleet/raftfleet/internal/state/outbox"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/data/outbox"
 )
 
 // release3Rules are the newest Meta.Rules that release 3 knows.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // A Step is one command or query of a transaction. [Operation.On] and [StepJSON] make them. A step must not be in two transactions at the same time.

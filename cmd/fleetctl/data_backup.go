@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin/backupsource"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // backupSource opens the backup in some files, which it reads once for that.

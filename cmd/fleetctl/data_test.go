@@ -10,7 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 func TestAnExportHasMoreTablesThanOneScan(t *testing.T) {

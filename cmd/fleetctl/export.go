@@ -18,7 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/sqlquery"
 	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 const formatSQLite = "sqlite"

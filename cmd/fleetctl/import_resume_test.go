@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // afterBatch runs an import, and calls do when the node has applied the nth batch. If do returns false, the import is interrupted without the answer.

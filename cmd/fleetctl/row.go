@@ -20,7 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 const editHelp = "\n\nAn edit bypasses your program's checks, so your token needs the role \"edit\" or \"all\"."

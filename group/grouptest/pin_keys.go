@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 )
 
 // A key function is pinned by made-up rows, each encoded as an object would store it, and their keys. So later builds read these rows like old ones,

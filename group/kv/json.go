@@ -1,6 +1,6 @@
 package kv
 
-import "github.com/raftfleet/raftfleet/internal/state/codec"
+import "github.com/raftfleet/raftfleet/internal/data/codec"
 
 // MarshalJSON returns the version of the store and its items, sorted by key, as `fleetctl group state` shows them.
 func (s *Store) MarshalJSON() ([]byte, error) {

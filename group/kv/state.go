@@ -9,7 +9,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
 // Store is the state of a group.

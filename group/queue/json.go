@@ -3,7 +3,7 @@ package queue
 import (
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
 // MarshalJSON returns the messages that are ready, delayed, in flight and dead, as `fleetctl group state` shows them.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/outbox"
+	"github.com/raftfleet/raftfleet/internal/data/outbox"
 )
 
 type machine interface {

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
-	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/state/projection"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
 )
 
 // maxStoredFields is how many undeclared fields a table can have as columns. Values with more are taken for maps, and get one column.

@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 // The streamed rows are those that a member has after it has read the snapshot and committed the lock.

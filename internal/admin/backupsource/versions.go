@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 )
 
 // A program migrates a row or state when it reads it, and a backup has it as it was last written. Without the program's code, such a value cannot be

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/cluster/control"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 func checkType(d typedef.Definition, name string) error {

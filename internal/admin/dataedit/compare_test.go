@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 func (r *rig) compare(node int, e relation.Edit) (all []relation.Comparison) {

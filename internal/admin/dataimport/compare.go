@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // A compared is a comparison of some rows of one object.

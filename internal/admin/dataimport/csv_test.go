@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 func TestTheTextFormatOfCopy(t *testing.T) {

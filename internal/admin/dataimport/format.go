@@ -6,7 +6,7 @@ import (
 	"regexp"
 
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // Format says how a file with separators writes NULL and special characters. Without one, the file is read as CSV, up to the first field for which

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // A TitleLine is a record above the heading.

@@ -13,7 +13,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 var posts = &relation.Table{Name: "posts", Key: []string{"ID"}, Columns: []relation.Column{

@@ -3,7 +3,7 @@ package dataimport
 import (
 	"hash/maphash"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // A Watch notices that an object was removed, ended or restored between two of its batches. What happens to an object

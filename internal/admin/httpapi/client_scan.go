@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // scanSilence is how long a client waits for more of a scan. The node sends heartbeats.

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // The answer to a scan is a sequence of frames. It is complete only if the last one is frameEnd. Numbers are little-endian.

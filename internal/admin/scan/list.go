@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
 // One answer has at most mostListed groups, and takes a look at no more than mostExamined.

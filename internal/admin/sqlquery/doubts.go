@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // checkArithmetic looks at what the statement computes with. SQLite takes a time for its year, and cannot hold a large uint64 as a number.

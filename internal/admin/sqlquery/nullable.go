@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // readsNullStructs reports whether a statement takes a value such as a sql.NullString for JSON, as in note ->> 'String'. Release 5 showed it that way.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // An operand is an expression that is simple enough for its type to be found: a literal, a column, a path into a column's JSON, or a function call.

@@ -27,7 +27,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // A Database runs statements on a source.

@@ -19,7 +19,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 var testTables = []relation.Table{

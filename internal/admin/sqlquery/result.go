@@ -7,7 +7,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/raftfleet/raftfleet/internal/admin/sqlview"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // An origin is the column of a table that a column of the result shows. It is zero for an expression.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // The functions in this file take valid JSON without space around it.

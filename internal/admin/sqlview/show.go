@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // A converter shows the cells of one table, which is a result of Tables.

@@ -6,7 +6,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // A Source shows another one as users see it.

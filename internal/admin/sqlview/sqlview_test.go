@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
-	"github.com/raftfleet/raftfleet/internal/state/codec"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // tableOf returns the table that users see for rows of a Go type.

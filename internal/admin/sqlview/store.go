@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin/tabular"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // Store returns the cell that an edit needs for a field of a file. It also reads the forms that release 5 wrote. parse returns the field's value for

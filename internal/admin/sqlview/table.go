@@ -14,7 +14,7 @@ package sqlview
 import (
 	"slices"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // Options say how values are shown.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 )
 
 func TestRowsThatThisBuildCannotRead(t *testing.T) {

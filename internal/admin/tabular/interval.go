@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // appendInterval writes a duration as hours, minutes and seconds. It uses no days, since those of PostgreSQL can have 23 or 25 hours.

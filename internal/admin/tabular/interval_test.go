@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 func TestIntervalsInAllStyles(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // A Parser turns text into the values of columns. It never guesses: its errors name the cause, and the flag of fleetctl import that settles it.

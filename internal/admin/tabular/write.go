@@ -23,7 +23,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // Format is that of a file.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // The formats. A backup has the lowest one that can express it, so that older programs read as many as possible.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/admin/dataedit"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 

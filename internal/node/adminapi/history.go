@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
-	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/data/history"
 )
 
 var _ httpapi.Histories = (*Node)(nil)

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // A script is a leader of a coordinator. It names its requests, such as "try b", and calls a function before some. If that returns false, the leader stops.

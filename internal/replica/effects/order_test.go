@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 func TestEffectsThatWaitForEachOtherDoNotAddUpTheirBackoffs(t *testing.T) {

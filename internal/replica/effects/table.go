@@ -14,9 +14,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 const (

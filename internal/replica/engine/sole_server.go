@@ -6,9 +6,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/state/appversion"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // OnlyHere lists the objects whose stored state or rows only the build of this node can serve, among the voters that are up.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/appversion"
+	"github.com/raftfleet/raftfleet/internal/data/appversion"
 )
 
 func buildWith(commands ...string) *appversion.Build {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/data/history"
 )
 
 func TestHazard340_TheCatalogKnowsWhichObjectsAreLost(t *testing.T) {

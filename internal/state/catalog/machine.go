@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/appversion"
+	"github.com/raftfleet/raftfleet/internal/data/appversion"
 )
 
 // Machine is the catalog's state. Apply, AppliedUpTo and Restore must be called one at a time,

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/history"
+	"github.com/raftfleet/raftfleet/internal/data/history"
 )
 
 // No rewind can have frozen such a group, and the status has the time that undoes the last one.

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // Values shows whole rows and states of one type as JSON. It is not safe for concurrent use.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // Build is what this program knows about the group's type. It is not replicated.

@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 // A backup reads one group after another, while messages and transactions go on. To get a consistent cut, it first gives all nodes a new number, as in the

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/history"
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/history"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 type (

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // An effect gives up with a RequestCommand that has its Number. So the command waits for a transaction, and for the builds of the members, like any

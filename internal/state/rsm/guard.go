@@ -1,7 +1,7 @@
 package rsm
 
 import (
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // A Guard is told before each command runs, so that it can name one that never returns.

@@ -7,15 +7,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/history"
-	"github.com/raftfleet/raftfleet/internal/state/rows"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/history"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // The leader records each result of an evaluation in the object's history. That changes only rows, so members apply it without knowing. See
-// ../history/DESIGN.md for how changes get their times.
+// internal/data/history/DESIGN.md for how changes get their times.
 
 const (
 	// historyLinger is how much longer than its window an object lingers. Readers go by another clock when they rely on its absence.

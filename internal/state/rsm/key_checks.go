@@ -1,6 +1,6 @@
 package rsm
 
-import "github.com/raftfleet/raftfleet/internal/state/tables"
+import "github.com/raftfleet/raftfleet/internal/data/tables"
 
 // keyChecks returns what this build knows about the keys of the object's rows, nil if there is nothing to check.
 func (s *State) keyChecks() *tables.KeyChecks {

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/outbox"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/outbox"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // The messages of a sender to one receiver form a stream, which lasts until all are acknowledged. Their numbers rise. The receiver keeps the number of

@@ -3,7 +3,7 @@ package rsm
 import (
 	"io"
 
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 // PinnedRows returns the rows as they are now. Neither later commands nor later snapshots change them. Ask Err after reading.

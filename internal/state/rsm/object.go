@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/delta"
-	"github.com/raftfleet/raftfleet/internal/state/outbox"
-	"github.com/raftfleet/raftfleet/internal/state/rows"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/delta"
+	"github.com/raftfleet/raftfleet/internal/data/outbox"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // maxObjectBytes is more than any type allows.

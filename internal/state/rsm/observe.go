@@ -1,7 +1,7 @@
 package rsm
 
 import (
-	"github.com/raftfleet/raftfleet/internal/state/tables"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 

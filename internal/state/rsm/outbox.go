@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/outbox"
+	"github.com/raftfleet/raftfleet/internal/data/outbox"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // command is the outbox.Outbox of the command that is applied now. It stages the Output.

@@ -3,7 +3,7 @@ package rsm
 import (
 	"bytes"
 
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // A rehearsal has the commands that the newest lock holds back, so that the hook OnCommand hears of them when they are committed. It is not

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // An ID names a key, a stream of messages, or a transaction. It stays the same when a group is recovered or restored.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // FuzzRequest has an object serve two requests of any bytes. Its leader must be able to evaluate them, members to apply the result, and a snapshot

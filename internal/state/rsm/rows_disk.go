@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 // Each member decides by itself when its rows go to the disk. That changes only the snapshots that it stores, see CaptureStored.

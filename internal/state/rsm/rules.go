@@ -3,7 +3,8 @@ package rsm
 import (
 	"fmt"
 
-	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
 // An entry of the log must do the same on all members, also while nodes are upgraded one after another. So each group has a
@@ -46,7 +47,7 @@ const (
 	// creates no object that a freezing rewind selects.
 	DerivedRules = 6
 	// NewestRules is the newest version that this program knows.
-	NewestRules = DerivedRules
+	NewestRules = feature.Newest
 )
 
 // followRules puts a version of the rules in force. All members do so at the same index.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"hash/crc32"
 
-	"github.com/raftfleet/raftfleet/internal/state/appversion"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // Stored describes the state of an object. It is zero for a state machine.

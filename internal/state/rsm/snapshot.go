@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 // The body of a snapshot is the whole replicated state. Numbers are little-endian.

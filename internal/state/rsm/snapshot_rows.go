@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 // hasRows reports whether rows follow the head of the state's snapshot.

@@ -6,7 +6,7 @@ import (
 	"iter"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/delta"
+	"github.com/raftfleet/raftfleet/internal/data/delta"
 )
 
 // Stored is the head of a snapshot, for readers that lack the group's type.

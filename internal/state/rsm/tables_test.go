@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rows"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // The commands of numbers: add one row, add a thousand, delete the first one, end; and its query.

@@ -1,7 +1,7 @@
 package rsm
 
 import (
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // The name of a caller's token is the Name of its RequestCommand or RequestBegin. Release 3 ignores that, so nodes send it under all rules, and no

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // Each transaction writes and reads these several times, so they do without reflection. Numbers are uvarints, and strings have their length before them.

@@ -3,7 +3,7 @@ package rsm
 import (
 	"slices"
 
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // A transaction of two groups can be direct. Then its coordinator is never locked, and can be either of the two. The coordinator's leader keeps the

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/internal/state/outbox"
+	"github.com/raftfleet/raftfleet/internal/data/outbox"
 )
 
 // Of returns the timers of an operation by time and key. The order does not depend on which of them are held.

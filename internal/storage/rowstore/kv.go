@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 // PrefixBytes is the length of what all keys of one set begin with.

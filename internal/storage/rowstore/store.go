@@ -27,7 +27,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore/rowcache"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )

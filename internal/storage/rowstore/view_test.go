@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 func FuzzManifest(f *testing.F) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/btree"
 
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 )
 

@@ -27,7 +27,7 @@ var nextRelease = map[string][]string{
 		"return h, errors.Join(err, writeErr)\n	}\n	return h, conn",
 		"return h, errors.Join(err, writeErr)\n	}\n	if w.protocol == 3 {\n		if _, err := conn.Read(make([]byte, 1)); err != nil {\n			return h, err\n		}\n	}\n	return h, conn",
 	},
-	"internal/state/rsm/rules.go": {"\tNewestRules = ", "\tNewestRules = 1 + "},
+	"internal/base/feature/feature.go": {"\tNewest = ", "\tNewest = 1 + "},
 	"internal/daemon/builtin/counter.go": {
 		"struct{ Value int64 }", "struct{ Value, Again int64 }",
 		`Add = group.Command(Counters, "add", func(c *Counter,`, `Add = group.CommandWithMeta(Counters, "add", func(m group.Meta, c *Counter,`,

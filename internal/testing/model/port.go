@@ -7,7 +7,7 @@ import (
 	"iter"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // A Port is one way to reach the groups of a target.

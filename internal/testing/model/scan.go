@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/state/projection"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
 )
 
 // A scan is specified as a query that is no use of its group. It reads the state, the tables and the streams of one name, and the view that they give

@@ -19,7 +19,7 @@ var commandMutants = inOperatorCheck([]Mutant{
 		Old: "return &dataimport.Import{", New: "if mode == relation.Insert {\nmode = relation.Replace\n}\nreturn &dataimport.Import{",
 	},
 	{
-		Name: "update-resets-the-columns-that-it-lacks", File: "internal/state/edit/form.go",
+		Name: "update-resets-the-columns-that-it-lacks", File: "internal/data/edit/form.go",
 		Old: " && f.Mode != relation.Update {", New: " {",
 	},
 	{

@@ -44,10 +44,10 @@ var damageMutants = []Mutant{
 		CaughtBy: "./internal/replica/engine -run ^TestHazard139_",
 	},
 	{
-		Name: "embedded-methods-hide-fields", Hazard: 141, File: "internal/state/codec/encode.go", Level: ByTest,
+		Name: "embedded-methods-hide-fields", Hazard: 141, File: "internal/data/codec/encode.go", Level: ByTest,
 		Old: "if len(l.exported) > 0 && !e.narrow {", New: "if false {",
 		Why:      "the states of the simulator embed nothing",
-		CaughtBy: "./internal/state/codec -run ^TestHazard141_",
+		CaughtBy: "./internal/data/codec -run ^TestHazard141_",
 	},
 	{
 		Name: "snapshot-that-makes-no-sense-is-no-damage", Hazard: 140, File: "internal/replica/engine/applier/restore.go", Level: ByTest,

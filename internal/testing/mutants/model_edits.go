@@ -8,6 +8,6 @@ var editMutants = []Mutant{
 		"o.Edit, o.Key, o.Token = true, key,", "o.Edit, _, o.Token = true, key,", "GrouptestTables", "edits,keys"),
 	foundByModel("insert-overwrites-a-row", "group/edit.go",
 		"case f.Mode == relation.Insert:", "case false:", "GrouptestTables", "edits"),
-	foundByModel("edit-ignores-the-version", "internal/state/edit/form.go",
+	foundByModel("edit-ignores-the-version", "internal/data/edit/form.go",
 		"relation.Version(cells) != f.Version", "relation.Version(cells) == \"\"", "GrouptestTables", "edits"),
 }

@@ -17,7 +17,7 @@ var scanMutants = []Mutant{
 		Why: "the model's reader is never slow, so no command comes between two pages", CaughtBy: "./fleet -run ^TestHazard330_OneMomentAcrossFlushes$",
 	},
 	{
-		Name: "scan-trusts-wrong-key-fields", Hazard: 330, File: "internal/state/tables/key_fields.go", Level: ByTest,
+		Name: "scan-trusts-wrong-key-fields", Hazard: 330, File: "internal/data/tables/key_fields.go", Level: ByTest,
 		Old: "declared.refuted.Store(true)", New: "declared.refuted.Store(false)",
 		Why: scansTheModelLacks, CaughtBy: "./fleet -run ^TestHazard330_KeysNarrowOnlyWhereThatIsRight$",
 	},

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// layers are the directories under internal, from the bottom up. ARCHITECTURE.md says what each one is for.
-var layers = []string{"base", "state", "transport", "storage", "replica", "routing", "cluster", "admin", "node", "daemon", "testing"}
+// layers are the directories under internal and package group, from the bottom up. ARCHITECTURE.md says what each one is for.
+var layers = []string{"base", "data", "group", "state", "transport", "storage", "replica", "routing", "cluster", "admin", "node", "daemon", "testing"}
 
 func TestEveryDirectoryIsALayer(t *testing.T) {
 	entries, err := os.ReadDir("../..")
@@ -46,8 +46,11 @@ func TestLayersDependOnlyOnLowerOnes(t *testing.T) {
 	}
 }
 
-// layerOf returns the height of a package's layer, or -1 if the package is not under internal.
+// layerOf returns the height of a package's layer, or -1 if it has none. Package group is the only public package that has one.
 func layerOf(path string) int {
+	if path == "group" {
+		return slices.Index(layers, path)
+	}
 	below, ok := strings.CutPrefix(path, "internal/")
 	if !ok {
 		return -1

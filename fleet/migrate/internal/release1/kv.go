@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/group/kv"
-	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
 // oldStore is the type kv of release 1. Today's would decide commands differently: it takes shorter values, and a delete uses no version.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/codec"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
 // machine is a state that takes the snapshots and commands of release 1.

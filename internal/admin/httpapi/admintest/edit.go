@@ -3,7 +3,7 @@ package admintest
 import (
 	"context"
 
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 // Edit implements relation.Sink. Every change succeeds.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
 )
 
 // Once a leader has used a large table, it compares the rest of its rows with the key functions of this build, a step at a time. That needs no entry, and

@@ -6,10 +6,10 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
-	"github.com/raftfleet/raftfleet/internal/state/typedef"
 )
 
 // The member that has proposed a command times it, and so does the member that answers a query. An ordinary call only costs readings of

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
 )
 
 func TestAFullTableStillEndsTroubles(t *testing.T) {

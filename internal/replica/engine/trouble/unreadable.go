@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/quote"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/state/tables"
 )
 
 // UnreadableLasts is how long RowsUnreadable is remembered. Nothing notices when the last such row is deleted.

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/raftfleet/raftfleet/internal/state/rows"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 )
 
 // Pebble's Open and Close wait for a running compaction, which may rewrite a gigabyte. So compactions begin only while the store runs, and

@@ -11,7 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/dataedit"
-	"github.com/raftfleet/raftfleet/internal/state/relation"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
 )
 
 var errCrashed = errors.New("the node has crashed")

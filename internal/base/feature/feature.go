@@ -1,0 +1,83 @@
+// Package feature is the one place that says what each cluster version allows. Other code asks for a feature by its name, and never
+// compares versions:
+//
+//	if feature.Tables.In(s.Rules) { ... }
+//
+// An entry of the log must do the same on all replicas, also while nodes are upgraded one after another. So each group has a version,
+// called its rules, as part of its replicated state. The leader raises it with an entry once all nodes know the newer one. A replica
+// whose program does not know the group's version, as after a downgrade, stops.
+//
+// A running fleet has only nodes of this release and the previous one. A group can still be at any older version: it starts at First,
+// stays behind while it is unloaded, and replays old entries from its log. So code that asks about a group keeps both behaviors for good.
+//
+// To change what an entry does, or to write something that the previous release cannot read:
+//
+//  1. add one to Newest, unless that has happened since the last release;
+//  2. add a Feature with that version;
+//  3. keep the old behavior and the old bytes wherever the feature is not in the group's version.
+package feature
+
+// The cluster versions. Each release has the version of its number.
+const (
+	First    = 1
+	Release2 = 2
+	Release3 = 3
+	Release4 = 4
+	Release5 = 5
+	// Newest is the newest version that this program knows.
+	Newest = 6
+)
+
+// A Feature is a behavior or a format that came with a cluster version.
+type Feature uint8
+
+// In reports whether a version has the feature.
+func (f Feature) In(version uint8) bool { return version >= uint8(f) }
+
+// Since returns the first version that has the feature.
+func (f Feature) Since() uint8 { return uint8(f) }
+
+// Version converts a version that is given as an int, as in group.Meta.
+func Version(rules int) uint8 { return uint8(min(max(rules, 0), 255)) }
+
+// Checksums lets the replicas of a state machine compare their states.
+const Checksums Feature = Release2
+
+// The features of release 3.
+const (
+	Objects          Feature = Release3 // entries that hold results, and commands that reach their outbox through their Meta
+	Requests         Feature = Release3 // idempotency keys, messages and transactions
+	TaggedSnapshots  Feature = Release3 // snapshots with optional sections, and timers that wait for a build
+	ImplicitSessions Feature = Release3 // sessions that need no registration
+	Behaviors        Feature = Release3 // a group records the version of its type's behavior
+	StableEffectIDs  Feature = Release3 // the ID of an effect does not depend on other effects
+	StrictReplay     Feature = Release3 // a replica stops at a command that it cannot read, instead of skipping it
+	WideCodec        Feature = Release3 // the wide form of package codec
+)
+
+// The features of release 4.
+const (
+	Tables               Feature = Release4 // rows, indexes and streams
+	Lives                Feature = Release4 // a group that lingers has ended like any other, and only the catalog wakes it
+	RetryableErrors      Feature = Release4 // the errors of commands are told apart into final and retryable ones
+	BriefKeys            Feature = Release4 // the keys that clients give to transactions have room of their own
+	ParallelTransactions Feature = Release4 // a coordinator prepares all participants at once
+	HeldTimers           Feature = Release4 // single timers wait for a build, timers recur, and effects have an age
+	MessageChecksums     Feature = Release4 // the checksum of a state machine covers its keys and messages
+)
+
+// The features of release 5.
+const (
+	ErrorIdentity      Feature = Release5 // an error is stored with its identity, see package errorid
+	NamedStreams       Feature = Release5 // batches and positions name their stream, and one item of a batch can be skipped
+	DirectTransactions Feature = Release5 // a transaction of two groups does not lock its coordinator
+	Edits              Feature = Release5 // the edits and imports of operators
+	History            Feature = Release5 // the history of objects, and the commit times of transactions
+)
+
+// The features that are not released yet.
+const (
+	DerivedHistory   Feature = 6 // replicas derive the history of a large change from their own rows and timers
+	RecordedCreation Feature = 6 // a history that began with its object says that the object did not exist before
+	EditContinuity   Feature = 6 // the result of an edit tells whether earlier batches of its import are still there
+)

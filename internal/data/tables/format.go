@@ -1,0 +1,196 @@
+package tables
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+)
+
+// maxVersion fits the byte that a row has for it.
+const maxVersion = 201
+
+// A Form says which rows a build reads and writes.
+//
+//	row = version(1) fields(rest), see package codec
+type Form struct {
+	Version int
+	Codecs  map[int]*codec.Codec // by version
+	Types   map[int]reflect.Type // likewise
+
+	// Current returns the fields of a stored row as this build would write them. It runs code of the program.
+	Current func(row []byte) ([]byte, error)
+
+	table   string
+	history codec.History
+	needs   []string // marks of the builds that read what this one writes, if it converts rows
+}
+
+// A Format is the Form of rows of type R.
+type Format[R any] struct {
+	Form
+	migrations map[int]func(row []byte) (R, Extra, error)
+}
+
+// NewFormat returns an error if R cannot be encoded.
+func NewFormat[R any](table string) (*Format[R], error) {
+	t := reflect.TypeFor[R]()
+	c, err := codec.New(t, true)
+	form := Form{Version: 1, Codecs: map[int]*codec.Codec{1: c}, Types: map[int]reflect.Type{1: t}, table: table}
+	form.history.Add(c)
+	f := &Format[R]{form, map[int]func([]byte) (R, Extra, error){}}
+	f.Current = func(b []byte) ([]byte, error) {
+		row, _, err := f.Decode(b)
+		if err != nil {
+			return nil, err
+		}
+		return f.Codecs[f.Version].AppendWhole(nil, &row, nil)
+	}
+	return f, err
+}
+
+// Rename is codec.History.Rename.
+func (f *Form) Rename(from, to string) error {
+	defer f.findNeeds()
+	return f.history.Rename(from, to)
+}
+
+// Drop is codec.History.Drop.
+func (f *Form) Drop(path string) error { return f.history.Drop(path) }
+
+// Migrate lets a format read the rows of a version. Its own is the one after the highest.
+func Migrate[R, Old any](f *Format[R], version int, convert func(Old) (R, error)) error {
+	c, err := codec.New(reflect.TypeFor[Old](), true)
+	switch {
+	case err != nil:
+		return err
+	case convert == nil:
+		return errors.New("the function is nil")
+	case version < 1 || version >= maxVersion:
+		return fmt.Errorf("the version must be 1 to %d", maxVersion-1)
+	case f.migrations[version] != nil:
+		return errors.New("there already is a migration from this version")
+	}
+	own := f.Codecs[f.Version]
+	delete(f.Codecs, f.Version)
+	delete(f.Types, f.Version)
+	f.Version = max(f.Version, version+1)
+	f.Codecs[f.Version], f.Types[f.Version] = own, reflect.TypeFor[R]()
+	f.Codecs[version], f.Types[version] = c, reflect.TypeFor[Old]()
+	f.history.Add(c)
+	f.findNeeds()
+	f.migrations[version] = func(b []byte) (row R, extra Extra, err error) {
+		old, extra, err := decode[Old](&f.Form, b)
+		if err != nil {
+			return row, extra, err
+		}
+		if row, err = convert(old); err != nil {
+			err = fmt.Errorf("table %q: a row of version %d cannot be migrated (%v): %w", f.table, version, err, ErrMismatch)
+		}
+		return row, extra, err
+	}
+	return nil
+}
+
+func (f *Form) findNeeds() {
+	if f.needs = nil; f.Version > 1 {
+		f.needs = []string{versionMark(f.Version)}
+	}
+	for _, today := range f.Codecs[f.Version].Former() {
+		if today != "" {
+			f.needs = append(f.needs, fieldMark(today))
+		}
+	}
+	slices.Sort(f.needs)
+}
+
+// reads returns the marks of all that the build reads.
+func (f *Form) reads() (marks []string) {
+	for version, c := range f.Codecs {
+		marks = append(marks, versionMark(version))
+		for _, paths := range [...]map[string]string{c.Shapes(), c.Former()} {
+			for path := range paths {
+				marks = append(marks, fieldMark(path))
+			}
+		}
+	}
+	slices.Sort(marks)
+	return slices.Compact(marks)
+}
+
+// Encode returns the bytes of a row, with the fields that are carried along. These may be nil.
+func (f *Format[R]) Encode(row *R, carried *codec.Drift) ([]byte, error) {
+	b, err := f.Codecs[f.Version].AppendWhole(append(make([]byte, 0, 256), byte(f.Version)), row, carried)
+	if err != nil {
+		return nil, fmt.Errorf("table %q: %w: the row cannot be encoded: %v", f.table, ErrInvalid, err)
+	}
+	if len(b) > MaxRowBytes {
+		return nil, fmt.Errorf("table %q: a row of %d bytes, the limit is %d: %w", f.table, len(b), MaxRowBytes, ErrLimit)
+	}
+	return b, nil
+}
+
+// Decode reads a row of any build. The result shares no memory with b.
+func (f *Format[R]) Decode(b []byte) (row R, extra Extra, err error) {
+	if len(b) == 0 {
+		return row, extra, fmt.Errorf("table %q: a row is missing: %w", f.table, ErrMismatch)
+	}
+	switch version := int(b[0]); {
+	case version == f.Version:
+		row, extra, err = decode[R](&f.Form, b)
+	case f.migrations[version] != nil:
+		row, extra, err = f.migrations[version](b)
+	default:
+		err = mismatch(f.table, versionMark(version), fmt.Sprintf("a row has version %d: run a build that reads it, or add a migration from that version", version))
+	}
+	if err != nil {
+		err = &Unreadable{err}
+	}
+	return row, extra, err
+}
+
+// DecodeWhole is Decode, but fails if the row has a field that this build neither has nor declares as dropped.
+func (f *Format[R]) DecodeWhole(b []byte) (R, error) {
+	row, extra, err := f.Decode(b)
+	if err == nil && extra.Carried != nil {
+		err = f.unknownFields(extra.Carried.Unknown, "which this build lacks")
+	}
+	return row, cmp.Or(err, extra.ReadOnly)
+}
+
+func (f *Form) unknownFields(fields []string, problem string) error {
+	return mismatch(f.table, fieldMark(fields[0]), fmt.Sprintf("a row has %s, %s: run the build that wrote it, or declare the field with Renamed or Dropped", strings.Join(fields, ", "), problem))
+}
+
+// decode follows the rules for the state of an object, see group.DefineObject.
+func decode[T any](f *Form, b []byte) (row T, extra Extra, err error) {
+	version := int(b[0])
+	c := f.Codecs[version]
+	if c.Lends() {
+		b = bytes.Clone(b)
+	}
+	drift, err := c.DecodeDrift(b[1:], &row, true)
+	if err != nil {
+		return row, extra, fmt.Errorf("table %q: a row cannot be read (%v): run the build that wrote it, or convert it with group.MigrateRows or group.MigrateItems: %w", f.table, err, ErrMismatch)
+	}
+	if len(drift.Dropped) > 0 && version == f.Version {
+		extra.Dropped = drift
+	}
+	switch {
+	case len(drift.Unknown) == 0:
+	case len(drift.Missing) > 0:
+		err = f.unknownFields(drift.Unknown, "and this build has "+strings.Join(drift.Missing, ", ")+" instead")
+	case version != f.Version:
+		extra.ReadOnly = f.unknownFields(drift.Unknown, "which the old type of its migration lacks")
+	case len(drift.Lost) > 0:
+		extra.ReadOnly = f.unknownFields(drift.Lost, "which this build would lose")
+	default:
+		extra.Carried = drift
+	}
+	return row, extra, err
+}

@@ -1,0 +1,125 @@
+package typedef
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/data/codec"
+)
+
+// The limits of a transaction.
+const (
+	MaxGroups = 64
+	MaxSteps  = 1024
+)
+
+// A Step is one command or query of a transaction.
+type Step struct {
+	Group string `msgpack:"g"`
+	Type  string `msgpack:"t"`
+	Query bool   `msgpack:"q"`
+	Body  []byte `msgpack:"b"`
+	// Token is the name of the caller's token. The coordinator sets it, whatever the caller has sent.
+	Token string `msgpack:"k,omitempty"`
+}
+
+// Steps are those of a transaction.
+type Steps []Step
+
+// Groups returns the sorted names of the groups. The first one keeps the caller's key, and holds the decision unless the transaction is direct.
+func (all Steps) Groups() []string {
+	names := make([]string, len(all))
+	for i := range all {
+		names[i] = all[i].Group
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Of returns the steps of a group, and their positions.
+func (all Steps) Of(group string) (own Steps, positions []int) {
+	for i, s := range all {
+		if s.Group == group {
+			own, positions = append(own, s), append(positions, i)
+		}
+	}
+	return own, positions
+}
+
+// Check returns an error if there are no steps, or too many.
+func (all Steps) Check() error {
+	if len(all) == 0 || len(all) > MaxSteps {
+		return fmt.Errorf("a transaction has 1 to %d steps, this one has %d", MaxSteps, len(all))
+	}
+	if len(all) > MaxGroups && len(all.Groups()) > MaxGroups {
+		return fmt.Errorf("a transaction has at most %d groups, this one has %d", MaxGroups, len(all.Groups()))
+	}
+	return nil
+}
+
+// Outcome is what steps have led to: the results of all, or the failure of one.
+type Outcome struct {
+	Results [][]byte `msgpack:"r"`
+	Step    int      `msgpack:"s"` // that has failed
+	// Failure is empty if all have succeeded. Between nodes it is an encoded answer. A caller gets the text of the operation's error.
+	Failure []byte `msgpack:"f"`
+	Failed  bool   `msgpack:"x"`
+	// Answered says that the failure is the operation's own error, and no refusal. Only groups get it, from version 4 of the rules on.
+	Answered bool `msgpack:"a,omitempty"`
+	// Time is 0 unless a participant keeps history, and only groups get it. In a vote it is the earliest time at which the participant can commit,
+	// and in a decision the time at which all do, in ns since 1970.
+	Time int64 `msgpack:"t,omitempty"`
+}
+
+// ForCaller returns a failed outcome as a caller gets it. The identity of the error takes the place of the results, which the callers of all
+// releases ignore after a failure.
+func (o Outcome) ForCaller(text string, id errorid.ID) Outcome {
+	failed := Outcome{Failed: true, Step: o.Step, Failure: []byte(text)}
+	if id != "" {
+		failed.Results = [][]byte{[]byte(id)}
+	}
+	return failed
+}
+
+// Identity returns the one that ForCaller got.
+func (o Outcome) Identity() errorid.ID {
+	if !o.Failed || len(o.Results) != 1 {
+		return ""
+	}
+	return errorid.ID(o.Results[0])
+}
+
+// A Format encodes values of one of this module's own types.
+type Format[T any] struct{ codec *codec.Codec }
+
+// The formats of what a caller sends and gets.
+var (
+	StepsFormat   = NewFormat[Steps]()
+	OutcomeFormat = NewFormat[Outcome]()
+)
+
+// NewFormat panics if package codec refuses T.
+func NewFormat[T any]() Format[T] {
+	c, err := codec.New(reflect.TypeFor[T](), true)
+	if err != nil {
+		panic(err)
+	}
+	return Format[T]{c}
+}
+
+// Append appends a value.
+func (f Format[T]) Append(dst []byte, v T) []byte {
+	b, err := f.codec.Append(dst, &v)
+	if err != nil {
+		panic(err) // the types are flat, and have no methods that could fail
+	}
+	return b
+}
+
+// Decode reads what Append wrote.
+func (f Format[T]) Decode(b []byte) (v T, err error) {
+	err = f.codec.Decode(b, &v)
+	return v, err
+}
