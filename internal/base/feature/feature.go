@@ -53,6 +53,8 @@ const (
 	StableEffectIDs  Feature = Release3 // the ID of an effect does not depend on other effects
 	StrictReplay     Feature = Release3 // a replica stops at a command that it cannot read, instead of skipping it
 	WideCodec        Feature = Release3 // the wide form of package codec
+	QuietGroups      Feature = Release3 // heartbeats between nodes replace those of an idle group
+	IdleTimers       Feature = Release3 // a start can leave a replica with timers on disk
 )
 
 // The features of release 4.
@@ -64,6 +66,8 @@ const (
 	ParallelTransactions Feature = Release4 // a coordinator prepares all participants at once
 	HeldTimers           Feature = Release4 // single timers wait for a build, timers recur, and effects have an age
 	MessageChecksums     Feature = Release4 // the checksum of a state machine covers its keys and messages
+	CanceledTimers       Feature = Release4 // operators can cancel timers
+	AbandonedEffects     Feature = Release4 // an effect can give up
 )
 
 // The features of release 5.
@@ -73,6 +77,8 @@ const (
 	DirectTransactions Feature = Release5 // a transaction of two groups does not lock its coordinator
 	Edits              Feature = Release5 // the edits and imports of operators
 	History            Feature = Release5 // the history of objects, and the commit times of transactions
+	Tails              Feature = Release5 // unloaded followers append entries without being loaded
+	QuietLeases        Feature = Release5 // a group with leases can be quiet
 )
 
 // The features that are not released yet.
