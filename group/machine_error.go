@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/data/history"
 )
 
 // identity is embedded under this name, so that it is no exported field.
@@ -53,6 +54,9 @@ func (e *MachineError) Is(target error) bool {
 	if target == nil {
 		return false
 	}
+	if target == history.ErrUnsettled || target == history.ErrAbsent {
+		return e.isInterim(target)
+	}
 	return errors.Is(e.sentinel, target) || slices.Contains(libraryErrors[:], target) && e.has(target) || wrapsRegistered(e.identity, target)
 }
 
@@ -62,6 +66,15 @@ func (e *MachineError) has(own error) bool {
 		return id.Has(own)
 	}
 	return strings.Contains(e.Text, own.Error())
+}
+
+// isInterim recognizes an interim answer to a read of the past. A replica sends no identity until its fleet has left the cluster version of
+// release 4 behind.
+func (e *MachineError) isInterim(answer error) bool {
+	if id := errorid.In(e); id != "" {
+		return id.Has(answer)
+	}
+	return e.Text == answer.Error()
 }
 
 func wrapsRegistered(i identity, target error) bool {

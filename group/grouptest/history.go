@@ -1,6 +1,7 @@
 package grouptest
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -33,7 +34,7 @@ func (g *Group) askPast(name string, query []byte, o *calloption.Options) ([]byt
 		vacant, used := g.vacant, g.used
 		g.propose(g.requestItem(new(rsm.HistoryRequest(rsm.HistorySettle, history.Rewind{To: o.AsOf}))))
 		g.vacant, g.used = vacant, used
-		if result, err := g.ask("query", name, typedef.AsOf(query, o.AsOf)); !rsm.Says(err, rsm.ErrAbsent) {
+		if result, err := g.ask("query", name, typedef.AsOf(query, o.AsOf)); !errors.Is(err, history.ErrAbsent) {
 			return result, err
 		}
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/projection"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 const (
@@ -156,12 +155,12 @@ func (c *cursor) moment(ctx context.Context, g *target) (*applier.Moment, error)
 	ctx, cancel := c.Exec.WithTimeout(ctx, momentTimeout)
 	defer cancel()
 	m, err := c.Calls.Moment(ctx, g.ID, want)
-	for rsm.Says(err, rsm.ErrUnsettled) {
+	for errors.Is(err, history.ErrUnsettled) {
 		if err = c.Router.Settle(ctx, g.Name, g.ID, c.asOf); err == nil {
 			m, err = c.Calls.Moment(ctx, g.ID, want)
 		}
 	}
-	if rsm.Says(err, rsm.ErrAbsent) {
+	if errors.Is(err, history.ErrAbsent) {
 		return nil, nil
 	} else if err != nil {
 		m = nil

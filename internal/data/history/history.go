@@ -27,6 +27,18 @@ import (
 // ErrUnknown is group.ErrNoHistory.
 var ErrUnknown = errors.New("no history for that time")
 
+// The interim answers to a read of the past. The node that asked acts on them, so its caller never sees them. errors.Is also finds them in a
+// group.MachineError. Their identity is derived from their text (see package errorid), so the texts must not change.
+var (
+	// ErrUnsettled means that something may still commit at or before the time. A request to settle that time ends this.
+	ErrUnsettled = errors.New("the object has not yet settled that time")
+	// ErrAbsent means that the object had no state. The catalog knows whether an earlier group of its name had.
+	ErrAbsent = errors.New("the object did not exist at that time")
+)
+
+// IsInterim reports whether an error matches ErrUnsettled or ErrAbsent.
+func IsInterim(err error) bool { return errors.Is(err, ErrUnsettled) || errors.Is(err, ErrAbsent) }
+
 // The names of these spaces begin with a byte that no table has in its name.
 const (
 	recordSpace = "\x01r" // recordKey → a Record

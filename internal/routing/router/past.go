@@ -38,7 +38,7 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 		if errors.Is(err, group.ErrUnknownOperation) && r.Versions.KnowsRelease4Node() {
 			return nil, rsm.ErrHistoryTooEarly
 		}
-		if rsm.Says(err, rsm.ErrUnsettled) {
+		if errors.Is(err, history.ErrUnsettled) {
 			if err = r.Settle(ctx, name, 0, at); err == nil {
 				err = r.Backoff(ctx, round, nil) // a follower must hear of it, or a transaction has come in between
 			}
@@ -46,7 +46,7 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 				continue
 			}
 		}
-		if !rsm.Says(err, rsm.ErrAbsent) && !errors.Is(err, group.ErrNoGroup) {
+		if !errors.Is(err, history.ErrAbsent) && !errors.Is(err, group.ErrNoGroup) {
 			return result, err
 		}
 		if err := r.confirmAbsent(ctx, name, o.Type, at); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
+	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
@@ -52,7 +53,7 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 			err = cmp.Or(ctx.Err(), r.checkType(ctx, name, route, o.Type))
 		}
 		if err == nil && route.Group == 0 && o.AsOf != 0 {
-			return nil, rsm.ErrAbsent
+			return nil, history.ErrAbsent
 		}
 		if err == nil && route.Group == 0 {
 			if result, known, err := r.Calls.QueryUnused(name, route.Type, query); known {

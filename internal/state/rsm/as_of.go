@@ -15,14 +15,6 @@ import (
 
 // Any member can answer for the past: its state alone shows whether a time is settled.
 
-// The answers to a read of the past that its caller must act on. They travel as text, see Says.
-var (
-	// ErrUnsettled means that something may still commit at or before the time. A HistorySettle ends that.
-	ErrUnsettled = errors.New("the object has not yet settled that time")
-	// ErrAbsent means that the object had no state. The catalog knows whether an earlier group of its name had.
-	ErrAbsent = errors.New("the object did not exist at that time")
-)
-
 var errKeepsNone = fmt.Errorf("its type keeps no history: use KeepHistory, or see fleetctl history keep --help: %w", history.ErrUnknown)
 
 // An OldStateError is the answer of a build that cannot read the state of a time. The build of another member may.
@@ -32,12 +24,6 @@ type OldStateError struct {
 }
 
 func (e *OldStateError) Unwrap() error { return e.error }
-
-// Says reports whether an error is ErrUnsettled or ErrAbsent, also as the answer of a query.
-func Says(err, answer error) bool {
-	m, is := errors.AsType[*group.MachineError](err)
-	return err == answer || is && m.Text == answer.Error()
-}
 
 // settled returns the record of the history if it covers a time, and nothing can commit at or before that any more. 0 stands for no time.
 func (s *State) settled(at int64) (*history.Record, error) {
@@ -50,20 +36,20 @@ func (s *State) settled(at int64) (*history.Record, error) {
 	}
 	r := s.Object.History()
 	if r == nil || r.Owner != s.owner() {
-		return nil, ErrUnsettled
+		return nil, history.ErrUnsettled
 	}
 	if at == 0 {
 		return r, nil
 	}
 	if at < r.Since && r.BeginsAtCreation() { // the next entry records the creation
-		return nil, ErrUnsettled
+		return nil, history.ErrUnsettled
 	}
 	if err := r.Covers(at); err != nil {
 		return nil, err
 	}
 	l, locked := s.Ledger.Lock(s.Ledger.Holder())
 	if at >= max(s.Time, r.Floor) || locked && l.Coordinator != "" && at >= l.Time || r.Rewind.Pending() && at >= r.Rewind.At {
-		return nil, ErrUnsettled
+		return nil, history.ErrUnsettled
 	}
 	return r, nil
 }
@@ -80,7 +66,7 @@ func (s *State) AsOf(present rows.Reader, at int64) (*history.Past, []byte, erro
 	past := r.Before(present, history.After(at))
 	data, err := past.State(s.Object.data)
 	if err == nil && len(data) == 0 {
-		err = ErrAbsent
+		err = history.ErrAbsent
 	}
 	return past, data, err
 }
@@ -92,7 +78,7 @@ func (s *State) queryAsOf(meta group.Meta, at int64, query []byte, used *tables.
 		}
 	}()
 	past, data, err := s.AsOf(s.Object.Rows(), at)
-	if err == ErrUnsettled && meta.Rules < DerivedRules && s.Object.KeepsHistory() { // a leader of release 5 would never record the creation
+	if err == history.ErrUnsettled && meta.Rules < DerivedRules && s.Object.KeepsHistory() { // a leader of release 5 would never record the creation
 		err = cmp.Or(s.Object.History().Covers(at), err)
 	}
 	if errors.Is(err, history.ErrUnknown) {

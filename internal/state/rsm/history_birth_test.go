@@ -24,7 +24,7 @@ func reloaded(t *testing.T, loaded bool) *album {
 func (a *album) expectAbsent(at int64) {
 	a.t.Helper()
 	a.request(HistoryRequest(HistorySettle, history.Rewind{To: at}), 0)
-	if _, _, err := a.AsOf(a.Object.Rows(), at); !errors.Is(err, ErrAbsent) {
+	if _, _, err := a.AsOf(a.Object.Rows(), at); !errors.Is(err, history.ErrAbsent) {
 		a.t.Errorf("as of %d: %v", at, err)
 	}
 }

@@ -165,7 +165,7 @@ func TestHazard341_ALockedParticipantDoesNotAnswerForTheTimeOfItsVote(t *testing
 	}
 	voted := outcome.Time
 	a.request(prepare, 0) // a retry moves the time on
-	if _, _, err := a.AsOf(a.Object.Rows(), voted); err != ErrUnsettled || a.Time <= voted {
+	if _, _, err := a.AsOf(a.Object.Rows(), voted); err != history.ErrUnsettled || a.Time <= voted {
 		t.Fatalf("the transaction may still commit at that time, and the read has the error %v", err)
 	}
 	if _, _, err := a.AsOf(a.Object.Rows(), before); err != nil {

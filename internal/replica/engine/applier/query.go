@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/cancellation"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
+	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
@@ -51,7 +52,7 @@ func (qs *Queries) Query(ctx context.Context, q []byte) ([]byte, error) {
 		return nil, err
 	}
 	result, answered, err := qs.queryInTurn(ctx, q)
-	if h := qs.a.hooks; answered && h != nil && h.OnQuery != nil && !rsm.Says(err, rsm.ErrUnsettled) && !rsm.Says(err, rsm.ErrAbsent) {
+	if h := qs.a.hooks; answered && h != nil && h.OnQuery != nil && !history.IsInterim(err) {
 		q, _ := typedef.CutAsOf(q)
 		qs.a.node.Calls.Run(qs.a.spec.Group, qs.a.spec.Name, &qs.slowQueries, func(slot *watchdog.Slot) {
 			slot.Set(watchdog.Hook, []byte("OnQuery"), 0)
