@@ -1,0 +1,201 @@
+package replay
+
+import (
+	"encoding/binary"
+	"strconv"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/data/edit"
+	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+)
+
+type session struct {
+	id, count uint64
+	owner     uint32
+	implicit  bool
+}
+
+// inSession mostly gives an item the next sequence number of a session. Two callers can draw the same implicit session.
+func (g *replicaSet) inSession(it rsm.Item) rsm.Item {
+	if len(g.sessions) == 0 {
+		g.sessions = append(g.sessions, &session{id: rsm.FirstSession(g.leader.Group)})
+	}
+	if g.oneIn(6) {
+		id := rsm.ImplicitSession(uint64(1+g.below(16)), g.leader.Group)
+		g.sessions = append(g.sessions, &session{id: id, owner: uint32(g.below(3)), implicit: true})
+	}
+	if g.oneIn(4) {
+		return it
+	}
+	s := pick(g.world, g.sessions[max(0, len(g.sessions)-3):]...)
+	if s.count++; s.implicit {
+		s.count = max(s.count, rsm.CountAt(g.now))
+	}
+	it.Slots = 1 + g.below(4)
+	it.Session, it.Owner, it.Sequence = s.id, s.owner, s.count<<rsm.SlotBits|uint64(g.below(it.Slots))
+	return it
+}
+
+// request proposes a request with the terms that a leader would add. done may be nil.
+func (g *replicaSet) request(r rsm.Request, done func(rsm.Answer, error)) {
+	terms := rsm.TermsOf(g.leader.Build.Definition(), g.cut, g.leader.Created)
+	if g.inFleet && g.version >= lingerVersion && !g.oneIn(4) { // the catalog decides about waking
+		terms.OnDemand = false
+	}
+	r.Cut = g.cut
+	encoded := r.Encode()
+	it := rsm.Item{Kind: rsm.ItemRequest, Body: terms.Item(encoded)}
+	if !rsm.NeedsNoSession(encoded) && g.oneIn(2) {
+		it = g.inSession(it)
+	}
+	g.propose(it, func(result []byte, err error) {
+		var a rsm.Answer
+		if err == nil && done != nil {
+			a, err = rsm.DecodeAnswer(result)
+		}
+		if done != nil {
+			done(a, err)
+		}
+	})
+}
+
+func (w *world) newCommand() []byte {
+	var s script
+	for range pick(w, 1, 1, 2, 3) {
+		a := action{Verb: pick(w, w.verbs...), Then: pick(w, w.verbs...), N: w.below(9), Size: pick(w, 0, 3, 3, 40, 200), To: w.anyGroup().name}
+		if a.Verb == end && !w.oneIn(3) {
+			a.Verb = add
+		}
+		if w.oneIn(40) {
+			a.Size = 3000 // too much for a state
+		}
+		s.Actions = append(s.Actions, a)
+	}
+	if w.large && w.oneIn(12) {
+		s.Actions = append(s.Actions, w.largeAction())
+	}
+	return encode(client.run, s)
+}
+
+func (w *world) largeAction() action {
+	then, to := w.below(verbs), w.anyGroup().name
+	return pick(w,
+		action{Verb: putRows, N: 1100, Then: then}, action{Verb: putRows, N: 1100, Then: then},
+		action{Verb: putRows, N: 5, Size: 300_000, Then: then}, action{Verb: putRows, N: pick(w, 5, 7), Size: 880_000, Then: then},
+		action{Verb: scheduleMany, N: 2100}, action{Verb: fail, Size: 70_000},
+		action{Verb: largeResult, Size: pick(w, 600_000, 1100_000, 1100_000, 7400_000)},
+		action{Verb: ask, Then: largeResult, Size: 300_000, To: to},
+	)
+}
+
+func (w *world) newKey() string {
+	return pick(w, "", "", "key", typedef.BriefKey+"brief") + pick(w, "", strconv.Itoa(w.below(8)))
+}
+
+func (g *replicaSet) call() {
+	for range pick(g.world, 1, 1, 2, 4) {
+		g.callWith(g.newCommand())
+	}
+}
+
+func (g *replicaSet) callWith(command []byte) {
+	if g.version < objectsVersion || g.oneIn(2) {
+		g.propose(g.inSession(rsm.Item{Body: command}), nil)
+		return
+	}
+	r, _ := rsm.CommandRequest(command, &calloption.Options{Key: g.newKey(), Token: pick(g.world, "", "ann")})
+	g.logf("  has the key: %t", g.leader.HasKey(&r, g.now))
+	g.request(r, nil)
+}
+
+func (g *replicaSet) edit() {
+	c := edit.Command{
+		Source: "rows", Columns: []relation.Column{{Name: "id", Field: "ID", Type: relation.Integer}}, Rows: 1, Batch: uint64(g.below(3)),
+		Mode: pick(g.world, relation.Replace, relation.Insert, relation.Delete), Cells: relation.IntegerOf(int64(g.below(3))).Append(nil),
+	}
+	if g.oneIn(3) {
+		c.Source, c.Columns[0].Field, c.Mode = "", "Count", relation.Replace
+	}
+	command, _ := c.Encode()
+	key := pick(g.world, "", "import", "import", "other")
+	r, _ := rsm.CommandRequest(command, &calloption.Options{Key: key, Token: "operator", Edit: true})
+	g.logf("  has the key: %t, last batch %d", g.leader.HasKey(&r, g.now), g.leader.LastEdit(key))
+	if g.leader.IsObject() || g.version > lingerVersion { // an older state machine would stop
+		g.request(r, nil)
+	}
+}
+
+// repeat proposes a copy of an earlier item, mostly of a recent one.
+func (g *replicaSet) repeat() {
+	if p := pick(g.world, g.sent[max(0, len(g.sent)-pick(g.world, 2, 8, 1000)):]...); p.to != "" {
+		g.named(p.to).propose(p.item, nil)
+	}
+}
+
+func numberItem(kind rsm.ItemKind, n uint64) rsm.Item {
+	return rsm.Item{Kind: kind, Body: binary.LittleEndian.AppendUint64(nil, n)}
+}
+
+// control proposes an item that the engine or the catalog sends.
+func (g *replicaSet) control() {
+	switch g.below(7) {
+	case 0:
+		g.propose(numberItem(rsm.ItemSeal, uint64(1+g.below(3))), nil)
+	case 1:
+		g.propose(numberItem(pick(g.world, rsm.ItemUnseal, rsm.ItemChecksum), uint64(g.below(4))), nil)
+	case 2:
+		c := group.Config{SessionTTL: pick(g.world, time.Minute, time.Hour, time.Second), MaxSessions: pick(g.world, 2, 12)}
+		g.propose(rsm.Item{Kind: rsm.ItemConfigure, Body: rsm.EncodeConfig(c)}, nil)
+	case 3:
+		fields := g.leader.Build.Definition().Fields()
+		g.propose(rsm.BuildItem(min(g.leader.Build.KnownBehavior(), g.follower.Build.KnownBehavior()), fields[:g.below(len(fields)+1)]), nil)
+	case 4:
+		g.propose(rsm.Item{Kind: rsm.ItemTime}, nil)
+	default:
+		g.propose(rsm.Item{Kind: rsm.ItemRegister}, func(id []byte, err error) {
+			if err == nil {
+				g.sessions = append(g.sessions, &session{id: binary.LittleEndian.Uint64(id)})
+			}
+		})
+	}
+}
+
+// end tries to end the group in one of the three ways.
+func (g *replicaSet) end() {
+	switch g.below(4) {
+	case 0:
+		g.callWith(encode(client.run, script{[]action{{Verb: end}}}))
+	case 1:
+		if g.leader.IsObject() || g.leader.Pristine() && g.build.object {
+			g.callWith([]byte(typedef.Discard))
+		}
+	default:
+		unused := proposal{item: numberItem(rsm.ItemEndUnused, g.leader.Index-pick[uint64](g.world, 0, 0, 0, 1))}
+		g.queue = append([]proposal{unused}, g.queue...)
+		g.lead()
+	}
+}
+
+func (g *replicaSet) wake() {
+	g.request(rsm.Request{Kind: rsm.RequestWake, Number: g.leader.Ledger.Life() + pick[uint64](g.world, 1, 1, 1, 0, 3)}, nil)
+}
+
+// sendMalformed proposes an item that no node would send.
+func (g *replicaSet) sendMalformed() {
+	switch g.below(6) {
+	case 0:
+		kind := pick(g.world, rsm.ItemRequest, rsm.ItemChecksum, rsm.ItemHoldTimers, rsm.ItemConfigure)
+		g.propose(rsm.Item{Kind: kind, Body: []byte{1, 2, 3}}, nil)
+	case 1:
+		if g.leader.IsObject() {
+			g.callWith([]byte("\x07unknown"))
+		}
+	default:
+		kind := rsm.RequestKind(1 + g.below(int(rsm.RequestHistory)+1))
+		g.request(rsm.Request{Kind: kind, Number: uint64(g.below(7)), Body: pick(g.world, nil, []byte{1, 2})}, nil)
+	}
+}

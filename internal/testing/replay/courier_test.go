@@ -1,0 +1,111 @@
+package replay
+
+import (
+	"slices"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm"
+)
+
+// runCourier sends what the group owes to others. Like a new leader, it knows nothing of the requests that are in flight.
+func (g *replicaSet) runCourier() {
+	s := g.leader
+	for pair := range s.Ledger.Pairs() {
+		g.deliver(pair)
+	}
+	for c := range s.Ledger.Closings() {
+		g.named(c.To).chore(rsm.Request{Kind: rsm.ChoreClose, ID: c.ID, Stamp: c.Stamp}, func(rsm.Answer, error) {
+			g.chore(rsm.Request{Kind: rsm.ChoreClosed, ID: c.ID}, nil)
+		})
+	}
+	if l, locked := s.Ledger.Lock(s.Ledger.Holder()); locked && l.Coordinator == "" {
+		g.coordinate(l)
+	} else if locked && g.oneIn(2) {
+		g.inquire(l)
+	}
+	for id := range s.Ledger.Decisions() {
+		g.announce(id)
+	}
+	if life := s.Unreported(); life != 0 && g.oneIn(3) {
+		g.chore(rsm.Request{Kind: rsm.ChoreReported, Stamp: uint64(s.Group), Number: life}, nil)
+	}
+	if s.Sealed != 0 && !g.hasEndedForGood() && g.oneIn(2) {
+		g.propose(numberItem(rsm.ItemUnseal, s.Sealed), nil)
+	}
+	if s.Ledger.Frozen() && g.oneIn(2) {
+		g.rewind()
+	}
+	if s.Ledger.Dormant() && g.oneIn(8) {
+		g.wake()
+	}
+}
+
+func (g *replicaSet) chore(r rsm.Request, done func(rsm.Answer, error)) {
+	g.request(rsm.Chores([]rsm.Request{r}), done)
+}
+
+// deliver sends the first messages of a stream, and loses some.
+func (g *replicaSet) deliver(p rsm.Pair) {
+	previous, left := uint64(0), 1+g.below(3)
+	for m := range g.leader.Ledger.Messages(p.To, 0) {
+		r := rsm.Request{
+			Kind: rsm.RequestDeliver, ID: p.ID, Stamp: p.Stamp, Name: g.name, Type: typeName, Number: m.Number, Previous: previous,
+			Reply: m.Reply, Brief: m.IsReply, Body: m.Command,
+		}
+		if previous = m.Number; g.oneIn(8) {
+			continue
+		}
+		g.named(p.To).request(r, func(a rsm.Answer, err error) {
+			if a.Status == rsm.StatusStale {
+				g.chore(rsm.Request{Kind: rsm.ChoreRestamp, ID: p.ID, Name: p.To, Stamp: a.Number}, nil)
+			} else if err == nil && a.Status == rsm.StatusDone {
+				g.chore(rsm.Request{Kind: rsm.ChoreAcknowledge, ID: p.ID, Name: p.To, Number: m.Number}, nil)
+			}
+		})
+		if left--; left == 0 {
+			return
+		}
+	}
+}
+
+// runEffect ends a pending effect: it succeeds, gives up, or loses an item.
+func (g *replicaSet) runEffect() {
+	s := g.leader
+	e := pick(g.world, s.Effects.Ordered()...)
+	if e == nil {
+		return
+	}
+	g.logf("  effect %s: %s, %s", e.ID(), showError(rsm.CheckOrder(s.Build.Definition(), e, s.Effects.HasBefore)), showError(s.CheckUnkeyed(e)))
+	if g.oneIn(2) {
+		g.propose(numberItem(rsm.ItemEffectDone, e.Number), nil)
+	}
+	if batch, _ := tables.DecodeBatch(e.Arg); len(batch.Items) > 0 && g.oneIn(2) {
+		item := pick(g.world, batch.Items...).Position
+		item.Number += pick[uint64](g.world, 0, 0, 0, 1, 2)
+		g.request(rsm.SkipItemRequest(e.Action, group.Position(item)), nil)
+	} else if g.oneIn(2) {
+		g.request(*rsm.GiveUpRequest(e, &typedef.GiveUp{Command: g.newCommand()}), nil)
+	}
+}
+
+// cancel removes messages or timers, as an operator does.
+func (g *replicaSet) cancel() {
+	if g.oneIn(2) {
+		key := pick(g.world, "0", "1", "2")
+		g.request(rsm.Request{Kind: rsm.RequestCancelTimers, Name: pick(g.world, "run", "novel"), Brief: g.oneIn(3), Body: []byte(key)}, nil)
+		return
+	}
+	to := pick(g.world, slices.Collect(g.leader.Ledger.Pairs())...).To
+	m := pick(g.world, slices.Collect(g.leader.Ledger.Messages(to, 0))...)
+	g.request(rsm.Request{Kind: rsm.RequestCancel, Name: to, Number: pick(g.world, 0, m.Number)}, nil)
+}
+
+// holdTimers holds the timers that the leader's build cannot run, and releases the others.
+func (g *replicaSet) holdTimers() {
+	g.log(g.version, nil, nil)
+	if it := g.leader.HoldTimersItem(); len(it.Body) > 0 {
+		g.propose(it, nil)
+	}
+}
