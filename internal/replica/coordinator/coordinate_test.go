@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
@@ -131,7 +132,7 @@ func TestAttemptsKeepTheOrderUnderOlderRules(t *testing.T) {
 		"c": "try b, try c, await c, fallback a, await c, decide a",
 	} {
 		w := newWorld(t, 1, nil)
-		w.groups[old].Rules = rsm.DeployRules
+		w.groups[old].Rules = feature.Release3
 		l := w.begin(-2, 1, 1)
 		w.lead(l, nil).want(requests)
 		w.wantOutcome(l, -1)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
@@ -56,7 +57,7 @@ func TestBriefKeysHaveTheirOwnRoom(t *testing.T) {
 
 func TestABriefKeyHoldsWhenTheRulesRise(t *testing.T) {
 	w := newWorld(t, 1, nil)
-	for _, rules := range []uint8{rsm.DeployRules, rsm.AnswerRules} {
+	for _, rules := range []uint8{feature.Release3, feature.Release4} {
 		w.groups["a"].Rules = rules
 		step := objectBank.add.On("a", 1)
 		if err := group.Transact(t.Context(), w.withKey(typedef.BriefKey+"k"), step); err != nil || step.Result() != firstCoins+1 {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
@@ -56,10 +57,10 @@ func newWorld(t *testing.T, seed uint64, from map[string][]byte) *world {
 	w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 1)), groups: map[string]*rsm.State{}, skew: map[string]time.Duration{}, now: time.Unix(1e9, 0), seen: map[string]int{}}
 	for i, name := range everyone {
 		s := new(rsm.State)
-		s.Init(rsm.Identity{Group: ident.GroupID(1 + i + 10*len(from)), Name: name, Type: bankOf(name), KnownRules: rsm.NewestRules}, group.Config{}, 1, 0)
+		s.Init(rsm.Identity{Group: ident.GroupID(1 + i + 10*len(from)), Name: name, Type: bankOf(name), KnownRules: feature.Newest}, group.Config{}, 1, 0)
 		if from == nil {
 			s.Begin()
-			s.Rules = rsm.NewestRules
+			s.Rules = feature.Newest
 		} else {
 			rest := bytes.NewReader(from[name])
 			head, err := s.Transplant(rest, 0)
@@ -84,7 +85,7 @@ func (w *world) must(err error) {
 func (w *world) chance(percent int) bool { return w.faulty && w.rand.IntN(100) < percent }
 
 func (w *world) image(s *rsm.State) []byte {
-	write, _, err := s.Capture(rsm.NewestRules)
+	write, _, err := s.Capture(feature.Newest)
 	w.must(err)
 	b := bytes.NewBuffer(s.Head())
 	w.must(write(b))
@@ -103,7 +104,7 @@ func (w *world) serve(name string, r rsm.Request) ([]byte, error) {
 	}
 	if w.chance(2) { // it is recovered
 		rest := bytes.NewReader(w.image(s))
-		s.Init(rsm.Identity{Group: s.Group + 1000, Name: name, Type: s.Type, KnownRules: rsm.NewestRules}, group.Config{}, 1, 0)
+		s.Init(rsm.Identity{Group: s.Group + 1000, Name: name, Type: s.Type, KnownRules: feature.Newest}, group.Config{}, 1, 0)
 		head, err := s.Transplant(rest, 0)
 		w.must(err)
 		w.must(s.Restore(io.MultiReader(bytes.NewReader(head), rest), 1))

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -26,7 +26,7 @@ func (c *cluster) restartAll() {
 func (c *cluster) raiseRules(g ident.GroupID) {
 	c.eventually("the rules rise", func() bool {
 		c.register(g)
-		return c.host(c.leader(g)).Versions.RulesOf(g) >= rsm.DeployRules
+		return c.host(c.leader(g)).Versions.RulesOf(g) >= feature.Release3
 	})
 }
 
@@ -113,7 +113,7 @@ func TestHazard211_Release2WouldLoadAMemberWithATimer(t *testing.T) {
 	typ := newTower(&world{})
 	c := newCluster(t, 1, typ)
 	c.stop(1)
-	c.rules = map[ident.NodeID]uint8{1: rsm.DeployRules - 1}
+	c.rules = map[ident.NodeID]uint8{1: feature.Release2}
 	c.start(1)
 	c.add(g1, "tower", drowsy(), 1)
 	must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g7", ring{Key: "bell", After: time.Hour}))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
@@ -28,7 +29,7 @@ func (m *member) check(k *applier.Kind, it *rsm.Item) error {
 			return err
 		}
 		_, r, _ := rsm.ReadItem(it.Body)
-		if r.Kind == rsm.RequestCancelTimers && !m.reachesRules(rsm.AnswerRules) {
+		if r.Kind == rsm.RequestCancelTimers && !m.reaches(feature.CanceledTimers) {
 			return errOlderTimers
 		}
 		if r.Edits() {
@@ -172,7 +173,7 @@ func (m *member) allKnow(operation string) bool {
 
 // isNew reports whether the group has applied no entry with a batch yet, or only under older rules and without a command.
 func (m *member) isNew(k *applier.Kind) bool {
-	return k.Pristine && m.applier.Rules() < rsm.DeployRules
+	return k.Pristine && !feature.Behaviors.In(m.applier.Rules())
 }
 
 // nextBehavior returns the version of the type's behavior to which the leader can switch the group, 0 if there is none. It runs on the event loop.
@@ -192,7 +193,7 @@ func (m *member) nextBehavior() int {
 		}
 		common = min(common, p.Behavior(m.spec.Type))
 	}
-	if common <= k.Behavior || !m.reachesRules(rsm.DeployRules) {
+	if common <= k.Behavior || !m.reaches(feature.Behaviors) {
 		return 0
 	}
 	for _, node := range m.routes.peers {
@@ -226,7 +227,7 @@ func (u *upkeep) addBuildItem(m *member) {
 		return
 	}
 	var fields []string
-	if m.isNew(k) && !k.Evaluates() && m.reachesRules(rsm.DeployRules) {
+	if m.isNew(k) && !k.Evaluates() && m.reaches(feature.Behaviors) {
 		fields = u.firstFields(m)
 	}
 	behavior := m.nextBehavior()

@@ -10,10 +10,10 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // Each command of this type adds the version of the behavior, and answers with the sum.
@@ -68,7 +68,7 @@ func (p *publishing) call(name string) int {
 func (p *publishing) add(on ...ident.NodeID) {
 	p.cluster.add(g1, "behaving", group.Config{HeartbeatInterval: 50 * time.Millisecond, ElectionTimeout: time.Minute, SleepAfter: -1}, on...)
 	p.eventually("the leader has heard the others", func() (heard bool) {
-		_, _ = p.host(1).loader.onMember(g1, func(m *member) { heard = m.reachesRules(rsm.DeployRules) })
+		_, _ = p.host(1).loader.onMember(g1, func(m *member) { heard = m.reaches(feature.Behaviors) })
 		return heard
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -31,7 +32,7 @@ func (cs *checksums) beginAudit(m *member) {
 // resumeAudit is called when a member has been loaded again. A check would load all followers of an object, so only about one load in eight is followed by one.
 func (cs *checksums) resumeAudit(m *member) {
 	const spread = 0x9e3779b97f4a7c15 // so that no regular number of entries always misses its turn
-	if k := m.applier.Kind(); cs.audit != nil && k != nil && k.Object && m.applier.Rules() >= rsm.TailRules && m.core.LastIndex()*spread>>61 != 0 {
+	if k := m.applier.Kind(); cs.audit != nil && k != nil && k.Object && feature.Tails.In(m.applier.Rules()) && m.core.LastIndex()*spread>>61 != 0 {
 		cs.audit.Postpone()
 	}
 }
@@ -66,9 +67,9 @@ func (cs *checksums) proposeChecksum(m *member) {
 	}
 	ask := rsm.Item{Kind: rsm.ItemTime}
 	switch {
-	case a.Rules() >= rsm.ChecksumRules:
+	case feature.Checksums.In(a.Rules()):
 		ask = rsm.Item{Kind: rsm.ItemChecksum, Body: appendUint64(nil, u.Ask(m.appliedAt, now))}
-	case m.nextRules() >= rsm.ChecksumRules:
+	case feature.Checksums.In(m.nextRules()):
 		u.IdleSince(m.appliedAt, now) // any entry raises the rules. Ask later
 	default:
 		return

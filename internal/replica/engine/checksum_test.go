@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -45,7 +46,7 @@ func (c *cluster) addSlips(s slips) {
 	c.add(g1, "slip", config, 1, 2, 3)
 	c.eventually("the group follows the rules for checksums", func() bool {
 		must[group.None](c.t)(s.set.Call(c.t.Context(), caller{c}, "g7"))
-		return c.host(1).member(g1).applier.Rules() >= rsm.ChecksumRules
+		return c.host(1).member(g1).applier.Rules() >= feature.Release2
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
@@ -30,11 +31,6 @@ type evaluation struct {
 	at     int64                // see lap
 }
 
-// reachesRules reports whether the group follows a version of the rules, or will with its next entry.
-func (m *member) reachesRules(version uint8) bool {
-	return m.applier.Rules() >= uint32(version) || m.nextRules() >= version
-}
-
 // awaitsState reports whether a leader's commands must wait for the apply worker or for a commit. Either touches the member again.
 func (q *proposalQueue) awaitsState(m *member) bool {
 	if m.core.Role() != consensus.Leader {
@@ -47,7 +43,7 @@ func (q *proposalQueue) awaitsState(m *member) bool {
 	if m.applier.Sealed() != 0 { // the leader must know whether the group is still sealed at the next entry, see neverUnknown
 		return m.appliedAt < m.core.LastIndex()
 	}
-	return k.Evaluates() && (k.Object || !q.tooLarge && m.reachesRules(rsm.DeployRules)) && max(m.handedOver, m.appliedAt) < m.core.LastIndex()
+	return k.Evaluates() && (k.Object || !q.tooLarge && m.reaches(feature.Objects)) && max(m.handedOver, m.appliedAt) < m.core.LastIndex()
 }
 
 // evaluate takes care of the waiting commands, unless the group must run them as a state machine.
@@ -56,8 +52,8 @@ func (q *proposalQueue) evaluate(m *member) bool {
 	if !k.Object && (!k.Evaluates() || q.tooLarge) {
 		return false
 	}
-	if !k.Object && !m.reachesRules(rsm.DeployRules) {
-		if !k.Pristine || m.host.Versions.knowsOlderNode(rsm.DeployRules) {
+	if !k.Object && !m.reaches(feature.Objects) {
+		if !k.Pristine {
 			return false // it switches once all nodes can
 		}
 		// The fleet is new and has not heard all its nodes yet. Commands that were written for an object must not run on all members meanwhile.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -63,7 +64,7 @@ func (f *follower) export(number uint64) (UnsafeExport, uint64) {
 	}
 	defer state.Close()
 	var read rsm.State
-	read.Init(rsm.Identity{Type: sumType, KnownRules: rsm.NewestRules}, quick, 0, 0)
+	read.Init(rsm.Identity{Type: sumType, KnownRules: feature.Newest}, quick, 0, 0)
 	if err := read.Restore(state, s.Index); err != nil {
 		f.t.Fatal(err)
 	}

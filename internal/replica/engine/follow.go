@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -49,7 +50,7 @@ func (m *member) followsUnloaded(rested consensus.Rested, marked bool) bool {
 func (m *member) mayHaveTail() bool {
 	a := &m.applier
 	kind, ledger := a.Kind(), a.Ledger()
-	return kind != nil && kind.Object && a.Rules() >= rsm.TailRules && a.Sealed() == 0 && !ledger.Dormant && !ledger.Errands &&
+	return kind != nil && kind.Object && feature.Tails.In(a.Rules()) && a.Sealed() == 0 && !ledger.Dormant && !ledger.Errands &&
 		a.Snapshots.SnapshotSize() <= durable.LongSnapshot
 }
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 func TestAnEffectGivesUpOnlyAfterTheUpgrade(t *testing.T) {
@@ -18,7 +18,7 @@ func TestAnEffectGivesUpOnlyAfterTheUpgrade(t *testing.T) {
 	group.Command0WithMeta(typ, "start", func(m group.Meta, _ *int) (int, error) { return 0, mail.Do(m, "", 0) })
 	c := newCluster(t, 1, typ)
 	c.stop(1)
-	c.rules = map[ident.NodeID]uint8{1: rsm.DeployRules}
+	c.rules = map[ident.NodeID]uint8{1: feature.Release3}
 	c.start(1)
 	c.add(ident.Catalog, "quitter", quick, 1)
 	c.add(g1, "quitter", quick, 1)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
@@ -33,7 +34,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -177,7 +177,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	c.ApplyWorkers = cmp.Or(max(c.ApplyWorkers, 0), runtime.GOMAXPROCS(0))
 	c.Exec = cmp.Or(c.Exec, scheduler.System)
 	c.StuckAfter = cmp.Or(c.StuckAfter, defaultStuckAfter)
-	c.Rules = cmp.Or(c.Rules, rsm.NewestRules)
+	c.Rules = cmp.Or(c.Rules, feature.Newest)
 	if c.Rand == nil {
 		c.Rand = rand.IntN
 	}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // A lease ends before any member that answered the heartbeat may vote for another. Members count this time in ticks.
@@ -156,7 +156,7 @@ func TestHazard297_LeasesNeedHeartbeatsUnderOlderRules(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, sumType)
 	c.stop(1)
-	c.rules = map[ident.NodeID]uint8{1: rsm.QuietLeaseRules - 1}
+	c.rules = map[ident.NodeID]uint8{1: feature.Release4}
 	c.start(1)
 	for i, config := range []group.Config{quietLease, neverDue} {
 		c.add(ident.GroupID(i+1), "sum", config, 1)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/edit"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
@@ -123,7 +124,7 @@ func (m *member) admit(p *proposal) error {
 
 func (m *member) terms() rsm.Terms {
 	terms := rsm.TermsOf(typedef.Of(m.applier.Type()), m.host.Clock.Cut(), m.spec.Created)
-	if m.host.catalog() != nil && m.host.Versions.KnowsLives() {
+	if m.host.Versions.FleetHas(feature.Lives) {
 		terms.OnDemand = false // the catalog decides that
 	}
 	return terms
@@ -131,7 +132,7 @@ func (m *member) terms() rsm.Terms {
 
 // checkRules returns why a request must not be proposed yet. It runs on the event loop.
 func (m *member) checkRules() error {
-	if m.reachesRules(rsm.DeployRules) {
+	if m.reaches(feature.Requests) {
 		return nil
 	}
 	return fmt.Errorf("group %q: not all nodes have said yet that they know keys, messages and transactions: %w", m.spec.Name, applier.ErrTransferring)
@@ -288,15 +289,6 @@ func (h *Reports) LedgerTotals() (t LedgerTotals) {
 
 // LifeOver is the life of a group that has ended for good.
 const LifeOver = math.MaxUint64
-
-// KnowsLives reports whether all nodes know groups that the catalog wakes.
-func (h *Versions) KnowsLives() bool {
-	c := h.catalog()
-	if c == nil {
-		return !h.knowsOlderNode(rsm.AnswerRules)
-	}
-	return c.applier.Rules() >= rsm.AnswerRules
-}
 
 // Life returns the life of a group that is led here. It is 0 while the group is closed, as during a restore.
 func (h *Calls) Life(ctx context.Context, g ident.GroupID) (uint64, error) {

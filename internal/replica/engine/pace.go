@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 func (m *member) pace() liveness.Pace { return m.place.Pace() }
@@ -122,7 +122,7 @@ func (l *eventLoop) visit(m *member) int64 {
 // allowQuiet tells the core whether heartbeats between nodes can take the place of the group's own.
 func (m *member) allowQuiet() {
 	c, rules := m.applier.Config(), m.applier.Rules()
-	known := rules >= rsm.QuietLeaseRules || rules >= rsm.DeployRules && !m.core.UsesLeases()
+	known := feature.QuietLeases.In(rules) || feature.QuietGroups.In(rules) && !m.core.UsesLeases()
 	m.core.AllowQuiet(known && c.SleepAfter > 0 && c.ElectionTimeout >= liveness.NodeTimeout && !m.spec.Group.IsCatalog())
 }
 

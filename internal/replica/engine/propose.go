@@ -26,7 +26,7 @@ type Proposal struct {
 	// unknown.
 	Slots int
 	Body  []byte // must not change afterwards
-	// Owner is rsm.Item.Owner. Set it only if Versions.AllNewerThanRelease4, since release 4 cannot read it.
+	// Owner is rsm.Item.Owner. Set it only once the fleet's rules know the owners of sessions.
 	Owner uint32
 	// Request says that Body is an encoded rsm.Request.
 	Request bool

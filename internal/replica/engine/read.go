@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
@@ -291,7 +292,7 @@ func (rs *reads) failReads(err error) {
 func (h *Calls) QueryNew(name string, query func(name string, now time.Time, q []byte) ([]byte, error), q []byte) (result []byte, err error) {
 	h.calls.Run(0, name, applier.OnStuck(nil), func(slot *watchdog.Slot) {
 		slot.Set(watchdog.Query, []byte(typedef.Operation(q)), 0)
-		result, err = h.appliers.AnswerQuery(name, rsm.NewestRules, func(q []byte) ([]byte, error) { return query(name, h.clock.Now().UTC(), q) }, q)
+		result, err = h.appliers.AnswerQuery(name, feature.Newest, func(q []byte) ([]byte, error) { return query(name, h.clock.Now().UTC(), q) }, q)
 	})
 	return result, err
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -23,7 +24,7 @@ func (m *member) markAt(index uint64) durable.IdleMark {
 		return durable.IdleMark{Index: index, Due: store.Due{Time: a.Time(), Timer: a.Ledger().EndsAt, Timers: 1}}
 	case timers == 0 && a.RemoveAfter() == 0:
 		return durable.IdleMark{Index: index}
-	case m.applier.ReadableRules() >= rsm.DeployRules && !a.TimersWait() && a.Time() != 0 && a.Time() <= m.host.Clock.Now().Add(liveness.ClockTolerance).UnixNano():
+	case a.AllNodesKnow(feature.IdleTimers) && !a.TimersWait() && a.Time() != 0 && a.Time() <= m.host.Clock.Now().Add(liveness.ClockTolerance).UnixNano():
 		return durable.IdleMark{Index: index, Due: store.Due{Time: a.Time(), Timer: rsm.Earliest(a.NextTimer(), a.TrimDue()), Timers: uint32(timers)}}
 	}
 	return durable.IdleMark{}

@@ -1,23 +1,23 @@
 package engine
 
 import (
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
-// Each group has a version of its rules, see package rsm. The leader raises it once the catalog follows the newer rules. The catalog does so
+// Each group has a version of its rules, see package feature. The leader raises it once the catalog follows the newer rules. The catalog does so
 // once the heartbeats of all nodes have said that their programs know them. So until the last node is upgraded, every node can go back to the
 // older program.
 
 // nextRules returns the version to which the leader can raise the group's rules, 0 if there is none.
 func (m *member) nextRules() uint8 {
-	h, now, known := m.host, uint8(m.applier.Rules()), m.host.config.Rules
+	h, now, known := m.host, m.applier.Rules(), m.host.config.Rules
 	if now >= known {
 		return 0
 	}
 	if catalog := h.catalog(); catalog != nil && !m.spec.Group.IsCatalog() {
-		known = min(known, uint8(catalog.applier.Rules())) // all nodes have said that they know its rules, also those that are not heard now
+		known = min(known, catalog.applier.Rules()) // all nodes have said that they know its rules, also those that are not heard now
 	} else {
 		for _, node := range h.others(m.core.Configuration()) {
 			known = min(known, h.Health.peers.Of(node).Rules)
@@ -30,6 +30,11 @@ func (m *member) nextRules() uint8 {
 		return 0
 	}
 	return known
+}
+
+// reaches reports whether the group's rules have a feature, or will with its next entry.
+func (m *member) reaches(f feature.Feature) bool {
+	return f.In(m.applier.Rules()) || f.In(m.nextRules())
 }
 
 // RulesOf returns the version of the rules that this node's member of a group follows, 0 if it is not in memory.
@@ -51,15 +56,15 @@ func (h *Directory) NewestCatalog(except ident.GroupID) (newest ident.GroupID) {
 	return newest
 }
 
-// knowsOlderNode reports whether a node has said that its program does not know the given rules.
-func (h *Versions) knowsOlderNode(rules uint8) bool {
-	older := h.config.Rules < rules
-	h.health.peers.Each(func(_ ident.NodeID, p liveness.Peer) { older = older || p.Rules != 0 && p.Rules < rules })
-	return older
+// knowsNodeWithout reports whether a node has said that its program does not know a feature.
+func (h *Versions) knowsNodeWithout(f feature.Feature) bool {
+	lacks := !f.In(h.config.Rules)
+	h.health.peers.Each(func(_ ident.NodeID, p liveness.Peer) { lacks = lacks || p.Rules != 0 && !f.In(p.Rules) })
+	return lacks
 }
 
 // KnowsRequests is false while a node that was left on release 2 keeps the fleet at rules that have no rsm.Request.
-func (h *Versions) KnowsRequests() bool { return !h.knowsOlderNode(rsm.DeployRules) }
+func (h *Versions) KnowsRequests() bool { return !h.knowsNodeWithout(feature.Requests) }
 
 // AwaitsHeartbeats reports whether a node that is up has not said yet which rules it knows.
 func (h *Versions) AwaitsHeartbeats() (awaits bool) {
@@ -70,21 +75,27 @@ func (h *Versions) AwaitsHeartbeats() (awaits bool) {
 // KnowsImplicitSessions reports whether all nodes know implicit sessions, and whether Now is good enough to count their commands.
 func (h *Versions) KnowsImplicitSessions() bool {
 	catalog := h.catalog()
-	return catalog != nil && catalog.applier.Rules() >= rsm.DeployRules && (h.clock.agreed.Certain() || catalog.info.Load().OnlyVoter)
+	return catalog != nil && feature.ImplicitSessions.In(catalog.applier.Rules()) && (h.clock.agreed.Certain() || catalog.info.Load().OnlyVoter)
 }
 
 // AllNewerThanRelease4 reports whether all nodes run a release after 4, and so can read a Proposal.Timeout or a Proposal.Owner, for example.
-func (h *Versions) AllNewerThanRelease4() bool { return h.fleetRules() >= rsm.StreamRules }
+func (h *Versions) AllNewerThanRelease4() bool { return h.FleetHas(feature.History) }
 
 // KnowsRelease4Node reports whether a node has said that it runs release 4 or an older one. While a node has not been heard yet, both this
 // and AllNewerThanRelease4 can be false.
 func (h *Versions) KnowsRelease4Node() bool {
-	return !h.AllNewerThanRelease4() && h.knowsOlderNode(rsm.StreamRules)
+	return !h.AllNewerThanRelease4() && h.knowsNodeWithout(feature.History)
 }
 
+// FleetHas reports whether the catalog's rules have a feature, which means that all nodes know it. It is false if the catalog has no member here.
+func (h *Versions) FleetHas(f feature.Feature) bool { return f.In(h.fleetRules()) }
+
 // fleetRules returns the rules of the catalog, 0 if it has no member here.
-func (h *Versions) fleetRules() uint32 {
-	return uint32(h.RulesOf(ident.GroupID(h.newestCatalog.Load())))
+func (h *Versions) fleetRules() uint8 {
+	if catalog := h.catalog(); catalog != nil {
+		return catalog.applier.Rules()
+	}
+	return 0
 }
 
 // KnownRules returns the newest version of the rules that this node knows.
@@ -92,3 +103,6 @@ func (h *Versions) KnownRules() uint8 { return h.config.Rules }
 
 // KnownRulesOf returns the newest version of the rules that another node knows, or 0 if its heartbeats have not said so.
 func (h *Versions) KnownRulesOf(node ident.NodeID) uint8 { return h.health.peers.Of(node).Rules }
+
+// KnowsLives reports whether the catalog wakes the groups that linger. A node without a catalog can assume so, since every release that can join knows it.
+func (h *Versions) KnowsLives() bool { return h.catalog() == nil || h.FleetHas(feature.Lives) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
@@ -34,7 +35,7 @@ func (m *member) nextHold() (operations []string, changed bool) {
 			operations = append(operations, operation)
 		}
 	}
-	return operations, !slices.Equal(operations, t.Held) && m.reachesRules(rsm.DeployRules)
+	return operations, !slices.Equal(operations, t.Held) && m.reaches(feature.TaggedSnapshots)
 }
 
 // proposeHold proposes an entry that changes which timers wait, if that is necessary. It comes before any entry that could fire them.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
@@ -46,7 +47,7 @@ func (u *upkeep) reviewTimers(m *member) {
 	r := &review{of: a.TimerOperations(), builds: m.host.Versions.mixedBuilds(), term: m.applier.Leadership.Leading(), running: true}
 	u.review = r
 	r.unmarked = last == nil || last.unmarked || last.of != r.of || last.term != r.term
-	marks := r.unmarked && m.reachesRules(rsm.AnswerRules)
+	marks := r.unmarked && m.reaches(feature.HeldTimers)
 	m.applier.Do(func(w *applier.Worker) {
 		var item rsm.Item
 		if marks {

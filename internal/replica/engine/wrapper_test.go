@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 )
 
 // enveloped is a wrapper as release 2 allowed it: its commands have a prefix.
@@ -29,7 +29,7 @@ func TestAWrapperMayHaveCommandsOfItsOwn(t *testing.T) {
 	c.add(g1+1, "transparent", group.Config{}, 1)
 	c.command(g1, behavingCommand("step"))
 	c.command(g1+1, behavingCommand("step"))
-	if rules := c.host(1).Versions.RulesOf(g1); rules < rsm.DeployRules {
+	if rules := c.host(1).Versions.RulesOf(g1); rules < feature.Release3 {
 		t.Fatalf("the rules are %d", rules)
 	}
 	proposed := make(chan error, 1)

@@ -23,7 +23,7 @@ var agendaMutants = []Mutant{
 	},
 	{
 		Name: "release-2-finds-a-member-with-timers-idle", Hazard: 211, File: "internal/replica/engine/resume.go", Level: ByTest,
-		Old: "m.applier.ReadableRules() >= rsm.DeployRules &&", New: "",
+		Old: "a.AllNodesKnow(feature.IdleTimers) &&", New: "",
 		Why: "the simulator's older builds have today's engine", CaughtBy: "./internal/replica/engine -run ^TestHazard211_",
 	},
 	{

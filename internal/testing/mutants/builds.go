@@ -46,7 +46,7 @@ var buildMutants = []Mutant{
 	},
 	{
 		Name: "unused-object-reports-dropped-fields", Hazard: 169, File: "internal/replica/engine/applier/report.go", Level: ByFleets,
-		Old: "|| s.Time == a.spec.Created && s.Rules < rsm.DeployRules && !a.spec.Loaded {", New: "{",
+		Old: "|| constructed {", New: "|| constructed && false {",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard169_Unused -fleetseeds=100",
 	},
 }

@@ -26,7 +26,7 @@ var leaseMutants = []Mutant{
 	},
 	{
 		Name: "lease-is-quiet-under-older-rules", Hazard: 297, File: "internal/replica/engine/pace.go",
-		Old: "rules >= rsm.DeployRules && !m.core.UsesLeases()", New: "rules >= rsm.DeployRules",
+		Old: "feature.QuietGroups.In(rules) && !m.core.UsesLeases()", New: "feature.QuietGroups.In(rules)",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard295_",
 	},
 	{

@@ -22,6 +22,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/loglimit"
 	"github.com/raftfleet/raftfleet/internal/base/quota"
@@ -57,7 +58,7 @@ type Node struct {
 	Watched                  *quota.Bound // bytes of the answers to watched queries
 
 	Rules        uint8                                                     // the newest ones that this node knows
-	FleetRules   func() uint32                                             // those of the catalog, or 0
+	FleetRules   func() uint8                                              // those of the catalog, or 0
 	Cut          func() uint64                                             // the number of the newest backup
 	LacksMemory  func() bool                                               // whether the members stay above their bound
 	SavesAtClose func() bool                                               // whether snapshots go on although Ctx has ended
@@ -164,11 +165,16 @@ func (a *Applier) Ended() error {
 // ReadableRules returns the newest version of the rules that all nodes know. It may be ahead of the group's, and differ between members. So it
 // only chooses the form of what does not become part of the replicated state.
 func (a *Applier) ReadableRules() int {
-	rules := a.rules.Load()
-	if rules < uint32(a.node.Rules) {
+	rules := a.Rules()
+	if rules != a.node.Rules { // else the group has the newest ones, and the catalog need not be asked
 		rules = max(rules, a.node.FleetRules())
 	}
 	return int(rules)
+}
+
+// AllNodesKnow reports whether ReadableRules have a feature.
+func (a *Applier) AllNodesKnow(f feature.Feature) bool {
+	return f.In(feature.Version(a.ReadableRules()))
 }
 
 // Type returns the group's type.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
@@ -63,7 +64,7 @@ func newByHand(t *testing.T, kept store.Store) *byHand {
 	pool, log := workers.NewPool(), slog.New(slog.DiscardHandler)
 	n := &Node{
 		Exec: scheduler.System, Manual: true, Ctx: t.Context(), Log: log, Workers: pool, SnapshotWorkers: pool, Troubles: new(trouble.Table),
-		Rules: rsm.FirstRules, Calls: watchdog.New(watchdog.Limits{}, nil), Disk: &durable.Disk{Store: kept, Exec: scheduler.System, Manual: true},
+		Rules: feature.First, Calls: watchdog.New(watchdog.Limits{}, nil), Disk: &durable.Disk{Store: kept, Exec: scheduler.System, Manual: true},
 	}
 	r := &durable.Record{Spec: durable.Spec{Group: 7, Member: 1, InitialVoters: []durable.Peer{{Member: 1, Node: 1}}}}
 	if err := n.Disk.Save(r); err != nil {

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -78,7 +79,7 @@ var errOlderGiveUp = errors.New("that needs a release after 3 on all nodes: fini
 
 // giveUp proposes the request of an effect that gives up. It returns nil if the effect needs no further attempt.
 func (ld *actor) giveUp(ctx context.Context, e *timers.Effect, r *rsm.Request) error {
-	if ld.a.ReadableRules() < rsm.AnswerRules {
+	if !ld.a.AllNodesKnow(feature.AbandonedEffects) {
 		return errOlderGiveUp
 	}
 	done := make(chan error, 1)

@@ -38,14 +38,13 @@ type TimerQuery = timers.Page
 
 // TimerPage has some timers of a group.
 type TimerPage struct {
-	Paged bool // always true. Release 4 checks it
-	Page  []PendingTimer
-	More  bool
+	Page []PendingTimer
+	More bool
 }
 
 // Timers returns a page of timers. It waits like Read.
 func (qs *Queries) Timers(which TimerQuery) (TimerPage, error) {
-	p := TimerPage{Paged: true}
+	var p TimerPage
 	err := qs.a.Read(func(s *rsm.State) error {
 		if qs.a.unloaded.Load() {
 			return ErrUnloaded

@@ -174,7 +174,7 @@ func (p *published) Config() *group.Config { return p.config.Load() }
 func (p *published) Reconfigured() bool { return p.reconfigured.Load() }
 
 // Rules returns the version of the group's rules.
-func (p *published) Rules() uint32 { return p.rules.Load() }
+func (p *published) Rules() uint8 { return uint8(p.rules.Load()) }
 
 // Time returns the group's time, in ns since 1970.
 func (p *published) Time() int64 { return p.time.Load() }

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"strings"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -37,7 +38,8 @@ func (a *Applier) reportUnknownFields() {
 	s := &a.state
 	unknown, missing := s.UnknownFields()
 	// Before its first batch, a group has only what the constructor gave it. The time alone does not tell: it stays while the leader's clock is behind.
-	if len(unknown) == 0 || s.Time == a.spec.Created && s.Rules < rsm.DeployRules && !a.spec.Loaded {
+	constructed := s.Time == a.spec.Created && !feature.Behaviors.In(s.Rules) && !a.spec.Loaded
+	if len(unknown) == 0 || constructed {
 		return
 	}
 	detail := strings.Join(unknown, ", ")

@@ -9,6 +9,7 @@ import (
 	"time"
 	"weak"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -91,8 +92,8 @@ func (qs *Queries) endLife(last *rsm.State) {
 
 // PollsEnded answers a poll if it belongs to a life that has ended. It runs on the event loop.
 func (qs *Queries) PollsEnded(query []byte, known watch.Known, done func(watch.Answer, error)) bool {
-	if qs.a.ReadableRules() < rsm.AnswerRules {
-		return false // the watcher's node may not know that a group begins again
+	if !qs.a.AllNodesKnow(feature.Lives) {
+		return false // under these rules, no group begins again
 	}
 	dormant := qs.a.Ledger().Dormant // before the lives, which change first
 	lives := qs.formerLives()

@@ -14,7 +14,7 @@ type Heartbeat struct {
 	Short        bool   // of memory
 	Tight        bool   // its disk has no room for more rows. The byte of these flags is left out unless one is set
 	RefusesLoads bool   // it has no memory for another member
-	Unheard      bool   // the sender does not hear the receiver. Release 4 ignores this
+	Unheard      bool   // the sender does not hear the receiver
 	Rules        uint8  // the newest rules that its program knows
 	Cut          uint64 // the newest backup that it has heard of
 	Cause        SlowCause
