@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
@@ -101,3 +102,6 @@ func checkDefinition(name string, max int, noFunction bool) error {
 	}
 	return ident.CheckName(name, max)
 }
+
+// has reports whether the group's cluster version has a feature.
+func (m Meta) has(f feature.Feature) bool { return f.In(feature.Version(m.Rules)) }

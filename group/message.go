@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
@@ -52,9 +53,6 @@ type Reply[A, R any] struct {
 	ErrorID string `msgpack:",omitempty" json:",omitempty" raftfleet:"optional"`
 }
 
-// identityRules is the first version of the rules in which errors have an identity.
-const identityRules = 5
-
 // Is reports whether the command has returned target, however it has wrapped or joined it. Errors other than those of this package are
 // compared by their texts, and are also found if [Reply.Error] ends with a colon and their text.
 func (r Reply[A, R]) Is(target error) bool {
@@ -74,13 +72,13 @@ func (o *Operation[S, A, R]) send(meta Meta, to string, arg *A, reply string) er
 	switch err := ident.CheckName(to, ident.MaxNameBytes); {
 	case !inCommand:
 		return refuse("it needs the Meta of a command that runs now")
-	case meta.Rules < codec.WideRules:
+	case !meta.has(feature.Requests):
 		return refuse("not all nodes run a release that has messages")
 	case o.info.Query:
 		return refuse("it is a query")
 	case err != nil:
 		return refuse("the receiver's name: %v", err)
-	case to == "catalog" && meta.Rules > codec.WideRules: // replicas of release 3 send it
+	case to == "catalog" && meta.has(feature.ReservedReceiver):
 		return refuse("no group can have the name %q", to)
 	}
 	command, err := o.argument.Under(meta.Rules).Append(appendOperation(nil, o.info.Name), arg)
@@ -102,20 +100,23 @@ func (t *typedDefinition[S]) Reply(operation, from string, command, result []byt
 }
 
 func (o *Operation[S, A, R]) reply(operation, from string, payload, result []byte, failure error, rules int) []byte {
-	r := Reply[A, R]{From: from}
+	r, version := Reply[A, R]{From: from}, feature.Version(rules)
 	if err := o.argument.Under(rules).Decode(payload, &r.Arg); failure == nil {
-		if failure = cmp.Or(err, o.result.Under(rules).Decode(result, &r.Result)); failure != nil && rules > codec.WideRules {
+		failure = cmp.Or(err, o.result.Under(rules).Decode(result, &r.Result))
+		if failure != nil && feature.LostResults.In(version) {
 			failure = fmt.Errorf("%v: %w", failure, ErrResultLost)
 		}
 	}
 	if failure != nil {
-		if r.Error = quote.Shorten(failure.Error(), 64<<10); rules <= codec.WideRules { // as replicas of release 3 do
+		if feature.ShortenedReplies.In(version) {
+			r.Error = quote.Shorten(failure.Error(), 64<<10)
+		} else {
 			r.Error = fmt.Sprintf("%.65536s", failure.Error())
 		}
 		if r.Error == "" {
 			r.Error = "failed"
 		}
-		if rules >= identityRules {
+		if feature.ErrorIdentity.In(version) {
 			r.ErrorID = string(errorid.Of(failure))
 		}
 	}

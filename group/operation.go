@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
@@ -191,7 +192,7 @@ func (o *Operation[S, A, R]) run(meta Meta, state *S, payload []byte) ([]byte, e
 	b, err := o.result.Under(meta.Rules).Append(nil, &result)
 	if err != nil && meta.command().Strict {
 		err = fmt.Errorf("%v: %w", err, ErrCannotEncode)
-	} else if err != nil && !o.info.Query && meta.Rules >= lostResultRules {
+	} else if err != nil && !o.info.Query && meta.has(feature.LostResults) {
 		err = fmt.Errorf("%v: %w", err, ErrResultLost)
 	}
 	return b, err

@@ -1,8 +1,5 @@
 package group
 
-// lostResultRules is the version of the rules from which on a state machine answers with ErrResultLost if its result cannot be encoded.
-const lostResultRules = 4
-
 // lostResult is the error of a command or transaction that was applied, and whose result does not reach its caller. It matches ErrResultLost.
 // Its outcome is Unknown, since a caller may take all others for "not applied".
 type lostResult struct{ error }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
 )
@@ -44,7 +45,7 @@ func (o *Operation[S, A, R]) ScheduleEvery(meta Meta, key string, first time.Tim
 		return fmt.Errorf("schedule %s: %w: a period of %s, the shortest is %s", o.info.Name, ErrInvalidArgument, every, shortestPeriod)
 	}
 	scheduler, ok := meta.command().Outbox.(outbox.Scheduler)
-	if !ok || meta.Rules <= release3Rules {
+	if !ok || !meta.has(feature.RecurringTimers) {
 		return fmt.Errorf("schedule %s: recurring timers %w", o.info.Name, errNeedUpgrade)
 	}
 	return scheduler.ScheduleEvery(o.info.Name, key, first, every, b)

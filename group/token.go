@@ -3,12 +3,9 @@ package group
 import (
 	"fmt"
 
-	"github.com/raftfleet/raftfleet/internal/data/codec"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
 )
-
-// release3Rules are the newest Meta.Rules that release 3 knows.
-const release3Rules = codec.WideRules
 
 // errNeedUpgrade is a refusal, so in an object it uses up no key, message or timer.
 var errNeedUpgrade = fmt.Errorf("need a release after 3 on all nodes: finish the upgrade: %w", ErrStateMismatch)
@@ -25,7 +22,7 @@ func TokenName(meta Meta) (string, error) {
 	switch {
 	case meta.command().Outbox == nil:
 		return "", fmt.Errorf("the name of the token: %w: it needs the Meta of a command that runs now", ErrInvalidArgument)
-	case meta.Rules <= release3Rules:
+	case !meta.has(feature.TokenNames):
 		return "", fmt.Errorf("the names of tokens %w", errNeedUpgrade)
 	}
 	if caller, ok := meta.command().Outbox.(outbox.Authenticated); ok {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
@@ -157,7 +158,7 @@ func (g *Group) checkAnswer(before *image, query, result []byte, err error) {
 }
 
 func (g *Group) queryOutcome(r *rsm.State, query []byte) outcome {
-	result, err := r.Query(query, rsm.NewestRules)
+	result, err := r.Query(query, feature.Newest)
 	return outcome{runs: []rsm.Run{{Result: result, Err: err}}}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
@@ -18,13 +19,13 @@ func (g *Group) start(id ident.GroupID, machine group.Machine) {
 
 func (g *Group) newReplica(id ident.GroupID, machine group.Machine) *rsm.State {
 	r := new(rsm.State)
-	r.Init(rsm.Identity{Group: id, Type: g.typ, KnownRules: rsm.NewestRules}, group.Config{}, 0, g.now.UnixNano())
+	r.Init(rsm.Identity{Group: id, Type: g.typ, KnownRules: feature.Newest}, group.Config{}, 0, g.now.UnixNano())
 	if machine == nil {
 		r.Begin()
 	} else {
 		r.BeginWith(machine)
 	}
-	r.Rules, r.Behavior = rsm.NewestRules, r.Build.KnownBehavior()-g.older
+	r.Rules, r.Behavior = feature.Newest, r.Build.KnownBehavior()-g.older
 	return r
 }
 

@@ -46,6 +46,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
@@ -293,7 +294,7 @@ func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...gr
 // askNew runs a query on the state of a new group.
 func (g *Group) askNew(op, name string, query []byte) ([]byte, error) {
 	result, err := rsm.QueryNew(g.typ, name, g.now, query)
-	return answer(op, name, rsm.EncodeAnswer(result, err, rsm.NewestRules))
+	return answer(op, name, rsm.EncodeAnswer(result, err, feature.Newest))
 }
 
 // ask runs a query, and checks it. The caller holds the lock.
@@ -304,13 +305,13 @@ func (g *Group) ask(op, name string, query []byte) ([]byte, error) {
 	if g.checks(g.last) > 0 {
 		before = g.snapshot()
 	}
-	result, err := g.live.Query(query, rsm.NewestRules)
+	result, err := g.live.Query(query, feature.Newest)
 	if before != nil && g.live.IsObject() {
 		g.checkView(before)
 	} else if before != nil {
 		g.checkAnswer(before, query, result, err)
 	}
-	return answer(op, name, rsm.EncodeAnswer(result, err, rsm.NewestRules))
+	return answer(op, name, rsm.EncodeAnswer(result, err, feature.Newest))
 }
 
 // onDemand reports whether a call creates its group if there is none.
@@ -324,7 +325,7 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 		refused.Outcome, refused.Err = group.NotProposed, ctx.Err()
 	case op == "watch" && rsm.CheckWatch(body, new(calloption.Resolve(opts))) != nil:
 		refused.Err = rsm.CheckWatch(body, new(calloption.Resolve(opts)))
-	case g.ended() && !onDemand(opts), (op == "query" || op == "watch") && g.live.Gone(rsm.DeployRules) != nil:
+	case g.ended() && !onDemand(opts), (op == "query" || op == "watch") && g.live.Gone(feature.Release3) != nil:
 		refused.Err = group.ErrNoGroup
 	case want != "" && want != g.typ.TypeName():
 		refused.Err = fmt.Errorf("group %q is of type %q and not of type %q: %w", name, g.typ.TypeName(), want, group.ErrWrongType)
@@ -332,7 +333,7 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 		refused.Attempts = 1
 		refused.Err = fmt.Errorf("group %q: the command has %d bytes, and MaxCommandBytes allows %d: %w", name, len(body), limit, group.ErrCommandTooLarge)
 	case op == "command" && !g.isObject() && g.live.Build.Definition() != nil && !g.live.Build.MayTranslate():
-		if refused.Err = g.live.Build.Definition().Check(body, rsm.NewestRules, false); refused.Err == nil {
+		if refused.Err = g.live.Build.Definition().Check(body, feature.Newest, false); refused.Err == nil {
 			return nil
 		}
 		refused.Attempts, refused.Outcome, refused.Err = 1, group.NotProposed, fmt.Errorf("group %q: %w", name, refused.Err)

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -40,7 +41,7 @@ type image struct {
 }
 
 func imageOf(r *rsm.State) (*image, error) {
-	write, _, err := r.Capture(rsm.NewestRules)
+	write, _, err := r.Capture(feature.Newest)
 	if err != nil {
 		return nil, err
 	}

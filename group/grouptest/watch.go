@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -82,8 +83,8 @@ func (g *Group) unwatch(w *watcher) {
 // showLast keeps the last answer of a group for its watchers, since the next group may begin before they look.
 func (g *Group) showLast(last *rsm.State) {
 	for w := range g.watchers {
-		result, err := last.Query(w.query, rsm.NewestRules)
-		result, err = answer("watch", w.name, rsm.EncodeAnswer(result, err, rsm.NewestRules))
+		result, err := last.Query(w.query, feature.Newest)
+		result, err = answer("watch", w.name, rsm.EncodeAnswer(result, err, feature.Newest))
 		w.last = append(w.last, watched{result, err})
 	}
 }

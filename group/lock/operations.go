@@ -6,11 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 )
-
-// secretTokenRules are the first rules under which a failed acquire returns no token. Replicas keep results for repeated commands, so all
-// must change at the same entry.
-const secretTokenRules = 3
 
 func (a AcquireArgument) check() error {
 	if a.Owner == "" || len(a.Owner) > MaxOwnerBytes || !utf8.ValidString(a.Owner) {
@@ -35,7 +32,7 @@ func acquire(meta group.Meta, l *Lock, a AcquireArgument) (AcquireResult, error)
 	renewable := lease.Held && l.Group == uint64(meta.Group)
 	if lease.Held && lease.Owner != a.Owner || a.Token != "" && (!renewable || lease.Token != a.Token) {
 		result := lease.refusal()
-		if meta.Rules < secretTokenRules {
+		if !feature.SecretLockTokens.In(feature.Version(meta.Rules)) { // replicas keep results, so all must change at the same entry
 			result.Token = lease.Token
 		}
 		return result, nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/quote"
 	"github.com/raftfleet/raftfleet/internal/base/version"
@@ -144,17 +145,16 @@ func tokenProblems(setups map[ident.NodeID]setup, ns catalog.Names) []view.Probl
 // heldVersionProblems reports drained nodes that keep the cluster version from rising, because they still run the old program or
 // were stopped before the upgrade. It reports nothing while any other node may be the cause.
 func (in *Inspector) heldVersionProblems(setups map[ident.NodeID]setup, nodes []catalog.Node, ns catalog.Names) (out []view.Problem) {
-	version := in.Versions.RulesOf(in.Catalog.Group())
+	version := feature.Version(in.Versions.RulesOf(in.Catalog.Group()))
 	stopped := func(node catalog.Node) bool { return node.State == placement.Inactive && !in.Peers.Runs(node.ID) }
 	// A drained node is not asked for its setup, but it sends heartbeats.
-	rules := func(node catalog.Node) int {
-		return int(cmp.Or(setups[node.ID].Rules, in.Versions.KnownRulesOf(node.ID)))
-	}
+	known := func(node catalog.Node) uint8 { return cmp.Or(setups[node.ID].Rules, in.Versions.KnownRulesOf(node.ID)) }
+	upgraded := func(node catalog.Node) bool { return feature.CanRise(version, known(node)) }
 	runsOld := func(node catalog.Node) bool {
-		return node.State == placement.Inactive && in.Peers.Hears(node.ID) && rules(node) != 0 && rules(node) <= version
+		return node.State == placement.Inactive && in.Peers.Hears(node.ID) && known(node) != 0 && !upgraded(node)
 	}
-	mayBeOld := func(node catalog.Node) bool { return !stopped(node) && !runsOld(node) && rules(node) <= version }
-	if version == 0 || int(in.Versions.KnownRules()) <= version || slices.ContainsFunc(nodes, mayBeOld) {
+	mayBeOld := func(node catalog.Node) bool { return !stopped(node) && !runsOld(node) && !upgraded(node) }
+	if version == 0 || !feature.CanRise(version, in.Versions.KnownRules()) || slices.ContainsFunc(nodes, mayBeOld) {
 		return nil
 	}
 	for _, node := range nodes {

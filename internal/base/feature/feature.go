@@ -28,6 +28,13 @@ const (
 	Newest = 6
 )
 
+// Accepts reports whether this program runs beside a node whose program knows versions up to known. That is true from the previous
+// release on.
+func Accepts(known uint8) bool { return known >= Release5 }
+
+// CanRise reports whether a program that knows versions up to known lets a fleet rise above its present version.
+func CanRise(present, known uint8) bool { return known > present }
+
 // A Feature is a behavior or a format that came with a cluster version.
 type Feature uint8
 
@@ -52,6 +59,8 @@ const (
 	Behaviors        Feature = Release3 // a group records the version of its type's behavior
 	StableEffectIDs  Feature = Release3 // the ID of an effect does not depend on other effects
 	StrictReplay     Feature = Release3 // a replica stops at a command that it cannot read, instead of skipping it
+	Builds           Feature = Release3 // the catalog records the build of each node
+	SecretLockTokens Feature = Release3 // a failed acquire of a lock does not return the holder's token
 	WideCodec        Feature = Release3 // the wide form of package codec
 	QuietGroups      Feature = Release3 // heartbeats between nodes replace those of an idle group
 	IdleTimers       Feature = Release3 // a start can leave a replica with timers on disk
@@ -64,6 +73,12 @@ const (
 	RetryableErrors      Feature = Release4 // the errors of commands are told apart into final and retryable ones
 	BriefKeys            Feature = Release4 // the keys that clients give to transactions have room of their own
 	ParallelTransactions Feature = Release4 // a coordinator prepares all participants at once
+	RecurringTimers      Feature = Release4 // a command can schedule a timer that repeats
+	TokenNames           Feature = Release4 // a command can ask for the name of its caller's token
+	LostResults          Feature = Release4 // a result that cannot be encoded or decoded is reported as ErrResultLost
+	ShortenedReplies     Feature = Release4 // the error in a reply is shortened by bytes instead of characters
+	ReservedReceiver     Feature = Release4 // no message can be sent to the name of the catalog
+	WholeFloats          Feature = Release4 // package codec does not round a big.Float
 	HeldTimers           Feature = Release4 // single timers wait for a build, timers recur, and effects have an age
 	MessageChecksums     Feature = Release4 // the checksum of a state machine covers its keys and messages
 	CanceledTimers       Feature = Release4 // operators can cancel timers
@@ -75,6 +90,10 @@ const (
 	ErrorIdentity      Feature = Release5 // an error is stored with its identity, see package errorid
 	NamedStreams       Feature = Release5 // batches and positions name their stream, and one item of a batch can be skipped
 	DirectTransactions Feature = Release5 // a transaction of two groups does not lock its coordinator
+	SessionOwners      Feature = Release5 // a command of an implicit session names the session's owner
+	BatchedMoves       Feature = Release5 // small groups move in batches, which the catalog records with one command
+	EnforcedRestores   Feature = Release5 // the catalog refuses to create a group whose name a running restore needs
+	TimedGroupIDs      Feature = Release5 // a restored fleet takes its group IDs from the clock
 	Edits              Feature = Release5 // the edits and imports of operators
 	History            Feature = Release5 // the history of objects, and the commit times of transactions
 	Tails              Feature = Release5 // unloaded followers append entries without being loaded
@@ -84,6 +103,7 @@ const (
 // The features that are not released yet.
 const (
 	DerivedHistory   Feature = 6 // replicas derive the history of a large change from their own rows and timers
+	RewindBarrier    Feature = 6 // the catalog creates no object that a freezing rewind selects
 	RecordedCreation Feature = 6 // a history that began with its object says that the object did not exist before
 	EditContinuity   Feature = 6 // the result of an edit tells whether earlier batches of its import are still there
 )

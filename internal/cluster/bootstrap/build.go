@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
@@ -33,7 +34,7 @@ func (b *Bootstrap) KeepBuild(ctx context.Context) {
 
 // takesBuilds reports whether the programs of all nodes know catalog.SetBuild. A recovered catalog begins with the first rules.
 func (b *Bootstrap) takesBuilds(c *catalog.Machine) bool {
-	return !c.Builds().Empty() || b.Versions.RulesOf(c.ID()) >= catalog.BuildRules
+	return !c.Builds().Empty() || feature.Builds.In(feature.Version(b.Versions.RulesOf(c.ID())))
 }
 
 // mustPublish reports whether the catalog can take the build of this process, and lacks it.

@@ -13,9 +13,6 @@ import (
 // The mantissa is hexadecimal, so it is exact. The tag is a number, 1 + (precision<<3 | mode), with its lowest bit first: "0_" for a one, and "0"
 // for a zero. To big.Float.UnmarshalText these are leading zeros. So older releases read the whole form, and round it as they always did.
 
-// FloatRules is the first version of a group's rules under which a big.Float stays whole.
-const FloatRules = 4
-
 // overflow is the exponent of ten in the whole form of an infinity. The text "Inf" has no place for a tag.
 const overflow = "1000000000"
 

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 )
 
 func floatCodec(t testing.TB) *Codec {
@@ -49,7 +51,7 @@ func TestABigFloatStaysWholeAndOlderReleasesReadIt(t *testing.T) {
 		if err != nil || !sameFloat(f, &whole) {
 			t.Fatalf("%q came back as %s with %d bits and %s: %v", b, whole.Text('p', 0), whole.Prec(), whole.Mode(), err)
 		}
-		if err := c.Under(FloatRules-1).Decode(b, &older); err != nil || !sameFloat(&older, new(big.Float).SetPrec(64).Set(f)) {
+		if err := c.Under(feature.Release3).Decode(b, &older); err != nil || !sameFloat(&older, new(big.Float).SetPrec(64).Set(f)) {
 			t.Fatalf("an older release reads %q as %s: %v", b, older.Text('p', 0), err)
 		}
 	}
@@ -62,7 +64,7 @@ func TestABigFloatOfAnOlderReleaseIsRead(t *testing.T) {
 		if err := want.UnmarshalText([]byte(s)); err != nil {
 			t.Fatal(err)
 		}
-		b, _ := c.Under(FloatRules-1).Append(nil, &want)
+		b, _ := c.Under(feature.Release3).Append(nil, &want)
 		if err := c.Decode(b, &got); err != nil || string(b[1:]) != s || !sameFloat(&got, &want) {
 			t.Errorf("%s was stored as %q, and read as %s: %v", s, b, &got, err)
 		}

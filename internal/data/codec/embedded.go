@@ -7,6 +7,8 @@ import (
 	"maps"
 	"reflect"
 	"strings"
+
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 )
 
 // A struct inherits the marshal methods of a type that it embeds, and those know nothing of its other fields: struct{ time.Time; Cents int }
@@ -29,17 +31,15 @@ const codeWide = 0x92 // an array of two
 
 var errWide = errors.New("the wide form of a struct is not allowed yet")
 
-// WideRules is the first version of a group's rules that has the wide form.
-const WideRules = 3
-
-// Under returns the codec for a version of a group's rules. Before WideRules it is narrow: like release 2, it neither writes nor reads the
-// wide form. Before FloatRules it rounds a big.Float. 0 stands for the newest version.
+// Under returns the codec for a version of a group's rules. Without feature.WideCodec it is narrow: like release 2, it neither writes nor
+// reads the wide form. Without feature.WholeFloats it rounds a big.Float. 0 stands for the newest version.
 func (c *Codec) Under(rules int) *Codec {
-	if rules == 0 || rules >= FloatRules {
+	version := feature.Version(rules)
+	if version == 0 || feature.WholeFloats.In(version) {
 		return c
 	}
 	older := *c
-	older.narrow, older.rounds = rules < WideRules, true
+	older.narrow, older.rounds = !feature.WideCodec.In(version), true
 	return &older
 }
 

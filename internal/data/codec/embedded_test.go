@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 )
 
 type (
@@ -151,13 +153,13 @@ func TestHazard141_TheWideFormIsOnlyForWhatWouldBeLost(t *testing.T) {
 	binary, _ := at.MarshalBinary()
 	old := append([]byte{0xc4, byte(len(binary))}, binary...)
 	whole, _ := c.Append(nil, &Payment{at, 0})
-	narrow, _ := c.Under(WideRules-1).Append(nil, &Payment{at, 500})
+	narrow, _ := c.Under(feature.Release2).Append(nil, &Payment{at, 500})
 	var back Payment
 	if err := c.Decode(old, &back); err != nil || back != (Payment{at, 0}) || !bytes.Equal(whole, old) || !bytes.Equal(narrow, old) {
 		t.Errorf("%x was read as %v, %v; written were %x and %x", old, back, err, whole, narrow)
 	}
 	wide, _ := c.Append(nil, &Payment{at, 500})
-	if err := c.Under(WideRules-1).Decode(wide, &back); !errors.Is(err, ErrMalformed) {
+	if err := c.Under(feature.Release2).Decode(wide, &back); !errors.Is(err, ErrMalformed) {
 		t.Errorf("a narrow codec reads the wide form: %v", err)
 	}
 }

@@ -11,17 +11,13 @@ import (
 	"github.com/raftfleet/raftfleet/placement"
 )
 
-const (
-	// MaxBuild is the most bytes of all names in a build: of types, operations and fields.
-	MaxBuild = 1 << 20
-	// BuildRules is the first version of the rules whose programs know SetBuild.
-	BuildRules = 3
-)
+// MaxBuild is the most bytes of all names in a build: of types, operations and fields.
+const MaxBuild = 1 << 20
 
 // SetBuild publishes the build of a node. It changes nothing if a later start of the node is registered.
 //
-// Programs of release 2 know neither this command nor the snapshots that follow it. Propose it only if the catalog's group follows
-// BuildRules, or the catalog has builds already.
+// Programs of release 2 know neither this command nor the snapshots that follow it. Propose it only if the catalog's group has
+// feature.Builds, or the catalog has builds already.
 //
 // Errors: group.ErrInvalidArgument and ErrNoNode.
 type SetBuild struct {

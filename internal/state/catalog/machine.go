@@ -8,6 +8,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 )
@@ -96,7 +97,7 @@ func (m *Machine) clear() {
 // every member. The command's Result method decodes the result. The machine does not keep the
 // slice command.
 func (m *Machine) Apply(index uint64, time int64, command []byte) (result []byte, err error) {
-	return m.ApplyUnder(barrierRules, index, time, command)
+	return m.ApplyUnder(feature.Newest, index, time, command)
 }
 
 // ApplyUnder is Apply for a catalog whose group may still follow an older version of the rules.

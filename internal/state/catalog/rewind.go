@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 )
 
@@ -139,9 +140,6 @@ func (m *Machine) Rewind() Rewind {
 	return m.rewind
 }
 
-// barrierRules is the first version of the rules under which the catalog refuses the groups for which AwaitsRewind is true.
-const barrierRules = 6
-
 // AwaitsRewind reports whether a group must not be created yet. A rewind freezes only the objects that existed when it began. Until all of these
 // are frozen, a new object could commit a transaction with one of them, and the rewind would then undo only one side of it.
 func (m *Machine) AwaitsRewind(name, typeName string) bool {
@@ -156,7 +154,7 @@ func (m *Machine) awaitsRewind(name, typeName string) bool {
 
 // heldByRewind refuses a new group that AwaitsRewind.
 func (m *Machine) heldByRewind(name, typeName string, at moment) error {
-	if at.rules >= barrierRules && m.awaitsRewind(name, typeName) {
+	if feature.RewindBarrier.In(feature.Version(at.rules)) && m.awaitsRewind(name, typeName) {
 		return refuse(ErrRefused, "group %q cannot be created while a rewind is freezing its objects: try again", name)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 )
@@ -56,7 +57,7 @@ func TestHazard345_NoSelectedObjectIsCreatedWhileARewindFreezes(t *testing.T) {
 	f.must(add("out"))
 
 	command, _ := Encode(add("in/beside release 5"))
-	if _, err := copyOf(t, f.m).ApplyUnder(barrierRules-1, 1000, 0, command); err != nil {
+	if _, err := copyOf(t, f.m).ApplyUnder(feature.Release5, 1000, 0, command); err != nil {
 		t.Errorf("release 5 would have added the group: %v", err)
 	}
 	f.must(&AdvanceRewind{Number: f.m.Rewind().Number, From: Freezing, To: RewindProgress{Stage: Applying}})

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/internal/base/feature"
-	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
 // An entry of the log must do the same on all members, also while nodes are upgraded one after another. So each group has a
@@ -24,7 +23,7 @@ const (
 	ChecksumRules = 2
 	// DeployRules know objects, snapshots with sections, timers that wait, ItemBuild, ItemRequest, implicit sessions, effect ids that do not depend on other effects, and the wide
 	// form of package codec. A member never skips a command that it cannot read.
-	DeployRules = codec.WideRules
+	DeployRules = feature.Release3
 	// AnswerRules tell refusals from answers, and end a group that lingers like any other, see linger.go. They know recurring timers, the age
 	// of effects, giving up, and the names of tokens.
 	AnswerRules = 4
