@@ -39,9 +39,10 @@ func (w *world) exercise() {
 }
 
 // unhealed reports that a group has failed an exercise. A group that a command has ended is removed a moment later, which can be during any
-// wait. It then has no members that could pass.
+// wait. It then has no members that could pass. It is excused only once, because no further exercise begins for a removed group.
 func (g *groupModel) unhealed(format string, args ...any) {
-	if g.removed {
+	if g.removed && g.history.ended != 0 && !g.excused {
+		g.excused = true
 		g.w.result.Counts["removed during an exercise"]++
 		return
 	}
@@ -231,6 +232,7 @@ func (g *groupModel) tryWake() {
 	known := !slices.ContainsFunc(g.replicas, func(s *replica) bool { return without(s) != nil || woken(s) })
 	if !noticed && w.failure == nil {
 		g.unhealed("group %d: node %d did not hear node %d for a while, and did not notice: %s", g.id, n.id, leader.id, w.describeGroups())
+		return
 	}
 	if before.Role != consensus.Leader || w.failure != nil {
 		return // it had no quorum without the other

@@ -19,6 +19,7 @@ type groupModel struct {
 	ordinal  int
 	name     string
 	removed  bool
+	excused  bool   // it has failed an exercise because it was removed meanwhile
 	kind     string // in a fleet: its type,
 	began    uint64 // and how many commands were in the state that it was restored from
 	restored bool   // if it was

@@ -123,3 +123,24 @@ func TestProcessRunsWorkInTurns(t *testing.T) {
 		t.Fatalf("order %q, cleaned up %v", order, cleaned)
 	}
 }
+
+func TestOnlyAnEndedGroupMayFailAnExerciseAndOnlyOnce(t *testing.T) {
+	ended := new(history)
+	ended.ended = 7
+	for name, c := range map[string]struct {
+		group   groupModel
+		excuses int64
+	}{
+		"ended and removed":      {groupModel{removed: true, history: ended}, 1},
+		"ended, not yet removed": {groupModel{history: ended}, 0},
+		"removed without an end": {groupModel{removed: true, history: &history{}}, 0},
+	} {
+		w := newWorld(Plan{})
+		c.group.w = w
+		c.group.unhealed("first")
+		c.group.unhealed("second")
+		if got := w.result.Counts["removed during an exercise"]; got != c.excuses || w.failure == nil {
+			t.Errorf("%s: %d excuses and the failure %v, want %d excuses and then a failure", name, got, w.failure, c.excuses)
+		}
+	}
+}
