@@ -88,7 +88,12 @@ func runModel(ctx context.Context, s *settings, stdout, stderr io.Writer) int {
 	workers.Wait()
 	status := 0
 	for _, t := range search.tallies {
-		fmt.Fprintf(stdout, "%s: %d seeds from %d on, with %d calls; the model gave up %d\n%v", t.name, t.seeds, s.first, t.calls, t.undecided, t.allowed)
+		allowed, within := t.allowed.Report(int(t.calls))
+		fmt.Fprintf(stdout, "%s: %d seeds from %d on, with %d calls; the model gave up %d\n%v", t.name, t.seeds, s.first, t.calls, t.undecided, allowed)
+		if !within {
+			fmt.Fprintf(stdout, "%s has not passed, because an allowance has exceeded its cap\n", t.name)
+			status = 1
+		}
 		if t.undecided > t.seeds/4 {
 			fmt.Fprintf(stdout, "%s has not passed, because the model gave up more than a quarter of its seeds\n", t.name)
 			status = 1

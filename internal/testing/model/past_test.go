@@ -76,6 +76,7 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 func TestHazard340_History(t *testing.T) {
 	t.Parallel()
 	count, undecided, allowed := cmp.Or(*seedCount, tuning.Runs[uint64](2, 24)), uint64(0), make(past.Allowances)
+	calls := 0
 	for s, first := uint64(0), seed.Of(t); s < count; s++ {
 		f := past.Try(sim.Past(nil), first+s, past.Theme(*theme))
 		if f.Violation != nil {
@@ -84,11 +85,16 @@ func TestHazard340_History(t *testing.T) {
 			}
 			t.Fatal(f)
 		}
+		calls += f.Calls
 		if allowed.Add(f.Allowed); f.Undecided != "" {
 			undecided++
 		}
 	}
-	t.Logf("the allowances of %d cases:\n%v", count, allowed)
+	lines, within := allowed.Report(calls)
+	t.Logf("the allowances of %d cases:\n%v", count, lines)
+	if !within {
+		t.Error("an allowance has exceeded its cap")
+	}
 	if undecided > count/4 {
 		t.Errorf("the model has given up %d of %d cases, so they have checked little", undecided, count)
 	}
