@@ -85,9 +85,10 @@ func (w *world) largeAction() action {
 	then, to := w.below(verbs), w.anyGroup().name
 	return pick(w,
 		action{Verb: putRows, N: 1100, Then: then}, action{Verb: putRows, N: 1100, Then: then},
-		action{Verb: putRows, N: 5, Size: 300_000, Then: then}, action{Verb: putRows, N: pick(w, 5, 7), Size: 880_000, Then: then},
+		action{Verb: putRows, N: 5, Size: 300_000, Then: then}, action{Verb: putRows, N: pick(w, 5, 7), Size: pick(w, 880_000, 898_750), Then: then},
 		action{Verb: scheduleMany, N: 2100}, action{Verb: fail, Size: 70_000},
 		action{Verb: largeResult, Size: pick(w, 600_000, 1100_000, 1100_000, 7400_000)},
+		action{Verb: appendItems, N: 5, Size: 900_000}, action{Verb: flood, N: w.below(2), To: to},
 		action{Verb: ask, Then: largeResult, Size: 300_000, To: to},
 	)
 }
@@ -151,7 +152,7 @@ func (g *replicaSet) control() {
 		c := group.Config{SessionTTL: pick(g.world, time.Minute, time.Hour, time.Second), MaxSessions: pick(g.world, 2, 12)}
 		g.propose(rsm.Item{Kind: rsm.ItemConfigure, Body: rsm.EncodeConfig(c)}, nil)
 	case 3:
-		fields := g.leader.Build.Definition().Fields()
+		fields := typedef.Of(client.Type).Fields()
 		g.propose(rsm.BuildItem(min(g.leader.Build.KnownBehavior(), g.follower.Build.KnownBehavior()), fields[:g.below(len(fields)+1)]), nil)
 	case 4:
 		g.propose(rsm.Item{Kind: rsm.ItemTime}, nil)
@@ -166,6 +167,10 @@ func (g *replicaSet) control() {
 
 // end tries to end the group in one of the three ways.
 func (g *replicaSet) end() {
+	if g.large && g.oneIn(6) { // its burial takes several entries, and so does a rewind that revives it
+		g.callWith(encode(client.run, script{[]action{{Verb: putRows, N: 2100, Then: g.below(verbs)}}}))
+		g.lead()
+	}
 	switch g.below(4) {
 	case 0:
 		g.callWith(encode(client.run, script{[]action{{Verb: end}}}))

@@ -104,6 +104,11 @@ func (g *replicaSet) cancel() {
 
 // holdTimers holds the timers that the leader's build cannot run, and releases the others.
 func (g *replicaSet) holdTimers() {
+	if g.build.edition == secondEdition { // a rollback leaves a timer behind
+		g.callWith(encode(client.run, script{[]action{{Verb: schedule, N: 3 + g.below(3)}}}))
+		g.lead()
+		g.deploy()
+	}
 	g.log(g.version, nil, nil)
 	if it := g.leader.HoldTimersItem(); len(it.Body) > 0 {
 		g.propose(it, nil)

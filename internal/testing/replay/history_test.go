@@ -41,13 +41,16 @@ func (g *replicaSet) rewind() {
 			verb = rsm.RewindApply
 		}
 	}
-	if g.oneIn(4) {
+	if g.oneIn(3) {
 		verb = pick(g.world, rsm.RewindFreeze, rsm.RewindApply, rsm.RewindRelease)
 		r.Number += pick[int64](g.world, 0, 0, -1, 1)
 	}
 	g.request(rsm.HistoryRequest(verb, r), func(a rsm.Answer, _ error) {
-		if a.Status == rsm.StatusDeclined && !g.oneIn(4) {
+		if a.Status == rsm.StatusDeclined && g.oneIn(2) {
 			g.wake()
+		}
+		if a.Status != rsm.StatusDone && g.oneIn(3) {
+			pick(g.world, g.restore, g.changeFleet, g.call, g.rewind)()
 		}
 		if g.oneIn(2) {
 			g.query()

@@ -81,12 +81,20 @@ func (g *replicaSet) lead() {
 	}
 }
 
-// tick makes an entry without items, often at the time when one is due.
+// tick makes an entry without items, often at the time when one is due. Sometimes it goes on until a failing timer has given up.
 func (g *replicaSet) tick() {
 	if due := g.leader.NextDue(); due > g.now && due < g.now+int64(2*time.Minute) {
 		g.now = pick(g.world, g.now, due)
 	}
 	g.commit(nil)
+	if g.oneIn(100) {
+		g.callWith(encode(client.run, script{[]action{{Verb: schedule, Then: fail}}}))
+		g.lead()
+		for range rsm.TimerRetries + 2 {
+			g.now += int64(9 * time.Minute)
+			g.commit(nil)
+		}
+	}
 }
 
 // commit evaluates or logs a batch. The proposals that get no result return to the queue.
@@ -124,6 +132,9 @@ func (g *replicaSet) evaluate(version uint8, items []rsm.Item) *rsm.Evaluation {
 	l := rsm.Leader{
 		Rules: version, Created: g.leader.Created, Cut: g.cut, Members: g.members, DiskFull: g.diskFull, History: g.policy,
 		CarriedBytes: g.carriedBytes, Observer: &tracer{g.trace, pick(g.world, 1, 2, 100, 100, 100, 100)},
+	}
+	if g.oneIn(12) {
+		l.Members, l.Observer = nil, nil
 	}
 	e, err := g.leader.EvaluateAs(l, g.now, items, g.oneIn(2))
 	if err != nil {

@@ -15,10 +15,10 @@ const typeName = "thing"
 
 // A build describes one version of the program that the groups run.
 type build struct {
-	object, onDemand, wrapped bool
-	history, removeAfter      time.Duration
-	historyBytes              int64
-	edition                   int
+	object, tables, onDemand bool
+	history, removeAfter     time.Duration
+	historyBytes             int64
+	edition, wrapping        int
 }
 
 const (
@@ -27,6 +27,21 @@ const (
 	rekeyedEdition // gives the rows other keys
 	alienEdition   // cannot read the state of the others
 )
+
+const (
+	bare = iota
+	embedded
+	unwrappable
+	hidden // package rsm sees a raw machine
+)
+
+type (
+	embedder  struct{ group.Machine }
+	unwrapper struct{ embedder }
+	hider     struct{ embedder }
+)
+
+func (u unwrapper) Unwrap() group.Machine { return u.Machine }
 
 // A command is a script of actions. Timers and messages carry the action Then.
 type script struct{ Actions []action }
@@ -59,6 +74,8 @@ const (
 	putRows
 	scheduleMany
 	largeResult
+	appendItems
+	flood
 )
 
 const plannedPanic = "the script says so"
@@ -98,11 +115,9 @@ type program[S any] struct {
 	notify       *group.Action[S, int]
 	rows, extras *group.TableOf[int, row]
 	colors       *group.IndexOf[int, row]
-	events       *group.StreamOf[int]
+	events       *group.StreamOf[string]
 	group.Type
 }
-
-type wrapper struct{ group.Machine }
 
 var types = make(map[build]group.Type)
 
@@ -125,6 +140,8 @@ func define[S any](b build, add func(*S, int) *string) *program[S] {
 	p := &program[S]{build: b, add: add}
 	if b.object {
 		d = group.DefineObject(typeName, func() *S { return new(S) }).MaxStateBytes(2000)
+	}
+	if p.tables = b.object && b.tables; p.tables {
 		p.defineTables(d)
 	}
 	if b.object && b.history > 0 {
@@ -144,8 +161,11 @@ func define[S any](b build, add func(*S, int) *string) *program[S] {
 	})
 	p.read = group.QueryWithMeta(d, "read", p.query)
 	p.notify = group.Effect(d, "notify", func(context.Context, group.Caller, string, int) error { return nil })
-	if p.Type = d; b.wrapped {
-		p.Type = group.RawType(typeName, func() group.Machine { return wrapper{d.NewMachine()} })
+	if p.Type = d; b.wrapping != bare {
+		p.Type = group.RawType(typeName, func() group.Machine {
+			e := embedder{d.NewMachine()}
+			return []group.Machine{embedded: e, unwrappable: unwrapper{e}, hidden: hider{e}}[b.wrapping]
+		})
 	}
 	return p
 }
@@ -162,12 +182,12 @@ func (p *program[S]) defineTables(d *group.Definition[S]) {
 		p.extras = group.Table(d, "extras", func(r row) int { return r.ID })
 		p.colors = group.Index(p.rows, "sizes", func(r row) int { return len(r.Text) })
 	}
-	p.events = group.Stream[int](d, "events").KeepLast(6)
-	group.Consume(p.events, "audit", func(context.Context, group.Caller, string, []group.Item[int]) error { return nil })
+	p.events = group.Stream[string](d, "events").KeepLast(6)
+	group.Consume(p.events, "audit", func(context.Context, group.Caller, string, []group.Item[string]) error { return nil })
 }
 
 func (p *program[S]) runScript(m group.Meta, s *S, all script) (result string, err error) {
-	if p.wrapped && m.Rules < objectsVersion { // the Meta cannot pass a wrapper yet
+	if p.wrapping != bare && m.Rules < objectsVersion { // the Meta cannot pass a wrapper yet
 		all.Actions = []action{{Verb: add, N: 1}}
 	}
 	for _, a := range all.Actions {
@@ -208,6 +228,15 @@ func (p *program[S]) act(m group.Meta, s *S, a action) (err error) {
 		for i := 0; i < a.N && err == nil; i++ {
 			err = p.run.Schedule(m, strconv.Itoa(i), later.Add(100*time.Hour), script{})
 		}
+	case flood: // it passes on only the text of the refusal
+		for i := 0; p.object && m.Rules >= objectsVersion; i++ {
+			if err = p.run.Send(m, a.To, script{}); a.N == 0 && err == nil {
+				err = p.notify.Do(m, strconv.Itoa(i), i)
+			}
+			if err != nil {
+				return errors.New(err.Error())
+			}
+		}
 	case cancelTimer:
 		p.run.Cancel(m, key)
 	case startEffect:
@@ -232,7 +261,7 @@ func (p *program[S]) act(m group.Meta, s *S, a action) (err error) {
 
 func (p *program[S]) changeTables(m group.Meta, a action) (err error) {
 	switch {
-	case !p.object:
+	case !p.tables:
 	case a.Verb == putRow && a.N%4 == 0:
 		err = p.extras.In(m).Put(row{a.N, a.Then, strings.Repeat("e", a.Size)})
 	case a.Verb == putRow:
@@ -240,7 +269,11 @@ func (p *program[S]) changeTables(m group.Meta, a action) (err error) {
 	case a.Verb == deleteRow:
 		_, err = p.rows.In(m).Delete(a.N)
 	case a.Verb == appendItem:
-		_, err = p.events.In(m).Append(a.N)
+		_, err = p.events.In(m).Append(strconv.Itoa(a.N))
+	case a.Verb == appendItems:
+		for i := 0; i < a.N && err == nil; i++ {
+			_, err = p.events.In(m).Append(strings.Repeat("i", a.Size))
+		}
 	case a.Verb == putRows:
 		for id := 0; id < a.N && err == nil; id++ {
 			err = p.rows.In(m).Put(row{id, a.Then, strings.Repeat(strconv.Itoa(a.Then%10), a.Size)})
@@ -254,7 +287,7 @@ func (p *program[S]) query(m group.Meta, s *S, n int) (string, error) {
 	switch {
 	case n == 0:
 		return "", errors.New("the query fails")
-	case !p.object || n == 1:
+	case !p.tables || n == 1:
 		return text, nil
 	case n == 2 && m.Rules >= objectsVersion:
 		panic(plannedPanic)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -24,9 +25,9 @@ func (w *world) must(err error) {
 }
 
 func (w *world) snapshot(s *rsm.State) []byte {
-	head, write, inPlace, _, err := s.CaptureStored(int(w.version), nil)
+	write, inPlace, err := s.Capture(int(w.version))
 	w.must(err)
-	b := bytes.NewBuffer(head)
+	b := bytes.NewBuffer(s.Head())
 	w.must(write(b))
 	w.logf("  snapshot of %s at %d, in place %t: %s", s.Name, s.Index, inPlace, show(b.Bytes()))
 	return b.Bytes()
@@ -60,14 +61,48 @@ func (g *replicaSet) restart() {
 	}
 }
 
+// A disk has rows that a replica has moved out of memory.
+type disk struct {
+	*rows.Memory
+	id uint64
+}
+
+func (d disk) ID() uint64     { return d.id }
+func (d disk) Pin() rows.Disk { return d }
+func (d disk) Damaged(error)  {}
+
+// spill moves the rows of a replica to its disk, as a stored snapshot does.
+func (g *replicaSet) spill() {
+	s := pick(g.world, g.leader, g.follower)
+	var create func() rows.Disk
+	if s.Object.Rows().Total().Rows > 0 {
+		create = func() rows.Disk { g.disks++; return disk{new(rows.Memory), g.disks} }
+	}
+	head, write, _, changes, err := s.CaptureStored(int(g.version), create)
+	g.must(err)
+	b := bytes.NewBuffer(head)
+	g.must(write(b))
+	g.logf("  stored snapshot: %s, volatile cut %t", show(b.Bytes()), s.CutIsVolatile())
+	if changes == nil {
+		return
+	}
+	stored, all := disk{new(rows.Memory), changes.Disk().ID()}, changes.Rows()
+	for _, space := range all.Spaces() {
+		for key, value := range all.Scan(space, rows.Range{}) {
+			stored.Set(space, key, value)
+		}
+	}
+	changes.Stored(stored)
+}
+
 // deploy starts another build. An object's follower sometimes keeps the former one.
 func (g *replicaSet) deploy() {
 	b := g.build
 	switch g.below(8) {
 	case 0, 1:
-		b.object = true
+		b.object = b.wrapping != hidden
 	case 2:
-		b.history = pick(g.world, 0, 20*time.Second, time.Hour)
+		b.history, b.tables = pick(g.world, 0, 20*time.Second, time.Hour), !g.oneIn(6)
 	case 3:
 		b.edition = pick(g.world, rekeyedEdition, alienEdition)
 	default:
@@ -125,10 +160,10 @@ func (g *replicaSet) readWithoutType(snapshot []byte) {
 	g.must(err)
 	g.logf("  backup %s: sessions %d, rows %t, gone %t, whole %t", show(snapshot), c.MaxSessions, stored.HasRows, stored.Gone, stored.Whole)
 	if _, prepared := stored.Prepared(); prepared {
-		rows, err := stored.Commit()
+		changes, err := stored.Commit()
 		g.must(err)
 		state, err := stored.Machine(machine.Bytes())
-		g.logf("  committed: rows %s, state %s %s, gone %t, counts %v", show(rows), show(state), showError(err), stored.Gone, stored.Counts())
+		g.logf("  committed: rows %s, state %s %s, gone %t, counts %v", show(changes), show(state), showError(err), stored.Gone, stored.Counts())
 	}
 }
 

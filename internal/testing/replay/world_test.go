@@ -3,6 +3,7 @@ package replay
 import (
 	"io"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -26,6 +27,7 @@ type world struct {
 	cut          uint64
 	inFleet      bool
 	large        bool // commands may write thousands of rows, or megabytes
+	rewinding    bool // the history is mostly about ends and rewinds
 	carriedBytes int
 	diskFull     bool
 	members      members
@@ -36,6 +38,7 @@ type world struct {
 	verbs   []int      // scripts draw from these
 	sent    []proposal // for late copies
 	backups []backup
+	disks   uint64
 }
 
 // An event is something that happens to a group. Each history gives the events other weights, and leaves some out.
@@ -64,6 +67,7 @@ var events = []event{
 	{"inspect", 2, (*replicaSet).inspect},
 	{"changes", 2, (*replicaSet).listChanges},
 	{"restart", 3, (*replicaSet).restart},
+	{"spill", 1, (*replicaSet).spill},
 	{"deploy", 2, (*replicaSet).deploy},
 	{"backup", 2, (*replicaSet).backUp},
 	{"restore", 1, (*replicaSet).restore},
@@ -76,6 +80,9 @@ func play(t *testing.T, seed int, out io.Writer) string {
 	w := &world{trace: newTrace(out), t: t, seed: seed, random: rand.NewPCG(uint64(seed), 1), now: 1_800_000_000e9}
 	w.version, w.inFleet, w.large = pick[uint8](w, 1, 2, 3, 3, 4, 4, 5, 5, 5, 6, 6, 6, 6, 6), !w.oneIn(6), w.oneIn(8)
 	w.carriedBytes = pick(w, 0, 0, 1, 60, 300)
+	if w.rewinding = seed%3 == 0; w.rewinding {
+		w.version, w.verbs = pick[uint8](w, 5, 6), []int{schedule, schedule, schedule, recur, cancelTimer, putRow}
+	}
 	for verb := range verbs {
 		for range pick(w, 0, 1, 1, 2, 4) {
 			w.verbs = append(w.verbs, verb, pick(w, add, putRow))
@@ -88,7 +95,11 @@ func play(t *testing.T, seed int, out io.Writer) string {
 	}
 	var deck []event
 	for _, e := range events {
-		for range e.weight * pick(w, 0, 1, 1, 1, 2, 4) {
+		times := pick(w, 0, 1, 1, 1, 2, 4)
+		if w.rewinding && slices.Contains([]string{"rewind", "end", "restore"}, e.name) {
+			times = 4
+		}
+		for range e.weight * times {
 			deck = append(deck, e)
 		}
 	}
@@ -122,9 +133,15 @@ func (w *world) proceed() {
 }
 
 func (w *world) newBuild() build {
-	b := build{object: !w.oneIn(4), onDemand: w.oneIn(2), wrapped: w.oneIn(10), edition: pick(w, firstEdition, firstEdition, secondEdition)}
-	b.history, b.historyBytes = pick(w, 0, 20*time.Second, time.Hour, time.Hour), pick[int64](w, 0, 0, 0, 1<<20)
-	b.removeAfter = pick(w, 0, time.Minute)
+	b := build{object: !w.oneIn(4), tables: !w.oneIn(6), onDemand: w.oneIn(2), edition: pick(w, firstEdition, firstEdition, secondEdition)}
+	if w.oneIn(7) {
+		b.wrapping = pick(w, embedded, unwrappable, hidden)
+	}
+	b.object = b.object && b.wrapping != hidden
+	b.history, b.historyBytes = pick(w, 0, 20*time.Second, time.Hour, time.Hour), pick[int64](w, 0, 0, 1<<20, 2000)
+	if b.removeAfter = pick(w, 0, time.Minute); w.rewinding {
+		b.object, b.wrapping, b.history, b.historyBytes = true, bare, time.Hour, 0
+	}
 	return b
 }
 
