@@ -16,7 +16,7 @@ import (
 // those that sleep stay asleep if possible. The backup has the groups that exist when it begins. If the state of a group cannot be read,
 // for example because it has no quorum, the group is listed in [view.Backup.Missing], and that is no error. Neither is a backup whose
 // consistency could not be confirmed: check [view.Backup.Unconfirmed] too. A node that is down causes neither, as long as
-// all groups keep their quorum and no node runs release 4 or older.
+// all groups keep their quorum.
 //
 // Backups take turns, so Backup waits while another one runs in the fleet. If a restart or the like disturbs it, it starts over, at most
 // twice. To allow that, it holds back its first 16 MiB for up to 20 s. A larger backup cannot start over: see [view.Backup.Disturbed].

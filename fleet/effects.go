@@ -51,7 +51,7 @@ func (n *Node) changeEffects(ctx context.Context, verb string, c effects.Change)
 // An attempt that is running may still deliver the item. The item stays in its stream.
 //
 // The errors are those of a command of the group, and [group.ErrInvalidArgument] if no pending batch has the item, if its bare number is in several
-// batches, or while a node runs release 4.
+// batches, or until an upgrade from release 4 is complete.
 func (n *Node) SkipItem(ctx context.Context, which view.ConsumerItem) error {
 	position, err := group.ParsePosition(which.Item)
 	if err != nil || which.Group == "" || which.Consumer == "" || position.Number == 0 {

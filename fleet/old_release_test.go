@@ -1,6 +1,7 @@
 package fleet_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -66,11 +68,14 @@ func (f *oldFleet) start(i, release int) {
 		noErrors(f.T, f.nodes[i].Close())
 	}
 	parts := deps.Node{Gossip: f.network.Gossip(i), Wire: f.network.Wire(i)}
-	if release == 3 {
+	if release != current && !feature.Accepts(uint8(release)) {
 		parts.Wire = func(c wire.Config) (rpc.Wire, error) {
-			c.Gate = nil
+			c.Gate = nil // these releases refuse nobody
 			w, err := f.network.Wire(i)(c)
-			return release3Wire{w}, err
+			if release == feature.Release3 {
+				w = release3Wire{w}
+			}
+			return w, err
 		}
 	}
 	if release != current {
@@ -143,17 +148,23 @@ func (f *oldFleet) expectVersion(i, want int) {
 	}
 }
 
-func TestHazard291_NodesOfRelease3AreRefused(t *testing.T) {
+func TestHazard291_NodesOfOldReleasesAreRefused(t *testing.T) {
 	t.Parallel()
+	for _, release := range []int{feature.Release3, feature.Release4} {
+		t.Run(fmt.Sprint("release ", release), func(t *testing.T) { testRefusal(t, release) })
+	}
+}
+
+func testRefusal(t *testing.T, release int) {
 	fleettest.Synctest(t, func(t *testing.T) {
-		f := newOldFleet(t, 3, 3)
+		f, runsOld := newOldFleet(t, 3, release), fmt.Sprint("runs release ", release)
 
 		// One node is upgraded by mistake, and goes back.
 		f.start(2, current)
-		if err := f.activate(2); err == nil || !strings.Contains(err.Error(), "runs release 3") || !strings.Contains(err.Error(), "release 4 first") {
+		if err := f.activate(2); err == nil || !strings.Contains(err.Error(), runsOld) || !strings.Contains(err.Error(), "release 5 first") {
 			t.Fatalf("Activate among old nodes: %v", err)
 		}
-		if !f.reports(2, "releases_differ", "n0", "runs release 3") {
+		if !f.reports(2, "releases_differ", "n0", runsOld) {
 			t.Error("the status does not name the old node")
 		}
 		f.expectNoAdviceToGiveUp(2)
@@ -165,7 +176,7 @@ func TestHazard291_NodesOfRelease3AreRefused(t *testing.T) {
 			t.Fatalf("RecoverCatalog beside old nodes: %v", err)
 		}
 		f.add(0)
-		f.start(2, 3)
+		f.start(2, release)
 		noErrors(t, f.activate(2))
 		f.add(2)
 
@@ -176,7 +187,7 @@ func TestHazard291_NodesOfRelease3AreRefused(t *testing.T) {
 			t.Error("the old node does not count as down")
 		}
 		f.expectNoAdviceToGiveUp(1)
-		f.expectVersion(1, 3)
+		f.expectVersion(1, release)
 		if err := f.nodes[1].Forget(f.ctx, "n0", false); err == nil || !strings.Contains(err.Error(), "is alive") {
 			t.Errorf("Forget of a refused node that runs: %v", err)
 		}
@@ -195,14 +206,14 @@ func TestHazard291_NodesOfRelease3AreRefused(t *testing.T) {
 func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
-		f := newOldFleet(t, 3, 3)
+		f := newOldFleet(t, 3, feature.Release4)
 		f.upgrade(1, 2)
 		f.start(3, current)
 		noErrors(t, f.activate(3))
-		if !f.reports(3, "releases_differ", "n0", "runs release 3") {
+		if !f.reports(3, "releases_differ", "n0", "runs release 4") {
 			t.Error("the new node does not report the old one")
 		}
-		if d, err := f.nodes[3].NodeDetail(f.ctx, "n0"); err != nil || d.Alive || !strings.Contains(d.Reason, "runs release 3") {
+		if d, err := f.nodes[3].NodeDetail(f.ctx, "n0"); err != nil || d.Alive || !strings.Contains(d.Reason, "runs release 4") {
 			t.Errorf("the new node describes the old one as %+v, %v", d.Node, err)
 		}
 		time.Sleep(70 * time.Second)
@@ -229,17 +240,39 @@ func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
 	})
 }
 
+// Release 4 could not read the group IDs of a restored fleet, and an upgrade can be taken back until the cluster version has risen.
+func TestARestoreWaitsForTheEndOfAnUpgrade(t *testing.T) {
+	t.Parallel()
+	fleettest.Synctest(t, func(t *testing.T) {
+		other, f := newOldFleet(t, 1, current), newOldFleet(t, 3, feature.Release4)
+		noErrors(t, other.nodes[0].AddConsensusGroup(other.ctx, "b", 1, other.jars))
+		var file bytes.Buffer
+		_, err := other.nodes[0].Backup(other.ctx, &file, view.BackupOptions{Selection: view.Selection{Names: []string{"b"}}})
+		noErrors(t, err)
+		restore := func() error {
+			_, err := f.nodes[1].Restore(f.ctx, bytes.NewReader(file.Bytes()), view.RestoreOptions{})
+			return err
+		}
+		f.upgrade(1, 2)
+		if err := restore(); err == nil || !strings.Contains(err.Error(), "finish the upgrade") {
+			t.Errorf("a restore while an old node is refused: %v", err)
+		}
+		f.upgrade(0)
+		noErrors(t, restore())
+	})
+}
+
 func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
 	t.Parallel()
 	fleettest.Synctest(t, func(t *testing.T) {
-		f := newOldFleet(t, 4, 4)
+		f := newOldFleet(t, 4, feature.Release5)
 		noErrors(t, f.nodes[3].Deactivate(f.ctx, nil))
 		f.upgrade(0, 1)
 		if f.reports(0, "releases_differ", "n3", "") {
 			t.Error("the drained node is reported while an active one holds back the cluster version too")
 		}
 		f.upgrade(2)
-		f.expectVersion(0, 4)
+		f.expectVersion(0, feature.Release5)
 		if !f.reports(0, "releases_differ", "n3", "still runs the old program") {
 			t.Errorf("the drained node that runs is not reported: %+v", f.status(0).Problems)
 		}
@@ -248,8 +281,8 @@ func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
 		}
 		noErrors(t, f.nodes[3].Close())
 		time.Sleep(15 * time.Second)
-		f.expectVersion(0, 4)
-		if !f.reports(0, "releases_differ", "n3", "stays at 4") {
+		f.expectVersion(0, feature.Release5)
+		if !f.reports(0, "releases_differ", "n3", "stays at 5") {
 			t.Errorf("the drained node is not reported: %+v", f.status(0).Problems)
 		}
 		noErrors(t, f.nodes[0].Forget(f.ctx, "n3", false))

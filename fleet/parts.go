@@ -108,13 +108,13 @@ func (n *Node) tie() {
 	n.poster.Parts = poster.Parts{Calls: &n.host.Calls, Clock: &n.host.Clock, Router: n.router, Control: n.control}
 	// The wire needs its handler when it is created, and most parts need the wire.
 	n.server.Parts = serve.Parts{
-		Deliver: n.host.Messages, Calls: &n.host.Calls, Snapshots: &n.host.Snapshots, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions,
+		Deliver: n.host.Messages, Calls: &n.host.Calls, Snapshots: &n.host.Snapshots, Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock,
 		Catalog: n.catalog, Router: n.router, Members: n.members, Control: n.control, Reconciler: n.reconciler,
 		Bootstrap: n.bootstrap, Scrubber: n.scrubber, Eraser: n.eraser, Inspector: n.inspector, Scanner: n.scanner, Questions: n.questions,
 	}
 	// The admin API listens before the log is read, so the metrics and the inspector exist before what they show.
 	n.metrics.Sources = metrics.Sources{
-		Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Versions: &n.host.Versions, Effects: n.host.Effects,
+		Reports: &n.host.Reports, Health: &n.host.Health, Clock: &n.host.Clock, Effects: n.host.Effects,
 		Wal: n.wal, Courier: n.courier, Backups: n.backups, Scrubber: n.scrubber, Eraser: n.eraser,
 		MemberMemory: n.cfg.MemberMemory, InMemory: n.cfg.InMemory,
 	}

@@ -42,6 +42,7 @@ func withDistantJars(t *testing.T, rules uint8, count int, test func(distantJars
 				Gossip: network.Gossip(i),
 				Wire: func(c wire.Config) (rpc.Wire, error) {
 					c.Delay = roundTrip/2 - 200*time.Microsecond // the network adds that
+					c.Gate = nil                                 // it would refuse the node that holds the cluster version back
 					return network.Wire(i)(c)
 				},
 				Host: func(c engine.HostConfig) (*engine.Host, error) {

@@ -20,13 +20,16 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/testing/crashkv"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
+	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
 // firstDraft is what a diary shows after titles("a").
@@ -34,6 +37,8 @@ const firstDraft = "1 writes, 0 rings, 1: a0"
 
 // A partsFleet is a fleet in virtual time whose nodes have parts that the test chooses.
 type partsFleet struct {
+	refusesNobody bool // nodes of old releases can join
+
 	t       *testing.T
 	network *memnet.Network
 	types   []group.Type
@@ -54,7 +59,13 @@ func (f *partsFleet) start(i int, parts deps.Node) *fleet.Node {
 		f.dirs[i] = f.t.TempDir()
 	}
 	config := fleet.Config{DataDir: f.dirs[i], Name: fmt.Sprint("n", i), Join: f.join, Types: f.types, Registerer: prometheus.NewRegistry()}
-	parts.Gossip, parts.Wire = f.network.Gossip(i), f.network.Wire(i)
+	parts.Gossip = f.network.Gossip(i)
+	parts.Wire = func(c wire.Config) (rpc.Wire, error) {
+		if f.refusesNobody {
+			c.Gate = nil
+		}
+		return f.network.Wire(i)(c)
+	}
 	n, err := fleet.OpenWithSmallLog(f.t.Context(), config, parts)
 	noErrors(f.t, err)
 	f.t.Cleanup(func() { n.Close() })
@@ -82,36 +93,44 @@ func (d diaryType) diaryOn(t *testing.T, n *fleet.Node, prefix string, fits func
 	return ""
 }
 
-func TestHistoryIsRefusedUntilTheLastNodeOfRelease4IsUpgraded(t *testing.T) {
+func TestHistoryIsRefusedUntilAnUpgradeFromRelease4IsComplete(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		d, ctx := newDiaries(group.OnDemand{}, false), t.Context()
 		f := newPartsFleet(t, d, counterType)
-		old := f.start(0, deps.Node{Host: func(c engine.HostConfig) (*engine.Host, error) {
-			c.Rules = 4
+		release4 := deps.Node{Host: func(c engine.HostConfig) (*engine.Host, error) {
+			c.Rules = feature.Release4
 			return engine.NewHost(c)
-		}})
+		}}
+		f.refusesNobody = true
+		old := []*fleet.Node{f.start(0, release4), f.start(1, release4), f.start(2, release4)}
+		noErrors(t, old[0].AddConsensusGroup(ctx, "counter", 3, counterType))
+		awaitVoters(t, old)
+
+		// Two nodes are upgraded. The third is down, and could still return with the old program.
+		noErrors(t, old[1].Close())
 		n := f.start(1, deps.Node{})
-		third := f.start(2, deps.Node{})
-		noErrors(t, n.AddConsensusGroup(ctx, "counter", 3, counterType))
-		awaitVoters(t, []*fleet.Node{n, old, third})
+		noErrors(t, old[2].Close())
+		f.start(2, deps.Node{})
+		noErrors(t, old[0].Close())
 		early := d.must(t, n, "d", titles("a"))
 
+		if _, err := get.Call(ctx, n, "counter", group.AsOf(early)); !errors.Is(err, group.ErrNoHistory) {
+			t.Errorf("a query of a state machine: %v", err)
+		}
 		refused, undoer := make(map[string]error), n.Undoer()
 		_, refused["a query of an object"] = d.read.Call(ctx, n, "d", group.None{}, group.AsOf(early))
 		_, refused["a query of an unused name"] = d.read.Call(ctx, n, "never", group.None{}, group.AsOf(early))
-		_, refused["a query of a state machine"] = get.Call(ctx, n, "counter", group.AsOf(early))
 		_, refused["the list of changes"] = historyOf(t, n, "d")
 		_, refused["a dry run"] = undoer.Plan(ctx, view.RewindOptions{Name: "d", To: early})
 		_, refused["a rewind"] = undoer.Begin(ctx, view.RewindOptions{Name: "d", To: early}, "ann")
 		refused["a new policy"] = undoer.Keep(ctx, "diary", &history.Policy{Keep: time.Minute})
 		refused["a drop"] = n.DropHistory(ctx, "")
 		for what, err := range refused {
-			if !errors.Is(err, group.ErrNoHistory) || !strings.Contains(err.Error(), "finish the upgrade") {
+			if err == nil || !strings.Contains(err.Error(), "finish the upgrade") {
 				t.Errorf("%s: %v", what, err)
 			}
 		}
 
-		noErrors(t, old.Close())
 		f.start(0, deps.Node{})
 		eventually(t, "the cluster version has risen", func() bool {
 			s, err := n.Status(ctx)

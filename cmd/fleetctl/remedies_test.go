@@ -188,8 +188,8 @@ var followedElsewhere = map[string]string{
 	"heldVersionProblems: node forget":       "TestADrainedNodeThatHoldsBackTheClusterVersionIsReported",
 	"failedProblem: group release":           "TestAGroupThatKillsTheProcessIsSetAside",
 	"removalProblem: group recover":          "TestAGroupThatCannotBeArchivedIsRecovered",
-	"givesUp: group recover":                 "TestHazard291_NodesOfRelease3AreRefused", // withheld, not advised
-	"givesUp: catalog recover":               "TestHazard291_NodesOfRelease3AreRefused",
+	"givesUp: group recover":                 "TestHazard291_NodesOfOldReleasesAreRefused", // withheld, not advised
+	"givesUp: catalog recover":               "TestHazard291_NodesOfOldReleasesAreRefused",
 }
 
 // onlyShows has the commands that change nothing.

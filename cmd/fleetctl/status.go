@@ -55,7 +55,7 @@ func (a *app) printStatus(s view.Status) error {
 	facts := &grid{header: []string{"FACT", "VALUE"}}
 	facts.add("fleet", s.FleetID)
 	facts.add("asked", s.Node)
-	if s.ClusterVersion > 0 {
+	if s.ClusterVersion != 0 {
 		facts.add("cluster version", s.ClusterVersion)
 	}
 	facts.add("nodes", len(s.Nodes))

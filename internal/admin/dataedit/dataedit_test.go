@@ -219,9 +219,10 @@ func TestEditsWaitForTheUpgrade(t *testing.T) {
 	c, err := httpapi.NewClient(n.AdminAddr(), httpapi.ClientOptions{})
 	r.must(err)
 	defer c.Close()
-	_, err = c.Edit(t.Context(), editOf(tableOf(b, "blog"), relation.Insert, "", change("b", row{"t", 1})))
-	if httpapi.KindOf(err) != httpapi.KindRefused || !strings.Contains(err.Error(), "finish the upgrade") {
-		t.Error(err)
+	outcomes, err := c.Edit(t.Context(), editOf(tableOf(b, "blog"), relation.Insert, "", change("b", row{"t", 1})))
+	r.must(err)
+	if problems := outcomes[0].Problems; len(problems) != 1 || !problems[0].Retry || !strings.Contains(problems[0].Message, "finish the upgrade") {
+		t.Errorf("%+v", outcomes)
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 // upgradeTime is how long nodes may run different releases before that is reported.
 const upgradeTime = time.Hour
 
-// setup is what should be the same on all nodes. Nodes of release 4 and older report none.
+// setup is what should be the same on all nodes.
 type setup struct {
 	Version string
 	Rules   uint8
@@ -44,30 +44,13 @@ func (in *Inspector) setup() setup {
 // versioned reports whether the program knows its version. One that was built without version control, or with a replace directive, does not.
 func (s setup) versioned() bool { return !strings.HasPrefix(s.Version, "(") }
 
-func (s setup) clusterVersion() string {
-	if s.Rules == 0 {
-		return "release 4 or older"
-	}
-	return fmt.Sprintf("cluster version %d", s.Rules)
-}
+func (s setup) clusterVersion() string { return fmt.Sprintf("cluster version %d", s.Rules) }
 
-func (s setup) release() string {
-	if s.Rules == 0 {
-		return s.clusterVersion()
-	}
-	return fmt.Sprintf("%s with cluster version %d", s.Version, s.Rules)
-}
+func (s setup) release() string { return s.Version + " with " + s.clusterVersion() }
 
 // setupProblems compares the nodes that have answered.
 func (in *Inspector) setupProblems(setups map[ident.NodeID]setup, nodes []catalog.Node, ns catalog.Names) []view.Problem {
-	now := in.Exec.Now()
-	for _, m := range in.Peers.Gossip.Members() {
-		if s, answered := setups[m.Node]; answered && s.Rules == 0 {
-			s.Uptime = now.Sub(m.Since) // it has run at least as long as gossip has heard it
-			setups[m.Node] = s
-		}
-	}
-	return slices.Concat(releaseProblems(setups, ns, now), in.heldVersionProblems(setups, nodes, ns), tokenProblems(setups, ns))
+	return slices.Concat(releaseProblems(setups, ns, in.Exec.Now()), in.heldVersionProblems(setups, nodes, ns), tokenProblems(setups, ns))
 }
 
 // alike are nodes that have something in common.

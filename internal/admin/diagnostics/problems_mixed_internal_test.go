@@ -16,15 +16,16 @@ func TestReleasesAndTokensThatDiffer(t *testing.T) {
 	five := func(uptime time.Duration, tokens string) setup {
 		return setup{Version: "v0.5.0", Rules: 5, Uptime: uptime, Tokens: []byte(tokens)}
 	}
+	six := func(uptime time.Duration) setup { return setup{Version: "v0.6.0", Rules: 6, Uptime: uptime} }
 	for name, c := range map[string]struct {
 		a, b, c setup
 		want    string
 	}{
 		"all alike":            {five(long, "secret"), five(long, "secret"), five(0, ""), ""},
-		"an upgrade has begun": {setup{Uptime: 9 * long}, setup{Uptime: long}, five(long-1, "secret"), ""},
-		"a rollback has begun": {setup{Uptime: long - 1}, five(long, ""), five(long, ""), ""},
-		"an upgrade has stalled": {setup{Uptime: long}, five(long, ""), five(0, ""),
-			"v0.5.0 with cluster version 5 on b, c; release 4 or older on a"},
+		"an upgrade has begun": {five(9*long, ""), five(long, ""), six(long - 1), ""},
+		"a rollback has begun": {five(long-1, ""), six(long), six(long), ""},
+		"an upgrade has stalled": {five(long, ""), six(long), six(0),
+			"v0.6.0 with cluster version 6 on b, c; v0.5.0 with cluster version 5 on a"},
 		"a reload was missed": {five(0, "secret 1"), five(0, "secret 2"), five(0, "secret 1"), "one set of tokens is on a, c; another on b"},
 	} {
 		setups, ns := map[ident.NodeID]setup{1: c.a, 2: c.b, 3: c.c}, catalog.Names{1: "a", 2: "b", 3: "c"}

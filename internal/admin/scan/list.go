@@ -8,7 +8,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
 // One answer has at most mostListed groups, and takes a look at no more than mostExamined.
@@ -43,9 +42,6 @@ func (s *Scanner) list(ctx context.Context, r listRequest) (listing, error) {
 	ctx, cancel := s.Router.WithTimeout(ctx)
 	defer cancel()
 	found, err := rpc.Decoded[listing](s.Router.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpScanList, &r), true, rpc.ServeTimeout))
-	if rpc.IsUnknownOperation(err) {
-		err = fmt.Errorf("another node runs an older release: upgrade all nodes: %w", catalog.ErrRefused)
-	}
 	if err != nil {
 		return found, fmt.Errorf("list the groups: %w", err)
 	}

@@ -114,7 +114,7 @@ func (c *cursor) run(ctx context.Context, groups []target) {
 				work += time.Duration(moments[i].Copied) * byteWork
 			}
 			if moments[i] = nil; errs[i] != nil {
-				end.End = rpc.ExactAnswerFor(errs[i])
+				end.End = rpc.AnswerFor(errs[i])
 			}
 			if c.add(ctx, end, work) != nil {
 				return

@@ -274,9 +274,6 @@ func (r *run) attempt(ctx context.Context, groups []*pending) {
 	}
 	_ = r.Exec.Each(len(nodes), parallelNodes, func(i int) error {
 		err := r.fetch(ctx, nodes[i], byNode[nodes[i]])
-		if rpc.IsUnknownOperation(err) {
-			err = fmt.Errorf("its leader, node %s, runs an older release: upgrade all nodes", nodes[i])
-		}
 		for _, g := range byNode[nodes[i]] {
 			if !g.done {
 				g.err = g.search.Failed(ctx, g.route, cmp.Or(g.err, err, rpc.ErrMalformedRequest))

@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
 	"github.com/raftfleet/raftfleet/internal/data/history"
@@ -67,7 +68,7 @@ func (u *Undoer) Start() {
 func (u *Undoer) declare(ctx context.Context) {
 	for {
 		changed, wait := u.Router.Catalog.Changed(), time.Second
-		if c := u.Router.Catalog.Load(); c != nil && u.Router.Versions.AllNewerThanRelease4() {
+		if c := u.Router.Catalog.Load(); c != nil && u.Router.Versions.FleetHas(feature.History) {
 			if len(u.Router.UndeclaredHistories(c, true)) == 0 {
 				wait = 0
 			} else if c, err := u.catalog(ctx); err == nil {

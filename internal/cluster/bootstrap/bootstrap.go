@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/cluster/events"
@@ -166,9 +167,9 @@ func (b *Bootstrap) takePart(ctx context.Context, zone string) error {
 }
 
 // confirmAmongAccepted keeps Activate from succeeding with the help of nodes that are refused a moment later, at their first heartbeat. That
-// can happen only while the catalog has the rules of release 3 or older. The rules of a recovered catalog may be low for other reasons.
+// can happen only while the catalog has the rules of a refused release. The rules of a recovered catalog may be low for other reasons.
 func (b *Bootstrap) confirmAmongAccepted(ctx context.Context) error {
-	if b.Catalog.Group() != ident.Catalog || b.Versions.RulesOf(ident.Catalog) >= rsm.AnswerRules {
+	if b.Catalog.Group() != ident.Catalog || feature.Accepts(feature.Version(b.Versions.RulesOf(ident.Catalog))) {
 		return nil
 	}
 	for waited := time.Duration(0); waited < 2*liveness.NodeTimeout && b.Versions.AwaitsHeartbeats(); waited += liveness.HeartbeatInterval {

@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 )
 
-// shareRetry is how soon refusals are sent again to a node that has not confirmed them. A node of release 4 never does.
+// shareRetry is how soon refusals are sent again to a node that has not confirmed them.
 const shareRetry = time.Second
 
 // ShareRefusals runs until ctx ends. It tells every other node which running processes this node refuses because of their release.

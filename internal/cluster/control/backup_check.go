@@ -34,7 +34,7 @@ type cutReport struct {
 	Sent bool          // it has sent a request with a lower number
 	Ago  time.Duration // at least so long before it answered
 
-	Start uint64    `msgpack:",omitempty"` // counts the processes of the node; 0 from release 4, which is no witness
+	Start uint64    `msgpack:",omitempty"` // counts the processes of the node
 	Heard []process `msgpack:",omitempty"` // see Cuts.Heard
 	// Witness says that Heard has all processes since this one learned the number.
 	Witness bool `msgpack:",omitempty"`
@@ -158,8 +158,8 @@ func (ctl *Cuts) checkCut(ctx context.Context, c cut, ends logEnds) (v backup.Ve
 			ctl.nodeNames().Of(slices.Min(unsafe)), catalog.ErrRefused)
 	}
 	hosts := slices.Compact(slices.Sorted(slices.Values(append(ctl.hostingNodes(), c.hosts...))))
-	hidden, passing := hiddenNodes(hosts, c.reports, reports)
-	if v.Disturbed = passing; len(hidden) > 0 {
+	hidden := hiddenNodes(hosts, c.reports, reports)
+	if v.Disturbed = len(hidden) > 0; v.Disturbed {
 		v.Unconfirmed = []string{fmt.Sprintf("these nodes (%s) may have run without knowing of the backup, which would then have only a part of a message or transaction",
 			strings.Join(ctl.nodeNames().AllOf(hidden), ", "))}
 	}

@@ -47,7 +47,7 @@ func TestHazard63_EachMemberSaysWhatItHas(t *testing.T) {
 func TestHazard63_ARestoredFleetContinuesAboveAllOthers(t *testing.T) {
 	now := time.Date(2026, 12, 25, 0, 0, 0, 0, time.UTC)
 	recovered := ident.Catalog.NextCatalog(1<<64 - 1)
-	release4 := firstRestoredInRelease4(7, now.Add(-time.Hour))
+	release4 := 16<<52 + ident.GroupID(now.Add(-time.Hour).UnixMicro()) // where a fleet began that release 4 restored
 	for _, backup := range []ident.GroupID{firstRestored(7, now), 7, recovered.FirstGroup(7), release4} {
 		given := max(backup, recovered.FirstGroup(recovered.FirstGroup(release4)))
 		for recoveries := range 20 {

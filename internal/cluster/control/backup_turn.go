@@ -85,7 +85,7 @@ func (ctl *Backups) hasTurn() bool {
 	return slices.ContainsFunc(all.claimed, (*turn).advances)
 }
 
-// yieldTurn withdraws a claim if another node says hasTurn, and reports whether it did. Release 4 says instead whether it runs any backup.
+// yieldTurn withdraws a claim if another node says hasTurn, and reports whether it did.
 // It withdraws at the first such answer: a claim that waited for a frozen node would make all other backups withdraw meanwhile.
 func (ctl *Backups) yieldTurn(ctx context.Context, t *turn) (yielded bool) {
 	ctx, cancel := scheduler.WithCancel(ctx, ctl.Exec)

@@ -52,36 +52,32 @@ func (w *witness) since(number uint64) []process {
 }
 
 // hiddenNodes returns those of the nodes with members on which a hidden process may have run and reached the backup. first and last are the
-// reports from its start and its end. passing is false if another attempt would end alike.
-func hiddenNodes(hosts []ident.NodeID, first, last cutReports) (hidden []ident.NodeID, passing bool) {
+// reports from its start and its end.
+func hiddenNodes(hosts []ident.NodeID, first, last cutReports) (hidden []ident.NodeID) {
 	heard := make(map[ident.NodeID]bool) // from a process that has made no report
 	for _, r := range last {
 		for _, p := range r.Heard {
 			heard[p.Node] = heard[p.Node] || p.Boot != first[p.Node].Boot && p.Boot != last[p.Node].Boot
 		}
 	}
-	var gaps, blind, older []ident.NodeID // the last two have run, and cannot say all that they have heard
+	var gaps, blind []ident.NodeID // the blind have run, and cannot say all that they have heard
 	for _, node := range hosts {
 		a, began := first[node]
 		b, ended := last[node]
 		steady := began && ended && a.Boot == b.Boot
-		if !steady && !(began && ended && a.Start != 0 && b.Start == a.Start+1) {
+		restartedOnce := a.Start != 0 && b.Start == a.Start+1
+		if !steady && !restartedOnce {
 			gaps = append(gaps, node)
 		}
-		switch {
-		case steady && b.Start == 0:
-			older = append(older, node)
-		case steady && b.Witness:
-		case began || ended:
+		if witnessed := steady && b.Witness; !witnessed && (began || ended) {
 			blind = append(blind, node)
 		}
 	}
 	for _, node := range gaps {
 		// Two processes of one node do not run at the same time, so one cannot have heard the other.
-		now := heard[node] || slices.ContainsFunc(blind, func(other ident.NodeID) bool { return other != node })
-		if passing = passing || now; now || len(older) > 0 {
+		if heard[node] || slices.ContainsFunc(blind, func(other ident.NodeID) bool { return other != node }) {
 			hidden = append(hidden, node)
 		}
 	}
-	return hidden, passing
+	return hidden
 }

@@ -17,7 +17,6 @@ func TestHazard63_ABackupIsConfirmedOnlyWithoutHiddenProcesses(t *testing.T) {
 	for name, c := range map[string]struct {
 		first, last cutReports
 		hidden      nodes
-		lasting     bool
 	}{
 		"all run":                        {first: three, last: three},
 		"one is down":                    {first: two, last: two},
@@ -28,12 +27,9 @@ func TestHazard63_ABackupIsConfirmedOnlyWithoutHiddenProcesses(t *testing.T) {
 		"one restarts twice":             {first: three, last: cutReports{1: is(1, process{3, 2}), 2: is(1), 3: is(3)}, hidden: nodes{3}},
 		"a witness stops":                {first: two, last: cutReports{1: is(1)}, hidden: nodes{3}},
 		"a witness has seen a later cut": {first: two, last: cutReports{1: is(1), 2: {Boot: 1, Start: 1}}, hidden: nodes{3}},
-		"release 4 is no witness":        {first: two, last: cutReports{1: is(1), 2: {Boot: 1}}, hidden: nodes{3}, lasting: true},
-		"release 4, and all run":         {first: three, last: cutReports{1: is(1), 2: {Boot: 1}, 3: is(1)}},
 	} {
-		hidden, passing := hiddenNodes(nodes{1, 2, 3}, c.first, c.last)
-		if !slices.Equal(hidden, c.hidden) || passing != (hidden != nil && !c.lasting) {
-			t.Errorf("%s: hidden are %v, want %v; passing: %v", name, hidden, c.hidden, passing)
+		if hidden := hiddenNodes(nodes{1, 2, 3}, c.first, c.last); !slices.Equal(hidden, c.hidden) {
+			t.Errorf("%s: hidden are %v, want %v", name, hidden, c.hidden)
 		}
 	}
 }

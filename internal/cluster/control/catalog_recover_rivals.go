@@ -3,12 +3,10 @@ package control
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -66,7 +64,7 @@ func (ctl *CatalogRecovery) askThrough(ctx context.Context, found Replicas) (all
 	rpc.AskAll(ctx, ctl.Client, relays, request, rpc.AskTimeout, func(relay ident.NodeID, some []catalogsOnNode, err error) {
 		if err == nil {
 			all = append(all, some...)
-		} else if !rpc.IsUnknownOperation(err) && !errors.Is(err, group.ErrNoMember) { // these come from release 4
+		} else {
 			all = append(all, catalogsOnNode{Node: relay, err: err})
 		}
 	})

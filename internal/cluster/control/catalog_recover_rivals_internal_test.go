@@ -24,7 +24,7 @@ import (
 type rivalNode struct {
 	heard   bool
 	answers [][]ident.GroupID
-	third   ident.GroupID // the catalog that node 3 hosts, which only node 2 reaches; 0 if node 2 runs release 4
+	third   ident.GroupID // the catalog that node 3 hosts, which only node 2 reaches; 0 if there is no node 3
 }
 
 type rivalGossip struct {
@@ -48,10 +48,11 @@ type rivalWire struct {
 
 func (w rivalWire) Call(_ context.Context, _ ident.NodeID, request []byte) ([]byte, error) {
 	if rpc.Operation(request[0]) == rpc.OpForward {
-		if w.third == 0 {
-			return rpc.AnswerFor(rpc.ErrMalformedRequest), nil
+		var behind []catalogsOnNode
+		if w.third != 0 {
+			behind = append(behind, catalogsOnNode{Node: 3, Followed: ident.Catalog, Hosted: w.third})
 		}
-		b, err := rpc.Encoded([]catalogsOnNode{{Node: 3, Followed: ident.Catalog, Hosted: w.third}}, nil)
+		b, err := rpc.Encoded(behind, nil)
 		return rpc.AnswerBody(b), err
 	}
 	ids := w.answers[0]

@@ -286,7 +286,7 @@ func (ctl *Groups) placeUnused(ctx context.Context, c *catalog.Machine, r *Begin
 			continue
 		}
 		if err := awaitRewind(c, name, typeName); err != nil {
-			refused[name] = rpc.ExactAnswerFor(err) // no rewind runs beside release 4
+			refused[name] = rpc.AnswerFor(err)
 			continue
 		}
 		if p == nil {

@@ -13,10 +13,12 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/cluster/planner"
 	"github.com/raftfleet/raftfleet/internal/data/history"
+	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -58,10 +60,10 @@ func (ctl *Restores) Restore(ctx context.Context, from io.Reader, o view.Restore
 	ctl.awaitNewestRules(ctx)
 	var first ident.GroupID
 	if head.Fleet != ctl.Peers.Gossip.Self().Fleet {
-		first, err = firstAfterFormerGroups(head.NextGroup, ctl.Clock.Now(), ctl.Versions.AllNewerThanRelease4(), ctl.Versions.KnowsRelease4Node())
-		if err != nil {
-			return none, err
+		if !ctl.Versions.FleetHas(feature.TimedGroupIDs) {
+			return none, router.ErrVersionBehind
 		}
+		first = firstRestored(head.NextGroup, ctl.Clock.Now())
 	}
 	if err := ctl.clearLingering(ctx, c, head, o); err != nil {
 		return none, err
@@ -234,7 +236,7 @@ func (ctl *Restores) wouldLackHistory(name, typeName string) bool {
 // Only a restore of all groups brings an operator's setting.
 func (ctl *Restores) restoreHistory(ctx context.Context, head *backup.Head, typeName string, all bool) error {
 	h, has := head.Histories[typeName]
-	if !has || ctl.groups.types[typeName] == nil || !ctl.Versions.AllNewerThanRelease4() {
+	if !has || ctl.groups.types[typeName] == nil || !ctl.Versions.FleetHas(feature.History) {
 		return nil
 	}
 	c, err := ctl.Router.HistoryCatalog(ctx)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/fleet/view"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -20,7 +21,7 @@ import (
 // holdRestore records that a restore has begun, and returns the records.
 func (ctl *Restores) holdRestore(ctx context.Context, c *catalog.Machine, backup string, o view.RestoreOptions) ([]catalog.Restore, error) {
 	this := catalog.Restore{Backup: backup, Names: slices.Sorted(slices.Values(o.Names)), Prefix: o.Prefix, Type: o.Type, Paused: o.PauseEffects}
-	this.Enforced = ctl.Versions.AllNewerThanRelease4()
+	this.Enforced = ctl.Versions.FleetHas(feature.EnforcedRestores)
 	if o.As != "" {
 		this.Names, this.Prefix = []string{o.As}, ""
 	}

@@ -81,9 +81,7 @@ func (ctl *States) ReceiveState(from ident.NodeID, header []byte, state io.Reade
 	if err := rpc.DecodeBody(header[stateHeader:], &head); err != nil {
 		return err
 	}
-	if head.Boot != 0 { // release 4 does not say it
-		ctl.cuts.Heard(from, head.Boot)
-	}
+	ctl.cuts.Heard(from, head.Boot)
 	return ctl.useState(from, head, state)
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -87,7 +88,7 @@ func (r *Reconciler) fitsBatch(g *catalog.Group) bool {
 // joinsBatches reports whether nothing speaks against a batch with a node. The program never sees the state on its way, so the node must run the same
 // build as this one.
 func (r *Reconciler) joinsBatches(node ident.NodeID) bool {
-	return r.Versions.AllNewerThanRelease4() && !r.snapshotsFixed.Load() && r.Versions.RunsOwnBuild(node) &&
+	return r.Versions.FleetHas(feature.BatchedMoves) && !r.snapshotsFixed.Load() && r.Versions.RunsOwnBuild(node) &&
 		r.Peers.Hears(node) && !r.Health.IsGone(node) && !r.Health.Slow(node) && !r.Health.DiskFull(node)
 }
 

@@ -50,7 +50,7 @@ type Leader struct {
 	Refused error
 	// Rejected is likewise the last ErrDuplicate or ErrLimit of a change.
 	Rejected error
-	// NamesStreams says that no node runs release 4, which knows a batch only by the name of its consumer, and has no salts.
+	// NamesStreams says that the group has left the rules of release 4, which knows a batch only by the name of its consumer, and has no salts.
 	NamesStreams bool
 	Keys         *KeyChecks // may be nil if there are no rows
 	KeepsHistory bool

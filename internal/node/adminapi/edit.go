@@ -6,7 +6,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/dataedit"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 var _ relation.Sink = (*Node)(nil)
@@ -17,9 +16,6 @@ func (n *Node) Edit(ctx context.Context, e relation.Edit) ([]relation.Outcome, e
 		t, r := n.GroupTypes[e.Table.Type], n.Router()
 		if t == nil {
 			return nil, n.unknownType(e.Table.Type)
-		}
-		if !e.DryRun && r.Versions.KnowsRelease4Node() {
-			return nil, httpapi.NewError(httpapi.KindRefused, "see fleetctl node ls", rsm.ErrEditTooEarly)
 		}
 		editor := dataedit.Editor{Caller: n.Caller, Type: t, Token: httpapi.TokenOf(ctx), Each: r.Exec.Each, Compare: n.Scanner().Compare}
 		return editor.Edit(ctx, e)

@@ -19,7 +19,6 @@ type Sources struct {
 	Reports      *engine.Reports
 	Health       *engine.Health
 	Clock        *engine.Clock
-	Versions     *engine.Versions
 	Effects      *effects.Runner
 	Wal          *wal.Log
 	Courier      *coordinator.Courier

@@ -45,11 +45,7 @@ func (o *Outcomes) Count(name string, began time.Time, err error) {
 	case !own && IsMistake(err), len(name) > catalog.MaxName, errors.Is(err, rpc.ErrClosed):
 	case errors.Is(err, context.Canceled) && scheduler.Since(o.Exec, began) < gaveUpAfter:
 	default:
-		cause := CauseOf(err)
-		if cause == failurerate.Overload && !o.Metrics.Versions.AllNewerThanRelease4() {
-			cause = overloadOfRelease4(err)
-		}
-		o.countFailure(name, 1, cause, err)
+		o.countFailure(name, 1, CauseOf(err), err)
 	}
 }
 
@@ -154,23 +150,6 @@ func CauseOf(err error) failurerate.Cause {
 		}
 	}
 	return failurerate.Other
-}
-
-// overloadOfRelease4 tells the kinds of ErrOverloaded apart while a node runs release 4. Until then, nodes send each other only their text.
-func overloadOfRelease4(err error) failurerate.Cause {
-	remote, ok := errors.AsType[*rpc.RemoteError](err)
-	if !ok {
-		return failurerate.Overload
-	}
-	switch text := remote.Error(); {
-	case strings.Contains(text, "free some space"):
-		return failurerate.Disk
-	case strings.Contains(text, "has no memory to load it"):
-		return failurerate.Memory
-	case strings.Contains(text, "transactions have held it"), strings.Contains(text, "decision of a transaction"):
-		return failurerate.Transaction
-	}
-	return failurerate.Overload
 }
 
 // mistakes are the errors with which a healthy fleet answers a wrong call.

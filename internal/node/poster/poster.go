@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
@@ -51,7 +52,7 @@ func (p *Poster) WithTimeout(ctx context.Context, d time.Duration) (context.Cont
 
 // InFlight implements coordinator.DirectPoster.
 func (p *Poster) InFlight() *coordinator.InFlight {
-	if p.isReady() && p.Router.Versions.AllNewerThanRelease4() {
+	if p.isReady() && p.Router.Versions.FleetHas(feature.DirectTransactions) {
 		return &p.inFlight
 	}
 	return nil

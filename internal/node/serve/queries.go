@@ -92,7 +92,7 @@ func (q *routedQueries) ask(ctx context.Context, g ident.GroupID, ticket cancell
 	j := &queryJob{group: g, query: query, caller: q.gaveUp.Caller(ctx, ticket), reply: reply}
 	q.server.Calls.Grant(g, func(grant engine.ReadGrant, err error) {
 		if err != nil {
-			j.reply(q.server.answer(nil, err))
+			j.reply(answer(nil, err))
 			return
 		}
 		j.grant = grant
@@ -120,5 +120,5 @@ func (q *routedQueries) answer(j *queryJob, substitute engine.Substitute) {
 		})
 		return
 	}
-	j.reply(s.answer(body, err))
+	j.reply(answer(body, err))
 }

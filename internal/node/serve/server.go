@@ -44,7 +44,6 @@ type Parts struct {
 	Reports    *engine.Reports
 	Health     *engine.Health
 	Clock      *engine.Clock
-	Versions   *engine.Versions
 	Catalog    *catalog.Local
 	Router     *router.Router
 	Members    *replicastatus.Members
@@ -119,14 +118,14 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 		if err != nil {
 			return err
 		}
-		s.Router.ProposeHere(g, c, caller, func(result []byte, err error) { reply(s.answer(result, err)) })
+		s.Router.ProposeHere(g, c, caller, func(result []byte, err error) { reply(answer(result, err)) })
 	case rpc.OpRegister:
 		g, _, err := rpc.DecodeGroup(b)
 		if err != nil {
 			return err
 		}
 		s.Calls.Register(g, func(session uint64, err error) {
-			reply(s.answer(binary.LittleEndian.AppendUint64(nil, session), err))
+			reply(answer(binary.LittleEndian.AppendUint64(nil, session), err))
 		})
 	case rpc.OpCancelQuery:
 		ticket, err := rpc.DecodeCancelQuery(b)
@@ -148,7 +147,7 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 			return err
 		}
 		s.Calls.Watch(g, query, known, func(a watch.Answer, err error) {
-			reply(s.answer(rpc.EncodeWatched(a), err))
+			reply(answer(rpc.EncodeWatched(a), err))
 		})
 	case rpc.OpReadIndex:
 		g, confirms, err := rpc.DecodeGroup(b)
@@ -162,7 +161,7 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 			ask = s.Calls.Confirm
 		}
 		ask(g, func(grant engine.ReadGrant, err error) {
-			reply(s.answer(binary.LittleEndian.AppendUint64(nil, grant.Index), err))
+			reply(answer(binary.LittleEndian.AppendUint64(nil, grant.Index), err))
 		})
 	case rpc.OpRelay:
 		s.Router.Relay(b, reply)
@@ -172,15 +171,12 @@ func (s *Server) dispatch(from ident.NodeID, b []byte, reply func([]byte)) error
 	return nil
 }
 
-// answer returns the answer with a body or, if err is not nil, with a code for err that all nodes know.
-func (s *Server) answer(body []byte, err error) []byte {
-	switch {
-	case err == nil:
-		return rpc.AnswerBody(body)
-	case s.Versions.AllNewerThanRelease4():
-		return rpc.ExactAnswerFor(err)
+// answer returns the answer with a body or, if err is not nil, with a code for err.
+func answer(body []byte, err error) []byte {
+	if err != nil {
+		return rpc.AnswerFor(err)
 	}
-	return rpc.AnswerFor(err)
+	return rpc.AnswerBody(body)
 }
 
 // serve runs f in a goroutine, and replies with its result.
@@ -188,7 +184,7 @@ func (s *Server) serve(reply func([]byte), timeout time.Duration, f func(context
 	if s.Exec.Context().Err() != nil || !s.Exec.Background(func(ctx context.Context) {
 		ctx, cancel := s.Exec.WithTimeout(ctx, timeout)
 		defer cancel()
-		reply(s.answer(f(ctx)))
+		reply(answer(f(ctx)))
 	}) {
 		reply(rpc.AnswerFor(engine.ErrStopped))
 	}

@@ -78,15 +78,6 @@ func (h *Versions) KnowsImplicitSessions() bool {
 	return catalog != nil && feature.ImplicitSessions.In(catalog.applier.Rules()) && (h.clock.agreed.Certain() || catalog.info.Load().OnlyVoter)
 }
 
-// AllNewerThanRelease4 reports whether all nodes run a release after 4, and so can read a Proposal.Timeout or a Proposal.Owner, for example.
-func (h *Versions) AllNewerThanRelease4() bool { return h.FleetHas(feature.History) }
-
-// KnowsRelease4Node reports whether a node has said that it runs release 4 or an older one. While a node has not been heard yet, both this
-// and AllNewerThanRelease4 can be false.
-func (h *Versions) KnowsRelease4Node() bool {
-	return !h.AllNewerThanRelease4() && h.knowsNodeWithout(feature.History)
-}
-
 // FleetHas reports whether the catalog's rules have a feature, which means that all nodes know it. It is false if the catalog has no member here.
 func (h *Versions) FleetHas(f feature.Feature) bool { return f.In(h.fleetRules()) }
 

@@ -8,20 +8,21 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
 
-// Nodes of releases 2 and 3 are refused. Their handshake and their gossip are those of release 4, so only a heartbeat gives them away. From
-// then on the wire has no connection to that process, and it counts as down although gossip hears it. An old node sends heartbeats only to
-// nodes that it knows, so nodes share the list of refused nodes, see bootstrap.ShareRefusals.
+// Nodes of releases 2 to 4 are refused, see feature.Accepts. Their handshake and their gossip are those of release 5, so only a heartbeat gives
+// them away. From then on the wire has no connection to that process, and it counts as down although gossip hears it. An old node sends
+// heartbeats only to nodes that it knows, so nodes share the list of refused nodes, see bootstrap.ShareRefusals.
 //
 // What it sends before its first heartbeat is served. That is safe, because the rules of groups rise only when the heartbeats of all nodes
-// allow it, and until then this node writes nothing that the old release cannot read. A request that the old node does not know just fails.
+// allow it, and until then this node stores nothing that the old release cannot read. A request that the old node cannot read just fails.
 
 // TooOldRemedy says what to do about a TooOld.
 const TooOldRemedy = "if most nodes are upgraded, upgrade the rest; otherwise restart the upgraded nodes with the old program, and run no recovery; " +
-	"then upgrade the fleet to release 4 first, or stop all nodes and start them with the new program"
+	"then upgrade the fleet to release 5 first, one release at a time, or stop all nodes and start them with the new program"
 
 // TooOld describes a process that is refused because of its release.
 type TooOld struct {
@@ -34,7 +35,7 @@ type TooOld struct {
 
 // Reason says why the process is refused.
 func (o *TooOld) Reason() string {
-	return fmt.Sprintf("node %s runs release %d, and upgraded nodes work only with release 4 or later", o.Name, o.Release)
+	return fmt.Sprintf("node %s runs release %d, and upgraded nodes work only with release 5 or later", o.Name, o.Release)
 }
 
 func (o *TooOld) Error() string { return o.Reason() + ": " + TooOldRemedy }
@@ -49,11 +50,11 @@ type refusals map[process]*TooOld
 
 // Inspect implements wire.Gate.
 func (p *Peers) Inspect(node ident.NodeID, boot uint64, name string, heartbeat []byte) error {
-	release := liveness.OldRelease(heartbeat)
-	if release == 0 {
+	beat, whole := liveness.ReadHeartbeat(heartbeat)
+	if !whole || feature.Accepts(beat.Rules) {
 		return nil
 	}
-	old := TooOld{Node: node, Boot: boot, Name: cmp.Or(name, node.String()), Release: release}
+	old := TooOld{Node: node, Boot: boot, Name: cmp.Or(name, node.String()), Release: int(beat.Rules)}
 	p.Refuse(old)
 	return &old
 }

@@ -163,7 +163,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 					continue // the leader did not answer while the session was registered: find another route
 				}
 				c.tries++
-				c.limitWait(route, &o)
+				c.limitWait(&o)
 				a := c.router.sendCommand(ctx, route, &c.command, c.span, c.backoff.attemptDeadline(c.deadline))
 				if err = c.settle(route, &a); err == nil {
 					return rsm.DecodeResult(a.result)
@@ -223,9 +223,9 @@ func (c *commandCall) fallsBack(err error) bool {
 
 // limitWait tells the leader for how long the caller waits, so that it proposes nothing after that. The fleet's own requests have no limit:
 // a decision or a message is of use however late it comes.
-func (c *commandCall) limitWait(route cache.Route, o *calloption.Options) {
+func (c *commandCall) limitWait(o *calloption.Options) {
 	c.command.Timeout = 0
-	if !o.Request && (route.Leader == c.router.ID || c.router.Versions.AllNewerThanRelease4()) {
+	if !o.Request {
 		c.command.Timeout = max(c.deadline.Sub(c.backoff.now()), 1)
 	}
 }

@@ -26,9 +26,9 @@ type forwardedQuery struct {
 	router   *Router
 	route    cache.Route
 	caller   *cancellation.Caller // nil unless it is a client
-	ticket   cancellation.Ticket  // zero while a node runs release 4
-	deadline time.Time            // of the attempt, without further proof
-	end      time.Time            // of the call
+	ticket   cancellation.Ticket
+	deadline time.Time // of the attempt, without further proof
+	end      time.Time // of the call
 }
 
 // forwardQuery sends a query to the leader of a route, if necessary through a third node, and waits for its answer.
@@ -37,9 +37,7 @@ func (r *Router) forwardQuery(ctx context.Context, route cache.Route, query []by
 	if q.caller != nil {
 		ctx, q.end = q.caller, end.Add(q.caller.Overtime)
 	}
-	if r.Versions.AllNewerThanRelease4() {
-		q.ticket = cancellation.Ticket{Sender: uint64(r.ID), Number: r.tickets.Add(1)}
-	}
+	q.ticket = cancellation.Ticket{Sender: uint64(r.ID), Number: r.tickets.Add(1)}
 	request := rpc.AppendTraced(make([]byte, 0, rpc.TracedHead+rpc.QueryHead+len(query)), span)
 	request = rpc.AppendQuery(request, route.Group, q.ticket, query)
 	a := q.ask(ctx, route.Leader, request)
@@ -98,9 +96,6 @@ func (q *forwardedQuery) await(ctx context.Context, w *waiter) error {
 
 // cancel tells the leader that nobody waits for the answer. It uses the query's route, so it cannot arrive first.
 func (q *forwardedQuery) cancel(node ident.NodeID) {
-	if q.ticket == (cancellation.Ticket{}) {
-		return
-	}
 	request := rpc.AppendCancelQuery(nil, q.ticket)
 	if node != q.route.Leader {
 		request = appendRelay(q.route.Leader, request)

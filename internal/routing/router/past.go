@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
@@ -27,17 +28,11 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 	if err := r.CheckPast(at); err != nil {
 		return nil, err
 	}
-	if r.Versions.KnowsRelease4Node() { // a state machine there could answer with its present state
-		return nil, rsm.ErrHistoryTooEarly
-	}
 	ctx, cancel := scheduler.WithDeadline(ctx, r.Exec, deadline)
 	defer cancel()
 	o.OnDemand = nil
 	for round, confirmed := 0, false; ; round++ {
 		result, err := r.tryQuery(ctx, deadline, name, typedef.AsOf(query, at), o, span, tries)
-		if errors.Is(err, group.ErrUnknownOperation) && r.Versions.KnowsRelease4Node() {
-			return nil, rsm.ErrHistoryTooEarly
-		}
 		if errors.Is(err, history.ErrUnsettled) {
 			if err = r.Settle(ctx, name, 0, at); err == nil {
 				err = r.Backoff(ctx, round, nil) // a follower must hear of it, or a transaction has come in between
@@ -135,9 +130,7 @@ type PastReply struct {
 // LostAt is catalog.Machine.LostAt, from any node. Afterwards, no new group can have a change at or before the time.
 func (r *Router) LostAt(ctx context.Context, typeName string, at int64) ([]string, error) {
 	reply, err := rpc.Decoded[PastReply](r.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpPast, PastRequest{typeName, at}), true, rpc.ServeTimeout))
-	if rpc.IsUnknownOperation(err) {
-		err = rsm.ErrHistoryTooEarly
-	} else if reply.Unknown != nil {
+	if reply.Unknown != nil {
 		_, err = rsm.DecodeResult(reply.Unknown)
 	}
 	return reply.Lost, err
@@ -178,16 +171,19 @@ func (r *Router) lostHere(ctx context.Context, q PastRequest) ([]string, error) 
 	}
 }
 
+// ErrVersionBehind is the error of a request that needs a newer cluster version. It is retryable, because a fleet raises its version within
+// seconds of its first start, of an upgrade from a full stop, and of a recovery of its catalog.
+var ErrVersionBehind = fmt.Errorf("the fleet has not raised its cluster version yet: try again, and if this lasts, finish the upgrade "+
+	"by starting every node with the new program, or by forgetting it: %w", rpc.ErrNobodyToAsk)
+
 // HistoryCatalog is CurrentCatalog for those who need its histories. A new fleet may not have heard yet which types have one.
 func (r *Router) HistoryCatalog(ctx context.Context) (*catalog.Machine, error) {
 	c, err := r.CurrentCatalog(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case r.Versions.KnowsRelease4Node():
-		return nil, rsm.ErrHistoryTooEarly
-	case !r.Versions.AllNewerThanRelease4():
-		return nil, fmt.Errorf("not all nodes have said yet that they know history: %w", rpc.ErrNobodyToAsk)
+	}
+	if !r.Versions.FleetHas(feature.History) {
+		return nil, ErrVersionBehind
 	}
 	return c, r.DeclareHistories(ctx, c, false)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -105,7 +106,7 @@ func (r *Router) ownerOf(id group.CommandID) uint32 {
 // sendsOwners reports whether all nodes can read a command with an owner.
 func (r *Router) sendsOwners() bool {
 	owner := &r.sessions.owner
-	if owner.Load() == 0 && r.Versions.AllNewerThanRelease4() {
+	if owner.Load() == 0 && r.Versions.FleetHas(feature.SessionOwners) {
 		owner.CompareAndSwap(0, max(uint32(r.Rand(1<<16))<<16|uint32(r.Rand(1<<16)), 1))
 	}
 	return owner.Load() != 0

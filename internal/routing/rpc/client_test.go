@@ -27,15 +27,12 @@ func TestATimeoutWithinARequestCanBeRetried(t *testing.T) {
 	}
 }
 
-func TestOnlyNewerNodesAreToldTheKindOfAnOverload(t *testing.T) {
+func TestOtherNodesAreToldTheKindOfAnOverload(t *testing.T) {
 	full := retryable.Errorf(retryable.ErrDiskFull, "free some space")
-	if _, err := ReadAnswer(1, "", AnswerFor(full)); errors.Unwrap(err) != group.ErrOverloaded {
-		t.Errorf("release 4 gets the code of %v", errors.Unwrap(err))
+	if _, err := ReadAnswer(1, "", AnswerFor(full)); !errors.Is(err, retryable.ErrDiskFull) || err.Error() != "free some space" {
+		t.Errorf("the other node gets %v", err)
 	}
-	if _, err := ReadAnswer(1, "", ExactAnswerFor(full)); !errors.Is(err, retryable.ErrDiskFull) || err.Error() != "free some space" {
-		t.Errorf("a newer node gets %v", err)
-	}
-	if remoteErrors[release4Errors-1] != rsm.ErrDormant {
-		t.Error("the codes of release 4 have changed")
+	if remoteErrors[28] != rsm.ErrDormant || remoteErrors[32] != group.ErrNoHistory {
+		t.Error("the codes of release 5 have changed")
 	}
 }

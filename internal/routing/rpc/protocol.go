@@ -130,7 +130,7 @@ func AppendCommand(dst []byte, g ident.GroupID, c *engine.Proposal) []byte {
 		op = OpRequest
 	}
 	dst = append(dst, byte(op))
-	millis := uint64(0) // rounded up: a command must not be dropped while its caller waits. Release 4 accepts only 0
+	millis := uint64(0) // rounded up: a command must not be dropped while its caller waits
 	if c.Timeout > 0 && c.Timeout <= math.MaxUint32*time.Millisecond {
 		millis = uint64((c.Timeout + time.Millisecond - 1) / time.Millisecond)
 	}
@@ -271,19 +271,11 @@ var remoteErrors = [...]error{
 	retryable.ErrDiskFull, retryable.ErrMemoryShort, retryable.ErrLocked, group.ErrNoHistory,
 }
 
-// release4Errors is how many of remoteErrors release 4 knows.
-const release4Errors = 29
-
 // AnswerBody makes the answer of a request that succeeded.
 func AnswerBody(b []byte) []byte { return append([]byte{byte(answerOK)}, b...) }
 
-// AnswerFor makes the answer of a request that failed, for a node of any release.
-func AnswerFor(err error) []byte { return answerFor(err, remoteErrors[:release4Errors]) }
-
-// ExactAnswerFor is AnswerFor for a node that is newer than release 4. It also tells the kinds of group.ErrOverloaded apart.
-func ExactAnswerFor(err error) []byte { return answerFor(err, remoteErrors[:]) }
-
-func answerFor(err error, known []error) []byte {
+// AnswerFor makes the answer of a request that failed.
+func AnswerFor(err error) []byte {
 	// If err is the result of a call that this node made for the request, its cause describes that call and not the
 	// request. A leader that it names may lead another group. And if that call may have been carried out, the error
 	// must not look retriable.
@@ -296,10 +288,13 @@ func answerFor(err error, known []error) []byte {
 		return binary.LittleEndian.AppendUint64(b, nl.Term)
 	}
 	code := 0
-	for i, e := range known {
-		if e != nil && errors.Is(err, e) && (!called || call.Outcome != group.Unknown) && (code == 0 || errors.Is(e, remoteErrors[code])) {
+	for i, e := range remoteErrors {
+		if errors.Is(err, e) && (code == 0 || errors.Is(e, remoteErrors[code])) {
 			code = i
 		}
+	}
+	if called && call.Outcome == group.Unknown {
+		code = 0
 	}
 	return append([]byte{byte(answerError), byte(code)}, err.Error()...)
 }

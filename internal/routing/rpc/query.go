@@ -12,15 +12,13 @@ const ticketBytes = 16
 // QueryHead is the most that AppendQuery adds to a query.
 const QueryHead = GroupHead + ticketBytes
 
-// AppendQuery appends an OpTicketQuery request, or an OpQuery request if the ticket is zero.
+// AppendQuery appends an OpTicketQuery request.
 func AppendQuery(dst []byte, g ident.GroupID, t cancellation.Ticket, query []byte) []byte {
-	if t == (cancellation.Ticket{}) {
-		return AppendGroup(dst, OpQuery, g, query)
-	}
 	return append(appendTicket(AppendGroup(dst, OpTicketQuery, g, nil), t), query...)
 }
 
-// DecodeQuery reads what AppendQuery wrote. The query aliases b.
+// DecodeQuery reads what AppendQuery wrote, or an OpQuery, which release 5 sends until it knows the cluster version. The
+// query aliases b.
 func DecodeQuery(b []byte) (g ident.GroupID, t cancellation.Ticket, query []byte, err error) {
 	if g, query, err = DecodeGroup(b); err != nil || Operation(b[0]) == OpQuery {
 		return g, t, query, err
@@ -54,7 +52,7 @@ func ticketIn(b []byte) cancellation.Ticket {
 
 const probeByte = 2
 
-// AppendProbe appends an OpReadIndex request for engine.Calls.Probe. Release 4 takes it for one of AppendConfirm.
+// AppendProbe appends an OpReadIndex request for engine.Calls.Probe.
 func AppendProbe(dst []byte, g ident.GroupID) []byte {
 	return AppendGroup(dst, OpReadIndex, g, []byte{probeByte})
 }

@@ -1,18 +1,23 @@
 package harness
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/daemon/localfleet"
 	"github.com/raftfleet/raftfleet/internal/testing/integration"
 	"github.com/raftfleet/raftfleet/internal/testing/releases"
 )
 
 // A fleet under load is upgraded node by node from the real program of the last release to today's. Before the last node is upgraded,
-// one goes back. Nodes of releases 2 and 3 are refused, so their fleets are upgraded while they are stopped. Every acknowledged command is
+// one goes back. Nodes of releases 2 to 4 are refused, so their fleets are upgraded while they are stopped. Every acknowledged command is
 // applied once. fleetd has no type with tables, so examples/chat has such a test too.
 func TestUpgradeFromEachRelease(t *testing.T) {
 	t.Parallel()
@@ -41,27 +46,8 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 				must(t, n.Restart(ctx))
 				settle()
 			}
-			if r.Name <= "release3" {
-				first := nodes[0]
-				must(t, first.Stop(ctx))
-				first.Binary = today
-				must(t, first.Start())
-				for want := "runs release " + strings.TrimPrefix(r.Name, "release"); !strings.Contains(localfleet.LastLines(first.Log, 1000), want); {
-					if localfleet.Sleep(ctx, 100*time.Millisecond); ctx.Err() != nil {
-						t.Fatalf("the log of the upgraded node does not say that another one %s", want)
-					}
-				}
-				first.Kill()
-				first.Binary = old // on a folder that today's program has opened
-				must(t, first.Restart(ctx))
-				settle()
-
-				f.KillAll()
-				for _, n := range nodes {
-					n.Binary = today
-				}
-				must(t, f.StartAll(ctx))
-				settle()
+			if i < len(all)-1 {
+				upgradeWhileStopped(t, ctx, f, "runs release "+strings.TrimPrefix(r.Name, "release"), settle)
 				finish(t, ctx, l)
 				return
 			}
@@ -92,4 +78,60 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 			}
 		})
 	}
+}
+
+// upgradeWhileStopped upgrades a fleet whose release today's program refuses, with the given reason. On the way it makes both possible mistakes.
+func upgradeWhileStopped(t *testing.T, ctx context.Context, f *localfleet.Fleet, reason string, settle func()) {
+	nodes := f.Nodes()
+	first, last, old, today := nodes[0], nodes[len(nodes)-1], nodes[0].Binary, Binary(t)
+	awaitRefusalInLog := func(n *localfleet.Node) {
+		t.Helper()
+		for !strings.Contains(localfleet.LastLines(n.Log, 1000), reason) {
+			if localfleet.Sleep(ctx, 100*time.Millisecond); ctx.Err() != nil {
+				t.Fatalf("the log of %s does not say that a node %s", n.Name, reason)
+			}
+		}
+	}
+
+	// One node is upgraded while the others run, and goes back.
+	must(t, first.Stop(ctx))
+	first.Binary = today
+	must(t, first.Start())
+	awaitRefusalInLog(first)
+	first.Kill()
+	first.Binary = old // on a folder that today's program has opened
+	must(t, first.Restart(ctx))
+	settle()
+
+	// The fleet is upgraded from a full stop, but one member comes back with the old program.
+	f.KillAll()
+	upgraded := nodes[:len(nodes)-1]
+	for _, n := range upgraded {
+		n.Binary = today
+		must(t, n.Start())
+	}
+	for _, n := range upgraded {
+		must(t, n.AwaitActive(ctx))
+	}
+	must(t, last.Start())
+	await(t, ctx, f, "the old member to be refused", func(s view.Status) error {
+		for _, p := range s.Problems {
+			if p.Kind == "releases_differ" && p.Thing == last.Name && strings.Contains(p.Reason, reason) {
+				t.Logf("%s: %s", p.Reason, p.Remedy)
+				return nil
+			}
+		}
+		return errors.New("no problem names it")
+	})
+
+	last.Kill()
+	last.Binary = today
+	must(t, last.Restart(ctx))
+	await(t, ctx, f, "the cluster version to rise", func(s view.Status) error {
+		if s.ClusterVersion != feature.Newest {
+			return fmt.Errorf("it is %d", s.ClusterVersion)
+		}
+		return nil
+	})
+	settle()
 }

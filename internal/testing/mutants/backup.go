@@ -31,7 +31,7 @@ var backupMutants = append([]Mutant{
 	{
 		Name: "group-is-added-during-a-restore", Hazard: 63, File: "internal/cluster/control/group_add.go", Level: ByFleets,
 		Old: "r.Type); err != nil && r.Recovered == \"\" {", New: "r.Type); err != nil && false {",
-		With:     &Patch{"internal/cluster/control/restore_hold.go", Change{"this.Enforced = ctl.Versions.AllNewerThanRelease4()", "this.Enforced = false"}},
+		With:     &Patch{"internal/cluster/control/restore_hold.go", Change{"this.Enforced = ctl.Versions.FleetHas(feature.EnforcedRestores)", "this.Enforced = false && feature.EnforcedRestores.In(0)"}},
 		CaughtBy: restoredFleets,
 	},
 	{
@@ -53,7 +53,7 @@ var backupMutants = append([]Mutant{
 	},
 	{
 		Name: "backup-overlooks-a-hidden-process", Hazard: 63, File: "internal/cluster/control/backup_witness.go", Level: ByTest,
-		Old: "now := heard[node] ||", New: "now := false ||",
+		Old: "if heard[node] ||", New: "if false ||",
 		Why:      "a simulated backup is over before a node can start and crash again",
 		CaughtBy: "./internal/cluster/control -run ^TestHazard63_ABackupIsConfirmed",
 	},

@@ -28,8 +28,8 @@ var batchMutants = []Mutant{
 		CaughtBy: "./internal/testing/sim -run ^TestHazard305_ABatchKeeps",
 	},
 	{
-		Name: "batches-ignore-release-4", Hazard: 306, File: "internal/cluster/reconcile/batch_queue.go", Level: ByTest,
-		Old: "r.Versions.AllNewerThanRelease4()", New: "true",
+		Name: "batches-ignore-the-cluster-version", Hazard: 306, File: "internal/cluster/reconcile/batch_queue.go", Level: ByTest,
+		Old: "FleetHas(feature.BatchedMoves)", New: "FleetHas(feature.Checksums)",
 		Why:      "all nodes of the seeds run the same release",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard306_",
 	},

@@ -10,7 +10,7 @@ var operatorMutants = []Mutant{
 	{
 		Name: "old-release-is-accepted", Hazard: 291, File: "internal/routing/peers/refused.go", Level: ByTest,
 		Why: "the simulator has its own wire, and no node of an old release",
-		Old: "if release == 0 {", New: "if release != 2 {",
+		Old: "feature.Accepts(beat.Rules) {", New: "feature.Accepts(beat.Rules+1) {",
 		CaughtBy: "./fleet -run ^TestHazard291_",
 	},
 	{

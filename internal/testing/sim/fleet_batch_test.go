@@ -146,7 +146,7 @@ func TestHazard306_TheWorkOfAMove(t *testing.T) {
 			t.Errorf("about %d moves took %+v", moves, work)
 		}
 	})
-	t.Run("a node of release 4 keeps all moves ordinary", func(t *testing.T) {
+	t.Run("the cluster version of release 4 keeps all moves ordinary", func(t *testing.T) {
 		if work := newIdle(t, 100, 1).empty(false); work.requests > 0 || work.loads == 0 {
 			t.Errorf("about %d moves took %+v", moves, work)
 		}

@@ -6,7 +6,7 @@ import "encoding/binary"
 //
 //	clock(8) synced(8) full(1) rules(1) [cut(8) [vitals [short(1)]]]
 //
-// Release 2 sends no cut, and release 3 no vitals, see OldRelease.
+// Release 2 sends no cut, and release 3 no vitals.
 type Heartbeat struct {
 	Clock        int64  // ns since 1970
 	Synced       uint64 // how far the node's log is synced
@@ -51,15 +51,6 @@ func ReadHeartbeat(b []byte) (h Heartbeat, whole bool) {
 		h.Unheard = b[shortAt]&8 != 0
 	}
 	return h, true
-}
-
-// OldRelease returns 2 or 3 for a heartbeat of that release, and otherwise 0. The rules of these releases have the same numbers. A test's node
-// that only pretends to know older rules sends vitals, and so does not count.
-func OldRelease(heartbeat []byte) int {
-	if h, whole := ReadHeartbeat(heartbeat); whole && !h.hasVitals && h.Rules < 4 {
-		return int(h.Rules)
-	}
-	return 0
 }
 
 func bit(set bool) byte {
