@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // A model follows a run. It keeps all worlds that explain what was observed so far. If none is left, the product is wrong.
@@ -48,17 +50,9 @@ const mostWorlds = 5000
 
 var errUndecided = errors.New("too many worlds explain the run")
 
-// A Violation says what the model cannot explain.
-type Violation struct {
-	Kind   string // the same for like violations
-	Detail string
-}
-
-func (v *Violation) Error() string { return v.Kind + ": " + v.Detail }
-
 func (m *model) violate(kind, format string, args ...any) {
 	if m.err == nil {
-		m.err = &Violation{kind, fmt.Sprintf(format, args...)}
+		m.err = driver.Violationf(kind, format, args...)
 	}
 }
 

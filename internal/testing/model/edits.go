@@ -259,23 +259,20 @@ func (m *model) scannedContents(n Name, got *scanned) (best *contents) {
 	return best
 }
 
-// countEdit adds an edit that has returned to Report.Edits.
+// countEdit counts an edit that has returned by its outcome, and one that has succeeded by its kind and circumstances.
 func (r *runner) countEdit(c *Call, outcome Outcome) {
 	if !c.edits() {
 		return
 	}
 	m, s := &r.model, c.Parts[0].Script
-	if r.report.Edits == nil {
-		r.report.Edits = make(map[string]int)
-	}
-	r.report.Edits[class(string(outcome))]++
+	r.report.Counts[class(string(outcome))]++
 	for what, holds := range map[string]bool{
 		string(s.Edit.Mode): true, "of a state": s.Edit.Rows == nil, "with a version": s.Edit.Expect != nil, "repeated": r.began[s.ID] > 1,
 		"after a fault": m.shaken, "with an old build": m.upgraded < Nodes, "after a restore": r.restored, "on full disks": r.doing == FillDisks,
 		"after an end": slices.ContainsFunc(m.worlds, func(w *world) bool { return w.groups[c.first()].ended }),
 	} {
 		if holds && class(string(outcome)) == "ok" {
-			r.report.Edits[what]++
+			r.report.Counts[what]++
 		}
 	}
 }

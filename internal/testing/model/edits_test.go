@@ -26,11 +26,11 @@ func TestTheModelReachesEdits(t *testing.T) {
 			t.Fatal(err)
 		}
 		for s := uint64(0); len(c.missing) > 0; s++ {
-			f := model.Try(c.target.WithTables(), s, features)
+			f := model.New(c.target.WithTables(), features).Try(s)
 			if f.Violation != nil || s == 50 {
 				t.Fatalf("no edit was %q: %v", c.missing, f)
 			}
-			c.missing = slices.DeleteFunc(c.missing, func(what string) bool { return f.Edits[what] > 0 || counts[what] > 0 })
+			c.missing = slices.DeleteFunc(c.missing, func(what string) bool { return f.Counts[what] > 0 || counts[what] > 0 })
 		}
 	}
 }

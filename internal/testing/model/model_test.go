@@ -10,6 +10,9 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/testing/model"
+	"github.com/raftfleet/raftfleet/internal/testing/model/deploys"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/past"
 	"github.com/raftfleet/raftfleet/internal/testing/seed"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
 	"github.com/raftfleet/raftfleet/internal/testing/tuning"
@@ -23,33 +26,25 @@ var found = map[string][]uint64{
 
 var (
 	focus     model.Features
+	theme     = flag.String("theme", "", "give each case of deploys or history only this theme")
 	seedCount = flag.Uint64("seeds", 0, "run this many seeds, and do not shrink one that fails")
 )
 
 func init() { flag.Var(&focus, "features", "give each case just these features") }
 
-func runSeeds(t *testing.T, target model.Target, few, many uint64) {
+func search(t *testing.T, m driver.Runner, few, many uint64) {
 	t.Parallel()
-	var seeds []uint64
-	for i, first := uint64(0), seed.Of(t); i < cmp.Or(*seedCount, tuning.Runs(few, many)); i++ {
-		seeds = append(seeds, first+i)
+	s := driver.Search{First: seed.Of(t), Count: cmp.Or(*seedCount, tuning.Runs(few, many)), Pinned: found[m.String()]}
+	if *seedCount == 0 {
+		s.ShrinkRuns = 50
 	}
-	seeds, undecided := append(seeds, found[target.Name]...), uint64(0)
-	for _, s := range seeds {
-		f := model.Try(target, s, focus)
-		if f.Violation != nil {
-			if *seedCount == 0 {
-				f.Shrink(50)
-			}
-			t.Fatal(f)
-		}
-		if f.Undecided {
-			undecided++
-		}
+	if !s.Run(t.Context(), t.Output(), m) {
+		t.Fail()
 	}
-	if undecided > uint64(len(seeds))/4 {
-		t.Errorf("%d of %d cases had too many explanations, so they have checked little", undecided, len(seeds))
-	}
+}
+
+func runSeeds(t *testing.T, target model.Target, few, many uint64) {
+	search(t, model.New(target, focus), few, many)
 }
 
 func TestHazard234_Grouptest(t *testing.T) { runSeeds(t, model.Grouptest, 50, 200) }
@@ -60,6 +55,14 @@ func TestHazard234_HTTP(t *testing.T)      { runSeeds(t, model.HTTP, 2, 4) }
 func TestHazard234_GrouptestTables(t *testing.T) { runSeeds(t, model.Grouptest.WithTables(), 25, 200) }
 func TestHazard234_SimulatorTables(t *testing.T) { runSeeds(t, sim.Model(nil).WithTables(), 2, 8) }
 func TestHazard234_ClientTables(t *testing.T)    { runSeeds(t, model.Client.WithTables(), 1, 4) }
+
+func TestHazard234_Deploys(t *testing.T) {
+	search(t, deploys.New(sim.Deploys(nil), deploys.Theme(*theme)), 3, 24)
+}
+
+func TestHazard340_History(t *testing.T) {
+	search(t, past.New(sim.Past(nil), past.Theme(*theme)), 2, 24)
+}
 
 // keyless is a system whose commands lose their keys.
 type keyless struct{ model.System }
@@ -91,7 +94,7 @@ func TestTheModelReachesDirectTransactionsUnderFaults(t *testing.T) {
 	votes := int64(0)
 	target := sim.CountingModel(nil, func(counts map[string]int64) { votes += counts[sim.DirectVotes] })
 	for s := uint64(0); votes == 0; s++ {
-		if f := model.Try(target, s, features); f.Violation != nil || s == 20 {
+		if f := model.New(target, features).Try(s); f.Violation != nil || s == 20 {
 			t.Fatalf("after %d votes: %v", votes, f)
 		}
 	}
@@ -102,8 +105,8 @@ func TestAFailureShrinksToAFewCalls(t *testing.T) {
 		return model.Grouptest.Start(app, seed, func(s model.System) { use(keyless{s}) })
 	}}
 	for s := range uint64(20) {
-		if f := model.Try(broken, s, 0); f.Violation != nil {
-			if f.Shrink(1000); len(f.Case.Steps) > 3 || !strings.Contains(f.String(), "--level model --target keyless --seed") {
+		if f := model.New(broken, 0).Try(s); f.Violation != nil {
+			if f.Shrink(1000); len(f.Case.(*model.Case).Steps) > 3 || !strings.Contains(f.String(), "--level model --target keyless --seed") {
 				t.Errorf("two calls with one key show it, and the finding is %v", f)
 			}
 			return

@@ -1,13 +1,10 @@
 package model_test
 
 import (
-	"cmp"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/internal/testing/model/past"
-	"github.com/raftfleet/raftfleet/internal/testing/seed"
 	"github.com/raftfleet/raftfleet/internal/testing/sim"
-	"github.com/raftfleet/raftfleet/internal/testing/tuning"
 )
 
 type pastCase struct {
@@ -23,8 +20,8 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 		{"", 6}, {"", 49}, {"", 55}, {past.Segments, 4}, {past.Segments, 6}, {past.Large, 4}, {past.Backups, 8}, {past.Outages, 1},
 		{past.Canaries, 55}, {past.Canaries, 61}, {past.Rollbacks, 53}, {past.Rollbacks, 54}, {past.Births, 1}, {past.Windows, 1},
 	} {
-		f := past.Try(sim.Past(nil), c.seed, c.theme)
-		if f.Violation != nil || f.Undecided != "" {
+		f := past.New(sim.Past(nil), c.theme).Try(c.seed)
+		if !f.Passing() {
 			t.Fatal(f)
 		}
 		for what, n := range f.Counts {
@@ -67,35 +64,8 @@ func TestSeedsOfHistoryThatHaveFailed(t *testing.T) {
 		{"", 800672},            // likewise, so a read of the present time is refused
 		{past.Clocks, 910036},   // transactions that wait for frozen objects keep another one from freezing
 	} {
-		if f := past.Try(sim.Past(nil), c.seed, c.theme); f.Violation != nil || f.Undecided != "" {
+		if f := past.New(sim.Past(nil), c.theme).Try(c.seed); !f.Passing() {
 			t.Error(f)
 		}
-	}
-}
-
-func TestHazard340_History(t *testing.T) {
-	t.Parallel()
-	count, undecided, allowed := cmp.Or(*seedCount, tuning.Runs[uint64](2, 24)), uint64(0), make(past.Allowances)
-	calls := 0
-	for s, first := uint64(0), seed.Of(t); s < count; s++ {
-		f := past.Try(sim.Past(nil), first+s, past.Theme(*theme))
-		if f.Violation != nil {
-			if *seedCount == 0 {
-				f.Shrink(50)
-			}
-			t.Fatal(f)
-		}
-		calls += f.Calls
-		if allowed.Add(f.Allowed); f.Undecided != "" {
-			undecided++
-		}
-	}
-	lines, within := allowed.Report(calls)
-	t.Logf("the allowances of %d cases:\n%v", count, lines)
-	if !within {
-		t.Error("an allowance has exceeded its cap")
-	}
-	if undecided > count/4 {
-		t.Errorf("the model has given up %d of %d cases, so they have checked little", undecided, count)
 	}
 }

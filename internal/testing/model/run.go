@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // A Job is what a caller does through a port. If the caller's process dies, it ends with a panic that the target recovers.
@@ -55,36 +56,38 @@ type Target struct {
 	Start func(app *App, seed uint64, use func(System)) error
 }
 
-// A Report says how a case went.
-type Report struct {
-	Violation *Violation // nil if all was right
-	Undecided bool       // the model had too many worlds, and ended the run
-	Trace     []string
-	Calls     int
-	// ScansWithRows counts the scans that have shown rows of a table.
-	ScansWithRows int
-	Edits         map[string]int // by outcome, and those that have succeeded by their kind and circumstances
+// New returns the model that runs its cases in a target. If focus is not 0, they have just those features.
+func New(t Target, focus Features) driver.Model[*Case] {
+	return driver.Model[*Case]{
+		Name: t.Name, Repeat: driver.Fleetsim(t.Name) + when(focus != 0, " --features %v", focus),
+		Generate: func(seed uint64) *Case { return generate(seed, t.Features, focus) },
+		Run:      func(c *Case, seed uint64) driver.Result { return run(t, c, seed) },
+		Reduce:   reduce,
+	}
+}
 
+// A report says how one run of a case went.
+type report struct {
+	driver.Result
 	observed []string // all that must be the same in the plain form of the case
 }
 
 // run runs a case, and checks it.
-func run(t Target, c *Case, seed uint64) Report {
+func run(t Target, c *Case, seed uint64) driver.Result {
 	r := runOnce(t, c, seed)
-	if !c.Compared || r.Violation != nil || r.Undecided {
-		return r
+	if !c.Compared || !r.Passing() {
+		return r.Result
 	}
 	plain := runOnce(Grouptest, c.plain(), seed)
-	if plain.Violation != nil || plain.Undecided {
-		return plain
+	if !plain.Passing() {
+		return plain.Result
 	}
 	for i := range min(len(r.observed), len(plain.observed)) {
 		if got, want := r.observed[i], plain.observed[i]; got != want {
-			r.Violation = &Violation{"what may change nothing has changed something", fmt.Sprintf("%s, and in the plain history in grouptest %s", got, want)}
-			break
+			r.Violate(driver.Violationf("what may change nothing has changed something", "%s, and in the plain history in grouptest %s", got, want))
 		}
 	}
-	return r
+	return r.Result
 }
 
 // A runner takes a system through the steps of a case, and tells the model what it observes.
@@ -94,7 +97,7 @@ type runner struct {
 
 	mu       sync.Mutex
 	model    model
-	report   Report
+	report   report
 	over     bool
 	extra    bool           // the step is
 	lost     int            // calls with an unknown outcome since the last rest
@@ -107,14 +110,14 @@ type runner struct {
 
 var process sync.RWMutex // see Target.Exclusive
 
-func runOnce(t Target, c *Case, seed uint64) Report {
+func runOnce(t Target, c *Case, seed uint64) report {
 	lock := process.RLocker()
 	if t.Exclusive {
 		lock = &process
 	}
 	lock.Lock()
 	defer lock.Unlock()
-	r := &runner{app: newApp(c), began: make(map[int]int), ids: make(map[string]int)}
+	r := &runner{app: newApp(c), report: report{Result: driver.NewResult()}, began: make(map[int]int), ids: make(map[string]int)}
 	r.model = model{types: c.Types, app: r.app, slack: t.Slack, worlds: []*world{{}}, upgraded: Nodes, acted: make(map[int]time.Duration)}
 	r.model.contents = map[string]*contents{"": {next: make(map[int]*contents)}}
 	r.model.firstCalled, r.model.receipts = make(map[int]time.Duration), make(map[receipt]bool)
@@ -132,8 +135,10 @@ func runOnce(t Target, c *Case, seed uint64) Report {
 	if err != nil {
 		r.model.violate("the target does not start", "%v", err)
 	}
-	r.report.Violation, _ = errors.AsType[*Violation](r.model.err)
-	r.report.Undecided = errors.Is(r.model.err, errUndecided)
+	r.report.Violation, _ = errors.AsType[*driver.Violation](r.model.err)
+	if errors.Is(r.model.err, errUndecided) {
+		r.report.GiveUp(errUndecided.Error())
+	}
 	return r.report
 }
 

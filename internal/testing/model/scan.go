@@ -129,7 +129,7 @@ func (r *runner) observeScan(number int, n Name, got *scanned, err *error) {
 		}
 		r.trace(now, "scan %v: %s%s", n, outcome, when(*err != nil, " (%v)", *err))
 		if m.returned(now, number, outcome, false); *err == nil && len(got.rows) > 0 {
-			r.report.ScansWithRows++
+			r.report.Counts["scans with rows"]++
 		}
 	})
 }

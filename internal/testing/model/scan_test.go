@@ -14,8 +14,8 @@ func TestTheModelReachesScansUnderFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	for s, scans := uint64(0), 0; scans == 0; s++ {
-		f := model.Try(sim.Model(nil).WithTables(), s, features)
-		if scans = f.ScansWithRows; f.Violation != nil || s == 20 {
+		f := model.New(sim.Model(nil).WithTables(), features).Try(s)
+		if scans = f.Counts["scans with rows"]; f.Violation != nil || s == 20 {
 			t.Fatal(f)
 		}
 	}

@@ -20,7 +20,7 @@ func TestTheModelReachesAMultiKeyIndexDuringDeploys(t *testing.T) {
 		return start(app, seed, use)
 	}
 	for s := uint64(0); reads == 0; s++ {
-		if f := model.Try(target, s, features); f.Violation != nil || s == 20 {
+		if f := model.New(target, features).Try(s); f.Violation != nil || s == 20 {
 			t.Fatalf("after %d reads: %v", reads, f)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // keptAtLast is how many items the streams of the last builds keep.
@@ -53,7 +54,7 @@ func (r *runner) readAll(o *object, by build) {
 func (r *runner) insistOnRekey(o *object, cursor string) answer {
 	a, err := r.call(o, call{Do: rekey, Cursor: cursor}, false)
 	if err != nil {
-		r.fail(violation("rows cannot be moved to their keys", "in %s: %v", o.name, err))
+		r.Violate(driver.Violationf("rows cannot be moved to their keys", "in %s: %v", o.name, err))
 	}
 	return a
 }
@@ -66,7 +67,7 @@ func (r *runner) await(kind string, missing func() string) {
 			return
 		}
 		if tries == 60 {
-			r.fail(violation(kind, "%s", what))
+			r.Violate(driver.Violationf(kind, "%s", what))
 		}
 		r.unblock()
 		r.Wait(3 * time.Second)
@@ -77,7 +78,7 @@ func (r *runner) await(kind string, missing func() string) {
 func (r *runner) lacks(stream int) (what string) {
 	for _, o := range r.objects {
 		lacks, v := o.received(r.receipts(), r.builds)
-		if r.fail(v); lacks[stream] != nil {
+		if r.Violate(v); lacks[stream] != nil {
 			what = o.name + " does not deliver item " + lacks[stream].position.String() + " of " + streamNames[stream]
 		}
 	}
@@ -87,7 +88,7 @@ func (r *runner) lacks(stream int) (what string) {
 func (r *runner) lettersMissing() (what string) {
 	r.Operate(func(ctx context.Context, n *fleet.Node) {
 		if filed, err := r.programs[0].inbox.Call(ctx, n, inboxName); err != nil || filed != r.letters {
-			what = violation("the inbox", "%d of %d letters, with the error %v", filed, r.letters, err).Error()
+			what = driver.Violationf("the inbox", "%d of %d letters, with the error %v", filed, r.letters, err).Error()
 		}
 	})
 	return what

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // A Fleet is the product under test. One goroutine calls its methods.
@@ -36,56 +36,24 @@ const clockSlack = 3 * time.Second
 
 var objectNames = []string{"a", "b", "copy1", "copy2"}
 
-// A Finding is a case and how it went.
-type Finding struct {
-	Violation *Violation // nil if all was right
-	Undecided bool       // a call had an unknown outcome, which ended the run
-	Calls     int
-
-	target Target
-	seed   uint64
-	theme  Theme
-	c      *Case
-	trace  []string
-}
-
-// Try runs the case of a seed. Unless only is empty, its builds change nothing else.
-func Try(t Target, seed uint64, only Theme) *Finding {
-	f := &Finding{target: t, seed: seed, theme: only, c: generate(seed, only)}
-	f.run()
-	return f
-}
-
-// Shrink leaves out steps for as long as the case fails in the same way. It runs it at most so many times.
-func (f *Finding) Shrink(runs int) {
-	for size := len(f.c.steps) / 2; size > 0; size /= 2 {
-		for from := len(f.c.steps) - size; from >= 0 && runs > 0; from = min(from-size, len(f.c.steps)-size) {
-			smaller := &Finding{target: f.target, seed: f.seed, theme: f.theme, c: &Case{f.c.builds, slices.Delete(slices.Clone(f.c.steps), from, from+size)}}
-			smaller.run()
-			if runs--; smaller.Violation != nil && smaller.Violation.Kind == f.Violation.Kind {
-				*f = *smaller
-			}
-		}
+// New returns the model that runs its cases in a target. Unless only is empty, their builds change nothing else.
+func New(t Target, only Theme) driver.Model[*Case] {
+	m := driver.Model[*Case]{
+		Name:     "deploys",
+		Generate: func(seed uint64) *Case { return generate(seed, only) },
+		Run:      t.run,
+		Reduce:   func(s *driver.Shrinker, c *Case) { driver.Cut(s, &c.steps, nil) },
 	}
-}
-
-// String has the violation, the case, what was observed, and the command that repeats it.
-func (f *Finding) String() string {
-	indent := func(text string) string { return "    " + strings.ReplaceAll(text, "\n", "\n    ") }
-	verdict, repeat := "nothing is wrong", fmt.Sprintf("go run ./cmd/fleetsim --level model --target deploys --seed %d", f.seed)
-	if f.Violation != nil {
-		verdict = f.Violation.Error()
+	if only != "" {
+		m.Repeat = "RAFTFLEET_SEED=%d go test ./internal/testing/model -run Deploys -theme " + string(only) + " -seeds 1"
 	}
-	if f.theme != "" {
-		repeat = fmt.Sprintf("RAFTFLEET_SEED=%d go test ./internal/testing/model -run Deploys -theme %s -seeds 1", f.seed, f.theme)
-	}
-	return fmt.Sprintf("deploys, seed %d: %s\n  history:\n%s\n  observed:\n%s\n  repeat: %s\n", f.seed, verdict, indent(f.c.String()), indent(strings.Join(f.trace, "\n")), repeat)
+	return m
 }
 
 // A runner takes a fleet through the steps of a case.
 type runner struct {
 	Fleet
-	*Finding
+	driver.Result
 	app      app
 	builds   []build
 	programs []*program
@@ -95,15 +63,15 @@ type runner struct {
 	letters  int // that must arrive
 }
 
-func (f *Finding) run() {
-	r := &runner{Finding: f, objects: []*object{{name: objectNames[0]}, {name: objectNames[1]}}}
-	for _, b := range f.c.builds {
+func (t Target) run(c *Case, seed uint64) driver.Result {
+	r := &runner{Result: driver.NewResult(), objects: []*object{{name: objectNames[0]}, {name: objectNames[1]}}}
+	for _, b := range c.builds {
 		r.addBuild(b)
 	}
 	types := func(node int) []group.Type { return []group.Type{r.programs[r.running[node]].Type} }
-	err := f.target(f.seed, types, append(slices.Clone(objectNames), inboxName), func(fleet Fleet) {
+	err := t(seed, types, append(slices.Clone(objectNames), inboxName), func(fleet Fleet) {
 		r.Fleet = fleet
-		for _, s := range f.c.steps {
+		for _, s := range c.steps {
 			if r.goesOn() {
 				r.note("%v", s)
 				r.do(s)
@@ -113,8 +81,9 @@ func (f *Finding) run() {
 		r.goesOn()
 	})
 	if err != nil {
-		r.fail(violation("the fleet does not start", "%v", err))
+		r.Violate(driver.Violationf("the fleet does not start", "%v", err))
 	}
+	return r.Result
 }
 
 func (r *runner) addBuild(b build) (number int) {
@@ -123,20 +92,14 @@ func (r *runner) addBuild(b build) (number int) {
 }
 
 func (r *runner) note(format string, args ...any) {
-	r.trace = append(r.trace, fmt.Sprintf("%.400s", fmt.Sprintf(format, args...)))
-}
-
-func (r *runner) fail(v *Violation) {
-	if r.Violation == nil && !r.Undecided {
-		r.Violation = v
-	}
+	r.Trace = append(r.Trace, fmt.Sprintf("%.400s", fmt.Sprintf(format, args...)))
 }
 
 func (r *runner) goesOn() bool {
 	if err := r.Err(); err != nil {
-		r.fail(violation("a check of the fleet has failed", "%v", err))
+		r.Violate(driver.Violationf("a check of the fleet has failed", "%v", err))
 	}
-	return r.Violation == nil && !r.Undecided
+	return r.Passing()
 }
 
 func (r *runner) nodes() []build {
@@ -196,7 +159,7 @@ func (r *runner) call(o *object, c call, query bool) (a answer, err error) {
 	r.allow(r.nodes())
 	switch {
 	case err != nil && !query && group.OutcomeOf(err) == group.Unknown:
-		r.Undecided = r.Violation == nil
+		r.GiveUp("a call has an unknown outcome")
 		fallthrough
 	case err != nil:
 		r.note("  %s: %v", o.name, err)
@@ -204,7 +167,7 @@ func (r *runner) call(o *object, c call, query bool) (a answer, err error) {
 	}
 	r.note("  %s: %+v", o.name, a)
 	o.exists = o.exists || !query
-	r.fail(o.answered(c, a, r.builds[a.Build], r.nodes()))
+	r.Violate(o.answered(c, a, r.builds[a.Build], r.nodes()))
 	if c.Do == send && c.Count < 1000 {
 		r.letters++
 	}
@@ -217,14 +180,14 @@ func (r *runner) insist(o *object, c call, query bool) (a answer) {
 	a, err := r.call(o, c, query)
 	for tries := 0; err != nil && r.mustServe(o, err) && r.goesOn(); tries++ {
 		if tries == 5 {
-			r.fail(violation("a call is refused for good", "%s in %s: %v", c.Do, o.name, err))
+			r.Violate(driver.Violationf("a call is refused for good", "%s in %s: %v", c.Do, o.name, err))
 		}
 		r.Wait(3 * time.Second)
 		a, err = r.call(o, c, query)
 	}
 	for tries := 0; c.Do == get && err == nil && !a.Lacks && r.uniform() && o.misfits(r.builds[a.Build]) && r.goesOn(); tries++ {
 		if tries == 5 {
-			r.fail(violation("a changed key of a large table is not noticed", "in %s", o.name))
+			r.Violate(driver.Violationf("a changed key of a large table is not noticed", "in %s", o.name))
 		}
 		r.Wait(time.Second)
 		a, err = r.call(o, c, query)

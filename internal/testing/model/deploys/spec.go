@@ -8,22 +8,11 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // smallTable is the number of rows up to which a changed key must be noticed before any use.
 const smallTable = 1000
-
-// A Violation is an answer that the specification does not allow.
-type Violation struct {
-	Kind   string // the same for like violations
-	Detail string
-}
-
-func (v *Violation) Error() string { return v.Kind + ": " + v.Detail }
-
-func violation(kind, format string, args ...any) *Violation {
-	return &Violation{kind, fmt.Sprintf(format, args...)}
-}
 
 // A stored is a row or an item as it was written.
 type stored struct {
@@ -132,7 +121,7 @@ func (o *object) misfits(b build) bool {
 }
 
 // answered checks the answer of a build to a call, and follows what the call has done.
-func (o *object) answered(c call, a answer, by build, nodes []build) *Violation {
+func (o *object) answered(c call, a answer, by build, nodes []build) *driver.Violation {
 	for i, s := range by.Streams {
 		if s.Is != declared {
 			continue
@@ -141,7 +130,7 @@ func (o *object) answered(c call, a answer, by build, nodes []build) *Violation 
 			return v
 		}
 	}
-	var v *Violation
+	var v *driver.Violation
 	switch {
 	case a.Lacks, c.Do == send, c.Do == end, c.Do == rekey:
 	case c.Do == read:
@@ -158,25 +147,25 @@ func (o *object) answered(c call, a answer, by build, nodes []build) *Violation 
 }
 
 // found checks the extent of a stream.
-func (o *object) found(i int, e extent) *Violation {
+func (o *object) found(i int, e extent) *driver.Violation {
 	l := &o.streams[i]
 	if l.mayDrop && e.Last == 0 {
 		*l = log{}
 	}
 	switch l.mayDrop = false; {
 	case e.Last != uint64(len(l.items)):
-		return violation("a stream has lost or gained items", "%s of %s ends at %d, and must at %d", streamNames[i], o.name, e.Last, len(l.items))
+		return driver.Violationf("a stream has lost or gained items", "%s of %s ends at %d, and must at %d", streamNames[i], o.name, e.Last, len(l.items))
 	case e.First > uint64(l.mayTrim)+1:
-		return violation("items are trimmed that a build keeps", "%s of %s begins at %d, and may at %d", streamNames[i], o.name, e.First, l.mayTrim+1)
+		return driver.Violationf("items are trimmed that a build keeps", "%s of %s begins at %d, and may at %d", streamNames[i], o.name, e.First, l.mayTrim+1)
 	}
 	return nil
 }
 
-func (o *object) read(c call, a answer, by build) *Violation {
+func (o *object) read(c call, a answer, by build) *driver.Violation {
 	for n, got := range a.Found {
 		number := int(a.Last.Number) - len(a.Found) + n + 1
 		if want := o.items[o.streams[c.Stream].items[number-1]]; !want.shows(got, by.Stage) {
-			return violation("an item is wrong", "item %d of %s is %v, and was written as %v", number, o.name, got, want.row)
+			return driver.Violationf("an item is wrong", "item %d of %s is %v, and was written as %v", number, o.name, got, want.row)
 		}
 	}
 	return nil
@@ -195,15 +184,15 @@ func (o *object) appended(c call, a answer, by build, nodes []build) {
 	}
 }
 
-func (o *object) usedTable(c call, a answer, by build, nodes []build) *Violation {
+func (o *object) usedTable(c call, a answer, by build, nodes []build) *driver.Violation {
 	if o.mayDrop && a.Rows == 0 || o.rows == nil {
 		o.rows = make(map[key]stored)
 	}
 	switch o.mayDrop = false; {
 	case a.Rows != len(o.rows):
-		return violation("a table has lost or gained rows", "%s has %d rows, and must have %d", o.name, a.Rows, len(o.rows))
+		return driver.Violationf("a table has lost or gained rows", "%s has %d rows, and must have %d", o.name, a.Rows, len(o.rows))
 	case len(o.rows) <= smallTable && o.misfits(by):
-		return violation("a changed key is used", "build %d has answered in %s", a.Build, o.name)
+		return driver.Violationf("a changed key is used", "build %d has answered in %s", a.Build, o.name)
 	}
 	store := func(r row) {
 		k := by.Key.of(r)
@@ -230,7 +219,7 @@ func (o *object) usedTable(c call, a answer, by build, nodes []build) *Violation
 		}
 	}
 	if !slices.EqualFunc(want, a.Found, func(k key, got row) bool { return o.rows[k].shows(got, by.Stage) }) {
-		return violation("a read is wrong", "build %d has found %.300s in %s, which has %.300s", a.Build, fmt.Sprint(a.Found), o.name, fmt.Sprint(o.rows))
+		return driver.Violationf("a read is wrong", "build %d has found %.300s in %s, which has %.300s", a.Build, fmt.Sprint(a.Found), o.name, fmt.Sprint(o.rows))
 	}
 	return nil
 }
@@ -252,7 +241,7 @@ func (o *object) rekeyed(by build) {
 }
 
 // received checks what the consumer has taken from the object. It returns the oldest item of each stream that is still owed.
-func (o *object) received(receipts []receipt, builds []build) (lacks [2]*item, v *Violation) {
+func (o *object) received(receipts []receipt, builds []build) (lacks [2]*item, v *driver.Violation) {
 	byPrice := make(map[int]*item, len(o.items))
 	for i := range o.items {
 		byPrice[o.items[i].Price] = &o.items[i]
@@ -265,13 +254,13 @@ func (o *object) received(receipts []receipt, builds []build) (lacks [2]*item, v
 		it := byPrice[r.value.Price]
 		switch other, taken := atPosition[r.position]; {
 		case it == nil:
-			return lacks, violation("the consumer gets an item that nobody has appended", "%+v", r)
+			return lacks, driver.Violationf("the consumer gets an item that nobody has appended", "%+v", r)
 		case it.stream != r.stream:
-			return lacks, violation("the consumer gets an item of another stream", "%+v", r)
+			return lacks, driver.Violationf("the consumer gets an item of another stream", "%+v", r)
 		case it.Note != r.value.Note || !it.shows(r.value, builds[r.build].Stage):
-			return lacks, violation("the consumer gets a part of an item", "%+v was written as %v", r, it.row)
+			return lacks, driver.Violationf("the consumer gets a part of an item", "%+v was written as %v", r, it.row)
 		case taken && other != it.Price:
-			return lacks, violation("two items have the same position", "%+v and the one with the price %d", r, other)
+			return lacks, driver.Violationf("two items have the same position", "%+v and the one with the price %d", r, other)
 		case !taken:
 			atPosition[r.position], firstAt[it.Price] = it.Price, n
 		}
@@ -284,9 +273,9 @@ func (o *object) received(receipts []receipt, builds []build) (lacks [2]*item, v
 		case !taken:
 			lacks[it.stream] = cmp.Or(lacks[it.stream], it)
 		case lacks[it.stream] != nil:
-			return lacks, violation("the consumer has missed an item", "%s has delivered %v, and not %v before it", o.name, it.row, lacks[it.stream].row)
+			return lacks, driver.Violationf("the consumer has missed an item", "%s has delivered %v, and not %v before it", o.name, it.row, lacks[it.stream].row)
 		case at < latest[it.stream]:
-			return lacks, violation("the consumer gets items out of order", "%s: %v", o.name, it.row)
+			return lacks, driver.Violationf("the consumer gets items out of order", "%s: %v", o.name, it.row)
 		default:
 			latest[it.stream] = at
 		}

@@ -30,7 +30,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -101,6 +100,16 @@ type settings struct {
 	RollsBack bool // all nodes may go back to a build that cannot read what was written
 }
 
+// A Case is what a seed gives.
+type Case struct {
+	settings settings
+	steps    []step
+}
+
+func (c *Case) String() string {
+	return fmt.Sprintf("%d steps with the settings %+v", len(c.steps), c.settings)
+}
+
 // A Theme is what a case has much of.
 type Theme string
 
@@ -150,7 +159,7 @@ var favored = map[Theme][]verb{
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 // generate returns the case of a seed. Unless only is empty, that is its one theme.
-func generate(seed uint64, only Theme) (s settings, steps []step) {
+func generate(seed uint64, only Theme) *Case {
 	r := rand.New(rand.NewPCG(seed, 0x70617374))
 	chosen := []Theme{only}
 	if only == "" {
@@ -166,7 +175,7 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 	for _, t := range chosen {
 		verbs = append(verbs, favored[t]...)
 	}
-	s = settings{Keep: time.Hour, Faults: slices.Contains(chosen, Faults), Recurs: slices.Contains(chosen, Timers), Shares: slices.Contains(chosen, Uniques)}
+	s := settings{Keep: time.Hour, Faults: slices.Contains(chosen, Faults), Recurs: slices.Contains(chosen, Timers), Shares: slices.Contains(chosen, Uniques)}
 	s.RollsBack = slices.Contains(chosen, Rollbacks)
 	if s.Canaries = s.RollsBack || slices.Contains(chosen, Canaries); s.Canaries {
 		s.First.Side.Table = pick(r, declared, declared, declared, absent)
@@ -188,7 +197,7 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 	if slices.Contains(chosen, Lives) {
 		s.RemoveAfter = pick(r, 0, time.Minute)
 	}
-	steps = []step{{write, r.Uint64()}}
+	steps := []step{{write, r.Uint64()}}
 	if slices.Contains(chosen, Lives) && r.IntN(2) == 0 { // the first command of an object ends it
 		steps = slices.Insert(steps, 0, step{end, r.Uint64()})
 	}
@@ -208,7 +217,7 @@ func generate(seed uint64, only Theme) (s settings, steps []step) {
 	if s.RemoveAfter == 0 && !s.Canaries { // the model would not know which objects have expired, or which builds a backup needs
 		steps = withExtras(r, withDisasters(r, steps, only), only)
 	}
-	return s, steps
+	return &Case{s, steps}
 }
 
 // acrossBuilds returns the themes of a case with canaries, or nil. A fifth of the cases have them, and only with themes that deploy and restore nothing.
@@ -242,59 +251,4 @@ func withExtras(r *rand.Rand, steps []step, only Theme) []step {
 		steps = slices.Insert(steps, 1+r.IntN(len(steps)), step{v, r.Uint64()})
 	}
 	return steps
-}
-
-// A Violation is something that the specification does not allow.
-type Violation struct{ Kind, Detail string }
-
-// A Finding is a case and how it went.
-type Finding struct {
-	Violation *Violation // nil if all was right
-	Undecided string     // why the model has lost track, which ended the run
-	Calls     int
-	Counts    map[string]int // of what the case has reached
-	Allowed   Allowances
-
-	target   Target
-	seed     uint64
-	theme    Theme
-	settings settings
-	steps    []step
-	trace    []string
-}
-
-// Try runs the case of a seed. Unless only is empty, that is its one theme.
-func Try(t Target, seed uint64, only Theme) *Finding {
-	f := &Finding{target: t, seed: seed, theme: only}
-	f.settings, f.steps = generate(seed, only)
-	f.run()
-	return f
-}
-
-// Shrink leaves out steps for as long as the case fails in the same way. It runs it at most so many times.
-func (f *Finding) Shrink(runs int) {
-	for size := len(f.steps) / 2; size > 0; size /= 2 {
-		for from := len(f.steps) - size; from >= 0 && runs > 0; from = min(from-size, len(f.steps)-size) {
-			smaller := &Finding{target: f.target, seed: f.seed, theme: f.theme, settings: f.settings}
-			smaller.steps = slices.Delete(slices.Clone(f.steps), from, from+size)
-			smaller.run()
-			if runs--; smaller.Violation != nil && smaller.Violation.Kind == f.Violation.Kind {
-				*f = *smaller
-			}
-		}
-	}
-}
-
-// String has the violation, what was observed, and the command that repeats it.
-func (f *Finding) String() string {
-	verdict, repeat := "nothing is wrong", fmt.Sprintf("go run ./cmd/fleetsim --level model --target history --seed %d", f.seed)
-	if f.Violation != nil {
-		verdict = f.Violation.Kind + ": " + f.Violation.Detail
-	} else if f.Undecided != "" {
-		verdict = "undecided: " + f.Undecided
-	}
-	if f.theme != "" {
-		repeat = fmt.Sprintf("RAFTFLEET_SEED=%d go test ./internal/testing/model -run Hazard340 -theme %s -seeds 1", f.seed, f.theme)
-	}
-	return fmt.Sprintf("history, seed %d: %s\n  settings: %+v\n  observed:\n    %s\n  repeat: %s\n", f.seed, verdict, f.settings, strings.Join(f.trace, "\n    "), repeat)
 }

@@ -113,7 +113,7 @@ func (r *runner) reads(at int64) (jobs []Job) {
 			}
 			if isMismatch(err) && (how == "local" && len(r.canaries) > 0 || index == markIndex && r.keysDiffer()) { // neither is handed over
 				r.Counts["queries that a canary refuses"]++
-				r.allow(canaryRefuses)
+				r.Allow(canaryRefuses)
 				return
 			}
 			r.refused(err, span{began, r.now()}, at, o)
@@ -137,7 +137,7 @@ func (r *runner) refused(err error, call span, at int64, of ...*object) {
 	case r.calm(call):
 		r.failOn(of[0], "a read fails without a fault", "as of %s: %v", r.clock(at), err)
 	default:
-		r.allow(afterFault)
+		r.Allow(afterFault)
 		r.note("  as of %s: %v", r.clock(at), err)
 	}
 }
@@ -154,16 +154,16 @@ func (r *runner) mayLack(text string, call span, at int64, of []*object) bool {
 	case strings.Contains(text, "in the future"):
 		return at+skew > call.from+int64(2*time.Second)
 	case strings.Contains(text, "index") && (r.seen&migratedRows != 0 || at-skew <= r.rebuilt): // a migration builds all indexes again
-		return r.allow(indexMigrated)
+		return r.Allow(indexMigrated)
 	case strings.Contains(text, `"`+sideName+`"`) && at-skew <= r.sideDropped, strings.Contains(text, "other keys") && r.keysDiffer():
-		return r.allow(sideChanged)
+		return r.Allow(sideChanged)
 	case strings.Contains(text, "size limit"), strings.Contains(text, "more rows than could be kept"):
-		return r.settings.MaxBytes != 0 && r.allow(historyLimit)
+		return r.settings.MaxBytes != 0 && r.Allow(historyLimit)
 	case at-skew < max(r.began, call.to-int64(r.settings.Keep)):
 		return true
 	}
 	excused := slices.ContainsFunc(of, func(o *object) bool { return at-skew <= o.excused })
-	return excused && r.allow(historyLost)
+	return excused && r.Allow(historyLost)
 }
 
 func (r *runner) relation(source string) relation.Table {

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/admin/undo"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
 )
 
 // A Node is one of the fleet.
@@ -61,12 +62,27 @@ const fullFor = 30 * time.Second
 // A Target starts a fleet, calls use, and ends the fleet. Each node asks for its types whenever it starts. names are those of the groups.
 type Target func(seed uint64, types func(node int) []group.Type, names []string, use func(Fleet)) error
 
+// New returns the model that runs its cases in a target. Unless only is empty, that is their one theme.
+func New(t Target, only Theme) driver.Model[*Case] {
+	m := driver.Model[*Case]{
+		Name:     "history",
+		Generate: func(seed uint64) *Case { return generate(seed, only) },
+		Run:      t.run,
+		Reduce:   func(s *driver.Shrinker, c *Case) { driver.Cut(s, &c.steps, nil) },
+	}
+	if only != "" {
+		m.Repeat = "RAFTFLEET_SEED=%d go test ./internal/testing/model -run Hazard340 -theme " + string(only) + " -seeds 1"
+	}
+	return m
+}
+
 // A runner takes a fleet through the steps of a case.
 type runner struct {
 	Fleet
-	*Finding
+	driver.Result
 	*rand.Rand // of the step
 
+	settings settings
 	programs [Nodes]*program
 	objects  []*object
 	links    []link
@@ -81,21 +97,20 @@ type runner struct {
 	rollout
 }
 
-func (f *Finding) run() {
-	f.Counts, f.Allowed = make(map[string]int), make(Allowances)
-	r := &runner{Finding: f, ops: []*op{nil}, rollout: rollout{base: f.settings.First}}
+func (t Target) run(c *Case, seed uint64) driver.Result {
+	r := &runner{Result: driver.NewResult(), settings: c.settings, ops: []*op{nil}, rollout: rollout{base: c.settings.First}}
 	for i := range r.programs {
-		r.programs[i] = newProgram(f.settings, r.base)
+		r.programs[i] = newProgram(c.settings, r.base)
 	}
 	for _, name := range objectNames {
 		r.objects = append(r.objects, &object{name: name, indexed: make(map[string]int64)})
 		r.objects[len(r.objects)-1].add(contents{}, "nothing", span{}, 0)
 	}
 	types := func(node int) []group.Type { return []group.Type{r.programs[node].Type} }
-	err := f.target(f.seed, types, objectNames, func(fleet Fleet) {
+	err := t(seed, types, objectNames, func(fleet Fleet) {
 		r.Fleet = fleet
 		r.began, r.synced, r.times = r.now(), r.now(), []int64{r.now()}
-		for _, s := range f.steps {
+		for _, s := range c.steps {
 			if r.goesOn() {
 				r.Rand = rand.New(rand.NewPCG(s.seed, 0))
 				r.note("%s", s.do)
@@ -108,8 +123,9 @@ func (f *Finding) run() {
 		r.check()
 	})
 	if err != nil {
-		f.Violation = &Violation{"the fleet does not start", err.Error()}
+		r.Violation = driver.Violationf("the fleet does not start", "%v", err)
 	}
+	return r.Result
 }
 
 func (r *runner) now() int64              { return r.Now().UnixNano() }
@@ -136,20 +152,18 @@ func (r *runner) clock(at int64) string {
 }
 
 func (r *runner) note(format string, args ...any) {
-	r.trace = append(r.trace, fmt.Sprintf("%.7s %.400s", r.clock(r.now()), fmt.Sprintf(format, args...)))
+	r.Trace = append(r.Trace, fmt.Sprintf("%.7s %.400s", r.clock(r.now()), fmt.Sprintf(format, args...)))
 }
 
 func (r *runner) fail(kind, format string, args ...any) {
-	if r.Violation == nil && r.Undecided == "" {
-		r.Violation = &Violation{kind, fmt.Sprintf(format, args...)}
-	}
+	r.Violate(driver.Violationf(kind, format, args...))
 }
 
 func (r *runner) goesOn() bool {
 	if err := r.Err(); err != nil {
 		r.fail("a check of the fleet has failed", "%v", err)
 	}
-	return r.Violation == nil && r.Undecided == ""
+	return r.Passing()
 }
 
 // insist repeats a job until it succeeds, as it must once the faults have passed.
