@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -113,25 +114,33 @@ func upgradeWhileStopped(t *testing.T, ctx context.Context, f *localfleet.Fleet,
 	for _, n := range upgraded {
 		must(t, n.AwaitActive(ctx))
 	}
-	must(t, last.Start())
-	await(t, ctx, f, "the old member to be refused", func(s view.Status) error {
-		for _, p := range s.Problems {
-			if p.Kind == "releases_differ" && p.Thing == last.Name && strings.Contains(p.Reason, reason) {
-				t.Logf("%s: %s", p.Reason, p.Remedy)
-				return nil
+	comeBack := func() {
+		t.Helper()
+		must(t, last.Start())
+		await(t, ctx, f, "the old member to be refused", func(s view.Status) error {
+			if !slices.ContainsFunc(s.Problems, func(p view.Problem) bool { return p.Thing == last.Name && strings.Contains(p.Reason, reason) }) {
+				return errors.New("no problem names it")
 			}
-		}
-		return errors.New("no problem names it")
-	})
+			return nil
+		})
+		awaitRefusalInLog(last)
+		last.Kill()
+	}
+	comeBack()
 
-	last.Kill()
-	last.Binary = today
-	must(t, last.Restart(ctx))
+	// The cluster version rises without that member, and it comes back once more.
+	await(t, ctx, f, "the old member to be forgotten", func(view.Status) error {
+		_, err := httpapi.Forget.Call(ctx, first.Client(), last.Name, httpapi.ForgetBody{})
+		return err
+	})
 	await(t, ctx, f, "the cluster version to rise", func(s view.Status) error {
 		if s.ClusterVersion != feature.Newest {
 			return fmt.Errorf("it is %d", s.ClusterVersion)
 		}
 		return nil
 	})
+	comeBack()
+	last.Binary = today
+	must(t, last.Restart(ctx))
 	settle()
 }
