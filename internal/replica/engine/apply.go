@@ -66,11 +66,12 @@ func (e *applyEvents) Encoded(err error) {
 
 // ExplainQuery marks the error if another voter may answer the query.
 func (e *applyEvents) ExplainQuery(s *rsm.State, q []byte, err, cause error) error {
-	if o := (*member)(e).offerForRows(cause, []string{typedef.Operation(q)}); o != nil {
-		return &elsewhereError{err, (*member)(e), o}
+	m, operations := (*member)(e), []string{typedef.Operation(q)}
+	if o := m.advisor().OfferForRows(cause, operations); o != nil {
+		return &elsewhereError{err, m, o}
 	}
-	if o := e.handover.offerFor((*member)(e), s, []string{typedef.Operation(q)}, 0, cause); o != nil {
-		return &elsewhereError{err, (*member)(e), o}
+	if o := m.advisor().OfferFor(s, operations, 0, cause); o != nil {
+		return &elsewhereError{err, m, o}
 	}
 	return err
 }
@@ -79,8 +80,8 @@ func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark, offer applie
 	m, info := (*member)(e), e.info.Load()
 	asleep := info.Asleep && !info.awaitsTurn && !m.recallsBehind() // else the next start must look whether all members have everything
 	asleep = asleep && m.host.ctx.Err() == nil                      // a member that is in memory at Close is loaded by the next start, as without this snapshot
-	if asleep && m.unloadAfter() > 0 && !m.applier.Leadership.HasEffects() {
-		mark = m.markAt(index)
+	if asleep && m.applier.UnloadAfter() > 0 && !m.applier.Leadership.HasEffects() {
+		mark = m.applier.MarkAt(index)
 	}
 	if !m.stay.early.Load() {
 		return mark, nil

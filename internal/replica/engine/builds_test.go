@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 )
 
@@ -41,7 +42,7 @@ func newPublishing(t *testing.T) *publishing {
 	p := &publishing{cluster: newCluster(t, 3, behaving)}
 	for id := range p.nodes {
 		h := p.host(id)
-		h.Versions.build, h.Versions.builds = behavingBuild(2, "ring"), p.builds.Load
+		h.Versions.Own, h.Versions.Published = behavingBuild(2, "ring"), p.builds.Load
 	}
 	return p
 }
@@ -142,9 +143,10 @@ func TestHazard173_CommandsAndTimersWaitForTheBuildsOfAllMembers(t *testing.T) {
 func TestEqualBuildsCostNoAllocation(t *testing.T) {
 	own := behavingBuild(2)
 	all := appversion.NewFleet(map[ident.NodeID]appversion.Published{1: {Build: behavingBuild(2)}, 2: {Build: behavingBuild(2)}})
-	m := &member{host: &Host{Versions: Versions{build: own, builds: func() *appversion.Fleet { return all }}}}
+	m := &member{host: &Host{Versions: Versions{Nodes: builds.Nodes{Own: own, Published: func() *appversion.Fleet { return all }}}}}
+	m.info.Store(&Info{})
 	if n := testing.AllocsPerRun(100, func() {
-		if m.host.Versions.mixedBuilds() != nil || !m.allKnow("step") {
+		if m.host.Versions.Mixed() != nil || !m.builds().AllKnow(m.applier.Kind(), "step") {
 			t.Error("equal builds count as different")
 		}
 	}); n != 0 {

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"time"
-
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -37,20 +35,13 @@ func (cs *checksums) resumeAudit(m *member) {
 	}
 }
 
-// wantsChecksum reports whether it is time to compare the members. idle says that the group has been idle for idleBeforeChecksum.
+// wantsChecksum reports whether it is time to compare the members. idle says that the group has been idle for audit.IdleTime.
 func (cs *checksums) wantsChecksum(m *member, idle bool) bool {
 	u, a := cs.audit, &m.applier
-	if !a.Comparable() || u == nil || len(m.routes.peers) == 0 || m.host.config.Program == 0 || a.Sealed() != 0 {
+	if !a.Comparable() || u == nil || len(m.peers.nodes) == 0 || m.host.config.Program == 0 || a.Sealed() != 0 {
 		return false
 	}
-	return u.Due(idle && !m.sleepsEarly(), m.appliedAt, a.Snapshots.SnapshotSize(), m.loop.now) && m.host.takesEntries(m.spec.Group)
-}
-
-func (m *member) idleBeforeChecksum() time.Duration {
-	if sleep := m.applier.Config().SleepAfter; sleep > 0 {
-		return min(audit.IdleAfter, sleep/2)
-	}
-	return audit.IdleAfter
+	return u.Due(idle && !m.sleepsEarly(), m.appliedAt, a.Snapshots.SnapshotSize(), m.loop.now) && m.host.Health.reserve.TakesEntries(m.spec.Group)
 }
 
 // proposeChecksum proposes an entry that asks for checksums if it is time. It runs on the event loop at each tick, and for quiet members when they are idle.
@@ -62,7 +53,7 @@ func (cs *checksums) proposeChecksum(m *member) {
 	if m.pace() == liveness.Quiet {
 		u.IdleSince(m.appliedAt, m.place.UsedAt())
 	}
-	if !cs.wantsChecksum(m, u.IdleFor(m.appliedAt, now) >= m.idleBeforeChecksum()) {
+	if !cs.wantsChecksum(m, u.IdleFor(m.appliedAt, now) >= audit.IdleTime(m.applier.Config().SleepAfter)) {
 		return
 	}
 	ask := rsm.Item{Kind: rsm.ItemTime}
@@ -79,7 +70,7 @@ func (cs *checksums) proposeChecksum(m *member) {
 }
 
 func (cs *checksums) sendChecksumMessage(m *member, to consensus.MemberID, stop bool, c audit.Checksum) {
-	node := m.routes.nodeOf(m, to)
+	node := m.routes.NodeOf(m.core, to)
 	if node == 0 {
 		return
 	}
@@ -91,7 +82,7 @@ func (cs *checksums) sendChecksumMessage(m *member, to consensus.MemberID, stop 
 // hearChecksum handles a message of another node.
 func (cs *checksums) hearChecksum(m *member, from ident.NodeID, b []byte) {
 	switch to, stop, c := audit.ReadMessage(b); {
-	case to != m.core.ID() || !m.routes.speaksFor(m, from, c.Member):
+	case to != m.core.ID() || !m.routes.SpeaksFor(m.core, from, c.Member):
 	case stop:
 		cs.stateDiffers(m, c.Index)
 	default:

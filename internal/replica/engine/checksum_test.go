@@ -54,7 +54,7 @@ func (c *cluster) addSlips(s slips) {
 func (c *cluster) checkSoon() {
 	if m := c.host(c.leader(g1)).member(g1); m != nil {
 		m.loop.callWait(func() {
-			if m.running() && m.checksums.audit != nil && m.checksums.audit.IdleFor(m.appliedAt, m.loop.now()) >= m.idleBeforeChecksum() { // so the last check has had time
+			if m.running() && m.checksums.audit != nil && m.checksums.audit.IdleFor(m.appliedAt, m.loop.now()) >= audit.IdleTime(m.applier.Config().SleepAfter) { // so the last check has had time
 				m.checksums.audit.Audit = audit.New(m.term, 0, 0)
 				m.checksums.audit.IdleSince(m.appliedAt, 0)
 				if m.core.Asleep() {

@@ -46,12 +46,6 @@ func (m *member) failForGood(why string) {
 	})
 }
 
-// lacksAcknowledged reports whether a message that the core has taken proves that this member lost entries. A heartbeat commits only what
-// its receiver has acknowledged, and committed entries are never removed from the end of a log.
-func (m *member) lacksAcknowledged(msg *consensus.Message) bool {
-	return msg.Kind == consensus.MsgHeartbeat && msg.Term == m.core.HardState().Term && msg.Commit > m.core.LastIndex()
-}
-
 // Trust says what a member that has no record here may have done before.
 type Trust int32
 

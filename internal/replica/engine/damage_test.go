@@ -149,7 +149,7 @@ func TestHazard140_ALeaderWritesADamagedSnapshotAgain(t *testing.T) {
 		applied, _, _ := h.Calls.Applied(g1)
 		c.eventually("the log is compacted", func() bool {
 			m.applier.Snapshots.WantSnapshot(func(error) {})
-			logged, _ := h.wal.Load(m.walKey())
+			logged, _ := h.wal.Load(m.disk.LogKey())
 			return logged.Base >= applied
 		})
 		c.stop(ident.NodeID(id)) // so that it has no entries in memory either

@@ -153,7 +153,7 @@ func (h *Directory) Usage(least traffic.Heavy) (u traffic.Usage) {
 	for _, m := range loaded {
 		if g := m.spec.Group; !g.IsCatalog() {
 			commands, queries := m.traffic.Rates(now)
-			u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(m.applier.Snapshots.SnapshotSize(), m.rowBytes()), Commands: exact(commands), Queries: exact(queries)}}, least)
+			u.Add(traffic.GroupLoad{Group: g, Load: traffic.Load{Bytes: placedBytes(m.applier.Snapshots.SnapshotSize(), m.disk.RowBytes()), Commands: exact(commands), Queries: exact(queries)}}, least)
 		}
 	}
 	return u
@@ -168,5 +168,5 @@ func (h *Directory) Size(g ident.GroupID) (int64, bool) {
 	case m == nil || m.info.Load().Failed != nil:
 		return 0, false
 	}
-	return m.storedBytes() + m.applier.Snapshots.LogBytes(), true
+	return m.applier.Snapshots.StoredBytes() + m.applier.Snapshots.LogBytes(), true
 }

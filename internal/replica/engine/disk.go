@@ -19,14 +19,14 @@ func (h *Maintenance) relieveDisk() {
 	if h.wal.Tight() {
 		h.shrinkLog()
 	} else {
-		h.freeing.Clear()
+		h.health.reserve.ForgetFreeing()
 	}
 }
 
 // shrinkLog makes the members with the most log, and those that freed space, compact it long before their next snapshot would be due. Those that
 // were unloaded with a part of their log are loaded for it, a few at a time.
 func (h *Maintenance) shrinkLog() {
-	for _, k := range append(h.wal.Heaviest(), h.freeingMembers()...) {
+	for _, k := range append(h.wal.Heaviest(), h.health.reserve.FreeingMembers()...) {
 		h.loader.withMember(k, func(m *member) { m.log.shrinkLogUnless(m, func() bool { return false }) })
 	}
 }
@@ -144,7 +144,7 @@ func (h *Maintenance) largeLogs() []wal.Member {
 func (h *loader) withMember(k wal.Member, f func(*member)) {
 	g := ident.GroupID(k.Group)
 	m, u := h.find(g)
-	if m != nil && m.walKey() == k {
+	if m != nil && m.disk.LogKey() == k {
 		f(m)
 	} else if u != nil && h.countLoading() < parallelLoads {
 		h.load(g, false, 0, func(error) {
@@ -166,21 +166,4 @@ type RowSpace struct {
 func (h *Reports) RowSpace() RowSpace {
 	space, _ := h.wal.Space() // the flags do not depend on it
 	return RowSpace{Free: space.Free, Reserve: rowstore.Reserve(space.Total), Tight: h.disk.Rows.Tight(), RefusesMoves: h.disk.Rows.RefusesMoves()}
-}
-
-// voterLacksSpace reports whether tables must not grow on the node of another voter. Learners do not count: their nodes refuse a copy for which they
-// have no room, and the group must not stop for a move that waits.
-func (m *member) voterLacksSpace() bool {
-	h, config := m.host, m.info.Load().config
-	if config == nil || !h.Health.peers.AnyShort(h.exec.Monotonic) {
-		return false
-	}
-	for _, p := range config.All() {
-		if node := ident.NodeID(p.Node); node != h.node && config.IsVoter(p.ID) {
-			if peer := h.Health.peers.Of(node); !peer.Down && peer.Tight {
-				return true
-			}
-		}
-	}
-	return false
 }

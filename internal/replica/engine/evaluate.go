@@ -9,7 +9,9 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -58,7 +60,7 @@ func (q *proposalQueue) evaluate(m *member) bool {
 		}
 		// The fleet is new and has not heard all its nodes yet. Commands that were written for an object must not run on all members meanwhile.
 		q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-			runs := p.item.Kind == rsm.ItemCommand || p.item.Kind == rsm.ItemRequest
+			runs := p.isCall()
 			if runs {
 				p.done(nil, fmt.Errorf("group %q: not all nodes have said yet that they know objects: %w", m.spec.Name, applier.ErrTransferring))
 			}
@@ -77,13 +79,13 @@ func (q *proposalQueue) evaluate(m *member) bool {
 	}
 	q.evaluation = e
 	m.applier.Do(func(w *applier.Worker) {
-		m.guardShape(w.State())
+		m.builds().GuardShape(w.State())
 		leader := m.asLeader(w.State(), rules)
 		leader.Observer = e
 		done, err := w.Evaluate(leader, now, e.items)
-		offers := m.handover.offersFor(m, w.State(), e.items, done, err)
+		offers := m.advisor().OffersFor(w.State(), e.items, done, err)
 		if err == nil && done.RewindFailure != nil {
-			m.handover.passRewindOn(m, done.RewindFailure)
+			e.passRewindOn(done.RewindFailure)
 		}
 		m.loop.call(func() { q.evaluated(m, e, done, offers, err) })
 	})
@@ -91,7 +93,7 @@ func (q *proposalQueue) evaluate(m *member) bool {
 }
 
 // evaluated proposes the results of an evaluation.
-func (q *proposalQueue) evaluated(m *member, e *evaluation, done *rsm.Evaluation, offers map[int]*offer, err error) {
+func (q *proposalQueue) evaluated(m *member, e *evaluation, done *rsm.Evaluation, offers map[int]*handover.Offer, err error) {
 	if q.evaluation != e {
 		return // its commands were refused meanwhile
 	}
@@ -120,7 +122,7 @@ func (q *proposalQueue) evaluated(m *member, e *evaluation, done *rsm.Evaluation
 	if m.fenced != 0 || done.Entry == nil {
 		return
 	}
-	if len(done.Entry) > maxDrawn && m.host.wal.Full() && !m.mayRelease(&e.items[0], len(done.Entry)) { // a small command that frees space may still change much
+	if len(done.Entry) > reserve.MaxDrawn && m.host.wal.Full() && !m.mayRelease(&e.items[0], len(done.Entry)) { // a small command that frees space may still change much
 		q.refuseWaiting(retryable.Errorf(retryable.ErrDiskFull, "group %q: the disk of node %s is full; free some space", m.spec.Name, m.host.node))
 		return
 	}

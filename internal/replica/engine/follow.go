@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
@@ -64,20 +65,20 @@ func (m *member) keepsTail(mark durable.IdleMark) bool {
 	saved, _ := m.core.SnapshotIndex()
 	tail, _ := residency.TailOf(stored.Index, mark.Index)
 	removeAfter := time.Duration(a.RemoveAfter())
-	due, storedDue := dueAfterStart(mark.Due, removeAfter), dueAfterStart(stored.Due, removeAfter)
+	due, storedDue := applier.DueAfterStart(mark.Due, removeAfter), applier.DueAfterStart(stored.Due, removeAfter)
 	if storedDue != 0 && !h.members.MayLeaveUntil(storedDue, h.Clock.RoughNow()) {
 		return false // a start would load it for a timer that has fired
 	}
-	return tail > 0 && stored.Index == saved && a.Snapshots.LogBytes() <= residency.MaxTailBytes && m.replaysQuickly() &&
+	return tail > 0 && stored.Index == saved && a.Snapshots.LogBytes() <= residency.MaxTailBytes && m.applier.ReplaysQuickly(m.core) &&
 		!m.disk.Damaged() && !a.Reconfigured() && (due == 0 || storedDue != 0 && storedDue <= due)
 }
 
 // logIdle tells the next start that the tail of a member gives it nothing to do. After a query, the log says so already.
 func (l *eventLoop) logIdle(m *member) {
-	state := walState(m.core.HardState())
+	state := durable.LogState(m.core.HardState())
 	state.Idle = true
-	if logged, _ := l.host.wal.Load(m.walKey()); logged.State != state {
-		l.openBatch().Append(m.walKey(), &state, nil)
+	if logged, _ := l.host.wal.Load(m.disk.LogKey()); logged.State != state {
+		l.openBatch().Append(m.disk.LogKey(), &state, nil)
 	}
 }
 
@@ -135,7 +136,7 @@ func (l *eventLoop) follow(g ident.GroupID, from ident.NodeID, body []byte) bool
 	if f.Reset {
 		l.openBatch().Reset(key, msg.Index, msg.LogTerm, *f.State)
 	}
-	l.appendEntries(key, f.State, msg.Entries)
+	l.appender.Append(l.openBatch(), key, f.State, msg.Entries)
 	l.writes.appends = append(l.writes.appends, tailWrite{f.Append, from, msg.To})
 	return true
 }

@@ -82,8 +82,8 @@ func TestFollowersFullDisk(t *testing.T) {
 	m.loop.callWait(func() { // if its acknowledgement was lost, the leader sends the last entry again
 		last := m.core.LastIndex()
 		term, _ := m.core.TermOf(last)
-		again := []consensus.Entry{{Index: last, Term: term, Data: big.Body}, {Index: last + 1, Term: term, Data: big.Body}}
-		if len(m.storable(again)) == 0 && !m.loop.blocked {
+		again := &consensus.Message{Entries: []consensus.Entry{{Index: last, Term: term, Data: big.Body}, {Index: last + 1, Term: term, Data: big.Body}}}
+		if m.loop.trimToRoom(m, again); len(again.Entries) == 0 && !m.loop.blocked {
 			t.Error("it does not acknowledge an entry that it has")
 		}
 	})

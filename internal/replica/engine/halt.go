@@ -24,9 +24,9 @@ import (
 // ErrSetAside is why a member does not run whose code has killed the process repeatedly.
 var ErrSetAside = errors.New("the group is set aside")
 
-// checkAside returns an error if the member must not run.
-func (m *member) checkAside() error {
-	s, aside := m.host.config.Deaths.Aside(m.spec.Group)
+// checkAside returns an error if the member of a group must not run.
+func (h *loader) checkAside(g ident.GroupID) error {
+	s, aside := h.config.Deaths.Aside(g)
 	if !aside {
 		return nil
 	}

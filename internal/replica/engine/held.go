@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -158,12 +159,12 @@ func (b *Held) Step(from ident.NodeID, messages []byte) {
 	for body := range EachMessage(messages) {
 		m := b.byGroup[ident.GroupID(binary.LittleEndian.Uint64(body))]
 		msg, err := consensus.DecodeMessage(body[messageHeader:])
-		if m == nil || m.setBack || err != nil || msg.Snapshot != nil || !m.routes.speaksFor(m.member, from, msg.From) {
+		if m == nil || m.setBack || err != nil || msg.Snapshot != nil || !m.routes.SpeaksFor(m.core, from, msg.From) {
 			continue
 		}
 		m.used, m.sender = true, consensus.Member{ID: msg.From, Node: uint64(from)}
 		// After an error the move does not finish, and the member is loaded. The heartbeats of tellRemoval have no round, and prove nothing.
-		if m.core.Step(msg) == nil && msg.Context != 0 && m.lacksAcknowledged(&msg) {
+		if m.core.Step(msg) == nil && msg.Context != 0 && durable.LacksAcknowledged(m.core, &msg) {
 			m.setBack = true
 			b.host.loader.deliver(from, m.spec.Group, body[messageHeader:]) // so that it fails when it is loaded
 		}
@@ -193,11 +194,11 @@ func (b *Held) collect(m *heldMember, messages map[ident.NodeID][]byte) {
 	send := func(msg *consensus.Message) {
 		node := ident.NodeID(m.sender.Node)
 		if msg.To != m.sender.ID {
-			node = m.routes.nodeOf(m.member, msg.To)
+			node = m.routes.NodeOf(m.core, msg.To)
 		}
 		if node != 0 {
 			at := len(messages[node])
-			all := appendMessage(append(messages[node], 0, 0, 0, 0), m.spec.Group, msg)
+			all := routes.AppendMessage(append(messages[node], 0, 0, 0, 0), m.spec.Group, msg)
 			binary.LittleEndian.PutUint32(all[at:], uint32(len(all)-at-4))
 			messages[node] = all
 		}

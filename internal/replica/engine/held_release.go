@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -65,10 +66,10 @@ func (b *Held) finish(m *heldMember, led bool) *residency.Unloaded {
 		if !ok || len(rested.Behind) > 0 {
 			return nil
 		}
-		u.Round, u.Common.Leader, u.Common.LeaderNode, u.Common.LeaderBoot = rested.Round, rested.Leader, m.routes.nodeOf(m.member, rested.Leader), b.driverBoot
+		u.Round, u.Common.Leader, u.Common.LeaderNode, u.Common.LeaderBoot = rested.Round, rested.Leader, m.routes.NodeOf(m.core, rested.Leader), b.driverBoot
 	}
 	u.Index, u.ConfigIndex, u.Nodes, u.Common.Term = last, core.ConfigIndex(), residency.NodesOf(core.Configuration()), core.Term()
-	h.Health.peers.Count(h.others(core.Configuration()), m.was.AppendOthers(nil, h.node), h.exec.Monotonic)
+	h.Health.peers.Count(routes.Others(core.Configuration(), h.node), m.was.AppendOthers(nil, h.node), h.exec.Monotonic)
 	h.Health.behind.Set(m.spec.Group, nil, h.Health.gone)
 	return u
 }
@@ -90,7 +91,7 @@ func (b *Held) save(finished []*heldMember) {
 	var logs []wal.Member
 	for _, m := range finished {
 		if h.disk.Note(m.saveErr) == nil {
-			logs = append(logs, m.walKey())
+			logs = append(logs, m.disk.LogKey())
 		}
 	}
 	deleted := len(logs) > 0 && h.deleteLogs(logs, false) == nil
@@ -117,7 +118,7 @@ func (m *heldMember) writeSnapshot(patient bool, done func(error)) {
 	body := m.snapshot.Body.Bytes()
 	err := rsm.PassInSnapshot(body, m.snapshot.Index, meta.Index)
 	if err == nil {
-		s.Writer, err = m.host.createSmall(k, body)
+		s.Writer, err = m.host.disk.CreateSmall(k, body)
 	}
 	if err != nil {
 		done(err)

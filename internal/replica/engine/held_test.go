@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -41,7 +42,7 @@ func TestHazard305_AHeldMemberThatLacksWhatItAcknowledgedStops(t *testing.T) {
 	last := core.LastIndex()
 	// answers reports whether the member answers a heartbeat.
 	answers := func(round, commit uint64) bool {
-		message := appendMessage(nil, g1, &consensus.Message{
+		message := routes.AppendMessage(nil, g1, &consensus.Message{
 			Kind: consensus.MsgHeartbeat, From: consensus.MemberID(leader), To: core.ID(),
 			Term: core.Term(), LogTerm: core.Term(), Commit: commit, Context: round,
 		})

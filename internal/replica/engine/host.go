@@ -204,7 +204,7 @@ func NewHost(c HostConfig) (*Host, error) {
 	h.disk = durable.Disk{Store: h.store, Log: h.wal, Exec: h.exec, Workers: h.snapshotWorkers, Manual: c.Manual, OnFailure: h.diskFailed}
 	h.disk.Rows = rowstore.New(rowstore.Config{Options: c.Rows, Snapshots: h.store, Exec: h.exec, Rand: c.Rand, OnDamage: h.loader.rowsDamaged, OnFailure: h.diskFailed})
 	h.appliers = applier.Node{
-		Cut: h.Clock.Cut, LacksMemory: h.loader.lacksMemory,
+		Now: h.Clock.Now, Cut: h.Clock.Cut, LacksMemory: h.loader.lacksMemory,
 		Timing: timing.NewRecorder(c.SlowCall, h.log, h.exec.Monotonic), Clock: func() int64 { return scheduler.Elapsed(h.exec) },
 		Exec: h.exec, Manual: c.Manual, Ctx: h.ctx, Go: h.background, Log: h.log, Limited: h.limited,
 		Workers: h.applyWorkers, SnapshotWorkers: h.snapshotWorkers, Calls: h.calls, StuckAfter: c.StuckAfter, HookPatience: 100 * h.tick,

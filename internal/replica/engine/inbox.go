@@ -47,6 +47,11 @@ type proposal struct {
 	expires   int64
 }
 
+// isCall reports whether a proposal is a command or a request, and not one of the items that manage a group.
+func (p *proposal) isCall() bool {
+	return p.item.Kind == rsm.ItemCommand || p.item.Kind == rsm.ItemRequest
+}
+
 type readRequest struct {
 	member *member
 	done   func(ReadGrant, error)

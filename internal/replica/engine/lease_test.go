@@ -26,8 +26,8 @@ func TestLeaseEndsBeforeMembersMayVote(t *testing.T) {
 	start.State, start.Leader = consensus.HardState{Term: 1, Commit: 1}, leader
 	cores := map[consensus.MemberID]*consensus.Core{}
 	for id := consensus.MemberID(1); id <= 3; id++ {
-		m := &member{host: &Host{shared: shared{tick: tick}}, spec: Spec{Member: spec.InitialVoters[id-1].Member}}
-		cc := m.coreConfig(config)
+		h := &Host{shared: shared{tick: tick}}
+		cc := h.coreConfig(spec.InitialVoters[id-1].Member, config)
 		cc.Rand = func(int) int { return 0 }
 		core, err := consensus.New(cc, nil, start)
 		if err != nil {
@@ -91,16 +91,16 @@ func TestLeaseEndsBeforeMembersMayVote(t *testing.T) {
 
 // Without LeaseDrift there is no lease, so nothing depends on clocks.
 func TestNoLeaseUnlessAskedFor(t *testing.T) {
-	m := &member{host: &Host{shared: shared{tick: 50 * time.Millisecond}}}
-	if lease := m.coreConfig(group.Config{}).LeaseNanos; lease != 0 {
+	h := &Host{shared: shared{tick: 50 * time.Millisecond}}
+	if lease := h.coreConfig(1, group.Config{}).LeaseNanos; lease != 0 {
 		t.Errorf("a lease of %d ns", lease)
 	}
 }
 
 func TestLeaseMarginIsThatOfTheDefaultTick(t *testing.T) {
-	m := &member{host: newByHand(t).Host}
+	h := newByHand(t).Host
 	config := group.Config{ElectionTimeout: time.Second, LeaseDrift: time.Second - LeaseMargin - time.Millisecond}
-	if lease := time.Duration(m.coreConfig(config).LeaseNanos); lease != time.Millisecond {
+	if lease := time.Duration(h.coreConfig(1, config).LeaseNanos); lease != time.Millisecond {
 		t.Errorf("a lease of %v, want 1ms", lease)
 	}
 }

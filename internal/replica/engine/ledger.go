@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/edit"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
@@ -99,7 +100,7 @@ func (m *member) admit(p *proposal) error {
 			return fmt.Errorf("group %q: %w", m.spec.Name, rsm.ErrFrozen)
 		}
 		if r.Edits() { // a row or a state can be larger than the commands that have made it
-			limit, settles = edit.MaxBytes, len(command) <= maxFreeingBytes && edit.Deletes(command)
+			limit, settles = edit.MaxBytes, len(command) <= reserve.MaxFreeingBytes && edit.Deletes(command)
 		}
 	case item.Kind != rsm.ItemCommand:
 		return nil
@@ -109,7 +110,7 @@ func (m *member) admit(p *proposal) error {
 	if len(command) > limit {
 		return fmt.Errorf("group %q: the command has %d bytes, and MaxCommandBytes allows %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)
 	}
-	if err := m.checkSpace(command, settles); err != nil {
+	if err := m.host.Health.reserve.CheckCommand(&m.spec, m.info.Load().config, a.Type(), command, settles); err != nil {
 		return err
 	}
 	if item.Kind == rsm.ItemCommand {
@@ -245,16 +246,10 @@ func (r *readRound) waitsForDecision(l *applier.Ledger) bool {
 	return false
 }
 
-// releases reports whether an item may be what all others wait for.
-func (m *member) releases(it *rsm.Item) bool {
-	holder := m.applier.Ledger().Holder
-	return holder != rsm.ID{} && it.Kind == rsm.ItemRequest && rsm.Passes(it, holder) && !rsm.Conflicts(it, holder)
-}
-
-// mayRelease reports whether a full disk has room for so many bytes that end a transaction. They may be more than maxDrawn: until then the object
+// mayRelease reports whether a full disk has room for so many bytes that end a transaction. They may be more than reserve.MaxDrawn: until then the object
 // takes no command, not even one that frees space.
 func (m *member) mayRelease(it *rsm.Item, size int) bool {
-	return m.releases(it) && m.host.wal.Reserve()-int64(size) > groupReserve
+	return m.applier.Ledger().Releases(it) && m.host.Health.reserve.ForGroups() > int64(size)
 }
 
 // mayBeLocked reports whether queries may have to wait for a decision. That is not known before the member has applied its log.

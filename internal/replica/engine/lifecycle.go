@@ -190,7 +190,7 @@ func (h *Lifecycle) Destroy(g ident.GroupID) error {
 	}
 	h.removed = slices.DeleteFunc(append(h.removed, m), func(m *member) bool { return len(m.applier.Leadership.RunningHooks()) == 0 })
 	h.mu.Unlock()
-	m.loop.call(func() { m.loop.openBatch().Delete(m.walKey()) })
+	m.loop.call(func() { m.loop.openBatch().Delete(m.disk.LogKey()) })
 	return nil
 }
 
@@ -199,7 +199,7 @@ func (m *member) stop() {
 	m.failWaiting(m.applier.Ended())
 	m.loop.setPace(m, liveness.Destroyed)
 	m.applier.Leadership.Resign()
-	m.routes.countPeers(m)
+	m.peers.count(m)
 	m.host.Health.behind.Set(m.spec.Group, nil, nil)
 	info := *m.info.Load()
 	info.Role, info.Leader, info.Asleep = consensus.Follower, 0, false

@@ -6,7 +6,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 )
 
 // When a node is silent or has restarted, the sleeping groups that it led have no leader. When a node is silent, neither has a sleeping group
@@ -54,7 +56,7 @@ func (h *Health) Heartbeat(from ident.NodeID, boot uint64, payload []byte) {
 	}
 	if beat.Unheard && !wasDeaf && h.peers.Of(from).Deaf && h.mayBeHeard() {
 		// A leader that can send and not receive may have lost its quorum. Then it does not wake for its timers, and nobody else would.
-		h.suspect(0, func(m *member) bool { return m.info.Load().Leader == from && m.hasDue() })
+		h.suspect(0, func(m *member) bool { return m.info.Load().Leader == from && m.applier.HasDue() })
 	}
 }
 
@@ -174,21 +176,41 @@ func (h *Clock) RoughNow() int64 {
 // 0 if the difference is at most 2 s or has lasted for less than 5 s.
 func (h *Clock) ClockAhead() time.Duration { return h.agreed.Wrong() }
 
+// isTooUnsure reports whether a leader must not serve yet, because the group's last time is long ago and this node cannot set it: what a command
+// begins by such a time, for example a lease, would be over as soon as the leader hears other clocks.
+func (h *Clock) isTooUnsure(leader *Info, a *applier.Applier) bool {
+	if h.agreed.Certain() || leader.OnlyVoter && !h.isAwaited(leader.Group) {
+		return false
+	}
+	last := a.Time()
+	return last != 0 && h.Now().UnixNano()-last > int64(liveness.ClockTolerance)
+}
+
+// isAwaited reports whether a group's only voter should wait until its node knows the time, which takes a heartbeat after the start. Its commands would
+// get the time at which the node stopped. It waits for at most one second, since the other nodes may be down.
+func (h *Clock) isAwaited(g ident.GroupID) bool {
+	return h.agreed.Ahead() == 0 && !g.IsCatalog() && h.exec.Monotonic()-h.started < int64(time.Second)
+}
+
 // stamp returns the time for the batches that the leader proposes now.
 func (m *member) stamp() int64 {
 	return m.stamper.Stamp(&m.host.Clock.agreed, m.core, m.applier.Time(), m.loop.now(), m.host.exec.Now)
 }
 
-// timeIsOld reports whether the group's last time is long ago. A leader that cannot set it yet must not serve: what a command
-// begins by such a time, for example a lease, would be over as soon as the leader hears other clocks.
-func (m *member) timeIsOld() bool {
-	last := m.applier.Time()
-	return last != 0 && m.host.Clock.Now().UnixNano()-last > int64(liveness.ClockTolerance)
+// peerNodes are the other nodes of a member's configuration, as Health.peers has counted them.
+type peerNodes struct {
+	nodes  []ident.NodeID
+	of     *consensus.Configuration
+	inline [2]ident.NodeID // where nodes begin
 }
 
-// awaitsClock reports whether a group's only voter should wait until its node knows the time, which takes a heartbeat after the start. Its commands would
-// get the time at which the node stopped. It waits for at most one second, since the other nodes may be down.
-func (m *member) awaitsClock() bool {
-	c := &m.host.Clock
-	return c.agreed.Ahead() == 0 && !m.spec.Group.IsCatalog() && c.exec.Monotonic()-c.started < int64(time.Second)
+// count updates the host's list of nodes that get heartbeats.
+func (p *peerNodes) count(m *member) {
+	if p.of = nil; m.running() {
+		p.of = m.core.Configuration()
+	}
+	if now := routes.Others(p.of, m.host.node); !slices.Equal(now, p.nodes) {
+		m.host.Health.peers.Count(now, p.nodes, m.host.exec.Monotonic)
+		p.nodes = now
+	}
 }

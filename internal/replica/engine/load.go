@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -31,22 +32,22 @@ func (m *member) load(start consensus.Start, small *durable.SmallSnapshot, unlog
 	if err != nil {
 		return false, err
 	}
-	if err := m.inline.core.Init(m.coreConfig(config), &m.disk, start); err != nil {
+	if err := m.inline.core.Init(h.coreConfig(spec.Member, config), &m.disk, start); err != nil {
 		return false, err
 	}
 	m.core = &m.inline.core
 	m.applier.Begin(config, start.Snapshot)
 	m.appliedAt = m.core.AppliedIndex()
 	m.log.unlogged = !ok
-	return !ok && !found, m.checkAside()
+	return !ok && !found, h.loader.checkAside(spec.Group)
 }
 
-func (m *member) coreConfig(c group.Config) consensus.Config {
+// coreConfig returns the settings of a core on this host.
+func (h *Host) coreConfig(id ident.MemberID, c group.Config) consensus.Config {
 	c = c.WithDefaults()
-	h := m.host
 	ticks := func(d time.Duration) int { return max(1, int((d+h.tick-1)/h.tick)) }
 	cc := consensus.Config{
-		ID:             consensus.MemberID(m.spec.Member),
+		ID:             consensus.MemberID(id),
 		ElectionTicks:  ticks(c.ElectionTimeout),
 		HeartbeatTicks: ticks(c.HeartbeatInterval),
 		CacheBytes:     uint64(min(256<<10, c.SnapshotLeast)),
@@ -76,7 +77,7 @@ func (m *member) begin(fresh bool, err error) {
 	}
 	l := m.loop
 	if err != nil {
-		m.routes.countPeers(m)
+		m.peers.count(m)
 		m.succession.awaitSuccessor(m, firstWakePause)
 		m.setFailed(err)
 		info := *m.info.Load()
@@ -115,7 +116,7 @@ func (m *member) adoptSettings() {
 	if !m.running() {
 		return
 	}
-	if err := m.core.SetTiming(m.coreConfig(*m.applier.Config())); err != nil {
+	if err := m.core.SetTiming(m.host.coreConfig(m.spec.Member, *m.applier.Config())); err != nil {
 		m.host.log.Error("a configuration cannot work and was not adopted", "group", m.spec.Name, "error", err)
 	}
 	if sealed := m.applier.Sealed(); m.info.Load().Sealed != sealed {

@@ -14,7 +14,9 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -48,7 +50,7 @@ type eventLoop struct {
 	batch      *wal.Batch
 	writes     *pendingWrites
 	freeWrites sync.Pool // of *pendingWrites
-	entries    []wal.Entry
+	appender   durable.Appender
 	sender     messageSender
 	time       int64 // monotonic time, 0 until this iteration has read it
 	stalled    bool  // the disk hangs; see keepsLeadership
@@ -77,7 +79,7 @@ func newLoop(h *Host, index int) *eventLoop {
 		wake:     make(chan struct{}, 1),
 		done:     make(chan struct{}),
 	}
-	l.sender.encode = func(dst []byte) []byte { return appendMessage(dst, l.sender.group, l.sender.message) }
+	l.sender.encode = func(dst []byte) []byte { return routes.AppendMessage(dst, l.sender.group, l.sender.message) }
 	return l
 }
 
@@ -303,7 +305,7 @@ func (l *eventLoop) tickAwake() {
 		}
 		m.allowQuiet()
 		m.core.Tick(now)
-		m.handover.checkTransfer(m)
+		m.handover.Check(m.core, m.host.exec)
 		m.upkeep.proposeDue(m)
 		m.checksums.proposeChecksum(m)
 		l.touch(m)
@@ -347,7 +349,7 @@ func (l *eventLoop) step(in *inMessage) {
 	if msg.To != consensus.MemberID(m.spec.Member) || msg.Snapshot != nil {
 		return // for a former member of this node, or a snapshot without its body
 	}
-	if !m.routes.speaksFor(m, in.from, msg.From) {
+	if !m.routes.SpeaksFor(m.core, in.from, msg.From) {
 		l.host.log.Debug("a message of a member came from another node and was dropped", "group", m.spec.Name, "peer", in.from, "member", msg.From)
 		return
 	}
@@ -355,15 +357,12 @@ func (l *eventLoop) step(in *inMessage) {
 	if m.role != consensus.Leader {
 		m.place.Use() // only messages tell it of the leader's reads
 	}
-	if len(msg.Entries) > 0 {
-		// Without its entries the message still serves as a heartbeat, and the leader sends them again.
-		if msg.Entries = m.storable(msg.Entries); m.ignoresEmptied(msg) {
-			return
-		}
+	if len(msg.Entries) > 0 && !l.trimToRoom(m, msg) {
+		return
 	}
 	memory = l.host.copySmall(msg.Entries, memory)
 	if err = m.core.Step(*msg); msg.Kind == consensus.MsgAppendReply {
-		m.noteProgress()
+		m.progress.note()
 	}
 	if n := len(msg.Entries); n > 0 {
 		m.borrowed.Add(msg.Entries[n-1].Index, m.core.LastIndex(), memory)
@@ -374,7 +373,7 @@ func (l *eventLoop) step(in *inMessage) {
 		return
 	} else if err != nil {
 		l.host.log.Debug("a consensus message was refused", "group", m.spec.Name, "peer", in.from, "kind", msg.Kind, "error", err)
-	} else if m.lacksAcknowledged(msg) {
+	} else if durable.LacksAcknowledged(m.core, msg) {
 		m.failForGood(setBackMark)
 		return
 	}
@@ -400,8 +399,8 @@ func (l *eventLoop) flush() {
 			l.dispatch(m)
 			m.queue.proposeWaiting(m) // some wait for a commit
 		}
-		if m.progress != nil {
-			m.checkProgress()
+		if m.progress != nil && m.progress.check(m.core, m.role == consensus.Leader, l.now) {
+			m.progress = nil
 		}
 		l.updatePace(m)
 		if l.batch != nil && !l.blocked && l.batch.Size() >= submitBytes {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
@@ -64,13 +65,9 @@ func (l *eventLoop) openBatch() *wal.Batch {
 	return l.batch
 }
 
-// beginLog resets a member's log, so that it begins after the snapshot. Nothing waits for this write: every later promise comes after it in
-// the same log.
+// beginLog gives a member a log that begins after its snapshot.
 func (l *eventLoop) beginLog(m *member) {
-	index, term := m.core.SnapshotIndex()
-	state := walState(m.core.HardState())
-	state.Commit = index
-	l.openBatch().Reset(m.walKey(), index, term, state)
+	m.disk.BeginLog(l.openBatch(), m.core)
 	m.log.unlogged = false
 }
 
@@ -79,20 +76,9 @@ func (l *eventLoop) write(m *member, w *consensus.Write) {
 	if m.log.unlogged {
 		l.beginLog(m)
 	}
-	m.disk.NoteVote(w.State)
-	state := walState(w.State)
 	m.log.commitMoved = false
-	l.appendEntries(m.walKey(), &state, w.Entries)
+	l.appender.Write(l.openBatch(), &m.disk, w)
 	l.writes.tickets = append(l.writes.tickets, reached{m, w.Ticket})
-}
-
-func (l *eventLoop) appendEntries(key wal.Member, state *wal.State, entries []consensus.Entry) {
-	for i := range entries {
-		e := &entries[i]
-		l.entries = append(l.entries, wal.Entry{Index: e.Index, Term: e.Term, Kind: uint8(e.Kind), Data: e.Data})
-	}
-	l.openBatch().Append(key, state, l.entries)
-	l.entries = emptied(l.entries)
 }
 
 // writeCommit writes a commit index that has moved since the last write. Nothing waits for it.
@@ -101,8 +87,8 @@ func (l *eventLoop) writeCommit(m *member) {
 		return
 	}
 	m.log.commitMoved = false
-	state := walState(m.core.HardState())
-	l.openBatch().Append(m.walKey(), &state, nil)
+	state := durable.LogState(m.core.HardState())
+	l.openBatch().Append(m.disk.LogKey(), &state, nil)
 }
 
 // submit passes the batch to the log. If the log is full or overloaded, the batch is kept and offered again in the next
@@ -150,10 +136,6 @@ func (h *shared) deleteLogs(logs []wal.Member, sync bool) error {
 		b.Discard()
 	}
 	return err
-}
-
-func walState(s consensus.HardState) wal.State {
-	return wal.State{Term: s.Term, Vote: uint64(s.Vote), Commit: s.Commit}
 }
 
 // logFailed stops the members whose batch the log refused as invalid. Any other error ends the node: after a failed write
@@ -230,7 +212,7 @@ func (ml *memberLog) compact(m *member) {
 	if ml.unlogged {
 		return
 	}
-	m.loop.openBatch().Compact(m.walKey(), meta.Index, meta.Term)
+	m.loop.openBatch().Compact(m.disk.LogKey(), meta.Index, meta.Term)
 }
 
 // compactToSnapshot removes the log that the newest snapshot has made needless, as Close leaves it. It runs on the event loop.
@@ -239,7 +221,7 @@ func (ml *memberLog) compactToSnapshot(m *member) {
 		return
 	}
 	index, term := m.core.SnapshotIndex()
-	if logged, ok := m.host.wal.Load(m.walKey()); ok && logged.Base < index && index <= logged.Last {
-		m.loop.openBatch().Compact(m.walKey(), index, term)
+	if logged, ok := m.host.wal.Load(m.disk.LogKey()); ok && logged.Base < index && index <= logged.Last {
+		m.loop.openBatch().Compact(m.disk.LogKey(), index, term)
 	}
 }

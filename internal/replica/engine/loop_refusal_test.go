@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -15,7 +16,7 @@ func TestRefusedCallsDoNotFillTheLane(t *testing.T) {
 		waits  int64
 		want   error
 	}{{true, 0, ErrStopped}, {false, maxQueuedBytes, group.ErrOverloaded}} {
-		l := &eventLoop{host: new(Host).connect(), wake: make(chan struct{}, 1), closed: c.closed}
+		l := &eventLoop{host: (&Host{shared: shared{exec: scheduler.System}}).connect(), wake: make(chan struct{}, 1), closed: c.closed}
 		l.queued = int(c.waits)
 		m := &member{loop: l}
 		if err := l.propose(&proposal{member: m, item: rsm.Item{Body: make([]byte, 100)}}); !errors.Is(err, c.want) {

@@ -20,7 +20,7 @@ func TestHazard283_OnlyTheVolumeOfAVoterStopsTables(t *testing.T) {
 		false: {Voters: []consensus.Member{here}, Learners: []consensus.Member{tight}},
 	} {
 		m := &member{host: h}
-		if m.info.Store(&Info{config: config}); m.voterLacksSpace() != votes {
+		if m.info.Store(&Info{config: config}); m.host.Health.reserve.VoterLacksSpace(m.info.Load().config) != votes {
 			t.Errorf("the member on the full volume votes: %v; tables stop: %v", votes, !votes)
 		}
 	}

@@ -8,11 +8,12 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
-	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
 // member is this node's replica of one group. Unless a comment says otherwise, only its event loop uses a field.
@@ -23,7 +24,8 @@ type member struct {
 	loop   *eventLoop
 	spec   Spec
 	core   *consensus.Core
-	routes routes
+	routes routes.Table
+	peers  peerNodes
 
 	place     liveness.Place // in eventLoop.members
 	touched   bool           // it is in eventLoop.touched
@@ -37,7 +39,7 @@ type member struct {
 	queue     proposalQueue
 	inflight  inflight.Queue
 	reads     reads
-	handover  handover
+	handover  handover.Handover
 	progress  *progressWait
 	checksums checksums
 
@@ -72,8 +74,6 @@ type member struct {
 	listed, counted bool // in shared.members; in roster.leaders. Guarded by roster.mu
 }
 
-func (m *member) walKey() wal.Member { return durable.LogKey(m.spec.Key()) }
-
 // persisted tells the core that a write is durable. While the member is fenced, it only keeps the ticket: the core
 // would acknowledge the write.
 func (m *member) persisted(ticket uint64) {
@@ -85,7 +85,7 @@ func (m *member) persisted(ticket uint64) {
 	if m.inflight.Len() > 0 {
 		m.inflight.Synced(m.core.Durable(), m.loop.now())
 	}
-	m.noteProgress()
+	m.progress.note()
 	if m.campaigns && !m.core.Installing() {
 		m.campaigns = false
 		m.core.Campaign()
@@ -116,11 +116,11 @@ func (m *member) changed() {
 	role, term := m.core.Role(), m.core.Term()
 	lost := m.role == consensus.Leader && (role != consensus.Leader || term != m.term)
 	m.role, m.term = role, term
-	clear(m.routes.near[copy(m.routes.near[:], m.core.Configuration().Voters):])
+	m.routes.KeepNear(m.core.Configuration().Voters)
 	m.allowQuiet()
 	m.checksums.beginAudit(m)
-	if m.routes.peersOf != m.core.Configuration() {
-		m.routes.countPeers(m)
+	if m.peers.of != m.core.Configuration() {
+		m.peers.count(m)
 	}
 	m.host.Health.behind.Set(m.spec.Group, m.core.Behind(), m.host.Health.gone)
 	m.publish() // before the callers get their errors and look for the new leader
@@ -136,7 +136,7 @@ func (m *member) changed() {
 		m.queue.tooLarge = false
 		m.upkeep.forgetWithheld(m)
 	}
-	m.handover.checkTransfer(m)
+	m.handover.Check(m.core, m.host.exec)
 	m.leadingChanged()
 	if len(m.election.electing) > 0 && (m.core.Leader() != 0 || role == consensus.Follower) {
 		m.election.endElecting(nil)
@@ -151,10 +151,7 @@ func (m *member) failWaiting(err error) {
 	m.reads.failReads(err)
 	m.applier.Queries.Watched().Fail(err)
 	m.election.endElecting(err)
-	if m.handover.transfer != nil {
-		m.handover.transfer.done(err)
-		m.handover.transfer = nil
-	}
+	m.handover.Fail(err)
 }
 
 // fail stops this member for good. Other members go on.
@@ -169,7 +166,7 @@ func (m *member) fail(reason error) {
 		m.succession.awaitSuccessor(m, firstWakePause)
 	}
 	m.failWaiting(m.failed)
-	m.routes.countPeers(m)
+	m.peers.count(m)
 	m.publish()
 	m.leadingChanged()
 	m.applier.Abandon()
@@ -183,7 +180,8 @@ func (m *member) setFailed(reason error) {
 
 // releaseMemory frees what a sleeping member does not need.
 func (m *member) releaseMemory() {
-	m.reads.arrived, m.routes.outsiders, m.borrowed = nil, nil, inflight.Borrowed{}
+	m.reads.arrived, m.borrowed = nil, inflight.Borrowed{}
+	m.routes.ForgetOutsiders()
 	if len(m.queue.waiting) == 0 {
 		m.inline.waiting = [1]proposal{}
 		m.queue.waiting = m.inline.waiting[:0]

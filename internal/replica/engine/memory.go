@@ -82,7 +82,7 @@ func (r *residence) leavesBefore(m *member, other *member) bool {
 
 func (r *residence) mayLeaveEarly(m *member) bool {
 	awake := m.pace() == liveness.Quiet || m.pace() == liveness.Ticking && m.role == consensus.Leader
-	return (m.pace() == liveness.Asleep || awake && !m.touched) && m.unloadAfter() > 0 && m.idle() && !r.outgrowsNode(m)
+	return (m.pace() == liveness.Asleep || awake && !m.touched) && m.applier.UnloadAfter() > 0 && m.idle() && !r.outgrowsNode(m)
 }
 
 // tire puts a member to sleep that was not called for a moment, and reports whether it sleeps now.

@@ -82,7 +82,7 @@ func TestHazard26_CrashBetweenSnapshotAndLog(t *testing.T) {
 	h.boot()
 	h.settle()
 	h.receive(21)
-	if got, _ := h.log.Load(h.member(g1).walKey()); got.Base != 20 || got.Last != 21 {
+	if got, _ := h.log.Load(h.member(g1).disk.LogKey()); got.Base != 20 || got.Last != 21 {
 		t.Fatalf("on disk: %+v", got)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
@@ -26,7 +27,7 @@ func (l *eventLoop) setPace(m *member, next liveness.Pace) {
 		m.releaseMemory()
 	}
 	if next == liveness.Asleep {
-		after, passed := m.unloadAfter(), m.stay.passing && m.place.HasSlept() && m.core.LastIndex() > 1 && l.host.memory.Churns()
+		after, passed := m.applier.UnloadAfter(), m.stay.passing && m.place.HasSlept() && m.core.LastIndex() > 1 && l.host.memory.Churns()
 		if m.stay.early.Store(passed); passed {
 			after = min(after, 1)
 		}
@@ -131,10 +132,10 @@ func (m *member) needsTicks() bool {
 	if m.role == consensus.Leader {
 		// Without a quorum it must tick until it steps down, or its followers would go on trusting it.
 		c := m.core.Configuration()
-		return m.handover.transfer != nil || len(m.loop.down) > 0 && (m.loop.halfDown(c.Voters) || m.loop.halfDown(c.Outgoing))
+		return m.handover.Awaited() || len(m.loop.down) > 0 && (m.loop.halfDown(c.Voters) || m.loop.halfDown(c.Outgoing))
 	}
 	// Its node is down already, so no later silence would be noticed.
-	return len(m.loop.down) > 0 && slices.Contains(m.loop.down, m.routes.nodeOf(m, m.core.Leader()))
+	return len(m.loop.down) > 0 && slices.Contains(m.loop.down, m.routes.NodeOf(m.core, m.core.Leader()))
 }
 
 // halfDown reports whether so many voters are on nodes that are down that the others are no majority.
@@ -150,7 +151,7 @@ func (l *eventLoop) halfDown(voters []consensus.Member) bool {
 
 // quietUntil returns the monotonic time at which a quiet member has something to do.
 func (m *member) quietUntil() int64 {
-	if m.turnAt != 0 && m.hasDue() {
+	if m.turnAt != 0 && m.applier.HasDue() {
 		return min(m.turnAt, m.loop.now()+m.nap())
 	} else if m.turnAt != 0 {
 		return m.turnAt
@@ -160,9 +161,9 @@ func (m *member) quietUntil() int64 {
 		return until
 	}
 	if m.checksums.wantsChecksum(m, true) {
-		until = min(until, m.place.UsedAt()+int64(m.idleBeforeChecksum()))
+		until = min(until, m.place.UsedAt()+int64(audit.IdleTime(m.applier.Config().SleepAfter)))
 	}
-	if m.hasDue() {
+	if m.applier.HasDue() {
 		until = min(until, m.loop.now()+m.nap())
 	}
 	return until
@@ -202,9 +203,4 @@ func (h *Health) suspect(silence time.Duration, concerned func(*member) bool) {
 		}
 		l.touch(m)
 	})
-}
-
-// hasDue reports whether the group has something to do at a later time, or timers that wait.
-func (m *member) hasDue() bool {
-	return m.nextDue() != 0 || m.applier.TimerCount() != 0 && m.applier.Sealed() == 0
 }

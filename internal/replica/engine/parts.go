@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/data/appversion"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/snapshotlimit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
@@ -33,16 +34,16 @@ type Health struct {
 	gone    func(node uint64) bool // peers.Gone, bound once for all members
 	behind  liveness.Behind
 	speed   liveness.Speed
+	reserve reserve.Reserve
 	stalled atomic.Bool // DiskHangs at the last heartbeat, so that calls need not read the clock
 }
 
 // Versions knows which releases and which builds of the program the nodes run.
 type Versions struct {
 	*shared
+	builds.Nodes
 	clock  *Clock
 	health *Health
-	build  *appversion.Build
-	builds func() *appversion.Fleet
 }
 
 // Directory lists and describes the members of this node, without loading them.
@@ -95,7 +96,6 @@ type Maintenance struct {
 	loader    *loader
 	arrivals  arrivals
 	probe     diskProbe
-	freeing   sync.Map // of wal.Member, see freeingMembers
 }
 
 // Lifecycle starts and destroys members, and changes the members and leaders of groups.
@@ -128,7 +128,9 @@ func (h *Host) connect() *Host {
 	s, clock, health, directory, l := &h.shared, &h.Clock, &h.Health, &h.Directory, &h.loader
 	h.Clock = Clock{shared: s}
 	h.Health = Health{shared: s, clock: clock, gone: health.peers.Gone}
-	h.Versions = Versions{shared: s, clock: clock, health: health, build: s.config.Build, builds: s.config.Builds}
+	h.Health.reserve = reserve.Reserve{Node: s.node, Log: s.wal, Peers: &health.peers, Now: s.exec.Monotonic}
+	h.Versions = Versions{shared: s, clock: clock, health: health}
+	h.Versions.Nodes = builds.Nodes{Here: s.node, Own: s.config.Build, Published: s.config.Builds, Peers: &health.peers}
 	h.Directory = Directory{shared: s, health: health, roster: roster{active: make(map[ident.GroupID]*member)}}
 	h.loader = loader{shared: s, host: h, clock: clock, health: health, directory: directory, loadWorkers: workers.NewPool()}
 	h.Calls = Calls{shared: s, clock: clock, directory: directory, loader: l}

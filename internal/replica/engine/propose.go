@@ -178,7 +178,7 @@ func (h *Calls) leading(g ident.GroupID) (*member, error) {
 		return nil, applier.ErrUnloaded // as if it were: load elects a leader
 	case info.Role != consensus.Leader:
 		return nil, &NotLeaderError{Group: m.spec.Name, Leader: info.Leader, Term: info.Term}
-	case !h.clock.agreed.Certain() && (!info.OnlyVoter || m.awaitsClock()) && m.timeIsOld():
+	case h.clock.isTooUnsure(info, &m.applier):
 		return nil, &NotLeaderError{Group: m.spec.Name, Term: info.Term} // within a heartbeat this node hears other clocks
 	}
 	return m, nil
@@ -235,7 +235,7 @@ func (q *proposalQueue) wait(m *member, p *proposal, size int) {
 	if len(q.waiting) == 0 {
 		q.waitingBytes = 0
 	}
-	if q.waitingBytes > maxQueuedBytes && !m.releases(&p.item) {
+	if q.waitingBytes > maxQueuedBytes && !m.applier.Ledger().Releases(&p.item) {
 		p.done(nil, fmt.Errorf("group %q: it is busy with a command: %w", m.spec.Name, group.ErrOverloaded))
 		return
 	}
@@ -349,8 +349,8 @@ func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, p
 	sealed := m.applier.Sealed() != 0 && m.appliedAt == index-1
 	for i := range proposals {
 		p := &proposals[i]
-		if sealed = sealed && p.item.Kind != rsm.ItemUnseal; sealed && (p.item.Kind == rsm.ItemCommand || p.item.Kind == rsm.ItemRequest) {
-			p.done = m.neverUnknown(p.done)
+		if sealed = sealed && p.item.Kind != rsm.ItemUnseal; sealed && p.isCall() {
+			p.done = neverUnknown(m.spec.Name, p.done)
 		}
 		if p.direct != nil {
 			p.direct.proposed = p.request == rsm.RequestVoted
@@ -364,8 +364,7 @@ func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, p
 
 // neverUnknown is for a command that a sealed group will not apply, even if its entry is committed. Such a group may be deleted at any moment, and
 // the caller must then know that it can send the command to the next group of the name.
-func (m *member) neverUnknown(done func([]byte, error)) func([]byte, error) {
-	name := m.spec.Name
+func neverUnknown(name string, done func([]byte, error)) func([]byte, error) {
 	return func(result []byte, err error) {
 		if errors.Is(err, applier.ErrLeadershipLost) {
 			err = &NotLeaderError{Group: name}
@@ -390,7 +389,7 @@ func (m *member) refusal(err error) error {
 func (m *member) notLeader() error {
 	e := &NotLeaderError{Group: m.spec.Name, Term: m.core.Term()}
 	if id := m.core.Leader(); id != 0 && id != m.core.ID() {
-		e.Leader = m.routes.nodeOf(m, id)
+		e.Leader = m.routes.NodeOf(m.core, id)
 	}
 	return e
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -27,6 +28,6 @@ func TestALargeDecisionPassesAFullDisk(t *testing.T) {
 		return holder() != rsm.ID{} || send(rsm.Request{Kind: rsm.RequestBegin, Body: typedef.StepsFormat.Append(nil, steps)}) && holder() != rsm.ID{}
 	})
 	c.fillDisks(1)
-	decision := rsm.Decision{Outcome: typedef.Outcome{Results: [][]byte{make([]byte, 2*maxDrawn)}}}.Request(holder())
+	decision := rsm.Decision{Outcome: typedef.Outcome{Results: [][]byte{make([]byte, 2*reserve.MaxDrawn)}}}.Request(holder())
 	c.eventually("the transaction ends", func() bool { return send(decision) && holder() == rsm.ID{} })
 }

@@ -159,7 +159,7 @@ func (h *loader) reload(g ident.GroupID, u *residency.Unloaded) {
 	info := m.info.Load()
 	if err == nil {
 		if info.Role == consensus.Leader && u.Size > durable.LongSnapshot && h.members.Called(g) {
-			m.loadOthers(u)
+			h.loadOthers(&m.spec, m.core, u)
 		}
 		run := &loadRun{host: h.host, group: g, name: u.Name}
 		err = m.applier.Load(run, small, u.Index, false)
@@ -185,19 +185,10 @@ func (h *loader) reload(g ident.GroupID, u *residency.Unloaded) {
 
 // loadOthers makes the followers read their states while the leader reads its own. It asks them to sleep, which a member must be
 // loaded to answer. Any other message would wake them, and they might elect another leader meanwhile.
-func (m *member) loadOthers(u *residency.Unloaded) {
-	term, _ := m.core.TermOf(u.Index)
-	m.tellAll(m.core.Configuration().All(), consensus.Message{Kind: consensus.MsgSleep, Term: m.core.Term(), Index: u.Index, LogTerm: term, Commit: u.Index, Context: u.Round})
-}
-
-// tellAll sends a message to the other members of a list, from any goroutine.
-func (m *member) tellAll(members []consensus.Member, msg consensus.Message) {
-	for _, p := range members {
-		if node := ident.NodeID(p.Node); node != m.host.node {
-			msg.From, msg.To = consensus.MemberID(m.spec.Member), p.ID
-			_ = m.host.config.Transport.Send(node, func(b []byte) []byte { return appendMessage(b, m.spec.Group, &msg) })
-		}
-	}
+func (h *loader) loadOthers(leader *Spec, core *consensus.Core, u *residency.Unloaded) {
+	term, _ := core.TermOf(u.Index)
+	sleep := consensus.Message{Kind: consensus.MsgSleep, Term: core.Term(), Index: u.Index, LogTerm: term, Commit: u.Index, Context: u.Round}
+	h.tellAll(leader, core.Configuration().All(), sleep)
 }
 
 // reopen makes the member that was unloaded, without its state.
@@ -237,7 +228,7 @@ const (
 // wakeOthers wakes the other members of a group that this one may have led when it failed, so that they elect another leader. If they sleep,
 // they do not notice the failure, since its node is alive.
 func (s *succession) wakeOthers(m *member) {
-	m.tellAll(s.others, consensus.Message{Kind: consensus.MsgWakeUp, Term: s.led})
+	m.host.tellAll(&m.spec, s.others, consensus.Message{Kind: consensus.MsgWakeUp, Term: s.led})
 }
 
 // awaitSuccessor wakes the others now and after each pause until hearSuccessor ends it: the messages can be lost. It runs on the event loop.
@@ -294,7 +285,7 @@ func (m *member) reloaded(err error) {
 	} else if err == nil && onlyFolds(waiters) && h.Health.behind.Of(g) == nil {
 		m.core.SleepLeaderless()
 	}
-	m.routes.peers = u.AppendOthers(m.routes.inline[:0], h.node) // they were counted all the time
+	m.peers.nodes = u.AppendOthers(m.peers.inline[:0], h.node) // they were counted all the time
 	m.stay.passing = h.memory.Churns() && !h.memory.CameBackSoon(u)
 	m.stay.called = slices.ContainsFunc(waiters, func(w residency.Waiter) bool { return w.Serve })
 	m.begin(false, err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
@@ -105,7 +106,7 @@ func TestHazard135_CommandsThatFreeSpaceLeaveTheRestOfTheReserve(t *testing.T) {
 		const burst = 1000
 		done := make(chan error, burst)
 		for range burst {
-			c.host(1).Calls.Propose(g1, Proposal{Body: make([]byte, maxFreeingBytes)}, func(_ []byte, err error) { done <- err })
+			c.host(1).Calls.Propose(g1, Proposal{Body: make([]byte, reserve.MaxFreeingBytes)}, func(_ []byte, err error) { done <- err })
 		}
 		c.eventually("no command waits for space", func() bool { return len(done) == burst })
 		for range burst {
@@ -113,12 +114,12 @@ func TestHazard135_CommandsThatFreeSpaceLeaveTheRestOfTheReserve(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		return c.nodes[1].log.Reserve() <= groupReserve
+		return c.host(1).Health.reserve.ForGroups() <= 0
 	})
-	if _, err := c.try(1, g1, Proposal{Body: make([]byte, maxFreeingBytes)}); !errors.Is(err, group.ErrOverloaded) {
+	if _, err := c.try(1, g1, Proposal{Body: make([]byte, reserve.MaxFreeingBytes)}); !errors.Is(err, group.ErrOverloaded) {
 		t.Errorf("a command beyond the reserve of groups: %v", err)
 	}
-	if !c.host(1).takesEntries(ident.Catalog) {
+	if !c.host(1).Health.reserve.TakesEntries(ident.Catalog) {
 		t.Errorf("the catalog cannot remove a group: %d bytes are left", c.nodes[1].log.Reserve())
 	}
 }

@@ -4,31 +4,16 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
-	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
-
-// markAt returns the mark for the state as it was published last. Release 2 would leave a member with timers on disk for good, so such a member gets
-// none while a node may go back to that release.
-func (m *member) markAt(index uint64) durable.IdleMark {
-	a := &m.applier
-	switch timers := a.TimerCount(); {
-	case a.Sealed() != 0:
-	case a.Ledger().EndsAt != 0: // to a start, the end of a dormant group is like a timer
-		return durable.IdleMark{Index: index, Due: store.Due{Time: a.Time(), Timer: a.Ledger().EndsAt, Timers: 1}}
-	case timers == 0 && a.RemoveAfter() == 0:
-		return durable.IdleMark{Index: index}
-	case a.AllNodesKnow(feature.IdleTimers) && !a.TimersWait() && a.Time() != 0 && a.Time() <= m.host.Clock.Now().Add(liveness.ClockTolerance).UnixNano():
-		return durable.IdleMark{Index: index, Due: store.Due{Time: a.Time(), Timer: rsm.Earliest(a.NextTimer(), a.TrimDue()), Timers: uint32(timers)}}
-	}
-	return durable.IdleMark{}
-}
 
 // leaveOnDisk begins the members that have nothing to do as unloaded ones. It returns the records of the others. There may be a million of
 // them, and the node answers nobody before that. So it allocates little: fresh memory costs a new process more than the work. The catalog's record usually
@@ -80,7 +65,7 @@ func (m *member) takeTurn() { m.turnAt = min(m.turnAt, 1) }
 
 // awaitsTurn reports whether a member that has a turn still waits for it.
 func (m *member) awaitsTurn() bool {
-	idle := m.unloadAfter() > 0 && !m.applier.Leadership.HasEffects() && (!m.hasDue() || m.nap() > 0)
+	idle := m.applier.UnloadAfter() > 0 && !m.applier.Leadership.HasEffects() && (!m.applier.HasDue() || m.nap() > 0)
 	if idle && m.loop.now() < m.turnAt && m.core.Role() == consensus.Follower && m.core.Leader() == 0 {
 		return true
 	}
@@ -155,13 +140,13 @@ func (w *resumer) leave(stored *store.MemberRecord, hasLog bool) bool {
 		if err != nil {
 			return false
 		}
-		config = knownConfig{residency.NodesOf(&decoded), h.others(&decoded)}
+		config = knownConfig{residency.NodesOf(&decoded), routes.Others(&decoded, h.node)}
 		w.configs[string(s.Config)] = config
 	}
 	h.health.peers.Count(config.others, nil, h.exec.Monotonic)
 	w.latest = max(w.latest, mark.Due.Time)
 	numbers := residency.Numbers{
-		Index: logged.Last, ConfigIndex: s.ConfigIndex, Size: s.Size, Due: dueAfterStart(mark.Due, typ.removeAfter), Timers: residency.CountTimers(int64(mark.Due.Timers)),
+		Index: logged.Last, ConfigIndex: s.ConfigIndex, Size: s.Size, Due: applier.DueAfterStart(mark.Due, typ.removeAfter), Timers: residency.CountTimers(int64(mark.Due.Timers)),
 		Tail: tail,
 	}
 	w.common = residency.Common{Type: r.Type, Member: r.Member, Term: logged.State.Term, Unlogged: !ok}

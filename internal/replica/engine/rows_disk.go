@@ -17,11 +17,6 @@ func (h *shared) rowBytes(g ident.GroupID, id ident.MemberID) int64 {
 	return own
 }
 
-func (m *member) rowBytes() int64 { return m.host.rowBytes(m.spec.Group, m.spec.Member) }
-
-// storedBytes returns about the size of the snapshot that another member would get.
-func (m *member) storedBytes() int64 { return m.applier.Snapshots.SnapshotSize() + m.rowBytes() }
-
 // lookAtRows lets a member in memory notice that its rows are damaged, or that a backup no longer needs them.
 func (h *shared) lookAtRows(k store.Key) {
 	if m := h.member(k.Group); m != nil {
@@ -41,13 +36,13 @@ func (ml *memberLog) keepsLog(m *member) bool {
 	if ml.compactAt == nil || m.core.Role() != consensus.Leader {
 		return false
 	}
-	h, rows := m.host, m.rowBytes()
+	h, rows := m.host, m.disk.RowBytes()
 	if rows == 0 || !h.disk.Rows.Level().KeepsLogFor(ml.fillsLearner(m)) {
 		return false
 	}
 	s := m.core.Status()
 	needs := func(p consensus.MemberStatus) bool { return p.Match < ml.compactAt.Index }
-	return (s.Asleep && len(s.Behind) > 0 || slices.ContainsFunc(s.Members, needs)) && h.wal.Bytes(m.walKey()) < 2*rows
+	return (s.Asleep && len(s.Behind) > 0 || slices.ContainsFunc(s.Members, needs)) && h.wal.Bytes(m.disk.LogKey()) < 2*rows
 }
 
 // fillsLearner reports whether a learner still needs entries that the pending compaction would remove. It runs on the event loop.

@@ -4,6 +4,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 )
 
 // Each group has a version of its rules, see package feature. The leader raises it once the catalog follows the newer rules. The catalog does so
@@ -19,7 +20,7 @@ func (m *member) nextRules() uint8 {
 	if catalog := h.catalog(); catalog != nil && !m.spec.Group.IsCatalog() {
 		known = min(known, catalog.applier.Rules()) // all nodes have said that they know its rules, also those that are not heard now
 	} else {
-		for _, node := range h.others(m.core.Configuration()) {
+		for _, node := range routes.Others(m.core.Configuration(), h.node) {
 			known = min(known, h.Health.peers.Of(node).Rules)
 		}
 	}

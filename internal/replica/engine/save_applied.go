@@ -33,9 +33,9 @@ func (h *Lifecycle) ApplyStored(ctx context.Context) {
 				if !m.running() || m.core.Asleep() || m.spec.Group.IsCatalog() || k == nil || k.Object {
 					continue
 				}
-				if leader := m.core.Leader(); m.role == consensus.Leader && len(m.routes.peers) > 0 {
+				if leader := m.core.Leader(); m.role == consensus.Leader && len(m.peers.nodes) > 0 {
 					_ = l.read(readRequest{member: m, done: func(ReadGrant, error) {}})
-				} else if leader != 0 && m.core.Commit() < m.core.LastIndex() && !h.health.peers.Gone(uint64(m.routes.nodeOf(m, leader))) {
+				} else if leader != 0 && m.core.Commit() < m.core.LastIndex() && !h.health.peers.Gone(uint64(m.routes.NodeOf(m.core, leader))) {
 					all = append(all, behind{m, m.core.LastIndex()})
 				}
 			}

@@ -49,7 +49,7 @@ const sleepAgainTicks = 40
 func (m *member) sleepAgain(unloadAt int64, ticks int) {
 	m.whileRunning(func() {
 		l := m.loop
-		if commands, queries := m.traffic.Rates(l.now()); commands+queries > 0 || m.unloadAfter() == 0 {
+		if commands, queries := m.traffic.Rates(l.now()); commands+queries > 0 || m.applier.UnloadAfter() == 0 {
 			return
 		}
 		switch {

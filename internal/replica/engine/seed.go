@@ -6,6 +6,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -60,7 +61,7 @@ func (h *Lifecycle) plant(spec *Spec, seed *Seed) bool {
 		return false
 	}
 	s.VoteTerm, s.Vote = s.Term, 0 // the vote is that of another member
-	w, err := h.createSmall(spec.Key(), seed.Body)
+	w, err := h.disk.CreateSmall(spec.Key(), seed.Body)
 	if err != nil {
 		return false
 	}
@@ -68,7 +69,7 @@ func (h *Lifecycle) plant(spec *Spec, seed *Seed) bool {
 		w.Abort()
 		return false
 	}
-	h.health.peers.Count(h.others(&config), nil, h.exec.Monotonic)
+	h.health.peers.Count(routes.Others(&config, h.node), nil, h.exec.Monotonic)
 	h.members.AddUnloaded(spec.Group, &residency.Unloaded{
 		Numbers: residency.Numbers{Index: s.Index, ConfigIndex: s.ConfigIndex, Size: int64(len(seed.Body)), Due: seed.Due, Timers: seed.Timers, Created: spec.Created},
 		Name:    spec.Name, Nodes: residency.NodesOf(&config), Origin: residency.OriginOf(spec),
@@ -76,19 +77,6 @@ func (h *Lifecycle) plant(spec *Spec, seed *Seed) bool {
 	})
 	h.maintenance.arrivals.note(spec.Group)
 	return true
-}
-
-// createSmall returns a snapshot that has its whole body, and is ready to be committed.
-func (h *shared) createSmall(k store.Key, body []byte) (store.SnapshotWriter, error) {
-	w, err := h.store.CreateSnapshot(k)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := w.Write(body); err != nil {
-		w.Abort()
-		return nil, err
-	}
-	return w, nil
 }
 
 // ExpectSeeds must be called before seeds are fetched, and end when they are planted. They may have what an erase has deleted elsewhere by now, so

@@ -11,11 +11,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 )
 
-// A consensus message between nodes begins with the group's id in eight bytes. The receiver needs it to find the event
-// loop. Then comes the message as the core encodes it, or an audit.Message.
-const messageHeader = 8
+const messageHeader = routes.MessageHeader
 
 // messageSender encodes a message into the outgoing buffer of the transport. Each event loop has one, so that sending does
 // not allocate.
@@ -25,17 +24,13 @@ type messageSender struct {
 	encode  func(dst []byte) []byte // appends them; bound once
 }
 
-func appendMessage(dst []byte, g ident.GroupID, msg *consensus.Message) []byte {
-	return consensus.AppendMessage(appendUint64(dst, uint64(g)), msg)
-}
-
 func (l *eventLoop) send(m *member, messages []consensus.Message) {
 	for i := range messages {
 		msg := &messages[i]
 		if l.stalled && keepsLeadership(msg.Kind) {
 			continue
 		}
-		node := m.routes.nodeOf(m, msg.To)
+		node := m.routes.NodeOf(m.core, msg.To)
 		if node == 0 {
 			continue
 		}
@@ -124,3 +119,13 @@ func needs(u *residency.Unloaded, body []byte) bool {
 }
 
 func appendUint64(dst []byte, v uint64) []byte { return binary.LittleEndian.AppendUint64(dst, v) }
+
+// tellAll sends a message to the members of a list that are on other nodes, from any goroutine.
+func (h *shared) tellAll(from *Spec, members []consensus.Member, msg consensus.Message) {
+	for _, p := range members {
+		if node := ident.NodeID(p.Node); node != h.node {
+			msg.From, msg.To = consensus.MemberID(from.Member), p.ID
+			_ = h.config.Transport.Send(node, func(b []byte) []byte { return routes.AppendMessage(b, from.Group, &msg) })
+		}
+	}
+}

@@ -11,7 +11,9 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/snapshotlimit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
@@ -37,7 +39,7 @@ func (h *Snapshots) PrepareForLearners(ctx context.Context, g ident.GroupID) {
 	_, _ = workers.Await(ctx, h.exec, func(answer func(struct{}, error)) {
 		done := func(err error) { answer(struct{}{}, err) }
 		if !m.loop.call(func() {
-			if !m.running() || m.storedBytes() > durable.LongSnapshot || m.applier.Busy() != nil || h.wal.Full() || h.health.StoreFull() {
+			if !m.running() || m.applier.Snapshots.StoredBytes() > durable.LongSnapshot || m.applier.Busy() != nil || h.wal.Full() || h.health.StoreFull() {
 				done(nil)
 			} else if saved, _ := m.core.SnapshotIndex(); m.appliedAt < saved+longLog {
 				done(nil)
@@ -53,10 +55,10 @@ func (h *Snapshots) PrepareForLearners(ctx context.Context, g ident.GroupID) {
 // sendSnapshot sends the newest snapshot of a member to a follower that lags behind the log. It is called on the event loop
 // and works in the background.
 func (h *Snapshots) sendSnapshot(m *member, to consensus.MemberID) {
-	node, msg := m.routes.nodeOf(m, to), m.core.SnapshotMessage(to)
+	node, msg := m.routes.NodeOf(m.core, to), m.core.SnapshotMessage(to)
 	h.copies.Requeue(traffic.Copy{Group: m.spec.Group, To: node})
 	send := func() {
-		index, err := m.streamSnapshot(h.ctx, node, msg)
+		index, err := h.stream(m.spec.Key(), &m.applier.Snapshots, node, msg)
 		if err != nil {
 			h.log.Debug("a snapshot did not arrive", "group", m.spec.Name, "peer", node, "error", err)
 		}
@@ -65,11 +67,12 @@ func (h *Snapshots) sendSnapshot(m *member, to consensus.MemberID) {
 			m.loop.touch(m)
 		})
 	}
-	h.background(func(ctx context.Context) { h.streams.Send(ctx, node, m.storedBytes(), send) })
+	h.background(func(ctx context.Context) { h.streams.Send(ctx, node, m.applier.Snapshots.StoredBytes(), send) })
 }
 
-func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg consensus.Message) (index uint64, err error) {
-	s, body, err := m.host.disk.OpenSnapshot(m.spec.Key(), m.applier.Snapshots.ReplaceSnapshot)
+// stream sends the newest snapshot of a member to a node, and returns its index.
+func (h *Snapshots) stream(k store.Key, from *applier.Snapshots, node ident.NodeID, msg consensus.Message) (index uint64, err error) {
+	s, body, err := h.disk.OpenSnapshot(k, from.ReplaceSnapshot)
 	if err != nil {
 		return 0, err
 	}
@@ -79,23 +82,8 @@ func (m *member) streamSnapshot(ctx context.Context, node ident.NodeID, msg cons
 		return 0, err
 	}
 	msg.Snapshot = &consensus.SnapshotMeta{Index: s.Index, Term: s.Term, Config: config, ConfigIndex: s.ConfigIndex}
-	followed := m.host.Snapshots.copies.Follow(traffic.Copy{Group: m.spec.Group, To: node}, body, m.copySize(s), m.host.exec.Monotonic)
-	return s.Index, m.host.config.Transport.SendSnapshot(ctx, node, appendMessage(nil, m.spec.Group, &msg), followed)
-}
-
-// copySize estimates how many bytes a snapshot has on its way. Rows on disk are compressed, and travel as they are read.
-func (m *member) copySize(s store.Snapshot) int64 {
-	if s.Size > 0 {
-		return s.Size
-	}
-	const framing = 4 // bytes around a row
-	size := m.storedBytes()
-	_ = m.applier.Read(func(state *rsm.State) error { // if it is busy, the size on disk must do
-		total := state.Object.Rows().Total()
-		size = total.Bytes + framing*total.Rows
-		return nil
-	})
-	return size
+	followed := h.copies.Follow(traffic.Copy{Group: k.Group, To: node}, body, from.CopySize(s), h.exec.Monotonic)
+	return s.Index, h.config.Transport.SendSnapshot(h.ctx, node, routes.AppendMessage(nil, k.Group, &msg), followed)
 }
 
 // CopyProgress returns how much of a group's state this node has sent to another one. It is nil unless the copy is large and has begun.
@@ -124,7 +112,7 @@ func (h *Snapshots) Snapshot(from ident.NodeID, header []byte, body io.Reader) e
 	})
 	if errors.Is(err, rowstore.ErrNoRoomForBoth) { // each further attempt would end alike
 		m.whileRunning(func() {
-			if m.routes.speaksFor(m, from, msg.From) && msg.Term >= m.core.Term() && m.core.Commit() < msg.Snapshot.Index { // else it may not need this one
+			if m.routes.SpeaksFor(m.core, from, msg.From) && msg.Term >= m.core.Term() && m.core.Commit() < msg.Snapshot.Index { // else it may not need this one
 				m.fail(rowstore.ErrNoRoomForBoth)
 			}
 		})
@@ -148,7 +136,7 @@ func (m *member) snapshotReceived(from ident.NodeID, msg consensus.Message, s du
 		s.Writer.Abort() // the leader notices, and sends one again
 		return
 	}
-	if !m.routes.speaksFor(m, from, msg.From) {
+	if !m.routes.SpeaksFor(m.core, from, msg.From) {
 		m.host.log.Debug("a snapshot of a member came from another node and was dropped", "group", m.spec.Name, "peer", from, "member", msg.From)
 		s.Writer.Abort()
 		return
@@ -194,7 +182,7 @@ func (m *member) installed(w consensus.Write, err error) {
 	}
 	l := m.loop
 	m.disk.NoteVote(w.State)
-	l.openBatch().Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))
+	l.openBatch().Reset(m.disk.LogKey(), w.Install.Index, w.Install.Term, durable.LogState(w.State))
 	m.log.unlogged = false
 	l.writes.tickets = append(l.writes.tickets, reached{m, w.Ticket})
 	m.applier.Restore()

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
 )
 
 // OnlyHere lists the objects whose stored state or rows only the build of this node can serve, among the voters that are up.
@@ -23,7 +24,7 @@ const mostLoadedToCheck = 1000
 
 // ServedOnlyHere reads the state of an object only if no other voter reads all that this build reads. It ends early with ctx.
 func (h *Reports) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
-	if h.versions.mixedBuilds() == nil {
+	if h.versions.Mixed() == nil {
 		return only
 	}
 	type place struct {
@@ -34,8 +35,8 @@ func (h *Reports) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 	covered := func(node ident.NodeID, own *appversion.Type) bool {
 		reads, seen := covers[place{node, own.Name}]
 		if !seen {
-			if t, up := h.versions.typeOn(node, own.Name); up && t != nil && node != h.node {
-				reads = t.ReadsAllOf(own) || t.Like(own) || t.Schema().Version == 0 && t != lacksType && !own.Converts()
+			if t, up := h.versions.TypeOn(node, own.Name); up && t != nil && node != h.node {
+				reads = t.ReadsAllOf(own) || t.Like(own) || t.Schema().Version == 0 && t != builds.LacksType && !own.Converts()
 				if d := typedef.Of(h.types[own.Name]); reads && d != nil && !t.Like(own) {
 					reads = t.HasMarks(d.Tables().Converted())
 				}
@@ -54,7 +55,7 @@ func (h *Reports) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 		} else if u != nil {
 			typeName, voters = u.Common.Type, u.AppendVoters(nil)
 		}
-		own := h.versions.ownType(typeName)
+		own := h.versions.OwnType(typeName)
 		if own == nil || len(own.Schema().Arguments) > 0 && m == nil || len(voters) < 2 || h.health.peers.Tally(voters).Here == 0 ||
 			slices.ContainsFunc(voters, func(v consensus.Member) bool { return covered(ident.NodeID(v.Node), own) }) {
 			continue // a state machine has arguments in its schema, and each of its members has a state of its own
@@ -92,7 +93,7 @@ func (h *Reports) servesAlone(ctx context.Context, g ident.GroupID, own *appvers
 		return "", false, err
 	}
 	return m.spec.Name, !slices.ContainsFunc(voters, func(v consensus.Member) bool {
-		t, up := h.versions.typeOn(ident.NodeID(v.Node), own.Name)
+		t, up := h.versions.TypeOn(ident.NodeID(v.Node), own.Name)
 		if ident.NodeID(v.Node) == h.node || !up || t == nil {
 			return false
 		}

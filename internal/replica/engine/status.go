@@ -145,7 +145,7 @@ func (m *member) publish() {
 	if id := m.core.Leader(); id == m.core.ID() && id != 0 {
 		info.Leader = m.host.node
 	} else if id != 0 {
-		info.Leader = m.routes.nodeOf(m, id)
+		info.Leader = m.routes.NodeOf(m.core, id)
 	}
 	info.Unsaved = m.unsaved
 	if m.checksums.audit != nil {
@@ -156,7 +156,7 @@ func (m *member) publish() {
 	}
 	before := m.setInfo(info)
 	if info.Asleep && info.Role == consensus.Leader {
-		m.examineAsleep()
+		m.applier.ExamineAsleep()
 	}
 	if elected := info.Role == consensus.Leader && (before.Role != info.Role || before.Term != info.Term); elected && m.host.config.OnElected != nil {
 		m.host.config.OnElected(*info)
@@ -196,7 +196,7 @@ func (h *Directory) Status(ctx context.Context, g ident.GroupID) (Status, error)
 		if m.applier.Unloaded() {
 			return Status{}, applier.ErrUnloaded
 		}
-		s := Status{Info: *m.info.Load(), SnapshotSize: m.storedBytes(), Load: m.measured(m.host.exec.Monotonic())}
+		s := Status{Info: *m.info.Load(), SnapshotSize: m.applier.Snapshots.StoredBytes(), Load: m.measured(m.host.exec.Monotonic())}
 		if m.onLoop() && m.core != nil { // else it is still being loaded
 			s.Core = m.core.Status()
 		}
@@ -330,7 +330,7 @@ func (h *Reports) Busiest(order traffic.LoadOrder, limit int, listed func(ident.
 
 func (m *member) measured(now int64) traffic.Load {
 	a := &m.applier
-	l := traffic.Load{Bytes: m.storedBytes() + a.Snapshots.LogBytes(), Timers: a.TimerCount()}
+	l := traffic.Load{Bytes: m.applier.Snapshots.StoredBytes() + a.Snapshots.LogBytes(), Timers: a.TimerCount()}
 	l.Commands, l.Queries = m.traffic.Rates(now)
 	return l
 }

@@ -46,21 +46,22 @@ func (h *Calls) ReadRows(ctx context.Context, r RowsRequest) (out StoredRows, er
 			return nil, err
 		}
 		return nil, m.applier.Read(func(s *rsm.State) (err error) {
-			out, err = m.readRows(s, r)
+			out, err = r.read(m.spec.Name, &m.applier, s)
 			return err
 		})
 	})
 	return out, err
 }
 
-func (m *member) readRows(s *rsm.State, r RowsRequest) (out StoredRows, err error) {
+// read answers the request from the state of the named group.
+func (r RowsRequest) read(name string, a *applier.Applier, s *rsm.State) (out StoredRows, err error) {
 	switch {
 	case !s.Ready():
-		return out, m.applier.Ended()
+		return out, a.Ended()
 	case s.Sealed != 0: // it may be an archive, and another group may have the name
-		return out, fmt.Errorf("group %q: %w", m.spec.Name, s.SealedError())
+		return out, fmt.Errorf("group %q: %w", name, s.SealedError())
 	}
-	m.examineTables(s, math.MaxInt64)
+	a.ExamineTables(s, math.MaxInt64)
 	if s.Ledger.Dormant() { // its history may not have taken its rows yet
 		return StoredRows{Index: s.Index}, nil
 	}
@@ -72,32 +73,13 @@ func (m *member) readRows(s *rsm.State, r RowsRequest) (out StoredRows, err erro
 			out.Page, out.More, err = info.Page(rsm.Shown(s.Object.Rows()), r.After, r.Reverse, r.Limit)
 		}
 	}
-	return out, cmp.Or(m.applier.Unread(s), err)
+	return out, cmp.Or(a.Unread(s), err)
 }
 
 // Commands pay nothing for the findings about tables. A leader is examined when it falls asleep, and while it is awake, whenever somebody asks.
 
 // consumerBehindAfter is how long an item may wait for a consumer.
 const consumerBehindAfter = 5 * time.Minute
-
-func (m *member) examineTables(s *rsm.State, before int64) {
-	m.host.troubles.SetFindings(m.spec.Group, trouble.Examine(s, before, m.host.Clock.Now().UnixNano()))
-}
-
-// examineAsleep runs on the event loop of a leader that sleeps. It keeps any lag of a consumer, since that grows older meanwhile.
-func (m *member) examineAsleep() {
-	wanted := m.applier.DeclaresTables()
-	if !wanted {
-		m.applier.ReadTables(0, func(s *rsm.State) {
-			if wanted = s.Object.Rows().Total().Rows > 0; !wanted {
-				m.host.troubles.SetFindings(m.spec.Group, nil)
-			}
-		})
-	}
-	if wanted {
-		m.applier.Do(func(w *applier.Worker) { m.examineTables(w.State(), math.MaxInt64) })
-	}
-}
 
 // readTables calls f for the objects among some members. It waits for their commands less than patience in all, and leaves out those that stay busy.
 func (h *Reports) readTables(members []*member, patience time.Duration, f func(*member, *rsm.State)) {
@@ -117,8 +99,8 @@ func (h *Reports) TableFindings() (all []trouble.Finding) {
 	}
 	before := h.clock.Now().Add(-consumerBehindAfter).UnixNano()
 	h.readTables(awake, 200*time.Millisecond, func(m *member, s *rsm.State) {
-		if !m.info.Load().Asleep { // else this could replace what examineAsleep has just found
-			m.examineTables(s, before)
+		if !m.info.Load().Asleep { // else this could replace what ExamineAsleep has just found
+			m.applier.ExamineTables(s, before)
 		}
 	})
 	for g, some := range h.troubles.Findings() {

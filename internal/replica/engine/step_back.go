@@ -2,23 +2,16 @@ package engine
 
 import (
 	"maps"
-	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 )
 
-const (
-	// maxTransfers is how many leaderships are transferred at a time. Each transfer costs an election.
-	maxTransfers = 100
-	// A group takes no commands during a transfer, and a slow leader is better than none. So it chooses only a voter that lacks at most
-	// maxSuccessorLag committed entries, and tries only once in slowRetry.
-	maxSuccessorLag = 250
-	slowRetry       = 5 * time.Second
-)
+// maxTransfers is how many leaderships are transferred at a time. Each transfer costs an election.
+const maxTransfers = 100
 
 // SetMayLead tells the host which nodes the fleet lets lead. A slow node hands its leaderships only to those. f must not block.
 func (h *Lifecycle) SetMayLead(f func(ident.NodeID) bool) { h.mayLead.Store(&f) }
@@ -33,14 +26,20 @@ func (h *Lifecycle) stepBack() {
 	if len(able) == 0 {
 		return
 	}
-	each, leave := h.eachMember, (*member).transferAway
+	each, leave := h.eachMember, func(m *member) bool { return handover.ToBestOf(m.core, able) }
 	if !full { // a group that sleeps loses nothing, and its next call wakes it
-		each, leave = h.eachAwakeLeader, func(m *member, able map[ident.NodeID]bool) bool { return m.handover.leaveSlowNode(m, able) }
+		each = h.eachAwakeLeader
+		leave = func(m *member) bool { return m.handover.LeaveSlowNode(m.core, able, m.builds(), h.exec.Monotonic()) }
 	}
 	var transfers atomic.Int32
 	each(func(m *member) {
-		if transfers.Load() < maxTransfers && m.fenced == 0 && m.core.Role() == consensus.Leader && leave(m, able) {
+		switch {
+		case transfers.Load() >= maxTransfers || m.fenced != 0 || m.core.Role() != consensus.Leader:
+		case m.core.TransferTarget() != 0:
 			transfers.Add(1)
+		case leave(m):
+			transfers.Add(1)
+			m.loop.touch(m)
 		}
 	})
 }
@@ -66,59 +65,6 @@ func (h *Lifecycle) eachAwakeLeader(f func(*member)) {
 			m.whileRunning(func() { f(m) })
 		}
 	}
-}
-
-// leaveSlowNode is like transferAway, but only chooses a voter that can take over at once, and whose build serves the group.
-func (ho *handover) leaveSlowNode(m *member, able map[ident.NodeID]bool) bool {
-	if m.core.TransferTarget() != 0 {
-		return true
-	}
-	past, now := ho.ownHandovers(), m.host.exec.Monotonic()
-	past.mu.Lock()
-	defer past.mu.Unlock()
-	if past.at != 0 && now-past.at < int64(slowRetry) {
-		return false
-	}
-	s, ready := m.core.Status(), make(map[ident.NodeID]bool)
-	for _, v := range s.Config.Voters {
-		node := ident.NodeID(v.Node)
-		lags := slices.ContainsFunc(s.Members, func(o consensus.MemberStatus) bool { return o.ID == v.ID && o.Match+maxSuccessorLag < s.Commit })
-		ready[node] = able[node] && !lags && m.host.Versions.Suits(node, m.spec.Type, &s.Config)
-	}
-	if !m.transferAway(ready) {
-		return false
-	}
-	past.at = now
-	return true
-}
-
-// transferAway transfers leadership to the voter on an able node that has most of the log. It returns false if there is
-// none.
-func (m *member) transferAway(able map[ident.NodeID]bool) bool {
-	if m.core.TransferTarget() != 0 {
-		return true
-	}
-	s := m.core.Status()
-	var to consensus.MemberStatus
-	for _, v := range s.Config.Voters {
-		if !able[ident.NodeID(v.Node)] {
-			continue
-		}
-		next := consensus.MemberStatus{ID: v.ID, RecentlyActive: s.Asleep} // then nobody lacks much of the log
-		for _, known := range s.Members {
-			if known.ID == v.ID {
-				next = known
-			}
-		}
-		if next.RecentlyActive && (to.ID == 0 || next.Match > to.Match) {
-			to = next
-		}
-	}
-	if to.ID == 0 || m.core.TransferLeader(to.ID) != nil {
-		return false
-	}
-	m.loop.touch(m)
-	return true
 }
 
 // judgeSpeed measures this node, compares it with the peers that are up, and returns what the heartbeat says of that.

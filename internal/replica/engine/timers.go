@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -31,7 +30,7 @@ func (m *member) nextHold() (operations []string, changed bool) {
 		return nil, false
 	}
 	for _, operation := range t.All {
-		if slices.Contains(t.Unrunnable, operation) || !m.allKnow(operation) {
+		if slices.Contains(t.Unrunnable, operation) || !m.builds().AllKnow(m.applier.Kind(), operation) {
 			operations = append(operations, operation)
 		}
 	}
@@ -66,15 +65,6 @@ func (h *Calls) Timers(ctx context.Context, g ident.GroupID, which applier.Timer
 	return page, err
 }
 
-// nextDue returns when the group's first timer fires or, if it has none, when it ends unused. The trimming of its history may
-// come earlier. It returns 0 for never.
-func (m *member) nextDue() int64 {
-	if m.applier.Sealed() != 0 {
-		return 0
-	}
-	return rsm.Earliest(cmp.Or(m.applier.NextTimer(), m.unusedAt()), m.applier.TrimDue())
-}
-
 // proposeDue proposes an entry if a timer of a group that is led here is due, if nobody uses the group, or if it can follow
 // a newer behavior or, as the catalog, newer rules. It runs on the event loop.
 func (u *upkeep) proposeDue(m *member) {
@@ -83,7 +73,7 @@ func (u *upkeep) proposeDue(m *member) {
 	}
 	_, holds := m.nextHold()
 	u.reportHeld(m)
-	switch next := m.nextDue(); {
+	switch next := m.applier.NextDue(); {
 	case holds, m.nextBehavior() > 0 && !u.switching.Load(), m.spec.Group.IsCatalog() && m.nextRules() > 0: // all other groups wait for the catalog
 		u.proposeTime(m, rsm.Item{Kind: rsm.ItemTime})
 	case next == 0 || m.stamp() < next:
@@ -99,7 +89,7 @@ func (u *upkeep) proposeDue(m *member) {
 
 // proposeTime proposes an entry that moves the group's time, unless one is under way or the disk is full. Callers try again.
 func (u *upkeep) proposeTime(m *member, item rsm.Item) {
-	if m.host.takesEntries(m.spec.Group) && !m.tablesLackDisk() && !u.firing.Swap(true) {
+	if m.host.Health.reserve.TakesEntries(m.spec.Group) && !m.tablesLackDisk() && !u.firing.Swap(true) {
 		m.queue.waiting = append(m.queue.waiting, proposal{member: m, item: item, done: func([]byte, error) { u.firing.Store(false) }})
 		m.loop.touch(m)
 	}
@@ -123,10 +113,10 @@ func (m *member) nap() int64 {
 	if _, holds := m.nextHold(); m.pace() == liveness.Leaderless || holds || m.upkeep.reviewDue(m) {
 		return 0
 	}
-	if m.nextDue() == 0 { // only timers that wait. Builds may change, and another leader may know them
+	if m.applier.NextDue() == 0 { // only timers that wait. Builds may change, and another leader may know them
 		return int64(longestNap) * int64(min(1, m.core.Leader()))
 	}
-	left := m.nextDue() - m.stamp()
+	left := m.applier.NextDue() - m.stamp()
 	if m.core.Leader() == 0 {
 		left -= 2 * int64(m.applier.Config().ElectionTimeout)
 	}
@@ -135,33 +125,13 @@ func (m *member) nap() int64 {
 
 // wakes reports whether a sleeping member must wake up when something is due. If another node leads its group, that node wakes it.
 func (m *member) wakes() bool {
-	return m.pace() == liveness.Leaderless || (m.role == consensus.Leader || m.core.Leader() == 0) && m.hasDue()
+	return m.pace() == liveness.Leaderless || (m.role == consensus.Leader || m.core.Leader() == 0) && m.applier.HasDue()
 }
 
 // Groups of some types end when nobody has used them for a time, see group.OnDemand. The group's time tells when that was: it
 // moves with every command. After a query, the leader moves it by an entry without commands, but only if it is older than a
 // quarter of the time without use. It does so too while the group is watched. So all members know the last use well enough, also
 // after a restart, and a group lasts up to a quarter longer.
-
-// unusedAt returns when the group will have been unused for so long that it ends, 0 for never. Pending timers and effects
-// keep it. While the group is watched, it returns when the time must move.
-func (m *member) unusedAt() int64 {
-	a := &m.applier
-	l := a.Ledger()
-	if l.Dormant {
-		return l.EndsAt
-	}
-	after := a.RemoveAfter()
-	if after == 0 || a.TimerCount() != 0 || m.applier.Leadership.HasEffects() && (l.Errands || !l.Inherited) {
-		return 0
-	}
-	if m.isWatched() {
-		return a.Time() + after/4
-	}
-	return endsUnusedAt(a.Time(), after)
-}
-
-func endsUnusedAt(time, removeAfter int64) int64 { return time + removeAfter + removeAfter/4 }
 
 // noteUse makes all members know that the group is used. It runs on the event loop.
 func (u *upkeep) noteUse(m *member) {
@@ -173,7 +143,7 @@ func (u *upkeep) noteUse(m *member) {
 
 // endUnused proposes the end of the group. It counts only if nothing was applied since the state from which this was decided.
 func (u *upkeep) endUnused(m *member) {
-	if m.isWatched() && !m.applier.Ledger().Dormant || m.stamp() < m.unusedAt() { // the last watcher may just have left
+	if m.applier.IsWatched() && !m.applier.Ledger().Dormant || m.stamp() < m.applier.UnusedAt() { // the last watcher may just have left
 		u.proposeTime(m, rsm.Item{Kind: rsm.ItemTime})
 		return
 	}

@@ -18,7 +18,7 @@ import (
 // yet.
 func (h *Lifecycle) Change(g ident.GroupID, c consensus.Change, expect uint64, done func(error)) {
 	h.loader.onLoop(g, done, func(m *member) {
-		err := m.checkLearners(c.AddLearners)
+		err := m.builds().CheckLearners(m.applier.Kind(), c.AddLearners)
 		if err == nil {
 			_, err = m.core.ProposeChange(c, expect)
 		}
@@ -46,14 +46,12 @@ func (h *Lifecycle) Transfer(g ident.GroupID, to ident.NodeID, done func(error))
 			done(fmt.Errorf("group %q has no voter on node %s: %w", m.spec.Name, to, ErrTransferAborted))
 		case voters[i].ID == m.core.ID():
 			done(nil)
-		case m.handover.transfer != nil:
+		case m.handover.Awaited():
 			done(fmt.Errorf("group %q: %w", m.spec.Name, applier.ErrTransferring))
 		default:
-			if err := m.core.TransferLeader(voters[i].ID); err != nil {
+			if err := m.handover.Transfer(m.core, voters[i].ID, h.exec.Monotonic(), done); err != nil {
 				done(m.refusal(err))
-				return
 			}
-			m.handover.transfer = &transferWait{voters[i].ID, m.core.Term(), h.exec.Monotonic() + int64(transferTimeout), done}
 		}
 	})
 }
@@ -99,37 +97,6 @@ func askMember[T any](ctx context.Context, h *loader, g ident.GroupID, f func(*m
 	})
 }
 
-// transferWait is a caller that waits for a transfer of leadership.
-type transferWait struct {
-	to    consensus.MemberID
-	term  uint64
-	until int64 // monotonic
-	done  func(error)
-}
-
-// transferTimeout is how long after the start of a transfer the caller still waits for a new leader.
-const transferTimeout = 10 * time.Second
-
-// checkTransfer answers the caller once the result of the transfer is known.
-func (ho *handover) checkTransfer(m *member) {
-	t := ho.transfer
-	if t == nil {
-		return
-	}
-	switch {
-	case m.core.Leader() == t.to:
-		ho.transfer = nil
-		t.done(nil)
-	case m.core.Role() != consensus.Leader && m.core.Leader() == 0 && m.host.exec.Monotonic() < t.until:
-		// This member has stepped down, and the next leader is not known yet.
-	case m.core.Role() == consensus.Leader && m.core.Term() == t.term && m.core.TransferTarget() == t.to:
-		// The new leader has not caught up yet.
-	default:
-		ho.transfer = nil
-		t.done(ErrTransferAborted)
-	}
-}
-
 // progressWait waits until the status of a leader shows something.
 type progressWait struct {
 	reached func(*consensus.Status) bool
@@ -146,24 +113,25 @@ func (h *Lifecycle) WhenLeaderSees(g ident.GroupID, within time.Duration, reache
 	})
 }
 
-// noteProgress is called when a member has stored entries.
-func (m *member) noteProgress() {
-	if m.progress != nil {
-		m.progress.news = true
+// note is called when a member has stored entries. p may be nil.
+func (p *progressWait) note() {
+	if p != nil {
+		p.news = true
 	}
 }
 
-// checkProgress ends the wait of WhenLeaderSees if it is over.
-func (m *member) checkProgress() {
-	if !m.progress.news && m.role == consensus.Leader {
-		return
+// check calls the waiter if the status shows what it waits for, and reports whether the wait is over.
+func (p *progressWait) check(core *consensus.Core, leads bool, now func() int64) (over bool) {
+	if !p.news && leads {
+		return false
 	}
-	p, s := m.progress, m.core.Status()
+	s := core.Status()
 	switch p.news = false; {
-	case s.Role != consensus.Leader || m.loop.now() > p.until:
-		m.progress = nil
+	case s.Role != consensus.Leader || now() > p.until:
+		return true
 	case p.reached(&s):
-		m.progress = nil
 		p.then()
+		return true
 	}
+	return false
 }

@@ -11,8 +11,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
-	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
 // A member that has slept for group.Config.UnloadAfter is unloaded: its state, sessions, core and buffers leave the memory. Before that,
@@ -58,26 +56,14 @@ const (
 	savingShares = 32
 )
 
-// unloadAfter returns how long the member sleeps before it is unloaded, 0 for always.
-func (m *member) unloadAfter() time.Duration {
-	if m.spec.Group.IsCatalog() || m.applier.HasHooks() {
-		return 0
-	}
-	c := m.applier.Config()
-	if c.SleepAfter < 0 { // always awake, also after a restart
-		return 0
-	}
-	return max(0, c.UnloadAfter)
-}
-
 // idle reports whether the member has nothing to do soon, and nothing to remember but its state.
 func (m *member) idle() bool { return m.idleUntilDue() && m.mayLeaveUntilDue() }
 
-// idleUntilDue is like idle for a member that may have something to do at a later time, see nextDue.
+// idleUntilDue is like idle for a member that may have something to do at a later time, see Applier.NextDue.
 func (m *member) idleUntilDue() bool {
-	return m.fenced == 0 && m.handover.transfer == nil && !m.campaigns && len(m.election.electing) == 0 &&
+	return m.fenced == 0 && !m.handover.Awaited() && !m.campaigns && len(m.election.electing) == 0 &&
 		len(m.queue.waiting)+len(m.reads.arrived)+len(m.reads.rounds) == 0 && m.queue.openBytes == 0 && m.queue.evaluation == nil && m.inflight.Len() == 0 &&
-		!m.applier.Leadership.HasEffects() && m.applier.Leadership.Effects().Runs() == 0 && !m.isWatched() && len(m.applier.Leadership.RunningHooks()) == 0
+		!m.applier.Leadership.HasEffects() && m.applier.Leadership.Effects().Runs() == 0 && !m.applier.IsWatched() && len(m.applier.Leadership.RunningHooks()) == 0
 }
 
 // unloadIn sets when a sleeping member is unloaded. 0 means never.
@@ -99,15 +85,6 @@ func (l *eventLoop) putOff(m *member, as liveness.Pace, d time.Duration) {
 // mayUnload takes a turn to unload a member, if there is one.
 func (l *eventLoop) mayUnload() bool {
 	return l.host.loader.saving.Load() < maxSaving*savingShares && l.unloads.Take()
-}
-
-// replaysQuickly reports whether the snapshot and the log of a sleeping member can take the place of its memory.
-func (m *member) replaysQuickly() bool {
-	a := &m.applier
-	size := a.Snapshots.SnapshotSize()
-	saved, _ := m.core.SnapshotIndex()
-	short := a.Snapshots.LogBytes() <= max(size, a.Config().SnapshotLeast) && a.Sealed() == 0 && m.core.ConfigIndex() <= saved
-	return size > 0 && (saved == m.core.LastIndex() || short)
 }
 
 // saveIdle records that a sleeping member has nothing to do, if its newest snapshot does not say so, so that a restart leaves it on disk.
@@ -157,7 +134,7 @@ func (m *member) leaveSoon() {
 
 // unload unloads a sleeping member. If that must wait, it is put off: for long if the member was used or has something to do.
 func (l *eventLoop) unload(m *member) {
-	h, a, after := l.host, &m.applier, m.unloadAfter()
+	h, a, after := l.host, &m.applier, m.applier.UnloadAfter()
 	if after == 0 || m.stay.used.Swap(false) || !m.idle() || m.log.keepsLog(m) {
 		l.putOff(m, liveness.Asleep, after)
 		return
@@ -166,11 +143,11 @@ func (l *eventLoop) unload(m *member) {
 	// leaves it there, unless the start must load it.
 	saved, _ := m.core.SnapshotIndex()
 	// A large state needs no other snapshot if its log is short: to apply that again takes about as long as to load the state.
-	stored := m.replaysQuickly() && (saved == m.core.LastIndex() || a.Snapshots.SnapshotSize() >= a.Config().SnapshotLeast)
-	mark := m.markAt(m.core.LastIndex())
+	stored := m.applier.ReplaysQuickly(m.core) && (saved == m.core.LastIndex() || a.Snapshots.SnapshotSize() >= a.Config().SnapshotLeast)
+	mark := m.applier.MarkAt(m.core.LastIndex())
 	startLoads := mark.Index == 0 || m.recallsBehind()
 	full, tail := h.wal.Full(), false
-	if (full || h.Health.StoreFull()) && m.replaysQuickly() {
+	if (full || h.Health.StoreFull()) && m.applier.ReplaysQuickly(m.core) {
 		stored, startLoads = true, true // nothing is written, so that queries cannot fill the memory
 	} else if full {
 		l.putOff(m, liveness.Asleep, after) // see shrinkLog
@@ -196,7 +173,7 @@ func (l *eventLoop) unload(m *member) {
 		return
 	}
 	if !full && !m.log.unlogged && saved == rested.Index && m.disk.SavedVote() == durable.VoteOf(m.core.HardState()) {
-		l.openBatch().Delete(m.walKey())
+		l.openBatch().Delete(m.disk.LogKey())
 		m.log.unlogged = true
 	}
 	if tail {
@@ -213,7 +190,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	}
 	u := &residency.Unloaded{
 		Numbers: residency.Numbers{
-			Index: rested.Index, Round: rested.Round, ConfigIndex: info.ConfigIndex, Size: a.Snapshots.SnapshotSize(), Due: m.nextDue(), Created: m.spec.Created,
+			Index: rested.Index, Round: rested.Round, ConfigIndex: info.ConfigIndex, Size: a.Snapshots.SnapshotSize(), Due: m.applier.NextDue(), Created: m.spec.Created,
 			LeftAt: h.memory.UnloadedEarly(), Timers: residency.CountTimers(a.TimerCount()),
 		},
 		Name: m.spec.Name, Nodes: residency.NodesOf(m.core.Configuration()),
@@ -240,17 +217,9 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	}
 }
 
-// dueAfterStart is nextDue for a member that a start has left on disk.
-func dueAfterStart(d store.Due, removeAfter time.Duration) int64 {
-	if d.Timers > 0 || removeAfter == 0 {
-		return d.Timer
-	}
-	return rsm.Earliest(d.Timer, endsUnusedAt(d.Time, int64(removeAfter)))
-}
-
 // mayLeaveUntilDue reports whether the agenda can look after what the group has to do later.
 func (m *member) mayLeaveUntilDue() bool {
-	if !m.hasDue() {
+	if !m.applier.HasDue() {
 		return true
 	}
 	// Timers that wait need a leader that watches the builds. A group whose time is ahead of the clocks counts it by itself, see stamp.
@@ -259,7 +228,7 @@ func (m *member) mayLeaveUntilDue() bool {
 	if m.role == consensus.Leader {
 		groupTime = m.stamp() // what it has counted since the last entry is only in its memory
 	}
-	return !a.TimersWait() && groupTime <= now+int64(liveness.ClockTolerance) && m.host.members.MayLeaveUntil(m.nextDue(), now)
+	return !a.TimersWait() && groupTime <= now+int64(liveness.ClockTolerance) && m.host.members.MayLeaveUntil(m.applier.NextDue(), now)
 }
 
 // keepAppointments loads the members that have something to do soon. It runs with each heartbeat.

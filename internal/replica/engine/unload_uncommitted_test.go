@@ -49,7 +49,7 @@ func TestAMemberWithAnUncommittedEntryIsNotLeftOnDisk(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.eventually("the entry is durable", func() bool { logged, _ := c.nodes[follower].log.Load(m.walKey()); return logged.Last == last })
+			c.eventually("the entry is durable", func() bool { logged, _ := c.nodes[follower].log.Load(m.disk.LogKey()); return logged.Last == last })
 			c.stop(follower)
 			c.start(follower)
 			if applied, _, _ := c.host(follower).Calls.Applied(g1); applied >= last {

@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/appversion"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
@@ -34,7 +35,7 @@ func (u *upkeep) reviewDue(m *member) bool {
 	if !a.TimersWait() || m.applier.Leadership.Leading() == 0 || a.Sealed() != 0 {
 		return false
 	}
-	return r == nil || !r.running && (r.of != a.TimerOperations() || r.term != m.applier.Leadership.Leading() || r.again != 0 && r.again <= m.loop.now() || r.builds != m.host.Versions.mixedBuilds())
+	return r == nil || !r.running && (r.of != a.TimerOperations() || r.term != m.applier.Leadership.Leading() || r.again != 0 && r.again <= m.loop.now() || r.builds != m.host.Versions.Mixed())
 }
 
 // reviewTimers holds the single timers that this build cannot read and releases those that it can, see rsm.HoldItem. If the build of another voter can
@@ -44,7 +45,7 @@ func (u *upkeep) reviewTimers(m *member) {
 		return
 	}
 	a, last := &m.applier, u.review
-	r := &review{of: a.TimerOperations(), builds: m.host.Versions.mixedBuilds(), term: m.applier.Leadership.Leading(), running: true}
+	r := &review{of: a.TimerOperations(), builds: m.host.Versions.Mixed(), term: m.applier.Leadership.Leading(), running: true}
 	u.review = r
 	r.unmarked = last == nil || last.unmarked || last.of != r.of || last.term != r.term
 	marks := r.unmarked && m.reaches(feature.HeldTimers)
@@ -54,7 +55,7 @@ func (u *upkeep) reviewTimers(m *member) {
 			item = w.State().HoldTimersItem()
 		}
 		o := u.offerForTimers(m, w)
-		unsettled := w.State().Build.Withheld() != nil || w.State().IsObject() && m.host.Versions.mixedBuilds() != nil
+		unsettled := w.State().Build.Withheld() != nil || w.State().IsObject() && m.host.Versions.Mixed() != nil
 		m.loop.call(func() {
 			if r.unmarked = r.unmarked && (!marks || len(item.Body) > 0); unsettled || r.unmarked {
 				r.again = m.loop.now() + int64(reviewPause)
@@ -65,17 +66,17 @@ func (u *upkeep) reviewTimers(m *member) {
 }
 
 // offerForTimers returns who else may run a timer that waits in an object. It runs on the apply worker.
-func (u *upkeep) offerForTimers(m *member, w *applier.Worker) *offer {
+func (u *upkeep) offerForTimers(m *member, w *applier.Worker) *handover.Offer {
 	if !w.State().IsObject() {
 		return nil
 	}
-	m.guardShape(w.State())
+	m.builds().GuardShape(w.State())
 	w.Publish()
 	w.ReportDrift()
 	for first := range w.State().Timers.Waiting() {
 		for _, operation := range w.State().Timers.WaitingOperations() {
 			// It is a guess, since the other build may not read the argument.
-			if o := m.handover.offerFor(m, w.State(), []string{operation}, uint64(first.At), nil); o != nil && len(o.able) > 0 {
+			if o := m.advisor().OfferFor(w.State(), []string{operation}, uint64(first.At), nil); o.HasVoters() {
 				return o
 			}
 		}
@@ -84,15 +85,15 @@ func (u *upkeep) offerForTimers(m *member, w *applier.Worker) *offer {
 	return nil
 }
 
-func (u *upkeep) reviewed(m *member, r *review, item rsm.Item, o *offer) {
+func (u *upkeep) reviewed(m *member, r *review, item rsm.Item, o *handover.Offer) {
 	if r.running = false; m.applier.Unloaded() || !m.running() || m.applier.Leadership.Leading() != r.term {
 		return
 	}
 	m.loop.touch(m)
 	if o != nil {
-		m.handover.handOver(m, o)
+		m.handOver(o)
 	}
-	if len(item.Body) == 0 || m.fenced != 0 || m.queue.evaluation != nil || !m.host.takesEntries(m.spec.Group) {
+	if len(item.Body) == 0 || m.fenced != 0 || m.queue.evaluation != nil || !m.host.Health.reserve.TakesEntries(m.spec.Group) {
 		return
 	}
 	r.running = true

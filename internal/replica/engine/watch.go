@@ -62,6 +62,3 @@ func (m *member) startPoll(query []byte, known watch.Known, done func(watch.Answ
 		}
 	})
 }
-
-// isWatched reports whether any query is watched through this member.
-func (m *member) isWatched() bool { return m.applier.Queries.Watched().InUse() }

@@ -21,7 +21,7 @@ func (r *residence) leaveBefore(m *member, s durable.Written, meta consensus.Sna
 	}
 	saved, _ := m.core.SnapshotIndex()
 	isLast := meta.Index == m.core.LastIndex() && voted == durable.VoteOf(m.core.HardState())
-	replays := m.replaysQuickly() && meta.Index-saved <= longLog && s.LogBytes <= durable.LongSnapshot && !m.disk.Damaged() && !m.applier.Reconfigured()
+	replays := m.applier.ReplaysQuickly(m.core) && meta.Index-saved <= longLog && s.LogBytes <= durable.LongSnapshot && !m.disk.Damaged() && !m.applier.Reconfigured()
 	if !isLast || !replays || !m.host.members.MayDefer(&m.host.memory) || r.used.Load() || !m.idle() {
 		return false
 	}

@@ -6,7 +6,7 @@ const unloadedTimersFire = "./internal/testing/sim -run ^TestHazard210_"
 var agendaMutants = []Mutant{
 	{
 		Name: "unloaded-member-forgets-its-timers", Hazard: 210, File: "internal/replica/engine/unload.go",
-		Old: "Due: m.nextDue(),", New: "", CaughtBy: unloadedTimersFire,
+		Old: "Due: m.applier.NextDue(),", New: "", CaughtBy: unloadedTimersFire,
 	},
 	{
 		Name: "unloaded-follower-leaves-timers-to-a-lost-leader", Hazard: 210, File: "internal/replica/engine/unload.go",
@@ -14,7 +14,7 @@ var agendaMutants = []Mutant{
 	},
 	{
 		Name: "restart-forgets-the-timers-on-disk", Hazard: 210, File: "internal/replica/engine/resume.go",
-		Old: "Due: dueAfterStart(mark.Due, typ.removeAfter),", New: "", CaughtBy: unloadedTimersFire,
+		Old: "Due: applier.DueAfterStart(mark.Due, typ.removeAfter),", New: "", CaughtBy: unloadedTimersFire,
 	},
 	{
 		Name: "record-lacks-what-is-due", Hazard: 210, File: "internal/replica/engine/durable/member.go", Level: ByTest,
@@ -22,7 +22,7 @@ var agendaMutants = []Mutant{
 		Why: "the simulator's states are too small to be unloaded with a part of the log", CaughtBy: "./internal/replica/engine -run ^TestHazard210_AnUnloadedGroupKeeps",
 	},
 	{
-		Name: "release-2-finds-a-member-with-timers-idle", Hazard: 211, File: "internal/replica/engine/resume.go", Level: ByTest,
+		Name: "release-2-finds-a-member-with-timers-idle", Hazard: 211, File: "internal/replica/engine/applier/due.go", Level: ByTest,
 		Old: "a.AllNodesKnow(feature.IdleTimers) &&", New: "",
 		Why: "the simulator's older builds have today's engine", CaughtBy: "./internal/replica/engine -run ^TestHazard211_",
 	},

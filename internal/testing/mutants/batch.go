@@ -35,7 +35,7 @@ var batchMutants = []Mutant{
 	},
 	{
 		Name: "held-member-hides-its-rollback", Hazard: 305, File: "internal/replica/engine/held.go", Level: ByTest,
-		Old: "msg.Context != 0 && m.lacksAcknowledged(&msg)", New: "false",
+		Old: "msg.Context != 0 && durable.LacksAcknowledged(m.core, &msg)", New: "false",
 		Why:      "a member would have to be rolled back unnoticed, and stay unloaded until its group moves",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard305_",
 	},

@@ -5,18 +5,18 @@ const sameBuild = "all nodes of a simulated group run the same build"
 // buildMutants are bugs that show while nodes run different builds of a program.
 var buildMutants = []Mutant{
 	{
-		Name: "behavior-switches-with-the-leader-alone", Hazard: 170, File: "internal/replica/engine/builds.go", Level: ByTest,
-		Old: "common = min(common, p.Behavior(m.spec.Type))", New: "common = max(common, p.Behavior(m.spec.Type))",
+		Name: "behavior-switches-with-the-leader-alone", Hazard: 170, File: "internal/replica/engine/builds/group.go", Level: ByTest,
+		Old: "common = min(common, p.Behavior(g.Spec.Type))", New: "common = max(common, p.Behavior(g.Spec.Type))",
 		Why: sameBuild, CaughtBy: "./internal/replica/engine -run ^TestHazard170_ANode",
 	},
 	{
-		Name: "build-of-an-earlier-start-counts", Hazard: 170, File: "internal/replica/engine/builds.go", Level: ByTest,
-		Old: "!m.isNew(k) && !h.Health.peers.Runs(node, p.Boot) {", New: "!m.isNew(k) && !h.Health.peers.Runs(node, p.Boot) && false {",
+		Name: "build-of-an-earlier-start-counts", Hazard: 170, File: "internal/replica/engine/builds/group.go", Level: ByTest,
+		Old: "!isNew && !g.Peers.Runs(node, p.Boot) {", New: "!isNew && !g.Peers.Runs(node, p.Boot) && false {",
 		Why: sameBuild, CaughtBy: "./internal/replica/engine -run ^TestHazard170_ANode",
 	},
 	{
 		Name: "member-moves-to-an-older-behavior", Hazard: 170, File: "internal/replica/engine/transfer.go", Level: ByTest,
-		Old: "m.checkLearners(c.AddLearners)", New: "m.checkLearners(nil)",
+		Old: "m.builds().CheckLearners(m.applier.Kind(), c.AddLearners)", New: "m.builds().CheckLearners(m.applier.Kind(), nil)",
 		Why: sameBuild, CaughtBy: "./internal/replica/engine -run ^TestHazard170_NoMember",
 	},
 	{
@@ -40,7 +40,7 @@ var buildMutants = []Mutant{
 		Why: sameBuild, CaughtBy: "./internal/replica/engine -run ^TestHazard172_AnUnloaded",
 	},
 	{
-		Name: "members-builds-refuse-nothing", Hazard: 173, File: "internal/replica/engine/builds.go", Level: ByTest,
+		Name: "members-builds-refuse-nothing", Hazard: 173, File: "internal/replica/engine/builds/group.go", Level: ByTest,
 		Old: "t != nil && !t.HasCommand(operation) {", New: "t != nil && !t.HasCommand(operation) && t.Opaque {",
 		Why: sameBuild, CaughtBy: "./internal/replica/engine -run ^TestHazard173_",
 	},

@@ -39,7 +39,7 @@ var damageMutants = []Mutant{
 	},
 	{
 		Name: "follower-goes-on-without-what-it-acknowledged", Hazard: 139, File: "internal/replica/engine/loop.go", Level: ByTest,
-		Old: "} else if m.lacksAcknowledged(msg) {", New: "} else if false && m.lacksAcknowledged(msg) {",
+		Old: "} else if durable.LacksAcknowledged(m.core, msg) {", New: "} else if false && durable.LacksAcknowledged(m.core, msg) {",
 		Why:      "the simulator sets back only what the node itself notices when it starts",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard139_",
 	},
@@ -57,7 +57,7 @@ var damageMutants = []Mutant{
 	},
 	{
 		Name: "leader-keeps-its-damaged-snapshot", Hazard: 140, File: "internal/replica/engine/snapshot_transfer.go", Level: ByTest,
-		Old: "m.applier.Snapshots.ReplaceSnapshot)", New: "func() {})",
+		Old: "from.ReplaceSnapshot)", New: "func() {})",
 		Why:      "a scrub finds the damage when the simulator's faults end",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard140_",
 	},

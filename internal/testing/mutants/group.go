@@ -115,7 +115,7 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "leader-that-knows-no-clock-serves", Hazard: 58, File: "internal/replica/engine/propose.go",
-		Old: "case !h.clock.agreed.Certain() && (!info.OnlyVoter || m.awaitsClock()) && m.timeIsOld()", New: "case false", Level: ByTest,
+		Old: "case h.clock.isTooUnsure(info, &m.applier)", New: "case false", Level: ByTest,
 		Why:      "a group must be idle for long, and called within a heartbeat after a restart: one seed in thousands",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard58_ALeaderThatKnowsNoTimeWaits$",
 	},
@@ -296,7 +296,7 @@ var groupMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "a-node-speaks-for-another", Hazard: 53, File: "internal/replica/engine/routes.go",
+		Name: "a-node-speaks-for-another", Hazard: 53, File: "internal/replica/engine/routes/routes.go",
 		Level: ByTest, Why: "nodes of the simulator speak for themselves",
 		Old: "return ident.NodeID(known.Node) == node", New: "return known.Node != 0",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard53_",
@@ -326,9 +326,9 @@ var groupMutants = []Mutant{
 	},
 	{
 		Name: "log-survives-an-installed-snapshot", Hazard: 5, File: "internal/replica/engine/snapshot_transfer.go",
-		Old: "\tl.openBatch().Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))\n",
-		New: "\tif r, ok := m.host.wal.Load(m.walKey()); ok && !m.log.unlogged && r.Last >= w.Install.Index {\n\t\tl.openBatch().Compact(m.walKey(), w.Install.Index, w.Install.Term)\n\t} else {\n" +
-			"\t\tl.openBatch().Reset(m.walKey(), w.Install.Index, w.Install.Term, walState(w.State))\n\t}\n",
+		Old: "\tl.openBatch().Reset(m.disk.LogKey(), w.Install.Index, w.Install.Term, durable.LogState(w.State))\n",
+		New: "\tif r, ok := m.host.wal.Load(m.disk.LogKey()); ok && !m.log.unlogged && r.Last >= w.Install.Index {\n\t\tl.openBatch().Compact(m.disk.LogKey(), w.Install.Index, w.Install.Term)\n\t} else {\n" +
+			"\t\tl.openBatch().Reset(m.disk.LogKey(), w.Install.Index, w.Install.Term, durable.LogState(w.State))\n\t}\n",
 		CaughtBy: simulated,
 	},
 }

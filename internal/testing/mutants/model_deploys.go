@@ -24,7 +24,7 @@ var deployMutants = []Mutant{
 		"if k == nil || t.KeysOf == nil || tx.fits == t {", "if k == nil || t.KeysOf != nil || tx.fits == t {", "keys"),
 	foundByDeploys("canary-trims-alone", "internal/data/tables/retention.go",
 		"return !lets(parseRetention(text))", "return text == \"\"", "retention"),
-	foundByDeploys("build-that-lacks-a-table-agrees-to-its-drop", "internal/replica/engine/tables.go",
+	foundByDeploys("build-that-lacks-a-table-agrees-to-its-drop", "internal/replica/engine/builds/tables.go",
 		"return other.HasTableMark(table, mark)", "return other.Agrees(table, mark)", "drops"),
 	foundByDeploys("canary-drops-a-field-alone", "internal/data/tables/write.go",
 		"carried = stored.Dropped.KeepDropped()", "carried = stored.Carried", "fields"),

@@ -152,8 +152,8 @@ var historyMutants = []Mutant{
 		"h.members.Withholds(h.build.Stored(data)) == nil", "h.build == nil", "rollbacks"),
 	foundInThePast("timers-wait-for-a-state-that-was-rewound", 342, "internal/state/rsm/rewind.go",
 		"e.setUndecoded(data)", "e.setData(data, false)", "rollbacks"),
-	foundInThePast("query-of-an-old-state-is-not-handed-over", 340, "internal/replica/engine/handover.go",
-		"mismatch := past || drift", "mismatch := drift", "rollbacks"),
+	foundInThePast("query-of-an-old-state-is-not-handed-over", 340, "internal/replica/engine/handover/offers.go",
+		"mismatch := past || drifted", "mismatch := drifted", "rollbacks"),
 	foundInThePast("drop-keeps-the-changes", 343, "internal/state/rsm/rewind.go",
 		"h.Restart(h.Floor, why)", "_ = why", "limits"),
 }

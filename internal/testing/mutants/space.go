@@ -23,7 +23,7 @@ var spaceMutants = []Mutant{
 		CaughtBy: oldFigures,
 	},
 	{
-		Name: "space-of-a-learner-stops-its-group", Hazard: 283, File: "internal/replica/engine/disk.go", Level: BySpace,
+		Name: "space-of-a-learner-stops-its-group", Hazard: 283, File: "internal/replica/engine/reserve/reserve.go", Level: BySpace,
 		Old: " && config.IsVoter(p.ID)", New: "",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard283_OnlyTheVolume",
 	},

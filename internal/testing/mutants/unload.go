@@ -21,7 +21,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "log-deleted-before-a-deferred-snapshot", Hazard: 217, File: "internal/replica/engine/write_back.go",
-		Old: "\tm.loop.leave(m, rested, &", New: "\tm.loop.openBatch()\n\tm.loop.batch.Delete(m.walKey())\n\tm.loop.leave(m, rested, &",
+		Old: "\tm.loop.leave(m, rested, &", New: "\tm.loop.openBatch()\n\tm.loop.batch.Delete(m.disk.LogKey())\n\tm.loop.leave(m, rested, &",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard217_",
 	},
 	{
@@ -157,7 +157,7 @@ var unloadMutants = []Mutant{
 	},
 	{
 		Name: "timer-elects-no-leader-for-a-sleeping-group", Hazard: 58, File: "internal/replica/engine/timers.go", Level: ByTest,
-		Old: "(m.role == consensus.Leader || m.core.Leader() == 0) && m.hasDue()", New: "m.role == consensus.Leader && m.hasDue()",
+		Old: "(m.role == consensus.Leader || m.core.Leader() == 0) && m.applier.HasDue()", New: "m.role == consensus.Leader && m.applier.HasDue()",
 		Why:      "the simulator calls all groups in the end, which elects their leaders",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard58_ATimerElects",
 	},
@@ -196,9 +196,8 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./internal/replica/engine/liveness -run ^TestHazard133_",
 	},
 	{
-		Name: "deletions-use-up-the-reserve", Hazard: 135, File: "internal/replica/engine/reserve.go", Level: ByTest,
-		Old: "h.wal.Reserve() > groupReserve", New: "h.wal.Reserve() > 0",
-		Also:     []Change{{"wal.Reserve() <= groupReserve", "wal.Reserve() <= 0"}, {"wal.Reserve() - groupReserve", "wal.Reserve()"}},
+		Name: "deletions-use-up-the-reserve", Hazard: 135, File: "internal/replica/engine/reserve/reserve.go", Level: ByTest,
+		Old: "r.Log.Reserve() - groupReserve", New: "r.Log.Reserve()",
 		Why:      "the disk must be full for long, and thousands of commands must free nothing",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard135_",
 	},

@@ -45,7 +45,8 @@ type Node struct {
 	Log     *slog.Logger
 	Limited *loglimit.Log
 	Timing  *timing.Recorder
-	Clock   func() int64 // scheduler.Elapsed, bound once
+	Clock   func() int64     // scheduler.Elapsed, bound once
+	Now     func() time.Time // the time of the groups
 
 	Workers, SnapshotWorkers *workers.Pool
 	Calls                    *watchdog.Table

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/intern"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -75,6 +76,9 @@ func (p *published) publish(s *rsm.State) {
 	p.publishLedger(s)
 }
 
+// IsNew reports whether a group with the given rules has applied no entry with a batch yet, or only under older rules and without a command.
+func (k *Kind) IsNew(rules uint8) bool { return k.Pristine && !feature.Behaviors.In(rules) }
+
 // TimerOperations are the operations that have timers.
 type TimerOperations struct {
 	All, Unrunnable, Held []string // see rsm.State.Unrunnable and rsm.HoldItem
@@ -140,6 +144,11 @@ func (l *Ledger) HolderNeeds(name string) bool {
 // Counts returns the numbers of keys and of undelivered messages.
 func (l *Ledger) Counts() (keys, messages int64) {
 	return int64(l.keys.Load()), int64(l.messages.Load())
+}
+
+// Releases reports whether an item may be what all others wait for, since it can end the transaction that holds the object.
+func (l *Ledger) Releases(it *rsm.Item) bool {
+	return l.Holder != rsm.ID{} && it.Kind == rsm.ItemRequest && rsm.Passes(it, l.Holder) && !rsm.Conflicts(it, l.Holder)
 }
 
 // noLedger is that of a group that uses none of them.

@@ -2,6 +2,7 @@ package applier
 
 import (
 	"log/slog"
+	"math"
 	"strings"
 
 	"github.com/raftfleet/raftfleet/internal/base/feature"
@@ -67,4 +68,24 @@ func (a *Applier) reportDrift() {
 	}
 	a.node.Troubles.Set(a.spec, trouble.StateMismatch, refused)
 	a.node.Troubles.Set(a.spec, trouble.FieldsCarried, carried)
+}
+
+// ExamineTables records the findings about the tables of a state. A consumer counts as behind if an item from before the given time waits for it.
+func (a *Applier) ExamineTables(s *rsm.State, before int64) {
+	a.node.Troubles.SetFindings(a.spec.Group, trouble.Examine(s, before, a.node.Now().UnixNano()))
+}
+
+// ExamineAsleep runs on the event loop of a leader that sleeps. It keeps any lag of a consumer, since that grows older meanwhile.
+func (a *Applier) ExamineAsleep() {
+	wanted := a.DeclaresTables()
+	if !wanted {
+		a.ReadTables(0, func(s *rsm.State) {
+			if wanted = s.Object.Rows().Total().Rows > 0; !wanted {
+				a.node.Troubles.SetFindings(a.spec.Group, nil)
+			}
+		})
+	}
+	if wanted {
+		a.Do(func(w *Worker) { a.ExamineTables(w.State(), math.MaxInt64) })
+	}
 }

@@ -138,3 +138,21 @@ func (sn *Snapshots) StoreRows(ctx context.Context) error {
 	}
 	return nil
 }
+
+// StoredBytes returns about the size of the snapshot that another member would get.
+func (sn *Snapshots) StoredBytes() int64 { return sn.SnapshotSize() + sn.a.disk.RowBytes() }
+
+// CopySize estimates how many bytes a snapshot has on its way. Rows on disk are compressed, and travel as they are read.
+func (sn *Snapshots) CopySize(s store.Snapshot) int64 {
+	if s.Size > 0 {
+		return s.Size
+	}
+	const framing = 4 // bytes around a row
+	size := sn.StoredBytes()
+	_ = sn.a.Read(func(state *rsm.State) error { // if it is busy, the size on disk must do
+		total := state.Object.Rows().Total()
+		size = total.Bytes + framing*total.Rows
+		return nil
+	})
+	return size
+}

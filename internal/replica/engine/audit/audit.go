@@ -197,3 +197,11 @@ func ReadMessage(b []byte) (to consensus.MemberID, stop bool, c Checksum) {
 	at := func(i int) uint64 { return binary.LittleEndian.Uint64(b[2+8*i:]) }
 	return consensus.MemberID(at(0)), b[1] != 0, Checksum{consensus.MemberID(at(1)), at(2), at(3), at(4)}
 }
+
+// IdleTime returns how long a group must be idle before it is checked, given its Config.SleepAfter. The check comes before the group sleeps.
+func IdleTime(sleepAfter time.Duration) time.Duration {
+	if sleepAfter > 0 {
+		return min(IdleAfter, sleepAfter/2)
+	}
+	return IdleAfter
+}

@@ -133,3 +133,16 @@ func (d *Disk) ReadAll(k store.Key, read func(bytes int) error) error {
 	}
 	return nil
 }
+
+// CreateSmall returns a snapshot that has its whole body, and is ready to be committed.
+func (d *Disk) CreateSmall(k store.Key, body []byte) (store.SnapshotWriter, error) {
+	w, err := d.Store.CreateSnapshot(k)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := w.Write(body); err != nil {
+		w.Abort()
+		return nil, err
+	}
+	return w, nil
+}

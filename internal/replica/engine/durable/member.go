@@ -173,3 +173,9 @@ func (m *Member) Destroy() error {
 	}
 	return m.disk.Rows.Delete(m.spec.Key())
 }
+
+// RowBytes returns the size of the member's rows on disk.
+func (m *Member) RowBytes() int64 {
+	own, _ := m.disk.Rows.Bytes(m.spec.Key())
+	return own
+}
