@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/erasure"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
@@ -90,9 +91,9 @@ func (r *run) advance(ctx context.Context, c *catalog.Machine, m *member, noGoal
 		return r.Maintenance.CompactTo(ctx, m.group, m.saved)
 	case errors.Is(err, rsm.ErrEnded) && g.Phase == catalog.Archived:
 		return nil
-	case errors.Is(err, engine.ErrBehind), engine.IsDamage(err): // a damaged member fails when it is loaded, and is rebuilt
+	case errors.Is(err, erasure.ErrBehind), engine.IsDamage(err): // a damaged member fails when it is loaded, and is rebuilt
 		r.Maintenance.SeekLeader(m.group)
-	case errors.Is(err, engine.ErrKeepsCopy) && r.Clock.Cut()%2 == 0:
+	case errors.Is(err, erasure.ErrKeepsCopy) && r.Clock.Cut()%2 == 0:
 		r.endCut(ctx, g)
 	}
 	return err
@@ -163,7 +164,7 @@ func (r *run) findGoals(ctx context.Context, page []member, silent map[ident.Nod
 // next configuration, is committed only when a majority of its voters has it.
 func goalOf(own *consensus.Status, ends []engine.LogEnd) (goal uint64, _ error) {
 	if own.Commit < own.ConfigIndex || slices.ContainsFunc(ends, func(e engine.LogEnd) bool { return e.Config > own.ConfigIndex }) {
-		return 0, engine.ErrBehind
+		return 0, erasure.ErrBehind
 	}
 	answers := 0
 	for _, v := range own.Config.Voters {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/crashloop"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/erasure"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 )
 
@@ -165,7 +165,7 @@ func (r *run) list(c *catalog.Machine) {
 func (r *run) replaceFiles(ctx context.Context, c *catalog.Machine) error {
 	waits := r.compactCatalog(ctx, c.ID())
 	if waits != nil {
-		if waits = fmt.Errorf("the catalog: %w", waits); r.partly || !r.stalls() || !errors.Is(waits, engine.ErrLogNeeded) { // else it erases what it can
+		if waits = fmt.Errorf("the catalog: %w", waits); r.partly || !r.stalls() || !errors.Is(waits, erasure.ErrLogNeeded) { // else it erases what it can
 			return waits
 		}
 	}

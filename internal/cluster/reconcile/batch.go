@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/held"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -21,14 +21,14 @@ const (
 	mostRounds = 12
 )
 
-// A batch moves small, unloaded groups without loading them, see engine.Held. The groups take the ordinary steps together, so each round needs one
+// A batch moves small, unloaded groups without loading them, see held.Batch. The groups take the ordinary steps together, so each round needs one
 // request and one sync for each node, however many groups there are. This node has their leaders, or elects them.
 type batch struct {
 	*Reconciler
 	number  uint64
 	taken   []ident.GroupID
 	catalog ident.GroupID
-	held    *engine.Held
+	held    *held.Batch
 	moving  []*ledGroup           // those that have taken all steps so far
 	nodes   []ident.NodeID        // the others that were asked to hold members
 	failed  map[ident.NodeID]bool // those of them that have not answered a request
@@ -165,7 +165,7 @@ func changeVoters(core *consensus.Core, t target) bool {
 
 // end releases the members on all nodes, and meanwhile reports the groups that have moved. The others go on as ordinary moves.
 func (b *batch) end(ctx context.Context) {
-	var moved engine.Moved
+	var moved held.Moved
 	var reports catalog.Reports
 	for _, l := range b.moving {
 		core := b.held.Core(l.id)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/held"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -21,10 +21,10 @@ const (
 
 // BatchRequest is the body of rpc.OpBatch. The first request of a batch has Hold, the last one End, and those in between Messages.
 type BatchRequest struct {
-	Number   uint64        `msgpack:"n"` // tells the batches of a node apart
-	Hold     []store.Key   `msgpack:"h,omitempty"`
-	Messages []byte        `msgpack:"m,omitempty"`
-	End      *engine.Moved `msgpack:"e,omitempty"`
+	Number   uint64      `msgpack:"n"` // tells the batches of a node apart
+	Hold     []store.Key `msgpack:"h,omitempty"`
+	Messages []byte      `msgpack:"m,omitempty"`
+	End      *held.Moved `msgpack:"e,omitempty"`
 }
 
 // BatchAnswer is the answer to a BatchRequest.
@@ -38,25 +38,25 @@ var errBatchOver = errors.New("the batch of moves has expired on this node")
 // ServeBatch does this node's part in a batch that another node drives.
 func (r *Reconciler) ServeBatch(ctx context.Context, from ident.NodeID, request BatchRequest) (answer BatchAnswer, _ error) {
 	key := batchKey{from, request.Number}
-	held := r.takeJoined(key)
+	cores := r.takeJoined(key)
 	switch {
-	case held != nil:
+	case cores != nil:
 	case len(request.Hold) == 0:
 		return answer, errBatchOver
 	case len(request.Hold) > batchGroups:
 		return answer, rpc.ErrMalformedRequest
 	default:
 		r.awaitStarted(ctx, request.Hold)
-		held = r.Lifecycle.Hold(ctx, from, request.Hold)
-		answer.Held = held.Groups()
+		cores = r.Lifecycle.Hold(ctx, from, request.Hold)
+		answer.Held = cores.Groups()
 	}
 	if request.End != nil {
-		held.Release(*request.End)
+		cores.Release(*request.End)
 		return answer, nil
 	}
-	defer r.await(key, held)
-	held.Step(from, request.Messages)
-	messages, err := held.Flush()
+	defer r.await(key, cores)
+	cores.Step(from, request.Messages)
+	messages, err := cores.Flush()
 	answer.Messages = messages[from]
 	return answer, err
 }
@@ -65,7 +65,7 @@ func (r *Reconciler) ServeBatch(ctx context.Context, from ident.NodeID, request 
 func (r *Reconciler) awaitStarted(ctx context.Context, members []store.Key) {
 	ctx, cancel := r.Exec.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	for len(members) > 0 && r.Lifecycle.HasRoom() { // without room, none of them is held
+	for len(members) > 0 && r.Lifecycle.HasRoom() { // without room, none of them is cores
 		started := r.started.Wait()
 		_, unhosted := r.unhosted.Load(members[0].Group)
 		if _, here := r.Directory.Info(members[0].Group); here || unhosted {
@@ -83,7 +83,7 @@ type batchKey struct {
 
 // joinedBatch has the members that this node holds for another, between two requests. Whoever stops its timer owns the members.
 type joinedBatch struct {
-	held *engine.Held
+	held *held.Batch
 	stop func() bool
 }
 
@@ -111,15 +111,15 @@ func (j *joinedBatches) take(key batchKey) (joinedBatch, bool) {
 }
 
 // await keeps the members of a batch for its next request, and releases them if none comes.
-func (r *Reconciler) await(key batchKey, held *engine.Held) {
-	r.joined.put(key, joinedBatch{held, r.Exec.AfterFunc(holdTimeout, func() {
+func (r *Reconciler) await(key batchKey, cores *held.Batch) {
+	r.joined.put(key, joinedBatch{cores, r.Exec.AfterFunc(holdTimeout, func() {
 		r.joined.take(key)
-		r.Exec.Background(func(context.Context) { held.Release(engine.Moved{}) })
+		r.Exec.Background(func(context.Context) { cores.Release(held.Moved{}) })
 	})})
 }
 
 // takeJoined returns the members of a batch, or nil if it has not begun or has expired.
-func (r *Reconciler) takeJoined(key batchKey) *engine.Held {
+func (r *Reconciler) takeJoined(key batchKey) *held.Batch {
 	if b, ok := r.joined.take(key); ok && b.stop() {
 		return b.held
 	}

@@ -170,3 +170,18 @@ func (h *Directory) Size(g ident.GroupID) (int64, bool) {
 	}
 	return m.applier.Snapshots.StoredBytes() + m.applier.Snapshots.LogBytes(), true
 }
+
+// LogEnd is LogEnds for one member, without what is durable. It returns the zero value for a member that LogEnds leaves out.
+func (h *Directory) LogEnd(ctx context.Context, g ident.GroupID) (end LogEnd) {
+	if m, u := h.find(g); u != nil && !u.Common.Changing {
+		end = LogEnd{Last: u.Last(), Config: u.ConfigIndex, Member: u.Common.Member}
+	} else if m != nil {
+		end, _ = ask(ctx, m.loop, func() (LogEnd, error) {
+			if !m.running() {
+				return LogEnd{}, nil
+			}
+			return LogEnd{Last: m.core.LastIndex(), Config: m.core.ConfigIndex(), Member: m.spec.Member}, nil
+		})
+	}
+	return end
+}

@@ -15,8 +15,18 @@
 //	liveness   which nodes are up, slow or full; the time of groups; which members tick, are quiet or sleep
 //	inflight   the callers and the memory of entries that are under way
 //	audit      the comparison of the members' checksums
-//	streams    how many snapshots a node sends and receives
+//	routes     the node of each member of a group
 //	traffic    the load of groups, and trouble: what operators must know of them
+//
+// So has each feature that needs little of a member. It declares that as a small interface or a few functions:
+//
+//	followers  unloaded members of objects that take entries without being loaded
+//	held       unloaded members that move in batches without being loaded
+//	parked     direct transactions that wait for their participants
+//	erasure    the removal of deleted data from the node's files
+//	builds     what a group may do while its nodes run different builds
+//	handover   transfers of leadership, and to whom
+//	reserve    who may still write while disks are full
 //
 // Where to start reading:
 //
@@ -25,8 +35,6 @@
 //	loop.go loop_log.go send.go    the event loop, its writes to the log, its messages
 //	apply.go evaluate.go           what passes between the event loop and the applier
 //	pace.go unload.go reload.go    when a member sleeps, leaves the memory and comes back
-//	follow.go                      how unloaded members of objects take entries without being loaded
-//	held.go seed.go                how unloaded members move without being loaded
-//	builds.go handover.go          what a leader refuses or hands over while builds differ
+//	ledger.go direct.go            the order of proposals while a transaction holds an object
 //	state.go export_unsafe.go      the state as a stream, also of a group without a quorum
 package engine

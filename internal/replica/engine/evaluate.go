@@ -29,7 +29,7 @@ type evaluation struct {
 	member *member
 	items  []rsm.Item
 	timed  []inflight.Evaluated // by item
-	intact int                  // so many of the first items are still in their places in the queue, see expire
+	intact int                  // so many of the first items are still in their places in the queue, see directCoordinator.Expire
 	at     int64                // see lap
 }
 

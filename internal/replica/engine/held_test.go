@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/held"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -23,13 +24,13 @@ func (c *cluster) idleGroup() (leader, a, b ident.NodeID) {
 }
 
 // hold holds the member of idleGroup on a node.
-func (c *cluster) hold(node, driver ident.NodeID) (held *Held) {
+func (c *cluster) hold(node, driver ident.NodeID) (batch *held.Batch) {
 	c.t.Helper()
 	c.eventually("the member is held", func() bool {
-		held = c.host(node).Lifecycle.Hold(c.t.Context(), driver, []store.Key{{Group: g1, Member: ident.MemberID(node)}})
-		return len(held.Groups()) == 1
+		batch = c.host(node).Lifecycle.Hold(c.t.Context(), driver, []store.Key{{Group: g1, Member: ident.MemberID(node)}})
+		return len(batch.Groups()) == 1
 	})
-	return held
+	return batch
 }
 
 // A leader commits by a heartbeat only what its follower has acknowledged. A held follower that lacks it was rolled back.
@@ -37,8 +38,8 @@ func TestHazard305_AHeldMemberThatLacksWhatItAcknowledgedStops(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, sumType)
 	leader, follower, _ := c.idleGroup()
-	held := c.hold(follower, leader)
-	core := held.Core(g1)
+	batch := c.hold(follower, leader)
+	core := batch.Core(g1)
 	last := core.LastIndex()
 	// answers reports whether the member answers a heartbeat.
 	answers := func(round, commit uint64) bool {
@@ -46,8 +47,8 @@ func TestHazard305_AHeldMemberThatLacksWhatItAcknowledgedStops(t *testing.T) {
 			Kind: consensus.MsgHeartbeat, From: consensus.MemberID(leader), To: core.ID(),
 			Term: core.Term(), LogTerm: core.Term(), Commit: commit, Context: round,
 		})
-		held.Step(leader, append(binary.LittleEndian.AppendUint32(nil, uint32(len(message))), message...))
-		messages, err := held.Flush()
+		batch.Step(leader, append(binary.LittleEndian.AppendUint32(nil, uint32(len(message))), message...))
+		messages, err := batch.Flush()
 		if err != nil {
 			t.Error(err)
 		}
@@ -60,7 +61,7 @@ func TestHazard305_AHeldMemberThatLacksWhatItAcknowledgedStops(t *testing.T) {
 	if answers(1001, last+1) || answers(1002, last) {
 		t.Error("a member that was rolled back still takes part")
 	}
-	held.Release(Moved{Leaderless: []ident.GroupID{g1}})
+	batch.Release(held.Moved{Leaderless: []ident.GroupID{g1}})
 	if t.Failed() {
 		return
 	}
@@ -95,8 +96,8 @@ func TestHazard305_AnElectionInABatchIsReportedOnce(t *testing.T) {
 		driver.Step(b, answers[a])
 	}
 	term := driver.Core(g1).Term()
-	driver.Release(Moved{})
-	other.Release(Moved{})
+	driver.Release(held.Moved{})
+	other.Release(held.Moved{})
 	mu.Lock()
 	defer mu.Unlock()
 	if won := slices.DeleteFunc(slices.Clone(elected), func(i Info) bool { return i.Term != term }); len(won) != 1 || won[0].Leader != a || won[0].Group != g1 {

@@ -58,10 +58,10 @@ type HostConfig struct {
 	Types     []group.Type // each with a TypeName of its own
 	Logger    *slog.Logger // nil: nothing is logged
 	// OnChange is called when a member's Info has changed, also when it is unloaded; publish has the exceptions. It must not block. It runs on an
-	// event loop, or for a held member in Held.Release.
+	// event loop, or for a held member in held.Batch.Release.
 	OnChange func(Info)
 	// OnElected is called when a member has become the leader of its group, before OnChange and like it. A held member is reported
-	// in Held.Flush, and Directory.Info may never show that it leads.
+	// in held.Batch.Flush, and Directory.Info may never show that it leads.
 	OnElected func(Info)
 	// OnErrands is called when a group that is led here may have something new to send, see ReadLedger. It must not block.
 	OnErrands func(g ident.GroupID, name, typeName string, urgent bool)

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
@@ -35,12 +36,12 @@ type proposal struct {
 	done      func(result []byte, err error)
 	trace     func(*timing.Call) // see Proposal.Trace
 	evaluated *inflight.Evaluated
-	direct    *direct // nil unless it has come as an rsm.RequestDirect
-	received  int64   // monotonic; 0 unless it comes from Propose
-	deadline  int64   // monotonic; 0 for none. See Proposal.Timeout
-	checked   bool    // see member.check
-	hasTerms  bool    // see member.admit
-	locked    bool    // it has waited for a transaction
+	direct    *parked.Transaction // nil unless it has come as an rsm.RequestDirect
+	received  int64               // monotonic; 0 unless it comes from Propose
+	deadline  int64               // monotonic; 0 for none. See Proposal.Timeout
+	checked   bool                // see member.check
+	hasTerms  bool                // see member.admit
+	locked    bool                // it has waited for a transaction
 	// See proposalQueue.overtake.
 	request   rsm.RequestKind
 	overtaken uint8

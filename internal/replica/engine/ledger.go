@@ -152,7 +152,12 @@ func (q *proposalQueue) awaitsRelease(m *member) bool {
 		if rsm.Passes(&p.item, l.Holder) {
 			return false
 		}
-		if p.locked = true; p.request == rsm.RequestVoted && m.givesUp(p, l) {
+		p.locked = true
+		if p.request != rsm.RequestVoted {
+			continue
+		}
+		if status, givesUp := p.direct.GivesUp(l, m.loop.now()); givesUp {
+			p.decline(m.terms(), status)
 			all = false
 		}
 	}

@@ -72,18 +72,12 @@ func (h *Lifecycle) resume(r *store.MemberRecord, turnAt int64) error {
 // DeleteOrphans deletes the logs for which Resume found no record, unless they have one now. Resume calls it, except with TrustNone.
 func (h *Lifecycle) DeleteOrphans() error {
 	if len(h.orphans) > 0 {
-		if err := h.deleteLogs(slices.DeleteFunc(slices.Clone(h.orphans), h.mayHaveRecord), false); err != nil {
+		if err := h.deleteLogs(slices.DeleteFunc(slices.Clone(h.orphans), h.disk.MayHaveRecord), false); err != nil {
 			return err
 		}
 	}
 	h.orphans = nil
 	return nil
-}
-
-// mayHaveRecord returns false if the store says that a log belongs to no member.
-func (h *shared) mayHaveRecord(k wal.Member) bool {
-	_, err := h.store.Member(store.Key{Group: ident.GroupID(k.Group), Member: ident.MemberID(k.ID)})
-	return !errors.Is(err, store.ErrNotFound)
 }
 
 // Start records a member durably and runs it. It does nothing if the member runs already, and returns ErrGroupExists if
@@ -154,7 +148,7 @@ func (h *Lifecycle) start(r durable.Record, leader consensus.MemberID, turnAt in
 	}
 	h.mu.Unlock()
 
-	h.maintenance.arrivals.note(r.Group)
+	h.maintenance.NoteArrival(r.Group)
 	fresh, err := m.load(consensus.Start{Leader: leader}, nil, false)
 	if !m.loop.call(func() { m.begin(fresh, err) }) {
 		return ErrStopped
@@ -175,7 +169,7 @@ func (h *Lifecycle) Destroy(g ident.GroupID) error {
 	m.applier.Stop()
 	m.applier.Leadership.StopLeading()
 	h.troubles.Forget(g)
-	if err := h.maintenance.unmarkErased(g); err != nil {
+	if err := h.maintenance.UnmarkErased(g); err != nil {
 		return fmt.Errorf("group %q: delete the member: %w", m.spec.Name, err)
 	}
 	// The record goes first: after a crash the next start deletes what is left in the log. If the log went first, the

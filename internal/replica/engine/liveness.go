@@ -97,7 +97,7 @@ func (h *Host) SendHeartbeats() {
 	h.loader.keepAppointments()
 	h.memory.NoteShortage()
 	h.loader.writeBackSome()
-	h.loader.foldTails()
+	h.loader.tails.Sweep()
 	if !h.config.Manual {
 		h.memory.WatchHeap(h.disk.Rows.Borrowed())
 	}

@@ -15,7 +15,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -57,28 +59,27 @@ type eventLoop struct {
 	// blocked is set while the log accepts no batch. The batch is kept and offered again in every iteration. Meanwhile
 	// entries of leaders and most proposals are refused, so that it stays small.
 	blocked        bool
-	held           int                   // bytes of the proposals that wait for the log
-	drawn          int                   // bytes of this iteration's commands, while the disk is full
-	nextWarning    int64                 // monotonic time before which no warning about a blocked log is repeated
-	down           []ident.NodeID        // the nodes that are silent
-	wakes, unloads liveness.Turns        // see visit
-	directs        uint64                // counts the direct transactions, see park
-	parked         []*direct             // those that are open, or were at the last tick
-	joinable       map[directKey]*direct // those that are not answered, or were not at the last tick
-	hand           int                   // position in members, see makeRoom
-	open           []openEntry           // the oldest first
+	held           int            // bytes of the proposals that wait for the log
+	drawn          int            // bytes of this iteration's commands, while the disk is full
+	nextWarning    int64          // monotonic time before which no warning about a blocked log is repeated
+	down           []ident.NodeID // the nodes that are silent
+	wakes, unloads liveness.Turns // see visit
+	parked         parked.Table
+	followers      followers.Loop[member]
+	hand           int // position in members, see makeRoom
 
 	bytes atomic.Int64 // memory of the members, see weigh
 }
 
 func newLoop(h *Host, index int) *eventLoop {
 	l := &eventLoop{
-		joinable: make(map[directKey]*direct),
-		host:     h,
-		index:    index,
-		wake:     make(chan struct{}, 1),
-		done:     make(chan struct{}),
+		host:  h,
+		index: index,
+		wake:  make(chan struct{}, 1),
+		done:  make(chan struct{}),
 	}
+	l.parked = parked.Table{Exec: h.exec, Rand: h.config.Rand, Now: l.now, Call: l.call, Courier: h.config.OnDirect}
+	l.followers = followers.Loop[member]{Tails: &h.loader.tails, Driver: (*followerDriver)(l)}
 	l.sender.encode = func(dst []byte) []byte { return routes.AppendMessage(dst, l.sender.group, l.sender.message) }
 	return l
 }
@@ -191,7 +192,7 @@ func (l *eventLoop) handle(in *inbox) {
 			}
 		}
 		for _, a := range w.appends {
-			l.appended(a, true)
+			l.followers.Appended(a, true)
 		}
 		w.release()
 	}
@@ -251,8 +252,8 @@ func (l *eventLoop) handle(in *inbox) {
 	if in.tick {
 		l.tickAwake()
 		l.visitDue()
-		l.askForCommits()
-		l.checkParked()
+		l.followers.AskForCommits()
+		l.parked.Tick()
 	}
 	l.flush()
 	if len(l.gathering) > 0 && !idle {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
@@ -24,7 +25,7 @@ type memberLog struct {
 type pendingWrites struct {
 	loop    *eventLoop
 	tickets []reached
-	appends []tailWrite
+	appends []followers.Write
 	done    func(error) // complete, bound once
 }
 
@@ -149,7 +150,7 @@ func (h *shared) logFailed(w *pendingWrites, err error) {
 				t.member.fail(err)
 			}
 			for _, a := range w.appends {
-				w.loop.appended(a, false)
+				w.loop.followers.Appended(a, false)
 			}
 		})
 	default:
@@ -224,4 +225,15 @@ func (ml *memberLog) compactToSnapshot(m *member) {
 	if logged, ok := m.host.wal.Load(m.disk.LogKey()); ok && logged.Base < index && index <= logged.Last {
 		m.loop.openBatch().Compact(m.disk.LogKey(), index, term)
 	}
+}
+
+// submitNow passes the open batch to the log, and returns 1 if the log does not take it yet.
+func (l *eventLoop) submitNow() (left int, _ error) {
+	if l.batch != nil {
+		l.submit()
+	}
+	if l.batch != nil {
+		left = 1
+	}
+	return left, nil
 }

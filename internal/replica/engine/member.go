@@ -18,7 +18,8 @@ import (
 
 // member is this node's replica of one group. Unless a comment says otherwise, only its event loop uses a field.
 //
-// A job with state of its own has a type of its own. Its methods take the member as an argument, since pointers back to it would not fit into the page.
+// A job with state of its own has a type of its own. Most are packages that never see the member, see doc.go. The methods of the others
+// take the member as an argument, since pointers back to it would not fit into the page.
 type member struct {
 	host   *Host
 	loop   *eventLoop

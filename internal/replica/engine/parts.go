@@ -7,6 +7,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/erasure"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/snapshotlimit"
@@ -63,8 +65,8 @@ type loader struct {
 	loadWorkers *workers.Pool                 // load members that were unloaded
 	lastConfig  atomic.Pointer[decodedConfig] // see decodeConfig
 	loads       atomic.Int64
-	loadTime    atomic.Int64   // ns
-	mostTails   atomic.Int64   // how many unloaded members may have a tail now
+	loadTime    atomic.Int64 // ns
+	tails       followers.Tails[member]
 	saving      atomic.Int64   // shares of the members that wait for a snapshot, see maxSaving
 	writingBack sync.WaitGroup // see commitDeferred
 	closeSaves  atomic.Bool    // Close is taking snapshots, or is about to
@@ -90,11 +92,11 @@ type Snapshots struct {
 // Maintenance looks after the node's files: it erases, scrubs, probes the disk and frees space.
 type Maintenance struct {
 	*shared
+	*erasure.Eraser
 	clock     *Clock
 	health    *Health
 	directory *Directory
 	loader    *loader
-	arrivals  arrivals
 	probe     diskProbe
 }
 
@@ -133,9 +135,11 @@ func (h *Host) connect() *Host {
 	h.Versions.Nodes = builds.Nodes{Here: s.node, Own: s.config.Build, Published: s.config.Builds, Peers: &health.peers}
 	h.Directory = Directory{shared: s, health: health, roster: roster{active: make(map[ident.GroupID]*member)}}
 	h.loader = loader{shared: s, host: h, clock: clock, health: health, directory: directory, loadWorkers: workers.NewPool()}
+	l.connectTails()
 	h.Calls = Calls{shared: s, clock: clock, directory: directory, loader: l}
 	h.Snapshots = Snapshots{shared: s, health: health, loader: l, streams: snapshotlimit.NewLimiter(s.exec)}
 	h.Maintenance = Maintenance{shared: s, clock: clock, health: health, directory: directory, loader: l}
+	h.Maintenance.Eraser = erasure.New(h.Maintenance.erasureHost())
 	h.Lifecycle = Lifecycle{shared: s, health: health, directory: directory, loader: l, maintenance: &h.Maintenance, startsAtOnce: startsAtOnce, startInterval: startInterval}
 	h.Reports = Reports{shared: s, clock: clock, health: health, versions: &h.Versions, directory: directory, loader: l}
 	return h

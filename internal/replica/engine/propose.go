@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
@@ -70,7 +71,7 @@ func (h *Calls) Propose(g ident.GroupID, c Proposal, done func(result []byte, er
 	p := proposal{item: rsm.Item{Kind: kind, Owner: c.Owner, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, trace: c.Trace}
 	p.received = scheduler.Elapsed(h.exec)
 	if c.Request && len(c.Body) > 0 && rsm.RequestKind(c.Body[0]) == rsm.RequestDirect {
-		p.direct = &direct{parent: c.Span}
+		p.direct = parked.New(c.Span)
 	}
 	if c.Timeout > 0 {
 		p.deadline = p.received + int64(min(c.Timeout, longestTimeout))
@@ -201,13 +202,13 @@ func (h *Calls) refusalOf(g ident.GroupID) error {
 
 // proposalQueue has the proposals of a member that are not in its log yet.
 type proposalQueue struct {
-	waiting      []proposal  // to be proposed in this iteration
-	waitingBytes int         // at least those of waiting
-	evaluation   *evaluation // of the first ones in waiting, see evaluate.go
-	openBytes    int         // of the open transactions, see direct.go
-	confirming   bool        // see confirm
-	gathering    bool        // the member is in eventLoop.gathering
-	tooLarge     bool        // the group is too large to become an object
+	waiting      []proposal   // to be proposed in this iteration
+	waitingBytes int          // at least those of waiting
+	evaluation   *evaluation  // of the first ones in waiting, see evaluate.go
+	open         parked.Group // the direct transactions that are open
+	confirming   bool         // see directCoordinator.Confirm
+	gathering    bool         // the member is in eventLoop.gathering
+	tooLarge     bool         // the group is too large to become an object
 }
 
 // gatheredCommands is how many small commands gather while one entry of their group is not committed yet, see mustGather.
@@ -353,8 +354,7 @@ func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, p
 			p.done = neverUnknown(m.spec.Name, p.done)
 		}
 		if p.direct != nil {
-			p.direct.proposed = p.request == rsm.RequestVoted
-			p.direct.close()
+			p.direct.Proposed(p.request)
 		}
 		b.Waiters[first+i] = inflight.Waiter{Done: p.done, Received: p.received, Trace: p.trace, Evaluated: p.evaluated}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/held"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -44,7 +45,7 @@ func (h *Lifecycle) readSeed(g ident.GroupID, u *residency.Unloaded) (Seed, bool
 		return Seed{}, false
 	}
 	defer body.Close()
-	if s.Size == 0 || s.Size > smallState || s.Index > u.Index { // one with rows on disk has no size
+	if s.Size == 0 || s.Size > held.SmallState || s.Index > u.Index { // one with rows on disk has no size
 		return Seed{}, false
 	}
 	seed := Seed{Group: g, Snapshot: s, Body: make([]byte, s.Size), Due: u.Due, Timers: u.Timers}
@@ -57,7 +58,7 @@ func (h *Lifecycle) readSeed(g ident.GroupID, u *residency.Unloaded) (Seed, bool
 func (h *Lifecycle) plant(spec *Spec, seed *Seed) bool {
 	s := seed.Snapshot
 	config, err := consensus.DecodeConfiguration(s.Config)
-	if err != nil || len(seed.Body) > smallState || spec.IsInitial() || h.hooks[spec.Type] != nil || !h.HasRoom() {
+	if err != nil || len(seed.Body) > held.SmallState || spec.IsInitial() || h.hooks[spec.Type] != nil || !h.HasRoom() {
 		return false
 	}
 	s.VoteTerm, s.Vote = s.Term, 0 // the vote is that of another member
@@ -75,14 +76,9 @@ func (h *Lifecycle) plant(spec *Spec, seed *Seed) bool {
 		Name:    spec.Name, Nodes: residency.NodesOf(&config), Origin: residency.OriginOf(spec),
 		Common: &residency.Common{Type: spec.Type, Member: spec.Member, Term: s.Term, Unlogged: true},
 	})
-	h.maintenance.arrivals.note(spec.Group)
+	h.maintenance.NoteArrival(spec.Group)
 	return true
 }
 
-// ExpectSeeds must be called before seeds are fetched, and end when they are planted. They may have what an erase has deleted elsewhere by now, so
-// no erase is complete meanwhile.
-func (h *Lifecycle) ExpectSeeds() (end func()) {
-	a := &h.maintenance.arrivals
-	a.expected.Add(1)
-	return func() { a.expected.Add(-1) }
-}
+// ExpectSeeds must be called before seeds are fetched, and end when they are planted, see erasure.Eraser.ExpectSeeds.
+func (h *Lifecycle) ExpectSeeds() (end func()) { return h.maintenance.ExpectSeeds() }

@@ -77,6 +77,13 @@ func (h *Directory) infoOf(g ident.GroupID, u *residency.Unloaded) Info {
 	return info
 }
 
+// reportUnloaded tells HostConfig.OnChange what stays of a member.
+func (h *Directory) reportUnloaded(g ident.GroupID, u *residency.Unloaded) {
+	if h.config.OnChange != nil {
+		h.config.OnChange(h.infoOf(g, u))
+	}
+}
+
 // LoadedIf lists the members in memory for which keep returns true, by GroupID. The others have not failed, and those of a catalog are never among them.
 func (h *Directory) LoadedIf(keep func(*Info) bool) []Info { return h.infosIf(nil, keep) }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/followers"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 )
@@ -62,7 +63,7 @@ func (m *member) idle() bool { return m.idleUntilDue() && m.mayLeaveUntilDue() }
 // idleUntilDue is like idle for a member that may have something to do at a later time, see Applier.NextDue.
 func (m *member) idleUntilDue() bool {
 	return m.fenced == 0 && !m.handover.Awaited() && !m.campaigns && len(m.election.electing) == 0 &&
-		len(m.queue.waiting)+len(m.reads.arrived)+len(m.reads.rounds) == 0 && m.queue.openBytes == 0 && m.queue.evaluation == nil && m.inflight.Len() == 0 &&
+		len(m.queue.waiting)+len(m.reads.arrived)+len(m.reads.rounds) == 0 && m.queue.open.Bytes() == 0 && m.queue.evaluation == nil && m.inflight.Len() == 0 &&
 		!m.applier.Leadership.HasEffects() && m.applier.Leadership.Effects().Runs() == 0 && !m.applier.IsWatched() && len(m.applier.Leadership.RunningHooks()) == 0
 }
 
@@ -153,7 +154,8 @@ func (l *eventLoop) unload(m *member) {
 		l.putOff(m, liveness.Asleep, after) // see shrinkLog
 		return
 	} else {
-		tail = !startLoads && m.keepsTail(mark)
+		makesRoom := m.stay.called && m.stay.early.Load() && m.role == consensus.Leader
+		tail = !startLoads && makesRoom && h.loader.tails.LeaderKeepsTail(m.core, a, &m.disk, mark)
 	}
 	if !tail && (!stored || !startLoads && m.disk.Mark().IdleMark != mark) {
 		switch {
@@ -182,7 +184,7 @@ func (l *eventLoop) unload(m *member) {
 	l.leave(m, rested, nil, tail)
 }
 
-// leave replaces a member that has stopped by what stays of it. deferred may be nil. With tail, it leaves without a snapshot, see keepsTail.
+// leave replaces a member that has stopped by what stays of it. deferred may be nil. With tail, it leaves without a snapshot, see Tails.LeaderKeepsTail.
 func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residency.Deferred, tail bool) {
 	h, a, info := l.host, &m.applier, m.info.Load()
 	if m.stay.early.Load() {
@@ -199,7 +201,8 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 			Sealed: info.Sealed, LeaseOver: rested.LeaseOver, Unlogged: m.log.unlogged,
 		},
 	}
-	if marked := m.disk.Mark().Index == rested.Index || deferred != nil && deferred.Header.Idle; m.followsUnloaded(rested, marked) {
+	marked := m.disk.Mark().Index == rested.Index || deferred != nil && deferred.Header.Idle
+	if marked && m.role == consensus.Follower && followers.MayFollow(m.core, a, rested) {
 		u.Common.Follows, u.Common.Vote = true, m.core.HardState().Vote
 	}
 	if k := a.Kind(); tail || deferred == nil && k != nil && k.Object && (h.wal.Full() || h.Health.StoreFull()) {
@@ -212,9 +215,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	l.setPace(m, liveness.OnDisk)
 	m.applier.Leadership.Resign()
 	h.memory.Freed()
-	if h.config.OnChange != nil {
-		h.config.OnChange(h.Directory.infoOf(m.spec.Group, u))
-	}
+	h.Directory.reportUnloaded(m.spec.Group, u)
 }
 
 // mayLeaveUntilDue reports whether the agenda can look after what the group has to do later.

@@ -6,23 +6,23 @@ const batchesUnderFaults = "./internal/testing/sim -run ^TestHazard305_BatchesOf
 // batchMutants are bugs of members that move without being loaded.
 var batchMutants = []Mutant{
 	{
-		Name: "held-member-answers-before-its-sync", Hazard: 305, File: "internal/replica/engine/held.go", Level: ByFleets,
-		Old:      "if err := h.submit(batch, true, func(err error) { done(struct{}{}, err) }); err != nil {",
-		New:      "defer done(struct{}{}, nil)\n\t\tif err := h.submit(batch, true, nil); err != nil {",
+		Name: "held-member-answers-before-its-sync", Hazard: 305, File: "internal/replica/engine/held/batch.go", Level: ByFleets,
+		Old:      "if err := h.Submit(batch, true, func(err error) { done(struct{}{}, err) }); err != nil {",
+		New:      "defer done(struct{}{}, nil)\n\t\tif err := h.Submit(batch, true, nil); err != nil {",
 		CaughtBy: batchesUnderFaults,
 	},
 	{
-		Name: "moved-member-forgets-its-vote", Hazard: 305, File: "internal/replica/engine/held_release.go", Level: ByFleets,
-		Old: "durable.VoteOf(core.HardState())", New: "m.disk.SavedVote()",
+		Name: "moved-member-forgets-its-vote", Hazard: 305, File: "internal/replica/engine/held/release.go", Level: ByFleets,
+		Old: "durable.VoteOf(core.HardState())", New: "m.Disk.SavedVote()",
 		CaughtBy: batchesUnderFaults,
 	},
 	{
-		Name: "interrupted-batch-forgets-its-log", Hazard: 305, File: "internal/replica/engine/held_release.go", Level: ByFleets,
+		Name: "interrupted-batch-forgets-its-log", Hazard: 305, File: "internal/replica/engine/held/release.go", Level: ByFleets,
 		Old: "was.Unlogged && !m.logged", New: "was.Unlogged",
 		CaughtBy: batchesUnderFaults,
 	},
 	{
-		Name: "moved-member-skips-its-commands", Hazard: 305, File: "internal/replica/engine/held_release.go", Level: ByTest,
+		Name: "moved-member-skips-its-commands", Hazard: 305, File: "internal/replica/engine/held/release.go", Level: ByTest,
 		Old: "case m.commands:", New: "case false:",
 		Why:      "the states of the seeds are so small that each member takes a snapshot before it is unloaded",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard305_ABatchKeeps",
@@ -34,8 +34,8 @@ var batchMutants = []Mutant{
 		CaughtBy: "./internal/testing/sim -run ^TestHazard306_",
 	},
 	{
-		Name: "held-member-hides-its-rollback", Hazard: 305, File: "internal/replica/engine/held.go", Level: ByTest,
-		Old: "msg.Context != 0 && durable.LacksAcknowledged(m.core, &msg)", New: "false",
+		Name: "held-member-hides-its-rollback", Hazard: 305, File: "internal/replica/engine/held/batch.go", Level: ByTest,
+		Old: "msg.Context != 0 && durable.LacksAcknowledged(m.Core, &msg)", New: "false",
 		Why:      "a member would have to be rolled back unnoticed, and stay unloaded until its group moves",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard305_",
 	},

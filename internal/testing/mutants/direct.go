@@ -3,13 +3,13 @@ package mutants
 // directMutants are bugs of transactions whose coordinator is never locked.
 var directMutants = []Mutant{
 	{
-		Name: "inquiry-aborts-a-parked-transaction", Hazard: 300, File: "internal/replica/engine/direct.go",
-		Old: "d.member == m && d.id == id }", New: "d.member == m && d.id == id && false }",
+		Name: "inquiry-aborts-a-parked-transaction", Hazard: 300, File: "internal/replica/engine/parked/table.go",
+		Old: "d.group == g && d.id == id }", New: "d.group == g && d.id == id && false }",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard300_", Why: "the vote must take over a second, and still come before its timeout",
 	},
 	{
 		Name: "parked-transaction-outlives-its-term", Hazard: 301, File: "internal/replica/engine/direct.go",
-		Old: "p.direct.term != m.core.Term()", New: "p.direct.term > m.core.Term()",
+		Old: "p.direct.Term() != m.core.Term()", New: "p.direct.Term() > m.core.Term()",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard301_", Why: "a member must lose and regain the leadership while one vote is in flight",
 	},
 	{
@@ -33,8 +33,8 @@ var directMutants = []Mutant{
 		Level: ByTest, CaughtBy: "./internal/routing/router -run ^TestHazard310_", Why: "an answer must be lost, and the next attempt be dropped without an entry",
 	},
 	{
-		Name: "copy-of-a-transaction-runs-its-steps", Hazard: 311, File: "internal/replica/engine/direct.go",
-		Old: "if !key.command.IsZero() {", New: "if key.command.IsZero() {",
+		Name: "copy-of-a-transaction-runs-its-steps", Hazard: 311, File: "internal/replica/engine/parked/table.go",
+		Old: "if !key.Command.IsZero() {", New: "if key.Command.IsZero() {",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard311_", Why: "a step must take over two seconds, and to run it again breaks no history",
 	},
 	foundByModel("participant-commits-when-the-coordinator-fails", "internal/replica/coordinator/direct.go",

@@ -6,12 +6,12 @@ const erasingFleets = "./internal/testing/sim -run ^TestHazard290_ -fleetseeds=3
 // eraseMutants are bugs that leave deleted data on a disk.
 var eraseMutants = []Mutant{
 	{
-		Name: "erase-saves-a-member-that-lags", Hazard: 290, File: "internal/replica/engine/erase.go", Level: ByFleets,
+		Name: "erase-saves-a-member-that-lags", Hazard: 290, File: "internal/replica/engine/erasure/eraser.go", Level: ByFleets,
 		Old: "case applied < index:", New: "case false:",
 		CaughtBy: erasingFleets,
 	},
 	{
-		Name: "erase-skips-the-logs-of-unloaded-members", Hazard: 290, File: "internal/replica/engine/erase.go", Level: ByTest,
+		Name: "erase-skips-the-logs-of-unloaded-members", Hazard: 290, File: "internal/replica/engine/erasure/eraser.go", Level: ByTest,
 		Old: "return u.Common.Unlogged || logged.Base", New: "return true || logged.Base",
 		Why:      "few unloaded members of the simulator have a log",
 		CaughtBy: "./fleet -run ^TestEraseLeavesNothing",
@@ -22,13 +22,13 @@ var eraseMutants = []Mutant{
 		CaughtBy: erasingFleets,
 	},
 	{
-		Name: "erase-ignores-members-that-arrive", Hazard: 290, File: "internal/replica/engine/erase.go", Level: ByTest,
+		Name: "erase-ignores-members-that-arrive", Hazard: 290, File: "internal/replica/engine/erasure/mark.go", Level: ByTest,
 		Old: "if uint64(g) < a.below.Load() ||", New: "if false ||",
 		Why:      "the nodes of the simulator erase at nearly the same time",
 		CaughtBy: "./fleet -run ^TestAMemberThatMovesDuringAnErase",
 	},
 	{
-		Name: "erase-keeps-the-copy-for-a-backup", Hazard: 290, File: "internal/replica/engine/erase.go", Level: ByTest,
+		Name: "erase-keeps-the-copy-for-a-backup", Hazard: 290, File: "internal/replica/engine/erasure/eraser.go", Level: ByTest,
 		Old: "case cut%2 == 1 && !archive", New: "case false && !archive",
 		Why:      "the simulator does not look into the snapshots that an erase leaves",
 		CaughtBy: "./fleet -run ^TestAMemberThatMovesDuringAnErase",

@@ -25,8 +25,8 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./internal/testing/sim -run ^TestHazard217_",
 	},
 	{
-		Name: "unloaded-follower-acknowledges-too-early", Hazard: 293, File: "internal/replica/engine/follow.go",
-		Old: "l.writes.appends = append(l.writes.appends, tailWrite{f.Append, from, msg.To})", New: "l.appended(tailWrite{f.Append, from, msg.To}, true)",
+		Name: "unloaded-follower-acknowledges-too-early", Hazard: 293, File: "internal/replica/engine/followers/loop.go",
+		Old: "l.Driver.Await(Write{f.Append, from, msg.To})", New: "l.Appended(Write{f.Append, from, msg.To}, true)",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard293_",
 	},
 	{
@@ -40,13 +40,13 @@ var unloadMutants = []Mutant{
 		CaughtBy: "./internal/testing/sim -run ^TestHazard293_",
 	},
 	{
-		Name: "unloaded-follower-misses-an-earlier-timer", Hazard: 294, File: "internal/replica/engine/follow.go",
-		Old: " && u.Due <= passive.FirstTimer)", New: ")",
+		Name: "unloaded-follower-misses-an-earlier-timer", Hazard: 294, File: "internal/replica/engine/followers/loop.go",
+		Old: " && u.Due <= passive.FirstTimer", New: "",
 		Level: ByTest, Why: "simulated objects have no timer that is far enough away for them to be unloaded",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard294_",
 	},
 	{
-		Name: "leader-leaves-an-earlier-timer-in-its-tail", Hazard: 294, File: "internal/replica/engine/follow.go",
+		Name: "leader-leaves-an-earlier-timer-in-its-tail", Hazard: 294, File: "internal/replica/engine/followers/tails.go",
 		Old: "storedDue != 0 && storedDue <= due)", New: "storedDue != 0)",
 		Level: ByTest, Why: "simulated objects have no timer that is far enough away for them to be unloaded",
 		CaughtBy: "./internal/replica/engine -run ^TestHazard294_",

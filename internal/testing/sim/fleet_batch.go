@@ -5,7 +5,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/reconcile"
-	"github.com/raftfleet/raftfleet/internal/replica/engine"
+	heldbatch "github.com/raftfleet/raftfleet/internal/replica/engine/held"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 )
 
@@ -48,7 +48,7 @@ func (f *fleetRun) watchBatch(from, to *node, request *reconcile.BatchRequest, r
 }
 
 func (f *fleetRun) checkBatched(sender *node, messages []byte) {
-	for message := range engine.EachMessage(messages) {
+	for message := range heldbatch.EachMessage(messages) {
 		if !sender.disk.dying {
 			f.checkMessage(sender, message)
 		}

@@ -218,5 +218,11 @@ func (p *published) DeclaresTables() bool {
 	return k != nil && k.Object && (k.History || k.Definition != nil && k.Definition.Tables() != nil)
 }
 
+// MayCoordinate reports whether the group can coordinate a direct transaction, as far as it is known: it must be an object that is in use.
+func (p *published) MayCoordinate() bool {
+	k := p.Kind()
+	return (k == nil || k.Evaluates()) && !p.Ledger().Dormant && p.Sealed() == 0
+}
+
 // ForgetDrift makes the next command or query report the drift again.
 func (p *published) ForgetDrift() { p.drift.Store(nil) }

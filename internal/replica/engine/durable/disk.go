@@ -9,6 +9,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
+	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
@@ -145,4 +146,10 @@ func (d *Disk) CreateSmall(k store.Key, body []byte) (store.SnapshotWriter, erro
 		return nil, err
 	}
 	return w, nil
+}
+
+// MayHaveRecord returns false if the store says that a log belongs to no member.
+func (d *Disk) MayHaveRecord(k wal.Member) bool {
+	_, err := d.Store.Member(store.Key{Group: ident.GroupID(k.Group), Member: ident.MemberID(k.ID)})
+	return !errors.Is(err, store.ErrNotFound)
 }

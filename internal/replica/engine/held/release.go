@@ -1,4 +1,4 @@
-package engine
+package held
 
 import (
 	"slices"
@@ -21,21 +21,21 @@ type Moved struct {
 
 // Release ends the batch, and returns when the new snapshots are durable. A member that has moved gets its old state as a snapshot at the new index, and
 // stays unloaded. Only if its log has commands, it is loaded to apply them. Any other member whose core was used is loaded as after a restart.
-func (b *Held) Release(moved Moved) {
-	var finished []*heldMember
+func (b *Batch) Release(moved Moved) {
+	var finished []*member
 	for _, m := range b.members {
-		g, led := m.spec.Group, slices.Contains(moved.Led, m.spec.Group)
+		g, led := m.Spec.Group, slices.Contains(moved.Led, m.Spec.Group)
 		if led || slices.Contains(moved.Leaderless, g) {
 			m.stays = b.finish(m, led)
 		}
 		switch {
 		case !m.used:
-			b.release(g, m.was)
+			b.host.Release(g, m.was)
 		case m.stays == nil:
-			b.release(g, m.withoutLeader())
+			b.host.Release(g, m.withoutLeader())
 		case m.commands:
-			b.host.loader.fold(g)
-			b.release(g, m.stays)
+			b.host.Fold(g)
+			b.host.Release(g, m.stays)
 		default:
 			finished = append(finished, m)
 		}
@@ -44,16 +44,17 @@ func (b *Held) Release(moved Moved) {
 }
 
 // withoutLeader returns what stays of a member that must be loaded, since its disk has changed.
-func (m *heldMember) withoutLeader() *residency.Unloaded {
+func (m *member) withoutLeader() *residency.Unloaded {
 	u, was := *m.was, m.was.Common
 	u.Common = &residency.Common{Type: was.Type, Member: was.Member, Term: was.Term, Unlogged: was.Unlogged && !m.logged, Changing: true}
 	return &u
 }
 
 // finish puts a core to sleep that has committed its whole change, and returns what stays of the member. It returns nil if something is left to do.
-func (b *Held) finish(m *heldMember, led bool) *residency.Unloaded {
-	h, core, last := b.host, m.core, m.core.LastIndex()
-	if b.failed != nil || m.setBack || !m.hasNewVoters() || core.HasOutput() || core.Commit() != last || core.Durable() != last {
+func (b *Batch) finish(m *member, led bool) *residency.Unloaded {
+	h, core, last := &b.host, m.Core, m.Core.LastIndex()
+	settled := !core.HasOutput() && core.Commit() == last && core.Durable() == last
+	if b.failed != nil || m.setBack || !m.hasNewVoters() || !settled {
 		return nil
 	}
 	u := m.withoutLeader()
@@ -61,81 +62,66 @@ func (b *Held) finish(m *heldMember, led bool) *residency.Unloaded {
 		if !core.Settle() || !core.SleepAlone() {
 			return nil
 		}
-		core.Output(&b.writer.out) // it only says that the member sleeps
+		core.Output(&b.out) // it only says that the member sleeps
 		rested, ok := core.Rest()
 		if !ok || len(rested.Behind) > 0 {
 			return nil
 		}
-		u.Round, u.Common.Leader, u.Common.LeaderNode, u.Common.LeaderBoot = rested.Round, rested.Leader, m.routes.NodeOf(m.core, rested.Leader), b.driverBoot
+		u.Round, u.Common.Leader, u.Common.LeaderNode, u.Common.LeaderBoot = rested.Round, rested.Leader, m.routes.NodeOf(m.Core, rested.Leader), b.driverBoot
 	}
 	u.Index, u.ConfigIndex, u.Nodes, u.Common.Term = last, core.ConfigIndex(), residency.NodesOf(core.Configuration()), core.Term()
-	h.Health.peers.Count(routes.Others(core.Configuration(), h.node), m.was.AppendOthers(nil, h.node), h.exec.Monotonic)
-	h.Health.behind.Set(m.spec.Group, nil, h.Health.gone)
+	h.Peers.Count(routes.Others(core.Configuration(), h.Node), m.was.AppendOthers(nil, h.Node), h.Exec.Monotonic)
+	h.Behind.Set(m.Spec.Group, nil, h.Peers.Gone)
 	return u
 }
 
 // save writes the new snapshots, deletes the logs that they replace, and releases their members.
-func (b *Held) save(finished []*heldMember) {
-	h, ended := b.host, make(chan struct{}, len(finished))
+func (b *Batch) save(finished []*member) {
+	h, ended := &b.host, make(chan struct{}, len(finished))
 	for i, m := range finished {
-		m.writeSnapshot(i < len(finished)-1, func(err error) { // they share a transaction, and calls may wait for it
+		b.writeSnapshot(m, i < len(finished)-1, func(err error) { // they share a transaction, and calls may wait for it
 			m.saveErr = err
 			ended <- struct{}{}
 		})
 	}
 	for range finished {
-		if _, err := scheduler.Await(h.ctx, h.exec, ended); err != nil {
+		if _, err := scheduler.Await(h.Ctx, h.Exec, ended); err != nil {
 			return // the host is closed
 		}
 	}
 	var logs []wal.Member
 	for _, m := range finished {
-		if h.disk.Note(m.saveErr) == nil {
-			logs = append(logs, m.disk.LogKey())
+		if h.Disk.Note(m.saveErr) == nil {
+			logs = append(logs, m.Disk.LogKey())
 		}
 	}
-	deleted := len(logs) > 0 && h.deleteLogs(logs, false) == nil
+	deleted := len(logs) > 0 && h.DeleteLogs(logs, false) == nil
 	for _, m := range finished {
 		if m.saveErr == nil {
 			m.stays.Common.Changing, m.stays.Common.Unlogged = false, deleted
 		}
-		if h.config.OnChange != nil {
-			h.config.OnChange(h.Directory.infoOf(m.spec.Group, m.stays))
-		}
-		b.release(m.spec.Group, m.stays)
+		h.Changed(m.Spec.Group, m.stays)
+		b.host.Release(m.Spec.Group, m.stays)
 	}
 }
 
 // writeSnapshot stores the member's state again, with the new index, configuration and vote.
-func (m *heldMember) writeSnapshot(patient bool, done func(error)) {
-	core, k := m.core, m.spec.Key()
+func (b *Batch) writeSnapshot(m *member, patient bool, done func(error)) {
+	core, k := m.Core, m.Spec.Key()
 	meta := consensus.SnapshotMeta{Index: core.LastIndex(), Config: *core.Configuration(), ConfigIndex: core.ConfigIndex()}
 	meta.Term, _ = core.TermOf(meta.Index)
 	s := durable.Written{Patient: patient}
-	if mark := m.disk.Mark(); mark.Index == m.was.Index {
+	if mark := m.Disk.Mark(); mark.Index == m.was.Index {
 		s.Mark = durable.IdleMark{Index: meta.Index, Due: mark.Due}
 	}
-	body := m.snapshot.Body.Bytes()
-	err := rsm.PassInSnapshot(body, m.snapshot.Index, meta.Index)
+	body := m.Snapshot.Body.Bytes()
+	err := rsm.PassInSnapshot(body, m.Snapshot.Index, meta.Index)
 	if err == nil {
-		s.Writer, err = m.host.disk.CreateSmall(k, body)
+		s.Writer, err = b.host.Disk.CreateSmall(k, body)
 	}
 	if err != nil {
 		done(err)
 		return
 	}
-	m.host.loader.commitDeferred(&residency.Deferred{Key: k, Writer: s.Writer, Header: s.Header(meta, durable.VoteOf(core.HardState()))}, done)
-}
-
-// release ends the hold of one member, and loads it if that is needed.
-func (b *Held) release(g ident.GroupID, u *residency.Unloaded) {
-	if h := &b.host.loader; h.members.Release(g, u) {
-		h.loadWorkers.Push(func() { h.reload(g, u) })
-	}
-}
-
-// isChanging reports whether the member of a group is held, or is being loaded after that.
-func (h *shared) isChanging(g ident.GroupID) bool {
-	_, u := h.find(g)
-	return u != nil && u.Common.Changing
+	b.host.CommitSnapshot(&residency.Deferred{Key: k, Writer: s.Writer, Header: s.Header(meta, durable.VoteOf(core.HardState()))}, done)
 }
