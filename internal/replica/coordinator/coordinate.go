@@ -158,7 +158,8 @@ func (c *coordination) prepare(ctx context.Context, p *part, waits bool) error {
 		return nil
 	}
 	o, err := typedef.OutcomeFormat.Decode(a.Body)
-	if err != nil || o.Step < 0 || o.Step >= len(p.steps) || !o.Failed && len(o.Results) != len(p.steps) {
+	fitsSteps := o.Step >= 0 && o.Step < len(p.steps) && (o.Failed || len(o.Results) == len(p.steps))
+	if err != nil || !fitsSteps {
 		return rsm.ErrMalformed
 	}
 	if p.vote, p.token, p.outcome = voteLocked, a.Number, o; o.Failed {

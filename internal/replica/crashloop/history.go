@@ -39,10 +39,11 @@ const (
 func (h *history) add(calls []lastCall, c crash) {
 	var causes []ident.GroupID
 	culprit := slices.IndexFunc(calls, func(call lastCall) bool { _, is := c.stacks[call.token]; return is })
+	// Any goroutine may be the one that finds no memory.
+	growthIsToBlame := culprit < 0 || !calls[culprit].growing && c.cause == lackOfMemory
 	counted := make(map[ident.GroupID]bool)
 	for i, call := range calls {
-		// Any goroutine may be the one that finds no memory.
-		proven := i == culprit || call.growing && (culprit < 0 || !calls[culprit].growing && c.cause == lackOfMemory)
+		proven := i == culprit || call.growing && growthIsToBlame
 		if call.Group == 0 || call.Group.IsCatalog() || c.happened && !proven {
 			continue
 		}

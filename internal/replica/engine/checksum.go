@@ -30,7 +30,8 @@ func (cs *checksums) beginAudit(m *member) {
 // resumeAudit is called when a member has been loaded again. A check would load all followers of an object, so only about one load in eight is followed by one.
 func (cs *checksums) resumeAudit(m *member) {
 	const spread = 0x9e3779b97f4a7c15 // so that no regular number of entries always misses its turn
-	if k := m.applier.Kind(); cs.audit != nil && k != nil && k.Object && feature.Tails.In(m.applier.Rules()) && m.core.LastIndex()*spread>>61 != 0 {
+	followersStayUnloaded := m.applier.IsObject() && feature.Tails.In(m.applier.Rules())
+	if cs.audit != nil && followersStayUnloaded && m.core.LastIndex()*spread>>61 != 0 {
 		cs.audit.Postpone()
 	}
 }
@@ -38,7 +39,11 @@ func (cs *checksums) resumeAudit(m *member) {
 // wantsChecksum reports whether it is time to compare the members. idle says that the group has been idle for audit.IdleTime.
 func (cs *checksums) wantsChecksum(m *member, idle bool) bool {
 	u, a := cs.audit, &m.applier
-	if !a.Comparable() || u == nil || len(m.peers.nodes) == 0 || m.host.config.Program == 0 || a.Sealed() != 0 {
+	if u == nil {
+		return false
+	}
+	canCompare := a.Comparable() && len(m.peers.nodes) > 0 && m.host.config.Program != 0
+	if !canCompare || a.Sealed() != 0 {
 		return false
 	}
 	return u.Due(idle && !m.sleepsEarly(), m.appliedAt, a.Snapshots.SnapshotSize(), m.loop.now) && m.host.Health.reserve.TakesEntries(m.spec.Group)

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
@@ -23,9 +24,10 @@ var setBackMark = "its data went back in time"
 // IsDamage reports whether the reason for which a member failed is its data. Such a member never serves again, and a new one can take its
 // place. After other failures, such as a machine that panics, the new member would fail too.
 func IsDamage(reason error) bool {
-	return errors.Is(reason, store.ErrCorrupt) || errors.Is(reason, wal.ErrCorrupt) || errors.Is(reason, rsm.ErrDiffers) || errors.Is(reason, ErrSetBack) ||
-		errors.Is(reason, consensus.ErrInvalidStart) || errors.Is(reason, rowstore.ErrNoRoomForBoth)
+	return slices.ContainsFunc(damages, func(damage error) bool { return errors.Is(reason, damage) })
 }
+
+var damages = []error{store.ErrCorrupt, wal.ErrCorrupt, rsm.ErrDiffers, ErrSetBack, consensus.ErrInvalidStart, rowstore.ErrNoRoomForBoth}
 
 // markedError returns the failure that durable.Record.Differs stands for.
 func markedError(why string) error {

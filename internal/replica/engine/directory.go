@@ -43,7 +43,7 @@ func (r *roster) list(m *member, listed bool) {
 
 func (r *roster) update(m *member) {
 	info, g := m.info.Load(), m.spec.Group
-	if m.listed && (!info.Asleep || info.Failed != nil || info.Divided != "" || info.Unsaved != "") {
+	if m.listed && (!info.Asleep || info.hasTrouble()) {
 		r.active[g] = m
 	} else if r.active[g] == m {
 		delete(r.active, g)

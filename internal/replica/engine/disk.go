@@ -64,6 +64,9 @@ func (h *shared) diskFailed(err error) {
 	})
 }
 
+// lacksSpace reports whether the log or the store is full, so that no snapshot can be saved.
+func (h *Health) lacksSpace() bool { return h.wal.Full() || h.StoreFull() }
+
 // StoreFull reports whether the store lacks room for members and snapshots. The log may still have room then.
 func (h *Health) StoreFull() bool { return h.disk.Full() }
 

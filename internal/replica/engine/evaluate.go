@@ -45,7 +45,8 @@ func (q *proposalQueue) awaitsState(m *member) bool {
 	if m.applier.Sealed() != 0 { // the leader must know whether the group is still sealed at the next entry, see neverUnknown
 		return m.appliedAt < m.core.LastIndex()
 	}
-	return k.Evaluates() && (k.Object || !q.tooLarge && m.reaches(feature.Objects)) && max(m.handedOver, m.appliedAt) < m.core.LastIndex()
+	evaluates := k.Evaluates() && (k.Object || !q.tooLarge && m.reaches(feature.Objects))
+	return evaluates && max(m.handedOver, m.appliedAt) < m.core.LastIndex()
 }
 
 // evaluate takes care of the waiting commands, unless the group must run them as a state machine.

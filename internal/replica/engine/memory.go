@@ -18,7 +18,7 @@ func (l *eventLoop) weigh(m *member) {
 			state = 2 * a.Snapshots.SnapshotSize()
 		}
 		log := a.Snapshots.LogBytes()
-		if k := a.Kind(); log > durable.LongSnapshot && k != nil && k.Object { // that of tables is long, and mostly on disk
+		if log > durable.LongSnapshot && a.IsObject() { // that of tables is long, and mostly on disk
 			log = int64(m.core.LogBytes())
 		}
 		bytes = residency.MemberOverhead + state + log + residency.TimerOverhead*a.TimerCount() + a.Ledger().Bytes
@@ -82,7 +82,8 @@ func (r *residence) leavesBefore(m *member, other *member) bool {
 
 func (r *residence) mayLeaveEarly(m *member) bool {
 	awake := m.pace() == liveness.Quiet || m.pace() == liveness.Ticking && m.role == consensus.Leader
-	return (m.pace() == liveness.Asleep || awake && !m.touched) && m.applier.UnloadAfter() > 0 && m.idle() && !r.outgrowsNode(m)
+	resting := m.pace() == liveness.Asleep || awake && !m.touched
+	return resting && m.applier.UnloadAfter() > 0 && m.idle() && !r.outgrowsNode(m)
 }
 
 // tire puts a member to sleep that was not called for a moment, and reports whether it sleeps now.

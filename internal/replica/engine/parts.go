@@ -67,7 +67,7 @@ type loader struct {
 	loads       atomic.Int64
 	loadTime    atomic.Int64 // ns
 	tails       followers.Tails[member]
-	saving      atomic.Int64   // shares of the members that wait for a snapshot, see maxSaving
+	saver       saver
 	writingBack sync.WaitGroup // see commitDeferred
 	closeSaves  atomic.Bool    // Close is taking snapshots, or is about to
 }
@@ -135,6 +135,7 @@ func (h *Host) connect() *Host {
 	h.Versions.Nodes = builds.Nodes{Here: s.node, Own: s.config.Build, Published: s.config.Builds, Peers: &health.peers}
 	h.Directory = Directory{shared: s, health: health, roster: roster{active: make(map[ident.GroupID]*member)}}
 	h.loader = loader{shared: s, host: h, clock: clock, health: health, directory: directory, loadWorkers: workers.NewPool()}
+	l.saver = saver{workers: s.snapshotWorkers, manual: s.config.Manual}
 	l.connectTails()
 	h.Calls = Calls{shared: s, clock: clock, directory: directory, loader: l}
 	h.Snapshots = Snapshots{shared: s, health: health, loader: l, streams: snapshotlimit.NewLimiter(s.exec)}

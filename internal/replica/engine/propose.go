@@ -98,7 +98,8 @@ func (h *Calls) Register(g ident.GroupID, done func(session uint64, err error)) 
 
 // CheckChange returns an error if a group cannot go from one configuration to another. Both have their defaults.
 func CheckChange(name string, now, next group.Config) error {
-	if (now.LeaseDrift != 0 || next.LeaseDrift != 0) && (now.LeaseDrift != next.LeaseDrift || now.ElectionTimeout != next.ElectionTimeout || now.HeartbeatInterval != next.HeartbeatInterval) {
+	sameTiming := now.LeaseDrift == next.LeaseDrift && now.ElectionTimeout == next.ElectionTimeout && now.HeartbeatInterval == next.HeartbeatInterval
+	if !sameTiming && (now.LeaseDrift != 0 || next.LeaseDrift != 0) {
 		// Members adopt settings one after another, but a lease is safe only if all members have the same.
 		return fmt.Errorf("group %q: LeaseDrift, and with it the timeouts, cannot be changed after the group was added: %w", name, group.ErrInvalidArgument)
 	}
@@ -209,6 +210,11 @@ type proposalQueue struct {
 	confirming   bool         // see directCoordinator.Confirm
 	gathering    bool         // the member is in eventLoop.gathering
 	tooLarge     bool         // the group is too large to become an object
+}
+
+// isEmpty reports whether no proposal waits, is evaluated or is parked.
+func (q *proposalQueue) isEmpty() bool {
+	return len(q.waiting) == 0 && q.evaluation == nil && q.open.Bytes() == 0
 }
 
 // gatheredCommands is how many small commands gather while one entry of their group is not committed yet, see mustGather.

@@ -43,6 +43,9 @@ const (
 	readProbe                    // for nothing
 )
 
+// awaitsDecision reports whether a round of this kind waits for a transaction that holds the object. Reads for peers and watches join the rounds of queries.
+func (k readKind) awaitsDecision() bool { return k == readQuery || k == readForScan }
+
 // Grant calls done, once, when this node's member, which must lead, may answer a linearizable query. Under a lease, it usually does so
 // before it returns.
 func (h *Calls) Grant(g ident.GroupID, done func(ReadGrant, error)) { h.grant(g, readQuery, done) }
@@ -229,7 +232,7 @@ func (rs *reads) startRound(m *member, waiters []func(ReadGrant, error), kind re
 	if c := m.applier.Stuck(); kind == readProbe && c != nil && c.Kind == watchdog.Waiting {
 		err = nil // the commands may wait for the very query that the probe is for
 	}
-	if len(rs.rounds) >= applier.MaxAwaited && (kind == readQuery || kind == readForScan) && m.applier.Ledger().ReadsWait {
+	if len(rs.rounds) >= applier.MaxAwaited && kind.awaitsDecision() && m.applier.Ledger().ReadsWait {
 		err = retryable.Errorf(retryable.ErrLocked, "group %q waits for the decision of a transaction", m.spec.Name)
 	}
 	if err != nil && (len(rs.rounds) > 0 || kind == readProbe) { // they would wait without end, as those before them

@@ -128,7 +128,8 @@ func (w *resumer) leave(stored *store.MemberRecord, hasLog bool) bool {
 		logged.State.Term, logged.Last = s.VoteTerm, s.Index
 	}
 	tail, short := residency.TailOf(mark.Index, logged.Last)
-	if logged.Last != mark.Index && !(short && logged.State.Idle) || mark.Index < s.Index || logged.Base > s.Index { // as after a rollback of node.db
+	idleToTheEnd := logged.Last == mark.Index || short && logged.State.Idle
+	if !idleToTheEnd || mark.Index < s.Index || logged.Base > s.Index { // as after a rollback of node.db
 		return false
 	}
 	if logged.Last > s.Index && logged.State.Commit < logged.Last {

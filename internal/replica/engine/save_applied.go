@@ -30,7 +30,8 @@ func (h *Lifecycle) ApplyStored(ctx context.Context) {
 		all, _ := ask(ctx, l, func() (all []behind, _ error) {
 			for _, m := range l.inOrder() {
 				k := m.applier.Kind()
-				if !m.running() || m.core.Asleep() || m.spec.Group.IsCatalog() || k == nil || k.Object {
+				isMachine := k != nil && !k.Object && !m.spec.Group.IsCatalog()
+				if !isMachine || !m.running() || m.core.Asleep() {
 					continue
 				}
 				if leader := m.core.Leader(); m.role == consensus.Leader && len(m.peers.nodes) > 0 {

@@ -58,7 +58,8 @@ func (h *Lifecycle) readSeed(g ident.GroupID, u *residency.Unloaded) (Seed, bool
 func (h *Lifecycle) plant(spec *Spec, seed *Seed) bool {
 	s := seed.Snapshot
 	config, err := consensus.DecodeConfiguration(s.Config)
-	if err != nil || len(seed.Body) > held.SmallState || spec.IsInitial() || h.hooks[spec.Type] != nil || !h.HasRoom() {
+	mayStayUnloaded := !spec.IsInitial() && h.hooks[spec.Type] == nil
+	if err != nil || len(seed.Body) > held.SmallState || !mayStayUnloaded || !h.HasRoom() {
 		return false
 	}
 	s.VoteTerm, s.Vote = s.Term, 0 // the vote is that of another member

@@ -39,7 +39,7 @@ func (h *Snapshots) PrepareForLearners(ctx context.Context, g ident.GroupID) {
 	_, _ = workers.Await(ctx, h.exec, func(answer func(struct{}, error)) {
 		done := func(err error) { answer(struct{}{}, err) }
 		if !m.loop.call(func() {
-			if !m.running() || m.applier.Snapshots.StoredBytes() > durable.LongSnapshot || m.applier.Busy() != nil || h.wal.Full() || h.health.StoreFull() {
+			if !m.running() || m.applier.Snapshots.StoredBytes() > durable.LongSnapshot || m.applier.Busy() != nil || h.health.lacksSpace() {
 				done(nil)
 			} else if saved, _ := m.core.SnapshotIndex(); m.appliedAt < saved+longLog {
 				done(nil)

@@ -36,7 +36,8 @@ func (h *Reports) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 		reads, seen := covers[place{node, own.Name}]
 		if !seen {
 			if t, up := h.versions.TypeOn(node, own.Name); up && t != nil && node != h.node {
-				reads = t.ReadsAllOf(own) || t.Like(own) || t.Schema().Version == 0 && t != builds.LacksType && !own.Converts()
+				unversioned := t.Schema().Version == 0 && t != builds.LacksType && !own.Converts()
+				reads = t.ReadsAllOf(own) || t.Like(own) || unversioned
 				if d := typedef.Of(h.types[own.Name]); reads && d != nil && !t.Like(own) {
 					reads = t.HasMarks(d.Tables().Converted())
 				}
@@ -56,9 +57,12 @@ func (h *Reports) ServedOnlyHere(ctx context.Context) (only OnlyHere) {
 			typeName, voters = u.Common.Type, u.AppendVoters(nil)
 		}
 		own := h.versions.OwnType(typeName)
-		if own == nil || len(own.Schema().Arguments) > 0 && m == nil || len(voters) < 2 || h.health.peers.Tally(voters).Here == 0 ||
-			slices.ContainsFunc(voters, func(v consensus.Member) bool { return covered(ident.NodeID(v.Node), own) }) {
+		if own == nil || len(own.Schema().Arguments) > 0 && m == nil {
 			continue // a state machine has arguments in its schema, and each of its members has a state of its own
+		}
+		votesWithOthers := len(voters) > 1 && h.health.peers.Tally(voters).Here > 0
+		if !votesWithOthers || slices.ContainsFunc(voters, func(v consensus.Member) bool { return covered(ident.NodeID(v.Node), own) }) {
+			continue
 		}
 		if m == nil {
 			loads++

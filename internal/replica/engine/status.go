@@ -48,6 +48,21 @@ type Info struct {
 // Ended reports whether the group has ended itself.
 func (i *Info) Ended() bool { return i.Sealed == rsm.EndedSeal }
 
+// hasTrouble reports whether the member has failed, differs from others or cannot save its state.
+func (i *Info) hasTrouble() bool { return i.Failed != nil || i.Divided != "" || i.Unsaved != "" }
+
+// onlyDozes reports whether a change from an earlier Info is not worth a report, see publish.
+func (i *Info) onlyDozes(before *Info) bool {
+	was, justLoaded := *before, before.config == nil
+	if was.Asleep = i.Asleep; justLoaded {
+		was.config = i.config
+	}
+	if was != *i || i.Leader == 0 {
+		return false
+	}
+	return i.Role != consensus.Leader || i.Sealed == 0 && (i.Asleep != before.Asleep || justLoaded)
+}
+
 // Info returns what this node's member of a group last published. It waits for nothing.
 func (h *Directory) Info(g ident.GroupID) (Info, bool) {
 	m, u := h.find(g)
@@ -168,11 +183,7 @@ func (m *member) publish() {
 	if elected := info.Role == consensus.Leader && (before.Role != info.Role || before.Term != info.Term); elected && m.host.config.OnElected != nil {
 		m.host.config.OnElected(*info)
 	}
-	was := *before
-	if was.Asleep = info.Asleep; was.config == nil { // it was just loaded
-		was.config = info.config
-	}
-	if dozes := was == *info && info.Leader != 0 && (info.Sealed == 0 && (info.Asleep != before.Asleep || before.config == nil) || info.Role != consensus.Leader); m.host.config.OnChange != nil && !dozes {
+	if m.host.config.OnChange != nil && !info.onlyDozes(before) {
 		m.host.config.OnChange(*info)
 	}
 }

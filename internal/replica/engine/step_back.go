@@ -48,7 +48,7 @@ func (h *Lifecycle) stepBack() {
 func (h *Lifecycle) successors(full bool) map[ident.NodeID]bool {
 	able := make(map[ident.NodeID]bool)
 	h.health.peers.Each(func(n ident.NodeID, p liveness.Peer) {
-		if !p.Down && !p.Full && (full || p.HasVitals && !p.Slow) {
+		if fast := p.HasVitals && !p.Slow; !p.Down && !p.Full && (full || fast) {
 			able[n] = true
 		}
 	})
@@ -97,8 +97,8 @@ func (h *Health) probeDisk() {
 	if m == nil {
 		return
 	}
-	m.loop.call(func() {
-		if m.running() && m.fenced == 0 && !m.loop.blocked && !m.core.HasOutput() && !m.core.Installing() {
+	m.whileRunning(func() {
+		if m.fenced == 0 && !m.loop.blocked && !m.core.HasOutput() && !m.core.Installing() {
 			m.log.commitMoved = true
 			m.loop.writeCommit(m)
 		}

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -51,10 +50,6 @@ const (
 	unloadRetry = time.Second
 	// unloadsPerTick is how many members one event loop unloads at a time.
 	unloadsPerTick = 512
-	// maxSaving is how many members of a node with large states may wait for the snapshot before they are unloaded. Each of them may have a file open.
-	// Of those with small states, savingShares times as many may. Event loops that look at the same time may each add one more.
-	maxSaving    = 64
-	savingShares = 32
 )
 
 // idle reports whether the member has nothing to do soon, and nothing to remember but its state.
@@ -62,9 +57,9 @@ func (m *member) idle() bool { return m.idleUntilDue() && m.mayLeaveUntilDue() }
 
 // idleUntilDue is like idle for a member that may have something to do at a later time, see Applier.NextDue.
 func (m *member) idleUntilDue() bool {
-	return m.fenced == 0 && !m.handover.Awaited() && !m.campaigns && len(m.election.electing) == 0 &&
-		len(m.queue.waiting)+len(m.reads.arrived)+len(m.reads.rounds) == 0 && m.queue.open.Bytes() == 0 && m.queue.evaluation == nil && m.inflight.Len() == 0 &&
-		!m.applier.Leadership.HasEffects() && m.applier.Leadership.Effects().Runs() == 0 && !m.applier.IsWatched() && len(m.applier.Leadership.RunningHooks()) == 0
+	changesLeader := m.handover.Awaited() || m.campaigns || len(m.election.electing) > 0
+	hasCalls := !m.queue.isEmpty() || m.inflight.Len() > 0 || len(m.reads.arrived)+len(m.reads.rounds) > 0
+	return m.fenced == 0 && !changesLeader && !hasCalls && !m.applier.ServesProgram()
 }
 
 // unloadIn sets when a sleeping member is unloaded. 0 means never.
@@ -85,41 +80,7 @@ func (l *eventLoop) putOff(m *member, as liveness.Pace, d time.Duration) {
 
 // mayUnload takes a turn to unload a member, if there is one.
 func (l *eventLoop) mayUnload() bool {
-	return l.host.loader.saving.Load() < maxSaving*savingShares && l.unloads.Take()
-}
-
-// saveIdle records that a sleeping member has nothing to do, if its newest snapshot does not say so, so that a restart leaves it on disk.
-func (m *member) saveIdle(mark durable.IdleMark) {
-	h, a := m.host, &m.applier
-	release := a.Snapshots.HoldSnapshots() // that also keeps the member from being unloaded meanwhile
-	if release == nil {
-		return
-	}
-	h.loader.saving.Add(1)
-	save := func() {
-		release(m.disk.SaveIdle(mark, m.fence))
-		h.loader.saving.Add(-1)
-		m.loop.call(m.leaveSoon)
-	}
-	h.snapshotWorkers.Push(func() {
-		if h.config.Manual {
-			save()
-		} else {
-			h.snapshotWorkers.Go(save) // so that many share a transaction
-		}
-	})
-}
-
-// saveLast makes a sleeping member take the snapshot that it needs before it is unloaded.
-func (m *member) saveLast() {
-	h, a := m.host, &m.applier
-	shares := int64(savingShares)
-	if m.applier.Snapshots.StateBytes()+a.Snapshots.SnapshotSize() > 0 { // else nothing is known of the state
-		shares = min(shares, 1+(max(m.applier.Snapshots.StateBytes(), a.Snapshots.SnapshotSize())+a.Snapshots.LogBytes())/(durable.LongSnapshot/8))
-	}
-	h.loader.saving.Add(shares)
-	var once sync.Once
-	m.applier.Snapshots.WantSnapshot(func(error) { once.Do(func() { h.loader.saving.Add(-shares) }) })
+	return l.host.loader.saver.hasRoom() && l.unloads.Take()
 }
 
 // leaveSoon is called when a member may no longer have to wait before it is unloaded.
@@ -162,9 +123,9 @@ func (l *eventLoop) unload(m *member) {
 		case !a.Snapshots.MaySnapshot(l.now()):
 		case !m.core.Asleep(): // a message of this iteration has woken it, and its last entries may never be committed
 		case stored:
-			m.saveIdle(mark)
+			h.loader.saver.saveIdle(&a.Snapshots, func() error { return m.disk.SaveIdle(mark, m.fence) }, func() { l.call(m.leaveSoon) })
 		default:
-			m.saveLast()
+			h.loader.saver.saveLast(&a.Snapshots)
 		}
 		l.putOff(m, liveness.Leaving, min(after, unloadRetry))
 		return
@@ -205,7 +166,7 @@ func (l *eventLoop) leave(m *member, rested consensus.Rested, deferred *residenc
 	if marked && m.role == consensus.Follower && followers.MayFollow(m.core, a, rested) {
 		u.Common.Follows, u.Common.Vote = true, m.core.HardState().Vote
 	}
-	if k := a.Kind(); tail || deferred == nil && k != nil && k.Object && (h.wal.Full() || h.Health.StoreFull()) {
+	if tail || deferred == nil && a.IsObject() && h.Health.lacksSpace() {
 		u.Tail, _ = residency.TailOf(m.disk.Mark().Index, rested.Index) // on a full disk, it is folded when there is space
 	}
 	if !m.disk.Mark().Recorded {

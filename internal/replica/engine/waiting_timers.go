@@ -35,7 +35,11 @@ func (u *upkeep) reviewDue(m *member) bool {
 	if !a.TimersWait() || m.applier.Leadership.Leading() == 0 || a.Sealed() != 0 {
 		return false
 	}
-	return r == nil || !r.running && (r.of != a.TimerOperations() || r.term != m.applier.Leadership.Leading() || r.again != 0 && r.again <= m.loop.now() || r.builds != m.host.Versions.Mixed())
+	if r == nil {
+		return true
+	}
+	outdated := r.of != a.TimerOperations() || r.term != a.Leadership.Leading() || r.builds != m.host.Versions.Mixed()
+	return !r.running && (outdated || r.again != 0 && r.again <= m.loop.now())
 }
 
 // reviewTimers holds the single timers that this build cannot read and releases those that it can, see rsm.HoldItem. If the build of another voter can

@@ -21,8 +21,12 @@ func (r *residence) leaveBefore(m *member, s durable.Written, meta consensus.Sna
 	}
 	saved, _ := m.core.SnapshotIndex()
 	isLast := meta.Index == m.core.LastIndex() && voted == durable.VoteOf(m.core.HardState())
-	replays := m.applier.ReplaysQuickly(m.core) && meta.Index-saved <= longLog && s.LogBytes <= durable.LongSnapshot && !m.disk.Damaged() && !m.applier.Reconfigured()
-	if !isLast || !replays || !m.host.members.MayDefer(&m.host.memory) || r.used.Load() || !m.idle() {
+	shortLog := meta.Index-saved <= longLog && s.LogBytes <= durable.LongSnapshot
+	replays := shortLog && m.applier.ReplaysQuickly(m.core) && !m.disk.Damaged() && !m.applier.Reconfigured()
+	if !isLast || !replays || !m.host.members.MayDefer(&m.host.memory) {
+		return false
+	}
+	if r.used.Load() || !m.idle() { // it was called while the snapshot was written
 		return false
 	}
 	rested, ok := m.core.Rest()

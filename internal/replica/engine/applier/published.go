@@ -86,7 +86,10 @@ type TimerOperations struct {
 }
 
 func (t *TimerOperations) equal(o *TimerOperations) bool {
-	return o != nil && slices.Equal(t.All, o.All) && slices.Equal(t.Unrunnable, o.Unrunnable) && slices.Equal(t.Held, o.Held) && slices.Equal(t.Waiting, o.Waiting)
+	if o == nil {
+		return false
+	}
+	return slices.Equal(t.All, o.All) && slices.Equal(t.Unrunnable, o.Unrunnable) && slices.Equal(t.Held, o.Held) && slices.Equal(t.Waiting, o.Waiting)
 }
 
 // lastTimerOperations lets members share theirs, see package intern.
@@ -95,7 +98,9 @@ var lastTimerOperations atomic.Pointer[TimerOperations]
 // publishTimers is the part of publish for the timers.
 func (p *published) publishTimers(s *rsm.State) {
 	timers, was := &s.Timers, p.timerOperations.Load()
-	if timers.Len()+len(timers.Held()) == 0 && was == nil && s.Build.Schema() == nil && !s.Object.KeepsHistory() && p.nextTimer.Load()+p.trimDue.Load() == 0 {
+	mayHaveDue := timers.Len()+len(timers.Held()) > 0 || s.Build.Schema() != nil || s.Object.KeepsHistory()
+	hadDue := was != nil || p.nextTimer.Load()+p.trimDue.Load() != 0
+	if !mayHaveDue && !hadDue {
 		return // nothing to publish, as in most groups
 	}
 	switch now := (TimerOperations{timers.Operations(), s.Unrunnable(), timers.Held(), timers.WaitingOperations()}); {
@@ -215,7 +220,16 @@ func (p *published) Unloaded() bool { return p.unloaded.Load() }
 // DeclaresTables reports whether the group is an object whose type has tables in this build, or that has rows for its history.
 func (p *published) DeclaresTables() bool {
 	k := p.Kind()
-	return k != nil && k.Object && (k.History || k.Definition != nil && k.Definition.Tables() != nil)
+	if k == nil || !k.Object {
+		return false
+	}
+	return k.History || k.Definition != nil && k.Definition.Tables() != nil
+}
+
+// IsObject reports whether the group is known to be an object.
+func (p *published) IsObject() bool {
+	k := p.Kind()
+	return k != nil && k.Object
 }
 
 // MayCoordinate reports whether the group can coordinate a direct transaction, as far as it is known: it must be an object that is in use.

@@ -153,10 +153,17 @@ type stateMeasure struct {
 	calls uint32
 }
 
+// isDue reports whether the member is new, has its turn, or has logged much since the last measure.
+func (m *stateMeasure) isDue(log int64) bool {
+	return m.calls <= 4 || m.calls%64 == 0 || log-m.log > max(m.bytes.Load()/8, 16<<10)
+}
+
 // measureState finds out how much memory the state needs: often while the member is new, and then now and then. It runs on the apply worker.
 func (sn *Snapshots) measureState() {
 	log := sn.logBytes.Load()
-	if sn.measure.calls++; sn.measure.calls > 4 && sn.a.state.Build.Schema() == nil && sn.a.state.Object.RowsOnDisk() == nil && sn.measure.calls%64 != 0 && log-sn.measure.log <= max(sn.measure.bytes.Load()/8, 16<<10) {
+	sn.measure.calls++
+	hasRows := sn.a.state.Build.Schema() != nil || sn.a.state.Object.RowsOnDisk() != nil
+	if !hasRows && !sn.measure.isDue(log) {
 		return
 	}
 	sample := 8

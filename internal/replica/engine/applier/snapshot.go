@@ -136,7 +136,8 @@ func (sn *Snapshots) takeSnapshot(done func(error)) bool {
 			s.Writer = sn.a.node.Disk.Rows.Attach(sn.a.spec.Key(), s.Writer, changes)
 		}
 		commit := func() { sn.a.disk.Commit(s, meta, voted, func(err error) { sn.snapshotEnded(s, meta, err, done) }) }
-		if !deferrable || offer == nil || s.Err != nil || s.ChangesRows() || !offer(s, meta, voted, func(taken bool) {
+		mayDefer := deferrable && offer != nil && s.Err == nil && !s.ChangesRows()
+		if !mayDefer || !offer(s, meta, voted, func(taken bool) {
 			if taken {
 				done(nil)
 			} else {

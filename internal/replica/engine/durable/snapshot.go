@@ -132,7 +132,10 @@ func (m *Member) mayStore(index uint64, again bool) (bool, error) {
 		return true, nil
 	}
 	have, ok, err := m.disk.Store.SnapshotInfo(m.spec.Key())
-	return err != nil || !ok || have.Index < index || have.Index == index && again, nil
+	if err != nil || !ok {
+		return true, nil
+	}
+	return have.Index < index || have.Index == index && again, nil
 }
 
 // A SmallSnapshot was read at once, and is intact.

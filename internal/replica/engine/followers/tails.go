@@ -73,7 +73,7 @@ func MayFollow(core *consensus.Core, a *applier.Applier, rested consensus.Rested
 
 // mayHaveTail reports whether the member is a small object in which nothing goes on.
 func mayHaveTail(a *applier.Applier) bool {
-	if kind := a.Kind(); kind == nil || !kind.Object || !feature.Tails.In(a.Rules()) {
+	if !a.IsObject() || !feature.Tails.In(a.Rules()) {
 		return false
 	}
 	ledger := a.Ledger()

@@ -65,8 +65,9 @@ func (c *Clock) Follow(now, wall int64, others []int64, known int) {
 	}
 	if have == 0 || median > have+int64(ClockTolerance) {
 		// A node that has just started and is alone has only its own clock.
-		certain := 2*len(clocks) > known+1 && (len(clocks) > 1 || have == 0) ||
-			have == 0 && len(clocks) > 1 && clocks[middle+1]-median <= int64(ClockTolerance)
+		byMajority := 2*len(clocks) > known+1 && (len(clocks) > 1 || have == 0)
+		seconded := have == 0 && len(clocks) > 1 && clocks[middle+1]-median <= int64(ClockTolerance)
+		certain := byMajority || seconded
 		if !certain && c.leapSince == 0 {
 			c.leapSince = now
 		}

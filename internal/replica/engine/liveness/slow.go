@@ -85,7 +85,9 @@ func compare(own Vitals, peers []Vitals, already bool) Slowness {
 				couldDoBetter = couldDoBetter || asBusy
 			}
 		}
-		if most := 2*faster > len(delays); most && couldDoBetter || already && (most || len(delays) == 0) {
+		most := 2*faster > len(delays)
+		staysSlow := already && (most || len(delays) == 0)
+		if most && couldDoBetter || staysSlow {
 			return Slowness{Cause: cause, Own: delay, Peers: median(delays)}
 		}
 	}

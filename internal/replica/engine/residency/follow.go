@@ -89,7 +89,8 @@ func (t *Table[M]) Follow(g ident.GroupID, m *consensus.Message, admit func(Unlo
 		return f, false
 	}
 	c, writing := t.unloaded.commonOf(row), t.appending[g]
-	if !c.Follows || m.To != consensus.MemberID(c.Member) || m.From != c.Leader || m.Term != c.Term || t.writeBack.waiting.Has(deferredEntry{group: g}) ||
+	fromLeader := m.To == consensus.MemberID(c.Member) && m.From == c.Leader && m.Term == c.Term
+	if !c.Follows || !fromLeader || t.writeBack.waiting.Has(deferredEntry{group: g}) ||
 		!admit(Unloaded{Numbers: row.Numbers, Nodes: *t.unloaded.nodes.get(row.nodes), Common: c}) {
 		return f, false
 	}

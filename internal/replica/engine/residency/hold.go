@@ -8,7 +8,8 @@ func (t *Table[M]) Hold(g ident.GroupID, admit func(*Unloaded) bool) *Unloaded {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	u := t.unloaded.get(g)
-	if u == nil || t.closed() || t.loading[g] != nil || u.Common.Changing || !admit(u) {
+	onDisk := u != nil && t.loading[g] == nil && !u.Common.Changing
+	if !onDisk || t.closed() || !admit(u) {
 		return nil
 	}
 	if t.appending[g] != nil || u.Open > 0 || (View[M]{t}).HasDeferred(g) { // it has a write or a commit ahead of it
