@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
 )
 
@@ -22,7 +23,7 @@ func FuzzSnapshotHeader(f *testing.F) {
 	seeds.Add("huge-length", append(sent[:messageHeader:messageHeader], byte(consensus.MsgAppend), 0x80, 0x08, 0xff, 0xff, 0xff, 0xff, 0x0f))
 	fuzzseeds.Keep(f, seeds)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		h := new(Host).connect()
+		h := (&Host{shared: shared{exec: scheduler.System}}).connect()
 		if err := h.Snapshots.Snapshot(1, b, bytes.NewReader(b)); err == nil {
 			t.Fatal("a snapshot for nobody was taken")
 		}

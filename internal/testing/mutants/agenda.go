@@ -14,7 +14,7 @@ var agendaMutants = []Mutant{
 	},
 	{
 		Name: "restart-forgets-the-timers-on-disk", Hazard: 210, File: "internal/replica/engine/resume.go",
-		Old: "Due: applier.DueAfterStart(mark.Due, typ.removeAfter),", New: "", CaughtBy: unloadedTimersFire,
+		Old: "Due: applier.DueAfterStart(mark.Due, typ.removeAfter),", New: "Due: 0 * applier.DueAfterStart(mark.Due, typ.removeAfter),", CaughtBy: unloadedTimersFire,
 	},
 	{
 		Name: "record-lacks-what-is-due", Hazard: 210, File: "internal/replica/engine/durable/member.go", Level: ByTest,
@@ -23,7 +23,7 @@ var agendaMutants = []Mutant{
 	},
 	{
 		Name: "release-2-finds-a-member-with-timers-idle", Hazard: 211, File: "internal/replica/engine/applier/due.go", Level: ByTest,
-		Old: "a.AllNodesKnow(feature.IdleTimers) &&", New: "",
+		Old: "a.AllNodesKnow(feature.IdleTimers) &&", New: "(true || a.AllNodesKnow(feature.IdleTimers)) &&",
 		Why: "the simulator's older builds have today's engine", CaughtBy: "./internal/replica/engine -run ^TestHazard211_",
 	},
 	{
