@@ -57,6 +57,8 @@ func TestComparisonsOfVersionsAreFound(t *testing.T) {
 		"known := min(5, s.KnownRules()); _ = known > n":   1,
 		"v := feature.Version(n); _ = v == 4":              1,
 		"switch rules { case 3: }":                         1,
+		"_ = m.nextRules() > 0":                            0,
+		"err := m.checkRules(); _ = err != nil":            0,
 		"_ = s.Rules == 0":                                 0,
 		"_ = len(alerts.Rules) > 1":                        0,
 		"_ = feature.Tables.In(s.Rules) != other":          0,
@@ -97,11 +99,10 @@ func versionComparisons(file *ast.File) (found []token.Pos) {
 }
 
 func compares(e *ast.BinaryExpr) bool {
-	if e.Op == token.EQL || e.Op == token.NEQ {
-		literal, is := e.Y.(*ast.BasicLit)
-		return !is || literal.Value != "0"
+	if literal, is := e.Y.(*ast.BasicLit); is && literal.Value == "0" {
+		return false
 	}
-	return slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, e.Op)
+	return slices.Contains([]token.Token{token.EQL, token.NEQ, token.LSS, token.LEQ, token.GTR, token.GEQ}, e.Op)
 }
 
 var (
@@ -115,7 +116,7 @@ type versionVariables map[string]bool
 
 func (v versionVariables) note(s *ast.AssignStmt) {
 	for i, value := range s.Rhs {
-		if name, is := s.Lhs[i].(*ast.Ident); is && v.isVersion(value) {
+		if name, is := s.Lhs[i].(*ast.Ident); is && name.Name != "err" && v.isVersion(value) {
 			v[name.Name] = true
 		}
 	}
