@@ -57,16 +57,6 @@ func (h *Directory) NewestCatalog(except ident.GroupID) (newest ident.GroupID) {
 	return newest
 }
 
-// knowsNodeWithout reports whether a node has said that its program does not know a feature.
-func (h *Versions) knowsNodeWithout(f feature.Feature) bool {
-	lacks := !f.In(h.config.Rules)
-	h.health.peers.Each(func(_ ident.NodeID, p liveness.Peer) { lacks = lacks || p.Rules != 0 && !f.In(p.Rules) })
-	return lacks
-}
-
-// KnowsRequests is false while a node that was left on release 2 keeps the fleet at rules that have no rsm.Request.
-func (h *Versions) KnowsRequests() bool { return !h.knowsNodeWithout(feature.Requests) }
-
 // AwaitsHeartbeats reports whether a node that is up has not said yet which rules it knows.
 func (h *Versions) AwaitsHeartbeats() (awaits bool) {
 	h.health.peers.Each(func(_ ident.NodeID, p liveness.Peer) { awaits = awaits || !p.Down && p.Rules == 0 })

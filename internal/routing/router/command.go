@@ -90,7 +90,7 @@ func (c *commandCall) setBody(body []byte, o *calloption.Options) error {
 
 // addToken makes a request of a plain command, if it came with a token.
 func (c *commandCall) addToken(name string) {
-	if name != "" && (c.router.Versions.KnowsLives() || c.router.Versions.KnowsRequests()) { // the first is quicker
+	if name != "" {
 		r := rsm.Request{Kind: rsm.RequestCommand, Name: name, Body: c.command.Body}
 		c.command.Body, c.command.Request, c.plain = r.Encode(), true, true
 	}
