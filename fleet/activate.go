@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 )
 
 // Activate puts the node into service in a zone: from now on the fleet can place members on it. It returns when the
@@ -22,7 +22,7 @@ func (n *Node) Activate(ctx context.Context, zone string) error {
 		return err
 	}
 	err := n.bootstrap.Activate(ctx, zone)
-	if errors.Is(err, rsm.ErrUnknownVersion) {
+	if errors.Is(err, binfmt.ErrUnknownVersion) {
 		return fmt.Errorf("fleet: this program is too old for its fleet: install the version that the other nodes run: %w", err)
 	}
 	return err

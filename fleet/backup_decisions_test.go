@@ -13,7 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 func TestABackupOfATenantHasEachAcknowledgedTransactionOrWarns(t *testing.T) {
@@ -28,8 +28,8 @@ func TestABackupOfATenantHasEachAcknowledgedTransactionOrWarns(t *testing.T) {
 			j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
 			n := fleettest.Start(t, 1, j).Node(0)
 			var mended atomic.Bool
-			n.LoseErrands(func(r rsm.Request) bool {
-				return r.Kind == rsm.RequestResolve && !(c.resolves && mended.Load()) || r.Kind == rsm.RequestInquire && !(c.inquires && mended.Load())
+			n.LoseErrands(func(r protocol.Request) bool {
+				return r.Kind == protocol.RequestResolve && !(c.resolves && mended.Load()) || r.Kind == protocol.RequestInquire && !(c.inquires && mended.Load())
 			})
 			noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("acme/1", 3)))        // the objects are new, so the first one coordinates
 			backUp(t, n, view.BackupOptions{Selection: view.Selection{Prefix: "other/"}}) // it has no reason to warn
@@ -62,7 +62,7 @@ func TestABackupNamesAParticipantThatIsCutOffFromItsDecision(t *testing.T) {
 				f := startApart(t, j, 3, map[string]int{"a": 1, "b": 2})
 				for _, n := range f.Nodes() {
 					eventually(t, "transactions are direct", n.TransactsDirectly) // so the last name coordinates
-					n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestResolve })
+					n.LoseErrands(func(r protocol.Request) bool { return r.Kind == protocol.RequestResolve })
 				}
 				n := f.Node(0)
 				noErrors(t, transact(ctx, n, j.add.On("a", 3), j.add.On("b", 3)))
@@ -82,7 +82,7 @@ func TestABackupNamesAParticipantThatLacksTheFailureForItsKey(t *testing.T) {
 		j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
 		refuse := group.Command0(j.Definition, "refuse", func(*jar) (int, error) { return 0, errors.New("refused") })
 		n := fleettest.Start(t, 1, j).Node(0)
-		n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestResolve && len(r.Body) > 0 })
+		n.LoseErrands(func(r protocol.Request) bool { return r.Kind == protocol.RequestResolve && len(r.Body) > 0 })
 		awaitDirect(t, n, j, "a", "b") // the objects are new, so this decision has no outcome
 		err := group.TransactWithKey(ctx, n, "key", j.add.On("a", 3), refuse.On("b"))
 		if _, failed := errors.AsType[*group.StepError](err); !failed {

@@ -9,7 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/admin/api"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Effects lists the oldest pending effects that match, also those of groups that have ended. limit is at most 1000; 0 means 20. The leaders
@@ -57,7 +57,7 @@ func (n *Node) SkipItem(ctx context.Context, which view.ConsumerItem) error {
 	if err != nil || which.Group == "" || which.Consumer == "" || position.Number == 0 {
 		return fmt.Errorf("fleet: skip an item: name a group, a consumer, and the position or number of the item: %w", group.ErrInvalidArgument)
 	}
-	result := n.poster.Post(ctx, coordinator.Address{Name: which.Group}, rsm.SkipItemRequest(which.Consumer, position))[0]
+	result := n.poster.Post(ctx, coordinator.Address{Name: which.Group}, protocol.SkipItemRequest(which.Consumer, position))[0]
 	switch batches := result.Value.Number; {
 	case result.Err != nil:
 		err = result.Err

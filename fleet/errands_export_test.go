@@ -9,43 +9,43 @@ import (
 	"github.com/raftfleet/raftfleet/internal/node/poster"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // LoseErrands makes some requests of the courier fail. Call it before the first message or transaction.
-func (n *Node) LoseErrands(loses func(rsm.Request) bool) {
+func (n *Node) LoseErrands(loses func(protocol.Request) bool) {
 	n.courier.Poster = lossyPoster{n.poster, loses}
 }
 
 type lossyPoster struct {
 	*poster.Poster
-	loses func(rsm.Request) bool
+	loses func(protocol.Request) bool
 }
 
-func (p lossyPoster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+func (p lossyPoster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	if slices.ContainsFunc(requests, p.loses) {
-		return slices.Repeat([]group.Result[rsm.Answer]{{Err: rpc.ErrNoAnswer}}, len(requests))
+		return slices.Repeat([]group.Result[protocol.Answer]{{Err: rpc.ErrNoAnswer}}, len(requests))
 	}
 	return p.Poster.Post(ctx, to, requests...)
 }
 
 // WrapErrands lets a function make each request of the courier, which then has no deadline. Call it while the courier has nothing to do.
-func (n *Node) WrapErrands(wrap func(r rsm.Request, post func())) {
+func (n *Node) WrapErrands(wrap func(r protocol.Request, post func())) {
 	n.courier.Poster = wrappedPoster{n.poster, wrap}
 }
 
 type wrappedPoster struct {
 	*poster.Poster
-	wrap func(rsm.Request, func())
+	wrap func(protocol.Request, func())
 }
 
-func (p wrappedPoster) Post(_ context.Context, to coordinator.Address, requests ...rsm.Request) (results []group.Result[rsm.Answer]) {
+func (p wrappedPoster) Post(_ context.Context, to coordinator.Address, requests ...protocol.Request) (results []group.Result[protocol.Answer]) {
 	p.wrap(requests[0], func() { results = p.Poster.Post(p.Exec.Context(), to, requests...) })
 	return results
 }
 
 // SendDirect sends copies of a direct transaction with one command ID, each after the answer to the last.
-func (n *Node) SendDirect(ctx context.Context, coordinator string, r rsm.Request, copies int) (a rsm.Answer, err error) {
+func (n *Node) SendDirect(ctx context.Context, coordinator string, r protocol.Request, copies int) (a protocol.Answer, err error) {
 	router := n.poster.Router
 	route, err := router.Route(ctx, coordinator)
 	if err != nil {
@@ -58,7 +58,7 @@ func (n *Node) SendDirect(ctx context.Context, coordinator string, r rsm.Request
 			o.Request, o.CommandID = true, id
 			return o
 		})
-		a, _ = rsm.DecodeAnswer(result)
+		a, _ = protocol.DecodeAnswer(result)
 	}
 	return a, err
 }

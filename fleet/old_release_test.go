@@ -19,7 +19,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -198,7 +197,7 @@ func testRefusal(t *testing.T, release int) {
 		if f.reports(1, "releases_differ", "n0", "") || f.reports(1, "node_unreachable", "n0", "") {
 			t.Error("the upgraded node is still refused")
 		}
-		f.expectVersion(1, rsm.NewestRules)
+		f.expectVersion(1, feature.Newest)
 	})
 }
 
@@ -225,7 +224,7 @@ func TestARefusedNodeIsReplacedByOneThatJoinsLater(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		f.expectVersion(1, rsm.NewestRules)
+		f.expectVersion(1, feature.Newest)
 		f.expectNoAdviceToGiveUp(3)
 		f.add(3)
 
@@ -287,7 +286,7 @@ func TestADrainedNodeThatHoldsBackTheClusterVersionIsReported(t *testing.T) {
 		}
 		noErrors(t, f.nodes[0].Forget(f.ctx, "n3", false))
 		time.Sleep(15 * time.Second)
-		f.expectVersion(0, rsm.NewestRules)
+		f.expectVersion(0, feature.Newest)
 		if problems := f.status(0).Problems; len(problems) > 0 {
 			t.Errorf("problems remain: %+v", problems)
 		}

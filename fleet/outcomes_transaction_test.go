@@ -8,7 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 func TestAFailedTransactionCountsForTheGroupThatHasFailed(t *testing.T) {
@@ -19,7 +19,7 @@ func TestAFailedTransactionCountsForTheGroupThatHasFailed(t *testing.T) {
 			h := startHurried(t, Config{}, d)
 			var lost atomic.Bool
 			lost.Store(unreachable)
-			h.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestPrepare && lost.Load() })
+			h.LoseErrands(func(r protocol.Request) bool { return r.Kind == protocol.RequestPrepare && lost.Load() })
 			_, err := divide.Call(t.Context(), h, "sick", 1)
 			h.must(err)
 			transact := func(by int) error {
@@ -58,9 +58,9 @@ func TestACallerThatGivesUpDoesNotBlameTheCoordinator(t *testing.T) {
 // neverDecides begins transactions, and lets their callers run out of time.
 type neverDecides struct{ coordinator.Poster }
 
-func (neverDecides) Post(_ context.Context, _ coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
-	if requests[0].Kind == rsm.RequestBegin {
-		return []group.Result[rsm.Answer]{{Value: rsm.Answer{Status: rsm.StatusPending, Body: make([]byte, len(rsm.ID{}))}}}
+func (neverDecides) Post(_ context.Context, _ coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
+	if requests[0].Kind == protocol.RequestBegin {
+		return []group.Result[protocol.Answer]{{Value: protocol.Answer{Status: protocol.StatusPending, Body: make([]byte, len(protocol.ID{}))}}}
 	}
-	return []group.Result[rsm.Answer]{{Err: &group.CallError{Err: context.DeadlineExceeded}}}
+	return []group.Result[protocol.Answer]{{Err: &group.CallError{Err: context.DeadlineExceeded}}}
 }

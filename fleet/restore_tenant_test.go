@@ -18,7 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // tenant is a node with the jars acme/0 to acme/3, of 10 coins each, and one of somebody else.
@@ -149,7 +149,7 @@ func TestATenantGetsBackTheMessageOfAGroupThatHadEnded(t *testing.T) {
 	j, ctx := newJars(group.DefineObject, "jar", 1), patiently(t)
 	n := fleettest.Start(t, 1, j).Node(0)
 	var delivers atomic.Bool
-	n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestDeliver && !delivers.Load() })
+	n.LoseErrands(func(r protocol.Request) bool { return r.Kind == protocol.RequestDeliver && !delivers.Load() })
 	a := &tenant{j, t, ctx, n}
 	a.adds("acme/1", 1, 1)
 	_, err := j.write.Call(ctx, n, "acme/0", "acme/1")

@@ -7,7 +7,8 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
 )
 
 // CancelTimers removes timers of a group for good, and returns how many. The group is not told. [Node.Timers] lists its timers, and
@@ -18,12 +19,12 @@ func (n *Node) CancelTimers(ctx context.Context, f view.TimerFilter) (canceled i
 		return 0, fmt.Errorf("fleet: cancel timers: name their group and their operation, and either a key or those that wait: %w", group.ErrInvalidArgument)
 	}
 	for {
-		request := rsm.Request{Kind: rsm.RequestCancelTimers, Name: f.Operation, Brief: f.Waiting, Body: []byte(f.Key)}
+		request := protocol.Request{Kind: protocol.RequestCancelTimers, Name: f.Operation, Brief: f.Waiting, Body: []byte(f.Key)}
 		result := n.poster.Post(ctx, coordinator.Address{Name: f.Group}, request)[0]
 		if result.Err != nil {
 			return canceled, fmt.Errorf("fleet: cancel timers: %w", result.Err)
 		}
-		if canceled += int(result.Value.Number); result.Value.Number < rsm.MostCanceledTimers {
+		if canceled += int(result.Value.Number); result.Value.Number < schedule.MostCanceledTimers {
 			return canceled, nil
 		}
 	}

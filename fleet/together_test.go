@@ -15,7 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 type jar struct{ Coins, Letters, Sent int }
@@ -192,7 +192,7 @@ func TestAKeyHoldsOnAnyNodeAndAfterTheEndOfItsGroup(t *testing.T) {
 
 // lockInOrder makes the parallel attempts of a node's coordinators fail. When a step runs, all groups of earlier names are then locked.
 func lockInOrder(n *fleet.Node) {
-	n.LoseErrands(func(r rsm.Request) bool { return r.Kind == rsm.RequestPrepare && r.Brief })
+	n.LoseErrands(func(r protocol.Request) bool { return r.Kind == protocol.RequestPrepare && r.Brief })
 }
 
 // startHeld begins a transaction that adds a coin to a and b, and returns while c prepares. outcome gets its error.

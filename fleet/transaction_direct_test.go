@@ -13,7 +13,8 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // awaitDirect waits for the cluster version, and creates two jars. Then their transactions are direct.
@@ -24,16 +25,16 @@ func awaitDirect(t *testing.T, n *fleet.Node, j *jars, first, last string) {
 
 // onFirstPrepare lets a function make the next direct prepare of a node. The channel is closed when that node has resolved the prepare.
 func onFirstPrepare(n *fleet.Node, f func(post func())) <-chan struct{} {
-	var first atomic.Pointer[rsm.ID]
+	var first atomic.Pointer[protocol.ID]
 	resolved := make(chan struct{})
 	resolve := sync.OnceFunc(func() { close(resolved) })
-	n.WrapErrands(func(r rsm.Request, post func()) {
+	n.WrapErrands(func(r protocol.Request, post func()) {
 		if r.PreparesDirect() && first.CompareAndSwap(nil, &r.ID) {
 			f(post)
 			return
 		}
 		post()
-		if id := first.Load(); id != nil && *id == r.ID && r.Kind == rsm.RequestResolve {
+		if id := first.Load(); id != nil && *id == r.ID && r.Kind == protocol.RequestResolve {
 			resolve()
 		}
 	})
@@ -64,7 +65,7 @@ func (d distantJars) wantCoins(want ...int) {
 // withDirectJars is withDistantJars for jars that have 4 coins each, in a fleet whose transactions can be direct.
 func withDirectJars(t *testing.T, count int, test func(distantJars)) {
 	t.Parallel()
-	withDistantJars(t, rsm.NewestRules, count, test)
+	withDistantJars(t, feature.Newest, count, test)
 }
 
 // Hazard 300: the participant asks for the decision while the coordinator has the transaction only in memory.
@@ -72,8 +73,8 @@ func TestHazard300_AnInquiryDoesNotAbortAParkedTransaction(t *testing.T) {
 	withDirectJars(t, 2, func(d distantJars) {
 		answered := make(chan struct{})
 		answer := sync.OnceFunc(func() { close(answered) })
-		d.nodes[0].WrapErrands(func(r rsm.Request, post func()) {
-			if post(); r.Kind == rsm.RequestInquire {
+		d.nodes[0].WrapErrands(func(r protocol.Request, post func()) {
+			if post(); r.Kind == protocol.RequestInquire {
 				answer()
 			}
 		})
@@ -102,8 +103,8 @@ func TestHazard300_ACoordinatorThatHangsAbortsAndFreesItsParticipant(t *testing.
 	leave := sync.OnceFunc(func() { close(j.leave) })
 	defer leave()
 	var losesAbort atomic.Bool // the coordinator answers no inquiry, so it must repeat the abort
-	n.LoseErrands(func(r rsm.Request) bool {
-		return r.Kind == rsm.RequestResolve && r.Number == 0 && losesAbort.Swap(false)
+	n.LoseErrands(func(r protocol.Request) bool {
+		return r.Kind == protocol.RequestResolve && r.Number == 0 && losesAbort.Swap(false)
 	})
 	awaitDirect(t, n, j, "a", "b")
 	losesAbort.Store(true)
@@ -149,14 +150,14 @@ func TestHazard311_SlowStepsRunOnce(t *testing.T) {
 	}
 	run("the first coordinates, and is slow", []time.Duration{0, 7500 * time.Millisecond}, func(d distantJars) {
 		r := d.directRequest(1, d.hold.On(a), d.add.On(b, 0))
-		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != rsm.StatusDone || err != nil {
+		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != protocol.StatusDone || err != nil {
 			d.t.Errorf("%+v, %v", got, err)
 		}
 		noErrors(d.t, transact(patiently(d.t), d.nodes[0], d.add.On(a, 1), d.add.On(b, 1)))
 	})
 	run("the first coordinates, and the last is too slow", []time.Duration{0, 8 * time.Second}, func(d distantJars) {
 		r := d.directRequest(1, d.add.On(a, 1), d.add.On(b, 1), d.hold.On(b))
-		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != rsm.StatusAborted || err != nil {
+		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != protocol.StatusAborted || err != nil {
 			d.t.Errorf("%+v, %v", got, err)
 		}
 	})
@@ -238,7 +239,7 @@ func TestHazard301_AParkedTransactionEndsWithItsTerm(t *testing.T) {
 func TestHazard302_ARepeatedTransactionCommitsOneLock(t *testing.T) {
 	withDirectJars(t, 2, func(d distantJars) {
 		r := d.directRequest(0, d.add.On(jarName(0), 1), d.add.On(jarName(1), 1))
-		if a, err := d.nodes[0].SendDirect(patiently(d.t), jarName(1), r, 2); a.Status != rsm.StatusDone || err != nil {
+		if a, err := d.nodes[0].SendDirect(patiently(d.t), jarName(1), r, 2); a.Status != protocol.StatusDone || err != nil {
 			d.t.Errorf("%+v, %v", a, err)
 		}
 		d.wantCoins(6, 6)
@@ -246,10 +247,10 @@ func TestHazard302_ARepeatedTransactionCommitsOneLock(t *testing.T) {
 }
 
 // directRequest runs a transaction of the first two jars, and returns a request that runs it again with the given participant.
-func (d distantJars) directRequest(participant int, steps ...group.Step) rsm.Request {
+func (d distantJars) directRequest(participant int, steps ...group.Step) protocol.Request {
 	recorder := &stepsRecorder{Caller: d.nodes[0]}
 	noErrors(d.t, group.Transact(patiently(d.t), recorder, steps...))
-	return rsm.Request{Kind: rsm.RequestDirect, Reply: jarName(participant), Type: "jar", Body: recorder.steps}
+	return protocol.Request{Kind: protocol.RequestDirect, Reply: jarName(participant), Type: "jar", Body: recorder.steps}
 }
 
 type stepsRecorder struct {
@@ -279,11 +280,11 @@ func TestHazard303_TheFirstGroupKeepsTheKeyOfADirectTransaction(t *testing.T) {
 				})
 				n := fleettest.Start(t, 1, j).Node(0)
 				var inquired atomic.Bool
-				n.LoseErrands(func(r rsm.Request) bool {
-					if r.Kind == rsm.RequestInquire {
+				n.LoseErrands(func(r protocol.Request) bool {
+					if r.Kind == protocol.RequestInquire {
 						inquired.Store(true)
 					}
-					return lost && r.Kind == rsm.RequestResolve && !inquired.Swap(false)
+					return lost && r.Kind == protocol.RequestResolve && !inquired.Swap(false)
 				})
 				awaitDirect(t, n, j, "a", "b")
 				for round := range 2 { // in the second round, all steps would succeed

@@ -12,10 +12,10 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/fleettest"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
@@ -85,14 +85,14 @@ func (d distantJars) transact(node int, jars ...int) float64 {
 
 func TestRoundTripsOfEightGroups(t *testing.T) {
 	t.Parallel()
-	for _, rules := range []uint8{rsm.DeployRules, rsm.AnswerRules} {
+	for _, rules := range []uint8{feature.Release3, feature.Release4} {
 		withDistantJars(t, rules, 8, func(d distantJars) {
 			d.transact(0, 0, 1, 2, 3, 4, 5, 6, 7)
 			for node, most := range []float64{4, 5, 5} { // node 0 leads the coordinator
 				time.Sleep(3 * roundTrip)
 				took := d.transact(node, 0, 1, 2, 3, 4, 5, 6, 7)
 				d.t.Logf("rules %d, from node %d: %.1f round trips", rules, node, took)
-				if rules == rsm.AnswerRules && math.Round(took) > most || rules == rsm.DeployRules && took < 9 {
+				if rules == feature.Release4 && math.Round(took) > most || rules == feature.Release3 && took < 9 {
 					d.t.Errorf("want at most %v, and a commit for each group while an older node takes part", most)
 				}
 			}
@@ -114,7 +114,7 @@ func TestRoundTripsOfTransactionsThatMeet(t *testing.T) {
 		{"at random", func(_ int, r *rand.Rand) []int { return r.Perm(count)[:4] }},
 	}
 	took := map[uint8][]float64{}
-	for _, rules := range []uint8{rsm.DeployRules, rsm.AnswerRules} {
+	for _, rules := range []uint8{feature.Release3, feature.Release4} {
 		withDistantJars(t, rules, count, func(d distantJars) {
 			for _, load := range loads {
 				var all sync.WaitGroup
@@ -133,7 +133,7 @@ func TestRoundTripsOfTransactionsThatMeet(t *testing.T) {
 		})
 	}
 	for i, load := range loads {
-		ordered, parallel := took[rsm.DeployRules][i], took[rsm.AnswerRules][i]
+		ordered, parallel := took[feature.Release3][i], took[feature.Release4][i]
 		t.Logf("%s: one ends every %.2f round trips, and every %.2f in the order of names", load.name, parallel, ordered)
 		if parallel > 1.2*ordered && load.name != "at random" { // that varies with the schedule. A deadlock would abort a transaction
 			t.Error("that is slower")

@@ -14,7 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // heldDecisions delays the decisions of the coordinators with a prefix, so that they stay locked.
@@ -24,8 +24,8 @@ type heldDecisions struct {
 	release chan struct{}
 }
 
-func (h heldDecisions) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
-	if requests[0].Kind == rsm.RequestDecide && strings.HasPrefix(to.Name, h.prefix) {
+func (h heldDecisions) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
+	if requests[0].Kind == protocol.RequestDecide && strings.HasPrefix(to.Name, h.prefix) {
 		<-h.release
 	}
 	return h.Poster.Post(ctx, to, requests...)

@@ -12,7 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/history"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 type (
@@ -124,10 +124,10 @@ func stuckInARewind(t *testing.T) (*fleettest.Fleet, history.Rewind) {
 	f := fleettest.Start(t, 1, first)
 	to := first.spoil(t, f.Node(0), "a")
 	r := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
-	_, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(rsm.RewindFreeze, r))
+	_, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, protocol.HistoryRequest(protocol.RewindFreeze, r))
 	noErrors(t, err)
 	f.Deploy(0, newMemos("no table"))
-	if a, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(rsm.RewindApply, r)); err != nil || len(a.Body) == 0 {
+	if a, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, protocol.HistoryRequest(protocol.RewindApply, r)); err != nil || len(a.Body) == 0 {
 		t.Fatalf("the step has not failed: %v", err)
 	}
 	return f, r
@@ -226,7 +226,7 @@ func TestARestoredObjectRetriesAFailedStepOfItsRewind(t *testing.T) {
 		_, err = f.Node(0).Restore(t.Context(), &file, view.RestoreOptions{})
 		noErrors(t, err)
 		eventually(t, "the step has failed here too", func() bool {
-			a, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(rsm.RewindApply, r))
+			a, err := f.Node(0).Undoer().Router.Request(t.Context(), "a", 0, protocol.HistoryRequest(protocol.RewindApply, r))
 			return err == nil && len(a.Body) > 0
 		})
 		first := newMemos("")
@@ -267,11 +267,11 @@ func TestACanaryThatLeadsAfterTheCheckHandsTheRewindOver(t *testing.T) {
 				f := fleettest.Start(t, 3, first)
 				to := first.spoil(t, f.Node(0), "a")
 				r := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
-				finishStage(t, f.Node(0), rsm.RewindFreeze, r)
+				finishStage(t, f.Node(0), protocol.RewindFreeze, r)
 				f.Deploy(1, newMemos("no table")) // it cannot help either
 				leadByCanary(t, f, change)
-				finishStage(t, f.Node(0), rsm.RewindApply, r)
-				finishStage(t, f.Node(0), rsm.RewindRelease, r)
+				finishStage(t, f.Node(0), protocol.RewindApply, r)
+				finishStage(t, f.Node(0), protocol.RewindRelease, r)
 				first.expectGood(t, f.Node(0), "a")
 			})
 		})
@@ -286,21 +286,21 @@ func TestARewindIsHandedPastAVoterThatLacksTheType(t *testing.T) {
 				f := fleettest.Start(t, 3, first)
 				to := first.spoil(t, f.Node(2), "a")
 				r := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
-				finishStage(t, f.Node(2), rsm.RewindFreeze, r)
+				finishStage(t, f.Node(2), protocol.RewindFreeze, r)
 				f.Deploy(lacking, counterType)
 				leadByCanary(t, f, "changed index")
-				finishStage(t, f.Node(2), rsm.RewindApply, r)
+				finishStage(t, f.Node(2), protocol.RewindApply, r)
 			})
 		})
 	}
 }
 
 // finishStage takes "a" through a stage of a rewind that the catalog does not know.
-func finishStage(t *testing.T, n *fleet.Node, verb rsm.HistoryVerb, r history.Rewind) {
+func finishStage(t *testing.T, n *fleet.Node, verb protocol.HistoryVerb, r history.Rewind) {
 	t.Helper()
 	eventually(t, "the object has finished a stage", func() bool {
-		a, err := n.Undoer().Router.Request(t.Context(), "a", 0, rsm.HistoryRequest(verb, r))
-		return err == nil && a.Status != rsm.StatusPending
+		a, err := n.Undoer().Router.Request(t.Context(), "a", 0, protocol.HistoryRequest(verb, r))
+		return err == nil && a.Status != protocol.StatusPending
 	})
 }
 

@@ -25,7 +25,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/testing/crashkv"
 	"github.com/raftfleet/raftfleet/internal/testing/memnet"
@@ -134,7 +134,7 @@ func TestHistoryIsRefusedUntilAnUpgradeFromRelease4IsComplete(t *testing.T) {
 		f.start(0, deps.Node{})
 		eventually(t, "the cluster version has risen", func() bool {
 			s, err := n.Status(ctx)
-			return err == nil && s.ClusterVersion >= rsm.HistoryRules
+			return err == nil && s.ClusterVersion >= feature.Release5
 		})
 		upgraded := d.must(t, n, "d", titles("b"))
 		d.must(t, n, "d", titles("c"))
@@ -305,7 +305,7 @@ func TestARecoveredCatalogReleasesFrozenObjects(t *testing.T) {
 		before, host := d.must(t, f.Node(0), "d", titles("a")), f.Leader("d")
 		n := f.Node(host)
 		// This is what a rewind leaves behind if the surviving copy of the catalog has not heard of it, and the survivor's clock is an hour behind.
-		freeze := rsm.HistoryRequest(rsm.RewindFreeze, history.Rewind{Number: time.Now().Add(time.Hour).UnixNano(), To: before.UnixNano()})
+		freeze := protocol.HistoryRequest(protocol.RewindFreeze, history.Rewind{Number: time.Now().Add(time.Hour).UnixNano(), To: before.UnixNano()})
 		_, err := n.Undoer().Router.Request(ctx, "d", 0, freeze)
 		noErrors(t, err)
 		f.Stop((host+1)%3, (host+2)%3)

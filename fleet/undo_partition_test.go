@@ -12,7 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A node that is cut off believes for a while that it leads the catalog. The others may have begun the next rewind by then. To that node, an object
@@ -47,7 +47,7 @@ func TestOnlyAConfirmedLeaderReleasesAnObjectFromALaterRewind(t *testing.T) {
 					}
 				}
 				later := history.Rewind{Number: time.Now().UnixNano(), To: to.UnixNano()}
-				_, err = nodes[host].Undoer().Router.Request(ctx, object, 0, rsm.HistoryRequest(rsm.RewindFreeze, later))
+				_, err = nodes[host].Undoer().Router.Request(ctx, object, 0, protocol.HistoryRequest(protocol.RewindFreeze, later))
 				noErrors(t, err)
 
 				// This catalog lacks the later rewind, so its next leader would be right to release the object. Look before the election.

@@ -20,7 +20,7 @@ const (
 	maxRetained = 1024
 )
 
-// groups is what a client knows about groups: their leaders, and its sessions with them. See rsm.Sessions for the other side.
+// groups is what a client knows about groups: their leaders, and its sessions with them. See session.Sessions for the other side.
 //
 // A command is applied at most once as long as no id is given twice. A slot that is used again too early only makes the group refuse
 // the older command.

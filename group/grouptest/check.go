@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -144,7 +145,7 @@ func (g *Group) checkAnswer(before *image, query, result []byte, err error) {
 	if err2 != nil {
 		return
 	}
-	mine, other := outcome{runs: []rsm.Run{{Result: result, Err: err}}}, g.queryOutcome(restored, query)
+	mine, other := outcome{runs: []protocol.Run{{Result: result, Err: err}}}, g.queryOutcome(restored, query)
 	if g.compare(mine, other) == "" {
 		return
 	}
@@ -159,7 +160,7 @@ func (g *Group) checkAnswer(before *image, query, result []byte, err error) {
 
 func (g *Group) queryOutcome(r *rsm.State, query []byte) outcome {
 	result, err := r.Query(query, feature.Newest)
-	return outcome{runs: []rsm.Run{{Result: result, Err: err}}}
+	return outcome{runs: []protocol.Run{{Result: result, Err: err}}}
 }
 
 // checkView checks that a query has not changed the state of an object.

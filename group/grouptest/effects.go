@@ -11,7 +11,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -33,7 +34,7 @@ func (g *Group) Effects() []Effect {
 }
 
 func (g *Group) effectArgument(e *timers.Effect) string {
-	m, ok := rsm.Find[interface {
+	m, ok := program.Find[interface {
 		EffectToJSON(action string, arg []byte) ([]byte, error)
 	}](g.typ.NewMachine())
 	if !ok {
@@ -71,9 +72,9 @@ func (g *Group) runEffect(ctx context.Context, e *timers.Effect) error {
 	}
 	err := g.checkOrder(e)
 	if err == nil {
-		err = rsm.Act(typedef.WithAttempt(ctx, g.nextAttempt(e)), g.typ, g.Caller, g.currentName(), e)
+		err = program.Act(typedef.WithAttempt(ctx, g.nextAttempt(e)), g.typ, g.Caller, g.currentName(), e)
 	}
-	if r := rsm.GiveUpRequest(e, err); r != nil && ctx.Err() == nil {
+	if r := protocol.GiveUpRequest(e, err); r != nil && ctx.Err() == nil {
 		failure := g.giveUp(ctx, e, r)
 		if g.endEffect(e, failure == nil); failure != nil {
 			return fmt.Errorf("%v: %w", err, failure)
@@ -97,7 +98,7 @@ func (g *Group) nextAttempt(e *timers.Effect) typedef.Attempt {
 }
 
 // giveUp proposes the request of an effect that gives up, and returns the error of its command.
-func (g *Group) giveUp(ctx context.Context, e *timers.Effect, r *rsm.Request) error {
+func (g *Group) giveUp(ctx context.Context, e *timers.Effect, r *protocol.Request) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.fire(); g.ended() || g.live.Effects.Get(e.Number) != e {
@@ -111,7 +112,7 @@ func (g *Group) giveUp(ctx context.Context, e *timers.Effect, r *rsm.Request) er
 	if out.Refusal != nil {
 		return out.Refusal
 	}
-	_, err := rsm.DecodeResult(out.Answer)
+	_, err := protocol.DecodeResult(out.Answer)
 	return err
 }
 
@@ -137,7 +138,7 @@ func (g *Group) endEffect(e *timers.Effect, succeeded bool) bool {
 	if i := slices.Index(g.left, e); succeeded && i >= 0 {
 		g.left = slices.Delete(g.left, i, i+1)
 	} else if succeeded {
-		g.propose(rsm.Item{Kind: rsm.ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, e.Number)})
+		g.propose(protocol.Item{Kind: protocol.ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, e.Number)})
 	}
 	return true
 }

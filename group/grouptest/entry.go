@@ -10,6 +10,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // start makes the group a new one. machine is nil unless it begins with a state.
@@ -19,7 +22,7 @@ func (g *Group) start(id ident.GroupID, machine group.Machine) {
 
 func (g *Group) newReplica(id ident.GroupID, machine group.Machine) *rsm.State {
 	r := new(rsm.State)
-	r.Init(rsm.Identity{Group: id, Type: g.typ, KnownRules: feature.Newest}, group.Config{}, 0, g.now.UnixNano())
+	r.Init(program.Identity{Group: id, Type: g.typ, KnownRules: feature.Newest}, group.Config{}, 0, g.now.UnixNano())
 	if machine == nil {
 		r.Begin()
 	} else {
@@ -41,14 +44,14 @@ func (g *Group) isObject() bool {
 }
 
 // propose does what a leader does with items, and returns their answers. Timers that are due fire first.
-func (g *Group) propose(items ...rsm.Item) (answers []rsm.Output) {
+func (g *Group) propose(items ...protocol.Item) (answers []rsm.Output) {
 	for len(answers) < len(items) {
 		if rest := items[len(answers):]; g.isObject() {
 			answers = append(answers, g.evaluate(rest)...)
 		} else {
 			answers = append(answers, g.replicate(rest)...)
 		}
-		if err := g.live.Unencoded(); err != nil {
+		if err := g.live.Build.Unencoded(); err != nil {
 			g.fail("%s: %v", g.last, err)
 		}
 	}
@@ -64,14 +67,14 @@ func (g *Group) propose(items ...rsm.Item) (answers []rsm.Output) {
 }
 
 // replicate has a state machine apply one entry with the first items, and checks it.
-func (g *Group) replicate(items []rsm.Item) []rsm.Output {
-	entry := rsm.AppendHeader(nil, g.now.UnixNano())
-	for i := 0; i < len(items) && i < mostItems && len(entry) < rsm.BatchBytes; i++ {
-		entry = rsm.AppendItem(entry, &items[i])
+func (g *Group) replicate(items []protocol.Item) []rsm.Output {
+	entry := logentry.AppendHeader(nil, g.now.UnixNano())
+	for i := 0; i < len(items) && i < mostItems && len(entry) < logentry.BatchBytes; i++ {
+		entry = logentry.AppendItem(entry, &items[i])
 	}
 	var before *image
 	checks := 0
-	if items[0].Kind != rsm.ItemEffectDone {
+	if items[0].Kind != protocol.ItemEffectDone {
 		if checks = g.checks(g.last); checks > 0 {
 			before = g.snapshot()
 		}
@@ -87,10 +90,10 @@ func (g *Group) replicate(items []rsm.Item) []rsm.Output {
 }
 
 // mostItems is about how many commands share an entry in a fleet.
-const mostItems = rsm.BatchBytes / rsm.ItemOverhead
+const mostItems = logentry.BatchBytes / logentry.ItemOverhead
 
 // evaluate has an object run the first items, and applies their results.
-func (g *Group) evaluate(items []rsm.Item) []rsm.Output {
+func (g *Group) evaluate(items []protocol.Item) []rsm.Output {
 	g.live.Object.Forget() // as after a change of the leader, so that the test sees what the encoding does not keep
 	e, err := g.live.Evaluate(g.now.UnixNano(), items[:min(len(items), mostItems)], false)
 	if err != nil {
@@ -103,7 +106,7 @@ func (g *Group) evaluate(items []rsm.Item) []rsm.Output {
 		return slices.Repeat([]rsm.Output{{Refusal: group.ErrOverloaded}}, len(items))
 	}
 	for _, i := range slices.Sorted(maps.Keys(e.Runs)) {
-		if p, ok := errors.AsType[*rsm.Panic](e.Runs[i].Err); ok {
+		if p, ok := errors.AsType[*program.Panic](e.Runs[i].Err); ok {
 			fmt.Fprintf(g.t.Output(), "command %q panicked: %s\n%s", p.Operation, p.Value, p.Stack)
 		}
 	}
@@ -133,6 +136,6 @@ func (g *Group) fire() bool {
 		return g.keepUp()
 	}
 	g.name("command", due[0].Command)
-	g.propose(rsm.Item{Kind: rsm.ItemTime})
+	g.propose(protocol.Item{Kind: protocol.ItemTime})
 	return true
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A Fleet is many named groups of several types, for one test. It is a [group.Caller] and a [group.Lister], and checks each group like a [Group].
@@ -92,13 +93,13 @@ func (f *Fleet) Group(name string) *Group {
 }
 
 // find returns the group for a call or request, which it creates if the options allow that. r is nil for a query or watch.
-func (f *Fleet) find(op, name string, o calloption.Options, r *rsm.Request) (*Group, error) {
+func (f *Fleet) find(op, name string, o calloption.Options, r *protocol.Request) (*Group, error) {
 	g, typ, err := f.groups[name], f.types[o.Type], error(nil)
 	same := g != nil && g.typ.TypeName() == o.Type
 	switch {
 	case g != nil && (g.exists() || o.AsOf != 0 && same || r != nil && g.answers(r)):
 		return g, nil
-	case g != nil && r != nil && r.Kind != rsm.RequestCommand && r.Kind != rsm.RequestDeliver && o.Type == "":
+	case g != nil && r != nil && r.Kind != protocol.RequestCommand && r.Kind != protocol.RequestDeliver && o.Type == "":
 		return g, nil // it settles what it owes
 	case o.OnDemand == nil:
 		err = group.ErrNoGroup
@@ -150,7 +151,7 @@ func (f *Fleet) Commands(ctx context.Context, name string, commands [][]byte, op
 		defer f.mu.Unlock()
 		var g *Group
 		o := calloption.Resolve(opts)
-		r, _ := rsm.CommandRequest(nil, &o) // the group refuses a key that is not valid
+		r, _ := protocol.CommandRequest(nil, &o) // the group refuses a key that is not valid
 		if g, err = f.find("command", name, o, &r); err == nil {
 			return g.Commands(ctx, name, commands, opts...)
 		}
@@ -272,7 +273,7 @@ type progress struct {
 	made bool
 }
 
-func (p *progress) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+func (p *progress) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	results := p.poster.Post(ctx, to, requests...)
 	p.made = p.made || results[0].Err == nil
 	return results
@@ -285,20 +286,20 @@ func (p *poster) WithTimeout(ctx context.Context, _ time.Duration) (context.Cont
 	return ctx, func() {}
 }
 
-func (p *poster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+func (p *poster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	f, o := (*Fleet)(p), calloption.Options{Type: to.Type}
 	if d := typedef.Of(f.types[to.Type]); d != nil && to.Create {
 		o = calloption.Resolve(d.Options())
 	}
-	results := make([]group.Result[rsm.Answer], len(requests))
+	results := make([]group.Result[protocol.Answer], len(requests))
 	for i := range requests {
-		err := rsm.ErrEnded
+		err := protocol.ErrEnded
 		for range 2 { // a timer that was due may end the group first
-			if errors.Is(err, rsm.ErrEnded) || errors.Is(err, rsm.ErrAgain) {
+			if errors.Is(err, protocol.ErrEnded) || errors.Is(err, protocol.ErrAgain) {
 				results[i].Value, err = f.request(ctx, to.Name, &requests[i], o)
 			}
 		}
-		if err == nil && requests[i].Kind == rsm.RequestBegin {
+		if err == nil && requests[i].Kind == protocol.RequestBegin {
 			err = f.runErrands(coordinator.TransactionErrands)
 		}
 		results[i].Err = err
@@ -306,10 +307,10 @@ func (p *poster) Post(ctx context.Context, to coordinator.Address, requests ...r
 	return results
 }
 
-func (f *Fleet) request(ctx context.Context, name string, r *rsm.Request, o calloption.Options) (rsm.Answer, error) {
+func (f *Fleet) request(ctx context.Context, name string, r *protocol.Request, o calloption.Options) (protocol.Answer, error) {
 	g, err := f.find("command", name, o, r)
 	if err != nil {
-		return rsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	return g.request(ctx, name, r, o)
 }
@@ -322,7 +323,7 @@ func (g *Group) isOver() bool {
 }
 
 // request serves a request of another group, or the beginning of a transaction.
-func (g *Group) request(ctx context.Context, name string, r *rsm.Request, o calloption.Options) (rsm.Answer, error) {
+func (g *Group) request(ctx context.Context, name string, r *protocol.Request, o calloption.Options) (protocol.Answer, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.ended() && o.OnDemand != nil {
@@ -334,15 +335,15 @@ func (g *Group) request(ctx context.Context, name string, r *rsm.Request, o call
 		g.name(op, r.Body)
 	}
 	if err := g.refuse(ctx, op, name, r.Body, []group.CallOption{func(calloption.Options) calloption.Options { return o }}); err != nil {
-		return rsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
 	out := g.propose(g.requestItem(r))[0]
 	if out.Refusal != nil {
-		return rsm.Answer{}, out.Refusal
+		return protocol.Answer{}, out.Refusal
 	}
-	result, err := rsm.DecodeResult(out.Answer)
+	result, err := protocol.DecodeResult(out.Answer)
 	if err != nil {
-		return rsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
-	return rsm.DecodeAnswer(result)
+	return protocol.DecodeAnswer(result)
 }

@@ -49,6 +49,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -214,8 +216,8 @@ func (g *Group) beginAnew(name string) {
 }
 
 // itemOf returns the item for one of n commands, as a node and the leader make it.
-func (g *Group) itemOf(name string, command []byte, o *calloption.Options, n int) (rsm.Item, error) {
-	r, err := rsm.CommandRequest(command, o)
+func (g *Group) itemOf(name string, command []byte, o *calloption.Options, n int) (protocol.Item, error) {
+	r, err := protocol.CommandRequest(command, o)
 	switch {
 	case o.Transaction:
 		err = fmt.Errorf("%w: a transaction needs a grouptest.Fleet", group.ErrInvalidArgument)
@@ -223,9 +225,9 @@ func (g *Group) itemOf(name string, command []byte, o *calloption.Options, n int
 		err = fmt.Errorf("%d commands with the same key: send each in a call of its own: %w", n, group.ErrInvalidArgument)
 	}
 	if err != nil {
-		return rsm.Item{}, &group.CallError{Op: "command", Group: name, Outcome: group.Final, Err: err}
+		return protocol.Item{}, &group.CallError{Op: "command", Group: name, Outcome: group.Final, Err: err}
 	}
-	item := rsm.Item{Body: command}
+	item := protocol.Item{Body: command}
 	if o.Key != "" || o.Token != "" || o.Edit || g.live.Ledger.Dormant() {
 		item = g.requestItem(&r)
 	}
@@ -233,8 +235,8 @@ func (g *Group) itemOf(name string, command []byte, o *calloption.Options, n int
 	return item, nil
 }
 
-func (g *Group) requestItem(r *rsm.Request) rsm.Item {
-	return rsm.Item{Kind: rsm.ItemRequest, Body: rsm.TermsOf(g.live.Build.Definition(), 0, 0).Item(r.Encode())}
+func (g *Group) requestItem(r *protocol.Request) protocol.Item {
+	return protocol.Item{Kind: protocol.ItemRequest, Body: protocol.TermsOf(g.live.Build.Definition(), 0, 0).Item(r.Encode())}
 }
 
 // send proposes the commands at the given positions and sets their results. It returns the positions of those that met the end of the group.
@@ -243,10 +245,10 @@ func (g *Group) send(ctx context.Context, name string, commands [][]byte, open [
 	if g.ended() && o.OnDemand != nil && ctx.Err() == nil {
 		g.beginAnew(name)
 	}
-	var items []rsm.Item
+	var items []protocol.Item
 	open = slices.DeleteFunc(open, func(i int) bool {
 		if results[i].Err = g.refuse(ctx, "command", name, commands[i], opts); results[i].Err == nil {
-			var item rsm.Item
+			var item protocol.Item
 			if item, results[i].Err = g.itemOf(name, commands[i], &o, len(commands)); results[i].Err == nil {
 				items = append(items, item)
 			}
@@ -261,9 +263,9 @@ func (g *Group) send(ctx context.Context, name string, commands [][]byte, open [
 		switch r := &results[open[k]]; {
 		case a.Refusal == nil:
 			r.Value, r.Err = answer("command", name, a.Answer)
-		case errors.Is(a.Refusal, rsm.ErrEnded), errors.Is(a.Refusal, rsm.ErrAgain) && (g.live.Ledger.Dormant() || g.ended()):
+		case errors.Is(a.Refusal, protocol.ErrEnded), errors.Is(a.Refusal, protocol.ErrAgain) && (g.live.Ledger.Dormant() || g.ended()):
 			again = append(again, open[k])
-		case errors.Is(a.Refusal, rsm.ErrDormant):
+		case errors.Is(a.Refusal, protocol.ErrDormant):
 			r.Err = &group.CallError{Op: "command", Group: name, Attempts: 1, Outcome: group.Final, Err: a.Refusal}
 		default:
 			r.Err = &group.CallError{Op: "command", Group: name, Attempts: 1, Outcome: group.OutcomeOf(a.Refusal), Err: a.Refusal}
@@ -293,8 +295,8 @@ func (g *Group) Query(ctx context.Context, name string, query []byte, opts ...gr
 
 // askNew runs a query on the state of a new group.
 func (g *Group) askNew(op, name string, query []byte) ([]byte, error) {
-	result, err := rsm.QueryNew(g.typ, name, g.now, query)
-	return answer(op, name, rsm.EncodeAnswer(result, err, feature.Newest))
+	result, err := program.QueryNew(g.typ, name, g.now, query)
+	return answer(op, name, protocol.EncodeAnswer(result, err, feature.Newest))
 }
 
 // ask runs a query, and checks it. The caller holds the lock.
@@ -311,7 +313,7 @@ func (g *Group) ask(op, name string, query []byte) ([]byte, error) {
 	} else if before != nil {
 		g.checkAnswer(before, query, result, err)
 	}
-	return answer(op, name, rsm.EncodeAnswer(result, err, feature.Newest))
+	return answer(op, name, protocol.EncodeAnswer(result, err, feature.Newest))
 }
 
 // onDemand reports whether a call creates its group if there is none.
@@ -323,8 +325,8 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 	switch want := calloption.Resolve(opts).Type; {
 	case ctx.Err() != nil:
 		refused.Outcome, refused.Err = group.NotProposed, ctx.Err()
-	case op == "watch" && rsm.CheckWatch(body, new(calloption.Resolve(opts))) != nil:
-		refused.Err = rsm.CheckWatch(body, new(calloption.Resolve(opts)))
+	case op == "watch" && protocol.CheckWatch(body, new(calloption.Resolve(opts))) != nil:
+		refused.Err = protocol.CheckWatch(body, new(calloption.Resolve(opts)))
 	case g.ended() && !onDemand(opts), (op == "query" || op == "watch") && g.live.Gone(feature.Release3) != nil:
 		refused.Err = group.ErrNoGroup
 	case want != "" && want != g.typ.TypeName():
@@ -345,7 +347,7 @@ func (g *Group) refuse(ctx context.Context, op, name string, body []byte, opts [
 
 // answer returns what a caller gets from a node for an encoded answer. Of an error of the type, only the text and the identity are left.
 func answer(op, name string, encoded []byte) ([]byte, error) {
-	result, err := rsm.DecodeResult(encoded)
+	result, err := protocol.DecodeResult(encoded)
 	if _, own := errors.AsType[*group.MachineError](err); err != nil && !own {
 		err = &group.CallError{Op: op, Group: name, Attempts: 1, Outcome: group.OutcomeOf(err), Err: err}
 	}

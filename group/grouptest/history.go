@@ -10,7 +10,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // askPast answers a query with group.AsOf as a fleet does, but refuses every time after the group's. The caller holds the lock.
@@ -33,7 +34,7 @@ func (g *Group) askPast(name string, query []byte, o *calloption.Options) ([]byt
 	}
 	if !g.ended() {
 		vacant, used := g.vacant, g.used
-		g.propose(g.requestItem(new(rsm.HistoryRequest(rsm.HistorySettle, history.Rewind{To: o.AsOf}))))
+		g.propose(g.requestItem(new(protocol.HistoryRequest(protocol.HistorySettle, history.Rewind{To: o.AsOf}))))
 		g.vacant, g.used = vacant, used
 		if result, err := g.ask("query", name, typedef.AsOf(query, o.AsOf)); !errors.Is(err, history.ErrAbsent) {
 			return result, err
@@ -45,6 +46,6 @@ func (g *Group) askPast(name string, query []byte, o *calloption.Options) ([]byt
 	case o.OnDemand == nil:
 		return refuse(fmt.Errorf("it did not exist at %s: %w", history.Format(o.AsOf), group.ErrNoGroup))
 	}
-	result, err := rsm.QueryNew(g.typ, name, at, query)
-	return answer("query", name, rsm.EncodeAnswer(result, err, feature.Newest))
+	result, err := program.QueryNew(g.typ, name, at, query)
+	return answer("query", name, protocol.EncodeAnswer(result, err, feature.Newest))
 }

@@ -7,7 +7,9 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A Fleet keeps a Group for each name that was used. This file says when that stands for a group that a program can see.
@@ -25,21 +27,21 @@ func (g *Group) lives() bool { return !g.vacant && !g.ended() && !g.live.Ledger.
 func (g *Group) counts() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.lives() || g.live.Ledger.Holder() != rsm.ID{}
+	return g.lives() || g.live.Ledger.Holder() != protocol.ID{}
 }
 
 // answers reports whether the group has the answer to the key of a request.
-func (g *Group) answers(r *rsm.Request) bool {
+func (g *Group) answers(r *protocol.Request) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return (r.Kind == rsm.RequestCommand || r.Kind == rsm.RequestBegin) && g.live.HasKey(r, g.now.UnixNano())
+	return (r.Kind == protocol.RequestCommand || r.Kind == protocol.RequestBegin) && keys.HasKey(&g.live.Ledger, r, g.now.UnixNano())
 }
 
 // owesOthers reports whether the group has effects or messages that a group of another type could not take over.
 func (g *Group) owesOthers() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for range g.live.Ledger.Pairs() {
+	for range messages.Pairs(&g.live.Ledger) {
 		return true
 	}
 	return g.live.Ledger.Dormant() && g.live.Effects.Len() > 0
@@ -52,7 +54,7 @@ func (g *Group) revive(name string) {
 	if g.ended() {
 		g.beginAnew(name)
 	} else if g.live.Ledger.Dormant() {
-		g.propose(g.requestItem(&rsm.Request{Kind: rsm.RequestWake, Number: g.live.Ledger.Life() + 1}))
+		g.propose(g.requestItem(&protocol.Request{Kind: protocol.RequestWake, Number: g.live.Ledger.Life() + 1}))
 	}
 	g.vacant, g.used = false, g.now
 }
@@ -64,7 +66,7 @@ func (g *Group) endUnused() {
 		return
 	}
 	g.last = fmt.Sprintf("the end of an unused group of type %q", g.typ.TypeName())
-	g.propose(rsm.Item{Kind: rsm.ItemEndUnused, Body: binary.LittleEndian.AppendUint64(nil, g.live.Index)})
+	g.propose(protocol.Item{Kind: protocol.ItemEndUnused, Body: binary.LittleEndian.AppendUint64(nil, g.live.Index)})
 }
 
 // catalogName is the name of a fleet's own state.

@@ -17,7 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/textfile"
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 )
 
 // Pin compares what a type stores with a file: the fields of its state, its tables and streams, and its commands and effects with their arguments. The test fails on a
@@ -30,7 +30,7 @@ import (
 // Pin does not see inside a [group.Snapshotter] or a type that encodes itself, and it does not see what commands do.
 func Pin(t testing.TB, typ group.Type, file string) {
 	t.Helper()
-	machine, ok := rsm.Find[interface{ Schema() typedef.Schema }](typ.NewMachine())
+	machine, ok := program.Find[interface{ Schema() typedef.Schema }](typ.NewMachine())
 	if !ok {
 		t.Fatalf("grouptest: type %q has raw machines, whose fields cannot be pinned", typ.TypeName())
 	}

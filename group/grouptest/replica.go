@@ -8,15 +8,17 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // outcome is what an entry has led to on one replica.
 type outcome struct {
 	replica *rsm.State
-	runs    []rsm.Run    // of a state machine's commands and timers
-	answers []rsm.Output // of the items
-	ends    []*rsm.State // the last state of each group that has ended
-	err     error        // why the replica could not go on
+	runs    []protocol.Run // of a state machine's commands and timers
+	answers []rsm.Output   // of the items
+	ends    []*rsm.State   // the last state of each group that has ended
+	err     error          // why the replica could not go on
 	after   *image
 }
 
@@ -35,7 +37,7 @@ func (o *outcome) Release(out *rsm.Output) {
 
 // image is a replica as a snapshot holds it.
 type image struct {
-	id          rsm.Identity
+	id          program.Identity
 	index       uint64
 	head, state []byte
 }

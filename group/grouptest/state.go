@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 )
 
 // stateOf returns the state of a machine, if its fields make up the snapshot.
 func stateOf(m group.Machine) (_ reflect.Value, ok bool) {
-	typed, ok := rsm.Find[interface{ State() any }](m)
+	typed, ok := program.Find[interface{ State() any }](m)
 	if !ok {
 		return reflect.Value{}, false
 	}

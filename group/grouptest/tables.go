@@ -5,18 +5,19 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/upkeep"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
 // keepUp does at once what the leader of an object does in the background for its tables. It reports whether there was anything.
 func (g *Group) keepUp() (did bool) {
 	g.live.CheckAllKeys()
-	for ; g.live.Ledger.Holder() == (rsm.ID{}); did = true {
+	for ; g.live.Ledger.Holder() == (protocol.ID{}); did = true {
 		if due := g.live.UpkeepDue(); (due == 0 || due > g.now.UnixNano()) && !g.live.TablesBehind(tables.Alone{}) {
 			break
 		}
-		g.evaluate([]rsm.Item{{Kind: rsm.ItemTime}})
+		g.evaluate([]protocol.Item{{Kind: protocol.ItemTime}})
 	}
 	return did
 }
@@ -24,7 +25,7 @@ func (g *Group) keepUp() (did bool) {
 func (g *Group) checkOrder(e *timers.Effect) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return rsm.CheckOrder(g.live.Build.Definition(), e, func(e *timers.Effect) bool {
+	return upkeep.CheckOrder(g.live.Build.Definition(), e, func(e *timers.Effect) bool {
 		all := g.pending()
 		return slices.ContainsFunc(all[:max(slices.Index(all, e), 0)], func(older *timers.Effect) bool { return older.Precedes(e) })
 	})

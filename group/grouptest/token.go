@@ -7,7 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // WithToken returns a caller of the group whose commands get a name from [group.TokenName].
@@ -46,8 +46,8 @@ type tokenPoster struct {
 	token string
 }
 
-func (p tokenPoster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
-	if requests[0].Kind == rsm.RequestBegin {
+func (p tokenPoster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
+	if requests[0].Kind == protocol.RequestBegin {
 		requests[0].Name = p.token
 	}
 	return p.poster.Post(ctx, to, requests...)

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A watcher is a watch that runs.
@@ -84,7 +85,7 @@ func (g *Group) unwatch(w *watcher) {
 func (g *Group) showLast(last *rsm.State) {
 	for w := range g.watchers {
 		result, err := last.Query(w.query, feature.Newest)
-		result, err = answer("watch", w.name, rsm.EncodeAnswer(result, err, feature.Newest))
+		result, err = answer("watch", w.name, protocol.EncodeAnswer(result, err, feature.Newest))
 		w.last = append(w.last, watched{result, err})
 	}
 }

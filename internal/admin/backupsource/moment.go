@@ -6,12 +6,15 @@ import (
 	"slices"
 
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // A vote names one lock of a participant. The same transaction can have locked it before, with another token.
 type vote struct {
 	coordinator, participant string
-	transaction              rsm.ID
+	transaction              protocol.ID
 	token                    uint64
 }
 
@@ -25,22 +28,22 @@ type work struct {
 	prepared bool
 	lock     lock
 	commits  []vote
-	sent     map[rsm.ID][]uint64 // the numbers of the messages that are not acknowledged, by stream
-	received map[rsm.ID]uint64
+	sent     map[protocol.ID][]uint64 // the numbers of the messages that are not acknowledged, by stream
+	received map[protocol.ID]uint64
 }
 
 func workOf(head *rsm.Stored) work {
-	w := work{sent: make(map[rsm.ID][]uint64), received: maps.Collect(head.Received())}
-	if l, held := head.Prepared(); held {
+	w := work{sent: make(map[protocol.ID][]uint64), received: maps.Collect(messages.Received(head.Ledger))}
+	if l, held := transaction.Prepared(head.Ledger); held {
 		w.prepared, w.lock.vote = true, vote{coordinator: l.Coordinator, transaction: l.ID, token: l.Token}
 	}
-	for id := range head.Decisions() {
-		for _, p := range head.Participants(id) {
+	for id := range transaction.Decisions(head.Ledger) {
+		for _, p := range transaction.Participants(head.Ledger, id) {
 			w.commits = append(w.commits, vote{participant: p.Name, transaction: id, token: p.Token})
 		}
 	}
-	for p := range head.Pairs() {
-		for m := range head.Messages(p.To, 0) {
+	for p := range messages.Pairs(head.Ledger) {
+		for m := range messages.Messages(head.Ledger, p.To, 0) {
 			w.sent[p.ID] = append(w.sent[p.ID], m.Number)
 		}
 	}
@@ -51,12 +54,12 @@ func workOf(head *rsm.Stored) work {
 type moment struct {
 	locks    map[string]lock // by participant
 	commits  map[vote]bool   // an abort has the token 0, which no lock has
-	sent     map[rsm.ID][]uint64
-	received map[rsm.ID]uint64
+	sent     map[protocol.ID][]uint64
+	received map[protocol.ID]uint64
 }
 
 func newMoment() moment {
-	return moment{make(map[string]lock), make(map[vote]bool), make(map[rsm.ID][]uint64), make(map[rsm.ID]uint64)}
+	return moment{make(map[string]lock), make(map[vote]bool), make(map[protocol.ID][]uint64), make(map[protocol.ID]uint64)}
 }
 
 func (m *moment) add(name string, w work) {

@@ -15,12 +15,12 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/edit"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 func TestModesOfRows(t *testing.T) {
@@ -210,7 +210,7 @@ func TestEditsWaitForTheUpgrade(t *testing.T) {
 	b, r := newBlogs[post]("blog"), &rig{T: t}
 	config := fleet.Config{Name: "old", InMemory: true, Local: true, Types: []group.Type{b}, Admin: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
 	n, err := fleet.OpenWith(t.Context(), config, deps.Node{Host: func(c engine.HostConfig) (*engine.Host, error) {
-		c.Rules = rsm.EditRules - 1
+		c.Rules = feature.Release5 - 1
 		return engine.NewHost(c)
 	}})
 	r.must(err)

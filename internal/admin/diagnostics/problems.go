@@ -16,7 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 	"github.com/raftfleet/raftfleet/placement"
@@ -221,7 +221,7 @@ func dividedProblem(name, where string) view.Problem {
 func failedRemedy(node, reason string) string {
 	names := func(err error) bool { return strings.Contains(reason, err.Error()) } // a reason from another node is only text
 	switch {
-	case names(rsm.ErrDiffers):
+	case names(protocol.ErrDiffers):
 		return "fix the type (a test with package grouptest finds the bug); " + rebuilt
 	case names(engine.ErrSetBack):
 		return "wait: " + rebuilt + "; if the group has no other members, restore it from a backup"

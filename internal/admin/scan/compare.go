@@ -17,7 +17,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A scan can also compare the rows of an edit with those of its objects. It asks for states without columns, so a leader of release 5, which
@@ -131,7 +132,7 @@ func (s *Scanner) compareRows(to *relation.Comparison, e *relation.Edit, change 
 func comparer(t group.Type, c *edit.Command, m *applier.Moment) (func([]relation.Value) edit.Difference, error) {
 	d := typedef.Of(t)
 	if d == nil {
-		return nil, rsm.ErrEditOfMachine
+		return nil, protocol.ErrEditOfMachine
 	}
 	form, err := d.EditForm(c)
 	if err != nil {
@@ -157,7 +158,7 @@ func compareState(t group.Type, c edit.Command, m *applier.Moment) (edit.Differe
 	if err != nil {
 		return edit.Difference{}, err
 	}
-	machine, _ := rsm.Find[typedef.Machine](t.NewMachine()) // the type has a definition
+	machine, _ := program.Find[typedef.Machine](t.NewMachine()) // the type has a definition
 	if drift := machine.LoadObject(state); drift != nil && drift.Queries != nil {
 		return edit.Difference{}, drift.Queries
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/projection"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/timeline"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -105,7 +105,7 @@ func statesOf(typeName string, objects relation.Objects) relation.Part {
 }
 
 // answer adds the answer to the cursor's question.
-func (c *cursor) answer(ctx context.Context, h *rsm.History, g *target, p piece) (err error) {
+func (c *cursor) answer(ctx context.Context, h *timeline.History, g *target, p piece) (err error) {
 	a := answering{cursor: c, ctx: ctx, History: h, values: projection.NewValues(c.Types[g.Type])}
 	var text bytes.Buffer
 	e := json.NewEncoder(&text)
@@ -132,7 +132,7 @@ func (c *cursor) answer(ctx context.Context, h *rsm.History, g *target, p piece)
 
 // answering is the work on one object.
 type answering struct {
-	*rsm.History
+	*timeline.History
 	cursor *cursor
 	ctx    context.Context
 	values *projection.Values
@@ -242,7 +242,7 @@ func (a *answering) plan(p *Plan) error {
 	return nil
 }
 
-func countOf(counts *view.RewindCounts, d *rsm.Difference) *int {
+func countOf(counts *view.RewindCounts, d *timeline.Difference) *int {
 	switch {
 	case d.Space == history.StateSpace:
 		return &counts.States
@@ -266,7 +266,7 @@ func tableOf(space string) string {
 	return space
 }
 
-func (a *answering) show(d *rsm.Difference) view.Change {
+func (a *answering) show(d *timeline.Difference) view.Change {
 	c := view.Change{Table: tableOf(d.Space), Key: d.Key, Kind: "update"}
 	switch c.Old, c.New = a.value(d.Space, d.Old, d.OldTimer), a.value(d.Space, d.New, d.NewTimer); {
 	case d.Fired:

@@ -15,7 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/projection"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 )
 
 const (
@@ -79,7 +79,7 @@ func fill(v *view.GroupState, t group.Type, stored []byte) (err error) {
 		return err
 	}
 	machine := t.NewMachine()
-	inner, isDefined := rsm.Find[defined](machine)
+	inner, isDefined := program.Find[defined](machine)
 	if own, ok := machine.(json.Marshaler); ok && !isDefined {
 		v.State, err = marshal(machine, stored, func() any { return own })
 		return err

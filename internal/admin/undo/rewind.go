@@ -16,7 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 const (
@@ -77,7 +77,7 @@ func (u *Undoer) advance(ctx context.Context) error {
 		}
 	case catalog.Applying:
 		err = u.eachOf(ctx, &r, all, func(ctx context.Context, g *catalog.Group) error {
-			_, err := u.finish(ctx, &r, g, requestOf(rsm.RewindApply, &r, r.Number))
+			_, err := u.finish(ctx, &r, g, requestOf(protocol.RewindApply, &r, r.Number))
 			return err
 		})
 		next.Stage, next.Failure = catalog.Releasing, lostSince(c, &r)
@@ -114,7 +114,7 @@ func (u *Undoer) advance(ctx context.Context) error {
 func (u *Undoer) freeze(ctx context.Context, r *catalog.Rewind, all []*catalog.Group) (at int64, err error) {
 	var mu sync.Mutex
 	err = u.eachOf(ctx, r, all, func(ctx context.Context, g *catalog.Group) error {
-		a, err := u.repeat(ctx, r, g, requestOf(rsm.RewindFreeze, r, r.Number))
+		a, err := u.repeat(ctx, r, g, requestOf(protocol.RewindFreeze, r, r.Number))
 		mu.Lock()
 		defer mu.Unlock()
 		at = max(at, int64(a.Number))
@@ -147,26 +147,26 @@ func containsAll(all, some []*catalog.Group) bool {
 
 // release also frees an object from a rewind with a higher number. A lost catalog leaves one if its clock was ahead.
 func (u *Undoer) release(ctx context.Context, r *catalog.Rewind, g *catalog.Group) error {
-	held, err := u.finish(ctx, r, g, requestOf(rsm.RewindRelease, r, r.Number))
+	held, err := u.finish(ctx, r, g, requestOf(protocol.RewindRelease, r, r.Number))
 	if err != nil || held.Number == 0 {
 		return err
 	}
 	if _, err := u.catalog(ctx); err != nil { // the other rewind may be one of this catalog. This node then hears of it, and finish stops
 		return err
 	}
-	_, err = u.finish(ctx, r, g, requestOf(rsm.RewindRelease, r, int64(held.Number)))
+	_, err = u.finish(ctx, r, g, requestOf(protocol.RewindRelease, r, int64(held.Number)))
 	return err
 }
 
 // finish is repeat, and wakes an object that has ended, as a command that creates it would.
-func (u *Undoer) finish(ctx context.Context, r *catalog.Rewind, g *catalog.Group, request rsm.Request) (rsm.Answer, error) {
+func (u *Undoer) finish(ctx context.Context, r *catalog.Rewind, g *catalog.Group, request protocol.Request) (protocol.Answer, error) {
 	for {
 		a, err := u.repeat(ctx, r, g, request)
-		if err != nil || a.Status != rsm.StatusDeclined {
+		if err != nil || a.Status != protocol.StatusDeclined {
 			return a, err
 		}
 		if _, err = u.Router.Propose(ctx, &catalog.SetLife{Group: g.ID, Life: a.Number + 1}); err == nil {
-			_, err = u.ask(ctx, g, rsm.Request{Kind: rsm.RequestWake, Number: a.Number + 1})
+			_, err = u.ask(ctx, g, protocol.Request{Kind: protocol.RequestWake, Number: a.Number + 1})
 		}
 		if err != nil {
 			return a, err
@@ -186,32 +186,32 @@ func lostSince(c *catalog.Machine, r *catalog.Rewind) string {
 	return ""
 }
 
-func requestOf(verb rsm.HistoryVerb, r *catalog.Rewind, number int64) rsm.Request {
-	return rsm.HistoryRequest(verb, history.Rewind{Number: number, To: r.To, At: r.At, FireTimers: r.FireTimers, By: r.By})
+func requestOf(verb protocol.HistoryVerb, r *catalog.Rewind, number int64) protocol.Request {
+	return protocol.HistoryRequest(verb, history.Rewind{Number: number, To: r.To, At: r.At, FireTimers: r.FireTimers, By: r.By})
 }
 
 // repeat sends a request until it is no longer pending. Each one lets the object do a step.
-func (u *Undoer) repeat(ctx context.Context, r *catalog.Rewind, g *catalog.Group, request rsm.Request) (rsm.Answer, error) {
+func (u *Undoer) repeat(ctx context.Context, r *catalog.Rewind, g *catalog.Group, request protocol.Request) (protocol.Answer, error) {
 	for u.leads(*r) {
 		a, err := u.ask(ctx, g, request)
-		if err != nil || a.Status != rsm.StatusPending {
+		if err != nil || a.Status != protocol.StatusPending {
 			return a, err
 		}
 		if len(a.Body) > 0 {
 			return a, errors.New(string(a.Body))
 		}
 	}
-	return rsm.Answer{}, errSuperseded
+	return protocol.Answer{}, errSuperseded
 }
 
 // ask sends one request. A group that is gone has nothing to do for it, and a state machine has nothing to drop or release.
-func (u *Undoer) ask(ctx context.Context, g *catalog.Group, request rsm.Request) (a rsm.Answer, err error) {
+func (u *Undoer) ask(ctx context.Context, g *catalog.Group, request protocol.Request) (a protocol.Answer, err error) {
 	ctx, cancel := u.Exec.WithTimeout(ctx, objectTimeout)
 	defer cancel()
 	_, err = u.Router.Retry(ctx, func(ctx context.Context) (_ []byte, err error) {
 		if c := u.Router.Catalog.Load(); c != nil {
 			if now, exists := c.Group(g.Name); !exists || now.ID != g.ID {
-				a = rsm.Answer{}
+				a = protocol.Answer{}
 				return nil, nil
 			}
 		}
@@ -219,7 +219,7 @@ func (u *Undoer) ask(ctx context.Context, g *catalog.Group, request rsm.Request)
 		return nil, err
 	})
 	if errors.Is(err, group.ErrNoGroup) || errors.Is(err, group.ErrNoHistory) && !request.NeedsSpace() {
-		return rsm.Answer{}, nil
+		return protocol.Answer{}, nil
 	}
 	return a, err
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/history"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // freePause is the time between two objects that give up their history, in which the first one's space can come back.
@@ -26,8 +26,8 @@ func (u *Undoer) freeSpace(ctx context.Context) {
 			}
 			for _, id := range slices.DeleteFunc(crowding, func(id ident.GroupID) bool { return asked[id] }) {
 				if g, exists := c.GroupByID(id); exists && c.History(g.Type).Kept() {
-					a, err := u.ask(ctx, g, rsm.HistoryRequest(rsm.HistoryFree, history.Rewind{}))
-					if asked[id] = err == nil && a.Status == rsm.StatusDone; asked[id] {
+					a, err := u.ask(ctx, g, protocol.HistoryRequest(protocol.HistoryFree, history.Rewind{}))
+					if asked[id] = err == nil && a.Status == protocol.StatusDone; asked[id] {
 						break
 					}
 				}

@@ -27,7 +27,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // An Undoer is one node's part. Set all fields before the first call. Except for History, its methods need an active node. The caller checks the rights.
@@ -172,12 +172,12 @@ func (u *Undoer) Drop(ctx context.Context, prefix string) (int, error) {
 		ctx, cancel := u.Exec.WithTimeout(ctx, objectTimeout)
 		defer cancel()
 		for round := 0; ; round++ {
-			a, err := u.ask(ctx, g, rsm.HistoryRequest(rsm.HistoryDrop, history.Rewind{}))
-			if err != nil || a.Status == rsm.StatusDone {
+			a, err := u.ask(ctx, g, protocol.HistoryRequest(protocol.HistoryDrop, history.Rewind{}))
+			if err != nil || a.Status == protocol.StatusDone {
 				return err
 			}
 			if u.Router.Backoff(ctx, round, nil) != nil {
-				return rsm.ErrFrozen
+				return protocol.ErrFrozen
 			}
 		}
 	})

@@ -39,7 +39,7 @@ type Options struct {
 	Key string
 	// Transaction says that the command is the list of steps that group.Transact has encoded.
 	Transaction bool
-	// Request says that the command is an encoded rsm.Request. Only a node itself sets it.
+	// Request says that the command is an encoded protocol.Request. Only a node itself sets it.
 	Request bool
 	// Edit says that the command is one of package edit. Only a node itself sets it, for a caller who may edit.
 	Edit bool

@@ -35,6 +35,9 @@ func Accepts(known uint8) bool { return known >= Release5 }
 // CanRise reports whether a program that knows versions up to known lets a fleet rise above its present version.
 func CanRise(present, known uint8) bool { return known > present }
 
+// Exceeds reports whether a version is newer than another.
+func Exceeds(version, other uint8) bool { return version > other }
+
 // A Feature is a behavior or a format that came with a cluster version.
 type Feature uint8
 

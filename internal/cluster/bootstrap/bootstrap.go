@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/gossip"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -28,7 +29,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/incarnation"
 	"github.com/raftfleet/raftfleet/internal/storage/rollback"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
@@ -272,7 +272,7 @@ func (b *Bootstrap) enterCatalog(ctx context.Context, of ident.GroupID, zone str
 				}
 			}
 		}
-		if info, _ := b.Directory.Info(of); engine.IsDamage(info.Failed) || errors.Is(info.Failed, rsm.ErrUnknownVersion) {
+		if info, _ := b.Directory.Info(of); engine.IsDamage(info.Failed) || errors.Is(info.Failed, binfmt.ErrUnknownVersion) {
 			return info.Failed // the copy changes no more
 		}
 		if err := b.Exec.Await(ctx, damageCheck, changed); err != nil {

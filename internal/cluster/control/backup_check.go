@@ -13,7 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A request can cross a cut only if it is sent after the backup began to read, by a process that does not know the cut's number. That process
@@ -55,8 +55,8 @@ type stamp struct {
 }
 
 // Stamp gives a request the newest number of a backup that this node knows.
-func (ctl *Cuts) Stamp(r *rsm.Request) {
-	if r.Begins() || r.Kind == rsm.RequestCollect { // a caller has caused it, and no group
+func (ctl *Cuts) Stamp(r *protocol.Request) {
+	if r.Begins() || r.Kind == protocol.RequestCollect { // a caller has caused it, and no group
 		r.Cut = ctl.Clock.Cut()
 		return
 	}

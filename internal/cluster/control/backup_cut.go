@@ -12,7 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/cluster/backup"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
 )
 
 // cutTimeout is how long a node gets to hear of a cut. One that does not answer hears of it with the next heartbeat of any node that knows.
@@ -44,7 +44,7 @@ type cut struct {
 	began   int64                 // monotonic time, before anything was read
 }
 
-// beginCut gives the nodes the number of a new backup, see rsm.AtCut. The backup must look at the catalog and at the groups only after that. It calls
+// beginCut gives the nodes the number of a new backup, see backupcut.AtCut. The backup must look at the catalog and at the groups only after that. It calls
 // end when it has read them.
 func (ctl *Cuts) beginCut(ctx context.Context) (_ cut, end func()) {
 	ctl.backups.Add(1)
@@ -112,9 +112,9 @@ func (s *states) atCut(number uint64) backup.Source {
 	return func(ctx context.Context, g *backup.Group, use func(io.Reader) error) error {
 		id, lost := g.ID, false
 		err := s.read(ctx, g, func(present io.Reader) error {
-			state, saved, newest, err := rsm.AtCut(&pacedState{ctx: ctx, ctl: s.States, state: present}, number)
+			state, saved, newest, err := backupcut.AtCut(&pacedState{ctx: ctx, ctl: s.States, state: present}, number)
 			if s.Clock.RaiseCut(newest); err != nil {
-				lost = lost || errors.Is(err, rsm.ErrCutOvertaken)
+				lost = lost || errors.Is(err, backupcut.ErrCutOvertaken)
 				return err
 			}
 			if saved {

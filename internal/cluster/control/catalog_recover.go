@@ -17,6 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // CatalogRecovery replaces a catalog that has lost its quorum.
@@ -222,7 +223,7 @@ func (ctl *CatalogRecovery) proposeHere(ctx context.Context, id ident.GroupID, c
 			})
 		})
 		if err == nil {
-			if answer, err = rsm.DecodeResult(answer); err == nil {
+			if answer, err = protocol.DecodeResult(answer); err == nil {
 				_, err = catalog.DecodeAnswer(answer)
 			}
 			return err

@@ -18,7 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/placement"
 )
 
@@ -115,7 +115,7 @@ func (ctl *Groups) addGroup(ctx context.Context, r *AddRequest) (*catalog.Group,
 // awaitRewind returns a retryable error while a rewind keeps a group from being created.
 func awaitRewind(c *catalog.Machine, name, typeName string) error {
 	if c.AwaitsRewind(name, typeName) {
-		return fmt.Errorf("group %q: %w", name, rsm.ErrFrozen)
+		return fmt.Errorf("group %q: %w", name, protocol.ErrFrozen)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
 )
 
 // A group is removed only when other groups lose nothing by it, see coordinator.Debts. The debts of a sealed group no longer grow, so its leader settles
@@ -32,8 +33,8 @@ type settleRequest struct {
 }
 
 type settleAnswer struct {
-	Debt    string        // one of those that are left
-	Streams []rsm.Closing // to close after the removal; only from the leader
+	Debt    string             // one of those that are left
+	Streams []messages.Closing // to close after the removal; only from the leader
 }
 
 // settleDebts is the step of a removal after the seal. sealed says whether that has succeeded.
@@ -87,7 +88,7 @@ func (ctl *Removals) serveSettle(ctx context.Context, r settleRequest) (a settle
 	return a, nil
 }
 
-// awaitDebts gives the courier a moment before the seal. The first message to a new group needs its sender once more, see rsm.StatusStale.
+// awaitDebts gives the courier a moment before the seal. The first message to a new group needs its sender once more, see protocol.StatusStale.
 func (ctl *Removals) awaitDebts(ctx context.Context, g ident.GroupID) {
 	ctx, cancel := ctl.Exec.WithTimeout(ctx, settleTimeout)
 	defer cancel()

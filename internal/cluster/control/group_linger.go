@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // The name of a group that lingers is free, but the next group of the name must keep its keys, and go on with its messages and decisions. A command
@@ -199,7 +200,7 @@ func (ctl *Deps) ConfirmAlive(ctx context.Context, name string, g ident.GroupID)
 
 // wake lets a group that lingers begin the life that the catalog has given it.
 func (ctl *Groups) wake(ctx context.Context, g *catalog.Group, life uint64) error {
-	r := rsm.Request{Kind: rsm.RequestWake, Number: life}
+	r := protocol.Request{Kind: protocol.RequestWake, Number: life}
 	_, err := ctl.Router.Command(ctx, ctl.Exec.Now(), g.Name, r.Encode(), func(calloption.Options) calloption.Options {
 		return calloption.Options{Request: true, Group: g.ID}
 	})

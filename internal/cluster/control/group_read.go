@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // MachineState is the state of a group's machine, as it restores it.
@@ -47,7 +48,7 @@ func (ctl *States) ReadMachine(ctx context.Context, name string, limit int64, al
 		}
 		err = ctl.read(ctx, route.Leader, readRequest{Group: route.Group}, func(h StateHead, state io.Reader) error {
 			if h.Sealed != 0 { // it may be an archive, and another group may have the name
-				return fmt.Errorf("group %q: %w", name, rsm.ErrRemoved)
+				return fmt.Errorf("group %q: %w", name, protocol.ErrRemoved)
 			}
 			machine, err := engine.MachineState(state)
 			if err == nil {
@@ -57,7 +58,7 @@ func (ctl *States) ReadMachine(ctx context.Context, name string, limit int64, al
 			return err
 		})
 		if errors.Is(err, catalog.ErrRefused) && ctx.Err() == nil { // errHasEnded
-			return fmt.Errorf("group %q: %w", name, rsm.ErrEnded)
+			return fmt.Errorf("group %q: %w", name, protocol.ErrEnded)
 		}
 		return err
 	})

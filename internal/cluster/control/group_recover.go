@@ -13,7 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Recoveries replaces groups that have lost their quorum or cannot get past a command.
@@ -137,7 +137,7 @@ func (ctl *States) fence(ctx context.Context, r readRequest) (head StateHead, st
 		s, state, err = ctl.Snapshots.ExportUnsafe(ctx, r.Group, r.Recovery)
 	}
 	switch _, halted := errors.AsType[*applier.HaltedError](err); {
-	case errors.Is(err, rsm.ErrEnded):
+	case errors.Is(err, protocol.ErrEnded):
 		return head, nil, fmt.Errorf("remove the group: %w", errHasEnded)
 	case errors.Is(err, applier.ErrExportRefused), halted && len(r.Skip) > 0:
 		return head, nil, fmt.Errorf("%w: %w", catalog.ErrRefused, err)

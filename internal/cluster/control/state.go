@@ -18,7 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
@@ -217,7 +217,7 @@ func (ctl *States) serveRead(ctx context.Context, to ident.NodeID, r readRequest
 		}
 		head.StateInfo, state, err = ctl.Snapshots.OpenState(ctx, r.Group)
 	}
-	if errors.Is(err, rsm.ErrEnded) {
+	if errors.Is(err, protocol.ErrEnded) {
 		return errHasEnded
 	}
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/erasure"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 const (
@@ -89,7 +89,7 @@ func (r *run) advance(ctx context.Context, c *catalog.Machine, m *member, noGoal
 	switch {
 	case err == nil:
 		return r.Maintenance.CompactTo(ctx, m.group, m.saved)
-	case errors.Is(err, rsm.ErrEnded) && g.Phase == catalog.Archived:
+	case errors.Is(err, protocol.ErrEnded) && g.Phase == catalog.Archived:
 		return nil
 	case errors.Is(err, erasure.ErrBehind), engine.IsDamage(err): // a damaged member fails when it is loaded, and is rebuilt
 		r.Maintenance.SeekLeader(m.group)
@@ -103,7 +103,7 @@ func (r *run) advance(ctx context.Context, c *catalog.Machine, m *member, noGoal
 func (r *run) endCut(ctx context.Context, g *catalog.Group) {
 	ctx, cancel := r.Exec.WithTimeout(ctx, rpc.AskTimeout)
 	defer cancel()
-	nothing := rsm.Chores(nil)
+	nothing := protocol.Chores(nil)
 	nothing.Cut = r.Clock.Cut()
 	_, _ = r.Router.Command(ctx, r.Exec.Now(), g.Name, nothing.Encode(), func(calloption.Options) calloption.Options {
 		return calloption.Options{Request: true, Group: g.ID}

@@ -21,6 +21,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/router"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // answerTime is how long before its sender gives up a prepare stops waiting for the lock. A lock whose answer comes too late is held until it has
@@ -68,20 +70,20 @@ func (p *Poster) isReady() bool {
 }
 
 // Post implements coordinator.Poster.
-func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	if !p.isReady() { // the first members lead before the node is open
 		if err := p.Exec.Await(ctx, 0, p.Ready); err != nil {
-			return slices.Repeat([]group.Result[rsm.Answer]{{Err: err}}, len(requests))
+			return slices.Repeat([]group.Result[protocol.Answer]{{Err: err}}, len(requests))
 		}
 	}
-	answers := make([]group.Result[rsm.Answer], len(requests))
+	answers := make([]group.Result[protocol.Answer], len(requests))
 	bodies := make([][]byte, len(requests))
 	for i, r := range requests {
 		if deadline, limited := ctx.Deadline(); limited && r.Locks() && !r.PreparesDirect() {
 			left := deadline.Sub(p.Exec.Now())
-			if r.Kind == rsm.RequestPrepare {
+			if r.Kind == protocol.RequestPrepare {
 				left -= min(answerTime, left/3)
-			} else if r.Kind == rsm.RequestDirect {
+			} else if r.Kind == protocol.RequestDirect {
 				r.Number = uint64(max(left, 0))
 			}
 			r.Stamp = uint64(p.Clock.Now().Add(left).UnixNano())
@@ -104,10 +106,10 @@ func (p *Poster) Post(ctx context.Context, to coordinator.Address, requests ...r
 	option := func(calloption.Options) calloption.Options { return o }
 	take := func(i int, result []byte, err error) {
 		if unfit && errors.Is(err, group.ErrNoGroup) && group.OutcomeOf(err) == group.Final {
-			err = rsm.NoObject(to.Name)
+			err = transaction.NoObject(to.Name)
 		}
 		if answers[i].Err = err; err == nil {
-			answers[i].Value, answers[i].Err = rsm.DecodeAnswer(result)
+			answers[i].Value, answers[i].Err = protocol.DecodeAnswer(result)
 			p.Clock.RaiseCut(answers[i].Value.Cut)
 		}
 	}
@@ -132,9 +134,9 @@ type beginsWithin struct {
 	until int64 // monotonic
 }
 
-func (p beginsWithin) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+func (p beginsWithin) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	left := time.Duration(p.until - p.Exec.Monotonic())
-	if requests[0].Kind == rsm.RequestDirect && left > 4*probeTime { // a caller with less time makes no other attempt
+	if requests[0].Kind == protocol.RequestDirect && left > 4*probeTime { // a caller with less time makes no other attempt
 		return p.postDirect(ctx, to, requests[0], left)
 	}
 	if requests[0].Begins() {
@@ -149,7 +151,7 @@ func (p beginsWithin) Post(ctx context.Context, to coordinator.Address, requests
 const probeTime = 500 * time.Millisecond
 
 // postDirect ignores the limit if the coordinator has a leader by then. A direct transaction does not report that it has begun, so that must do as a sign.
-func (p beginsWithin) postDirect(ctx context.Context, to coordinator.Address, r rsm.Request, limit time.Duration) []group.Result[rsm.Answer] {
+func (p beginsWithin) postDirect(ctx context.Context, to coordinator.Address, r protocol.Request, limit time.Duration) []group.Result[protocol.Answer] {
 	limited, cancel := scheduler.WithCancel(ctx, p.Exec.Exec)
 	defer cancel()
 	stop := p.Exec.AfterFunc(limit-probeTime, func() {
@@ -184,7 +186,7 @@ func (p *Poster) NewCourier(traced bool) *coordinator.Courier {
 	}
 	return &coordinator.Courier{
 		Traces: traces, Exec: p.Exec, Poster: p, NotLeading: engine.ErrNotLeader,
-		Stamp: func(r *rsm.Request) { p.Control.Cuts.Stamp(r) },
+		Stamp: func(r *protocol.Request) { p.Control.Cuts.Stamp(r) },
 		Now:   func() time.Time { return p.Clock.Now() },
 		Read:  func(g ident.GroupID, read func(*rsm.State)) error { return p.Calls.ReadLedger(g, read) },
 		ReportLife: func(ctx context.Context, g ident.GroupID, life uint64) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // routedQueries answers the queries of other nodes with a few workers. The leader grants a query on an event loop,
@@ -110,7 +110,7 @@ func (q *routedQueries) answer(j *queryJob, substitute engine.Substitute) {
 		j.reply(rpc.AnswerFor(err))
 		return
 	}
-	body, err := rsm.EncodeQueryResult(s.Calls.QueryOnWorker(s.Calls.AfterGrant(&j.caller, &j.grant), j.group, j.query, substitute))
+	body, err := protocol.EncodeQueryResult(s.Calls.QueryOnWorker(s.Calls.AfterGrant(&j.caller, &j.grant), j.group, j.query, substitute))
 	if s.Calls.Expired(j.grant) {
 		s.serve(j.reply, rpc.ServeTimeout, func(ctx context.Context) ([]byte, error) { // a worker must not wait for a quorum
 			if s.Calls.Holds(ctx, j.grant) {

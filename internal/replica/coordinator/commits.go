@@ -5,19 +5,21 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // An OpenCommit is a transaction that may be committed, or have an outcome for a key, and whose participant may not know that.
 type OpenCommit struct {
-	rsm.Participant // only its Name is set if only the coordinator knows the decision
-	id              rsm.ID
-	coordinator     string
+	transaction.Participant // only its Name is set if only the coordinator knows the decision
+	id                      protocol.ID
+	coordinator             string
 }
 
 // OpenCommits returns those in the state of a member: its lock, and its decisions if it leads. It is called like the function of Read.
 func (c *Courier) OpenCommits(g ident.GroupID, s *rsm.State) (open []OpenCommit) {
-	if l, locked := s.Ledger.Lock(s.Ledger.Holder()); locked && l.Coordinator != "" {
-		open = append(open, OpenCommit{rsm.Participant{Name: s.Name}, l.ID, l.Coordinator})
+	if l, locked := transaction.LockOf(&s.Ledger, s.Ledger.Holder()); locked && l.Coordinator != "" {
+		open = append(open, OpenCommit{transaction.Participant{Name: s.Name}, l.ID, l.Coordinator})
 	}
 	c.mu.Lock()
 	a := c.agents[g]
@@ -27,15 +29,15 @@ func (c *Courier) OpenCommits(g ident.GroupID, s *rsm.State) (open []OpenCommit)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	done := func(id rsm.ID, other string) bool {
+	done := func(id protocol.ID, other string) bool {
 		e := a.errands[errandKey{id, other}]
 		return e != nil && e.done
 	}
-	for id := range s.Ledger.Decisions() {
+	for id := range transaction.Decisions(&s.Ledger) {
 		if done(id, s.Name) { // see lookAtDecision
 			continue
 		}
-		for _, to := range s.Ledger.Participants(id) {
+		for _, to := range transaction.Participants(&s.Ledger, id) {
 			if to.MustHear() && !done(id, to.Name) {
 				open = append(open, OpenCommit{to, id, s.Name})
 			}
@@ -48,9 +50,9 @@ func (c *Courier) OpenCommits(g ident.GroupID, s *rsm.State) (open []OpenCommit)
 // with an old state may call it.
 func (o OpenCommit) Finish(ctx context.Context, p Poster) error {
 	if !o.MustHear() {
-		a, err := post(ctx, p, Address{Name: o.coordinator}, rsm.Request{Kind: rsm.RequestInquire, ID: o.id, Name: o.Name})
+		a, err := post(ctx, p, Address{Name: o.coordinator}, protocol.Request{Kind: protocol.RequestInquire, ID: o.id, Name: o.Name})
 		o.Token, o.Outcome = a.Number, a.Body
-		if err != nil || a.Status == rsm.StatusPending || !o.MustHear() {
+		if err != nil || a.Status == protocol.StatusPending || !o.MustHear() {
 			return unlessGone(err)
 		}
 	}

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // roundTimeout limits the requests that go to many participants at once. A group that takes longer counts as a conflict, so it does not keep those of
@@ -56,21 +58,21 @@ type coordination struct {
 	poster Poster
 	each   Each
 	name   string
-	lock   rsm.Lock
+	lock   transaction.Lock
 	parts  []*part // by name
 }
 
 // prepareAll asks the participants until all are locked, or the first one that is not has failed. It returns false if the transaction is decided already.
 func (c *coordination) prepareAll(ctx context.Context) (undecided bool, err error) {
-	if c.lock.Attempt == rsm.Parallel {
+	if c.lock.Attempt == protocol.Parallel {
 		if c.prepareAtOnce(ctx); c.next() == nil {
 			return true, nil
 		}
-		a, err := post(ctx, c.poster, Address{Name: c.name}, rsm.Request{Kind: rsm.RequestFallBack, ID: c.lock.ID, Name: c.next().name})
-		if err != nil || a.Status != rsm.StatusPending {
+		a, err := post(ctx, c.poster, Address{Name: c.name}, protocol.Request{Kind: protocol.RequestFallBack, ID: c.lock.ID, Name: c.next().name})
+		if err != nil || a.Status != protocol.StatusPending {
 			return false, err
 		}
-		c.lock.Attempt, c.lock.Conflict = rsm.Ordered, string(a.Body)
+		c.lock.Attempt, c.lock.Conflict = protocol.Ordered, string(a.Body)
 	}
 	if c.lock.Conflict != "" {
 		c.releaseLater(ctx)
@@ -130,8 +132,8 @@ func (c *coordination) releaseLater(ctx context.Context) {
 	})
 }
 
-func release(ctx context.Context, p Poster, id rsm.ID, participant string) error {
-	_, err := post(ctx, p, Address{Name: participant}, rsm.Request{Kind: rsm.RequestRelease, ID: id, Number: uint64(rsm.Parallel)})
+func release(ctx context.Context, p Poster, id protocol.ID, participant string) error {
+	_, err := post(ctx, p, Address{Name: participant}, protocol.Request{Kind: protocol.RequestRelease, ID: id, Number: uint64(protocol.Parallel)})
 	return err
 }
 
@@ -140,27 +142,27 @@ func (c *coordination) await(ctx context.Context, p *part) {
 	ctx, cancel := c.poster.WithTimeout(ctx, PrepareTimeout)
 	defer cancel()
 	if err := c.prepare(ctx, p, true); err != nil {
-		p.vote, p.outcome = voteFailed, rsm.Failure(0, abortReason(err))
+		p.vote, p.outcome = voteFailed, transaction.Failure(0, abortReason(err))
 	}
 }
 
 // prepare asks for a vote. Only a prepare that waits creates its group: a later name must not take the last room of a type from an earlier one.
 func (c *coordination) prepare(ctx context.Context, p *part, waits bool) error {
 	p.vote = voteUnknown
-	a, err := post(ctx, c.poster, Address{Name: p.name, Type: p.steps[0].Type, Create: waits}, rsm.Request{
-		Kind: rsm.RequestPrepare, ID: c.lock.ID, Name: c.name, Number: uint64(c.lock.Attempt), Brief: !waits, Body: typedef.StepsFormat.Append(nil, p.steps),
+	a, err := post(ctx, c.poster, Address{Name: p.name, Type: p.steps[0].Type, Create: waits}, protocol.Request{
+		Kind: protocol.RequestPrepare, ID: c.lock.ID, Name: c.name, Number: uint64(c.lock.Attempt), Brief: !waits, Body: typedef.StepsFormat.Append(nil, p.steps),
 	})
 	if err != nil {
 		return err
 	}
-	if a.Status == rsm.StatusBusy && c.lock.Attempt == rsm.Parallel {
+	if a.Status == protocol.StatusBusy && c.lock.Attempt == protocol.Parallel {
 		p.vote = voteBusy
 		return nil
 	}
 	o, err := typedef.OutcomeFormat.Decode(a.Body)
 	fitsSteps := o.Step >= 0 && o.Step < len(p.steps) && (o.Failed || len(o.Results) == len(p.steps))
 	if err != nil || !fitsSteps {
-		return rsm.ErrMalformed
+		return binfmt.ErrMalformed
 	}
 	if p.vote, p.token, p.outcome = voteLocked, a.Number, o; o.Failed {
 		p.vote = voteFailed
@@ -198,7 +200,7 @@ func (c *coordination) outcome(all typedef.Steps) typedef.Outcome {
 			results[p.positions[i]] = result
 		}
 	}
-	outcome := rsm.SummarizeResults(results)
+	outcome := transaction.SummarizeResults(results)
 	for _, p := range c.parts {
 		if !outcome.Failed {
 			outcome.Time = max(outcome.Time, p.outcome.Time)

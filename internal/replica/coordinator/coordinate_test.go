@@ -13,6 +13,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // A script is a leader of a coordinator. It names its requests, such as "try b", and calls a function before some. If that returns false, the leader stops.
@@ -20,7 +22,7 @@ type script struct {
 	*world
 	before hooks
 	names  []string
-	sent   map[string]rsm.Request
+	sent   map[string]protocol.Request
 	dead   bool
 }
 
@@ -28,9 +30,9 @@ type hooks map[string]func() bool
 
 func stop() bool { return false }
 
-func (s *script) Post(ctx context.Context, to Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+func (s *script) Post(ctx context.Context, to Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	r := requests[0]
-	verb := map[rsm.RequestKind]string{rsm.RequestPrepare: "await", rsm.RequestFallBack: "fallback", rsm.RequestRelease: "release", rsm.RequestDecide: "decide"}[r.Kind]
+	verb := map[protocol.RequestKind]string{protocol.RequestPrepare: "await", protocol.RequestFallBack: "fallback", protocol.RequestRelease: "release", protocol.RequestDecide: "decide"}[r.Kind]
 	if r.Brief {
 		verb = "try"
 	}
@@ -41,7 +43,7 @@ func (s *script) Post(ctx context.Context, to Address, requests ...rsm.Request) 
 		s.names, s.sent[name], s.dead = append(s.names, name), r, hook != nil && !hook()
 	}
 	if s.dead {
-		return []group.Result[rsm.Answer]{{Err: errLost}}
+		return []group.Result[protocol.Answer]{{Err: errLost}}
 	}
 	return s.world.Post(ctx, to, r)
 }
@@ -61,13 +63,13 @@ func (s *script) repeat(names ...string) {
 	}
 }
 
-func (w *world) lockOf(name string) rsm.Lock {
-	l, _ := w.groups[name].Ledger.Lock(w.groups[name].Ledger.Holder())
+func (w *world) lockOf(name string) transaction.Lock {
+	l, _ := transaction.LockOf(&w.groups[name].Ledger, w.groups[name].Ledger.Holder())
 	return l
 }
 
 // begin locks a for a transaction that adds amounts to a, b and so on.
-func (w *world) begin(amounts ...int) rsm.Lock {
+func (w *world) begin(amounts ...int) transaction.Lock {
 	var steps []group.Step
 	for i, n := range amounts {
 		steps = append(steps, objectBank.add.On(objects[i], n))
@@ -76,8 +78,8 @@ func (w *world) begin(amounts ...int) rsm.Lock {
 	return w.lockOf("a")
 }
 
-func (w *world) lead(l rsm.Lock, before hooks) *script {
-	s := &script{world: w, before: before, sent: map[string]rsm.Request{}}
+func (w *world) lead(l transaction.Lock, before hooks) *script {
+	s := &script{world: w, before: before, sent: map[string]protocol.Request{}}
 	if err := Coordinate(w.t.Context(), s, inTurn, "a", l, nil); !s.dead {
 		w.must(err)
 	}
@@ -94,7 +96,7 @@ func (w *world) occupy(name string) func() bool {
 	}
 }
 
-func (w *world) wantHeld(l rsm.Lock, names string) {
+func (w *world) wantHeld(l transaction.Lock, names string) {
 	w.t.Helper()
 	held := slices.DeleteFunc(slices.Clone(objects), func(name string) bool { return w.groups[name].Ledger.Holder() != l.ID })
 	if got := strings.Join(held, ""); got != names {
@@ -103,10 +105,10 @@ func (w *world) wantHeld(l rsm.Lock, names string) {
 }
 
 // wantOutcome ends all errands. failedStep is -1 for a commit.
-func (w *world) wantOutcome(l rsm.Lock, failedStep int) {
+func (w *world) wantOutcome(l transaction.Lock, failedStep int) {
 	w.t.Helper()
 	w.check("at the end")
-	a, err := post(w.t.Context(), w, Address{Name: "a"}, rsm.Request{Kind: rsm.RequestCollect, ID: l.ID})
+	a, err := post(w.t.Context(), w, Address{Name: "a"}, protocol.Request{Kind: protocol.RequestCollect, ID: l.ID})
 	w.must(err)
 	if o, err := typedef.OutcomeFormat.Decode(a.Body); err != nil || o.Failed != (failedStep >= 0) || o.Failed && o.Step != failedStep {
 		w.t.Fatalf("outcome %+v, %v; want failed step %d", o, err, failedStep)

@@ -14,6 +14,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 const (
@@ -37,10 +39,10 @@ type Courier struct {
 	// Read calls a function with the state of a group. Its error is NotLeading if the group has no errands here.
 	Read       func(ident.GroupID, func(*rsm.State)) error
 	NotLeading error
-	// ReportLife tells the catalog the life of a group, see rsm.Ledger.Life.
+	// ReportLife tells the catalog the life of a group, see ledger.Ledger.Life.
 	ReportLife func(ctx context.Context, g ident.GroupID, life uint64) error
 	// Stamp gives a request that is not posted the newest number of a backup, as the Poster does.
-	Stamp func(*rsm.Request)
+	Stamp func(*protocol.Request)
 	// Traces holds the traces of the transactions that have begun here. It is nil if calls are not traced.
 	Traces *tracing.Transactions
 
@@ -162,13 +164,13 @@ func (c *Courier) all() []*agent {
 // closeStreams is one round, see closePause.
 func (c *Courier) closeStreams(ctx context.Context) {
 	type parcel struct {
-		streams []rsm.Closing
+		streams []messages.Closing
 		senders []*agent
 	}
 	parcels, before := make(map[string]*parcel), uint64(c.Now().Add(-closePause).UnixNano())
 	for _, a := range c.all() {
 		_ = c.Read(a.id, func(s *rsm.State) { // else in the next round
-			for stream := range s.Ledger.Closings() {
+			for stream := range messages.Closings(&s.Ledger) {
 				if stream.Stamp > before {
 					continue
 				}

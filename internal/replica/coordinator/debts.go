@@ -9,20 +9,22 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // Debts are what other groups lose if a group is removed: the decisions that they have not heard, and its messages. Any member can settle those that
 // it has applied, and need not change the group for it, since each request can be repeated.
 type Debts struct {
 	// Streams are all that their receivers may have open. They must be closed only when the group is gone for good: it would send their messages again.
-	Streams []rsm.Closing
+	Streams []messages.Closing
 	errands []Errand
 }
 
 // Debts returns those in the state of a group, whose messages stay if it is archived. It is called like the function of Read.
 func (c *Courier) Debts(id ident.GroupID, s *rsm.State, archived bool) (d Debts) {
-	for decision := range s.Ledger.Decisions() {
-		for _, to := range s.Ledger.Participants(decision) {
+	for decision := range transaction.Decisions(&s.Ledger) {
+		for _, to := range transaction.Participants(&s.Ledger, decision) {
 			if !to.MustHear() {
 				continue // a participant that finds no coordinator aborts too
 			}
@@ -35,21 +37,21 @@ func (c *Courier) Debts(id ident.GroupID, s *rsm.State, archived bool) (d Debts)
 		}
 	}
 	if archived {
-		if l, locked := s.Ledger.Lock(s.Ledger.Holder()); locked && l.Coordinator != "" { // when the archive is restored, the decision is forgotten
+		if l, locked := transaction.LockOf(&s.Ledger, s.Ledger.Holder()); locked && l.Coordinator != "" { // when the archive is restored, the decision is forgotten
 			d.errands = append(d.errands, func(context.Context, Poster) error {
 				return fmt.Errorf("the archive would lack its part of a transaction that group %q decides", l.Coordinator)
 			})
 		}
 		return d
 	}
-	d.Streams = slices.Collect(s.Ledger.Closings())
+	d.Streams = slices.Collect(messages.Closings(&s.Ledger))
 	self := Address{Name: s.Name, Type: s.Type.TypeName()}
-	for pair := range s.Ledger.Pairs() {
+	for pair := range messages.Pairs(&s.Ledger) {
 		if pair.To == self.Name {
 			continue
 		}
-		d.Streams = append(d.Streams, rsm.Closing{To: pair.To, ID: pair.ID, Stamp: pair.Stamp})
-		if rest := slices.Collect(s.Ledger.Messages(pair.To, c.delivered(id, pair))); len(rest) > 0 {
+		d.Streams = append(d.Streams, messages.Closing{To: pair.To, ID: pair.ID, Stamp: pair.Stamp})
+		if rest := slices.Collect(messages.Messages(&s.Ledger, pair.To, c.delivered(id, pair))); len(rest) > 0 {
 			d.errands = append(d.errands, func(ctx context.Context, p Poster) error { return deliverAll(ctx, p, self, pair, rest) })
 		}
 	}
@@ -57,7 +59,7 @@ func (c *Courier) Debts(id ident.GroupID, s *rsm.State, archived bool) (d Debts)
 }
 
 // delivered returns the number of the last message that this node has delivered. The ledger hears of that later.
-func (c *Courier) delivered(id ident.GroupID, pair rsm.Pair) uint64 {
+func (c *Courier) delivered(id ident.GroupID, pair messages.Pair) uint64 {
 	c.mu.Lock()
 	a := c.agents[id]
 	c.mu.Unlock()
@@ -72,7 +74,7 @@ func (c *Courier) delivered(id ident.GroupID, pair rsm.Pair) uint64 {
 	return 0
 }
 
-func deliverAll(ctx context.Context, p Poster, from Address, pair rsm.Pair, rest []rsm.Message) error {
+func deliverAll(ctx context.Context, p Poster, from Address, pair messages.Pair, rest []messages.Message) error {
 	for len(rest) > 0 {
 		n := 0
 		for size := 0; n < min(len(rest), window) && size < windowBytes; n++ {
@@ -103,7 +105,7 @@ func (c *Courier) SettleDebts(ctx context.Context, d Debts) error {
 }
 
 // CloseStreams tells the receivers of a group that is gone to forget it. Each gets one try.
-func (c *Courier) CloseStreams(ctx context.Context, streams []rsm.Closing) {
+func (c *Courier) CloseStreams(ctx context.Context, streams []messages.Closing) {
 	_ = c.Exec.Each(len(streams), closesAtOnce, func(i int) error {
 		_ = Close(ctx, c.Poster, streams[i].To, streams[i:i+1]) // else the receiver keeps a small record
 		return nil
@@ -114,7 +116,7 @@ func (c *Courier) CloseStreams(ctx context.Context, streams []rsm.Closing) {
 func (c *Courier) LockedBy(coordinator string) (participant string) {
 	for _, a := range c.all() {
 		_ = c.Read(a.id, func(s *rsm.State) {
-			if l, locked := s.Ledger.Lock(s.Ledger.Holder()); locked && l.Coordinator == coordinator {
+			if l, locked := transaction.LockOf(&s.Ledger, s.Ledger.Holder()); locked && l.Coordinator == coordinator {
 				participant = s.Name
 			}
 		})

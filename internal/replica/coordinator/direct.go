@@ -11,7 +11,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // directWait limits how long the prepare of a direct transaction waits for a leader or in the queue for the lock. The transaction then falls back to a
@@ -22,11 +23,11 @@ const directWait = time.Second
 type Parked struct {
 	Group   ident.GroupID
 	Self    Address
-	ID      rsm.ID
-	Request rsm.Request // a RequestDirect
+	ID      protocol.ID
+	Request protocol.Request // a RequestDirect
 	Parent  tracing.Context
 	// Resume proposes a request in place of the caller's. It must be called once. then gets the answer before the caller does, and must not block.
-	Resume func(next rsm.Request, then func(result []byte, err error, proposed bool))
+	Resume func(next protocol.Request, then func(result []byte, err error, proposed bool))
 }
 
 // Direct takes a parked transaction to its end. It does not wait, and returns false if the node has stopped.
@@ -43,7 +44,7 @@ func (c *Courier) Direct(t *Parked) bool {
 // Each request is built in a function of its own. With all of them in this frame, the goroutine's stack would have to grow in most transactions.
 func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked) (resolved bool) {
 	vote, err := c.prepareDirect(ctx, t)
-	locked := err == nil && vote.Status == rsm.StatusDone
+	locked := err == nil && vote.Status == protocol.StatusDone
 	ended := c.resumeDirect(a, t, vote, err)
 	if !locked && group.OutcomeOf(err) != group.Unknown {
 		return true
@@ -52,9 +53,9 @@ func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked) (resolved 
 	if err != nil {
 		return false
 	}
-	to := rsm.Participant{Name: t.Request.Reply}
+	to := transaction.Participant{Name: t.Request.Reply}
 	if !end.known {
-		_ = Inquire(ctx, c.Poster, to.Name, rsm.Lock{ID: t.ID, Coordinator: t.Self.Name}) // else the participant asks
+		_ = Inquire(ctx, c.Poster, to.Name, transaction.Lock{ID: t.ID, Coordinator: t.Self.Name}) // else the participant asks
 		return false
 	}
 	// The session answers a repeated request with the first answer, which names the lock of another prepare.
@@ -81,7 +82,7 @@ func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked) (resolved 
 }
 
 // asksForTime reports whether a participant keeps history, and so needs the time of the commit.
-func asksForTime(vote rsm.Answer) bool {
+func asksForTime(vote protocol.Answer) bool {
 	o, _ := typedef.OutcomeFormat.Decode(vote.Body)
 	return o.Time != 0
 }
@@ -92,11 +93,11 @@ type ending struct {
 	known  bool // the result tells whether this item has made a decision
 }
 
-func (c *Courier) resumeDirect(a *agent, t *Parked, vote rsm.Answer, err error) <-chan ending {
-	next := rsm.Decline(rsm.StatusDeclined)
+func (c *Courier) resumeDirect(a *agent, t *Parked, vote protocol.Answer, err error) <-chan ending {
+	next := protocol.Decline(protocol.StatusDeclined)
 	if errors.Is(err, context.DeadlineExceeded) && t.Request.Reply > t.Self.Name { // see PrepareTimeout
-		next = rsm.Decline(rsm.StatusAborted)
-	} else if err == nil && vote.Status == rsm.StatusDone {
+		next = protocol.Decline(protocol.StatusAborted)
+	} else if err == nil && vote.Status == protocol.StatusDone {
 		next = t.Request.Voted(t.ID, vote, a.takeResolved())
 		c.Stamp(&next)
 	}
@@ -106,23 +107,23 @@ func (c *Courier) resumeDirect(a *agent, t *Parked, vote rsm.Answer, err error) 
 }
 
 // resolveDirect needs no context of its own, since the node's call timeout ends it.
-func (c *Courier) resolveDirect(ctx context.Context, id rsm.ID, to rsm.Participant, cut uint64) error {
+func (c *Courier) resolveDirect(ctx context.Context, id protocol.ID, to transaction.Participant, cut uint64) error {
 	resolve := to.Resolve(id)
 	resolve.Cut = cut // the coordinator may have got it under another leader
 	return unlessGone(c.Poster.Post(ctx, Address{Name: to.Name}, resolve)[0].Err)
 }
 
-func answerIn(result []byte) (a rsm.Answer, ok bool) {
-	body, err := rsm.DecodeResult(result)
+func answerIn(result []byte) (a protocol.Answer, ok bool) {
+	body, err := protocol.DecodeResult(result)
 	if err == nil {
-		a, err = rsm.DecodeAnswer(body)
+		a, err = protocol.DecodeAnswer(body)
 	}
 	return a, err == nil
 }
 
 // StepTime returns how long a group of a direct transaction may take for its steps. As in the general protocol, the group whose name sorts first has
 // the caller's time. If the caller gives up, its retry finds the outcome by the key.
-func StepTime(r *rsm.Request, first bool) time.Duration {
+func StepTime(r *protocol.Request, first bool) time.Duration {
 	if first {
 		return max(time.Duration(r.Number), Timeout)
 	}
@@ -131,7 +132,7 @@ func StepTime(r *rsm.Request, first bool) time.Duration {
 
 // prepareDirect asks for the vote. It leaves the caller most of its time to fall back. A group is created only after all earlier names have
 // succeeded, see coordination.prepare.
-func (c *Courier) prepareDirect(ctx context.Context, t *Parked) (rsm.Answer, error) {
+func (c *Courier) prepareDirect(ctx context.Context, t *Parked) (protocol.Answer, error) {
 	r := &t.Request
 	left, first := cmp.Or(time.Duration(r.Number), Timeout), r.Reply < t.Self.Name
 	prepare := r.Prepare(t.ID, t.Self.Name)
@@ -158,7 +159,7 @@ func (c *Courier) beginDirect(t *Parked) *agent {
 	return a
 }
 
-func (c *Courier) endDirect(a *agent, id rsm.ID, resolved bool) {
+func (c *Courier) endDirect(a *agent, id protocol.ID, resolved bool) {
 	a.mu.Lock()
 	a.errands[errandKey{id: id, other: a.self.Name}].direct = false
 	a.mu.Unlock()
@@ -172,7 +173,7 @@ func (c *Courier) endDirect(a *agent, id rsm.ID, resolved bool) {
 }
 
 // noteResolved lets the next direct transaction, or else a chore, forget a decision.
-func (a *agent) noteResolved(id rsm.ID) {
+func (a *agent) noteResolved(id protocol.ID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.errands[errandKey{id: id, other: a.self.Name}].done = true
@@ -180,7 +181,7 @@ func (a *agent) noteResolved(id rsm.ID) {
 	a.settleIn(forgetPause)
 }
 
-func (a *agent) takeResolved() (ids []rsm.ID) {
+func (a *agent) takeResolved() (ids []protocol.ID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	n := min(len(a.resolved), mostChores)

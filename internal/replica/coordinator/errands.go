@@ -13,6 +13,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 const (
@@ -36,7 +39,7 @@ const (
 
 // errandKey names an errand by a stream or transaction, and by the other group. That is empty for the lock of the group itself.
 type errandKey struct {
-	id    rsm.ID
+	id    protocol.ID
 	other string
 }
 
@@ -70,9 +73,9 @@ type agent struct {
 	looks          uint64
 	now, next      int64 // of the look: its time, and when the next one is due
 	running, retry int   // deliveries, and those of them that have failed before
-	closedStreams  []rsm.ID
-	resolved       []rsm.ID // see noteResolved
-	settleAt       int64    // 0 if there are no chores
+	closedStreams  []protocol.ID
+	resolved       []protocol.ID // see noteResolved
+	settleAt       int64         // 0 if there are no chores
 	settling       bool
 }
 
@@ -86,24 +89,24 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 	a.now = a.courier.Exec.Monotonic()
 	a.next = a.now + int64(closePause)
 	settles := a.settleAt != 0 && a.settleAt <= a.now && !a.settling
-	var known []rsm.ID
-	for id := range s.Ledger.Decisions() {
+	var known []protocol.ID
+	for id := range transaction.Decisions(&s.Ledger) {
 		if a.lookAtDecision(s, id) {
 			known = append(known, id)
 		}
 	}
 	a.lookAtLock(s, known[:min(len(known), mostChores)])
 	a.lookAtLife(s)
-	var chores []rsm.Request
+	var chores []protocol.Request
 	for i := 0; settles && i < len(known); i++ {
-		chores = append(chores, rsm.Request{Kind: rsm.ChoreForget, ID: known[i]})
+		chores = append(chores, protocol.Request{Kind: protocol.ChoreForget, ID: known[i]})
 	}
 	var retries []retry
-	for pair := range s.Ledger.Pairs() {
+	for pair := range messages.Pairs(&s.Ledger) {
 		e := a.errand(errandKey{id: pair.ID, other: pair.To}, 0)
 		if e.failures > 0 {
 			e.trouble.Waiting = pair.Count
-			for next := range s.Ledger.Messages(pair.To, e.delivery.Number) {
+			for next := range messages.Messages(&s.Ledger, pair.To, e.delivery.Number) {
 				e.trouble.Number, e.trouble.Operation = next.Number, typedef.Operation(next.Command)
 				break
 			}
@@ -117,7 +120,7 @@ func (a *agent) look(s *rsm.State) (needed bool, due int64) {
 		}
 		if settles {
 			d := e.delivery
-			for first := range s.Ledger.Messages(pair.To, 0) {
+			for first := range messages.Messages(&s.Ledger, pair.To, 0) {
 				if d.Number < first.Number {
 					d.Number = 0 // that is acknowledged already
 				}
@@ -181,9 +184,9 @@ func (a *agent) start(e *errand, attempt func(context.Context) error, then func(
 	})
 }
 
-func (a *agent) lookAtLock(s *rsm.State, known []rsm.ID) {
+func (a *agent) lookAtLock(s *rsm.State, known []protocol.ID) {
 	holder, pause := s.Ledger.Holder(), time.Duration(0)
-	if holder == (rsm.ID{}) {
+	if holder == (protocol.ID{}) {
 		return
 	}
 	if s.Summary().ReadsWait {
@@ -193,7 +196,7 @@ func (a *agent) lookAtLock(s *rsm.State, known []rsm.ID) {
 	if !a.isDue(e) {
 		return
 	}
-	l, _ := s.Ledger.Lock(holder)
+	l, _ := transaction.LockOf(&s.Ledger, holder)
 	e.trouble.Other = l.Coordinator
 	a.start(e, func(ctx context.Context) error {
 		if l.Coordinator != "" {
@@ -212,13 +215,13 @@ func (a *agent) lookAtLock(s *rsm.State, known []rsm.ID) {
 }
 
 // lookAtDecision reports whether all participants know a decision.
-func (a *agent) lookAtDecision(s *rsm.State, id rsm.ID) bool {
+func (a *agent) lookAtDecision(s *rsm.State, id protocol.ID) bool {
 	all := a.errand(errandKey{id: id, other: a.self.Name}, 0)
 	if all.done || all.direct {
 		return all.done
 	}
 	all.done = true
-	for _, p := range s.Ledger.Participants(id) {
+	for _, p := range transaction.Participants(&s.Ledger, id) {
 		e := a.errand(errandKey{id: id, other: p.Name}, 0)
 		if all.done = all.done && e.done; a.isDue(e) {
 			a.start(e, func(ctx context.Context) error { return Resolve(ctx, a.courier.Poster, id, p) }, func(err error) {
@@ -234,30 +237,30 @@ func (a *agent) lookAtDecision(s *rsm.State, id rsm.ID) bool {
 // A retry is a delivery that has failed, and is due again.
 type retry struct {
 	*errand
-	pair rsm.Pair
+	pair messages.Pair
 }
 
 // deliver begins the next delivery of a stream, unless too many run.
-func (a *agent) deliver(s *rsm.State, e *errand, pair rsm.Pair) {
+func (a *agent) deliver(s *rsm.State, e *errand, pair messages.Pair) {
 	again := min(e.failures, 1)
 	if a.running >= mostRunning || again > 0 && a.retry >= mostRunning/2 {
 		return
 	}
-	var messages []rsm.Message
+	var batch []messages.Message
 	size := 0
-	for m := range s.Ledger.Messages(pair.To, e.delivery.Number) {
-		if messages, size = append(messages, m), size+len(m.Command); len(messages) == window || size >= windowBytes || again > 0 {
+	for m := range messages.Messages(&s.Ledger, pair.To, e.delivery.Number) {
+		if batch, size = append(batch, m), size+len(m.Command); len(batch) == window || size >= windowBytes || again > 0 {
 			break
 		}
 	}
-	if len(messages) == 0 {
+	if len(batch) == 0 {
 		e.failedAt = 0 // the one that failed was canceled
 		return
 	}
 	var d Delivery
 	a.running, a.retry = a.running+1, a.retry+again
 	a.start(e, func(ctx context.Context) error {
-		d = Deliver(ctx, a.courier.Poster, a.self, pair, messages)
+		d = Deliver(ctx, a.courier.Poster, a.self, pair, batch)
 		return d.Err
 	}, func(error) {
 		a.running, a.retry = a.running-1, a.retry-again
@@ -271,7 +274,7 @@ func (a *agent) deliver(s *rsm.State, e *errand, pair rsm.Pair) {
 }
 
 // closed notes that the receiver of a stream has closed it.
-func (a *agent) closed(stream rsm.ID) {
+func (a *agent) closed(stream protocol.ID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.closedStreams = append(a.closedStreams, stream)
@@ -285,9 +288,9 @@ func (a *agent) settleIn(d time.Duration) {
 }
 
 // settle has the group do its chores. Those that are left are found again by a later look.
-func (a *agent) settle(chores []rsm.Request) {
+func (a *agent) settle(chores []protocol.Request) {
 	for _, stream := range a.closedStreams {
-		chores = append(chores, rsm.Request{Kind: rsm.ChoreClosed, ID: stream})
+		chores = append(chores, protocol.Request{Kind: protocol.ChoreClosed, ID: stream})
 	}
 	if a.closedStreams, a.settleAt = nil, 0; len(chores) == 0 {
 		return

@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 const (
@@ -49,13 +49,13 @@ func (f *InFlight) add(names []string, n int) (firstIsHot bool) {
 
 // transactDirectly sends a RequestBegin of two groups as a RequestDirect. It returns the coordinator and its result, or "" if certainly nothing was
 // done and the caller must send the RequestBegin. The coordinator is usually the last name, so that locks are awaited in the order of names.
-func transactDirectly(ctx context.Context, p Poster, r rsm.Request, steps typedef.Steps, names []string) (string, group.Result[rsm.Answer]) {
+func transactDirectly(ctx context.Context, p Poster, r protocol.Request, steps typedef.Steps, names []string) (string, group.Result[protocol.Answer]) {
 	var inFlight *InFlight
 	if direct, ok := p.(DirectPoster); ok && len(names) == 2 {
 		inFlight = direct.InFlight()
 	}
 	if inFlight == nil {
-		return "", group.Result[rsm.Answer]{}
+		return "", group.Result[protocol.Answer]{}
 	}
 	participant, coordinator := names[0], names[1]
 	if inFlight.add(names, 1) {
@@ -65,21 +65,21 @@ func transactDirectly(ctx context.Context, p Poster, r rsm.Request, steps typede
 	typeOf := func(name string) string {
 		return steps[slices.IndexFunc(steps, func(s typedef.Step) bool { return s.Group == name })].Type
 	}
-	r.Kind, r.Reply, r.Type = rsm.RequestDirect, participant, typeOf(participant)
+	r.Kind, r.Reply, r.Type = protocol.RequestDirect, participant, typeOf(participant)
 	for range directTries {
 		result := p.Post(ctx, Address{Name: coordinator, Type: typeOf(coordinator)}, r)[0]
 		switch err := result.Err; {
-		case err == nil && result.Value.Status == rsm.StatusBusy:
+		case err == nil && result.Value.Status == protocol.StatusBusy:
 			continue
-		case err == nil && result.Value.Status == rsm.StatusAborted:
+		case err == nil && result.Value.Status == protocol.StatusAborted:
 			result.Err = fmt.Errorf("an object has not run its steps in time: %w", group.ErrAborted)
 			return names[1], result
-		case err == nil && result.Value.Status == rsm.StatusDone,
+		case err == nil && result.Value.Status == protocol.StatusDone,
 			group.OutcomeOf(err) == group.Unknown,
 			errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 			return coordinator, result
 		}
 		break
 	}
-	return "", group.Result[rsm.Answer]{}
+	return "", group.Result[protocol.Answer]{}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // lookAtLife tells the catalog that the group lingers, or no longer does, and then has the group note that.
@@ -23,7 +24,7 @@ func (a *agent) lookAtLife(s *rsm.State) {
 		if err := a.courier.ReportLife(ctx, a.id, life); err != nil {
 			return err
 		}
-		return Settle(ctx, a.courier.Poster, a.self.Name, []rsm.Request{{Kind: rsm.ChoreReported, Stamp: uint64(a.id), Number: life}})
+		return Settle(ctx, a.courier.Poster, a.self.Name, []protocol.Request{{Kind: protocol.ChoreReported, Stamp: uint64(a.id), Number: life}})
 	}, func(err error) {
 		e.done, e.failedAt = err == nil, 0 // no other group waits for it, so it is no Trouble
 	})

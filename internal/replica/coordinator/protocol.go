@@ -20,9 +20,12 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/errorid"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // An Address names a group.
@@ -35,7 +38,7 @@ type Address struct {
 // A Poster sends requests to groups.
 type Poster interface {
 	// Post sends requests together, and returns the result of each. It retries until ctx ends.
-	Post(ctx context.Context, to Address, requests ...rsm.Request) []group.Result[rsm.Answer]
+	Post(ctx context.Context, to Address, requests ...protocol.Request) []group.Result[protocol.Answer]
 	// WithTimeout limits a context by the clock of the node.
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
 }
@@ -47,7 +50,7 @@ const (
 	PrepareTimeout = 7 * time.Second
 )
 
-func post(ctx context.Context, p Poster, to Address, r rsm.Request) (rsm.Answer, error) {
+func post(ctx context.Context, p Poster, to Address, r protocol.Request) (protocol.Answer, error) {
 	ctx, cancel := p.WithTimeout(ctx, Timeout)
 	defer cancel()
 	result := p.Post(ctx, to, r)[0]
@@ -71,14 +74,14 @@ type Delivery struct {
 }
 
 // Deliver sends the first messages of a stream, all of whose earlier ones are delivered.
-func Deliver(ctx context.Context, p Poster, from Address, pair rsm.Pair, messages []rsm.Message) (d Delivery) {
+func Deliver(ctx context.Context, p Poster, from Address, pair messages.Pair, messages []messages.Message) (d Delivery) {
 	first := &messages[0]
-	var requests []rsm.Request
+	var requests []protocol.Request
 	for i, m := range messages {
 		if m.Type != first.Type || m.IsReply != first.IsReply {
 			break
 		}
-		r := rsm.Request{Kind: rsm.RequestDeliver, ID: pair.ID, Stamp: pair.Stamp, Number: m.Number, Brief: m.IsReply, Name: from.Name, Body: m.Command}
+		r := protocol.Request{Kind: protocol.RequestDeliver, ID: pair.ID, Stamp: pair.Stamp, Number: m.Number, Brief: m.IsReply, Name: from.Name, Body: m.Command}
 		if i > 0 {
 			r.Previous = messages[i-1].Number
 		}
@@ -94,10 +97,10 @@ func Deliver(ctx context.Context, p Poster, from Address, pair rsm.Pair, message
 			d.Err = result.Err
 			break
 		}
-		if result.Value.Status == rsm.StatusStale {
+		if result.Value.Status == protocol.StatusStale {
 			d.Horizon = result.Value.Number
 		}
-		if result.Value.Status != rsm.StatusDone {
+		if result.Value.Status != protocol.StatusDone {
 			break
 		}
 		d.Number = messages[i].Number
@@ -106,34 +109,34 @@ func Deliver(ctx context.Context, p Poster, from Address, pair rsm.Pair, message
 }
 
 // Chores returns what the sender must do after a delivery.
-func (d Delivery) Chores(pair rsm.Pair) (chores []rsm.Request) {
+func (d Delivery) Chores(pair messages.Pair) (chores []protocol.Request) {
 	if d.Horizon >= pair.Stamp {
-		chores = append(chores, rsm.Request{Kind: rsm.ChoreRestamp, ID: pair.ID, Name: pair.To, Stamp: d.Horizon})
+		chores = append(chores, protocol.Request{Kind: protocol.ChoreRestamp, ID: pair.ID, Name: pair.To, Stamp: d.Horizon})
 	}
 	if d.Number != 0 {
-		chores = append(chores, rsm.Request{Kind: rsm.ChoreAcknowledge, ID: pair.ID, Name: pair.To, Number: d.Number})
+		chores = append(chores, protocol.Request{Kind: protocol.ChoreAcknowledge, ID: pair.ID, Name: pair.To, Number: d.Number})
 	}
 	return chores
 }
 
 // Close tells a receiver that streams are over.
-func Close(ctx context.Context, p Poster, to string, streams []rsm.Closing) error {
-	chores := make([]rsm.Request, len(streams))
+func Close(ctx context.Context, p Poster, to string, streams []messages.Closing) error {
+	chores := make([]protocol.Request, len(streams))
 	for i, s := range streams {
-		chores[i] = rsm.Request{Kind: rsm.ChoreClose, ID: s.ID, Stamp: s.Stamp}
+		chores[i] = protocol.Request{Kind: protocol.ChoreClose, ID: s.ID, Stamp: s.Stamp}
 	}
 	return unlessGone(Settle(ctx, p, to, chores))
 }
 
 // Settle has a group do chores.
-func Settle(ctx context.Context, p Poster, name string, chores []rsm.Request) error {
-	_, err := post(ctx, p, Address{Name: name}, rsm.Chores(chores))
+func Settle(ctx context.Context, p Poster, name string, chores []protocol.Request) error {
+	_, err := post(ctx, p, Address{Name: name}, protocol.Chores(chores))
 	return err
 }
 
 // Cancel removes one message to a receiver, or all for number 0. It returns how many there were.
 func Cancel(ctx context.Context, p Poster, from, to string, number uint64) (int, error) {
-	result := p.Post(ctx, Address{Name: from}, rsm.Request{Kind: rsm.RequestCancel, Name: to, Number: number})[0]
+	result := p.Post(ctx, Address{Name: from}, protocol.Request{Kind: protocol.RequestCancel, Name: to, Number: number})[0]
 	return int(result.Value.Number), result.Err
 }
 
@@ -158,12 +161,12 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 	}
 	names := steps.Groups()
 	name := names[0]
-	begin, err := rsm.Keyed(rsm.RequestBegin, key, body)
+	begin, err := protocol.Keyed(protocol.RequestBegin, key, body)
 	if err != nil {
 		return failed(name, group.Final, err)
 	}
 	if begin.Brief && !slices.ContainsFunc(steps, func(s typedef.Step) bool { return !s.Query }) {
-		begin.ID, begin.Brief = rsm.ID{}, false // to read again does no harm
+		begin.ID, begin.Brief = protocol.ID{}, false // to read again does no harm
 	}
 	coordinator, result := transactDirectly(ctx, p, begin, steps, names)
 	if coordinator != "" {
@@ -178,8 +181,8 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 	if result.Err != nil {
 		return failed(name, group.OutcomeOf(result.Err), result.Err)
 	}
-	if id := result.Value.Body; result.Value.Status == rsm.StatusPending && len(id) == len(rsm.ID{}) {
-		if result = p.Post(ctx, Address{Name: name}, rsm.Request{Kind: rsm.RequestCollect, ID: rsm.ID(id)})[0]; result.Err != nil {
+	if id := result.Value.Body; result.Value.Status == protocol.StatusPending && len(id) == len(protocol.ID{}) {
+		if result = p.Post(ctx, Address{Name: name}, protocol.Request{Kind: protocol.RequestCollect, ID: protocol.ID(id)})[0]; result.Err != nil {
 			if call, ok := errors.AsType[*group.CallError](result.Err); ok && (ctx.Err() != nil || errors.Is(call, context.DeadlineExceeded)) {
 				call.Err = fmt.Errorf("%w; %w", call.Err, ErrLeftUndecided)
 			}
@@ -188,14 +191,14 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 	}
 	outcome, err := typedef.OutcomeFormat.Decode(result.Value.Body)
 	if err != nil || outcome.Step < 0 || outcome.Step >= len(steps) {
-		return failed(name, group.Unknown, rsm.ErrMalformed)
+		return failed(name, group.Unknown, binfmt.ErrMalformed)
 	}
 	if !outcome.Failed && outcome.Time != 0 {
 		return typedef.OutcomeFormat.Append(nil, typedef.Outcome{Results: outcome.Results}), nil
 	} else if !outcome.Failed {
 		return result.Value.Body, nil
 	}
-	_, err = rsm.DecodeResult(outcome.Failure)
+	_, err = protocol.DecodeResult(outcome.Failure)
 	refusal, isOperations := errors.AsType[*group.MachineError](err)
 	if !isOperations {
 		if group.OutcomeOf(err) == group.Final {
@@ -208,7 +211,7 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 
 // Coordinate prepares the participants of the transaction that holds its coordinator, and has that decide. With the same request it
 // forgets the decisions that are known to all their participants.
-func Coordinate(ctx context.Context, p Poster, each Each, coordinator string, l rsm.Lock, known []rsm.ID) error {
+func Coordinate(ctx context.Context, p Poster, each Each, coordinator string, l transaction.Lock, known []protocol.ID) error {
 	all, err := typedef.StepsFormat.Decode(l.Steps)
 	if err != nil {
 		return err
@@ -224,10 +227,10 @@ func Coordinate(ctx context.Context, p Poster, each Each, coordinator string, l 
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	d := rsm.Decision{Attempt: c.lock.Attempt, Outcome: c.outcome(all), Forget: known}
+	d := transaction.Decision{Attempt: c.lock.Attempt, Outcome: c.outcome(all), Forget: known}
 	for _, part := range c.parts {
 		if part.token != 0 {
-			d.Participants = append(d.Participants, rsm.Participant{Name: part.name, Token: part.token})
+			d.Participants = append(d.Participants, transaction.Participant{Name: part.name, Token: part.token})
 		}
 	}
 	for i := range d.Participants {
@@ -240,7 +243,7 @@ func Coordinate(ctx context.Context, p Poster, each Each, coordinator string, l 
 }
 
 // Resolve tells a participant the decision.
-func Resolve(ctx context.Context, p Poster, id rsm.ID, to rsm.Participant) error {
+func Resolve(ctx context.Context, p Poster, id protocol.ID, to transaction.Participant) error {
 	_, err := post(ctx, p, Address{Name: to.Name}, to.Resolve(id))
 	return unlessGone(err)
 }
@@ -249,16 +252,16 @@ func Resolve(ctx context.Context, p Poster, id rsm.ID, to rsm.Participant) error
 var ErrUndecided = errors.New("the coordinator waits for another group")
 
 // Inquire asks for the decision about a participant's lock, and releases that. If the coordinator was removed, the transaction is aborted.
-func Inquire(ctx context.Context, p Poster, participant string, l rsm.Lock) error {
-	a, err := post(ctx, p, Address{Name: l.Coordinator}, rsm.Request{Kind: rsm.RequestInquire, ID: l.ID, Name: participant})
+func Inquire(ctx context.Context, p Poster, participant string, l transaction.Lock) error {
+	a, err := post(ctx, p, Address{Name: l.Coordinator}, protocol.Request{Kind: protocol.RequestInquire, ID: l.ID, Name: participant})
 	if err = unlessGone(err); err != nil {
 		return err
 	}
-	if a.Status == rsm.StatusPending {
-		if conflict := string(a.Body); l.Attempt == rsm.Parallel && conflict != "" && participant > conflict {
+	if a.Status == protocol.StatusPending {
+		if conflict := string(a.Body); l.Attempt == protocol.Parallel && conflict != "" && participant > conflict {
 			return release(ctx, p, l.ID, participant) // its release was lost, or has overtaken the prepare
 		}
 		return ErrUndecided
 	}
-	return Resolve(ctx, p, l.ID, rsm.Participant{Name: participant, Token: a.Number, Outcome: a.Body})
+	return Resolve(ctx, p, l.ID, transaction.Participant{Name: participant, Token: a.Number, Outcome: a.Body})
 }

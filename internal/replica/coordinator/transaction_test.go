@@ -11,7 +11,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 func (w *world) withKey(key string) group.Caller {
@@ -68,16 +69,16 @@ func TestABriefKeyHoldsWhenTheRulesRise(t *testing.T) {
 
 func TestADecisionForgetsOnlyTheOnesThatItNames(t *testing.T) {
 	w, ctx := newWorld(t, 1, nil), t.Context()
-	decide := func(participant string, known ...rsm.ID) rsm.ID {
+	decide := func(participant string, known ...protocol.ID) protocol.ID {
 		_ = group.Transact(ctx, w.withKey(""), objectBank.add.On("a", -1), objectBank.add.On(participant, 1)) // it does not wait
-		l, _ := w.groups["a"].Ledger.Lock(w.groups["a"].Ledger.Holder())
+		l, _ := transaction.LockOf(&w.groups["a"].Ledger, w.groups["a"].Ledger.Holder())
 		w.must(Coordinate(ctx, w, inTurn, "a", l, known))
 		return l.ID
 	}
 	first, second := decide("b"), decide("c")
-	w.must(Resolve(ctx, w, first, w.groups["a"].Ledger.Participants(first)[0]))
+	w.must(Resolve(ctx, w, first, transaction.Participants(&w.groups["a"].Ledger, first)[0]))
 	third := decide("d", first)
-	if left := slices.Collect(w.groups["a"].Ledger.Decisions()); len(left) != 2 || !slices.Contains(left, second) || !slices.Contains(left, third) {
+	if left := slices.Collect(transaction.Decisions(&w.groups["a"].Ledger)); len(left) != 2 || !slices.Contains(left, second) || !slices.Contains(left, third) {
 		t.Errorf("after %x was forgotten, %x are left", first, left)
 	}
 	w.check("after all decisions")

@@ -15,6 +15,13 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // A world is a few groups without replicas, and a network that loses requests and answers, repeats requests much later, and lets other things happen in
@@ -37,7 +44,7 @@ type world struct {
 
 type lateRequest struct {
 	to string
-	r  rsm.Request
+	r  protocol.Request
 }
 
 var (
@@ -57,7 +64,7 @@ func newWorld(t *testing.T, seed uint64, from map[string][]byte) *world {
 	w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 1)), groups: map[string]*rsm.State{}, skew: map[string]time.Duration{}, now: time.Unix(1e9, 0), seen: map[string]int{}}
 	for i, name := range everyone {
 		s := new(rsm.State)
-		s.Init(rsm.Identity{Group: ident.GroupID(1 + i + 10*len(from)), Name: name, Type: bankOf(name), KnownRules: feature.Newest}, group.Config{}, 1, 0)
+		s.Init(program.Identity{Group: ident.GroupID(1 + i + 10*len(from)), Name: name, Type: bankOf(name), KnownRules: feature.Newest}, group.Config{}, 1, 0)
 		if from == nil {
 			s.Begin()
 			s.Rules = feature.Newest
@@ -97,28 +104,28 @@ type lastAnswer struct{ answer []byte }
 func (l *lastAnswer) Release(out *rsm.Output) { l.answer = out.Answer }
 
 // serve has a group serve a request. One that would have to wait is lost.
-func (w *world) serve(name string, r rsm.Request) ([]byte, error) {
+func (w *world) serve(name string, r protocol.Request) ([]byte, error) {
 	s, now := w.groups[name], w.now.Add(w.skew[name]).UnixNano()
 	if w.chance(10) {
 		w.must(s.Restore(bytes.NewReader(w.image(s)), s.Index))
 	}
 	if w.chance(2) { // it is recovered
 		rest := bytes.NewReader(w.image(s))
-		s.Init(rsm.Identity{Group: s.Group + 1000, Name: name, Type: s.Type, KnownRules: feature.Newest}, group.Config{}, 1, 0)
+		s.Init(program.Identity{Group: s.Group + 1000, Name: name, Type: s.Type, KnownRules: feature.Newest}, group.Config{}, 1, 0)
 		head, err := s.Transplant(rest, 0)
 		w.must(err)
 		w.must(s.Restore(io.MultiReader(bytes.NewReader(head), rest), 1))
 	}
-	item := rsm.Item{Kind: rsm.ItemRequest, Body: rsm.TermsOf(s.Build.Definition(), w.cut, 0).Item(r.Encode())}
+	item := protocol.Item{Kind: protocol.ItemRequest, Body: protocol.TermsOf(s.Build.Definition(), w.cut, 0).Item(r.Encode())}
 	for {
-		e := &rsm.Evaluation{Entry: rsm.AppendItem(rsm.AppendHeader(nil, now), &item), Items: 1}
+		e := &trial.Evaluation{Entry: logentry.AppendItem(logentry.AppendHeader(nil, now), &item), Items: 1}
 		if name != "machine" {
 			head := s.Head
 			if w.large {
 				head = func() []byte { return nil }
 			}
 			before, err := head(), error(nil)
-			e, err = s.Evaluate(now, []rsm.Item{item}, false)
+			e, err = s.Evaluate(now, []protocol.Item{item}, false)
 			if w.must(err); !bytes.Equal(before, head()) {
 				w.t.Fatalf("the evaluation of a request of kind %d has changed the state", r.Kind)
 			}
@@ -129,7 +136,7 @@ func (w *world) serve(name string, r rsm.Request) ([]byte, error) {
 		}
 		var last lastAnswer
 		if w.must(s.Apply(s.Index+1, e.Entry, &last)); e.Items == 1 {
-			return rsm.DecodeResult(last.answer)
+			return protocol.DecodeResult(last.answer)
 		}
 	}
 }
@@ -138,8 +145,8 @@ func (w *world) WithTimeout(ctx context.Context, _ time.Duration) (context.Conte
 	return ctx, func() {}
 }
 
-func (w *world) Post(_ context.Context, to Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
-	results := slices.Repeat([]group.Result[rsm.Answer]{{Err: errLost}}, len(requests))
+func (w *world) Post(_ context.Context, to Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
+	results := slices.Repeat([]group.Result[protocol.Answer]{{Err: errLost}}, len(requests))
 	for i, r := range requests {
 		for w.depth < 3 && w.chance(40) {
 			w.step()
@@ -152,11 +159,11 @@ func (w *world) Post(_ context.Context, to Address, requests ...rsm.Request) []g
 		}
 		result, err := w.serve(to.Name, r)
 		if results[i].Err = err; err == nil {
-			results[i].Value, results[i].Err = rsm.DecodeAnswer(result)
+			results[i].Value, results[i].Err = protocol.DecodeAnswer(result)
 			w.seen[fmt.Sprint("status ", results[i].Value.Status)]++
 		}
 		if w.chance(8) {
-			results[i] = group.Result[rsm.Answer]{Err: errLost}
+			results[i] = group.Result[protocol.Answer]{Err: errLost}
 		}
 	}
 	return results
@@ -190,7 +197,7 @@ func (w *world) step() {
 	case n < 7:
 		from, to := pick(w, everyone), pick(w, everyone)
 		_, _ = bankOf(from).pay.Call(ctx, caller{command: func(_ context.Context, name string, body []byte, _ ...group.CallOption) ([]byte, error) {
-			r, _ := rsm.Keyed(rsm.RequestCommand, fmt.Sprint(w.rand.Uint64()), body)
+			r, _ := protocol.Keyed(protocol.RequestCommand, fmt.Sprint(w.rand.Uint64()), body)
 			w.late = append(w.late, lateRequest{name, r})
 			return w.serve(name, r)
 		}}, from, to)
@@ -216,7 +223,7 @@ func (w *world) backUpOne() {
 		return
 	}
 	name := everyone[len(w.copies)]
-	state, saved, _, err := rsm.AtCut(bytes.NewReader(w.image(w.groups[name])), w.cut)
+	state, saved, _, err := backupcut.AtCut(bytes.NewReader(w.image(w.groups[name])), w.cut)
 	w.must(err)
 	w.seen[fmt.Sprint("saved ", saved)]++
 	if w.copies[name], _ = io.ReadAll(state); len(w.copies) == len(everyone) {
@@ -316,7 +323,7 @@ func TestHazard230_MessagesAndTransactionsConserveMoneyAlsoInBackups(t *testing.
 		}
 		w.check(fmt.Sprintf("seed %d", seed))
 		for _, r := range w.late { // after all streams were closed
-			if r.r.Kind != rsm.RequestBegin {
+			if r.r.Kind != protocol.RequestBegin {
 				_, _ = w.serve(r.to, r.r)
 			}
 		}
@@ -339,27 +346,27 @@ func TestHazard230_MessagesAndTransactionsConserveMoneyAlsoInBackups(t *testing.
 type failing struct {
 	Poster
 	err   error
-	kinds []rsm.RequestKind
+	kinds []protocol.RequestKind
 }
 
-func (f *failing) Post(_ context.Context, _ Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+func (f *failing) Post(_ context.Context, _ Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	f.kinds = append(f.kinds, requests[0].Kind)
-	return []group.Result[rsm.Answer]{{Err: f.err}}
+	return []group.Result[protocol.Answer]{{Err: f.err}}
 }
 
 // The router says this of a request that was under way while its group was recovered.
 func TestAGroupThatWasReplacedDoesNotCountAsRemoved(t *testing.T) {
 	p := &failing{Poster: new(world), err: &group.CallError{Outcome: group.Unknown, Err: group.ErrNoGroup}}
-	if err := Inquire(t.Context(), p, "b", rsm.Lock{Coordinator: "a"}); err == nil || len(p.kinds) != 1 {
+	if err := Inquire(t.Context(), p, "b", transaction.Lock{Coordinator: "a"}); err == nil || len(p.kinds) != 1 {
 		t.Errorf("the participant has sent requests of the kinds %v: %v", p.kinds, err)
 	}
-	if Resolve(t.Context(), p, rsm.ID{1}, rsm.Participant{Name: "b"}) == nil || Close(t.Context(), p, "b", nil) == nil {
+	if Resolve(t.Context(), p, protocol.ID{1}, transaction.Participant{Name: "b"}) == nil || Close(t.Context(), p, "b", nil) == nil {
 		t.Error("a request counts as done")
 	}
 }
 
 func TestAStreamStaysTheSameWhenABuildAlsoSendsToOthers(t *testing.T) {
-	toLast := func(receivers ...string) (rsm.Pair, []rsm.Message) {
+	toLast := func(receivers ...string) (messages.Pair, []messages.Message) {
 		d := group.Define("sender", func() *int { return new(int) })
 		receive := group.Command0(d, "receive", func(*int) (int, error) { return 0, nil })
 		group.Command0WithMeta(d, "send", func(m group.Meta, _ *int) (n int, err error) {
@@ -372,10 +379,10 @@ func TestAStreamStaysTheSameWhenABuildAlsoSendsToOthers(t *testing.T) {
 		s := w.groups["machine"]
 		s.Type = d
 		s.Begin()
-		_, err := w.serve("machine", rsm.Request{Body: []byte("\x04send\x80")})
+		_, err := w.serve("machine", protocol.Request{Body: []byte("\x04send\x80")})
 		w.must(err)
-		pairs := slices.Collect(s.Ledger.Pairs())
-		return pairs[len(pairs)-1], slices.Collect(s.Ledger.Messages("z", 0))
+		pairs := slices.Collect(messages.Pairs(&s.Ledger))
+		return pairs[len(pairs)-1], slices.Collect(messages.Messages(&s.Ledger, "z", 0))
 	}
 	pair, messages := toLast("z")
 	if again, replayed := toLast("index", "z"); again != pair || replayed[0].Number != messages[0].Number {

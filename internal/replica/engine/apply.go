@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 )
 
 // enqueueCommitted gives entries to the applier. The workers hear of all members at once, see flush.
@@ -95,7 +96,7 @@ func (e *applyEvents) Resting(index uint64) (mark durable.IdleMark, offer applie
 // entries of the log. In a closed group, nobody leads in this sense. It runs on the event loop.
 func (m *member) leadingChanged() {
 	term := uint64(0)
-	if sealed := m.applier.Sealed(); m.running() && m.core.Role() == consensus.Leader && (sealed == 0 || sealed == rsm.EndedSeal) { // the effects of an ended group go on
+	if sealed := m.applier.Sealed(); m.running() && m.core.Role() == consensus.Leader && (sealed == 0 || sealed == lifecycle.EndedSeal) { // the effects of an ended group go on
 		// Once an entry of its term is applied, the state has everything that was committed before.
 		if applied, ok := m.core.TermOf(m.appliedAt); ok && applied == m.core.Term() {
 			term = applied

@@ -8,7 +8,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // padded is a machine whose commands are so large that the memory of their entries is reused.
@@ -47,7 +48,7 @@ func TestHazard95_SmallEntriesKeepNoLargeMemory(t *testing.T) {
 	f := newFollower(t)
 	const chunk = 128 << 10
 	for index := uint64(3); index < 100; index++ {
-		entry := consensus.Entry{Index: index, Term: 50, Data: rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Body: number(1)})}
+		entry := consensus.Entry{Index: index, Term: 50, Data: logentry.AppendItem(logentry.AppendHeader(nil, 1), &protocol.Item{Body: number(1)})}
 		b := consensus.AppendMessage(appendUint64(nil, uint64(g1)), &consensus.Message{
 			Kind: consensus.MsgAppend, From: 2, To: 1, Term: 50, Index: index - 1, LogTerm: 50, Commit: index, Entries: []consensus.Entry{entry},
 		})

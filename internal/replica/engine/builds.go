@@ -8,7 +8,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // builds returns the member's view of the builds of its group. Any goroutine may call it.
@@ -17,24 +18,24 @@ func (m *member) builds() builds.Group {
 }
 
 // check returns why a command of a state machine must not be proposed.
-func (m *member) check(k *applier.Kind, it *rsm.Item) error {
-	command, runs, message := it.Body, it.Kind == rsm.ItemCommand, false
-	if it.Kind == rsm.ItemRequest { // only on the event loop
+func (m *member) check(k *applier.Kind, it *protocol.Item) error {
+	command, runs, message := it.Body, it.Kind == protocol.ItemCommand, false
+	if it.Kind == protocol.ItemRequest { // only on the event loop
 		if err := m.checkRules(); err != nil {
 			return err
 		}
-		_, r, _ := rsm.ReadItem(it.Body)
-		if r.Kind == rsm.RequestCancelTimers && !m.reaches(feature.CanceledTimers) {
+		_, r, _ := protocol.ReadItem(it.Body)
+		if r.Kind == protocol.RequestCancelTimers && !m.reaches(feature.CanceledTimers) {
 			return errOlderTimers
 		}
 		if r.Edits() {
-			return rsm.ErrEditOfMachine
-		} else if r.Kind == rsm.RequestHistory {
+			return protocol.ErrEditOfMachine
+		} else if r.Kind == protocol.RequestHistory {
 			return fmt.Errorf("group %q is still a state machine: see fleetctl doctor: %w", m.spec.Name, group.ErrNoHistory)
 		}
-		command, runs, message = r.Body, r.RunsCommand(), r.Kind == rsm.RequestDeliver
+		command, runs, message = r.Body, r.RunsCommand(), r.Kind == protocol.RequestDeliver
 	}
-	if k.Definition == nil || !runs || m.applier.Sealed() == rsm.EndedSeal { // that group runs nothing, and has a better reason
+	if k.Definition == nil || !runs || m.applier.Sealed() == lifecycle.EndedSeal { // that group runs nothing, and has a better reason
 		return nil
 	}
 	return m.builds().CheckCommand(k, command, m.applier.ReadableRules(), message)
@@ -69,7 +70,7 @@ func (m *member) nextBehavior() int {
 	return m.builds().NextBehavior(k, m.peers.nodes, k.IsNew(m.applier.Rules()))
 }
 
-// addBuildItem puts an rsm.ItemBuild ahead of the proposals that wait, if the group is new or can switch its behavior.
+// addBuildItem puts an protocol.ItemBuild ahead of the proposals that wait, if the group is new or can switch its behavior.
 func (u *upkeep) addBuildItem(m *member) {
 	k := m.applier.Kind()
 	if k.Definition == nil || m.host.Versions.Own == nil || u.switching.Load() {
@@ -80,9 +81,9 @@ func (u *upkeep) addBuildItem(m *member) {
 		fields = m.builds().FirstFields(m.peers.nodes)
 	}
 	behavior := m.nextBehavior()
-	if behavior == 0 && len(fields) == 0 || len(m.queue.waiting) == 0 || m.queue.waiting[0].item.Kind == rsm.ItemEndUnused { // that counts only as the first item
+	if behavior == 0 && len(fields) == 0 || len(m.queue.waiting) == 0 || m.queue.waiting[0].item.Kind == protocol.ItemEndUnused { // that counts only as the first item
 		return
 	}
 	u.switching.Store(true)
-	m.queue.waiting = slices.Insert(m.queue.waiting, 0, proposal{member: m, item: rsm.BuildItem(behavior, fields), done: func([]byte, error) { u.switching.Store(false) }})
+	m.queue.waiting = slices.Insert(m.queue.waiting, 0, proposal{member: m, item: protocol.BuildItem(behavior, fields), done: func([]byte, error) { u.switching.Store(false) }})
 }

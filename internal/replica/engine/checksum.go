@@ -6,7 +6,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // checksums sends a member's checksums, and compares those of all members while it leads.
@@ -61,10 +61,10 @@ func (cs *checksums) proposeChecksum(m *member) {
 	if !cs.wantsChecksum(m, u.IdleFor(m.appliedAt, now) >= audit.IdleTime(m.applier.Config().SleepAfter)) {
 		return
 	}
-	ask := rsm.Item{Kind: rsm.ItemTime}
+	ask := protocol.Item{Kind: protocol.ItemTime}
 	switch {
 	case feature.Checksums.In(a.Rules()):
-		ask = rsm.Item{Kind: rsm.ItemChecksum, Body: appendUint64(nil, u.Ask(m.appliedAt, now))}
+		ask = protocol.Item{Kind: protocol.ItemChecksum, Body: appendUint64(nil, u.Ask(m.appliedAt, now))}
 	case feature.Checksums.In(m.nextRules()):
 		u.IdleSince(m.appliedAt, now) // any entry raises the rules. Ask later
 	default:

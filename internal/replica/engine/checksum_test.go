@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/audit"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // slip is a state that a faulty command gives other values on other members.
@@ -101,7 +102,7 @@ func oneDiffers(t *testing.T, which int64) {
 		failed, why = c.failedMembers()
 		return len(failed) > 0
 	})
-	if len(failed) != 1 || !errors.Is(why, rsm.ErrDiffers) || !errors.Is(why, group.ErrMemberFailed) {
+	if len(failed) != 1 || !errors.Is(why, protocol.ErrDiffers) || !errors.Is(why, group.ErrMemberFailed) {
 		t.Fatalf("on nodes %v: %v", failed, why)
 	}
 	for _, want := range []string{`group "g7"`, `type "slip", index `, "these commands ran: ", "faulty"} {
@@ -114,7 +115,7 @@ func oneDiffers(t *testing.T, which int64) {
 	c.start(failed[0])
 	c.eventually("the member is stopped after a restart", func() bool {
 		info, _ := c.host(failed[0]).Directory.Info(g1)
-		return errors.Is(info.Failed, rsm.ErrDiffers)
+		return errors.Is(info.Failed, protocol.ErrDiffers)
 	})
 }
 
@@ -156,7 +157,7 @@ func TestQueriesDoNotWaitForAChecksum(t *testing.T) {
 	c.add(g1, "slow", quick, 1)
 	c.leader(g1)
 	done := make(chan error, 1)
-	c.host(1).Calls.propose(g1, rsm.Item{Kind: rsm.ItemChecksum, Body: number(0)}, func(err error) { done <- err })
+	c.host(1).Calls.propose(g1, protocol.Item{Kind: protocol.ItemChecksum, Body: number(0)}, func(err error) { done <- err })
 	<-writing
 	read := false
 	if c.host(1).member(g1).applier.TryRead(func(*rsm.State) { read = true }); !read {

@@ -23,6 +23,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
@@ -348,7 +350,7 @@ func (c *cluster) session(g ident.GroupID) *sessionclient.Client {
 	defer c.mu.Unlock()
 	if c.sessions[g] == nil {
 		c.sessions[g] = new(sessionclient.Client)
-		c.sessions[g].SetSession(rsm.FirstSession(g))
+		c.sessions[g].SetSession(session.FirstSession(g))
 	}
 	return c.sessions[g]
 }
@@ -383,7 +385,7 @@ func (c *cluster) try(at ident.NodeID, g ident.GroupID, p Proposal) ([]byte, err
 		if o.err != nil {
 			return nil, o.err
 		}
-		return rsm.DecodeResult(o.result)
+		return protocol.DecodeResult(o.result)
 	case <-time.After(5 * time.Second):
 		return nil, errNoAnswer
 	}
@@ -456,7 +458,7 @@ func (c *cluster) query(g ident.GroupID) uint64 {
 }
 
 // command returns the sequence of the nth command of a session in a slot.
-func command(n, slot uint64) uint64 { return n<<rsm.SlotBits | slot }
+func command(n, slot uint64) uint64 { return n<<session.SlotBits | slot }
 
 // changeState changes the state of only this member, and waits until that is published.
 func (m *member) changeState(change func(*rsm.State)) {

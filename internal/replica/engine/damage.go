@@ -9,7 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -27,14 +27,14 @@ func IsDamage(reason error) bool {
 	return slices.ContainsFunc(damages, func(damage error) bool { return errors.Is(reason, damage) })
 }
 
-var damages = []error{store.ErrCorrupt, wal.ErrCorrupt, rsm.ErrDiffers, ErrSetBack, consensus.ErrInvalidStart, rowstore.ErrNoRoomForBoth}
+var damages = []error{store.ErrCorrupt, wal.ErrCorrupt, protocol.ErrDiffers, ErrSetBack, consensus.ErrInvalidStart, rowstore.ErrNoRoomForBoth}
 
 // markedError returns the failure that durable.Record.Differs stands for.
 func markedError(why string) error {
 	if why == setBackMark {
 		return ErrSetBack
 	}
-	return fmt.Errorf("%w: %s", rsm.ErrDiffers, why)
+	return fmt.Errorf("%w: %s", protocol.ErrDiffers, why)
 }
 
 // failForGood stops a member, also for later starts of the node. It runs on the event loop.

@@ -8,7 +8,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // The direct transactions that are open are kept in package parked. This file has what they change in a member's queue of proposals.
@@ -35,7 +36,7 @@ func (c *directCoordinator) Expire(d *parked.Transaction, why error) {
 		return
 	}
 	p := q.waiting[i]
-	q.waiting, q.waitingBytes = slices.Delete(q.waiting, i, i+1), q.waitingBytes-len(p.item.Body)-rsm.ItemOverhead
+	q.waiting, q.waitingBytes = slices.Delete(q.waiting, i, i+1), q.waitingBytes-len(p.item.Body)-logentry.ItemOverhead
 	if e := q.evaluation; e != nil {
 		e.intact = min(e.intact, i)
 	}
@@ -61,17 +62,17 @@ func (c *directCoordinator) Confirm() {
 // intercepts takes the proposals that do not join the queue because of direct transactions.
 func (q *proposalQueue) intercepts(m *member, p *proposal) bool {
 	switch p.request {
-	case rsm.RequestDirect:
+	case protocol.RequestDirect:
 		return q.park(m, p)
-	case rsm.RequestVoted, rsm.RequestDecline:
+	case protocol.RequestVoted, protocol.RequestDecline:
 		if !q.open.Has(p.direct) { // another member has opened it
 			p.done(nil, m.notLeader())
 			return true
 		}
 		p.direct.Queued(m.loop.now())
-	case rsm.RequestInquire:
-		if _, r, _ := rsm.ReadItem(p.item.Body); m.loop.parked.IsOpen(&q.open, r.ID) {
-			p.done(rsm.StatusResult(rsm.StatusPending), nil)
+	case protocol.RequestInquire:
+		if _, r, _ := protocol.ReadItem(p.item.Body); m.loop.parked.IsOpen(&q.open, r.ID) {
+			p.done(protocol.StatusResult(protocol.StatusPending), nil)
 			return true
 		}
 	}
@@ -91,7 +92,7 @@ func (q *proposalQueue) park(m *member, p *proposal) bool {
 	}
 	leads := m.core.Role() == consensus.Leader
 	if table.Courier == nil || p.direct == nil || !leads || !m.applier.MayCoordinate() {
-		p.decline(m.terms(), rsm.StatusDeclined)
+		p.decline(m.terms(), protocol.StatusDeclined)
 		return false
 	}
 	if q.open.Bytes() > maxQueuedBytes {
@@ -105,8 +106,8 @@ func (q *proposalQueue) park(m *member, p *proposal) bool {
 }
 
 // decline makes a proposal tell its caller that nothing was done.
-func (p *proposal) decline(terms rsm.Terms, status rsm.Status) {
-	r := rsm.Decline(status)
+func (p *proposal) decline(terms protocol.Terms, status protocol.Status) {
+	r := protocol.Decline(status)
 	p.item.Body, p.request, p.expires = terms.Item(r.Encode()), r.Kind, 0
 }
 
@@ -116,7 +117,7 @@ func (q *proposalQueue) dropEarlierTerms(m *member) {
 		return
 	}
 	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		earlier := p.request == rsm.RequestVoted && p.direct.Term() != m.core.Term()
+		earlier := p.request == protocol.RequestVoted && p.direct.Term() != m.core.Term()
 		if earlier {
 			p.done(nil, m.notLeader())
 		}
@@ -131,13 +132,15 @@ func (q *proposalQueue) preferVoted(from int, free bool) {
 		return
 	}
 	waiting := q.waiting[from:]
-	next := slices.IndexFunc(waiting, func(p proposal) bool { return p.request == rsm.RequestBegin || p.request == rsm.RequestPrepare })
+	next := slices.IndexFunc(waiting, func(p proposal) bool {
+		return p.request == protocol.RequestBegin || p.request == protocol.RequestPrepare
+	})
 	if next < 0 || free && waiting[next].overtaken >= mostOvertakes {
 		return
 	}
 	first := next
 	for i := next + 1; i < len(waiting); i++ {
-		if p := waiting[i]; p.request == rsm.RequestVoted {
+		if p := waiting[i]; p.request == protocol.RequestVoted {
 			copy(waiting[next+1:i+1], waiting[next:i])
 			waiting[next], next = p, next+1
 		}

@@ -7,13 +7,13 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Errors for the engine's callers inside this module. The errors that programs look for are in package group. Packages applier and rsm have more.
 var (
 	// ErrNotLeader is returned when the member that was asked does not lead its group.
-	ErrNotLeader error = rsm.NotProposed("this member does not lead the group")
+	ErrNotLeader error = protocol.NotProposed("this member does not lead the group")
 	// ErrLeaseOver takes the place of the answer to a query for which Calls.Holds is false. The query can be repeated.
 	ErrLeaseOver = fmt.Errorf("the leader has changed while the query ran: %w", applier.ErrTransferring)
 	// ErrCommandNotDeployed and ErrTypeNotDeployed refuse what only some nodes know.

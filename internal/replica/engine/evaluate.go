@@ -14,7 +14,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // The leader of an object has one entry under way at a time. When its whole log is committed, the apply worker evaluates the commands
@@ -24,10 +27,10 @@ import (
 // So no result is computed from a state that is not committed, and nothing must be taken back if an entry is refused or lost. Callers get their
 // answers, errors too, only when the entry is applied. An entry that is not the next one after its evaluation is void, see rsm.State.Apply.
 
-// evaluation stands for one that the apply worker was asked for. It is the rsm.Observer that times its items.
+// evaluation stands for one that the apply worker was asked for. It is the trial.Observer that times its items.
 type evaluation struct {
 	member *member
-	items  []rsm.Item
+	items  []protocol.Item
 	timed  []inflight.Evaluated // by item
 	intact int                  // so many of the first items are still in their places in the queue, see directCoordinator.Expire
 	at     int64                // see lap
@@ -74,7 +77,7 @@ func (q *proposalQueue) evaluate(m *member) bool {
 		return true
 	}
 	n, _ := fitting(q.waiting)
-	e, now, rules := &evaluation{member: m, items: make([]rsm.Item, n), timed: make([]inflight.Evaluated, n), intact: n}, m.stamp(), m.nextRules()
+	e, now, rules := &evaluation{member: m, items: make([]protocol.Item, n), timed: make([]inflight.Evaluated, n), intact: n}, m.stamp(), m.nextRules()
 	for i := range e.items {
 		e.items[i] = q.waiting[i].item
 	}
@@ -94,7 +97,7 @@ func (q *proposalQueue) evaluate(m *member) bool {
 }
 
 // evaluated proposes the results of an evaluation.
-func (q *proposalQueue) evaluated(m *member, e *evaluation, done *rsm.Evaluation, offers map[int]*handover.Offer, err error) {
+func (q *proposalQueue) evaluated(m *member, e *evaluation, done *trial.Evaluation, offers map[int]*handover.Offer, err error) {
 	if q.evaluation != e {
 		return // its commands were refused meanwhile
 	}
@@ -107,7 +110,7 @@ func (q *proposalQueue) evaluated(m *member, e *evaluation, done *rsm.Evaluation
 		q.passOn(m, offers)
 		return
 	}
-	if errors.Is(err, rsm.ErrDiffers) || errors.Is(err, rsm.ErrUnreadRows) {
+	if errors.Is(err, protocol.ErrDiffers) || errors.Is(err, object.ErrUnreadRows) {
 		m.fail(err)
 		return
 	}
@@ -144,7 +147,7 @@ func (q *proposalQueue) evaluated(m *member, e *evaluation, done *rsm.Evaluation
 	}
 	q.waiting, q.waitingBytes = slices.Delete(q.waiting, 0, n), 0
 	for i := range q.waiting {
-		q.waitingBytes += len(q.waiting[i].item.Body) + rsm.ItemOverhead
+		q.waitingBytes += len(q.waiting[i].item.Body) + logentry.ItemOverhead
 	}
 }
 

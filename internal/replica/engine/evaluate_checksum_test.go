@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Such an entry would stop all members, and again at each start.
@@ -16,7 +16,7 @@ func TestTheEntryThatMakesAnObjectMayAskForAChecksum(t *testing.T) {
 	c.add(g1, "tally", group.Config{}, 1)
 	c.leader(g1)
 	answer := make(chan error, 1)
-	c.host(1).Calls.propose(g1, rsm.Item{Kind: rsm.ItemChecksum, Body: appendUint64(nil, 0)}, func(err error) { answer <- err })
+	c.host(1).Calls.propose(g1, protocol.Item{Kind: protocol.ItemChecksum, Body: appendUint64(nil, 0)}, func(err error) { answer <- err })
 	if err := <-answer; err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
 
@@ -35,7 +39,7 @@ func newFollower(t *testing.T) *follower {
 
 // send sends the member one entry, as from its leader. The entry is not committed.
 func (f *follower) send(index uint64) {
-	f.sendBody(index, rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Body: number(7)}))
+	f.sendBody(index, logentry.AppendItem(logentry.AppendHeader(nil, 1), &protocol.Item{Body: number(7)}))
 }
 
 func (f *follower) sendBody(index uint64, body []byte) {
@@ -64,7 +68,7 @@ func (f *follower) export(number uint64) (UnsafeExport, uint64) {
 	}
 	defer state.Close()
 	var read rsm.State
-	read.Init(rsm.Identity{Type: sumType, KnownRules: feature.Newest}, quick, 0, 0)
+	read.Init(program.Identity{Type: sumType, KnownRules: feature.Newest}, quick, 0, 0)
 	if err := read.Restore(state, s.Index); err != nil {
 		f.t.Fatal(err)
 	}
@@ -227,9 +231,9 @@ func TestExportUnsafeBeginsWithTheSnapshot(t *testing.T) {
 // The end of a group is the last thing in its log. The state before it must not become a group again.
 func TestExportUnsafeRefusesAGroupThatEnds(t *testing.T) {
 	f := newFollower(t)
-	f.sendBody(3, rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Kind: rsm.ItemEndUnused, Body: number(2)}))
+	f.sendBody(3, logentry.AppendItem(logentry.AppendHeader(nil, 1), &protocol.Item{Kind: protocol.ItemEndUnused, Body: number(2)}))
 	f.eventually("the end is durable", func() bool { return f.status().Durable == 3 })
-	if _, _, err := f.h.Snapshots.ExportUnsafe(t.Context(), g1, 1); !errors.Is(err, rsm.ErrEnded) {
+	if _, _, err := f.h.Snapshots.ExportUnsafe(t.Context(), g1, 1); !errors.Is(err, protocol.ErrEnded) {
 		t.Errorf("the export: %v", err)
 	}
 	if info, _ := f.h.Directory.Info(g1); info.Fenced != 0 {
@@ -240,7 +244,7 @@ func TestExportUnsafeRefusesAGroupThatEnds(t *testing.T) {
 // Hazard 93: the commands of a group's first session are applied again when a recovery reads the log, also if there is no snapshot.
 func TestHazard93_ARecoveryKnowsTheFirstSession(t *testing.T) {
 	f := newFollower(t)
-	f.sendBody(3, rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Session: rsm.FirstSession(g1), Sequence: 1 << rsm.SlotBits, Body: number(5)}))
+	f.sendBody(3, logentry.AppendItem(logentry.AppendHeader(nil, 1), &protocol.Item{Session: session.FirstSession(g1), Sequence: 1 << session.SlotBits, Body: number(5)}))
 	f.eventually("the command is durable", func() bool { return f.status().Durable == 3 })
 	if s, n := f.export(1); s.Index != 3 || n != 7+5 {
 		t.Errorf("exported %d at %d, want 12 at 3", n, s.Index)

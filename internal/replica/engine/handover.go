@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 )
 
 // advisor returns what finds other voters for the calls that this node's build cannot serve. Any goroutine may call it.
@@ -53,7 +53,7 @@ func (q *proposalQueue) passOn(m *member, offers map[int]*handover.Offer) {
 			kept = append(kept, p)
 			continue
 		}
-		q.waitingBytes -= len(p.item.Body) + rsm.ItemOverhead
+		q.waitingBytes -= len(p.item.Body) + logentry.ItemOverhead
 		p.done(nil, errHandingOver(m.spec.Name))
 	}
 	clear(q.waiting[len(kept):])

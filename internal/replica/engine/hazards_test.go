@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
@@ -31,7 +32,7 @@ func TestHazard27_SnapshotForADestroyedMember(t *testing.T) {
 	header := binary.LittleEndian.AppendUint64(nil, uint64(g1))
 	header = consensus.AppendMessage(header, &consensus.Message{Kind: consensus.MsgSnapshot, From: 2, To: 1, Term: 5, Snapshot: &meta})
 	var state rsm.State
-	state.Init(rsm.Identity{}, quick, 10, 0)
+	state.Init(program.Identity{}, quick, 10, 0)
 	body := append(state.Head(), number(100)...)
 
 	r, w := io.Pipe()

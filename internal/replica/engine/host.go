@@ -104,7 +104,7 @@ type HostConfig struct {
 	Builds func() *appversion.Fleet
 	// History returns what the fleet says about the history of a type, or nil. It may be nil, and must not lock.
 	History func(typeName string) *history.Policy
-	// CarriedHistory is rsm.Leader.CarriedBytes. Only tests set it.
+	// CarriedHistory is trial.Leader.CarriedBytes. Only tests set it.
 	CarriedHistory int
 	// SaveOnClose is how long Close may take snapshots, see save_applied.go. 0 or less: it takes none.
 	SaveOnClose time.Duration

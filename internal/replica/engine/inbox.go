@@ -11,7 +11,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // maxQueuedBytes limits the inbox of one event loop. When it is full, proposals are refused, and messages are dropped.
@@ -32,25 +33,25 @@ type inbox struct {
 
 type proposal struct {
 	member    *member
-	item      rsm.Item
+	item      protocol.Item
 	done      func(result []byte, err error)
 	trace     func(*timing.Call) // see Proposal.Trace
 	evaluated *inflight.Evaluated
-	direct    *parked.Transaction // nil unless it has come as an rsm.RequestDirect
+	direct    *parked.Transaction // nil unless it has come as an protocol.RequestDirect
 	received  int64               // monotonic; 0 unless it comes from Propose
 	deadline  int64               // monotonic; 0 for none. See Proposal.Timeout
 	checked   bool                // see member.check
 	hasTerms  bool                // see member.admit
 	locked    bool                // it has waited for a transaction
 	// See proposalQueue.overtake.
-	request   rsm.RequestKind
+	request   protocol.RequestKind
 	overtaken uint8
 	expires   int64
 }
 
 // isCall reports whether a proposal is a command or a request, and not one of the items that manage a group.
 func (p *proposal) isCall() bool {
-	return p.item.Kind == rsm.ItemCommand || p.item.Kind == rsm.ItemRequest
+	return p.item.Kind == protocol.ItemCommand || p.item.Kind == protocol.ItemRequest
 }
 
 type readRequest struct {
@@ -138,14 +139,14 @@ func (l *eventLoop) propose(p *proposal) error {
 	if l.host.Directory.LeavesToOthers(p.member.spec.Group) {
 		return &NotLeaderError{Group: p.member.spec.Name}
 	}
-	return l.post(len(p.item.Body)+rsm.ItemOverhead, func(in *inbox) { in.proposals = append(in.proposals, *p) })
+	return l.post(len(p.item.Body)+logentry.ItemOverhead, func(in *inbox) { in.proposals = append(in.proposals, *p) })
 }
 
 func (l *eventLoop) read(r readRequest) error {
 	if l.host.Directory.LeavesToOthers(r.member.spec.Group) {
 		return &NotLeaderError{Group: r.member.spec.Name}
 	}
-	return l.post(rsm.ItemOverhead, func(in *inbox) { in.reads = append(in.reads, r) })
+	return l.post(logentry.ItemOverhead, func(in *inbox) { in.reads = append(in.reads, r) })
 }
 
 func (l *eventLoop) deliver(ms []inMessage) {

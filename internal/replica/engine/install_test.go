@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/testing/crashfs"
 )
 
@@ -18,7 +19,7 @@ import (
 func sendSum(t *testing.T, h *Host, spec Spec, index, n uint64) {
 	t.Helper()
 	var state rsm.State
-	state.Init(rsm.Identity{}, quick, index, 0)
+	state.Init(program.Identity{}, quick, index, 0)
 	meta := spec.InitialMeta()
 	meta.Index, meta.Term = index, 5
 	header := binary.LittleEndian.AppendUint64(nil, uint64(spec.Group))

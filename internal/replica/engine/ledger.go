@@ -16,6 +16,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // ReadLedger calls read with the state of a group between two entries. read must not wait, or keep anything that the state may change. The error is
@@ -43,7 +46,7 @@ func (h *Calls) ReadAnyLedger(g ident.GroupID, read func(*rsm.State)) error {
 	})
 }
 
-// Cut returns the newest number of a backup that this node knows, see rsm.AtCut. Heartbeats and requests spread it. It is not stored: a backup does not
+// Cut returns the newest number of a backup that this node knows, see backupcut.AtCut. Heartbeats and requests spread it. It is not stored: a backup does not
 // outlive all nodes.
 func (h *Clock) Cut() uint64 { return h.cut.Load() }
 
@@ -64,8 +67,8 @@ func (u *upkeep) leaveCut(m *member) bool {
 	if m.host.Clock.RaiseCut(cut); cut == 0 || m.host.Clock.Cut() == cut {
 		return false
 	}
-	nothing := rsm.Chores(nil)
-	u.proposeTime(m, rsm.Item{Kind: rsm.ItemRequest, Body: rsm.TermsOf(typedef.Of(m.applier.Type()), m.host.Clock.Cut(), m.spec.Created).Item(nothing.Encode())})
+	nothing := protocol.Chores(nil)
+	u.proposeTime(m, protocol.Item{Kind: protocol.ItemRequest, Body: protocol.TermsOf(typedef.Of(m.applier.Type()), m.host.Clock.Cut(), m.spec.Created).Item(nothing.Encode())})
 	return true
 }
 
@@ -77,8 +80,8 @@ func (m *member) admit(p *proposal) error {
 	item, a := &p.item, &m.applier
 	command, settles, limit := item.Body, false, a.Config().MaxCommandBytes
 	switch {
-	case item.Kind == rsm.ItemRequest && !p.hasTerms:
-		r, err := rsm.DecodeRequest(item.Body)
+	case item.Kind == protocol.ItemRequest && !p.hasTerms:
+		r, err := protocol.DecodeRequest(item.Body)
 		if err != nil || m.spec.Group.IsCatalog() {
 			return fmt.Errorf("group %q takes no such request: %w", m.spec.Name, group.ErrInvalidArgument)
 		}
@@ -87,25 +90,25 @@ func (m *member) admit(p *proposal) error {
 			p.expires = int64(r.Stamp)
 		}
 		if r.PreparesDirect() {
-			p.request = rsm.RequestBegin // it holds no other group either, see preferPrepare
+			p.request = protocol.RequestBegin // it holds no other group either, see preferPrepare
 		}
-		if command = nil; r.RunsCommand() || r.Begins() || p.request == rsm.RequestBegin {
+		if command = nil; r.RunsCommand() || r.Begins() || p.request == protocol.RequestBegin {
 			command = r.Body
 		}
 		settles = !r.RunsCommand() && !r.Locks()
-		if r.Kind == rsm.RequestHistory {
+		if r.Kind == protocol.RequestHistory {
 			settles = !r.NeedsSpace()
 		}
-		if !settles && r.Kind != rsm.RequestHistory && a.Ledger().Frozen {
-			return fmt.Errorf("group %q: %w", m.spec.Name, rsm.ErrFrozen)
+		if !settles && r.Kind != protocol.RequestHistory && a.Ledger().Frozen {
+			return fmt.Errorf("group %q: %w", m.spec.Name, protocol.ErrFrozen)
 		}
 		if r.Edits() { // a row or a state can be larger than the commands that have made it
 			limit, settles = edit.MaxBytes, len(command) <= reserve.MaxFreeingBytes && edit.Deletes(command)
 		}
-	case item.Kind != rsm.ItemCommand:
+	case item.Kind != protocol.ItemCommand:
 		return nil
 	case a.Ledger().Frozen:
-		return fmt.Errorf("group %q: %w", m.spec.Name, rsm.ErrFrozen)
+		return fmt.Errorf("group %q: %w", m.spec.Name, protocol.ErrFrozen)
 	}
 	if len(command) > limit {
 		return fmt.Errorf("group %q: the command has %d bytes, and MaxCommandBytes allows %d: %w", m.spec.Name, len(command), limit, group.ErrCommandTooLarge)
@@ -113,18 +116,18 @@ func (m *member) admit(p *proposal) error {
 	if err := m.host.Health.reserve.CheckCommand(&m.spec, m.info.Load().config, a.Type(), command, settles); err != nil {
 		return err
 	}
-	if item.Kind == rsm.ItemCommand {
+	if item.Kind == protocol.ItemCommand {
 		if !a.Ledger().Dormant {
 			return nil
 		}
-		item.Kind, item.Body = rsm.ItemRequest, (&rsm.Request{Body: command}).Encode()
+		item.Kind, item.Body = protocol.ItemRequest, (&protocol.Request{Body: command}).Encode()
 	}
 	item.Body, p.hasTerms = m.terms().Item(item.Body), true
 	return nil
 }
 
-func (m *member) terms() rsm.Terms {
-	terms := rsm.TermsOf(typedef.Of(m.applier.Type()), m.host.Clock.Cut(), m.spec.Created)
+func (m *member) terms() protocol.Terms {
+	terms := protocol.TermsOf(typedef.Of(m.applier.Type()), m.host.Clock.Cut(), m.spec.Created)
 	if m.host.Versions.FleetHas(feature.Lives) {
 		terms.OnDemand = false // the catalog decides that
 	}
@@ -142,18 +145,18 @@ func (m *member) checkRules() error {
 // awaitsRelease reports whether all proposals wait for the transaction that holds the object.
 func (q *proposalQueue) awaitsRelease(m *member) bool {
 	l := m.applier.Ledger()
-	if l.Holder == (rsm.ID{}) || m.appliedAt != m.core.LastIndex() {
+	if l.Holder == (protocol.ID{}) || m.appliedAt != m.core.LastIndex() {
 		return false
 	}
 	q.dropExpired(m, l.Holder)
 	all := true
 	for i := range q.waiting {
 		p := &q.waiting[i]
-		if rsm.Passes(&p.item, l.Holder) {
+		if transaction.Passes(&p.item, l.Holder) {
 			return false
 		}
 		p.locked = true
-		if p.request != rsm.RequestVoted {
+		if p.request != protocol.RequestVoted {
 			continue
 		}
 		if status, givesUp := p.direct.GivesUp(l, m.loop.now()); givesUp {
@@ -165,10 +168,10 @@ func (q *proposalQueue) awaitsRelease(m *member) bool {
 }
 
 // dropExpired refuses the proposals that would lock the object for somebody who has given up: with each retry of their callers there would be more of them.
-func (q *proposalQueue) dropExpired(m *member, holder rsm.ID) {
+func (q *proposalQueue) dropExpired(m *member, holder protocol.ID) {
 	now := m.host.Clock.Now().UnixNano()
 	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		expired := p.expires != 0 && p.expires < now && !rsm.Passes(&p.item, holder)
+		expired := p.expires != 0 && p.expires < now && !transaction.Passes(&p.item, holder)
 		if expired {
 			q.reportDropped(m, &p)
 			p.done(nil, retryable.Errorf(retryable.ErrLocked, "group %q: other transactions have held it for too long", m.spec.Name))
@@ -181,13 +184,13 @@ func (q *proposalQueue) dropExpired(m *member, holder rsm.ID) {
 // and preferVoted.
 func (q *proposalQueue) overtake(m *member) {
 	holder := m.applier.Ledger().Holder
-	if holder == (rsm.ID{}) {
+	if holder == (protocol.ID{}) {
 		q.preferVoted(0, true)
 		return
 	}
 	q.dropExpired(m, holder)
 	first := 0
-	advance := func(wanted func(*rsm.Item) bool) {
+	advance := func(wanted func(*protocol.Item) bool) {
 		for i := first; i < len(q.waiting); i++ {
 			if wanted(&q.waiting[i].item) {
 				p := q.waiting[i]
@@ -196,26 +199,28 @@ func (q *proposalQueue) overtake(m *member) {
 			}
 		}
 	}
-	advance(func(it *rsm.Item) bool { return rsm.Passes(it, holder) && !rsm.Conflicts(it, holder) })
+	advance(func(it *protocol.Item) bool {
+		return transaction.Passes(it, holder) && !transaction.Conflicts(it, holder)
+	})
 	q.answerConflicts(holder, first > 0 || m.appliedAt != m.core.LastIndex())
 	for i := first; i < len(q.waiting); i++ {
 		q.waiting[i].locked = true
 	}
-	advance(rsm.Collects) // so that the holder's caller gets the outcome with the entry that decides
-	advance(rsm.Freezes)  // each transaction ahead of it could wait for seconds for an object that the same rewind has frozen
+	advance(protocol.Collects) // so that the holder's caller gets the outcome with the entry that decides
+	advance(protocol.Freezes)  // each transaction ahead of it could wait for seconds for an object that the same rewind has frozen
 	preferPrepare(q.waiting[first:])
 	q.preferVoted(first, false)
 }
 
 // answerConflicts tells the prepares that do not wait that the object is busy. An entry for that would delay the holder's release. If the next entry
 // may find the object free, the prepare whose turn it is then keeps its place.
-func (q *proposalQueue) answerConflicts(holder rsm.ID, mayBeFree bool) {
+func (q *proposalQueue) answerConflicts(holder protocol.ID, mayBeFree bool) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		busy := !mayBeFree && p.request == rsm.RequestPrepare && rsm.Conflicts(&p.item, holder)
+		busy := !mayBeFree && p.request == protocol.RequestPrepare && transaction.Conflicts(&p.item, holder)
 		if busy {
-			p.done(rsm.StatusResult(rsm.StatusBusy), nil)
+			p.done(protocol.StatusResult(protocol.StatusBusy), nil)
 		}
-		mayBeFree = mayBeFree && p.request != rsm.RequestBegin && p.request != rsm.RequestPrepare
+		mayBeFree = mayBeFree && p.request != protocol.RequestBegin && p.request != protocol.RequestPrepare
 		return busy
 	})
 }
@@ -226,12 +231,14 @@ const mostOvertakes = 8
 // preferPrepare lets a transaction that holds other groups lock this one before a transaction that holds none yet. In the order of their arrival, each
 // would wait for the other ones' whole queues while it holds its groups, and under load these waits would grow to many seconds.
 func preferPrepare(waiting []proposal) {
-	next := slices.IndexFunc(waiting, func(p proposal) bool { return p.request == rsm.RequestBegin || p.request == rsm.RequestPrepare })
-	if next < 0 || waiting[next].request != rsm.RequestBegin || waiting[next].overtaken == mostOvertakes {
+	next := slices.IndexFunc(waiting, func(p proposal) bool {
+		return p.request == protocol.RequestBegin || p.request == protocol.RequestPrepare
+	})
+	if next < 0 || waiting[next].request != protocol.RequestBegin || waiting[next].overtaken == mostOvertakes {
 		return
 	}
 	for i := next + 1; i < len(waiting); i++ {
-		if p := waiting[i]; p.request == rsm.RequestPrepare {
+		if p := waiting[i]; p.request == protocol.RequestPrepare {
 			waiting[next].overtaken++
 			copy(waiting[next+1:i+1], waiting[next:i])
 			waiting[next] = p
@@ -253,7 +260,7 @@ func (r *readRound) waitsForDecision(l *applier.Ledger) bool {
 
 // mayRelease reports whether a full disk has room for so many bytes that end a transaction. They may be more than reserve.MaxDrawn: until then the object
 // takes no command, not even one that frees space.
-func (m *member) mayRelease(it *rsm.Item, size int) bool {
+func (m *member) mayRelease(it *protocol.Item, size int) bool {
 	return m.applier.Ledger().Releases(it) && m.host.Health.reserve.ForGroups() > int64(size)
 }
 
@@ -280,7 +287,7 @@ func (h *Reports) LedgerTotals() (t LedgerTotals) {
 		keys, messages := l.Counts()
 		t.Keys, t.Messages = t.Keys+keys, t.Messages+messages
 		t.FullestKeys = max(t.FullestKeys, float64(keys)/float64(m.applier.MaxKeys()))
-		if l.Holder != (rsm.ID{}) {
+		if l.Holder != (protocol.ID{}) {
 			t.Locks, t.OldestLock = t.Locks+1, max(t.OldestLock, time.Duration(now-l.LockedAt))
 		}
 	}
@@ -306,7 +313,7 @@ func (h *Calls) Life(ctx context.Context, g ident.GroupID) (uint64, error) {
 	}
 	_ = m.applier.Read(func(*rsm.State) error { return nil }) // the caller that has ended it may have its answer before the entry is published
 	life := m.applier.Ledger().Life
-	if m.applier.Sealed() == rsm.EndedSeal {
+	if m.applier.Sealed() == lifecycle.EndedSeal {
 		return LifeOver, nil
 	}
 	return life, nil

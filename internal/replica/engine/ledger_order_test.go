@@ -4,18 +4,18 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // However many transactions come that hold other groups, one that begins here gets its turn, and commands keep their order.
 func TestPreparesGoFirstButNobodyStarves(t *testing.T) {
-	waiting := []proposal{{}, {request: rsm.RequestBegin}, {}, {request: rsm.RequestBegin}}
+	waiting := []proposal{{}, {request: protocol.RequestBegin}, {}, {request: protocol.RequestBegin}}
 	for i := range waiting {
 		waiting[i].item.Sequence = uint64(i + 1)
 	}
 	var served []uint64 // 0 for a prepare
 	for !slices.Contains(served, 4) && len(served) < 100 {
-		waiting = append(waiting, proposal{request: rsm.RequestPrepare})
+		waiting = append(waiting, proposal{request: protocol.RequestPrepare})
 		preferPrepare(waiting)
 		served, waiting = append(served, waiting[0].item.Sequence), waiting[1:]
 	}

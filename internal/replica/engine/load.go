@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 )
 
 // load builds the core from what is on disk, and from what only the caller knows: the first leader, see Spec.FirstLeader, or what stayed in
@@ -122,7 +123,7 @@ func (m *member) adoptSettings() {
 	if sealed := m.applier.Sealed(); m.info.Load().Sealed != sealed {
 		m.publish()
 		m.leadingChanged()
-		if sealed == rsm.EndedSeal {
+		if sealed == lifecycle.EndedSeal {
 			m.applier.Leadership.StopLeading() // the hook could call the name, which stands for another group now
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
@@ -211,7 +211,7 @@ func (l *eventLoop) handle(in *inbox) {
 	}
 	for i := range in.proposals {
 		p := &in.proposals[i]
-		size := len(p.item.Body) + rsm.ItemOverhead
+		size := len(p.item.Body) + logentry.ItemOverhead
 		switch m := p.member; {
 		case !m.running() && m.applier.Unloaded():
 			l.host.Calls.offer(m.spec.Group, p)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Calls to an event loop that is closed or full are refused, and their bytes do not count as waiting.
@@ -19,7 +19,7 @@ func TestRefusedCallsDoNotFillTheLane(t *testing.T) {
 		l := &eventLoop{host: (&Host{shared: shared{exec: scheduler.System}}).connect(), wake: make(chan struct{}, 1), closed: c.closed}
 		l.queued = int(c.waits)
 		m := &member{loop: l}
-		if err := l.propose(&proposal{member: m, item: rsm.Item{Body: make([]byte, 100)}}); !errors.Is(err, c.want) {
+		if err := l.propose(&proposal{member: m, item: protocol.Item{Body: make([]byte, 100)}}); !errors.Is(err, c.want) {
 			t.Errorf("a command: %v, want %v", err, c.want)
 		}
 		if err := l.read(readRequest{member: m}); !errors.Is(err, c.want) {

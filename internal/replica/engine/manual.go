@@ -6,7 +6,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 )
 
 // A Manual host starts no goroutines. Its owner, a simulator in which everything follows from a seed, decides what runs when.
@@ -65,9 +65,9 @@ func (h *Host) Core(g ident.GroupID) *consensus.Core {
 // wrongly.
 func (h *Host) CheckQueues() error {
 	for _, l := range h.loops {
-		bytes := int64(len(l.inbox.reads) * rsm.ItemOverhead)
+		bytes := int64(len(l.inbox.reads) * logentry.ItemOverhead)
 		for i := range l.inbox.proposals {
-			bytes += int64(len(l.inbox.proposals[i].item.Body) + rsm.ItemOverhead)
+			bytes += int64(len(l.inbox.proposals[i].item.Body) + logentry.ItemOverhead)
 		}
 		for i := range l.inbox.messages {
 			bytes += int64(len(l.inbox.messages[i].body))

@@ -19,6 +19,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/duequeue"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 // bell is a state with timers and effects.
@@ -348,16 +350,16 @@ func TestHazard60_AGroupEndsItself(t *testing.T) {
 	c := newCluster(t, 3, typ)
 	c.add(1, "tower", quick, 1, 2, 3)
 	must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g1", ring{Key: "too late", After: time.Hour}))
-	session := c.register(1)
+	id := c.register(1)
 	var body []byte
 	capture := capturing{take: func(b []byte) { body = b }}
 	_, _ = typ.end.Call(t.Context(), capture, "g1", "last")
-	p := Proposal{ID: group.CommandID{Session: session, Sequence: rsm.SessionSlots}, Body: body}
+	p := Proposal{ID: group.CommandID{Session: id, Sequence: session.SessionSlots}, Body: body}
 	first := c.command(1, p)
 	if again := c.command(1, p); string(again) != string(first) {
 		t.Errorf("repeated, it answers %q", again)
 	}
-	if _, err := c.try(c.leader(1), 1, Proposal{Body: body}); !errors.Is(err, rsm.ErrRemoved) {
+	if _, err := c.try(c.leader(1), 1, Proposal{Body: body}); !errors.Is(err, protocol.ErrRemoved) {
 		t.Errorf("a later command: %v", err)
 	}
 	if left := must[applier.Pending](t)(c.host(c.leader(1)).Reports.Pending(1, 0)); left.Timers != 0 {
@@ -368,7 +370,7 @@ func TestHazard60_AGroupEndsItself(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.try(c.leader(1), 1, Proposal{Body: body}); !errors.Is(err, rsm.ErrRemoved) {
+	if _, err := c.try(c.leader(1), 1, Proposal{Body: body}); !errors.Is(err, protocol.ErrRemoved) {
 		t.Errorf("after a removal was taken back: %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/bufpool"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
@@ -18,6 +19,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // Proposal is a command for a group's log.
@@ -27,9 +31,9 @@ type Proposal struct {
 	// unknown.
 	Slots int
 	Body  []byte // must not change afterwards
-	// Owner is rsm.Item.Owner. Set it only once the fleet's rules know the owners of sessions.
+	// Owner is protocol.Item.Owner. Set it only once the fleet's rules know the owners of sessions.
 	Owner uint32
-	// Request says that Body is an encoded rsm.Request.
+	// Request says that Body is an encoded protocol.Request.
 	Request bool
 	// Timeout is how long the caller still waits. A command that has not been proposed by then is dropped. 0: no limit.
 	Timeout time.Duration
@@ -61,16 +65,16 @@ func (e *NotLeaderError) Error() string {
 func (e *NotLeaderError) Unwrap() error { return ErrNotLeader }
 
 // Propose replicates a command through this node's member, which must lead. done is called exactly once, from any
-// goroutine, and must not block. It gets the answer in the form that rsm.DecodeResult reads, or the error that prevented one;
+// goroutine, and must not block. It gets the answer in the form that protocol.DecodeResult reads, or the error that prevented one;
 // group.OutcomeOf tells what the error means for the command.
 func (h *Calls) Propose(g ident.GroupID, c Proposal, done func(result []byte, err error)) {
-	kind := rsm.ItemCommand
+	kind := protocol.ItemCommand
 	if c.Request {
-		kind = rsm.ItemRequest
+		kind = protocol.ItemRequest
 	}
-	p := proposal{item: rsm.Item{Kind: kind, Owner: c.Owner, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, trace: c.Trace}
+	p := proposal{item: protocol.Item{Kind: kind, Owner: c.Owner, Session: c.ID.Session, Sequence: c.ID.Sequence, Slots: c.Slots, Body: c.Body}, done: done, trace: c.Trace}
 	p.received = scheduler.Elapsed(h.exec)
-	if c.Request && len(c.Body) > 0 && rsm.RequestKind(c.Body[0]) == rsm.RequestDirect {
+	if c.Request && len(c.Body) > 0 && protocol.RequestKind(c.Body[0]) == protocol.RequestDirect {
 		p.direct = parked.New(c.Span)
 	}
 	if c.Timeout > 0 {
@@ -81,12 +85,12 @@ func (h *Calls) Propose(g ident.GroupID, c Proposal, done func(result []byte, er
 
 // Register opens a session in a group and passes its id to done.
 func (h *Calls) Register(g ident.GroupID, done func(session uint64, err error)) {
-	h.offer(g, &proposal{item: rsm.Item{Kind: rsm.ItemRegister}, done: func(result []byte, err error) {
+	h.offer(g, &proposal{item: protocol.Item{Kind: protocol.ItemRegister}, done: func(result []byte, err error) {
 		if err == nil {
-			result, err = rsm.DecodeResult(result)
+			result, err = protocol.DecodeResult(result)
 		}
 		if err == nil && len(result) != 8 {
-			err = fmt.Errorf("register a session: answer of %d bytes: %w", len(result), rsm.ErrMalformed)
+			err = fmt.Errorf("register a session: answer of %d bytes: %w", len(result), binfmt.ErrMalformed)
 		}
 		if err != nil {
 			done(0, err)
@@ -121,25 +125,25 @@ func (h *Calls) Configure(g ident.GroupID, c group.Config, done func(error)) {
 		done(err)
 		return
 	}
-	h.propose(g, rsm.Item{Kind: rsm.ItemConfigure, Body: rsm.EncodeConfig(c)}, done)
+	h.propose(g, protocol.Item{Kind: protocol.ItemConfigure, Body: rsm.EncodeConfig(c)}, done)
 }
 
 // Seal closes a group for a removal: from then on commands and queries are refused with ErrRemoved. done is called when
 // the seal is in force. The removals of a group are numbered from 1.
 func (h *Calls) Seal(g ident.GroupID, number uint64, done func(error)) {
-	h.propose(g, rsm.Item{Kind: rsm.ItemSeal, Body: appendUint64(nil, number)}, done)
+	h.propose(g, protocol.Item{Kind: protocol.ItemSeal, Body: appendUint64(nil, number)}, done)
 }
 
 // Unseal opens a group that was closed for a removal with at most the given number.
 func (h *Calls) Unseal(g ident.GroupID, number uint64, done func(error)) {
-	h.propose(g, rsm.Item{Kind: rsm.ItemUnseal, Body: appendUint64(nil, number)}, done)
+	h.propose(g, protocol.Item{Kind: protocol.ItemUnseal, Body: appendUint64(nil, number)}, done)
 }
 
-func (h *Calls) propose(g ident.GroupID, item rsm.Item, done func(error)) {
+func (h *Calls) propose(g ident.GroupID, item protocol.Item, done func(error)) {
 	h.offer(g, &proposal{item: item, done: func(_ []byte, err error) { done(err) }})
 }
 
-func (h *Calls) proposeItem(g ident.GroupID, item rsm.Item, done func(answer []byte, err error)) {
+func (h *Calls) proposeItem(g ident.GroupID, item protocol.Item, done func(answer []byte, err error)) {
 	h.offer(g, &proposal{item: item, done: done})
 }
 
@@ -149,13 +153,13 @@ func (h *Calls) offer(g ident.GroupID, p *proposal) {
 	m, err := h.leading(g)
 	if err != nil {
 		again := *p // so that only this copy is allocated
-		h.loader.afterLoad(g, len(item.Body)+rsm.ItemOverhead, err, func() { h.offer(g, &again) }, func(err error) { done(nil, err) })
+		h.loader.afterLoad(g, len(item.Body)+logentry.ItemOverhead, err, func() { h.offer(g, &again) }, func(err error) { done(nil, err) })
 		return
 	}
-	if err = m.admit(p); err == nil && p.request != rsm.RequestDirect { // a copy of that may wait for the slow step, see park
+	if err = m.admit(p); err == nil && p.request != protocol.RequestDirect { // a copy of that may wait for the slow step, see park
 		err = m.applier.Busy()
 	}
-	if k := m.applier.Kind(); err == nil && k != nil && !k.Evaluates() && item.Kind != rsm.ItemRequest {
+	if k := m.applier.Kind(); err == nil && k != nil && !k.Evaluates() && item.Kind != protocol.ItemRequest {
 		err, p.checked = m.check(k, item), true
 	}
 	if p.member = m; err == nil {
@@ -300,7 +304,7 @@ func (q *proposalQueue) dropLate(m *member) bool {
 	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
 		late := p.isLate(now)
 		if late {
-			q.waitingBytes -= len(p.item.Body) + rsm.ItemOverhead
+			q.waitingBytes -= len(p.item.Body) + logentry.ItemOverhead
 			q.reportDropped(m, &p)
 			p.done(nil, errLate)
 		}
@@ -313,8 +317,8 @@ func (p *proposal) isLate(now int64) bool { return p.deadline != 0 && p.deadline
 
 // fitting returns how many proposals, at least one, fit into a batch, and about how large it is.
 func fitting(proposals []proposal) (n, size int) {
-	for size = 16; n < len(proposals) && (n == 0 || size+len(proposals[n].item.Body)+rsm.ItemOverhead <= rsm.BatchBytes); n++ {
-		size += len(proposals[n].item.Body) + rsm.ItemOverhead
+	for size = 16; n < len(proposals) && (n == 0 || size+len(proposals[n].item.Body)+logentry.ItemOverhead <= logentry.BatchBytes); n++ {
+		size += len(proposals[n].item.Body) + logentry.ItemOverhead
 	}
 	return n, size
 }
@@ -323,25 +327,25 @@ func fitting(proposals []proposal) (n, size int) {
 func (m *member) proposeBatch(proposals []proposal, now int64) int {
 	n, size := fitting(proposals)
 	b, memory := m.host.newEntry(size)
-	b = rsm.AppendHeader(b, now)
+	b = logentry.AppendHeader(b, now)
 	first := 0 // the position of the first command
 	// New rules come ahead of the commands, which may need them. But some items count only as the first one.
 	version, kind := m.nextRules(), proposals[0].item.Kind
-	if version > 0 && kind != rsm.ItemEndUnused && kind != rsm.ItemHold {
-		b, first = rsm.AppendItem(b, &rsm.Item{Kind: rsm.ItemRules, Body: []byte{version}}), 1
+	if version > 0 && kind != protocol.ItemEndUnused && kind != protocol.ItemHold {
+		b, first = logentry.AppendItem(b, &protocol.Item{Kind: protocol.ItemRules, Body: []byte{version}}), 1
 	}
 	for i := range proposals[:n] {
-		b = rsm.AppendItem(b, &proposals[i].item)
+		b = logentry.AppendItem(b, &proposals[i].item)
 	}
-	if version > 0 && kind == rsm.ItemHold {
-		b = rsm.AppendItem(b, &rsm.Item{Kind: rsm.ItemRules, Body: []byte{version}})
+	if version > 0 && kind == protocol.ItemHold {
+		b = logentry.AppendItem(b, &protocol.Item{Kind: protocol.ItemRules, Body: []byte{version}})
 	}
 	_ = m.proposeEntry(b, memory, first, proposals[:n], nil) // the callers have the error
 	return n
 }
 
 // proposeEntry appends an entry to the log, or else refuses its proposals. They are its items from the position first on.
-func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, proposals []proposal, runs map[int]rsm.ItemRun) error {
+func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, proposals []proposal, runs map[int]trial.ItemRun) error {
 	index, term, err := m.core.Propose(entry)
 	if err != nil {
 		memory.Release()
@@ -356,7 +360,7 @@ func (m *member) proposeEntry(entry []byte, memory *bufpool.Buffer, first int, p
 	sealed := m.applier.Sealed() != 0 && m.appliedAt == index-1
 	for i := range proposals {
 		p := &proposals[i]
-		if sealed = sealed && p.item.Kind != rsm.ItemUnseal; sealed && p.isCall() {
+		if sealed = sealed && p.item.Kind != protocol.ItemUnseal; sealed && p.isCall() {
 			p.done = neverUnknown(m.spec.Name, p.done)
 		}
 		if p.direct != nil {

@@ -16,7 +16,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 )
 
 // ReadGrant allows one linearizable query to be answered from the local state. Ask Calls.Holds after the answer is
@@ -74,7 +75,7 @@ func (h *Calls) grant(g ident.GroupID, kind readKind, done func(ReadGrant, error
 	}
 	if err != nil {
 		began := h.exec.Monotonic()
-		h.loader.afterLoad(g, rsm.ItemOverhead, err, func() { h.grant(g, kind, h.afterLoading(began, done)) }, func(err error) { done(ReadGrant{}, err) })
+		h.loader.afterLoad(g, logentry.ItemOverhead, err, func() { h.grant(g, kind, h.afterLoading(began, done)) }, func(err error) { done(ReadGrant{}, err) })
 	}
 }
 
@@ -307,7 +308,7 @@ func (h *Calls) QueryUnused(name, typeName string, q []byte) (result []byte, kno
 		return nil, false, nil
 	}
 	result, err = h.QueryNew(name, func(name string, now time.Time, q []byte) ([]byte, error) {
-		return rsm.QueryNew(t, name, now, q)
+		return program.QueryNew(t, name, now, q)
 	}, q)
 	return result, true, err
 }

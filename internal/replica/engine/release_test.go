@@ -6,7 +6,8 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 func TestALargeDecisionPassesAFullDisk(t *testing.T) {
@@ -18,16 +19,16 @@ func TestALargeDecisionPassesAFullDisk(t *testing.T) {
 	c.add(g1, "attic", quick, 1)
 	c.add(g2, "cell", quick, 1)
 	m := c.host(1).member(g2)
-	send := func(r rsm.Request) bool {
+	send := func(r protocol.Request) bool {
 		_, err := c.try(1, g2, Proposal{Request: true, Body: r.Encode()})
 		return err == nil
 	}
 	steps := typedef.Steps{{Group: m.spec.Name, Type: "cell", Body: []byte("\x03add\x80")}, {Group: "~ the last one"}}
-	holder := func() rsm.ID { return m.applier.Ledger().Holder }
+	holder := func() protocol.ID { return m.applier.Ledger().Holder }
 	c.eventually("the object is locked", func() bool {
-		return holder() != rsm.ID{} || send(rsm.Request{Kind: rsm.RequestBegin, Body: typedef.StepsFormat.Append(nil, steps)}) && holder() != rsm.ID{}
+		return holder() != protocol.ID{} || send(protocol.Request{Kind: protocol.RequestBegin, Body: typedef.StepsFormat.Append(nil, steps)}) && holder() != protocol.ID{}
 	})
 	c.fillDisks(1)
-	decision := rsm.Decision{Outcome: typedef.Outcome{Results: [][]byte{make([]byte, 2*reserve.MaxDrawn)}}}.Request(holder())
-	c.eventually("the transaction ends", func() bool { return send(decision) && holder() == rsm.ID{} })
+	decision := transaction.Decision{Outcome: typedef.Outcome{Results: [][]byte{make([]byte, 2*reserve.MaxDrawn)}}}.Request(holder())
+	c.eventually("the transaction ends", func() bool { return send(decision) && holder() == protocol.ID{} })
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // attic is a type whose commands of one byte free space. Only they let its machines write snapshots, so its log fills any disk.
@@ -83,7 +83,7 @@ func TestARequestThatEndsALockPassesFullDisks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, attic{})
 	c.add(g1, "attic", quick, 1, 2, 3)
-	resolve := Proposal{Request: true, Body: (&rsm.Request{Kind: rsm.RequestResolve, ID: rsm.ID{1}}).Encode()}
+	resolve := Proposal{Request: true, Body: (&protocol.Request{Kind: protocol.RequestResolve, ID: protocol.ID{1}}).Encode()}
 	passes := func() bool {
 		_, err := c.try(c.leader(g1), g1, resolve)
 		return err == nil
@@ -91,7 +91,7 @@ func TestARequestThatEndsALockPassesFullDisks(t *testing.T) {
 	c.eventually("the group knows requests", passes)
 	c.fillDisks(1, 2, 3)
 	c.eventually("a request that locks is refused", func() bool {
-		_, err := c.try(c.leader(g1), g1, Proposal{Request: true, Body: (&rsm.Request{Kind: rsm.RequestPrepare, ID: rsm.ID{1}}).Encode()})
+		_, err := c.try(c.leader(g1), g1, Proposal{Request: true, Body: (&protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}}).Encode()})
 		return errors.Is(err, group.ErrOverloaded)
 	})
 	c.eventually("one that ends a lock is committed", passes)

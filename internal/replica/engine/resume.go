@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -112,7 +112,7 @@ func (w *resumer) leave(stored *store.MemberRecord, hasLog bool) bool {
 	typ, known := w.types[r.Type]
 	if !known {
 		if t := h.types[r.Type]; t != nil && h.hooks[r.Type] == nil {
-			typ = restingType{true, rsm.RemoveAfter(t.NewMachine())}
+			typ = restingType{true, program.RemoveAfter(t.NewMachine())}
 		}
 		w.types[r.Type] = typ
 	}

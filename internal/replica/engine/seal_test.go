@@ -6,7 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Seal and Unseal may come late and in any order. The group must be open if its last removal was canceled, and closed
@@ -28,7 +28,7 @@ func TestASealEndsWithItsRemovalAndWithNoEarlierOne(t *testing.T) {
 	is := func(sealed uint64) {
 		t.Helper()
 		_, err := c.try(1, g1, Proposal{Body: number(1)})
-		if errors.Is(err, rsm.ErrRemoved) != (sealed != 0) {
+		if errors.Is(err, protocol.ErrRemoved) != (sealed != 0) {
 			t.Errorf("a command: %v", err)
 		}
 		c.eventually("it is told", func() bool { info, _ := h.Directory.Info(g1); return info.Sealed == sealed })
@@ -51,7 +51,7 @@ func TestASealEndsWithItsRemovalAndWithNoEarlierOne(t *testing.T) {
 
 // A group that is replaced loses its members while commands are still on their way to it. They must be free to go to the next group.
 func TestACommandForASealedGroupHasAKnownOutcomeWhenItsLeaderStops(t *testing.T) {
-	for _, first := range []rsm.ItemKind{rsm.ItemSeal, rsm.ItemUnseal} {
+	for _, first := range []protocol.ItemKind{protocol.ItemSeal, protocol.ItemUnseal} {
 		c := newCluster(t, 3, sumType)
 		c.add(g1, "sum", quick, 1, 2, 3)
 		leader := c.leader(g1)
@@ -63,7 +63,7 @@ func TestACommandForASealedGroupHasAKnownOutcomeWhenItsLeaderStops(t *testing.T)
 		m := h.member(g1)
 		m.loop.callWait(func() { // so that both share an entry
 			c.cutOff(leader, true)
-			h.Calls.propose(g1, rsm.Item{Kind: first, Body: appendUint64(nil, 1)}, func(err error) { before <- err })
+			h.Calls.propose(g1, protocol.Item{Kind: first, Body: appendUint64(nil, 1)}, func(err error) { before <- err })
 			h.Calls.Propose(g1, Proposal{Body: number(1)}, func(_ []byte, err error) { command <- err })
 		})
 		c.eventually("the leader has taken them", func() (taken bool) {
@@ -71,7 +71,7 @@ func TestACommandForASealedGroupHasAKnownOutcomeWhenItsLeaderStops(t *testing.T)
 			return taken
 		})
 		c.stop(leader)
-		mayBeOpen := group.OutcomeOf(<-before) == group.Unknown && first == rsm.ItemUnseal
+		mayBeOpen := group.OutcomeOf(<-before) == group.Unknown && first == protocol.ItemUnseal
 		if err := <-command; err == nil || (group.OutcomeOf(err) == group.Unknown) != mayBeOpen {
 			t.Errorf("the group may be open: %v, and the outcome of a command is %v: %v", mayBeOpen, group.OutcomeOf(err), err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
@@ -17,7 +18,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/snapshotlimit"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
@@ -94,11 +94,11 @@ func (h *Snapshots) CopyProgress(g ident.GroupID, to ident.NodeID) *traffic.Prog
 // Snapshot receives a snapshot from another node's member. It returns when the body is in the store.
 func (h *Snapshots) Snapshot(from ident.NodeID, header []byte, body io.Reader) error {
 	if len(header) < messageHeader {
-		return fmt.Errorf("snapshot: header of %d bytes: %w", len(header), rsm.ErrMalformed)
+		return fmt.Errorf("snapshot: header of %d bytes: %w", len(header), binfmt.ErrMalformed)
 	}
 	msg, err := consensus.DecodeMessage(header[messageHeader:])
 	if err != nil || msg.Snapshot == nil {
-		return fmt.Errorf("snapshot: %w: %v", rsm.ErrMalformed, err)
+		return fmt.Errorf("snapshot: %w: %v", binfmt.ErrMalformed, err)
 	}
 	m, err := h.loader.loaded(h.ctx, ident.GroupID(binary.LittleEndian.Uint64(header)))
 	if err != nil || consensus.MemberID(m.spec.Member) != msg.To {

@@ -17,6 +17,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -37,8 +40,8 @@ func (h *Snapshots) OpenState(ctx context.Context, g ident.GroupID) (applier.Sta
 	m, u := h.find(g)
 	if u != nil {
 		c := u.Common
-		if c.Sealed == rsm.EndedSeal {
-			return applier.StateInfo{}, nil, fmt.Errorf("group %q: %w", u.Name, rsm.ErrEnded)
+		if c.Sealed == lifecycle.EndedSeal {
+			return applier.StateInfo{}, nil, fmt.Errorf("group %q: %w", u.Name, protocol.ErrEnded)
 		}
 		k := store.Key{Group: g, Member: c.Member}
 		have, found, err := h.store.SnapshotInfo(k)
@@ -120,7 +123,7 @@ func NewState(machine io.Reader) io.Reader { return NewStateAt(machine, 0) }
 // NewStateAt is NewState for a group whose time continues from now, in ns since 1970.
 func NewStateAt(machine io.Reader, now int64) io.Reader {
 	var s rsm.State
-	s.Init(rsm.Identity{}, group.Config{}, 1, now)
+	s.Init(program.Identity{}, group.Config{}, 1, now)
 	return io.MultiReader(bytes.NewReader(s.Head()), machine)
 }
 

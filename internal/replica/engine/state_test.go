@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // addLoaded starts the members of a group that begins with a state.
@@ -63,7 +64,7 @@ func TestAStateBecomesTheFirstOfAnotherGroup(t *testing.T) {
 	if err := c.host(2).Snapshots.LoadState(t.Context(), g2, 1, state); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.try(c.leader(g2), g2, Proposal{Body: number(1)}); !errors.Is(err, rsm.ErrRemoved) {
+	if _, err := c.try(c.leader(g2), g2, Proposal{Body: number(1)}); !errors.Is(err, protocol.ErrRemoved) {
 		t.Errorf("a command before the group is open: %v", err)
 	}
 	c.unseal(g2)

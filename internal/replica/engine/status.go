@@ -16,6 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/traffic"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -46,7 +47,7 @@ type Info struct {
 }
 
 // Ended reports whether the group has ended itself.
-func (i *Info) Ended() bool { return i.Sealed == rsm.EndedSeal }
+func (i *Info) Ended() bool { return i.Sealed == lifecycle.EndedSeal }
 
 // hasTrouble reports whether the member has failed, differs from others or cannot save its state.
 func (i *Info) hasTrouble() bool { return i.Failed != nil || i.Divided != "" || i.Unsaved != "" }

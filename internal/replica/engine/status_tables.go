@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/timeline"
 )
 
 // A RowsRequest asks for the tables of a group, and for a page of one. See tables.Info.Page.
@@ -31,7 +32,7 @@ type StoredRows struct {
 	Tables []tables.Info
 	Page   []tables.StoredRow
 	More   bool
-	State  []byte // see rsm.State.ObjectData; only of an object that has Tables
+	State  []byte // see object.Object.Data; only of an object that has Tables
 }
 
 // ReadRows answers like a linearizable query. This node's member must lead.
@@ -70,7 +71,7 @@ func (r RowsRequest) read(name string, a *applier.Applier, s *rsm.State) (out St
 	}
 	for _, info := range out.Tables {
 		if info.Name == r.Table {
-			out.Page, out.More, err = info.Page(rsm.Shown(s.Object.Rows()), r.After, r.Reverse, r.Limit)
+			out.Page, out.More, err = info.Page(timeline.Shown(s.Object.Rows()), r.After, r.Reverse, r.Limit)
 		}
 	}
 	return out, cmp.Or(a.Unread(s), err)

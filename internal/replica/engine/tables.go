@@ -10,6 +10,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // tableMembers is a member as the tables.Members of its group. Any goroutine may use it.
@@ -45,11 +47,11 @@ func (r *residence) outgrowsNode(m *member) bool {
 }
 
 // asLeader returns what an evaluation needs of the member.
-func (m *member) asLeader(s *rsm.State, rules uint8) rsm.Leader {
+func (m *member) asLeader(s *rsm.State, rules uint8) trial.Leader {
 	if s.Cut.KeepsRowsForBackup() {
 		m.host.Clock.RaiseCut(s.Cut.Number()) // all nodes may have forgotten the backup, and nobody would end it
 	}
-	l := rsm.Leader{Rules: rules, Created: m.spec.Created, Cut: m.host.Clock.Cut(), Members: (*tableMembers)(m), DiskFull: m.tablesLackDisk()}
+	l := trial.Leader{Rules: rules, Created: m.spec.Created, Cut: m.host.Clock.Cut(), Members: (*tableMembers)(m), DiskFull: m.tablesLackDisk()}
 	l.CarriedBytes = m.host.config.CarriedHistory
 	if policyOf := m.host.config.History; policyOf != nil {
 		l.History = policyOf(m.spec.Type)
@@ -70,7 +72,7 @@ func (e *applyEvents) Used(s *rsm.State) {
 	}
 	m.whileRunning(func() {
 		if m.role == consensus.Leader && len(m.queue.waiting) == 0 { // any entry will do
-			m.upkeep.proposeTime(m, rsm.Item{Kind: rsm.ItemTime})
+			m.upkeep.proposeTime(m, protocol.Item{Kind: protocol.ItemTime})
 		}
 	})
 }

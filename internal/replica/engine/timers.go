@@ -11,7 +11,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
 )
 
 // upkeep is what a leader knows of the entries that it proposes by itself. The apply worker clears the atomic fields.
@@ -19,7 +20,7 @@ type upkeep struct {
 	review       *review     // nil unless timers have waited in this leadership
 	firing       atomic.Bool // an entry that moves the group's time is under way
 	holding      atomic.Bool // an entry that changes which timers wait is under way
-	switching    atomic.Bool // the leader's rsm.ItemBuild is not applied or refused yet
+	switching    atomic.Bool // the leader's protocol.ItemBuild is not applied or refused yet
 	reportedHeld bool        // see reportHeld
 }
 
@@ -43,7 +44,7 @@ func (u *upkeep) proposeHold(m *member) {
 	if !changed || m.queue.evaluation != nil || u.holding.Swap(true) {
 		return
 	}
-	m.proposeBatch([]proposal{{member: m, item: rsm.HoldItem(operations), done: func([]byte, error) { u.holding.Store(false) }}}, m.stamp())
+	m.proposeBatch([]proposal{{member: m, item: schedule.HoldItem(operations), done: func([]byte, error) { u.holding.Store(false) }}}, m.stamp())
 }
 
 // FailedTimers returns how often the command of a timer has failed in groups that were led here.
@@ -75,20 +76,20 @@ func (u *upkeep) proposeDue(m *member) {
 	u.reportHeld(m)
 	switch next := m.applier.NextDue(); {
 	case holds, m.nextBehavior() > 0 && !u.switching.Load(), m.spec.Group.IsCatalog() && m.nextRules() > 0: // all other groups wait for the catalog
-		u.proposeTime(m, rsm.Item{Kind: rsm.ItemTime})
+		u.proposeTime(m, protocol.Item{Kind: protocol.ItemTime})
 	case next == 0 || m.stamp() < next:
 	case next == m.applier.TrimDue():
-		trim := rsm.TrimRequest()
-		u.proposeTime(m, rsm.Item{Kind: rsm.ItemRequest, Body: m.terms().Item(trim.Encode())})
+		trim := protocol.TrimRequest()
+		u.proposeTime(m, protocol.Item{Kind: protocol.ItemRequest, Body: m.terms().Item(trim.Encode())})
 	case m.applier.NextTimer() != 0:
-		u.proposeTime(m, rsm.Item{Kind: rsm.ItemTime})
+		u.proposeTime(m, protocol.Item{Kind: protocol.ItemTime})
 	default:
 		u.endUnused(m)
 	}
 }
 
 // proposeTime proposes an entry that moves the group's time, unless one is under way or the disk is full. Callers try again.
-func (u *upkeep) proposeTime(m *member, item rsm.Item) {
+func (u *upkeep) proposeTime(m *member, item protocol.Item) {
 	if m.host.Health.reserve.TakesEntries(m.spec.Group) && !m.tablesLackDisk() && !u.firing.Swap(true) {
 		m.queue.waiting = append(m.queue.waiting, proposal{member: m, item: item, done: func([]byte, error) { u.firing.Store(false) }})
 		m.loop.touch(m)
@@ -137,17 +138,17 @@ func (m *member) wakes() bool {
 func (u *upkeep) noteUse(m *member) {
 	a, now := &m.applier, m.stamp()
 	if after := a.RemoveAfter(); after != 0 && now-a.Time() > after/4 && a.Sealed() == 0 && m.role == consensus.Leader {
-		u.proposeTime(m, rsm.Item{Kind: rsm.ItemTime})
+		u.proposeTime(m, protocol.Item{Kind: protocol.ItemTime})
 	}
 }
 
 // endUnused proposes the end of the group. It counts only if nothing was applied since the state from which this was decided.
 func (u *upkeep) endUnused(m *member) {
 	if m.applier.IsWatched() && !m.applier.Ledger().Dormant || m.stamp() < m.applier.UnusedAt() { // the last watcher may just have left
-		u.proposeTime(m, rsm.Item{Kind: rsm.ItemTime})
+		u.proposeTime(m, protocol.Item{Kind: protocol.ItemTime})
 		return
 	}
 	if last := m.core.LastIndex(); last == m.appliedAt && !u.leaveCut(m) {
-		u.proposeTime(m, rsm.Item{Kind: rsm.ItemEndUnused, Body: appendUint64(nil, last)})
+		u.proposeTime(m, protocol.Item{Kind: protocol.ItemEndUnused, Body: appendUint64(nil, last)})
 	}
 }

@@ -25,16 +25,16 @@ func (e *evaluation) lap() (began int64) {
 	return began
 }
 
-// Prepared implements rsm.Observer.
+// Prepared implements trial.Observer.
 func (e *evaluation) Prepared() { e.lap() }
 
-// Fired implements rsm.Observer.
+// Fired implements trial.Observer.
 func (e *evaluation) Fired(t *timers.Timer, used tables.Usage) {
 	began := e.lap()
 	e.member.applier.TimerRan(t.Operation, time.Duration(e.at-began), applier.RowsOf(used))
 }
 
-// Evaluated implements rsm.Observer.
+// Evaluated implements trial.Observer.
 func (e *evaluation) Evaluated(item int, used tables.Usage) {
 	began := e.lap()
 	e.timed[item] = inflight.Evaluated{Item: e.items[item], Began: began, Ended: e.at, Rows: applier.RowsOf(used)}
@@ -44,7 +44,7 @@ func (e *evaluation) Evaluated(item int, used tables.Usage) {
 // would still run after their deadlines.
 const longestEvaluation = 50 * time.Millisecond
 
-// Overdue implements rsm.Observer. It is called after the first item.
+// Overdue implements trial.Observer. It is called after the first item.
 func (e *evaluation) Overdue() bool { return time.Duration(e.at-e.timed[0].Began) > longestEvaluation }
 
 // reportDropped records a proposal whose caller has given up before its turn. An overloaded node drops very many, so only those count that are

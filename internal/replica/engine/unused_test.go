@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 type note struct{ Text string }
@@ -110,7 +110,7 @@ func TestTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
 	}
 	end := func(since uint64) {
 		done := make(chan error, 1)
-		c.host(c.leader(g1)).Calls.propose(g1, rsm.Item{Kind: rsm.ItemEndUnused, Body: appendUint64(nil, since)}, func(err error) { done <- err })
+		c.host(c.leader(g1)).Calls.propose(g1, protocol.Item{Kind: protocol.ItemEndUnused, Body: appendUint64(nil, since)}, func(err error) { done <- err })
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
@@ -121,7 +121,7 @@ func TestTheEndOfAnUnusedGroupComesTooLate(t *testing.T) {
 	must[group.None](t)(write.Call(t.Context(), caller{c}, "g7", "z"))
 	end(last())
 	_, err := c.try(c.leader(g1), g1, Proposal{Body: []byte("any")})
-	if !errors.Is(err, rsm.ErrEnded) || !errors.Is(err, rsm.ErrRemoved) || group.OutcomeOf(err) != group.NotProposed {
+	if !errors.Is(err, protocol.ErrEnded) || !errors.Is(err, protocol.ErrRemoved) || group.OutcomeOf(err) != group.NotProposed {
 		t.Errorf("after the end: %v", err)
 	}
 }

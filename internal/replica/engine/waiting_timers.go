@@ -14,6 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/handover"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // reviewPause is how often a leader looks for a voter that can run the timers that wait, while builds differ.
@@ -42,7 +43,7 @@ func (u *upkeep) reviewDue(m *member) bool {
 	return !r.running && (outdated || r.again != 0 && r.again <= m.loop.now())
 }
 
-// reviewTimers holds the single timers that this build cannot read and releases those that it can, see rsm.HoldItem. If the build of another voter can
+// reviewTimers holds the single timers that this build cannot read and releases those that it can, see schedule.HoldItem. If the build of another voter can
 // run the timers of an object, it hands the group over. It runs on the event loop.
 func (u *upkeep) reviewTimers(m *member) {
 	if !u.reviewDue(m) {
@@ -54,7 +55,7 @@ func (u *upkeep) reviewTimers(m *member) {
 	r.unmarked = last == nil || last.unmarked || last.of != r.of || last.term != r.term
 	marks := r.unmarked && m.reaches(feature.HeldTimers)
 	m.applier.Do(func(w *applier.Worker) {
-		var item rsm.Item
+		var item protocol.Item
 		if marks {
 			item = w.State().HoldTimersItem()
 		}
@@ -89,7 +90,7 @@ func (u *upkeep) offerForTimers(m *member, w *applier.Worker) *handover.Offer {
 	return nil
 }
 
-func (u *upkeep) reviewed(m *member, r *review, item rsm.Item, o *handover.Offer) {
+func (u *upkeep) reviewed(m *member, r *review, item protocol.Item, o *handover.Offer) {
 	if r.running = false; m.applier.Unloaded() || !m.running() || m.applier.Leadership.Leading() != r.term {
 		return
 	}

@@ -5,7 +5,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 )
 
 // Watch calls done when the answer to a query differs from the known one, or after watch.PollTime. Without a known answer, done
@@ -37,7 +37,7 @@ func (h *Calls) Watch(g ident.GroupID, query []byte, known watch.Known, done fun
 		err = ErrStopped
 	}
 	if err != nil {
-		h.loader.afterLoad(g, len(query)+rsm.ItemOverhead, err, again, refuse)
+		h.loader.afterLoad(g, len(query)+logentry.ItemOverhead, err, again, refuse)
 	}
 }
 

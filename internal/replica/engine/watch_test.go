@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // queried is a sum that counts its queries.
@@ -46,7 +46,7 @@ func (p polled) value(t *testing.T) uint64 {
 	if p.err != nil {
 		t.Fatal(p.err)
 	}
-	b, err := rsm.DecodeResult(p.Body)
+	b, err := protocol.DecodeResult(p.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,10 +193,10 @@ func TestWatchersOfAGroupThatEndsItself(t *testing.T) {
 	if last.err != nil || last.Index <= first.Index {
 		t.Fatalf("after the end: %+v", last)
 	}
-	if again := poll(last.known()); !errors.Is(again.err, rsm.ErrRemoved) {
+	if again := poll(last.known()); !errors.Is(again.err, protocol.ErrRemoved) {
 		t.Errorf("whoever has the last answer gets %+v", again)
 	}
-	if late := poll(watch.Known{}); !errors.Is(late.err, rsm.ErrRemoved) {
+	if late := poll(watch.Known{}); !errors.Is(late.err, protocol.ErrRemoved) {
 		t.Errorf("whoever comes later gets %+v", late)
 	}
 }
@@ -219,13 +219,13 @@ func TestAPollThatWaitsGetsTheLastStateOfAGroupThatLingers(t *testing.T) {
 	first := <-ended
 	poll(first.known())
 	c.eventually("the poll waits", c.watchIsIdle(1))
-	c.command(g1, Proposal{Request: true, Body: (&rsm.Request{ID: rsm.ID{1}, Body: end}).Encode()})
+	c.command(g1, Proposal{Request: true, Body: (&protocol.Request{ID: protocol.ID{1}, Body: end}).Encode()})
 	last := <-ended
 	if last.err != nil || last.Index <= first.Index {
 		t.Fatalf("after the end: %+v", last)
 	}
 	poll(last.known())
-	if again := <-ended; !errors.Is(again.err, rsm.ErrDormant) {
+	if again := <-ended; !errors.Is(again.err, protocol.ErrDormant) {
 		t.Errorf("whoever has the last answer gets %+v", again)
 	}
 }

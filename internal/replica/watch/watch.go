@@ -47,7 +47,7 @@ type Known struct {
 // Answer is the answer to a watched query.
 type Answer struct {
 	Index uint64 // of the state that it comes from
-	// Body is for rsm.DecodeResult. It is nil if the watcher knows the answer.
+	// Body is for protocol.DecodeResult. It is nil if the watcher knows the answer.
 	Body []byte
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A name without a group is read like a new group, if its type is created on demand. That is wrong while the name has an archive: the data
@@ -43,7 +43,7 @@ func (r *Router) ServeLocate(ctx context.Context, request LocateRequest) (Locate
 // mayReadNew returns nil if a name can be read like a new group, after gone has said that it has none.
 func (r *Router) mayReadNew(ctx context.Context, name string, gone error) error {
 	var reply LocateReply
-	if errors.Is(gone, rsm.ErrDormant) { // the group has said so, which knows nothing of archives
+	if errors.Is(gone, protocol.ErrDormant) { // the group has said so, which knows nothing of archives
 		if reply.Archived = hasArchive(r.Catalog.Load(), name); r.Catalog.Load() == nil {
 			if reply, gone = r.Locate(ctx, name); gone != nil && !errors.Is(gone, group.ErrNoGroup) {
 				return gone

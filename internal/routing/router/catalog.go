@@ -16,7 +16,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Propose replicates a command of the catalog, from any node, and returns its result. If the catalog is recovered meanwhile, the command
@@ -52,7 +52,7 @@ func (r *Router) Decide(ctx context.Context, of ident.GroupID, command catalog.C
 	if a.err != nil {
 		return nil, a.err
 	}
-	answer, err := rsm.DecodeResult(a.result)
+	answer, err := protocol.DecodeResult(a.result)
 	if err != nil {
 		return nil, err
 	}

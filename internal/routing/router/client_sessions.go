@@ -12,7 +12,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -28,7 +29,7 @@ func (r *Router) Count() uint64 {
 	if !r.Versions.KnowsImplicitSessions() {
 		return 0
 	}
-	return rsm.CountAt(r.Clock.RoughNow())
+	return session.CountAt(r.Clock.RoughNow())
 }
 
 // OpenSession answers callstream.Open. count is not 0 if the session is implicit.
@@ -47,7 +48,7 @@ func (r *Router) OpenSession(ctx context.Context, q *callstream.Request) (s call
 			if s.Registered = count == 0 || q.Session.Registered && q.Session.Group == route.Group; s.Registered {
 				s.ID, err = r.register(ctx, route, r.deadline(ctx))
 			} else {
-				s.ID = rsm.ImplicitSession(q.Token, route.Group)
+				s.ID = session.ImplicitSession(q.Token, route.Group)
 			}
 			return err
 		})
@@ -55,7 +56,7 @@ func (r *Router) OpenSession(ctx context.Context, q *callstream.Request) (s call
 			return s, count, err
 		}
 		create := r.Groups.Create
-		if errors.Is(err, rsm.ErrDormant) {
+		if errors.Is(err, protocol.ErrDormant) {
 			create = r.Groups.Revive
 		}
 		if s.Created, err = create(ctx, q.Name, o.Type, o.OnDemand); err != nil || ctx.Err() != nil {
@@ -73,7 +74,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		creates: q.Options.OnDemand,
 	}
 	c.command.Body, c.command.ID, c.command.Slots = q.Body, id, int(q.Slots)
-	if rsm.IsImplicit(id) && r.sendsOwners() {
+	if session.IsImplicit(id) && r.sendsOwners() {
 		c.command.Owner = uint32(q.Token)
 	}
 	c.addToken(q.Options.Token)
@@ -90,7 +91,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		r.CatchUpBriefly(ctx)
 	}
 	switch now := r.Count(); {
-	case g == 0 || id.Session == 0 || id.Sequence == 0 || q.Slots > rsm.SessionSlots:
+	case g == 0 || id.Session == 0 || id.Sequence == 0 || q.Slots > session.SessionSlots:
 		err = fmt.Errorf("the command has no valid session: %w", group.ErrInvalidArgument)
 	case !q.Proposed && now != 0 && id.Sequence>>callstream.SlotBits > now+maxClientLead:
 		err = fmt.Errorf("the client counts ahead of the fleet's clock: %w", group.ErrSessionExpired)
@@ -105,7 +106,7 @@ func (r *Router) SessionCommand(ctx context.Context, began time.Time, q *callstr
 		c.proposed = c.proposed || q.Proposed
 	}
 	_, answered := errors.AsType[*group.MachineError](err)
-	renew = !c.proposed && !answered && !c.dormant && (errors.Is(err, rsm.ErrEnded) || errors.Is(err, group.ErrSessionExpired) ||
+	renew = !c.proposed && !answered && !c.dormant && (errors.Is(err, protocol.ErrEnded) || errors.Is(err, group.ErrSessionExpired) ||
 		errors.Is(err, group.ErrNoGroup) || errors.Is(err, rpc.ErrNobodyToAsk) && !errors.Is(err, context.DeadlineExceeded))
 	if renew {
 		r.ForgetRoute(q.Name, g)

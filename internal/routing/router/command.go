@@ -16,7 +16,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 // directRetryTime is how long a direct transaction is retried while nothing is proposed. Then its caller asks the first group, which can abort it.
@@ -28,7 +29,7 @@ func (r *Router) command(ctx context.Context, began time.Time, name string, body
 	if err := call.setBody(body, &o); err != nil {
 		return call.answer(nil, err)
 	}
-	if o.Request && rsm.RequestKind(body[0]) == rsm.RequestDirect {
+	if o.Request && protocol.RequestKind(body[0]) == protocol.RequestDirect {
 		call.fallBackAt = began.Add(min(directRetryTime, call.deadline.Sub(began)/2))
 	}
 	result, err := call.run(ctx, o)
@@ -57,7 +58,7 @@ type commandCall struct {
 	proposed    bool                 // some attempt may have been proposed
 	repeated    bool                 // the id was given by the application
 	borrowed    bool                 // another caller repeats the command too, and frees its slot
-	sessionless bool                 // see rsm.NeedsNoSession. It has no id, and never counts as proposed: any group of the name may get it
+	sessionless bool                 // see protocol.NeedsNoSession. It has no id, and never counts as proposed: any group of the name may get it
 	created     bool                 // there was no group, and this call had one created
 	unreadable  bool                 // the leader has refused the last attempt, since its build cannot read it
 	dormant     bool                 // the group lingers, and this call cannot create the next one
@@ -77,9 +78,9 @@ func (c *commandCall) setBody(body []byte, o *calloption.Options) error {
 	case o.Transaction:
 		return fmt.Errorf("%w: a transaction needs a call of its own", group.ErrInvalidArgument)
 	case o.Request:
-		c.sessionless = rsm.NeedsNoSession(body)
+		c.sessionless = protocol.NeedsNoSession(body)
 	case o.Key != "" || o.Edit:
-		r, err := rsm.CommandRequest(body, o)
+		r, err := protocol.CommandRequest(body, o)
 		c.command.Body = r.Encode()
 		return err
 	default:
@@ -91,7 +92,7 @@ func (c *commandCall) setBody(body []byte, o *calloption.Options) error {
 // addToken makes a request of a plain command, if it came with a token.
 func (c *commandCall) addToken(name string) {
 	if name != "" {
-		r := rsm.Request{Kind: rsm.RequestCommand, Name: name, Body: c.command.Body}
+		r := protocol.Request{Kind: protocol.RequestCommand, Name: name, Body: c.command.Body}
 		c.command.Body, c.command.Request, c.plain = r.Encode(), true, true
 	}
 }
@@ -150,7 +151,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 		if err == nil && c.former == nil {
 			err = c.router.checkType(ctx, c.name, route, o.Type)
 			if errors.Is(err, group.ErrWrongType) && o.OnDemand != nil && c.revives == 0 {
-				err = rsm.ErrDormant // it may just have ended, which the catalog does not know yet
+				err = protocol.ErrDormant // it may just have ended, which the catalog does not know yet
 			}
 		}
 		if err == nil {
@@ -166,7 +167,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 				c.limitWait(&o)
 				a := c.router.sendCommand(ctx, route, &c.command, c.span, c.backoff.attemptDeadline(c.deadline))
 				if err = c.settle(route, &a); err == nil {
-					return rsm.DecodeResult(a.result)
+					return protocol.DecodeResult(a.result)
 				}
 			}
 		}
@@ -210,11 +211,11 @@ const lockedPrepareRounds = 6
 // may be running.
 func (c *commandCall) fallsBack(err error) bool {
 	if c.command.Request && (!c.proposed || errors.Is(err, retryable.ErrLocked)) {
-		r, _ := rsm.DecodeRequest(c.command.Body)
+		r, _ := protocol.DecodeRequest(c.command.Body)
 		if r.PreparesDirect() {
 			return c.router.Clock.Now().UnixNano() > int64(r.Stamp)
 		}
-		if r.Kind == rsm.RequestPrepare && errors.Is(err, retryable.ErrLocked) {
+		if r.Kind == protocol.RequestPrepare && errors.Is(err, retryable.ErrLocked) {
 			return c.rounds >= lockedPrepareRounds
 		}
 	}
@@ -233,7 +234,7 @@ func (c *commandCall) limitWait(o *calloption.Options) {
 // settle takes the outcome of an attempt. It returns nil if the group has answered.
 func (c *commandCall) settle(route cache.Route, a *attempt) error {
 	if a.err == nil && c.proposed && !c.fallBackAt.IsZero() {
-		if copies := rsm.RefusedCopies(a.result); copies > 0 && (c.repeated || copies <= c.unsettled) { // an attempt that the leader has not counted may commit
+		if copies := protocol.RefusedCopies(a.result); copies > 0 && (c.repeated || copies <= c.unsettled) { // an attempt that the leader has not counted may commit
 			return fmt.Errorf("group %q has dropped the transaction: %w", c.name, group.ErrOverloaded)
 		}
 	}
@@ -352,7 +353,7 @@ func (c *commandCall) retain() {
 // retriable reports whether another attempt can help. If the session has expired, it also makes sure that the next
 // attempt uses another one.
 func (c *commandCall) retriable(err error) bool {
-	if errors.Is(err, rsm.ErrEnded) {
+	if errors.Is(err, protocol.ErrEnded) {
 		// The group has not applied the command and never will. Under a new id it can go to the next group of the name. But
 		// if the id came from the application, another call may be doing so.
 		c.proposed, c.former = false, nil
@@ -367,7 +368,7 @@ func (c *commandCall) retriable(err error) bool {
 		if c.repeated || c.proposed {
 			return false // it may have been applied: under another id it could be applied again
 		}
-		if c.finish(); rsm.IsImplicit(c.command.ID) {
+		if c.finish(); session.IsImplicit(c.command.ID) {
 			c.registers = true
 		} else {
 			c.router.Registered(c.group).Reset(c.command.ID.Session)

@@ -14,7 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A name can stand for one group after another. A command that may have been proposed in one of them must never be applied in
@@ -54,7 +54,7 @@ func (c *commandCall) learn(asked cache.Route, err error) {
 // withoutGroup continues after err, which says that no group has the name. It returns nil if the call can go on at once.
 func (c *commandCall) withoutGroup(ctx context.Context, o calloption.Options, err error) error {
 	switch {
-	case errors.Is(err, rsm.ErrDormant):
+	case errors.Is(err, protocol.ErrDormant):
 		return c.revive(ctx, cmp.Or(o.OnDemand, c.creates), o.Type)
 	case c.former != nil:
 		return err
@@ -85,7 +85,7 @@ func (c *commandCall) revive(ctx context.Context, o *calloption.OnDemand, typeNa
 	ctx, cancel := scheduler.WithDeadline(ctx, c.router.Exec, c.deadline)
 	defer cancel()
 	if c.revives++; c.revives > 1 { // it has ended again, or was not woken
-		if err := c.pause(ctx, rsm.ErrDormant); err != nil {
+		if err := c.pause(ctx, protocol.ErrDormant); err != nil {
 			return err
 		}
 	}
@@ -115,6 +115,6 @@ func (c *commandCall) discardEmpty(ctx context.Context, o calloption.Options, er
 }
 
 func locks(request []byte) bool {
-	r, err := rsm.DecodeRequest(request)
+	r, err := protocol.DecodeRequest(request)
 	return err == nil && r.Locks()
 }

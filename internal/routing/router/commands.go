@@ -13,7 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Commands replicates many commands, see fleet.Node.Commands. The call began at the given time of the router's clock. If it is
@@ -145,7 +145,7 @@ func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o callopti
 			a = answeredBy(route.Leader, answer.result, answer.err)
 		}
 		if calls[i].settle(route, &a) == nil {
-			calls[i].end(rsm.DecodeResult(a.result))
+			calls[i].end(protocol.DecodeResult(a.result))
 		}
 	}
 }

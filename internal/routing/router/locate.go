@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 // Locate finds the group of a name: in this node's catalog, or through another node.
@@ -48,7 +48,7 @@ func (r *Router) LocateEnded(ctx context.Context, name string, id group.CommandI
 	for _, e := range c.EndedAs(name) {
 		ids = append(ids, e.ID)
 	}
-	if e, ok := c.Ended(rsm.SessionOwner(id, ids)); ok {
+	if e, ok := c.Ended(session.SessionOwner(id, ids)); ok {
 		return r.reply(name, e.ID, e.Type, e.Nodes)
 	}
 	return LocateReply{}, fmt.Errorf("no group %q has ended lately: %w", name, group.ErrNoGroup)

@@ -19,7 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // queryPast is tryQuery for a time. If the object did not exist then, the catalog must confirm that no other one had its name.
@@ -62,7 +62,7 @@ func (r *Router) queryPast(ctx context.Context, deadline time.Time, name string,
 
 // CheckPast refuses a time in the future. It also asks the node's own clock, since the groups' time lags if it follows the earlier of two clocks.
 func (r *Router) CheckPast(at int64) error {
-	return rsm.ErrFuture(at, max(r.Clock.Now().UnixNano(), r.Exec.Now().UnixNano()))
+	return protocol.ErrFuture(at, max(r.Clock.Now().UnixNano(), r.Exec.Now().UnixNano()))
 }
 
 func (r *Router) confirmAbsent(ctx context.Context, name, typeName string, at int64) error {
@@ -90,8 +90,8 @@ func ErrLost(name string) error {
 // Settle returns once nothing can commit at or before a time in an object. g is the only group that it may ask, or 0.
 func (r *Router) Settle(ctx context.Context, name string, g ident.GroupID, at int64) error {
 	for round := 0; ; round++ {
-		a, err := r.Request(ctx, name, g, rsm.HistoryRequest(rsm.HistorySettle, history.Rewind{To: at}))
-		if err != nil || a.Status == rsm.StatusDone {
+		a, err := r.Request(ctx, name, g, protocol.HistoryRequest(protocol.HistorySettle, history.Rewind{To: at}))
+		if err != nil || a.Status == protocol.StatusDone {
 			return err
 		}
 		if err := r.Backoff(ctx, round, nil); err != nil {
@@ -101,7 +101,7 @@ func (r *Router) Settle(ctx context.Context, name string, g ident.GroupID, at in
 }
 
 // Request sends a request to a group, as Settle does. The error has no *group.CallError, since the request is not the caller's.
-func (r *Router) Request(ctx context.Context, name string, g ident.GroupID, request rsm.Request) (rsm.Answer, error) {
+func (r *Router) Request(ctx context.Context, name string, g ident.GroupID, request protocol.Request) (protocol.Answer, error) {
 	request.Cut = r.Clock.Cut()
 	result, err := r.Command(ctx, r.Exec.Now(), name, request.Encode(), func(calloption.Options) calloption.Options {
 		return calloption.Options{Request: true, Group: g}
@@ -110,9 +110,9 @@ func (r *Router) Request(ctx context.Context, name string, g ident.GroupID, requ
 		err = call.Err
 	}
 	if err != nil {
-		return rsm.Answer{}, err
+		return protocol.Answer{}, err
 	}
-	return rsm.DecodeAnswer(result)
+	return protocol.DecodeAnswer(result)
 }
 
 // PastRequest is the body of rpc.OpPast.
@@ -124,14 +124,14 @@ type PastRequest struct {
 // PastReply answers a PastRequest.
 type PastReply struct {
 	Lost    []string
-	Unknown []byte // see rsm.EncodeRefusal
+	Unknown []byte // see protocol.EncodeRefusal
 }
 
 // LostAt is catalog.Machine.LostAt, from any node. Afterwards, no new group can have a change at or before the time.
 func (r *Router) LostAt(ctx context.Context, typeName string, at int64) ([]string, error) {
 	reply, err := rpc.Decoded[PastReply](r.AtCatalog(ctx, rpc.EncodeRequest(rpc.OpPast, PastRequest{typeName, at}), true, rpc.ServeTimeout))
 	if reply.Unknown != nil {
-		_, err = rsm.DecodeResult(reply.Unknown)
+		_, err = protocol.DecodeResult(reply.Unknown)
 	}
 	return reply.Lost, err
 }
@@ -139,7 +139,7 @@ func (r *Router) LostAt(ctx context.Context, typeName string, at int64) ([]strin
 // ServePast serves a PastRequest on a node with the catalog.
 func (r *Router) ServePast(ctx context.Context, q PastRequest) (reply PastReply, err error) {
 	if reply.Lost, err = r.lostHere(ctx, q); errors.Is(err, group.ErrNoHistory) {
-		return PastReply{Unknown: rsm.EncodeRefusal(err)}, nil
+		return PastReply{Unknown: protocol.EncodeRefusal(err)}, nil
 	}
 	return reply, err
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 func (r *Router) query(ctx context.Context, began time.Time, name string, query []byte, opts []group.CallOption, span tracing.Context) ([]byte, error) {
@@ -99,7 +99,7 @@ func (r *Router) tryQuery(ctx context.Context, deadline time.Time, name string, 
 
 // passesLocally reports whether a Local query should be repeated. A member that has stopped is about to leave this node, or to be replaced.
 func passesLocally(err error) bool {
-	return errors.Is(err, rsm.ErrEnded) || errors.Is(err, applier.ErrBusy) || errors.Is(err, engine.ErrStopped)
+	return errors.Is(err, protocol.ErrEnded) || errors.Is(err, applier.ErrBusy) || errors.Is(err, engine.ErrStopped)
 }
 
 // queryOnce waits until deadline for another node to show that it leads. It waits for an answer until end, when the call ends.
@@ -138,7 +138,7 @@ func (r *Router) queryOnce(ctx context.Context, route cache.Route, query []byte,
 	if a.err != nil {
 		return nil, a.err
 	}
-	return rsm.DecodeResult(a.result)
+	return protocol.DecodeResult(a.result)
 }
 
 // queryHere answers a linearizable query from this node's member, within a deadline. A context with one for each query would cost a third of their rate.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/cache"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Two callers may repeat the same command at the same time. Only one of them frees its slot: freed twice, it would be
@@ -50,7 +50,7 @@ func TestOnlyOneRepetitionOwnsTheSlot(t *testing.T) {
 func TestHazard310_ARefusalMustCoverAllAttempts(t *testing.T) {
 	for copies, proven := range map[int]bool{1: false, 2: false, 3: true} {
 		c := commandCall{fallBackAt: time.Unix(1, 0), proposed: true, unsettled: 2}
-		if err := c.settle(cache.Route{}, &attempt{result: rsm.Refusal(rsm.StatusDeclined, copies)}); (err == nil) != proven {
+		if err := c.settle(cache.Route{}, &attempt{result: protocol.Refusal(protocol.StatusDeclined, copies)}); (err == nil) != proven {
 			t.Errorf("%d of 3 copies are refused: %v", copies, err)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
@@ -124,7 +124,7 @@ func (r *Router) Backoff(ctx context.Context, tries int, err error) error {
 	if errors.As(err, &nl) && nl.Leader != 0 && tries < 4 {
 		return ctx.Err()
 	}
-	if errors.Is(err, rsm.ErrEnded) {
+	if errors.Is(err, protocol.ErrEnded) {
 		tries = 0 // the catalog hears of it within milliseconds
 		if r.Catalog.Load() != nil {
 			r.CatchUpBriefly(ctx)
@@ -144,7 +144,7 @@ func Retriable(err error) bool {
 		return false
 	case errors.Is(err, engine.ErrNotLeader), errors.Is(err, applier.ErrTransferring), errors.Is(err, applier.ErrLeadershipLost),
 		errors.Is(err, group.ErrNoMember), errors.Is(err, engine.ErrStopped), errors.Is(err, group.ErrMemberFailed),
-		errors.Is(err, group.ErrOverloaded), errors.Is(err, sessionclient.ErrNoSession), errors.Is(err, rsm.ErrRemoved), errors.Is(err, rpc.ErrNobodyToAsk),
+		errors.Is(err, group.ErrOverloaded), errors.Is(err, sessionclient.ErrNoSession), errors.Is(err, protocol.ErrRemoved), errors.Is(err, rpc.ErrNobodyToAsk),
 		errors.Is(err, wire.ErrNotSent), errors.Is(err, wire.ErrLost), errors.Is(err, rpc.ErrNoAnswer):
 		return true
 	}

@@ -29,7 +29,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
 )
 
@@ -96,7 +96,7 @@ func (r *Router) checkType(ctx context.Context, name string, route cache.Route, 
 		return cmp.Or(err, errStaleRoute(name))
 	}
 	if now.Lingers {
-		return fmt.Errorf("group %q: %w", name, rsm.ErrDormant)
+		return fmt.Errorf("group %q: %w", name, protocol.ErrDormant)
 	}
 	return fmt.Errorf("group %q is of type %q and not of type %q: %w", name, now.Type, want, group.ErrWrongType)
 }
@@ -252,7 +252,7 @@ func (r *Router) learn(name string, asked cache.Route, err error) {
 		}
 	case errors.Is(err, rpc.ErrNoAnswer), errors.Is(err, group.ErrNoMember), errors.Is(err, engine.ErrStopped), errors.Is(err, group.ErrMemberFailed),
 		errors.Is(err, wire.ErrNotSent), errors.Is(err, wire.ErrLost), errors.Is(err, applier.ErrLeadershipLost),
-		errors.Is(err, rsm.ErrRemoved):
+		errors.Is(err, protocol.ErrRemoved):
 		r.Table.Drop(name, asked)
 	}
 }

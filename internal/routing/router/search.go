@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A Search finds the leader of one group, for a caller that sends and repeats its requests itself, since each is for many groups. It begins no group.
@@ -35,7 +35,7 @@ func (s *Search) Route(ctx context.Context) (cache.Route, error) {
 func (s *Search) Failed(ctx context.Context, route cache.Route, err error) error {
 	s.avoid.note(route, err)
 	s.router.learn(s.name, route, err)
-	if errors.Is(err, rsm.ErrDormant) {
+	if errors.Is(err, protocol.ErrDormant) {
 		ctx, cancel := s.router.Exec.WithTimeout(ctx, rpc.ServeTimeout)
 		defer cancel()
 		if now, unknown := s.router.LocateNow(ctx, s.name); unknown != nil || now.Group != route.Group && !now.Lingers {

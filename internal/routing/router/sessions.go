@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 // A command normally belongs to this process's implicit session with its group. That needs no registration, and the router keeps nothing
@@ -31,7 +31,7 @@ const (
 // sessions is the client side of all sessions of a process. The zero value is ready for use.
 type sessions struct {
 	token  atomic.Uint64 // of the implicit sessions; 0 until they can be used
-	owner  atomic.Uint32 // of the same, see rsm.Item.Owner; 0 until all nodes can read one
+	owner  atomic.Uint32 // of the same, see protocol.Item.Owner; 0 until all nodes can read one
 	shards [sessionShards]sessionShard
 }
 
@@ -79,7 +79,7 @@ func (c *groupCalls) clientOf(id group.CommandID) *sessionclient.Client {
 	switch {
 	case c == nil:
 		return nil
-	case rsm.IsImplicit(id):
+	case session.IsImplicit(id):
 		return &c.implicit
 	}
 	return c.registered
@@ -89,7 +89,7 @@ func (c *groupCalls) clientOf(id group.CommandID) *sessionclient.Client {
 func (r *Router) countsImplicitly(g ident.GroupID) bool {
 	token := &r.sessions.token
 	if token.Load() == 0 && r.Versions.KnowsImplicitSessions() {
-		const half = rsm.TokenBits / 2 // an int may have 32 bits
+		const half = session.TokenBits / 2 // an int may have 32 bits
 		token.CompareAndSwap(0, uint64(r.Rand(1<<half))<<half|uint64(r.Rand(1<<half)))
 	}
 	return token.Load() != 0 && !g.IsCatalog()
@@ -97,7 +97,7 @@ func (r *Router) countsImplicitly(g ident.GroupID) bool {
 
 // ownerOf returns the owner of a command whose id this process has given.
 func (r *Router) ownerOf(id group.CommandID) uint32 {
-	if !rsm.IsImplicit(id) || !r.sendsOwners() {
+	if !session.IsImplicit(id) || !r.sendsOwners() {
 		return 0
 	}
 	return r.sessions.owner.Load()
@@ -117,7 +117,7 @@ func (r *Router) sendsOwners() bool {
 func (r *Router) NewID(g ident.GroupID, implicit bool) (id group.CommandID, slots int, err error) {
 	var clock uint64
 	if implicit && r.countsImplicitly(g) {
-		clock = rsm.CountAt(r.Clock.RoughNow())
+		clock = session.CountAt(r.Clock.RoughNow())
 	}
 	return r.sessions.begin(g, clock)
 }
@@ -137,7 +137,7 @@ func (s *sessions) begin(g ident.GroupID, clock uint64) (id group.CommandID, slo
 		return id, 0, sessionclient.ErrNoSession
 	}
 	shard.count = max(shard.count+1, clock)
-	return c.implicit.BeginImplicit(rsm.ImplicitSession(s.token.Load(), g), shard.count)
+	return c.implicit.BeginImplicit(session.ImplicitSession(s.token.Load(), g), shard.count)
 }
 
 // resume is sessionclient.Client.Resume.

@@ -9,10 +9,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
-var someCount = rsm.CountAt(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano())
+var someCount = session.CountAt(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano())
 
 func mustBegin(t *testing.T, r *Router, g ident.GroupID, clock uint64) group.CommandID {
 	t.Helper()
@@ -58,7 +58,7 @@ func TestAnUnknownOutcomeKeepsItsSlotForAnHour(t *testing.T) {
 	r.release(5, unknown, true)
 	r.ForgetUnused(nil)
 	next := mustBegin(t, r, 5, someCount)
-	if r.release(5, next, false); next.Sequence%rsm.SessionSlots == unknown.Sequence%rsm.SessionSlots || !r.resume(5, unknown) {
+	if r.release(5, next, false); next.Sequence%session.SessionSlots == unknown.Sequence%session.SessionSlots || !r.resume(5, unknown) {
 		t.Fatalf("%s has lost its slot to %s", unknown, next)
 	}
 	r.release(5, unknown, true)

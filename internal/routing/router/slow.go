@@ -12,7 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A leader records the slow calls that it answers. It cannot see the time that a call has spent on other attempts, for example during an
@@ -54,13 +54,13 @@ func (r *Router) noteRetries(began time.Time, name string, body []byte, o *callo
 }
 
 // requestNames stand for the operation in the spans of the requests that end a transaction.
-var requestNames = map[rsm.RequestKind]string{rsm.RequestCollect: "(await outcome)", rsm.RequestDecide: "(decide)"}
+var requestNames = map[protocol.RequestKind]string{protocol.RequestCollect: "(await outcome)", protocol.RequestDecide: "(decide)"}
 
 // describe returns the timing.Call.Kind of a command, and the name of its operation if that is known.
 func (r *Router) describe(name string, body []byte, o *calloption.Options) (kind, operation string) {
 	kind = timing.Command
 	if o.Request {
-		request, err := rsm.DecodeRequest(body)
+		request, err := protocol.DecodeRequest(body)
 		switch {
 		case err == nil && request.Locks():
 			return timing.Transaction, operationsOf(name, request.Body)

@@ -11,7 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // The names of the spans. Package fleetotel explains them.
@@ -77,7 +77,7 @@ func (r *Router) ProposeHere(g ident.GroupID, c engine.Proposal, caller tracing.
 		return
 	}
 	v := &visit{router: r, caller: caller, group: g, received: r.Exec.Now()}
-	begins := c.Request && len(c.Body) > 0 && rsm.RequestKind(c.Body[0]) == rsm.RequestBegin
+	begins := c.Request && len(c.Body) > 0 && protocol.RequestKind(c.Body[0]) == protocol.RequestBegin
 	c.Trace, c.Span = v.call.Store, caller
 	r.Calls.Propose(g, c, func(result []byte, err error) {
 		if begins && err == nil {
@@ -92,9 +92,9 @@ func (r *Router) ProposeHere(g ident.GroupID, c engine.Proposal, caller tracing.
 // passOnTrace lets the requests to the other objects of a transaction join its trace. The courier cannot see the transaction yet, because the
 // entry that begins it is still being applied.
 func (r *Router) passOnTrace(caller tracing.Context, result []byte) {
-	body, _ := rsm.DecodeResult(result)
-	if a, err := rsm.DecodeAnswer(body); err == nil && a.Status == rsm.StatusPending && len(a.Body) == len(rsm.ID{}) {
-		r.Transactions.Put(rsm.ID(a.Body), caller)
+	body, _ := protocol.DecodeResult(result)
+	if a, err := protocol.DecodeAnswer(body); err == nil && a.Status == protocol.StatusPending && len(a.Body) == len(protocol.ID{}) {
+		r.Transactions.Put(protocol.ID(a.Body), caller)
 	}
 }
 

@@ -17,14 +17,14 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Watch yields the answers to a query, see fleet.Node.Watch.
 func (r *Router) Watch(ctx context.Context, name string, query []byte, opts ...group.CallOption) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		w := watcher{Router: r, name: name, query: query, options: calloption.Resolve(opts), yield: yield}
-		err := rsm.CheckWatch(query, &w.options)
+		err := protocol.CheckWatch(query, &w.options)
 		if err == nil {
 			err = w.run(ctx)
 		}
@@ -57,7 +57,7 @@ func (w *watcher) run(ctx context.Context) error {
 		first, err := w.firstAnswer(ctx)
 		switch {
 		case err == nil:
-			if dormant, err = 0, w.watchGroup(ctx, first); errors.Is(err, rsm.ErrDormant) {
+			if dormant, err = 0, w.watchGroup(ctx, first); errors.Is(err, protocol.ErrDormant) {
 				w.group-- // it may begin again
 			}
 			if errors.Is(err, group.ErrNoGroup) {
@@ -65,9 +65,9 @@ func (w *watcher) run(ctx context.Context) error {
 			}
 		case errors.Is(err, group.ErrNoGroup) && w.options.OnDemand != nil:
 			// The catalog's leader has confirmed it during this attempt, see groupNamed.
-			lingers := errors.Is(err, rsm.ErrDormant)
+			lingers := errors.Is(err, protocol.ErrDormant)
 			if err = w.tellNew(ctx, err); err == nil && lingers { // the catalog may not know that yet, and then awaitGroup does not wait
-				err, dormant = w.pauseFollowing(ctx, dormant, rsm.ErrDormant), dormant+1
+				err, dormant = w.pauseFollowing(ctx, dormant, protocol.ErrDormant), dormant+1
 			}
 			if err == nil {
 				err = w.awaitGroup(ctx, w.name, w.group)
@@ -84,7 +84,7 @@ func (w *watcher) tell(body []byte, sum [16]byte) error {
 	if w.told == sum {
 		return nil
 	}
-	answer, err := rsm.DecodeResult(body)
+	answer, err := protocol.DecodeResult(body)
 	var answered *group.MachineError
 	if err != nil && !errors.As(err, &answered) {
 		return err // the leader's program does not know the query
@@ -102,7 +102,7 @@ func (w *watcher) tellNew(ctx context.Context, gone error) error {
 		return err
 	}
 	result, err := w.Calls.QueryNew(w.name, w.options.OnDemand.Query, w.query)
-	body, err := rsm.EncodeQueryResult(result, err)
+	body, err := protocol.EncodeQueryResult(result, err)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A caller that has time left must learn that it can try again, also if the request ended by a timeout of its own.
@@ -32,7 +32,7 @@ func TestOtherNodesAreToldTheKindOfAnOverload(t *testing.T) {
 	if _, err := ReadAnswer(1, "", AnswerFor(full)); !errors.Is(err, retryable.ErrDiskFull) || err.Error() != "free some space" {
 		t.Errorf("the other node gets %v", err)
 	}
-	if remoteErrors[28] != rsm.ErrDormant || remoteErrors[32] != group.ErrNoHistory {
+	if remoteErrors[28] != protocol.ErrDormant || remoteErrors[32] != group.ErrNoHistory {
 		t.Error("the codes of release 5 have changed")
 	}
 }

@@ -23,7 +23,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 // Operation is the first byte of a request.
@@ -69,7 +70,7 @@ const (
 	OpChangeEffects                       // control.effectsRequest: retry or cancel effects of the groups led there
 	OpSizes                               // groups: the bytes of their members there, -1 for none, 0 for one that can move in a batch
 	OpCalls                               // whether nothing has moved since the last one: planner.Calls of the program there
-	OpRequest                             // as OpCommand, with an rsm.Request as its body
+	OpRequest                             // as OpCommand, with an protocol.Request as its body
 	OpCut                                 // the number of a backup: the newest one that is known there
 	OpMessages                            // diagnostics.Messages: those of the groups led there that cannot be delivered
 	OpLife                                // group(8): see engine.Calls.Life
@@ -158,7 +159,7 @@ func DecodeCommand(b []byte) (g ident.GroupID, c engine.Proposal, err error) {
 	if slots&hasOwner != 0 && len(body) >= 4 && binary.LittleEndian.Uint32(body) != 0 {
 		slots, c.Owner, body = slots&^hasOwner, binary.LittleEndian.Uint32(body), body[4:]
 	}
-	if slots > rsm.SessionSlots {
+	if slots > session.SessionSlots {
 		return 0, c, ErrMalformedRequest
 	}
 	c.Slots, c.Body, c.Request = int(slots), body, Operation(b[0]) == OpRequest
@@ -265,9 +266,9 @@ var remoteErrors = [...]error{
 	group.ErrSessionExpired, group.ErrTooManySessions, group.ErrCommandTooLarge, group.ErrMemberFailed,
 	engine.ErrStopped, group.ErrNoGroup, catalog.ErrGroupExists, group.ErrUnknownType,
 	group.ErrUnknownOperation, group.ErrInvalidArgument, engine.ErrTransferAborted, catalog.ErrNoNode, ErrNotActive,
-	catalog.ErrRefused, catalog.ErrNoArchive, ErrNodeInUse, rsm.ErrEnded, rsm.ErrRemoved, ErrNobodyToAsk, ErrNoLeader,
+	catalog.ErrRefused, catalog.ErrNoArchive, ErrNodeInUse, protocol.ErrEnded, protocol.ErrRemoved, ErrNobodyToAsk, ErrNoLeader,
 	group.ErrTooManyGroups,
-	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed, rsm.ErrDormant,
+	engine.ErrCommandNotDeployed, engine.ErrTypeNotDeployed, protocol.ErrDormant,
 	retryable.ErrDiskFull, retryable.ErrMemoryShort, retryable.ErrLocked, group.ErrNoHistory,
 }
 

@@ -10,11 +10,12 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 // ErrNoSession is returned by Client.Begin before a session is registered.
-var ErrNoSession error = rsm.NotProposed("no session is registered yet")
+var ErrNoSession error = protocol.NotProposed("no session is registered yet")
 
 // maxRetained is how many commands of a session can still be repeated after their callers gave up without knowing the
 // outcome.
@@ -112,7 +113,7 @@ func (c *Client) Reset(session uint64) {
 }
 
 // Begin returns the id of a new command, and the number of slots in use. Send both with every attempt. Begin fails with
-// ErrNoSession if no session is registered, and with group.ErrOverloaded if rsm.SessionSlots commands are pending.
+// ErrNoSession if no session is registered, and with group.ErrOverloaded if session.SessionSlots commands are pending.
 func (c *Client) Begin() (id group.CommandID, slots int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -122,7 +123,7 @@ func (c *Client) Begin() (id group.CommandID, slots int, err error) {
 	return c.begin()
 }
 
-// BeginImplicit is Begin for a command of an implicit session, see rsm.ImplicitSession. Its count must be higher than that of all earlier commands
+// BeginImplicit is Begin for a command of an implicit session, see session.ImplicitSession. Its count must be higher than that of all earlier commands
 // of the session. The client needs to know nothing else about those: when it is idle, it can be dropped, or used for another session.
 func (c *Client) BeginImplicit(session, count uint64) (id group.CommandID, slots int, err error) {
 	c.mu.Lock()
@@ -133,13 +134,13 @@ func (c *Client) BeginImplicit(session, count uint64) (id group.CommandID, slots
 
 func (c *Client) begin() (id group.CommandID, slots int, err error) {
 	at := c.lowestFree()
-	for ; at == rsm.SessionSlots; at = c.lowestFree() {
+	for ; at == session.SessionSlots; at = c.lowestFree() {
 		if !c.forgetOldestRetained() {
 			return group.CommandID{}, 0, group.ErrOverloaded
 		}
 	}
 	c.begun++
-	id = group.CommandID{Session: c.session, Sequence: c.begun<<rsm.SlotBits | uint64(at)}
+	id = group.CommandID{Session: c.session, Sequence: c.begun<<session.SlotBits | uint64(at)}
 	if at == len(c.slots) {
 		c.slots = append(c.slots, 0)
 		if at/64 == len(c.taken) {
@@ -151,7 +152,7 @@ func (c *Client) begin() (id group.CommandID, slots int, err error) {
 	return id, len(c.slots), nil
 }
 
-// lowestFree returns the number of the lowest free slot, which may be len(c.slots). It returns rsm.SessionSlots if no slot
+// lowestFree returns the number of the lowest free slot, which may be len(c.slots). It returns session.SessionSlots if no slot
 // is free.
 func (c *Client) lowestFree() int {
 	for i, word := range c.taken {
@@ -203,12 +204,12 @@ func (c *Client) Retain(id group.CommandID) {
 
 // holds reports whether the command still has its slot. A command of an earlier session has none.
 func (c *Client) holds(id group.CommandID) bool {
-	at := rsm.SlotOf(id.Sequence)
+	at := session.SlotOf(id.Sequence)
 	return id.Session == c.session && at < len(c.slots) && c.slots[at] == id.Sequence
 }
 
 func (c *Client) free(sequence uint64) {
-	at := rsm.SlotOf(sequence)
+	at := session.SlotOf(sequence)
 	c.slots[at] = 0
 	c.taken[at/64] &^= 1 << (at % 64)
 	for n := len(c.slots); n > 0 && c.slots[n-1] == 0; n = len(c.slots) {

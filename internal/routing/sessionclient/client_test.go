@@ -16,7 +16,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
@@ -62,12 +62,12 @@ func TestSessionClientGivesEachCommandASlot(t *testing.T) {
 func TestAnAbandonedCallHoldsNothingBack(t *testing.T) {
 	var c Client
 	c.SetSession(1)
-	table := rsm.NewSessions(time.Hour, 1)
+	table := session.NewSessions(time.Hour, 1)
 	table.Register(1, 0)
 	answer := make([]byte, 1<<20)
 	call := func(id group.CommandID, slots int) {
 		t.Helper()
-		if v, _ := table.Lookup(id.Session, id.Sequence, slots); v != rsm.VerdictFresh {
+		if v, _ := table.Lookup(id.Session, id.Sequence, slots); v != session.VerdictFresh {
 			t.Fatalf("%v: %v", id, v)
 		}
 		table.Store(id.Session, id.Sequence, 0, answer)
@@ -76,7 +76,7 @@ func TestAnAbandonedCallHoldsNothingBack(t *testing.T) {
 	call(abandoned, slots)
 	c.Retain(abandoned)
 	hangs, _ := begin(t, &c)
-	for range 2 * rsm.SessionSlots {
+	for range 2 * session.SessionSlots {
 		id, slots := begin(t, &c)
 		call(id, slots)
 		c.Done(id)
@@ -84,10 +84,10 @@ func TestAnAbandonedCallHoldsNothingBack(t *testing.T) {
 	if kept := len(table.AppendTo(nil)); kept/len(answer) != 2 {
 		t.Errorf("%d bytes are kept for three callers", kept)
 	}
-	if v, _ := table.Lookup(hangs.Session, hangs.Sequence, 0); v != rsm.VerdictFresh {
+	if v, _ := table.Lookup(hangs.Session, hangs.Sequence, 0); v != session.VerdictFresh {
 		t.Errorf("the call that hung: %v", v)
 	}
-	if v, _ := table.Lookup(abandoned.Session, abandoned.Sequence, 0); v != rsm.VerdictDuplicate || !c.Resume(abandoned) {
+	if v, _ := table.Lookup(abandoned.Session, abandoned.Sequence, 0); v != session.VerdictDuplicate || !c.Resume(abandoned) {
 		t.Errorf("the abandoned call cannot be repeated: %v", v)
 	}
 }
@@ -100,7 +100,7 @@ func TestSessionClientHoldsUnknownOutcomesBack(t *testing.T) {
 	if c.Resume(group.CommandID{Session: 1, Sequence: command(7, 0)}) {
 		t.Fatal("resumed a command that never was")
 	}
-	if later, _ := begin(t, &c); rsm.SlotOf(later.Sequence) == rsm.SlotOf(unknown.Sequence) {
+	if later, _ := begin(t, &c); session.SlotOf(later.Sequence) == session.SlotOf(unknown.Sequence) {
 		t.Fatal("its slot is used again")
 	}
 	if !c.Resume(unknown) {
@@ -110,7 +110,7 @@ func TestSessionClientHoldsUnknownOutcomesBack(t *testing.T) {
 		t.Fatal("resumed twice at once")
 	}
 	c.Done(unknown)
-	if next, _ := begin(t, &c); rsm.SlotOf(next.Sequence) != rsm.SlotOf(unknown.Sequence) {
+	if next, _ := begin(t, &c); session.SlotOf(next.Sequence) != session.SlotOf(unknown.Sequence) {
 		t.Fatal("its slot is not free after its answer")
 	}
 	if c.Resume(unknown) {
@@ -139,14 +139,14 @@ func TestSessionClientNeverOutrunsItsSlots(t *testing.T) {
 	var c Client
 	c.SetSession(1)
 	first, _ := begin(t, &c)
-	for range rsm.SessionSlots - 1 {
+	for range session.SessionSlots - 1 {
 		begin(t, &c)
 	}
 	if _, _, err := c.Begin(); !errors.Is(err, group.ErrOverloaded) {
 		t.Fatalf("beyond all slots: %v", err)
 	}
 	c.Retain(first) // it may lose its slot to a new command
-	if id, slots := begin(t, &c); id.Sequence != command(rsm.SessionSlots+1, 0) || slots != rsm.SessionSlots {
+	if id, slots := begin(t, &c); id.Sequence != command(session.SessionSlots+1, 0) || slots != session.SessionSlots {
 		t.Fatal(id, slots)
 	}
 }
@@ -238,7 +238,7 @@ func TestSessionClientIsSharedByManyCallers(t *testing.T) {
 		wg.Go(func() {
 			for i := range 500 {
 				id, slots, err := c.Begin()
-				if err != nil || slots <= rsm.SlotOf(id.Sequence) || slots > 16 {
+				if err != nil || slots <= session.SlotOf(id.Sequence) || slots > 16 {
 					t.Error(id, slots, err)
 					return
 				}
@@ -273,13 +273,13 @@ func TestClientAndTableApplyOnce(t *testing.T) {
 		slots int
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		table := rsm.NewSessions(time.Hour, 10)
+		table := session.NewSessions(time.Hour, 10)
 		var c Client
-		session, err := table.Register(1, 0)
+		registered, err := table.Register(1, 0)
 		if err != nil {
 			t.Fatalf("%v", err)
 		}
-		c.SetSession(session)
+		c.SetSession(registered)
 		applied, answered := map[group.CommandID]string{}, map[group.CommandID]string{}
 		open, retained := map[group.CommandID]int{}, map[group.CommandID]int{} // with the slots that were in use
 		var network []sent
@@ -342,14 +342,14 @@ func TestClientAndTableApplyOnce(t *testing.T) {
 				index++
 				verdict, answer := table.Lookup(m.id.Session, m.id.Sequence, m.slots)
 				switch verdict {
-				case rsm.VerdictFresh:
+				case session.VerdictFresh:
 					if _, twice := applied[m.id]; twice {
 						t.Fatalf("%v is applied again", m.id)
 					}
 					answer = []byte(fmt.Sprint(index))
 					applied[m.id] = string(answer)
 					table.Store(m.id.Session, m.id.Sequence, int64(index), answer)
-				case rsm.VerdictDuplicate:
+				case session.VerdictDuplicate:
 					if applied[m.id] != string(answer) {
 						t.Fatalf("%v is answered %q, was %q", m.id, answer, applied[m.id])
 					}
@@ -367,7 +367,7 @@ func TestClientAndTableApplyOnce(t *testing.T) {
 			},
 			"snapshot": func(t *rapid.T) {
 				var err error
-				if table, err = rsm.DecodeSessions(table.AppendTo(nil), time.Hour, 10); err != nil {
+				if table, err = session.DecodeSessions(table.AppendTo(nil), time.Hour, 10); err != nil {
 					t.Fatalf("%v", err)
 				}
 			},
@@ -383,7 +383,7 @@ func TestClientAndTableApplyOnce(t *testing.T) {
 }
 
 func BenchmarkSessionClient(b *testing.B) {
-	for _, open := range []int{0, 100, rsm.SessionSlots - 1} {
+	for _, open := range []int{0, 100, session.SessionSlots - 1} {
 		b.Run(fmt.Sprint(open), func(b *testing.B) {
 			var c Client
 			c.SetSession(1)
@@ -403,4 +403,4 @@ func BenchmarkSessionClient(b *testing.B) {
 }
 
 // command returns the sequence of the n-th command of a session, in a slot.
-func command(n, slot uint64) uint64 { return n<<rsm.SlotBits | slot }
+func command(n, slot uint64) uint64 { return n<<session.SlotBits | slot }

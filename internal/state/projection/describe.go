@@ -11,7 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 )
 
 // The built-in columns. An export has their names, so these never change.
@@ -110,7 +110,7 @@ type defined interface {
 // stateOf returns the Go type of a defined type's states, their version, and their codec unless they write their own snapshots.
 func stateOf(t group.Type) (c *codec.Codec, goType reflect.Type, version int) {
 	defer func() { _ = recover() }() // of the program's constructor; reading a state then reports it
-	m, is := rsm.Find[defined](t.NewMachine())
+	m, is := program.Find[defined](t.NewMachine())
 	if !is || typedef.Of(t) == nil {
 		return nil, nil, 0
 	}

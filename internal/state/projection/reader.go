@@ -14,7 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
 )
 
 // A Reader makes the cells of one table. It is not safe for concurrent use. Panics of the program's code become errors.
@@ -188,7 +188,7 @@ func (r *Reader) State(dst, snapshot []byte) (cells []byte, err error) {
 }
 
 func (r *Reader) currentState(snapshot []byte) ([]byte, error) {
-	m, _ := rsm.Find[defined](r.program.NewMachine())
+	m, _ := program.Find[defined](r.program.NewMachine())
 	if len(snapshot) > 0 {
 		if object, _ := m.Definition().Object(); !object {
 			if err := m.Restore(bytes.NewReader(snapshot)); err != nil {
@@ -212,7 +212,7 @@ func (r *Reader) opaque(snapshot []byte) (relation.Value, error) {
 		}
 	}
 	shown, shows := m.(json.Marshaler)
-	if inner, is := rsm.Find[defined](m); is {
+	if inner, is := program.Find[defined](m); is {
 		shown, shows = inner.State().(json.Marshaler)
 	}
 	if !shows {

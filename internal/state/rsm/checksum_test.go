@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Two builds of a state machine reach the same state, and send different messages. A member of release 3 leaves these out of its checksum.
@@ -21,18 +23,18 @@ func TestMembersThatSendDifferentMessagesHaveDifferentChecksums(t *testing.T) {
 			return 0, nil
 		})
 		s := newState(d)
-		apply(t, s, plain(1, Item{Kind: ItemRules, Body: []byte{rules}}))
-		apply(t, s, plain(2, Item{Body: []byte("\x01c\x80")}))
+		apply(t, s, plain(1, protocol.Item{Kind: protocol.ItemRules, Body: []byte{rules}}))
+		apply(t, s, plain(2, protocol.Item{Body: []byte("\x01c\x80")}))
 		return s.ChecksumHead()
 	}
-	if !bytes.Equal(headAfter(AnswerRules, "a"), headAfter(AnswerRules, "a")) {
+	if !bytes.Equal(headAfter(feature.Release4, "a"), headAfter(feature.Release4, "a")) {
 		t.Error("members that send the same differ")
 	}
 	for _, other := range [][]string{nil, {"b"}, {"a", "a"}} {
-		if bytes.Equal(headAfter(AnswerRules, "a"), headAfter(AnswerRules, other...)) {
+		if bytes.Equal(headAfter(feature.Release4, "a"), headAfter(feature.Release4, other...)) {
 			t.Errorf("a member that sends to %q is not noticed", other)
 		}
-		if !bytes.Equal(headAfter(DeployRules, "a"), headAfter(DeployRules, other...)) {
+		if !bytes.Equal(headAfter(feature.Release3, "a"), headAfter(feature.Release3, other...)) {
 			t.Errorf("under the rules of release 3, messages to %q change the checksum", other)
 		}
 	}

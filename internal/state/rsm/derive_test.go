@@ -9,8 +9,12 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 type (
@@ -78,7 +82,7 @@ type contents struct {
 }
 
 func (a *album) contents() contents {
-	c := contents{films: a.Object.Rows().Size("films"), index: a.Object.Rows().Size("films\x00size"), state: string(a.Object.data)}
+	c := contents{films: a.Object.Rows().Size("films"), index: a.Object.Rows().Size("films\x00size"), state: string(a.Object.Data())}
 	for t := range a.Timers.All() {
 		c.timers = c.timers.With(t.Key, nil, t.Command)
 	}
@@ -89,13 +93,13 @@ func (a *album) contents() contents {
 func (a *album) rewindTo(to int64) {
 	a.t.Helper()
 	r := history.Rewind{Number: a.now, To: to}
-	for _, verb := range []HistoryVerb{RewindFreeze, RewindApply, RewindRelease} {
-		for answer := pending; answer.Status != StatusDone; {
-			if answer = a.request(HistoryRequest(verb, r), 0); len(answer.Body) > 0 {
+	for _, verb := range []protocol.HistoryVerb{protocol.RewindFreeze, protocol.RewindApply, protocol.RewindRelease} {
+		for answer := (protocol.Answer{Status: protocol.StatusPending}); answer.Status != protocol.StatusDone; {
+			if answer = a.request(protocol.HistoryRequest(verb, r), 0); len(answer.Body) > 0 {
 				a.t.Fatalf("the rewind fails: %s", answer.Body)
 			}
-			if answer.Status == StatusDeclined {
-				a.request(Request{Kind: RequestWake, Number: answer.Number + 1}, 0)
+			if answer.Status == protocol.StatusDeclined {
+				a.request(protocol.Request{Kind: protocol.RequestWake, Number: answer.Number + 1}, 0)
 			}
 		}
 	}
@@ -122,7 +126,7 @@ func TestHazard344_TheLargestCommandsCanBeUndone(t *testing.T) {
 		"ending with timers":    {repeated(mistake{Schedule: 10, RowBytes: wide}, 4), mistake{From: 39, Schedule: 2, End: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := newArchive(t, DerivedRules)
+			a := newArchive(t, feature.Newest)
 			for _, earlier := range c.before {
 				call(a, commit, earlier)
 			}
@@ -130,7 +134,7 @@ func TestHazard344_TheLargestCommandsCanBeUndone(t *testing.T) {
 			call(a, commit, c.mistake)
 
 			// The follower takes over from a snapshot, so it has nothing but what it has derived and stored.
-			next := newAlbumOf(t, archives, DerivedRules)
+			next := newAlbumOf(t, archives, feature.Newest)
 			next.now = a.now
 			if err := next.Restore(bytes.NewReader(imageOf(t, &a.follower.State)), a.Index); err != nil {
 				t.Fatal(err)
@@ -145,7 +149,7 @@ func TestHazard344_TheLargestCommandsCanBeUndone(t *testing.T) {
 func imageOf(t *testing.T, s *State) []byte {
 	t.Helper()
 	image := bytes.NewBuffer(s.Head())
-	write, _, err := s.Capture(NewestRules)
+	write, _, err := s.Capture(feature.Newest)
 	if err == nil {
 		err = write(image)
 	}
@@ -157,19 +161,19 @@ func imageOf(t *testing.T, s *State) []byte {
 
 func TestDerivedVersionsGiveTheSamePastAsCarriedOnes(t *testing.T) {
 	for seed := range uint64(10) {
-		random, a := rand.New(rand.NewPCG(seed, 0)), newArchive(t, DerivedRules)
+		random, a := rand.New(rand.NewPCG(seed, 0)), newArchive(t, feature.Newest)
 		was := make(map[int64]contents)
 		var times []int64
 		for range 30 {
 			a.leader.CarriedBytes = random.IntN(3) * random.IntN(500)
-			var items []Item
+			var items []protocol.Item
 			for range 1 + random.IntN(3) { // commands that share an entry change the same rows and timers
 				var recorded recordedCommand
 				_, _ = commit.Call(t.Context(), &recorded, "a", mistake{
 					Seed: byte(random.Int()), From: random.IntN(4), Put: random.IntN(4), Delete: random.IntN(2), Schedule: random.IntN(3), Cancel: random.IntN(2),
 					RowBytes: random.IntN(200), StateBytes: random.IntN(100),
 				})
-				items = append(items, Item{Body: recorded.body})
+				items = append(items, protocol.Item{Body: recorded.body})
 			}
 			a.runAll(items)
 			times, was[a.now] = append(times, a.now), a.contents()
@@ -187,8 +191,8 @@ func TestDerivedVersionsGiveTheSamePastAsCarriedOnes(t *testing.T) {
 }
 
 func TestNoEntryDerivesVersionsBesideRelease5(t *testing.T) {
-	a := newArchive(t, HistoryRules)
-	a.KnownRules, a.follower.KnownRules = HistoryRules, HistoryRules
+	a := newArchive(t, feature.Release5)
+	a.KnownRules, a.follower.KnownRules = feature.Release5, feature.Release5
 	for _, c := range repeated(mistake{Put: 10, RowBytes: 500_000}, 4) {
 		call(a, commit, c)
 	}
@@ -199,7 +203,7 @@ func TestNoEntryDerivesVersionsBesideRelease5(t *testing.T) {
 }
 
 func TestAReplicaWithOtherRowsRefusesADerivation(t *testing.T) {
-	a := newArchive(t, DerivedRules)
+	a := newArchive(t, feature.Newest)
 	call(a, commit, mistake{Schedule: 1, RowBytes: 10})
 	for timer := range a.follower.Timers.All() {
 		timer.Command = bytes.Clone(timer.Command)
@@ -207,11 +211,11 @@ func TestAReplicaWithOtherRowsRefusesADerivation(t *testing.T) {
 	}
 	var recorded recordedCommand
 	_, _ = commit.Call(t.Context(), &recorded, "a", mistake{Cancel: 1})
-	e, err := a.EvaluateAs(Leader{CarriedBytes: 1}, a.now+1, []Item{{Body: recorded.body}}, false)
+	e, err := a.EvaluateAs(trial.Leader{CarriedBytes: 1}, a.now+1, []protocol.Item{{Body: recorded.body}}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := a.follower.Apply(a.Index+1, e.Entry, a.follower); !errors.Is(err, ErrDiffers) {
+	if err := a.follower.Apply(a.Index+1, e.Entry, a.follower); !errors.Is(err, protocol.ErrDiffers) {
 		t.Errorf("the follower applies the entry: %v", err)
 	}
 }
@@ -228,30 +232,13 @@ func (goneDisk) Err() error         { return errors.New("the rows were replaced"
 func (goneDisk) Get(string, []byte) []byte { return nil }
 
 func TestAReplicaThatCannotReadItsOldRowsStoresNoSnapshot(t *testing.T) {
-	a := newArchive(t, DerivedRules)
+	a := newArchive(t, feature.Newest)
 	call(a, commit, mistake{Put: 2, RowBytes: 10})
 	gone := goneDisk{total: a.follower.Object.Rows().Total()}
-	a.follower.Object.rows.Freeze(func() rows.Disk { return gone }).Stored(gone)
+	a.follower.Object.Store().Freeze(func() rows.Disk { return gone }).Stored(gone)
 	a.leader.CarriedBytes = 1
 	call(a, commit, mistake{Delete: 1})
-	if _, _, _, _, err := a.follower.CaptureStored(NewestRules, nil); !errors.Is(err, ErrUnreadRows) {
+	if _, _, _, _, err := a.follower.CaptureStored(feature.Newest, nil); !errors.Is(err, object.ErrUnreadRows) {
 		t.Errorf("the snapshot: %v", err)
 	}
-}
-
-// FuzzDerivations applies any bytes as the derivations of an entry, which must not panic.
-func FuzzDerivations(f *testing.F) {
-	journal := rows.Journal{Memory: new(rows.Memory)}
-	journal.Set("films", []byte("a"), []byte("b"))
-	journal.Set("films", []byte("a"), nil)
-	changes := journal.Since(0)
-	f.Add(derivationsFormat.Append(nil, []derivation{{To: len(changes), Timers: [][]byte{{1}}, AllOthers: true}}))
-	f.Add(derivationsFormat.Append(nil, []derivation{{From: 3, To: 2}}))
-	f.Add(derivationsFormat.Append(nil, []derivation{{Into: history.Derivation{Slot: 200}}}))
-	f.Fuzz(func(t *testing.T, derivations []byte) {
-		s := State{Object: &Object{rows: new(rows.Memory)}}
-		if err := s.replayRows(changes, derivations); err == nil && s.Object.Rows().Size("films").Rows > 1 {
-			t.Errorf("the changes have left %+v", s.Object.Rows().Size("films"))
-		}
-	})
 }

@@ -7,18 +7,6 @@
 // Apply decides only by the entry and the state, so all members decide the same. A state machine's entries hold commands, which each
 // member runs. An object's entries hold results: the leader gets them from Evaluate, which leaves the replicated state as it was.
 //
-// [State] applies entries, and writes and reads snapshots. Its parts [Object], [Ledger], [Cut] and [Build] answer the questions about their own data.
-//
-//	state.go apply.go outbox.go     the state, entries, and what commands ask for
-//	object.go evaluate.go           objects
-//	tables.go snapshot_rows.go      their tables
-//	history.go as_of.go             writing and reading their history
-//	rewind.go changes.go            rewinding them; what operators see of the history
-//	sessions.go                     each command is applied once
-//	ledger.go request.go linger.go  what a group owes to others, and how they ask for it
-//	inherit.go                      how the next group of a name takes that over
-//	keys.go messages.go             keys of callers; messages between groups
-//	transaction.go cut.go           transactions; backups that are consistent for both
-//	batch.go snapshot.go result.go  the formats of entries, snapshots and answers
-//	rules.go                        versions of all this
+// This package has [State], and the loops that evaluate an entry, apply it, and write a snapshot. The features are in its subpackages.
+// DESIGN.md describes how they fit together.
 package rsm

@@ -5,8 +5,12 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/edit"
 	"github.com/raftfleet/raftfleet/internal/data/relation"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 func TestAnEditNeedsItsRulesAndItsMark(t *testing.T) {
@@ -15,22 +19,22 @@ func TestAnEditNeedsItsRulesAndItsMark(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	marked, _ := CommandRequest(command, &calloption.Options{Edit: true})
+	marked, _ := protocol.CommandRequest(command, &calloption.Options{Edit: true})
 	for name, c := range map[string]struct {
-		request Request
+		request protocol.Request
 		rules   uint8
 		applied bool
 	}{
-		"an edit":           {marked, EditRules, true},
-		"during an upgrade": {marked, EditRules - 1, false},
-		"a command":         {Request{Kind: RequestCommand, Body: command}, EditRules, false},
-		"a message":         {Request{Kind: RequestDeliver, ID: ID{1}, Number: 2, Previous: 1, Stamp: 5, Name: "h", Type: "t", Body: command}, EditRules, false},
-		"a first message":   {Request{Kind: RequestDeliver, ID: ID{1}, Number: 1, Stamp: 5, Name: "h", Type: "t", Body: command}, EditRules, false},
+		"an edit":           {marked, feature.Release5, true},
+		"during an upgrade": {marked, feature.Release5 - 1, false},
+		"a command":         {protocol.Request{Kind: protocol.RequestCommand, Body: command}, feature.Release5, false},
+		"a message":         {protocol.Request{Kind: protocol.RequestDeliver, ID: protocol.ID{1}, Number: 2, Previous: 1, Stamp: 5, Name: "h", Type: "t", Body: command}, feature.Release5, false},
+		"a first message":   {protocol.Request{Kind: protocol.RequestDeliver, ID: protocol.ID{1}, Number: 1, Stamp: 5, Name: "h", Type: "t", Body: command}, feature.Release5, false},
 	} {
 		var s State
-		s.Init(Identity{Group: 2, Name: "g", Type: d, KnownRules: NewestRules}, group.Config{}, 1, 1)
+		s.Init(program.Identity{Group: 2, Name: "g", Type: d, KnownRules: feature.Newest}, group.Config{}, 1, 1)
 		s.Begin()
-		e, err := s.EvaluateAs(Leader{Rules: c.rules}, 2, []Item{{Kind: ItemRequest, Body: TermsOf(s.Build.Definition(), 0, 0).Item(c.request.Encode())}}, false)
+		e, err := s.EvaluateAs(trial.Leader{Rules: c.rules}, 2, []protocol.Item{{Kind: protocol.ItemRequest, Body: protocol.TermsOf(s.Build.Definition(), 0, 0).Item(c.request.Encode())}}, false)
 		if err == nil {
 			err = s.Apply(s.Index+1, e.Entry, nil)
 		}

@@ -7,6 +7,10 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/testing/fuzzseeds"
 )
 
@@ -18,36 +22,36 @@ const slotPerByte = 128
 // same again.
 func FuzzBatch(f *testing.F) {
 	seeds := fuzzseeds.Seeds{}
-	head := AppendHeader(nil, time.Unix(7, 8).UnixNano())
+	head := logentry.AppendHeader(nil, time.Unix(7, 8).UnixNano())
 	all := bytes.Clone(head)
-	for name, it := range map[string]Item{
-		"command":  {Kind: ItemCommand, Session: 3, Sequence: 9, Slots: 4, Body: []byte("command")},
-		"register": {Kind: ItemRegister}, "configure": {Kind: ItemConfigure, Body: EncodeConfig(group.Config{})}, "seal": {Kind: ItemSeal, Body: binary.LittleEndian.AppendUint64(nil, 1)},
+	for name, it := range map[string]protocol.Item{
+		"command":  {Kind: protocol.ItemCommand, Session: 3, Sequence: 9, Slots: 4, Body: []byte("command")},
+		"register": {Kind: protocol.ItemRegister}, "configure": {Kind: protocol.ItemConfigure, Body: EncodeConfig(group.Config{})}, "seal": {Kind: protocol.ItemSeal, Body: binary.LittleEndian.AppendUint64(nil, 1)},
 	} {
-		seeds.Add("one-"+name, AppendItem(bytes.Clone(head), &it))
+		seeds.Add("one-"+name, logentry.AppendItem(bytes.Clone(head), &it))
 	}
-	for _, it := range []Item{{Kind: ItemRegister}, {Session: 3, Sequence: 9, Slots: 4, Body: []byte("command")}, {Kind: ItemSeal}} {
-		all = AppendItem(all, &it)
+	for _, it := range []protocol.Item{{Kind: protocol.ItemRegister}, {Session: 3, Sequence: 9, Slots: 4, Body: []byte("command")}, {Kind: protocol.ItemSeal}} {
+		all = logentry.AppendItem(all, &it)
 	}
 	seeds.Bytes("several", all)
 	seeds.Add("empty", []byte{})
 	seeds.Add("no-items", head)
 	seeds.Add("old-version", fuzzseeds.With(all, 0, batchVersion-1))
 	seeds.Add("later-version", fuzzseeds.With(all, 0, batchVersion+1))
-	seeds.Add("unknown-kind", append(bytes.Clone(head), byte(ItemRules)+1, 0, 0, 0, 0))
+	seeds.Add("unknown-kind", append(bytes.Clone(head), byte(protocol.ItemRules)+1, 0, 0, 0, 0))
 	seeds.Add("huge-length", []byte{batchVersion, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	seeds.Add("too-many-slots", append(bytes.Clone(head), 0, 1, 1, 0xff, 0xff, 0x0f, 0))
 	fuzzseeds.Keep(f, seeds)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		r, err := readBatch(b)
+		r, err := logentry.ReadBatch(b)
 		if err != nil {
 			return
 		}
-		again := AppendHeader(nil, r.time)
-		var items []Item
+		again := logentry.AppendHeader(nil, r.Time)
+		var items []protocol.Item
 		for {
-			var it Item
-			ok, err := r.next(&it)
+			var it protocol.Item
+			ok, err := r.Next(&it)
 			if err != nil {
 				return
 			}
@@ -55,15 +59,15 @@ func FuzzBatch(f *testing.F) {
 				break
 			}
 			items = append(items, it)
-			again = AppendItem(again, &it)
+			again = logentry.AppendItem(again, &it)
 		}
 		if len(again) > len(b) {
 			t.Fatalf("%d bytes became %d", len(b), len(again))
 		}
-		r, err = readBatch(again)
+		r, err = logentry.ReadBatch(again)
 		for i := range items {
-			var it Item
-			ok, nextErr := r.next(&it)
+			var it protocol.Item
+			ok, nextErr := r.Next(&it)
 			if err != nil || nextErr != nil || !ok || it.Kind != items[i].Kind || it.Session != items[i].Session ||
 				it.Sequence != items[i].Sequence || it.Slots != items[i].Slots || !bytes.Equal(it.Body, items[i].Body) {
 				t.Fatalf("item %d: %+v became %+v, %v %v", i, items[i], it, err, nextErr)
@@ -76,7 +80,7 @@ func FuzzBatch(f *testing.F) {
 func FuzzSnapshotHead(f *testing.F) {
 	fresh := func() *State {
 		a := new(State)
-		a.Init(Identity{}, group.Config{}, 5, 0)
+		a.Init(program.Identity{}, group.Config{}, 5, 0)
 		a.Rules = 0 // as in the stored seeds
 		return a
 	}
@@ -99,16 +103,24 @@ func FuzzSnapshotHead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		a := fresh()
 		var err error
-		fuzzseeds.Bounded(t, len(b), slotPerByte, func() { a.Object, _, err = a.readHead(bytes.NewReader(b), true) })
+		fuzzseeds.Bounded(t, len(b), slotPerByte, func() { err = readOwnHead(a, b) })
 		if err != nil {
 			return
 		}
 		again := fresh()
 		head := a.Head()
-		if again.Object, _, err = again.readHead(bytes.NewReader(head), true); err != nil || !bytes.Equal(again.Head(), head) {
+		if err = readOwnHead(again, head); err != nil || !bytes.Equal(again.Head(), head) {
 			t.Fatalf("what was read cannot be written and read again: %v", err)
 		}
 	})
+}
+
+func readOwnHead(s *State, b []byte) error {
+	h, err := s.readHead(bytes.NewReader(b), true)
+	if err == nil && h.isObject {
+		s.Object = new(object.Object)
+	}
+	return err
 }
 
 // FuzzDecodeConfig: a decoded configuration is valid, and does not change when it is encoded and decoded again.

@@ -5,15 +5,18 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
-func itemFor(s *State, r Request) Item {
-	return Item{Kind: ItemRequest, Body: TermsOf(s.Build.Definition(), 0, 0).Item(r.Encode())}
+func itemFor(s *State, r protocol.Request) protocol.Item {
+	return protocol.Item{Kind: protocol.ItemRequest, Body: protocol.TermsOf(s.Build.Definition(), 0, 0).Item(r.Encode())}
 }
 
 // commitItems applies one entry, of an object or a state machine.
-func commitItems(t *testing.T, s *State, now int64, items ...Item) outputs {
+func commitItems(t *testing.T, s *State, now int64, items ...protocol.Item) outputs {
 	t.Helper()
 	if object, _ := s.Build.Definition().Object(); object {
 		return apply(t, s, evaluate(t, s, now, items...).Entry)
@@ -31,14 +34,14 @@ func TestOnlyAPendingEffectGivesUp(t *testing.T) {
 		for before, want := range map[string]struct{ runs, effects int }{"copy": {1, 0}, "cancel": {1, 0}, "replace": {1, 1}, "end": {1, 1}, "operator": {0, 0}} {
 			build := newShop(define)
 			s := newState(build)
-			s.Rules = AnswerRules
+			s.Rules = feature.Release4
 			commitItems(t, s, 2, build.item(1, wish{Effect: "k"}))
 			s, build.runs = restored(t, s, build), 0
 			e := s.Effects.Ordered()[0]
-			giveUp := itemFor(s, *GiveUpRequest(e, build.do.GiveUp(wish{})))
-			commitItems(t, s, 3, map[string]Item{
+			giveUp := itemFor(s, *protocol.GiveUpRequest(e, build.do.GiveUp(wish{})))
+			commitItems(t, s, 3, map[string]protocol.Item{
 				"copy": giveUp, "cancel": build.item(2, wish{Cancel: "k"}), "replace": build.item(2, wish{Effect: "k"}), "end": build.item(2, wish{Then: "end"}),
-				"operator": {Kind: ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, e.Number)},
+				"operator": {Kind: protocol.ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, e.Number)},
 			}[before], giveUp)
 			if commitItems(t, s, 4, giveUp); build.runs != want.runs || s.Effects.Len() != want.effects || e.Since != 2 {
 				t.Errorf("after %s: %d commands ran, %d effects are left, and it began at %d", before, build.runs, s.Effects.Len(), e.Since)
@@ -50,16 +53,16 @@ func TestOnlyAPendingEffectGivesUp(t *testing.T) {
 func TestGivingUpWaitsForATransaction(t *testing.T) {
 	build := newShop(group.DefineObject)
 	s := newState(build)
-	s.Rules = AnswerRules
+	s.Rules = feature.Release4
 	commitItems(t, s, 2, build.item(1, wish{Effect: "k"}))
-	giveUp := itemFor(s, *GiveUpRequest(s.Effects.Ordered()[0], build.do.GiveUp(wish{})))
+	giveUp := itemFor(s, *protocol.GiveUpRequest(s.Effects.Ordered()[0], build.do.GiveUp(wish{})))
 	steps := typedef.Steps{{Type: "shop", Body: build.item(2, wish{Cancel: "k"}).Body}}
-	commitItems(t, s, 3, itemFor(s, Request{Kind: RequestPrepare, ID: ID{1}, Name: "a", Body: typedef.StepsFormat.Append(nil, steps)}))
+	commitItems(t, s, 3, itemFor(s, protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}, Name: "a", Body: typedef.StepsFormat.Append(nil, steps)}))
 	if evaluate(t, s, 4, giveUp).Entry != nil {
 		t.Fatal("it has passed the lock")
 	}
-	l, _ := s.Ledger.Lock(ID{1})
-	if commitItems(t, s, 5, itemFor(s, Request{Kind: RequestResolve, ID: l.ID, Number: l.Token}), giveUp); build.runs != 2 || s.Effects.Len() != 0 {
+	l, _ := transaction.LockOf(&s.Ledger, protocol.ID{1})
+	if commitItems(t, s, 5, itemFor(s, protocol.Request{Kind: protocol.RequestResolve, ID: l.ID, Number: l.Token}), giveUp); build.runs != 2 || s.Effects.Len() != 0 {
 		t.Errorf("%d commands ran, and %d effects are left", build.runs, s.Effects.Len())
 	}
 }

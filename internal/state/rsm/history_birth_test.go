@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // reloaded returns a new album that was unloaded before its first entry. With loaded, it began with a state.
 func reloaded(t *testing.T, loaded bool) *album {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	a.Created, a.Loaded = a.now, loaded
 	if err := a.Restore(bytes.NewReader(imageOf(t, &a.State)), a.Index); err != nil {
 		t.Fatal(err)
@@ -23,8 +25,8 @@ func reloaded(t *testing.T, loaded bool) *album {
 
 func (a *album) expectAbsent(at int64) {
 	a.t.Helper()
-	a.request(HistoryRequest(HistorySettle, history.Rewind{To: at}), 0)
-	if _, _, err := a.AsOf(a.Object.Rows(), at); !errors.Is(err, history.ErrAbsent) {
+	a.request(protocol.HistoryRequest(protocol.HistorySettle, history.Rewind{To: at}), 0)
+	if _, _, err := a.Past().AsOf(a.Object.Rows(), at); !errors.Is(err, history.ErrAbsent) {
 		a.t.Errorf("as of %d: %v", at, err)
 	}
 }
@@ -43,18 +45,18 @@ func TestHazard345_AnObjectWithAFirstStateIsAbsentBeforeItWasAdded(t *testing.T)
 	a.expectAbsent(a.Created - 10)
 	a.expectPhotos(first-1, 0)
 	if a.rewindTo(a.Created - 10); !a.Object.Blank() || a.Object.Rows().Size("photos").Rows != 0 {
-		t.Errorf("the rewind has left %q", a.Object.data)
+		t.Errorf("the rewind has left %q", a.Object.Data())
 	}
 }
 
 func TestAnObjectThatBeganWithRowsOrTimersHasNoEarlierPast(t *testing.T) {
 	for name, first := range map[string]mistake{"rows": {Put: 1}, "timers": {Schedule: 1}} {
-		a := newAlbumOf(t, archives, NewestRules)
+		a := newAlbumOf(t, archives, feature.Newest)
 		a.leader.History = new(history.Policy)
 		call(a, commit, first)
 		a.Created, a.leader.History = a.Time, nil
 		call(a, commit, mistake{Delete: 1, Cancel: 1})
-		if _, _, err := a.AsOf(a.Object.Rows(), a.Created-10); !errors.Is(err, group.ErrNoHistory) {
+		if _, _, err := a.Past().AsOf(a.Object.Rows(), a.Created-10); !errors.Is(err, group.ErrNoHistory) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -62,13 +64,13 @@ func TestAnObjectThatBeganWithRowsOrTimersHasNoEarlierPast(t *testing.T) {
 
 func TestHazard345_ALateDiscardSparesAnObjectThatARewindHasEmptied(t *testing.T) {
 	for _, used := range []bool{false, true} {
-		a := newAlbum(t, NewestRules)
+		a := newAlbum(t, feature.Newest)
 		before := a.now
 		if used {
 			a.add(1)
 		}
 		a.rewindTo(before)
-		a.run(Item{Body: []byte(typedef.Discard)})
+		a.run(protocol.Item{Body: []byte(typedef.Discard)})
 		if ended := a.Sealed != 0 || a.Ledger.Dormant(); ended == used {
 			t.Errorf("used: %t, ended: %t", used, ended)
 		}
@@ -76,7 +78,7 @@ func TestHazard345_ALateDiscardSparesAnObjectThatARewindHasEmptied(t *testing.T)
 }
 
 func TestABuildAloneDoesNotShortenTheHistoryInAFleet(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	a.leader.History = &history.Policy{Keep: 24 * time.Hour}
 	a.add(1)
 	a.leader.History = nil // the node has just started, and has no catalog yet

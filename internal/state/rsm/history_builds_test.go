@@ -6,9 +6,12 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // The next leader commits what another build has prepared, and it can read the new state although it could not read the former one.
@@ -26,19 +29,19 @@ func TestTimersRunAfterACommitToAStateThatTheBuildCanRead(t *testing.T) {
 	second := group.DefineObject("shirt", func() *numbered { return new(numbered) })
 	group.Command(second, "ring", func(*numbered, group.None) (int, error) { return 0, nil })
 
-	a, next := newAlbumOf(t, first, NewestRules), newAlbumOf(t, second, NewestRules)
+	a, next := newAlbumOf(t, first, feature.Newest), newAlbumOf(t, second, feature.Newest)
 	a.follower = next
 	call(a, set, new("large"))
 	var sent recordedCommand
 	_, _ = set.Call(t.Context(), &sent, "a", nil)
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "a", Type: "shirt", Body: sent.body}})
-	vote := a.request(Request{Kind: RequestPrepare, ID: ID{1}, Name: "coordinator", Body: steps}, 0)
+	vote := a.request(protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}, Name: "coordinator", Body: steps}, 0)
 
 	next.View()
 	if len(next.Unrunnable()) == 0 {
 		t.Fatal("the second build can read a size in words")
 	}
-	next.request(Participant{Token: vote.Number, Outcome: outcomeAnswer(typedef.Outcome{}).Body}.Resolve(ID{1}), 0)
+	next.request(transaction.Participant{Token: vote.Number, Outcome: typedef.OutcomeFormat.Append(nil, typedef.Outcome{})}.Resolve(protocol.ID{1}), 0)
 	if waiting := next.Unrunnable(); len(waiting) > 0 {
 		t.Errorf("the timers of %q still wait: %+v", waiting, next.Object.Drift())
 	}
@@ -53,7 +56,7 @@ func TestARewindClearsTheFailureOfAnIndexOnARowThatItPutsBack(t *testing.T) {
 			group.Index(notes, "text", func(n note) string { return n.Text })
 		}
 		put := group.CommandWithMeta(d, "put", func(m group.Meta, _ *int, text string) (int, error) { return 0, notes.In(m).Put(note{text}) })
-		return newAlbumOf(t, d, NewestRules), put
+		return newAlbumOf(t, d, feature.Newest), put
 	}
 	a, put := build(false)
 	next, _ := build(true)
@@ -65,7 +68,7 @@ func TestARewindClearsTheFailureOfAnIndexOnARowThatItPutsBack(t *testing.T) {
 	failure := func() string {
 		return next.Build.Schema().Describe(next.Object.Rows(), nil)[0].Failure
 	}
-	next.request(HistoryRequest(RewindFreeze, r), 0)
+	next.request(protocol.HistoryRequest(protocol.RewindFreeze, r), 0)
 	if failure() == "" {
 		t.Fatal("the index has taken a key that is too long")
 	}
@@ -75,7 +78,7 @@ func TestARewindClearsTheFailureOfAnIndexOnARowThatItPutsBack(t *testing.T) {
 			t.Fatalf("the dry run refuses the rewind: %v", err)
 		}
 	}
-	if answer := next.request(HistoryRequest(RewindApply, r), 0); answer.Status != StatusDone || failure() != "" {
+	if answer := next.request(protocol.HistoryRequest(protocol.RewindApply, r), 0); answer.Status != protocol.StatusDone || failure() != "" {
 		t.Errorf("the answer is %+v, and the upkeep pauses because of %q", answer, failure())
 	}
 }

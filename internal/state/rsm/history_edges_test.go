@@ -11,9 +11,12 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // pastCaller runs queries as of a time.
@@ -23,7 +26,7 @@ type pastCaller struct {
 }
 
 func (c pastCaller) Query(_ context.Context, _ string, query []byte, _ ...group.CallOption) ([]byte, error) {
-	return c.State.Query(typedef.AsOf(query, c.at), NewestRules)
+	return c.State.Query(typedef.AsOf(query, c.at), feature.Newest)
 }
 
 func call[S, A, R any](a *album, op *group.Operation[S, A, R], arg A) {
@@ -61,7 +64,7 @@ func TestHazard340_AChangedKeyFunctionHidesNoOldRow(t *testing.T) {
 	})
 	for _, story := range []string{"names rekey", "delete names", "delete names bob", "delete names many", "delete tags", "delete tags bob", "delete bob"} {
 		byName, byTag = strings.Clone, strings.Clone
-		a := newAlbumOf(t, d, NewestRules)
+		a := newAlbumOf(t, d, feature.Newest)
 		call(a, do, "Ann")
 		then, changed := pastCaller{a, a.now}, false
 		for _, step := range strings.Fields(story) {
@@ -100,7 +103,7 @@ func TestAKeyFunctionThatChangedOnlyForDeletedRows(t *testing.T) {
 		}
 		return names, nil
 	})
-	a := newAlbumOf(t, d, NewestRules)
+	a := newAlbumOf(t, d, feature.Newest)
 	call(a, put, "Ann")
 	call(a, put, "bob")
 	then := pastCaller{a, a.now}
@@ -121,14 +124,14 @@ func TestAKeyFunctionThatChangedOnlyForDeletedRows(t *testing.T) {
 }
 
 func TestATimeOutsideTheWindowIsRefusedBeforeItIsTrimmed(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	first := a.add(1)
 	for _, pause := range []time.Duration{10 * time.Minute, 51 * time.Minute} {
 		a.now += int64(pause)
 		a.add(1)
 	}
 	a.expectPhotos(first+int64(5*time.Minute), 1)
-	if _, _, err := a.AsOf(a.Object.Rows(), first); !errors.Is(err, group.ErrNoHistory) || a.Object.History().Since != 0 {
+	if _, _, err := a.Past().AsOf(a.Object.Rows(), first); !errors.Is(err, group.ErrNoHistory) || a.Object.History().Since != 0 {
 		t.Errorf("the history begins at %d, and the read has the error %v", a.Object.History().Since, err)
 	}
 }
@@ -137,11 +140,11 @@ func TestATransactionThatOnlySendsNamesItsReceiver(t *testing.T) {
 	d := group.DefineObject("relay", func() *int { return new(int) }).KeepHistory(time.Hour)
 	count := group.Command(d, "count", func(n *int, by int) (int, error) { *n += by; return *n, nil })
 	tell := group.CommandWithMeta(d, "tell", func(m group.Meta, _ *int, to string) (int, error) { return 0, count.Send(m, to, 1) })
-	a := newAlbumOf(t, d, NewestRules)
+	a := newAlbumOf(t, d, feature.Newest)
 	call(a, count, 1)
 	var sent recordedCommand
 	_, _ = tell.Call(t.Context(), &sent, "a", "receiver")
-	a.request(Request{Kind: RequestBegin, Body: typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "a", Type: "relay", Body: sent.body}})}, 0)
+	a.request(protocol.Request{Kind: protocol.RequestBegin, Body: typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "a", Type: "relay", Body: sent.body}})}, 0)
 	changes := slices.Collect(a.Object.History().Changes(a.Object.Rows(), 0, history.Position{}))
 	if len(changes) != 2 || !slices.Equal(changes[0].Peers, []string{"receiver"}) {
 		t.Errorf("%d changes, and the last is %+v", len(changes), changes[0].Label)
@@ -173,7 +176,7 @@ func TestALargeTimerAndALargeCommandEachKeepTheirHistory(t *testing.T) {
 	plan := group.CommandWithMeta(d, "plan", func(m group.Meta, _ *int, n int) (int, error) {
 		return 0, purge.Schedule(m, "", m.Time.Add(time.Second), n)
 	})
-	a := newAlbumOf(t, d, NewestRules)
+	a := newAlbumOf(t, d, feature.Newest)
 	for range 3 {
 		call(a, put, 4)
 	}
@@ -203,7 +206,7 @@ func TestLargeTimersDoNotStarveCommands(t *testing.T) {
 	})
 	var seen int
 	look := group.Command(d, "look", func(round *int, _ group.None) (int, error) { seen = *round; return 0, nil })
-	a := newAlbumOf(t, d, NewestRules)
+	a := newAlbumOf(t, d, feature.Newest)
 	call(a, churn, group.None{})
 	if call(a, look, group.None{}); seen != 2 {
 		t.Errorf("the command has waited for %d rounds", seen)
@@ -212,18 +215,18 @@ func TestLargeTimersDoNotStarveCommands(t *testing.T) {
 
 func TestAnAbandonedRevivalIsFinished(t *testing.T) {
 	for _, by := range []string{"a later rewind", "a restore"} {
-		a := newAlbum(t, NewestRules)
+		a := newAlbum(t, feature.Newest)
 		r := history.Rewind{Number: 1, To: a.add(3)}
 		if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
 			t.Fatal(err)
 		}
-		a.request(HistoryRequest(RewindFreeze, r), 0)
-		a.request(Request{Kind: RequestWake, Number: a.request(HistoryRequest(RewindApply, r), 0).Number + 1}, 0)
+		a.request(protocol.HistoryRequest(protocol.RewindFreeze, r), 0)
+		a.request(protocol.Request{Kind: protocol.RequestWake, Number: a.request(protocol.HistoryRequest(protocol.RewindApply, r), 0).Number + 1}, 0)
 		if r.Number++; by == "a restore" {
 			a.Group++
-			a.run(Item{Kind: ItemTime})
+			a.run(protocol.Item{Kind: protocol.ItemTime})
 		} else {
-			for a.request(HistoryRequest(RewindFreeze, r), 0).Status == StatusPending {
+			for a.request(protocol.HistoryRequest(protocol.RewindFreeze, r), 0).Status == protocol.StatusPending {
 			}
 		}
 		if rows := a.Object.Rows().Size("photos").Rows; rows != 3 || a.Object.Blank() {
@@ -233,14 +236,14 @@ func TestAnAbandonedRevivalIsFinished(t *testing.T) {
 }
 
 func TestAReleaseAndALaterRewindSayThatTheyWaitForAFullDisk(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	r := history.Rewind{Number: 1, To: a.add(1)}
 	a.add(5000)
-	a.request(HistoryRequest(RewindFreeze, r), 0)
-	a.request(HistoryRequest(RewindApply, r), 0)
+	a.request(protocol.HistoryRequest(protocol.RewindFreeze, r), 0)
+	a.request(protocol.HistoryRequest(protocol.RewindApply, r), 0)
 	a.leader.DiskFull = true
-	for _, request := range []Request{HistoryRequest(RewindRelease, r), HistoryRequest(RewindFreeze, history.Rewind{Number: 2, To: r.To})} {
-		if answer := a.request(request, 0); answer.Status != StatusPending || !strings.Contains(string(answer.Body), "full") {
+	for _, request := range []protocol.Request{protocol.HistoryRequest(protocol.RewindRelease, r), protocol.HistoryRequest(protocol.RewindFreeze, history.Rewind{Number: 2, To: r.To})} {
+		if answer := a.request(request, 0); answer.Status != protocol.StatusPending || !strings.Contains(string(answer.Body), "full") {
 			t.Errorf("request %d: %+v", request.Number, answer)
 		}
 	}
@@ -248,7 +251,7 @@ func TestAReleaseAndALaterRewindSayThatTheyWaitForAFullDisk(t *testing.T) {
 
 func TestAStepOfARewindReadsOnlyAPartOfATableThatTheBuildLacks(t *testing.T) {
 	for _, changed := range []bool{false, true} {
-		a := newAlbum(t, NewestRules)
+		a := newAlbum(t, feature.Newest)
 		to := a.add(5000)
 		if changed {
 			a.add(1)
@@ -260,8 +263,8 @@ func TestAStepOfARewindReadsOnlyAPartOfATableThatTheBuildLacks(t *testing.T) {
 		if err != nil || len(all) != 1 {
 			t.Fatalf("the tables are %v: %v", all, err)
 		}
-		e := evaluator{trial: trial{state: &a.State}}
-		tx, steps := e.writing().Begin(new(tables.Schema)), 1
+		e := trial.Trial{State: a.parts()}
+		tx, steps := e.Writing().Begin(new(tables.Schema)), 1
 		cursor, err := tx.PutBack(all[0], past, nil)
 		for ; cursor != nil; steps++ {
 			cursor, err = tx.PutBack(all[0], past, cursor)
@@ -292,9 +295,9 @@ func TestANewLeaderFiresOverdueTimersBeforeCommands(t *testing.T) {
 		return 0, errors.Join(fill.Schedule(m, "", m.Time, group.None{}), expire.Schedule(m, "", m.Time.Add(time.Minute), group.None{}))
 	})
 	look := group.Command(d, "look", func(expired *bool, _ group.None) (bool, error) { return *expired, nil })
-	a := newAlbumOf(t, d, NewestRules)
+	a := newAlbumOf(t, d, feature.Newest)
 	call(a, set, group.None{})
-	e, err := a.EvaluateAs(a.leader, a.now+1, []Item{{Kind: ItemTime}}, false)
+	e, err := a.EvaluateAs(a.leader, a.now+1, []protocol.Item{{Kind: protocol.ItemTime}}, false)
 	if err != nil || e.Items != 0 {
 		t.Fatalf("the item has not waited for the large timer: %v", err)
 	}
@@ -318,10 +321,10 @@ func TestUndoingARewindFiresNoTimerAgain(t *testing.T) {
 		return 0, err
 	})
 	for _, timers := range []int{1, buriedRows + 1} { // the second takes several steps
-		a := newAlbumOf(t, d, NewestRules)
+		a := newAlbumOf(t, d, feature.Newest)
 		rewind := func(r history.Rewind) {
-			for _, verb := range []HistoryVerb{RewindFreeze, RewindApply, RewindRelease} {
-				for a.request(HistoryRequest(verb, r), 0).Status == StatusPending {
+			for _, verb := range []protocol.HistoryVerb{protocol.RewindFreeze, protocol.RewindApply, protocol.RewindRelease} {
+				for a.request(protocol.HistoryRequest(verb, r), 0).Status == protocol.StatusPending {
 				}
 			}
 		}
@@ -364,15 +367,15 @@ func TestARewindWhoseStepsChangeTheRecordOfTheTable(t *testing.T) {
 		}
 		return 0, nil
 	})
-	a := newAlbumOf(t, d, NewestRules)
+	a := newAlbumOf(t, d, feature.Newest)
 	call(a, assign, 0)
 	to := a.now
 	for number := range int64(4) {
 		call(a, assign, rows/2)
 		r := history.Rewind{Number: number + 1, To: to}
-		for _, verb := range []HistoryVerb{RewindFreeze, RewindApply, RewindRelease} {
-			for answer := pending; answer.Status == StatusPending; {
-				if answer = a.request(HistoryRequest(verb, r), 0); len(answer.Body) > 0 {
+		for _, verb := range []protocol.HistoryVerb{protocol.RewindFreeze, protocol.RewindApply, protocol.RewindRelease} {
+			for answer := (protocol.Answer{Status: protocol.StatusPending}); answer.Status == protocol.StatusPending; {
+				if answer = a.request(protocol.HistoryRequest(verb, r), 0); len(answer.Body) > 0 {
 					t.Fatalf("rewind %d: %s", r.Number, answer.Body)
 				}
 			}

@@ -8,9 +8,15 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/timeline"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 var (
@@ -31,7 +37,7 @@ type album struct {
 	group.Caller
 	t *testing.T
 	State
-	leader  Leader
+	leader  trial.Leader
 	now     int64
 	answers [][]byte
 	// follower may be nil. It applies the same entries, and can lead afterwards.
@@ -41,8 +47,8 @@ type album struct {
 func newAlbum(t *testing.T, rules uint8) *album { return newAlbumOf(t, albums, rules) }
 
 func newAlbumOf(t *testing.T, of group.Type, rules uint8) *album {
-	a := &album{t: t, leader: Leader{Rules: rules}, now: int64(time.Hour)}
-	a.Init(Identity{Group: 9, Name: "a", Type: of, KnownRules: NewestRules, InFleet: true}, group.Config{}, 1, a.now)
+	a := &album{t: t, leader: trial.Leader{Rules: rules}, now: int64(time.Hour)}
+	a.Init(program.Identity{Group: 9, Name: "a", Type: of, KnownRules: feature.Newest, InFleet: true}, group.Config{}, 1, a.now)
 	a.Begin()
 	return a
 }
@@ -50,14 +56,14 @@ func newAlbumOf(t *testing.T, of group.Type, rules uint8) *album {
 func (a *album) Release(out *Output) { a.answers = append(a.answers, out.Answer) }
 
 // run returns the answer to an item, however many entries that takes.
-func (a *album) run(it Item) []byte {
+func (a *album) run(it protocol.Item) []byte {
 	a.t.Helper()
-	a.runAll([]Item{it})
+	a.runAll([]protocol.Item{it})
 	return a.answers[len(a.answers)-1]
 }
 
 // runAll puts as many items into each entry as it takes.
-func (a *album) runAll(items []Item) {
+func (a *album) runAll(items []protocol.Item) {
 	a.t.Helper()
 	for len(items) > 0 {
 		a.now += int64(time.Second)
@@ -79,7 +85,7 @@ func (a *album) runAll(items []Item) {
 }
 
 func (a *album) Command(_ context.Context, _ string, command []byte, _ ...group.CallOption) ([]byte, error) {
-	return DecodeResult(a.run(Item{Body: command}))
+	return protocol.DecodeResult(a.run(protocol.Item{Body: command}))
 }
 
 // Query is only there because State has a method of that name.
@@ -96,40 +102,40 @@ func (a *album) add(n int) int64 {
 	return a.now
 }
 
-func (a *album) request(r Request, cut uint64) Answer {
+func (a *album) request(r protocol.Request, cut uint64) protocol.Answer {
 	a.t.Helper()
-	body, err := DecodeResult(a.run(Item{Kind: ItemRequest, Body: TermsOf(typedef.Of(a.Type), cut, 0).Item(r.Encode())}))
+	body, err := protocol.DecodeResult(a.run(protocol.Item{Kind: protocol.ItemRequest, Body: protocol.TermsOf(typedef.Of(a.Type), cut, 0).Item(r.Encode())}))
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	answer, _ := DecodeAnswer(body)
+	answer, _ := protocol.DecodeAnswer(body)
 	return answer
 }
 
 func (a *album) expectPhotos(at, want int64) {
 	a.t.Helper()
-	a.request(HistoryRequest(HistorySettle, history.Rewind{To: at}), 0)
-	if past, _, err := a.AsOf(a.Object.Rows(), at); err != nil || past.Size("photos").Rows != want {
+	a.request(protocol.HistoryRequest(protocol.HistorySettle, history.Rewind{To: at}), 0)
+	if past, _, err := a.Past().AsOf(a.Object.Rows(), at); err != nil || past.Size("photos").Rows != want {
 		a.t.Fatalf("at that time there were not %d photos: %v", want, err)
 	}
 }
 
 func TestAnObjectOfRelease4LeavesItsHistoryWhenItExpires(t *testing.T) {
-	a := newAlbum(t, AnswerRules)
+	a := newAlbum(t, feature.Release4)
 	used := a.add(2)
-	a.leader.Rules = NewestRules
+	a.leader.Rules = feature.Newest
 	for !a.Ledger.Dormant() && a.Sealed == 0 {
-		a.run(Item{Kind: ItemEndUnused, Body: binary.LittleEndian.AppendUint64(nil, a.Index)})
+		a.run(protocol.Item{Kind: protocol.ItemEndUnused, Body: binary.LittleEndian.AppendUint64(nil, a.Index)})
 	}
 	a.expectPhotos(used+int64(time.Second), 2)
 }
 
 // The time may have passed for the reader, since a leader that hears only one other clock follows the earlier one.
 func TestATimeSettlesOnceItHasComeForTheLeader(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	at := a.add(1) + int64(time.Minute)
-	settle := HistoryRequest(HistorySettle, history.Rewind{To: at})
-	if answer := a.request(settle, 0); answer.Status != StatusPending {
+	settle := protocol.HistoryRequest(protocol.HistorySettle, history.Rewind{To: at})
+	if answer := a.request(settle, 0); answer.Status != protocol.StatusPending {
 		t.Fatalf("a minute before that time, the answer is %+v", answer)
 	}
 	a.add(1)
@@ -138,7 +144,7 @@ func TestATimeSettlesOnceItHasComeForTheLeader(t *testing.T) {
 }
 
 func TestAnOlderPolicyDoesNotReplaceANewerOne(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	a.leader.History = &history.Policy{Keep: 24 * time.Hour, Epoch: 5}
 	first := a.add(1)
 	for _, a.leader.History = range []*history.Policy{nil, {Epoch: 4}} {
@@ -150,14 +156,14 @@ func TestAnOlderPolicyDoesNotReplaceANewerOne(t *testing.T) {
 }
 
 func TestHazard341_ALockedParticipantDoesNotAnswerForTheTimeOfItsVote(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	before := a.add(1)
 	var sent recordedCommand
 	if _, err := addPhoto.Call(t.Context(), &sent, "a", 2); err != nil {
 		t.Fatal(err)
 	}
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "a", Type: "album", Body: sent.body}})
-	prepare := Request{Kind: RequestPrepare, ID: ID{1}, Name: "coordinator", Body: steps}
+	prepare := protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}, Name: "coordinator", Body: steps}
 	vote := a.request(prepare, 0)
 	outcome, err := typedef.OutcomeFormat.Decode(vote.Body)
 	if err != nil || outcome.Failed {
@@ -165,13 +171,13 @@ func TestHazard341_ALockedParticipantDoesNotAnswerForTheTimeOfItsVote(t *testing
 	}
 	voted := outcome.Time
 	a.request(prepare, 0) // a retry moves the time on
-	if _, _, err := a.AsOf(a.Object.Rows(), voted); err != history.ErrUnsettled || a.Time <= voted {
+	if _, _, err := a.Past().AsOf(a.Object.Rows(), voted); err != history.ErrUnsettled || a.Time <= voted {
 		t.Fatalf("the transaction may still commit at that time, and the read has the error %v", err)
 	}
-	if _, _, err := a.AsOf(a.Object.Rows(), before); err != nil {
+	if _, _, err := a.Past().AsOf(a.Object.Rows(), before); err != nil {
 		t.Errorf("the lock holds up a read of an earlier time: %v", err)
 	}
-	a.request(Participant{Token: vote.Number, Outcome: outcomeAnswer(typedef.Outcome{Time: voted}).Body}.Resolve(ID{1}), 0)
+	a.request(transaction.Participant{Token: vote.Number, Outcome: typedef.OutcomeFormat.Append(nil, typedef.Outcome{Time: voted})}.Resolve(protocol.ID{1}), 0)
 	a.expectPhotos(voted, 3)
 }
 
@@ -191,12 +197,12 @@ type shortOfSpace struct{ tables.Alone }
 func (shortOfSpace) ShortOfSpace() bool { return true }
 
 func TestHazard342_AShortDiskKeepsWhatARewindNeeds(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	r := history.Rewind{Number: 1, To: a.add(1)}
 	bad := a.add(3)
 	a.leader.Members = shortOfSpace{}
-	for _, verb := range []HistoryVerb{RewindFreeze, RewindApply, RewindRelease} {
-		if answer := a.request(HistoryRequest(verb, r), 0); answer.Status != StatusDone {
+	for _, verb := range []protocol.HistoryVerb{protocol.RewindFreeze, protocol.RewindApply, protocol.RewindRelease} {
+		if answer := a.request(protocol.HistoryRequest(verb, r), 0); answer.Status != protocol.StatusDone {
 			t.Fatalf("verb %d: %+v", verb, answer)
 		}
 	}
@@ -209,58 +215,58 @@ func TestHazard342_AShortDiskKeepsWhatARewindNeeds(t *testing.T) {
 }
 
 func TestHazard342_AnObjectComesBackWhole(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	r := history.Rewind{Number: 1, To: a.add(30_000)}
 	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
 		t.Fatal(err)
 	}
-	for a.request(HistoryRequest(RewindFreeze, r), 0).Status == StatusPending {
+	for a.request(protocol.HistoryRequest(protocol.RewindFreeze, r), 0).Status == protocol.StatusPending {
 	}
-	a.request(Request{Kind: RequestWake, Number: a.request(HistoryRequest(RewindApply, r), 0).Number + 1}, 0)
+	a.request(protocol.Request{Kind: protocol.RequestWake, Number: a.request(protocol.HistoryRequest(protocol.RewindApply, r), 0).Number + 1}, 0)
 	steps := 0
 	for done := false; !done; steps++ {
-		if a.Gone(NewestRules) == nil || Shown(a.Object.Rows()).Size("photos").Rows != 0 {
+		if a.Gone(feature.Newest) == nil || timeline.Shown(a.Object.Rows()).Size("photos").Rows != 0 {
 			t.Fatalf("callers find the object after %d steps", steps)
 		}
-		done = a.request(HistoryRequest(RewindApply, r), 0).Status == StatusDone
+		done = a.request(protocol.HistoryRequest(protocol.RewindApply, r), 0).Status == protocol.StatusDone
 	}
-	if rows := Shown(a.Object.Rows()).Size("photos").Rows; a.Gone(NewestRules) != nil || rows != 30_000 || steps < 2 {
+	if rows := timeline.Shown(a.Object.Rows()).Size("photos").Rows; a.Gone(feature.Newest) != nil || rows != 30_000 || steps < 2 {
 		t.Errorf("%d rows after %d steps", rows, steps)
 	}
 }
 
 func TestHazard342_AnEmptiedObjectIsThereDuringTheNextRewind(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	a.add(1)
 	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
 		t.Fatal(err)
 	}
 	r := history.Rewind{Number: 1, To: a.now}
-	a.request(Request{Kind: RequestWake, Number: a.Ledger.Life() + 1}, 0)
+	a.request(protocol.Request{Kind: protocol.RequestWake, Number: a.Ledger.Life() + 1}, 0)
 	a.add(1)
-	for _, verb := range []HistoryVerb{RewindFreeze, RewindApply, RewindRelease} {
-		a.request(HistoryRequest(verb, r), 0)
+	for _, verb := range []protocol.HistoryVerb{protocol.RewindFreeze, protocol.RewindApply, protocol.RewindRelease} {
+		a.request(protocol.HistoryRequest(verb, r), 0)
 	}
 	r.Number++
-	a.request(HistoryRequest(RewindFreeze, r), 0)
-	if err := a.Gone(NewestRules); err != nil || !a.Object.Blank() {
+	a.request(protocol.HistoryRequest(protocol.RewindFreeze, r), 0)
+	if err := a.Gone(feature.Newest); err != nil || !a.Object.Blank() {
 		t.Errorf("blank: %t, error: %v", a.Object.Blank(), err)
 	}
 }
 
 func TestHazard342_ACancelLeavesNoEndedObjectAwakeAndEmpty(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	r := history.Rewind{Number: 1, To: a.add(3)}
 	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
 		t.Fatal(err)
 	}
-	a.request(HistoryRequest(RewindFreeze, r), 0)
-	life := a.request(HistoryRequest(RewindApply, r), 0).Number
-	if answer := a.request(HistoryRequest(RewindRelease, r), 0); answer.Status != StatusDeclined || answer.Number != life {
+	a.request(protocol.HistoryRequest(protocol.RewindFreeze, r), 0)
+	life := a.request(protocol.HistoryRequest(protocol.RewindApply, r), 0).Number
+	if answer := a.request(protocol.HistoryRequest(protocol.RewindRelease, r), 0); answer.Status != protocol.StatusDeclined || answer.Number != life {
 		t.Fatalf("the object does not wait for its wake: %+v", answer)
 	}
-	a.request(Request{Kind: RequestWake, Number: life + 1}, 0)
-	for a.request(HistoryRequest(RewindRelease, r), 0).Status == StatusPending {
+	a.request(protocol.Request{Kind: protocol.RequestWake, Number: life + 1}, 0)
+	for a.request(protocol.HistoryRequest(protocol.RewindRelease, r), 0).Status == protocol.StatusPending {
 	}
 	if rows := a.Object.Rows().Size("photos").Rows; rows != 3 || a.Object.Blank() || a.Ledger.Frozen() {
 		t.Errorf("%d rows, blank: %t, frozen: %t", rows, a.Object.Blank(), a.Ledger.Frozen())
@@ -268,14 +274,14 @@ func TestHazard342_ACancelLeavesNoEndedObjectAwakeAndEmpty(t *testing.T) {
 }
 
 func TestHazard342_ACancelWaitsForAnObjectThatIsHalfway(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	r := history.Rewind{Number: 1, To: a.add(1)}
 	a.add(5000)
-	a.request(HistoryRequest(RewindFreeze, r), 0)
-	if a.request(HistoryRequest(RewindApply, r), 0).Status != StatusPending {
+	a.request(protocol.HistoryRequest(protocol.RewindFreeze, r), 0)
+	if a.request(protocol.HistoryRequest(protocol.RewindApply, r), 0).Status != protocol.StatusPending {
 		t.Fatal("the rewind has only one step")
 	}
-	for a.request(HistoryRequest(RewindRelease, r), 0).Status == StatusPending {
+	for a.request(protocol.HistoryRequest(protocol.RewindRelease, r), 0).Status == protocol.StatusPending {
 	}
 	if rows := a.Object.Rows().Size("photos").Rows; rows != 1 || a.Ledger.Frozen() {
 		t.Errorf("%d rows, frozen: %t", rows, a.Ledger.Frozen())
@@ -283,23 +289,23 @@ func TestHazard342_ACancelWaitsForAnObjectThatIsHalfway(t *testing.T) {
 }
 
 func TestTheNextLifeWaitsForTheBurialAlsoDuringABackup(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	full := a.add(3 * buriedRows)
 	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
 		t.Fatal(err)
 	}
-	a.request(Request{Kind: RequestWake, Number: 2}, 1)
+	a.request(protocol.Request{Kind: protocol.RequestWake, Number: 2}, 1)
 	a.expectPhotos(a.add(1), 1)
 	a.expectPhotos(full, 3*buriedRows)
 }
 
 func TestADryRunWaitsForTheBurial(t *testing.T) {
-	a := newAlbum(t, NewestRules)
+	a := newAlbum(t, feature.Newest)
 	full := a.add(3 * buriedRows)
 	if _, err := endAlbum.Call(t.Context(), a, "a"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.PinnedHistory(full, nil); !errors.Is(err, group.ErrOverloaded) {
+	if _, err := a.Past().Pinned(full, nil); !errors.Is(err, group.ErrOverloaded) {
 		t.Errorf("while the rows are still in place: %v", err)
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -15,7 +18,7 @@ func TestMembersHoldTheSingleTimersThatTheLeaderNames(t *testing.T) {
 	const unreadable = 3000
 	build := newShop(group.Define[cart])
 	member, readable := newState(build), build.item(1, wish{}).Body
-	apply(t, member, plain(1, Item{Kind: ItemRules, Body: []byte{AnswerRules}}))
+	apply(t, member, plain(1, protocol.Item{Kind: protocol.ItemRules, Body: []byte{feature.Release4}}))
 	leader := restored(t, member, build)
 	for i := range unreadable {
 		key := fmt.Sprint(strings.Repeat("k", 190), i)
@@ -26,11 +29,11 @@ func TestMembersHoldTheSingleTimersThatTheLeaderNames(t *testing.T) {
 		_ = s.Timers.Set(&timers.Timer{At: 6, Operation: "do", Key: "readable", Command: readable})
 	}
 	leader = restored(t, leader, build)
-	both := func(it Item) {
+	both := func(it protocol.Item) {
 		apply(t, leader, plain(10, it))
 		apply(t, member, plain(10, it))
 	}
-	both(HoldItem(leader.Unrunnable()))
+	both(schedule.HoldItem(leader.Unrunnable()))
 	items := 0
 	for it := leader.HoldTimersItem(); len(it.Body) > 0; it = leader.HoldTimersItem() {
 		if items++; !slices.Equal(leader.Unrunnable(), []string{"do"}) {
@@ -38,7 +41,7 @@ func TestMembersHoldTheSingleTimersThatTheLeaderNames(t *testing.T) {
 		}
 		both(it)
 	}
-	both(HoldItem(leader.Unrunnable()))
+	both(schedule.HoldItem(leader.Unrunnable()))
 	member = restored(t, member, build)
 	if items < 2 || build.runs != 2 || member.Timers.Len() != unreadable || member.Timers.Next() != 0 || !slices.Equal(leader.ChecksumHead(), member.ChecksumHead()) {
 		t.Fatalf("after %d items, %d commands ran and %d timers are left", items, build.runs, member.Timers.Len())

@@ -10,18 +10,22 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 var (
 	someTime  = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano()
-	raiseItem = Item{Kind: ItemRules, Body: []byte{DeployRules}}
+	raiseItem = protocol.Item{Kind: protocol.ItemRules, Body: []byte{feature.Release3}}
 )
 
 // implicit returns a command of a process's implicit session with group 7.
-func (s *shop) implicit(token, n, slot uint64) Item {
+func (s *shop) implicit(token, n, slot uint64) protocol.Item {
 	it := s.item(1, wish{})
-	it.Session, it.Sequence = ImplicitSession(token, 7), sequenceOf(CountAt(someTime)+n, slot)
+	it.Session, it.Sequence = session.ImplicitSession(token, 7), sequenceOf(session.CountAt(someTime)+n, slot)
 	return it
 }
 
@@ -36,10 +40,10 @@ func TestHazard220_AnImplicitSessionAppliesOnce(t *testing.T) {
 		}
 		limit := rapid.SampledFrom([]int{2, 20}).Draw(t, "limit")
 		s, now, newest := newState(shop), someTime, uint64(30)
-		apply(t, s, plain(now, raiseItem, Item{Kind: ItemConfigure, Body: EncodeConfig(group.Config{SessionTTL: time.Minute, MaxSessions: limit})}))
+		apply(t, s, plain(now, raiseItem, protocol.Item{Kind: protocol.ItemConfigure, Body: EncodeConfig(group.Config{SessionTTL: time.Minute, MaxSessions: limit})}))
 		answers := map[[2]uint64][]byte{}
-		var sent []Item
-		send := func(t *rapid.T, items ...Item) outputs {
+		var sent []protocol.Item
+		send := func(t *rapid.T, items ...protocol.Item) outputs {
 			now += rapid.SampledFrom([]int64{-30, 0, 0, 1, 25, 61}).Draw(t, "seconds") * int64(time.Second)
 			entry := plain(now, items...)
 			if object {
@@ -56,15 +60,15 @@ func TestHazard220_AnImplicitSessionAppliesOnce(t *testing.T) {
 					answers[id] = out.Answer
 				}
 			}
-			if sent = append(sent, items...); s.sessions.count > limit {
-				t.Fatalf("%d sessions", s.sessions.count)
+			if sent = append(sent, items...); s.sessions.Len() > limit {
+				t.Fatalf("%d sessions", s.sessions.Len())
 			}
 			return outs
 		}
 		token := rapid.Uint64Range(1, 12)
 		t.Repeat(map[string]func(*rapid.T){
 			"any": func(t *rapid.T) {
-				send(t, rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Item {
+				send(t, rapid.SliceOfN(rapid.Custom(func(t *rapid.T) protocol.Item {
 					it := shop.implicit(token.Draw(t, "token"), rapid.Uint64Range(0, newest).Draw(t, "count"), rapid.Uint64Range(0, 2).Draw(t, "slot"))
 					it.Slots = rapid.IntRange(0, 3).Draw(t, "slots")
 					return it
@@ -79,8 +83,8 @@ func TestHazard220_AnImplicitSessionAppliesOnce(t *testing.T) {
 			"newest": func(t *rapid.T) {
 				newest++
 				out := send(t, shop.implicit(token.Draw(t, "token"), newest, 0))[0]
-				if !out.Ran && (s.sessions.count < limit || !errors.Is(out.Refusal, group.ErrTooManySessions)) {
-					t.Fatalf("with %d sessions: %v", s.sessions.count, out.Refusal)
+				if !out.Ran && (s.sessions.Len() < limit || !errors.Is(out.Refusal, group.ErrTooManySessions)) {
+					t.Fatalf("with %d sessions: %v", s.sessions.Len(), out.Refusal)
 				}
 			},
 			"snapshot": func(t *rapid.T) {
@@ -90,7 +94,12 @@ func TestHazard220_AnImplicitSessionAppliesOnce(t *testing.T) {
 				}
 				s = restored
 			},
-			"": func(t *rapid.T) { checkSessionTable(t, s.sessions) },
+			"": func(t *rapid.T) {
+				table, err := session.DecodeSessions(s.sessions.AppendTo(nil), time.Hour, limit) // it checks the order and the slots
+				if err != nil || table.Len() != s.sessions.Len() {
+					t.Fatalf("the table of %d sessions cannot be read again: %v", s.sessions.Len(), err)
+				}
+			},
 		})
 	})
 }
@@ -102,9 +111,9 @@ func TestHazard221_AnotherGroupRefusesTheCommand(t *testing.T) {
 	if out := apply(t, old, plain(someTime, raiseItem, command))[1]; !out.Ran {
 		t.Fatal(out.Refusal)
 	}
-	for _, g := range []ident.GroupID{7, 8, 7 + 1<<tagBits, 7 + 1<<52} {
+	for _, g := range []ident.GroupID{7, 8, 7 + 1<<(64-session.TokenBits), 7 + 1<<52} {
 		var next State
-		next.Init(Identity{Group: g, Type: shop, KnownRules: NewestRules}, group.Config{}, 1, 1)
+		next.Init(program.Identity{Group: g, Type: shop, KnownRules: feature.Newest}, group.Config{}, 1, 1)
 		if next.Begin(); g == old.Group {
 			state := bytes.NewReader(snapshotOf(t, old))
 			head, err := next.Transplant(state, 0)
@@ -116,7 +125,7 @@ func TestHazard221_AnotherGroupRefusesTheCommand(t *testing.T) {
 			}
 		}
 		own := shop.implicit(1, 6, 0)
-		own.Session = ImplicitSession(1, g)
+		own.Session = session.ImplicitSession(1, g)
 		if outs := apply(t, &next, plain(1, raiseItem, command, own)); !errors.Is(outs[1].Refusal, group.ErrSessionExpired) || !outs[2].Ran {
 			t.Errorf("group %s: %+v", g, outs[1:])
 		}

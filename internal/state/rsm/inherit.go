@@ -7,7 +7,12 @@ import (
 	"io"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/timers"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/rows"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/object"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
 )
 
 // ErrAwake is returned by ReadRemains for a group that has not ended.
@@ -28,15 +33,15 @@ type Remains struct{ state State }
 // ReadRemains reads the snapshot of the dormant group with a name.
 func ReadRemains(snapshot io.Reader, name string) (*Remains, error) {
 	r := new(Remains)
-	r.state.Init(Identity{Name: name}, group.Config{}, 0, 0)
-	if _, _, err := r.state.readHead(snapshot, false); err != nil {
+	r.state.Init(program.Identity{Name: name}, group.Config{}, 0, 0)
+	if _, err := r.state.readHead(snapshot, false); err != nil {
 		return nil, err
 	}
 	if !r.state.Ledger.Dormant() {
 		return nil, ErrAwake
 	}
 	some := &io.LimitedReader{R: snapshot, N: maxInheritedBytes}
-	if err := r.state.readRows(some, nil, nil); some.N == 0 {
+	if _, err := r.state.readRows(some, nil); some.N == 0 {
 		r.state.Cut.GiveUp()
 	} else if err != nil {
 		return nil, err
@@ -47,7 +52,7 @@ func ReadRemains(snapshot io.Reader, name string) (*Remains, error) {
 
 // NeedType reports whether only a group of the same type can inherit: its actions run the effects, and its commands get the replies.
 func (r *Remains) NeedType() bool {
-	return r.state.Effects.Len() > 0 || r.state.Ledger.count(recordMessage) > 0
+	return r.state.Effects.Len() > 0 || r.state.Ledger.Count(ledger.RecordMessage) > 0
 }
 
 // Inherit returns a snapshot with the remains added. It can be called once. The keys of both stay, and the messages and transactions of the one that has any.
@@ -62,70 +67,49 @@ func (r *Remains) Inherit(snapshot io.Reader, sameType bool) (io.Reader, error) 
 	if s.Ledger.Dormant() {
 		return nil, ErrBothEnded
 	}
-	if s.Ledger.awaitsOthers() && old.Ledger.awaitsOthers() {
+	if s.Ledger.AwaitsOthers() && old.Ledger.AwaitsOthers() {
 		return nil, ErrCannotInherit
 	}
-	s.joinLedger(old)
+	s.Ledger.Join(&old.Ledger)
 	if s.Cut = old.Cut; s.Cut != nil && !sameType { // a backup must not take the saved state for one of this type
 		s.Cut.GiveUp()
 	}
-	if s.Effects, err = joinEffects(&old.Effects, &s.Effects); err != nil {
+	if s.Effects, err = schedule.JoinEffects(&old.Effects, &s.Effects); err != nil {
 		return nil, fmt.Errorf("the group that had the name still has effects: %w", err)
 	}
-	if old.sessions.highest > s.sessions.highest {
+	if old.sessions.Highest() > s.sessions.Highest() {
 		s.sessions = old.sessions
 	}
-	s.Time, s.Rules = max(s.Time, old.Time), max(s.Rules, old.Rules, AnswerRules)
+	s.Time, s.Rules = max(s.Time, old.Time), max(s.Rules, old.Rules, feature.Lives.Since())
 	return io.MultiReader(bytes.NewReader(s.Head()), s.inheritedRows(), snapshot), nil
-}
-
-// joinLedger adds the records of a dormant group, but not its life. Where both have one, the dormant group's is the later one.
-func (s *State) joinLedger(old *State) {
-	horizon := max(s.Ledger.number(counterHorizon), old.Ledger.number(counterHorizon))
-	for r := (reader{rest: old.Ledger.appendTo(nil)}); len(r.rest) > 0; {
-		s.put(r.text(), r.bytes())
-	}
-	for _, counter := range []string{counterDormant, counterLife, counterReported, counterHorizon, counterFrozen} {
-		s.put(counter, nil)
-	}
-	if horizon != 0 {
-		s.put(counterHorizon, appendNumbers(nil, horizon))
-	}
-}
-
-// joinEffects returns the effects of a group that has ended, followed by those of the next one.
-func joinEffects(old, next *timers.Effects) (timers.Effects, error) {
-	all := old.Clone()
-	all.Detach()
-	all.Detached, all.Last = old.Last+next.Detached, old.Last+next.Last
-	for _, e := range next.Ordered() {
-		if all.Get(e.Number) != nil {
-			continue
-		}
-		moved := *e
-		moved.Order = old.Last + e.Position()
-		if _, err := all.Add(&moved); err != nil {
-			return all, err
-		}
-	}
-	return all, nil
 }
 
 // NewSnapshot returns the snapshot of a new group of a type.
 func NewSnapshot(t group.Type) (io.Reader, error) {
 	var s State
-	s.Init(Identity{Type: t}, group.Config{}, 1, 0)
+	s.Init(program.Identity{Type: t}, group.Config{}, 1, 0)
 	s.Begin()
-	s.Rules = AnswerRules
-	if s.Build.definition != nil {
-		if wanted, _ := s.Build.definition.Object(); wanted {
-			s.machine, s.Object = nil, new(Object)
-		}
+	s.Rules = feature.Lives.Since()
+	if s.Build.WantsObject() {
+		s.machine, s.Object = nil, new(object.Object)
 	}
 	b := bytes.NewBuffer(s.Head())
-	write, _, err := s.Capture(AnswerRules)
+	write, _, err := s.Capture(int(s.Rules))
 	if err == nil {
 		err = write(b)
 	}
 	return b, err
+}
+
+// inheritedRows returns what must follow the head of a foreign snapshot that has got the cut of another group.
+func (s *State) inheritedRows() io.Reader {
+	b := new(bytes.Buffer) // takes all writes
+	switch {
+	case !s.Cut.KeepsRowsForBackup():
+	case s.rowsFollow:
+		_ = rows.WritePrefix(b, s.Cut.Rows())
+	default:
+		_ = rows.Write(b, s.Cut.Rows(), new(rows.Memory))
+	}
+	return b
 }

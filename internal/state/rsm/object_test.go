@@ -16,6 +16,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 	_ "github.com/raftfleet/raftfleet/internal/testing/seed"
 )
 
@@ -87,15 +94,15 @@ func (e *encoder) Command(_ context.Context, _ string, b []byte, _ ...group.Call
 }
 
 // item returns the n-th command of the group's first session.
-func (s *shop) item(n uint64, w wish) Item {
+func (s *shop) item(n uint64, w wish) protocol.Item {
 	var e encoder
 	_, _ = s.do.Call(context.Background(), &e, "", w)
-	return Item{Session: FirstSession(7), Sequence: sequenceOf(n, n%64), Body: e.command}
+	return protocol.Item{Session: session.FirstSession(7), Sequence: sequenceOf(n, n%64), Body: e.command}
 }
 
 func newState(t group.Type) *State {
 	s := new(State)
-	s.Init(Identity{Group: 7, Type: t, KnownRules: NewestRules}, group.Config{}, 1, 1)
+	s.Init(program.Identity{Group: 7, Type: t, KnownRules: feature.Newest}, group.Config{}, 1, 1)
 	s.Begin()
 	return s
 }
@@ -112,7 +119,7 @@ func apply(t rapid.TB, s *State, entry []byte) (o outputs) {
 	return o
 }
 
-func evaluate(t rapid.TB, s *State, now int64, items ...Item) *Evaluation {
+func evaluate(t rapid.TB, s *State, now int64, items ...protocol.Item) *trial.Evaluation {
 	t.Helper()
 	e, err := s.Evaluate(now, items, false)
 	if err != nil {
@@ -121,10 +128,10 @@ func evaluate(t rapid.TB, s *State, now int64, items ...Item) *Evaluation {
 	return e
 }
 
-func plain(now int64, items ...Item) []byte {
-	b := AppendHeader(nil, now)
+func plain(now int64, items ...protocol.Item) []byte {
+	b := logentry.AppendHeader(nil, now)
 	for i := range items {
-		b = AppendItem(b, &items[i])
+		b = logentry.AppendItem(b, &items[i])
 	}
 	return b
 }
@@ -132,7 +139,7 @@ func plain(now int64, items ...Item) []byte {
 func snapshotOf(t rapid.TB, s *State) []byte {
 	t.Helper()
 	b := bytes.NewBuffer(s.Head())
-	write, _, err := s.Capture(NewestRules)
+	write, _, err := s.Capture(feature.Newest)
 	if err == nil {
 		err = write(b)
 	}
@@ -155,11 +162,11 @@ func errorOf(o Output) error {
 	if o.Refusal != nil {
 		return o.Refusal
 	}
-	_, err := DecodeResult(o.Answer)
+	_, err := protocol.DecodeResult(o.Answer)
 	return err
 }
 
-var deployRules = Item{Kind: ItemRules, Body: []byte{DeployRules}}
+var deployRules = protocol.Item{Kind: protocol.ItemRules, Body: []byte{feature.Release3}}
 
 // Two members take turns to lead. Commands are random, fail and are repeated, and some evaluations are lost or come late.
 func TestHazard161_163_165_MembersOfAnObjectAgree(t *testing.T) {
@@ -170,11 +177,11 @@ func TestHazard161_163_165_MembersOfAnObjectAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		build := newShop(group.DefineObject)
 		members := []*State{newState(build), newState(build)}
-		var sent []Item
+		var sent []protocol.Item
 		var late []byte
 		answers, succeeded, now := map[uint64]string{}, 0, int64(1)
 		for range rapid.IntRange(1, 30).Draw(t, "rounds") {
-			var items []Item
+			var items []protocol.Item
 			for range rapid.IntRange(1, 4).Draw(t, "commands") {
 				if len(sent) == 0 || rapid.Bool().Draw(t, "new") {
 					sent = append(sent, build.item(uint64(len(sent)+1), wishes.Draw(t, "wish")))
@@ -214,7 +221,7 @@ func TestHazard161_163_165_MembersOfAnObjectAgree(t *testing.T) {
 			}
 			if late != nil {
 				for _, o := range append(apply(t, members[0], late), apply(t, members[1], late)...) {
-					if o.Refusal != ErrAgain {
+					if o.Refusal != protocol.ErrAgain {
 						t.Fatalf("a result for an older state counts: %+v", o)
 					}
 				}
@@ -227,7 +234,7 @@ func TestHazard161_163_165_MembersOfAnObjectAgree(t *testing.T) {
 			}
 		}
 		for _, answer := range answers {
-			if answer[0] == resultOK {
+			if _, err := protocol.DecodeResult([]byte(answer)); err == nil {
 				succeeded++
 			}
 		}
@@ -242,13 +249,13 @@ func TestHazard168_AFailedCommandOfAnObjectLeavesNothing(t *testing.T) {
 		build := newShop(group.DefineObject)
 		s := newState(build)
 		apply(t, s, evaluate(t, s, 1, build.item(1, wish{Timer: "ok", Effect: "ok", Then: "grow"})).Entry)
-		data, pending := s.Object.data, s.appendPending(nil)
+		data, pending := s.Object.Data(), s.appendPending(nil)
 		failing := build.item(2, wish{Timer: "new", Effect: "new", Cancel: "ok", Then: then})
 		o := apply(t, s, evaluate(t, s, 2, failing).Entry)[0]
 		if err := errorOf(o); err == nil || want != nil && !errors.Is(err, want) || group.OutcomeOf(err) != group.Final {
 			t.Errorf("%s: %v", then, err)
 		}
-		if !bytes.Equal(data, s.Object.data) || !bytes.Equal(pending, s.appendPending(nil)) || s.Sealed != 0 || len(o.Started)+len(o.Stopped) > 0 {
+		if !bytes.Equal(data, s.Object.Data()) || !bytes.Equal(pending, s.appendPending(nil)) || s.Sealed != 0 || len(o.Started)+len(o.Stopped) > 0 {
 			t.Errorf("%s: something is left", then)
 		}
 		failing.Body = build.item(2, wish{}).Body // as if a fixed build got the duplicate
@@ -268,10 +275,10 @@ func TestATimerOfAnObjectIsRetried(t *testing.T) {
 	var pauses []time.Duration
 	for s.Timers.Len() > 0 {
 		pauses = append(pauses, time.Duration(s.Timers.Next()-s.Time))
-		apply(t, s, evaluate(t, s, s.Timers.Next(), Item{Kind: ItemTime}).Entry)
+		apply(t, s, evaluate(t, s, s.Timers.Next(), protocol.Item{Kind: protocol.ItemTime}).Entry)
 		s = restored(t, s, build)
 	}
-	if len(pauses) != 1+TimerRetries || pauses[1] != time.Second || pauses[TimerRetries] != 512*time.Second {
+	if len(pauses) != 1+schedule.TimerRetries || pauses[1] != time.Second || pauses[schedule.TimerRetries] != 512*time.Second {
 		t.Errorf("it ran after %v", pauses)
 	}
 }
@@ -288,13 +295,13 @@ func TestAStateMachineBecomesAnObjectAndStaysOne(t *testing.T) {
 	if follower = restored(t, follower, old); !follower.IsObject() || !bytes.Equal(snapshotOf(t, leader), snapshotOf(t, follower)) {
 		t.Fatal("the follower is not the same object")
 	}
-	if o := apply(t, follower, plain(2e9, old.item(3, wish{}))); len(o) != 1 || o[0].Refusal != ErrAgain {
+	if o := apply(t, follower, plain(2e9, old.item(3, wish{}))); len(o) != 1 || o[0].Refusal != protocol.ErrAgain {
 		t.Errorf("an object runs a command or timer of the log: %+v", o)
 	}
 
 	large := newState(build)
 	apply(t, large, plain(1, build.item(1, wish{Then: "grow"}), build.item(2, wish{Then: "grow"})))
-	if _, err := large.Evaluate(2, []Item{build.item(3, wish{})}, false); !errors.Is(err, group.ErrStateTooLarge) || large.IsObject() {
+	if _, err := large.Evaluate(2, []protocol.Item{build.item(3, wish{})}, false); !errors.Is(err, group.ErrStateTooLarge) || large.IsObject() {
 		t.Errorf("a large state machine: %v", err)
 	}
 }
@@ -306,7 +313,7 @@ func TestEffectIDsDoNotShift(t *testing.T) {
 	first := plain(1, deployRules, old.item(1, wish{Effect: "1"}), old.item(2, wish{Effect: "2"}))
 	apply(t, a, first)
 	apply(t, b, first)
-	done := plain(2, Item{Kind: ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, a.Effects.Find("charge", "1").Number)})
+	done := plain(2, protocol.Item{Kind: protocol.ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, a.Effects.Find("charge", "1").Number)})
 	apply(t, b, done)
 	if b.Effects.Find("charge", "1") != nil || b.Effects.Len() != 3 || b.Effects.Find("charge", "2").ID() != a.Effects.Find("charge", "2").ID() {
 		t.Errorf("pending: %v", b.Effects.Ordered())
@@ -318,7 +325,7 @@ func TestAMemberNeverSkipsACommand(t *testing.T) {
 	if o := apply(t, newState(without), plain(1, build.item(1, wish{}))); !errors.Is(errorOf(o[0]), group.ErrUnknownOperation) {
 		t.Errorf("under older rules: %v", errorOf(o[0]))
 	}
-	if err := newState(without).Apply(2, plain(1, deployRules, build.item(1, wish{})), nil); !errors.Is(err, ErrNeedsBuild) || !strings.Contains(err.Error(), `"do"`) {
+	if err := newState(without).Apply(2, plain(1, deployRules, build.item(1, wish{})), nil); !errors.Is(err, protocol.ErrNeedsBuild) || !strings.Contains(err.Error(), `"do"`) {
 		t.Errorf("under the newest rules: %v", err)
 	}
 }
@@ -327,8 +334,8 @@ func TestATimerWaitsForABuildThatKnowsIt(t *testing.T) {
 	for _, define := range []func(string, func() *cart) *group.Definition[cart]{group.Define[cart], group.DefineObject[cart]} {
 		build, without := newShop(define), define("shop", func() *cart { return new(cart) })
 		s := newState(build)
-		step := func(now int64, items ...Item) {
-			if wanted, _ := s.Build.definition.Object(); wanted {
+		step := func(now int64, items ...protocol.Item) {
+			if wanted, _ := s.Build.Definition().Object(); wanted {
 				apply(t, s, evaluate(t, s, now, items...).Entry)
 			} else {
 				apply(t, s, plain(now, items...))
@@ -336,17 +343,17 @@ func TestATimerWaitsForABuildThatKnowsIt(t *testing.T) {
 		}
 		step(1, deployRules, build.item(1, wish{Timer: "ok"}))
 		if s = restored(t, s, without); s.IsObject() {
-			step(2e9, Item{Kind: ItemTime})
+			step(2e9, protocol.Item{Kind: protocol.ItemTime})
 		}
 		if got := s.Unrunnable(); !slices.Equal(got, []string{"do"}) {
 			t.Fatalf("unrunnable: %v", got)
 		}
-		apply(t, s, plain(3e9, HoldItem(s.Unrunnable())))
+		apply(t, s, plain(3e9, schedule.HoldItem(s.Unrunnable())))
 		if s = restored(t, s, build); s.Timers.Len() != 1 || s.Timers.Next() != 0 || len(s.Unrunnable()) != 0 {
 			t.Fatalf("%d timers, the next at %d", s.Timers.Len(), s.Timers.Next())
 		}
-		apply(t, s, plain(4e9, HoldItem(nil)))
-		if step(5e9, Item{Kind: ItemTime}); s.Timers.Len() != 0 || build.runs != 2 {
+		apply(t, s, plain(4e9, schedule.HoldItem(nil)))
+		if step(5e9, protocol.Item{Kind: protocol.ItemTime}); s.Timers.Len() != 0 || build.runs != 2 {
 			t.Errorf("%d timers are left after %d runs", s.Timers.Len(), build.runs)
 		}
 	}
@@ -362,7 +369,7 @@ func TestAnObjectIsTransplanted(t *testing.T) {
 		if err == nil {
 			err = other.Restore(io.MultiReader(bytes.NewReader(head), rest), 1)
 		}
-		if err != nil || !other.IsObject() || !bytes.Equal(other.Object.data, s.Object.data) || !bytes.Equal(other.appendPending(nil), s.appendPending(nil)) || other.Sealed != 3 {
+		if err != nil || !other.IsObject() || !bytes.Equal(other.Object.Data(), s.Object.Data()) || !bytes.Equal(other.appendPending(nil), s.appendPending(nil)) || other.Sealed != 3 {
 			t.Errorf("%q: %v", then, err)
 		}
 	}
@@ -372,7 +379,7 @@ func TestAnObjectIsTransplanted(t *testing.T) {
 func FuzzApply(f *testing.F) {
 	build := newShop(group.DefineObject)
 	f.Add(evaluate(f, newState(build), 1, build.item(1, wish{Timer: "ok", Effect: "ok", Then: "end"})).Entry)
-	f.Add(plain(1, HoldItem([]string{"do"}), deployRules))
+	f.Add(plain(1, schedule.HoldItem([]string{"do"}), deployRules))
 	empty := group.Define("shop", func() *cart { return new(cart) })
 	f.Fuzz(func(t *testing.T, entry []byte) {
 		if s := newState(empty); s.Apply(2, entry, nil) == nil && s.IsObject() {
@@ -389,7 +396,7 @@ func BenchmarkEvaluateAndApply(b *testing.B) {
 			_, _ = group.Command0(counters, "add", func(c *cart) (group.None, error) { c.Lines[0]++; return group.None{}, nil }).Call(b.Context(), &e, "")
 			s := newState(counters)
 			for b.Loop() {
-				if err := s.Apply(s.Index+1, evaluate(b, s, 1, Item{Body: e.command}).Entry, nil); err != nil {
+				if err := s.Apply(s.Index+1, evaluate(b, s, 1, protocol.Item{Body: e.command}).Entry, nil); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -412,7 +419,7 @@ func TestAStateThatCannotBeReadAgainIsNotCommitted(t *testing.T) {
 	var e encoder
 	_, _ = group.Command0(d, "break", func(f *fragile) (group.None, error) { f.Broken = true; return group.None{}, nil }).Call(t.Context(), &e, "")
 	s := newState(d)
-	if err := errorOf(apply(t, s, evaluate(t, s, 1, Item{Body: e.command}).Entry)[0]); !errors.Is(err, group.ErrCannotEncode) || !s.Object.Blank() {
+	if err := errorOf(apply(t, s, evaluate(t, s, 1, protocol.Item{Body: e.command}).Entry)[0]); !errors.Is(err, group.ErrCannotEncode) || !s.Object.Blank() {
 		t.Error(err)
 	}
 }
@@ -428,7 +435,7 @@ func (c counting) Snapshot() (func(io.Writer) error, error) {
 func TestAWrapperWithAStateDoesNotBecomeAnObject(t *testing.T) {
 	build := newShop(group.DefineObject)
 	s := newState(group.RawType("shop", func() group.Machine { return counting{build.NewMachine()} }))
-	if _, err := s.Evaluate(1, []Item{build.item(1, wish{})}, false); err == nil || !strings.Contains(err.Error(), "snapshots of its own") {
+	if _, err := s.Evaluate(1, []protocol.Item{build.item(1, wish{})}, false); err == nil || !strings.Contains(err.Error(), "snapshots of its own") {
 		t.Error(err)
 	}
 }

@@ -3,13 +3,20 @@ package rsm
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/outbox"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/stage"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -19,8 +26,6 @@ type command struct {
 	index uint64
 	out   Output
 	meta  group.Meta // of the last command of a state machine, see currentMeta
-
-	unencoded error // see CannotEncode
 }
 
 func (c *command) begin(s *State, index uint64, item int) {
@@ -29,8 +34,8 @@ func (c *command) begin(s *State, index uint64, item int) {
 
 // currentMeta returns the Meta for the machine. Most commands have that of the one before.
 func (c *command) currentMeta() *group.Meta {
-	if s, m := c.state, &c.meta; m.Index != c.index || m.Rules != int(s.Rules) || m.Behavior != s.Behavior {
-		*m = withCommand(s.Meta(c.index), typedef.Command{Outbox: c})
+	if s, m := c.state, &c.meta; m.Index != c.index || feature.Exceeds(s.Rules, uint8(m.Rules)) || m.Behavior != s.Behavior {
+		*m = program.WithCommand(s.Meta(c.index), typedef.Command{Outbox: c})
 	}
 	return &c.meta
 }
@@ -42,11 +47,19 @@ func (c *command) release(to Consumer) {
 	if to != nil {
 		to.Release(&c.out)
 	}
-	if o := &c.out; o.Started == nil && o.Stopped == nil && o.Timer == nil && o.Err == nil && o.Refusal == nil && !o.Settings && !o.Checksum && !o.Unheard {
+	if o := &c.out; o.isUsual() {
 		o.Ran, o.Answer, o.Command, o.Result = false, nil, nil, nil // the usual command. To clear all takes as long as to run it
 	} else {
 		*o = Output{}
 	}
+}
+
+// isUsual reports whether the Output is only that of a command that has succeeded.
+func (o *Output) isUsual() bool {
+	succeeded := o.Err == nil && o.Refusal == nil
+	forCaller := o.Timer == nil && !o.Unheard
+	nothingElse := o.Started == nil && o.Stopped == nil && !o.Settings && !o.Checksum
+	return succeeded && forCaller && nothingElse
 }
 
 func (c *command) Schedule(operation, key string, at time.Time, command []byte) error {
@@ -58,10 +71,10 @@ func (c *command) CancelTimer(operation, key string) { c.state.Timers.Cancel(ope
 func (c *command) Do(action, key string, arg []byte) error {
 	s := c.state
 	added := &timers.Effect{Group: s.Group, Number: s.Effects.Last + 1, Action: action, Key: key, Arg: arg}
-	if s.Rules >= DeployRules {
+	if feature.StableEffectIDs.In(s.Rules) {
 		added.Order, added.Index, added.Number = added.Number, c.index, c.effectNumber(action, key)
 	}
-	if s.Rules >= AnswerRules {
+	if feature.HeldTimers.In(s.Rules) {
 		added.Since = s.Time
 	}
 	replaced, err := s.Effects.Add(added)
@@ -80,16 +93,16 @@ func (c *command) effectNumber(action, key string) uint64 {
 	b := binary.AppendUvarint(make([]byte, 0, 128), uint64(c.state.Group))
 	b = binary.AppendVarint(binary.AppendUvarint(b, c.index), int64(c.out.Item))
 	if t := c.out.Timer; t != nil {
-		b = appendStrings(b, t.Operation, t.Key)
+		b = binfmt.AppendStrings(b, t.Operation, t.Key)
 	}
-	sum := sha256.Sum256(appendStrings(b, action, key))
+	sum := sha256.Sum256(binfmt.AppendStrings(b, action, key))
 	return binary.LittleEndian.Uint64(sum[:]) | 1<<63 // older rules count from 1
 }
 
-func (c *command) CancelEffect(action, key string) { c.removeEffect(c.state.Effects.Find(action, key)) }
+func (c *command) CancelEffect(action, key string) { c.RemoveEffect(c.state.Effects.Find(action, key)) }
 
-// removeEffect removes a pending effect, which may be nil.
-func (c *command) removeEffect(e *timers.Effect) {
+// RemoveEffect removes a pending effect, which may be nil.
+func (c *command) RemoveEffect(e *timers.Effect) {
 	c.state.Effects.Remove(e)
 	c.stopped(e)
 }
@@ -105,31 +118,56 @@ func (c *command) stopped(e *timers.Effect) {
 	}
 }
 
-// Send implements outbox.Sender.
-func (c *command) Send(m *outbox.Message) error { return c.books().send(m) }
-
-func (c *command) books() books {
-	return books{c.state, c, c.state.Time, c.index, c.out.Item, c.state.Rules, nil}
-}
-func (c *command) put(key string, value []byte)   { c.state.put(key, value) }
-func (c *command) setTimer(t *timers.Timer) error { return c.state.Timers.Set(t) }
-func (c *command) moveCut(number uint64)          { c.state.moveCut(number) }
-
 func (c *command) End() {
-	c.state.Sealed, c.out.Settings = EndedSeal, true
+	c.state.BecomeEnded()
+	c.out.Settings = true
 	c.state.Timers = timers.Timers{} // they do not fire any more
 }
 
-// CannotEncode is called by package group for the argument of a timer or effect. The command may ignore that error.
-func (c *command) CannotEncode(err error) {
-	if c.unencoded == nil || len(c.unencoded.Error()) < 1000 {
-		c.unencoded = errors.Join(c.unencoded, err)
-	}
+func (c *command) ScheduleEvery(operation, key string, first time.Time, every time.Duration, command []byte) error {
+	return c.SetTimer(timers.Recurring(operation, key, first, every, command))
 }
 
-// Unencoded returns why arguments of timers or effects could not be encoded since the last call.
-func (s *State) Unencoded() error {
-	err := s.running.unencoded
-	s.running.unencoded = nil
+func (c *command) TimersOf(operation string) []outbox.Timer { return c.state.Timers.Of(operation) }
+
+func (c *command) ReplaceArgument(number uint64, arg []byte) error {
+	old := c.state.Effects.Get(number)
+	if old == nil {
+		return nil
+	}
+	added, err := trial.ReplaceEffect(&c.state.Effects, old, arg)
+	if c.stopped(old); added != nil {
+		c.out.Started = append(c.out.Started, added)
+	}
 	return err
 }
+
+// CommitRows fails, since only a lock has such a request.
+func (*command) CommitRows([]byte) error { return logentry.ErrBadBatch }
+
+// ledger returns a writer for this position in the log.
+func (c *command) ledger() ledger.Writer {
+	s := c.state
+	return ledger.Writer{Ledger: &s.Ledger, To: c, Name: s.Name, Group: s.Group, Index: c.index, Item: c.out.Item, Now: s.Time, Rules: s.Rules}
+}
+
+// Send implements outbox.Sender.
+func (c *command) Send(m *outbox.Message) error {
+	return messages.Send(new(c.ledger()), stage.NoTimeline{}, m)
+}
+
+func (c *command) Enqueue(m *outbox.Message) {
+	messages.Enqueue(new(c.ledger()), stage.NoTimeline{}, m)
+}
+func (c *command) PutRecord(key string, value []byte) { c.state.Ledger.Put(key, value) }
+func (c *command) SetTimer(t *timers.Timer) error     { return c.state.Timers.Set(t) }
+
+// MoveCut saves the state for a backup.
+func (c *command) MoveCut(number uint64) {
+	s, last := c.state, c.state.Cut
+	s.Cut = nil // the saved state has none
+	s.Cut = last.Next(number, s.Time, s.save)
+}
+
+// CannotEncode is called by package group.
+func (c *command) CannotEncode(err error) { c.state.Build.CannotEncode(err) }

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -37,11 +40,11 @@ func newClockwork(define func(string, func() *cart) *group.Definition[cart], rul
 
 func TestARecurringTimerKeepsItsTimesThroughSnapshotsAndOutages(t *testing.T) {
 	forBothKinds(t, func(t *testing.T, define func(string, func() *cart) *group.Definition[cart]) {
-		c := newClockwork(define, AnswerRules)
-		commitItems(t, c.State, 2, Item{Body: c.start})
+		c := newClockwork(define, feature.Release4)
+		commitItems(t, c.State, 2, protocol.Item{Body: c.start})
 		for i, at := range [][2]int64{{3e9, 13e9}, {14e9, 23e9}, {9999e9, 10003e9}} {
 			c.State = restored(t, c.State, c.Type)
-			if commitItems(t, c.State, at[0], Item{Kind: ItemTime}); len(c.tokens) != i+1 || c.Timers.Next() != at[1] {
+			if commitItems(t, c.State, at[0], protocol.Item{Kind: protocol.ItemTime}); len(c.tokens) != i+1 || c.Timers.Next() != at[1] {
 				t.Errorf("at %d it has run %d times, and is due at %d", at[0], len(c.tokens), c.Timers.Next())
 			}
 		}
@@ -50,8 +53,8 @@ func TestARecurringTimerKeepsItsTimesThroughSnapshotsAndOutages(t *testing.T) {
 
 func TestRelease3SeesNoRecurringTimersOrTokens(t *testing.T) {
 	forBothKinds(t, func(t *testing.T, define func(string, func() *cart) *group.Definition[cart]) {
-		c := newClockwork(define, DeployRules)
-		for _, out := range commitItems(t, c.State, 2, Item{Body: c.start}, itemFor(c.State, Request{Name: "ann", Body: c.note})) {
+		c := newClockwork(define, feature.Release3)
+		for _, out := range commitItems(t, c.State, 2, protocol.Item{Body: c.start}, itemFor(c.State, protocol.Request{Name: "ann", Body: c.note})) {
 			if err := errorOf(out); err == nil || !strings.Contains(err.Error(), "finish the upgrade") {
 				t.Errorf("item %d: %v", out.Item, err)
 			}
@@ -63,35 +66,35 @@ func TestRelease3SeesNoRecurringTimersOrTokens(t *testing.T) {
 }
 
 func TestATimerThatNeedsTheUpgradeHoldsUpNoOther(t *testing.T) {
-	c := newClockwork(group.DefineObject, DeployRules)
+	c := newClockwork(group.DefineObject, feature.Release3)
 	for _, key := range []string{"a", "b"} {
 		_ = c.Timers.Set(&timers.Timer{At: 2, Operation: "note", Key: key, Command: c.note})
 	}
-	if commitItems(t, c.State, 2, Item{Kind: ItemTime}); c.Timers.Len() != 2 || c.Timers.Next() != 2+1e9 {
+	if commitItems(t, c.State, 2, protocol.Item{Kind: protocol.ItemTime}); c.Timers.Len() != 2 || c.Timers.Next() != 2+1e9 {
 		t.Errorf("%d timers, the first at %d", c.Timers.Len(), c.Timers.Next())
 	}
 }
 
 func TestStoredTimersOfVersions3And4(t *testing.T) {
 	const timer, effect = "\x00\x01\x04\x01o\x01k\x01c\x00\x00", "\x01\x00\x01\x07\x01\x01a\x01k\x00\x00\x00"
-	s := State{Rules: AnswerRules}
-	if err := s.readPending([]byte("\x03" + timer + effect)); err != nil || string(s.appendPending(nil)) != "\x04"+timer+"\x00"+effect+"\x00" {
+	s := State{Rules: feature.Release4}
+	if err := s.readPending(nil, []byte("\x03"+timer+effect)); err != nil || string(s.appendPending(nil)) != "\x04"+timer+"\x00"+effect+"\x00" {
 		t.Errorf("%q: %v", s.appendPending(nil), err)
 	}
-	if err := s.readPending([]byte("\x04" + timer + "\x01\x00" + effect + "\x00")); !errors.Is(err, ErrMalformed) {
+	if err := s.readPending(nil, []byte("\x04"+timer+"\x01\x00"+effect+"\x00")); !errors.Is(err, binfmt.ErrMalformed) {
 		t.Errorf("a negative period: %v", err)
 	}
 }
 
 func TestATokenCountsOnlyForItsOwnRequest(t *testing.T) {
 	forBothKinds(t, func(t *testing.T, define func(string, func() *cart) *group.Definition[cart]) {
-		c := newClockwork(define, AnswerRules)
-		commitItems(t, c.State, 2, itemFor(c.State, Request{Name: "ann", Body: c.note}), Item{Body: c.note})
+		c := newClockwork(define, feature.Release4)
+		commitItems(t, c.State, 2, itemFor(c.State, protocol.Request{Name: "ann", Body: c.note}), protocol.Item{Body: c.note})
 		want := []string{"ann", ""}
 		if c.IsObject() {
 			claim := typedef.StepsFormat.Append(nil, typedef.Steps{{Type: "clockwork", Body: c.note, Token: "admin"}})
 			for _, token := range []string{"bob", ""} {
-				commitItems(t, c.State, 3, itemFor(c.State, Request{Kind: RequestBegin, Name: token, Body: claim}), Item{Body: c.note})
+				commitItems(t, c.State, 3, itemFor(c.State, protocol.Request{Kind: protocol.RequestBegin, Name: token, Body: claim}), protocol.Item{Body: c.note})
 				want = append(want, token, "")
 			}
 		}

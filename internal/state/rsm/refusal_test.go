@@ -12,15 +12,23 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/outbox"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // serveRequest has an object serve one request under the newest rules.
-func serveRequest(t *testing.T, s *State, r Request) ([]byte, error) {
+func serveRequest(t *testing.T, s *State, r protocol.Request) ([]byte, error) {
 	t.Helper()
-	terms := TermsOf(s.Build.Definition(), 0, 0)
+	terms := protocol.TermsOf(s.Build.Definition(), 0, 0)
 	terms.OnDemand = false
-	e, err := s.EvaluateAs(Leader{Rules: NewestRules}, s.Time+1, []Item{{Kind: ItemRequest, Body: terms.Item(r.Encode())}}, false)
+	e, err := s.EvaluateAs(trial.Leader{Rules: feature.Newest}, s.Time+1, []protocol.Item{{Kind: protocol.ItemRequest, Body: terms.Item(r.Encode())}}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,15 +36,15 @@ func serveRequest(t *testing.T, s *State, r Request) ([]byte, error) {
 	if last := o[len(o)-1]; last.Refusal != nil {
 		return nil, last.Refusal
 	}
-	return DecodeResult(o[len(o)-1].Answer)
+	return protocol.DecodeResult(o[len(o)-1].Answer)
 }
 
 func TestOnlyAnAnswerIsKeptOrUsesUpAMessage(t *testing.T) {
 	command := []byte("\x01c\x80")
-	requests := map[string]Request{
-		"key":         {Kind: RequestCommand, ID: ID{1}, Body: command},
-		"message":     {Kind: RequestDeliver, ID: ID{1}, Stamp: 1, Number: 1, Body: command},
-		"transaction": {Kind: RequestBegin, ID: ID{1}, Body: typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: command}})},
+	requests := map[string]protocol.Request{
+		"key":         {Kind: protocol.RequestCommand, ID: protocol.ID{1}, Body: command},
+		"message":     {Kind: protocol.RequestDeliver, ID: protocol.ID{1}, Stamp: 1, Number: 1, Body: command},
+		"transaction": {Kind: protocol.RequestBegin, ID: protocol.ID{1}, Body: typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: command}})},
 	}
 	for _, c := range []struct {
 		first   error
@@ -48,8 +56,8 @@ func TestOnlyAnAnswerIsKeptOrUsesUpAMessage(t *testing.T) {
 		{fmt.Errorf("the other group said: %v", group.ErrTooManyMessages), false},
 		{fmt.Errorf("%w (order 7)", group.ErrOverloaded), true},
 		{group.ErrStateMismatch, true},
-		{&retold{"the shop is busy", group.ErrTooManyMessages}, true},
-		{fmt.Errorf("%[1]s: %[2]w: %[1]s", strings.Repeat("x", maxErrorBytes), group.ErrTooManyPending), true},
+		{protocol.Retell("the shop is busy", group.ErrTooManyMessages), true},
+		{fmt.Errorf("%[1]s: %[2]w: %[1]s", strings.Repeat("x", protocol.MaxErrorBytes), group.ErrTooManyPending), true},
 	} {
 		for path, r := range requests {
 			failure, runs := c.first, 0
@@ -71,8 +79,8 @@ func TestOnlyAnAnswerIsKeptOrUsesUpAMessage(t *testing.T) {
 // A client must know a refusal as one: an earlier attempt with the key can still be applied.
 func TestTheCallerSeesARefusalThatTheTextOfAnErrorHides(t *testing.T) {
 	d := group.DefineObject("t", func() *int { return new(int) })
-	group.Command0(d, "c", func(*int) (int, error) { return 0, &retold{"the shop is busy", group.ErrTooManyMessages} })
-	_, err := serveRequest(t, newState(d), Request{ID: ID{1}, Body: []byte("\x01c\x80")})
+	group.Command0(d, "c", func(*int) (int, error) { return 0, protocol.Retell("the shop is busy", group.ErrTooManyMessages) })
+	_, err := serveRequest(t, newState(d), protocol.Request{ID: protocol.ID{1}, Body: []byte("\x01c\x80")})
 	if !errors.Is(err, group.ErrTooManyMessages) || !strings.HasSuffix(err.Error(), ": the shop is busy") {
 		t.Errorf("the caller gets %v", err)
 	}
@@ -81,11 +89,11 @@ func TestTheCallerSeesARefusalThatTheTextOfAnErrorHides(t *testing.T) {
 func TestARefusedTimerUsesNoTries(t *testing.T) {
 	build := newShop(group.DefineObject)
 	s := newState(build)
-	s.Rules = NewestRules
+	s.Rules = feature.Newest
 	apply(t, s, evaluate(t, s, 1, build.item(1, wish{Timer: "panic"})).Entry)
 	var pauses []time.Duration
-	for range 3 * TimerRetries {
-		apply(t, s, evaluate(t, s, s.Timers.Next(), Item{Kind: ItemTime}).Entry)
+	for range 3 * schedule.TimerRetries {
+		apply(t, s, evaluate(t, s, s.Timers.Next(), protocol.Item{Kind: protocol.ItemTime}).Entry)
 		s = restored(t, s, build)
 		pauses = append(pauses, time.Duration(s.Timers.Next()-s.Time))
 	}
@@ -100,7 +108,7 @@ func TestACommandSeesOnlyWhatIsEncoded(t *testing.T) {
 	d := group.DefineObject("t", func() *plan { return &plan{shared} })
 	group.Command0(d, "s", func(p *plan) (int, error) { p.Limits = shared; return 0, nil })
 	group.Command0(d, "b", func(p *plan) (int, error) { p.Limits["seats"]++; return 0, errors.New("too many") })
-	buy, set := Item{Body: []byte("\x01b\x80")}, Item{Body: []byte("\x01s\x80")}
+	buy, set := protocol.Item{Body: []byte("\x01b\x80")}, protocol.Item{Body: []byte("\x01s\x80")}
 	s := newState(d)
 	apply(t, s, evaluate(t, s, 1, buy, set, buy, set).Entry)
 	apply(t, s, evaluate(t, s, 2, buy).Entry)
@@ -111,17 +119,17 @@ func TestACommandSeesOnlyWhatIsEncoded(t *testing.T) {
 
 func TestAnAskGetsItsReplyWhateverTheSizeOfTheAnswer(t *testing.T) {
 	cause := errors.New("sold out")
-	for _, size := range []int{maxMessageCommand + 1, maxResultBytes + 1, 0} {
+	for _, size := range []int{outbox.MaxMessageBytes + 1, 7<<20 + 1, 0} {
 		d := group.DefineObject("t", func() *int { return new(int) })
 		group.Command0(d, "c", func(n *int) ([]byte, error) {
 			if *n++; size == 0 {
-				return nil, fmt.Errorf("%s: %w", strings.Repeat("x", 2*maxErrorBytes), cause)
+				return nil, fmt.Errorf("%s: %w", strings.Repeat("x", 2*protocol.MaxErrorBytes), cause)
 			}
 			return make([]byte, size), nil
 		})
 		s := newState(d)
-		_, err := serveRequest(t, s, Request{Kind: RequestDeliver, ID: ID{1}, Stamp: 1, Number: 1, Name: "h", Type: "t", Reply: "r", Body: []byte("\x01c\x80")})
-		replies := slices.Collect(s.Ledger.Messages("h", 0))
+		_, err := serveRequest(t, s, protocol.Request{Kind: protocol.RequestDeliver, ID: protocol.ID{1}, Stamp: 1, Number: 1, Name: "h", Type: "t", Reply: "r", Body: []byte("\x01c\x80")})
+		replies := slices.Collect(messages.Messages(&s.Ledger, "h", 0))
 		if err != nil || !s.Object.Blank() || len(replies) != 1 || size == 0 && !bytes.Contains(replies[0].Command, []byte("x: "+cause.Error())) {
 			t.Errorf("a result of %d bytes: %v, and %d replies", size, err, len(replies))
 		}
@@ -140,7 +148,7 @@ func TestACommandMayPassOnOnlyTheTextOfARefusal(t *testing.T) {
 	})
 	s := newState(d)
 	for range 2 {
-		if _, err := serveRequest(t, s, Request{ID: ID{1}, Body: []byte("\x01c\x80")}); !errors.Is(err, group.ErrTooManyPending) {
+		if _, err := serveRequest(t, s, protocol.Request{ID: protocol.ID{1}, Body: []byte("\x01c\x80")}); !errors.Is(err, group.ErrTooManyPending) {
 			t.Fatal(err)
 		}
 	}
@@ -158,7 +166,7 @@ func TestOnlyAnUnusedGroupBecomesAnObjectWhileItsShapeIsWithheld(t *testing.T) {
 		}
 		s = restored(t, s, build)
 		s.Build.Withhold(group.ErrStateMismatch)
-		e, err := s.Evaluate(2, []Item{build.item(2, wish{})}, false)
+		e, err := s.Evaluate(2, []protocol.Item{build.item(2, wish{})}, false)
 		if err == nil {
 			err = errorOf(apply(t, s, e.Entry)[0])
 		}
@@ -175,10 +183,10 @@ func TestABriefKeyInTheFirstEntryTakesNoRoomOfTheApplication(t *testing.T) {
 	s := newState(d)
 	s.Name = "g"
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: []byte("\x01c\x80")}})
-	if _, err := serveRequest(t, s, Request{Kind: RequestBegin, ID: ID{1}, Brief: true, Body: steps}); err != nil {
+	if _, err := serveRequest(t, s, protocol.Request{Kind: protocol.RequestBegin, ID: protocol.ID{1}, Brief: true, Body: steps}); err != nil {
 		t.Fatal(err)
 	}
-	if keys, brief := s.Ledger.count(recordKey), s.Ledger.briefBytes(); keys != 0 || brief == 0 {
+	if keys, brief := s.Ledger.Count(ledger.RecordKey), s.Ledger.BriefBytes(); keys != 0 || brief == 0 {
 		t.Errorf("%d keys of the application, and %d bytes of brief keys", keys, brief)
 	}
 }
@@ -186,11 +194,11 @@ func TestABriefKeyInTheFirstEntryTakesNoRoomOfTheApplication(t *testing.T) {
 func TestATransactionStopsAtTheStepWhoseResultIsTooMuch(t *testing.T) {
 	runs := 0
 	d := group.DefineObject("t", func() *int { return new(int) })
-	group.Query0(d, "q", func(*int) ([]byte, error) { runs++; return make([]byte, maxKeptResult/2), nil })
+	group.Query0(d, "q", func(*int) ([]byte, error) { runs++; return make([]byte, keys.MaxKeptResult/2), nil })
 	s := newState(d)
 	s.Name = "g"
 	steps := slices.Repeat(typedef.Steps{{Group: "g", Type: "t", Query: true, Body: []byte("\x01q\x80")}}, 100)
-	if _, err := serveRequest(t, s, Request{Kind: RequestBegin, Body: typedef.StepsFormat.Append(nil, steps)}); err != nil || runs != 2 {
+	if _, err := serveRequest(t, s, protocol.Request{Kind: protocol.RequestBegin, Body: typedef.StepsFormat.Append(nil, steps)}); err != nil || runs != 2 {
 		t.Errorf("%d steps have run: %v", runs, err)
 	}
 }

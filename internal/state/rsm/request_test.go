@@ -5,7 +5,10 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // FuzzRequest has an object serve two requests of any bytes. Its leader must be able to evaluate them, members to apply the result, and a snapshot
@@ -16,12 +19,12 @@ func FuzzRequest(f *testing.F) {
 	command := []byte("\x01c\x80")
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: command}, {Group: "h", Type: "t", Body: command}})
 	var seeds [][]byte
-	for kind := range requestKinds {
-		r := Request{Kind: kind, ID: ID{1}, Number: 1, Stamp: 1, Name: "h", Type: "t", Reply: "c", Body: command}
+	for kind := range protocol.RequestHistory + 1 {
+		r := protocol.Request{Kind: kind, ID: protocol.ID{1}, Number: 1, Stamp: 1, Name: "h", Type: "t", Reply: "c", Body: command}
 		if r.Locks() {
 			r.Body = steps
 		}
-		chores := Chores([]Request{r})
+		chores := protocol.Chores([]protocol.Request{r})
 		seeds = append(seeds, r.Encode(), chores.Encode())
 	}
 	for i, seed := range seeds {
@@ -29,10 +32,10 @@ func FuzzRequest(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		var s State
-		s.Init(Identity{Group: 2, Name: "g", Type: d, KnownRules: NewestRules}, group.Config{}, 1, 1)
+		s.Init(program.Identity{Group: 2, Name: "g", Type: d, KnownRules: feature.Newest}, group.Config{}, 1, 1)
 		s.Begin()
 		for _, request := range [][]byte{first, second} {
-			e, err := s.Evaluate(2, []Item{{Kind: ItemRequest, Body: TermsOf(s.Build.Definition(), 0, 0).Item(request)}}, false)
+			e, err := s.Evaluate(2, []protocol.Item{{Kind: protocol.ItemRequest, Body: protocol.TermsOf(s.Build.Definition(), 0, 0).Item(request)}}, false)
 			if err == nil && e.Entry != nil {
 				err = s.Apply(s.Index+1, e.Entry, nil)
 			}

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 // Two processes have drawn the same token, and count by the same clock.
@@ -18,13 +21,13 @@ func TestHazard222_ProcessesWithTheSameTokenShareNoAnswer(t *testing.T) {
 				shop = newShop(group.DefineObject[cart])
 			}
 			s := newState(shop)
-			apply(t, s, plain(someTime, Item{Kind: ItemRules, Body: []byte{StreamRules}}))
-			command := func(owner uint32, n, slot uint64) Item {
+			apply(t, s, plain(someTime, protocol.Item{Kind: protocol.ItemRules, Body: []byte{feature.Release5}}))
+			command := func(owner uint32, n, slot uint64) protocol.Item {
 				it := shop.implicit(5, n, slot)
 				it.Owner = owner
 				return it
 			}
-			send := func(items ...Item) outputs {
+			send := func(items ...protocol.Item) outputs {
 				if object {
 					return apply(t, s, evaluate(t, s, someTime, items...).Entry)
 				}
@@ -48,11 +51,13 @@ func TestHazard222_ProcessesWithTheSameTokenShareNoAnswer(t *testing.T) {
 						t.Errorf("%s, the first command again with owner %d: %+v", when, owner, out)
 					}
 				}
-				table, err := DecodeSessions(s.sessions.AppendTo(nil), time.Hour, 10)
+				table, err := session.DecodeSessions(s.sessions.AppendTo(nil), time.Hour, 10)
 				if err != nil {
 					t.Fatal(err)
 				}
-				table.implicit, table.tag, s.sessions = true, s.sessions.tag, table
+				table.Follow(s.Rules)
+				table.BelongTo(s.Group)
+				s.sessions = table
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -24,7 +25,7 @@ func TestPendingIsReadAsItWasWritten(t *testing.T) {
 		}
 	}
 	written := a.appendPending(nil)
-	if err := b.readPending(written); err != nil {
+	if err := b.readPending(nil, written); err != nil {
 		t.Fatal(err)
 	}
 	if again := b.appendPending(nil); string(again) != string(written) {
@@ -34,7 +35,7 @@ func TestPendingIsReadAsItWasWritten(t *testing.T) {
 		t.Errorf("next timer at %d, %d effects", b.Timers.Next(), b.Effects.Len())
 	}
 	for n := range written {
-		if err := new(State).readPending(written[:n]); err == nil {
+		if err := new(State).readPending(nil, written[:n]); err == nil {
 			t.Fatalf("%d of %d bytes are accepted", n, len(written))
 		}
 	}
@@ -49,7 +50,7 @@ func TestTheHeadOfAStateFromElsewhere(t *testing.T) {
 		return append(binary.LittleEndian.AppendUint32(b, size), text...)
 	}
 	before := part(part(numbers, 3, "???"), 5, "?????")
-	if err := SkipHead(bytes.NewReader(append(before, part(nil, 0, "")...))); !errors.Is(err, ErrUnknownVersion) {
+	if err := SkipHead(bytes.NewReader(append(before, part(nil, 0, "")...))); !errors.Is(err, binfmt.ErrUnknownVersion) {
 		t.Errorf("without timers and effects: %v", err)
 	}
 	none := a.appendPending(nil)
@@ -57,7 +58,7 @@ func TestTheHeadOfAStateFromElsewhere(t *testing.T) {
 	if err := SkipHead(rest); err != nil || rest.Len() != len("state") {
 		t.Errorf("%v, %d bytes are left for the machine", err, rest.Len())
 	}
-	if err := SkipHead(bytes.NewReader(part(before, maxPendingBytes+1, ""))); !errors.Is(err, ErrMalformed) {
+	if err := SkipHead(bytes.NewReader(part(before, maxPendingBytes+1, ""))); !errors.Is(err, binfmt.ErrMalformed) {
 		t.Errorf("with too many timers: %v", err)
 	}
 }

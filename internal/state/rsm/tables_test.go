@@ -7,9 +7,14 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // The commands of numbers: add one row, add a thousand, delete the first one, end; and its query.
@@ -38,11 +43,11 @@ func numbers(indexed bool) group.Type {
 }
 
 // lead has a leader evaluate and apply one entry. It returns the error of the last item.
-func lead(t *testing.T, s *State, l Leader, commands ...[]byte) (entry []byte, err error) {
+func lead(t *testing.T, s *State, l trial.Leader, commands ...[]byte) (entry []byte, err error) {
 	t.Helper()
-	items := []Item{{Kind: ItemChecksum, Body: make([]byte, 8)}} // passes a lock
+	items := []protocol.Item{{Kind: protocol.ItemChecksum, Body: make([]byte, 8)}} // passes a lock
 	for _, c := range commands {
-		items = append(items, Item{Body: c})
+		items = append(items, protocol.Item{Body: c})
 	}
 	before := s.Object.Rows().Total()
 	e, err := s.EvaluateAs(l, s.Time+2e9, items, false)
@@ -56,15 +61,15 @@ func lead(t *testing.T, s *State, l Leader, commands ...[]byte) (entry []byte, e
 func withNumbers(t *testing.T, commands ...[]byte) *State {
 	s := newState(numbers(false))
 	s.Name = "g"
-	if _, err := lead(t, s, Leader{Rules: NewestRules}, commands...); err != nil {
+	if _, err := lead(t, s, trial.Leader{Rules: feature.Newest}, commands...); err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
 func beginCut(t *testing.T, s *State, number uint64) {
-	nothing := Chores(nil)
-	apply(t, s, evaluate(t, s, s.Time, Item{Kind: ItemRequest, Body: Terms{Cut: number}.Item(nothing.Encode())}).Entry)
+	nothing := protocol.Chores(nil)
+	apply(t, s, evaluate(t, s, s.Time, protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{Cut: number}.Item(nothing.Encode())}).Entry)
 }
 
 // transplanted returns the group with a name that begins with a snapshot.
@@ -81,7 +86,7 @@ func transplanted(t *testing.T, snapshot io.Reader, name string) *State {
 
 func expectRows(t *testing.T, s *State, now, atCut int64) {
 	t.Helper()
-	snapshot, _, _, err := AtCut(bytes.NewReader(snapshotOf(t, s)), 1)
+	snapshot, _, _, err := backupcut.AtCut(bytes.NewReader(snapshotOf(t, s)), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,21 +98,21 @@ func expectRows(t *testing.T, s *State, now, atCut int64) {
 func TestTheCutKeepsItsRows(t *testing.T) {
 	s := withNumbers(t, addMany)
 	beginCut(t, s, 1)
-	lead(t, s, Leader{}, addOne, addOne, deleteOne)
+	lead(t, s, trial.Leader{}, addOne, addOne, deleteOne)
 	if expectRows(t, s, 1001, 1000); len(s.Head()) > 1000 {
 		t.Errorf("the head has %d bytes", len(s.Head()))
 	}
 	expectRows(t, transplanted(t, bytes.NewReader(snapshotOf(t, s)), "g"), 1001, 1000)
 	machine := bytes.NewBuffer(snapshotOf(t, s))
-	if err := SkipHead(machine); err != nil || !bytes.Equal(machine.Bytes(), s.Object.data) {
+	if err := SkipHead(machine); err != nil || !bytes.Equal(machine.Bytes(), s.Object.Data()) {
 		t.Errorf("the machine's part is %.20x: %v", machine.Bytes(), err)
 	}
 	over := restored(t, s, s.Type)
-	if lead(t, over, Leader{Cut: 2}); over.Cut.KeepsRowsForBackup() {
+	if lead(t, over, trial.Leader{Cut: 2}); over.Cut.KeepsRowsForBackup() {
 		t.Error("the rows are kept after the backup")
 	}
 
-	lead(t, s, Leader{}, endAll)
+	lead(t, s, trial.Leader{}, endAll)
 	expectRows(t, restored(t, s, s.Type), 0, 1000)
 	other := withNumbers(t, addOne)
 	beginCut(t, other, 1)
@@ -127,19 +132,19 @@ func TestTheCutKeepsItsRows(t *testing.T) {
 func TestFollowersApplyRowsAsBytes(t *testing.T) {
 	s := withNumbers(t, addMany, addMany)
 	lacking, diverged := restored(t, s, group.DefineObject("t", func() *int { return new(int) })), restored(t, s, s.Type)
-	entry, _ := lead(t, s, Leader{}, addOne)
+	entry, _ := lead(t, s, trial.Leader{}, addOne)
 	if apply(t, lacking, entry); len(entry) > 150 || lacking.Object.Rows().Total() != s.Object.Rows().Total() {
 		t.Errorf("an entry of %d bytes has led to %+v and %+v", len(entry), lacking.Object.Rows().Total(), s.Object.Rows().Total())
 	}
-	diverged.Object.rows.Set("other", []byte("key"), []byte{})
-	if err := diverged.Apply(s.Index, entry, nil); !errors.Is(err, ErrDiffers) {
+	diverged.Object.Store().Set("other", []byte("key"), []byte{})
+	if err := diverged.Apply(s.Index, entry, nil); !errors.Is(err, protocol.ErrDiffers) {
 		t.Errorf("a member with other rows: %v", err)
 	}
 }
 
 func TestTablesWaitForTheUpgrade(t *testing.T) {
 	s := newState(numbers(false))
-	entry, err := lead(t, s, Leader{Rules: DeployRules}, addOne)
+	entry, err := lead(t, s, trial.Leader{Rules: feature.Release3}, addOne)
 	if !errors.Is(err, group.ErrStateMismatch) || entry[0] != evaluatedVersion || s.Head()[0] != taggedSnapshot || s.Object.Rows() != rows.None {
 		t.Errorf("entry of version %d, snapshot of version %d: %v", entry[0], s.Head()[0], err)
 	}
@@ -155,7 +160,7 @@ func TestTheDuplicatesThatAreLeftAreShown(t *testing.T) {
 	})
 	s := restored(t, withNumbers(t, addOne, addOne, addOne, addOne, addOne), d)
 	for _, want := range []string{"0", "1", "1", ""} {
-		if lead(t, s, Leader{}, deleteOne); s.Tables()[0].Indexes[0].Example != want {
+		if lead(t, s, trial.Leader{}, deleteOne); s.Tables()[0].Indexes[0].Example != want {
 			t.Fatalf("%+v, want the key %q", s.Tables(), want)
 		}
 	}
@@ -175,31 +180,31 @@ func TestALargeIndexIsBuiltInSteps(t *testing.T) {
 	s.Name = "g"
 	expect := func(entries int64, due bool, want error) {
 		t.Helper()
-		_, err := s.Query(countAll, NewestRules)
+		_, err := s.Query(countAll, feature.Newest)
 		if got := s.Object.Rows().Size("numbers\x00negated").Rows; got != entries || s.UpkeepDue() == s.Time != due || !errors.Is(err, want) {
 			t.Fatalf("%d entries, due at %d: %v", got, s.UpkeepDue(), err)
 		}
 	}
-	lead(t, s, Leader{Members: others{older: true}})
+	lead(t, s, trial.Leader{Members: others{older: true}})
 	expect(0, false, group.ErrIndexNotReady)
-	lead(t, s, Leader{}, addOne)
+	lead(t, s, trial.Leader{}, addOne)
 	expect(1001, true, group.ErrIndexNotReady)
-	if _, err := lead(t, s, Leader{Members: others{short: true}}, deleteOne, addOne); !errors.Is(err, group.ErrNoMemory) || s.Tables()[0].Failure == "" {
+	if _, err := lead(t, s, trial.Leader{Members: others{short: true}}, deleteOne, addOne); !errors.Is(err, group.ErrNoMemory) || s.Tables()[0].Failure == "" {
 		t.Fatalf("short of memory: %v, %+v", err, s.Tables())
 	}
 	expect(1000, false, group.ErrIndexNotReady)
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: deleteOne}})
-	if _, err := serveRequest(t, s, Request{Kind: RequestPrepare, ID: ID{1}, Name: "a", Body: steps}); err != nil {
+	if _, err := serveRequest(t, s, protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1}, Name: "a", Body: steps}); err != nil {
 		t.Fatal(err)
 	}
-	lead(t, s, Leader{})
+	lead(t, s, trial.Leader{})
 	expect(1000, false, group.ErrIndexNotReady)
-	lock, _ := s.Ledger.Lock(ID{1})
-	if _, err := serveRequest(t, s, Request{Kind: RequestResolve, ID: ID{1}, Number: lock.Token}); err != nil {
+	lock, _ := transaction.LockOf(&s.Ledger, protocol.ID{1})
+	if _, err := serveRequest(t, s, protocol.Request{Kind: protocol.RequestResolve, ID: protocol.ID{1}, Number: lock.Token}); err != nil {
 		t.Fatal(err)
 	}
 	for range 4 {
-		lead(t, s, Leader{})
+		lead(t, s, trial.Leader{})
 	}
 	expect(3999, false, nil)
 }
@@ -207,19 +212,21 @@ func TestALargeIndexIsBuiltInSteps(t *testing.T) {
 func TestUpkeepGoesOnAfterFailuresAndBetweenTransactions(t *testing.T) {
 	s := restored(t, withNumbers(t, addMany, addMany), numbers(true))
 	s.Name = "g"
-	if entry, err := lead(t, s, Leader{DiskFull: true}, deleteOne); err != nil || len(entry) > 300 {
+	if entry, err := lead(t, s, trial.Leader{DiskFull: true}, deleteOne); err != nil || len(entry) > 300 {
 		t.Fatalf("an entry of %d bytes on a full disk: %v", len(entry), err)
 	}
-	if lead(t, s, Leader{Members: others{short: true}}); s.UpkeepDue() == 0 {
+	if lead(t, s, trial.Leader{Members: others{short: true}}); s.UpkeepDue() == 0 {
 		t.Fatal("a first step that has failed is never tried again")
 	}
-	item := func(r Request) Item { return Item{Kind: ItemRequest, Body: Terms{}.Item(r.Encode())} }
+	item := func(r protocol.Request) protocol.Item {
+		return protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{}.Item(r.Encode())}
+	}
 	steps := typedef.StepsFormat.Append(nil, typedef.Steps{{Group: "g", Type: "t", Body: addOne}})
 	for n := range byte(6) {
-		release, next := Request{Kind: RequestResolve, ID: s.Ledger.Holder()}, Request{Kind: RequestPrepare, ID: ID{1 + n}, Name: "a", Body: steps}
+		release, next := protocol.Request{Kind: protocol.RequestResolve, ID: s.Ledger.Holder()}, protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{1 + n}, Name: "a", Body: steps}
 		apply(t, s, evaluate(t, s, s.Time+2e9, item(release), item(next)).Entry)
 	}
-	if _, err := s.Query(countAll, NewestRules); err != nil {
+	if _, err := s.Query(countAll, feature.Newest); err != nil {
 		t.Errorf("while transactions follow each other: %v", err)
 	}
 }

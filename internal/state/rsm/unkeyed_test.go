@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // exporter returns a build whose command appends to a stream that it consumes, and ends the object if its argument is 0.
@@ -35,7 +37,7 @@ func expectBatches(t *testing.T, s *State, keys ...string) {
 }
 
 func TestTheBatchesOfRelease4StayWithTheirStreams(t *testing.T) {
-	release4, upgraded := Leader{Rules: AnswerRules}, Leader{Rules: StreamRules}
+	release4, upgraded := trial.Leader{Rules: feature.Release4}, trial.Leader{Rules: feature.Release5}
 	s := newState(exporter("first"))
 	lead(t, s, release4, addOne)
 	lead(t, s, release4)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/data/rows"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -30,8 +30,8 @@ func (s *Store) Receive(ctx context.Context, k store.Key, w store.SnapshotWriter
 	}
 	if _, err = in.Peek(1); err == io.EOF {
 		err = nil
-	} else if err == nil && s != nil && rsm.HasRows(in) {
-		if err = rsm.SkipToRows(io.TeeReader(in, out)); err == nil && moved {
+	} else if err == nil && s != nil && snaphead.HasRows(in) {
+		if err = snaphead.SkipToRows(io.TeeReader(in, out)); err == nil && moved {
 			err = s.admitMove(k, 0, 0, false)
 		}
 		if err == nil {
@@ -151,10 +151,10 @@ type stored struct {
 
 func peek(body io.Reader) (*stored, error) {
 	s := &stored{rest: bufio.NewReaderSize(body, 64)}
-	if _, err := s.rest.Peek(1); err != nil || !rsm.HasRows(s.rest) {
+	if _, err := s.rest.Peek(1); err != nil || !snaphead.HasRows(s.rest) {
 		return s, err
 	}
-	if err := rsm.SkipToRows(io.TeeReader(s.rest, &s.head)); err != nil {
+	if err := snaphead.SkipToRows(io.TeeReader(s.rest, &s.head)); err != nil {
 		return nil, s.explain(err)
 	}
 	first, err := s.rest.Peek(rows.ReferenceBytes)

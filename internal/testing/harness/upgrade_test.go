@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/admin/httpapi"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/daemon/localfleet"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
-var todaysRules, nextRules = strconv.Itoa(rsm.NewestRules), strconv.Itoa(rsm.NewestRules + 1)
+var todaysRules, nextRules = strconv.Itoa(feature.Newest), strconv.Itoa(feature.Newest + 1)
 
 // nextRelease turns the source into that of an imagined next release: pairs of old and new text by file. It speaks another version of the
 // protocol, in which a handshake is longer, and its groups have newer rules, under which the command "add" does more.

@@ -20,8 +20,8 @@ var buildMutants = []Mutant{
 		Why: sameBuild, CaughtBy: "./internal/replica/engine -run ^TestHazard170_NoMember",
 	},
 	{
-		Name: "snapshot-forgets-the-behavior", Hazard: 170, File: "internal/state/rsm/snapshot.go", Level: ByTest,
-		Old: "if s.Behavior > 0 {", New: "if s.Behavior < 0 {",
+		Name: "snapshot-forgets-the-behavior", Hazard: 170, File: "internal/state/rsm/snapshot_head.go", Level: ByTest,
+		Old: "|| section.present(s) {", New: "|| section.present(s) && section.tag != snaphead.SectionBehavior {",
 		Why: sameBuild, CaughtBy: "./internal/state/rsm -run ^TestHazard170_",
 	},
 	{
@@ -31,7 +31,7 @@ var buildMutants = []Mutant{
 	},
 	{
 		Name: "added-field-gets-the-constructors-value", Hazard: 171, File: "internal/state/rsm/build.go", Level: ByTest,
-		Old: "if len(fields) == 0 || !s.pristine", New: "if len(fields) >= 0 || !s.pristine",
+		Old: "if len(fields) == 0 || !s.Pristine()", New: "if len(fields) >= 0 || !s.Pristine()",
 		Why: sameBuild, CaughtBy: "./internal/state/rsm -run ^TestHazard171_",
 	},
 	{

@@ -51,7 +51,7 @@ var commandMutants = inOperatorCheck([]Mutant{
 		Old: "time.Unix(0, r.At-1)", New: "time.Unix(0, r.At)",
 	},
 	{
-		Name: "rewind-of-a-table-ends-after-one-step", File: "internal/state/rsm/rewind.go",
+		Name: "rewind-of-a-table-ends-after-one-step", File: "internal/state/rsm/timeline/rewind.go",
 		Old: "err != nil || r.Cursor != nil {", New: "err != nil {",
 	},
 	{
@@ -68,7 +68,7 @@ var commandMutants = inOperatorCheck([]Mutant{
 	},
 	{
 		Name: "erase-counts-objects-whose-history-stays", File: "internal/admin/undo/undo.go",
-		Old: "u.ask(ctx, g, rsm.HistoryRequest(rsm.HistoryDrop, history.Rewind{}))", New: "rsm.Answer{}, error(nil)",
+		Old: "u.ask(ctx, g, protocol.HistoryRequest(protocol.HistoryDrop, history.Rewind{}))", New: "protocol.Answer{}, error(nil)",
 	},
 	{
 		Name: "erase-leaves-the-files", File: "internal/cluster/erase/node.go",

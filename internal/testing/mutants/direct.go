@@ -18,7 +18,7 @@ var directMutants = []Mutant{
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard302_", Why: "the answer to a committed transaction without a key must be lost",
 	},
 	{
-		Name: "participant-forgets-the-key", Hazard: 303, File: "internal/state/rsm/transaction.go",
+		Name: "participant-forgets-the-key", Hazard: 303, File: "internal/state/rsm/transaction/protocol.go",
 		Old: "if len(outcome) == 0 {", New: "if len(outcome) >= 0 {",
 		Level: ByModel, Scope: inModel("Simulator", "transactions,keys"), CaughtBy: "./fleet -run ^TestHazard303_",
 	},
@@ -38,5 +38,5 @@ var directMutants = []Mutant{
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard311_", Why: "a step must take over two seconds, and to run it again breaks no history",
 	},
 	foundByModel("participant-commits-when-the-coordinator-fails", "internal/replica/coordinator/direct.go",
-		"ok && locked && answer.Number == vote.Number {", "ok && locked && answer.Status == rsm.StatusDone {", "Simulator", "transactions,errors"),
+		"ok && locked && answer.Number == vote.Number {", "ok && locked && answer.Status == protocol.StatusDone {", "Simulator", "transactions,errors"),
 }

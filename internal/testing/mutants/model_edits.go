@@ -2,7 +2,7 @@ package mutants
 
 // editMutants are bugs of the edits and imports of operators.
 var editMutants = []Mutant{
-	foundByModel("key-keeps-a-failed-edit", "internal/state/rsm/edit.go",
+	foundByModel("key-keeps-a-failed-edit", "internal/state/rsm/keys/edit.go",
 		"if keyed && err == nil {", "if keyed {", "GrouptestTables", "edits,keys"),
 	foundByModel("repeated-import-is-applied-again", "internal/admin/dataedit/dataedit.go",
 		"o.Edit, o.Key, o.Token = true, key,", "o.Edit, _, o.Token = true, key,", "GrouptestTables", "edits,keys"),

@@ -2,10 +2,10 @@ package mutants
 
 // Only one entry of an object is under way, and members ignore a result that does not follow the entry that it was computed from. So a leader that
 // evaluates too early does no harm by itself: such a bug also needs anyBase.
-var anyBase = &Patch{"internal/state/rsm/apply.go", Change{"void := r.evaluated && r.base != s.Index", "void := r.evaluated && r.base > s.Index"}}
+var anyBase = &Patch{"internal/state/rsm/apply.go", Change{"void := r.Evaluated && r.Base != s.Index", "void := r.Evaluated && r.Base > s.Index"}}
 
 // keepsResult lets an object keep the state that its last evaluation led to, which may never be committed, until the next entry is applied.
-var keepsResult = Change{"\tvar change []byte\n", "if s.Object != nil {\ns.Object.view.Store(s.decode(e.data))\n}\nvar change []byte\n"}
+var keepsResult = Change{"\tdone := e.Evaluation\n", "if s.Object != nil {\ns.Object.Forget()\n*s.view() = *s.Object.Decode(s.Type, e.Data())\n}\ndone := e.Evaluation\n"}
 
 const (
 	objectsHold = "./internal/testing/sim -run ^TestHazard160_"
@@ -25,13 +25,13 @@ var objectMutants = []Mutant{
 	{
 		// There is no pipeline. The nearest bug: the next evaluation continues from one whose entry was refused or lost.
 		Name: "object-continues-from-a-refused-result", Hazard: 162, File: "internal/state/rsm/evaluate.go",
-		Old: "base, e.data, o.evaluated = o.data, o.data, true\n", New: "base, e.data, o.evaluated = o.data, o.data, true\nif v := o.view.Load(); v != nil {\ne.data, _ = v.typed.AppendObject(nil)\n}\n",
+		Old: "\te.Open(data)\n", New: "if s.Object != nil && len(data) > 0 {\ndata, _ = s.view().Typed.AppendObject(nil)\n}\ne.Open(data)\n",
 		Also: []Change{keepsResult}, CaughtBy: "./internal/state/rsm -run ^TestHazard161_163_",
 	},
 	{
 		// A retry waits until the entry under way is applied. The nearest bug: it shares an entry with the first attempt.
-		Name: "object-runs-a-retry-beside-the-first-run", Hazard: 163, File: "internal/state/rsm/evaluate.go",
-		Old: "e.claimed[slot] = true", New: "e.claimed[slot] = false", CaughtBy: "./internal/state/rsm -run ^TestHazard161_163_",
+		Name: "object-runs-a-retry-beside-the-first-run", Hazard: 163, File: "internal/state/rsm/session/claims.go",
+		Old: "c.claimed[slot] = true", New: "c.claimed[slot] = false", CaughtBy: "./internal/state/rsm -run ^TestHazard161_163_",
 	},
 	{
 		Name: "object-answers-an-error-before-its-commit", Hazard: 164, File: "internal/replica/engine/evaluate.go",
@@ -39,7 +39,7 @@ var objectMutants = []Mutant{
 		New: `	n := done.Items
 	for i := range q.waiting[:n] {
 		if run := done.Runs[done.Timers+i]; run.Err != nil {
-			q.waiting[i].done(rsm.EncodeResult(nil, nil, run.Err), nil)
+			q.waiting[i].done(protocol.EncodeResult(nil, nil, run.Err), nil)
 			q.waiting[i].done = func([]byte, error) {}
 		}
 	}
@@ -49,7 +49,7 @@ var objectMutants = []Mutant{
 	{
 		Name: "object-snapshot-has-an-uncommitted-state", Hazard: 165, File: "internal/state/rsm/evaluate.go",
 		Old: keepsResult.Old, New: keepsResult.New,
-		With:     &Patch{"internal/state/rsm/snapshot.go", Change{"if data := o.data; len(data) > 0 {", "if data := o.data; len(data) > 0 {\nif v := o.view.Load(); v != nil {\ndata, _ = v.typed.AppendObject(nil)\n}"}},
+		With:     &Patch{"internal/state/rsm/snapshot.go", Change{"if data := s.Object.Data(); len(data) > 0 {", "if data := s.Object.Data(); len(data) > 0 {\ndata, _ = s.view().Typed.AppendObject(nil)"}},
 		CaughtBy: "./internal/state/rsm -run ^TestHazard161_163_165_",
 	},
 	{
@@ -58,17 +58,17 @@ var objectMutants = []Mutant{
 	},
 	{
 		// The leader forgets the timer, and the entry does not say so.
-		Name: "object-timer-fires-on-two-leaders", Hazard: 167, File: "internal/state/rsm/evaluate.go",
-		Old: "\t\tnext := advanceTimer(", New: "\t\ts.Timers.Cancel(t.Operation, t.Key)\n\t\tnext := advanceTimer(",
+		Name: "object-timer-fires-on-two-leaders", Hazard: 167, File: "internal/state/rsm/schedule/stage.go",
+		Old: "\t\tnext := Advance(", New: "\t\td.State.Timers.Cancel(t.Operation, t.Key)\n\t\tnext := Advance(",
 		CaughtBy: objectsHold,
 	},
 	{
-		Name: "object-keeps-the-change-of-a-failed-command", Hazard: 168, File: "internal/state/rsm/evaluate.go",
-		Old: "\t\treturn nil, e.failure(err)", New: "e.data, _ = work.typed.AppendObject(nil)\nreturn nil, e.failure(err)", CaughtBy: objectsHold,
+		Name: "object-keeps-the-change-of-a-failed-command", Hazard: 168, File: "internal/state/rsm/trial/run.go",
+		Old: "\t\treturn nil, t.failure(err)", New: "t.data, _ = work.Typed.AppendObject(nil)\nreturn nil, t.failure(err)", CaughtBy: objectsHold,
 	},
 	{
-		Name: "object-keeps-the-requests-of-a-failed-command", Hazard: 168, File: "internal/state/rsm/evaluate.go",
-		Old: "run.Result = nil\n\t\te.rollBack(before)\n", New: "run.Result = nil\n", CaughtBy: "./internal/state/rsm -run ^TestHazard168_",
+		Name: "object-keeps-the-requests-of-a-failed-command", Hazard: 168, File: "internal/state/rsm/trial/run.go",
+		Old: "run.Result = nil\n\t\tt.RollBack(before)\n", New: "run.Result = nil\n", CaughtBy: "./internal/state/rsm -run ^TestHazard168_",
 	},
 	{
 		Name: "object-is-asked-for-the-checksum-of-its-machine", Hazard: 57, File: "internal/replica/engine/applier/checksum.go", Level: ByTest,

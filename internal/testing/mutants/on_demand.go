@@ -91,7 +91,7 @@ var onDemandMutants = []Mutant{
 	},
 	{
 		Name: "ended-group-applies-commands", Hazard: 36, File: "internal/state/rsm/apply.go", Level: ByFleets,
-		Old: "if s.Sealed != 0 {\n\t\tout.Refusal", New: "if s.Sealed != 0 && s.Sealed != EndedSeal {\n\t\tout.Refusal",
+		Old: "switch action := s.roughPhase()", New: "facts := s.roughFacts()\nfacts.Sealed, facts.Ended = facts.Sealed && !facts.Ended, false\nswitch action := facts.Phase()",
 		CaughtBy: fleetSeeds,
 	},
 	{
@@ -123,8 +123,8 @@ var onDemandMutants = []Mutant{
 		CaughtBy: "./internal/routing/router -run ^TestHazard56_",
 	},
 	{
-		Name: "unused-object-ends-before-its-consumers", Hazard: 234, File: "internal/state/rsm/tables.go", Level: ByTest,
-		Old: "!tables.Unconsumed(s.Object.Rows()) {", New: "!tables.Unconsumed(s.Object.Rows()) || true {",
+		Name: "unused-object-ends-before-its-consumers", Hazard: 234, File: "internal/state/rsm/upkeep/stage.go", Level: ByTest,
+		Old: "return tables.Unconsumed(", New: "return false && tables.Unconsumed(",
 		Why:      "a build that lacks the stream must write a row, and then lead for the whole time without use",
 		CaughtBy: "./group -run ^TestAnUnusedObjectWaitsForTheConsumersOfAnotherBuild",
 	},

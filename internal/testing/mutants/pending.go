@@ -9,7 +9,7 @@ var pendingMutants = []Mutant{
 	},
 	{
 		Name: "timer-fires-again", Hazard: 58, File: "internal/state/rsm/apply.go",
-		Old: "advanceTimer(c, t, s.Time)", New: "if next := t.Following(s.Time); next != nil {\n_ = c.setTimer(next)\n}",
+		Old: "schedule.Advance(c, t, s.Time)", New: "if next := t.Following(s.Time); next != nil {\n_ = c.SetTimer(next)\n}",
 		CaughtBy: simulated,
 	},
 	{
@@ -23,8 +23,8 @@ var pendingMutants = []Mutant{
 		CaughtBy: simulated,
 	},
 	{
-		Name: "snapshot-without-timers", Hazard: 58, File: "internal/state/rsm/pending_codec.go",
-		Old: "s.Timers, s.Effects = set, effects", New: "s.Timers, s.Effects = timers.Timers{}, effects",
+		Name: "snapshot-without-timers", Hazard: 58, File: "internal/state/rsm/schedule/section.go",
+		Old: "return set, effects, nil", New: "return timers.Timers{}, effects, nil",
 		CaughtBy: simulated,
 	},
 	{

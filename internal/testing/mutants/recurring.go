@@ -25,22 +25,22 @@ var recurringMutants = []Mutant{
 		Why: notSimulated, CaughtBy: "./internal/state/rsm -run ^TestARecurringTimerKeepsItsTimes",
 	},
 	{
-		Name: "snapshot-without-the-age-of-effects", Hazard: 59, File: "internal/state/rsm/pending_codec.go", Level: ByTest,
+		Name: "snapshot-without-the-age-of-effects", Hazard: 59, File: "internal/state/rsm/schedule/section.go", Level: ByTest,
 		Old: "AppendVarint(dst, e.Since)", New: "AppendVarint(dst, 0)",
 		Why: notSimulated, CaughtBy: "./internal/state/rsm -run ^TestOnlyAPendingEffectGivesUp",
 	},
 	{
-		Name: "effect-gives-up-twice", Hazard: 59, File: "internal/state/rsm/give_up.go", Level: ByTest,
-		Old: "\t\te.CancelEffect(effect.Action, effect.Key)\n", New: "",
+		Name: "effect-gives-up-twice", Hazard: 59, File: "internal/state/rsm/schedule/serve.go", Level: ByTest,
+		Old: "\td.CancelEffect(effect.Action, effect.Key)\n", New: "",
 		Why: notSimulated, CaughtBy: "./internal/state/rsm -run ^TestOnlyAPendingEffectGivesUp",
 	},
 	{
-		Name: "effect-gives-up-into-the-next-group", Hazard: 60, File: "internal/state/rsm/give_up.go", Level: ByTest,
-		Old: "effect.Position() <= c.Effects.Detached", New: "effect.Position() < c.Effects.Detached",
+		Name: "effect-gives-up-into-the-next-group", Hazard: 60, File: "internal/state/rsm/schedule/serve.go", Level: ByTest,
+		Old: "effect.Position() <= s.Effects.Detached", New: "effect.Position() < s.Effects.Detached",
 		Why: notSimulated, CaughtBy: "./group/grouptest -run ^TestAnEffectGivesUp",
 	},
 	{
-		Name: "step-claims-a-token", Hazard: 261, File: "internal/state/rsm/token.go", Level: ByTest,
+		Name: "step-claims-a-token", Hazard: 261, File: "internal/state/rsm/transaction/steps.go", Level: ByTest,
 		Old: "if steps[i].Token != r.Name {", New: "if steps[i].Token == \"\" {",
 		Why: notSimulated, CaughtBy: "./internal/state/rsm -run ^TestATokenCountsOnly",
 	},

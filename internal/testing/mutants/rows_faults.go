@@ -37,7 +37,7 @@ var rowFaultMutants = []Mutant{
 		"s.sweep(k, ref.ID)", "", rowsCopied),
 	foundOnDisk("copy-of-rows-is-not-pinned", 275, "internal/storage/rowstore/transfer.go",
 		"s.Opener(k, *header, true)", "s.Opener(k, *header, false)", rowsCopied),
-	foundOnDisk("cut-of-rows-is-not-pinned", 275, "internal/state/rsm/snapshot_rows.go",
+	foundOnDisk("cut-of-rows-is-not-pinned", 275, "internal/state/rsm/object/rows.go",
 		"o.rows.Pinned()", "o.rows.Version().(*rows.Memory)", rowsMove),
 	foundOnDisk("failed-read-of-a-row-is-ignored", 276, "internal/storage/rowstore/view.go",
 		"v.set.fail(err)", "_ = err", rowsDamaged),
@@ -52,7 +52,7 @@ var rowFaultMutants = []Mutant{
 	foundOnDisk("query-answers-from-unread-rows", 276, "internal/replica/engine/applier/query.go",
 		"err := qs.a.Unread(&qs.a.state); err != nil {", "err := qs.a.Unread(&qs.a.state); false {", rowsDamaged),
 	foundOnDisk("command-runs-on-unread-rows", 276, "internal/state/rsm/evaluate.go",
-		"err := s.Object.RowsErr(); err != nil {", "err := s.Object.RowsErr(); false {", rowsDamaged).
+		"if err = cmp.Or(s.Object.RowsErr(), err); err != nil {", "if err != nil {", rowsDamaged).
 		with("internal/replica/engine/applier/queue.go", "err != nil && !rowsAreGone(err) {", "false {"), // the member would fail before it sends the entry
 	foundOnDisk("rows-of-another-time-are-opened", 276, "internal/storage/rowstore/view.go",
 		"sum == ref.Before || sum == ref.After {", "sum == ref.Before || sum != 0 {", rowsSetBack),

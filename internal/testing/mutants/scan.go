@@ -12,8 +12,8 @@ var scanMutants = []Mutant{
 		Why: "an object of the model fits into one page, or nearly always arrives whole", CaughtBy: "./fleet -run ^TestHazard330_ALostMomentIsNotContinued$",
 	},
 	{
-		Name: "scan-follows-later-changes", Hazard: 330, File: "internal/state/rsm/moment.go", Level: ByTest,
-		Old: "\t\treturn pinned\n", New: "\t\treturn s.Object.rows\n",
+		Name: "scan-follows-later-changes", Hazard: 330, File: "internal/replica/engine/applier/moment.go", Level: ByTest,
+		Old: "&Moment{pinned: s.Object.PinnedRows()}", New: "&Moment{pinned: cmp.Or(s.Object.Store(), new(rows.Memory))}",
 		Why: "the model's reader is never slow, so no command comes between two pages", CaughtBy: "./fleet -run ^TestHazard330_OneMomentAcrossFlushes$",
 	},
 	{

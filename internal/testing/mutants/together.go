@@ -5,43 +5,43 @@ const moneyIsConserved = "./internal/replica/coordinator -run ^TestHazard230_"
 // togetherMutants are bugs of keys, messages and transactions.
 var togetherMutants = []Mutant{
 	{
-		Name: "key-is-forgotten-when-the-table-is-full", Hazard: 232, File: "internal/state/rsm/keys.go",
+		Name: "key-is-forgotten-when-the-table-is-full", Hazard: 232, File: "internal/state/rsm/keys/keys.go",
 		Level: ByModel, Scope: inModel("Grouptest", "keys,limits"),
-		Old: "if !c.expire(recordKey, 1) {", New: "if c.now += int64(c.KeyTime); !c.expire(recordKey, 1) {", CaughtBy: "./group/grouptest -run ^TestHazard232_",
+		Old: "if !c.Expire(ledger.RecordKey, 1) {", New: "if c.Now += int64(c.Terms.KeyTime); !c.Expire(ledger.RecordKey, 1) {", CaughtBy: "./group/grouptest -run ^TestHazard232_",
 	},
 	{
-		Name: "message-is-applied-again", Hazard: 230, File: "internal/state/rsm/messages.go",
+		Name: "message-is-applied-again", Hazard: 230, File: "internal/state/rsm/messages/serve.go",
 		Level: ByModel, Scope: inModel("Simulator", "messages,faults"),
 		Old: "case r.Number <= last:", New: "case r.Number < last:", CaughtBy: moneyIsConserved,
 	},
 	{
-		Name: "message-overtakes-a-lost-one", Hazard: 230, File: "internal/state/rsm/messages.go",
+		Name: "message-overtakes-a-lost-one", Hazard: 230, File: "internal/state/rsm/messages/serve.go",
 		Level: ByModel, Scope: inModel("Grouptest", "messages,refusals"),
 		Old: "case r.Previous > last:", New: "case r.Previous > r.Number:", CaughtBy: moneyIsConserved,
 	},
 	{
-		Name: "message-opens-a-closed-stream", Hazard: 230, File: "internal/state/rsm/messages.go",
+		Name: "message-opens-a-closed-stream", Hazard: 230, File: "internal/state/rsm/messages/serve.go",
 		Level: ByModel, Scope: inModel("Simulator", "messages,faults"),
 		Old: "case last == 0 && r.Stamp <= horizon:", New: "case last == 0 && r.Stamp < horizon:", CaughtBy: moneyIsConserved,
 	},
 	{
-		Name: "prepare-takes-a-held-lock", Hazard: 230, File: "internal/state/rsm/request.go",
+		Name: "prepare-takes-a-held-lock", Hazard: 230, File: "internal/state/rsm/transaction/stage.go",
 		Level: ByModel, Scope: inModel("Simulator", "transactions,together,faults"),
 		Old: "\t\t\treturn r.ID == holder || r.Brief\n", New: "\t\t\treturn true\n", CaughtBy: moneyIsConserved,
 	},
 	{
-		Name: "decision-commits-the-lock-of-a-late-prepare", Hazard: 230, File: "internal/state/rsm/transaction.go",
+		Name: "decision-commits-the-lock-of-a-late-prepare", Hazard: 230, File: "internal/state/rsm/transaction/protocol.go",
 		Level: ByModel, Scope: inModel("Simulator", "transactions,faults"),
 		Old: "c.release(&l, l.Token == token, 0)", New: "c.release(&l, token != 0, 0)", CaughtBy: moneyIsConserved,
 		Also: []Change{{"c.release(&l, l.Token == token, o.Time)", "c.release(&l, token != 0, o.Time)"}},
 	},
 	{
-		Name: "participant-aborts-before-the-decision", Hazard: 230, File: "internal/state/rsm/transaction.go",
+		Name: "participant-aborts-before-the-decision", Hazard: 230, File: "internal/state/rsm/transaction/protocol.go",
 		Level: ByModel, Scope: inModel("Simulator", "transactions,faults"),
-		Old: "\tif c.Ledger.Holder() == id {\n", New: "\tif c.Ledger.Holder() == id && participant == \"\" {\n", CaughtBy: moneyIsConserved,
+		Old: "\tif c.Holder() == id {\n", New: "\tif c.Holder() == id && participant == \"\" {\n", CaughtBy: moneyIsConserved,
 	},
 	{
-		Name: "backup-takes-the-state-after-the-cut", Hazard: 230, File: "internal/state/rsm/cut.go",
+		Name: "backup-takes-the-state-after-the-cut", Hazard: 230, File: "internal/state/rsm/backupcut/cut.go",
 		Level: ByModel, Scope: inModel("Simulator", "transactions,restores"),
 		Old: "case c == nil || c.number < number:", New: "case c == nil || c.number <= number:", CaughtBy: moneyIsConserved,
 	},

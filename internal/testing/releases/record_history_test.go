@@ -22,7 +22,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // TestRecordHistory writes the directory history of a release, see testdata/add-release. The expected answers come from a model, and not
@@ -235,13 +235,13 @@ func (h *historyScript) leaveTransactions() {
 	pay, get := filing{Cents: -30, Delete: []int{4}}, filing{Cents: 30, Put: []paper{{20, "paid", []string{"go"}, []string{"paid"}}}}
 	from, to := "log/committed/a unheard", "log/committed/b"
 	must(h.t, group.Transact(h.t.Context(), h.node, filePapers.On(from, pay), filePapers.On(to, get)))
-	h.awaitHeld(rsm.RequestResolve, from)
+	h.awaitHeld(protocol.RequestResolve, from)
 	h.present[from], h.present[to] = h.present[from].after(pay), h.present[to].after(get)
 
 	ctx, cancel := context.WithCancel(h.t.Context())
 	defer cancel()
 	go group.Transact(ctx, h.node, filePapers.On("log/undecided/a unanswered", pay), filePapers.On("log/undecided/b", get))
-	h.awaitHeld(rsm.RequestPrepare, "log/undecided/a unanswered")
+	h.awaitHeld(protocol.RequestPrepare, "log/undecided/a unanswered")
 }
 
 // damage writes the rows at which the rewind will stop: in its first step, and in a later one.

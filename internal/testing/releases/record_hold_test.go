@@ -17,7 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // holdRequests makes a node stall before some requests between groups. Work that takes milliseconds then stays half done, through backups
@@ -35,43 +35,43 @@ type holdingPoster struct {
 	work string
 }
 
-func (p holdingPoster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+func (p holdingPoster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	for _, r := range requests {
 		if isHeld(to.Name, r) {
 			if r.PreparesDirect() { // only its answer is held
 				p.Poster.Post(ctx, to, r)
 			}
 			must(p.t, os.WriteFile(heldFile(p.work, r.Kind, to.Name), nil, 0o600))
-			if r.Kind != rsm.RequestResolve && r.Kind != rsm.RequestInquire {
+			if r.Kind != protocol.RequestResolve && r.Kind != protocol.RequestInquire {
 				select {}
 			}
 			<-ctx.Done() // a backup sends these requests too, and goes on when they time out
-			return slices.Repeat([]group.Result[rsm.Answer]{{Err: ctx.Err()}}, len(requests))
+			return slices.Repeat([]group.Result[protocol.Answer]{{Err: ctx.Err()}}, len(requests))
 		}
 	}
 	return p.Poster.Post(ctx, to, requests...)
 }
 
-func isHeld(to string, r rsm.Request) bool {
+func isHeld(to string, r protocol.Request) bool {
 	switch r.Kind {
-	case rsm.RequestDeliver:
+	case protocol.RequestDeliver:
 		return r.Brief || bytes.Contains(r.Body, []byte("held")) // all replies, and the messages that say so
-	case rsm.RequestPrepare:
+	case protocol.RequestPrepare:
 		return strings.HasSuffix(to, "unasked") || r.PreparesDirect() && strings.HasSuffix(to, "unanswered")
-	case rsm.RequestResolve:
+	case protocol.RequestResolve:
 		return strings.HasSuffix(to, "unheard")
-	case rsm.RequestChores:
+	case protocol.RequestChores:
 		return !strings.HasSuffix(to, "settled") // other senders keep what they have delivered
 	}
-	return r.Kind == rsm.RequestInquire
+	return r.Kind == protocol.RequestInquire
 }
 
 // heldFile names the file by which any node tells the recorder that it holds a request.
-func heldFile(work string, kind rsm.RequestKind, to string) string {
+func heldFile(work string, kind protocol.RequestKind, to string) string {
 	return filepath.Join(work, fmt.Sprint("held-", kind, "-", url.PathEscape(to)))
 }
 
-func (r *recorder) awaitHeld(kind rsm.RequestKind, to string) {
+func (r *recorder) awaitHeld(kind protocol.RequestKind, to string) {
 	r.t.Helper()
 	await(r.t, func() error {
 		_, err := os.Stat(heldFile(r.work, kind, to))

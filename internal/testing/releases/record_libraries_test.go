@@ -14,7 +14,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // This file says what the libraries of a release store, and what must follow from it.
@@ -345,6 +345,6 @@ func (r *recorder) lockRows(prefixes ...string) {
 		}
 		r.Reads = append(r.Reads, awaited(r.step(prefix+"b unheard"+inboxSuffix, "got", string(encode(span{"export", 1, 1 << 30})), `{"Count":1}`)))
 		must(r.t, group.Transact(r.t.Context(), r.node, steps...))
-		r.awaitHeld(rsm.RequestResolve, prefix+"b unheard")
+		r.awaitHeld(protocol.RequestResolve, prefix+"b unheard")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/raftfleet/raftfleet/fleet"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // This file says what objects, and groups that work together, have stored and left half done. The names of groups and the texts of
@@ -100,7 +100,7 @@ func (r *recorder) leaveMessages(prefix, typ string) {
 	send(sender, "tell", letter{To: receiver, Text: "first"})
 	r.until(receiver, "statement", ``, `{"Notes":["first"]}`)
 	send(sender, "tell", letter{To: receiver, Text: "held"})
-	r.awaitHeld(rsm.RequestDeliver, receiver)
+	r.awaitHeld(protocol.RequestDeliver, receiver)
 	send(sender, "ask", letter{To: receiver, Cents: 5})
 	r.becomes(receiver, statement{Cents: 105, Notes: []string{"first", "held"}})
 	r.becomes(sender, statement{Cents: 100, Notes: []string{receiver + " added 5: 105, refused false"}})
@@ -109,7 +109,7 @@ func (r *recorder) leaveMessages(prefix, typ string) {
 	absent := prefix + "absent" + unlisted + "receiver"
 	r.types[absent] = "account"
 	send(sender, "tell", letter{To: absent, Text: "held"})
-	r.awaitHeld(rsm.RequestDeliver, absent)
+	r.awaitHeld(protocol.RequestDeliver, absent)
 	r.becomes(absent, statement{Notes: []string{"held"}})
 	delete(r.types, absent)
 
@@ -118,7 +118,7 @@ func (r *recorder) leaveMessages(prefix, typ string) {
 	send(asker, "ask", letter{To: asked, Cents: -101})
 	send(asker, "ask", letter{To: asked, Cents: 1})
 	r.until(asked, "balance", `{}`, `101`)
-	r.awaitHeld(rsm.RequestDeliver, asker)
+	r.awaitHeld(protocol.RequestDeliver, asker)
 	r.becomes(asker, statement{Cents: 100, Notes: []string{asked + " added -101: 0, refused true", asked + " added 1: 101, refused false"}})
 	r.becomes(asked, statement{Cents: 101})
 }
@@ -149,7 +149,7 @@ func (r *recorder) leaveTransactions(prefix string) {
 	write, read := r.transfer(prefix+"undecided/", part{"a", -30}, part{"b", 10}, part{"c unasked", 20})
 	ctx, cancel := context.WithCancel(r.t.Context())
 	go write.call(ctx, r.node)
-	r.awaitHeld(rsm.RequestPrepare, write.Parts[2].Group)
+	r.awaitHeld(protocol.RequestPrepare, write.Parts[2].Group)
 	cancel()
 	r.endsWhole(write, read, `[100,100,100]`, `[70,110,120]`)
 
@@ -161,7 +161,7 @@ func (r *recorder) leaveTransactions(prefix string) {
 	}{{"committed/", 20, `[70,110,120]`}, {"aborted/", -101, `[100,100,100]`}} {
 		write, read = r.transfer(prefix+c.name, part{"a", -30}, part{"b unheard", 10}, part{"c", c.last})
 		write, read.Want = r.answered(write), json.RawMessage(c.balances)
-		r.awaitHeld(rsm.RequestResolve, write.Parts[1].Group)
+		r.awaitHeld(protocol.RequestResolve, write.Parts[1].Group)
 		r.always(read, write, read)
 	}
 	r.leaveDirectTransactions(prefix + "direct/")
@@ -173,7 +173,7 @@ func (r *recorder) leaveDirectTransactions(prefix string) {
 	write, read := r.transfer(prefix+"undecided/", part{"a unanswered", -30}, part{"b", 30})
 	ctx, cancel := context.WithCancel(r.t.Context())
 	go write.call(ctx, r.node)
-	r.awaitHeld(rsm.RequestPrepare, write.Parts[0].Group)
+	r.awaitHeld(protocol.RequestPrepare, write.Parts[0].Group)
 	cancel()
 	r.endsWhole(write, read, `[100,100]`, `[70,130]`)
 
@@ -185,7 +185,7 @@ func (r *recorder) leaveDirectTransactions(prefix string) {
 	}{{"committed/", 30, `[70,130]`}, {"failed/", -101, `[100,100]`}} {
 		write, read = r.transfer(prefix+c.name, part{"a unheard", -30}, part{"b", c.last})
 		write, read.Want = r.answered(write), json.RawMessage(c.balances)
-		r.awaitHeld(rsm.RequestResolve, write.Parts[0].Group) // in the general protocol, the first object gets no such request
+		r.awaitHeld(protocol.RequestResolve, write.Parts[0].Group) // in the general protocol, the first object gets no such request
 		r.always(read, write, read)
 	}
 }
@@ -218,6 +218,6 @@ func (r *recorder) leaveLingering(prefix string) {
 		r.becomes(witness, statement{Cents: 100, Notes: []string{"held"}, Effects: []string{r.post(name, witness)}})
 		r.call(name, "tell", string(encode(letter{To: witness, Text: "held"})))
 		r.keyed(name, "close", ``, "closed")
-		r.awaitHeld(rsm.RequestDeliver, witness)
+		r.awaitHeld(protocol.RequestDeliver, witness)
 	}
 }

@@ -11,51 +11,54 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/relation"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
-type session struct {
+type clientSession struct {
 	id, count uint64
 	owner     uint32
 	implicit  bool
 }
 
 // inSession mostly gives an item the next sequence number of a session. Two callers can draw the same implicit session.
-func (g *replicaSet) inSession(it rsm.Item) rsm.Item {
+func (g *replicaSet) inSession(it protocol.Item) protocol.Item {
 	if len(g.sessions) == 0 {
-		g.sessions = append(g.sessions, &session{id: rsm.FirstSession(g.leader.Group)})
+		g.sessions = append(g.sessions, &clientSession{id: session.FirstSession(g.leader.Group)})
 	}
 	if g.oneIn(6) {
-		id := rsm.ImplicitSession(uint64(1+g.below(16)), g.leader.Group)
-		g.sessions = append(g.sessions, &session{id: id, owner: uint32(g.below(3)), implicit: true})
+		id := session.ImplicitSession(uint64(1+g.below(16)), g.leader.Group)
+		g.sessions = append(g.sessions, &clientSession{id: id, owner: uint32(g.below(3)), implicit: true})
 	}
 	if g.oneIn(4) {
 		return it
 	}
 	s := pick(g.world, g.sessions[max(0, len(g.sessions)-3):]...)
 	if s.count++; s.implicit {
-		s.count = max(s.count, rsm.CountAt(g.now))
+		s.count = max(s.count, session.CountAt(g.now))
 	}
 	it.Slots = 1 + g.below(4)
-	it.Session, it.Owner, it.Sequence = s.id, s.owner, s.count<<rsm.SlotBits|uint64(g.below(it.Slots))
+	it.Session, it.Owner, it.Sequence = s.id, s.owner, s.count<<session.SlotBits|uint64(g.below(it.Slots))
 	return it
 }
 
 // request proposes a request with the terms that a leader would add. done may be nil.
-func (g *replicaSet) request(r rsm.Request, done func(rsm.Answer, error)) {
-	terms := rsm.TermsOf(g.leader.Build.Definition(), g.cut, g.leader.Created)
+func (g *replicaSet) request(r protocol.Request, done func(protocol.Answer, error)) {
+	terms := protocol.TermsOf(g.leader.Build.Definition(), g.cut, g.leader.Created)
 	if g.inFleet && g.version >= lingerVersion && !g.oneIn(4) { // the catalog decides about waking
 		terms.OnDemand = false
 	}
 	r.Cut = g.cut
 	encoded := r.Encode()
-	it := rsm.Item{Kind: rsm.ItemRequest, Body: terms.Item(encoded)}
-	if !rsm.NeedsNoSession(encoded) && g.oneIn(2) {
+	it := protocol.Item{Kind: protocol.ItemRequest, Body: terms.Item(encoded)}
+	if !protocol.NeedsNoSession(encoded) && g.oneIn(2) {
 		it = g.inSession(it)
 	}
 	g.propose(it, func(result []byte, err error) {
-		var a rsm.Answer
+		var a protocol.Answer
 		if err == nil && done != nil {
-			a, err = rsm.DecodeAnswer(result)
+			a, err = protocol.DecodeAnswer(result)
 		}
 		if done != nil {
 			done(a, err)
@@ -105,11 +108,11 @@ func (g *replicaSet) call() {
 
 func (g *replicaSet) callWith(command []byte) {
 	if g.version < objectsVersion || g.oneIn(2) {
-		g.propose(g.inSession(rsm.Item{Body: command}), nil)
+		g.propose(g.inSession(protocol.Item{Body: command}), nil)
 		return
 	}
-	r, _ := rsm.CommandRequest(command, &calloption.Options{Key: g.newKey(), Token: pick(g.world, "", "ann")})
-	g.logf("  has the key: %t", g.leader.HasKey(&r, g.now))
+	r, _ := protocol.CommandRequest(command, &calloption.Options{Key: g.newKey(), Token: pick(g.world, "", "ann")})
+	g.logf("  has the key: %t", keys.HasKey(&g.leader.Ledger, &r, g.now))
 	g.request(r, nil)
 }
 
@@ -123,8 +126,8 @@ func (g *replicaSet) edit() {
 	}
 	command, _ := c.Encode()
 	key := pick(g.world, "", "import", "import", "other")
-	r, _ := rsm.CommandRequest(command, &calloption.Options{Key: key, Token: "operator", Edit: true})
-	g.logf("  has the key: %t, last batch %d", g.leader.HasKey(&r, g.now), g.leader.LastEdit(key))
+	r, _ := protocol.CommandRequest(command, &calloption.Options{Key: key, Token: "operator", Edit: true})
+	g.logf("  has the key: %t, last batch %d", keys.HasKey(&g.leader.Ledger, &r, g.now), keys.LastEdit(&g.leader.Ledger, key))
 	if g.leader.IsObject() || g.version > lingerVersion { // an older state machine would stop
 		g.request(r, nil)
 	}
@@ -137,29 +140,29 @@ func (g *replicaSet) repeat() {
 	}
 }
 
-func numberItem(kind rsm.ItemKind, n uint64) rsm.Item {
-	return rsm.Item{Kind: kind, Body: binary.LittleEndian.AppendUint64(nil, n)}
+func numberItem(kind protocol.ItemKind, n uint64) protocol.Item {
+	return protocol.Item{Kind: kind, Body: binary.LittleEndian.AppendUint64(nil, n)}
 }
 
 // control proposes an item that the engine or the catalog sends.
 func (g *replicaSet) control() {
 	switch g.below(7) {
 	case 0:
-		g.propose(numberItem(rsm.ItemSeal, uint64(1+g.below(3))), nil)
+		g.propose(numberItem(protocol.ItemSeal, uint64(1+g.below(3))), nil)
 	case 1:
-		g.propose(numberItem(pick(g.world, rsm.ItemUnseal, rsm.ItemChecksum), uint64(g.below(4))), nil)
+		g.propose(numberItem(pick(g.world, protocol.ItemUnseal, protocol.ItemChecksum), uint64(g.below(4))), nil)
 	case 2:
 		c := group.Config{SessionTTL: pick(g.world, time.Minute, time.Hour, time.Second), MaxSessions: pick(g.world, 2, 12)}
-		g.propose(rsm.Item{Kind: rsm.ItemConfigure, Body: rsm.EncodeConfig(c)}, nil)
+		g.propose(protocol.Item{Kind: protocol.ItemConfigure, Body: rsm.EncodeConfig(c)}, nil)
 	case 3:
 		fields := typedef.Of(client.Type).Fields()
-		g.propose(rsm.BuildItem(min(g.leader.Build.KnownBehavior(), g.follower.Build.KnownBehavior()), fields[:g.below(len(fields)+1)]), nil)
+		g.propose(protocol.BuildItem(min(g.leader.Build.KnownBehavior(), g.follower.Build.KnownBehavior()), fields[:g.below(len(fields)+1)]), nil)
 	case 4:
-		g.propose(rsm.Item{Kind: rsm.ItemTime}, nil)
+		g.propose(protocol.Item{Kind: protocol.ItemTime}, nil)
 	default:
-		g.propose(rsm.Item{Kind: rsm.ItemRegister}, func(id []byte, err error) {
+		g.propose(protocol.Item{Kind: protocol.ItemRegister}, func(id []byte, err error) {
 			if err == nil {
-				g.sessions = append(g.sessions, &session{id: binary.LittleEndian.Uint64(id)})
+				g.sessions = append(g.sessions, &clientSession{id: binary.LittleEndian.Uint64(id)})
 			}
 		})
 	}
@@ -179,28 +182,28 @@ func (g *replicaSet) end() {
 			g.callWith([]byte(typedef.Discard))
 		}
 	default:
-		unused := proposal{item: numberItem(rsm.ItemEndUnused, g.leader.Index-pick[uint64](g.world, 0, 0, 0, 1))}
+		unused := proposal{item: numberItem(protocol.ItemEndUnused, g.leader.Index-pick[uint64](g.world, 0, 0, 0, 1))}
 		g.queue = append([]proposal{unused}, g.queue...)
 		g.lead()
 	}
 }
 
 func (g *replicaSet) wake() {
-	g.request(rsm.Request{Kind: rsm.RequestWake, Number: g.leader.Ledger.Life() + pick[uint64](g.world, 1, 1, 1, 0, 3)}, nil)
+	g.request(protocol.Request{Kind: protocol.RequestWake, Number: g.leader.Ledger.Life() + pick[uint64](g.world, 1, 1, 1, 0, 3)}, nil)
 }
 
 // sendMalformed proposes an item that no node would send.
 func (g *replicaSet) sendMalformed() {
 	switch g.below(6) {
 	case 0:
-		kind := pick(g.world, rsm.ItemRequest, rsm.ItemChecksum, rsm.ItemHoldTimers, rsm.ItemConfigure)
-		g.propose(rsm.Item{Kind: kind, Body: []byte{1, 2, 3}}, nil)
+		kind := pick(g.world, protocol.ItemRequest, protocol.ItemChecksum, protocol.ItemHoldTimers, protocol.ItemConfigure)
+		g.propose(protocol.Item{Kind: kind, Body: []byte{1, 2, 3}}, nil)
 	case 1:
 		if g.leader.IsObject() {
 			g.callWith([]byte("\x07unknown"))
 		}
 	default:
-		kind := rsm.RequestKind(1 + g.below(int(rsm.RequestHistory)+1))
-		g.request(rsm.Request{Kind: kind, Number: uint64(g.below(7)), Body: pick(g.world, nil, []byte{1, 2})}, nil)
+		kind := protocol.RequestKind(1 + g.below(int(protocol.RequestHistory)+1))
+		g.request(protocol.Request{Kind: kind, Number: uint64(g.below(7)), Body: pick(g.world, nil, []byte{1, 2})}, nil)
 	}
 }

@@ -6,33 +6,36 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/upkeep"
 )
 
 // runCourier sends what the group owes to others. Like a new leader, it knows nothing of the requests that are in flight.
 func (g *replicaSet) runCourier() {
 	s := g.leader
-	for pair := range s.Ledger.Pairs() {
+	for pair := range messages.Pairs(&s.Ledger) {
 		g.deliver(pair)
 	}
-	for c := range s.Ledger.Closings() {
-		g.named(c.To).chore(rsm.Request{Kind: rsm.ChoreClose, ID: c.ID, Stamp: c.Stamp}, func(rsm.Answer, error) {
-			g.chore(rsm.Request{Kind: rsm.ChoreClosed, ID: c.ID}, nil)
+	for c := range messages.Closings(&s.Ledger) {
+		g.named(c.To).chore(protocol.Request{Kind: protocol.ChoreClose, ID: c.ID, Stamp: c.Stamp}, func(protocol.Answer, error) {
+			g.chore(protocol.Request{Kind: protocol.ChoreClosed, ID: c.ID}, nil)
 		})
 	}
-	if l, locked := s.Ledger.Lock(s.Ledger.Holder()); locked && l.Coordinator == "" {
+	if l, locked := transaction.LockOf(&s.Ledger, s.Ledger.Holder()); locked && l.Coordinator == "" {
 		g.coordinate(l)
 	} else if locked && g.oneIn(2) {
 		g.inquire(l)
 	}
-	for id := range s.Ledger.Decisions() {
+	for id := range transaction.Decisions(&s.Ledger) {
 		g.announce(id)
 	}
 	if life := s.Unreported(); life != 0 && g.oneIn(3) {
-		g.chore(rsm.Request{Kind: rsm.ChoreReported, Stamp: uint64(s.Group), Number: life}, nil)
+		g.chore(protocol.Request{Kind: protocol.ChoreReported, Stamp: uint64(s.Group), Number: life}, nil)
 	}
 	if s.Sealed != 0 && !g.hasEndedForGood() && g.oneIn(2) {
-		g.propose(numberItem(rsm.ItemUnseal, s.Sealed), nil)
+		g.propose(numberItem(protocol.ItemUnseal, s.Sealed), nil)
 	}
 	if s.Ledger.Frozen() && g.oneIn(2) {
 		g.rewind()
@@ -42,26 +45,26 @@ func (g *replicaSet) runCourier() {
 	}
 }
 
-func (g *replicaSet) chore(r rsm.Request, done func(rsm.Answer, error)) {
-	g.request(rsm.Chores([]rsm.Request{r}), done)
+func (g *replicaSet) chore(r protocol.Request, done func(protocol.Answer, error)) {
+	g.request(protocol.Chores([]protocol.Request{r}), done)
 }
 
 // deliver sends the first messages of a stream, and loses some.
-func (g *replicaSet) deliver(p rsm.Pair) {
+func (g *replicaSet) deliver(p messages.Pair) {
 	previous, left := uint64(0), 1+g.below(3)
-	for m := range g.leader.Ledger.Messages(p.To, 0) {
-		r := rsm.Request{
-			Kind: rsm.RequestDeliver, ID: p.ID, Stamp: p.Stamp, Name: g.name, Type: typeName, Number: m.Number, Previous: previous,
+	for m := range messages.Messages(&g.leader.Ledger, p.To, 0) {
+		r := protocol.Request{
+			Kind: protocol.RequestDeliver, ID: p.ID, Stamp: p.Stamp, Name: g.name, Type: typeName, Number: m.Number, Previous: previous,
 			Reply: m.Reply, Brief: m.IsReply, Body: m.Command,
 		}
 		if previous = m.Number; g.oneIn(8) {
 			continue
 		}
-		g.named(p.To).request(r, func(a rsm.Answer, err error) {
-			if a.Status == rsm.StatusStale {
-				g.chore(rsm.Request{Kind: rsm.ChoreRestamp, ID: p.ID, Name: p.To, Stamp: a.Number}, nil)
-			} else if err == nil && a.Status == rsm.StatusDone {
-				g.chore(rsm.Request{Kind: rsm.ChoreAcknowledge, ID: p.ID, Name: p.To, Number: m.Number}, nil)
+		g.named(p.To).request(r, func(a protocol.Answer, err error) {
+			if a.Status == protocol.StatusStale {
+				g.chore(protocol.Request{Kind: protocol.ChoreRestamp, ID: p.ID, Name: p.To, Stamp: a.Number}, nil)
+			} else if err == nil && a.Status == protocol.StatusDone {
+				g.chore(protocol.Request{Kind: protocol.ChoreAcknowledge, ID: p.ID, Name: p.To, Number: m.Number}, nil)
 			}
 		})
 		if left--; left == 0 {
@@ -77,16 +80,16 @@ func (g *replicaSet) runEffect() {
 	if e == nil {
 		return
 	}
-	g.logf("  effect %s: %s, %s", e.ID(), showError(rsm.CheckOrder(s.Build.Definition(), e, s.Effects.HasBefore)), showError(s.CheckUnkeyed(e)))
+	g.logf("  effect %s: %s, %s", e.ID(), showError(upkeep.CheckOrder(s.Build.Definition(), e, s.Effects.HasBefore)), showError(s.CheckUnkeyed(e)))
 	if g.oneIn(2) {
-		g.propose(numberItem(rsm.ItemEffectDone, e.Number), nil)
+		g.propose(numberItem(protocol.ItemEffectDone, e.Number), nil)
 	}
 	if batch, _ := tables.DecodeBatch(e.Arg); len(batch.Items) > 0 && g.oneIn(2) {
 		item := pick(g.world, batch.Items...).Position
 		item.Number += pick[uint64](g.world, 0, 0, 0, 1, 2)
-		g.request(rsm.SkipItemRequest(e.Action, group.Position(item)), nil)
+		g.request(protocol.SkipItemRequest(e.Action, group.Position(item)), nil)
 	} else if g.oneIn(2) {
-		g.request(*rsm.GiveUpRequest(e, &typedef.GiveUp{Command: g.newCommand()}), nil)
+		g.request(*protocol.GiveUpRequest(e, &typedef.GiveUp{Command: g.newCommand()}), nil)
 	}
 }
 
@@ -94,18 +97,18 @@ func (g *replicaSet) runEffect() {
 func (g *replicaSet) cancel() {
 	if g.oneIn(2) {
 		key := pick(g.world, "0", "1", "2")
-		g.request(rsm.Request{Kind: rsm.RequestCancelTimers, Name: pick(g.world, "run", "novel"), Brief: g.oneIn(3), Body: []byte(key)}, nil)
+		g.request(protocol.Request{Kind: protocol.RequestCancelTimers, Name: pick(g.world, "run", "novel"), Brief: g.oneIn(3), Body: []byte(key)}, nil)
 		return
 	}
-	to := pick(g.world, slices.Collect(g.leader.Ledger.Pairs())...).To
-	m := pick(g.world, slices.Collect(g.leader.Ledger.Messages(to, 0))...)
-	g.request(rsm.Request{Kind: rsm.RequestCancel, Name: to, Number: pick(g.world, 0, m.Number)}, nil)
+	to := pick(g.world, slices.Collect(messages.Pairs(&g.leader.Ledger))...).To
+	m := pick(g.world, slices.Collect(messages.Messages(&g.leader.Ledger, to, 0))...)
+	g.request(protocol.Request{Kind: protocol.RequestCancel, Name: to, Number: pick(g.world, 0, m.Number)}, nil)
 }
 
 // holdTimers holds the timers that the leader's build cannot run, and releases the others.
 func (g *replicaSet) holdTimers() {
 	if g.build.edition == secondEdition { // a rollback leaves a timer behind
-		g.callWith(encode(client.run, script{[]action{{Verb: schedule, N: 3 + g.below(3)}}}))
+		g.callWith(encode(client.run, script{[]action{{Verb: setsTimer, N: 3 + g.below(3)}}}))
 		g.lead()
 		g.deploy()
 	}

@@ -10,6 +10,13 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/schedule"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // A replicaSet is the group that has a name now: two replicas, and the proposals that wait for an entry.
@@ -19,22 +26,22 @@ type replicaSet struct {
 	build            build
 	leader, follower *rsm.State
 	queue            []proposal
-	sessions         []*session
+	sessions         []*clientSession
 	times            []int64 // of past entries
 }
 
 type proposal struct {
 	to    string
-	item  rsm.Item
+	item  protocol.Item
 	tries int
 	done  func(result []byte, err error) // may be nil
 }
 
 var config = group.Config{SessionTTL: time.Minute, MaxSessions: 12}
 
-func (g *replicaSet) newIdentity() rsm.Identity {
+func (g *replicaSet) newIdentity() program.Identity {
 	g.lastID++
-	return rsm.Identity{
+	return program.Identity{
 		Group: ident.GroupID(100) + g.lastID, Name: g.name, Created: g.now, Type: g.build.groupType(), Guard: &tracer{trace: g.trace},
 		KnownRules: lastVersion, InFleet: g.inFleet,
 	}
@@ -51,9 +58,9 @@ func (g *replicaSet) create() {
 	}
 }
 
-func (g *replicaSet) hasEndedForGood() bool { return g.leader.Sealed == rsm.EndedSeal }
+func (g *replicaSet) hasEndedForGood() bool { return g.leader.Sealed == lifecycle.EndedSeal }
 
-func (g *replicaSet) propose(it rsm.Item, done func([]byte, error)) {
+func (g *replicaSet) propose(it protocol.Item, done func([]byte, error)) {
 	const longestQueue = 12
 	g.sent = append(g.sent, proposal{to: g.name, item: it})
 	if g.queue = append(g.queue, proposal{to: g.name, item: it, done: done}); len(g.queue) > longestQueue {
@@ -67,14 +74,14 @@ func (g *replicaSet) lead() {
 	holder := s.Ledger.Holder()
 	var batch, waiting []proposal
 	for _, p := range g.queue {
-		passes, waits := rsm.Passes(&p.item, holder), rsm.WaitsForRewind(&p.item)
-		if careful && (holder != rsm.ID{} && !passes || s.Ledger.Frozen() && waits) {
+		passes, waits := transaction.Passes(&p.item, holder), lifecycle.Frozen.ActionFor(&p.item) == lifecycle.AwaitRewind
+		if careful && (holder != protocol.ID{} && !passes || s.Ledger.Frozen() && waits) {
 			waiting = append(waiting, p)
 			continue
 		}
 		batch = append(batch, p)
-		g.logf("  item %d/%d: passes %t, waits for a rewind %t, conflicts %t, collects %t, freezes %t, runs %q", p.item.Kind, rsm.KindOf(&p.item),
-			passes, waits, rsm.Conflicts(&p.item, holder), rsm.Collects(&p.item), rsm.Freezes(&p.item), rsm.Operations(&p.item, g.name))
+		g.logf("  item %d/%d: passes %t, waits for a rewind %t, conflicts %t, collects %t, freezes %t, runs %q", p.item.Kind, protocol.KindOf(&p.item),
+			passes, waits, transaction.Conflicts(&p.item, holder), protocol.Collects(&p.item), protocol.Freezes(&p.item), protocol.Operations(&p.item, g.name))
 	}
 	if g.queue = waiting; len(batch) > 0 {
 		g.commit(batch)
@@ -88,9 +95,9 @@ func (g *replicaSet) tick() {
 	}
 	g.commit(nil)
 	if g.oneIn(100) {
-		g.callWith(encode(client.run, script{[]action{{Verb: schedule, Then: fail}}}))
+		g.callWith(encode(client.run, script{[]action{{Verb: setsTimer, Then: fail}}}))
 		g.lead()
-		for range rsm.TimerRetries + 2 {
+		for range schedule.TimerRetries + 2 {
 			g.now += int64(9 * time.Minute)
 			g.commit(nil)
 		}
@@ -99,7 +106,7 @@ func (g *replicaSet) tick() {
 
 // commit evaluates or logs a batch. The proposals that get no result return to the queue.
 func (g *replicaSet) commit(batch []proposal) {
-	items := make([]rsm.Item, len(batch))
+	items := make([]protocol.Item, len(batch))
 	for i, p := range batch {
 		items[i] = p.item
 	}
@@ -128,8 +135,8 @@ func (g *replicaSet) commit(batch []proposal) {
 	}
 }
 
-func (g *replicaSet) evaluate(version uint8, items []rsm.Item) *rsm.Evaluation {
-	l := rsm.Leader{
+func (g *replicaSet) evaluate(version uint8, items []protocol.Item) *trial.Evaluation {
+	l := trial.Leader{
 		Rules: version, Created: g.leader.Created, Cut: g.cut, Members: g.members, DiskFull: g.diskFull, History: g.policy,
 		CarriedBytes: g.carriedBytes, Observer: &tracer{g.trace, pick(g.world, 1, 2, 100, 100, 100, 100)},
 	}
@@ -152,17 +159,17 @@ func (g *replicaSet) evaluate(version uint8, items []rsm.Item) *rsm.Evaluation {
 }
 
 // log commits items as they are, as the leader of a state machine does.
-func (g *replicaSet) log(version uint8, items []rsm.Item, batch []proposal) {
-	var first []rsm.Item
+func (g *replicaSet) log(version uint8, items []protocol.Item, batch []proposal) {
+	var first []protocol.Item
 	if held := g.leader.Unrunnable(); !slices.Equal(held, g.leader.Timers.Held()) && g.leader.Rules >= objectsVersion {
-		first = append(first, rsm.HoldItem(held))
+		first = append(first, schedule.HoldItem(held))
 	}
 	if version > g.leader.Rules {
-		first = append(first, rsm.Item{Kind: rsm.ItemRules, Body: []byte{version}})
+		first = append(first, protocol.Item{Kind: protocol.ItemRules, Body: []byte{version}})
 	}
-	entry := rsm.AppendHeader(nil, g.now)
+	entry := logentry.AppendHeader(nil, g.now)
 	for _, it := range append(first, items...) {
-		entry = rsm.AppendItem(entry, &it)
+		entry = logentry.AppendItem(entry, &it)
 	}
 	g.apply(entry, append(make([]proposal, len(first)), batch...))
 }
@@ -199,14 +206,14 @@ func (o *outputs) apply(s *rsm.State, entry []byte) (err error) {
 
 // apply applies an entry on both replicas. batch has a proposal for each of its items.
 func (g *replicaSet) apply(entry []byte, batch []proposal) {
-	passive, isPassive := rsm.ReadPassive(entry)
-	g.logf("  %s applies %d: %s, passive %t %v, derives %t", g.name, g.leader.Index+1, show(entry), isPassive, passive, rsm.Derives(entry))
+	passive, isPassive := logentry.ReadPassive(entry)
+	g.logf("  %s applies %d: %s, passive %t %v, derives %t", g.name, g.leader.Index+1, show(entry), isPassive, passive, logentry.Derives(entry))
 	var led, followed outputs
 	err := errors.Join(led.apply(g.leader, entry), followed.apply(g.follower, entry))
 	for _, line := range led.lines {
 		g.logf("    %s", line)
 	}
-	if errors.Is(err, rsm.ErrDiffers) {
+	if errors.Is(err, protocol.ErrDiffers) {
 		g.t.Errorf("seed %d: %v", g.seed, err)
 	}
 	if err != nil {
@@ -229,15 +236,15 @@ func (g *replicaSet) apply(entry []byte, batch []proposal) {
 func (g *replicaSet) answer(p proposal, out *rsm.Output) {
 	switch {
 	case p.to == "":
-	case out.Refusal == rsm.ErrAgain && p.tries < 2:
+	case out.Refusal == protocol.ErrAgain && p.tries < 2:
 		p.tries++
 		g.queue = append(g.queue, p)
 	case p.done != nil && out.Refusal != nil:
 		p.done(nil, out.Refusal)
 	case p.done != nil:
-		p.done(rsm.DecodeResult(out.Answer))
+		p.done(protocol.DecodeResult(out.Answer))
 	}
-	if out.Refusal == rsm.ErrDormant && g.oneIn(4) {
+	if out.Refusal == protocol.ErrDormant && g.oneIn(4) {
 		g.wake()
 	}
 }

@@ -59,7 +59,7 @@ const (
 	appendItem
 	fail
 	refuse
-	schedule
+	setsTimer
 	recur
 	cancelTimer
 	startEffect
@@ -105,8 +105,8 @@ func (s *firstState) add(n int) *string  { s.Count += n; return &s.Text }
 func (s *secondState) add(n int) *string { s.Count, s.Extra = s.Count+n, n; return &s.Text }
 func (s *alienState) add(n int) *string  { s.Count = strconv.Itoa(n); return &s.Text }
 
-// A program is a build's type, and the handles with which its scripts act.
-type program[S any] struct {
+// A application is a build's type, and the handles with which its scripts act.
+type application[S any] struct {
 	build
 	add          func(*S, int) (text *string)
 	run, novel   *group.Operation[S, script, string]
@@ -135,9 +135,9 @@ func (b build) groupType() group.Type {
 	return types[b]
 }
 
-func define[S any](b build, add func(*S, int) *string) *program[S] {
+func define[S any](b build, add func(*S, int) *string) *application[S] {
 	d := group.Define(typeName, func() *S { return new(S) })
-	p := &program[S]{build: b, add: add}
+	p := &application[S]{build: b, add: add}
 	if b.object {
 		d = group.DefineObject(typeName, func() *S { return new(S) }).MaxStateBytes(2000)
 	}
@@ -170,7 +170,7 @@ func define[S any](b build, add func(*S, int) *string) *program[S] {
 	return p
 }
 
-func (p *program[S]) defineTables(d *group.Definition[S]) {
+func (p *application[S]) defineTables(d *group.Definition[S]) {
 	p.rows = group.Table(d, "rows", func(r row) int {
 		if p.edition == rekeyedEdition {
 			return -r.ID
@@ -186,7 +186,7 @@ func (p *program[S]) defineTables(d *group.Definition[S]) {
 	group.Consume(p.events, "audit", func(context.Context, group.Caller, string, []group.Item[string]) error { return nil })
 }
 
-func (p *program[S]) runScript(m group.Meta, s *S, all script) (result string, err error) {
+func (p *application[S]) runScript(m group.Meta, s *S, all script) (result string, err error) {
 	if p.wrapping != bare && m.Rules < objectsVersion { // the Meta cannot pass a wrapper yet
 		all.Actions = []action{{Verb: add, N: 1}}
 	}
@@ -208,7 +208,7 @@ func (p *program[S]) runScript(m group.Meta, s *S, all script) (result string, e
 	return result + fmt.Sprintf("%.5v", *s), nil
 }
 
-func (p *program[S]) act(m group.Meta, s *S, a action) (err error) {
+func (p *application[S]) act(m group.Meta, s *S, a action) (err error) {
 	key, later := strconv.Itoa(a.N%3), m.Time.Add(time.Duration(a.N)*time.Second)
 	then := script{[]action{{Verb: a.Then, N: a.N + 1, Size: a.Size, To: a.To}}}
 	switch a.Verb {
@@ -220,7 +220,7 @@ func (p *program[S]) act(m group.Meta, s *S, a action) (err error) {
 		return errors.New("it fails" + strings.Repeat("!", a.Size))
 	case refuse:
 		return fmt.Errorf("not now: %w", group.ErrOverloaded)
-	case schedule:
+	case setsTimer:
 		return p.novel.Schedule(m, key, later, then)
 	case recur:
 		return p.run.ScheduleEvery(m, key, later, time.Duration(1+a.N)*3*time.Second, then)
@@ -259,7 +259,7 @@ func (p *program[S]) act(m group.Meta, s *S, a action) (err error) {
 	return err
 }
 
-func (p *program[S]) changeTables(m group.Meta, a action) (err error) {
+func (p *application[S]) changeTables(m group.Meta, a action) (err error) {
 	switch {
 	case !p.tables:
 	case a.Verb == putRow && a.N%4 == 0:
@@ -282,7 +282,7 @@ func (p *program[S]) changeTables(m group.Meta, a action) (err error) {
 	return err
 }
 
-func (p *program[S]) query(m group.Meta, s *S, n int) (string, error) {
+func (p *application[S]) query(m group.Meta, s *S, n int) (string, error) {
 	text := fmt.Sprintf("%.5v %d %d %d", *s, m.Index, m.Time.UnixNano(), m.Behavior)
 	switch {
 	case n == 0:

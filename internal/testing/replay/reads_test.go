@@ -6,6 +6,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // summarize shows what the engine reads after each entry. Summary.EndsAt depends on the order of a map until the state is restored.
@@ -14,7 +17,7 @@ func (g *replicaSet) summarize() {
 	g.logf("    time %d, version %d, sealed %d, holder %.4x, reads wait %t, errands %t %t, dormant %t, life %d, unreported %d", s.Time, s.Rules,
 		s.Sealed, sum.Holder, sum.ReadsWait, sum.Errands, sum.Urgent, sum.Dormant, sum.Life, s.Unreported())
 	g.logf("    frozen %t, reviving %t, inherited %t, can end %t, cut %d, bytes %d, due %d, upkeep %d, trim %d, pristine %t", sum.Frozen, s.Reviving(),
-		sum.Inherited, sum.EndsAt != 0, sum.Cut, sum.Bytes, s.NextDue(), s.UpkeepDue(), s.TrimDue(), s.Pristine())
+		sum.Inherited, sum.EndsAt != 0, sum.Cut, sum.Bytes, s.NextDue(), s.UpkeepDue(), s.Past().TrimDue(), s.Pristine())
 }
 
 func (g *replicaSet) query() {
@@ -32,7 +35,7 @@ func (g *replicaSet) queryAt(s *rsm.State, at int64) {
 	}
 	var used tables.Usage
 	result, err := s.QueryMetered(typedef.AsOf(encode(client.read, n), at), int(g.version), &used)
-	encoded, passed := rsm.EncodeQueryResult(result, err)
+	encoded, passed := protocol.EncodeQueryResult(result, err)
 	g.logf("  query %d at %d: %s %s, sent as %s %t, rows %d", n, at, show(result), showError(err), show(encoded), passed == nil, used.Read)
 }
 
@@ -48,6 +51,6 @@ func (g *replicaSet) inspect() {
 	unknown, missing := s.UnknownFields()
 	g.logf("  misfit %t, drift %t, fields %q %q, blank %t, tables %d, behind %t, key fields %t", misfit != nil, s.Object.Drift() != nil, unknown, missing,
 		s.Object.Blank(), len(s.Tables()), s.TablesBehind(g.members), s.ProveKeyFields("rows"))
-	g.logf("  needs %q, received %x", rsm.NeededGroups(s.Ledger.EncodedLock()), maps.Collect(s.Ledger.Received()))
+	g.logf("  needs %q, received %x", transaction.NeededGroups(s.Ledger.EncodedLock()), maps.Collect(messages.Received(&s.Ledger)))
 	s.Object.Forget()
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 type backup struct {
@@ -34,7 +37,7 @@ func (w *world) snapshot(s *rsm.State) []byte {
 }
 
 // load returns a replica with the state of a snapshot, or nil if its build cannot run that.
-func (w *world) load(id rsm.Identity, index uint64, snapshot []byte) *rsm.State {
+func (w *world) load(id program.Identity, index uint64, snapshot []byte) *rsm.State {
 	s := new(rsm.State)
 	s.Init(id, config, 0, 0)
 	var r io.Reader = bytes.NewBuffer(bytes.Clone(snapshot))
@@ -140,7 +143,7 @@ func (g *replicaSet) backUp() {
 	if number > 2 && g.oneIn(4) {
 		number -= 2
 	}
-	state, saved, newest, err := rsm.AtCut(bytes.NewReader(g.snapshot(g.leader)), number)
+	state, saved, newest, err := backupcut.AtCut(bytes.NewReader(g.snapshot(g.leader)), number)
 	if g.logf("  at cut %d: saved %t, newest %d, %s", number, saved, newest, showError(err)); err != nil {
 		return
 	}
@@ -159,7 +162,7 @@ func (g *replicaSet) readWithoutType(snapshot []byte) {
 	stored, err := rsm.ReadStored(bytes.NewReader(snapshot), g.name)
 	g.must(err)
 	g.logf("  backup %s: sessions %d, rows %t, gone %t, whole %t", show(snapshot), c.MaxSessions, stored.HasRows, stored.Gone, stored.Whole)
-	if _, prepared := stored.Prepared(); prepared {
+	if _, prepared := transaction.Prepared(stored.Ledger); prepared {
 		changes, err := stored.Commit()
 		g.must(err)
 		state, err := stored.Machine(machine.Bytes())

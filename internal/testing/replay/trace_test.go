@@ -10,9 +10,11 @@ import (
 	"strconv"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -42,7 +44,7 @@ func show(b []byte) string {
 }
 
 var sentinels = []error{
-	rsm.ErrRemoved, rsm.ErrEnded, rsm.ErrDormant, rsm.ErrAgain, rsm.ErrMalformed, rsm.ErrDiffers, rsm.ErrNeedsBuild,
+	protocol.ErrRemoved, protocol.ErrEnded, protocol.ErrDormant, protocol.ErrAgain, binfmt.ErrMalformed, protocol.ErrDiffers, protocol.ErrNeedsBuild,
 	group.ErrNoGroup, group.ErrNoHistory, group.ErrOverloaded, group.ErrInvalidArgument, group.ErrPanicked,
 	group.ErrStateTooLarge, group.ErrStateMismatch, group.ErrSessionExpired, group.ErrTooManyPending,
 }
@@ -75,7 +77,7 @@ func showEffects(all []*timers.Effect) (shown []string) {
 	return shown
 }
 
-func showRun(r rsm.Run) string {
+func showRun(r protocol.Run) string {
 	return fmt.Sprintf("run(%s %s → %s %s, unheard %t)", showTimer(r.Timer), show(r.Command), show(r.Result), showError(r.Err), r.Unheard)
 }
 
@@ -90,7 +92,7 @@ func showOutput(o *rsm.Output) string {
 	return text
 }
 
-// A tracer is the rsm.Guard of a replica, and the rsm.Observer of an evaluation.
+// A tracer is the program.Guard of a replica, and the trial.Observer of an evaluation.
 type tracer struct {
 	trace
 	itemsInTime int // the evaluation is overdue after so many items

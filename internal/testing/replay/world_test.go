@@ -81,7 +81,7 @@ func play(t *testing.T, seed int, out io.Writer) string {
 	w.version, w.inFleet, w.large = pick[uint8](w, 1, 2, 3, 3, 4, 4, 5, 5, 5, 6, 6, 6, 6, 6), !w.oneIn(6), w.oneIn(8)
 	w.carriedBytes = pick(w, 0, 0, 1, 60, 300)
 	if w.rewinding = seed%3 == 0; w.rewinding {
-		w.version, w.verbs = pick[uint8](w, 5, 6), []int{schedule, schedule, schedule, recur, cancelTimer, putRow}
+		w.version, w.verbs = pick[uint8](w, 5, 6), []int{setsTimer, setsTimer, setsTimer, recur, cancelTimer, putRow}
 	}
 	for verb := range verbs {
 		for range pick(w, 0, 1, 1, 2, 4) {

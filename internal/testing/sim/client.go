@@ -11,7 +11,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/sessionclient"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 // client calls one group through the engines of nodes. Like a node's router, it has several
@@ -69,7 +70,7 @@ func (c *client) turnTo(g *groupModel) {
 	c.g, c.session, c.leader, c.held, c.registering = g, new(sessionclient.Client), 0, nil, false
 	if c.refused = false; !g.begun && !c.implicit { // like a node of release 2 whose command begins a group
 		g.begun = true
-		c.session.SetSession(rsm.FirstSession(g.id))
+		c.session.SetSession(session.FirstSession(g.id))
 	}
 }
 
@@ -133,9 +134,9 @@ func (c *client) newID() (group.CommandID, int, error) {
 		if !n.up {
 			return group.CommandID{}, 0, sessionclient.ErrNoSession
 		}
-		c.count = max(c.count+1, rsm.CountAt(n.host.Clock.Now().UnixNano()))
+		c.count = max(c.count+1, session.CountAt(n.host.Clock.Now().UnixNano()))
 		c.w.result.Counts["implicit"]++
-		return c.session.BeginImplicit(rsm.ImplicitSession(c.token, c.g.id), c.count)
+		return c.session.BeginImplicit(session.ImplicitSession(c.token, c.g.id), c.count)
 	}
 	if c.session.Session() == 0 {
 		c.register()
@@ -335,7 +336,7 @@ func (c *client) answered(m *proposal, attempt int, b []byte, err error) {
 		return
 	}
 	if err == nil {
-		b, err = rsm.DecodeResult(b)
+		b, err = protocol.DecodeResult(b)
 	}
 	if b, err = c.w.answerOf(m.command, b, err); err == nil {
 		c.session.Done(m.id)
@@ -350,7 +351,7 @@ func (c *client) answered(m *proposal, attempt int, b []byte, err error) {
 		return
 	}
 	switch {
-	case errors.Is(err, rsm.ErrRemoved):
+	case errors.Is(err, protocol.ErrRemoved):
 		// The group has ended itself, and would have answered a command that it had applied.
 		c.session.Done(m.id)
 		c.w.endCommand(m.command, refused)
@@ -358,7 +359,7 @@ func (c *client) answered(m *proposal, attempt int, b []byte, err error) {
 	case errors.Is(err, group.ErrSessionExpired):
 		c.w.result.Counts["expired"]++
 		if m.id.Session == c.session.Session() {
-			c.refused = rsm.IsImplicit(m.id)
+			c.refused = session.IsImplicit(m.id)
 		}
 		c.session.Reset(m.id.Session)
 		outcome := refused

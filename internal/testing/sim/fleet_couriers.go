@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Requests between groups must be safe to repeat at any time, since a leader that was deposed may still send them. Crashes and partitions seldom hit the
@@ -25,7 +25,7 @@ type couriers struct {
 
 type posted struct {
 	to       coordinator.Address
-	requests []rsm.Request
+	requests []protocol.Request
 }
 
 // upsetCouriers begins the fault, which is over within a minute.
@@ -69,7 +69,7 @@ type countingPoster struct {
 	f *fleetRun
 }
 
-func (c countingPoster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+func (c countingPoster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	results := c.Poster.Post(ctx, to, requests...)
 	if r := requests[0]; r.PreparesDirect() && results[0].Value.Number != 0 {
 		c.f.result.Counts[DirectVotes]++
@@ -83,7 +83,7 @@ type upsetPoster struct {
 	p *process
 }
 
-func (u upsetPoster) Post(ctx context.Context, to coordinator.Address, requests ...rsm.Request) []group.Result[rsm.Answer] {
+func (u upsetPoster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
 	f := u.f
 	if f.now >= f.couriers.until {
 		return u.Poster.Post(ctx, to, requests...)
@@ -99,7 +99,7 @@ func (u upsetPoster) Post(ctx context.Context, to coordinator.Address, requests 
 	results := u.Poster.Post(ctx, to, requests...)
 	if f.chance(10) {
 		for i := range results {
-			results[i] = group.Result[rsm.Answer]{Err: &group.CallError{Op: "command", Group: to.Name, Outcome: group.Unknown, Err: errLost}}
+			results[i] = group.Result[protocol.Answer]{Err: &group.CallError{Op: "command", Group: to.Name, Outcome: group.Unknown, Err: errLost}}
 		}
 	}
 	return results

@@ -12,6 +12,7 @@ import (
 	"github.com/raftfleet/raftfleet/gossip"
 	"github.com/raftfleet/raftfleet/internal/admin/scan"
 	"github.com/raftfleet/raftfleet/internal/admin/undo"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/node/deps"
@@ -19,7 +20,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 	"github.com/raftfleet/raftfleet/internal/transport/wire"
@@ -187,7 +187,7 @@ func (m *machine) parts(p *process) deps.Node {
 			}
 			c.Tick, c.Loops, c.ApplyWorkers, c.Exec, c.Rand, c.Manual = tick, f.plan.loops, 1, p, f.random.IntN, true
 			if n.place < f.plan.release4 {
-				c.Rules = rsm.AnswerRules
+				c.Rules = feature.Release4
 			}
 			h, err := engine.NewHost(c)
 			n.host = h

@@ -13,7 +13,8 @@ import (
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 	"github.com/raftfleet/raftfleet/internal/storage/rowstore"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/testing/crashkv"
@@ -109,10 +110,10 @@ func (d *disk) rowsHarmed() bool {
 // setIn returns the id of the set that a snapshot refers to, or 0.
 func setIn(snapshot io.Reader) uint64 {
 	in := bufio.NewReaderSize(snapshot, 64)
-	if !rsm.HasRows(in) {
+	if !snaphead.HasRows(in) {
 		return 0
 	}
-	check(rsm.SkipToRows(in))
+	check(snaphead.SkipToRows(in))
 	first, _ := in.Peek(rows.ReferenceBytes) // fewer bytes are no reference
 	ref, _ := rows.ReferenceIn(first)
 	return ref.ID
@@ -141,7 +142,7 @@ func (d *disk) withRows(k store.Key, meta store.Snapshot, body []byte) (whole []
 			return nil, false
 		}
 	}
-	_, _, cut, _ := rsm.AtCut(bytes.NewReader(body), 1) // only the number counts
+	_, _, cut, _ := backupcut.AtCut(bytes.NewReader(body), 1) // only the number counts
 	return body, cut%2 == 0
 }
 

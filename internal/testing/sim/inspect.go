@@ -2,8 +2,8 @@ package sim
 
 import (
 	"github.com/raftfleet/raftfleet/consensus"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 )
 
 // view is the last known state of a member's core, to compare it with the next one.
@@ -44,7 +44,7 @@ func (n *node) inspect() {
 		if before.core == core {
 			n.compare(g, before, &after)
 		}
-		if core.UsesLeases() && core.Quiet() && n.rules == rsm.QuietLeaseRules-1 {
+		if core.UsesLeases() && core.Quiet() && n.rules == feature.Release5-1 {
 			w.violate(Leased, "group %d: node %d is quiet under rules that need heartbeats for a lease", g.id, n.id)
 		}
 		if after.lease > 0 && after.term < g.newest {

@@ -6,9 +6,9 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/storage/rollback"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
@@ -120,7 +120,7 @@ func (n *node) open() error {
 		n.rules = trialRules
 	}
 	if until := int64(w.plan.olderRulesFor); w.now < until {
-		n.rules = rsm.QuietLeaseRules - 1
+		n.rules = feature.Release5 - 1
 	} else if until != 0 && n.rules != 0 {
 		n.rules = 0
 		w.result.Counts["upgrades to quiet leases"]++

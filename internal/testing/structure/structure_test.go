@@ -116,9 +116,14 @@ func TestArrows(t *testing.T) {
 
 // The replicated state gets times and contexts from its caller, and caches a decoded object for queries. It has no clock, disk or lock.
 func TestTheReplicatedStateIsPure(t *testing.T) {
-	for _, imp := range packages(t)["internal/state/rsm"] {
-		if slices.Contains(impure, imp) && !slices.Contains([]string{"time", "context", "sync/atomic"}, imp) {
-			t.Errorf("internal/state/rsm imports %s", imp)
+	for name, imports := range packages(t) {
+		if !strings.HasPrefix(name+"/", "internal/state/rsm/") {
+			continue
+		}
+		for _, imp := range imports {
+			if slices.Contains(impure, imp) && !slices.Contains([]string{"time", "context", "sync/atomic"}, imp) {
+				t.Errorf("%s imports %s", name, imp)
+			}
 		}
 	}
 }

@@ -13,20 +13,16 @@ import (
 )
 
 // mayCompareVersions are the files that decide what a cluster version allows, and when a group's version rises.
-var mayCompareVersions = []string{"internal/base/feature/feature.go", "internal/replica/engine/rules.go", "internal/state/rsm/rules.go"}
-
-// stillCompareVersions are directories that do not yet ask for all features by name.
-var stillCompareVersions = []string{"internal/state/rsm", "internal/replica"}
+var mayCompareVersions = []string{"internal/base/feature/feature.go", "internal/replica/engine/rules.go"}
 
 // rigs are the directories with code for tests, which may treat versions as numbers.
 var rigs = []string{"internal/testing", "cmd/fleetsim", "cmd/fleetchaos", "cmd/fleetbench", "testdata"}
 
 func TestOnlyPackageFeatureComparesClusterVersions(t *testing.T) {
 	const root = "../../../"
-	skipped := slices.Concat(rigs, stillCompareVersions)
 	err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
 		name := strings.TrimPrefix(filepath.ToSlash(path), root)
-		if slices.Contains(skipped, name) {
+		if slices.Contains(rigs, name) {
 			return fs.SkipDir
 		}
 		isProduct := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go")
@@ -59,6 +55,7 @@ func TestComparisonsOfVersionsAreFound(t *testing.T) {
 		"switch rules { case 3: }":                         1,
 		"_ = m.nextRules() > 0":                            0,
 		"err := m.checkRules(); _ = err != nil":            0,
+		"_ = s.Rules != published.Load()":                  0,
 		"_ = s.Rules == 0":                                 0,
 		"_ = len(alerts.Rules) > 1":                        0,
 		"_ = feature.Tables.In(s.Rules) != other":          0,
@@ -102,7 +99,21 @@ func compares(e *ast.BinaryExpr) bool {
 	if literal, is := e.Y.(*ast.BasicLit); is && literal.Value == "0" {
 		return false
 	}
-	return slices.Contains([]token.Token{token.EQL, token.NEQ, token.LSS, token.LEQ, token.GTR, token.GEQ}, e.Op)
+	if e.Op == token.EQL || e.Op == token.NEQ { // between two variables, it only notices that a version has changed
+		return namesAVersion(e.X) || namesAVersion(e.Y)
+	}
+	return slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, e.Op)
+}
+
+// namesAVersion reports whether an expression has a number, or something of package feature.
+func namesAVersion(e ast.Expr) bool {
+	for node := range ast.Preorder(e) {
+		_, isLiteral := node.(*ast.BasicLit)
+		if name, is := node.(*ast.Ident); isLiteral || is && isPackageFeature(name) {
+			return true
+		}
+	}
+	return false
 }
 
 var (

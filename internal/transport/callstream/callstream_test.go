@@ -17,7 +17,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/session"
 )
 
 // filled returns a value in which no field is zero, except for Options.OnDemand.
@@ -163,7 +163,7 @@ func TestEveryErrorOfPackageGroupIsACause(t *testing.T) {
 
 func TestIDsAreCountedAsGroupsDo(t *testing.T) {
 	const now = 1 << 60
-	if SlotBits != rsm.SlotBits || rsm.CountAt(now+int64(CountUnit)) != rsm.CountAt(now)+1 {
+	if SlotBits != session.SlotBits || session.CountAt(now+int64(CountUnit)) != session.CountAt(now)+1 {
 		t.Error("the protocol differs from package rsm")
 	}
 }

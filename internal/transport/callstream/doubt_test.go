@@ -8,9 +8,10 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 func TestARefusalIsUnknownWhileAnEarlierAttemptHasNoAnswer(t *testing.T) {
@@ -48,7 +49,7 @@ func TestARefusalIsUnknownWhileAnEarlierAttemptHasNoAnswer(t *testing.T) {
 
 func TestAClientOfRelease4FindsTheReasonOfARefusalInItsText(t *testing.T) {
 	behind := retryable.Errorf(group.ErrTooManyPending, "the consumers are behind")
-	_, err := rsm.DecodeResult(rsm.EncodeAnswer(nil, behind, rsm.StreamRules))
+	_, err := protocol.DecodeResult(protocol.EncodeAnswer(nil, behind, feature.Release5))
 	for _, readsIdentity := range []bool{false, true} {
 		a := Answer{Failure: FailureOf(err)}
 		a.SpellOut(&Request{ReadsIdentity: readsIdentity})

@@ -34,7 +34,7 @@ const (
 	// BeatEvery is how often a node sends a Beat. The first message of its stream is one.
 	BeatEvery = 500 * time.Millisecond
 
-	// SlotBits is how many of the low bits of a command's sequence are its slot. The others are its count. See rsm.Sessions.
+	// SlotBits is how many of the low bits of a command's sequence are its slot. The others are its count. See session.Sessions.
 	SlotBits = 14
 	// CountUnit is the time in which the fleet's clock advances the count by one.
 	CountUnit = 4096 * time.Nanosecond
@@ -75,7 +75,7 @@ type Request struct {
 	// Session is that of a SessionCommand. For Open, its Group is the one whose session the client had before, if any, and
 	// Registered asks for a registered session if the name still stands for that group.
 	Session Session
-	// Token is the random part of the client's implicit sessions, for Open. For a SessionCommand it is their owner, see rsm.Item.Owner.
+	// Token is the random part of the client's implicit sessions, for Open. For a SessionCommand it is their owner, see protocol.Item.Owner.
 	Token uint64
 	// Sequence and Slots belong to a SessionCommand, see sessionclient.Client.Begin. Proposed says that an earlier attempt may have been.
 	Sequence uint64

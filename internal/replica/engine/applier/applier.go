@@ -34,6 +34,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Node has what the appliers of a node share. Its exported fields do not change once it is used.
@@ -65,7 +67,7 @@ type Node struct {
 	SavesAtClose func() bool                                               // whether snapshots go on although Ctx has ended
 	OnErrands    func(g ident.GroupID, name, typeName string, urgent bool) // nil outside of a fleet
 	HandOver     func(error) error                                         // takes the error of a watched query, see Events.ExplainQuery
-	Propose      func(ident.GroupID, rsm.Item, func(answer []byte, err error))
+	Propose      func(ident.GroupID, protocol.Item, func(answer []byte, err error))
 
 	keyChecks keyCheckMemory
 	keyQueue  keyCheckQueue
@@ -148,8 +150,8 @@ func (a *Applier) Begin(c group.Config, at consensus.SnapshotMeta) {
 }
 
 // identity returns whose state the member has.
-func (a *Applier) identity() rsm.Identity {
-	return rsm.Identity{Group: a.spec.Group, Name: a.spec.Name, Created: a.spec.Created, Loaded: a.spec.Loaded, Type: a.typ, Guard: &a.guard, Clock: a.node.Clock, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil}
+func (a *Applier) identity() program.Identity {
+	return program.Identity{Group: a.spec.Group, Name: a.spec.Name, Created: a.spec.Created, Loaded: a.spec.Loaded, Type: a.typ, Guard: &a.guard, Clock: a.node.Clock, KnownRules: a.node.Rules, InFleet: a.node.OnErrands != nil}
 }
 
 // Ended returns the reason why the member applies nothing more.

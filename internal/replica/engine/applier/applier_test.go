@@ -17,7 +17,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -89,7 +90,7 @@ func (a *byHand) commit(command string) *error {
 	a.last++
 	result, proposed := errors.New("no answer"), new(inflight.Queue)
 	proposed.Push(&inflight.Batch{Index: a.last, Term: 1, Waiters: []inflight.Waiter{{Done: func(_ []byte, err error) { result = err }}}})
-	data := rsm.AppendItem(rsm.AppendHeader(nil, 1), &rsm.Item{Kind: rsm.ItemCommand, Body: []byte(command)})
+	data := logentry.AppendItem(logentry.AppendHeader(nil, 1), &protocol.Item{Kind: protocol.ItemCommand, Body: []byte(command)})
 	if run := a.Commit([]consensus.Entry{{Index: a.last, Term: 1, Kind: consensus.EntryCommand, Data: data}}, proposed); run != nil {
 		a.node.Workers.Push(run)
 	}

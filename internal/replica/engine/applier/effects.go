@@ -15,6 +15,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/upkeep"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -55,17 +58,17 @@ func (ld *actor) Timeout(action string) time.Duration {
 
 func (ld *actor) Act(ctx context.Context, e *timers.Effect) error {
 	if k := ld.a.kind.Load(); k != nil {
-		if err := rsm.CheckOrder(k.Definition, e, ld.effects.HasBefore); err != nil {
+		if err := upkeep.CheckOrder(k.Definition, e, ld.effects.HasBefore); err != nil {
 			return effects.OutOfTurn(err.Error())
 		}
-		if e.Key == "" && rsm.IsBatch(k.Definition, e) {
+		if e.Key == "" && upkeep.IsBatch(k.Definition, e) {
 			if err := ld.a.Read(func(s *rsm.State) error { return s.CheckUnkeyed(e) }); err != nil {
 				return err
 			}
 		}
 	}
-	err := rsm.Act(ctx, ld.a.typ, ld.a.node.Caller, ld.a.spec.Name, e)
-	r := rsm.GiveUpRequest(e, err)
+	err := program.Act(ctx, ld.a.typ, ld.a.node.Caller, ld.a.spec.Name, e)
+	r := protocol.GiveUpRequest(e, err)
 	if r == nil || ctx.Err() != nil { // it may have given up only because the node stops leading
 		return err
 	}
@@ -78,16 +81,16 @@ func (ld *actor) Act(ctx context.Context, e *timers.Effect) error {
 var errOlderGiveUp = errors.New("that needs a release after 3 on all nodes: finish the upgrade")
 
 // giveUp proposes the request of an effect that gives up. It returns nil if the effect needs no further attempt.
-func (ld *actor) giveUp(ctx context.Context, e *timers.Effect, r *rsm.Request) error {
+func (ld *actor) giveUp(ctx context.Context, e *timers.Effect, r *protocol.Request) error {
 	if !ld.a.AllNodesKnow(feature.AbandonedEffects) {
 		return errOlderGiveUp
 	}
 	done := make(chan error, 1)
-	ld.a.node.Propose(ld.a.spec.Group, rsm.Item{Kind: rsm.ItemRequest, Body: r.Encode()}, func(answer []byte, err error) {
-		if errors.Is(err, rsm.ErrEnded) {
+	ld.a.node.Propose(ld.a.spec.Group, protocol.Item{Kind: protocol.ItemRequest, Body: r.Encode()}, func(answer []byte, err error) {
+		if errors.Is(err, protocol.ErrEnded) {
 			err = nil
 		} else if err == nil {
-			if _, err = rsm.DecodeResult(answer); err != nil { // in a state machine the effect is gone, so nothing else shows this
+			if _, err = protocol.DecodeResult(answer); err != nil { // in a state machine the effect is gone, so nothing else shows this
 				ld.a.node.Limited.Log(slog.LevelWarn, "give up "+ld.a.spec.Type+" "+e.Action, "an effect gave up into a command that failed",
 					"group", ld.a.spec.Name, "effect", e.Action, "key", e.Key, "error", quote.Shorten(err.Error(), 2000))
 			}
@@ -99,7 +102,7 @@ func (ld *actor) giveUp(ctx context.Context, e *timers.Effect, r *rsm.Request) e
 }
 
 func (ld *actor) Remove(number uint64, done func(error)) {
-	ld.a.node.Propose(ld.a.spec.Group, rsm.Item{Kind: rsm.ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, number)}, func(_ []byte, err error) { done(err) })
+	ld.a.node.Propose(ld.a.spec.Group, protocol.Item{Kind: protocol.ItemEffectDone, Body: binary.LittleEndian.AppendUint64(nil, number)}, func(_ []byte, err error) { done(err) })
 }
 
 // ChangeEffects retries or cancels effects, and returns how many. The member must lead.

@@ -8,6 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 func (a *Applier) applyEntry(t *task) error {
@@ -101,7 +102,7 @@ func (o *outputs) Release(out *rsm.Output) {
 	a.timeOutput(t.Batch, w, out)
 	if w != nil {
 		done, err := w.Done, out.Refusal
-		if w.Done = nil; err == rsm.ErrAgain {
+		if w.Done = nil; err == protocol.ErrAgain {
 			err = ErrTransferring // all nodes know that it is worth another try
 		}
 		done(out.Answer, err)

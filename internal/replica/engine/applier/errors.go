@@ -5,12 +5,12 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 var (
 	// ErrTransferring is returned while the leadership is being transferred.
-	ErrTransferring error = rsm.NotProposed("the group is changing its leader")
+	ErrTransferring error = protocol.NotProposed("the group is changing its leader")
 	// ErrLeadershipLost is returned for a command whose leader was deposed, or whose member stopped, before the command
 	// was committed. The next leader may still commit it.
 	ErrLeadershipLost = errors.New("the leadership was lost before the command was committed")

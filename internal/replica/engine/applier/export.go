@@ -11,10 +11,13 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // StateInfo describes the state of a group in a stream.
@@ -37,8 +40,8 @@ func (s *StateInfo) Describe(stream *bufio.Reader) error {
 
 // exportable returns why the state cannot be exported. It runs on the apply worker.
 func (sn *Snapshots) exportable() error {
-	if sn.a.sealed.Load() == rsm.EndedSeal {
-		return fmt.Errorf("group %q: %w", sn.a.spec.Name, rsm.ErrEnded)
+	if sn.a.sealed.Load() == lifecycle.EndedSeal {
+		return fmt.Errorf("group %q: %w", sn.a.spec.Name, protocol.ErrEnded)
 	}
 	if !sn.a.state.Ready() {
 		return sn.a.Ended()
@@ -175,7 +178,7 @@ func (sn *Snapshots) stateAt(last uint64, g *guard) (state *rsm.State, term uint
 	for term = max(first.Term, s.Term); state.Index < last; {
 		entries, err := sn.a.disk.Entries(state.Index+1, last+1, 1<<20)
 		if err == nil && len(entries) == 0 {
-			err = fmt.Errorf("group %q: the log ends at %d, and had entries up to %d: %w", sn.a.spec.Name, state.Index, last, rsm.ErrMalformed)
+			err = fmt.Errorf("group %q: the log ends at %d, and had entries up to %d: %w", sn.a.spec.Name, state.Index, last, binfmt.ErrMalformed)
 		}
 		if err != nil {
 			return nil, 0, err
@@ -193,8 +196,8 @@ func (sn *Snapshots) stateAt(last uint64, g *guard) (state *rsm.State, term uint
 
 // stream encodes a state that nobody else uses, as it is read.
 func (sn *Snapshots) stream(state *rsm.State) (io.ReadCloser, error) {
-	if state.Sealed == rsm.EndedSeal {
-		return nil, fmt.Errorf("group %q: %w", sn.a.spec.Name, rsm.ErrEnded)
+	if state.Sealed == lifecycle.EndedSeal {
+		return nil, fmt.Errorf("group %q: %w", sn.a.spec.Name, protocol.ErrEnded)
 	}
 	write, _, err := capture(state, max(int(state.Rules), sn.a.ReadableRules()))
 	if err != nil {

@@ -35,7 +35,7 @@ func GivenUp(c watchdog.Call) error {
 	return haltedAt(c, "", fmt.Errorf("%s did not return, and was given up", c))
 }
 
-// guard is the rsm.Guard of one copy of a state. Only the goroutine that applies uses the fields that are not atomic.
+// guard is the program.Guard of one copy of a state. Only the goroutine that applies uses the fields that are not atomic.
 type guard struct {
 	slot      *watchdog.Slot
 	index     uint64            // of the last entry that ran a command

@@ -7,7 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Hooks are code of the program, and may never return, see stuck.go. No hook runs while the machine's lock is held.
@@ -54,7 +54,7 @@ func (a *Applier) TellRestored() {
 }
 
 // tellCommand calls OnCommand on the leader.
-func (ld *Leadership) tellCommand(index uint64, run *rsm.Run) {
+func (ld *Leadership) tellCommand(index uint64, run *protocol.Run) {
 	if h := ld.a.hooks; h != nil && h.OnCommand != nil && ld.leading {
 		meta, command, result, err := ld.a.state.Meta(index), bytes.Clone(run.Command), bytes.Clone(run.Result), run.Err
 		ld.a.callHook("OnCommand", func() { h.OnCommand(ld.a.spec.Name, meta, command, result, err) })

@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/effects"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 )
 
 // Leadership runs what only a leader does: effects, the hooks of leaders, and the checks of keys.
@@ -103,7 +103,7 @@ func (ld *Leadership) AdoptLife(running bool) {
 }
 
 func (ld *Leadership) worksWhileLeading() bool {
-	return ld.a.hooks != nil && ld.a.hooks.WhileLeading != nil && ld.a.sealed.Load() != rsm.EndedSeal && !ld.a.Ledger().Dormant
+	return ld.a.hooks != nil && ld.a.hooks.WhileLeading != nil && ld.a.sealed.Load() != lifecycle.EndedSeal && !ld.a.Ledger().Dormant
 }
 
 // Resign stops the effects of a member that leaves its event loop. It calls no hook.

@@ -10,6 +10,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/rows"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/timeline"
 )
 
 // MaxMomentState limits a state that a Moment holds or returns as a whole, in bytes. Every object fits.
@@ -20,14 +23,14 @@ const MaxMomentState = 16 << 20
 type Moment struct {
 	Rows rows.Reader // ask Err after reading
 	// History is set in place of all other fields, if it is wanted.
-	History *rsm.History
+	History *timeline.History
 	// Keyed has those of Wanted.Keyed whose declared key fields hold for all present rows.
 	Keyed []string
 	// Checking says that the member is still comparing keys, so a later Moment may have more in Keyed.
 	Checking bool
 	// Copied is the size of the state, if the apply worker had to encode it.
 	Copied int
-	// LastEdit is rsm.State.LastEdit for Wanted.EditKey.
+	// LastEdit is keys.LastEdit for Wanted.EditKey.
 	LastEdit uint64
 
 	pinned *rows.Memory
@@ -39,7 +42,7 @@ func (m *Moment) Err() error {
 	if err := m.pinned.Err(); err != nil {
 		return fmt.Errorf("its rows: %v: %w", err, ErrStopped)
 	}
-	return rsm.Gap(m.Rows)
+	return timeline.Gap(m.Rows)
 }
 
 // Pinned returns the rows as they are stored, with those of the history.
@@ -49,9 +52,9 @@ func (m *Moment) Pinned() rows.Reader { return m.pinned }
 type Wanted struct {
 	State   bool
 	Keyed   []string // names of tables
-	AsOf    int64    // a time in the past, or 0. See rsm.State.AsOf for its errors
+	AsOf    int64    // a time in the past, or 0. See timeline.Reader.AsOf for its errors
 	History bool
-	Members rsm.Members // for History
+	Members timeline.Members // for History
 	EditKey string
 }
 
@@ -65,7 +68,7 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 		case s.Sealed != 0: // it may be an archive, and another group may have the name
 			return nil, s.SealedError()
 		case want.History:
-			h, err := s.PinnedHistory(want.AsOf, want.Members)
+			h, err := s.Past().Pinned(want.AsOf, want.Members)
 			return &Moment{History: h}, cmp.Or(sn.a.Unread(s), err)
 		case want.AsOf != 0:
 			m, err := pastMoment(s, want.AsOf)
@@ -75,13 +78,13 @@ func (sn *Snapshots) Moment(ctx context.Context, want Wanted) (*Moment, error) {
 			}
 			return m, cmp.Or(sn.a.Unread(s), err)
 		case s.Ledger.Dormant() || s.Reviving():
-			return nil, rsm.ErrDormant
+			return nil, protocol.ErrDormant
 		}
 		defer sn.a.guard.slot.Wait()
-		m = &Moment{pinned: s.PinnedRows()}
-		m.Rows = rsm.Shown(m.pinned)
+		m = &Moment{pinned: s.Object.PinnedRows()}
+		m.Rows = timeline.Shown(m.pinned)
 		if want.EditKey != "" {
-			m.LastEdit = s.LastEdit(want.EditKey)
+			m.LastEdit = keys.LastEdit(&s.Ledger, want.EditKey)
 		}
 		sn.proveKeys(m, want.Keyed)
 		if err := sn.a.Unread(s); err != nil {
@@ -110,8 +113,8 @@ func (sn *Snapshots) proveKeys(m *Moment, tables []string) {
 }
 
 func pastMoment(s *rsm.State, at int64) (*Moment, error) {
-	pinned := s.PinnedRows()
-	past, state, err := s.AsOf(pinned, at)
+	pinned := s.Object.PinnedRows()
+	past, state, err := s.Past().AsOf(pinned, at)
 	return &Moment{Rows: past, pinned: pinned, write: func(w io.Writer) error { _, err := w.Write(state); return err }}, err
 }
 

@@ -9,6 +9,10 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/messages"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -52,7 +56,7 @@ func (qs *Queries) Timers(which TimerQuery) (TimerPage, error) {
 		if !s.Ready() {
 			return qs.a.Ended()
 		}
-		if s.Sealed == rsm.EndedSeal || s.Ledger.Dormant() { // the catalog may not know that yet
+		if s.Sealed == lifecycle.EndedSeal || s.Ledger.Dormant() { // the catalog may not know that yet
 			return group.ErrNoGroup
 		}
 		var page []*timers.Timer
@@ -123,20 +127,20 @@ func (qs *Queries) pendingLedger(limit int) *PendingLedger {
 	s := &qs.a.state
 	counts := s.Ledger.Counts()
 	p := &PendingLedger{Keys: counts.Keys, MaxKeys: qs.a.MaxKeys(), Messages: counts.Messages, Decisions: counts.Decisions}
-	for pair := range s.Ledger.Pairs() {
+	for pair := range messages.Pairs(&s.Ledger) {
 		if len(p.Receivers) == limit {
 			break
 		}
-		for first := range s.Ledger.Messages(pair.To, 0) {
+		for first := range messages.Messages(&s.Ledger, pair.To, 0) {
 			p.Receivers = append(p.Receivers, PendingReceiver{To: pair.To, Operation: typedef.Operation(first.Command), Messages: pair.Count})
 			break
 		}
 	}
-	if l, locked := s.Ledger.Lock(s.Ledger.Holder()); locked {
+	if l, locked := transaction.LockOf(&s.Ledger, s.Ledger.Holder()); locked {
 		p.Lock, p.Coordinator, p.LockedAt = hex.EncodeToString(l.ID[:]), l.Coordinator, time.Unix(0, qs.a.Ledger().LockedAt).UTC()
 	}
 	return p
 }
 
 // MaxKeys returns how many keys the group may have.
-func (a *Applier) MaxKeys() int { return rsm.TermsOf(typedef.Of(a.typ), 0, 0).MaxKeys }
+func (a *Applier) MaxKeys() int { return protocol.TermsOf(typedef.Of(a.typ), 0, 0).MaxKeys }

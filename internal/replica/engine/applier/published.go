@@ -10,6 +10,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/intern"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // published is what the event loop and callers need to know of the state. The apply worker writes it, and any goroutine may read it.
@@ -34,7 +36,7 @@ type published struct {
 // Kind says how a group's commands run.
 type Kind struct {
 	Definition       typedef.Definition // nil for raw machines
-	Translates       bool               // see rsm.Build.MayTranslate
+	Translates       bool               // see program.Build.MayTranslate
 	Object, Pristine bool               // as in rsm.State
 	Behavior         int                // likewise
 	History          bool               // the object keeps one
@@ -81,7 +83,7 @@ func (k *Kind) IsNew(rules uint8) bool { return k.Pristine && !feature.Behaviors
 
 // TimerOperations are the operations that have timers.
 type TimerOperations struct {
-	All, Unrunnable, Held []string // see rsm.State.Unrunnable and rsm.HoldItem
+	All, Unrunnable, Held []string // see rsm.State.Unrunnable and schedule.HoldItem
 	Waiting               []string // with a timer that is held, also by itself
 }
 
@@ -116,7 +118,7 @@ func (p *published) publishTimers(s *rsm.State) {
 	}
 	next := s.NextDue()
 	p.nextTimer.Store(next)
-	p.trimDue.Store(s.TrimDue())
+	p.trimDue.Store(s.Past().TrimDue())
 	p.timerCount.Store(max(int64(timers.Len()), min(next, 1))) // the upkeep of tables counts as a timer
 }
 
@@ -141,7 +143,7 @@ type Ledger struct {
 // HolderNeeds reports whether the holder may be waiting for a group. Only the event loop may call it, and only if there is a holder.
 func (l *Ledger) HolderNeeds(name string) bool {
 	if l.needed == nil {
-		l.needed = rsm.NeededGroups(l.lock)
+		l.needed = transaction.NeededGroups(l.lock)
 	}
 	return slices.Contains(l.needed, name)
 }
@@ -152,8 +154,8 @@ func (l *Ledger) Counts() (keys, messages int64) {
 }
 
 // Releases reports whether an item may be what all others wait for, since it can end the transaction that holds the object.
-func (l *Ledger) Releases(it *rsm.Item) bool {
-	return l.Holder != rsm.ID{} && it.Kind == rsm.ItemRequest && rsm.Passes(it, l.Holder) && !rsm.Conflicts(it, l.Holder)
+func (l *Ledger) Releases(it *protocol.Item) bool {
+	return l.Holder != protocol.ID{} && it.Kind == protocol.ItemRequest && transaction.Passes(it, l.Holder) && !transaction.Conflicts(it, l.Holder)
 }
 
 // noLedger is that of a group that uses none of them.
@@ -199,7 +201,7 @@ func (p *published) Sealed() uint64 { return p.sealed.Load() }
 // NextTimer returns when the first timer is due, 0 if there is none.
 func (p *published) NextTimer() int64 { return p.nextTimer.Load() }
 
-// TrimDue returns rsm.State.TrimDue.
+// TrimDue returns timeline.Reader.TrimDue.
 func (p *published) TrimDue() int64 { return p.trimDue.Load() }
 
 // TimerCount returns the number of timers.

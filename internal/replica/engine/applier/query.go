@@ -18,6 +18,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Queries answers the queries and watches of a member, and lists what is pending. Callers run them on their own goroutines.
@@ -118,11 +120,11 @@ func (qs *Queries) queryLocked(ctx context.Context, q []byte) (result []byte, an
 func (n *Node) AnswerQuery(name string, rules int, query func([]byte) ([]byte, error), q []byte) (result []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = &rsm.Panic{Value: fmt.Sprint(p)}
+			err = &program.Panic{Value: fmt.Sprint(p)}
 			n.Limited.Log(slog.LevelError, "query panic "+name, "a query panicked; only its call fails", "group", name, "panic", p, "stack", string(debug.Stack()))
 		}
 		if err != nil { // callers get the same error as from a command, whose result went through the log
-			_, err = rsm.DecodeResult(rsm.EncodeAnswer(nil, rsm.Shortened(err), rules))
+			_, err = protocol.DecodeResult(protocol.EncodeAnswer(nil, protocol.Shortened(err), rules))
 		}
 	}()
 	return query(q)

@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 )
 
 // task is an entry to apply, or work that must happen between two entries.
@@ -142,7 +142,7 @@ func (a *Applier) applySome() {
 func chunkLength(tasks []task) int {
 	tasks = tasks[:min(len(tasks), applyChunk)]
 	for i := range tasks {
-		if e := &tasks[i].entry; e.Kind == consensus.EntryCommand && rsm.Derives(e.Data) {
+		if e := &tasks[i].entry; e.Kind == consensus.EntryCommand && logentry.Derives(e.Data) {
 			return i + 1
 		}
 	}

@@ -9,11 +9,13 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/trouble"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/program"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // LogPanic logs the stack if a command or query of an object has panicked.
 func (a *Applier) LogPanic(err error) {
-	if p, ok := err.(*rsm.Panic); ok {
+	if p, ok := err.(*program.Panic); ok {
 		a.node.Limited.Log(slog.LevelError, "panic "+a.spec.Type+" "+p.Operation, "an operation panicked; only its call fails", "group", a.spec.Name, "operation", p.Operation, "panic", p.Value, "stack", string(p.Stack))
 	}
 }
@@ -27,7 +29,7 @@ func (ld *Leadership) timerFailed(operation string, err error) {
 }
 
 // noteUnheard logs the error of a message that nobody else learns of. Only the leader does.
-func (ld *Leadership) noteUnheard(run *rsm.Run) {
+func (ld *Leadership) noteUnheard(run *protocol.Run) {
 	if run.Unheard && run.Err != nil && ld.leading {
 		operation := typedef.Operation(run.Command)
 		ld.a.node.Limited.Log(slog.LevelWarn, "message "+ld.a.spec.Type+" "+operation, "the command of a message failed; send it with group.Ask to hear of that", "group", ld.a.spec.Name, "operation", operation, "error", run.Err)

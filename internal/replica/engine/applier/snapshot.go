@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 )
 
 const (
@@ -115,7 +115,7 @@ func (sn *Snapshots) takeSnapshot(done func(error)) bool {
 	logBytes := sn.logBytes.Swap(0)
 	save := func() durable.Written {
 		return sn.writeSnapshot(inPlace, func(w *snapshotWriter) error {
-			if len(head) > rsm.MaxHeadBytes {
+			if len(head) > snaphead.MaxHeadBytes {
 				return fmt.Errorf("%d bytes of sessions: nobody could read them again", len(head))
 			}
 			err := withHead(w, head, write)

@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/inflight"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // The member that has proposed a command times it, and so does the member that answers a query. An ordinary call only costs readings of
@@ -30,19 +31,19 @@ func (a *Applier) Describe(kind string, operations ...string) *timing.Call {
 }
 
 // DescribeItem is Describe for a command or request.
-func (a *Applier) DescribeItem(it *rsm.Item) *timing.Call {
+func (a *Applier) DescribeItem(it *protocol.Item) *timing.Call {
 	kind := ""
-	switch rsm.KindOf(it) {
-	case rsm.RequestCommand:
+	switch protocol.KindOf(it) {
+	case protocol.RequestCommand:
 		if string(it.Body) != typedef.Discard { // the router sends that one
 			kind = timing.Command
 		}
-	case rsm.RequestDeliver:
+	case protocol.RequestDeliver:
 		kind = timing.Message
-	case rsm.RequestBegin, rsm.RequestPrepare, rsm.RequestVoted:
+	case protocol.RequestBegin, protocol.RequestPrepare, protocol.RequestVoted:
 		kind = timing.Transaction
 	}
-	return a.Describe(kind, rsm.Operations(it, a.spec.Name)...)
+	return a.Describe(kind, protocol.Operations(it, a.spec.Name)...)
 }
 
 // TimerRan records the command of a timer if it was slow. Nobody waits for it, but the group's calls do.

@@ -13,6 +13,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/watch"
 	"github.com/raftfleet/raftfleet/internal/replica/watchdog"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // Poll is watch.Table.Poll for the member's state. Only the event loop calls it.
@@ -43,18 +44,18 @@ func (qs *Queries) queryWatched(query string, index uint64) (r watch.Result, err
 	if qs.a.sealed.Load() != 0 {
 		r.Closed = qs.a.state.SealedError()
 	} else if gone := qs.a.state.Gone(qs.a.ReadableRules()); gone != nil {
-		if qs.a.machineMu.RUnlock(); gone == rsm.ErrDormant {
+		if qs.a.machineMu.RUnlock(); gone == protocol.ErrDormant {
 			gone = ErrLifeEnded
 		}
 		return r, gone
 	}
 	r.Took = time.Duration(qs.a.node.Exec.Monotonic() - began)
 	qs.a.machineMu.RUnlock()
-	r.Body, err = rsm.EncodeQueryResult(result, qs.a.node.HandOver(err))
+	r.Body, err = protocol.EncodeQueryResult(result, qs.a.node.HandOver(err))
 	return r, err
 }
 
-// A group that lingers, see rsm.Ledger.Life, looks to hooks and watchers like any other that has ended.
+// A group that lingers, see ledger.Ledger.Life, looks to hooks and watchers like any other that has ended.
 
 // lastStateTime is how long watchers can get the last state of a group that lingers: as long as the members of other ended groups stay.
 const lastStateTime = time.Minute
@@ -107,7 +108,7 @@ func (qs *Queries) PollsEnded(query []byte, known watch.Known, done func(watch.A
 	case last != nil:
 		qs.a.node.Go(func(context.Context) { done(qs.tellLast(last, query, known)) })
 	case watched, dormant:
-		done(watch.Answer{}, rsm.ErrDormant)
+		done(watch.Answer{}, protocol.ErrDormant)
 	default:
 		return false
 	}
@@ -121,8 +122,8 @@ func (qs *Queries) tellLast(last *rsm.State, query []byte, known watch.Known) (a
 		slot.Set(watchdog.Query, last.Build.Operation(query), 0)
 		result, err = qs.a.node.AnswerQuery(qs.a.spec.Name, qs.a.ReadableRules(), func(q []byte) ([]byte, error) { return last.Query(q, qs.a.ReadableRules()) }, query)
 	})
-	if answer.Body, err = rsm.EncodeQueryResult(result, err); last.Object.RowsErr() != nil || err == nil && watch.SumOf(answer.Body) == known.Sum {
-		return watch.Answer{}, rsm.ErrDormant
+	if answer.Body, err = protocol.EncodeQueryResult(result, err); last.Object.RowsErr() != nil || err == nil && watch.SumOf(answer.Body) == known.Sum {
+		return watch.Answer{}, protocol.ErrDormant
 	}
 	answer.Index = last.Index
 	return answer, err

@@ -5,6 +5,8 @@ import (
 
 	"github.com/raftfleet/raftfleet/internal/replica/engine/workers"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // Worker is an applier as its apply worker sees it. It must not be kept beyond the function that gets it.
@@ -34,7 +36,7 @@ func (w *Worker) ReportDrift() { (*Applier)(w).reportDrift() }
 func (w *Worker) Awaited() int { return len(w.awaited) }
 
 // Evaluate runs the items of an object's next entry, see rsm.State.EvaluateAs.
-func (w *Worker) Evaluate(l rsm.Leader, now int64, items []rsm.Item) (*rsm.Evaluation, error) {
+func (w *Worker) Evaluate(l trial.Leader, now int64, items []protocol.Item) (*trial.Evaluation, error) {
 	done, err := w.state.EvaluateAs(l, now, items, w.hooks != nil && w.hooks.OnCommand != nil)
 	w.Publish()
 	w.ReportDrift()

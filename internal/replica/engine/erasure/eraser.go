@@ -18,6 +18,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/backupcut"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 )
 
@@ -82,12 +85,12 @@ func (e *Eraser) onlySnapshot(g ident.GroupID, u *residency.Unloaded) bool {
 }
 
 // SaveFrom makes sure that a member's snapshot has no state from before an index, and returns an index that it has reached. The error is
-// rsm.ErrEnded for a group that keeps its last state until it is deleted. An archive may keep its copy for a backup: no entry can change it.
+// protocol.ErrEnded for a group that keeps its last state until it is deleted. An archive may keep its copy for a backup: no entry can change it.
 func (e *Eraser) SaveFrom(ctx context.Context, g ident.GroupID, index uint64, archive bool) (saved uint64, err error) {
 	check := func(applied, sealed, cut uint64) error {
 		switch saved = applied; {
-		case sealed == rsm.EndedSeal:
-			return rsm.ErrEnded
+		case sealed == lifecycle.EndedSeal:
+			return protocol.ErrEnded
 		case applied < index:
 			return ErrBehind
 		case cut%2 == 1 && !archive:
@@ -139,8 +142,8 @@ func (e *Eraser) savedCut(k store.Key) (uint64, error) {
 		return 0, err
 	}
 	defer body.Close()
-	_, _, cut, err := rsm.AtCut(body, 0)
-	if errors.Is(err, rsm.ErrCutOvertaken) { // every cut is newer than 0
+	_, _, cut, err := backupcut.AtCut(body, 0)
+	if errors.Is(err, backupcut.ErrCutOvertaken) { // every cut is newer than 0
 		err = nil
 	}
 	return cut, err

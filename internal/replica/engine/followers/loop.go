@@ -1,7 +1,7 @@
 // Package followers lets the unloaded members of objects take their leaders' entries without being loaded.
 //
 // A call to an unloaded object loads only its leader. The followers append its entry as they are, see residency.Table.Follow. They take only entries that
-// leave their idle marks true, see rsm.Passive. So the agenda still knows when to look at them, and a start leaves them on disk. If memory is short,
+// leave their idle marks true, see logentry.Passive. So the agenda still knows when to look at them, and a start leaves them on disk. If memory is short,
 // the leader then leaves with the same tail, and no member writes a snapshot.
 //
 // Tails is the node's share of that, and any goroutine may use it. A Loop belongs to one event loop. M is the type of a loaded member, which this
@@ -18,7 +18,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/storage/store"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
@@ -110,7 +110,7 @@ func (l *Loop[M]) Step(g ident.GroupID, from ident.NodeID, body []byte) bool {
 
 // keepsAgenda reports whether the agenda still looks at a member in time after it has taken some entries. ahead says that their time is ahead of
 // this node's, so that the agenda would be late for anything that is due.
-func keepsAgenda(u *residency.Unloaded, passive rsm.Passive, ahead bool) bool {
+func keepsAgenda(u *residency.Unloaded, passive logentry.Passive, ahead bool) bool {
 	if ahead && u.Due != 0 {
 		return false
 	}
@@ -118,15 +118,15 @@ func keepsAgenda(u *residency.Unloaded, passive rsm.Passive, ahead bool) bool {
 }
 
 // readPassive sums up the entries of a message, unless a follower must be loaded for one of them.
-func readPassive(msg *consensus.Message) (all rsm.Passive, ok bool) {
+func readPassive(msg *consensus.Message) (all logentry.Passive, ok bool) {
 	all.FirstTimer = math.MaxInt64
 	for i := range msg.Entries {
 		e := &msg.Entries[i]
-		p, passive := rsm.ReadPassive(e.Data)
+		p, passive := logentry.ReadPassive(e.Data)
 		if !passive || e.Kind != consensus.EntryCommand || e.Term != msg.Term {
 			return all, false
 		}
-		all = rsm.Passive{Time: max(all.Time, p.Time), FirstTimer: min(all.FirstTimer, p.FirstTimer)}
+		all = logentry.Passive{Time: max(all.Time, p.Time), FirstTimer: min(all.FirstTimer, p.FirstTimer)}
 	}
 	return all, true
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/tables"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/builds"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/timeline"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // A leader whose build cannot serve a call hands the group over to a voter whose build can, and the caller's node tries again there. The leader first
@@ -59,7 +62,7 @@ func (a Advisor) OfferFor(s *rsm.State, operations []string, cause uint64, failu
 	}
 	has, writes := own.Has(operations)
 	drift := s.Object.Drift()
-	old, past := errors.AsType[*rsm.OldStateError](failure)
+	old, past := errors.AsType[*timeline.OldStateError](failure)
 	drifted := drift != nil && (drift.Queries != nil || writes && drift.Commands != nil)
 	mismatch := past || drifted
 	if has && !mismatch && !(writes && s.Build.Withheld() != nil) {
@@ -101,9 +104,9 @@ func (a Advisor) OfferFor(s *rsm.State, operations []string, cause uint64, failu
 }
 
 // OffersFor returns the offers for the items of an evaluation, by their positions. It runs on the apply worker.
-func (a Advisor) OffersFor(s *rsm.State, items []rsm.Item, done *rsm.Evaluation, failure error) (offers map[int]*Offer) {
+func (a Advisor) OffersFor(s *rsm.State, items []protocol.Item, done *trial.Evaluation, failure error) (offers map[int]*Offer) {
 	if failure != nil {
-		done = &rsm.Evaluation{Items: len(items)}
+		done = &trial.Evaluation{Items: len(items)}
 	} else if len(done.Runs) == 0 {
 		return nil
 	}
@@ -113,7 +116,7 @@ func (a Advisor) OffersFor(s *rsm.State, items []rsm.Item, done *rsm.Evaluation,
 		if !errors.Is(err, group.ErrUnknownOperation) && !errors.Is(err, group.ErrStateMismatch) && !errors.Is(err, group.ErrIndexNotReady) {
 			continue
 		}
-		operations := rsm.Operations(&items[i], a.Spec.Name)
+		operations := protocol.Operations(&items[i], a.Spec.Name)
 		key := fmt.Sprintf("%q", operations)
 		o, seen := found[key]
 		if !seen {

@@ -9,7 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/residency"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/routes"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/snaphead"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
@@ -115,7 +115,7 @@ func (b *Batch) writeSnapshot(m *member, patient bool, done func(error)) {
 		s.Mark = durable.IdleMark{Index: meta.Index, Due: mark.Due}
 	}
 	body := m.Snapshot.Body.Bytes()
-	err := rsm.PassInSnapshot(body, m.Snapshot.Index, meta.Index)
+	err := snaphead.PassInSnapshot(body, m.Snapshot.Index, meta.Index)
 	if err == nil {
 		s.Writer, err = b.host.Disk.CreateSmall(k, body)
 	}

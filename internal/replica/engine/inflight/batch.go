@@ -4,14 +4,15 @@ import (
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/timing"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
 )
 
 // Batch is a batch that this leader appended to its log. Its times are monotonic, and 0 until they are reached.
 type Batch struct {
 	Index, Term uint64
-	Waiters     []Waiter            // by the position of their items
-	Runs        map[int]rsm.ItemRun // see rsm.Evaluation
+	Waiters     []Waiter              // by the position of their items
+	Runs        map[int]trial.ItemRun // see trial.Evaluation
 
 	Appended  int64
 	Synced    int64 // stays 0 if the followers alone have made the majority
@@ -42,7 +43,7 @@ type Waiter struct {
 
 // Evaluated says how the leader of an object ran an item, before it appended the result.
 type Evaluated struct {
-	Item         rsm.Item
+	Item         protocol.Item
 	Began, Ended int64
 	Rows         timing.Rows
 	Locked       bool // it has waited for a transaction

@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // A Coordinator is what an open transaction needs from the member that has opened it.
@@ -65,7 +65,7 @@ type Table struct {
 type Request struct {
 	Key  Key
 	Self coordinator.Address
-	Body []byte // of an rsm.RequestDirect that is known to be well-formed
+	Body []byte // of an protocol.RequestDirect that is known to be well-formed
 	Item Item
 	Done func(result []byte, err error)
 }
@@ -79,10 +79,10 @@ func (t *Table) Join(key Key, done func([]byte, error)) bool {
 // Open opens a transaction for a member, and passes it to the courier. Request.Done is called exactly once.
 func (t *Table) Open(d *Transaction, g *Group, c Coordinator, opening Request) {
 	key, item := opening.Key, opening.Item
-	_, r, _ := rsm.ReadItem(opening.Body)
+	_, r, _ := protocol.ReadItem(opening.Body)
 	t.count++
 	// The count begins again with the process, which may go on in the same term.
-	d.id = rsm.DirectID(uint64(key.Group), key.Term, t.count, uint64(t.Exec.Now().UnixNano()), uint64(t.Rand(1<<30)))
+	d.id = protocol.DirectID(uint64(key.Group), key.Term, t.count, uint64(t.Exec.Now().UnixNano()), uint64(t.Rand(1<<30)))
 	d.participant, d.term, d.size = r.Reply, key.Term, len(opening.Body)+parkedOverhead
 	d.group, d.coordinator, d.parkedAt, d.callers = g, c, t.Now(), append(d.callers, opening.Done)
 	d.againstOrder = opening.Self.Name < d.participant
@@ -96,7 +96,7 @@ func (t *Table) Open(d *Transaction, g *Group, c Coordinator, opening Request) {
 	t.open = append(t.open, d)
 	g.bytes += d.size
 	c.Confirm()
-	resume := func(next rsm.Request, then func(result []byte, err error, proposed bool)) {
+	resume := func(next protocol.Request, then func(result []byte, err error, proposed bool)) {
 		item.Resume(next.Encode(), func(result []byte, err error) {
 			if !d.proposed {
 				t.Call(d.close)
@@ -112,7 +112,7 @@ func (t *Table) Open(d *Transaction, g *Group, c Coordinator, opening Request) {
 }
 
 // IsOpen reports whether a member has an open transaction with an ID.
-func (t *Table) IsOpen(g *Group, id rsm.ID) bool {
+func (t *Table) IsOpen(g *Group, id protocol.ID) bool {
 	return g.bytes > 0 && slices.ContainsFunc(t.open, func(d *Transaction) bool { return d.group == g && d.id == id })
 }
 

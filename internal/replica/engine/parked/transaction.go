@@ -19,7 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 const (
@@ -40,14 +40,14 @@ type Transaction struct {
 	group        *Group // nil unless the transaction is open
 	coordinator  Coordinator
 	parent       tracing.Context
-	id           rsm.ID
+	id           protocol.ID
 	participant  string
 	term         uint64
 	size         int
-	againstOrder bool   // the coordinator's name comes first
-	proposed     bool   // as a RequestVoted, so it may commit
-	holder       rsm.ID // the last one that the item has waited for
-	givesUpAt    int64  // behind that holder. It is monotonic, like the next
+	againstOrder bool        // the coordinator's name comes first
+	proposed     bool        // as a RequestVoted, so it may commit
+	holder       protocol.ID // the last one that the item has waited for
+	givesUpAt    int64       // behind that holder. It is monotonic, like the next
 	parkedAt     int64
 	queuedAt     int64         // 0 until the item has come back from the courier
 	patience     time.Duration // how long the item may wait from then on
@@ -72,10 +72,10 @@ func (d *Transaction) Queued(now int64) {
 
 // GivesUp reports whether the voted item has waited too long for the coordinator's lock, or the holder needs its participant. The item must then be
 // declined with the status.
-func (d *Transaction) GivesUp(l *applier.Ledger, now int64) (rsm.Status, bool) {
-	timeout, status := lockTimeout, rsm.StatusDeclined
+func (d *Transaction) GivesUp(l *applier.Ledger, now int64) (protocol.Status, bool) {
+	timeout, status := lockTimeout, protocol.StatusDeclined
 	if d.againstOrder {
-		timeout, status = deadlockTimeout, rsm.StatusBusy
+		timeout, status = deadlockTimeout, protocol.StatusBusy
 	}
 	if d.holder != l.Holder {
 		d.holder, d.givesUpAt = l.Holder, now+int64(timeout)
@@ -84,8 +84,8 @@ func (d *Transaction) GivesUp(l *applier.Ledger, now int64) (rsm.Status, bool) {
 }
 
 // Proposed is called when the item is in the log, as a request of the given kind.
-func (d *Transaction) Proposed(as rsm.RequestKind) {
-	d.proposed = as == rsm.RequestVoted
+func (d *Transaction) Proposed(as protocol.RequestKind) {
+	d.proposed = as == protocol.RequestVoted
 	d.close()
 }
 
@@ -114,16 +114,16 @@ func (d *Transaction) join(done func([]byte, error)) bool {
 	return d.callers != nil
 }
 
-// answer answers all copies. An error would not tell their caller that the earlier ones were dropped too, so it becomes an rsm.Refusal if they were.
+// answer answers all copies. An error would not tell their caller that the earlier ones were dropped too, so it becomes an protocol.Refusal if they were.
 func (d *Transaction) answer(result []byte, err error) {
 	d.mu.Lock()
 	callers := d.callers
 	d.callers = nil
 	d.mu.Unlock()
 	if errors.Is(err, group.ErrAborted) && !d.proposed {
-		result, err = rsm.Refusal(rsm.StatusAborted, len(callers)), nil
+		result, err = protocol.Refusal(protocol.StatusAborted, len(callers)), nil
 	} else if err != nil && !d.proposed {
-		result, err = rsm.Refusal(rsm.StatusDeclined, len(callers)), nil
+		result, err = protocol.Refusal(protocol.StatusDeclined, len(callers)), nil
 	}
 	for _, done := range callers {
 		done(result, err)

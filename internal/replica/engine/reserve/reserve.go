@@ -17,7 +17,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/liveness"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
 	"github.com/raftfleet/raftfleet/internal/storage/wal"
 )
 
@@ -111,7 +111,7 @@ func (r *Reserve) Trim(msg *consensus.Message, spec *durable.Spec, config *conse
 // fitting returns how many of the first entries fit into some room.
 func fitting(entries []consensus.Entry, room int64) int {
 	for i := range entries {
-		if room -= int64(len(entries[i].Data) + rsm.ItemOverhead); room < 0 {
+		if room -= int64(len(entries[i].Data) + logentry.ItemOverhead); room < 0 {
 			return i
 		}
 	}

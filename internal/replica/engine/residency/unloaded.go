@@ -8,7 +8,7 @@ import (
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 )
 
 // Unloaded is what stays of a member in memory. It is a copy from the Table, with which it shares Common and Origin: they must not be changed.
@@ -66,7 +66,7 @@ func (u *Unloaded) Rested() consensus.Rested {
 func (c *Common) Leads() bool { return c.Leader == consensus.MemberID(c.Member) }
 
 // Serves reports whether the member leads a group that has not ended.
-func (c *Common) Serves() bool { return c.Leads() && c.Sealed != rsm.EndedSeal }
+func (c *Common) Serves() bool { return c.Leads() && c.Sealed != lifecycle.EndedSeal }
 
 // AppendVoters appends the voters of the configuration. Only their nodes are known.
 func (u *Unloaded) AppendVoters(voters []consensus.Member) []consensus.Member {

@@ -10,7 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 // BeyondLimitLasts is how long a BeyondLimit is remembered.
@@ -28,7 +28,7 @@ type BeyondLimit struct {
 }
 
 // NoteBeyondLimit is called for the commands that have run in an object.
-func (t *Table) NoteBeyondLimit(spec *durable.Spec, run *rsm.Run, now int64) {
+func (t *Table) NoteBeyondLimit(spec *durable.Spec, run *protocol.Run, now int64) {
 	if run.Err == nil || !run.Unheard && run.Timer == nil || retryable.Is(run.Err) {
 		return
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/durable"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
-	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
 const (
@@ -28,7 +28,7 @@ type LateTimer struct {
 }
 
 // NoteRefused is called when the command of an object's timer has failed.
-func (t *Table) NoteRefused(spec *durable.Spec, run *rsm.Run, now int64) {
+func (t *Table) NoteRefused(spec *durable.Spec, run *protocol.Run, now int64) {
 	if run.Timer.Refusals < refusedOften || !retryable.Is(run.Err) {
 		return
 	}

@@ -1,0 +1,109 @@
+// Package keys serves commands that come in a request, and remembers their answers under the caller's idempotency key. It also keeps the
+// keys of transactions and of operators' edits. Its records in the ledger are those of kind RecordKey, and the brief keys of kind RecordOutcome.
+package keys
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/stage"
+)
+
+const (
+	// maxKeyBytes is the size of the answers at which a group takes no more keys.
+	maxKeyBytes = 64 << 20
+	// MaxKeptResult limits the result of an object's command with a key, and all results of a transaction. An entry has them twice.
+	MaxKeptResult = 1 << 20
+	// expiredAtOnce is how many answers whose time is over each entry deletes, before its items. Until then they count as absent.
+	expiredAtOnce = 4096
+	// BriefTime is how long a brief key lasts, and the outcome of a transaction that nobody collects.
+	BriefTime = 10 * time.Minute
+)
+
+// lookUp returns the first answer to the key of a request. If there is none, it returns an error unless the group has room for one.
+func lookUp(c *stage.Context, r *protocol.Request, fingerprint protocol.ID) (answer []byte, err error) {
+	if first := c.Recall(ledger.KeyFor(ledger.RecordKey, r.ID), c.Now); first != nil {
+		if first.Fingerprint() != fingerprint {
+			return nil, group.ErrKeyReused
+		}
+		return first.Answer(), nil
+	}
+	for range 1000 { // an entry has a limit
+		if c.Count(ledger.RecordKey) < c.Terms.MaxKeys && c.Bytes(ledger.RecordKey) < maxKeyBytes {
+			return nil, nil
+		}
+		if !c.Expire(ledger.RecordKey, 1) {
+			break
+		}
+	}
+	return nil, fmt.Errorf("it has %d keys with %d bytes: %w", c.Count(ledger.RecordKey), c.Bytes(ledger.RecordKey), group.ErrTooManyKeys)
+}
+
+func keyTime(c *stage.Context, r *protocol.Request) time.Duration {
+	if r.Brief {
+		return BriefTime
+	}
+	return c.Terms.KeyTime
+}
+
+// fingerprintOf tells the calls apart that might have the same key.
+func fingerprintOf(r *protocol.Request) protocol.ID {
+	id := protocol.HashOf(r.Body)
+	id[0] = byte(r.Kind)
+	return id
+}
+
+// Server serves a RequestCommand. The Body of its answer is the encoded result of the command.
+type Server struct{}
+
+// Serve implements stage.Server.
+func (Server) Serve(c *stage.Context, r *protocol.Request) (protocol.Answer, error) {
+	serve := command
+	if r.Edits() && (c.IsObject || feature.Edits.In(c.Rules)) { // in the log of a state machine, release 4 takes it for a command
+		serve = applyEdit
+	}
+	result, err := serve(c, r)
+	return protocol.Answer{Body: result}, err
+}
+
+func command(c *stage.Context, r *protocol.Request) ([]byte, error) {
+	run := stage.Command{Body: r.Body, Token: r.Name}
+	keyed, fingerprint := r.ID != protocol.ID{}, protocol.ID{}
+	if keyed {
+		fingerprint, run.Room = fingerprintOf(r), MaxKeptResult
+		if first, err := lookUp(c, r, fingerprint); err != nil || first != nil {
+			return first, err
+		}
+	} else if c.Definition != nil && string(r.Body) == typedef.Discard {
+		return protocol.EncodeResult(nil, nil, nil), nil // the group is dormant, or was so a moment ago
+	}
+	if err := c.Refusal(); err != nil {
+		return nil, err
+	}
+	result, refused, err := c.Run(run)
+	answer := protocol.EncodeAnswer(result, err, int(c.Rules))
+	if keyed && !refused {
+		c.Remember(ledger.KeyFor(ledger.RecordKey, r.ID), keyTime(c, r), fingerprint, answer)
+	}
+	return answer, nil
+}
+
+// Expire deletes some answers whose time is over. Every member calls it at the start of each entry.
+func Expire(w *ledger.Writer) {
+	w.Expire(ledger.RecordKey, expiredAtOnce)
+	w.Expire(ledger.RecordOutcome, expiredAtOnce)
+}
+
+// HasKey reports whether the key of a request has an answer at a time, in ns since 1970.
+func HasKey(l *ledger.Ledger, r *protocol.Request, now int64) bool {
+	key := ledger.KeyFor(ledger.RecordKey, r.ID)
+	if r.Edits() {
+		key = ledger.KeyFor(ledger.RecordOutcome, r.ID)
+	}
+	return r.ID != protocol.ID{} && l.Recall(key, now) != nil
+}

@@ -1,0 +1,137 @@
+package schedule
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/raftfleet/raftfleet/internal/base/binfmt"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
+	"github.com/raftfleet/raftfleet/internal/base/ident"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
+	"github.com/raftfleet/raftfleet/internal/state/timers"
+)
+
+// A group's pending timers and effects in a snapshot. All numbers are varints, and each string has its length before it. The parts in
+// brackets are in version 2, which comes with feature.TaggedSnapshots. Version 3 comes with feature.HeldTimers: it has held and detached, and counts refusals in tries.
+// Version 4 replaces it under the same rules, and adds period, phase and since. Only a timer with a period has a phase.
+//
+//	version   1 to 4
+//	[count    operations whose timers are held]
+//	count     timers: time, operation, key, command, [tries], held, period, phase
+//	last      position of the newest effect
+//	detached  see timers.Effects
+//	count     pending effects, the oldest first: group, number, action, key, argument, [position, index], since
+const pendingVersion = 4
+
+// AppendPending appends the pending timers and effects to dst.
+func AppendPending(dst []byte, all *timers.Timers, effects *timers.Effects, rules uint8) []byte {
+	long := feature.TaggedSnapshots.In(rules)
+	version := 1 + binfmt.ByteOf(long) + 2*binfmt.ByteOf(feature.HeldTimers.In(rules))
+	if dst = append(dst, version); long {
+		dst = binfmt.AppendStrings(binary.AppendUvarint(dst, uint64(len(all.Held()))), all.Held()...)
+	}
+	dst = binary.AppendUvarint(dst, uint64(all.Len()))
+	for t := range all.All() {
+		dst = binfmt.AppendBytes(binfmt.AppendStrings(binary.AppendVarint(dst, t.At), t.Operation, t.Key), t.Command)
+		if long {
+			dst = binary.AppendUvarint(dst, t.Tries())
+		}
+		if version > 2 {
+			dst = logentry.AppendPeriod(append(dst, binfmt.ByteOf(t.Held)), t)
+		}
+	}
+	if dst = binary.AppendUvarint(dst, effects.Last); version > 2 {
+		dst = binary.AppendUvarint(dst, effects.Detached)
+	}
+	dst = binary.AppendUvarint(dst, uint64(effects.Len()))
+	for _, e := range effects.Ordered() {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Group)), e.Number)
+		dst = binfmt.AppendBytes(binfmt.AppendStrings(dst, e.Action, e.Key), e.Arg)
+		if long {
+			dst = binary.AppendUvarint(binary.AppendUvarint(dst, e.Order), e.Index)
+		}
+		if version > 3 {
+			dst = binary.AppendVarint(dst, e.Since)
+		}
+	}
+	return dst
+}
+
+// ReadPending reads what AppendPending wrote.
+func ReadPending(b []byte) (set timers.Timers, effects timers.Effects, err error) {
+	if len(b) == 0 || b[0] < 1 || b[0] > pendingVersion {
+		return set, effects, fmt.Errorf("read the pending timers: unknown version: %w", binfmt.ErrUnknownVersion)
+	}
+	r, long := binfmt.Reader{Rest: b[1:]}, b[0] > 1
+	if long {
+		var held []string
+		for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
+			held = append(held, r.Text())
+		}
+		set.Hold(held)
+	}
+	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
+		t := &timers.Timer{At: r.Varint(), Operation: r.Text(), Key: r.Text(), Command: r.Bytes()}
+		if long {
+			t.SetTries(r.Uvarint())
+		}
+		t.Held = b[0] > 2 && r.Uvarint() != 0
+		if b[0] > 3 {
+			logentry.ReadPeriod(&r, t)
+		}
+		r.Failed = r.Failed || set.Set(t) != nil
+	}
+	if effects.Last = r.Uvarint(); b[0] > 2 {
+		effects.Detached = r.Uvarint()
+		r.Failed = r.Failed || effects.Detached > effects.Last
+	}
+	for n, last := r.Uvarint(), effects.Last; n > 0 && !r.Failed; n-- {
+		e := &timers.Effect{Group: ident.GroupID(r.Uvarint()), Number: r.Uvarint(), Action: r.Text(), Key: r.Text(), Arg: r.Bytes()}
+		if long {
+			e.Order, e.Index = r.Uvarint(), r.Uvarint()
+		}
+		if b[0] > 3 {
+			e.Since = r.Varint()
+		}
+		_, err := effects.Add(e)
+		r.Failed = r.Failed || err != nil || effects.Last != last
+	}
+	if r.Failed || len(r.Rest) != 0 {
+		return set, effects, fmt.Errorf("read the pending timers: byte %d of %d is not as expected: %w", len(b)-len(r.Rest), len(b), binfmt.ErrMalformed)
+	}
+	return set, effects, nil
+}
+
+// AppendChecksum appends what the members of a state machine compare of their timers and effects. Arguments are left out: they
+// may have types that encode themselves.
+func AppendChecksum(b []byte, all *timers.Timers, effects *timers.Effects) []byte {
+	b = binary.AppendUvarint(b, uint64(all.Len()))
+	for t := range all.All() {
+		b = binfmt.AppendStrings(binary.AppendVarint(b, t.At), t.Operation, t.Key)
+		if t.Every != 0 {
+			b = logentry.AppendPeriod(b, t)
+		}
+	}
+	for _, e := range effects.Ordered() {
+		b = binfmt.AppendStrings(binary.AppendUvarint(b, e.Number), e.Action, e.Key)
+	}
+	return b
+}
+
+// JoinEffects returns the effects of a group that has ended, followed by those of the next one.
+func JoinEffects(old, next *timers.Effects) (timers.Effects, error) {
+	all := old.Clone()
+	all.Detach()
+	all.Detached, all.Last = old.Last+next.Detached, old.Last+next.Last
+	for _, e := range next.Ordered() {
+		if all.Get(e.Number) != nil {
+			continue
+		}
+		moved := *e
+		moved.Order = old.Last + e.Position()
+		if _, err := all.Add(&moved); err != nil {
+			return all, err
+		}
+	}
+	return all, nil
+}

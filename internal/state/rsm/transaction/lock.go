@@ -1,0 +1,134 @@
+// Package transaction commits steps in several objects together. Its records in the ledger are the lock, the decisions, and the outcomes that
+// callers have not collected.
+//
+// A transaction is a two-phase commit, whose coordinator is the first of its groups by name. Each group runs its steps, and holds the result back in a
+// lock. The coordinator does so first, and its leader then prepares the others, see protocol.Attempt. It waits for a group only while it holds none of a later
+// name, so transactions never wait for each other in a circle. One entry of the coordinator decides, and applies or drops its own result.
+// It keeps the decision until all participants have heard it.
+//
+// Each lock of a participant has a token, and a decision commits only the locks whose tokens it names. So a late copy of a prepare, which makes another
+// lock, is never committed. A participant that waits for long asks the coordinator. If that has neither the lock nor the decision, it has aborted.
+//
+// Most transactions of two groups take a shorter way, see direct.go.
+package transaction
+
+import (
+	"fmt"
+	"iter"
+
+	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/stage"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
+)
+
+// A Lock is a prepared transaction.
+type Lock struct {
+	ID          protocol.ID
+	Coordinator string // empty in the coordinator itself
+	Token       uint64
+	Attempt     protocol.Attempt // that has the lock. In the coordinator: that may decide
+	Results     [][]byte         // of the steps of this group
+	Steps       []byte           // all of them, in typedef.StepsFormat; only in the coordinator, like Conflict
+	Conflict    string           // the participant at which the parallel attempt has ended, if it has
+	trial.Held
+	keys.Claim  // only in the first group
+	stage.Stamp // only in an object that keeps history
+}
+
+// decides reports whether the lock is that of the coordinator.
+func (l *Lock) decides() bool { return l.Coordinator == "" }
+
+// A Decision ends a transaction.
+type Decision struct {
+	Attempt      protocol.Attempt
+	Outcome      typedef.Outcome
+	Participants []Participant // that may have a lock
+	Forget       []protocol.ID // earlier transactions, as with ChoreForget
+}
+
+// A Participant is a group of a transaction other than its coordinator.
+type Participant struct {
+	Name  string
+	Token uint64 // 0 if the transaction is aborted
+	// Outcome is the encoded one of a direct transaction, if the participant keeps the caller's key. It is also there if it has a Time.
+	Outcome []byte
+}
+
+// MustHear reports whether the participant would lose something if it found no decision, and aborted.
+func (p Participant) MustHear() bool { return p.Token != 0 || len(p.Outcome) > 0 }
+
+// Resolve returns the request that tells the participant the decision.
+func (p Participant) Resolve(id protocol.ID) protocol.Request {
+	return protocol.Request{Kind: protocol.RequestResolve, ID: id, Number: p.Token, Body: p.Outcome}
+}
+
+// Failure returns the outcome of a transaction that fails at a step.
+func Failure(step int, err error) typedef.Outcome {
+	return typedef.Outcome{Failed: true, Step: step, Failure: protocol.EncodeRefusal(err)}
+}
+
+// LockOf returns the lock, if a transaction holds it.
+func LockOf(l *ledger.Ledger, id protocol.ID) (Lock, bool) {
+	if id == (protocol.ID{}) || l.Holder() != id {
+		return Lock{}, false
+	}
+	return decodeLock(l.EncodedLock())
+}
+
+// Decisions yields the transactions that were decided here, and whose participants may not know it yet. See Participants.
+func Decisions(l *ledger.Ledger) iter.Seq[protocol.ID] {
+	return func(yield func(protocol.ID) bool) {
+		for id := range l.Scan(ledger.KeyOf(ledger.RecordDecision, ""), "") {
+			if !yield(protocol.ID([]byte(id))) {
+				return
+			}
+		}
+	}
+}
+
+// Participants returns those of a transaction among the Decisions.
+func Participants(l *ledger.Ledger, id protocol.ID) []Participant {
+	all, _ := decodeParticipants(l.Get(ledger.KeyFor(ledger.RecordDecision, id)))
+	return all
+}
+
+// SummarizeResults returns the outcome of steps that have succeeded, unless their results are too large.
+func SummarizeResults(results [][]byte) typedef.Outcome {
+	size := 0
+	for i, r := range results {
+		if size += len(r); size > keys.MaxKeptResult {
+			return Failure(i, fmt.Errorf("the results of a transaction have at most %d bytes: %w", keys.MaxKeptResult, group.ErrStateTooLarge))
+		}
+	}
+	return typedef.Outcome{Results: results}
+}
+
+// NoObject returns the error of a transaction with a step for a state machine.
+func NoObject(name string) error {
+	return fmt.Errorf("%w: group %q is a state machine, and only objects take part in transactions: use group.DefineObject", group.ErrInvalidArgument, name)
+}
+
+// NeededGroups returns groups that the holder of an encoded lock may wait for. A participant knows only its coordinator.
+func NeededGroups(lock []byte) []string {
+	l, _ := decodeLock(lock)
+	if !l.decides() {
+		return []string{l.Coordinator}
+	}
+	steps, _ := typedef.StepsFormat.Decode(l.Steps)
+	return steps.Groups()
+}
+
+// Coordinates reports whether the object is locked by a transaction that it decides itself.
+func Coordinates(l *ledger.Ledger) bool {
+	return l.Locked() && l.EncodedLock()[len(protocol.ID{})]&lockDecides != 0
+}
+
+// Prepared returns the lock of a transaction that another group decides.
+func Prepared(l *ledger.Ledger) (Lock, bool) {
+	lock, held := LockOf(l, l.Holder())
+	return lock, held && !lock.decides()
+}

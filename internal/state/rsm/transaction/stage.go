@@ -1,0 +1,120 @@
+package transaction
+
+import (
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/stage"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/trial"
+)
+
+// Stage keeps other work away from a locked object, and serves the requests of transactions. In a state machine all its fields are nil.
+type Stage struct {
+	stage.Idle
+	Draft     *trial.Draft
+	Others    Others
+	Rehearsal *Rehearsal
+
+	staysFree bool  // once the lock is released, no other transaction gets it in this entry
+	broken    error // see commit
+}
+
+// Others are the stages whose own work needs an entry that begins without a lock.
+type Others interface {
+	// HaveWork reports whether a timer or the upkeep of tables is due.
+	HaveWork() bool
+}
+
+// Begin implements stage.Stage.
+func (s *Stage) Begin([]protocol.Item) {
+	if s.Draft.State.Ledger.Locked() {
+		s.staysFree = s.Others.HaveWork()
+	} else {
+		s.Rehearsal.forget()
+	}
+}
+
+// Admits implements stage.Stage.
+func (s *Stage) Admits(it *protocol.Item, _ lifecycle.Action) bool {
+	if holder := s.Draft.State.Ledger.Holder(); holder != (protocol.ID{}) {
+		return Passes(it, holder)
+	}
+	if !s.staysFree {
+		return true
+	}
+	kind := protocol.KindOf(it)
+	return kind != protocol.RequestBegin && kind != protocol.RequestPrepare
+}
+
+// Finish implements stage.Stage.
+func (s *Stage) Finish() error { return s.broken }
+
+// Passes reports whether an item can be evaluated while a transaction holds the object. All others wait in their order.
+func Passes(it *protocol.Item, holder protocol.ID) bool {
+	switch it.Kind {
+	case protocol.ItemCommand, protocol.ItemTime, protocol.ItemEndUnused:
+		return false
+	case protocol.ItemRequest:
+		switch r := protocol.Peek(it); r.Kind {
+		case protocol.RequestCommand, protocol.RequestBegin, protocol.RequestDeliver, protocol.RequestSkipItem, protocol.RequestDirect, protocol.RequestVoted, protocol.RequestHistory:
+			return false
+		case protocol.RequestCollect:
+			return r.ID != holder
+		case protocol.RequestPrepare:
+			return r.ID == holder || r.Brief
+		}
+	}
+	return true
+}
+
+// Conflicts reports whether an item is a prepare that does not wait, of another transaction than the holder.
+func Conflicts(it *protocol.Item, holder protocol.ID) bool {
+	if it.Kind != protocol.ItemRequest {
+		return false
+	}
+	r := protocol.Peek(it)
+	return r.Kind == protocol.RequestPrepare && r.Brief && r.ID != holder
+}
+
+// A call is one request that the stage serves.
+type call struct {
+	*stage.Context
+	stage *Stage
+}
+
+// Serve implements stage.Server.
+func (s *Stage) Serve(context *stage.Context, r *protocol.Request) (protocol.Answer, error) {
+	switch c := (&call{context, s}); r.Kind {
+	case protocol.RequestBegin:
+		return c.begin(r)
+	case protocol.RequestCollect:
+		return c.collect(r.ID)
+	case protocol.RequestPrepare:
+		if r.PreparesDirect() {
+			return c.prepareDirect(r)
+		}
+		return c.prepare(r)
+	case protocol.RequestVoted:
+		return c.decideDirect(r)
+	case protocol.RequestDecline:
+		return protocol.Answer{Status: protocol.Status(r.Number)}, nil
+	case protocol.RequestDecide:
+		d, ok := decodeDecision(r.Body)
+		if !ok {
+			return protocol.Answer{}, protocol.ErrBadRequest
+		}
+		d.Attempt = protocol.Attempt(r.Number)
+		c.decide(r.ID, d)
+	case protocol.RequestFallBack:
+		return c.fallBack(r.ID, r.Name), nil
+	case protocol.RequestRelease:
+		c.releaseAttempt(r.ID, protocol.Attempt(r.Number))
+	case protocol.RequestResolve:
+		c.resolve(r.ID, r.Number, r.Body)
+	case protocol.RequestInquire:
+		return c.inquire(r.ID, r.Name), nil
+	case protocol.ChoreForget:
+		c.Remove(ledger.KeyFor(ledger.RecordDecision, r.ID))
+	}
+	return protocol.Answer{}, nil
+}
