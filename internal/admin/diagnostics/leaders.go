@@ -116,7 +116,9 @@ func (in *Inspector) leaders(ctx context.Context) leaderTable {
 			t.failedOn[g] = append(t.failedOn[g], node)
 		}
 		t.problems[node], t.each[node], t.failing[node], t.calls[node] = r.Problems, r.Leaders, r.Failing, r.Calls
-		t.setups[node] = r.Setup
+		if r.Setup.Rules != 0 { // else it is an old node that is about to be refused
+			t.setups[node] = r.Setup
+		}
 		t.placement, t.leaderless = append(t.placement, r.Placement...), append(t.leaderless, r.Leaderless...)
 	})
 	t.refused = in.refused()

@@ -32,6 +32,10 @@ const (
 // release on.
 func Accepts(known uint8) bool { return known >= Release5 }
 
+// Refuses reports whether a program that knows versions up to known refuses a node whose program knows them up to other. If known is 0,
+// it answers as release 5 would.
+func Refuses(known, other uint8) bool { return other < max(known, Release5)-1 }
+
 // CanRise reports whether a program that knows versions up to known lets a fleet rise above its present version.
 func CanRise(present, known uint8) bool { return known > present }
 
@@ -85,6 +89,9 @@ const (
 	HeldTimers           Feature = Release4 // single timers wait for a build, timers recur, and effects have an age
 	MessageChecksums     Feature = Release4 // the checksum of a state machine covers its keys and messages
 	CanceledTimers       Feature = Release4 // operators can cancel timers
+	ComparedConfigs      Feature = Release4 // a configuration is changed only if it is still the one that the caller has read
+	LastingDrains        Feature = Release4 // a drain outlasts a restart of its node
+	ScheduledErases      Feature = Release4 // the fleet erases deleted data on a schedule
 	AbandonedEffects     Feature = Release4 // an effect can give up
 )
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -47,7 +48,7 @@ func newState(t group.Type) func() (io.Reader, error) {
 func (ctl *Groups) addOrReuse(ctx context.Context, r ReuseRequest, add func() error, state func() (io.Reader, error)) error {
 	for {
 		err := add()
-		if !errors.Is(err, catalog.ErrGroupExists) || r.Keep || !ctl.Versions.KnowsLives() {
+		if !errors.Is(err, catalog.ErrGroupExists) || r.Keep || !ctl.Versions.Assumes(feature.Lives) {
 			return err
 		}
 		if err = ctl.reuse(ctx, r, state); !errors.Is(err, errNameFree) || ctx.Err() != nil {
@@ -188,7 +189,7 @@ func (ctl *Deps) askLife(ctx context.Context, g *catalog.Group) (uint64, error) 
 
 // ConfirmAlive returns ErrNoGroup if the leader of a group says that it has ended.
 func (ctl *Deps) ConfirmAlive(ctx context.Context, name string, g ident.GroupID) error {
-	if !ctl.Versions.KnowsLives() {
+	if !ctl.Versions.Assumes(feature.Lives) {
 		return nil
 	}
 	life, err := ctl.askLife(ctx, &catalog.Group{ID: g, Name: name})

@@ -15,6 +15,7 @@ import (
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
@@ -222,7 +223,7 @@ func (ctl *Groups) Revive(ctx context.Context, name, typeName string, o *callopt
 	if err != nil {
 		return false, err
 	}
-	if !ctl.Versions.KnowsLives() {
+	if !ctl.Versions.Assumes(feature.Lives) {
 		return false, nil
 	}
 	r.Name, r.MadeHere = name, true

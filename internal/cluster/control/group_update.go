@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/replica/engine"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
@@ -79,7 +80,7 @@ func (ctl *Configs) updateGroup(ctx context.Context, r UpdateRequest) (moved []b
 	if err != nil {
 		return nil, err
 	}
-	if r.Compares && ctl.Versions.KnowsLives() {
+	if r.Compares && ctl.Versions.Assumes(feature.ComparedConfigs) {
 		r.Group = g.ID
 		return ctl.askLeaderWith(ctx, g, rpc.EncodeRequest(rpc.OpForward, Request{Update: &r}))
 	}

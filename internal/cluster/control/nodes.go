@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
 	"github.com/raftfleet/raftfleet/placement"
@@ -44,7 +45,7 @@ func (ctl *Nodes) setNodeState(ctx context.Context, c *catalog.Machine, r *State
 	}
 	reached := func(n catalog.Node) bool { return n.State == r.To || drains && n.State == placement.Inactive }
 	switch {
-	case node.Drained() && (r.Lasts || !drains), r.Lasts && ctl.Versions.KnowsLives():
+	case node.Drained() && (r.Lasts || !drains), r.Lasts && ctl.Versions.Assumes(feature.LastingDrains):
 		if _, err := ctl.Router.Propose(ctx, &catalog.SetDrain{ID: node.ID, Drained: drains}); err != nil || node.Drained() == drains {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet/view"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 	"github.com/raftfleet/raftfleet/internal/state/catalog"
@@ -142,7 +143,7 @@ func (e *Eraser) isDue(s catalog.Erases) bool {
 }
 
 func (e *Eraser) isScheduled(s catalog.Erases) bool {
-	return e.Every > 0 && e.since(s.Begun).Abs() >= e.Every && e.Versions.KnowsLives()
+	return e.Every > 0 && e.since(s.Begun).Abs() >= e.Every && e.Versions.Assumes(feature.ScheduledErases)
 }
 
 var errBlocked = errors.New("the erase is blocked")

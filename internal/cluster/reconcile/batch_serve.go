@@ -65,7 +65,7 @@ func (r *Reconciler) ServeBatch(ctx context.Context, from ident.NodeID, request 
 func (r *Reconciler) awaitStarted(ctx context.Context, members []store.Key) {
 	ctx, cancel := r.Exec.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	for len(members) > 0 && r.Lifecycle.HasRoom() { // without room, none of them is cores
+	for len(members) > 0 && r.Lifecycle.HasRoom() { // without room, none of them is held
 		started := r.started.Wait()
 		_, unhosted := r.unhosted.Load(members[0].Group)
 		if _, here := r.Directory.Info(members[0].Group); here || unhosted {

@@ -70,7 +70,7 @@ func (m *member) nextBehavior() int {
 	return m.builds().NextBehavior(k, m.peers.nodes, k.IsNew(m.applier.Rules()))
 }
 
-// addBuildItem puts an protocol.ItemBuild ahead of the proposals that wait, if the group is new or can switch its behavior.
+// addBuildItem puts a protocol.ItemBuild ahead of the proposals that wait, if the group is new or can switch its behavior.
 func (u *upkeep) addBuildItem(m *member) {
 	k := m.applier.Kind()
 	if k.Definition == nil || m.host.Versions.Own == nil || u.switching.Load() {

@@ -37,7 +37,7 @@ type proposal struct {
 	done      func(result []byte, err error)
 	trace     func(*timing.Call) // see Proposal.Trace
 	evaluated *inflight.Evaluated
-	direct    *parked.Transaction // nil unless it has come as an protocol.RequestDirect
+	direct    *parked.Transaction // nil unless it has come as a protocol.RequestDirect
 	received  int64               // monotonic; 0 unless it comes from Propose
 	deadline  int64               // monotonic; 0 for none. See Proposal.Timeout
 	checked   bool                // see member.check

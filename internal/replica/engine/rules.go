@@ -86,5 +86,5 @@ func (h *Versions) KnownRules() uint8 { return h.config.Rules }
 // KnownRulesOf returns the newest version of the rules that another node knows, or 0 if its heartbeats have not said so.
 func (h *Versions) KnownRulesOf(node ident.NodeID) uint8 { return h.health.peers.Of(node).Rules }
 
-// KnowsLives reports whether the catalog wakes the groups that linger. A node without a catalog can assume so, since every release that can join knows it.
-func (h *Versions) KnowsLives() bool { return h.catalog() == nil || h.FleetHas(feature.Lives) }
+// Assumes is FleetHas for a feature that every release that can join knows. A node without a catalog can take it for granted.
+func (h *Versions) Assumes(f feature.Feature) bool { return h.catalog() == nil || h.FleetHas(f) }

@@ -70,7 +70,7 @@ const (
 	OpChangeEffects                       // control.effectsRequest: retry or cancel effects of the groups led there
 	OpSizes                               // groups: the bytes of their members there, -1 for none, 0 for one that can move in a batch
 	OpCalls                               // whether nothing has moved since the last one: planner.Calls of the program there
-	OpRequest                             // as OpCommand, with an protocol.Request as its body
+	OpRequest                             // as OpCommand, with a protocol.Request as its body
 	OpCut                                 // the number of a backup: the newest one that is known there
 	OpMessages                            // diagnostics.Messages: those of the groups led there that cannot be delivered
 	OpLife                                // group(8): see engine.Calls.Life

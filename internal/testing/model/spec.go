@@ -250,7 +250,7 @@ func (m *model) refusal(w *world, n Name, s *Script, needs Need) Outcome {
 
 // transact applies all steps or none. The first failure, by the names of the groups, is that of the transaction.
 func (m *model) transact(w *world, c *Call, at time.Duration) (outcome Outcome, answer bool) {
-	driver, views := w.clone(), make([]string, len(c.Parts))
+	trial, views := w.clone(), make([]string, len(c.Parts))
 	var ends [names]bool
 	for _, i := range c.byName() {
 		n, s := c.Parts[i].Name, c.Parts[i].Script
@@ -258,24 +258,24 @@ func (m *model) transact(w *world, c *Call, at time.Duration) (outcome Outcome, 
 			return unfit, false
 		}
 		if s == nil {
-			if refusal := m.obstacle(driver, n, ""); refusal != "" && refusal != tooManyGroups {
+			if refusal := m.obstacle(trial, n, ""); refusal != "" && refusal != tooManyGroups {
 				return refusal, false
 			}
-			views[i] = driver.groups[n].view()
+			views[i] = trial.groups[n].view()
 			continue
 		}
-		if refusal := m.refusal(driver, n, s, s.Needs); refusal != "" {
+		if refusal := m.refusal(trial, n, s, s.Needs); refusal != "" {
 			return refusal, false
 		}
 		var failure Outcome
-		if failure, views[i], ends[n] = m.apply(driver, n, s, "", at); failure != "" {
+		if failure, views[i], ends[n] = m.apply(trial, n, s, "", at); failure != "" {
 			return rejectedIn(i), true
 		}
 	}
 	if c.returns(huge) {
 		return tooLarge, false
 	}
-	*w = *driver
+	*w = *trial
 	for n := range Name(names) {
 		m.commit(w, n, ends[n])
 	}

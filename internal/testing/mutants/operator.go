@@ -4,7 +4,7 @@ package mutants
 var operatorMutants = []Mutant{
 	{
 		Name: "drain-ends-with-a-restart", Hazard: 240, File: "internal/cluster/control/nodes.go", Level: ByFleets,
-		Old: ", r.Lasts && ctl.Versions.KnowsLives():", New: ":",
+		Old: ", r.Lasts && ctl.Versions.Assumes(feature.LastingDrains):", New: ", false && ctl.Versions.Assumes(feature.LastingDrains):",
 		CaughtBy: "./internal/testing/sim -run ^TestHazard240_",
 	},
 	{

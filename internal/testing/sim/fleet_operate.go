@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/fleet"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/placement"
@@ -15,7 +16,7 @@ import (
 // operate checks that what an operator does holds while nodes crash. It comes last in some runs, when all has healed, so it changes nothing
 // in what a seed does before. A run whose backup is restored goes on, and is left out.
 func (f *fleetRun) operate(limit time.Duration) {
-	if f.backups != nil || !f.plan.operates && mix(f.plan.Seed, 1)%4 != 0 || !f.machines[0].node.host.Versions.KnowsLives() {
+	if f.backups != nil || !f.plan.operates && mix(f.plan.Seed, 1)%4 != 0 || !f.machines[0].node.host.Versions.Assumes(feature.Lives) {
 		return
 	}
 	for _, step := range []func(time.Duration) error{f.configureAtOnce, f.drainAndRestart} {

@@ -53,7 +53,7 @@ type Table struct {
 	Exec    scheduler.Exec
 	Rand    func(n int) int
 	Now     func() int64                   // the monotonic time of the event loop's iteration
-	Call    func(func()) bool              // runs a function on the event loop
+	Call    func(func()) bool              // runs a function on the event loop later, never before it returns
 	Courier func(*coordinator.Parked) bool // prepares the participant, and reports whether it takes the transaction
 
 	count    uint64
@@ -65,7 +65,7 @@ type Table struct {
 type Request struct {
 	Key  Key
 	Self coordinator.Address
-	Body []byte // of an protocol.RequestDirect that is known to be well-formed
+	Body []byte // of a protocol.RequestDirect that is known to be well-formed
 	Item Item
 	Done func(result []byte, err error)
 }

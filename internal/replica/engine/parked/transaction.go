@@ -114,7 +114,7 @@ func (d *Transaction) join(done func([]byte, error)) bool {
 	return d.callers != nil
 }
 
-// answer answers all copies. An error would not tell their caller that the earlier ones were dropped too, so it becomes an protocol.Refusal if they were.
+// answer answers all copies. An error would not tell their caller that the earlier ones were dropped too, so it becomes a protocol.Refusal if they were.
 func (d *Transaction) answer(result []byte, err error) {
 	d.mu.Lock()
 	callers := d.callers

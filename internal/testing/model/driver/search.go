@@ -111,7 +111,10 @@ type tally struct {
 func (t *tally) report(out io.Writer, first uint64) (within bool) {
 	fmt.Fprintf(out, "%v: %d seeds from %d on, with %d calls; the model gave up %d\n", t.model, t.seeds, first, t.calls, len(t.undecided))
 	fmt.Fprint(out, strings.Join(t.undecided[:min(len(t.undecided), 10)], ""))
-	within = true
+	within = t.seeds > 0
+	if !within {
+		fmt.Fprintf(out, "%v has not passed, because no seed has run: allow more time\n", t.model)
+	}
 	if len(t.undecided) > int(t.seeds/4) {
 		fmt.Fprintf(out, "%v has not passed, because the model gave up more than a quarter of its seeds\n", t.model)
 		within = false
