@@ -216,6 +216,7 @@ func TestHazard210_ALeaderAheadOfTheClocksStaysLoaded(t *testing.T) {
 	c.add(g1, "tower", neverDue, 1, 2, 3)
 	must[group.None](t)(typ.set.Call(t.Context(), caller{c}, "g7", ring{Key: "bell", After: 5 * time.Hour}))
 	m := c.host(c.leader(g1)).member(g1)
+	c.eventually("the timer is published", m.applier.HasDue) // that follows the answer
 	m.loop.callWait(func() {
 		if m.stamp(); !m.mayLeaveUntilDue() {
 			t.Error("it must stay although its time is that of the clocks")
