@@ -101,6 +101,7 @@ const (
 	NamedStreams       Feature = Release5 // batches and positions name their stream, and one item of a batch can be skipped
 	DirectTransactions Feature = Release5 // a transaction of two groups does not lock its coordinator
 	SessionOwners      Feature = Release5 // a command of an implicit session names the session's owner
+	CommandTimeouts    Feature = Release5 // a forwarded command says for how long its caller waits
 	BatchedMoves       Feature = Release5 // small groups move in batches, which the catalog records with one command
 	EnforcedRestores   Feature = Release5 // the catalog refuses to create a group whose name a running restore needs
 	TimedGroupIDs      Feature = Release5 // a restored fleet takes its group IDs from the clock

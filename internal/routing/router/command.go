@@ -9,6 +9,7 @@ import (
 	"github.com/raftfleet/raftfleet/cache"
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/timing"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
@@ -164,7 +165,7 @@ func (c *commandCall) run(ctx context.Context, o calloption.Options) ([]byte, er
 					continue // the leader did not answer while the session was registered: find another route
 				}
 				c.tries++
-				c.limitWait(&o)
+				c.limitWait(route, &o)
 				a := c.router.sendCommand(ctx, route, &c.command, c.span, c.backoff.attemptDeadline(c.deadline))
 				if err = c.settle(route, &a); err == nil {
 					return protocol.DecodeResult(a.result)
@@ -224,9 +225,12 @@ func (c *commandCall) fallsBack(err error) bool {
 
 // limitWait tells the leader for how long the caller waits, so that it proposes nothing after that. The fleet's own requests have no limit:
 // a decision or a message is of use however late it comes.
-func (c *commandCall) limitWait(o *calloption.Options) {
+//
+// A node that starts among nodes of release 4 registers before it has recognized them. They would reject a timeout, and the node would then fail
+// with that error instead of saying which nodes are too old.
+func (c *commandCall) limitWait(route cache.Route, o *calloption.Options) {
 	c.command.Timeout = 0
-	if !o.Request {
+	if !o.Request && (route.Leader == c.router.ID || c.router.Versions.FleetHas(feature.CommandTimeouts)) {
 		c.command.Timeout = max(c.deadline.Sub(c.backoff.now()), 1)
 	}
 }

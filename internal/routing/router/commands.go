@@ -112,7 +112,7 @@ func (r *Router) sendTogether(ctx context.Context, calls []oneOfMany, o callopti
 	deadline := first.backoff.attemptDeadline(first.deadline)
 	w := r.takeWaiter()
 	got := &answers{all: make([]answer, len(calls)), missing: len(calls), last: w.done}
-	first.limitWait(&o)
+	first.limitWait(route, &o)
 	sent := 0
 	for ; sent < len(calls); sent++ {
 		c := &calls[sent]

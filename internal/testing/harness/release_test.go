@@ -100,6 +100,9 @@ func upgradeWhileStopped(t *testing.T, ctx context.Context, f *localfleet.Fleet,
 	must(t, first.Start())
 	awaitRefusalInLog(first)
 	first.Kill()
+	if strings.Contains(localfleet.LastLines(first.Log, 1000), "a request from another node cannot be read") {
+		t.Errorf("%s has failed at a request that the old nodes cannot read, instead of waiting for them", first.Name)
+	}
 	first.Binary = old // on a folder that today's program has opened
 	must(t, first.Restart(ctx))
 	settle()
