@@ -1,9 +1,6 @@
 package mutants
 
-const (
-	drainWaits = "./internal/testing/sim -run ^TestHazard283_ADrainWaits"
-	oldFigures = "./internal/testing/sim -run ^TestHazard283_AMoveThatWasPlanned"
-)
+const drainWaits = "./internal/testing/sim -run ^TestHazard283_ADrainWaits"
 
 // spaceMutants are bugs on volumes that fill up.
 var spaceMutants = []Mutant{
@@ -20,7 +17,7 @@ var spaceMutants = []Mutant{
 	{
 		Name: "space-is-not-kept-by-receivers", Hazard: 283, File: "internal/storage/rowstore/room.go", Level: BySpace,
 		Old: "if total == 0 || !s.hasSets() {", New: "if true {",
-		CaughtBy: oldFigures,
+		CaughtBy: "./internal/storage/rowstore -run ^TestANegligibleCopyIsRefused",
 	},
 	{
 		Name: "space-of-a-learner-stops-its-group", Hazard: 283, File: "internal/replica/engine/reserve/reserve.go", Level: BySpace,
