@@ -19,9 +19,10 @@ func TestHazard63_BackupsDuringFaultsRestoreWhole(t *testing.T) {
 	})
 }
 
+// One backup would overtake another in only about four of ten seeds.
 func TestHazard63_BackupsAtTheSameTimeLackNothing(t *testing.T) {
 	t.Parallel()
-	holdUntil(t, 1, []string{"backups", "calls of the bank"}, func(seed uint64) Plan {
+	holdUntil(t, 10, []string{"backups", "calls of the bank"}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound)
 		p.Faults, p.pace, p.Duration, p.think, p.bank = Backup, time.Second, 6*time.Second, 0, true
 		p.Limit(Size{Nodes: 3, Groups: 2, Clients: 1})
