@@ -28,7 +28,7 @@ var modelMutants = []Mutant{
 	foundByModel("transaction-loses-the-identity-of-an-error", "internal/replica/coordinator/protocol.go",
 		"errorid.In(refusal)", "errorid.In(nil)", "Grouptest", "transactions,errors"),
 	foundByModel("reply-loses-the-identity-of-an-error", "group/message.go",
-		"if feature.ErrorIdentity.In(version) {", "if feature.ErrorIdentity.In(version - 1) {", "Grouptest", "asks,errors"),
+		"if feature.ErrorIdentity.In(version) {", "if false {", "Grouptest", "asks,errors"),
 	foundByModel("keys-end-with-their-group", "internal/state/rsm/life.go",
 		"s.owesEffects() || s.Ledger.HasAnswers(s.Time) ||", "s.owesEffects() ||", "Grouptest", "keys,ending"),
 	foundByModel("timer-outlives-a-group-that-lingers", "internal/state/rsm/life.go",
