@@ -32,9 +32,8 @@ const (
 // release on.
 func Accepts(known uint8) bool { return known >= Release5 }
 
-// Refuses reports whether a program that knows versions up to known refuses a node whose program knows them up to other. If known is 0,
-// it answers as release 5 would.
-func Refuses(known, other uint8) bool { return other < max(known, Release5)-1 }
+// PreviousAccepts is Accepts as the previous release answers it.
+func PreviousAccepts(known uint8) bool { return known >= Release4 }
 
 // CanRise reports whether a program that knows versions up to known lets a fleet rise above its present version.
 func CanRise(present, known uint8) bool { return known > present }

@@ -1,7 +1,6 @@
 package bootstrap
 
 import (
-	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -19,16 +18,16 @@ const shareRetry = time.Second
 // ShareRefusals runs until ctx ends. It tells every other node which running processes this node refuses because of their release.
 // Otherwise a node that gets no heartbeats from such a process would take it for healthy, and let it back into the fleet.
 func (b *Bootstrap) ShareRefusals(ctx context.Context) {
-	var sent []byte
-	told := make(map[ident.NodeID]uint64) // the process of each node that has confirmed sent
+	told := make(map[string]map[ident.NodeID]uint64) // for each request, the process of each node that has confirmed it
 	for {
 		changed, wait := b.Peers.Changed(), time.Duration(0)
-		if refused := b.Peers.Refused(); len(refused) > 0 {
-			if request := rpc.EncodeRequest(rpc.OpRefuse, refused); !bytes.Equal(request, sent) {
-				sent = request
-				clear(told)
+		requests := refusalRequests(b.Peers.Refused())
+		maps.DeleteFunc(told, func(request string, _ map[ident.NodeID]uint64) bool { return !slices.Contains(requests, request) })
+		for _, request := range requests {
+			if told[request] == nil {
+				told[request] = make(map[ident.NodeID]uint64)
 			}
-			if !b.tellRefusals(ctx, refused, told) {
+			if !b.tellRefusals(ctx, []byte(request), told[request]) {
 				wait = shareRetry
 			}
 		}
@@ -38,38 +37,44 @@ func (b *Bootstrap) ShareRefusals(ctx context.Context) {
 	}
 }
 
-// tellRefusals sends the list to the processes that are not in told, adds those that confirm it, and reports whether all did.
-func (b *Bootstrap) tellRefusals(ctx context.Context, refused []*peers.TooOld, told map[ident.NodeID]uint64) (all bool) {
-	byVersion := make(map[uint8][]ident.NodeID)
+// refusalRequests returns the encoded requests for a list of refusals. Release 5 works beside release 4, but refuses whatever an OpRefuse names.
+// So nodes of release 4 go into a request that release 5 does not know. Otherwise one node that is upgraded too early would split such a fleet.
+func refusalRequests(refused []*peers.TooOld) (requests []string) {
+	byOperation := make(map[rpc.Operation][]*peers.TooOld)
+	for _, old := range refused {
+		op := rpc.OpRefuse
+		if feature.PreviousAccepts(feature.Version(old.Release)) {
+			op = rpc.OpRefuseNewer
+		}
+		byOperation[op] = append(byOperation[op], old)
+	}
+	for _, op := range slices.Sorted(maps.Keys(byOperation)) {
+		requests = append(requests, string(rpc.EncodeRequest(op, byOperation[op])))
+	}
+	return requests
+}
+
+// tellRefusals sends the request to the processes that are not in told, adds those that confirm it, and reports whether all did.
+func (b *Bootstrap) tellRefusals(ctx context.Context, request []byte, told map[ident.NodeID]uint64) (all bool) {
+	var nodes []ident.NodeID
 	boots := make(map[ident.NodeID]uint64)
 	for _, m := range b.Peers.Gossip.Members() {
 		if m.Alive && m.Node != b.ID && m.Fleet != 0 && told[m.Node] != m.Boot {
-			known := b.Versions.KnownRulesOf(m.Node)
-			byVersion[known], boots[m.Node] = append(byVersion[known], m.Node), m.Boot
+			nodes, boots[m.Node] = append(nodes, m.Node), m.Boot
 		}
 	}
 	all = true
-	for _, known := range slices.Sorted(maps.Keys(byVersion)) {
-		list := refusalsFor(known, refused)
-		final := known != 0 || len(list) == len(refused) // else the node may get more once its release is known
-		rpc.AskAll(ctx, b.Client, byVersion[known], rpc.EncodeRequest(rpc.OpRefuse, list), rpc.AskTimeout, func(node ident.NodeID, _ bool, err error) {
-			if err != nil || !final {
-				all = false
-				return
-			}
-			told[node] = boots[node]
-		})
-	}
+	rpc.AskAll(ctx, b.Client, nodes, request, rpc.AskTimeout, func(node ident.NodeID, _ bool, err error) {
+		if err != nil {
+			all = false
+			return
+		}
+		told[node] = boots[node]
+	})
 	return all
 }
 
-// refusalsFor returns the refusals for a node that knows a cluster version, or 0 if it has not said which. Release 5 works beside release 4, but
-// refuses whatever it is told to. So one node that is upgraded too early could otherwise split a fleet of those two releases.
-func refusalsFor(known uint8, refused []*peers.TooOld) []*peers.TooOld {
-	return slices.DeleteFunc(slices.Clone(refused), func(old *peers.TooOld) bool { return !feature.Refuses(known, feature.Version(old.Release)) })
-}
-
-// ServeRefuse answers rpc.OpRefuse.
+// ServeRefuse answers rpc.OpRefuse and rpc.OpRefuseNewer.
 func (b *Bootstrap) ServeRefuse(refused []peers.TooOld) bool {
 	for _, old := range refused {
 		if b.Peers.Refuse(old) {

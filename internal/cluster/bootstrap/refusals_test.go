@@ -4,19 +4,17 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/routing/peers"
+	"github.com/raftfleet/raftfleet/internal/routing/rpc"
 )
 
-func TestANodeIsToldToRefuseOnlyReleasesThatItCannotWorkWith(t *testing.T) {
+func TestRelease5IsNeverToldToRefuseRelease4(t *testing.T) {
 	refused := []*peers.TooOld{{Release: 2}, {Release: 3}, {Release: 4}}
-	for known, want := range map[uint8][]int{0: {2, 3}, feature.Release5: {2, 3}, feature.Newest: {2, 3, 4}} {
-		var got []int
-		for _, old := range refusalsFor(known, refused) {
-			got = append(got, old.Release)
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("a node that knows version %d is told of the releases %v, want %v", known, got, want)
-		}
+	want := []string{string(rpc.EncodeRequest(rpc.OpRefuse, refused[:2])), string(rpc.EncodeRequest(rpc.OpRefuseNewer, refused[2:]))}
+	if got := refusalRequests(refused); !slices.Equal(got, want) {
+		t.Errorf("the requests are %q, want %q", got, want)
+	}
+	if got := refusalRequests(nil); got != nil {
+		t.Errorf("without refusals, the requests are %q", got)
 	}
 }

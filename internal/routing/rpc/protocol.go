@@ -89,6 +89,7 @@ const (
 	OpScanList                            // scan.listRequest: which groups a scan reads
 	OpScan                                // scan.request: the next rows of some groups that are led there
 	OpPast                                // router.PastRequest: whether the catalog knows all objects of a time
+	OpRefuseNewer                         // as OpRefuse, for processes that release 5 still accepts
 )
 
 // TracedHead is the length of what AppendTraced adds to a request that is traced.
