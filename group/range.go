@@ -132,13 +132,14 @@ func (r Range[K, R]) All() iter.Seq2[R, error] {
 }
 
 func (r Range[K, R]) decode(stored tables.Row) (R, error) {
-	row, _, err := r.of.decode(stored.Key, stored.Value)
+	row, extra, err := r.of.decode(stored.Key, stored.Value)
 	if x := r.index; x != nil && (stored.Value == nil || err == nil && !x.finds(row, stored.Indexed)) {
 		err = r.of.table.ErrOtherEntry(x.index, stored)
 	}
 	if err != nil {
 		return *new(R), r.tx.Note(err)
 	}
+	r.tx.Decoded(r.of.table, stored.Key, stored.Value, extra)
 	return row, nil
 }
 
@@ -147,6 +148,7 @@ func (r Range[K, R]) Equal(key K) iter.Seq2[R, error] { return r.Only(key).All()
 
 // First returns the first row, and whether there is one.
 func (r Range[K, R]) First() (R, bool, error) {
+	r.selection.Window = r.selection.Window.Take(1)
 	for row, err := range r.All() {
 		return row, err == nil, err
 	}

@@ -19,8 +19,7 @@ const maxTableName = 80
 // A TableOf describes the rows of type R, with keys of type K, that each object of a type has. It is safe for concurrent use.
 type TableOf[K, R any] struct {
 	rowType[R]
-	keys    *tables.KeyFormat[K]
-	indexes []func(R, [][]byte) tables.KeySet
+	keys *tables.KeyFormat[K]
 }
 
 // rowType is the part of a table that does not depend on the type of its key.
@@ -28,8 +27,9 @@ type rowType[R any] struct {
 	declaration
 	format  *tables.Format[R]
 	primary func(R) []byte
+	indexes []func(R, [][]byte) tables.KeySet
 
-	checkKeyFields func(R) // nil unless they are declared
+	checkKeyFields func(row *R, key []byte) // nil unless they are declared
 }
 
 // Table adds a table to a type of objects. Unlike the state, it can be large: a command costs only what it touches. key returns the key of a row,
@@ -63,15 +63,22 @@ func (t *TableOf[K, R]) keysOf(b []byte) (tables.Keys, error) {
 	if err != nil {
 		return tables.Keys{}, err
 	}
+	keys := t.keysFrom(&row, t.primary(row))
+	keys.Extra = extra
+	return keys, nil
+}
+
+// keysFrom returns all keys of a row that equals a stored one.
+func (t *rowType[R]) keysFrom(row *R, primary []byte) tables.Keys {
 	if t.checkKeyFields != nil {
-		t.checkKeyFields(row)
+		t.checkKeyFields(row, primary)
 	}
-	keys := tables.Keys{Primary: t.primary(row), Indexed: make([]tables.KeySet, len(t.indexes)), Extra: extra}
+	keys := tables.Keys{Primary: primary, Indexed: make([]tables.KeySet, len(t.indexes))}
 	buffer := make([][]byte, len(t.indexes))
 	for i, indexed := range t.indexes {
-		keys.Indexed[i] = indexed(row, buffer[i:i:i+1])
+		keys.Indexed[i] = indexed(*row, buffer[i:i:i+1])
 	}
-	return keys, nil
+	return keys
 }
 
 // decode returns a stored row.
@@ -101,7 +108,14 @@ func (r Rows[K, R]) Put(row R) error { return r.put(&row, false) }
 func (r Rows[K, R]) Insert(row R) error { return r.put(&row, true) }
 
 func (r Rows[K, R]) put(row *R, insert bool) error {
-	return r.tx.Put(r.of.table, r.of.primary(*row), insert, func(carried *codec.Drift) ([]byte, error) { return r.of.format.Encode(row, carried) })
+	t, key := r.of, r.of.primary(*row)
+	return r.tx.Put(t.table, key, insert, func(buffer []byte, carried *codec.Drift) (b []byte, keys tables.Keys, err error) {
+		b, exact, err := t.format.Append(buffer, row, carried)
+		if exact && (len(t.indexes) == 0 || t.format.Flat()) { // the function of an index may sort a slice, so it gets a copy
+			keys = t.keysFrom(row, key)
+		}
+		return b, keys, err
+	})
 }
 
 // Delete removes the row with a key, and reports whether there was one. It also works while the tables are full or memory is short.

@@ -31,7 +31,22 @@ type Codec struct {
 	lends   bool
 	narrow  bool // see Under
 	rounds  bool // likewise
+
+	lossy      bool // a decoded value may differ from the original in more than the zones of its times
+	flat       bool
+	strings    int // about how many a value has
+	sharesText bool
 }
+
+// Flat reports whether the type has no slices and no maps.
+func (c *Codec) Flat() bool { return c.flat }
+
+// maxSharedText is the size of the largest input whose strings share their memory.
+const maxSharedText = 2 << 10
+
+// ShareText lets DecodeDrift copy a small input once, instead of each string in it, if the type has several. A string then keeps the whole copy
+// alive, so this is for short-lived values. Call it before the codec is used.
+func (c *Codec) ShareText() { c.sharesText = c.strings >= 3 }
 
 // Foreign reports whether a part of the type encodes itself in a way that this package cannot vouch for: equal values may
 // have different bytes.
@@ -63,6 +78,12 @@ func (c *Codec) Write(w io.Writer, v any) error {
 // Decode decodes all of b into the zero value that v points to.
 func (c *Codec) Decode(b []byte, v any) error {
 	d := decoder{b: b, left: len(b), unclaimed: len(b), narrow: c.narrow, rounds: c.rounds}
+	return d.decode(c.layout, reflect.ValueOf(v).Elem())
+}
+
+// Borrow is Decode for a value that is used only while b stays as it is: its slices of bytes are parts of b.
+func (c *Codec) Borrow(b []byte, v any) error {
+	d := decoder{b: b, left: len(b), unclaimed: len(b), narrow: c.narrow, rounds: c.rounds, borrows: true}
 	return d.decode(c.layout, reflect.ValueOf(v).Elem())
 }
 

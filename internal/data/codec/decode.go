@@ -9,6 +9,7 @@ import (
 	"math"
 	"math/big"
 	"reflect"
+	"slices"
 	"time"
 )
 
@@ -27,7 +28,10 @@ type decoder struct {
 	err       error
 	broken    error // the error of r, which is returned unchanged
 
-	drift   *Drift // nil if nobody asks
+	borrows bool   // see Codec.Borrow
+	shared  string // a copy of all input, of which the decoded strings are parts; see Codec.ShareText
+
+	drift   *Drift // nil if nobody asks, and noDrift until there is one
 	whole   bool   // see Codec.DecodeDrift
 	indexes []int  // of the fields around the value
 	lists   int    // how many lists, maps and structs in the wide form are around it
@@ -92,6 +96,16 @@ func (d *decoder) fill(n int) bool {
 		d.fail("%w", err)
 	}
 	return err == nil
+}
+
+// text returns the next n bytes as a string.
+func (d *decoder) text(n int) string {
+	b := d.next(n)
+	if d.shared == "" || len(b) == 0 {
+		return string(b)
+	}
+	end := len(d.shared) - d.left
+	return d.shared[end-n : end]
 }
 
 // bytes fills p, which may be large.
@@ -218,7 +232,7 @@ func (d *decoder) byKind(c byte, l *layout, v reflect.Value) {
 		}
 		v.SetFloat(math.Float64frombits(d.uint(8)))
 	case reflect.String:
-		v.SetString(string(d.next(d.length(c, textLength, 1))))
+		v.SetString(d.text(d.length(c, textLength, 1)))
 	case reflect.Slice, reflect.Array:
 		d.lists++
 		d.elements(c, l, v)
@@ -257,6 +271,10 @@ func (d *decoder) elements(c byte, l *layout, v reflect.Value) {
 		lengths = bytesLength
 	}
 	n := d.length(c, lengths, 1)
+	if d.borrows && isBytes && l.kind == reflect.Slice {
+		v.SetBytes(slices.Clip(d.next(n)))
+		return
+	}
 	if l.kind == reflect.Slice && n > 0 && v.IsNil() {
 		v.Grow(n) // one allocation less than MakeSlice
 		v.SetLen(n)

@@ -33,6 +33,17 @@ func (d *Drift) KeepDropped() *Drift {
 	return &Drift{carried: slices.Concat(d.carried, d.dropped.carried), count: d.count + d.dropped.count}
 }
 
+// noDrift is what decoding returns for bytes that have just the fields of their type. Nobody changes it.
+var noDrift = new(Drift)
+
+// drifted returns the drift, to which the caller adds something.
+func (d *decoder) drifted() *Drift {
+	if d.drift == noDrift {
+		d.drift = new(Drift)
+	}
+	return d.drift
+}
+
 // mostDrift is how many fields a list of a Drift names.
 const mostDrift = 20
 
@@ -44,24 +55,35 @@ func note(list *[]string, l *layout, name string) {
 
 // DecodeDrift is Decode, and also returns the drift. whole says that AppendWhole wrote b: then a field with omitempty can be missing too.
 func (c *Codec) DecodeDrift(b []byte, v any, whole bool) (*Drift, error) {
-	d := decoder{b: b, left: len(b), unclaimed: len(b), narrow: c.narrow, rounds: c.rounds, drift: new(Drift), whole: whole}
-	return d.drift, d.decode(c.layout, reflect.ValueOf(v).Elem())
+	d := decoder{b: b, left: len(b), unclaimed: len(b), narrow: c.narrow, rounds: c.rounds, drift: noDrift, whole: whole}
+	if c.sharesText && len(b) <= maxSharedText {
+		d.shared = string(b)
+	}
+	err := d.decode(c.layout, reflect.ValueOf(v).Elem())
+	return d.drift, err
 }
 
 // ReadDrift is DecodeDrift for the next size bytes of r. Errors of r are returned as they are.
 func (c *Codec) ReadDrift(r io.Reader, size int, v any) (*Drift, error) {
-	d := decoder{r: r, left: size, unclaimed: size, narrow: c.narrow, rounds: c.rounds, drift: new(Drift)}
-	return d.drift, d.decode(c.layout, reflect.ValueOf(v).Elem())
+	d := decoder{r: r, left: size, unclaimed: size, narrow: c.narrow, rounds: c.rounds, drift: noDrift}
+	err := d.decode(c.layout, reflect.ValueOf(v).Elem())
+	return d.drift, err
 }
 
 // AppendWhole is Append, but ignores omitempty, so that a zero can be told from a field that the writer did not have. It also writes the
 // fields that carry, which may be nil, has kept.
 func (c *Codec) AppendWhole(dst []byte, v any, carry *Drift) ([]byte, error) {
+	b, _, err := c.AppendExact(dst, v, carry)
+	return b, err
+}
+
+// AppendExact is AppendWhole, and also reports whether decoding is known to give a value that equals the original in every field.
+func (c *Codec) AppendExact(dst []byte, v any, carry *Drift) (b []byte, exact bool, err error) {
 	e := encoder{b: dst, whole: true, carry: carry}
 	if err := e.encode(c.layout, reflect.ValueOf(v).Elem()); err != nil {
-		return dst, err
+		return dst, false, err
 	}
-	return e.b, nil
+	return e.b, !c.lossy && !e.lostZone, nil
 }
 
 // FillMissing copies the missing fields to the value that v points to, from the one that defaults points to. Fields inside lists and maps
@@ -119,7 +141,7 @@ func (d *decoder) driftingFields(n int, l *layout, v reflect.Value) {
 	}
 	for i := range l.fields {
 		if f := &l.fields[i]; !seen[i] && !f.omitted(d.whole) {
-			note(&d.drift.Missing, l, f.name)
+			note(&d.drifted().Missing, l, f.name)
 			if d.lists == 0 {
 				d.drift.defaults = append(d.drift.defaults, append(slices.Clone(d.indexes), f.index))
 			}
@@ -134,9 +156,9 @@ func (d *decoder) unknown(l *layout, name string) {
 	if d.drift == nil || d.err != nil {
 		return
 	}
-	note(&d.drift.Unknown, l, name)
+	note(&d.drifted().Unknown, l, name)
 	if !d.canCarry(l) {
-		note(&d.drift.Lost, l, name)
+		note(&d.drifted().Lost, l, name)
 		return
 	}
 	d.drift.carry(name, before[:len(before)-len(d.b)])
@@ -149,7 +171,7 @@ func (d *decoder) dropped(l *layout, name string) {
 	if d.err != nil {
 		return
 	}
-	note(&d.drift.Dropped, l, name)
+	note(&d.drifted().Dropped, l, name)
 	if !d.canCarry(l) {
 		d.drift.DroppedInside = true
 		return

@@ -31,6 +31,7 @@ type encoder struct {
 	rounds    bool
 	comparing bool // see exported
 	whole     bool // see Codec.AppendWhole
+	lostZone  bool // a time had a zone or a monotonic reading, which decoding does not restore
 	carry     *Drift
 	failedIn  []string // the names of the fields around the error, the innermost first
 }
@@ -260,6 +261,7 @@ func (e *encoder) entries(l *layout, m reflect.Value) {
 		}
 	}
 	e.fail(encoded.err)
+	e.lostZone = e.lostZone || encoded.lostZone
 	all, from := string(encoded.b), 0
 	for at, end := range ends {
 		entries[at].order, from = all[from:end], end
@@ -302,6 +304,7 @@ func (e *encoder) byMethods(l *layout, v reflect.Value) {
 	switch p := v.Addr().Interface(); l.itself {
 	case asTime:
 		t := p.(*time.Time)
+		e.lostZone = e.lostZone || *t != t.UTC()
 		e.b = binary.BigEndian.AppendUint32(append(e.b, codeExt, timeBytes, timeType), uint32(t.Nanosecond()))
 		e.b = binary.BigEndian.AppendUint64(e.b, uint64(t.Unix()))
 	case asBinary:

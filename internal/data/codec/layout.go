@@ -54,7 +54,7 @@ func New(t reflect.Type, state bool) (*Codec, error) {
 	if err == nil {
 		l.name("")
 	}
-	return &Codec{layout: l, foreign: b.foreign, lends: b.lends}, err
+	return &Codec{layout: l, foreign: b.foreign, lends: b.lends, lossy: b.lossy || b.lends, flat: !b.deep, strings: l.strings()}, err
 }
 
 type builder struct {
@@ -63,6 +63,24 @@ type builder struct {
 	inKey   bool
 	foreign bool // see Codec.Foreign
 	lends   bool // see Codec.Lends
+	lossy   bool // it has a field that is left out, or an interface
+	deep    bool // it has a slice or a map
+}
+
+// strings counts the strings of a value, apart from those behind pointers and in slices and maps.
+func (l *layout) strings() (n int) {
+	switch {
+	case l == nil || l.itself != 0:
+	case l.kind == reflect.String:
+		return 1
+	case l.kind == reflect.Array:
+		return l.length * l.elem.strings()
+	case l.kind == reflect.Struct:
+		for _, f := range l.fields {
+			n += f.layout.strings()
+		}
+	}
+	return n
 }
 
 // layout returns the layout of t. path says where t was found, for errors.
@@ -87,6 +105,8 @@ func (b *builder) layout(t reflect.Type, path string) (*layout, error) {
 		}
 		return l, nil
 	}
+	b.lossy = b.lossy || l.kind == reflect.Interface
+	b.deep = b.deep || l.kind == reflect.Slice || l.kind == reflect.Map
 	var err error
 	switch l.kind {
 	case reflect.Chan, reflect.Func, reflect.UnsafePointer, reflect.Uintptr, reflect.Complex64, reflect.Complex128:
@@ -143,6 +163,7 @@ func (b *builder) fields(l *layout, t reflect.Type, path string) error {
 		_, taken := l.byName[name]
 		switch {
 		case name == "-":
+			b.lossy = true
 			continue
 		case !f.IsExported() && !embedded:
 			return fmt.Errorf("%s: an unexported field is not encoded: export it, or say that it may be lost with the tag `msgpack:\"-\"`", at)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
+	"sync"
 )
 
 // Changes are encoded one after another. Each string has its length before it, as a uvarint.
@@ -88,6 +89,28 @@ type Journal struct {
 	changes  []byte
 	undo     []undoing
 	replaced int
+}
+
+var journals = sync.Pool{New: func() any { return new(Journal) }}
+
+// maxReusedBytes is the size of the changes beyond which Close leaves the memory of a journal to the garbage collector.
+const maxReusedBytes = 1 << 20
+
+// OpenJournal returns an empty journal, which may have the memory of a closed one.
+func OpenJournal(m *Memory) *Journal {
+	j := journals.Get().(*Journal)
+	if j.Memory = m; m != nil {
+		m.tried = true
+	}
+	return j
+}
+
+// Close undoes all changes. Neither the journal nor any bytes from it may be used afterward.
+func (j *Journal) Close() {
+	j.RollBack(0)
+	if j.Memory, j.replaced = nil, 0; cap(j.changes) <= maxReusedBytes {
+		journals.Put(j)
+	}
 }
 
 // undoing takes back the change that begins at an offset of the journal.
@@ -189,5 +212,6 @@ func (j *Journal) RollBack(length int) {
 			j.putBack(u.space, u.was)
 		}
 		j.undo, j.changes = j.undo[:len(j.undo)-1], j.changes[:u.offset]
+		*u = undoing{}
 	}
 }

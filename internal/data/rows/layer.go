@@ -37,7 +37,7 @@ type layers struct {
 
 func freeze(changes *Memory, d Disk) *Frozen {
 	if changes != nil {
-		changes = &Memory{spaces: changes.spaces, total: changes.total, below: freeze(nil, d)}
+		changes = &Memory{spaces: changes.spaces, total: changes.total, below: freeze(nil, d), tried: changes.tried}
 	}
 	f := new(Frozen)
 	f.layers.Store(&layers{changes, d})
@@ -57,6 +57,15 @@ func (f *Frozen) Disk() Disk { return f.layers.Load().disk }
 
 // Rows returns all rows. Call it and Changes only before Stored.
 func (f *Frozen) Rows() Reader { return f.layers.Load().changes }
+
+// Buffered returns about how many bytes of memory the changes need.
+func (f *Frozen) Buffered() int64 {
+	top, _ := f.layers.Load().changes.Buffered()
+	return top
+}
+
+// InUse reports whether commands have run on these rows here, as on a leader. They are then likely to be read again.
+func (f *Frozen) InUse() bool { return f.layers.Load().changes.tried }
 
 // Inherits reports whether the rows that the disk has in a space still count.
 func (f *Frozen) Inherits(space string) bool {
@@ -121,7 +130,7 @@ func (m *Memory) Freeze(create func() Disk) *Frozen {
 		}
 	}
 	m.below = freeze(m, l.disk)
-	m.spaces = top
+	m.spaces, m.tried = top, false
 	return m.below
 }
 

@@ -2,7 +2,6 @@ package rows
 
 import (
 	"bytes"
-	"encoding/binary"
 	"iter"
 	"maps"
 	"slices"
@@ -19,6 +18,7 @@ type Memory struct {
 	spaces map[string]*keySpace // all that have rows, in whichever layer
 	total  Size
 	below  *Frozen // nil without a disk
+	tried  bool    // OpenJournal has got it since the last Freeze
 }
 
 // None has no rows.
@@ -34,17 +34,13 @@ type keySpace struct {
 
 // A row is one allocation without pointers, so the garbage collector does not look inside.
 type row struct {
-	head uint64 // the first 63 bits of the key, and tombstone. To follow the pointer of each key would miss the cache
+	head uint64 // the abbreviated key, and tombstone in the lowest bit. To follow the pointer of each key would miss the cache
 	key  []byte // its spare capacity is the value
 }
 
 const tombstone = 1
 
-func rowAt(key []byte) row {
-	var head [8]byte
-	copy(head[:], key)
-	return row{binary.BigEndian.Uint64(head[:]) &^ tombstone, key}
-}
+func rowAt(key []byte) row { return row{abbreviate(key) &^ tombstone, key} }
 
 func (r row) less(o row) bool {
 	return r.head>>1 < o.head>>1 || r.head>>1 == o.head>>1 && bytes.Compare(r.key, o.key) < 0
@@ -61,7 +57,7 @@ func (r row) value() []byte {
 var noFreeList = btree.NewFreeListG[row](0)
 
 func newSpace(size Size, inherits bool) *keySpace {
-	return &keySpace{tree: btree.NewWithFreeListG(32, row.less, noFreeList), size: size, inherits: inherits}
+	return &keySpace{tree: btree.NewWithFreeListG(16, row.less, noFreeList), size: size, inherits: inherits}
 }
 
 func (s *keySpace) clone() *keySpace {

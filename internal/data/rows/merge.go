@@ -29,16 +29,11 @@ func (s *keySpace) merge(below Source, space string, whole Range, yield func(key
 		found = true
 		return yield(key, value)
 	}
-	own, more := s.first(r)
-	emitOwn := func() bool {
-		at := own
-		own, more = s.first(r.Rest(at.key))
-		return emit(slices.Clip(at.key), at.value())
-	}
+	own := cursor{space: s, rest: r}
 	for key, value := range below.Scan(space, r) {
 		hidden := false
-		for more && !hidden && !r.precedes(key, own.key) {
-			if hidden = bytes.Equal(key, own.key); !emitOwn() {
+		for at, more := own.peek(); more && !hidden && !r.precedes(key, at.key); at, more = own.next() {
+			if hidden = bytes.Equal(key, at.key); !emit(slices.Clip(at.key), at.value()) {
 				return
 			}
 		}
@@ -46,8 +41,8 @@ func (s *keySpace) merge(below Source, space string, whole Range, yield func(key
 			return
 		}
 	}
-	for more {
-		if !emitOwn() {
+	for at, more := own.peek(); more; at, more = own.next() {
+		if !emit(slices.Clip(at.key), at.value()) {
 			return
 		}
 	}
@@ -56,12 +51,36 @@ func (s *keySpace) merge(below Source, space string, whole Range, yield func(key
 	}
 }
 
-func (s *keySpace) first(r Range) (first row, found bool) {
-	s.each(r, func(at row) bool {
-		first, found = at, true
-		return false
-	})
-	return first, found
+// A cursor steps through the tree of a space, which can only call a function for each row. It reads a few rows for each search.
+type cursor struct {
+	space     *keySpace
+	rest      Range // what follows the rows that were read
+	read      [16]row
+	at, count int
+	ended     bool
+}
+
+// peek returns the present row, or false at the end.
+func (c *cursor) peek() (row, bool) {
+	if c.at == c.count && !c.ended {
+		c.at, c.count, c.ended = 0, 0, true
+		c.space.each(c.rest, func(at row) bool {
+			c.read[c.count], c.count = at, c.count+1
+			return c.count < len(c.read)
+		})
+		if c.count == len(c.read) {
+			c.rest, c.ended = c.rest.Rest(c.read[c.count-1].key), false
+		}
+	}
+	if c.at == c.count {
+		return row{}, false
+	}
+	return c.read[c.at], true
+}
+
+func (c *cursor) next() (row, bool) {
+	c.at++
+	return c.peek()
 }
 
 func (s *keySpace) knownGaps() []Range {
@@ -77,7 +96,7 @@ func (s *keySpace) skipGaps(r Range) Range {
 		switch {
 		case r.Reverse && (gap.High == nil || r.High != nil && bytes.Compare(r.High, gap.High) <= 0):
 			r = r.Before(append([]byte{}, gap.Low...))
-		case r.Reverse || !gap.contains(r.Low):
+		case r.Reverse || !gap.Contains(r.Low):
 		case gap.High == nil:
 			return r.Before([]byte{})
 		default:
@@ -91,7 +110,7 @@ func (s *keySpace) skipGaps(r Range) Range {
 func (s *keySpace) addGap(gap Range) {
 	gaps := []Range{{bytes.Clone(gap.Low), bytes.Clone(gap.High), gap.Reverse}}
 	for _, older := range s.knownGaps() {
-		if len(gaps) < maxGaps && !gap.contains(older.Low) {
+		if len(gaps) < maxGaps && !gap.Contains(older.Low) {
 			gaps = append(gaps, older)
 		}
 	}
@@ -101,7 +120,7 @@ func (s *keySpace) addGap(gap Range) {
 // endGapsAt is called for each key that gets a row. It keeps the key.
 func (s *keySpace) endGapsAt(key []byte) {
 	for i, gap := range s.knownGaps() {
-		if gap.contains(key) {
+		if gap.Contains(key) {
 			gaps := slices.Clone(s.knownGaps())
 			gaps[i] = gap.until(key)
 			s.gaps.Store(&gaps)

@@ -4,7 +4,7 @@
 // The package is pure. Reads may run at the same time as each other, and a version may be read at any time. The caller runs all else one at a time.
 //
 //	rows.go      the interface that a store implements
-//	memory.go    the store in memory
+//	memory.go    the store in memory; abbreviate.go speeds up its comparisons
 //	layer.go     the same store on top of a disk; merge.go scans both
 //	change.go    changes, as the log has them
 //	snapshot.go  one or two versions, as a snapshot has them
@@ -110,12 +110,13 @@ func (r Range) precedes(a, b []byte) bool {
 	return order != 0 && order > 0 == r.Reverse
 }
 
-func (r Range) contains(key []byte) bool {
+// Contains reports whether a key is in the range.
+func (r Range) Contains(key []byte) bool {
 	return bytes.Compare(r.Low, key) <= 0 && (r.High == nil || bytes.Compare(key, r.High) < 0)
 }
 
 // Empty reports whether no key is in the range.
-func (r Range) Empty() bool { return !r.contains(r.Low) }
+func (r Range) Empty() bool { return !r.Contains(r.Low) }
 
 // endOf returns the lowest key above all that begin with a prefix, nil if there is none.
 func endOf(prefix []byte) []byte {

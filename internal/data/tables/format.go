@@ -43,6 +43,7 @@ func NewFormat[R any](table string) (*Format[R], error) {
 	c, err := codec.New(t, true)
 	form := Form{Version: 1, Codecs: map[int]*codec.Codec{1: c}, Types: map[int]reflect.Type{1: t}, table: table}
 	form.history.Add(c)
+	c.ShareText()
 	f := &Format[R]{form, map[int]func([]byte) (R, Extra, error){}}
 	f.Current = func(b []byte) ([]byte, error) {
 		row, _, err := f.Decode(b)
@@ -125,15 +126,24 @@ func (f *Form) reads() (marks []string) {
 
 // Encode returns the bytes of a row, with the fields that are carried along. These may be nil.
 func (f *Format[R]) Encode(row *R, carried *codec.Drift) ([]byte, error) {
-	b, err := f.Codecs[f.Version].AppendWhole(append(make([]byte, 0, 256), byte(f.Version)), row, carried)
+	b, _, err := f.Append(make([]byte, 0, 256), row, carried)
+	return b, err
+}
+
+// Append is Encode into an empty buffer. It also reports whether Decode is known to give an equal row.
+func (f *Format[R]) Append(dst []byte, row *R, carried *codec.Drift) (b []byte, exact bool, err error) {
+	b, exact, err = f.Codecs[f.Version].AppendExact(append(dst, byte(f.Version)), row, carried)
 	if err != nil {
-		return nil, fmt.Errorf("table %q: %w: the row cannot be encoded: %v", f.table, ErrInvalid, err)
+		return nil, false, fmt.Errorf("table %q: %w: the row cannot be encoded: %v", f.table, ErrInvalid, err)
 	}
 	if len(b) > MaxRowBytes {
-		return nil, fmt.Errorf("table %q: a row of %d bytes, the limit is %d: %w", f.table, len(b), MaxRowBytes, ErrLimit)
+		return nil, false, fmt.Errorf("table %q: a row of %d bytes, the limit is %d: %w", f.table, len(b), MaxRowBytes, ErrLimit)
 	}
-	return b, nil
+	return b, exact, nil
 }
+
+// Flat is codec.Codec.Flat for the rows of this build.
+func (f *Form) Flat() bool { return f.Codecs[f.Version].Flat() }
 
 // Decode reads a row of any build. The result shares no memory with b.
 func (f *Format[R]) Decode(b []byte) (row R, extra Extra, err error) {

@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"reflect"
@@ -89,7 +90,10 @@ func (f *KeyFormat[K]) Prefix(key K) ([]byte, error) {
 const endOfBytes, escapedZero = "\x00\x01", "\x00\xff"
 
 func encodeParts(key reflect.Value, parts []keyPart) []byte {
-	b := make([]byte, 0, 16*len(parts))
+	return bytes.Clone(appendParts(make([]byte, 0, 64), key, parts))
+}
+
+func appendParts(b []byte, key reflect.Value, parts []keyPart) []byte {
 	for _, p := range parts {
 		v := key
 		if p.path != nil {

@@ -25,8 +25,8 @@ type keyFields struct {
 	refuted atomic.Bool
 }
 
-// DeclareKeyFields sets t.KeyFields from the names of Go fields. KeysOf must pass each row to the function that it returns.
-func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (check func(R), err error) {
+// DeclareKeyFields sets t.KeyFields from the names of Go fields. KeysOf must pass each row and its key to the function that it returns.
+func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (check func(row *R, key []byte), err error) {
 	rowType, declared := reflect.TypeFor[R](), new(keyFields)
 	var parts []keyPart
 	var stored, kinds []string
@@ -48,14 +48,14 @@ func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (chec
 	if shape := strings.Join(kinds, ","); shape != t.KeyShape {
 		return nil, fmt.Errorf("the key is (%s), and the fields are (%s): name one field for each part of the key", t.KeyShape, shape)
 	}
-	fits := func(row R) bool {
-		v := reflect.ValueOf(&row).Elem()
+	fits := func(row *R, key []byte) bool {
+		v := reflect.ValueOf(row).Elem()
 		for _, part := range parts {
 			if _, err := v.FieldByIndexErr(part.path); err != nil { // an embedded pointer is nil
 				return false
 			}
 		}
-		return bytes.Equal(key(row), encodeParts(v, parts))
+		return bytes.Equal(key, appendParts(make([]byte, 0, 64), v, parts))
 	}
 	for _, part := range parts {
 		for _, sample := range []int64{0, 1, -2, 0x0123456789abcdef} {
@@ -64,14 +64,14 @@ func DeclareKeyFields[R any](t *Table, names []string, key func(R) []byte) (chec
 				allocate(reflect.ValueOf(&row).Elem(), other.path)
 			}
 			edit.SetSample(reflect.ValueOf(&row).Elem().FieldByIndex(part.path), sample, 1)
-			if !fits(row) {
+			if !fits(&row, key(row)) {
 				return nil, fmt.Errorf("the key function does not return just %s, unchanged and in this order, for the row %+v", strings.Join(names, ", "), row)
 			}
 		}
 	}
 	t.KeyFields, t.keyFields = stored, declared
-	return func(row R) {
-		if !fits(row) {
+	return func(row *R, key []byte) {
+		if !fits(row, key) {
 			declared.refuted.Store(true)
 		}
 	}, nil

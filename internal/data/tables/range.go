@@ -109,11 +109,15 @@ func (tx *Tx) scan(s Selection, visit func(Row, fate) bool) error {
 		order = &from
 	}
 	tx.scans = append(tx.scans, &from)
-	defer func() { tx.scans = slices.DeleteFunc(tx.scans, func(r *rows.Reader) bool { return r == &from }) }()
+	doneReading := func() { tx.scans = slices.DeleteFunc(tx.scans, func(r *rows.Reader) bool { return r == &from }) }
+	defer doneReading()
 	var batch []pair
-	for n, space := 2, s.space(); ; n = min(4*n, 128) {
+	for n, space := tx.firstBatch(&s), s.space(); ; n = min(4*n, 128) {
 		var more bool
-		batch, more = fetch(batch[:0], *order, space, s.Range, n)
+		batch, more = fetch(slices.Grow(batch[:0], min(n, 16)), *order, space, s.Range, n)
+		if !more && s.Index == nil { // so a change in the loop need not keep a version of the store
+			doneReading()
+		}
 		for _, p := range batch {
 			row := Row{Key: p.key, Value: p.value, place: p.key}
 			if s.Index != nil {
@@ -134,6 +138,18 @@ func (tx *Tx) scan(s Selection, visit func(Row, fate) bool) error {
 		}
 		s.Range = s.Range.Rest(batch[len(batch)-1].key)
 	}
+}
+
+// firstBatch returns how many rows a scan fetches at first. Each fetch may have to seek in several files, which costs as much as dozens of rows.
+func (tx *Tx) firstBatch(s *Selection) int {
+	const usual = 32
+	switch w := s.Window; {
+	case tx.past != nil: // each row costs a search of its own
+		return 2
+	case w.set:
+		return min(w.skip+w.take, usual)
+	}
+	return usual
 }
 
 // Count returns the number of rows. Without Keep it looks only at keys, and for a whole table or index not even at those.

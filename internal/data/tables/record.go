@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync/atomic"
 
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 	"github.com/raftfleet/raftfleet/internal/data/rows"
@@ -89,6 +90,7 @@ var recordCodec = mustCodec[record]()
 type decodedRecord struct {
 	encoded []byte
 	record  *record
+	among   atomic.Uint64 // the checksum of all records of an object that has this one, or 0
 }
 
 func decodeRecord(name string, b []byte) (*record, error) {
@@ -113,11 +115,16 @@ func StoredShape(space string, key, value []byte) (string, error) {
 
 // record returns what is stored about the table. Its KeyShape is empty if the table was never written.
 func (t *Table) record(from rows.Reader) (*record, error) {
+	last, sum := t.last.Load(), recordsSum(from)
+	if last != nil && sum != 0 && last.among.Load() == sum {
+		return last.record, nil
+	}
 	b := from.Get(recordSpace, []byte(t.Name))
 	if b == nil {
 		return new(record), nil
 	}
-	if last := t.last.Load(); last != nil && bytes.Equal(last.encoded, b) {
+	if last != nil && bytes.Equal(last.encoded, b) {
+		last.among.Store(sum)
 		return last.record, nil
 	}
 	r, err := decodeRecord(t.Name, b)
@@ -127,8 +134,20 @@ func (t *Table) record(from rows.Reader) (*record, error) {
 	if r.KeyShape != t.KeyShape {
 		return nil, &Unreadable{mismatch(t.Name, keyMark(r.KeyShape), fmt.Sprintf("its key is (%s), and (%s) in this build: a key cannot change, so copy the rows to a table of another name", r.KeyShape, t.KeyShape))}
 	}
-	t.last.Store(&decodedRecord{b, r})
+	t.last.Store(&decodedRecord{encoded: b, record: r})
 	return r, nil
+}
+
+// recordsSum returns the checksum of all records, or 0 if the reader does not know it. Each use of a table needs its record, and to compare the
+// checksum is much cheaper than to read the record from a disk's cache.
+func recordsSum(from rows.Reader) uint64 {
+	if timed, ok := from.(*timedReader); ok {
+		from = timed.Reader
+	}
+	if present, ok := from.(*rows.Memory); ok {
+		return present.Size(recordSpace).Sum
+	}
+	return 0
 }
 
 // save stores a record if it has changed.

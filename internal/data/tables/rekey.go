@@ -57,12 +57,12 @@ func (tx *Tx) moveFrom(t *Table, key []byte, merge Merge, checks *KeyChecks) err
 func (tx *Tx) putMoved(t *Table, row []byte, keys *Keys, merge Merge) error {
 	defer func() { tx.moved = nil }()
 	kept := tx.rows.Get(t.Name, keys.Primary)
-	return tx.Put(t, keys.Primary, false, func(carried *codec.Drift) (_ []byte, err error) {
+	return tx.Put(t, keys.Primary, false, func(_ []byte, carried *codec.Drift) (_ []byte, _ Keys, err error) {
 		if kept != nil {
 			row, err = merge(kept, row, carried)
 		}
 		tx.moved = keys
-		return row, err
+		return row, Keys{}, err
 	})
 }
 

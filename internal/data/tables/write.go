@@ -5,12 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/raftfleet/raftfleet/internal/data/codec"
 )
 
-// Put stores a row. encode gets the fields that the former row had beyond those of this build. With insert, there must be no former row.
-func (tx *Tx) Put(t *Table, key []byte, insert bool, encode func(carried *codec.Drift) ([]byte, error)) error {
+// An Encoder returns the bytes of a row, for which it may use an empty buffer. It gets the fields that the former row had beyond those of this
+// build. It leaves the keys zero unless it knows that they are those that Table.KeysOf would return.
+type Encoder func(buffer []byte, carried *codec.Drift) (row []byte, keys Keys, err error)
+
+// A rowBuffer has room for most rows. The store copies what it keeps.
+type rowBuffer [4 << 10]byte
+
+var buffers = sync.Pool{New: func() any { return new(rowBuffer) }}
+
+// Put stores a row. With insert, there must be no former row.
+func (tx *Tx) Put(t *Table, key []byte, insert bool, encode Encoder) error {
 	return tx.change(t, false, func(r *record) (err error) {
 		old := tx.rows.Get(t.Name, key)
 		var was Keys
@@ -28,14 +38,17 @@ func (tx *Tx) Put(t *Table, key []byte, insert bool, encode func(carried *codec.
 		if err != nil {
 			return err
 		}
-		row, err := encode(carried)
+		buffer := buffers.Get().(*rowBuffer)
+		defer buffers.Put(buffer)
+		row, is, err := encode(buffer[:0], carried)
 		if err != nil || bytes.Equal(row, old) {
 			return err
 		}
 		// Keys come from what is stored: that is all that later commands have to find the entries again.
-		is, err := t.KeysOf(row)
-		if err != nil {
-			return err
+		if is.Primary == nil {
+			if is, err = t.KeysOf(row); err != nil {
+				return err
+			}
 		}
 		if !bytes.Equal(is.Primary, key) {
 			return fmt.Errorf("table %q: %w: the key of the row depends on something that is not stored, such as a time zone", t.Name, ErrInvalid)

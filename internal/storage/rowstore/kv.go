@@ -31,7 +31,8 @@ type KV interface {
 	// Snapshot holds space until its result is garbage.
 	Snapshot() Reader
 	// Write is atomic. A crash may lose the last writes since Sync.
-	Write(fill func(Batch)) error
+	// bytes is about the size of the batch, or 0.
+	Write(bytes int, fill func(Batch)) error
 	Sync() error
 	// LimitMemory lets its cache and buffers use fewer bytes than they were opened with.
 	LimitMemory(bytes int64)

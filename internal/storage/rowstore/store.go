@@ -80,6 +80,7 @@ type Store struct {
 
 	written, synced atomic.Uint64 // counts of writes
 	bytes           atomic.Int64  // of all sets
+	lent            atomic.Int64  // see Lend
 	reserve         atomic.Int64  // of the volume
 	resumed         atomic.Bool
 
@@ -359,7 +360,21 @@ func (s *Store) Lend(bytes int64) {
 	if s.kv() != nil && s.lending.TryLock() {
 		defer s.lending.Unlock()
 		s.kv().LimitMemory(max(s.Memory(), s.config.CacheBytes/4))
-		s.cache.Resize(min(bytes, 4*s.bytes.Load()+1<<20)) // so deleted rows do not stay for good
+		s.lent.Store(bytes)
+		s.cache.Resize(s.cacheBytes(0))
+	}
+}
+
+// cacheBytes returns the size of the cache if the rows grow by so many bytes. It follows them, so that deleted rows do not stay for good.
+func (s *Store) cacheBytes(growth int64) int64 {
+	return min(s.lent.Load(), 4*(s.bytes.Load()+growth)+1<<20)
+}
+
+// growCache makes room for the rows of a write, which the next Lend would do too late.
+func (s *Store) growCache(growth int64) {
+	if growth > 0 && s.lending.TryLock() {
+		defer s.lending.Unlock()
+		s.cache.Resize(s.cacheBytes(growth))
 	}
 }
 

@@ -67,14 +67,13 @@ func (t *set) appendKey(dst []byte, space string, key []byte) []byte {
 // A view is the rows.Disk of a set after one of its writes. Unless it is pinned, it also sees the next write, whose keys nobody asks it for.
 type view struct {
 	manifest
-	set     *set
-	from    Reader // nil before the first write
-	pinned  bool
-	highest map[string][]byte          // no key of a space is above it, where that is known. So appending reads nothing
-	cached  map[string]*rowcache.Space // nil if it is pinned
+	set    *set
+	from   Reader // nil before the first write
+	pinned bool
+	known  map[string]*knownRows // by space, nil if it is pinned
 
-	// A command reads a row several times, and each operation reads the record of its table.
-	recent [32]atomic.Pointer[recentRow]
+	// A command reads a row several times.
+	recent [64]atomic.Pointer[recentRow]
 }
 
 type recentRow struct {
@@ -84,9 +83,9 @@ type recentRow struct {
 
 // newView returns an unpinned one, with nothing cached.
 func (t *set) newView(kv KV, m manifest) *view {
-	v := &view{manifest: m, set: t, from: kv, highest: make(map[string][]byte), cached: make(map[string]*rowcache.Space)}
+	v := &view{manifest: m, set: t, from: kv, known: make(map[string]*knownRows)}
 	for _, space := range m.spaces {
-		v.cached[space] = t.store.cache.NewSpace()
+		v.known[space] = &knownRows{cached: t.store.cache.NewSpace()}
 	}
 	return v
 }
@@ -117,55 +116,58 @@ func (v *view) Pin() rows.Disk {
 	return p
 }
 
-func (v *view) lacksFrom(space string, key []byte) bool {
-	highest, known := v.highest[space]
-	return v.from == nil || known && bytes.Compare(key, highest) > 0 || v.Err() != nil
-}
-
 func (v *view) Get(space string, key []byte) []byte {
-	if v.Err() != nil {
+	if v.from == nil || v.Err() != nil {
 		return nil
 	}
-	slot := &v.recent[xxhash.Sum64(key)%uint64(len(v.recent))]
-	if r := slot.Load(); r != nil && r.space == space && r.key == string(key) {
+	if r := v.recent[xxhash.Sum64(key)%uint64(len(v.recent))].Load(); r != nil && r.space == space && r.key == string(key) {
 		return r.value
 	}
-	load := func() []byte {
-		if v.lacksFrom(space, key) {
-			return nil
-		}
-		value, err := v.from.Get(v.set.appendKey(nil, space, key))
-		v.set.fail(err)
-		return value
-	}
-	var value []byte
-	if cached := v.cached[space]; cached != nil {
-		value = cached.Get(key, load)
-	} else {
-		value = load()
-	}
+	value := v.load(space, key)
+	v.remember(space, key, value)
+	return value
+}
+
+func (v *view) remember(space string, key, value []byte) {
 	if len(value) <= rowcache.MaxRowBytes {
-		slot.Store(&recentRow{space, string(key), value})
+		v.recent[xxhash.Sum64(key)%uint64(len(v.recent))].Store(&recentRow{space, string(key), value})
 	}
+}
+
+// read asks the KV for one row.
+func (v *view) read(space string, key []byte) []byte {
+	value, err := v.from.Get(v.set.appendKey(nil, space, key))
+	v.set.fail(err)
 	return value
 }
 
 func (v *view) Scan(space string, r rows.Range) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		if r.Empty() || v.lacksFrom(space, r.Low) {
+		if r.Empty() || v.from == nil || v.Err() != nil || v.known[space].lacksAll(r) {
 			return
 		}
-		prefix := v.set.appendKey(nil, space, nil)
-		keys := rows.Range{Low: slices.Concat(prefix, r.Low), Reverse: r.Reverse}.Through(prefix)
-		if r.High != nil {
-			keys.High = slices.Concat(prefix, r.High)
-		}
-		scan := v.from.Scan
-		if v.pinned {
-			scan = v.scanInPages
-		}
-		v.set.fail(scan(keys, func(key, value []byte) bool { return yield(key[len(prefix):], value) }))
+		count := 0
+		v.scan(space, r, func(key, value []byte) bool {
+			if count++; count <= len(v.recent)/2 && !v.pinned { // a command often changes the rows of a short range
+				v.remember(space, key, value)
+			}
+			return yield(key, value)
+		})
 	}
+}
+
+// scan asks the KV for a range.
+func (v *view) scan(space string, r rows.Range, yield func(key, value []byte) bool) {
+	prefix := v.set.appendKey(nil, space, nil)
+	keys := rows.Range{Low: slices.Concat(prefix, r.Low), Reverse: r.Reverse}.Through(prefix)
+	if r.High != nil {
+		keys.High = slices.Concat(prefix, r.High)
+	}
+	scan := v.from.Scan
+	if v.pinned {
+		scan = v.scanInPages
+	}
+	v.set.fail(scan(keys, func(key, value []byte) bool { return yield(key[len(prefix):], value) }))
 }
 
 // scanInPages lets yield wait, as it does for a slow receiver.

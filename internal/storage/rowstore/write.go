@@ -107,17 +107,19 @@ func (t *set) write(changes *rows.Frozen) error {
 		return nil
 	}
 	var written int64
-	if err := kv.Write(func(b Batch) { written = next.fill(b, was, changes) }); err != nil {
+	if err := kv.Write(int(changes.Buffered()), func(b Batch) { written = next.fill(b, was, changes) }); err != nil {
 		return err
 	}
 	t.delta.Store(written)
 	t.addGarbage(max(0, was.total.Bytes+written-next.total.Bytes))
 	t.written.Store(t.store.written.Add(1))
-	for _, space := range was.spaces {
-		if cached := was.cached[space]; changes.Inherits(space) {
-			cached.Update(changes.Changes(space))
-			next.cached[space] = cached
+	t.store.growCache(next.total.Bytes - was.total.Bytes)
+	for _, space := range next.spaces {
+		known := next.known[space]
+		if before := was.known[space]; before != nil && changes.Inherits(space) {
+			known.cached = before.cached
 		}
+		known.cached.Update(changes.Changes(space), changes.InUse())
 	}
 	t.become(next)
 	changes.Stored(next)
@@ -165,7 +167,10 @@ func (v *view) fill(b Batch, was *view, changes *rows.Frozen) (written int64) {
 		}
 	}
 	for _, space := range v.spaces {
-		highest, known := was.highest[space]
+		highest, known := []byte(nil), false
+		if k := was.known[space]; k != nil {
+			highest, known = k.highest, k.hasHighest
+		}
 		for key, value := range changes.Changes(space) {
 			stored = v.set.appendKey(stored[:0], space, key)
 			written += int64(len(key) + len(value))
@@ -174,7 +179,7 @@ func (v *view) fill(b Batch, was *view, changes *rows.Frozen) (written int64) {
 			}
 		}
 		if known || !changes.Inherits(space) {
-			v.highest[space] = bytes.Clone(highest)
+			v.known[space].highest, v.known[space].hasHighest = bytes.Clone(highest), true
 		}
 	}
 	b.Set(append(v.set.prefix, manifestTag), v.encode())
@@ -208,7 +213,7 @@ func (t *set) delete() (err error) {
 	case t.damage.Load() != nil:
 		err = s.kv().Excise(t.keys())
 	default:
-		err = s.kv().Write(func(b Batch) { b.DeleteRange(t.keys()) })
+		err = s.kv().Write(0, func(b Batch) { b.DeleteRange(t.keys()) })
 		s.kv().Reclaim(t.keys())
 	}
 	if err != nil {

@@ -60,7 +60,7 @@ func (k *kv) pass(op Op) error {
 	return err
 }
 
-func (k *kv) Write(fill func(rowstore.Batch)) error {
+func (k *kv) Write(_ int, fill func(rowstore.Batch)) error {
 	f, b := k.folder, new(batch)
 	fill(b)
 	if err := k.pass(Op{"write", b.needsSpace}); err != nil {
@@ -93,7 +93,7 @@ func (k *kv) Sync() error {
 }
 
 func (k *kv) Excise(r rows.Range) error {
-	return k.Write(func(b rowstore.Batch) { b.DeleteRange(r) })
+	return k.Write(0, func(b rowstore.Batch) { b.DeleteRange(r) })
 }
 
 func (k *kv) Verify(r rows.Range, read func(bytes int) error) error {

@@ -19,6 +19,11 @@ type Pool struct {
 	active  int // how many do. Those beyond workers and extra end before their next task
 	extra   int // more that take tasks until the queue is empty
 	absent  int // workers for which StandIn has started a substitute
+	idle    int // active ones that wait for a task, and were not woken yet
+
+	// Workers that are no longer needed rest here, since a new goroutine would have to grow its stack again.
+	recall            sync.Cond
+	resting, recalled int
 }
 
 // maxAbsent is how many workers may have a substitute by StandIn.
@@ -27,7 +32,7 @@ const maxAbsent = 16
 // NewPool returns a pool without workers. Until Start, only Step runs its tasks.
 func NewPool() *Pool {
 	p := &Pool{}
-	p.ready.L = &p.mu
+	p.ready.L, p.recall.L = &p.mu, &p.mu
 	return p
 }
 
@@ -46,31 +51,85 @@ func (p *Pool) Push(tasks ...func()) {
 		p.queue, p.head = slices.Delete(p.queue, 0, p.head), 0
 	}
 	p.queue = append(p.queue, tasks...)
+	woken := p.findWorkers(len(tasks))
 	p.mu.Unlock()
-	for range tasks {
+	for range woken {
 		p.ready.Signal()
 	}
+}
+
+// findWorkers finds workers for so many tasks, and returns how many of the idle ones the caller must wake. The caller holds p.mu.
+func (p *Pool) findWorkers(tasks int) (woken int) {
+	woken = min(tasks, p.idle)
+	p.idle -= woken
+	for ; tasks > woken && p.active < p.workers && !p.ended; tasks-- { // see Leave
+		p.active++
+		p.startWorker()
+	}
+	return woken
+}
+
+// maxResting is how many goroutines are kept beyond the active workers.
+const maxResting = 16
+
+// startWorker is called with p.mu held.
+func (p *Pool) startWorker() {
+	if p.resting == 0 {
+		p.wg.Go(p.work)
+		return
+	}
+	p.resting, p.recalled = p.resting-1, p.recalled+1
+	p.recall.Signal()
 }
 
 func (p *Pool) work() {
 	for {
 		p.mu.Lock()
-		for p.head == len(p.queue) {
-			if p.extra = 0; p.ended || p.active > p.workers {
-				p.active--
-				p.mu.Unlock()
-				return
-			}
-			p.ready.Wait()
-		}
-		if p.active > p.workers+p.extra {
-			p.active--
+		if !p.awaitTask() {
 			p.mu.Unlock()
-			p.ready.Signal() // another worker takes the task that this one was woken for
 			return
 		}
 		p.runNext()
 	}
+}
+
+// awaitTask returns false if the goroutine must end. The caller holds p.mu.
+func (p *Pool) awaitTask() bool {
+	for {
+		empty := p.head == len(p.queue)
+		if empty {
+			p.extra = 0
+		}
+		switch {
+		case p.active > p.workers+p.extra, empty && p.ended:
+			if p.active--; !empty && p.findWorkers(1) > 0 {
+				p.ready.Signal() // another worker takes the task that this one may have been woken for
+			}
+			if !p.rest() {
+				return false
+			}
+		case empty:
+			p.idle++
+			p.ready.Wait()
+		default:
+			return true
+		}
+	}
+}
+
+// rest waits until the worker is needed again, and returns false if it must end instead. The caller holds p.mu.
+func (p *Pool) rest() bool {
+	if p.resting == maxResting {
+		return false
+	}
+	for p.resting++; p.recalled == 0; p.recall.Wait() {
+		if p.ended {
+			p.resting--
+			return false
+		}
+	}
+	p.recalled--
+	return true
 }
 
 // runNext runs the first task of the queue. The caller has locked p.mu, and runNext unlocks it.
@@ -102,7 +161,7 @@ func (p *Pool) StandIn() (back func()) {
 		return func() {}
 	}
 	p.absent++
-	p.wg.Go(p.work)
+	p.startWorker()
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -116,10 +175,10 @@ func (p *Pool) StandIn() (back func()) {
 func (p *Pool) Replace() (back func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.wg.Go(p.work)
+	p.startWorker()
 	if p.head < len(p.queue) {
 		p.active, p.extra = p.active+1, p.extra+1
-		p.wg.Go(p.work)
+		p.startWorker()
 	}
 	return func() {
 		p.mu.Lock()
@@ -128,12 +187,30 @@ func (p *Pool) Replace() (back func()) {
 	}
 }
 
+// Leave is for a worker whose task may wait for a disk. It no longer counts until it calls Return, so that another one is started if a task
+// would have to wait.
+func (p *Pool) Leave() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.active--; p.head < len(p.queue) && p.findWorkers(1) > 0 {
+		p.ready.Signal()
+	}
+}
+
+// Return ends a Leave.
+func (p *Pool) Return() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.active++
+}
+
 // Close runs the tasks that are left and waits for the workers.
 func (p *Pool) Close() {
 	p.mu.Lock()
-	p.ended = true
+	p.ended, p.idle = true, 0
 	p.mu.Unlock()
 	p.ready.Broadcast()
+	p.recall.Broadcast()
 	p.wg.Wait()
 }
 

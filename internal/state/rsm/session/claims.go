@@ -6,9 +6,10 @@ import (
 
 // Claims are the slots whose commands a leader has run for one entry.
 type Claims struct {
-	table   *Sessions
-	now     int64
-	claimed map[[2]uint64]bool
+	table  *Sessions
+	now    int64
+	first  [2]uint64 // zero until one is claimed. Many entries have no other
+	others map[[2]uint64]bool
 }
 
 // Claims begins those of an entry with a time.
@@ -20,12 +21,20 @@ func (c *Claims) Claim(it *protocol.Item) bool {
 		return true
 	}
 	slot := [2]uint64{it.Session, uint64(SlotOf(it.Sequence))}
-	if c.claimed[slot] || c.table.foreign(it) || !c.table.fresh(it.Session, it.Sequence, c.now, len(c.claimed)) {
+	claimed := len(c.others)
+	if c.first[0] != 0 {
+		claimed++
+	}
+	if slot == c.first || c.others[slot] || c.table.foreign(it) || !c.table.fresh(it.Session, it.Sequence, c.now, claimed) {
 		return false
 	}
-	if c.claimed == nil {
-		c.claimed = make(map[[2]uint64]bool)
+	switch {
+	case claimed == 0:
+		c.first = slot
+	case c.others == nil:
+		c.others = map[[2]uint64]bool{slot: true}
+	default:
+		c.others[slot] = true
 	}
-	c.claimed[slot] = true
 	return true
 }

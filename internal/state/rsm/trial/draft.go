@@ -74,7 +74,23 @@ func (d *Draft) Discard() {
 	if d.keys != nil {
 		d.keys.Expect(d.State.Object.Rows().Total().Sum)
 	}
-	d.RollBack(Mark{})
+	if d.RollBack(Mark{}); d.rows != nil {
+		d.rows.Close()
+	}
+	if d.outbox != nil {
+		d.outbox.Trial = nil
+	}
+}
+
+// maxReusedBytes limits each buffer that Emptied keeps.
+const maxReusedBytes = 64 << 10
+
+// Emptied returns a zero draft with the buffers of one that was discarded.
+func (d *Draft) Emptied() (next Draft) {
+	if max(cap(d.items), cap(d.body), cap(d.requests), 8*cap(d.undo)) <= maxReusedBytes {
+		next.items, next.body, next.requests, next.undo = d.items[:0], d.body[:0], d.requests[:0], d.undo[:0]
+	}
+	return next
 }
 
 // Phase returns the phase of the object at this point of the entry.
@@ -214,7 +230,7 @@ func (d *Draft) Encode() []byte {
 	if d.Derives() {
 		derivations = d.Recorder.Derivations()
 	}
-	entry := make([]byte, 0, 56+len(change)+d.RowBytes()+min(d.RowBytes(), 256)+len(d.items))
+	entry := make([]byte, 0, 56+len(change)+d.RowBytes()+min(4*d.RowBytes(), 1024)+len(d.items))
 	entry = logentry.AppendEvaluated(entry, d.Now, d.State.Index, change, d.rows, derivations)
 	return append(append(entry, d.head...), d.items...)
 }

@@ -17,7 +17,7 @@ import (
 // Journal returns the rows that the trial changes. It changes the real ones, and takes that back at its end.
 func (t *Trial) Journal() *rows.Journal {
 	if t.rows == nil {
-		t.rows = &rows.Journal{Memory: t.State.Object.Store()}
+		t.rows = rows.OpenJournal(t.State.Object.Store())
 		if t.rows.Memory == nil {
 			t.rows.Memory = new(rows.Memory)
 		}

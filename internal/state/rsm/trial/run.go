@@ -51,11 +51,14 @@ func (t *Trial) Try(command stage.Command) (result []byte, err error) {
 		return nil, err
 	}
 	t.noRoom, t.token = nil, command.Token
-	meta, before := program.WithCommand(t.Meta, typedef.Command{Outbox: t, Strict: true, Tables: t.access()}), t.Mark()
+	if t.outbox == nil {
+		t.outbox = &lentOutbox{t}
+	}
+	meta, before := program.WithCommand(t.Meta, typedef.Command{Outbox: t.outbox, Strict: true, Tables: t.access()}), t.Mark()
 	if command.Edit { // it passes no wrapper, since that knows only the type's operations
 		result, err = work.Typed.Edit(t.access(), command.Body)
 	} else {
-		result, err = work.Run(&meta, command.Body, t)
+		result, err = work.Run(&meta, command.Body, t.outbox)
 	}
 	if err != nil {
 		return nil, t.failure(err)
@@ -68,6 +71,10 @@ func (t *Trial) Try(command stage.Command) (result []byte, err error) {
 	}
 	return result, nil
 }
+
+// A lentOutbox is a trial as its commands get it. It is emptied at the end, so that a Meta which the program has kept cannot reach the next trial
+// in the same memory.
+type lentOutbox struct{ *Trial }
 
 func (t *Trial) machineForCommand() (*program.Decoded, error) {
 	if err := t.State.Build.Withheld(); err != nil {

@@ -98,9 +98,10 @@ type Trial struct {
 	undo     []func()
 	item     int // counts the results of the entry
 	ended    bool
-	holding  bool   // the requests go into a lock
-	noRoom   error  // the last refusal that the command has met, without its context
-	token    string // see TokenName
+	holding  bool        // the requests go into a lock
+	noRoom   error       // the last refusal that the command has met, without its context
+	token    string      // see TokenName
+	outbox   *lentOutbox // nil until a command runs
 
 	rows   *rows.Journal  // nil until tables are used
 	tables *tables.Leader // likewise
@@ -136,6 +137,7 @@ func (t *Trial) RollBack(to Mark) {
 	for _, undo := range slices.Backward(t.undo[to.undo:]) {
 		undo()
 	}
+	clear(t.undo[to.undo:])
 	t.undo, t.requests = t.undo[:to.undo], t.requests[:to.requests]
 	if t.rows != nil {
 		t.rows.RollBack(to.rows)

@@ -57,7 +57,7 @@ func BenchmarkChoice(b *testing.B) {
 		f.CacheBytes = 64 << 20
 		k, prefix := open(b, f), keysOf(1).Low
 		measure(b, f.Dir, func(numbers []int) error {
-			return errors.Join(k.Write(func(to rowstore.Batch) {
+			return errors.Join(k.Write(0, func(to rowstore.Batch) {
 				for _, n := range numbers {
 					to.Set(slices.Concat(prefix, key(n)), value(noise))
 				}

@@ -33,7 +33,7 @@ func TestAFullDiskOpensReadsAndFreesSpace(t *testing.T) {
 	must(t, k.Close())
 	k = open(t, f)
 	expectRows(t, k, 1, 100_000)
-	must(t, k.Write(func(b rowstore.Batch) { b.DeleteRange(keysOf(1)) }))
+	must(t, k.Write(0, func(b rowstore.Batch) { b.DeleteRange(keysOf(1)) }))
 	for k.Reclaim(keysOf(1)); !k.hasRoom(5 << 20); {
 		time.Sleep(10 * time.Millisecond)
 	}

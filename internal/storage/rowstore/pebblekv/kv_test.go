@@ -64,7 +64,7 @@ func keyOf(set byte, n int) []byte {
 
 // write sets the rows from one number up to another, or deletes them for an empty name.
 func write(k *kv, name string, set byte, from, to int) error {
-	return k.Write(func(b rowstore.Batch) {
+	return k.Write(0, func(b rowstore.Batch) {
 		for n := from; n < to; n++ {
 			if name == "" {
 				b.Set(keyOf(set, n), nil)
@@ -105,7 +105,7 @@ func TestEraseLeavesNeitherKeysNorValues(t *testing.T) {
 	must(t, k.sink(t.Context(), allKeys))
 	pin := k.Snapshot()
 	must(t, errors.Join(write(k, "", 1, 0, 10), write(k, "", 1, 190, 200), write(k, "new", 2, 0, 200), write(k, "", 5, 0, 200)))
-	must(t, k.Write(func(b rowstore.Batch) { b.DeleteRange(keysOf(3)) }))
+	must(t, k.Write(0, func(b rowstore.Batch) { b.DeleteRange(keysOf(3)) }))
 	must(t, k.sink(t.Context(), allKeys)) // the last level now has what only the snapshot needs
 	left := func() (n int) {
 		all := allBytes(f)
@@ -205,7 +205,7 @@ func TestAStartListsTheSetsAroundADamagedOne(t *testing.T) {
 	f.MayRebuild = func() bool { return false }
 	k := open(t, f)
 	for set := range byte(3) {
-		must(t, k.Write(func(b rowstore.Batch) { b.Set(append(keysOf(set+1).Low, 1), append([]byte{1}, make([]byte, 24)...)) }))
+		must(t, k.Write(0, func(b rowstore.Batch) { b.Set(append(keysOf(set+1).Low, 1), append([]byte{1}, make([]byte, 24)...)) }))
 	}
 	must(t, k.Sync())
 	files, err := k.filesIn(keysOf(2))

@@ -14,7 +14,7 @@ func TestAStartReadsMoreTablesThanTheProcessMayOpen(t *testing.T) {
 	const sets, limit = 200, 64
 	inMemory := image{}.folder(t)
 	k := open(t, inMemory)
-	must(t, k.Write(func(b rowstore.Batch) {
+	must(t, k.Write(0, func(b rowstore.Batch) {
 		for set := range byte(sets) {
 			b.Set(append(keysOf(set+1).Low, 1), append([]byte{1}, make([]byte, 24)...)) // the manifest of an empty set
 		}

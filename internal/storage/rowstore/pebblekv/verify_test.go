@@ -197,7 +197,7 @@ func TestAStartAfterATornManifestSetsTheUnneededTablesAside(t *testing.T) {
 	f := image{}.folder(t)
 	k := open(t, f)
 	flush := func(sets int) image {
-		must(t, k.Write(func(b rowstore.Batch) {
+		must(t, k.Write(0, func(b rowstore.Batch) {
 			for set := range sets {
 				prefix := binary.BigEndian.AppendUint64(keysOf(1).Low[:16], uint64(set))
 				b.Set(append(prefix, make([]byte, 1000)...), []byte("row"))

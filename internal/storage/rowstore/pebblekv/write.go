@@ -31,9 +31,9 @@ func (b batch) DeleteRange(r rows.Range) { _ = b.Batch.DeleteRange(r.Low, r.High
 // smallWrite is the size in bytes up to which a write neither waits nor needs room. It may be the one that frees some.
 const smallWrite = 1 << 10
 
-func (k *kv) Write(fill func(rowstore.Batch)) error {
+func (k *kv) Write(bytes int, fill func(rowstore.Batch)) error {
 	return k.await(func() error {
-		b := k.db.NewBatch()
+		b := k.db.NewBatchWithSize(bytes)
 		defer b.Close()
 		if fill(batch{b}); b.Len() > smallWrite {
 			k.awaitCompactions()

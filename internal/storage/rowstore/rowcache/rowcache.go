@@ -26,11 +26,13 @@ const (
 // A Cache is empty, and has no room until Resize.
 type Cache struct {
 	spaces atomic.Uint64
+	limit  atomic.Int64
 	shards [shards]shard
 }
 
 // Resize drops rows until about so many bytes of memory are left, and makes that the limit.
 func (c *Cache) Resize(bytes int64) {
+	c.limit.Store(bytes)
 	for i := range c.shards {
 		for !c.shards[i].approach(min(max(bytes, 0)/shards, 2<<30)) { // positions have 32 bits
 			runtime.Gosched() // readers get the lock
@@ -45,6 +47,9 @@ func (c *Cache) Bytes() (bytes int64) {
 	}
 	return bytes
 }
+
+// Limit returns the argument of the last Resize.
+func (c *Cache) Limit() int64 { return c.limit.Load() }
 
 // A Space has the cached rows of one key space of a store. To drop all of them, use a new one.
 type Space struct {
@@ -66,33 +71,45 @@ func (p *Space) lock(key []byte) (s *shard, hash uint32) {
 	return s, uint32(whole)
 }
 
-// Get returns a copy of a value. If it has none, it returns what load reads from the store, and keeps that unless it is nil.
-func (p *Space) Get(key []byte, load func() []byte) (value []byte) {
+// Get returns a copy of a value, or nil if it has none.
+func (p *Space) Get(key []byte) (value []byte) {
+	s, hash := p.lock(key)
+	defer s.mu.Unlock()
+	if e := s.find(hash, p.id, key); e != nil {
+		return bytes.Clone(e.value())
+	}
+	return nil
+}
+
+// A Fill adds the rows of one read from the store.
+type Fill struct {
+	space   *Space
+	updates uint64
+}
+
+// BeginFill must be called before the store is read.
+func (p *Space) BeginFill() Fill {
 	if !p.used.Load() {
 		p.used.Store(true)
 	}
-	updates := p.updates.Load()
-	s, hash := p.lock(key)
-	if e := s.find(hash, p.id, key); e != nil {
-		value = bytes.Clone(e.value())
-	}
-	if s.mu.Unlock(); value != nil {
-		return value
-	}
-	if value = load(); value == nil {
-		return nil
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if p.updates.Load() == updates { // else the value may be old
-		s.set(hash, p.id, key, value, true)
-	}
-	return value
+	return Fill{p, p.updates.Load()}
 }
 
-// Update must follow each write to the store, before the next one. A nil value is a delete. Rows that were not here displace no others,
-// and none is kept before the first Get.
-func (p *Space) Update(changes iter.Seq2[[]byte, []byte]) {
+// Add keeps a row, unless the store has been written meanwhile. Only a row that a caller has asked for displaces others.
+func (f Fill) Add(key, value []byte, asked bool) {
+	s, hash := f.space.lock(key)
+	defer s.mu.Unlock()
+	if f.space.updates.Load() == f.updates { // else the value may be old
+		s.set(hash, f.space.id, key, value, asked)
+	}
+}
+
+// Update must follow each write to the store, before the next one. A nil value is a delete. Rows that were not here displace no others.
+// None is kept before the first Fill, unless the caller expects that they will be read.
+func (p *Space) Update(changes iter.Seq2[[]byte, []byte], willBeRead bool) {
+	if willBeRead {
+		p.used.Store(true)
+	}
 	if p.updates.Add(1); !p.used.Load() {
 		return
 	}
