@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/routing/admission"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
@@ -11,7 +12,9 @@ import (
 // The calls of package client that the node must admit and count itself. Package adminapi does the rest.
 
 func (n adminNode) Beat() callstream.Answer {
-	return callstream.Answer{Count: n.router.Count(), Beat: &callstream.Beat{Node: n.id, Fleet: n.peers.Gossip.Self().Fleet, Ready: n.Ready() == nil}}
+	return callstream.Answer{Count: n.router.Count(), Beat: &callstream.Beat{
+		Node: n.id, Fleet: n.peers.Gossip.Self().Fleet, Ready: n.Ready() == nil, KeySlots: n.router.Versions.FleetHas(feature.KeySlots),
+	}}
 }
 
 // Transact is Command for a transaction that must begin within the time of one attempt, see callstream.DecisionTime.

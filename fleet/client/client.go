@@ -90,6 +90,7 @@ type Client struct {
 	turn    atomic.Uint32 // spreads calls whose leader is not known
 	changed signal        // a node was connected or lost, or its readiness has changed
 	groups  *groups
+	keys    briefKeys
 
 	admission admission.Control
 

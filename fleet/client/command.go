@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/calloption"
-	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/transport/callstream"
 )
 
@@ -44,7 +42,6 @@ func (c *Client) command(ctx context.Context, name string, command []byte, opts 
 	}
 	switch k.id = group.CommandID(o.CommandID); {
 	case o.Transaction && o.Key == "":
-		o.Key = typedef.BriefKey + rand.Text()
 		return k.run(ctx, k.briefly)
 	case !k.id.IsZero():
 		k.request.Proposed = true
@@ -104,10 +101,13 @@ func (k *call) withKey(ctx context.Context) ([]byte, error) {
 	return a.Body, err
 }
 
-// briefly is withKey for a typedef.BriefKey.
+// briefly is withKey for a transaction whose key is the client's own.
 func (k *call) briefly(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, briefTimeout)
 	defer cancel()
+	key, done := k.client.keys.take()
+	defer done()
+	k.request.Options.Key = key
 	return k.withKey(ctx)
 }
 

@@ -165,6 +165,9 @@ func (c *Client) receive(s *stream, body io.Reader) error {
 		if a.Beat == nil {
 			s.deliver(a)
 		} else if former := s.beat.Swap(a.Beat); former == nil || *former != *a.Beat {
+			if a.Beat.KeySlots {
+				c.keys.hasSlots.Store(true)
+			}
 			s.node.stream.Store(s)
 			c.changed.raise()
 		}

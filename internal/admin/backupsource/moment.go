@@ -25,8 +25,7 @@ type lock struct {
 
 // work is what one group has in flight. Its votes lack the group's own name.
 type work struct {
-	prepared bool
-	lock     lock
+	locks    []lock
 	commits  []vote
 	sent     map[protocol.ID][]uint64 // the numbers of the messages that are not acknowledged, by stream
 	received map[protocol.ID]uint64
@@ -34,8 +33,8 @@ type work struct {
 
 func workOf(head *rsm.Stored) work {
 	w := work{sent: make(map[protocol.ID][]uint64), received: maps.Collect(messages.Received(head.Ledger))}
-	if l, held := transaction.Prepared(head.Ledger); held {
-		w.prepared, w.lock.vote = true, vote{coordinator: l.Coordinator, transaction: l.ID, token: l.Token}
+	for l := range transaction.AllPrepared(head.Ledger) {
+		w.locks = append(w.locks, lock{vote: vote{coordinator: l.Coordinator, transaction: l.ID, token: l.Token}})
 	}
 	for id := range transaction.Decisions(head.Ledger) {
 		for _, p := range transaction.Participants(head.Ledger, id) {
@@ -52,20 +51,20 @@ func workOf(head *rsm.Stored) work {
 
 // A moment has the work of all groups.
 type moment struct {
-	locks    map[string]lock // by participant
-	commits  map[vote]bool   // an abort has the token 0, which no lock has
+	locks    map[string][]lock // by participant
+	commits  map[vote]bool     // an abort has the token 0, which no lock has
 	sent     map[protocol.ID][]uint64
 	received map[protocol.ID]uint64
 }
 
 func newMoment() moment {
-	return moment{make(map[string]lock), make(map[vote]bool), make(map[protocol.ID][]uint64), make(map[protocol.ID]uint64)}
+	return moment{make(map[string][]lock), make(map[vote]bool), make(map[protocol.ID][]uint64), make(map[protocol.ID]uint64)}
 }
 
 func (m *moment) add(name string, w work) {
-	if w.prepared {
-		w.lock.participant = name
-		m.locks[name] = w.lock
+	for _, l := range w.locks {
+		l.participant = name
+		m.locks[name] = append(m.locks[name], l)
 	}
 	for _, v := range w.commits {
 		v.coordinator = name
@@ -75,10 +74,29 @@ func (m *moment) add(name string, w work) {
 	maps.Copy(m.received, w.received)
 }
 
-// committed reports whether a group has a lock that its coordinator had committed.
-func (m *moment) committed(name string) bool {
-	l, held := m.locks[name]
-	return held && m.commits[l.vote]
+// committed returns how many of a group's locks their coordinator had committed. These are always the first ones.
+func (m *moment) committed(name string) (n int) {
+	for locks := m.locks[name]; n < len(locks) && m.commits[locks[n].vote]; {
+		n++
+	}
+	return n
+}
+
+// commit carries out the first n locks of a group, and returns the changes of the rows for each. It calls after, which may be nil, after each one.
+func commit(head *rsm.Stored, n int, after func(i int)) (held [][]byte, err error) {
+	for i, l := range slices.Collect(transaction.AllPrepared(head.Ledger)) {
+		if i == n {
+			break
+		}
+		changes, err := head.Commit(&l)
+		if err != nil {
+			return nil, err
+		}
+		if held = append(held, changes); after != nil {
+			after(i)
+		}
+	}
+	return held, nil
 }
 
 // undelivered counts the messages that were sent and not applied. A sender also keeps those whose acknowledgment is on its way.
@@ -87,8 +105,8 @@ func (m *moment) undelivered() (n int) {
 		applied, _ := slices.BinarySearch(numbers, m.received[stream]+1)
 		n += len(numbers) - applied
 	}
-	for name, l := range m.locks {
-		if m.committed(name) {
+	for name, locks := range m.locks {
+		for _, l := range locks[:m.committed(name)] {
 			n += l.messages
 		}
 	}
@@ -114,7 +132,11 @@ func (s *Source) notes() (all []string) {
 
 // problem returns why a group has no known state. That is also so while it takes part in a transaction whose outcome the backup lacks.
 func (s *Source) problem(name string) error {
-	l, held := s.moment.locks[name]
+	var l lock // all locks of a group have the same coordinator
+	locks, held := s.moment.locks[name]
+	if held {
+		l = locks[0]
+	}
 	// A coordinator that a complete backup lacks has ended, and it does so only after all participants have heard its commits.
 	if g := s.groups[l.coordinator]; held && (g == nil && (s.head.Partial || s.unlisted) || g != nil && g.problem != nil) {
 		return fmt.Errorf("it is in a transaction whose coordinator %q is not in the backup", l.coordinator)

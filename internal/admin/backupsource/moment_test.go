@@ -150,7 +150,7 @@ func TestHazard63_ABackupShowsOneMoment(t *testing.T) {
 		for name := range s.moment.locks {
 			h := histories[name]
 			switch {
-			case !s.moment.committed(name):
+			case s.moment.committed(name) == 0:
 				reached["undecided"]++
 			case len(h) == 0:
 				reached["commit that ends"]++

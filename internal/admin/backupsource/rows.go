@@ -113,9 +113,9 @@ func (w *walk) pass(each rowFunc, space string, key, value []byte) error {
 	return err
 }
 
-// surveyRows passes on the rows of all versions and of a lock's changes. It returns what readRows needs to find the present version.
-func surveyRows(snapshot io.Reader, hasRows bool, held []byte, each rowFunc) (overlay, error) {
-	w, versions, locked := newWalk(), make(overlay), make(overlay)
+// surveyRows passes on the rows of all versions and of the changes of each lock. It returns what readRows needs to find the present version.
+func surveyRows(snapshot io.Reader, hasRows bool, each rowFunc, held ...[]byte) (_ overlay, err error) {
+	w, versions := newWalk(), make(overlay)
 	w.drop = func(space string) { versions.Drop(space) }
 	w.set = func(space string, run int, key, value []byte) error {
 		if p := versions[space]; p == nil || p.run == noRun {
@@ -125,13 +125,16 @@ func surveyRows(snapshot io.Reader, hasRows bool, held []byte, each rowFunc) (ov
 		}
 		return w.pass(each, space, key, value)
 	}
-	err := rows.Apply(held, locked)
-	if err == nil && hasRows {
+	if hasRows {
 		err = w.read(snapshot)
 	}
-	for _, space := range slices.Sorted(maps.Keys(locked)) {
-		for _, key := range slices.Sorted(maps.Keys(locked[space].edits)) {
-			err = cmp.Or(err, w.pass(each, space, []byte(key), locked[space].edits[key]))
+	for _, changes := range held {
+		locked := make(overlay)
+		err = cmp.Or(err, rows.Apply(changes, locked))
+		for _, space := range slices.Sorted(maps.Keys(locked)) {
+			for _, key := range slices.Sorted(maps.Keys(locked[space].edits)) {
+				err = cmp.Or(err, w.pass(each, space, []byte(key), locked[space].edits[key]))
+			}
 		}
 	}
 	if w.marks == 0 && len(w.drops) == 0 {

@@ -53,7 +53,7 @@ func TestVersionsAndLocksAreMerged(t *testing.T) {
 				want[space] = append(want[space], fmt.Sprint(key, value))
 			}
 		}
-		versions, err := surveyRows(bytes.NewReader(snapshot.Bytes()), true, lock.Since(0), func(string, relation.Kind, []byte, []byte) error { return nil })
+		versions, err := surveyRows(bytes.NewReader(snapshot.Bytes()), true, func(string, relation.Kind, []byte, []byte) error { return nil }, lock.Since(0))
 		must(t, err)
 		must(t, readRows(&snapshot, true, versions, lock.Since(0), func(source string, _ relation.Kind, key, value []byte) error {
 			if value != nil {

@@ -197,14 +197,14 @@ func (c *scan) skip(name string, problem error) error {
 
 func (c *scan) group(name string, snapshot io.Reader, parts selection) error {
 	head, err := rsm.ReadStored(snapshot, name)
-	var held []byte
-	if err == nil && c.moment.committed(name) {
-		held, err = head.Commit()
+	var held [][]byte
+	if err == nil {
+		held, err = commit(head, c.moment.committed(name), nil)
 	}
 	if err != nil || head.Gone {
 		return err
 	}
-	err = readRows(snapshot, head.HasRows, c.groups[name].versions, held, func(source string, kind relation.Kind, key, value []byte) error {
+	err = readRows(snapshot, head.HasRows, c.groups[name].versions, slices.Concat(held...), func(source string, kind relation.Kind, key, value []byte) error {
 		part, wanted := parts[tableID{source: source, kind: kind}]
 		if !wanted || value == nil {
 			return nil
@@ -240,7 +240,9 @@ func (c *scan) state(part int, name string, snapshot io.Reader, head *rsm.Stored
 		}
 		machine, err := readState(snapshot)
 		if err == nil {
-			machine, err = head.Machine(machine)
+			var versions [][]byte
+			versions, err = head.Machines(machine)
+			machine = versions[len(versions)-1]
 		}
 		switch {
 		case err != nil:

@@ -11,7 +11,6 @@ package backupsource
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -119,26 +118,25 @@ func (s *Source) read(ctx context.Context, begin func(*backup.Head) error, each 
 	return chain, cmp.Or(ctx.Err(), err)
 }
 
-// examine reads a group's snapshot in the first pass. Whether its lock commits is not known yet, so the columns must suit both outcomes.
+// examine reads a group's snapshot in the first pass. Which of its locks commit is not known yet, so the columns must suit all outcomes.
 func (s *Source) examine(g *backup.Group, snapshot *bufio.Reader, into *stored, found *survey) error {
 	head, err := rsm.ReadStored(snapshot, g.Name)
 	if err != nil {
 		return err
 	}
 	work, gone := workOf(head), head.Gone
-	var held []byte
-	if work.prepared {
-		before := head.Counts().Messages
-		if held, err = head.Commit(); err != nil {
-			return err
-		}
-		work.lock.messages = head.Counts().Messages - before
+	before := head.Counts().Messages
+	held, err := commit(head, len(work.locks), func(i int) {
+		work.locks[i].messages, before = head.Counts().Messages-before, head.Counts().Messages
+	})
+	if err != nil {
+		return err
 	}
 	observe := func(source string, kind relation.Kind, key, value []byte) error {
 		found.table(g.Type, source, kind).observeRow(key, value)
 		return nil
 	}
-	if into.versions, err = surveyRows(snapshot, head.HasRows, held, observe); err != nil {
+	if into.versions, err = surveyRows(snapshot, head.HasRows, observe, held...); err != nil {
 		return err
 	}
 	if states := found.table(g.Type, "", relation.States); states.mayHaveFields() {
@@ -149,7 +147,8 @@ func (s *Source) examine(g *backup.Group, snapshot *bufio.Reader, into *stored, 
 		if err == nil && !gone {
 			states.observeState(machine, head.Whole)
 		}
-		if committed, err := head.Machine(machine); err == nil && !bytes.Equal(committed, machine) { // else a scan reports it
+		versions, _ := head.Machines(machine) // a scan reports the error
+		for _, committed := range versions[1:] {
 			states.observeState(committed, true)
 		}
 	}

@@ -74,46 +74,46 @@ const (
 
 // The features of release 4.
 const (
-	Tables               Feature = Release4 // rows, indexes and streams
-	Lives                Feature = Release4 // a group that lingers has ended like any other, and only the catalog wakes it
-	RetryableErrors      Feature = Release4 // the errors of commands are told apart into final and retryable ones
-	BriefKeys            Feature = Release4 // the keys that clients give to transactions have room of their own
-	ParallelTransactions Feature = Release4 // a coordinator prepares all participants at once
-	RecurringTimers      Feature = Release4 // a command can schedule a timer that repeats
-	TokenNames           Feature = Release4 // a command can ask for the name of its caller's token
-	LostResults          Feature = Release4 // a result that cannot be encoded or decoded is reported as ErrResultLost
-	ShortenedReplies     Feature = Release4 // the error in a reply is shortened by bytes instead of characters
-	ReservedReceiver     Feature = Release4 // no message can be sent to the name of the catalog
-	WholeFloats          Feature = Release4 // package codec does not round a big.Float
-	HeldTimers           Feature = Release4 // single timers wait for a build, timers recur, and effects have an age
-	MessageChecksums     Feature = Release4 // the checksum of a state machine covers its keys and messages
-	CanceledTimers       Feature = Release4 // operators can cancel timers
-	ComparedConfigs      Feature = Release4 // a configuration is changed only if it is still the one that the caller has read
-	LastingDrains        Feature = Release4 // a drain outlasts a restart of its node
-	ScheduledErases      Feature = Release4 // the fleet erases deleted data on a schedule
-	AbandonedEffects     Feature = Release4 // an effect can give up
+	Tables           Feature = Release4 // rows, indexes and streams
+	Lives            Feature = Release4 // a group that lingers has ended like any other, and only the catalog wakes it
+	RetryableErrors  Feature = Release4 // the errors of commands are told apart into final and retryable ones
+	BriefKeys        Feature = Release4 // the keys that clients give to transactions have room of their own
+	RecurringTimers  Feature = Release4 // a command can schedule a timer that repeats
+	TokenNames       Feature = Release4 // a command can ask for the name of its caller's token
+	LostResults      Feature = Release4 // a result that cannot be encoded or decoded is reported as ErrResultLost
+	ShortenedReplies Feature = Release4 // the error in a reply is shortened by bytes instead of characters
+	ReservedReceiver Feature = Release4 // no message can be sent to the name of the catalog
+	WholeFloats      Feature = Release4 // package codec does not round a big.Float
+	HeldTimers       Feature = Release4 // single timers wait for a build, timers recur, and effects have an age
+	MessageChecksums Feature = Release4 // the checksum of a state machine covers its keys and messages
+	CanceledTimers   Feature = Release4 // operators can cancel timers
+	ComparedConfigs  Feature = Release4 // a configuration is changed only if it is still the one that the caller has read
+	LastingDrains    Feature = Release4 // a drain outlasts a restart of its node
+	ScheduledErases  Feature = Release4 // the fleet erases deleted data on a schedule
+	AbandonedEffects Feature = Release4 // an effect can give up
 )
 
 // The features of release 5.
 const (
-	ErrorIdentity      Feature = Release5 // an error is stored with its identity, see package errorid
-	NamedStreams       Feature = Release5 // batches and positions name their stream, and one item of a batch can be skipped
-	DirectTransactions Feature = Release5 // a transaction of two groups does not lock its coordinator
-	SessionOwners      Feature = Release5 // a command of an implicit session names the session's owner
-	CommandTimeouts    Feature = Release5 // a forwarded command says for how long its caller waits
-	BatchedMoves       Feature = Release5 // small groups move in batches, which the catalog records with one command
-	EnforcedRestores   Feature = Release5 // the catalog refuses to create a group whose name a running restore needs
-	TimedGroupIDs      Feature = Release5 // a restored fleet takes its group IDs from the clock
-	Edits              Feature = Release5 // the edits and imports of operators
-	History            Feature = Release5 // the history of objects, and the commit times of transactions
-	Tails              Feature = Release5 // unloaded followers append entries without being loaded
-	QuietLeases        Feature = Release5 // a group with leases can be quiet
+	ErrorIdentity    Feature = Release5 // an error is stored with its identity, see package errorid
+	NamedStreams     Feature = Release5 // batches and positions name their stream, and one item of a batch can be skipped
+	SessionOwners    Feature = Release5 // a command of an implicit session names the session's owner
+	CommandTimeouts  Feature = Release5 // a forwarded command says for how long its caller waits
+	BatchedMoves     Feature = Release5 // small groups move in batches, which the catalog records with one command
+	EnforcedRestores Feature = Release5 // the catalog refuses to create a group whose name a running restore needs
+	TimedGroupIDs    Feature = Release5 // a restored fleet takes its group IDs from the clock
+	Edits            Feature = Release5 // the edits and imports of operators
+	History          Feature = Release5 // the history of objects, and the commit times of transactions
+	Tails            Feature = Release5 // unloaded followers append entries without being loaded
+	QuietLeases      Feature = Release5 // a group with leases can be quiet
 )
 
 // The features that are not released yet.
 const (
-	DerivedHistory   Feature = 6 // replicas derive the history of a large change from their own rows and timers
-	RewindBarrier    Feature = 6 // the catalog creates no object that a freezing rewind selects
-	RecordedCreation Feature = 6 // a history that began with its object says that the object did not exist before
-	EditContinuity   Feature = 6 // the result of an edit tells whether earlier batches of its import are still there
+	DerivedHistory     Feature = 6 // replicas derive the history of a large change from their own rows and timers
+	RewindBarrier      Feature = 6 // the catalog creates no object that a freezing rewind selects
+	RecordedCreation   Feature = 6 // a history that began with its object says that the object did not exist before
+	DirectTransactions Feature = 6 // a transaction does not lock its coordinator. Release 5 did that for two groups, with requests that are declined now
+	KeySlots           Feature = 6 // the key of a client's transaction replaces that of an earlier one, whose call is over
+	EditContinuity     Feature = 6 // the result of an edit tells whether earlier batches of its import are still there
 )

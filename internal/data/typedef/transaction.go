@@ -71,6 +71,8 @@ type Outcome struct {
 	// Time is 0 unless a participant keeps history, and only groups get it. In a vote it is the earliest time at which the participant can commit,
 	// and in a decision the time at which all do, in ns since 1970.
 	Time int64 `msgpack:"t,omitempty"`
+	// After is set only in a vote that counts only if an earlier transaction commits. It has the ID of that one, and the token of its lock.
+	After []byte `msgpack:"p,omitempty"`
 }
 
 // ForCaller returns a failed outcome as a caller gets it. The identity of the error takes the place of the results, which the callers of all
@@ -121,5 +123,11 @@ func (f Format[T]) Append(dst []byte, v T) []byte {
 // Decode reads what Append wrote.
 func (f Format[T]) Decode(b []byte) (v T, err error) {
 	err = f.codec.Decode(b, &v)
+	return v, err
+}
+
+// Borrow is Decode for a value that is used only while b stays as it is.
+func (f Format[T]) Borrow(b []byte) (v T, err error) {
+	err = f.codec.Borrow(b, &v)
 	return v, err
 }

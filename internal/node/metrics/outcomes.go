@@ -54,7 +54,7 @@ func (o *Outcomes) Count(name string, began time.Time, err error) {
 func (o *Outcomes) CountTransaction(name string, began time.Time, body, result []byte, err error) {
 	if errors.Is(err, coordinator.ErrLeftUndecided) {
 		// The coordinator has answered. Which of the other groups has not is known only if there is just one.
-		if steps, _ := typedef.StepsFormat.Decode(body); len(steps.Groups()) == 2 {
+		if steps, _ := typedef.StepsFormat.Borrow(body); len(steps.Groups()) == 2 {
 			o.Count(steps.Groups()[1], began, err)
 		}
 		return
@@ -69,12 +69,12 @@ func (o *Outcomes) CountTransaction(name string, began time.Time, body, result [
 	const longestFailure = 16 << 10
 	var outcome typedef.Outcome
 	if len(result) <= longestFailure {
-		outcome, _ = typedef.OutcomeFormat.Decode(result) // coordinator.Transact has checked the outcome and the steps
+		outcome, _ = typedef.OutcomeFormat.Borrow(result) // coordinator.Transact has checked the outcome and the steps
 	}
 	if !outcome.Failed && o.Empty() {
 		return
 	}
-	steps, _ := typedef.StepsFormat.Decode(body)
+	steps, _ := typedef.StepsFormat.Borrow(body)
 	if outcome.Failed {
 		o.Count(steps[outcome.Step].Group, began, errorid.Attach(&group.MachineError{Text: string(outcome.Failure)}, outcome.Identity()))
 		return

@@ -16,9 +16,9 @@ type OpenCommit struct {
 	coordinator             string
 }
 
-// OpenCommits returns those in the state of a member: its lock, and its decisions if it leads. It is called like the function of Read.
+// OpenCommits returns those in the state of a member: its locks, and its decisions if it leads. It is called like the function of Read.
 func (c *Courier) OpenCommits(g ident.GroupID, s *rsm.State) (open []OpenCommit) {
-	if l, locked := transaction.LockOf(&s.Ledger, s.Ledger.Holder()); locked && l.Coordinator != "" {
+	for l := range transaction.AllPrepared(&s.Ledger) {
 		open = append(open, OpenCommit{transaction.Participant{Name: s.Name}, l.ID, l.Coordinator})
 	}
 	c.mu.Lock()

@@ -34,9 +34,7 @@ type vote uint8
 
 const (
 	voteUnknown vote = iota // it was not asked, or has not answered. It may have a lock
-	voteBusy
 	voteLocked
-	voteDoubtful // a step has failed while an earlier group was not locked. There may be no moment at which it is the first one to fail
 	voteFailed
 )
 
@@ -50,10 +48,7 @@ type part struct {
 	outcome   typedef.Outcome
 }
 
-// lacksLock reports whether the participant has said that it has no lock.
-func (p *part) lacksLock() bool { return p.vote != voteUnknown && p.vote != voteLocked }
-
-// A coordination is one run of the first phase. Those of deposed leaders may run at the same time.
+// A coordination is one run of the first phase of an ordered transaction. Those of deposed leaders may run at the same time.
 type coordination struct {
 	poster Poster
 	each   Each
@@ -64,11 +59,8 @@ type coordination struct {
 
 // prepareAll asks the participants until all are locked, or the first one that is not has failed. It returns false if the transaction is decided already.
 func (c *coordination) prepareAll(ctx context.Context) (undecided bool, err error) {
-	if c.lock.Attempt == protocol.Parallel {
-		if c.prepareAtOnce(ctx); c.next() == nil {
-			return true, nil
-		}
-		a, err := post(ctx, c.poster, Address{Name: c.name}, protocol.Request{Kind: protocol.RequestFallBack, ID: c.lock.ID, Name: c.next().name})
+	if c.lock.Attempt == protocol.Parallel { // an earlier release has begun it
+		a, err := post(ctx, c.poster, Address{Name: c.name}, protocol.Request{Kind: protocol.RequestFallBack, ID: c.lock.ID, Name: c.parts[0].name})
 		if err != nil || a.Status != protocol.StatusPending {
 			return false, err
 		}
@@ -92,44 +84,12 @@ func (c *coordination) next() *part {
 	return c.parts[i]
 }
 
-// prepareAtOnce is the parallel attempt.
-func (c *coordination) prepareAtOnce(ctx context.Context) {
-	last := c.parts[len(c.parts)-1]
-	c.try(ctx, c.parts)
-	// A second round confirms a failure. It also gets the groups that the last decision had not reached yet.
-	if p := c.next(); p != nil && p != last && p.lacksLock() {
-		c.try(ctx, slices.DeleteFunc(slices.Clone(c.parts), func(p *part) bool { return !p.lacksLock() }))
-	}
-	if c.next() == last { // there is no later name to release
-		c.await(ctx, last)
-	}
-}
-
-// round calls f for some participants at once.
-func (c *coordination) round(ctx context.Context, parts []*part, f func(context.Context, *part) error) {
-	ctx, cancel := c.poster.WithTimeout(ctx, roundTimeout)
-	defer cancel()
-	_ = c.each(len(parts), len(parts), func(i int) error { return f(ctx, parts[i]) }) // the vote of such a participant is unknown
-}
-
-// try prepares participants without waiting for their locks. All before the first one must be locked.
-func (c *coordination) try(ctx context.Context, parts []*part) {
-	c.round(ctx, parts, func(ctx context.Context, p *part) error {
-		err := c.prepare(ctx, p, false)
-		if p.vote == voteFailed && p != parts[0] {
-			p.vote = voteDoubtful
-		}
-		return err
-	})
-}
-
 // releaseLater gives up the locks of the parallel attempt after the conflict. A participant that misses this learns it when it inquires.
 func (c *coordination) releaseLater(ctx context.Context) {
-	later := slices.DeleteFunc(slices.Clone(c.parts), func(p *part) bool { return p.name <= c.lock.Conflict || p.lacksLock() })
-	c.round(ctx, later, func(ctx context.Context, p *part) error {
-		p.vote, p.token = voteUnknown, 0
-		return release(ctx, c.poster, c.lock.ID, p.name)
-	})
+	ctx, cancel := c.poster.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	later := slices.DeleteFunc(slices.Clone(c.parts), func(p *part) bool { return p.name <= c.lock.Conflict })
+	_ = c.each(len(later), len(later), func(i int) error { return release(ctx, c.poster, c.lock.ID, later[i].name) })
 }
 
 func release(ctx context.Context, p Poster, id protocol.ID, participant string) error {
@@ -141,23 +101,18 @@ func release(ctx context.Context, p Poster, id protocol.ID, participant string) 
 func (c *coordination) await(ctx context.Context, p *part) {
 	ctx, cancel := c.poster.WithTimeout(ctx, PrepareTimeout)
 	defer cancel()
-	if err := c.prepare(ctx, p, true); err != nil {
+	if err := c.prepare(ctx, p); err != nil {
 		p.vote, p.outcome = voteFailed, transaction.Failure(0, abortReason(err))
 	}
 }
 
-// prepare asks for a vote. Only a prepare that waits creates its group: a later name must not take the last room of a type from an earlier one.
-func (c *coordination) prepare(ctx context.Context, p *part, waits bool) error {
-	p.vote = voteUnknown
-	a, err := post(ctx, c.poster, Address{Name: p.name, Type: p.steps[0].Type, Create: waits}, protocol.Request{
-		Kind: protocol.RequestPrepare, ID: c.lock.ID, Name: c.name, Number: uint64(c.lock.Attempt), Brief: !waits, Body: typedef.StepsFormat.Append(nil, p.steps),
+// prepare asks for a vote. A group is created only now that all earlier names have succeeded: it must not take the last room of a type from one of them.
+func (c *coordination) prepare(ctx context.Context, p *part) error {
+	a, err := post(ctx, c.poster, Address{Name: p.name, Type: p.steps[0].Type, Create: true}, protocol.Request{
+		Kind: protocol.RequestPrepare, ID: c.lock.ID, Name: c.name, Body: typedef.StepsFormat.Append(nil, p.steps),
 	})
 	if err != nil {
 		return err
-	}
-	if a.Status == protocol.StatusBusy && c.lock.Attempt == protocol.Parallel {
-		p.vote = voteBusy
-		return nil
 	}
 	o, err := typedef.OutcomeFormat.Decode(a.Body)
 	fitsSteps := o.Step >= 0 && o.Step < len(p.steps) && (o.Failed || len(o.Results) == len(p.steps))

@@ -1,23 +1,16 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
-	"errors"
+	"slices"
 	"time"
 
-	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/base/scheduler"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
-	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
-
-// directWait limits how long the prepare of a direct transaction waits for a leader or in the queue for the lock. The transaction then falls back to a
-// RequestBegin. Steps that have begun get as much time as they would after a RequestBegin, since to fall back would run them again.
-const directWait = time.Second
 
 // Parked is a direct transaction whose proposal the coordinator's leader keeps in memory.
 type Parked struct {
@@ -26,6 +19,10 @@ type Parked struct {
 	ID      protocol.ID
 	Request protocol.Request // a RequestDirect
 	Parent  tracing.Context
+	// Reserve asks that no other transaction locks the coordinator until Unreserve or Resume. granted is called when none has the lock, and must
+	// not block.
+	Reserve   func(granted func())
+	Unreserve func()
 	// Resume proposes a request in place of the caller's. It must be called once. then gets the answer before the caller does, and must not block.
 	Resume func(next protocol.Request, then func(result []byte, err error, proposed bool))
 }
@@ -33,58 +30,69 @@ type Parked struct {
 // Direct takes a parked transaction to its end. It does not wait, and returns false if the node has stopped.
 func (c *Courier) Direct(t *Parked) bool {
 	return c.Exec.Background(func(ctx context.Context) {
-		a := c.beginDirect(t)
-		c.endDirect(a, t.ID, c.runDirect(ctx, a, t))
+		queued := make(chan struct{})
+		a := c.beginDirect(t, queued)
+		c.endDirect(a, t.ID, c.runDirect(ctx, a, t, queued))
 	})
 }
 
-// runDirect prepares the participant, has the coordinator decide, and releases the participant. The agents of the two groups repeat what fails.
-// It returns false if the coordinator may have a decision that the participant lacks.
-//
-// Each request is built in a function of its own. With all of them in this frame, the goroutine's stack would have to grow in most transactions.
-func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked) (resolved bool) {
-	vote, err := c.prepareDirect(ctx, t)
-	locked := err == nil && vote.Status == protocol.StatusDone
-	ended := c.resumeDirect(a, t, vote, err)
-	if !locked && group.OutcomeOf(err) != group.Unknown {
-		return true
+// parkedReserver is a parked transaction as the reserver of its poll.
+type parkedReserver struct {
+	*Parked
+	courier *Courier
+}
+
+func (r parkedReserver) unreserve() { r.Unreserve() }
+
+func (r parkedReserver) reserve(ctx context.Context, within time.Duration) error {
+	ctx, cancel := r.courier.Poster.WithTimeout(ctx, within)
+	defer cancel()
+	granted := make(chan struct{})
+	r.Reserve(func() { close(granted) })
+	_, err := scheduler.Await(ctx, r.courier.Exec.Exec, granted)
+	return err
+}
+
+// runDirect prepares the participants, has the coordinator decide, and releases the participants. The agents of the groups repeat what fails.
+// It returns false if the coordinator may have a decision that a participant lacks.
+func (c *Courier) runDirect(ctx context.Context, a *agent, t *Parked, queued chan<- struct{}) (resolved bool) {
+	p := &poll{request: &t.Request, poster: c.Poster, each: c.Exec.Each, reserver: parkedReserver{t, c}, now: c.Now}
+	votes, refused := c.collectVotes(ctx, t, p)
+	if refused == nil {
+		a.awaitQueued(ctx, p.ballots[0].predecessor, p.wait())
 	}
+	ended := c.resumeDirect(a, t, p, votes, refused)
+	close(queued)
 	end, err := scheduler.Await(ctx, c.Exec.Exec, ended)
 	if err != nil {
 		return false
 	}
-	to := transaction.Participant{Name: t.Request.Reply}
-	if !end.known {
-		_ = Inquire(ctx, c.Poster, to.Name, transaction.Lock{ID: t.ID, Coordinator: t.Self.Name}) // else the participant asks
+	answer := answerIn(end.result)
+	verdicts := p.verdicts(votes, answer)
+	tell := func(i int) error {
+		if !end.known {
+			return Inquire(ctx, c.Poster, verdicts[i].Name, transaction.Lock{ID: t.ID, Coordinator: t.Self.Name}) // else the participant asks
+		}
+		return c.resolveDirect(ctx, t.ID, verdicts[i], answer.Cut, p.hasVoted(verdicts[i].Name))
+	}
+	if p.each(len(verdicts), len(verdicts), tell) != nil || !end.known {
 		return false
 	}
-	// The session answers a repeated request with the first answer, which names the lock of another prepare.
-	answer, ok := answerIn(end.result)
-	if ok && locked && answer.Number == vote.Number {
-		to.Token = vote.Number
-		if t.Request.KeyIsWithParticipant(t.Self.Name) || asksForTime(vote) { // otherwise only commits are recorded
-			to.Outcome = answer.Body
-			if outcome, err := typedef.OutcomeFormat.Decode(answer.Body); err != nil || outcome.Failed {
-				to.Token = 0
-			}
-		}
-	}
-	for c.resolveDirect(ctx, t.ID, to, answer.Cut) != nil {
-		// An abort is in no ledger, and a coordinator that hangs answers no inquiry.
-		if !locked || to.MustHear() || !c.Exec.Sleep(ctx, inquireAfter) {
-			return false
-		}
-	}
-	if to.MustHear() {
+	if slices.ContainsFunc(verdicts, transaction.Participant.MustHear) {
 		a.noteResolved(t.ID)
 	}
 	return true
 }
 
-// asksForTime reports whether a participant keeps history, and so needs the time of the commit.
-func asksForTime(vote protocol.Answer) bool {
-	o, _ := typedef.OutcomeFormat.Decode(vote.Body)
-	return o.Time != 0
+func (c *Courier) collectVotes(ctx context.Context, t *Parked, p *poll) ([]transaction.Vote, *refusal) {
+	var readable bool
+	if p.Direct, readable = transaction.NewDirect(&t.Request, t.ID, t.Self.Name); !readable {
+		return nil, &refusal{status: protocol.StatusDeclined}
+	}
+	if c.Traces != nil {
+		ctx = tracing.WithParent(ctx, t.Parent)
+	}
+	return p.run(ctx)
 }
 
 // An ending is what has become of the item of a direct transaction.
@@ -93,12 +101,12 @@ type ending struct {
 	known  bool // the result tells whether this item has made a decision
 }
 
-func (c *Courier) resumeDirect(a *agent, t *Parked, vote protocol.Answer, err error) <-chan ending {
-	next := protocol.Decline(protocol.StatusDeclined)
-	if errors.Is(err, context.DeadlineExceeded) && t.Request.Reply > t.Self.Name { // see PrepareTimeout
-		next = protocol.Decline(protocol.StatusAborted)
-	} else if err == nil && vote.Status == protocol.StatusDone {
-		next = t.Request.Voted(t.ID, vote, a.takeResolved())
+func (c *Courier) resumeDirect(a *agent, t *Parked, p *poll, votes []transaction.Vote, refused *refusal) <-chan ending {
+	var next protocol.Request
+	if refused != nil {
+		next = protocol.Decline(refused.status, refused.by)
+	} else {
+		next = p.Voted(votes, a.takeResolved())
 		c.Stamp(&next)
 	}
 	ended := make(chan ending, 1)
@@ -106,48 +114,30 @@ func (c *Courier) resumeDirect(a *agent, t *Parked, vote protocol.Answer, err er
 	return ended
 }
 
-// resolveDirect needs no context of its own, since the node's call timeout ends it.
-func (c *Courier) resolveDirect(ctx context.Context, id protocol.ID, to transaction.Participant, cut uint64) error {
+// resolveDirect tells a participant the decision. It needs no context of its own, since the node's call timeout ends each request.
+//
+// An abort is in no ledger, and a coordinator that hangs answers no inquiry. So it is repeated until a participant that has voted hears it.
+func (c *Courier) resolveDirect(ctx context.Context, id protocol.ID, to transaction.Participant, cut uint64, hasVoted bool) error {
 	resolve := to.Resolve(id)
 	resolve.Cut = cut // the coordinator may have got it under another leader
-	return unlessGone(c.Poster.Post(ctx, Address{Name: to.Name}, resolve)[0].Err)
+	for {
+		err := unlessGone(c.Poster.Post(ctx, Address{Name: to.Name}, resolve)[0].Err)
+		if err == nil || !hasVoted || to.MustHear() || !c.Exec.Sleep(ctx, inquireAfter) {
+			return err
+		}
+	}
 }
 
-func answerIn(result []byte) (a protocol.Answer, ok bool) {
-	body, err := protocol.DecodeResult(result)
-	if err == nil {
-		a, err = protocol.DecodeAnswer(body)
+// answerIn returns an answer without a Number if the result is an error.
+func answerIn(result []byte) (a protocol.Answer) {
+	if body, err := protocol.DecodeResult(result); err == nil {
+		a, _ = protocol.DecodeAnswer(body)
 	}
-	return a, err == nil
-}
-
-// StepTime returns how long a group of a direct transaction may take for its steps. As in the general protocol, the group whose name sorts first has
-// the caller's time. If the caller gives up, its retry finds the outcome by the key.
-func StepTime(r *protocol.Request, first bool) time.Duration {
-	if first {
-		return max(time.Duration(r.Number), Timeout)
-	}
-	return PrepareTimeout
-}
-
-// prepareDirect asks for the vote. It leaves the caller most of its time to fall back. A group is created only after all earlier names have
-// succeeded, see coordination.prepare.
-func (c *Courier) prepareDirect(ctx context.Context, t *Parked) (protocol.Answer, error) {
-	r := &t.Request
-	left, first := cmp.Or(time.Duration(r.Number), Timeout), r.Reply < t.Self.Name
-	prepare := r.Prepare(t.ID, t.Self.Name)
-	prepare.Stamp = uint64(c.Now().Add(min(directWait, left/3)).UnixNano())
-	if c.Traces != nil {
-		ctx = tracing.WithParent(ctx, t.Parent)
-	}
-	ctx, cancel := c.Poster.WithTimeout(ctx, StepTime(r, first))
-	defer cancel()
-	result := c.Poster.Post(ctx, Address{Name: r.Reply, Type: r.Type, Create: first}, prepare)[0]
-	return result.Value, result.Err
+	return a
 }
 
 // beginDirect returns the coordinator's agent, which stays and leaves the decision alone until endDirect.
-func (c *Courier) beginDirect(t *Parked) *agent {
+func (c *Courier) beginDirect(t *Parked, queued <-chan struct{}) *agent {
 	c.mu.Lock()
 	a, _ := c.agentLocked(t.Group, t.Self)
 	a.directs++
@@ -155,7 +145,7 @@ func (c *Courier) beginDirect(t *Parked) *agent {
 	c.mu.Unlock()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.errands[errandKey{id: t.ID, other: a.self.Name}] = &errand{direct: true}
+	a.errands[errandKey{id: t.ID, other: a.self.Name}] = &errand{direct: true, queued: queued}
 	return a
 }
 
@@ -169,6 +159,19 @@ func (c *Courier) endDirect(a *agent, id protocol.ID, resolved bool) {
 		c.lookSoonLocked(a)
 	} else {
 		c.wakeLocked(a)
+	}
+}
+
+// awaitQueued waits until the item of a predecessor is in the coordinator's queue. An item that overtook it would have to start over.
+func (a *agent) awaitQueued(ctx context.Context, predecessor protocol.ID, limit time.Duration) {
+	if predecessor == (protocol.ID{}) {
+		return
+	}
+	a.mu.Lock()
+	e := a.errands[errandKey{id: predecessor, other: a.self.Name}]
+	a.mu.Unlock()
+	if e != nil && e.queued != nil {
+		_ = a.courier.Exec.Await(ctx, limit, e.queued) // the coordinator checks the order itself
 	}
 }
 

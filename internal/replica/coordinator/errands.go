@@ -45,9 +45,10 @@ type errandKey struct {
 
 type errand struct {
 	running, done bool
-	direct        bool  // Courier.runDirect takes care of this decision, which the ledger may not have yet
-	retryAt       int64 // monotonic, like the next
-	failedAt      int64 // 0 if the last attempt has succeeded
+	direct        bool            // Courier.runDirect takes care of this decision, which the ledger may not have yet
+	queued        <-chan struct{} // of a direct transaction, see awaitQueued
+	retryAt       int64           // monotonic, like the next
+	failedAt      int64           // 0 if the last attempt has succeeded
 	failures      int
 	trouble       Trouble
 	delivery      Delivery // all so far

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,74 +13,90 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
-const (
-	// hotCalls is how many transactions of one node must meet in an object at a time to make it their coordinator although its name comes first.
-	hotCalls = 3
-	// directTries limits the tries of a direct transaction that gives up to avoid a deadlock.
-	directTries = 3
-)
-
 // A DirectPoster is a Poster whose transactions can be direct.
 type DirectPoster interface {
 	// InFlight returns nil until all nodes know direct transactions.
 	InFlight() *InFlight
 }
 
-// InFlight counts the transactions of two groups that a node's callers wait for, by group. The zero value is ready for use.
+// hotCalls is how many transactions must meet in a group before it counts as busy.
+const hotCalls = recentTransactions
+
+// recentTransactions is how many transactions still count for their groups after they have ended. So a node that sends one at a time also
+// notices the group that all of them share.
+const recentTransactions = 8
+
+// InFlight counts the transactions that a node's callers wait for, by group. The zero value is ready for use.
 type InFlight struct {
 	mu     sync.Mutex
 	counts map[string]int
+	recent [recentTransactions][]string
+	next   int // in recent
 }
 
-// add changes the counts of two groups, and reports whether clearly more transactions meet in the first.
-func (f *InFlight) add(names []string, n int) (firstIsHot bool) {
+// begin counts a transaction, and returns its coordinator, which is the only group that it does not lock. That is the last name, which needs no
+// reservation, unless another group is clearly busier.
+func (f *InFlight) begin(names []string) (coordinator string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.counts == nil {
 		f.counts = make(map[string]int)
 	}
-	for _, name := range names {
-		if f.counts[name] += n; f.counts[name] == 0 {
+	most := 0
+	for _, name := range slices.Backward(names) {
+		count := f.counts[name] + 1
+		if f.counts[name] = count; most == 0 {
+			coordinator, most = name, max(2*count, hotCalls-1)
+		} else if count > most {
+			coordinator, most = name, count
+		}
+	}
+	return coordinator
+}
+
+// end must follow each begin.
+func (f *InFlight) end(names []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, name := range f.recent[f.next] {
+		if f.counts[name]--; f.counts[name] == 0 {
 			delete(f.counts, name)
 		}
 	}
-	first := f.counts[names[0]]
-	return first >= hotCalls && first > 2*f.counts[names[1]]
+	f.recent[f.next], f.next = names, (f.next+1)%len(f.recent)
 }
 
-// transactDirectly sends a RequestBegin of two groups as a RequestDirect. It returns the coordinator and its result, or "" if certainly nothing was
-// done and the caller must send the RequestBegin. The coordinator is usually the last name, so that locks are awaited in the order of names.
+// transactDirectly sends a RequestBegin as a RequestDirect. It returns the result and the group that it is about, or "" if certainly nothing was
+// done and the caller must send the RequestBegin.
 func transactDirectly(ctx context.Context, p Poster, r protocol.Request, steps typedef.Steps, names []string) (string, group.Result[protocol.Answer]) {
 	var inFlight *InFlight
-	if direct, ok := p.(DirectPoster); ok && len(names) == 2 {
+	if direct, ok := p.(DirectPoster); ok && len(names) > 1 {
 		inFlight = direct.InFlight()
 	}
 	if inFlight == nil {
 		return "", group.Result[protocol.Answer]{}
 	}
-	participant, coordinator := names[0], names[1]
-	if inFlight.add(names, 1) {
-		participant, coordinator = coordinator, participant
+	coordinator := inFlight.begin(names)
+	defer inFlight.end(names)
+	r.Kind, r.Reply = protocol.RequestDirect, names[0]
+	to := Address{Name: coordinator, Type: typeOf(steps, coordinator)}
+	result := p.Post(ctx, to, r)[0]
+	if result.Err == nil && result.Value.Status == protocol.StatusBusy { // it has run after one that was aborted
+		r.Type = protocol.Alone
+		result = p.Post(ctx, to, r)[0]
 	}
-	defer inFlight.add(names, -1)
-	typeOf := func(name string) string {
-		return steps[slices.IndexFunc(steps, func(s typedef.Step) bool { return s.Group == name })].Type
-	}
-	r.Kind, r.Reply, r.Type = protocol.RequestDirect, participant, typeOf(participant)
-	for range directTries {
-		result := p.Post(ctx, Address{Name: coordinator, Type: typeOf(coordinator)}, r)[0]
-		switch err := result.Err; {
-		case err == nil && result.Value.Status == protocol.StatusBusy:
-			continue
-		case err == nil && result.Value.Status == protocol.StatusAborted:
-			result.Err = fmt.Errorf("an object has not run its steps in time: %w", group.ErrAborted)
-			return names[1], result
-		case err == nil && result.Value.Status == protocol.StatusDone,
-			group.OutcomeOf(err) == group.Unknown,
-			errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-			return coordinator, result
-		}
-		break
+	switch err := result.Err; {
+	case err == nil && result.Value.Status == protocol.StatusAborted:
+		result.Err = fmt.Errorf("an object has not run its steps in time: %w", group.ErrAborted)
+		return cmp.Or(string(result.Value.Body), coordinator), result
+	case err == nil && result.Value.Status == protocol.StatusDone,
+		group.OutcomeOf(err) == group.Unknown,
+		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return coordinator, result
 	}
 	return "", group.Result[protocol.Answer]{}
+}
+
+func typeOf(steps typedef.Steps, name string) string {
+	return steps[slices.IndexFunc(steps, func(s typedef.Step) bool { return s.Group == name })].Type
 }

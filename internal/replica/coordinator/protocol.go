@@ -2,9 +2,9 @@
 // the ledger of the groups that this node leads, see package rsm. Each request can be repeated, so a new leader simply begins again.
 //
 //	protocol.go   the requests of each errand, for a node and for package grouptest
-//	coordinate.go how a transaction locks its participants
 //	in_flight.go  which transactions are direct, and which group coordinates them
-//	direct.go     the requests of a direct transaction
+//	direct.go     a direct transaction from its beginning to its end; poll.go locks its participants
+//	coordinate.go how an ordered transaction locks its participants
 //	courier.go    which groups have errands
 //	errands.go    when each errand of a group runs
 //	debts.go      what a group must do before it is removed
@@ -152,7 +152,7 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 		}
 		return nil, failure
 	}
-	steps, err := typedef.StepsFormat.Decode(body)
+	steps, err := typedef.StepsFormat.Borrow(body)
 	if err == nil {
 		err = steps.Check()
 	}
@@ -166,7 +166,7 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 		return failed(name, group.Final, err)
 	}
 	if begin.Brief && !slices.ContainsFunc(steps, func(s typedef.Step) bool { return !s.Query }) {
-		begin.ID, begin.Brief = protocol.ID{}, false // to read again does no harm
+		begin.ID, begin.Brief, begin.Previous = protocol.ID{}, false, 0 // to read again does no harm
 	}
 	coordinator, result := transactDirectly(ctx, p, begin, steps, names)
 	if coordinator != "" {
@@ -189,7 +189,7 @@ func Transact(ctx context.Context, p Poster, key string, body []byte) ([]byte, e
 			return failed(name, group.Unknown, result.Err)
 		}
 	}
-	outcome, err := typedef.OutcomeFormat.Decode(result.Value.Body)
+	outcome, err := typedef.OutcomeFormat.Borrow(result.Value.Body)
 	if err != nil || outcome.Step < 0 || outcome.Step >= len(steps) {
 		return failed(name, group.Unknown, binfmt.ErrMalformed)
 	}

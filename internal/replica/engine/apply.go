@@ -21,8 +21,13 @@ func (m *member) enqueueCommitted(entries []consensus.Entry) {
 		return
 	}
 	m.handedOver = entries[len(entries)-1].Index
-	if run := m.applier.Commit(entries, &m.inflight); run != nil {
-		m.loop.applies = append(m.loop.applies, run)
+	more := m.core.Role() == consensus.Follower && m.core.HardState().Commit < m.core.LastIndex() // so it gets ticks, see tickAwake
+	m.loop.apply(m.applier.Commit(entries, &m.inflight, more))
+}
+
+func (l *eventLoop) apply(run func()) {
+	if run != nil {
+		l.applies = append(l.applies, run)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftfleet/raftfleet/consensus"
 	"github.com/raftfleet/raftfleet/group"
+	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/replica/coordinator"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/logentry"
@@ -28,7 +29,7 @@ func (p *parkedProposal) Resume(request []byte, done func([]byte, error)) {
 	p.member.host.Calls.offer(p.member.spec.Group, (*proposal)(p))
 }
 
-// Expire refuses the item of a transaction, which then frees its participant. A decline would need an entry, and the apply worker may hang.
+// Expire refuses the item of a transaction, which then frees its participants. A decline would need an entry, and the apply worker may hang.
 func (c *directCoordinator) Expire(d *parked.Transaction, why error) {
 	m, q := (*member)(c), &c.queue
 	i := slices.IndexFunc(q.waiting, func(p proposal) bool { return p.direct == d })
@@ -46,7 +47,7 @@ func (c *directCoordinator) Expire(d *parked.Transaction, why error) {
 }
 
 // Confirm holds back all proposals until a majority has answered, if the leader may have lost it. An item that is proposed without a majority
-// keeps its participant locked until there is one again. The round runs beside the prepare, which takes longer.
+// keeps its participants locked until there is one again. The round runs beside the prepare, which takes longer.
 func (c *directCoordinator) Confirm() {
 	m, q, l := (*member)(c), &c.queue, c.loop
 	if q.confirming || l.now()-m.inflight.ProposedAt() < int64(parked.ConfirmAfter) && !l.halfDown(m.core.Configuration().Voters) {
@@ -90,9 +91,8 @@ func (q *proposalQueue) park(m *member, p *proposal) bool {
 		p.done(nil, err)
 		return true
 	}
-	leads := m.core.Role() == consensus.Leader
-	if table.Courier == nil || p.direct == nil || !leads || !m.applier.MayCoordinate() {
-		p.decline(m.terms(), protocol.StatusDeclined)
+	if table.Courier == nil || p.direct == nil || !(*directCoordinator)(m).takesTransactions() {
+		p.decline(m.terms())
 		return false
 	}
 	if q.open.Bytes() > maxQueuedBytes {
@@ -105,9 +105,13 @@ func (q *proposalQueue) park(m *member, p *proposal) bool {
 	return true
 }
 
+func (c *directCoordinator) takesTransactions() bool {
+	return c.core.Role() == consensus.Leader && c.applier.MayCoordinate() && (*member)(c).reaches(feature.DirectTransactions)
+}
+
 // decline makes a proposal tell its caller that nothing was done.
-func (p *proposal) decline(terms protocol.Terms, status protocol.Status) {
-	r := protocol.Decline(status)
+func (p *proposal) decline(terms protocol.Terms) {
+	r := protocol.Decline(protocol.StatusDeclined, "")
 	p.item.Body, p.request, p.expires = terms.Item(r.Encode()), r.Kind, 0
 }
 
@@ -125,27 +129,13 @@ func (q *proposalQueue) dropEarlierTerms(m *member) {
 	})
 }
 
-// preferVoted moves the voted items ahead of the next transaction that locks the object. They take no lock, so it can follow them in the same entry. If
-// the object is free and it has had no room in several entries, it keeps its place.
-func (q *proposalQueue) preferVoted(from int, free bool) {
-	if q.open.Bytes() == 0 {
+// grantReservations lets the parked transactions go on that wait until the object is not locked.
+func (q *proposalQueue) grantReservations(m *member) {
+	if !q.open.Wanted() || m.applier.Ledger().Holder != (protocol.ID{}) {
 		return
 	}
-	waiting := q.waiting[from:]
-	next := slices.IndexFunc(waiting, func(p proposal) bool {
-		return p.request == protocol.RequestBegin || p.request == protocol.RequestPrepare
-	})
-	if next < 0 || free && waiting[next].overtaken >= mostOvertakes {
+	if q.evaluation != nil && q.evaluation.locks || m.appliedAt < min(q.lockedAt, m.core.LastIndex()) {
 		return
 	}
-	first := next
-	for i := next + 1; i < len(waiting); i++ {
-		if p := waiting[i]; p.request == protocol.RequestVoted {
-			copy(waiting[next+1:i+1], waiting[next:i])
-			waiting[next], next = p, next+1
-		}
-	}
-	if free && next > first {
-		waiting[next].overtaken++
-	}
+	q.open.Grant(slices.ContainsFunc(q.waiting, func(p proposal) bool { return p.wantsLock() }))
 }

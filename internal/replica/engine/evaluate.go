@@ -34,6 +34,20 @@ type evaluation struct {
 	timed  []inflight.Evaluated // by item
 	intact int                  // so many of the first items are still in their places in the queue, see directCoordinator.Expire
 	at     int64                // see lap
+	locks  bool                 // one of its items may lock the object
+}
+
+func newEvaluation(m *member, items int) *evaluation {
+	if items > 1 {
+		return &evaluation{member: m, items: make([]protocol.Item, items), timed: make([]inflight.Evaluated, items), intact: items}
+	}
+	one := new(struct { // a single allocation
+		evaluation
+		item  [1]protocol.Item
+		timed [1]inflight.Evaluated
+	})
+	one.evaluation = evaluation{member: m, items: one.item[:], timed: one.timed[:], intact: 1}
+	return &one.evaluation
 }
 
 // awaitsState reports whether a leader's commands must wait for the apply worker or for a commit. Either touches the member again.
@@ -43,6 +57,9 @@ func (q *proposalQueue) awaitsState(m *member) bool {
 	}
 	k := m.applier.Kind()
 	if k == nil || q.evaluation != nil || q.confirming || q.awaitsRelease(m) {
+		return true
+	}
+	if m.appliedAt < q.lockedAt && q.lockedAt == m.core.LastIndex() { // only the lock tells which proposals can go on
 		return true
 	}
 	if m.applier.Sealed() != 0 { // the leader must know whether the group is still sealed at the next entry, see neverUnknown
@@ -73,13 +90,14 @@ func (q *proposalQueue) evaluate(m *member) bool {
 		return false
 	}
 	q.dropEarlierTerms(m)
-	if q.overtake(m); len(q.waiting) == 0 {
+	n := q.order(m)
+	if n == 0 {
 		return true
 	}
-	n, _ := fitting(q.waiting)
-	e, now, rules := &evaluation{member: m, items: make([]protocol.Item, n), timed: make([]inflight.Evaluated, n), intact: n}, m.stamp(), m.nextRules()
+	n, _ = fitting(q.waiting[:n])
+	e, now, rules := newEvaluation(m, n), m.stamp(), m.nextRules()
 	for i := range e.items {
-		e.items[i] = q.waiting[i].item
+		e.items[i], e.locks = q.waiting[i].item, e.locks || q.waiting[i].wantsLock()
 	}
 	q.evaluation = e
 	m.applier.Do(func(w *applier.Worker) {
@@ -140,6 +158,10 @@ func (q *proposalQueue) evaluated(m *member, e *evaluation, done *trial.Evaluati
 	n := done.Items
 	for i := range n {
 		e.timed[i].Locked, q.waiting[i].evaluated = q.waiting[i].locked, &e.timed[i]
+		if q.waiting[i].wantsLock() {
+			q.lockedAt = m.core.LastIndex() + 1
+			q.open.Locking()
+		}
 	}
 	if err := m.proposeEntry(done.Entry, nil, done.Timers, q.waiting[:n], done.Runs); err != nil {
 		refuseAll(q.waiting[n:], err) // they must not overtake

@@ -43,10 +43,13 @@ type proposal struct {
 	checked   bool                // see member.check
 	hasTerms  bool                // see member.admit
 	locked    bool                // it has waited for a transaction
-	// See proposalQueue.overtake.
-	request   protocol.RequestKind
-	overtaken uint8
-	expires   int64
+	// See lock_queue.go.
+	request     protocol.RequestKind
+	series      string // see protocol.Request.SeriesOf
+	holdsOthers bool
+	overtaken   uint8 // by other transactions that want the lock
+	putOff      uint8 // by entries that had no room for it
+	expires     int64
 }
 
 // isCall reports whether a proposal is a command or a request, and not one of the items that manage a group.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -14,11 +13,9 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/replica/engine/reserve"
-	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
-	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
 
 // ReadLedger calls read with the state of a group between two entries. read must not wait, or keep anything that the state may change. The error is
@@ -89,10 +86,8 @@ func (m *member) admit(p *proposal) error {
 		if p.request, p.expires = r.Kind, 0; r.Locks() {
 			p.expires = int64(r.Stamp)
 		}
-		if r.PreparesDirect() {
-			p.request = protocol.RequestBegin // it holds no other group either, see preferPrepare
-		}
-		if command = nil; r.RunsCommand() || r.Begins() || p.request == protocol.RequestBegin {
+		p.holdsOthers, p.series = r.HoldsOthers(), r.SeriesOf()
+		if command = nil; r.RunsCommand() || r.Begins() || r.PreparesDirect() {
 			command = r.Body
 		}
 		settles = !r.RunsCommand() && !r.Locks()
@@ -140,111 +135,6 @@ func (m *member) checkRules() error {
 		return nil
 	}
 	return fmt.Errorf("group %q: not all nodes have said yet that they know keys, messages and transactions: %w", m.spec.Name, applier.ErrTransferring)
-}
-
-// awaitsRelease reports whether all proposals wait for the transaction that holds the object.
-func (q *proposalQueue) awaitsRelease(m *member) bool {
-	l := m.applier.Ledger()
-	if l.Holder == (protocol.ID{}) || m.appliedAt != m.core.LastIndex() {
-		return false
-	}
-	q.dropExpired(m, l.Holder)
-	all := true
-	for i := range q.waiting {
-		p := &q.waiting[i]
-		if transaction.Passes(&p.item, l.Holder) {
-			return false
-		}
-		p.locked = true
-		if p.request != protocol.RequestVoted {
-			continue
-		}
-		if status, givesUp := p.direct.GivesUp(l, m.loop.now()); givesUp {
-			p.decline(m.terms(), status)
-			all = false
-		}
-	}
-	return all
-}
-
-// dropExpired refuses the proposals that would lock the object for somebody who has given up: with each retry of their callers there would be more of them.
-func (q *proposalQueue) dropExpired(m *member, holder protocol.ID) {
-	now := m.host.Clock.Now().UnixNano()
-	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		expired := p.expires != 0 && p.expires < now && !transaction.Passes(&p.item, holder)
-		if expired {
-			q.reportDropped(m, &p)
-			p.done(nil, retryable.Errorf(retryable.ErrLocked, "group %q: other transactions have held it for too long", m.spec.Name))
-		}
-		return expired
-	})
-}
-
-// overtake puts the proposals first that need not wait for the transaction that holds the object. The others keep their order, but see preferPrepare
-// and preferVoted.
-func (q *proposalQueue) overtake(m *member) {
-	holder := m.applier.Ledger().Holder
-	if holder == (protocol.ID{}) {
-		q.preferVoted(0, true)
-		return
-	}
-	q.dropExpired(m, holder)
-	first := 0
-	advance := func(wanted func(*protocol.Item) bool) {
-		for i := first; i < len(q.waiting); i++ {
-			if wanted(&q.waiting[i].item) {
-				p := q.waiting[i]
-				copy(q.waiting[first+1:i+1], q.waiting[first:i])
-				q.waiting[first], first = p, first+1
-			}
-		}
-	}
-	advance(func(it *protocol.Item) bool {
-		return transaction.Passes(it, holder) && !transaction.Conflicts(it, holder)
-	})
-	q.answerConflicts(holder, first > 0 || m.appliedAt != m.core.LastIndex())
-	for i := first; i < len(q.waiting); i++ {
-		q.waiting[i].locked = true
-	}
-	advance(protocol.Collects) // so that the holder's caller gets the outcome with the entry that decides
-	advance(protocol.Freezes)  // each transaction ahead of it could wait for seconds for an object that the same rewind has frozen
-	preferPrepare(q.waiting[first:])
-	q.preferVoted(first, false)
-}
-
-// answerConflicts tells the prepares that do not wait that the object is busy. An entry for that would delay the holder's release. If the next entry
-// may find the object free, the prepare whose turn it is then keeps its place.
-func (q *proposalQueue) answerConflicts(holder protocol.ID, mayBeFree bool) {
-	q.waiting = slices.DeleteFunc(q.waiting, func(p proposal) bool {
-		busy := !mayBeFree && p.request == protocol.RequestPrepare && transaction.Conflicts(&p.item, holder)
-		if busy {
-			p.done(protocol.StatusResult(protocol.StatusBusy), nil)
-		}
-		mayBeFree = mayBeFree && p.request != protocol.RequestBegin && p.request != protocol.RequestPrepare
-		return busy
-	})
-}
-
-// mostOvertakes is how many transactions may go ahead of the next one that begins in a group. So none starves.
-const mostOvertakes = 8
-
-// preferPrepare lets a transaction that holds other groups lock this one before a transaction that holds none yet. In the order of their arrival, each
-// would wait for the other ones' whole queues while it holds its groups, and under load these waits would grow to many seconds.
-func preferPrepare(waiting []proposal) {
-	next := slices.IndexFunc(waiting, func(p proposal) bool {
-		return p.request == protocol.RequestBegin || p.request == protocol.RequestPrepare
-	})
-	if next < 0 || waiting[next].request != protocol.RequestBegin || waiting[next].overtaken == mostOvertakes {
-		return
-	}
-	for i := next + 1; i < len(waiting); i++ {
-		if p := waiting[i]; p.request == protocol.RequestPrepare {
-			waiting[next].overtaken++
-			copy(waiting[next+1:i+1], waiting[next:i])
-			waiting[next] = p
-			return
-		}
-	}
 }
 
 // waitsForDecision reports whether a round of queries must wait for the transaction that holds the object: its caller may have heard already that it is

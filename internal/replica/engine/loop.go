@@ -298,6 +298,9 @@ func (l *eventLoop) tickAwake() {
 	l.stalled = l.host.Health.DiskHangs()
 	early := int(liveness.EarlySleep / l.host.tick)
 	for _, m := range l.members.Ticking() {
+		if m.appliedAt < m.handedOver {
+			l.apply(m.applier.Resume())
+		}
 		if m.fenced != 0 {
 			continue
 		}
@@ -392,7 +395,7 @@ func (l *eventLoop) flush() {
 		m.tellTime()
 		m.queue.proposeWaiting(m)
 		m.reads.startReads(m)
-		if m.inflight.Rare() {
+		if m.inflight.Rare() && m.queue.lockedAt != m.core.LastIndex() { // the release of a lock follows soon
 			m.core.TellCommit()
 		}
 		for m.running() && m.core.HasOutput() {

@@ -211,6 +211,7 @@ type proposalQueue struct {
 	waitingBytes int          // at least those of waiting
 	evaluation   *evaluation  // of the first ones in waiting, see evaluate.go
 	open         parked.Group // the direct transactions that are open
+	lockedAt     uint64       // the index of the last entry that may have locked the object
 	confirming   bool         // see directCoordinator.Confirm
 	gathering    bool         // the member is in eventLoop.gathering
 	tooLarge     bool         // the group is too large to become an object
@@ -255,6 +256,7 @@ func (q *proposalQueue) wait(m *member, p *proposal, size int) {
 
 // proposeWaiting proposes the commands that wait for this group, unless they must gather.
 func (q *proposalQueue) proposeWaiting(m *member) {
+	q.grantReservations(m)
 	switch {
 	case len(q.waiting) == 0 || q.awaitsState(m):
 	case q.mustGather(m):

@@ -3,6 +3,7 @@ package rsm
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/raftfleet/raftfleet/internal/base/feature"
@@ -37,7 +38,7 @@ func (s *State) EvaluateAs(l trial.Leader, now int64, items []protocol.Item, all
 	}
 	e := s.newEvaluator(l, now, items, allRuns)
 	e.Open(data)
-	defer e.Discard()
+	defer e.close()
 
 	items = e.spareUnused(items)
 	if rises := e.raiseRules(items); rises && s.Ledger.Dormant() { // the version changes such a group, see followRules
@@ -76,9 +77,19 @@ type evaluator struct {
 	context stage.Context
 }
 
+var evaluators = sync.Pool{New: func() any { return new(evaluator) }}
+
+// close takes everything back, and lets the next evaluation of any object use the memory.
+func (e *evaluator) close() {
+	e.Discard()
+	*e = evaluator{Draft: e.Emptied()}
+	evaluators.Put(e)
+}
+
 func (s *State) newEvaluator(l trial.Leader, now int64, items []protocol.Item, allRuns bool) *evaluator {
-	e := &evaluator{state: s}
+	e := evaluators.Get().(*evaluator)
 	d := &e.Draft
+	e.state = s
 	d.State, d.Leader, d.AllRuns = s.parts(), l, allRuns
 	d.Wall, d.Now = max(s.Time, now), max(s.Time, now)
 	if timeline.OnlySettles(items) {

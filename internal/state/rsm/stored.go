@@ -25,8 +25,8 @@ type Stored struct {
 	// Whole says that the machine's part has every field that its writer knew. Only objects that have run a command promise that.
 	Whole bool
 
-	state  State
-	change []byte // of the state, by Commit
+	state   State
+	changes [][]byte // of the state, by Commit
 }
 
 // ReadStored reads the head of the snapshot of a named group.
@@ -39,24 +39,32 @@ func ReadStored(snapshot io.Reader, name string) (*Stored, error) {
 	return s, err
 }
 
-// Commit carries out the lock of a transaction that another group decides, as a RequestResolve with its token would. It returns the changes of the rows, see package rows.
-func (s *Stored) Commit() (changes []byte, err error) {
-	l, _ := transaction.Prepared(s.Ledger)
+// Commit carries out a lock of transaction.AllPrepared, as a RequestResolve with its token would. The locks before it must have been committed.
+// It returns the changes of the rows, see package rows.
+func (s *Stored) Commit(l *transaction.Lock) (changes []byte, err error) {
 	t := trial.Trial{State: s.state.parts(), Now: s.state.Time, Meta: s.state.Meta(0)}
 	if len(l.Change)+len(l.Requests) > 0 { // that wakes a dormant group
 		err = logentry.CarryOut(l.Requests, &t)
-		s.change, s.Gone = l.Change, t.Ended() || s.state.Sealed == lifecycle.EndedSeal
+		s.Gone = t.Ended() || s.state.Sealed == lifecycle.EndedSeal
+	}
+	if len(l.Change) > 0 {
+		s.changes = append(s.changes, l.Change)
 	}
 	return t.ChangedRows(trial.Mark{}), err
 }
 
-// Machine returns the machine's part of the snapshot with the change that Commit has made.
-func (s *Stored) Machine(stored []byte) ([]byte, error) {
-	if len(s.change) == 0 {
-		return stored, nil
-	}
+// Machines returns the machine's part of the snapshot, and then its version after each change that Commit has made.
+func (s *Stored) Machines(stored []byte) ([][]byte, error) {
+	all := [][]byte{stored}
 	if !s.Whole { // the snapshot shows a new machine, but the object has no data
 		stored = nil
 	}
-	return delta.Apply(stored, s.change, object.MaxObjectBytes)
+	for _, change := range s.changes {
+		var err error
+		if stored, err = delta.Apply(stored, change, object.MaxObjectBytes); err != nil {
+			return all, err
+		}
+		all = append(all, stored)
+	}
+	return all, nil
 }

@@ -84,7 +84,7 @@ func (c *coder) texts(v *[]string, limit uint64) {
 	}
 }
 
-// more reports whether fields follow that release 4 does not write.
+// more reports whether fields follow that earlier releases do not write.
 func (c *coder) more() bool { return !c.reads || len(c.b) > 0 }
 
 // present codes whether a part is there. If one is read, it makes room for it.

@@ -177,6 +177,9 @@ func (a *Answer) fields(c *coder) {
 	if a.Failure != nil && c.more() {
 		c.text((*string)(&a.Failure.Identity))
 	}
+	if a.Beat != nil && a.Failure == nil && c.more() {
+		c.flag(&a.Beat.KeySlots)
+	}
 }
 
 // EndsWatch reports whether no answer to a Watch follows this one.
@@ -187,6 +190,8 @@ type Beat struct {
 	Node  ident.NodeID
 	Fleet ident.FleetID // 0 until it has joined one
 	Ready bool          // see fleet.Node.Ready
+	// KeySlots says that the fleet has feature.KeySlots. Release 5 does not send it.
+	KeySlots bool
 }
 
 // CommandID returns the id of a SessionCommand.

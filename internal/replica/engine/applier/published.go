@@ -131,21 +131,11 @@ func (p *published) TimersWait() bool {
 // Ledger is what is published of a group's keys, messages and transactions.
 type Ledger struct {
 	rsm.Summary
-	Since    uint64 // index from which on the holder is the same
-	LockedAt int64  // the group's time then
+	Successors []protocol.ID // of the holder, see transaction.Successors
+	Since      uint64        // index from which on the holder is the same, or is of the same series
+	LockedAt   int64         // the group's time then
 	// These change in place, so that a command with a key allocates no new Ledger.
 	keys, messages atomic.Int32
-
-	lock   []byte
-	needed []string // see HolderNeeds
-}
-
-// HolderNeeds reports whether the holder may be waiting for a group. Only the event loop may call it, and only if there is a holder.
-func (l *Ledger) HolderNeeds(name string) bool {
-	if l.needed == nil {
-		l.needed = transaction.NeededGroups(l.lock)
-	}
-	return slices.Contains(l.needed, name)
 }
 
 // Counts returns the numbers of keys and of undelivered messages.
@@ -153,9 +143,14 @@ func (l *Ledger) Counts() (keys, messages int64) {
 	return int64(l.keys.Load()), int64(l.messages.Load())
 }
 
+// Passes is transaction.Passes.
+func (l *Ledger) Passes(it *protocol.Item) bool {
+	return transaction.Passes(it, l.Holder, l.Successors)
+}
+
 // Releases reports whether an item may be what all others wait for, since it can end the transaction that holds the object.
 func (l *Ledger) Releases(it *protocol.Item) bool {
-	return l.Holder != protocol.ID{} && it.Kind == protocol.ItemRequest && transaction.Passes(it, l.Holder) && !transaction.Conflicts(it, l.Holder)
+	return l.Holder != protocol.ID{} && it.Kind == protocol.ItemRequest && transaction.Passes(it, l.Holder, nil) && !transaction.Conflicts(it, l.Holder)
 }
 
 // noLedger is that of a group that uses none of them.
@@ -167,8 +162,8 @@ func (p *published) Ledger() *Ledger { return cmp.Or(p.ledger.Load(), &noLedger)
 // publishLedger is the part of publish for the ledger.
 func (p *published) publishLedger(s *rsm.State) {
 	if now, was := s.Summary(), p.Ledger(); now != was.Summary {
-		next := &Ledger{Summary: now, Since: was.Since, LockedAt: was.LockedAt, lock: s.Ledger.EncodedLock()}
-		if now.Holder != was.Holder {
+		next := &Ledger{Summary: now, Since: was.Since, LockedAt: was.LockedAt, Successors: transaction.Successors(&s.Ledger)}
+		if now.Holder != was.Holder && !slices.Contains(was.Successors, now.Holder) {
 			next.Since, next.LockedAt = s.Index, s.Time
 		}
 		p.ledger.Store(next)

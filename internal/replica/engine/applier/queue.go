@@ -27,7 +27,10 @@ const applyChunk = 256
 
 // Commit adds entries to the queue, together with the calls that wait for them. Unless it returns nil, the caller must push the result to Node.Workers.
 // So they can hear of many members at once.
-func (a *Applier) Commit(entries []consensus.Entry, proposed *inflight.Queue) (run func()) {
+//
+// more says that a follower has further entries, which will be committed soon. If nobody waits for the present ones, they may then stay in the
+// queue until the next Commit or Resume. To apply several entries at once saves most of the cost of each.
+func (a *Applier) Commit(entries []consensus.Entry, proposed *inflight.Queue, more bool) (run func()) {
 	a.mu.Lock()
 	for i := range entries {
 		t := task{entry: entries[i]}
@@ -37,13 +40,32 @@ func (a *Applier) Commit(entries []consensus.Entry, proposed *inflight.Queue) (r
 		if t.Batch != nil {
 			t.Committed = a.node.now()
 		}
-		a.queue = append(a.queue, t)
+		a.queue, more = append(a.queue, t), more && t.Batch == nil && len(t.entry.Data) <= maxPutOffBytes
 	}
-	if !a.scheduled {
+	if !a.scheduled && !(more && len(a.queue) < maxPutOff && a.isUnobserved()) {
 		a.scheduled, run = true, a.run
 	}
 	a.mu.Unlock()
 	return run
+}
+
+// A follower puts off fewer than maxPutOff entries, of at most maxPutOffBytes each.
+const maxPutOff, maxPutOffBytes = 16, 128 << 10
+
+// isUnobserved reports whether nothing waits for the entries of an object.
+func (a *Applier) isUnobserved() bool {
+	return a.hooks == nil && !a.isAwaited.Load() && a.Queries.watched.Load() == nil && a.IsObject()
+}
+
+// Resume applies the entries that Commit has put off. The result is like that of Commit.
+func (a *Applier) Resume() (run func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.scheduled || len(a.queue) == 0 {
+		return nil
+	}
+	a.scheduled = true
+	return a.run
 }
 
 // enqueue makes the apply worker run a task after all entries that were committed before.
@@ -99,7 +121,7 @@ func (a *Applier) drop(tasks []task) {
 // Shrink frees the memory of an empty queue.
 func (a *Applier) Shrink() {
 	a.mu.Lock()
-	if !a.scheduled {
+	if !a.scheduled && len(a.queue) == 0 {
 		a.inline = [1]task{}
 		a.queue, a.spare = a.inline[:0], nil
 	}
@@ -119,7 +141,8 @@ func (a *Applier) applySome() {
 	} else {
 		a.node.Calls.Run(a.spec.Group, a.spec.Name, (*applyOwner)(a), func(slot *watchdog.Slot) {
 			if a.guard.slot = slot; a.state.Object.RowsOnDisk() != nil && !a.node.Manual {
-				defer a.node.Workers.Replace()() // no other group waits for its reads
+				a.node.Workers.Leave() // no other group waits for its reads
+				defer a.node.Workers.Return()
 			}
 			a.applyChunks(tasks)
 			a.guard.slot = nil
@@ -248,6 +271,7 @@ func (a *Applier) AwaitApplied(ctx context.Context, index uint64) error {
 				done(group.ErrOverloaded)
 			default:
 				a.awaited = append(a.awaited, awaited{index, done})
+				a.isAwaited.Store(true)
 			}
 		}, dropped: func() { done(a.Ended()) }})
 	})
@@ -255,12 +279,16 @@ func (a *Applier) AwaitApplied(ctx context.Context, index uint64) error {
 }
 
 func (a *Applier) answerAwaited() {
+	if len(a.awaited) == 0 {
+		return
+	}
 	a.awaited = slices.DeleteFunc(a.awaited, func(w awaited) bool {
 		if w.index <= a.state.Index {
 			w.done(nil)
 		}
 		return w.index <= a.state.Index
 	})
+	a.isAwaited.Store(len(a.awaited) > 0)
 }
 
 // StopIdle gives up the machine and takes no more tasks. It returns false, and does nothing, if somebody uses the machine. saving says that

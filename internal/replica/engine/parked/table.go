@@ -32,7 +32,10 @@ type Item interface {
 }
 
 // A Group counts the open transactions of one member.
-type Group struct{ bytes int }
+type Group struct {
+	bytes int
+	queue *reservations // nil while bytes is 0, and until a transaction has asked for one
+}
 
 // Bytes returns about how much memory they need. It is 0 if there are none.
 func (g *Group) Bytes() int { return g.bytes }
@@ -54,7 +57,7 @@ type Table struct {
 	Rand    func(n int) int
 	Now     func() int64                   // the monotonic time of the event loop's iteration
 	Call    func(func()) bool              // runs a function on the event loop later, never before it returns
-	Courier func(*coordinator.Parked) bool // prepares the participant, and reports whether it takes the transaction
+	Courier func(*coordinator.Parked) bool // prepares the participants, and reports whether it takes the transaction
 
 	count    uint64
 	open     []*Transaction       // those that are open, or were at the last tick
@@ -83,10 +86,9 @@ func (t *Table) Open(d *Transaction, g *Group, c Coordinator, opening Request) {
 	t.count++
 	// The count begins again with the process, which may go on in the same term.
 	d.id = protocol.DirectID(uint64(key.Group), key.Term, t.count, uint64(t.Exec.Now().UnixNano()), uint64(t.Rand(1<<30)))
-	d.participant, d.term, d.size = r.Reply, key.Term, len(opening.Body)+parkedOverhead
+	d.term, d.size = key.Term, len(opening.Body)+parkedOverhead
 	d.group, d.coordinator, d.parkedAt, d.callers = g, c, t.Now(), append(d.callers, opening.Done)
-	d.againstOrder = opening.Self.Name < d.participant
-	d.patience = coordinator.StepTime(&r, d.againstOrder)
+	d.patience = coordinator.StepTime(&r, opening.Self.Name)
 	if !key.Command.IsZero() {
 		if t.joinable == nil {
 			t.joinable = make(map[Key]*Transaction)
@@ -105,7 +107,11 @@ func (t *Table) Open(d *Transaction, g *Group, c Coordinator, opening Request) {
 			d.answer(result, err)
 		})
 	}
-	if !t.Courier(&coordinator.Parked{Group: key.Group, Self: opening.Self, ID: d.id, Request: r, Parent: d.parent, Resume: resume}) {
+	if !t.Courier(&coordinator.Parked{
+		Group: key.Group, Self: opening.Self, ID: d.id, Request: r, Parent: d.parent, Resume: resume,
+		Reserve:   func(granted func()) { t.Call(func() { d.reserve(granted) }) },
+		Unreserve: func() { t.Call(d.unreserve) },
+	}) {
 		d.close()
 		d.answer(nil, applier.ErrStopped)
 	}
@@ -128,7 +134,7 @@ func (t *Table) Tick() {
 		case waited >= queueTimeout && !d.coordinator.Evaluates():
 			d.coordinator.Expire(d, group.ErrOverloaded)
 		}
-		if d.givesUpAt != 0 && t.Now() >= d.givesUpAt {
+		if d.reserved || d.givesUpAt != 0 && t.Now() >= d.givesUpAt { // those that wait for a reservation to end may expire
 			d.coordinator.Revisit()
 		}
 	}

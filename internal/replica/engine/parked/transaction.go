@@ -1,7 +1,7 @@
 // Package parked keeps the direct transactions that the leaders of one event loop coordinate. Only that event loop may use it, but the courier
 // resumes a transaction from any goroutine.
 //
-// The leader of a direct transaction's coordinator parks the caller's proposal while the courier prepares the participant. Nothing of that is in the
+// The leader of a direct transaction's coordinator parks the caller's proposal while the courier prepares the participants. Nothing of that is in the
 // log, so an inquiry that went through the log would abort a transaction that may still commit. Three rules prevent that, and need no clock:
 //
 //   - The transaction is open from before its prepare until its item is proposed or refused.
@@ -18,7 +18,6 @@ import (
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/tracing"
-	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
@@ -27,10 +26,8 @@ const (
 	queueTimeout = 1800 * time.Millisecond
 	// ConfirmAfter is the time without an entry after which a leader confirms that it still has a majority, see Coordinator.Confirm.
 	ConfirmAfter = 500 * time.Millisecond
-	// lockTimeout is how long an item waits behind one holder of the coordinator's lock, while it keeps its participant locked.
+	// lockTimeout is how long an item waits behind one holder of the coordinator's lock, while it keeps its participants locked.
 	lockTimeout = time.Second
-	// deadlockTimeout is that for a coordinator whose name comes first. Its item waits against the order of names, perhaps in a circle.
-	deadlockTimeout = 250 * time.Millisecond
 	// parkedOverhead is about what a parked proposal costs beside its body, mostly for the stack of a goroutine.
 	parkedOverhead = 4 << 10
 )
@@ -41,10 +38,11 @@ type Transaction struct {
 	coordinator  Coordinator
 	parent       tracing.Context
 	id           protocol.ID
-	participant  string
 	term         uint64
 	size         int
-	againstOrder bool        // the coordinator's name comes first
+	granted      func() // set while it waits for a reservation
+	reserved     bool
+	againstOrder bool        // it had a reservation until its item was queued
 	proposed     bool        // as a RequestVoted, so it may commit
 	holder       protocol.ID // the last one that the item has waited for
 	givesUpAt    int64       // behind that holder. It is monotonic, like the next
@@ -64,23 +62,22 @@ func (d *Transaction) Term() uint64 { return d.term }
 
 // Queued is called when the item has come back from the courier, and joins the queue of its group.
 func (d *Transaction) Queued(now int64) {
-	d.queuedAt = now
+	d.queuedAt, d.againstOrder = now, d.reserved
+	d.unreserve()
 	if d.queuedAt-d.parkedAt >= int64(ConfirmAfter) {
 		d.coordinator.Confirm() // the majority may have been lost during a slow prepare
 	}
 }
 
-// GivesUp reports whether the voted item has waited too long for the coordinator's lock, or the holder needs its participant. The item must then be
-// declined with the status.
-func (d *Transaction) GivesUp(l *applier.Ledger, now int64) (protocol.Status, bool) {
-	timeout, status := lockTimeout, protocol.StatusDeclined
-	if d.againstOrder {
-		timeout, status = deadlockTimeout, protocol.StatusBusy
+// AgainstOrder reports whether the item holds a later name than the coordinator's. No other transaction may lock the coordinator before it.
+func (d *Transaction) AgainstOrder() bool { return d.againstOrder }
+
+// GivesUp reports whether the voted item has waited too long behind one holder of the coordinator's lock. The item must then be declined.
+func (d *Transaction) GivesUp(holder protocol.ID, now int64) bool {
+	if d.holder != holder {
+		d.holder, d.givesUpAt = holder, now+int64(lockTimeout)
 	}
-	if d.holder != l.Holder {
-		d.holder, d.givesUpAt = l.Holder, now+int64(timeout)
-	}
-	return status, now >= d.givesUpAt || d.againstOrder && l.HolderNeeds(d.participant)
+	return now >= d.givesUpAt
 }
 
 // Proposed is called when the item is in the log, as a request of the given kind.
@@ -92,7 +89,10 @@ func (d *Transaction) Proposed(as protocol.RequestKind) {
 // close ends the time in which a transaction is open.
 func (d *Transaction) close() {
 	if d.group != nil {
-		d.group.bytes -= d.size
+		d.unreserve()
+		if d.group.bytes -= d.size; d.group.bytes == 0 {
+			d.group.queue = nil
+		}
 		d.group, d.coordinator = nil, nil
 	}
 }

@@ -2,6 +2,7 @@ package keys
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -30,14 +31,35 @@ func lookUpBrief(c *stage.Context, r *protocol.Request, fingerprint protocol.ID)
 	switch {
 	case first == nil && c.BriefBytes() >= maxBriefBytes:
 		return nil, fmt.Errorf("clients have begun too many transactions here in %v: %w", BriefTime, group.ErrOverloaded)
-	case first == nil:
+	case first == nil, useIn(first.Fingerprint()) < r.Previous:
 		return nil, nil
+	case useIn(first.Fingerprint()) > r.Previous:
+		return nil, fmt.Errorf("its client no longer waits for it: %w", group.ErrSessionExpired)
 	case first.Fingerprint() != fingerprint:
 		return nil, group.ErrKeyReused
 	case len(first.Answer()) == 0:
 		return nil, fmt.Errorf("its results were too large to keep: %w", group.ErrSessionExpired)
 	}
 	return first.Answer(), nil
+}
+
+// slotMark begins the fingerprint for the key of a slot, see typedef.KeySlot. Any other fingerprint begins with the kind of a request.
+//
+//	fingerprint = slotMark(1) hash(7) use(8)
+const slotMark = 0xff
+
+func withUse(fingerprint protocol.ID, use uint64) protocol.ID {
+	fingerprint[0] = slotMark
+	binary.BigEndian.PutUint64(fingerprint[8:], use)
+	return fingerprint
+}
+
+// useIn returns the number that withUse got, or 0.
+func useIn(fingerprint protocol.ID) uint64 {
+	if fingerprint[0] != slotMark {
+		return 0
+	}
+	return binary.BigEndian.Uint64(fingerprint[8:])
 }
 
 func rememberBrief(c *stage.Context, key, fingerprint protocol.ID, outcome []byte) {
@@ -56,6 +78,9 @@ type Claim struct {
 // Take looks up the key of a RequestBegin. It returns the first outcome if there is one, and an error if the group has no room for the key.
 func (k *Claim) Take(c *stage.Context, r *protocol.Request) (first []byte, err error) {
 	fingerprint := fingerprintOf(r)
+	if r.Previous != 0 {
+		fingerprint = withUse(fingerprint, r.Previous)
+	}
 	k.Key, k.KeyTime = append(bytes.Clone(r.ID[:]), fingerprint[:]...), keyTime(c, r)
 	if r.Brief && feature.BriefKeys.In(c.Rules) {
 		k.Key = append(k.Key, 1)

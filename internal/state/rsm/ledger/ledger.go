@@ -17,15 +17,16 @@ import (
 
 // The key of a record begins with its kind. The kinds are stored, so only append to the list.
 const (
-	RecordCounter  = iota // name of the counter → number
-	RecordKey             // hash of a caller's key → see Remembered
-	RecordOutcome         // transaction, or hash of a brief key or of that of an edit → see Remembered
-	RecordPair            // receiver → see messages.Pair
-	RecordMessage         // receiver 0 number(8) → see messages.Message
-	RecordClosing         // stream → see messages.Closing
-	RecordSender          // stream → number of its last message that was applied
-	RecordLock            // nothing → a transaction.Lock
-	RecordDecision        // transaction → the participants
+	RecordCounter   = iota // name of the counter → number
+	RecordKey              // hash of a caller's key → see Remembered
+	RecordOutcome          // transaction, or hash of a brief key or of that of an edit → see Remembered
+	RecordPair             // receiver → see messages.Pair
+	RecordMessage          // receiver 0 number(8) → see messages.Message
+	RecordClosing          // stream → see messages.Closing
+	RecordSender           // stream → number of its last message that was applied
+	RecordLock             // nothing → a transaction.Lock
+	RecordDecision         // transaction → the participants
+	RecordSuccessor        // position(1) → a transaction.Lock that is next after that of RecordLock. It needs feature.DirectTransactions
 	recordKinds
 )
 

@@ -42,6 +42,8 @@ func ValidRecord(key string, value []byte) bool {
 		return len(key) == 1+len(protocol.ID{})
 	case RecordLock:
 		return len(key) == 1
+	case RecordSuccessor:
+		return len(key) == 2 && (value == nil || len(value) > len(protocol.ID{}))
 	case RecordMessage:
 		return len(key) > 1+8 && strings.IndexByte(key, 0) == len(key)-9
 	}

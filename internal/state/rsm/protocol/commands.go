@@ -12,7 +12,8 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
-// Keyed returns a request of a kind that can have a caller's key. The key may be empty.
+// Keyed returns a request of a kind that can have a caller's key. The key may be empty. If a transaction has the key of a slot, the ID is
+// that of the slot, and Previous is the number of its use.
 func Keyed(kind RequestKind, key string, body []byte) (Request, error) {
 	r := Request{Kind: kind, Body: body}
 	if len(key) > typedef.MaxKeyBytes {
@@ -20,6 +21,9 @@ func Keyed(kind RequestKind, key string, body []byte) (Request, error) {
 	}
 	if key == typedef.EmptyKey {
 		return r, fmt.Errorf("%w: the key is empty or begins with a zero byte: give text, such as a hash in hex", group.ErrInvalidArgument)
+	}
+	if slot, use := typedef.CutSlotKey(key); use != 0 && r.Begins() {
+		key, r.Previous = slot, use
 	}
 	if key != "" {
 		r.ID, r.Brief = HashOf([]byte(key)), key[0] == typedef.BriefKey[0]

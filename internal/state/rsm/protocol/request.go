@@ -25,7 +25,7 @@ type RequestKind uint8
 // The kinds, with the fields that each uses. Those that are marked come from package coordinator.
 const (
 	RequestCommand RequestKind = iota // ID of a key or zero, Brief, Name of a token, Number: see GiveUpRequest, Previous: see Edits, Body: a command
-	RequestBegin                      // ID of a key or zero, Brief, Name of a token, Stamp: see Locks, Body: the steps of a transaction
+	RequestBegin                      // ID of a key or zero, Brief, Previous: see Keyed, Name of a token, Stamp: see Locks, Body: the steps of a transaction
 	RequestCollect                    // ID of a transaction: its outcome
 	RequestDeliver                    // courier. ID and Stamp of a stream, Name and Type of its sender, Number, Previous, Reply, Brief, Body
 	RequestPrepare                    // courier. ID, Name of the deciding group, Number: an Attempt, Brief, Stamp: see Locks, Body: the steps
@@ -48,9 +48,9 @@ const (
 	RequestRelease      // courier. ID, Number: the Attempt whose lock is dropped
 	RequestSkipItem     // Name of a consumer, Number and Stamp: the position of an item. It needs feature.NamedStreams
 
-	RequestDirect  // as RequestBegin, with Reply and Type of the participant, Number: how many ns the caller waits, or 0. It is in no entry
-	RequestVoted   // courier. See Request.Voted
-	RequestDecline // Number: the Status to answer
+	RequestDirect  // as RequestBegin, with Reply: the first group by name, Type: see Alone, Number: how many ns the caller waits, or 0. It is in no entry
+	RequestVoted   // courier. See transaction.Direct.Voted
+	RequestDecline // Number: the Status to answer, Name: its Body
 	RequestHistory // see HistoryRequest. It needs feature.History
 	requestKinds
 )
@@ -92,8 +92,10 @@ func DecodeRequest(b []byte) (Request, error) {
 	in := binfmt.Reader{Rest: b[requestHead:]}
 	r := Request{
 		Kind: RequestKind(b[0]), Brief: b[1] != 0, ID: ID(b[2:]), Cut: in.Uvarint(), Number: in.Uvarint(), Previous: in.Uvarint(), Stamp: in.Uvarint(),
-		Name: in.Text(), Type: in.Text(), Reply: in.Text(),
 	}
+	name, typeName, reply := in.Next(), in.Next(), in.Next()
+	texts := string(name) + string(typeName) + string(reply) // one allocation
+	r.Name, r.Type, r.Reply = texts[:len(name)], texts[len(name):len(texts)-len(reply)], texts[len(texts)-len(reply):]
 	if r.Body = in.Rest; in.Failed {
 		return Request{}, ErrBadRequest
 	}
@@ -181,7 +183,7 @@ const (
 	StatusPending         // the transaction is not decided yet
 	StatusStale           // the stream's stamp is not above the horizon, which is the Number
 	StatusGap             // an earlier message has not arrived
-	StatusBusy            // the parallel attempt cannot lock the object now, or a direct transaction has given up and can be tried again
+	StatusBusy            // a prepare that does not wait cannot lock the object now, or a direct transaction must start over Alone
 	StatusDeclined        // nothing was done for a direct transaction, and it needs a RequestBegin
 	StatusAborted         // nothing was done for a direct transaction, since one of its groups took too long
 )

@@ -4,19 +4,19 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
 )
 
-// An Attempt is a way to lock the participants of a transaction. Each lock, prepare, release and decision names one. A transaction of more than two
-// groups begins with Parallel, and can fall back to Ordered once. Others, and all without feature.ParallelTransactions, have only Ordered.
+// An Attempt is a way to lock the participants of a transaction. Each lock, prepare, release and decision names one.
 //
-// To fall back is an entry of the coordinator, and comes before any release. A deposed leader may have got all locks of the parallel attempt, and from
-// that entry on its decision is ignored. So no decision commits a lock that is released.
+// Releases 4 and 5 began a transaction of more than two groups with a Parallel lock in its coordinator. Such a transaction falls back to Ordered
+// with an entry of the coordinator, which comes before any release. A deposed leader may have got all locks of the parallel attempt, and from that
+// entry on its decision is ignored. So no decision commits a lock that is released.
 type Attempt uint64
 
 const (
 	// Ordered locks one group after another, by name. Its locks stay until the decision.
 	Ordered Attempt = iota
-	// Parallel asks all groups at once. Its locks can be released, if their names come after the Conflict of the coordinator's lock.
+	// Parallel asks all groups at once. Its locks can be released before the decision.
 	Parallel
-	// Direct marks the prepare of a direct transaction. Its lock is an Ordered one.
+	// Direct marks the prepare of a direct transaction. Its lock is a Parallel one if the prepare does not wait, and otherwise an Ordered one.
 	Direct
 )
 
@@ -27,8 +27,11 @@ func StatusResult(s Status) []byte { return binfmt.AppendNumbers([]byte{resultOK
 // DirectID returns the ID of a direct transaction, for numbers that no other one has.
 func DirectID(unique ...uint64) ID { return HashOf(binfmt.AppendNumbers([]byte("direct"), unique...)) }
 
-// Decline returns the request that takes the place of a RequestDirect for which nothing is done. The caller gets the status.
-func Decline(status Status) Request { return Request{Kind: RequestDecline, Number: uint64(status)} }
+// Decline returns the request that takes the place of a RequestDirect for which nothing is done. The caller gets the status, and the name of
+// the group that is the cause, which may be empty.
+func Decline(status Status, cause string) Request {
+	return Request{Kind: RequestDecline, Number: uint64(status), Name: cause}
+}
 
 // Refusal returns the result that a leader gives without an entry, if it has dropped so many copies of a RequestDirect. It proves that nothing was
 // done only to a caller that has sent no other copy.
@@ -50,29 +53,24 @@ func (r *Request) PreparesDirect() bool {
 	return r.Kind == RequestPrepare && Attempt(r.Number) == Direct
 }
 
-// KeyIsWithParticipant reports whether a RequestDirect has a key that its coordinator does not keep.
-func (r *Request) KeyIsWithParticipant(coordinator string) bool {
-	return r.ID != ID{} && r.Reply < coordinator
+// The flags in the Previous of a direct prepare.
+const (
+	PrepareHoldsOthers = 1 << iota
+	PrepareInSeries
+)
+
+// Alone is the Type of a RequestDirect that must not lock its participant together with other transactions.
+const Alone = "\x00alone"
+
+// HoldsOthers reports whether the transaction of a prepare already keeps others away from some group.
+func (r *Request) HoldsOthers() bool {
+	return r.Kind == RequestPrepare && (!r.PreparesDirect() || r.Previous&PrepareHoldsOthers != 0)
 }
 
-// Prepare returns the prepare for the participant of a RequestDirect. Its Type is the name of the caller's token, its Reply is empty or the caller's
-// key and the byte Brief, and its Body has the steps of both groups.
-func (r *Request) Prepare(id ID, coordinator string) Request {
-	prepare := Request{Kind: RequestPrepare, ID: id, Name: coordinator, Number: uint64(Direct), Type: r.Name, Body: r.Body}
-	if r.KeyIsWithParticipant(coordinator) {
-		prepare.Reply = string(append(r.ID[:], binfmt.ByteOf(r.Brief)))
+// SeriesOf returns the coordinator of a prepare that can lock its group together with others of that coordinator, and otherwise "".
+func (r *Request) SeriesOf() string {
+	if r.PreparesDirect() && !r.Brief && r.Previous&PrepareInSeries != 0 {
+		return r.Name
 	}
-	return prepare
-}
-
-// Voted returns what a RequestDirect becomes with the answer to its prepare. Its Number and Reply are those of the vote. Its Type has the ID of the
-// transaction, and then those of earlier decisions that all participants know.
-func (r *Request) Voted(id ID, vote Answer, forget []ID) Request {
-	ids := append(make([]byte, 0, len(id)*(1+len(forget))), id[:]...)
-	for _, known := range forget {
-		ids = append(ids, known[:]...)
-	}
-	voted := *r
-	voted.Kind, voted.Type, voted.Number, voted.Reply = RequestVoted, string(ids), vote.Number, string(vote.Body)
-	return voted
+	return ""
 }

@@ -111,7 +111,8 @@ func (h *recorder) record(run *protocol.Run, answer int, ends bool) {
 // hasSent reports whether the result sends a message for good. A command that only sends is a change too, so that a rewind can warn of its receiver.
 func (h *recorder) hasSent(run *protocol.Run) bool {
 	committed := (run.Command != nil || h.orders) && run.Err == nil
-	return h.sends && committed && !h.draft.State.Ledger.Locked() && !h.draft.State.Ledger.Dormant()
+	held := !h.orders && h.draft.State.Ledger.Locked() // after a commit, the lock is that of the next transaction
+	return h.sends && committed && !held && !h.draft.State.Ledger.Dormant()
 }
 
 // TimerChanges implements trial.Recorder.

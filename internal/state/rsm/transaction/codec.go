@@ -19,11 +19,11 @@ import (
 //	decision     = outcome forget participants
 //	participants = (name token)* | 0 version(1) (name token outcome)*
 //
-// Format 1 of the participants has no version, and never begins with 0, since no name is empty. Format 2 needs feature.DirectTransactions.
+// Format 1 of the participants has no version, and never begins with 0, since no name is empty. Format 2 came with release 5.
 
 const lockHead = len(protocol.ID{}) + 1
 
-// The flags of a lock. All but the first need feature.ParallelTransactions.
+// The flags of a lock. All but the first came with release 4 or later.
 const (
 	lockDecides = 1 << iota
 	lockParallel

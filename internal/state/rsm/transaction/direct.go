@@ -10,12 +10,12 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
-// A transaction of two groups can be direct. Then its coordinator is never locked, and can be either of the two. The coordinator's leader keeps the
-// caller's RequestDirect in memory while it prepares the participant, and then replaces it by a RequestVoted. That one item runs the coordinator's
-// steps, commits them, records the decision and answers the caller. Many such items share an entry.
+// The coordinator of a direct transaction is never locked, and can be any of its groups. Its leader keeps the caller's RequestDirect in memory while
+// it prepares the participants, and then replaces it by a RequestVoted. That one item runs the coordinator's steps, commits them, records the decision
+// and answers the caller. Many such items share an entry.
 //
-// The participant keeps its lock even if its steps have failed. So the outcome is that of one moment in both groups, and only the decision makes it count.
-// The caller's key stays in the first group by name, where all other transactions look for it. If that is the participant, its lock holds the key,
+// A participant keeps its lock even if its steps have failed. So the outcome is that of one moment in all groups, and only the decision makes it count.
+// The caller's key stays in the first group by name, where all other transactions look for it. If that is a participant, its lock holds the key,
 // and the decision carries the outcome there.
 //
 // Anything unusual is declined, and the caller then sends a RequestBegin. That answer also comes from an item, because the caller's session may
@@ -26,8 +26,11 @@ var declined = protocol.Answer{Status: protocol.StatusDeclined}
 func (c *call) knowsDirect() bool { return c.IsObject && feature.DirectTransactions.In(c.Rules) }
 
 // claimKey is keys.Claim.Take for a direct transaction. It returns false if the key is known or has no room: a RequestBegin tells the caller which it is.
-func (c *call) claimKey(l *Lock, key protocol.ID, brief bool, steps []byte) bool {
-	first, err := l.Take(c.Context, &protocol.Request{Kind: protocol.RequestBegin, ID: key, Brief: brief, Body: steps})
+func (c *call) claimKey(l *Lock, r *protocol.Request) bool {
+	if r.ID == (protocol.ID{}) {
+		return true
+	}
+	first, err := l.Take(c.Context, &protocol.Request{Kind: protocol.RequestBegin, ID: r.ID, Brief: r.Brief, Previous: r.Previous, Body: r.Body})
 	return first == nil && err == nil
 }
 
@@ -40,18 +43,26 @@ func stepsFor(all typedef.Steps, name, token string) (own typedef.Steps, positio
 	return own, positions
 }
 
-// prepareDirect locks the participant. The answer has the token, and the outcome of its steps.
+// prepareDirect locks a participant. The answer has the token, and the outcome of its steps.
 func (c *call) prepareDirect(r *protocol.Request) (protocol.Answer, error) {
-	all, err := typedef.StepsFormat.Decode(r.Body)
+	all, err := typedef.StepsFormat.Borrow(r.Body)
 	own, _ := stepsFor(all, c.Name, r.Type)
 	if err != nil || len(own) == 0 || r.Name == "" || r.ID == (protocol.ID{}) {
 		return protocol.Answer{}, protocol.ErrBadRequest
 	}
-	if !c.knowsDirect() || c.Locked() {
+	if !c.knowsDirect() {
 		return declined, nil
 	}
+	if l, again := LockOf(c.Ledger, r.ID); again {
+		return c.prepareAgain(&l, !r.Brief, len(own)), nil
+	} else if r.Brief && c.Locked() {
+		return protocol.Answer{Status: protocol.StatusBusy}, nil
+	}
 	l := Lock{ID: r.ID, Coordinator: r.Name}
-	if key := []byte(r.Reply); len(key) > len(protocol.ID{}) && !c.claimKey(&l, protocol.ID(key), key[len(protocol.ID{})] != 0, r.Body) {
+	if r.Brief {
+		l.Attempt = protocol.Parallel
+	}
+	if !c.claimKey(&l, keyIn(r)) {
 		return declined, nil
 	}
 	if err := c.Refusal(); err != nil {
@@ -62,105 +73,129 @@ func (c *call) prepareDirect(r *protocol.Request) (protocol.Answer, error) {
 		l.Change, l.Requests = nil, nil
 		c.lock(&l)
 	}
+	outcome.After = c.stage.series.after()
+	c.extend(&l, r, !outcome.Failed && !c.ends)
 	return voteOf(&l, outcome), nil
 }
 
-// A vote is the content of a RequestVoted.
-type vote struct {
-	steps       typedef.Steps // of both groups
-	participant string
-	positions   []int           // of the participant's steps
-	outcome     typedef.Outcome // likewise
+// prepareAgain serves a prepare whose transaction has the lock already. One that waits takes over the lock of one that did not, since its vote
+// came too late or its release was lost. A lock does not keep a failure, so it cannot vote again if its steps have failed.
+func (c *call) prepareAgain(l *Lock, waits bool, steps int) protocol.Answer {
+	if !waits || l.Attempt != protocol.Parallel || len(l.Results) != steps {
+		return declined
+	}
+	l.Attempt = protocol.Ordered // a late release must leave it alone
+	c.Set(ledger.LockKey, l.encode())
+	return voteOf(l, typedef.Outcome{Results: l.Results})
 }
 
-func readVote(r *protocol.Request, coordinator string) (v vote, ok bool) {
-	var err error
-	v.steps, err = typedef.StepsFormat.Decode(r.Body)
-	names := v.steps.Groups()
-	at, hasIDs := slices.Index(names, coordinator), len(r.Type) > 0 && len(r.Type)%len(protocol.ID{}) == 0
-	if err != nil || len(names) != 2 || at < 0 || !hasIDs {
-		return v, false
+// A tally sums up the votes of a transaction.
+type tally struct {
+	typedef.Outcome        // with a result for each step of all groups, or with the failure of the last vote
+	failedIn        string // the participant that has failed
+}
+
+// count returns false if the votes do not fit the steps.
+func (d *Direct) count(votes []Vote) (t tally, ok bool) {
+	t.Results = make([][]byte, len(d.Steps))
+	for i, v := range votes {
+		_, positions := d.Steps.Of(v.Name)
+		o, err := typedef.OutcomeFormat.Borrow(v.Outcome)
+		switch {
+		case err != nil || o.Step < 0 || o.Step >= len(positions):
+			return t, false
+		case o.Failed:
+			o.Step = positions[o.Step]
+			return tally{o, v.Name}, i == len(votes)-1
+		case len(o.Results) != len(positions):
+			return t, false
+		}
+		for k, at := range positions {
+			t.Results[at] = o.Results[k]
+		}
+		t.Time, t.After = max(t.Time, o.Time), o.After
 	}
-	v.participant = names[1-at]
-	_, v.positions = v.steps.Of(v.participant)
-	v.outcome, err = typedef.OutcomeFormat.Decode([]byte(r.Reply))
-	if err != nil || v.outcome.Step < 0 || v.outcome.Step >= len(v.positions) {
-		return v, false
-	}
-	return v, v.outcome.Failed || len(v.outcome.Results) == len(v.positions)
+	return t, len(votes) == len(d.Names)-1
 }
 
 func noPeers(func(string) bool) {}
 
-// decideDirect serves a RequestVoted. The answer has the outcome, and the vote's token if the decision was recorded.
+// decideDirect serves a RequestVoted. The answer has the outcome, and the token of the first vote.
 func (c *call) decideDirect(r *protocol.Request) (protocol.Answer, error) {
-	v, ok := readVote(r, c.Name)
-	if !ok {
+	const idBytes = len(protocol.ID{})
+	ids := []byte(r.Type)
+	if len(ids) == 0 || len(ids)%idBytes != 0 {
 		return protocol.Answer{}, protocol.ErrBadRequest
 	}
 	if !c.knowsDirect() || c.Action == lifecycle.Decline {
 		return declined, nil
 	}
+	d, readable := NewDirect(r, protocol.ID(ids), c.Name)
+	votes := d.votesIn(r.Reply)
+	t, complete := d.count(votes)
+	if !readable || !complete {
+		return protocol.Answer{}, protocol.ErrBadRequest
+	}
+	if t.After != nil {
+		at, committed := c.follows(votes[0].Name, t.Outcome)
+		if !committed {
+			return protocol.Answer{Status: protocol.StatusBusy}, nil
+		}
+		t.Time, t.After = max(t.Time, at), nil
+	}
+	if t.Failed {
+		t.Time = 0
+	}
 	var l Lock
-	to, first, keyed := Participant{Name: v.participant}, c.Name < v.participant, r.ID != protocol.ID{}
-	if first && keyed && !c.claimKey(&l, r.ID, r.Brief, r.Body) {
+	if d.keepsKey(c.Name) && !c.claimKey(&l, r) {
 		return declined, nil
 	}
-	ids, outcome := []byte(r.Type), v.outcome
-	for known := range slices.Chunk(ids[len(protocol.ID{}):], len(protocol.ID{})) {
+	for known := range slices.Chunk(ids[idBytes:], idBytes) {
 		c.Remove(ledger.KeyFor(ledger.RecordDecision, protocol.ID(known)))
 	}
-	if outcome.Failed && !first {
-		outcome.Step = v.positions[outcome.Step]
-	} else {
-		outcome = c.runOwnSteps(&l, v.steps, r.Name, outcome, v.positions)
+	outcome := t.Outcome
+	if !t.Failed || c.Name < t.failedIn {
+		outcome = c.runOwnSteps(&l, &d, t.Outcome)
 	}
-	a := protocol.Answer{Body: c.conclude(&l, outcome)}
-	if !outcome.Failed {
-		to.Token = r.Number
-	}
-	if keyed && !first || outcome.Time != 0 {
-		to.Outcome = a.Body
-	}
-	if to.MustHear() {
+	a := protocol.Answer{Number: votes[0].Token, Body: c.conclude(&l, outcome)}
+	told := slices.DeleteFunc(d.verdicts(votes, outcome, a.Body), func(p Participant) bool { return !p.MustHear() })
+	if len(told) > 0 {
 		c.Own()
-		c.Set(ledger.KeyFor(ledger.RecordDecision, protocol.ID(ids)), appendParticipants(nil, []Participant{to}))
-		a.Number = r.Number
+		c.Set(ledger.KeyFor(ledger.RecordDecision, d.ID), appendParticipants(nil, told))
 	}
 	return a, nil
 }
 
-// runOwnSteps runs the coordinator's steps, and commits them unless one of them or the participant has failed. theirs has the positions of the
-// participant's steps.
-func (c *call) runOwnSteps(l *Lock, all typedef.Steps, token string, vote typedef.Outcome, theirs []int) typedef.Outcome {
-	own, ours := stepsFor(all, c.Name, token)
+// runOwnSteps runs the coordinator's steps, and commits them unless one of them or a participant has failed.
+func (c *call) runOwnSteps(l *Lock, d *Direct, voted typedef.Outcome) typedef.Outcome {
+	own, positions := stepsFor(d.Steps, c.Name, d.request.Name)
 	ran := c.rehearse(l, own, true)
 	if ran.Failed {
-		ran.Step = ours[ran.Step]
+		ran.Step = positions[ran.Step]
 		return ran
 	}
-	if vote.Failed {
-		vote.Step = theirs[vote.Step]
-		return vote
+	if voted.Failed {
+		return voted
 	}
-	results := make([][]byte, len(all))
-	for i, at := range ours {
-		results[at] = ran.Results[i]
+	for i, at := range positions {
+		voted.Results[at] = ran.Results[i]
 	}
-	for i, at := range theirs {
-		results[at] = vote.Results[i]
+	outcome := SummarizeResults(voted.Results)
+	if outcome.Failed {
+		return outcome
 	}
-	outcome := SummarizeResults(results)
-	if !outcome.Failed {
-		c.Timeline.Commits(c.Timeline.Prepares(own, noPeers), vote.Time, true)
-		c.Timeline.NotePeer(all[theirs[0]].Group)
-		if vote.Time != 0 {
-			outcome.Time = c.Timeline.CommitTime(vote.Time)
+	c.Timeline.Commits(c.Timeline.Prepares(own, noPeers), voted.Time, true)
+	for _, name := range d.Names {
+		if name != c.Name {
+			c.Timeline.NotePeer(name)
 		}
-		c.commit(l)
-		if d := c.stage.Draft; d.AllRuns {
-			d.Steps = runsOf(own, ran.Results)
-		}
+	}
+	if voted.Time != 0 {
+		outcome.Time = c.Timeline.CommitTime(voted.Time)
+	}
+	c.commit(l)
+	if draft := c.stage.Draft; draft.AllRuns {
+		draft.Steps = runsOf(own, ran.Results)
 	}
 	return outcome
 }

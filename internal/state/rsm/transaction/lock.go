@@ -1,15 +1,14 @@
 // Package transaction commits steps in several objects together. Its records in the ledger are the lock, the decisions, and the outcomes that
 // callers have not collected.
 //
-// A transaction is a two-phase commit, whose coordinator is the first of its groups by name. Each group runs its steps, and holds the result back in a
-// lock. The coordinator does so first, and its leader then prepares the others, see protocol.Attempt. It waits for a group only while it holds none of a later
-// name, so transactions never wait for each other in a circle. One entry of the coordinator decides, and applies or drops its own result.
-// It keeps the decision until all participants have heard it.
+// A transaction is a two-phase commit. A participant runs its steps, and holds the result back in a lock. One entry of the coordinator decides, and
+// the coordinator keeps the decision until all participants have heard it. A transaction waits for a group only while it holds none of a later name, so
+// transactions never wait for each other in a circle.
 //
 // Each lock of a participant has a token, and a decision commits only the locks whose tokens it names. So a late copy of a prepare, which makes another
 // lock, is never committed. A participant that waits for long asks the coordinator. If that has neither the lock nor the decision, it has aborted.
 //
-// Most transactions of two groups take a shorter way, see direct.go.
+// Most transactions are direct (direct.go), and the others are ordered (protocol.go). DESIGN.md describes both.
 package transaction
 
 import (
@@ -54,7 +53,7 @@ type Decision struct {
 type Participant struct {
 	Name  string
 	Token uint64 // 0 if the transaction is aborted
-	// Outcome is the encoded one of a direct transaction, if the participant keeps the caller's key. It is also there if it has a Time.
+	// Outcome is the encoded one of a direct transaction, if the participant keeps the caller's key. Otherwise it has only the Time, if there is one.
 	Outcome []byte
 }
 
@@ -110,16 +109,6 @@ func SummarizeResults(results [][]byte) typedef.Outcome {
 // NoObject returns the error of a transaction with a step for a state machine.
 func NoObject(name string) error {
 	return fmt.Errorf("%w: group %q is a state machine, and only objects take part in transactions: use group.DefineObject", group.ErrInvalidArgument, name)
-}
-
-// NeededGroups returns groups that the holder of an encoded lock may wait for. A participant knows only its coordinator.
-func NeededGroups(lock []byte) []string {
-	l, _ := decodeLock(lock)
-	if !l.decides() {
-		return []string{l.Coordinator}
-	}
-	steps, _ := typedef.StepsFormat.Decode(l.Steps)
-	return steps.Groups()
 }
 
 // Coordinates reports whether the object is locked by a transaction that it decides itself.

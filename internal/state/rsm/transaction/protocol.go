@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/retryable"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/keys"
@@ -27,9 +26,6 @@ func (c *call) begin(r *protocol.Request) (protocol.Answer, error) {
 		return protocol.Answer{}, protocol.ErrBadRequest
 	}
 	l := Lock{Steps: withToken(steps, r)}
-	if feature.ParallelTransactions.In(c.Rules) && len(steps) > 2 && len(steps.Groups()) > 2 {
-		l.Attempt = protocol.Parallel
-	}
 	if r.ID != (protocol.ID{}) {
 		if first, err := l.Take(c.Context, r); err != nil || first != nil {
 			return protocol.Answer{Body: first}, err
@@ -83,7 +79,7 @@ func (c *call) prepare(r *protocol.Request) (protocol.Answer, error) {
 		l.Attempt = protocol.Ordered
 		c.Set(ledger.LockKey, l.encode())
 	case again:
-	case r.Brief && c.Locked(), attempt == protocol.Parallel && c.IsObject && !feature.ParallelTransactions.In(c.Rules):
+	case r.Brief && c.Locked(), attempt == protocol.Parallel && c.IsObject: // a leader of release 5 asks, and falls back
 		return protocol.Answer{Status: protocol.StatusBusy}, nil
 	default:
 		steps, err := typedef.StepsFormat.Decode(r.Body)

@@ -7,7 +7,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 )
 
-// A Rehearsal has the commands that the newest lock holds back, so that the hook OnCommand hears of them when they are committed. It is not
+// A Rehearsal has the commands that the newest locks hold back, so that the hook OnCommand hears of them when they are committed. It is not
 // replicated: as for any command of an object, only the leader that ran them can tell.
 type Rehearsal struct{ newest *rehearsed }
 
@@ -16,18 +16,25 @@ type rehearsed struct {
 	token uint64
 	steps []byte // as in the lock
 	runs  []protocol.Run
+
+	predecessor *rehearsed // in its series
 }
 
-func (r *Rehearsal) note(l *Lock, steps typedef.Steps) {
-	r.newest = &rehearsed{id: l.ID, token: l.Token, steps: bytes.Clone(l.Steps), runs: runsOf(steps, l.Results)}
+func (r *Rehearsal) note(l *Lock, steps typedef.Steps, follows bool) {
+	if !follows {
+		r.forget()
+	}
+	r.newest = &rehearsed{l.ID, l.Token, bytes.Clone(l.Steps), runsOf(steps, l.Results), r.newest}
 }
 
 func (r *Rehearsal) forget() { r.newest = nil }
 
 // runsIn returns the commands of a lock, if they are known. They stay known, since this evaluation may be discarded.
 func (r *Rehearsal) runsIn(l *Lock) []protocol.Run {
-	if n := r.newest; n != nil && n.id == l.ID && n.token == l.Token && bytes.Equal(n.steps, l.Steps) {
-		return n.runs
+	for n := r.newest; n != nil; n = n.predecessor {
+		if n.id == l.ID && n.token == l.Token && bytes.Equal(n.steps, l.Steps) {
+			return n.runs
+		}
 	}
 	return nil
 }

@@ -1,6 +1,8 @@
 package transaction
 
 import (
+	"slices"
+
 	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
@@ -15,6 +17,7 @@ type Stage struct {
 	Others    Others
 	Rehearsal *Rehearsal
 
+	series    series
 	staysFree bool  // once the lock is released, no other transaction gets it in this entry
 	broken    error // see commit
 }
@@ -36,8 +39,8 @@ func (s *Stage) Begin([]protocol.Item) {
 
 // Admits implements stage.Stage.
 func (s *Stage) Admits(it *protocol.Item, _ lifecycle.Action) bool {
-	if holder := s.Draft.State.Ledger.Holder(); holder != (protocol.ID{}) {
-		return Passes(it, holder)
+	if l := s.Draft.State.Ledger; l.Locked() {
+		return s.series.takes(it, l) || Passes(it, l.Holder(), Successors(l))
 	}
 	if !s.staysFree {
 		return true
@@ -50,7 +53,7 @@ func (s *Stage) Admits(it *protocol.Item, _ lifecycle.Action) bool {
 func (s *Stage) Finish() error { return s.broken }
 
 // Passes reports whether an item can be evaluated while a transaction holds the object. All others wait in their order.
-func Passes(it *protocol.Item, holder protocol.ID) bool {
+func Passes(it *protocol.Item, holder protocol.ID, successors []protocol.ID) bool {
 	switch it.Kind {
 	case protocol.ItemCommand, protocol.ItemTime, protocol.ItemEndUnused:
 		return false
@@ -62,6 +65,8 @@ func Passes(it *protocol.Item, holder protocol.ID) bool {
 			return r.ID != holder
 		case protocol.RequestPrepare:
 			return r.ID == holder || r.Brief
+		case protocol.RequestResolve:
+			return !slices.Contains(successors, r.ID)
 		}
 	}
 	return true
@@ -80,11 +85,12 @@ func Conflicts(it *protocol.Item, holder protocol.ID) bool {
 type call struct {
 	*stage.Context
 	stage *Stage
+	ends  bool // the steps that it has rehearsed end the object
 }
 
 // Serve implements stage.Server.
 func (s *Stage) Serve(context *stage.Context, r *protocol.Request) (protocol.Answer, error) {
-	switch c := (&call{context, s}); r.Kind {
+	switch c := (&call{Context: context, stage: s}); r.Kind {
 	case protocol.RequestBegin:
 		return c.begin(r)
 	case protocol.RequestCollect:
@@ -97,7 +103,7 @@ func (s *Stage) Serve(context *stage.Context, r *protocol.Request) (protocol.Ans
 	case protocol.RequestVoted:
 		return c.decideDirect(r)
 	case protocol.RequestDecline:
-		return protocol.Answer{Status: protocol.Status(r.Number)}, nil
+		return protocol.Answer{Status: protocol.Status(r.Number), Body: []byte(r.Name)}, nil
 	case protocol.RequestDecide:
 		d, ok := decodeDecision(r.Body)
 		if !ok {

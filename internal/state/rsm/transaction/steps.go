@@ -29,7 +29,7 @@ func (c *call) hold(l *Lock, steps typedef.Steps) typedef.Outcome {
 		l.Results, l.Stamp = outcome.Results, c.Timeline.Prepares(steps, l.peers(c.Name))
 		c.lock(l)
 		if c.stage.Draft.AllRuns {
-			c.stage.Rehearsal.note(l, steps)
+			c.stage.Rehearsal.note(l, steps, len(c.stage.series) > 0)
 		}
 	}
 	return outcome
@@ -58,7 +58,7 @@ func (c *call) lock(l *Lock) {
 	if l.Token = binary.LittleEndian.Uint64(id[:]) | 1; l.decides() {
 		l.ID = id
 	}
-	c.Set(ledger.LockKey, l.encode())
+	c.Set(c.stage.series.nextKey(), l.encode())
 }
 
 // rehearse runs steps, puts what they did into a lock, and takes it back. A transient lock is never stored.
@@ -66,6 +66,12 @@ func (c *call) rehearse(l *Lock, steps typedef.Steps, transient bool) typedef.Ou
 	d := c.stage.Draft
 	before := d.BeginHolding()
 	defer d.EndHolding(before)
+	if earlier := c.stage.series; len(earlier) > 0 {
+		for i := range earlier {
+			c.commit(&earlier[i])
+		}
+		before = d.BeginHolding()
+	}
 	results, size := make([][]byte, len(steps)), 0
 	for i, step := range steps {
 		var err error
@@ -89,7 +95,7 @@ func (c *call) rehearse(l *Lock, steps typedef.Steps, transient bool) typedef.Ou
 			return SummarizeResults(results) // it fails
 		}
 	}
-	l.Held = d.Held(before, transient)
+	l.Held, c.ends = d.Held(before, transient), d.Ended()
 	if size := len(l.Change) + len(l.Requests); size > maxHeldBytes {
 		return Failure(len(steps)-1, fmt.Errorf("the steps of a group change %d bytes, and a transaction allows %d: %w", size, maxHeldBytes, group.ErrStateTooLarge))
 	}
@@ -99,7 +105,7 @@ func (c *call) rehearse(l *Lock, steps typedef.Steps, transient bool) typedef.Ou
 // release removes a lock. With commit, what it has held back takes effect. at is the Time of the transaction's outcome.
 func (c *call) release(l *Lock, commit bool, at int64) {
 	c.Remove(ledger.LockKey)
-	if !commit || !c.IsObject {
+	if c.advance(commit); !commit || !c.IsObject {
 		return
 	}
 	c.Timeline.Commits(l.Stamp, at, l.decides())
