@@ -10,7 +10,7 @@ import (
 
 // briefKeys makes the keys for transactions that have none of the application's.
 type briefKeys struct {
-	hasSlots atomic.Bool // a node has said that its fleet knows them
+	hasSlots atomic.Bool // the node that was heard last has said that its fleet knows them
 
 	mu   sync.Mutex
 	free []*typedef.KeySlot // the last one is used first, so that objects see few of them

@@ -164,10 +164,10 @@ func (c *Client) receive(s *stream, body io.Reader) error {
 		}
 		if a.Beat == nil {
 			s.deliver(a)
-		} else if former := s.beat.Swap(a.Beat); former == nil || *former != *a.Beat {
-			if a.Beat.KeySlots {
-				c.keys.hasSlots.Store(true)
-			}
+			continue
+		}
+		c.keys.hasSlots.Store(a.Beat.KeySlots) // another fleet may have taken over the addresses
+		if former := s.beat.Swap(a.Beat); former == nil || *former != *a.Beat {
 			s.node.stream.Store(s)
 			c.changed.raise()
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/binfmt"
@@ -13,10 +12,6 @@ import (
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
-
-// roundTimeout limits the requests that go to many participants at once. A group that takes longer counts as a conflict, so it does not keep those of
-// later names locked.
-const roundTimeout = 500 * time.Millisecond
 
 // Each calls f for 0 to count-1, and returns when all calls have. On a node it is scheduler.Scope.Each.
 type Each func(count, limit int, f func(i int) error) error

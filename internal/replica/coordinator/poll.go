@@ -14,8 +14,12 @@ import (
 )
 
 // directWait limits how long a direct transaction waits for a leader, a lock or a reservation. The transaction then falls back to a RequestBegin.
-// Steps that have begun get as much time as they would after a RequestBegin, since to fall back would run them again.
+// Steps that have begun then get as much time as they would after a RequestBegin, since to fall back would run them again.
 const directWait = time.Second
+
+// roundTimeout limits the requests that go to many participants at once. A group that takes longer counts as a conflict, so it does not keep those of
+// later names locked.
+const roundTimeout = 500 * time.Millisecond
 
 // StepTime returns how long a group of a direct transaction may take for its steps. As in an ordered transaction, the group whose name sorts first has
 // the caller's time. If the caller gives up, its retry finds the outcome by the key.
@@ -90,7 +94,7 @@ func (p *poll) run(ctx context.Context) (votes []transaction.Vote, _ *refusal) {
 	return votes, nil
 }
 
-// wait returns how long one group may keep the transaction waiting. It leaves the caller most of its time to fall back.
+// wait returns how long one group may keep the transaction waiting. A caller with little time then still has some left to fall back.
 func (p *poll) wait() time.Duration {
 	return min(directWait, cmp.Or(time.Duration(p.request.Number), Timeout)/3)
 }

@@ -138,7 +138,7 @@ func (m *member) checkRules() error {
 }
 
 // waitsForDecision reports whether a round of queries must wait for the transaction that holds the object: its caller may have heard already that it is
-// committed. The round does not wait for later ones, which had not locked the object when the queries began.
+// committed. The same goes for the rest of its series. The round does not wait for later ones, which had not locked the object when the queries began.
 func (r *readRound) waitsForDecision(l *applier.Ledger) bool {
 	if l.ReadsWait && r.kind.awaitsDecision() && (r.lockedAt == 0 || r.lockedAt == l.Since) {
 		r.lockedAt = l.Since

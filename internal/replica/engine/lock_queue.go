@@ -67,8 +67,8 @@ func (q *proposalQueue) order(m *member) int {
 	first, mayBeFree := 0, true
 	if l.Holder != (protocol.ID{}) {
 		q.dropExpired(m, l)
-		first = advanceReleases(q.waiting, l)
-		mayBeFree = first > 0 || m.appliedAt != m.core.LastIndex()
+		first, mayBeFree = advanceReleases(q.waiting, l)
+		mayBeFree = mayBeFree || m.appliedAt != m.core.LastIndex()
 		q.answerConflicts(l.Holder, mayBeFree && !reserved)
 		for i := first; i < len(q.waiting); i++ {
 			q.waiting[i].locked = true
@@ -93,17 +93,20 @@ func (q *proposalQueue) order(m *member) int {
 }
 
 // advanceReleases moves the proposals to the front that need not wait for the holder, and then the releases of its successors in their order.
-// It returns their number.
-func advanceReleases(waiting []proposal, l *applier.Ledger) (n int) {
+// It returns their number, and whether they may leave the object free.
+func advanceReleases(waiting []proposal, l *applier.Ledger) (n int, mayFree bool) {
 	n = advance(waiting, func(p *proposal) bool { return l.Passes(&p.item) && !transaction.Conflicts(&p.item, l.Holder) })
+	if n == 0 {
+		return 0, false
+	}
 	for _, id := range l.Successors {
 		found := advance(waiting[n:], func(p *proposal) bool { return transaction.Resolves(&p.item) == id })
 		if found == 0 {
-			break
+			return n, false
 		}
 		n += found
 	}
-	return n
+	return n, true
 }
 
 // advance moves the wanted proposals to the front, and returns their number. Both kinds keep their order.
@@ -140,10 +143,8 @@ func (q *proposalQueue) answerConflicts(holder protocol.ID, mayBeFree bool) {
 // ahead of the other work, but not of a decision that relies on its reservation.
 func chooseLocker(waiting []proposal, lockers int) {
 	preferPrepare(waiting[lockers:])
+	gatherSeries(waiting[lockers:])
 	next := waiting[lockers]
-	if next.series != "" {
-		advance(waiting[lockers+1:], func(p *proposal) bool { return p.series == next.series })
-	}
 	if next.putOff < mostOvertakes {
 		waiting[lockers].putOff++
 		return
@@ -153,10 +154,32 @@ func chooseLocker(waiting []proposal, lockers int) {
 	waiting[first] = next
 }
 
+// gatherSeries moves the transactions that can share the lock with the first one behind it, unless they would overtake another one too often.
+func gatherSeries(lockers []proposal) {
+	series := lockers[0].series
+	if series == "" {
+		return
+	}
+	n, passed := 1, 0 // the length of the series, and how many of the others after it have been counted as overtaken
+	for i := 1; i < len(lockers) && n < transaction.MaxSeries; i++ {
+		p := lockers[i]
+		if p.series != series && p.overtaken >= mostOvertakes {
+			return
+		} else if p.series != series {
+			continue
+		}
+		for ; n+passed < i; passed++ {
+			lockers[n+passed].overtaken++
+		}
+		copy(lockers[n+1:i+1], lockers[n:i])
+		lockers[n], n = p, n+1
+	}
+}
+
 // preferPrepare lets a transaction that holds other groups lock this one before a transaction that holds none yet. In the order of their arrival, each
 // would wait for the other ones' whole queues while it holds its groups, and under load these waits would grow to many seconds.
 func preferPrepare(lockers []proposal) {
-	if lockers[0].holdsOthers || lockers[0].overtaken == mostOvertakes {
+	if lockers[0].holdsOthers || lockers[0].overtaken >= mostOvertakes {
 		return
 	}
 	if i := slices.IndexFunc(lockers, func(p proposal) bool { return p.holdsOthers }); i > 0 {

@@ -148,7 +148,7 @@ func (l *Ledger) Passes(it *protocol.Item) bool {
 	return transaction.Passes(it, l.Holder, l.Successors)
 }
 
-// Releases reports whether an item may be what all others wait for, since it can end the transaction that holds the object.
+// Releases reports whether an item may be what all others wait for, since it can end the transaction that holds the object, or one of its successors.
 func (l *Ledger) Releases(it *protocol.Item) bool {
 	return l.Holder != protocol.ID{} && it.Kind == protocol.ItemRequest && transaction.Passes(it, l.Holder, nil) && !transaction.Conflicts(it, l.Holder)
 }
@@ -161,8 +161,9 @@ func (p *published) Ledger() *Ledger { return cmp.Or(p.ledger.Load(), &noLedger)
 
 // publishLedger is the part of publish for the ledger.
 func (p *published) publishLedger(s *rsm.State) {
-	if now, was := s.Summary(), p.Ledger(); now != was.Summary {
-		next := &Ledger{Summary: now, Since: was.Since, LockedAt: was.LockedAt, Successors: transaction.Successors(&s.Ledger)}
+	now, was, successors := s.Summary(), p.Ledger(), transaction.Successors(&s.Ledger)
+	if now != was.Summary || !slices.Equal(successors, was.Successors) {
+		next := &Ledger{Summary: now, Since: was.Since, LockedAt: was.LockedAt, Successors: successors}
 		if now.Holder != was.Holder && !slices.Contains(was.Successors, now.Holder) {
 			next.Since, next.LockedAt = s.Index, s.Time
 		}

@@ -92,10 +92,8 @@ func DecodeRequest(b []byte) (Request, error) {
 	in := binfmt.Reader{Rest: b[requestHead:]}
 	r := Request{
 		Kind: RequestKind(b[0]), Brief: b[1] != 0, ID: ID(b[2:]), Cut: in.Uvarint(), Number: in.Uvarint(), Previous: in.Uvarint(), Stamp: in.Uvarint(),
+		Name: in.Text(), Type: in.Text(), Reply: in.Text(),
 	}
-	name, typeName, reply := in.Next(), in.Next(), in.Next()
-	texts := string(name) + string(typeName) + string(reply) // one allocation
-	r.Name, r.Type, r.Reply = texts[:len(name)], texts[len(name):len(texts)-len(reply)], texts[len(texts)-len(reply):]
 	if r.Body = in.Rest; in.Failed {
 		return Request{}, ErrBadRequest
 	}

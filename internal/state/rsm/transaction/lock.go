@@ -3,7 +3,7 @@
 //
 // A transaction is a two-phase commit. A participant runs its steps, and holds the result back in a lock. One entry of the coordinator decides, and
 // the coordinator keeps the decision until all participants have heard it. A transaction waits for a group only while it holds none of a later name, so
-// transactions never wait for each other in a circle.
+// transactions do not wait for each other in a circle. If a lost or late request closes one, a direct transaction gives up after a second.
 //
 // Each lock of a participant has a token, and a decision commits only the locks whose tokens it names. So a late copy of a prepare, which makes another
 // lock, is never committed. A participant that waits for long asks the coordinator. If that has neither the lock nor the decision, it has aborted.

@@ -89,7 +89,7 @@ func (c *call) prepare(r *protocol.Request) (protocol.Answer, error) {
 		if err := c.Refusal(); err != nil && c.IsObject {
 			return protocol.Answer{}, err
 		}
-		l = Lock{ID: r.ID, Coordinator: r.Name, Attempt: attempt}
+		l = Lock{ID: r.ID, Coordinator: r.Name}
 		outcome = c.hold(&l, steps)
 	}
 	return voteOf(&l, outcome), nil

@@ -17,7 +17,7 @@ import (
 // committed that very lock. So the commits of a series are always a prefix of it, and an abort drops all later locks.
 //
 // A series is made in one entry and never grows, so other work waits for it about as long as for a single transaction. Its locks are resolved in their
-// order. To all other code, it looks like one holder after another.
+// order. Each successor becomes the holder in its turn.
 
 // MaxSeries is how many transactions lock an object together. Each one first repeats the changes of all its predecessors.
 const MaxSeries = 16
@@ -79,7 +79,7 @@ func Predecessor(vote typedef.Outcome) (id protocol.ID, token uint64) {
 }
 
 // follows reports whether the coordinator has committed the predecessor of a vote, and returns the time of that commit. If it has forgotten the
-// decision already, the transaction only has to start over.
+// decision already, the transaction only has to start over, outside of any series.
 func (c *call) follows(participant string, vote typedef.Outcome) (at int64, committed bool) {
 	id, token := Predecessor(vote)
 	for _, p := range Participants(c.Ledger, id) {
