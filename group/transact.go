@@ -99,9 +99,8 @@ func (e *StepError) Unwrap() error { return e.Err }
 // [ErrInvalidArgument] for a state machine. The call times out instead if the group that decides does not answer. If the outcome is [Unknown], the
 // transaction goes on without its caller, and is still applied whole or not at all; see [TransactWithKey].
 //
-// A transaction of two groups usually locks only one of them, and returns after two commits. Otherwise each group is locked from its steps to the
-// decision, which takes three commits in a row, and after a conflict one more for each group. The commands, timers and linearizable queries of a
-// locked group wait. A step may run several times, and is applied at most once.
+// A transaction usually locks all of its groups but one, and returns after two commits in a row. After a conflict it takes one more for each group.
+// The commands, timers and linearizable queries of a locked group wait. A step may run several times, and is applied at most once.
 // Groups of [OnDemand] types are created, also for a query or if the transaction fails.
 //
 // A transaction has at most 1024 steps on 64 groups. All steps together count as one command for [Config.MaxCommandBytes], and their results have at most 1 MiB.

@@ -56,7 +56,7 @@ const (
 	NoGroup
 	// Drop counts a reply as delivered without running it, since the group that has asked is gone.
 	Drop
-	// Decline tells the caller to send the transaction again in the general protocol.
+	// Decline tells the caller to send the transaction again as an ordered one.
 	Decline
 	// Resubmit gives the item no result, so that it fails with ErrAgain. The leader then proposes it as a Command.
 	Resubmit
