@@ -21,7 +21,9 @@ func (m *member) enqueueCommitted(entries []consensus.Entry) {
 		return
 	}
 	m.handedOver = entries[len(entries)-1].Index
-	more := m.core.Role() == consensus.Follower && m.core.HardState().Commit < m.core.LastIndex() // so it gets ticks, see tickAwake
+	// Such a follower gets ticks, see tickAwake. One without a leader may get none, see awaitsTurn.
+	follows := m.core.Role() == consensus.Follower && m.core.Leader() != 0
+	more := follows && m.core.HardState().Commit < m.core.LastIndex()
 	m.loop.apply(m.applier.Commit(entries, &m.inflight, more))
 }
 
