@@ -38,6 +38,8 @@ func NewPool() *Pool {
 
 // Start starts the workers.
 func (p *Pool) Start(workers int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.workers, p.active = workers, workers
 	for range workers {
 		p.wg.Go(p.work)
