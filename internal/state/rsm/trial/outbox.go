@@ -128,9 +128,6 @@ func (t *Trial) Argument(action, key string) []byte {
 	return nil
 }
 
-// TokenName implements outbox.Authenticated.
-func (t *Trial) TokenName() string { return t.token }
-
 func (t *Trial) ReplaceArgument(number uint64, arg []byte) error {
 	effects := t.State.Effects
 	old := effects.Get(number)

@@ -76,6 +76,14 @@ func (t *Trial) Try(command stage.Command) (result []byte, err error) {
 // in the same memory.
 type lentOutbox struct{ *Trial }
 
+// TokenName implements outbox.Authenticated. It changes nothing, so it does not panic if a program asks too late, as when it logs.
+func (o *lentOutbox) TokenName() string {
+	if o.Trial == nil {
+		return ""
+	}
+	return o.token
+}
+
 func (t *Trial) machineForCommand() (*program.Decoded, error) {
 	if err := t.State.Build.Withheld(); err != nil {
 		return nil, err
