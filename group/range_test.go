@@ -313,3 +313,34 @@ func TestRekeyMovesAllKeysOfARow(t *testing.T) {
 	next.do(nil, func(m group.Meta) error { _, err := negated.In(m).Rekey("", nil); return err })
 	next.ask(nil, func(m group.Meta) error { return has(byWord.In(m), 3, 1, 2, 1, 2) })
 }
+
+// A scan fetches its rows in batches. The counts are on both sides of the end of the first one.
+func TestALoopDoesNotSeeItsOwnChanges(t *testing.T) {
+	for _, count := range []int{3, 31, 32, 33, 200} {
+		s := script(t)
+		posts := s.posts()
+		var want []post
+		for n := range count {
+			want = append(want, post{Seq: 2 * n, Text: "old"})
+		}
+		s.do(nil, putting(posts, want...))
+		var got []post
+		s.do(nil, func(m group.Meta) error {
+			got = nil
+			rows := posts.In(m)
+			for p, err := range rows.All() {
+				if got = append(got, p); err != nil || len(got) > count {
+					return err
+				}
+				_, err = rows.Delete(2*count - 2)
+				if err = errors.Join(err, rows.Put(post{Seq: p.Seq + 1}), rows.Put(post{Seq: p.Seq + 2, Text: "new"})); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if !slices.Equal(got, want) {
+			t.Errorf("a loop over %d rows gets %v", count, got)
+		}
+	}
+}

@@ -31,7 +31,7 @@ var objectMutants = []Mutant{
 	{
 		// A retry waits until the entry under way is applied. The nearest bug: it shares an entry with the first attempt.
 		Name: "object-runs-a-retry-beside-the-first-run", Hazard: 163, File: "internal/state/rsm/session/claims.go",
-		Old: "c.claimed[slot] = true", New: "c.claimed[slot] = false", CaughtBy: "./internal/state/rsm -run ^TestHazard161_163_",
+		Old: "slot == c.first || c.others[slot] || ", New: "", CaughtBy: "./internal/state/rsm -run ^TestHazard161_163_",
 	},
 	{
 		Name: "object-answers-an-error-before-its-commit", Hazard: 164, File: "internal/replica/engine/evaluate.go",

@@ -42,7 +42,19 @@ var rowFaultMutants = []Mutant{
 	foundOnDisk("failed-read-of-a-row-is-ignored", 276, "internal/storage/rowstore/view.go",
 		"v.set.fail(err)", "_ = err", rowsDamaged),
 	foundOnDisk("cached-rows-miss-a-write", 275, "internal/storage/rowstore/write.go",
-		"cached.Update(changes.Changes(space))", "", rowsCrash),
+		"known.cached.Update(changes.Changes(space), changes.InUse())", "", rowsCrash),
+	{
+		Name: "vacancies-outlast-a-write", Hazard: 275, File: "internal/storage/rowstore/write.go", Level: ByTest,
+		Old: "known.cached = before.cached", New: "known.cached = before.cached\nknown.vacancies.Store(before.vacancies.Load())",
+		Why:      "a lookup must find nothing just before a row is inserted there",
+		CaughtBy: "./internal/storage/rowstore -run ^TestHazard275_AViewAgrees",
+	},
+	{
+		Name: "read-ahead-caches-an-overwritten-row", Hazard: 275, File: "internal/storage/rowstore/rowcache/rowcache.go", Level: ByTest,
+		Old: "f.space.updates.Load() == f.updates {", New: "!asked || f.space.updates.Load() == f.updates {",
+		Why:      "a write must end between the read of a row and its arrival in the cache",
+		CaughtBy: "./internal/storage/rowstore -run ^TestHazard275_AViewAgrees",
+	},
 	{
 		Name: "failed-scan-of-rows-is-ignored", Hazard: 276, File: "internal/storage/rowstore/view.go", Level: ByTest,
 		Old: "v.set.fail(scan(", New: "_ = (scan(",

@@ -30,7 +30,7 @@ func TestACacheAgreesWithItsStoreAtEverySize(t *testing.T) {
 				value = nil
 			}
 			s.rows[string(key)] = value
-			s.Update(change(key, value))
+			s.Update(change(key, value), false)
 		}
 		switch n := r.IntN(5000); {
 		case n == 0 || s.Space == nil:
@@ -44,12 +44,15 @@ func TestACacheAgreesWithItsStoreAtEverySize(t *testing.T) {
 			write()
 		default:
 			want := s.rows[string(key)]
-			got := s.Get(key, func() []byte {
+			fill, got := s.BeginFill(), s.Get(key)
+			if got == nil {
 				if loads++; n%4 == 0 { // it overtakes the read
 					write()
 				}
-				return bytes.Clone(want)
-			})
+				if got = bytes.Clone(want); got != nil {
+					fill.Add(key, got, true)
+				}
+			}
 			if gets++; !bytes.Equal(got, want) || (got == nil) != (want == nil) {
 				t.Fatalf("step %d: %.8v, want %.8v", step, got, want)
 			}
@@ -64,14 +67,23 @@ func TestACacheAgreesWithItsStoreAtEverySize(t *testing.T) {
 func TestWritesDisplaceNothingAndNeedReaders(t *testing.T) {
 	c, value := new(Cache), make([]byte, 1000)
 	c.Resize(1 << 20)
-	read, unread := c.NewSpace(), c.NewSpace()
-	has := func(p *Space, key string) bool { return p.Get([]byte(key), func() []byte { return nil }) != nil }
-	has(read, "0")
+	read, unread, expected := c.NewSpace(), c.NewSpace(), c.NewSpace()
+	has := func(p *Space, key string) bool { return p.Get([]byte(key)) != nil }
+	read.BeginFill()
+	expected.Update(change([]byte("0"), value), true)
 	for i := range 5000 {
-		unread.Update(change(fmt.Append(nil, i), value))
-		read.Update(change(fmt.Append(nil, i), value))
+		unread.Update(change(fmt.Append(nil, i), value), false)
+		read.Update(change(fmt.Append(nil, i), value), false)
 	}
 	if first, last, other := has(read, "0"), has(read, "4999"), has(unread, "0"); !first || last || other {
 		t.Errorf("it has the first row: %v; the last: %v; one of a space that nobody reads: %v", first, last, other)
+	}
+	if !has(expected, "0") {
+		t.Error("it lacks a row whose writer has expected a read")
+	}
+	read.BeginFill().Add([]byte("ahead"), value, false)
+	read.BeginFill().Add([]byte("asked"), value, true)
+	if ahead, asked := has(read, "ahead"), has(read, "asked"); ahead || !asked {
+		t.Errorf("a full cache takes a row that was read ahead: %v; one that was asked for: %v", ahead, asked)
 	}
 }
