@@ -104,8 +104,9 @@ func (p *Pool) awaitTask() bool {
 		}
 		switch {
 		case p.active > p.workers+p.extra, empty && p.ended:
-			if p.active--; !empty && p.findWorkers(1) > 0 {
-				p.ready.Signal() // another worker takes the task that this one may have been woken for
+			// Another worker takes the task that this one may have been woken for, or rests too: one task can have had two substitutes.
+			if p.active--; (!empty || p.active > p.workers) && p.findWorkers(1) > 0 {
+				p.ready.Signal()
 			}
 			if !p.rest() {
 				return false
