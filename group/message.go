@@ -70,7 +70,7 @@ func (o *Operation[S, A, R]) send(meta Meta, to string, arg *A, reply string) er
 	}
 	sender, inCommand := meta.command().Outbox.(outbox.Sender)
 	switch err := ident.CheckName(to, ident.MaxNameBytes); {
-	case !inCommand:
+	case !inCommand || !meta.inCommand():
 		return refuse("it needs the Meta of a command that runs now")
 	case !meta.has(feature.Requests):
 		return refuse("not all nodes run a release that has messages")

@@ -112,7 +112,7 @@ func (r Rows[K, R]) put(row *R, insert bool) error {
 	return r.tx.Put(t.table, key, insert, func(buffer []byte, carried *codec.Drift) (b []byte, keys tables.Keys, err error) {
 		b, exact, err := t.format.Append(buffer, row, carried)
 		if exact && (len(t.indexes) == 0 || t.format.Flat()) { // the function of an index may sort a slice, so it gets a copy
-			keys = t.keysFrom(row, key)
+			keys = t.keysFrom(row, t.primary(*row)) // a function that gives another key each time must fail now
 		}
 		return b, keys, err
 	})

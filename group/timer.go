@@ -110,7 +110,7 @@ func End(meta Meta) {
 
 // checkPending checks what a command gives to a timer or effect of a type.
 func checkPending(meta Meta, typeName, key string) error {
-	if meta.command().Outbox == nil {
+	if !meta.inCommand() {
 		return fmt.Errorf("%w: it needs the Meta of a command that runs now", ErrInvalidArgument)
 	}
 	if meta.typeName != typeName {
@@ -124,14 +124,20 @@ func checkPending(meta Meta, typeName, key string) error {
 
 // cannotEncode returns err, the error of an argument. It tells package grouptest, since the command may ignore the error.
 func (m Meta) cannotEncode(err error) error {
-	if test, ok := m.command().Outbox.(interface{ CannotEncode(error) }); ok {
+	if test, ok := m.command().Outbox.(interface{ CannotEncode(error) }); ok && m.inCommand() {
 		test.CannotEncode(err)
 	}
 	return err
 }
 
+// inCommand reports whether the Meta is that of a command, and is not known to have outlived it.
+func (m Meta) inCommand() bool {
+	lent, ok := m.command().Outbox.(outbox.Lent)
+	return m.command().Outbox != nil && !(ok && lent.Returned())
+}
+
 func (m Meta) mustBeInCommand(what string) {
-	if m.command().Outbox == nil {
+	if !m.inCommand() {
 		panic("group: " + what + ": it needs the Meta of a command that runs now")
 	}
 }

@@ -56,3 +56,8 @@ type Message struct {
 	Reply    string // the operation of the sender that gets the result, if any
 	IsReply  bool
 }
+
+// A Lent outbox must not be used once it is Returned.
+type Lent interface {
+	Returned() bool
+}

@@ -3,6 +3,7 @@ package rsm
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -34,7 +35,7 @@ func TestAKeptMetaCannotReachAnotherObject(t *testing.T) {
 	if err := errors.Join(run("keep"), run("ask")); err != nil {
 		t.Fatal(err)
 	}
-	if err := run("end"); !errors.Is(err, group.ErrPanicked) {
+	if err := run("end"); !errors.Is(err, group.ErrPanicked) || !strings.Contains(err.Error(), "a command that runs now") {
 		t.Errorf("the Meta of another object's command ends this one: %v", err)
 	}
 }

@@ -76,6 +76,9 @@ func (t *Trial) Try(command stage.Command) (result []byte, err error) {
 // in the same memory.
 type lentOutbox struct{ *Trial }
 
+// Returned implements outbox.Lent.
+func (o *lentOutbox) Returned() bool { return o.Trial == nil }
+
 // TokenName implements outbox.Authenticated. It changes nothing, so it does not panic if a program asks too late, as when it logs.
 func (o *lentOutbox) TokenName() string {
 	if o.Trial == nil {
