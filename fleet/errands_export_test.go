@@ -63,5 +63,8 @@ func (n *Node) SendDirect(ctx context.Context, coordinator string, r protocol.Re
 	return a, err
 }
 
-// TransactsDirectly reports whether the node's transactions of two groups can be direct.
+// TransactsDirectly reports whether the node's transactions can be direct.
 func (n *Node) TransactsDirectly() bool { return n.poster.InFlight() != nil }
+
+// OffersKeySlots reports whether the node tells its clients to use them.
+func (n *Node) OffersKeySlots() bool { return adminNode{n}.Beat().Beat.KeySlots }

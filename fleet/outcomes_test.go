@@ -137,11 +137,18 @@ func TestRemovingASenderDeliversItsMessagesOrIsRefused(t *testing.T) {
 
 func TestRemovingACoordinatorLeavesNoTransactionHalfDone(t *testing.T) {
 	t.Parallel()
+	t.Run("ordered", func(t *testing.T) { removeCoordinator(t, "a") })
+	t.Run("direct", func(t *testing.T) { removeCoordinator(t, "c") })
+}
+
+func removeCoordinator(t *testing.T, coordinator string) {
 	fleettest.Synctest(t, func(t *testing.T) {
 		j, ctx := newJars(group.DefineObject[jar], "jar", 0), patiently(t)
 		f := startApart(t, j, 3, map[string]int{"a": 1, "b": 2, "c": 0})
 		n, outcome := f.Node(0), make(chan error, 1)
-		lockInOrder(f.Node(1))
+		if coordinator == "a" {
+			lockInOrder(n)
+		}
 		go func() { outcome <- group.Transact(ctx, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c")) }()
 		<-j.entered
 		f.Stop(2)
@@ -151,14 +158,14 @@ func TestRemovingACoordinatorLeavesNoTransactionHalfDone(t *testing.T) {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		if err := n.RemoveConsensusGroup(ctx, "a"); !errors.Is(err, fleet.ErrRefused) {
+		if err := n.RemoveConsensusGroup(ctx, coordinator); !errors.Is(err, fleet.ErrRefused) {
 			t.Fatalf("while a participant is away: %v", err)
 		}
 		f.Start(2)
 		if got, err := j.get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
 			t.Errorf("the participant has %+v, %v", got, err)
 		}
-		if err := n.RemoveConsensusGroup(ctx, "a"); err != nil {
+		if err := n.RemoveConsensusGroup(ctx, coordinator); err != nil {
 			t.Errorf("when it is back: %v", err)
 		}
 	})
@@ -172,7 +179,7 @@ func TestRemovingACoordinatorWithoutALeaderNeedsForceWhileOthersWait(t *testing.
 		n := f.Node(0)
 		calling, cancel := context.WithCancel(ctx)
 		defer cancel()
-		lockInOrder(f.Node(2))
+		lockInOrder(n)
 		go group.Transact(calling, n, j.add.On("a", 1), j.add.On("b", 1), j.hold.On("c"))
 		<-j.entered
 		f.Stop(2)

@@ -235,10 +235,13 @@ func TestAnInterruptedRestoreHoldsOnlyItsTenant(t *testing.T) {
 
 func TestATenantIsWholeAfterARestoreWithAnUndecidedTransaction(t *testing.T) {
 	t.Parallel()
-	for _, coordinator := range []string{"acme/0", "a"} { // the tenant's own, and somebody else's
+	for _, coordinator := range []string{"acme/0", "a", "other"} { // the tenant's own, somebody else's, and that of a direct transaction
 		t.Run(coordinator, func(t *testing.T) {
 			t.Parallel()
 			a := newTenant(t)
+			if coordinator != "other" {
+				lockInOrder(a.n)
+			}
 			leave := sync.OnceFunc(func() { close(a.leave) })
 			defer leave()
 			outcome := make(chan error, 1)

@@ -190,9 +190,10 @@ func TestAKeyHoldsOnAnyNodeAndAfterTheEndOfItsGroup(t *testing.T) {
 	}
 }
 
-// lockInOrder makes the parallel attempts of a node's coordinators fail. When a step runs, all groups of earlier names are then locked.
+// lockInOrder makes the direct transactions that a node coordinates fall back to ordered ones. The first group then decides, and when a step runs,
+// all groups of earlier names are locked.
 func lockInOrder(n *fleet.Node) {
-	n.LoseErrands(func(r protocol.Request) bool { return r.Kind == protocol.RequestPrepare && r.Brief })
+	n.LoseErrands(func(r protocol.Request) bool { return r.PreparesDirect() })
 }
 
 // startHeld begins a transaction that adds a coin to a and b, and returns while c prepares. outcome gets its error.

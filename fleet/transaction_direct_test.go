@@ -3,8 +3,6 @@ package fleet_test
 import (
 	"context"
 	"errors"
-	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -149,14 +147,14 @@ func TestHazard311_SlowStepsRunOnce(t *testing.T) {
 		})
 	}
 	run("the first coordinates, and is slow", []time.Duration{0, 7500 * time.Millisecond}, func(d distantJars) {
-		r := d.directRequest(1, d.hold.On(a), d.add.On(b, 0))
+		r := d.directRequest(d.hold.On(a), d.add.On(b, 0))
 		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != protocol.StatusDone || err != nil {
 			d.t.Errorf("%+v, %v", got, err)
 		}
 		noErrors(d.t, transact(patiently(d.t), d.nodes[0], d.add.On(a, 1), d.add.On(b, 1)))
 	})
 	run("the first coordinates, and the last is too slow", []time.Duration{0, 8 * time.Second}, func(d distantJars) {
-		r := d.directRequest(1, d.add.On(a, 1), d.add.On(b, 1), d.hold.On(b))
+		r := d.directRequest(d.add.On(a, 1), d.add.On(b, 1), d.hold.On(b))
 		if got, err := d.nodes[0].SendDirect(patiently(d.t), a, r, 1); got.Status != protocol.StatusAborted || err != nil {
 			d.t.Errorf("%+v, %v", got, err)
 		}
@@ -238,7 +236,7 @@ func TestHazard301_AParkedTransactionEndsWithItsTerm(t *testing.T) {
 // Hazard 302: the caller's node repeats a transaction, and the participant commits the locks of both copies.
 func TestHazard302_ARepeatedTransactionCommitsOneLock(t *testing.T) {
 	withDirectJars(t, 2, func(d distantJars) {
-		r := d.directRequest(0, d.add.On(jarName(0), 1), d.add.On(jarName(1), 1))
+		r := d.directRequest(d.add.On(jarName(0), 1), d.add.On(jarName(1), 1))
 		if a, err := d.nodes[0].SendDirect(patiently(d.t), jarName(1), r, 2); a.Status != protocol.StatusDone || err != nil {
 			d.t.Errorf("%+v, %v", a, err)
 		}
@@ -246,11 +244,11 @@ func TestHazard302_ARepeatedTransactionCommitsOneLock(t *testing.T) {
 	})
 }
 
-// directRequest runs a transaction of the first two jars, and returns a request that runs it again with the given participant.
-func (d distantJars) directRequest(participant int, steps ...group.Step) protocol.Request {
+// directRequest runs a transaction whose first group is the first jar, and returns a request that runs it again.
+func (d distantJars) directRequest(steps ...group.Step) protocol.Request {
 	recorder := &stepsRecorder{Caller: d.nodes[0]}
 	noErrors(d.t, group.Transact(patiently(d.t), recorder, steps...))
-	return protocol.Request{Kind: protocol.RequestDirect, Reply: jarName(participant), Type: "jar", Body: recorder.steps}
+	return protocol.Request{Kind: protocol.RequestDirect, Reply: jarName(0), Body: recorder.steps}
 }
 
 type stepsRecorder struct {
@@ -305,49 +303,4 @@ func TestHazard303_TheFirstGroupKeepsTheKeyOfADirectTransaction(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Hazard 304: transactions wait for a hot coordinator against the order of names, and deadlock with others.
-func TestHazard304_AHotObjectDecidesManyTransactionsAtOnce(t *testing.T) {
-	const count, calls = 20, 8
-	withDirectJars(t, count, func(d distantJars) {
-		coins := slices.Repeat([]int{4}, count)
-		run := func(load func(caller int) []int) float64 {
-			var all sync.WaitGroup
-			began := time.Now()
-			for c := 1; c < count-1; c++ {
-				for _, i := range load(c) {
-					coins[i] += calls
-				}
-				all.Go(func() {
-					for range calls {
-						d.transact(c%3, load(c)...)
-					}
-				})
-			}
-			all.Wait()
-			return float64(time.Since(began)) / float64(roundTrip) / (count - 2) / calls
-		}
-		for _, hot := range []int{0, count - 1} {
-			each := run(func(c int) []int { return []int{hot, c} })
-			if d.t.Logf("jar %d: one ends every %.2f round trips", hot, each); each > 1 {
-				d.t.Error("they do not share entries")
-			}
-		}
-		each := run(func(c int) []int { return [][]int{{0, c}, {0, c}, {0, c}, {0, c - 1, c}, {c - 1, c}}[c%5] })
-		d.t.Logf("among others: one ends every %.2f round trips", each)
-		d.wantCoins(coins...)
-	})
-}
-
-func TestRoundTripsOfTwoGroups(t *testing.T) {
-	withDirectJars(t, 2, func(d distantJars) {
-		d.transact(1, 0, 1)
-		for node, most := range []float64{4, 3, 4} { // node 1 leads the coordinator
-			d.wantCoins(5 + node) // it waits for the last decision
-			if took := d.transact(node, 0, 1); math.Round(took) > most {
-				d.t.Errorf("from node %d: %.1f round trips, want %v", node, took, most)
-			}
-		}
-	})
 }

@@ -83,17 +83,23 @@ func (d distantJars) transact(node int, jars ...int) float64 {
 	return float64(time.Since(began)) / float64(roundTrip)
 }
 
-func TestRoundTripsOfEightGroups(t *testing.T) {
+func TestRoundTripsOfOneTransaction(t *testing.T) {
 	t.Parallel()
-	for _, rules := range []uint8{feature.Release3, feature.Release4} {
+	for _, rules := range []uint8{feature.Release5, feature.Newest} {
 		withDistantJars(t, rules, 8, func(d distantJars) {
-			d.transact(0, 0, 1, 2, 3, 4, 5, 6, 7)
-			for node, most := range []float64{4, 5, 5} { // node 0 leads the coordinator
-				time.Sleep(3 * roundTrip)
-				took := d.transact(node, 0, 1, 2, 3, 4, 5, 6, 7)
-				d.t.Logf("rules %d, from node %d: %.1f round trips", rules, node, took)
-				if rules == feature.Release4 && math.Round(took) > most || rules == feature.Release3 && took < 9 {
-					d.t.Errorf("want at most %v, and a commit for each group while an older node takes part", most)
+			direct := feature.DirectTransactions.In(rules)
+			for _, jars := range [][]int{{0, 1}, {0, 1, 2, 3, 4, 5, 6, 7}} {
+				d.transact(1, jars...)
+				for node, most := range []float64{4, 3, 4} { // node 1 leads the last jar
+					time.Sleep(5 * roundTrip)
+					took := d.transact(node, jars...)
+					d.t.Logf("version %d, %d groups, from node %d: %.1f round trips", rules, len(jars), node, took)
+					if direct && math.Round(took) > most || !direct && took < float64(len(jars)) {
+						d.t.Errorf("want at most %v, and a commit for each group while an older node takes part", most)
+					}
+					if d.nodes[node].OffersKeySlots() != feature.KeySlots.In(rules) {
+						d.t.Error("clients must use key slots once all nodes know them, and not before")
+					}
 				}
 			}
 		})
@@ -114,7 +120,7 @@ func TestRoundTripsOfTransactionsThatMeet(t *testing.T) {
 		{"at random", func(_ int, r *rand.Rand) []int { return r.Perm(count)[:4] }},
 	}
 	took := map[uint8][]float64{}
-	for _, rules := range []uint8{feature.Release3, feature.Release4} {
+	for _, rules := range []uint8{feature.Release5, feature.Newest} {
 		withDistantJars(t, rules, count, func(d distantJars) {
 			for _, load := range loads {
 				var all sync.WaitGroup
@@ -133,9 +139,9 @@ func TestRoundTripsOfTransactionsThatMeet(t *testing.T) {
 		})
 	}
 	for i, load := range loads {
-		ordered, parallel := took[feature.Release3][i], took[feature.Release4][i]
-		t.Logf("%s: one ends every %.2f round trips, and every %.2f in the order of names", load.name, parallel, ordered)
-		if parallel > 1.2*ordered && load.name != "at random" { // that varies with the schedule. A deadlock would abort a transaction
+		ordered, direct := took[feature.Release5][i], took[feature.Newest][i]
+		t.Logf("%s: one ends every %.2f round trips, and every %.2f in the order of names", load.name, direct, ordered)
+		if direct > 1.2*ordered && load.name != "at random" { // that varies with the schedule. A deadlock would abort a transaction
 			t.Error("that is slower")
 		}
 	}

@@ -30,3 +30,10 @@ func (c *Client) DrawLike(other *Client) {
 		c.groups.owner = c.groups.owner%7 + 1
 	}
 }
+
+// FreeKeySlots returns how many slots the client has made that no transaction uses now.
+func (c *Client) FreeKeySlots() int {
+	c.keys.mu.Lock()
+	defer c.keys.mu.Unlock()
+	return len(c.keys.free)
+}

@@ -61,3 +61,20 @@ func TestTransactions(t *testing.T) {
 	is(t, 3)(balance.Call(ctx, c, "ann"))
 	is(t, 7)(balance.Call(ctx, c, "bob"))
 }
+
+func TestTransactionsOneAfterAnotherShareAKeySlot(t *testing.T) {
+	f, ctx := start(t, 3), t.Context()
+	c := newLossy(t, f)
+	pay := func(n int) (int, error) {
+		to := add.On("bob", n)
+		err := group.Transact(ctx, c, add.On("ann", n), to)
+		return to.Result(), err
+	}
+	for c.FreeKeySlots() == 0 { // until a node has said that the fleet knows slots
+		is(t, 0)(pay(0))
+	}
+	is(t, 1)(pay(1))
+	is(t, 2)(loseAnswer(c, func() (int, error) { return pay(1) }, func() { awaitBalance(t, f.Node(2), "bob", 2) }))
+	is(t, 3)(pay(1))
+	is(t, 1)(c.FreeKeySlots(), nil)
+}

@@ -192,7 +192,7 @@ func TestHazard63_TransactionsOfEarlierReleases(t *testing.T) {
 			if rest != "" && row["cents"] != want {
 				t.Errorf("%s: %s has %s cents, want %s", release, name, row["cents"], want)
 			}
-			if _, locked := s.moment.locks[name]; s.moment.committed(name) {
+			if _, locked := s.moment.locks[name]; s.moment.committed(name) > 0 {
 				committed = name
 			} else if locked {
 				others++
@@ -201,7 +201,7 @@ func TestHazard63_TransactionsOfEarlierReleases(t *testing.T) {
 		if committed == "" || others == 0 || !all.notes("not delivered") {
 			t.Fatalf("%s has the committed lock %q, %d others, and the notes %q", release, committed, others, all.noted)
 		}
-		checkWithoutCoordinator(t, whole, committed, s.moment.locks[committed].coordinator)
+		checkWithoutCoordinator(t, whole, committed, s.moment.locks[committed][0].coordinator)
 	}
 }
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/raftfleet/raftfleet/group"
-	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
@@ -23,6 +23,8 @@ type script struct {
 	before hooks
 	names  []string
 	sent   map[string]protocol.Request
+	losing string   // the request whose answer is lost
+	made   []string // the groups that its requests may create
 	dead   bool
 }
 
@@ -45,7 +47,14 @@ func (s *script) Post(ctx context.Context, to Address, requests ...protocol.Requ
 	if s.dead {
 		return []group.Result[protocol.Answer]{{Err: errLost}}
 	}
-	return s.world.Post(ctx, to, r)
+	if to.Create {
+		s.made = append(s.made, to.Name)
+	}
+	results := s.world.Post(ctx, to, r)
+	if name == s.losing {
+		results[0] = group.Result[protocol.Answer]{Err: errLost}
+	}
+	return results
 }
 
 func (s *script) want(names string) {
@@ -115,119 +124,137 @@ func (w *world) wantOutcome(l transaction.Lock, failedStep int) {
 	}
 }
 
-func TestAttemptsReleaseLaterNamesBeforeTheyWait(t *testing.T) {
-	for _, c := range []struct{ busy, held, requests string }{
-		{"b", "a", "try b, fallback a, release c, release d, await b, await c, await d"},
-		{"c", "ab", "try c, fallback a, release d, await c, await d"},
-		{"d", "abc", "await d"},
-	} {
-		w := newWorld(t, 1, nil)
-		free, l := w.occupy(c.busy), w.begin(-3, 1, 1, 1)
-		w.lead(l, hooks{"await " + c.busy: func() bool { w.wantHeld(l, c.held); return free() }}).want("try b, try c, try d, " + c.requests + ", decide a")
-		w.wantOutcome(l, -1)
+// markParallel gives the lock of a group the flag with which release 5 has stored those of its parallel attempt.
+func (w *world) markParallel(name string) {
+	const lockParallel = 2
+	l := &w.groups[name].Ledger
+	lock := bytes.Clone(l.EncodedLock())
+	lock[len(protocol.ID{})] |= lockParallel
+	l.Put(ledger.LockKey, lock)
+}
+
+// A parallel is a transaction that a leader of release 5 has begun. It moves a coin from a to each of b, c and d.
+type parallel struct {
+	transaction.Lock
+	*world
+	decision transaction.Decision // that leader's, if it has got all votes
+}
+
+func (w *world) beginParallel(locked ...string) *parallel {
+	w.begin(-3, 1, 1, 1)
+	w.markParallel("a")
+	p := &parallel{w.lockOf("a"), w, transaction.Decision{Attempt: protocol.Parallel}}
+	for _, name := range locked {
+		vote := p.send(name, p.prepare(name, protocol.Ordered))
+		w.markParallel(name)
+		p.decision.Participants = append(p.decision.Participants, transaction.Participant{Name: name, Token: vote.Number})
+	}
+	return p
+}
+
+func (p *parallel) prepare(name string, attempt protocol.Attempt) protocol.Request {
+	steps, _ := typedef.StepsFormat.Decode(p.Steps)
+	own, _ := steps.Of(name)
+	return protocol.Request{
+		Kind: protocol.RequestPrepare, ID: p.ID, Name: "a", Number: uint64(attempt), Brief: attempt == protocol.Parallel,
+		Body: typedef.StepsFormat.Append(nil, own),
 	}
 }
 
-func TestAttemptsKeepTheOrderUnderOlderRules(t *testing.T) {
-	for old, requests := range map[string]string{
-		"a": "await b, await c, decide a",
-		"c": "try b, try c, await c, fallback a, await c, decide a",
-	} {
-		w := newWorld(t, 1, nil)
-		w.groups[old].Rules = feature.Release3
-		l := w.begin(-2, 1, 1)
-		w.lead(l, nil).want(requests)
-		w.wantOutcome(l, -1)
-	}
+func (p *parallel) fallBack(conflict string) {
+	p.send("a", protocol.Request{Kind: protocol.RequestFallBack, ID: p.ID, Name: conflict})
+}
+
+func (w *world) send(name string, r protocol.Request) protocol.Answer {
+	w.t.Helper()
+	a, err := post(w.t.Context(), w, Address{Name: name}, r)
+	w.must(err)
+	return a
+}
+
+func TestOrderedTransactionsStopAtTheFirstFailure(t *testing.T) {
+	w := newWorld(t, 1, nil)
+	l := w.begin(399, 1, -200, -200)
+	w.lead(l, nil).want("await b, await c, decide a")
+	w.wantOutcome(l, 2)
+}
+
+func TestAttemptsOfRelease5ReleaseLaterNamesBeforeTheyWait(t *testing.T) {
+	w := newWorld(t, 1, nil)
+	free, p := w.occupy("b"), w.beginParallel("c", "d")
+	w.lead(p.Lock, hooks{"await b": func() bool { w.wantHeld(p.Lock, "a"); return free() }}).
+		want("fallback a, release c, release d, await b, await c, await d, decide a")
+	w.wantOutcome(p.Lock, -1)
 }
 
 func TestAttemptsOfTheNextLeaderReleaseFirst(t *testing.T) {
 	w := newWorld(t, 1, nil)
-	free, l := w.occupy("b"), w.begin(-3, 1, 1, 1)
-	w.lead(l, hooks{"release c": stop})
-	w.wantHeld(l, "acd")
-	w.lead(w.lockOf("a"), hooks{"await b": free}).want("release c, release d, await b, await c, await d, decide a")
-	w.wantOutcome(l, -1)
+	free, p := w.occupy("c"), w.beginParallel("b", "d")
+	p.fallBack("c")
+	w.lead(w.lockOf("a"), hooks{"await c": func() bool { w.wantHeld(p.Lock, "ab"); return free() }}).
+		want("release d, await b, await c, await d, decide a")
+	w.wantOutcome(p.Lock, -1)
 }
 
 func TestAttemptsThatAreOverDecideNothing(t *testing.T) {
 	w := newWorld(t, 1, nil)
-	free, l := w.occupy("b"), w.begin(-3, 1, 1, 1)
-	var other *script
-	w.lead(l, hooks{"await b": stop, "fallback a": func() bool {
-		free()
-		other = w.lead(l, hooks{"decide a": stop})
-		return true
-	}})
-	other.want("try b, try c, try d, decide a")
-	other.repeat("decide a")
-	w.wantOutcome(l, -1)
+	p := w.beginParallel("b", "c", "d")
+	w.lead(p.Lock, hooks{"await b": stop})
+	w.send("a", p.decision.Request(p.ID))
+	w.wantHeld(p.Lock, "ab")
+	w.wantOutcome(p.Lock, -1)
+}
+
+func TestAttemptsThatRelease5HasDecidedAreLeftAlone(t *testing.T) {
+	w := newWorld(t, 1, nil)
+	p := w.beginParallel("b", "c", "d")
+	w.send("a", p.decision.Request(p.ID))
+	w.lead(p.Lock, nil).want("fallback a")
+	w.wantHeld(p.Lock, "bcd")
+	w.wantOutcome(p.Lock, -1)
 }
 
 func TestAttemptsFallBackOnlyOnce(t *testing.T) {
 	w := newWorld(t, 1, nil)
-	freeB, freeC, l := w.occupy("b"), w.occupy("c"), w.begin(-3, 1, 1, 1)
-	deposed := w.lead(l, hooks{"fallback a": stop})
-	freeB()
-	w.lead(l, hooks{"await c": stop})
-	freeC()
-	deposed.repeat("fallback a")
+	p := w.beginParallel("b", "d")
+	p.fallBack("c")
+	w.lead(p.Lock, hooks{"await b": stop}).want("fallback a, release d, await b")
 	if got := w.lockOf("a").Conflict; got != "c" {
 		t.Errorf("the conflict is at %q, want c", got)
 	}
-	w.wantOutcome(l, -1)
+	w.wantOutcome(p.Lock, -1)
 }
 
 func TestAttemptsSurviveLatePreparesAndReleases(t *testing.T) {
 	w := newWorld(t, 1, nil)
-	free, l := w.occupy("c"), w.begin(-3, 1, 1, 1)
-	deposed := w.lead(l, hooks{"await c": stop})
-
-	deposed.repeat("try d") // the holder of c may wait for d
-	w.wantHeld(l, "abd")
-	for _, name := range []string{"b", "d"} {
+	free, p := w.occupy("c"), w.beginParallel("b", "d")
+	p.fallBack("c")
+	for _, name := range []string{"b", "d"} { // the holder of c may wait for d
 		_ = Inquire(t.Context(), w, name, w.lockOf(name))
 	}
-	w.wantHeld(l, "ab")
-
-	w.lead(w.lockOf("a"), hooks{
-		"await c":  func() bool { deposed.repeat("try d"); return free() },
-		"decide a": func() bool { deposed.repeat("try d", "release d"); return true },
-	})
-	w.wantOutcome(l, -1)
-}
-
-func TestAttemptsReportTheFirstFailureByName(t *testing.T) {
-	w := newWorld(t, 1, nil)
-	free, l := w.occupy("b"), w.begin(600, -200, -200, -200)
-	w.lead(l, hooks{"await b": free})
-	w.wantOutcome(l, 1)
-
-	l = w.begin(199, 0, -200, 1)
-	w.lead(l, nil).want("try b, try c, try d, try c, decide a")
-	w.wantOutcome(l, 2)
-
-	// Both steps would fail before another transaction, and neither does after it. At no moment is c the first to fail.
-	l = w.begin(220, -110, -110)
-	lastFirst := func(count, _ int, f func(int) error) error {
-		w.must(f(count - 1))
-		_ = group.Transact(t.Context(), w.withKey(""), objectBank.add.On("b", 10), objectBank.add.On("c", 10), objectBank.add.On("d", -20))
-		for range 2 {
-			w.must(TransactionErrands(w.groups["b"])[0](t.Context(), w))
-		}
-		return inTurn(count-1, 1, f)
+	if a := w.send("d", p.prepare("d", protocol.Parallel)); a.Status != protocol.StatusBusy {
+		t.Errorf("a prepare of release 5 has the answer %+v", a)
 	}
-	w.must(Coordinate(t.Context(), w, lastFirst, "a", l, nil))
-	w.wantOutcome(l, -1)
+	w.wantHeld(p.Lock, "ab")
+
+	w.lead(w.lockOf("a"), hooks{"await c": free, "decide a": func() bool {
+		for _, name := range objects[1:] {
+			w.send(name, p.prepare(name, protocol.Parallel))
+			w.must(release(t.Context(), w, p.ID, name))
+		}
+		w.wantHeld(p.Lock, "abcd")
+		return true
+	}})
+	w.wantOutcome(p.Lock, -1)
 }
 
 func TestAttemptsEndWholeInABackupOfAnyMoment(t *testing.T) {
-	for _, at := range []string{"try c", "fallback a", "release c", "release d", "await c", "decide a"} {
+	for _, at := range []string{"fallback a", "release c", "release d", "await c", "decide a"} {
 		for _, aborts := range []bool{false, true} {
 			w := newWorld(t, 1, nil)
-			free, l := w.occupy("b"), w.begin(-3, 1, 1, 1)
-			w.lead(l, hooks{"await b": free, at: func() bool { w.backUpOne(); return true }})
-			w.wantOutcome(l, -1)
+			free, p := w.occupy("b"), w.beginParallel("c", "d")
+			w.lead(p.Lock, hooks{"await b": free, at: func() bool { w.backUpOne(); return true }})
+			w.wantOutcome(p.Lock, -1)
 			for range everyone {
 				w.backUpOne()
 			}

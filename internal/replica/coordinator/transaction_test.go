@@ -11,6 +11,7 @@ import (
 	"github.com/raftfleet/raftfleet/group"
 	"github.com/raftfleet/raftfleet/internal/base/feature"
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/ledger"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 )
@@ -82,4 +83,39 @@ func TestADecisionForgetsOnlyTheOnesThatItNames(t *testing.T) {
 		t.Errorf("after %x was forgotten, %x are left", first, left)
 	}
 	w.check("after all decisions")
+}
+
+func TestAnObjectKeepsOneOutcomeForEachSlot(t *testing.T) {
+	w := newWorld(t, 1, nil)
+	add := func(key string, n int) (int, error) {
+		step := objectBank.add.On("a", n)
+		err := group.Transact(t.Context(), w.withKey(key), step)
+		return step.Result() - firstCoins, err
+	}
+	slots := []typedef.KeySlot{{ID: [16]byte{1}}, {ID: [16]byte{2}}}
+	var used []string
+	for i := range 10 {
+		used = append(used, slots[i%2].Next())
+		for range 2 {
+			if got, err := add(used[i], 1); got != i+1 || err != nil {
+				t.Fatalf("transaction %d: %d, %v", i, got, err)
+			}
+		}
+	}
+	s := w.groups["a"]
+	w.must(s.Restore(bytes.NewReader(w.image(s)), s.Index))
+	if n := s.Ledger.Count(ledger.RecordOutcome); n != len(slots) {
+		t.Errorf("the object keeps %d outcomes", n)
+	}
+	for _, late := range used[:8] {
+		if _, err := add(late, 1); !errors.Is(err, group.ErrSessionExpired) || group.OutcomeOf(err) != group.Unknown {
+			t.Errorf("a late copy: %v", err)
+		}
+	}
+	if _, err := add(used[9], 2); !errors.Is(err, group.ErrKeyReused) {
+		t.Errorf("the last key with other steps: %v", err)
+	}
+	if got, err := add("", 0); got != len(used) || err != nil {
+		t.Errorf("%d transactions were applied, %v", got, err)
+	}
 }

@@ -336,7 +336,7 @@ func TestHazard230_MessagesAndTransactionsConserveMoneyAlsoInBackups(t *testing.
 		}
 	}
 	t.Log(seen)
-	for _, what := range []string{"messages", "waits", "saved true", "saved false", "status 1", "status 2", "status 3", "status 4"} {
+	for _, what := range []string{"messages", "waits", "saved true", "saved false", "status 1", "status 2", "status 3"} {
 		if seen[what] == 0 {
 			t.Errorf("%s: never", what)
 		}

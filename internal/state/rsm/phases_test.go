@@ -19,6 +19,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/data/typedef"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/lifecycle"
 	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/transaction"
 	"github.com/raftfleet/raftfleet/internal/state/timers"
 )
 
@@ -249,9 +250,9 @@ var probes = map[string]func(subject) string{
 		return o.or(s.commands.has("add"), "serves", "runs nothing")
 	},
 	"Direct commit": func(s subject) string {
-		direct := protocol.Request{Body: s.steps("a", "b")}
-		vote := protocol.Answer{Number: 1, Body: typedef.OutcomeFormat.Append(nil, typedef.Outcome{Results: [][]byte{{1}}})}
-		o := s.ask(direct.Voted(protocol.ID{1}, vote, nil))
+		direct, _ := transaction.NewDirect(&protocol.Request{Body: s.steps("a", "b")}, protocol.ID{1}, "a")
+		vote := transaction.Vote{Name: "b", Token: 1, Outcome: typedef.OutcomeFormat.Append(nil, typedef.Outcome{Results: [][]byte{{1}}})}
+		o := s.ask(direct.Voted([]transaction.Vote{vote}, nil))
 		a, _ := protocol.DecodeAnswer(o.body)
 		return o.or(a.Status == protocol.StatusDeclined, "declines", "serves")
 	},

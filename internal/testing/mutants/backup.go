@@ -172,13 +172,13 @@ var backupMutants = append([]Mutant{
 	},
 	{
 		Name: "query-of-a-backup-ignores-committed-locks", Hazard: 63, File: "internal/admin/backupsource/scan.go", Level: ByTest,
-		Old: "if err == nil && c.moment.committed(name) {", New: "if false {",
+		Old: "commit(head, c.moment.committed(name), nil)", New: "commit(head, 0, nil)",
 		Why:      "only fleetctl queries backups",
 		CaughtBy: "./internal/admin/backupsource -run ^TestHazard63_TransactionsOfEarlierReleases$",
 	},
 	{
 		Name: "query-of-a-backup-applies-undecided-locks", Hazard: 63, File: "internal/admin/backupsource/moment.go", Level: ByTest,
-		Old: "return held && m.commits[l.vote]", New: "return held && l.token != 0",
+		Old: "&& m.commits[locks[n].vote];", New: "&& locks[n].token != 0;",
 		Why:      "only fleetctl queries backups",
 		CaughtBy: "./internal/admin/backupsource -run ^TestHazard63_ABackupShowsOneMoment$",
 	},

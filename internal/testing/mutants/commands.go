@@ -40,7 +40,7 @@ var commandMutants = inOperatorCheck([]Mutant{
 	},
 	{
 		Name: "export-of-a-backup-ignores-committed-locks", File: "internal/admin/backupsource/moment.go",
-		Old: "return held && m.commits[l.vote]", New: "return held && m.commits[l.vote] && false",
+		Old: "&& m.commits[locks[n].vote];", New: "&& m.commits[locks[n].vote] && false;",
 	},
 	{
 		Name: "rewind-of-a-type-takes-all-types", File: "internal/state/catalog/rewind.go",

@@ -13,8 +13,8 @@ var directMutants = []Mutant{
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard301_", Why: "a member must lose and regain the leadership while one vote is in flight",
 	},
 	{
-		Name: "repeated-transaction-commits-another-lock", Hazard: 302, File: "internal/replica/coordinator/direct.go",
-		Old: "answer.Number == vote.Number {", New: "answer.Number != 0 {",
+		Name: "repeated-transaction-commits-another-lock", Hazard: 302, File: "internal/state/rsm/transaction/direct_requests.go",
+		Old: "answer.Number != votes[0].Token {", New: "answer.Number == 0 {",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard302_", Why: "the answer to a committed transaction without a key must be lost",
 	},
 	{
@@ -37,6 +37,6 @@ var directMutants = []Mutant{
 		Old: "if !key.Command.IsZero() {", New: "if key.Command.IsZero() {",
 		Level: ByTest, CaughtBy: "./fleet -run ^TestHazard311_", Why: "a step must take over two seconds, and to run it again breaks no history",
 	},
-	foundByModel("participant-commits-when-the-coordinator-fails", "internal/replica/coordinator/direct.go",
-		"ok && locked && answer.Number == vote.Number {", "ok && locked && answer.Status == protocol.StatusDone {", "Simulator", "transactions,errors"),
+	foundByModel("participant-commits-when-the-coordinator-fails", "internal/state/rsm/transaction/direct_requests.go",
+		"v.Name; !outcome.Failed {", "v.Name; !outcome.Failed || encoded != nil {", "Simulator", "transactions,errors"),
 }

@@ -56,5 +56,5 @@ var modelMutants = []Mutant{
 	foundByModel("transaction-crosses-the-cut", "internal/state/rsm/backupcut/cut.go",
 		"return number > c.Number() &&", "return number > c.Number() && kind == protocol.RequestDeliver &&", "Simulator", "transactions,restores"),
 	foundByModel("client-repeats-a-transaction-without-a-key", "fleet/client/command.go",
-		"o.Key = typedef.BriefKey + rand.Text()", "_ = typedef.BriefKey + rand.Text()", "Client", "transactions,faults"),
+		"k.request.Options.Key = key", "_ = key", "Client", "transactions,faults"),
 }

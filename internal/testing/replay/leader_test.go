@@ -74,7 +74,7 @@ func (g *replicaSet) lead() {
 	holder := s.Ledger.Holder()
 	var batch, waiting []proposal
 	for _, p := range g.queue {
-		passes, waits := transaction.Passes(&p.item, holder), lifecycle.Frozen.ActionFor(&p.item) == lifecycle.AwaitRewind
+		passes, waits := transaction.Passes(&p.item, holder, transaction.Successors(&s.Ledger)), lifecycle.Frozen.ActionFor(&p.item) == lifecycle.AwaitRewind
 		if careful && (holder != protocol.ID{} && !passes || s.Ledger.Frozen() && waits) {
 			waiting = append(waiting, p)
 			continue

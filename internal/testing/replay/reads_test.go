@@ -51,6 +51,6 @@ func (g *replicaSet) inspect() {
 	unknown, missing := s.UnknownFields()
 	g.logf("  misfit %t, drift %t, fields %q %q, blank %t, tables %d, behind %t, key fields %t", misfit != nil, s.Object.Drift() != nil, unknown, missing,
 		s.Object.Blank(), len(s.Tables()), s.TablesBehind(g.members), s.ProveKeyFields("rows"))
-	g.logf("  needs %q, received %x", transaction.NeededGroups(s.Ledger.EncodedLock()), maps.Collect(messages.Received(&s.Ledger)))
+	g.logf("  successors %x, received %x", transaction.Successors(&s.Ledger), maps.Collect(messages.Received(&s.Ledger)))
 	s.Object.Forget()
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/raftfleet/raftfleet/group"
@@ -162,10 +163,11 @@ func (g *replicaSet) readWithoutType(snapshot []byte) {
 	stored, err := rsm.ReadStored(bytes.NewReader(snapshot), g.name)
 	g.must(err)
 	g.logf("  backup %s: sessions %d, rows %t, gone %t, whole %t", show(snapshot), c.MaxSessions, stored.HasRows, stored.Gone, stored.Whole)
-	if _, prepared := transaction.Prepared(stored.Ledger); prepared {
-		changes, err := stored.Commit()
+	for _, l := range slices.Collect(transaction.AllPrepared(stored.Ledger)) {
+		changes, err := stored.Commit(&l)
 		g.must(err)
-		state, err := stored.Machine(machine.Bytes())
+		states, err := stored.Machines(machine.Bytes())
+		state := states[len(states)-1]
 		g.logf("  committed: rows %s, state %s %s, gone %t, counts %v", show(changes), show(state), showError(err), stored.Gone, stored.Counts())
 	}
 }

@@ -24,7 +24,11 @@ func (w *world) newTransaction(kind protocol.RequestKind, groups ...*replicaSet)
 		}
 		steps = append(steps, step)
 	}
-	r, _ := protocol.Keyed(kind, w.newKey(), typedef.StepsFormat.Append(nil, steps))
+	key := w.newKey()
+	if w.version == lastVersion && w.oneIn(3) {
+		key = w.slots[w.below(len(w.slots))].Next()
+	}
+	r, _ := protocol.Keyed(kind, key, typedef.StepsFormat.Append(nil, steps))
 	r.Name = pick(w, "", "bob")
 	return r
 }
@@ -39,7 +43,7 @@ func (g *replicaSet) transact() {
 	})
 }
 
-// coordinate prepares the participants of the group's own lock, and then decides or falls back.
+// coordinate prepares the participants of the group's own lock, and then decides.
 func (g *replicaSet) coordinate(l transaction.Lock) {
 	steps, _ := typedef.StepsFormat.Decode(l.Steps)
 	d := transaction.Decision{Attempt: l.Attempt, Outcome: typedef.Outcome{Results: l.Results}}
@@ -49,13 +53,7 @@ func (g *replicaSet) coordinate(l transaction.Lock) {
 	if g.oneIn(10) {
 		d.Outcome = transaction.Failure(0, group.ErrAborted)
 	}
-	others := steps.Groups()[1:]
-	for _, name := range others {
-		if l.Conflict != "" && name > l.Conflict {
-			g.named(name).request(protocol.Request{Kind: protocol.RequestRelease, ID: l.ID, Number: uint64(protocol.Parallel)}, nil)
-		}
-	}
-	g.prepare(l.ID, steps, others, d)
+	g.prepare(l.ID, steps, steps.Groups()[1:], d)
 }
 
 // prepare adds the votes of the groups to a decision, one after another, and then proposes it.
@@ -70,11 +68,13 @@ func (g *replicaSet) prepare(id protocol.ID, steps typedef.Steps, names []string
 		return
 	}
 	own, _ := steps.Of(names[0])
-	parallel := d.Attempt == protocol.Parallel
-	r := protocol.Request{Kind: protocol.RequestPrepare, ID: id, Name: g.name, Number: uint64(d.Attempt), Brief: parallel, Body: typedef.StepsFormat.Append(nil, own)}
+	r := protocol.Request{Kind: protocol.RequestPrepare, ID: id, Name: g.name, Body: typedef.StepsFormat.Append(nil, own)}
+	if g.oneIn(10) { // as a leader of release 5 asks
+		r.Number, r.Brief = uint64(protocol.Parallel), true
+	}
 	g.named(names[0]).request(r, func(a protocol.Answer, err error) {
-		if parallel && (a.Status == protocol.StatusBusy || g.oneIn(5)) {
-			g.request(protocol.Request{Kind: protocol.RequestFallBack, ID: id, Name: pick(g.world, names[0], steps.Groups()[1])}, nil)
+		if a.Status == protocol.StatusBusy {
+			g.request(protocol.Request{Kind: protocol.RequestFallBack, ID: id, Name: names[0]}, nil)
 			return
 		}
 		vote, unreadable := typedef.OutcomeFormat.Decode(a.Body)
@@ -111,20 +111,55 @@ func (g *replicaSet) inquire(l transaction.Lock) {
 	})
 }
 
-// transactDirectly coordinates a direct transaction with another group.
+// transactDirectly coordinates direct transactions with some other groups. Those that have one participant can become a series.
 func (g *replicaSet) transactDirectly() {
-	other := g.anyGroup()
-	if other == g {
+	others := slices.DeleteFunc(slices.Clone(g.groups), func(o *replicaSet) bool { return o == g || g.oneIn(3) })
+	if len(others) == 0 {
 		return
 	}
-	r, id := g.newTransaction(protocol.RequestDirect, g, other), protocol.DirectID(g.random.Uint64())
-	r.Reply, r.Type = other.name, typeName
-	other.request(r.Prepare(id, g.name), func(vote protocol.Answer, err error) {
-		if err != nil || vote.Status != protocol.StatusDone {
-			g.request(protocol.Decline(protocol.StatusDeclined), nil)
-			return
+	count := 1
+	if g.oneIn(2) {
+		others, count = []*replicaSet{pick(g.world, others...)}, 1+g.below(4)
+	}
+	for range count {
+		r := g.newTransaction(protocol.RequestDirect, append([]*replicaSet{g}, others...)...)
+		d, _ := transaction.NewDirect(&r, protocol.DirectID(g.random.Uint64()), g.name)
+		g.poll(&d, others, nil, len(others) == 1)
+	}
+}
+
+// poll collects the votes of the groups that are left, and then proposes the decision. It sometimes releases a lock, and asks again.
+func (g *replicaSet) poll(d *transaction.Direct, left []*replicaSet, votes []transaction.Vote, waits bool) {
+	if len(left) == 0 {
+		g.decideDirectly(d, votes)
+		return
+	}
+	next := left[0]
+	next.request(d.Prepare(next.name, waits, len(votes) > 0), func(a protocol.Answer, err error) {
+		switch outcome, _ := typedef.OutcomeFormat.Decode(a.Body); {
+		case !waits && (a.Status == protocol.StatusBusy || g.oneIn(4)):
+			if g.oneIn(2) {
+				next.request(protocol.Request{Kind: protocol.RequestRelease, ID: d.ID, Number: uint64(protocol.Parallel)}, nil)
+			}
+			g.poll(d, left, votes, true)
+		case err != nil || a.Status != protocol.StatusDone:
+			g.request(protocol.Decline(protocol.StatusDeclined, next.name), nil)
+		case outcome.Failed:
+			g.decideDirectly(d, append(votes, transaction.Vote{Name: next.name, Token: a.Number, Outcome: a.Body}))
+		default:
+			g.poll(d, left[1:], append(votes, transaction.Vote{Name: next.name, Token: a.Number, Outcome: a.Body}), waits)
 		}
-		forget := slices.Collect(transaction.Decisions(&g.leader.Ledger))
-		g.request(r.Voted(id, vote, forget[:g.below(len(forget)+1)]), nil)
+	})
+}
+
+// decideDirectly proposes the votes. It often leaves it to the courier to tell the participants.
+func (g *replicaSet) decideDirectly(d *transaction.Direct, votes []transaction.Vote) {
+	forget := slices.Collect(transaction.Decisions(&g.leader.Ledger))
+	g.request(d.Voted(votes, forget[:g.below(len(forget)+1)]), func(a protocol.Answer, err error) {
+		if err == nil && g.oneIn(2) {
+			for _, p := range d.Verdicts(votes, a) {
+				g.named(p.Name).request(p.Resolve(d.ID), nil)
+			}
+		}
 	})
 }

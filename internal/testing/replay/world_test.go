@@ -10,6 +10,7 @@ import (
 	"github.com/raftfleet/raftfleet/internal/base/ident"
 	"github.com/raftfleet/raftfleet/internal/data/history"
 	"github.com/raftfleet/raftfleet/internal/data/tables"
+	"github.com/raftfleet/raftfleet/internal/data/typedef"
 )
 
 // The driver has its own numbers for cluster versions, so that a new version changes no history.
@@ -37,6 +38,7 @@ type world struct {
 	lastID  ident.GroupID
 	verbs   []int      // scripts draw from these
 	sent    []proposal // for late copies
+	slots   [2]typedef.KeySlot
 	backups []backup
 	disks   uint64
 }
@@ -79,6 +81,7 @@ var events = []event{
 func play(t *testing.T, seed int, out io.Writer) string {
 	w := &world{trace: newTrace(out), t: t, seed: seed, random: rand.NewPCG(uint64(seed), 1), now: 1_800_000_000e9}
 	w.version, w.inFleet, w.large = pick[uint8](w, 1, 2, 3, 3, 4, 4, 5, 5, 5, 6, 6, 6, 6, 6), !w.oneIn(6), w.oneIn(8)
+	w.slots[1].ID[0] = 1
 	w.carriedBytes = pick(w, 0, 0, 1, 60, 300)
 	if w.rewinding = seed%3 == 0; w.rewinding {
 		w.version, w.verbs = pick[uint8](w, 5, 6), []int{setsTimer, setsTimer, setsTimer, recur, cancelTimer, putRow}

@@ -177,7 +177,7 @@ func (a *Answer) fields(c *coder) {
 	if a.Failure != nil && c.more() {
 		c.text((*string)(&a.Failure.Identity))
 	}
-	if a.Beat != nil && a.Failure == nil && c.more() {
+	if a.Beat != nil && c.more() {
 		c.flag(&a.Beat.KeySlots)
 	}
 }

@@ -1,0 +1,128 @@
+package engine
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/replica/engine/applier"
+	"github.com/raftfleet/raftfleet/internal/replica/engine/parked"
+	"github.com/raftfleet/raftfleet/internal/state/rsm/protocol"
+)
+
+// However many transactions come that hold other groups, one that begins here gets its turn.
+func TestPreparesGoFirstButNobodyStarves(t *testing.T) {
+	waiting := numbered(proposal{request: protocol.RequestBegin}, proposal{request: protocol.RequestBegin})
+	var served []uint64 // 0 for a prepare
+	for !slices.Contains(served, 2) && len(served) < 100 {
+		waiting = append(waiting, proposal{request: protocol.RequestPrepare, holdsOthers: true})
+		preferPrepare(waiting)
+		served, waiting = append(served, waiting[0].item.Sequence), waiting[1:]
+	}
+	prepares := make([]uint64, mostOvertakes)
+	if want := slices.Concat(prepares, []uint64{1}, prepares, []uint64{2}); !slices.Equal(served, want) {
+		t.Errorf("served %v, want %v", served, want)
+	}
+}
+
+// numbered counts proposals from 1 on.
+func numbered(waiting ...proposal) []proposal {
+	for i := range waiting {
+		waiting[i].item.Sequence = uint64(i + 1)
+	}
+	return waiting
+}
+
+func expectOrder(t *testing.T, waiting []proposal, want ...uint64) {
+	t.Helper()
+	if !slices.EqualFunc(waiting, want, func(p proposal, n uint64) bool { return p.item.Sequence == n }) {
+		var got []uint64
+		for _, p := range waiting {
+			got = append(got, p.item.Sequence)
+		}
+		t.Fatalf("the order is %v, want %v", got, want)
+	}
+}
+
+func requestProposal(r protocol.Request) proposal {
+	return proposal{request: r.Kind, item: protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{}.Item(r.Encode())}}
+}
+
+func TestAdvanceKeepsTheOrderOfBothKinds(t *testing.T) {
+	const count = 6
+	for set := range 1 << count {
+		var wanted, others []uint64
+		isWanted := func(p *proposal) bool { return set>>(p.item.Sequence-1)&1 != 0 }
+		waiting := numbered(make([]proposal, count)...)
+		for _, p := range waiting {
+			if isWanted(&p) {
+				wanted = append(wanted, p.item.Sequence)
+			} else {
+				others = append(others, p.item.Sequence)
+			}
+		}
+		n := advance(waiting, isWanted)
+		expectOrder(t, waiting[:n], wanted...)
+		expectOrder(t, waiting[n:], others...)
+	}
+}
+
+func TestReleasesGoFirstInTheOrderOfTheirSeries(t *testing.T) {
+	resolve := func(id byte) proposal {
+		return requestProposal(protocol.Request{Kind: protocol.RequestResolve, ID: protocol.ID{id}})
+	}
+	l := &applier.Ledger{Successors: []protocol.ID{{2}, {3}, {4}, {5}}}
+	l.Holder = protocol.ID{1}
+	waiting := numbered(proposal{}, resolve(5), resolve(3), resolve(2), resolve(1))
+	n, mayFree := advanceReleases(waiting, l)
+	if mayFree {
+		t.Error("the object may be free while a release is missing")
+	}
+	expectOrder(t, waiting[:n], 5, 4, 3)
+	expectOrder(t, waiting[n:], 1, 2)
+}
+
+func TestTheNextLockerTakesItsSeriesAlong(t *testing.T) {
+	of := func(series string) proposal { return proposal{request: protocol.RequestPrepare, series: series} }
+	waiting := numbered(proposal{}, of("x"), of("y"), of(""), of("x"), of("y"))
+	chooseLocker(waiting, 1)
+	expectOrder(t, waiting, 1, 2, 5, 3, 4, 6)
+}
+
+func TestASeriesDoesNotStarveOtherLockers(t *testing.T) {
+	member := proposal{request: protocol.RequestPrepare, series: "x"}
+	waiting := numbered(member, proposal{request: protocol.RequestBegin}, member, member)
+	for range mostOvertakes {
+		gatherSeries(waiting)
+		expectOrder(t, waiting, 1, 3, 4, 2)
+		waiting = numbered(member, waiting[3], member, member)
+	}
+	gatherSeries(waiting)
+	expectOrder(t, waiting, 1, 2, 3, 4)
+}
+
+func TestCommandsDoNotStarveALocker(t *testing.T) {
+	voted := proposal{request: protocol.RequestVoted, direct: new(parked.Transaction)}
+	waiting := numbered(proposal{}, voted, proposal{request: protocol.RequestBegin}, proposal{request: protocol.RequestBegin})
+	for range mostOvertakes {
+		chooseLocker(waiting, 2)
+		expectOrder(t, waiting, 1, 2, 3, 4)
+	}
+	chooseLocker(waiting, 2)
+	expectOrder(t, waiting, 3, 1, 2, 4)
+}
+
+func TestOnlyThePrepareWhoseTurnItIsOutlastsAConflict(t *testing.T) {
+	for mayBeFree, left := range map[bool][]uint64{false: {1, 4, 5}, true: {1, 2, 4, 5}} {
+		busy := 0
+		prepare := func(id byte, waits bool) proposal {
+			p := requestProposal(protocol.Request{Kind: protocol.RequestPrepare, ID: protocol.ID{id}, Brief: !waits})
+			p.done = func([]byte, error) { busy++ }
+			return p
+		}
+		q := proposalQueue{waiting: numbered(proposal{}, prepare(2, false), prepare(3, false), prepare(4, true), prepare(1, false))}
+		q.answerConflicts(protocol.ID{1}, mayBeFree)
+		if expectOrder(t, q.waiting, left...); busy+len(left) != 5 {
+			t.Errorf("%d prepares were answered, and %d proposals are left", busy, len(left))
+		}
+	}
+}
