@@ -46,7 +46,7 @@ func (f *InFlight) begin(names []string) (coordinator string) {
 	for _, name := range slices.Backward(names) {
 		count := f.counts[name] + 1
 		if f.counts[name] = count; most == 0 {
-			coordinator, most = name, max(2*count, hotCalls-1)
+			coordinator, most = name, max(3*count/2, hotCalls-1)
 		} else if count > most {
 			coordinator, most = name, count
 		}
