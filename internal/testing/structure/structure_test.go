@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -121,8 +123,27 @@ func TestTheReplicatedStateIsPure(t *testing.T) {
 			continue
 		}
 		for _, imp := range imports {
-			if slices.Contains(impure, imp) && !slices.Contains([]string{"time", "context", "sync/atomic"}, imp) {
+			if slices.Contains(impure, imp) && !slices.Contains([]string{"time", "context", "sync", "sync/atomic"}, imp) {
 				t.Errorf("%s imports %s", name, imp)
+			}
+		}
+		if slices.Contains(imports, "sync") {
+			checkOnlyPools(t, name)
+		}
+	}
+}
+
+// checkOnlyPools fails if a package uses anything of package sync but Pool, which only reuses memory.
+func checkOnlyPools(t *testing.T, name string) {
+	files, _ := filepath.Glob("../../../" + name + "/*.go")
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, use := range regexp.MustCompile(`\bsync\.[A-Z]\w*`).FindAllString(string(source), -1) {
+			if use != "sync.Pool" && !strings.HasSuffix(file, "_test.go") {
+				t.Errorf("%s uses %s", name, use)
 			}
 		}
 	}
