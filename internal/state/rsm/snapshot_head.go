@@ -40,7 +40,7 @@ var sections = [...]section{
 	{snaphead.SectionObject, (*State).IsObject, func(s *State, b []byte) []byte { return append(b, binfmt.ByteOf(s.Object.Blank())) }, (*State).readObject},
 	{snaphead.SectionBehavior, func(s *State) bool { return s.Behavior > 0 }, (*State).appendBehavior, (*State).readBehavior},
 	{snaphead.SectionHorizon, func(s *State) bool { return s.sessions.Highest() > 0 }, (*State).appendHorizon, (*State).readHorizon},
-	{snaphead.SectionLedger, func(s *State) bool { return s.Ledger.Used() }, func(s *State, b []byte) []byte { return s.Ledger.AppendTo(b) }, (*State).readLedger},
+	{snaphead.SectionLedger, func(s *State) bool { return !s.Ledger.Empty() }, func(s *State, b []byte) []byte { return s.Ledger.AppendTo(b) }, (*State).readLedger},
 	{snaphead.SectionCut, func(s *State) bool { return s.Cut != nil }, func(s *State, b []byte) []byte { return s.Cut.AppendTo(b) }, (*State).readCut},
 }
 

@@ -63,8 +63,13 @@ func (a record) less(b record) bool { return a.head < b.head || a.head == b.head
 // A Ledger has the records of one group. The zero value is that of a group that has never had one, and needs no memory.
 type Ledger struct{ *contents }
 
-// Used reports whether the group has ever had a record. Only then does its snapshot have a section for the ledger.
+// Used reports whether this replica has had a record since it was loaded, if only in an evaluation. So replicas can differ in it.
 func (l *Ledger) Used() bool { return l.contents != nil }
+
+// Empty reports whether the group has no record. Its snapshot then has no section for the ledger.
+func (l *Ledger) Empty() bool {
+	return !l.Used() || l.tallies == [recordKinds]struct{ count, bytes int }{}
+}
 
 type contents struct {
 	tallies [recordKinds]struct{ count, bytes int }
