@@ -20,6 +20,10 @@ const Nodes = 3
 
 // An App is the program of a Case, in an old and a new build. Its commands carry out scripts with the public API of package group.
 type App struct {
+	Bursts, Release5 bool // as in the Case
+	// Slots lets a target send late copies of transactions. No type would notice that they use an object, or create one for a moment.
+	Slots bool
+
 	scripts map[int]*Script
 	thens   map[int]*Script // by the script that is asked for
 	builds  [2][2]group.Type

@@ -13,6 +13,8 @@ type Case struct {
 	Steps []*Step
 	// Compared says that nothing in the history races, so it has one right set of answers. They must be those of its plain form, see plain.
 	Compared bool
+	Bursts   bool
+	Release5 bool // some nodes run it, until the step Upgrade
 }
 
 // Type is how the application defines a type.
@@ -287,6 +289,9 @@ func (s *Step) String() string {
 
 func (c *Case) String() string {
 	lines := []string{"type a: " + c.Types[0].String(), "type b: " + c.Types[1].String()}
+	if c.Release5 {
+		lines = append(lines, "some nodes run release 5")
+	}
 	for _, s := range c.Steps {
 		lines = append(lines, s.String())
 	}

@@ -44,12 +44,15 @@ const (
 	Scans
 	Edits // and imports
 
+	Bursts   // of transactions
+	Upgrades // from release 5, in a case with Bursts
+
 	All       = LongWaits<<1 - 1
 	AllTables = Tables | Streams | Consumers | LargeTables | Scans | Edits
 )
 
 var featureNames = strings.Fields(`ending removeafter keys timers effects messages asks transactions watches errors refusals limits aliasing results
-	machines added hooks together builds restores faults moves alone longwaits tables streams consumers largetables scans edits`)
+	machines added hooks together builds restores faults moves alone longwaits tables streams consumers largetables scans edits bursts upgrades`)
 
 // String lists the names, separated by commas.
 func (f Features) String() string {
@@ -66,7 +69,7 @@ func (f *Features) Set(list string) error {
 	for name := range strings.SplitSeq(list, ",") {
 		i := slices.Index(featureNames, name)
 		if i < 0 {
-			return fmt.Errorf("no feature is named %q: give some of %v", name, All|AllTables)
+			return fmt.Errorf("no feature is named %q: give some of %v", name, All|AllTables|Bursts|Upgrades)
 		}
 		*f |= 1 << i
 	}

@@ -64,6 +64,7 @@ func generate(seed uint64, allowed, focus Features) *Case {
 	if !g.Compared && g.has(Errors|Refusals, 80) {
 		g.unblockAll()
 	}
+	g.addBursts(seed, allowed)
 	if allowed&AllTables != 0 {
 		g.addTables(seed)
 		g.addScans(seed)

@@ -21,7 +21,7 @@ import (
 // found has seeds that once failed, by target.
 var found = map[string][]uint64{
 	"grouptest": {7100812, 722002682}, "grouptest-tables": {563562062},
-	"sim": {1047, 520500866, 724000045, 730000003, 742000117}, "client": {720000029, 810000100},
+	"sim": {1047, 520500866, 724000045, 730000003, 742000117, 2497924062}, "client": {720000029, 810000100},
 }
 
 var (
@@ -82,21 +82,6 @@ func (s keyless) Do(jobs ...model.Job) {
 			p.Caller = keylessCaller{p.Caller, p.Caller.(group.Lister)}
 			job(ctx, p)
 		})
-	}
-}
-
-func TestTheModelReachesDirectTransactionsUnderFaults(t *testing.T) {
-	t.Parallel()
-	var features model.Features
-	if err := features.Set("transactions,keys,faults"); err != nil {
-		t.Fatal(err)
-	}
-	votes := int64(0)
-	target := sim.CountingModel(nil, func(counts map[string]int64) { votes += counts[sim.DirectVotes] })
-	for s := uint64(0); votes == 0; s++ {
-		if f := model.New(target, features).Try(s); f.Violation != nil || s == 20 {
-			t.Fatalf("after %d votes: %v", votes, f)
-		}
 	}
 }
 

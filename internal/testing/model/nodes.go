@@ -37,7 +37,7 @@ var (
 )
 
 func throughAdmin(name string, json bool) Target {
-	return Target{Name: name, Features: All &^ (Builds | Restores | LongWaits), Exclusive: true, Slack: 100 * time.Millisecond, Start: func(app *App, seed uint64, use func(System)) (err error) {
+	return Target{Name: name, Features: All&^(Builds|Restores|LongWaits) | Bursts, Exclusive: true, Slack: 100 * time.Millisecond, Start: func(app *App, seed uint64, use func(System)) (err error) {
 		enter, err := memnet.PrepareBubble()
 		if err != nil {
 			return err

@@ -16,10 +16,7 @@ type pastCase struct {
 func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 	t.Parallel()
 	reached := make(map[string]int)
-	for _, c := range []pastCase{
-		{"", 6}, {"", 49}, {"", 55}, {past.Segments, 4}, {past.Segments, 6}, {past.Large, 4}, {past.Backups, 8}, {past.Outages, 1},
-		{past.Canaries, 55}, {past.Canaries, 61}, {past.Rollbacks, 53}, {past.Rollbacks, 54}, {past.Births, 1}, {past.Windows, 1},
-	} {
+	try := func(c pastCase) {
 		f := past.New(sim.Past(nil), c.theme).Try(c.seed)
 		if !f.Passing() {
 			t.Fatal(f)
@@ -27,6 +24,17 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 		for what, n := range f.Counts {
 			reached[what] += n
 		}
+	}
+	for _, c := range []pastCase{
+		{"", 6}, {"", 49}, {"", 55}, {past.Segments, 4}, {past.Segments, 6}, {past.Large, 4}, {past.Backups, 8}, {past.Outages, 1},
+		{past.Canaries, 55}, {past.Canaries, 61}, {past.Rollbacks, 53}, {past.Rollbacks, 54}, {past.Births, 1}, {past.Windows, 1},
+	} {
+		try(c)
+	}
+	// This needs a cancellation at just the right moment, so any change of timing can take it from a pinned seed.
+	const halfRewound = "objects that a canceled rewind has changed"
+	for seed := uint64(1); reached[halfRewound] == 0 && seed <= 10; seed++ {
+		try(pastCase{past.Cancels, seed})
 	}
 	for _, what := range []string{
 		"answers", "refusals", "scans", "timers", "imports", "ends", "a restore", "recoveries", "the loss of the fleet",
@@ -37,7 +45,7 @@ func TestTheCasesOfHistoryReachEverything(t *testing.T) {
 		"dry runs with states", "dry runs with inserted", "dry runs with updated", "dry runs with deleted", "dry runs with timers",
 		"dry runs with fired", "dry runs with emptied", "dry runs with revived",
 		"recurring timers that go on", "recurring timers that fire again",
-		"rewinds that were canceled in time", "objects that a canceled rewind has changed", "objects that a canceled rewind has left",
+		"rewinds that were canceled in time", halfRewound, "objects that a canceled rewind has left",
 		"objects that are rewound after a restore", "objects that are not rewound after a restore", "recoveries of the catalog",
 		"recoveries that lose changes", "answers after a loss of changes",
 		"rewinds beside a canary", "rewinds of the side table", "rewinds across a conversion", "rewinds across a dropped table",

@@ -32,7 +32,7 @@ type System interface {
 
 // A Disturbable is a System with nodes.
 type Disturbable interface {
-	// Disturb carries out a Fault, Unload, Move or Transfer. A fault may begin a little later, and is over within a minute.
+	// Disturb carries out a Fault, Unload, Move, Transfer or Upgrade. A fault may begin a little later, and is over within a minute.
 	Disturb(what Deed, name string, seed uint64)
 }
 
@@ -121,6 +121,8 @@ func runOnce(t Target, c *Case, seed uint64) report {
 	r.model = model{types: c.Types, app: r.app, slack: t.Slack, worlds: []*world{{}}, upgraded: Nodes, acted: make(map[int]time.Duration)}
 	r.model.contents = map[string]*contents{"": {next: make(map[int]*contents)}}
 	r.model.firstCalled, r.model.receipts = make(map[int]time.Duration), make(map[receipt]bool)
+	r.app.Bursts, r.app.Release5 = c.Bursts, c.Release5
+	r.app.Slots = c.Bursts && !slices.ContainsFunc(c.Types[:], func(t Type) bool { return t.RemoveAfter > 0 || t.MaxGroups > 0 })
 	r.app.acted, r.app.consumed = r.acted, r.consumed
 	err := t.Start(r.app, seed, func(s System) {
 		r.System, r.app.start = s, s.Now()
@@ -188,8 +190,12 @@ func (r *runner) step(s *Step) {
 		}
 	})
 	var jobs []Job
-	for _, c := range s.Calls {
-		jobs = append(jobs, r.job(c, 0))
+	for i, c := range s.Calls {
+		if r.app.Bursts && s.Do == call && i > 0 && i%2 == 0 {
+			jobs = append(jobs, r.thenRead(c, s.Seed))
+		} else {
+			jobs = append(jobs, r.job(c, 0))
+		}
 	}
 	if s.Scans {
 		jobs = append(jobs, r.scan(s.Name))
@@ -221,7 +227,7 @@ func (r *runner) step(s *Step) {
 		}
 	default:
 		if disturbable != nil {
-			if s.Do == Fault || s.Do == FillDisks {
+			if s.Do == Fault || s.Do == FillDisks || s.Do == Upgrade {
 				r.change(shake)
 			}
 			disturbable.Disturb(s.Do, s.Name.String(), s.Seed)

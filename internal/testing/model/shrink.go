@@ -9,6 +9,7 @@ import (
 // reduce offers the ways to make a case smaller.
 func reduce(s *driver.Shrinker, c *Case) {
 	driver.Unset(s, &c.Compared) // to leave out a wait would make it race
+	driver.Unset(s, &c.Release5)
 	driver.Cut(s, &c.Steps, func(part []*Step) bool { return c.Compared && orphansWait(part) })
 	for _, step := range c.Steps {
 		driver.Cut(s, &step.Calls, nil)

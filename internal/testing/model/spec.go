@@ -210,7 +210,11 @@ func (m *model) serve(w *world, c *Call, at time.Duration) Outcome {
 	if answer && c.key() != "" && c.edits() {
 		o.keys = append(o.keys, key{c.key(), c.String(), outcome, at + 24*time.Hour})
 	} else if answer && c.key() != "" {
-		o.keys = slices.Insert(o.keys, own, key{c.key(), c.String(), outcome, at + keepKeys})
+		k := key{c.key(), c.String(), outcome, at + keepKeys}
+		for own > 0 && k.sortsBefore(o.keys[own-1]) {
+			own--
+		}
+		o.keys = slices.Insert(o.keys, own, k)
 	}
 	return outcome
 }

@@ -17,14 +17,14 @@ func TestHazard233_ABankKeepsItsCoinsAndLetters(t *testing.T) {
 	})
 }
 
-// Transactions and their keys hold while the nodes are upgraded from release 4, after which transfers are direct.
+// Transactions and their keys hold while the nodes are upgraded from release 5, after which transfers are direct.
 func TestABankIsUpgraded(t *testing.T) {
 	t.Parallel()
 	holdUntil(t, 1, []string{"transfers repeated after the upgrade", DirectVotes}, func(seed uint64) Plan {
 		p := NewPlan(Fleets, 24*seed, AllFaults, Sound) // neither rooms nor lost catalogs
 		p.Faults, p.pace, p.Duration, p.think = Crash|Delay|Partition|Transfer, 6*time.Second, 25*time.Second, 100*time.Millisecond
 		p.Limit(Size{Nodes: 3, Groups: 2, Clients: 1})
-		p.bank, p.rollsOut, p.release4, p.founders, p.lateJoiner = true, true, p.Size.Nodes, 0, 0
+		p.bank, p.rollsOut, p.release5, p.founders, p.lateJoiner = true, true, p.Size.Nodes, 0, 0
 		return p
 	})
 }

@@ -15,7 +15,7 @@ type tellers struct {
 	f          *fleetRun
 	bank       bank.Bank
 	names      []*name
-	early      []*bank.Call // the first ones that ended while a node ran release 4
+	early      []*bank.Call // the first ones that ended while a node ran release 5
 	void       bool         // an operator has removed an account that could never begin
 	incomplete bool         // the newest backup says that it lacks groups, or is unconfirmed
 	unsettled  bool         // transactions from the backup may still be under way
@@ -63,19 +63,19 @@ const earlyCalls = 20
 // before an older node has joined.
 func (t *tellers) upgradeNext() {
 	f := t.f
-	if f.healing || f.plan.release4 == 0 {
+	if f.healing || f.plan.release5 == 0 {
 		return
 	}
 	if len(t.early) == earlyCalls && len(f.serving()) == len(f.machines) {
-		f.plan.release4--
-		f.machines[f.plan.release4].close()
+		f.plan.release5--
+		f.machines[f.plan.release5].close()
 	}
 	f.after(time.Second, t.upgradeNext)
 }
 
 // repeatEarly repeats the keys of the early transfers, if all nodes are upgraded.
 func (t *tellers) repeatEarly(ctx context.Context, api *fleet.Node) {
-	if t.f.plan.release4 > 0 {
+	if t.f.plan.release5 > 0 {
 		return
 	}
 	for _, c := range t.early {
@@ -117,7 +117,7 @@ func (t *tellers) try(c *bank.Call, then func()) {
 		}
 		f.open--
 		f.result.Counts["calls of the bank"]++
-		if f.plan.release4 > 0 && len(t.early) < earlyCalls {
+		if f.plan.release5 > 0 && len(t.early) < earlyCalls {
 			t.early = append(t.early, c)
 		}
 		then()

@@ -61,22 +61,6 @@ func (f *fleetRun) poster(p *process, real coordinator.Poster) coordinator.Poste
 	return upsetPoster{real, f, p}
 }
 
-// DirectVotes names the count of the participants that direct transactions have locked.
-const DirectVotes = "votes in direct transactions"
-
-type countingPoster struct {
-	coordinator.Poster
-	f *fleetRun
-}
-
-func (c countingPoster) Post(ctx context.Context, to coordinator.Address, requests ...protocol.Request) []group.Result[protocol.Answer] {
-	results := c.Poster.Post(ctx, to, requests...)
-	if r := requests[0]; r.PreparesDirect() && results[0].Value.Number != 0 {
-		c.f.result.Counts[DirectVotes]++
-	}
-	return results
-}
-
 type upsetPoster struct {
 	coordinator.Poster
 	f *fleetRun

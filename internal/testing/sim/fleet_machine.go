@@ -188,6 +188,8 @@ func (m *machine) parts(p *process) deps.Node {
 			c.Tick, c.Loops, c.ApplyWorkers, c.Exec, c.Rand, c.Manual = tick, f.plan.loops, 1, p, f.random.IntN, true
 			if n.place < f.plan.release4 {
 				c.Rules = feature.Release4
+			} else if n.place < f.plan.release5 {
+				c.Rules = feature.Release5
 			}
 			h, err := engine.NewHost(c)
 			n.host = h

@@ -23,10 +23,11 @@ func Model(log io.Writer) model.Target { return CountingModel(log, func(map[stri
 
 // CountingModel is Model, and passes the Result.Counts of each case to count.
 func CountingModel(log io.Writer, count func(map[string]int64)) model.Target {
-	return model.Target{Name: "sim", Features: model.All, Slack: 2 * time.Second, Start: func(app *model.App, seed uint64, use func(model.System)) error {
+	return model.Target{Name: "sim", Features: model.All | model.Bursts | model.Upgrades, Slack: 2 * time.Second, Start: func(app *model.App, seed uint64, use func(model.System)) error {
 		s, p := &modeled{app: app}, modelPlan(seed)
 		defer s.destroy()
 		p.Log, p.rowsOnDisk = log, app.RowsOnDisk(seed)
+		p.setTraffic(app.Bursts, app.Release5)
 		if app.FillsDisks {
 			p.Faults |= Full
 		}
@@ -46,6 +47,13 @@ func modelPlan(seed uint64) Plan {
 		latency: pick(r, 200*time.Microsecond, 5*time.Millisecond), sync: pick(r, 100*time.Microsecond, 5*time.Millisecond), pace: 2 * time.Second,
 		round: time.Second, purgeAfter: time.Hour, settle: time.Second,
 		config: group.Config{SleepAfter: time.Second, UnloadAfter: pick(r, time.Millisecond, time.Second), SnapshotLeast: pick[int64](r, 300, 64<<10), SnapshotFactor: 1},
+	}
+}
+
+// setTraffic puts release 5 on the node that founds the fleet, and perhaps on others. So the cluster version cannot rise before they have joined.
+func (p *Plan) setTraffic(bursts, release5 bool) {
+	if p.bursts = bursts; release5 {
+		p.release5 = 1 + int(p.Seed/8%model.Nodes)
 	}
 }
 
@@ -119,7 +127,7 @@ func (s *modeled) Err() error {
 
 // anywhere does something through a node as soon as one serves. Then it calls over, also if the node has crashed.
 func (s *modeled) anywhere(do func(ctx context.Context, p *process, api *fleet.Node), over func()) {
-	m := s.anyServing()
+	m := s.caller()
 	if m == nil {
 		s.after(100*time.Millisecond, func() { s.anywhere(do, over) })
 		return
@@ -137,8 +145,12 @@ func (s *modeled) operate(all ...func(context.Context, *fleet.Node)) { s.launch(
 // launch begins what operate does.
 func (s *modeled) launch(all ...func(context.Context, *fleet.Node)) (wait func()) {
 	left := len(all)
+	spread := len(all) - 1
+	if s.plan.bursts {
+		spread = min(spread, 2)
+	}
 	for _, do := range all {
-		s.after(time.Duration(s.about(time.Duration(len(all)-1)*(s.plan.latency+s.plan.sync+3*s.net.delay))), func() {
+		s.after(time.Duration(s.about(time.Duration(spread)*(s.plan.latency+s.plan.sync+3*s.net.delay))), func() {
 			s.anywhere(func(ctx context.Context, p *process, api *fleet.Node) {
 				ctx, cancel := scheduler.WithTimeout(ctx, p, 30*time.Second)
 				defer cancel()
@@ -159,6 +171,9 @@ func (s *modeled) throughPorts(jobs []model.Job) (all []func(context.Context, *f
 			port := model.NodePort(api)
 			if i := slices.IndexFunc(s.machines, func(m *machine) bool { return m.api == api }); i >= 0 {
 				port.Scan = s.machines[i].scanner.Scan
+			}
+			if s.app.Slots {
+				port.Caller = slotCaller{api, s}
 			}
 			job(ctx, port)
 		})
@@ -189,7 +204,10 @@ func (s *modeled) Disturb(what model.Deed, name string, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	to := s.machines[r.IntN(len(s.machines))]
 	switch what {
+	case model.Upgrade:
+		s.UpgradeRelease()
 	case model.Fault:
+		s.beside.faultUntil = s.now + int64(3*time.Second)
 		if r.IntN(5) < 2 {
 			s.upsetCouriers()
 			return
@@ -251,7 +269,9 @@ func (s *modeled) Restore(jobs []model.Job, lost func()) {
 	s.readDelay = pick(s.random, 0, time.Second, time.Second, time.Second)
 	defer func() { s.net.delay, s.readDelay = 0, 0 }()
 	backUp := func(ctx context.Context, api *fleet.Node) {
+		s.beside.backsUp = true
 		made, err := api.Backup(ctx, &file, fleetview.BackupOptions{})
+		s.beside.backsUp = false
 		whole = err == nil && len(made.Missing) == 0
 	}
 	if s.chance(40) {
@@ -269,6 +289,7 @@ func (s *modeled) Restore(jobs []model.Job, lost func()) {
 	s.destroy()
 	lost()
 	w.random, w.lastID, w.set = s.random, s.lastID, s.set+s.now+int64(time.Second)
+	w.result.Counts = s.result.Counts
 	s.found(w, s.upgraded)
 	s.restoring = &restoring{begun: true} // so that the run starts no clients of its own
 	s.operate(func(ctx context.Context, api *fleet.Node) {

@@ -15,11 +15,18 @@ import (
 )
 
 // Past returns the target that runs the cases of package past on simulated fleets. It is like Deploys, and its disks can be full.
-func Past(log io.Writer) pastmodel.Target {
-	return func(seed uint64, types func(node int) []group.Type, names []string, use func(pastmodel.Fleet)) error {
+func Past(log io.Writer) pastmodel.Target { return CountingPast(log, func(map[string]int64) {}) }
+
+// CountingPast is Past, and passes the Result.Counts of each case to count.
+func CountingPast(log io.Writer, count func(map[string]int64)) pastmodel.Target {
+	return func(seed uint64, types func(node int) []group.Type, names []string, traffic pastmodel.Traffic, use func(pastmodel.Fleet)) error {
 		p := modelPlan(seed)
 		p.Log, p.Faults, p.trueClocks = log, p.Faults|Full, seed%4 != 0
-		return runDeployed(p, types, names, func(s deployed) { use(&remembering{deployed: s, groupNames: names}) })
+		p.setTraffic(traffic.Bursts, traffic.Release5)
+		return runDeployed(p, types, names, func(s deployed) {
+			use(&remembering{deployed: s, groupNames: names})
+			count(s.result.Counts)
+		})
 	}
 }
 

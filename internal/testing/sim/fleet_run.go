@@ -10,6 +10,9 @@ import (
 
 // fleetRun is a world with whole nodes.
 type fleetRun struct {
+	beside    circumstances
+	freeSlots []*keySlot
+
 	*world
 	machines []*machine // by place
 	all      []*machine // including those whose disks are gone

@@ -44,12 +44,13 @@ type Plan struct {
 	pace           time.Duration // between two faults of one kind, about
 	tune           func(*consensus.Config)
 	upgrade        bool          // nodes get a program with newer rules when they restart
-	olderRulesFor  time.Duration // nodes that start before this time know only the rules of release 4
+	olderRulesFor  time.Duration // nodes that start before this time know only the rules of release 5
 
 	// Of fleets alone.
 	copyRate                int64 // rowstore.Options.CopyRate
 	zones, founders         int
-	release4                int           // how many of the nodes know only the rules of that release; no seed draws it
+	bursts                  bool          // a model makes many transactions at once
+	release4, release5      int           // how many of the nodes know only the rules of that release; NewPlan draws neither
 	rollsOut                bool          // they are upgraded during a run with a bank, see upgradeNext; no seed draws it
 	round                   time.Duration // between two rounds of gossip
 	purgeAfter, settle      time.Duration

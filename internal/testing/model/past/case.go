@@ -9,6 +9,7 @@
 //	check.go      whether the versions explain all answers
 //	run.go        takes a fleet through a case
 //	write.go      commands, transactions and imports
+//	bursts.go     many transactions of the same objects at once, and the upgrade from release 5
 //	read.go       queries and scans, and the errors that they may have
 //	rewind.go     rewinds, and what runs beside them
 //	birth.go      objects that are just being created, and builds that ask for less history
@@ -75,6 +76,8 @@ const (
 	upgrade  verb = "upgrade all nodes"
 	rollBack verb = "roll back a migration"
 
+	leaveRelease5 verb = "upgrade from release 5"
+
 	restoreRewind verb = "restore a backup of a rewind"
 	loseCatalog   verb = "lose the catalog in a rewind"
 	loseChanges   verb = "lose changes"
@@ -95,9 +98,17 @@ type settings struct {
 	Shares            bool // rows violate the unique index that a deploy adds
 	Cancels           int  // percent of the rewinds
 
+	Traffic
+
 	First     build
 	Canaries  bool // builds may be unable to do what others can
 	RollsBack bool // all nodes may go back to a build that cannot read what was written
+}
+
+// Traffic is what a Target must know of a case before it starts the fleet.
+type Traffic struct {
+	Bursts   bool // transactions come many at a time
+	Release5 bool // some nodes run it, until Fleet.UpgradeRelease
 }
 
 // A Case is what a seed gives.
@@ -130,6 +141,7 @@ const (
 	Losses   Theme = "losses"
 	Births   Theme = "births"
 	Windows  Theme = "windows"
+	Bursts   Theme = "bursts"
 
 	Canaries  Theme = "canaries"
 	Rollbacks Theme = "rollbacks"
@@ -152,7 +164,7 @@ var favored = map[Theme][]verb{
 	Clocks: {clock, clock, write, write}, Rewinds: {rewind, rewind, write, wait}, Lives: {end, end, restore, wait}, Deploys: {deploy, deploy, edit},
 	Limits: {wait, wait, drop, noSpace, write}, Faults: {fault, fault, noSpace, move, rewind}, Large: {fill, fill, rewind, rewind, end},
 	Segments: {age, age, age, age, churn, rewind, deploy, restore}, Timers: {rewind, rewind, rewind, write, wait}, Cancels: {rewind, rewind, rewind, end},
-	Uniques: {constrain, rewind, rewind}, Losses: {recovery, loseFleet, rewind},
+	Bursts: {clock, clock, fault, rewind}, Uniques: {constrain, rewind, rewind}, Losses: {recovery, loseFleet, rewind},
 	Canaries: {canary, canary, canary, conclude, upgrade, rewind, rewind, rewind, rewind}, Rollbacks: {rollBack, rollBack, canary, canary, conclude, rewind, rewind, rewind},
 }
 
@@ -217,7 +229,7 @@ func generate(seed uint64, only Theme) *Case {
 	if s.RemoveAfter == 0 && !s.Canaries { // the model would not know which objects have expired, or which builds a backup needs
 		steps = withExtras(r, withDisasters(r, steps, only), only)
 	}
-	return &Case{s, steps}
+	return (&Case{s, steps}).withBursts(seed, only)
 }
 
 // acrossBuilds returns the themes of a case with canaries, or nil. A fifth of the cases have them, and only with themes that deploy and restore nothing.

@@ -165,8 +165,9 @@ func (r *runner) carryOut(w *rewinding) (status view.Rewind, calls []*call) {
 	pause, faultAt := pick(r.Rand, 200*time.Microsecond, 3*time.Millisecond), r.IntN(12)
 	for round := 0; r.goesOn() && status.Stage != view.RewindOver; round++ {
 		if len(called) > 0 && len(calls) < 4 && r.chance(30) {
-			calls = append(calls, r.anyCall(called))
-			waits = append(waits, r.Start(r.jobOf(calls[len(calls)-1])))
+			for _, c := range r.someCalls(called) {
+				calls, waits = append(calls, c), append(waits, r.Start(r.jobOf(c)))
+			}
 		}
 		if r.settings.Faults && round == faultAt {
 			r.note("  a fault while the rewind is %s", status.Stage)

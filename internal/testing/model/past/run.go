@@ -51,6 +51,8 @@ type Fleet interface {
 	Recover(name string) error
 	// Replace destroys all nodes, and starts an empty fleet.
 	Replace()
+	// UpgradeRelease begins to restart the nodes of release 5, which takes less than 30 seconds.
+	UpgradeRelease()
 	// SetClock makes a node's clock wrong by so much.
 	SetClock(node int, by time.Duration)
 	// Skew returns the most by which a clock has been wrong so far.
@@ -60,7 +62,7 @@ type Fleet interface {
 const fullFor = 30 * time.Second
 
 // A Target starts a fleet, calls use, and ends the fleet. Each node asks for its types whenever it starts. names are those of the groups.
-type Target func(seed uint64, types func(node int) []group.Type, names []string, use func(Fleet)) error
+type Target func(seed uint64, types func(node int) []group.Type, names []string, traffic Traffic, use func(Fleet)) error
 
 // New returns the model that runs its cases in a target. Unless only is empty, that is their one theme.
 func New(t Target, only Theme) driver.Model[*Case] {
@@ -107,7 +109,7 @@ func (t Target) run(c *Case, seed uint64) driver.Result {
 		r.objects[len(r.objects)-1].add(contents{}, "nothing", span{}, 0)
 	}
 	types := func(node int) []group.Type { return []group.Type{r.programs[node].Type} }
-	err := t(seed, types, objectNames, func(fleet Fleet) {
+	err := t(seed, types, objectNames, c.settings.Traffic, func(fleet Fleet) {
 		r.Fleet = fleet
 		r.began, r.synced, r.times = r.now(), r.now(), []int64{r.now()}
 		for _, s := range c.steps {
@@ -243,6 +245,8 @@ func (r *runner) do(v verb) {
 		r.recover(o)
 	case loseFleet:
 		r.loseFleet()
+	case leaveRelease5:
+		r.leaveRelease5()
 	case restoreRewind:
 		r.restoreRewind()
 	case loseCatalog:

@@ -126,14 +126,21 @@ func (r *runner) call(calls ...*call) {
 func (r *runner) write() {
 	var calls []*call
 	var jobs []Job
-	for range 1 + r.IntN(4) {
-		c := r.anyCall(r.objects)
+	add := func(c *call) {
 		if p := pick(r.Rand, c.ops...); !c.fails() && r.chance(35) {
 			message := r.newOp(r.anyObject(), change{})
 			p.Message, p.To, message.sender = message.ID, message.object.name, p
 			r.note("  %d sends %d to %s", p.ID, p.Message, p.To)
 		}
 		calls, jobs = append(calls, c), append(jobs, r.jobOf(c))
+	}
+	if r.settings.Bursts {
+		for _, c := range r.burst(r.objects) {
+			add(c)
+		}
+	}
+	for range 1 + r.IntN(4) {
+		add(r.anyCall(r.objects))
 	}
 	var times []int64
 	if slices.ContainsFunc(r.objects, func(o *object) bool { return o.last().life == unknownLife }) && r.chance(30) { // it may get a group during the read

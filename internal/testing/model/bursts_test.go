@@ -1,0 +1,55 @@
+package model_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/raftfleet/raftfleet/internal/testing/model"
+	"github.com/raftfleet/raftfleet/internal/testing/model/driver"
+	"github.com/raftfleet/raftfleet/internal/testing/model/past"
+	"github.com/raftfleet/raftfleet/internal/testing/sim"
+)
+
+// crossed returns each of the main paths of direct transactions under each circumstance.
+func crossed(circumstances ...string) (counts []string) {
+	for _, path := range []string{sim.SuccessorVotes, sim.ReservedVotes, sim.Conflicts} {
+		for _, c := range circumstances {
+			counts = append(counts, path+c)
+		}
+	}
+	return counts
+}
+
+// reach runs seeds until they have had all the missing counts.
+func reach(t *testing.T, missing []string, newModel func(count func(map[string]int64)) driver.Runner) {
+	t.Parallel()
+	m := newModel(func(counts map[string]int64) {
+		missing = slices.DeleteFunc(missing, func(what string) bool { return counts[what] > 0 })
+	})
+	for s := uint64(0); len(missing) > 0; s++ {
+		if f := m.Try(s); f.Violation != nil {
+			t.Fatal(f)
+		}
+		if s == 30 {
+			t.Fatalf("no case has %q", missing)
+		}
+	}
+}
+
+func TestBurstsReachAllPathsOfDirectTransactions(t *testing.T) {
+	var features model.Features
+	if err := features.Set("bursts,upgrades,keys,errors,faults,restores"); err != nil {
+		t.Fatal(err)
+	}
+	paths := append(crossed(sim.DuringFault, sim.DuringBackup, sim.AfterUpgrade), sim.FailedSuccessors, sim.VotesAlone, sim.Releases, sim.LateCopies)
+	reach(t, paths, func(count func(map[string]int64)) driver.Runner {
+		return model.New(sim.CountingModel(nil, count), features)
+	})
+}
+
+func TestBurstsMeetReadsOfThePastAndRewinds(t *testing.T) {
+	paths := append(crossed("", sim.AfterUpgrade), sim.SuccessorVotes+sim.DuringRewind, sim.VotesAtOnce+sim.DuringRewind, sim.VotesAlone)
+	reach(t, paths, func(count func(map[string]int64)) driver.Runner {
+		return past.New(sim.CountingPast(nil, count), past.Bursts)
+	})
+}
