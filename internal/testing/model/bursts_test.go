@@ -48,7 +48,7 @@ func TestBurstsReachAllPathsOfDirectTransactions(t *testing.T) {
 }
 
 func TestBurstsMeetReadsOfThePastAndRewinds(t *testing.T) {
-	paths := append(crossed("", sim.AfterUpgrade), sim.SuccessorVotes+sim.DuringRewind, sim.VotesAtOnce+sim.DuringRewind, sim.VotesAlone)
+	paths := append(crossed("", sim.AfterUpgrade), sim.DirectVotes+sim.DuringRewind)
 	reach(t, paths, func(count func(map[string]int64)) driver.Runner {
 		return past.New(sim.CountingPast(nil, count), past.Bursts)
 	})
