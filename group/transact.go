@@ -96,8 +96,8 @@ func (e *StepError) Unwrap() error { return e.Err }
 //
 // If an operation returns an error or panics, the error is a [StepError]. If several would, it is that of the first group by name. [ErrResultLost] means
 // that it was applied, and a result cannot be read. All other errors are a [CallError]: [ErrAborted] if a group did not answer within 7 s, and
-// [ErrInvalidArgument] for a state machine. The call times out instead if the group that decides does not answer. If the outcome is [Unknown], the
-// transaction goes on without its caller, and is still applied whole or not at all; see [TransactWithKey].
+// [ErrInvalidArgument] for a state machine. The call times out instead if the first group by name does not answer, or if the
+// one that decides fails. If the outcome is [Unknown], the transaction goes on without its caller, and is still applied whole or not at all; see [TransactWithKey].
 //
 // A transaction usually locks all of its groups but one, and returns after two commits in a row. After a conflict it takes one more for each group.
 // The commands, timers and linearizable queries of a locked group wait. A step may run several times, and is applied at most once.

@@ -146,9 +146,9 @@ func TestPollsTakeOverTheLockOfALateVote(t *testing.T) {
 	w.must(release(t.Context(), w, p.poll.ID, "b"))
 	p.decide(votes, -1)
 
-	p = w.direct("d", 199, -200, 0, 1) // a lock does not keep a failure
+	p = w.direct("d", 199, -200, 0, 1) // the lock keeps a failure too, so a slow step that fails runs once
 	p.losing = "try b"
-	p.wantDeclined("b")
+	p.decide(p.votes(), 1)
 }
 
 func TestPollsReportTheFirstFailureByName(t *testing.T) {

@@ -29,11 +29,12 @@ const (
 	lockParallel
 	lockHasConflict
 	lockHasTime // it needs feature.History
+	lockFailed  // it needs feature.DirectTransactions
 )
 
 func (l *Lock) encode() []byte {
 	flags := lockDecides*binfmt.ByteOf(l.Coordinator == "") | lockParallel*binfmt.ByteOf(l.Attempt == protocol.Parallel) | lockHasConflict*binfmt.ByteOf(l.Conflict != "") |
-		lockHasTime*binfmt.ByteOf(l.Time != 0)
+		lockHasTime*binfmt.ByteOf(l.Time != 0) | lockFailed*binfmt.ByteOf(l.Failed)
 	b := make([]byte, 0, 96+len(l.Coordinator)+len(l.Change)+len(l.Requests)+len(l.Steps))
 	b = binfmt.AppendNumbers(binfmt.AppendStrings(append(append(b, l.ID[:]...), flags), l.Coordinator), l.Token)
 	b = binfmt.AppendNumbers(binfmt.AppendBytes(binfmt.AppendBytes(binfmt.AppendBytes(binfmt.AppendBytes(b, l.Change), l.Requests), l.Steps), l.Key), uint64(l.KeyTime))
@@ -60,6 +61,7 @@ func decodeLock(b []byte) (Lock, bool) {
 		Claim: keys.Claim{Key: in.Next(), KeyTime: time.Duration(in.Uvarint())},
 	}
 	flags := b[len(protocol.ID{})]
+	l.Failed = flags&lockFailed != 0
 	if flags&lockParallel != 0 {
 		l.Attempt = protocol.Parallel
 	}

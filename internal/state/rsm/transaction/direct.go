@@ -54,7 +54,7 @@ func (c *call) prepareDirect(r *protocol.Request) (protocol.Answer, error) {
 		return declined, nil
 	}
 	if l, again := LockOf(c.Ledger, r.ID); again {
-		return c.prepareAgain(&l, !r.Brief, len(own)), nil
+		return c.prepareAgain(&l, !r.Brief), nil
 	} else if r.Brief && c.Locked() {
 		return protocol.Answer{Status: protocol.StatusBusy}, nil
 	}
@@ -71,6 +71,9 @@ func (c *call) prepareDirect(r *protocol.Request) (protocol.Answer, error) {
 	outcome := c.hold(&l, own)
 	if outcome.Failed {
 		l.Change, l.Requests = nil, nil
+		if r.Brief { // see prepareAgain
+			l.Failed, l.Results = true, [][]byte{outcomeAnswer(outcome).Body}
+		}
 		c.lock(&l)
 	}
 	outcome.After = c.stage.series.after()
@@ -79,13 +82,16 @@ func (c *call) prepareDirect(r *protocol.Request) (protocol.Answer, error) {
 }
 
 // prepareAgain serves a prepare whose transaction has the lock already. One that waits takes over the lock of one that did not, since its vote
-// came too late or its release was lost. A lock does not keep a failure, so it cannot vote again if its steps have failed.
-func (c *call) prepareAgain(l *Lock, waits bool, steps int) protocol.Answer {
-	if !waits || l.Attempt != protocol.Parallel || len(l.Results) != steps {
+// came too late or its release was lost.
+func (c *call) prepareAgain(l *Lock, waits bool) protocol.Answer {
+	if !waits || l.Attempt != protocol.Parallel {
 		return declined
 	}
 	l.Attempt = protocol.Ordered // a late release must leave it alone
 	c.Set(ledger.LockKey, l.encode())
+	if l.Failed && len(l.Results) == 1 {
+		return protocol.Answer{Number: l.Token, Body: l.Results[0]}
+	}
 	return voteOf(l, typedef.Outcome{Results: l.Results})
 }
 

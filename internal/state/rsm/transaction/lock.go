@@ -31,6 +31,7 @@ type Lock struct {
 	Token       uint64
 	Attempt     protocol.Attempt // that has the lock. In the coordinator: that may decide
 	Results     [][]byte         // of the steps of this group
+	Failed      bool             // in a direct transaction, a step has failed. Then Results has only the encoded outcome
 	Steps       []byte           // all of them, in typedef.StepsFormat; only in the coordinator, like Conflict
 	Conflict    string           // the participant at which the parallel attempt has ended, if it has
 	trial.Held
