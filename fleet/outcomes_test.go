@@ -196,22 +196,21 @@ func TestRemovingACoordinatorWithoutALeaderNeedsForceWhileOthersWait(t *testing.
 	})
 }
 
+// This runs in real time. Virtual time would stop when the courier waits to read the object whose step is held.
 func TestAnArchiveLacksNoPartOfATransaction(t *testing.T) {
 	t.Parallel()
-	fleettest.Synctest(t, func(t *testing.T) {
-		ctx := patiently(t)
-		j, n, leave, outcome := startHeld(ctx, t)
-		refusal := n.RemoveConsensusGroup(ctx, "b", fleet.Keep())
-		leave()
-		if err := <-outcome; errors.Is(err, group.ErrAborted) {
-			t.Skip("the machine is too busy:", err)
-		} else if err != nil || !errors.Is(refusal, fleet.ErrRefused) {
-			t.Fatalf("the transaction: %v; the removal: %v", err, refusal)
-		}
-		if got, err := j.get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
-			t.Errorf("the participant has %+v, %v", got, err)
-		}
-	})
+	ctx := patiently(t)
+	j, n, leave, outcome := startHeld(ctx, t)
+	refusal := n.RemoveConsensusGroup(ctx, "b", fleet.Keep())
+	leave()
+	if err := <-outcome; errors.Is(err, group.ErrAborted) {
+		t.Skip("the machine is too busy:", err)
+	} else if err != nil || !errors.Is(refusal, fleet.ErrRefused) {
+		t.Fatalf("the transaction: %v; the removal: %v", err, refusal)
+	}
+	if got, err := j.get.Call(ctx, n, "b"); got.Coins != 1 || err != nil {
+		t.Errorf("the participant has %+v, %v", got, err)
+	}
 }
 
 func TestAnInterruptedBackupKeepsNoGroupForLong(t *testing.T) {
