@@ -21,10 +21,15 @@ func (m *member) enqueueCommitted(entries []consensus.Entry) {
 		return
 	}
 	m.handedOver = entries[len(entries)-1].Index
-	// Such a follower gets ticks, see tickAwake. One without a leader may get none, see awaitsTurn.
-	follows := m.core.Role() == consensus.Follower && m.core.Leader() != 0
-	more := follows && m.core.HardState().Commit < m.core.LastIndex()
+	more := m.core.Role() == consensus.Follower && m.handedOver == m.core.HardState().Commit && m.handedOver < m.core.LastIndex()
 	m.loop.apply(m.applier.Commit(entries, &m.inflight, more))
+}
+
+// resumeApplying has the entries applied that a follower has put off. That is due at each tick, and as soon as the member gets no more ticks.
+func (l *eventLoop) resumeApplying(m *member) {
+	if m.appliedAt < m.handedOver {
+		l.apply(m.applier.Resume())
+	}
 }
 
 func (l *eventLoop) apply(run func()) {

@@ -45,7 +45,6 @@ type proposal struct {
 	locked    bool                // it has waited for a transaction
 	// See lock_queue.go.
 	request     protocol.RequestKind
-	series      string // see protocol.Request.SeriesOf
 	holdsOthers bool
 	overtaken   uint8 // by other transactions that want the lock
 	putOff      uint8 // by entries that had no room for it

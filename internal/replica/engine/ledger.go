@@ -86,7 +86,7 @@ func (m *member) admit(p *proposal) error {
 		if p.request, p.expires = r.Kind, 0; r.Locks() {
 			p.expires = int64(r.Stamp)
 		}
-		p.holdsOthers, p.series = r.HoldsOthers(), r.SeriesOf()
+		p.holdsOthers = r.HoldsOthers()
 		if command = nil; r.RunsCommand() || r.Begins() || r.PreparesDirect() {
 			command = r.Body
 		}

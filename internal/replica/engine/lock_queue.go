@@ -26,6 +26,12 @@ func (p *proposal) wantsLock() bool {
 	return p.request == protocol.RequestBegin || p.request == protocol.RequestPrepare
 }
 
+// series returns protocol.Request.SeriesOf for a proposal that wants the lock.
+func (p *proposal) series() string {
+	_, r, _ := protocol.ReadItem(p.item.Body)
+	return r.SeriesOf()
+}
+
 // awaitsRelease reports whether all proposals wait for the transaction that holds the object.
 func (q *proposalQueue) awaitsRelease(m *member) bool {
 	l := m.applier.Ledger()
@@ -156,16 +162,19 @@ func chooseLocker(waiting []proposal, lockers int) {
 
 // gatherSeries moves the transactions that can share the lock with the first one behind it, unless they would overtake another one too often.
 func gatherSeries(lockers []proposal) {
-	series := lockers[0].series
+	if len(lockers) < 3 {
+		return
+	}
+	series := lockers[0].series()
 	if series == "" {
 		return
 	}
 	n, passed := 1, 0 // the length of the series, and how many of the others after it have been counted as overtaken
 	for i := 1; i < len(lockers) && n < transaction.MaxSeries; i++ {
 		p := lockers[i]
-		if p.series != series && p.overtaken >= mostOvertakes {
+		if other := p.series() != series; other && p.overtaken >= mostOvertakes {
 			return
-		} else if p.series != series {
+		} else if other {
 			continue
 		}
 		for ; n+passed < i; passed++ {

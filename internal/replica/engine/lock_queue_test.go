@@ -81,15 +81,20 @@ func TestReleasesGoFirstInTheOrderOfTheirSeries(t *testing.T) {
 	expectOrder(t, waiting[n:], 1, 2)
 }
 
+// inSeries returns a prepare that can share a lock with others of its coordinator.
+func inSeries(coordinator string) proposal {
+	r := protocol.Request{Kind: protocol.RequestPrepare, Name: coordinator, Number: uint64(protocol.Direct), Previous: protocol.PrepareInSeries}
+	return proposal{request: r.Kind, item: protocol.Item{Kind: protocol.ItemRequest, Body: protocol.Terms{}.Item(r.Encode())}}
+}
+
 func TestTheNextLockerTakesItsSeriesAlong(t *testing.T) {
-	of := func(series string) proposal { return proposal{request: protocol.RequestPrepare, series: series} }
-	waiting := numbered(proposal{}, of("x"), of("y"), of(""), of("x"), of("y"))
+	waiting := numbered(proposal{}, inSeries("x"), inSeries("y"), inSeries(""), inSeries("x"), inSeries("y"))
 	chooseLocker(waiting, 1)
 	expectOrder(t, waiting, 1, 2, 5, 3, 4, 6)
 }
 
 func TestASeriesDoesNotStarveOtherLockers(t *testing.T) {
-	member := proposal{request: protocol.RequestPrepare, series: "x"}
+	member := inSeries("x")
 	waiting := numbered(member, proposal{request: protocol.RequestBegin}, member, member)
 	for range mostOvertakes {
 		gatherSeries(waiting)

@@ -298,9 +298,7 @@ func (l *eventLoop) tickAwake() {
 	l.stalled = l.host.Health.DiskHangs()
 	early := int(liveness.EarlySleep / l.host.tick)
 	for _, m := range l.members.Ticking() {
-		if m.appliedAt < m.handedOver {
-			l.apply(m.applier.Resume())
-		}
+		l.resumeApplying(m)
 		if m.fenced != 0 {
 			continue
 		}
@@ -407,6 +405,9 @@ func (l *eventLoop) flush() {
 			m.progress = nil
 		}
 		l.updatePace(m)
+		if m.role != consensus.Leader && m.pace() != liveness.Ticking {
+			l.resumeApplying(m)
+		}
 		if l.batch != nil && !l.blocked && l.batch.Size() >= submitBytes {
 			l.submit() // the disk can begin
 		}

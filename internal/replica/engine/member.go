@@ -28,13 +28,11 @@ type member struct {
 	routes routes.Table
 	peers  peerNodes
 
-	place     liveness.Place // in eventLoop.members
-	touched   bool           // it is in eventLoop.touched
-	campaigns bool           // as soon as the group's first state is durable, see LoadState
-	turnAt    int64          // monotonic time until which it is quiet after the start of its node, see awaitsTurn
-	failed    error          // why it failed
-	stay      residence
-	log       memberLog
+	place  liveness.Place // in eventLoop.members
+	turnAt int64          // monotonic time until which it is quiet after the start of its node, see awaitsTurn
+	failed error          // why it failed
+	stay   residence
+	log    memberLog
 
 	// Calls that wait.
 	queue     proposalQueue
@@ -45,8 +43,12 @@ type member struct {
 	checksums checksums
 
 	// What the core said last.
-	role consensus.Role
 	term uint64
+	role consensus.Role
+
+	listed, counted bool // in shared.members; in roster.leaders. Guarded by roster.mu. Here they need no padding
+	touched         bool // it is in eventLoop.touched
+	campaigns       bool // as soon as the group's first state is durable, see LoadState
 
 	appliedAt  uint64 // last index that the apply worker reported
 	handedOver uint64 // last index that the apply worker got
@@ -71,8 +73,6 @@ type member struct {
 	disk    durable.Member
 	info    atomic.Pointer[Info]
 	traffic traffic.Counter
-
-	listed, counted bool // in shared.members; in roster.leaders. Guarded by roster.mu
 }
 
 // persisted tells the core that a write is durable. While the member is fenced, it only keeps the ticket: the core

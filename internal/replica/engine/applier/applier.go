@@ -112,7 +112,7 @@ type Applier struct {
 	spare     []task  // the other half of the double buffer
 	inline    [1]task // where the queue begins: an allocation of its own would be a cache miss
 	scheduled bool
-	isAwaited atomic.Bool // awaited is not empty
+	isAwaited bool // awaited is not empty
 	stopped   bool
 	readers   atomic.Int32 // goroutines that wait for machineMu. Here it needs no padding
 	run       func()       // applySome, bound once

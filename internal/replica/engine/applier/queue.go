@@ -54,7 +54,7 @@ const maxPutOff, maxPutOffBytes = 16, 128 << 10
 
 // isUnobserved reports whether nothing waits for the entries of an object.
 func (a *Applier) isUnobserved() bool {
-	return a.hooks == nil && !a.isAwaited.Load() && a.Queries.watched.Load() == nil && a.IsObject()
+	return a.hooks == nil && !a.isAwaited && a.Queries.watched.Load() == nil && a.IsObject()
 }
 
 // Resume applies the entries that Commit has put off. The result is like that of Commit.
@@ -150,6 +150,7 @@ func (a *Applier) applySome() {
 	}
 	clear(tasks)
 	a.mu.Lock()
+	a.isAwaited = len(a.awaited) > 0
 	again := len(a.queue) > 0
 	if a.spare, a.scheduled = tasks[:0], again; !again {
 		a.queue, a.spare = a.spare, a.queue // so one call at a time needs only one half
@@ -271,7 +272,6 @@ func (a *Applier) AwaitApplied(ctx context.Context, index uint64) error {
 				done(group.ErrOverloaded)
 			default:
 				a.awaited = append(a.awaited, awaited{index, done})
-				a.isAwaited.Store(true)
 			}
 		}, dropped: func() { done(a.Ended()) }})
 	})
@@ -288,7 +288,6 @@ func (a *Applier) answerAwaited() {
 		}
 		return w.index <= a.state.Index
 	})
-	a.isAwaited.Store(len(a.awaited) > 0)
 }
 
 // StopIdle gives up the machine and takes no more tasks. It returns false, and does nothing, if somebody uses the machine. saving says that
