@@ -22,6 +22,10 @@ type DirectPoster interface {
 // hotCalls is how many transactions must meet in a group before it counts as busy.
 const hotCalls = recentTransactions
 
+// If a node's transactions have at most fewGroups groups, and those of one pair run at the same time, the last name coordinates each pair. Series
+// are long then, and reservations would only keep them waiting. That lasts for meetingLasts transactions.
+const fewGroups, meetingLasts = 4, 64
+
 // recentTransactions is how many transactions still count for their groups after they have ended. So a node that sends one at a time also
 // notices the group that all of them share.
 const recentTransactions = 8
@@ -32,6 +36,9 @@ type InFlight struct {
 	counts map[string]int
 	recent [recentTransactions][]string
 	next   int // in recent
+
+	pairs [][]string // that are in flight, and began among few groups
+	met   int        // for how many more transactions a meeting counts
 }
 
 // begin counts a transaction, and returns its coordinator, which is the only group that it does not lock. That is the last name, which needs no
@@ -51,13 +58,34 @@ func (f *InFlight) begin(names []string) (coordinator string) {
 			coordinator, most = name, count
 		}
 	}
+	if len(names) == 2 && len(f.counts) <= fewGroups && f.pairsMeet(names) {
+		return names[1]
+	}
 	return coordinator
+}
+
+// pairsMeet notes a transaction of two groups, and reports whether such transactions have recently met others of their pair.
+func (f *InFlight) pairsMeet(names []string) bool {
+	f.met = max(f.met-1, 0)
+	if f.indexOfPair(names) >= 0 {
+		f.met = meetingLasts
+	} else {
+		f.pairs = append(f.pairs, names)
+	}
+	return f.met > 0
+}
+
+func (f *InFlight) indexOfPair(names []string) int {
+	return slices.IndexFunc(f.pairs, func(pair []string) bool { return slices.Equal(pair, names) })
 }
 
 // end must follow each begin.
 func (f *InFlight) end(names []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if i := f.indexOfPair(names); i >= 0 {
+		f.pairs = slices.Delete(f.pairs, i, i+1)
+	}
 	for _, name := range f.recent[f.next] {
 		if f.counts[name]--; f.counts[name] == 0 {
 			delete(f.counts, name)

@@ -223,3 +223,13 @@ func TestTheCoordinatorIsTheLastGroupUnlessAnotherIsHot(t *testing.T) {
 		}
 	}
 }
+
+func TestAFewPairsThatMeetKeepTheOrderOfNames(t *testing.T) {
+	var f InFlight
+	for i := range 6 * hotCalls {
+		names := []string{"a", string(rune('b' + i%3))}
+		if got := f.begin(names); got != names[1] {
+			t.Fatalf("transaction %d of %q has the coordinator %q", i, names, got)
+		}
+	}
+}
